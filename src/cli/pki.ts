@@ -1,7 +1,7 @@
 /** `quorate pki`: selects a subcommand. The two small ones, `init` and `revoke`, are defined here. */
 
 import { UsageError } from "../lib/errors.ts";
-import { duration, flagsOf, text } from "../lib/flags/flags.ts";
+import { duration, text } from "../lib/flags/flags.ts";
 import {
   createAuthority,
   openAuthority,
@@ -10,7 +10,8 @@ import {
   revoke,
 } from "../wire/pki/authority.ts";
 import { dayOf } from "../wire/pki/certificate-faults.ts";
-import { type Command, defineCommand, expandHelp, needsHelp, printHelp, printNote } from "./command.ts";
+import { type Command, defineCommand, printNote } from "./command.ts";
+import { commandGroup } from "./command-group.ts";
 import { pkiInspect } from "./pki-inspect.ts";
 import { DIR, pkiClient, pkiPeer, pkiServer } from "./pki-issue.ts";
 import { pkiRenew } from "./pki-renew.ts";
@@ -111,20 +112,4 @@ Copy both ca.pem files and each member's own files to that member. Do not copy c
 Run \`quorate help pki COMMAND\` for a command's flags.
 `;
 
-export const pki: Command = {
-  help: HELP,
-  subcommands: Object.values(TOOLS).map(({ command }) => command),
-  flags: Object.fromEntries(
-    Object.entries(TOOLS).map(([name, { command }]) => [name, flagsOf(command.flags)]),
-  ),
-  async run(argv, warnings) {
-    const [first, ...rest] = expandHelp(argv);
-    if (needsHelp(first)) return printHelp(HELP, first);
-    const tool = Object.hasOwn(TOOLS, first) ? TOOLS[first] : undefined;
-    if (tool === undefined)
-      throw new UsageError(
-        `unknown command ${JSON.stringify(first)}; \`quorate pki --help\` lists the commands`,
-      );
-    return tool.command.run(rest, warnings);
-  },
-};
+export const pki: Command = commandGroup("pki", HELP, TOOLS);

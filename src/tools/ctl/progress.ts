@@ -19,12 +19,3 @@ export async function withProgress<T>(text: string, work: Promise<T>): Promise<T
     line.end();
   }
 }
-
-const WIDTH = 30;
-
-/** `[#####.....] 50%` */
-export function bar(done: number, all: number): string {
-  const part = all === 0 ? 1 : Math.min(1, done / all);
-  const full = Math.round(part * WIDTH);
-  return `[${"#".repeat(full)}${".".repeat(WIDTH - full)}] ${Math.floor(part * 100)}%`;
-}

@@ -19,7 +19,8 @@ import { type Command, command } from "../../command.ts";
 import { ExitCode, Failure } from "../../exit.ts";
 import { onInterrupt } from "../../interruption.ts";
 import { write } from "../../output.ts";
-import { bar, progress } from "../../progress.ts";
+import { progressBar } from "../../../../lib/progress-bar.ts";
+import { progress } from "../../progress.ts";
 import { textOf } from "../explain.ts";
 import { residentMemory } from "../resident-memory.ts";
 import { NO_TIMEOUT, type V3Session } from "../session.ts";
@@ -96,7 +97,7 @@ export const checkPerf: Command<V3Session> = command({
         await writer.write(client);
       }
     };
-    const drawing = setInterval(() => line.show(`writing ${bar(seconds(), PERF_SECONDS)}`), 1000);
+    const drawing = setInterval(() => line.show(`writing ${progressBar(seconds(), PERF_SECONDS)}`), 1000);
     await Promise.all(clients.map(work));
     clearInterval(drawing);
     line.end();
@@ -159,7 +160,7 @@ export const checkDatascale: Command<V3Session> = command({
     const { signal } = onInterrupt();
     const writer = new Writer(prefix, DATASCALE_BYTES / 2, DATASCALE_BYTES / 2);
     const line = progress("writing");
-    const drawing = setInterval(() => line.show(`writing ${bar(writer.tookMs.length, keys)}`), 1000);
+    const drawing = setInterval(() => line.show(`writing ${progressBar(writer.tookMs.length, keys)}`), 1000);
     let sent = 0;
     const work = async (client: GrpcClient): Promise<void> => {
       while (sent < keys && !signal.aborted) {
