@@ -154,7 +154,7 @@ test.each([
   [["--dns-zone="], "--dns-zone must not be empty"],
   [["--dns-name-server-address", "x"], "expected an IP address"],
   [["--dns-secondary", "ns2.example.com"], "expected ADDRESS or ADDRESS:PORT"],
-  [["--store", "etcd"], 'bad value "etcd" for --store: expected sqlite'],
+  [["--store", "file"], 'bad value "file" for --store: expected sqlite or etcd'],
   [["--max-size", "0"], "expected a whole number from 1 to 1000"],
   [["--wait-timeout", "50"], "expected a duration such as 90s"],
   [["--log-level", "loud"], "expected debug or info or warn or error"],

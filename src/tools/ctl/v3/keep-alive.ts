@@ -7,28 +7,26 @@ import { Lease, type LeaseKeepAliveResponse } from "../../../wire/proto/gen/rpc.
 const RETRY_MS = 500;
 
 /**
- * Yields a response for each renewal until the lease is gone or `ended` aborts.
+ * Yields a response for each renewal until the lease is gone.
  * @throws RpcError if the member rejects the renewal.
  */
 export async function* keepAlive(
   client: GrpcClient,
   id: bigint,
-  ended: AbortSignal = new AbortController().signal,
 ): AsyncGenerator<LeaseKeepAliveResponse, void, void> {
   let expiresAt = Number.POSITIVE_INFINITY;
-  while (Date.now() < expiresAt && !ended.aborted) {
+  while (Date.now() < expiresAt) {
     try {
-      const stream = await client.stream(Lease.LeaseKeepAlive, { signal: ended });
+      const stream = await client.stream(Lease.LeaseKeepAlive);
       stream.write({ id });
       for await (const response of stream) {
         if (response.ttl <= 0) return;
         expiresAt = Date.now() + response.ttl * 1000;
         yield response;
-        await sleep((response.ttl * 1000) / 3, undefined, { signal: ended });
+        await sleep((response.ttl * 1000) / 3);
         stream.write({ id });
       }
     } catch (error) {
-      if (ended.aborted) return;
       if (!canReopen(error)) throw error;
     }
     await sleep(RETRY_MS);

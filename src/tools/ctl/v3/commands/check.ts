@@ -4,6 +4,7 @@ import { randomBytes } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import { boolean, text } from "../../../../lib/flags/flags.ts";
 import { quoted } from "../../../../lib/go-quote.ts";
+import { progressBar } from "../../../../lib/progress-bar.ts";
 import { rawOfText } from "../../../../lib/raw-text.ts";
 import type { GrpcClient } from "../../../../wire/net/grpc-client.ts";
 import {
@@ -19,7 +20,6 @@ import { type Command, command } from "../../command.ts";
 import { ExitCode, Failure } from "../../exit.ts";
 import { onInterrupt } from "../../interruption.ts";
 import { write } from "../../output.ts";
-import { progressBar } from "../../../../lib/progress-bar.ts";
 import { progress } from "../../progress.ts";
 import { textOf } from "../explain.ts";
 import { residentMemory } from "../resident-memory.ts";

@@ -3,6 +3,7 @@
 import { type FileHandle, open, rename, rm } from "node:fs/promises";
 import { dirname } from "node:path";
 import { humanBytes } from "../../../../lib/human-bytes.ts";
+import { progressBar } from "../../../../lib/progress-bar.ts";
 import { syncDirectory } from "../../../../lib/sync-directory.ts";
 import type { CallOptions, GrpcClient } from "../../../../wire/net/grpc-client.ts";
 import { Maintenance } from "../../../../wire/proto/gen/rpc.ts";
@@ -11,7 +12,6 @@ import { type Command, command } from "../../command.ts";
 import { ExitCode, Failure, failingWith, singleArgument } from "../../exit.ts";
 import { onInterrupt } from "../../interruption.ts";
 import { write } from "../../output.ts";
-import { progressBar } from "../../../../lib/progress-bar.ts";
 import { progress } from "../../progress.ts";
 import { systemErrorText } from "../../system-error.ts";
 import type { V3Session } from "../session.ts";
@@ -81,7 +81,9 @@ async function receive(client: GrpcClient, options: CallOptions, file: FileHandl
       // Unlike `writeFile`, `write` may stop halfway on a nearly full disk.
       await file.writeFile(blob);
       size += blob.length;
-      line.show(`snapshot ${progressBar(size, size + remainingBytes)} of ${humanBytes(size + remainingBytes)}`);
+      line.show(
+        `snapshot ${progressBar(size, size + remainingBytes)} of ${humanBytes(size + remainingBytes)}`,
+      );
     }
     if (size % SECTOR !== HASH_BYTES)
       throw new Failure(ExitCode.interrupted, `sha256 checksum not found [bytes: ${size}]`);
