@@ -182,6 +182,7 @@ function declareMembers(
       from: "",
       discoveryUrl,
       answered: false,
+      connection: undefined,
     });
   }
   return members;
@@ -279,6 +280,7 @@ function addMember(
     from: request.from,
     discoveryUrl: isTrusted ? discoveryUrl : undefined,
     answered: true,
+    connection: request.connection,
   };
   const after: Cluster = {
     ...cluster,
@@ -319,7 +321,9 @@ function repeatMember(
     );
   const plan = { created: false, rank, role } as const;
   if (existing.answered) {
-    if (isSealed(cluster) && role === "member")
+    // A front end that dies after its commit cannot record that the response was lost.
+    const isRetry = request.connection !== undefined && request.connection === existing.connection;
+    if (isSealed(cluster) && role === "member" && !isRetry)
       refuse(
         "member_exists",
         `${describeMember(existing)} has already joined this complete cluster; if it lost its data, remove it with \`etcdctl member remove\`, then add it again with --initial-cluster-state existing`,
@@ -333,6 +337,7 @@ function repeatMember(
       ? { id: request.id, protocol: "v3", discoveryUrl: undefined }
       : {}),
     answered: true,
+    connection: request.connection,
     from: existing.from === "" ? request.from : existing.from,
   };
   return { ...plan, cluster: replaceMember(cluster, existing, member), member };

@@ -41,9 +41,11 @@ export interface Member {
   readonly discoveryUrl: string | undefined;
   /**
    * False if the response to the registration was lost, or if a declared member has not registered yet. Only then may
-   * the member register again after the seal.
+   * the member register again on a new connection after the seal.
    */
   readonly answered: boolean;
+  /** The client connection that carried the registration, if a load balancer named it (connection-name.ts). */
+  readonly connection?: string | undefined;
 }
 
 /** Returns false for a declared member that has not contacted the service yet. */

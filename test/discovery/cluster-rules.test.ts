@@ -287,6 +287,16 @@ describe("the same id again", () => {
     expect(refusalOf(() => register(again.cluster, request(3))).code).toBe("member_exists");
   });
 
+  test.each([
+    ["a new member", newCluster(1)],
+    ["a declared member", newCluster(1, { declared: [{ name: "m1", peerUrl: urlOf(1) }] })],
+  ])("after the seal, %s can retry only on the same connection", (_who, empty) => {
+    const cluster = registered(empty, request(1, { connection: "a" }));
+    expect(register(cluster, request(1, { connection: "a" })).cluster).toBe(cluster);
+    for (const connection of ["b", undefined])
+      expect(refusalOf(() => register(cluster, request(1, { connection }))).code).toBe("member_exists");
+  });
+
   test("a lost answer of an earlier registration under the same id is not taken for this one's", () => {
     const cluster = sealed(3);
     expect(markResponseLost(cluster, idOf(3), 999)).toBeUndefined();

@@ -7,6 +7,7 @@ import { RefusedError } from "../../lib/errors.ts";
 import { wantedBy } from "../../wire/web/accept.ts";
 import type { Cluster } from "../cluster.ts";
 import { refuseGone } from "../cluster-rules.ts";
+import { CONNECTION_HEADER, connectionNameOf } from "../connection-name.ts";
 import { isLarge, pacer } from "../pacer.ts";
 import { methods } from "./allowed-methods.ts";
 import type { BrowserPages, KeyLookup } from "./browser/pages.ts";
@@ -200,6 +201,7 @@ async function register(
     id,
     value,
     from: services.clients.addressOf(c),
+    connection: connectionNameOf(c.req.header(CONNECTION_HEADER)),
     discoveryUrls: services.urls.candidates(c, path.slice(0, path.lastIndexOf("/")), discoveryUrlQuery(c)),
     publicUrl: services.urls.publicUrl,
   });

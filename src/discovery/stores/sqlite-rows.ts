@@ -28,6 +28,7 @@ export interface MemberRow {
   readonly discovery_url: string | null;
   readonly answered: 0 | 1;
   readonly protocol: Protocol;
+  readonly connection: string | null;
 }
 
 export interface RemovedRow {
@@ -68,6 +69,7 @@ export function toMember(row: MemberRow): Member {
     from: row.client,
     discoveryUrl: row.discovery_url ?? undefined,
     answered: row.answered === 1,
+    connection: row.connection ?? undefined,
   };
 }
 

@@ -22,9 +22,24 @@ export interface Statements {
   readonly deleteCluster: Database.Statement<[number]>;
   readonly members: Database.Statement<[number], MemberRow>;
   readonly insertMember: Database.Statement<
-    [number, number, string, string, string, string, number, string, string | null, number, string]
+    [
+      number,
+      number,
+      string,
+      string,
+      string,
+      string,
+      number,
+      string,
+      string | null,
+      number,
+      string,
+      string | null,
+    ]
   >;
-  readonly updateMember: Database.Statement<[string, string, string | null, string, number, number]>;
+  readonly updateMember: Database.Statement<
+    [string, string, string | null, string, number, string | null, number]
+  >;
   readonly deleteMember: Database.Statement<[number]>;
   readonly removed: Database.Statement<[number], RemovedRow>;
   readonly insertRemoved: Database.Statement<[number, number, string, number]>;
@@ -56,9 +71,9 @@ export function prepareStatements(db: Database.Database): Statements {
     seal: db.prepare("UPDATE clusters SET sealed_index = ? WHERE created_index = ?"),
     deleteCluster: db.prepare("DELETE FROM clusters WHERE created_index = ?"),
     members: db.prepare("SELECT * FROM members WHERE cluster = ? ORDER BY created_index"),
-    insertMember: db.prepare("INSERT INTO members VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)"),
+    insertMember: db.prepare("INSERT INTO members VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)"),
     updateMember: db.prepare(
-      "UPDATE members SET member_id = ?, protocol = ?, discovery_url = ?, client = ?, answered = ? WHERE created_index = ?",
+      "UPDATE members SET member_id = ?, protocol = ?, discovery_url = ?, client = ?, answered = ?, connection = ? WHERE created_index = ?",
     ),
     deleteMember: db.prepare("DELETE FROM members WHERE created_index = ?"),
     removed: db.prepare("SELECT * FROM removed_members WHERE cluster = ? ORDER BY removed_index"),

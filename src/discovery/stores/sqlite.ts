@@ -274,6 +274,7 @@ export class SqliteStore implements Store {
           member.discoveryUrl ?? null,
           member.from,
           member.answered ? 1 : 0,
+          member.connection ?? null,
           member.createdIndex,
         );
         continue;
@@ -290,6 +291,7 @@ export class SqliteStore implements Store {
         member.discoveryUrl ?? null,
         member.answered ? 1 : 0,
         member.protocol,
+        member.connection ?? null,
       );
     }
   }

@@ -7,6 +7,7 @@ import type { PutRequest, PutResponse, RangeRequest, RangeResponse } from "../..
 import { Code, RPC_ERRORS, RpcError } from "../../wire/proto/rpc-error.ts";
 import type { Cluster, MemberId, Token } from "../cluster.ts";
 import { refuseGone } from "../cluster-rules.ts";
+import { CONNECTION_HEADER, connectionNameOf } from "../connection-name.ts";
 import type { TokenLookup } from "../discovery-port.ts";
 import { isMintedToken } from "../domain-name.ts";
 import type { HttpServices } from "../http/services.ts";
@@ -139,6 +140,7 @@ export class RegistryKv {
       id,
       value,
       from,
+      connection: connectionNameOf(call.metadata(CONNECTION_HEADER)),
       discoveryUrls: [],
     });
     metrics.registered(registration.role, registration.created);

@@ -81,7 +81,12 @@ export function storeContract(name: string, makePlace: () => Promise<Place>): vo
       const declared = newCluster(2, { declared: [{ name: "m1", peerUrl: urlOf(1) }] });
       await store.commit([save(declared)], 3);
       const v3 = (n: number): RegisterRequest =>
-        request(n, { protocol: "v3", id: memberIdOf([urlOf(n)], declared.token), discoveryUrls: [] });
+        request(n, {
+          protocol: "v3",
+          id: memberIdOf([urlOf(n)], declared.token),
+          discoveryUrls: [],
+          connection: `c${n}`,
+        });
       const complete = registered(declared, v3(1), v3(2));
       expect(complete.members.map(({ protocol }) => protocol)).toEqual(["v3", "v3"]);
       await store.commit([{ token: complete.token, before: declared, after: complete }], 4);
