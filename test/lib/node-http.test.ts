@@ -4,14 +4,14 @@ import { expect, test } from "vitest";
 
 const CLI = join(import.meta.dirname, "../../src/cli");
 
-/** Whether loading this file also loads Node's web client. */
-function loadsWebClient(code: string): boolean {
-  const report = `${code}; process.stdout.write(String(process.moduleLoadList.some((each) => /undici/.test(each))))`;
+/** Returns the costly parts of Node that this code loads. */
+function costlyModules(code: string): readonly string[] {
+  const report = `${code}; process.stdout.write(process.moduleLoadList.join("\\n"))`;
   const flags = ["--disable-warning=ExperimentalWarning", "--input-type=module", "--eval", report];
-  return execFileSync(process.execPath, flags, { encoding: "utf8" }) === "true";
+  return execFileSync(process.execPath, flags, { encoding: "utf8" }).match(/undici$|(?<= )tls$/gm) ?? [];
 }
 
-test("a member is loaded without the web client, which an import of node:http brings along", () => {
-  expect(loadsWebClient('await import("node:http")')).toBe(true);
-  expect(loadsWebClient(`await import(${JSON.stringify(join(CLI, "node-member.ts"))})`)).toBe(false);
+test("a member is loaded without TLS, and without the web client that an import of node:http brings along", () => {
+  expect(costlyModules('await import("node:tls"); await import("node:http")')).toEqual(["tls", "undici"]);
+  expect(costlyModules(`await import(${JSON.stringify(join(CLI, "node-member.ts"))})`)).toEqual([]);
 });

@@ -2,9 +2,10 @@
 import { once } from "node:events";
 import type { IncomingMessage } from "node:http";
 import { connect as connectPlain, isIP, type Socket } from "node:net";
-import { type ConnectionOptions, checkServerIdentity, connect as connectTls } from "node:tls";
+import type { ConnectionOptions } from "node:tls";
 import { withoutZone } from "../../lib/ipv6-zone.ts";
 import { http } from "../../lib/node-http.ts";
+import { nodeTls } from "../../lib/node-tls.ts";
 import { type DialTarget, hostHeaderOf, urlTarget } from "./dial-target.ts";
 
 /** Called for each new connection, so that renewed certificates take effect. */
@@ -53,7 +54,7 @@ export function openSocket(target: DialTarget, options: DialOptions, tunnel?: So
   const { tls, dialTimeoutMs = 0, handshakeTimeoutMs } = options;
   const address = socketPath === undefined ? { host, port } : { path: socketPath };
   const socket = secure
-    ? connectTls({ ...address, ...tlsOptions(target, tls?.()), socket: tunnel })
+    ? nodeTls().connect({ ...address, ...tlsOptions(target, tls?.()), socket: tunnel })
     : connectPlain(address);
   socket.setNoDelay(true).setKeepAlive(true, TCP_KEEP_ALIVE_MS);
 
@@ -80,7 +81,7 @@ function tlsOptions({ host, socketPath }: DialTarget, given: ConnectionOptions =
   // etcd names socket files HOST:PORT, and their certificates are for HOST.
   const hostname = socketPath === undefined ? withoutZone(host) : /^([^/:]+)(?::\d+)?$/.exec(socketPath)?.[1];
   const name = given.servername || hostname || "localhost";
-  const check = given.checkServerIdentity ?? checkServerIdentity;
+  const check = given.checkServerIdentity ?? nodeTls().checkServerIdentity;
   return {
     ...given,
     // SNI does not allow IP addresses (RFC 6066 §3).

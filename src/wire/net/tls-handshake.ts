@@ -3,10 +3,11 @@
  * connection uses the certificate files as they are when it arrives.
  */
 import type { Socket } from "node:net";
-import { createServer, type SecureContextOptions, type Server, type TLSSocket } from "node:tls";
+import type { SecureContextOptions, Server, TLSSocket } from "node:tls";
 import { toError } from "../../lib/errors.ts";
 import { joinHostPort } from "../../lib/host-port.ts";
 import type { LogFields } from "../../lib/logger.ts";
+import { nodeTls } from "../../lib/node-tls.ts";
 import { alternativeNames } from "../pki/host-name.ts";
 import type { ServerTls } from "../pki/tls.ts";
 import { alertFor, firstAlert, firstSecretIn } from "../pki/tls-alert.ts";
@@ -34,7 +35,7 @@ export class TlsAcceptor {
     const { tls } = options;
     this.#options = options;
     this.#material = tls.material();
-    this.#server = createServer({
+    this.#server = nodeTls().createServer({
       ...this.#material,
       requestCert: tls.clientCertAuth,
       rejectUnauthorized: tls.clientCertAuth,

@@ -2,8 +2,9 @@
  * Translates the Go names in `--cipher-suites` to OpenSSL's. Like Go, it applies the list only to TLS 1.2 and always
  * enables the three TLS 1.3 suites. Source: Go `crypto/tls/cipher_suites.go`, RFC 5246, RFC 8446 §B.4.
  */
-import { getCiphers } from "node:tls";
+
 import { UsageError } from "../../lib/errors.ts";
+import { nodeTls } from "../../lib/node-tls.ts";
 
 const TLS13 = ["TLS_AES_128_GCM_SHA256", "TLS_AES_256_GCM_SHA384", "TLS_CHACHA20_POLY1305_SHA256"] as const;
 
@@ -42,7 +43,7 @@ const OPENSSL_NAMES: Readonly<Record<string, string>> = {
  */
 export function opensslCiphers(names: readonly string[]): string | undefined {
   if (names.length === 0) return undefined;
-  const supported = new Set(getCiphers());
+  const supported = new Set(nodeTls().getCiphers());
   const chosen = names.filter((name) => !TLS13.some((suite) => suite === name));
   const ciphers = chosen.map((name) => {
     const openssl = OPENSSL_NAMES[name];

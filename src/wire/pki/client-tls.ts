@@ -1,8 +1,9 @@
 /** Client-side TLS options. Source: etcd `client/pkg/transport/listener.go` `ClientConfig`. */
 import { X509Certificate } from "node:crypto";
-import { createSecureContext } from "node:tls";
+import type { SecureContext } from "node:tls";
 import { toError } from "../../lib/errors.ts";
 import type { Logger } from "../../lib/logger.ts";
+import { nodeTls } from "../../lib/node-tls.ts";
 import { type AllowedNames, nameCheck } from "./allowed-names.ts";
 import { alternativeNames, matchesHost } from "./host-name.ts";
 import { certificateIn, checkKeyPair, type KeyPairFiles } from "./key-pair.ts";
@@ -38,11 +39,11 @@ export function openClientTls(options: ClientTlsOptions, logger: Logger): Client
         ...protocol,
       };
       if (trustedCaFile !== undefined && ca !== undefined) certificateIn(trustedCaFile, ca);
-      checkContext(settings, paths);
+      if (paths.length > 0) checkContext(settings, paths);
       // The context is created on first use, because the system's trust store is slow to load.
-      let context: ReturnType<typeof createSecureContext> | undefined;
+      let context: SecureContext | undefined;
       return () =>
-        (context ??= createSecureContext(
+        (context ??= nodeTls().createSecureContext(
           ca !== undefined || skipVerification ? settings : { ...settings, ca: systemAuthorities() },
         ));
     },

@@ -1,6 +1,7 @@
 /** The parts of a TLS context that servers and clients have in common. */
-import { createSecureContext, getCACertificates, type SecureContextOptions } from "node:tls";
+import type { SecureContextOptions } from "node:tls";
 import { messageOf } from "../../lib/errors.ts";
+import { nodeTls } from "../../lib/node-tls.ts";
 import { unusable } from "./reloading.ts";
 
 /** TLS versions and cipher suites. Undefined values select Node's defaults. */
@@ -17,15 +18,15 @@ let trustStore: string[] | undefined;
 
 /** Returns the system's CAs, as Go does, or Node's own list if the system has no CAs. Loading them is slow. */
 export function systemAuthorities(): string[] {
-  trustStore ??= getCACertificates("system");
-  if (trustStore.length === 0) trustStore = getCACertificates("default");
+  trustStore ??= nodeTls().getCACertificates("system");
+  if (trustStore.length === 0) trustStore = nodeTls().getCACertificates("default");
   return trustStore;
 }
 
 /** @throws EnvironmentError naming `paths` if OpenSSL rejects the options. */
 export function checkContext(options: SecureContextOptions, paths: readonly string[]): void {
   try {
-    createSecureContext(options);
+    nodeTls().createSecureContext(options);
   } catch (error) {
     throw unusable(paths.join(", "), messageOf(error), error);
   }
