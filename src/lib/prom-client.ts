@@ -4,49 +4,71 @@
  * Measured on Node 26 with a warm compile cache: 25 files instead of 88, 50 ms of CPU instead of 80, and 2 MB less
  * memory in every server process. test/lib/prom-client.test.ts fails if an update changes these files.
  */
-import { createRequire } from "node:module";
 import type * as prom from "prom-client";
-
-const load = createRequire(import.meta.url);
+import bucketGenerators from "prom-client/lib/bucketGenerators.js";
+import counterClass from "prom-client/lib/counter.js";
+import gaugeClass from "prom-client/lib/gauge.js";
+import histogramClass from "prom-client/lib/histogram.js";
+import eventLoopLag from "prom-client/lib/metrics/eventLoopLag.js";
+import gc from "prom-client/lib/metrics/gc.js";
+import heapSizeAndUsed from "prom-client/lib/metrics/heapSizeAndUsed.js";
+import heapSpacesSizeAndUsed from "prom-client/lib/metrics/heapSpacesSizeAndUsed.js";
+import osMemoryHeap from "prom-client/lib/metrics/osMemoryHeap.js";
+import processHandles from "prom-client/lib/metrics/processHandles.js";
+import processMaxFileDescriptors from "prom-client/lib/metrics/processMaxFileDescriptors.js";
+import processOpenFileDescriptors from "prom-client/lib/metrics/processOpenFileDescriptors.js";
+import processRequests from "prom-client/lib/metrics/processRequests.js";
+import processResources from "prom-client/lib/metrics/processResources.js";
+import processStartTime from "prom-client/lib/metrics/processStartTime.js";
+import version from "prom-client/lib/metrics/version.js";
+import registryClass from "prom-client/lib/registry.js";
 
 export type Registry = prom.Registry;
 export type Counter<T extends string = string> = prom.Counter<T>;
 export type Gauge<T extends string = string> = prom.Gauge<T>;
 export type Histogram<T extends string = string> = prom.Histogram<T>;
 
-export const Registry: typeof prom.Registry = load("prom-client/lib/registry.js");
-export const Counter: typeof prom.Counter = load("prom-client/lib/counter.js");
-export const Gauge: typeof prom.Gauge = load("prom-client/lib/gauge.js");
-export const Histogram: typeof prom.Histogram = load("prom-client/lib/histogram.js");
-export const exponentialBuckets: typeof prom.exponentialBuckets = (
-  load("prom-client/lib/bucketGenerators.js") as typeof prom
-).exponentialBuckets;
-
-/** prom-client's default metrics, except for CPU time, whose file imports OpenTelemetry. */
-const PROCESS_METRICS = [
-  "processStartTime",
-  "osMemoryHeap",
-  "processOpenFileDescriptors",
-  "processMaxFileDescriptors",
-  "eventLoopLag",
-  "processResources",
-  "processHandles",
-  "processRequests",
-  "heapSizeAndUsed",
-  "heapSpacesSizeAndUsed",
-  "version",
-  "gc",
-];
-const EVENT_LOOP_PRECISION_MS = 10;
+export const Registry: typeof prom.Registry = registryClass;
+export const Counter: typeof prom.Counter = counterClass;
+export const Gauge: typeof prom.Gauge = gaugeClass;
+export const Histogram: typeof prom.Histogram = histogramClass;
+export const exponentialBuckets: typeof prom.exponentialBuckets = (bucketGenerators as typeof prom)
+  .exponentialBuckets;
 
 type Register = (registry: Registry, config: { readonly eventLoopMonitoringPrecision: number }) => void;
 
+/** prom-client's default metrics, except for CPU time, whose file imports OpenTelemetry. */
+const PROCESS_METRICS: readonly Register[] = [
+  processStartTime,
+  osMemoryHeap,
+  processOpenFileDescriptors,
+  processMaxFileDescriptors,
+  eventLoopLag,
+  processResources,
+  processHandles,
+  processRequests,
+  heapSizeAndUsed,
+  heapSpacesSizeAndUsed,
+  version,
+  gc,
+];
+/** Each sample wakes the process. At prom-client's default of 10 ms, sampling was most of an idle server's work. */
+const EVENT_LOOP_PRECISION_MS = 100;
+
+/** Shared by all registries, because the timers and observers behind these metrics cannot be stopped. */
+let processMetrics: Registry | undefined;
+
 /** Registers the same process and runtime metrics as prom-client's function of this name. */
 export function collectDefaultMetrics(registry: Registry): void {
-  for (const name of PROCESS_METRICS) {
-    const register = load(`prom-client/lib/metrics/${name}.js`) as Register;
+  processMetrics ??= createProcessMetrics();
+  for (const { name } of processMetrics.getMetricsAsArray())
+    registry.registerMetric(processMetrics.getSingleMetric(name) as prom.Metric);
+}
+
+function createProcessMetrics(): Registry {
+  const registry = new Registry();
+  for (const register of PROCESS_METRICS)
     register(registry, { eventLoopMonitoringPrecision: EVENT_LOOP_PRECISION_MS });
-  }
   const seconds = (name: string, of: string, micros: (usage: NodeJS.CpuUsage) => number): void => {
     void new Counter({
       name: `process_cpu_${name}seconds_total`,
@@ -61,4 +83,5 @@ export function collectDefaultMetrics(registry: Registry): void {
   seconds("user_", "user", ({ user }) => user);
   seconds("system_", "system", ({ system }) => system);
   seconds("", "user and system", ({ user, system }) => user + system);
+  return registry;
 }

@@ -30,3 +30,12 @@ test("the inner files export the same objects as the package", () => {
   expect(Histogram).toBe(official.Histogram);
   expect(exponentialBuckets).toBe(official.exponentialBuckets);
 });
+
+test("a second registry starts no further timers or observers", () => {
+  const [first, second] = [new Registry(), new Registry()].map((registry) => {
+    collectDefaultMetrics(registry);
+    return registry.getSingleMetric("nodejs_eventloop_lag_seconds");
+  });
+  expect(first).toBeDefined();
+  expect(second).toBe(first);
+});
