@@ -3,7 +3,7 @@
  * and `bin/quorate` runs it unless a source file is newer.
  */
 import { globSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { join, parse } from "node:path";
+import { join, parse, relative } from "node:path";
 import { type Plugin, rolldown } from "rolldown";
 import { must } from "../src/lib/assert.ts";
 import { root } from "./tools.ts";
@@ -16,16 +16,10 @@ const COMMANDS = ["src/cli/node.ts", "src/cli/serve.ts"];
 const ERRORS = "src/lib/errors.ts";
 const THREADS = globSync("src/{discovery,node}/**/*-thread.ts", { cwd: root });
 
-/** Small packages that a server loads at every start. All other packages load from node_modules. */
-const BUNDLED_PACKAGES = [
-  "@hono/node-server",
-  "@noble/hashes",
-  "hono",
-  "ipaddr.js",
-  "lru-cache",
-  "nanoid",
-  "rate-limiter-flexible",
-];
+/** These packages have native code or optional native helpers, so they load from node_modules. All others are bundled. */
+const EXTERNAL_PACKAGES = ["@node-rs/bcrypt", "@node-rs/crc32", "better-sqlite3", "ws"];
+const PACKAGE_FOLDER = /^.*node_modules[\\/](?:@[^\\/]+[\\/])?[^\\/]+/;
+const bundledPackages = new Set<string>();
 
 /** Importing a built-in module runs all its lazy getters, which load further modules. Destructuring runs only ours. */
 const lazyBuiltins: Plugin = {
@@ -46,7 +40,7 @@ await bundle("src/main.ts", [ERRORS, ...COMMANDS]);
 await bundle(ERRORS, []);
 for (const command of COMMANDS) await bundle(command, [ERRORS]);
 for (const thread of THREADS) await bundle(thread, []);
-writeFileSync(join(OUTPUT, "licenses.txt"), BUNDLED_PACKAGES.map(licenseOf).join("\n"));
+writeFileSync(join(OUTPUT, "licenses.txt"), [...bundledPackages].toSorted().map(licenseOf).join("\n"));
 
 /** @param separate Source files to import from their own bundles. */
 async function bundle(entry: string, separate: readonly string[]): Promise<void> {
@@ -62,10 +56,10 @@ async function bundle(entry: string, separate: readonly string[]): Promise<void>
     input: entry,
     platform: "node",
     plugins: [otherBundles, lazyBuiltins],
-    external: (source) => !isBundled(source),
+    external: EXTERNAL_PACKAGES,
   });
   // The output is flat, because a thread's file must be next to the file that starts it.
-  await build.write({
+  const { output } = await build.write({
     dir: OUTPUT,
     chunkFileNames: "[name]-[hash].js",
     codeSplitting: {
@@ -75,18 +69,13 @@ async function bundle(entry: string, separate: readonly string[]): Promise<void>
     sourcemap: true,
   });
   await build.close();
+  for (const id of output.flatMap((file) => (file.type === "chunk" ? file.moduleIds : [])))
+    for (const folder of PACKAGE_FOLDER.exec(id) ?? []) bundledPackages.add(folder);
 }
 
-/** True for our files, the bundler's own helpers and `BUNDLED_PACKAGES`. */
-function isBundled(source: string): boolean {
-  return (
-    /^(?:\.{0,2}\/|src\/|.?@oxc-project\b)/s.test(source) ||
-    BUNDLED_PACKAGES.some((name) => source === name || source.startsWith(`${name}/`))
-  );
-}
-
-function licenseOf(name: string): string {
-  const [file] = globSync(join(root, "node_modules", name, "LICENSE*"));
+function licenseOf(folder: string): string {
+  const name = relative(join(root, "node_modules"), folder);
+  const [file] = globSync(join(folder, "LICENSE*"));
   return `== ${name}\n\n${readFileSync(
     must(file, () => `${name} has no licence file`),
     "utf8",
