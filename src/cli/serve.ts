@@ -1,5 +1,4 @@
 /** `quorate serve`: starts the discovery service's registry, DNS and HTTP, and stops them in order. */
-import { join } from "node:path";
 import type { Discovery } from "../discovery/discovery-port.ts";
 import { DnsServer } from "../discovery/dns/server.ts";
 import { createAccessLog } from "../discovery/http/access-log.ts";
@@ -12,15 +11,12 @@ import { PublicUrls } from "../discovery/http/public-url.ts";
 import { HttpServer } from "../discovery/http/server.ts";
 import {
   describeServeFlags,
-  REGISTRY_FILE,
   readServeOptions,
   SERVE_FLAGS,
   type ServeOptions,
 } from "../discovery/serve-flags.ts";
 import { createDiscovery } from "../discovery/service.ts";
-import type { Store } from "../discovery/store.ts";
-import { openBackupSocket } from "../discovery/stores/backup-socket.ts";
-import { openSqliteStore } from "../discovery/stores/sqlite.ts";
+import { type OpenedStore, openStore } from "../discovery/stores/open-store.ts";
 import { createV3Service } from "../discovery/v3/service.ts";
 import { joinHostPort } from "../lib/host-port.ts";
 import { createLogger, type Logger } from "../lib/logger.ts";
@@ -96,16 +92,17 @@ export async function startServing(options: ServeOptions, logger: Logger): Promi
             { files: options.tls, trustedCaFile: options.tls.trustedCaFile, crlFile: options.tls.crlFile },
             logger.named("http/tls"),
           );
-    const registry = join(options.data, REGISTRY_FILE);
-    const store = await openSqliteStore(registry, logger);
+    const store = await openStore(options, logger);
     const discovery = await openDiscovery(options, store, logger);
     opened.push(() => discovery.close());
-    const backups = await openBackupSocket(store, registry, logger.named("discovery/backup"));
-    opened.push(() => backups.close());
+    const backups = await store.serveBackups?.();
+    if (backups !== undefined) opened.push(() => backups.close());
     const budget = new SlowClientBudget(DISCOVERY_LIMITS, logger);
     const dns = await openDns(options, discovery, budget, logger);
     if (dns !== undefined) opened.push(() => dns.close());
-    const http = await openHttp(options, discovery, tls, dns, budget, logger);
+    const metrics = new HttpMetrics(discovery, dns && (() => dns.stats));
+    if (store.metrics !== undefined) metrics.include(store.metrics);
+    const http = await openHttp(options, discovery, tls, dns, metrics, budget, logger);
     opened.push(() => http.close(SHUTDOWN_DEADLINE_MS));
 
     const dnsAddresses = (dns?.addresses ?? []).map(({ host, port }) => joinHostPort(host, port));
@@ -114,7 +111,7 @@ export async function startServing(options: ServeOptions, logger: Logger): Promi
       "listen-http": http.addresses,
       "listen-dns": dnsAddresses,
       "dns-zones": dns === undefined ? [] : options.dnsZones,
-      registry,
+      registry: store.location,
       try: `curl '${options.publicUrl ?? reachable(http.addresses[0] ?? "")}/new?size=3'`,
     });
     return { httpAddresses: http.addresses, dnsAddresses, close: closeAll };
@@ -124,7 +121,11 @@ export async function startServing(options: ServeOptions, logger: Logger): Promi
   }
 }
 
-async function openDiscovery(options: ServeOptions, store: Store, logger: Logger): Promise<Discovery> {
+async function openDiscovery(
+  options: ServeOptions,
+  { store }: OpenedStore,
+  logger: Logger,
+): Promise<Discovery> {
   return createDiscovery({
     store,
     maxSize: options.maxSize,
@@ -165,13 +166,13 @@ async function openHttp(
   discovery: Discovery,
   tls: ServerTls | undefined,
   dns: DnsServer | undefined,
+  metrics: HttpMetrics,
   budget: SlowClientBudget,
   logger: Logger,
 ): Promise<HttpServer> {
   const [first] = options.listenHttp;
   const clients = new ClientAddresses(options.trustProxy);
   const limiter = createTokenRateLimiter(options.rateLimit);
-  const metrics = new HttpMetrics(discovery, dns === undefined ? undefined : () => dns.stats);
   const { allowCustomTokens, clientLimit } = options;
   const onClientLimit = clientLimitReporter(logger.named("http"), metrics, clientLimit);
   const polls = new OpenPolls(clientLimit, (client) => onClientLimit("polls", client));
@@ -217,7 +218,7 @@ async function openHttp(
     onClientLimit: (client) => onClientLimit("connections", client),
     v3,
     waitTimeoutMs: options.waitTimeoutMs,
-    index: () => discovery.index,
+    index: () => discovery.baseIndex,
     logger: logger.named("http"),
   });
 }

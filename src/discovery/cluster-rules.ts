@@ -149,6 +149,13 @@ function checkDomain({ allowedDomains }: Rules, text: string): string {
   );
 }
 
+export function refuseTakenDomain(domain: string): never {
+  return refuse(
+    "domain_taken",
+    `another cluster owns the domain ${domain}: delete its token or choose another domain`,
+  );
+}
+
 /** Builds the members declared at creation, with the IDs that etcd will compute when they start. */
 function declareMembers(
   cluster: Cluster,
@@ -364,6 +371,14 @@ export function markResponseLost(cluster: Cluster, id: MemberId, createdIndex: n
     (candidate) => candidate.id === id && candidate.createdIndex === createdIndex && candidate.answered,
   );
   return member && replaceMember(cluster, member, { ...member, answered: false });
+}
+
+/** The inverse of `markResponseLost`. */
+export function markResponseSent(cluster: Cluster, id: MemberId, createdIndex: number): Cluster | undefined {
+  const member = cluster.members.find((each) => each.id === id && each.createdIndex === createdIndex);
+  return member?.answered === false
+    ? replaceMember(cluster, member, { ...member, answered: true })
+    : undefined;
 }
 
 // ---- deleting and expiring

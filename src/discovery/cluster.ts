@@ -93,6 +93,11 @@ export function votersOf(cluster: Cluster): readonly Member[] {
   return cluster.members.slice(0, cluster.size);
 }
 
+/** Returns the last index that the creation of a cluster has used, including its declared members. */
+export function lastIndexOfNew(cluster: Cluster): number {
+  return cluster.members.at(-1)?.createdIndex ?? cluster.createdIndex;
+}
+
 export function isSealed(cluster: Cluster): boolean {
   return cluster.sealedIndex !== undefined;
 }

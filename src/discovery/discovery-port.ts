@@ -41,13 +41,30 @@ export interface ClusterChange {
   readonly after: Cluster | undefined;
 }
 
+/** @param index The token's index after the change. A read may already have returned a higher one. */
+export type ChangeListener = (change: ClusterChange, index: number) => void;
+
+/** The events that only a registry with several front ends has. */
+export interface SyncListeners {
+  /** `Discovery.index` may have changed without a change to a cluster. */
+  readonly onAdvance?: () => void;
+  /** Changes may have been missed, so everything that was read earlier must be read again. */
+  readonly onReset?: () => void;
+}
+
+/** The `index` in a result belongs to that result's token. Indexes of different tokens cannot be compared. */
 export interface Discovery {
-  /** The index of the last durable event. */
+  /** The position of the whole registry, and its SOA serial. It grows with every change. Clients must not wait from it. */
   readonly index: number;
+  /** The index for responses that have read no token. Every future event of every token has a higher one. */
+  readonly baseIndex: number;
   /** @throws RefusedError size_out_of_range, domain_not_allowed, domain_taken, bad_declaration … */
   create(request: CreateRequest): Promise<Cluster>;
   /** Creates a custom token. Repeating the call succeeds only with the same size. */
-  createCustom(token: Token, size: number): Promise<{ readonly cluster: Cluster; readonly created: boolean }>;
+  createCustom(
+    token: Token,
+    size: number,
+  ): Promise<{ readonly cluster: Cluster; readonly created: boolean; readonly index: number }>;
   find(token: Token): Promise<TokenLookup>;
   /** @throws RefusedError token_unknown, member_exists, value_malformed, name_taken, url_taken … */
   register(request: RegisterRequest): Promise<Registration>;
@@ -67,13 +84,15 @@ export interface Discovery {
   findByDomain(domain: string): Promise<Cluster | undefined>;
   /** Returns whether a live cluster owns a subdomain of `domain` (lower case, no trailing dot). */
   domainBelow(domain: string): Promise<boolean>;
-  /** Iterates over all live clusters. */
+  /** Iterates over the live clusters as they were at one moment. */
   all(): AsyncIterable<Cluster>;
   /**
-   * Calls the listener after a change has become visible to reads and before it is acknowledged.
+   * Calls the listener after a change has become visible to reads and before this front end acknowledges it.
    * @returns a function that unsubscribes.
    */
-  onChange(listener: (change: ClusterChange) => void): () => void;
+  onChange(listener: ChangeListener, sync?: SyncListeners): () => void;
+  /** @throws EnvironmentError if this front end cannot give current answers, so that traffic should go to another. */
+  checkReady(): void;
   /** @throws EnvironmentError if a registration could not be stored now. */
   checkWritable(): Promise<void>;
   stats(): Promise<StoreStats>;

@@ -7,13 +7,14 @@ import { EnvironmentError } from "../lib/errors.ts";
 import { logBug } from "../lib/log-bug.ts";
 import type { Logger } from "../lib/logger.ts";
 import type { Cluster } from "./cluster.ts";
-import type { Store } from "./store.ts";
+import type { ExpiredTokens, Registry } from "./registry.ts";
+import { isOutage } from "./store.ts";
 
 /** The number of clusters or tombstones per batch. Each takes well under a millisecond. */
 const BATCH_SIZE = 50;
 
 export interface CollectorOptions {
-  readonly store: Pick<Store, "expired" | "forget">;
+  readonly registry: Pick<Registry, "housekeep">;
   /** Milliseconds since 1970. */
   readonly now: () => number;
   /** The time between collections. 0 disables them. */
@@ -28,7 +29,7 @@ export class ExpiryCollector {
   readonly #logger: Logger;
   readonly #timer: NodeJS.Timeout | undefined;
   #running: Promise<void> | undefined;
-  #stopped = false;
+  readonly #stopping = new AbortController();
 
   constructor(options: CollectorOptions) {
     this.#options = options;
@@ -49,31 +50,36 @@ export class ExpiryCollector {
 
   /** Stops after the current batch. */
   async stop(): Promise<void> {
-    this.#stopped = true;
+    this.#stopping.abort();
     clearInterval(this.#timer);
     await this.#running;
   }
 
   async #collect(): Promise<void> {
-    const { store, now, retire } = this.#options;
+    const { registry, now, retire } = this.#options;
+    const stopped = this.#stopping.signal;
     let [retired, forgotten] = [0, 0];
-    try {
-      while (!this.#stopped) {
-        const batch = await store.expired(now(), BATCH_SIZE);
+    const sweep = async (tokens: ExpiredTokens): Promise<void> => {
+      while (!stopped.aborted) {
+        const batch = await tokens.expired(now(), BATCH_SIZE);
         if (batch.length === 0) break;
         await Promise.all(batch.map(retire));
         retired += batch.length;
         await nextTurn();
       }
-      while (!this.#stopped) {
-        const dropped = await store.forget(now(), BATCH_SIZE);
+      while (!stopped.aborted) {
+        const dropped = await tokens.forget(now(), BATCH_SIZE);
         forgotten += dropped;
         if (dropped < BATCH_SIZE) break;
         await nextTurn();
       }
+    };
+    try {
+      await registry.housekeep(sweep, now(), stopped);
     } catch (error) {
       if (!(error instanceof EnvironmentError)) logBug(this.#logger, "deletion of expired tokens", error);
-      else if (!this.#stopped) this.#logger.warn("could not finish deleting expired tokens", { error });
+      else if (!stopped.aborted && !isOutage(error))
+        this.#logger.warn("could not finish deleting expired tokens", { error });
     }
     if (retired + forgotten > 0) this.#logger.info("deleted expired tokens", { retired, forgotten });
   }

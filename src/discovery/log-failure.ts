@@ -3,12 +3,14 @@ import { EnvironmentError } from "../lib/errors.ts";
 import { logBug } from "../lib/log-bug.ts";
 import type { Logger } from "../lib/logger.ts";
 import { throttledLog } from "../lib/throttled-log.ts";
+import { isOutage } from "./store.ts";
 
 /** A full disk fails every request, and the log may be on that disk, so each logger writes one line a second. */
 const logs = new WeakMap<Logger, ReturnType<typeof throttledLog>>();
 
 /** @param request A description of the request. It must not contain a token. */
 export function logFailure(logger: Logger, request: string, error: unknown): void {
+  if (isOutage(error)) return;
   if (!(error instanceof EnvironmentError)) {
     logBug(logger, request, error);
     return;

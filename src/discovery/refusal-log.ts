@@ -22,8 +22,7 @@ export interface RefusedRegistration {
 }
 
 export class RefusalLog {
-  /** Keyed by creation index, so that a custom token that is created again starts with an empty list. */
-  readonly #lists = new LRUCache<number, readonly RefusedRegistration[]>({
+  readonly #lists = new LRUCache<string, readonly RefusedRegistration[]>({
     maxSize: TOTAL_MAX,
     sizeCalculation: (list) => list.length,
   });
@@ -36,13 +35,18 @@ export class RefusalLog {
       address: from,
       reason: printable(reason, REASON_LENGTH_MAX),
     });
-    this.#lists.set(cluster.createdIndex, [...this.of(cluster), refusal].slice(-PER_TOKEN_MAX));
+    this.#lists.set(keyOf(cluster), [...this.of(cluster), refusal].slice(-PER_TOKEN_MAX));
   }
 
   /** Returns the refusals of a cluster, oldest first. */
   of(cluster: Cluster): readonly RefusedRegistration[] {
-    return this.#lists.get(cluster.createdIndex) ?? [];
+    return this.#lists.get(keyOf(cluster)) ?? [];
   }
+}
+
+/** The key includes the creation index, so that a custom token that is created again starts with an empty list. */
+function keyOf({ token, createdIndex }: Cluster): string {
+  return `${createdIndex} ${token}`;
 }
 
 /** Refused input has passed no validation, and tools print it to terminals. */

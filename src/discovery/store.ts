@@ -1,4 +1,4 @@
-/** The storage interface, implemented by stores/sqlite.ts. A store persists changes that the rules have approved. */
+/** The storage behind local-registry.ts, implemented by stores/sqlite.ts. It persists changes that the rules have approved. */
 
 import { EnvironmentError, messageOf } from "../lib/errors.ts";
 import type { Cluster, Token } from "./cluster.ts";
@@ -28,6 +28,14 @@ export class StoreError extends EnvironmentError {
     super(code, `registry ${location}: ${reason}`, options);
     this.reason = reason;
   }
+}
+
+/** The code of a StoreError for a store that does not respond. */
+export const UNREACHABLE = "registry_unreachable";
+
+/** The registry logs the start and the end of an outage, so the failures in between are not logged. */
+export function isOutage(error: unknown): boolean {
+  return error instanceof StoreError && error.code === UNREACHABLE;
 }
 
 /** Describes a failure of the service to a client, without file paths or details of a bug. */

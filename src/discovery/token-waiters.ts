@@ -43,6 +43,10 @@ export class TokenWaiters<Waiter extends { readonly token: Token }> {
     return this.#byToken.get(token) ?? NONE;
   }
 
+  all(): Iterable<Waiter> {
+    return this.#all;
+  }
+
   evictAll(): void {
     for (const waiter of this.#all) this.#evict(waiter);
   }

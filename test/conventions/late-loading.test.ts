@@ -10,6 +10,7 @@ const AT_START = [
   "src/cli/node.ts",
   "src/cli/run.ts",
   "src/discovery/stores/migrations.ts",
+  "src/discovery/stores/open-store.ts",
   "src/lib/prom-client.ts",
   "src/lib/version.ts",
   "src/main.ts",

@@ -4,6 +4,7 @@ import { describe, expect, onTestFinished, test } from "vitest";
 import type { Token } from "../../src/discovery/cluster.ts";
 import type { ClusterChange, Discovery } from "../../src/discovery/discovery-port.ts";
 import { ExpiryCollector } from "../../src/discovery/expiry.ts";
+import type { ExpiredTokens, Registry } from "../../src/discovery/registry.ts";
 import { createDiscovery } from "../../src/discovery/service.ts";
 import { openSqliteStore } from "../../src/discovery/stores/sqlite.ts";
 import { EnvironmentError } from "../../src/lib/errors.ts";
@@ -69,6 +70,10 @@ test("what is alive, and what owns a domain, stays", async () => {
   expect(await listOf(discovery.all())).toEqual([young]);
 });
 
+function holding(tokens: ExpiredTokens): Pick<Registry, "housekeep"> {
+  return { housekeep: (work) => work(tokens) };
+}
+
 describe("the collector", () => {
   const clusters = Array.from({ length: 70 }, () => newCluster(3));
 
@@ -79,7 +84,7 @@ describe("the collector", () => {
       intervalMs: 0,
       now: () => NOW,
       logger: silentLogger,
-      store: {
+      registry: holding({
         expired: (_now, limit) => Promise.resolve(clusters.slice(0, Math.min(left, limit))),
         forget: (_now, limit) => {
           const dropped = Math.min(tombstones, limit);
@@ -87,7 +92,7 @@ describe("the collector", () => {
           order.push(`forgot ${dropped}`);
           return Promise.resolve(dropped);
         },
-      },
+      }),
       retire: () => {
         left--;
         return Promise.resolve();
@@ -105,7 +110,10 @@ describe("the collector", () => {
       intervalMs: 0,
       now: () => NOW,
       logger: createLogger("info", (line) => lines.push(line)),
-      store: { expired: () => Promise.resolve(clusters.slice(0, left)), forget: () => Promise.resolve(0) },
+      registry: holding({
+        expired: () => Promise.resolve(clusters.slice(0, left)),
+        forget: () => Promise.resolve(0),
+      }),
       retire: () => {
         if (!works) return Promise.reject(new EnvironmentError("disk_full", "the disk is full"));
         left--;
@@ -125,13 +133,13 @@ describe("the collector", () => {
       intervalMs: 0,
       now: () => NOW,
       logger: silentLogger,
-      store: {
+      registry: holding({
         expired: () => {
           runs++;
           return Promise.resolve(clusters.slice(0, 50));
         },
         forget: () => Promise.resolve(0),
-      },
+      }),
       retire: () => Promise.resolve(),
     });
     const both = [collector.collect(), collector.collect()];

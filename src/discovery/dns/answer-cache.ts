@@ -118,6 +118,10 @@ export class AnswerCache {
     Atomics.add(this.#generations, scope, 1);
   }
 
+  invalidateAll(): void {
+    for (let scope = 0; scope < GENERATIONS; scope++) this.invalidate(scope);
+  }
+
   /** Maps a name to a scope other than UNCHANGING. */
   scopeOf(name: string): number {
     return 1 + (fnvOfText(name, this.#seed) % (GENERATIONS - 1));

@@ -13,7 +13,6 @@ import { type Query, questionLabels, readQuery, refusalOf, UNUSABLE_LABEL } from
 import { RecordCache } from "./record-cache.ts";
 import type { RRset } from "./records.ts";
 import { bareReply, type DnsAnswer, type DnsReply, replyBytesMax, replyWith } from "./reply.ts";
-import { snapshotOf } from "./snapshot.ts";
 import { negativeSoaOf, serialOf, soaOf, type Zone, type ZoneOptions, zoneOf, zonesOf } from "./zone.ts";
 
 export type Transport = "udp" | "tcp";
@@ -67,7 +66,9 @@ export class Responder {
     this.#source = options.discovery;
     this.#answers = new AnswerCache(options.scopes ?? createScopes(randomSeed()));
     this.zones = zonesOf(options);
-    this.#unsubscribe = options.discovery.onChange((change) => this.#invalidate(change));
+    this.#unsubscribe = options.discovery.onChange((change) => this.#invalidate(change), {
+      onReset: () => this.#answers.invalidateAll(),
+    });
   }
 
   /**
@@ -118,7 +119,7 @@ export class Responder {
   async *zoneRecords(zone: Zone): AsyncIterable<RRset> {
     yield* zone.records;
     yield* zone.delegations;
-    for await (const cluster of snapshotOf(this.#source)) {
+    for await (const cluster of this.#source.all()) {
       for (const part of this.#partsIn(zone, cluster)) for (const set of part.records) yield* piecesOf(set);
     }
   }

@@ -11,6 +11,7 @@ import { throttledLog } from "../../lib/throttled-log.ts";
 import type { Cluster } from "../cluster.ts";
 import { isWithin } from "../domain-name.ts";
 import { isLoopbackAddress } from "../peer-url.ts";
+import { isOutage } from "../store.ts";
 import { createScopes } from "./answer-cache.ts";
 import { addressesOf, bindTcp, probeUdp } from "./bind.ts";
 import { Notifier, type NotifyOptions, notifyMessage } from "./notify.ts";
@@ -190,10 +191,13 @@ export class DnsServer {
       for (const notifier of notifiers) notifier.changed(zones.map(({ name }) => name));
     };
     notify(responder.zones);
-    const unsubscribe = discovery.onChange(({ before, after }) => {
-      const domain = (after ?? before)?.domain ?? "";
-      notify(responder.zones.filter((zone) => zone.holdsTokens || isWithin(domain, zone.name)));
-    });
+    const unsubscribe = discovery.onChange(
+      ({ before, after }) => {
+        const domain = (after ?? before)?.domain ?? "";
+        notify(responder.zones.filter((zone) => zone.holdsTokens || isWithin(domain, zone.name)));
+      },
+      { onReset: () => notify(responder.zones) },
+    );
     this.#stopNotifying = () => {
       unsubscribe();
       for (const notifier of notifiers) notifier.close();
@@ -211,6 +215,7 @@ export class DnsServer {
   };
 
   readonly #onError = (error: unknown): void => {
+    if (isOutage(error)) return;
     const isExpected = error instanceof EnvironmentError || (error instanceof Error && "syscall" in error);
     if (isExpected) this.#logFailure("failed to answer DNS queries", { error });
     else logBug(this.#logger, "DNS query", error);

@@ -1,5 +1,5 @@
 /**
- * Zone transfers over TCP (AXFR, RFC 5936; IXFR, RFC 1995). A transfer sends a consistent snapshot (snapshot.ts) with a
+ * Zone transfers over TCP (AXFR, RFC 5936; IXFR, RFC 1995). A transfer sends a consistent snapshot with a
  * serial read before it started. A concurrent change has a higher serial, so its NOTIFY triggers another transfer.
  */
 import { assert } from "../../lib/assert.ts";

@@ -52,7 +52,7 @@ export async function startUdpThreads(options: UdpThreadsOptions): Promise<UdpSe
     Atomics.store(index, 0, serialOf(discovery.index));
   };
   publishIndex();
-  const unsubscribe = discovery.onChange(publishIndex);
+  const unsubscribe = discovery.onChange(publishIndex, { onAdvance: publishIndex });
 
   const all = Array.from({ length: threads }, () => {
     const stats = createStats();

@@ -10,7 +10,7 @@ import { createHealthCheck } from "./health.ts";
 import { pathOf } from "./key-path.ts";
 import type { EndpointLabel } from "./metrics.ts";
 import { createNew } from "./new.ts";
-import { asset, health, home, metricsPage, robots, version } from "./pages.ts";
+import { asset, health, home, metricsPage, readiness, robots, version } from "./pages.ts";
 import type { HttpServices } from "./services.ts";
 import { createTokenRoutes } from "./token.ts";
 import { plainError } from "./v2-error.ts";
@@ -57,6 +57,7 @@ export function createApp({ services, accessLog }: AppOptions): App {
   const creating = observed("new", page({ GET: create, PUT: create, POST: create }, { head: false }));
   app.all("/new", (c) => browser.create(c, creating));
   app.all("/health", observed("health", page({ GET: health(healthCheck) })));
+  app.all("/readyz", unobserved(page({ GET: readiness(discovery) })));
   app.all("/metrics", unobserved(page({ GET: metricsPage(metrics) })));
   app.all("/version", unobserved(page({ GET: version })));
   app.all("/robots.txt", unobserved(page({ GET: robots })));

@@ -54,6 +54,6 @@ export async function putSize(
     if (exists !== prevExist)
       throw new V2Refusal(exists ? "alreadyExists" : "keyNotFound", `${key.key}/_config/size`);
   }
-  const { cluster, created } = await discovery.createCustom(key.token, Number(value));
-  return v2Response(created ? 201 : 200, eventBody("set", sizeNode(key, cluster)), discovery.index);
+  const { cluster, created, index } = await discovery.createCustom(key.token, Number(value));
+  return v2Response(created ? 201 : 200, eventBody("set", sizeNode(key, cluster)), index);
 }

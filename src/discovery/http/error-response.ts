@@ -9,7 +9,7 @@ import { errorNameOf, plainError, statusOf, V2Refusal, v2Error } from "./v2-erro
 
 export function tokenFailure(services: HttpServices, c: HttpContext, error: unknown): Response {
   const { reason, message, headers } = refusalOf(services, c, error);
-  return v2Error(reason, message, services.discovery.index, headers);
+  return v2Error(reason, message, services.discovery.baseIndex, headers);
 }
 
 /** Converts any error on a token path to a V2Refusal, and logs it if the service is at fault. */

@@ -23,6 +23,7 @@ export async function answerPoll(
   c: HttpContext,
   key: KeyName,
   parameters: URLSearchParams,
+  readIndex: number,
 ): Promise<Response> {
   if (key.node.type === "size" || key.node.type === "config") {
     throw new V2Refusal(
@@ -38,13 +39,13 @@ export async function answerPoll(
   const waited = outcomeOf(services, {
     token: key.token,
     id: key.node.type === "member" ? key.node.id : undefined,
-    waitIndex: waitIndexOf(parameters),
+    waitIndex: waitIndexOf(parameters) || readIndex + 1,
     timeoutMs: services.waitTimeoutMs,
     signal: ended.signal,
   });
   // A past event gets an ordinary response. Only a poll that has to wait needs a stream.
   const settled = await Promise.race([waited, nextTurn(undefined)]);
-  const index = settled?.type === "event" ? settled.index : services.discovery.index;
+  const index = settled?.type === "event" ? settled.index : readIndex;
   if (settled !== undefined) {
     if (settled.type === "stale") cutOff();
     return v2Response(200, bodyOf(key, settled), index);
@@ -88,7 +89,7 @@ async function outcomeOf({ discovery, logger }: HttpServices, request: WaitReque
   } catch (error) {
     logFailure(logger, "GET /TOKEN?wait=true", error);
     await delay(UNREADABLE_PAUSE_MS, undefined, { signal: request.signal }).catch(() => undefined);
-    return { type: "quiet", index: discovery.index };
+    return { type: "quiet", index: discovery.baseIndex };
   }
 }
 

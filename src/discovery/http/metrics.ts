@@ -73,6 +73,14 @@ export class HttpMetrics {
     if (dns !== undefined) this.#collectDns(dns);
   }
 
+  /** Adds the metrics that another component keeps. */
+  include(other: Registry): void {
+    for (const { name } of other.getMetricsAsArray()) {
+      const metric = other.getSingleMetric(name);
+      if (metric !== undefined) this.registry.registerMetric(metric);
+    }
+  }
+
   /** Counts a response. `startedAt` is from `performance.now()`, or undefined for a long poll, which is not timed. */
   answered(endpoint: EndpointLabel, method: string, status: number, startedAt: number | undefined): void {
     const { requests, duration } = this.#endpoints[endpoint];

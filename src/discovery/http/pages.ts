@@ -1,6 +1,8 @@
 /** The small endpoints: health, metrics, version, robots.txt, static files and the plain-text home page. */
 import { VERSION } from "../../lib/version.ts";
 import { findAsset } from "../../wire/web/assets.ts";
+import type { Discovery } from "../discovery-port.ts";
+import { clientMessageOf } from "../store.ts";
 import type { HttpContext, HttpHandler } from "./context.ts";
 import type { HealthCheck } from "./health.ts";
 import { pathOf } from "./key-path.ts";
@@ -16,6 +18,18 @@ export function health(check: HealthCheck): HttpHandler {
     return reason === undefined
       ? new Response("OK", { headers: PLAIN })
       : plainError(503, `registrations cannot be stored: ${reason}`);
+  };
+}
+
+/** Tells a load balancer whether to send traffic. A full store is still ready, because waiting members need their reads. */
+export function readiness(discovery: Pick<Discovery, "checkReady">): HttpHandler {
+  return () => {
+    try {
+      discovery.checkReady();
+      return new Response("OK", { headers: PLAIN });
+    } catch (error) {
+      return plainError(503, `not ready: ${clientMessageOf(error)}`);
+    }
   };
 }
 

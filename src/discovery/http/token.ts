@@ -48,7 +48,7 @@ export function createTokenRoutes(services: HttpServices, browser: BrowserPages)
     v2Error(
       "methodNotAllowed",
       `${c.req.method} is not allowed on this path; allowed: ${allow}`,
-      services.discovery.index,
+      services.discovery.baseIndex,
       {
         Allow: allow,
       },
@@ -103,7 +103,7 @@ async function read(services: HttpServices, c: HttpContext): Promise<Response> {
   const { key, cluster } = located;
   if (booleanParameter(parameters, "wait") && c.req.method === "GET") {
     if (key.node.type === "none") throw new V2Refusal("keyNotFound", fullKey(key));
-    return answerPoll(services, c, key, parameters);
+    return answerPoll(services, c, key, parameters, located.index);
   }
   if (key.node.type === "directory" && isLarge(cluster)) await pacer.turn(services.clients.addressOf(c));
   if (key.node.type === "directory" && wantsStatus(c, parameters))
@@ -131,7 +131,7 @@ function boundedReads(services: HttpServices, handler: (c: HttpContext) => Promi
     if (c.req.raw.url.includes("wait=")) return handler(c);
     if (inFlight >= READS_IN_FLIGHT_MAX) {
       services.metrics.shedReads.inc();
-      return v2Error("unavailable", "too many requests at once; try again", services.discovery.index, {
+      return v2Error("unavailable", "too many requests at once; try again", services.discovery.baseIndex, {
         "Retry-After": "1",
       });
     }
@@ -266,7 +266,7 @@ function namesOf(services: HttpServices, c: HttpContext): readonly KeyName[] {
 
 /** Tries each interpretation of the path. Prefers a live token, then a tombstone. */
 async function lookUp(services: HttpServices, c: HttpContext): Promise<KeyLookup> {
-  let missed: KeyLookup = { key: undefined, found: { type: "unknown", index: services.discovery.index } };
+  let missed: KeyLookup = { key: undefined, found: { type: "unknown", index: services.discovery.baseIndex } };
   for (const key of namesOf(services, c)) {
     const found = await services.discovery.find(key.token);
     if (found.type === "live") return { key, found };

@@ -5,10 +5,10 @@ import { utf8Decode } from "../../lib/utf8.ts";
 import type { Call } from "../../wire/grpc/service.ts";
 import type { PutRequest, PutResponse, RangeRequest, RangeResponse } from "../../wire/proto/gen/rpc.ts";
 import { Code, RPC_ERRORS, RpcError } from "../../wire/proto/rpc-error.ts";
-import type { Cluster, MemberId, Token } from "../cluster.ts";
+import type { MemberId, Token } from "../cluster.ts";
 import { refuseGone } from "../cluster-rules.ts";
 import { CONNECTION_HEADER, connectionNameOf } from "../connection-name.ts";
-import type { TokenLookup } from "../discovery-port.ts";
+import type { Registration, TokenLookup } from "../discovery-port.ts";
 import { isMintedToken } from "../domain-name.ts";
 import type { HttpServices } from "../http/services.ts";
 import { logFailure } from "../log-failure.ts";
@@ -24,6 +24,8 @@ export type V3Services = Pick<
   HttpServices,
   "discovery" | "logger" | "clients" | "limiter" | "metrics" | "polls" | "urls" | "allowCustomTokens"
 >;
+
+type PutResult = Pick<Registration, "cluster" | "created" | "index">;
 
 /** The integer syntax that Go accepts. */
 const SIZE = /^[+-]?\d+$/;
@@ -68,13 +70,13 @@ export class RegistryKv {
     if (key === undefined) throw NOT_WRITABLE;
     const value = utf8Decode(request.value);
     try {
-      const [cluster, isNew] =
+      const { cluster, created, index } =
         key.type === "size"
           ? await this.#putSize(key.token, value, call)
           : await this.#putMember(key.token, key.id, value, call);
-      const range = request.prevKv && !isNew ? tokenRangeOf(request.key, new Uint8Array()) : undefined;
+      const range = request.prevKv && !created ? tokenRangeOf(request.key, new Uint8Array()) : undefined;
       const [before] = range === undefined ? [] : pairsIn(cluster, range);
-      const header = headerAt(this.#services.discovery.index);
+      const header = headerAt(index);
       return { header, prevKv: before && keyValueOf(before) };
     } catch (error) {
       throw this.#rpcErrorOf(error, call);
@@ -89,7 +91,7 @@ export class RegistryKv {
   }
 
   /** Creates a custom token in the way that etcd's documentation describes. */
-  async #putSize(token: Token, value: string, call: Call): Promise<[Cluster, isNew: boolean]> {
+  async #putSize(token: Token, value: string, call: Call): Promise<PutResult> {
     const { discovery, limiter, clients, urls, allowCustomTokens } = this.#services;
     const size = Number(value);
     if (!SIZE.test(value) || !Number.isSafeInteger(size)) {
@@ -100,7 +102,7 @@ export class RegistryKv {
     }
     if (isMintedToken(token)) {
       const found = await discovery.find(token);
-      if (found.type === "live" && found.cluster.size === size) return [found.cluster, false];
+      if (found.type === "live" && found.cluster.size === size) return { ...found, created: false };
       throw new RpcError(
         Code.permissionDenied,
         "the size of a token that is all hex digits cannot be set, because only /new creates such tokens; choose another " +
@@ -120,16 +122,10 @@ export class RegistryKv {
         `too many new tokens from your address; try again in ${retryAfter} s`,
       );
     }
-    const { cluster, created } = await discovery.createCustom(token, size);
-    return [cluster, created];
+    return discovery.createCustom(token, size);
   }
 
-  async #putMember(
-    token: Token,
-    id: MemberId,
-    value: string,
-    call: Call,
-  ): Promise<[Cluster, isNew: boolean]> {
+  async #putMember(token: Token, id: MemberId, value: string, call: Call): Promise<PutResult> {
     const { discovery, clients, metrics } = this.#services;
     const found = isMintedToken(token) ? undefined : await discovery.find(token);
     if (found?.type === "unknown") refuseMissing(token, found);
@@ -150,7 +146,7 @@ export class RegistryKv {
       metrics.lostResponses.inc();
       discovery.responseLost(token, id, registration.member.createdIndex);
     }
-    return [registration.cluster, registration.created];
+    return registration;
   }
 }
 

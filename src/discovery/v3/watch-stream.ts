@@ -15,7 +15,7 @@ import {
 } from "../../wire/proto/gen/rpc.ts";
 import { RPC_ERRORS, type RpcError } from "../../wire/proto/rpc-error.ts";
 import type { Cluster, Token } from "../cluster.ts";
-import type { Discovery } from "../discovery-port.ts";
+import type { ClusterChange, Discovery, TokenLookup } from "../discovery-port.ts";
 import { LARGE_ANSWER_BYTES, pacer } from "../pacer.ts";
 import { TokenWaiters } from "../token-waiters.ts";
 import { headerAt, keyValueOf, type Pair, pairsIn, type TokenRange, tokenRangeOf } from "./keys.ts";
@@ -30,18 +30,22 @@ const PROGRESS_MS = 600_000;
 /** The watch ID in responses that concern the whole stream or a rejected watch. */
 const NO_ID = -1;
 
-export type Watches = TokenWaiters<Pick<OpenWatch, "token" | "changed" | "gone" | "fail">>;
+export type Watches = TokenWaiters<Pick<OpenWatch, "token" | "notify" | "reread" | "fail">>;
 
 /** Returns the set of watches that all streams share, and subscribes it to the registry's changes. */
 export function trackWatches(discovery: Pick<Discovery, "onChange">, max?: number): Watches {
   // After this error, an evicted client reconnects and resumes from its last event.
   const watches: Watches = new TokenWaiters((watch) => watch.fail(RPC_ERRORS.stopped), max);
-  discovery.onChange(({ token, before, after }) => {
-    for (const watch of watches.of(token)) {
-      if (after !== undefined) watch.changed(after);
-      else if (before !== undefined) watch.gone(before);
-    }
-  });
+  discovery.onChange(
+    (change, index) => {
+      for (const watch of watches.of(change.token)) watch.notify(change, index);
+    },
+    {
+      onReset: () => {
+        for (const watch of watches.all()) watch.reread();
+      },
+    },
+  );
   return watches;
 }
 
@@ -90,13 +94,19 @@ export class TokenWatchStream {
   }
 
   send(fields: Partial<WatchResponse>): void {
-    if (this.#stream.write(newWatchResponse({ header: headerAt(this.revision), ...fields }))) return;
+    if (
+      this.#stream.write(newWatchResponse({ header: headerAt(this.revisionOf(fields.watchId)), ...fields }))
+    )
+      return;
     this.isReading = false;
     this.#applyBackpressure();
   }
 
-  get revision(): number {
-    return this.#options.discovery.index;
+  /** A client resumes after a header's revision. Tokens may count separately, so the whole stream has the lowest one. */
+  revisionOf(watchId: number = NO_ID): number {
+    const watch = this.#watches.get(watchId);
+    const indexes = (watch === undefined ? [...this.#watches.values()] : [watch]).map(({ index }) => index);
+    return Math.max(this.#options.discovery.baseIndex, indexes.length === 0 ? 0 : Math.min(...indexes));
   }
 
   #request({ createRequest, cancelRequest, progressRequest }: WatchRequest): void {
@@ -151,7 +161,7 @@ export class TokenWatchStream {
 
   #drained(): void {
     this.isReading = true;
-    for (const watch of this.#watches.values()) this.#catchUp(watch);
+    for (const watch of this.#watches.values()) this.catchUp(watch);
     this.#applyBackpressure();
   }
 
@@ -185,11 +195,10 @@ export class TokenWatchStream {
     return false;
   }
 
-  #catchUp(watch: OpenWatch): void {
+  catchUp(watch: OpenWatch): void {
     const reread = async (): Promise<void> => {
       const found = await this.#options.discovery.find(watch.token);
-      if (this.#watches.get(watch.id) === watch)
-        watch.resume(found.type === "live" ? found.cluster : undefined);
+      if (this.#watches.get(watch.id) === watch) watch.resume(found);
     };
     reread().catch((error: unknown) => this.fail(rpcErrorOf(error, this.#options.onFailure)));
   }
@@ -216,6 +225,8 @@ class OpenWatch {
   readonly id: number;
   readonly token: Token;
   readonly wantsProgress: boolean;
+  /** The newest index of the token that this watch has seen. */
+  index: number;
   readonly #stream: TokenWatchStream;
   readonly #range: TokenRange;
   readonly #request: WatchCreateRequest;
@@ -233,11 +244,23 @@ class OpenWatch {
   ) {
     this.#stream = stream;
     this.id = id;
+    this.index = revision;
     this.#range = range;
     this.token = range.token;
     this.#request = request;
     this.wantsProgress = request.progressNotify;
     this.#next = request.startRevision > 0 ? request.startRevision : revision + 1;
+  }
+
+  notify({ before, after }: ClusterChange, index: number): void {
+    if (index < this.index) return;
+    this.index = index;
+    if (after !== undefined) this.changed(after);
+    else if (before !== undefined) this.gone(before);
+  }
+
+  reread(): void {
+    this.#stream.catchUp(this);
   }
 
   /** Sends the events that the client has not received yet. */
@@ -260,7 +283,7 @@ class OpenWatch {
       this.#deleted ??= before;
       return;
     }
-    const modRevision = this.#stream.revision;
+    const modRevision = this.#stream.revisionOf(this.id);
     const { filters, prevKv } = this.#request;
     if (modRevision < this.#next || filters.includes(FilterType.nodelete)) return;
     this.#next = modRevision + 1;
@@ -271,15 +294,16 @@ class OpenWatch {
     if (events.length > 0) this.#stream.send({ watchId: this.id, events });
   }
 
-  /** Sends the events that were held back, up to the current `cluster`. */
-  resume(cluster: Cluster | undefined): void {
+  /** Sends the events that were held back, up to the current state. */
+  resume(found: TokenLookup): void {
+    this.index = found.index;
     const deleted = this.#deleted;
     this.#deleted = undefined;
     if (deleted !== undefined) {
       this.changed(deleted);
       this.gone(deleted);
     }
-    if (cluster !== undefined) this.changed(cluster);
+    if (found.type === "live") this.changed(found.cluster);
   }
 
   fail(error: RpcError): void {

@@ -39,17 +39,10 @@ export class EtcdKeyspace implements Keyspace {
     const method = [...success, ...failure].every(({ type }) => type === "range")
       ? READ_ONLY_TXN
       : rpc.KV.Txn;
-    const request = {
-      compare: compare.map(compareOf),
-      success: success.map(requestOp),
-      failure: failure.map(requestOp),
-    };
-    const { header, succeeded, responses } = await this.#client.call(method, request, { timeoutMs });
-    const revision = header?.revision ?? 0;
-    const ranges = responses.flatMap(({ responseRange }) =>
-      responseRange ? [rangeResult(responseRange, revision)] : [],
-    );
-    return { revision, succeeded, ranges };
+    const response = await this.#client.call(method, txnRequest({ compare, success, failure }), {
+      timeoutMs,
+    });
+    return txnResult(response, response.header?.revision ?? 0);
   }
 
   async *watch(
@@ -57,14 +50,16 @@ export class EtcdKeyspace implements Keyspace {
     startRevision: number,
     signal: AbortSignal,
   ): AsyncGenerator<readonly KeyEvent[], void, void> {
-    const createRequest = rpc.newWatchCreateRequest({ ...encodeSpan(span), startRevision });
+    const createRequest = rpc.newWatchCreateRequest({ ...encodeSpan(span), startRevision, prevKv: true });
     const responses = this.#client.stream(rpc.Watch.Watch, rpc.newWatchRequest({ createRequest }), signal);
     for await (const { canceled, cancelReason, compactRevision, events } of responses) {
       if (compactRevision > 0) throw new EtcdError("rejected", RPC_ERRORS.compacted);
       if (canceled) throw new EtcdError("rejected", { code: Code.canceled, message: cancelReason });
-      yield events.map(({ type, kv }) => ({
+      yield events.map(({ type, kv, prevKv }) => ({
         type: type === EventType.delete ? "delete" : "put",
         ...pairOf(kv),
+        isCreation: decoded(kv)?.version === 1,
+        previous: prevKv && pairOf(prevKv),
       }));
     }
     if (!signal.aborted) throw unavailable("the member ended the watch");
@@ -113,7 +108,25 @@ function compareOf(condition: Condition): rpc.Compare {
   });
 }
 
+function txnRequest({ compare, success, failure = [] }: Txn): rpc.TxnRequest {
+  return {
+    compare: compare.map(compareOf),
+    success: success.map(requestOp),
+    failure: failure.map(requestOp),
+  };
+}
+
+function txnResult({ succeeded, responses }: rpc.TxnResponse, revision: number): TxnResult {
+  const [ranges, nested]: [RangeResult[], TxnResult[]] = [[], []];
+  for (const { responseRange, responseTxn } of responses) {
+    if (responseRange !== undefined) ranges.push(rangeResult(responseRange, revision));
+    if (responseTxn !== undefined) nested.push(txnResult(responseTxn, revision));
+  }
+  return { revision, succeeded, ranges, nested };
+}
+
 function requestOp(operation: Operation): rpc.RequestOp {
+  if (operation.type === "txn") return rpc.newRequestOp({ requestTxn: txnRequest(operation) });
   if (operation.type === "range") return rpc.newRequestOp({ requestRange: rangeRequest(operation) });
   if (operation.type === "delete")
     return rpc.newRequestOp({ requestDeleteRange: rpc.newDeleteRangeRequest(encodeSpan(operation)) });

@@ -40,7 +40,8 @@ export interface Condition extends KeySpan {
 export type Operation =
   | { readonly type: "put"; readonly key: string; readonly value: string; readonly lease?: bigint }
   | ({ readonly type: "delete" } & KeySpan)
-  | ({ readonly type: "range" } & RangeQuery);
+  | ({ readonly type: "range" } & RangeQuery)
+  | ({ readonly type: "txn" } & Txn);
 
 /** By default, etcd accepts 128 items in each list, and 1.5 MiB in total. */
 export interface Txn {
@@ -54,10 +55,15 @@ export interface TxnResult {
   readonly succeeded: boolean;
   /** One result for each `range` operation of the branch that ran. */
   readonly ranges: readonly RangeResult[];
+  /** One result for each `txn` operation of the branch that ran. */
+  readonly nested: readonly TxnResult[];
 }
 
 export interface KeyEvent extends Pair {
   readonly type: "put" | "delete";
+  readonly isCreation: boolean;
+  /** Undefined for a new key, and if the previous revision has been compacted. */
+  readonly previous: Pair | undefined;
 }
 
 /** Every method throws EtcdError. `timeoutMs` covers failover and retries. */

@@ -1,6 +1,6 @@
 /** A registry in memory that applies changes in the order the real one does: index, state, listeners. */
 import type { Cluster, Member, MemberId, Token } from "../../../src/discovery/cluster.ts";
-import type { ClusterChange } from "../../../src/discovery/discovery-port.ts";
+import type { ChangeListener, ClusterChange } from "../../../src/discovery/discovery-port.ts";
 import type { ClusterSource } from "../../../src/discovery/dns/responder.ts";
 import { labelOfToken } from "../../../src/discovery/domain-name.ts";
 
@@ -13,7 +13,7 @@ export interface Created {
 export class FakeDiscovery implements ClusterSource {
   index: number = 1;
   readonly clusters: Map<string, Cluster> = new Map();
-  readonly #listeners = new Set<(change: ClusterChange) => void>();
+  readonly #listeners = new Set<ChangeListener>();
   /** Reads so far, by what was asked. */
   readonly reads: string[] = [];
   /** When set, reads wait for it after they have read, so that a change can overtake them. */
@@ -95,7 +95,7 @@ export class FakeDiscovery implements ClusterSource {
     for (const cluster of this.clusters.values()) yield await Promise.resolve(cluster);
   }
 
-  onChange(listener: (change: ClusterChange) => void): () => void {
+  onChange(listener: ChangeListener): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
   }
@@ -118,7 +118,7 @@ export class FakeDiscovery implements ClusterSource {
   }
 
   #tell(change: ClusterChange): void {
-    for (const listener of this.#listeners) listener(change);
+    for (const listener of this.#listeners) listener(change, this.index);
   }
 
   async #read<T>(what: string, look: () => T): Promise<T> {

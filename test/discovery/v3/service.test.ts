@@ -423,8 +423,8 @@ describe("a watch", () => {
     const watch = (name: string): Parameters<Watches["add"]>[0] => {
       const self: Parameters<Watches["add"]>[0] = {
         token: name as Token,
-        changed() {},
-        gone() {},
+        notify() {},
+        reread() {},
         fail({ message }) {
           ended.push(`${name} ${message}`);
           watches.delete(self);

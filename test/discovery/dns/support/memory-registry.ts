@@ -1,7 +1,8 @@
 /** A registry in memory for the DNS servers' tests: what `Discovery` promises them, without rules or disk. */
 import type { Cluster, Member, MemberId, Token } from "../../../../src/discovery/cluster.ts";
-import type { ClusterChange } from "../../../../src/discovery/discovery-port.ts";
+import type { ChangeListener } from "../../../../src/discovery/discovery-port.ts";
 import type { ClusterSource } from "../../../../src/discovery/dns/responder.ts";
+import { snapshotOf } from "../../../../src/discovery/snapshot.ts";
 
 export class MemoryRegistry implements ClusterSource {
   index = 1;
@@ -10,7 +11,7 @@ export class MemoryRegistry implements ClusterSource {
   /** Set to make every question to the registry fail. */
   broken: Error | undefined;
   readonly #clusters = new Map<Token, Cluster>();
-  readonly #listeners = new Set<(change: ClusterChange) => void>();
+  readonly #listeners = new Set<ChangeListener>();
 
   create(token: string, size: number, domain?: string): Cluster {
     this.index++;
@@ -55,7 +56,8 @@ export class MemoryRegistry implements ClusterSource {
     const before = this.#clusters.get(token as Token);
     this.index++;
     this.#clusters.delete(token as Token);
-    for (const listener of this.#listeners) listener({ token: token as Token, before, after: undefined });
+    for (const listener of this.#listeners)
+      listener({ token: token as Token, before, after: undefined }, this.index);
   }
 
   /** A complete cluster at 10.0.1.10, .11 … named infra0, infra1 …, as etcd's documents have it. */
@@ -81,8 +83,12 @@ export class MemoryRegistry implements ClusterSource {
     return this.#answer(() => [...this.#clusters.values()].some(isBelow));
   }
 
+  all(): AsyncIterable<Cluster> {
+    return snapshotOf(this);
+  }
+
   /** Reads one cluster at a time, so that whatever changes between two of them is seen. */
-  async *all(): AsyncIterable<Cluster> {
+  async *walk(): AsyncIterable<Cluster> {
     let passed = 0;
     for (;;) {
       const ahead = (): Cluster | undefined =>
@@ -99,7 +105,7 @@ export class MemoryRegistry implements ClusterSource {
     }
   }
 
-  onChange(listener: (change: ClusterChange) => void): () => void {
+  onChange(listener: ChangeListener): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
   }
@@ -114,7 +120,7 @@ export class MemoryRegistry implements ClusterSource {
 
   #change(before: Cluster | undefined, after: Cluster): Cluster {
     this.#clusters.set(after.token, after);
-    for (const listener of this.#listeners) listener({ token: after.token, before, after });
+    for (const listener of this.#listeners) listener({ token: after.token, before, after }, this.index);
     return after;
   }
 }

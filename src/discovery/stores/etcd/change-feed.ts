@@ -1,0 +1,104 @@
+/** A front end's one watch. It delivers every change once and in order, including the front end's own. */
+import { logBug } from "../../../lib/log-bug.ts";
+import { EtcdError } from "../../../wire/etcd/etcd-error.ts";
+import type { KeyEvent } from "../../../wire/etcd/keyspace.ts";
+import type { StoreLink } from "./store-link.ts";
+import { backOff } from "./timers.ts";
+
+/** A watch that is behind and has delivered nothing for this many probes is replaced. */
+const SILENT_PROBES_MAX = 2;
+/** The longest that a response waits for the watch to deliver its own change. */
+const CATCH_UP_MS = 500;
+
+export class ChangeFeed {
+  readonly #link: StoreLink;
+  readonly #deliver: (events: readonly KeyEvent[]) => void;
+  readonly #waiting = new Map<() => void, number>();
+  #watch: AbortController | undefined;
+  /** All changes up to this revision have been delivered. */
+  #revision = 0;
+  #silentProbes = 0;
+
+  constructor(link: StoreLink, deliver: (events: readonly KeyEvent[]) => void) {
+    this.#link = link;
+    this.#deliver = deliver;
+  }
+
+  /** False before `start`, after `stop`, and after a compaction has removed undelivered changes. */
+  get isRunning(): boolean {
+    return this.#watch !== undefined;
+  }
+
+  /** Whether even a replaced watch delivers nothing. */
+  get isStalled(): boolean {
+    return this.#silentProbes > 2 * SILENT_PROBES_MAX;
+  }
+
+  /** Delivers the changes after `revision`. */
+  start(revision: number): void {
+    this.stop();
+    this.#revision = revision;
+    this.#watch = new AbortController();
+    void this.#follow(this.#watch.signal);
+  }
+
+  stop(): void {
+    this.#watch?.abort();
+    this.#watch = undefined;
+  }
+
+  /** Detects a watch that has died silently. @param updated The revision of the last change, from a linearizable read. */
+  check(updated: number): void {
+    if (updated <= this.#revision) this.#silentProbes = 0;
+    else if (++this.#silentProbes % SILENT_PROBES_MAX === 0) this.start(this.#revision);
+  }
+
+  /** Resolves when `revision` has been delivered, or after CATCH_UP_MS. */
+  reached(revision: number): Promise<void> {
+    if (revision <= this.#revision) return Promise.resolve();
+    return new Promise((resolve) => {
+      const end = (): void => {
+        cancel();
+        this.#waiting.delete(end);
+        resolve();
+      };
+      const cancel = this.#link.timers.after(CATCH_UP_MS, end);
+      this.#waiting.set(end, revision);
+    });
+  }
+
+  async #follow(signal: AbortSignal): Promise<void> {
+    const { keyspace, layout, timers, logger } = this.#link;
+    const arrived: (readonly KeyEvent[])[] = [];
+    while (!signal.aborted) {
+      try {
+        // The watch repeats the last revision. If it began at a compacted revision, etcd would omit that one's deletions.
+        for await (const events of keyspace.watch(layout.watched, this.#revision, signal)) {
+          if (arrived.push(events) === 1) void this.#deliverLater(arrived, signal);
+        }
+      } catch (error) {
+        if (signal.aborted) return;
+        if (!(error instanceof EtcdError)) logBug(logger, "watch of the registry", error);
+        if (!(error instanceof EtcdError) || error.is("compacted")) return this.stop();
+        await backOff(timers);
+      }
+    }
+  }
+
+  /** A request that has just read a token subscribes to its changes in a promise callback, which must run first. */
+  async #deliverLater(arrived: (readonly KeyEvent[])[], signal: AbortSignal): Promise<void> {
+    await this.#link.timers.nextTurn();
+    for (const events of arrived.splice(0))
+      if (!signal.aborted) this.#advance(events.filter(({ modRevision }) => modRevision > this.#revision));
+  }
+
+  #advance(events: readonly KeyEvent[]): void {
+    const last = events.at(-1);
+    if (last === undefined) return;
+    this.#revision = last.modRevision;
+    this.#silentProbes = 0;
+    this.#link.saw(last.modRevision);
+    this.#deliver(events);
+    for (const [end, revision] of this.#waiting) if (revision <= this.#revision) end();
+  }
+}

@@ -1,0 +1,58 @@
+/** The times that the front ends announce. Deletion cannot be undone, so housekeeping follows the slowest clock. */
+import { parseJsonObject } from "../../../lib/json-object.ts";
+import type { StoreLink } from "./store-link.ts";
+
+/** Front ends announce their time every 30 s. One that is silent for this long no longer counts. */
+const SILENCE_MS_MAX = 100_000;
+/** Smaller differences are ignored. */
+const TOLERANCE_MS = 60_000;
+
+export class PeerClocks {
+  readonly #id: string;
+  readonly #link: StoreLink;
+  readonly #peers = new Map<string, { readonly time: number; readonly heardAt: number }>();
+  #hasWarned = false;
+
+  constructor(id: string, link: StoreLink) {
+    this.#id = id;
+    this.#link = link;
+  }
+
+  /** Returns the last time that any front end announced. */
+  async last(): Promise<number | undefined> {
+    return parseAnnouncement((await this.#link.get(this.#link.layout.wallClock))?.value ?? "")?.time;
+  }
+
+  async announce(time: number): Promise<void> {
+    const aheadMs = Math.round(time - this.slowest(time));
+    if (aheadMs > 0 && !this.#hasWarned)
+      this.#link.logger.warn(
+        "this clock is ahead of another front end's; synchronise the clocks of all front ends",
+        { "difference-ms": aheadMs },
+      );
+    this.#hasWarned = aheadMs > 0;
+    await this.#link.put(this.#link.layout.wallClock, JSON.stringify({ id: this.#id, time }));
+  }
+
+  heard(value: string): void {
+    const peer = parseAnnouncement(value);
+    if (peer !== undefined && peer.id !== this.#id)
+      this.#peers.set(peer.id, { time: peer.time, heardAt: this.#link.timers.now() });
+  }
+
+  /** @param own This front end's time, in milliseconds since 1970. */
+  slowest(own: number): number {
+    let slowest = own;
+    for (const [id, { time, heardAt }] of this.#peers) {
+      const ageMs = this.#link.timers.now() - heardAt;
+      if (ageMs > SILENCE_MS_MAX) this.#peers.delete(id);
+      else slowest = Math.min(slowest, time + ageMs);
+    }
+    return own - slowest > TOLERANCE_MS ? slowest : own;
+  }
+}
+
+function parseAnnouncement(value: string): { readonly id: string; readonly time: number } | undefined {
+  const { id, time } = parseJsonObject(value) ?? {};
+  return typeof id === "string" && Number.isSafeInteger(time) ? { id, time: Number(time) } : undefined;
+}

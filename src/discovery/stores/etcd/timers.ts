@@ -1,0 +1,27 @@
+/** The only source of time in this folder, so that a simulation can choose every interleaving. */
+import { setImmediate as nextTurn } from "node:timers/promises";
+
+export interface Timers {
+  /** Milliseconds on a clock that never jumps. */
+  now(): number;
+  /** @returns a function that cancels the call. */
+  after(ms: number, run: () => void): () => void;
+  /** Resolves after the current turn of the event loop, including its promise callbacks. */
+  nextTurn(): Promise<void>;
+}
+
+export const SYSTEM_TIMERS: Timers = {
+  now: () => performance.now(),
+  after(ms, run) {
+    const timer = setTimeout(run, ms);
+    return () => clearTimeout(timer);
+  },
+  nextTurn: () => nextTurn(),
+};
+
+/** Waits before a failed call is repeated. */
+export function backOff(timers: Timers): Promise<void> {
+  return new Promise((resolve) => void timers.after(RETRY_MS, resolve));
+}
+
+export const RETRY_MS = 100;
