@@ -11,7 +11,7 @@ const HEAD_BYTES_MAX = 8192;
 
 interface Wire {
   readonly to: string;
-  /** Undefined if the caller has not identified itself. */
+  /** The member ID of the caller. Undefined if it has not identified itself. */
   from: string | undefined;
   readonly sockets: readonly [Socket, Socket];
 }
@@ -81,8 +81,7 @@ export class PeerLinks {
       from.on("data", (bytes) => {
         if (from === caller && wire.from === undefined && head.length < HEAD_BYTES_MAX) {
           head += bytes.toString("latin1");
-          const id = /^x-server-from: *([0-9a-f]+)\r$/im.exec(head)?.[1];
-          wire.from = id === undefined ? undefined : this.#names.get(id);
+          wire.from = /^x-server-from: *([0-9a-f]+)\r$/im.exec(head)?.[1];
           this.#enforce(wire);
         }
         if (!onto.destroyed && !onto.write(bytes)) {
@@ -96,7 +95,7 @@ export class PeerLinks {
   }
 
   #cutOf({ from, to }: Wire): CutKind | undefined {
-    return from === undefined ? undefined : this.#cuts.get(`${from} ${to}`);
+    return from === undefined ? undefined : this.#cuts.get(`${this.#names.get(from)} ${to}`);
   }
 
   #enforce(wire: Wire): void {
