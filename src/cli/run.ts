@@ -29,6 +29,10 @@ export const COMMANDS: CommandLoaders = {
     summary: "back up the discovery service's registry",
     load: async () => (await import("./backup.ts")).backup,
   },
+  registry: {
+    summary: "move the registry between SQLite and etcd, or restore a backup",
+    load: async () => (await import("./registry.ts")).registry,
+  },
   node: {
     summary: "run an etcd-compatible cluster member or proxy",
     load: async () => (await import("./node.ts")).node,

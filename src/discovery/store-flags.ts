@@ -135,7 +135,7 @@ function parseSrvDomain(given: string): string {
 }
 
 /** The final slash keeps `/quorate` apart from `/quorate-test`. */
-function parsePrefix(given: string): string {
+export function parsePrefix(given: string): string {
   if (!/^[!-~]{1,200}$/.test(given) || given === "/")
     throw new Error("expected a prefix such as /quorate/, of at most 200 ASCII characters without spaces");
   return given.endsWith("/") ? given : `${given}/`;

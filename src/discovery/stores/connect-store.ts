@@ -12,6 +12,9 @@ import { openClientTls } from "../../wire/pki/client-tls.ts";
 import { StoreError } from "../store.ts";
 import { type EtcdStoreOptions, storeLocation } from "../store-flags.ts";
 
+/** `serve` also accepts a cluster that is down, so that machines can start in any order. */
+export type StoreUse = "read" | "write" | "serve";
+
 type Permission = "read" | "readwrite";
 
 const ATTEMPT_MS = 2000;
@@ -31,20 +34,24 @@ const TLS_ADVICE: readonly (readonly [RegExp, string])[] = [
 export async function connectStore(
   options: EtcdStoreOptions,
   logger: Logger,
-  permission: Permission = "readwrite",
+  use: StoreUse = "serve",
 ): Promise<Keyspace> {
   const keyspace = new EtcdKeyspace(createClient(options, logger));
+  const permission = use === "read" ? "read" : "readwrite";
   const deadline = performance.now() + CONNECT_MS;
   for (let attempt = 1; ; attempt++) {
     try {
       await checkPermission(keyspace, options.prefix, permission);
       return keyspace;
     } catch (error) {
-      if (!(error instanceof EtcdError) || isPermanent(error) || performance.now() > deadline) {
+      const isLate = performance.now() > deadline;
+      if (!(error instanceof EtcdError) || isPermanent(error) || (isLate && use !== "serve")) {
         keyspace.close();
         throw error instanceof EtcdError ? explain(error, options, permission) : error;
       }
-      if (attempt === 1) logger.warn("waiting for the store", { error: error.message });
+      if (attempt === 1)
+        logger.warn("waiting for the store", { error: explain(error, options, permission).message });
+      if (isLate) return keyspace;
       await sleep(RETRY_MS);
     }
   }

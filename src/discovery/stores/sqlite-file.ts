@@ -139,8 +139,8 @@ export function checkIntegrity(
     .prepare<[], { kept: number | null; seen: number | null }>(
       `SELECT (SELECT last_index FROM registry) AS kept, max(
          coalesce((SELECT max(created_index) FROM clusters), 0),
-         coalesce((SELECT max(created_index) FROM members), 0),
-         coalesce((SELECT max(removed_index) FROM removed_members), 0)) AS seen`,
+         coalesce((SELECT created_index FROM members ORDER BY rowid DESC LIMIT 1), 0),
+         coalesce((SELECT removed_index FROM removed_members ORDER BY rowid DESC LIMIT 1), 0)) AS seen`,
     )
     .get();
   const [kept, seen] = [highest?.kept ?? 0, highest?.seen ?? 0];

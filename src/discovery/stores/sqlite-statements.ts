@@ -38,9 +38,9 @@ export interface Statements {
     ]
   >;
   readonly updateMember: Database.Statement<
-    [string, string, string | null, string, number, string | null, number]
+    [string, string, string | null, string, number, string | null, number, number]
   >;
-  readonly deleteMember: Database.Statement<[number]>;
+  readonly deleteMember: Database.Statement<[number, number]>;
   readonly removed: Database.Statement<[number], RemovedRow>;
   readonly insertRemoved: Database.Statement<[number, number, string, number]>;
   readonly setTombstone: Database.Statement<[string, number, number, number]>;
@@ -73,9 +73,9 @@ export function prepareStatements(db: Database.Database): Statements {
     members: db.prepare("SELECT * FROM members WHERE cluster = ? ORDER BY created_index"),
     insertMember: db.prepare("INSERT INTO members VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)"),
     updateMember: db.prepare(
-      "UPDATE members SET member_id = ?, protocol = ?, discovery_url = ?, client = ?, answered = ?, connection = ? WHERE created_index = ?",
+      "UPDATE members SET member_id = ?, protocol = ?, discovery_url = ?, client = ?, answered = ?, connection = ? WHERE cluster = ? AND created_index = ?",
     ),
-    deleteMember: db.prepare("DELETE FROM members WHERE created_index = ?"),
+    deleteMember: db.prepare("DELETE FROM members WHERE cluster = ? AND created_index = ?"),
     removed: db.prepare("SELECT * FROM removed_members WHERE cluster = ? ORDER BY removed_index"),
     insertRemoved: db.prepare("INSERT INTO removed_members VALUES (?, ?, ?, ?)"),
     setTombstone: db.prepare(

@@ -169,6 +169,22 @@ export class SqliteStore implements Store {
     return settle(this.#path, () => this.#loadPage(this.#sql.page.all(afterCreatedIndex, limit)));
   }
 
+  /** Yields every cluster and tombstone. The store cannot be written until the iteration ends. */
+  *states(): Generator<Cluster | Tombstone> {
+    for (const row of this.#db
+      .prepare<[], ClusterRow>("SELECT * FROM clusters ORDER BY created_index")
+      .iterate()) {
+      // A custom token that was created again still has the tombstone of its earlier life.
+      if (this.#tokens.find(row.token) === row.created_index)
+        yield toTombstone(row) ?? this.#loadCluster(row);
+    }
+  }
+
+  /** An upper bound on the number of `states`. */
+  rowCount(): number {
+    return Number(this.#db.prepare("SELECT count(*) FROM clusters").pluck().get());
+  }
+
   checkWritable(): Promise<void> {
     return settle(this.#path, () => this.probe());
   }
@@ -263,7 +279,7 @@ export class SqliteStore implements Store {
     const kept = new Set(after.map((member) => member.createdIndex));
     const old = new Map(before.map((member) => [member.createdIndex, member]));
     for (const member of before)
-      if (!kept.has(member.createdIndex)) sql.deleteMember.run(member.createdIndex);
+      if (!kept.has(member.createdIndex)) sql.deleteMember.run(cluster, member.createdIndex);
     for (const member of after) {
       const previous = old.get(member.createdIndex);
       if (previous === member) continue;
@@ -275,6 +291,7 @@ export class SqliteStore implements Store {
           member.from,
           member.answered ? 1 : 0,
           member.connection ?? null,
+          cluster,
           member.createdIndex,
         );
         continue;

@@ -37,6 +37,11 @@ export class Layout {
     this.watched = { key: this.tokens.key, end: prefixSpan(this.wallClock).end };
   }
 
+  /** The spans of all tokens and their pointers. */
+  get folders(): readonly KeySpan[] {
+    return ["domains", "expire", "forget", "tokens"].map((name) => prefixSpan(`${this.prefix}${name}/`));
+  }
+
   token(token: Token): string {
     return this.tokens.key + token;
   }

@@ -12,10 +12,16 @@ export interface Meta {
   readonly serialBase: number;
 }
 
-/** @throws StoreError registry_newer, registry_foreign. */
+/** @throws StoreError registry_newer, registry_foreign, registry_unfinished. */
 export function parseMeta(pair: Pair | undefined): Meta {
   if (pair === undefined) return { format: FORMAT, indexFloor: BASE_INDEX, serialBase: 1 };
   const { format, indexFloor, serialBase, ...unknown } = parseJsonObject(pair.value) ?? {};
+  if ("unfinishedCopy" in unknown)
+    throw new StoreError(
+      "registry_unfinished",
+      pair.key,
+      "a copy to this prefix has not finished; wait for `quorate registry copy`, or repeat it",
+    );
   if (typeof format === "number" && format > FORMAT)
     throw new StoreError(
       "registry_newer",

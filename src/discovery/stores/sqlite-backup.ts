@@ -1,14 +1,13 @@
 /** Backs up the registry to a single file. A running service takes part through backup-socket.ts. */
 import { constants, existsSync, statSync } from "node:fs";
-import { copyFile, open, rename, rm } from "node:fs/promises";
+import { copyFile } from "node:fs/promises";
 import { connect, type Socket } from "node:net";
-import { dirname } from "node:path";
 import { createInterface } from "node:readline";
 import Database from "better-sqlite3";
 import { EnvironmentError, RefusedError, UsageError } from "../../lib/errors.ts";
-import { syncDirectory } from "../../lib/sync-directory.ts";
 import { backupSocketOf } from "./backup-socket.ts";
 import { refuseForeign } from "./migrations.ts";
+import { PartialFile } from "./partial-file.ts";
 import { toEnvironmentError } from "./sqlite-errors.ts";
 import { checkIntegrity } from "./sqlite-file.ts";
 
@@ -16,9 +15,9 @@ import { checkIntegrity } from "./sqlite-file.ts";
  * Added to the index of a backup, because the service keeps assigning indexes afterwards. DNS secondaries would ignore
  * a restored registry whose serial went backwards. They accept a jump of less than 2^31 (RFC 1982 §3.2).
  */
-const INDEX_JUMP = 1_000_000_000;
+export const INDEX_JUMP = 1_000_000_000;
 
-export interface RegistryCopy {
+export interface BackupCounts {
   readonly clusters: number;
   readonly members: number;
 }
@@ -27,7 +26,11 @@ export interface RegistryCopy {
  * Atomically replaces `target` with a copy of the registry.
  * @throws EnvironmentError, RefusedError registry_missing, or UsageError if `target` is the registry itself.
  */
-export async function copyRegistry(registry: string, target: string): Promise<RegistryCopy> {
+export async function backUpSqlite(
+  registry: string,
+  target: string,
+  indexJump: number = INDEX_JUMP,
+): Promise<BackupCounts> {
   if (!existsSync(registry))
     throw new RefusedError(
       "registry_missing",
@@ -36,21 +39,14 @@ export async function copyRegistry(registry: string, target: string): Promise<Re
   // A running service would keep writing to the replaced, unlinked file.
   if (existsSync(target) && isSameFile(registry, target))
     throw new UsageError(`${target} is the registry itself; choose another file for the backup`);
-  const part = `${target}.part`;
-  // Also remove SQLite's side files. The journal of a killed backup would be rolled back into this copy.
-  const clear = (): Promise<unknown> =>
-    Promise.all(["", "-journal", "-wal", "-shm"].map((end) => rm(part + end, { force: true })));
+  let part: PartialFile | undefined;
   try {
-    await clear();
-    // This fails early if the target is not writable, and restricts the file to its owner.
-    await (await open(part, "w", 0o600)).close();
+    part = new PartialFile(target);
     const service = await tryConnect(backupSocketOf(registry));
-    if (service === undefined) await copyOffline(registry, part);
-    else await copyOnline(service, registry, part);
-    const copy = finish(part);
-    await sync(part);
-    await rename(part, target);
-    await syncDirectory(dirname(target));
+    if (service === undefined) await copyOffline(registry, part.path);
+    else await copyOnline(service, registry, part.path);
+    const copy = finishBackup(part.path, indexJump);
+    part.publish();
     return copy;
   } catch (error) {
     if (error instanceof Error && "syscall" in error)
@@ -59,8 +55,13 @@ export async function copyRegistry(registry: string, target: string): Promise<Re
       });
     throw error;
   } finally {
-    await clear().catch(() => {});
+    part?.discard();
   }
+}
+
+/** Whether a running service uses the registry. */
+export async function isServed(registry: string): Promise<boolean> {
+  return (await tryConnect(backupSocketOf(registry)))?.destroy() !== undefined;
 }
 
 function isSameFile(one: string, other: string): boolean {
@@ -117,32 +118,23 @@ async function copyOffline(registry: string, part: string): Promise<void> {
 }
 
 /** Makes the copy self-contained, checks its integrity and advances its index. */
-function finish(part: string): RegistryCopy {
+export function finishBackup(part: string, indexJump: number): BackupCounts {
   try {
     const db = new Database(part, { fileMustExist: true });
     try {
       refuseForeign(db, part);
       db.pragma("journal_mode = DELETE");
       checkIntegrity(db, part, Number.POSITIVE_INFINITY);
-      db.prepare("UPDATE registry SET last_index = last_index + ?").run(INDEX_JUMP);
+      db.prepare("UPDATE registry SET last_index = last_index + ?").run(indexJump);
       return db
-        .prepare<[], RegistryCopy>(
+        .prepare<[], BackupCounts>(
           "SELECT (SELECT count(*) FROM clusters WHERE gone_at IS NULL) AS clusters, (SELECT count(*) FROM members) AS members",
         )
-        .get() as RegistryCopy;
+        .get() as BackupCounts;
     } finally {
       db.close();
     }
   } catch (error) {
     throw toEnvironmentError(error, part);
-  }
-}
-
-async function sync(path: string): Promise<void> {
-  const file = await open(path, "r+");
-  try {
-    await file.sync();
-  } finally {
-    await file.close();
   }
 }

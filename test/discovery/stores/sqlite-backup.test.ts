@@ -6,8 +6,8 @@ import { join } from "node:path";
 import Database from "better-sqlite3";
 import { expect, onTestFinished, test } from "vitest";
 import { backupSocketOf, openBackupSocket } from "../../../src/discovery/stores/backup-socket.ts";
-import { copyRegistry } from "../../../src/discovery/stores/registry-copy.ts";
 import { openSqliteStore, type SqliteStore } from "../../../src/discovery/stores/sqlite.ts";
+import { backUpSqlite } from "../../../src/discovery/stores/sqlite-backup.ts";
 import { createLogger, silentLogger } from "../../../src/lib/logger.ts";
 import { newCluster } from "../make.ts";
 import { temporaryFolder } from "./temporary-folder.ts";
@@ -46,10 +46,10 @@ test("a service that runs is copied through its backup socket, and goes on", asy
   const { registry, target, store } = await openPlace();
   const listener = await openBackupSocket(store, registry, silentLogger);
   onTestFinished(() => listener.close());
-  expect(await copyRegistry(registry, target)).toEqual({ clusters: 1, members: 0 });
+  expect(await backUpSqlite(registry, target)).toEqual({ clusters: 1, members: 0 });
   await store.checkWritable();
   // The new copy replaces the older one.
-  expect(await copyRegistry(registry, target)).toEqual({ clusters: 1, members: 0 });
+  expect(await backUpSqlite(registry, target)).toEqual({ clusters: 1, members: 0 });
   expect(statSync(target).mode & 0o777).toBe(0o600);
   // A plain file, that any program for SQLite can read beside others.
   const copy = new Database(target, { readonly: true });
@@ -77,7 +77,7 @@ test("what an earlier copy left, that was killed as it changed its file, is not 
 
   const listener = await openBackupSocket(store, registry, silentLogger);
   onTestFinished(() => listener.close());
-  expect(await copyRegistry(registry, target)).toEqual({ clusters: 1, members: 0 });
+  expect(await backUpSqlite(registry, target)).toEqual({ clusters: 1, members: 0 });
   expect(readdirSync(join(registry, "..")).filter((name) => name.includes("part"))).toEqual([]);
 });
 
@@ -86,7 +86,7 @@ test("the registry is not replaced by its copy", async () => {
   const listener = await openBackupSocket(store, registry, silentLogger);
   onTestFinished(() => listener.close());
   const { ino } = statSync(registry);
-  const copied = copyRegistry(registry, registry);
+  const copied = backUpSqlite(registry, registry);
   await expect(copied).rejects.toThrow(
     `${registry} is the registry itself; choose another file for the backup`,
   );
@@ -97,7 +97,7 @@ test("what begins with a copy gives no index that was given since it was made", 
   const { registry, target, store } = await openPlace();
   const copiedAt = await store.lastIndex();
   await store.close();
-  await copyRegistry(registry, target);
+  await backUpSqlite(registry, target);
   const restored = await openSqliteStore(target);
   onTestFinished(() => restored.close());
   const leap = (await restored.lastIndex()) - copiedAt;
@@ -109,7 +109,7 @@ test("what begins with a copy gives no index that was given since it was made", 
 test("so is the registry of one that does not run", async () => {
   const { registry, target, store } = await openPlace();
   await store.close();
-  expect(await copyRegistry(registry, target)).toEqual({ clusters: 1, members: 0 });
+  expect(await backUpSqlite(registry, target)).toEqual({ clusters: 1, members: 0 });
   expect(readdirSync(join(registry, ".."))).toEqual(["copy.db", "registry.db"]);
 });
 
@@ -129,7 +129,7 @@ test.each([
   onTestFinished(() => {
     listener.close();
   });
-  await expect(copyRegistry(registry, target)).rejects.toThrow(
+  await expect(backUpSqlite(registry, target)).rejects.toThrow(
     `registry ${registry}: no backup was made: ${reason}`,
   );
   expect(readFileSync(target, "utf8")).toBe("the last one");
@@ -152,8 +152,8 @@ test("the backup socket admits one at a time", async () => {
   );
   onTestFinished(() => listener.close());
   const results = await Promise.allSettled([
-    copyRegistry(registry, target),
-    copyRegistry(registry, `${target}2`),
+    backUpSqlite(registry, target),
+    backUpSqlite(registry, `${target}2`),
   ]);
   expect(results.map(({ status }) => status).toSorted()).toEqual(["fulfilled", "rejected"]);
   expect(held).toBe(1);
@@ -162,12 +162,12 @@ test("the backup socket admits one at a time", async () => {
 test("a failed copy is reported", async () => {
   const { registry, target, store } = await openPlace();
   await store.close();
-  await expect(copyRegistry(`${registry}x`, target)).rejects.toThrow(
+  await expect(backUpSqlite(`${registry}x`, target)).rejects.toThrow(
     `there is no registry ${registry}x; set --data-dir to the service's data directory`,
   );
   for (const nowhere of [`${registry}/x`, `${registry}.d/x`]) {
     const error = `cannot copy ${registry} to ${nowhere}: E`;
-    await expect(copyRegistry(registry, nowhere)).rejects.toThrow(error);
+    await expect(backUpSqlite(registry, nowhere)).rejects.toThrow(error);
   }
 });
 

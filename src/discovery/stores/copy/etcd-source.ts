@@ -1,0 +1,27 @@
+/** Reads a registry in etcd at one revision. */
+import { RefusedError } from "../../../lib/errors.ts";
+import { parseMeta } from "../etcd/meta.ts";
+import type { CopySource } from "./copy-registry.ts";
+import type { EtcdPlace } from "./etcd-place.ts";
+
+/** @throws RefusedError registry_missing, or StoreError. */
+export async function openEtcdSource(place: EtcdPlace): Promise<CopySource> {
+  const { layout, location } = place;
+  const {
+    pairs: [updated],
+    revision,
+  } = await place.range({ key: layout.updated });
+  const { indexFloor, serialBase } = parseMeta((await place.range({ key: layout.meta, revision })).pairs[0]);
+  // A mistyped prefix must not produce empty backups.
+  if (updated === undefined && (await place.range({ key: layout.wallClock })).count === 0)
+    throw new RefusedError("registry_missing", `there is no registry ${location}; check the prefix`);
+  return {
+    location,
+    count: (await place.range({ ...layout.tokens, countOnly: true, revision })).count,
+    serial: serialBase + (updated?.modRevision ?? 0),
+    indexFloor,
+    tokens: () => place.tokens(revision),
+    isChanging: async () =>
+      (await place.range({ key: layout.updated })).pairs[0]?.modRevision !== updated?.modRevision,
+  };
+}

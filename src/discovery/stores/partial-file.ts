@@ -1,0 +1,29 @@
+/** An SQLite file that is written under a temporary name, so that an interruption leaves its target unchanged. */
+import { closeSync, openSync, renameSync, rmSync } from "node:fs";
+import { dirname } from "node:path";
+import { syncPath } from "../../lib/sync-directory.ts";
+
+export class PartialFile {
+  readonly path: string;
+  readonly #target: string;
+
+  /** Fails early if the target is not writable, and restricts the file to its owner. */
+  constructor(target: string) {
+    this.path = `${target}.part`;
+    this.#target = target;
+    this.discard();
+    closeSync(openSync(this.path, "w", 0o600));
+  }
+
+  /** Atomically replaces the target. The database must be closed. */
+  publish(): void {
+    syncPath(this.path);
+    renameSync(this.path, this.#target);
+    syncPath(dirname(this.#target));
+  }
+
+  /** Also removes SQLite's side files. The journal of a killed copy would be rolled back into the next one. */
+  discard(): void {
+    for (const end of ["", "-journal", "-wal", "-shm"]) rmSync(this.path + end, { force: true });
+  }
+}
