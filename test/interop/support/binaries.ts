@@ -70,12 +70,14 @@ export const etcdutl: Found<string> = findProgram("etcdutl", [
   join(CACHE, "etcd-3.5/root/usr/bin"),
   ...PLACES,
 ]);
-/** Debian has no etcd 3.6 yet, so CI skips these tests. They run if a release is installed. */
-export const etcd36: Found<EtcdBinaries> = findEtcd(
-  "3.6",
-  [join(CACHE, "etcd-3.6/bin"), ...PLACES],
-  "put etcd and etcdctl of a 3.6 release into .cache/etcd-3.6/bin",
-);
+
+/** Debian does not have these releases yet, so CI skips their tests. */
+function findNewEtcd(minor: string, variable: string): Found<EtcdBinaries> {
+  const folder = process.env[variable] ?? join(CACHE, `etcd-${minor}/bin`);
+  return findEtcd(minor, [folder, ...PLACES], `set ${variable} to a folder with its etcd and etcdctl`);
+}
+export const etcd36: Found<EtcdBinaries> = findNewEtcd("3.6", "ETCD36_BIN");
+export const etcd37: Found<EtcdBinaries> = findNewEtcd("3.7", "ETCD37_BIN");
 
 /** This checkout's node as a stand-in for etcd, paired with etcdctl 3.4. */
 export const quorateNode: Found<EtcdBinaries> =

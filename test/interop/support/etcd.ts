@@ -45,7 +45,7 @@ export interface Member {
   readonly dataDir: string;
 }
 
-/** Starts one etcd, with the v2 API enabled unless it is a 3.6. */
+/** Starts one etcd, with the v2 API enabled unless it is a 3.6 or 3.7. */
 export async function startMember(lab: Lab, etcd: EtcdBinaries, options: MemberOptions): Promise<Member> {
   const { name, host = "127.0.0.1", scheme = "http", place, env = {}, flags } = options;
   const clientPort = options.clientPort ?? (await freePort());
@@ -55,7 +55,7 @@ export async function startMember(lab: Lab, etcd: EtcdBinaries, options: MemberO
   const clientUrl = `${scheme}://${advertised}:${clientPort}`;
   const peerUrl = `${scheme}://${advertised}:${peerPort}`;
   const args = [...(etcd.command ?? []), "--name", name, "--data-dir", dataDir];
-  if (!etcd.version.startsWith("3.6.")) args.push("--enable-v2=true");
+  if (!/^3\.[67]\./.test(etcd.version)) args.push("--enable-v2=true");
   args.push(
     "--listen-client-urls",
     `${scheme}://${host}:${clientPort}`,
