@@ -28,15 +28,6 @@ function helpBlocks({ help }: Command, heading: string): string[] {
 }
 
 function variablesBlock({ flags }: Command): string {
-  const all = flagsOf(flags);
-  const [example = ""] = Object.keys(all);
-  const exceptions = Object.values(all).flatMap(({ formerName = "", formerVariableUnless }) =>
-    formerVariableUnless === undefined
-      ? []
-      : [
-          `The former variable ${variableName(formerName, QUORATE_PREFIX)} is ignored if ${formerVariableUnless} is set.`,
-        ],
-  );
-  const rule = `Each flag overrides an environment variable: --${example} is ${variableName(example, QUORATE_PREFIX)}.`;
-  return prose([rule, ...exceptions].join("\n"));
+  const [example = ""] = Object.keys(flagsOf(flags));
+  return prose(`Each flag overrides an environment variable: --${example} is ${variableName(example, QUORATE_PREFIX)}.`);
 }

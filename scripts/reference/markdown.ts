@@ -36,10 +36,10 @@ export function flagTable(flags: FlagTable): string {
 }
 
 function flagRow([name, flag]: [string, Flag<unknown>]): string[] {
-  const { short, placeholder, help, shown, fallback, formerName } = flag;
+  const { short, placeholder, help, shown, fallback, formerName, alias = formerName } = flag;
   const remarks = [
     ...(shown === "" || fallback === false ? [] : [`default ${code(shown)}`]),
-    ...(formerName === undefined ? [] : [`also accepted as ${code(`--${formerName}`)}`]),
+    ...(alias === undefined ? [] : [`also accepted as ${code(`--${alias}`)}`]),
   ];
   return [
     code(`${short === undefined ? "" : `-${short}, `}--${name} ${placeholder}`.trimEnd()),

@@ -2,6 +2,9 @@ import { expect, test } from "vitest";
 import { clientTls, TLS_FLAGS } from "../../src/cli/client-flags.ts";
 import { UsageError } from "../../src/lib/errors.ts";
 import { parseFlags, refuseArguments } from "../../src/lib/flags/parse.ts";
+import { readFlags } from "../../src/tools/ctl/etcdctl-dialect.ts";
+import { V2_COMMAND_TABLE } from "../../src/tools/ctl/v2/command-table.ts";
+import { readGatewayOptions } from "../../src/tools/proxy/gateway-flags.ts";
 
 test("a certificate and its key go together", () => {
   const both = { cacert: "", cert: "c.pem", key: "k.pem" };
@@ -21,11 +24,15 @@ test("the former TLS flags and variables work, except for the server's own certi
   const files = { cacert: "a", cert: "c", key: "k" };
   const former = { QUORATE_CA_FILE: "a", QUORATE_CERT_FILE: "c", QUORATE_KEY_FILE: "k" };
   expect(read(["--ca-file=a", "-cert-file", "c", "--key-file=k"], { QUORATE_CERT: "x" })).toEqual(files);
-  expect(read([], former)).toEqual(files);
-  expect(read([], { ...former, QUORATE_CERT: "x", QUORATE_KEY: "" })).toEqual({ ...files, cert: "x" });
-  expect(read([], { ...former, QUORATE_LISTEN_HTTP: "https://:8087" })).toEqual({
-    cacert: "a",
-    cert: "",
-    key: "",
-  });
+  expect(read([], former)).toEqual({ cacert: "a", cert: "", key: "" });
+  expect(read([], { ...former, QUORATE_CERT: "x", QUORATE_KEY: "y" })).toEqual({ cacert: "a", cert: "x", key: "y" });
+});
+
+test.each(["--cacert", "--trusted-ca-file"])("the gateway takes %s", (flag) => {
+  expect(readGatewayOptions([flag, "a"], {})).toMatchObject({ srv: { trustedCaFile: "a" } });
+});
+
+test("ctl takes the TLS flags of v3 for v2", () => {
+  const { given } = readFlags(V2_COMMAND_TABLE.flags, ["--cacert=a", "--cert", "c", "--key=k"]);
+  expect(Object.fromEntries(given)).toEqual({ "ca-file": "a", "cert-file": "c", "key-file": "k" });
 });

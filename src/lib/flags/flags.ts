@@ -29,8 +29,8 @@ export interface Flag<T> {
   readonly short?: string;
   /** An earlier name, which still works as a flag and as a variable. The current name's variable takes precedence. */
   readonly formerName?: string;
-  /** Ignores the former name's variable if this variable is set, because the former then configures another command. */
-  readonly formerVariableUnless?: string;
+  /** Another name on the command line only. Its variable is not read, because it configures another command. */
+  readonly alias?: string;
   /** Makes an empty environment variable override the default. */
   readonly acceptsEmptyVariable?: boolean;
 }
@@ -75,6 +75,10 @@ export function variableName(flag: string, prefix: string): string {
 
 export function withShort<T>(short: string, flag: Flag<T>): Flag<T> {
   return { ...flag, short };
+}
+
+export function withAlias<T>(alias: string, flag: Flag<T>): Flag<T> {
+  return { ...flag, alias };
 }
 
 export function formerly<T>(formerName: string, flag: Flag<T>): Flag<T> {

@@ -110,7 +110,7 @@ function flagsIn(argument: string, flags: FlagTable, dialect: Dialect): Occurren
   const [, dashes, name = "", text] = /^(--?)([^=]*)(?:=(.*))?$/s.exec(argument) ?? [];
   const flag = Object.hasOwn(flags, name) ? flags[name] : undefined;
   if (flag !== undefined) return [{ name, flag, text }];
-  const renamed = Object.entries(flags).find(([, { formerName }]) => formerName === name);
+  const renamed = Object.entries(flags).find(([, { formerName, alias }]) => formerName === name || alias === name);
   if (renamed !== undefined) return [{ name: renamed[0], flag: renamed[1], text }];
   if (dialect.hasShortFlags && dashes === "-") return shortFlagsIn(argument.slice(1), flags, dialect);
   if (name === "" || name.startsWith("-")) throw dialect.error({ type: "badSyntax", argument });
@@ -168,10 +168,9 @@ export function withVariables(
 
 /** Chooses between the variables of a flag's current and former names. */
 function chooseVariable({ name, flag }: NamedFlag, environment: Environment, prefix: string): string {
-  const { formerName, formerVariableUnless } = flag;
+  const { formerName } = flag;
   const current = variableName(name, prefix);
   if (formerName === undefined || environment[current]) return current;
-  if (formerVariableUnless !== undefined && environment[formerVariableUnless]) return current;
   return variableName(formerName, prefix);
 }
 

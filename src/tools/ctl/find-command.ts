@@ -52,8 +52,8 @@ function firstArgument<S>(argv: readonly string[], flags: FlagTable, commands: C
     if (!argument.startsWith("-") || argument === "-") return at;
     if (argument.includes("=")) continue;
     const [, flag] =
-      Object.entries(flags).find(([name, { short }]) =>
-        [`--${name}`, `-${name}`, `-${short}`].includes(argument),
+      Object.entries(flags).find(([name, { short, alias = name }]) =>
+        [`--${name}`, `-${name}`, `--${alias}`, `-${alias}`, `-${short}`].includes(argument),
       ) ?? [];
     const next = argv[at + 1] ?? "";
     // The command's own flags are not known yet. The word after such a flag is its value unless it names a command.

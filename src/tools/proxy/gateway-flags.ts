@@ -1,6 +1,6 @@
 /** Flags of `quorate gateway start`, which are etcd's. Source: etcd `server/etcdmain/gateway.go@v3.5.16`. */
 import { UsageError } from "../../lib/errors.ts";
-import { boolean, type FlagGroups, list, text } from "../../lib/flags/flags.ts";
+import { boolean, type FlagGroups, formerly, list, text } from "../../lib/flags/flags.ts";
 import { goDuration } from "../../lib/flags/go-values.ts";
 import { parseFlags, refuseArguments } from "../../lib/flags/parse.ts";
 import { type HostPort } from "../../lib/host-port.ts";
@@ -40,7 +40,7 @@ const FLAGS = {
     "discovery-srv": text("domain whose SRV records list the client endpoints", "", "DOMAIN"),
     "discovery-srv-name": text("suffix of the SRV service name: _etcd-client-NAME._tcp", "", "NAME"),
     "insecure-discovery": boolean("accept endpoints without TLS from SRV records"),
-    "trusted-ca-file": text("CA bundle to verify endpoints from SRV records with (PEM)", "", "FILE"),
+    cacert: formerly("trusted-ca-file", text("CA bundle to verify endpoints from SRV records with (PEM)", "", "FILE")),
   },
 };
 
@@ -69,7 +69,7 @@ export function readGatewayOptions(
       domain: values.discoverySrv,
       suffix: values.discoverySrvName,
       isInsecure: values.insecureDiscovery,
-      trustedCaFile: values.trustedCaFile,
+      trustedCaFile: values.cacert,
     },
     retryDelayMs: values.retryDelay > 0 ? values.retryDelay : RETRY_DELAY_MS,
   };

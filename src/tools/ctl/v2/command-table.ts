@@ -1,6 +1,6 @@
 /** The command table of the v2 API. Flag names and defaults are those of etcdctl 3.4. */
 
-import { boolean, text, withShort } from "../../../lib/flags/flags.ts";
+import { boolean, text, withAlias, withShort } from "../../../lib/flags/flags.ts";
 import { goDuration, goList } from "../../../lib/flags/go-values.ts";
 import { valuesOf } from "../../../lib/flags/parse.ts";
 import type { CommandTable } from "../command.ts";
@@ -17,9 +17,9 @@ const FLAGS = {
   endpoints: goList("client URLs; defaults to http://127.0.0.1:2379 and http://127.0.0.1:4001"),
   endpoint: goList("deprecated: use --endpoints"),
   peers: withShort("C", goList("deprecated: use --endpoints")),
-  "cert-file": text("client certificate (PEM)"),
-  "key-file": text("private key for --cert-file (PEM)"),
-  "ca-file": text("CA bundle to verify members with, instead of the system's (PEM)"),
+  "cert-file": withAlias("cert", text("client certificate (PEM)")),
+  "key-file": withAlias("key", text("private key for --cert-file (PEM)")),
+  "ca-file": withAlias("cacert", text("CA bundle to verify members with, instead of the system's (PEM)")),
   username: withShort("u", text("NAME:PASSWORD, or NAME to prompt for the password")),
   timeout: goDuration("how long to wait for response headers", "2s"),
   "total-timeout": goDuration("timeout for a command, except long-running ones such as watch", "5s"),
