@@ -95,7 +95,7 @@ function serviceOf(discovery: Discovery, logger: Logger): Service {
     polls: new OpenPolls(0, () => {}),
     waitTimeoutMs: 1,
     allowCustomTokens: true,
-    tokenLimits: { maxSize: 100, allowedDomains: [] },
+    tokenLimits: { clientPort: 2379, maxSize: 100, allowedDomains: [] },
     recordsOf: () => [],
   };
   return { discovery, app: createApp({ services }), kv: new RegistryKv(services) };

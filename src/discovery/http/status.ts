@@ -43,6 +43,8 @@ export interface TokenStatus {
   /** The value for etcd's `--initial-cluster`; absent while incomplete. */
   readonly initial_cluster?: string;
   readonly domain?: string;
+  /** The port in the client SRV records and the start commands. */
+  readonly client_port: number;
   readonly created_at: string;
   /** Absent if the token never expires. */
   readonly expires_at?: string;
@@ -57,13 +59,14 @@ export function answerStatus(
   cluster: Cluster,
   refusals: readonly RefusedRegistration[],
   index: number,
+  defaultClientPort: number,
 ): Response {
-  const status = statusOf(cluster, refusals);
+  const status = statusOf(cluster, refusals, defaultClientPort);
   const headers = { "Content-Type": STATUS_TYPE, Vary: "Accept", ...warningHeader(status.warnings) };
   return v2Response(200, `${JSON.stringify(status, undefined, 2)}\n`, index, headers);
 }
 
-function statusOf(cluster: Cluster, refusals: readonly RefusedRegistration[]): TokenStatus {
+function statusOf(cluster: Cluster, refusals: readonly RefusedRegistration[], defaultClientPort: number): TokenStatus {
   const voters = votersOf(cluster);
   const missing = cluster.size - voters.length;
   const complete = initialCluster(cluster);
@@ -93,6 +96,7 @@ function statusOf(cluster: Cluster, refusals: readonly RefusedRegistration[]): T
     refusals: refusals.map((refusal) => ({ ...refusal, time: isoTime(refusal.time) })),
     ...(complete === undefined ? {} : { initial_cluster: complete }),
     ...(cluster.domain === undefined ? {} : { domain: cluster.domain }),
+    client_port: cluster.clientPort ?? defaultClientPort,
     created_at: isoTime(cluster.createdAt),
     ...(cluster.expiresAt === undefined ? {} : { expires_at: isoTime(cluster.expiresAt) }),
   };

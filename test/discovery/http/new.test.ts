@@ -171,3 +171,11 @@ test.each(["0", "65536", "-1", "1e3", "etcd"])("rejects client-port=%s", async (
     `client-port is "${port}"; expected a port from 1 to 65535\n`,
   ]);
 });
+
+test("the status shows the client port, and the form keeps an invalid one", async () => {
+  const { app } = await openHarness();
+  const url = await (await app.request("/new?client-port=4001")).text();
+  expect(await (await app.request(`${url}?status`)).json()).toMatchObject({ client_port: 4001 });
+  const refused = await app.request("/new?client-port=x", { headers: { Accept: "text/html" } });
+  expect(await refused.text()).toMatch(/<input name="client-port" value="x"[^>]* aria-invalid/);
+});

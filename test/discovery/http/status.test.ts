@@ -21,6 +21,7 @@ test("from empty to complete, with an extra", async () => {
     waiting: [],
     warnings: [expect.stringContaining("an even size adds no fault tolerance")],
     refusals: [],
+    client_port: 2379,
     created_at: "2026-01-02T03:04:05.000Z",
     expires_at: "2026-01-02T04:04:05.000Z",
   });

@@ -6,11 +6,13 @@ import { banner, sentence, verdict } from "../../../wire/web/status.ts";
 import type { Tombstone } from "../../store.ts";
 import { dateText } from "./time-text.ts";
 
-/** The operator's limits on new tokens, which determine the choices in the form. */
+/** The operator's limits and defaults for new tokens, which determine the choices in the form. */
 export interface TokenLimits {
   readonly maxSize: number;
   /** Domains that clusters may own, including subdomains. */
   readonly allowedDomains: readonly string[];
+  /** The client port of a token that does not set one. */
+  readonly clientPort: number;
 }
 
 export interface RefusedForm {
@@ -20,11 +22,12 @@ export interface RefusedForm {
   readonly code: string | undefined;
 }
 
-type Field = "size" | "domain" | "member";
+type Field = "size" | "domain" | "member" | "client-port";
 
 const FIELD_OF_CODE: Readonly<Record<string, Field>> = {
   size_malformed: "size",
   size_out_of_range: "size",
+  client_port_malformed: "client-port",
   bad_domain: "domain",
   domain_not_allowed: "domain",
   domain_taken: "domain",
@@ -81,11 +84,12 @@ ${tokenForm(root, limits)}`,
 function tokenForm(root: string, limits: TokenLimits, refused?: RefusedForm): Markup {
   const hasDns = limits.allowedDomains.length > 0;
   const field = fieldOf(refused);
-  const isInline = field === "size" || (hasDns && field !== undefined);
+  const isInline = field === "size" || field === "client-port" || (hasDns && field !== undefined);
   return html`<form method="post" action="${root}new" class="card">
 ${refused === undefined || isInline ? "" : banner("bad", "Token not created", sentence(refused.message))}
 ${sizeField(limits, refused)}
 ${hasDns ? dnsFields(limits, refused) : ""}
+${clientPortField(limits, refused)}
 <button>Create token</button>
 </form>`;
 }
@@ -104,17 +108,29 @@ function sizeField({ maxSize }: TokenLimits, refused: RefusedForm | undefined): 
 function dnsFields({ allowedDomains }: TokenLimits, refused: RefusedForm | undefined): Markup {
   const domain = refused?.input.get("domain") ?? "";
   const members = refused?.input.getAll("member").join("\n") ?? "";
-  const validity = (field: Field): Markup | "" =>
-    fieldOf(refused) === field ? html` aria-invalid="true" aria-describedby="error" autofocus` : "";
   return html`<details class="fields"${domain === "" && members === "" ? "" : html` open`}>
 <summary>DNS discovery (optional)</summary>
 <label>Domain <span>Use ${allowedDomains.join(", ")} or a subdomain.</span>
-<input name="domain" value="${domain}" placeholder="${allowedDomains[0]}" autocapitalize="off" spellcheck="false"${validity("domain")}></label>
+<input name="domain" value="${domain}" placeholder="${allowedDomains[0]}" autocapitalize="off" spellcheck="false"${validityOf("domain", refused)}></label>
 ${errorOf("domain", refused)}
 <label>Members <span>One per line. List every member to use <code>--discovery-srv</code>.</span>
-<textarea name="member" rows="3" spellcheck="false" placeholder="infra1=http://10.0.1.11:2380"${validity("member")}>${members}</textarea></label>
+<textarea name="member" rows="3" spellcheck="false" placeholder="infra1=http://10.0.1.11:2380"${validityOf("member", refused)}>${members}</textarea></label>
 ${errorOf("member", refused)}
 </details>`;
+}
+
+function clientPortField({ clientPort }: TokenLimits, refused: RefusedForm | undefined): Markup {
+  const given = refused?.input.get("client-port") ?? "";
+  return html`<details class="fields"${given === "" ? "" : html` open`}>
+<summary>Client port (optional)</summary>
+<label>Port <span>Used in the start commands and the client SRV records.</span>
+<input name="client-port" value="${given}" placeholder="${clientPort}" inputmode="numeric"${validityOf("client-port", refused)}></label>
+${errorOf("client-port", refused)}
+</details>`;
+}
+
+function validityOf(field: Field, refused: RefusedForm | undefined): Markup | "" {
+  return fieldOf(refused) === field ? html` aria-invalid="true" aria-describedby="error" autofocus` : "";
 }
 
 function fieldOf(refused: RefusedForm | undefined): Field | undefined {

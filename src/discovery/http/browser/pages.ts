@@ -147,6 +147,7 @@ export class BrowserPages {
       root,
       discoveryUrl,
       refusals: discovery.refusalsOf(cluster),
+      defaultClientPort: tokenLimits.clientPort,
       records: recordsOf(cluster),
       now: Date.now(),
     });

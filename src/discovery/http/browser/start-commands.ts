@@ -21,6 +21,7 @@ export interface CommandContext {
   readonly discoveryUrl: string;
   /** The cluster's DNS records. */
   readonly records: readonly RRset[];
+  readonly defaultClientPort: number;
 }
 
 /** The most declared members shown at once. Further ones appear as these register. */
@@ -57,7 +58,7 @@ export function startCommands(cluster: Cluster, context: CommandContext): readon
     ...(note === undefined ? {} : { note }),
     commands: members.slice(0, DECLARED_SHOWN_MAX).map((each) => ({
       name: each.name,
-      text: commandOf(binary, discovery, each, cluster.clientPort),
+      text: commandOf(binary, discovery, each, cluster.clientPort ?? context.defaultClientPort),
     })),
   });
 
@@ -127,7 +128,7 @@ function commandOf(
   binary: string,
   discovery: string,
   { name, scheme, host, listen, port }: MissingMember,
-  clientPort = 2379,
+  clientPort: number,
 ): string {
   const local = listen === "0.0.0.0" ? "" : `,http://127.0.0.1:${clientPort}`;
   const url = (at: string): string => (name === undefined ? at : shellQuoted(at));

@@ -4,7 +4,7 @@ import type { Cluster, MemberId } from "../../../../src/discovery/cluster.ts";
 import { startCommands } from "../../../../src/discovery/http/browser/start-commands.ts";
 import { BASE_URL, newCluster, registered, request, TOKEN } from "../../make.ts";
 
-const context = { base: BASE_URL, discoveryUrl: `${BASE_URL}/${TOKEN}`, records: [] };
+const context = { defaultClientPort: 2379, base: BASE_URL, discoveryUrl: `${BASE_URL}/${TOKEN}`, records: [] };
 const programs = (cluster: Cluster): string[] =>
   startCommands(cluster, context).map(({ program }) => program);
 
@@ -93,4 +93,9 @@ test("only v3 discovery over https mentions --discovery-cacert", () => {
 test("commands use the token's client port", () => {
   const [offer] = startCommands(newCluster(3, { clientPort: 4001 }), context);
   expect(offer?.commands[0]?.text).toContain("--listen-client-urls http://$IP:4001,http://127.0.0.1:4001");
+});
+
+test("a token without a client port uses the service's default", () => {
+  const [offer] = startCommands(newCluster(3), { ...context, defaultClientPort: 4001 });
+  expect(offer?.commands[0]?.text).toContain("--advertise-client-urls http://$IP:4001");
 });
