@@ -42,6 +42,11 @@ async function take(name: string, url?: string): Promise<void> {
   if (last !== undefined || folder !== undefined) process.stdout.write(`${name}\n`);
 }
 
+async function takeWhen(text: RegExp, name: string): Promise<void> {
+  await page.getByText(text).first().waitFor();
+  await take(name);
+}
+
 async function saveForDocs(name: string, last: string): Promise<void> {
   await page.setViewportSize(SCREENS.desktop);
   await page.emulateMedia({ colorScheme: "light" });
@@ -173,6 +178,8 @@ async function captureNode(members: readonly Member[]): Promise<void> {
   await take("node-status", url);
   await take("node-keys", `${url}/ui/keys?folder=/registry/`);
   await take("node-key", `${url}/ui/keys?key=${pod}`);
+  await take("node-key-missing", `${url}/ui/keys?key=/registry/pods/default/web-2`);
+  await take("node-refused", `${url}/ui/keys?key=${"k".repeat(5000)}`);
   await take("node-404", `${url}/ui/keys/plain`);
 
   await call("maintenance/alarm", { action: "ACTIVATE", alarm: "NOSPACE", memberID: "1" });
@@ -182,19 +189,40 @@ async function captureNode(members: readonly Member[]): Promise<void> {
   await call("auth/user/add", { name: "root", password: "secret" });
   await call("auth/role/add", { name: "root" });
   await call("auth/user/grant", { user: "root", role: "root" });
+  await call("auth/user/add", { name: "alice", password: "secret" });
+  await call("auth/role/add", { name: "pods" });
+  const perm = { permType: "READWRITE", key: btoa("/registry/pods/"), range_end: btoa("/registry/pods0") };
+  await call("auth/role/grant", { name: "pods", perm });
+  await call("auth/user/grant", { user: "alice", role: "pods" });
   await call("auth/enable", {});
   await take("node-sign-in", `${url}/ui/keys`);
+  await signIn("wrong");
+  await takeWhen(/Sign-in failed/, "node-sign-in-failed");
+  await signIn("secret");
+  await takeWhen(/Permission denied/, "node-denied");
+  await captureOutage(members, url, pod);
+}
 
+async function signIn(password: string): Promise<void> {
+  await page.getByLabel("User name").fill("alice");
+  await page.getByLabel("Password").fill(password);
+  await page.getByRole("button", { name: "Sign in" }).click();
+}
+
+async function captureOutage([first, second, third]: readonly Member[], url: string, key: string): Promise<void> {
   await page.goto(url);
-  for (const [member, text, name] of [
-    [members[2], /Degraded: .* infra[12] leads/, "node-degraded"],
-    [members[1], /No leader/, "node-no-leader"],
-    [members[0], /Reconnecting/, "node-disconnected"],
-  ] as const) {
-    await member?.program.stop("SIGKILL");
-    await page.getByText(text).first().waitFor();
-    await take(name);
-  }
+  await third?.program.stop("SIGKILL");
+  await takeWhen(/Degraded: .* infra[12] leads/, "node-degraded");
+  await second?.program.stop("SIGKILL");
+  await takeWhen(/No leader/, "node-no-leader");
+  await take("node-keys-no-leader", `${url}/ui/keys?folder=/registry/pods/`);
+  await take("node-key-no-leader", `${url}/ui/keys?key=${key}`);
+  await page.getByRole("button", { name: "Save" }).click();
+  await takeWhen(/Request failed/, "node-failed");
+  await page.goto(url);
+  await page.getByText("Live updates are off").waitFor({ state: "detached" });
+  await first?.program.stop("SIGKILL");
+  await takeWhen(/Reconnecting/, "node-disconnected");
 }
 
 const nodes = new Lab();

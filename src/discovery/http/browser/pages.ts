@@ -124,7 +124,7 @@ export class BrowserPages {
     const status = statusOf(reason);
     return pageResponse({
       links: LINKS,
-      ...errorPage(status, message),
+      ...errorPage(status, message, rootOf(c.req.url)),
       root: rootOf(c.req.url),
       status,
       headers,

@@ -22,13 +22,13 @@ export function deniedPage(user: string, permissions: readonly Permission[] = []
   const title = "Permission denied";
   return {
     title,
-    main: html`${verdict("bad", title, `${user === "" ? "This user" : user} has no role that allows this request.`)}${
+    main: html`${verdict("bad", title, `${user === "" ? "This user" : user} has no role that allows this request. Ask an administrator for one, or sign in as another user.`)}${
       readable.length === 0
         ? ""
         : html`<h2>Keys that you can read</h2><ul class="keys">${readable.map(({ key, rangeEnd }) => {
             const text = textOfKey(key);
             const address = addressOf(rangeEnd.length === 0 ? { key: text } : { folder: text });
-            return html`<li><a href="${address}">${text}</a></li>`;
+            return html`<li${rangeEnd.length === 0 ? "" : html` class="folder"`}><a href="${address}">${text}</a></li>`;
           })}</ul>`
     }`,
   };

@@ -205,7 +205,7 @@ export class Ui {
 
   #withLeaderBanner(content: Content): Content {
     if (this.#node.leader !== 0n) return content;
-    const text = html`Writes are unavailable, and these keys may be out of date. See <a href="./">the status</a>.`;
+    const text = html`Writes are unavailable, and keys may be out of date. See <a href="./">the status</a>.`;
     return { ...content, main: html`${banner("bad", "No leader", text)}${content.main}` };
   }
 
@@ -235,7 +235,8 @@ export class Ui {
   }
 
   #refuse(c: UiContext, code: number, message: string): Promise<Response> {
-    return this.#page(c, errorPage(code, message), { status: code });
+    const content = errorPage(code, message, rootOf(c.req.url, UI_PREFIX));
+    return this.#page(c, this.#withLeaderBanner(content), { status: code });
   }
 
   /** Responds to a rejection with a sign-in prompt, or with the list of keys that the user may read. */
