@@ -17,7 +17,7 @@ fail() {
   exit 1
 }
 
-# try NAME VARIABLE=VALUE...: installs, serves, answers, stops.
+# try NAME VARIABLE=VALUE...: installs a clone, starts the service, requests a token and stops.
 try() {
   name=$1
   shift

@@ -6,7 +6,7 @@ import { root, runTool } from "./tools.ts";
 const given = process.argv.slice(2);
 if (given.length === 0) {
   runStaticChecks();
-  // The programs that tests start are what is published.
+  // Tests start the built programs, because the build is published.
   await import(join(root, "scripts/build.ts"));
 }
 process.exitCode = runTool("vitest", ["run", ...given]);
