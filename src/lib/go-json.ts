@@ -29,7 +29,19 @@ export function goString(text: string): string {
 const escapeOf = (c: string): string => SHORT[c] ?? `\\u${c.charCodeAt(0).toString(16).padStart(4, "0")}`;
 
 /** From this length on, a callback for each escaped character could block the event loop. */
-const LONG_TEXT = 65_536;
+const LONG_TEXT = 16_384;
+
+/** Like `goString`, but lazily and in pieces, because escaping can make a text six times as long. */
+export function* goStringPieces(text: string): Generator<string, void, void> {
+  yield '"';
+  for (let from = 0; from < text.length; ) {
+    const splitsPair = (text.codePointAt(from + LONG_TEXT - 1) ?? 0) > 0xffff;
+    const to = from + LONG_TEXT + (splitsPair ? 1 : 0);
+    yield goString(text.slice(from, to)).slice(1, -1);
+    from = to;
+  }
+  yield '"';
+}
 
 /** Copies the UTF-8 bytes of the text, and takes the escapes from a table. */
 function escapeLong(text: string): string {

@@ -5,7 +5,7 @@
 
 import type { Request } from "../../../wire/proto/request.ts";
 import type { Event } from "../../state/v2store/event.ts";
-import { renderEvent } from "../../state/v2store/render.ts";
+import { PIECE_CHARACTERS, renderEvent, renderPieces, valueLengthOf } from "../../state/v2store/render.ts";
 import { V2Error } from "../../state/v2store/v2-error.ts";
 import type { V2Watch } from "../../state/v2store/watcher-hub.ts";
 import type { HeaderList, StreamResponse, StreamSink } from "../http/response.ts";
@@ -40,11 +40,18 @@ export function watchKey(
   };
 }
 
+/** An event that is rendered as fast as the client reads it. */
+interface LongLine {
+  readonly pieces: Iterator<string, void>;
+  /** The length of the values that it keeps in memory. */
+  readonly length: number;
+}
+
 /** Queues events until the headers are sent, and while the client reads slowly. */
 class EventQueue {
   watch: V2Watch | undefined;
   readonly #isStream: boolean;
-  readonly #waiting: string[] = [];
+  readonly #waiting: (string | LongLine)[] = [];
   #sink: StreamSink | undefined;
   #isBehind = true;
   #ended = false;
@@ -86,26 +93,38 @@ class EventQueue {
   #flush(): void {
     const sink = this.#sink;
     if (sink === undefined) return;
-    if (this.#ended) {
-      this.#sink = undefined;
-      const final = this.#waiting.pop() ?? "";
-      this.#writeWaiting(sink);
-      sink.end(final);
-      return;
+    while (!this.#isBehind && this.#waiting.length > 0) {
+      const text = this.#takeText();
+      if (this.#endWith(sink, text)) return;
+      this.#isBehind = !sink.write(text);
     }
-    if (!this.#isBehind) this.#writeWaiting(sink);
+    this.#endWith(sink, "");
   }
 
-  /** Writes line by line, because the joined lines could exceed the runtime's maximum string length. */
-  #writeWaiting(sink: StreamSink): void {
-    for (const line of this.#waiting.splice(0)) this.#isBehind = !sink.write(line);
+  /** Ends the response if `text` is its last part. */
+  #endWith(sink: StreamSink, text: string): boolean {
+    if (!this.#ended || this.#waiting.length > 0) return false;
+    this.#sink = undefined;
+    sink.end(text);
+    return true;
+  }
+
+  /** Takes the next line, or the next piece of a long one. */
+  #takeText(): string {
+    const [line = ""] = this.#waiting;
+    const piece = typeof line === "string" ? undefined : line.pieces.next();
+    if (piece?.done === false) return piece.value;
+    this.#waiting.shift();
+    return typeof line === "string" ? line : "\n";
   }
 }
 
 /** The last event is cached, because hundreds of clients may watch the same key. */
 let last: { readonly event: Event; readonly line: string } | undefined;
 
-function lineOf(event: Event): string {
+function lineOf(event: Event): string | LongLine {
+  const length = valueLengthOf(event);
+  if (length >= PIECE_CHARACTERS) return { pieces: renderPieces(event), length };
   if (last?.event !== event) last = { event, line: `${renderEvent(event)}\n` };
   return last.line;
 }

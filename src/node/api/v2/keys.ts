@@ -8,7 +8,7 @@ import type { TimeShare } from "../../../lib/time-share.ts";
 import { ApiError } from "../../replica/api-error.ts";
 import { type Event, isCreated } from "../../state/v2store/event.ts";
 import { cleanPath } from "../../state/v2store/path.ts";
-import { PIECE_CHARACTERS, renderEvent, renderPieces } from "../../state/v2store/render.ts";
+import { PIECE_CHARACTERS, renderEvent, renderPieces, valueLengthOf } from "../../state/v2store/render.ts";
 import { V2Error } from "../../state/v2store/v2-error.ts";
 import { joinParameters, type Parameters, parseMediaType, parseParameters } from "../http/go-query.ts";
 import type { ApiRequest } from "../http/request.ts";
@@ -170,10 +170,12 @@ export class KeysHandler {
     if (result instanceof V2Error) return this.#failed(label, result);
     this.#metrics.completed(label, (performance.now() - startedAt) / 1000);
     const headers = this.#eventHeaders(result.etcdIndex);
-    if ((result.node.nodes?.length ?? 0) > 0) return listing(result, headers);
+    const status = isCreated(result) ? 201 : 200;
     const isShort = noValueOnSuccess && WITHOUT_VALUE.has(result.action);
+    const mayBeLong = (result.node.nodes?.length ?? 0) > 0 || valueLengthOf(result) >= PIECE_CHARACTERS;
+    if (mayBeLong && !isShort) return inPieces(result, status, headers);
     return {
-      status: isCreated(result) ? 201 : 200,
+      status,
       headers,
       hasTrustedHeaders: true,
       body: isShort ? `{"action":"${result.action}"}\n` : `${renderEvent(result)}\n`,
@@ -224,13 +226,13 @@ function catching<T>(callback: (value: T) => void, fail: Fail): (value: T) => vo
   };
 }
 
-/** Renders a directory listing, in one piece if it is short. */
-function listing(found: Event, headers: HeaderList): ApiResponse | LongResponse {
+/** Renders a listing or a long value as fast as the client reads it. A short listing is sent at once. */
+function inPieces(found: Event, status: number, headers: HeaderList): ApiResponse | LongResponse {
   const pieces = renderPieces(found);
   const first = pieces.next().value ?? "";
-  if (first.length < PIECE_CHARACTERS) return { status: 200, headers, body: `${first}\n` };
-  const bytes = countNodes(found) * LISTED_NODE_BYTES;
-  return { status: 200, headers, pieces: rest(first, pieces), heldBytes: () => bytes };
+  if (first.length < PIECE_CHARACTERS) return { status, headers, body: `${first}\n` };
+  const bytes = countNodes(found) * LISTED_NODE_BYTES + valueLengthOf(found);
+  return { status, headers, pieces: rest(first, pieces), heldBytes: () => bytes };
 }
 
 /** An estimate of what a listing keeps for each node. Keys and values are shared with the store. */

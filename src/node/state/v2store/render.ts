@@ -2,8 +2,7 @@
  * Renders events and errors as etcd's JSON, with the same field order and omissions. Pure.
  * Source: etcd `server/etcdserver/api/v2store/{event,node_extern}.go`, `api/v2http/http.go` (trimEventPrefix).
  */
-import { assert } from "../../../lib/assert.ts";
-import { goString, goTime } from "../../../lib/go-json.ts";
+import { goString, goStringPieces, goTime } from "../../../lib/go-json.ts";
 import type { Event, NodeView } from "./event.ts";
 import { V2_ERRORS, type V2Error } from "./v2-error.ts";
 
@@ -18,18 +17,42 @@ export function renderEvent(event: Event): string {
 /** The minimum length of every piece except the last. */
 export const PIECE_CHARACTERS: number = 2 ** 16;
 
-/** Like `renderEvent`, but lazily and in pieces, because a listing may have millions of nodes. */
+/** Returns the length of the event's own values. From `PIECE_CHARACTERS` on, use `renderPieces`. */
+export function valueLengthOf({ node, prevNode }: Event): number {
+  return (node.value?.length ?? 0) + (prevNode?.value?.length ?? 0);
+}
+
+/** Like `renderEvent`, but lazily and in pieces, for long values and for listings, which may have millions of nodes. */
 export function* renderPieces(event: Event): Generator<string, void, void> {
-  const { node, prevNode } = event;
-  assert(prevNode === undefined, () => `${event.action} lists ${node.key} and has a previous node`);
-  let text = `{"action":"${event.action}","node":`;
-  for (const piece of renderListed(node, node.nodes ?? [], USERS_ROOT.length)) {
+  let text = "";
+  for (const piece of eventPieces(event)) {
     text += piece;
     if (text.length < PIECE_CHARACTERS) continue;
     yield text;
     text = "";
   }
-  yield `${text}}`;
+  yield text;
+}
+
+function* eventPieces({ action, node, prevNode }: Event): Generator<string> {
+  yield `{"action":"${action}","node":`;
+  yield* nodePieces(node, USERS_ROOT.length);
+  if (prevNode !== undefined) {
+    yield ',"prevNode":';
+    yield* nodePieces(prevNode, USERS_ROOT.length);
+  }
+  yield "}";
+}
+
+function* nodePieces(node: NodeView, skip: number): Generator<string> {
+  const { key, value, nodes = [] } = node;
+  if (nodes.length > 0) yield* renderListed(node, nodes, skip);
+  else if (value === undefined) yield renderNode(node, skip);
+  else {
+    yield `{"key":${goString(key.slice(skip))},"value":`;
+    yield* goStringPieces(value);
+    yield attributesOf(node) + tailOf(node);
+  }
 }
 
 /** Renders an error body without a final newline. */
@@ -81,6 +104,12 @@ function* renderListed(root: NodeView, listed: readonly NodeView[], skip: number
     }
     if (level.next > 0) text += ",";
     level.next += 1;
+    if ((node.value?.length ?? 0) >= PIECE_CHARACTERS) {
+      yield text;
+      yield* nodePieces(node, skip);
+      text = "";
+      continue;
+    }
     text += headOf(node, skip);
     if (node.nodes === undefined || node.nodes.length === 0) {
       text += tailOf(node);
@@ -93,13 +122,19 @@ function* renderListed(root: NodeView, listed: readonly NodeView[], skip: number
 }
 
 /** Renders the fields before `nodes`. */
-function headOf({ key, value, dir, expiration, ttl }: NodeView, skip: number): string {
+function headOf(node: NodeView, skip: number): string {
+  const { key, value } = node;
   const shown = skip === 0 ? key : key.slice(skip);
   // The root of users' keys, whose key is not shown, is a directory.
   if (shown === "") return '{"dir":true';
   let text = `{"key":${goString(shown)}`;
   if (value !== undefined) text += `,"value":${goString(value)}`;
-  if (dir) text += ',"dir":true';
+  return text + attributesOf(node);
+}
+
+/** Renders the fields between `value` and `nodes`. */
+function attributesOf({ dir, expiration, ttl }: NodeView): string {
+  let text = dir ? ',"dir":true' : "";
   if (expiration !== undefined) text += `,"expiration":"${goTime(expiration)}"`;
   if (ttl !== 0) text += `,"ttl":${ttl}`;
   return text;

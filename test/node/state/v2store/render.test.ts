@@ -81,3 +81,15 @@ test("a listing in pieces is the listing", () => {
     expect(pieces.length > 2).toBe(path === "/1");
   }
 });
+
+test.each(["<", "a😀", "\ud800<"])("a long value of %j is rendered in short pieces", (unit) => {
+  const long = new TreeStore();
+  const put = (): Event | V2Error =>
+    long.set("/1/a", false, unit.repeat(100_000), { expiration: NOW * 2n, refresh: false }, NOW);
+  for (const event of [put(), put(), long.get("/1", true, true, NOW)]) {
+    if (event instanceof V2Error) throw new Error(event.cause);
+    const pieces = [...renderPieces(event)];
+    expect(pieces.join("") === renderEvent(event)).toBe(true);
+    expect(Math.max(...pieces.map(({ length }) => length))).toBeLessThan(3 * PIECE_CHARACTERS);
+  }
+});
