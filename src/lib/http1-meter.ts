@@ -17,6 +17,7 @@ interface Counters {
 const meters = new WeakMap<object, Http1Meter>();
 
 export class Http1Meter {
+  readonly account: Account;
   readonly #meter: Meter;
   readonly #socket: Counters;
   #consumedBytes = 0;
@@ -36,6 +37,7 @@ export class Http1Meter {
   }
 
   constructor(socket: Counters, account: Account) {
+    this.account = account;
     this.#socket = socket;
     this.#meter = account.meter(
       () => socket.writableLength + socket.bytesRead - this.#consumedBytes + (this.heldBytes?.() ?? 0),

@@ -4,13 +4,17 @@
  * with the largest debt loses its connections first, so a client cannot use the budget to lock others out.
  */
 import type { Socket } from "node:net";
+import { ClientThrottle } from "./client-throttle.ts";
 import type { Logger } from "./logger.ts";
 import { clientKey } from "./per-client-limit.ts";
 import { throttledLog } from "./throttled-log.ts";
 import { transferredBytes } from "./transferred-bytes.ts";
 
 export interface BudgetLimits {
-  /** Above this total, stalled connections are closed, and gRPC connections in debt get no further responses. */
+  /**
+   * Above this total, stalled connections are closed, and gRPC connections in debt get no further responses. A client
+   * that exceeds it alone is throttled on all its connections.
+   */
   readonly softBytes: number;
   /** Above this total, connections are closed at once, stalled or not. */
   readonly hardBytes: number;
@@ -37,7 +41,7 @@ const PATIENT_SWEEPS = 1200;
 /** In that sum a connection counts as at most this share of the limit, so that a few large downloads fit. */
 const STALLED_SHARE_MAX = 0.25;
 /** Every waiting request has a small debt. Such a connection is not stalled, and closing it would free little. */
-const STALLED_BYTES_MIN = 16_384;
+export const SMALL_DEBT_BYTES = 16_384;
 /** Closing continues down to this share of a limit, so that the next byte does not start another search. */
 const LOW_WATER = 0.75;
 /** A client that has lost a connection stays restricted this long, so that reconnecting does not refill the budget. */
@@ -53,6 +57,7 @@ export function accountOf(socket: object): Account | undefined {
 }
 
 export class SlowClientBudget {
+  readonly throttle: ClientThrottle;
   readonly #limits: BudgetLimits;
   readonly #warn: ReturnType<typeof throttledLog>;
   readonly #accounts = new Set<Account>();
@@ -62,6 +67,7 @@ export class SlowClientBudget {
 
   constructor(limits: BudgetLimits, logger: Logger) {
     this.#limits = limits;
+    this.throttle = new ClientThrottle(limits.softBytes);
     this.#warn = throttledLog((msg, fields) => logger.warn(msg, fields));
   }
 
@@ -92,6 +98,7 @@ export class SlowClientBudget {
   /** Records a change in the debt of an account. Only meters call this. */
   record(account: Account, change: number): void {
     if (!this.#accounts.has(account)) return;
+    this.throttle.record(account, this.#weightOf(account.bytes + change) - this.#weightOf(account.bytes));
     account.bytes += change;
     this.#bytes += change;
   }
@@ -105,6 +112,11 @@ export class SlowClientBudget {
     this.#dropLargest([...this.#accounts], hardBytes);
   }
 
+  /** Throttling and closing use the same weights, so stalled connections that throttle their client are soon closed. */
+  #weightOf(debtBytes: number): number {
+    return debtBytes < SMALL_DEBT_BYTES ? 0 : Math.min(debtBytes, this.#limits.softBytes * STALLED_SHARE_MAX);
+  }
+
   #sweep(): void {
     const { softBytes } = this.#limits;
     const stalled: Account[] = [];
@@ -115,10 +127,7 @@ export class SlowClientBudget {
       if (sweeps >= STALLED_SWEEPS) stalled.push(account);
       if (sweeps >= PATIENT_SWEEPS) overdue.push(account);
     }
-    const stalledBytes = stalled.reduce(
-      (sum, { bytes }) => sum + Math.min(bytes, softBytes * STALLED_SHARE_MAX),
-      0,
-    );
+    const stalledBytes = stalled.reduce((sum, { bytes }) => sum + this.#weightOf(bytes), 0);
     if (this.#bytes > softBytes) this.#dropLargest(stalledBytes > softBytes ? stalled : overdue, softBytes);
     this.enforce();
   }
@@ -213,7 +222,7 @@ export class Account {
 
   /** @returns the number of sweeps in a row that found the connection in debt and without progress. */
   countIdleSweep(): number {
-    if (this.bytes >= STALLED_BYTES_MIN) {
+    if (this.bytes >= SMALL_DEBT_BYTES) {
       const transferred = transferredBytes(this.socket);
       if (transferred - this.#transferredBytes < PROGRESS_BYTES) return ++this.#idleSweeps;
       this.#transferredBytes = transferred;

@@ -91,3 +91,30 @@ test("a few large downloads may pause for five minutes", () => {
   vi.advanceTimersByTime(20_000);
   expect(closed(all)).toEqual([30, 20]);
 });
+
+test("a client with many unread responses waits until it reads them, except for small responses", () => {
+  const [own, other] = [{ client: "192.0.2.1" }, { client: "192.0.2.2" }];
+  const { throttle } = budget;
+  const download = new Debtor(own.client, 50);
+  expect(throttle.delays(own)).toBe(false);
+  const rest = [2, 2, 2, 2].map((size) => new Debtor(own.client, size));
+  expect([throttle.delays(own), throttle.delays(other)]).toEqual([true, false]);
+  expect([true, false].map((isSmall) => throttle.delaysResponse(own, () => isSmall))).toEqual([false, true]);
+
+  const ran: string[] = [];
+  const canceled = (): void => void ran.push("canceled");
+  throttle.wait(own, canceled);
+  for (const name of ["first", "second"]) throttle.wait(own, () => ran.push(name));
+  throttle.cancel(own, canceled);
+  vi.advanceTimersByTime(500);
+  expect(ran).toEqual([]);
+  download.megabytes = 0;
+  vi.advanceTimersByTime(500);
+  expect([ran, closed(rest)]).toEqual([["first", "second"], []]);
+});
+
+test("while many addresses hold unread responses, only a client without any gets another", () => {
+  const debtors = Array.from({ length: 11 }, (_, at) => new Debtor(`192.0.2.${at}`, 2));
+  expect(debtors.every(({ remoteAddress }) => budget.throttle.delays({ client: remoteAddress }))).toBe(true);
+  expect(budget.throttle.delays({ client: "192.0.2.99" })).toBe(false);
+});

@@ -34,16 +34,19 @@ export interface Call {
   metadataAll(name: string): readonly string[];
   /** Calls the listener once with the reason, immediately if the call is already cancelled. */
   onCancel(listener: (reason: RpcError) => void): void;
-  /** Absent where a call has its connection to itself, as in the JSON gateway. */
-  readonly flow?: ResponseFlow;
+  /** Absent for a call from inside the process, or a gateway call outside the slow-client budget. */
+  readonly flow?: ResponseFlow | undefined;
 }
 
-/** Lets a handler delay a large response until the client has read the earlier responses on its connection. */
+/** Lets a handler delay a large response until the client has read its earlier responses. */
 export interface ResponseFlow {
   /** After false, a stream's `onDrain` listener is called when there is room again. */
   checkRoom(): boolean;
-  /** Builds a unary response as soon as there is room for it. Rejects if the call is cancelled first. */
-  whenRoom<T>(build: () => T | Promise<T>): T | Promise<T>;
+  /**
+   * Builds a unary response as soon as there is room for it. Rejects if the call is cancelled first.
+   * @param isSmall Exempts the response from waiting for the client's other connections.
+   */
+  whenRoom<T>(build: () => T | Promise<T>, isSmall?: () => boolean): T | Promise<T>;
 }
 
 /**

@@ -2,6 +2,7 @@
 
 import { deferred } from "../../../lib/deferred.ts";
 import { andThen } from "../../../lib/maybe-async.ts";
+import { SMALL_DEBT_BYTES } from "../../../lib/slow-client-budget.ts";
 import { TimeShare } from "../../../lib/time-share.ts";
 import type { Call } from "../../../wire/grpc/service.ts";
 import type {
@@ -111,10 +112,10 @@ export class Kv {
   }
 
   /** Runs a read once its caller is known and the client has room for the response. */
-  #read<T>(call: Call, read: (caller: Caller) => T | Promise<T>): T | Promise<T> {
+  #read<T>(call: Call, read: (caller: Caller) => T | Promise<T>, isSmall?: () => boolean): T | Promise<T> {
     const { flow } = call;
     return andThen(this.#authenticator.callerOf(call), (caller) =>
-      flow === undefined ? read(caller) : flow.whenRoom(() => read(caller)),
+      flow === undefined ? read(caller) : flow.whenRoom(() => read(caller), isSmall),
     );
   }
 
@@ -125,7 +126,7 @@ export class Kv {
     encode: (found: RangeResponse) => T,
     hasTime = false,
   ): T | Promise<T> {
-    return this.#read(call, (caller) => {
+    const read = (caller: Caller): T | Promise<T> => {
       const { machine } = this.#node;
       if (machine.auth.isEnabled) checkProposal(machine, caller, { kind: "range", request });
       if (isShort(request)) return encode(machine.kv.range(request));
@@ -135,7 +136,16 @@ export class Kv {
         (run) => this.#share.whenTime(run),
         () => this.#readRange(request, call, encode, true),
       );
-    });
+    };
+    return this.#read(call, read, () => this.#isSmall(request));
+  }
+
+  /** Whether the request is for a count, or for the current version of one key with a short value. */
+  #isSmall(request: RangeRequest): boolean {
+    if (request.countOnly) return true;
+    if (request.rangeEnd.length > 0 || request.revision > 0) return false;
+    const { kvs } = this.#node.machine.kv.range(request);
+    return kvs.every((kv) => ("encoded" in kv ? kv.encoded : kv.value).length < SMALL_DEBT_BYTES);
   }
 
   /** Returns synchronously if the range fits into the first slice. */

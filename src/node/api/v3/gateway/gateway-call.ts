@@ -1,10 +1,12 @@
 /** The `Call` that handlers see for a unary or streaming request from the JSON gateway or the web UI. */
 
+import type { Account } from "../../../../lib/slow-client-budget.ts";
 import { timerMs } from "../../../../lib/timer-ms.ts";
 import type { MethodMetrics } from "../../../../wire/grpc/metrics.ts";
 import type { Call } from "../../../../wire/grpc/service.ts";
 import { Code, RPC_ERRORS, RpcError } from "../../../../wire/proto/rpc-error.ts";
 import type { CallLimiter } from "./call-limiter.ts";
+import { GatewayFlow } from "./gateway-flow.ts";
 import type { GatewayMetadata } from "./gateway-metadata.ts";
 
 const CANCELED = new RpcError(Code.canceled, "context canceled");
@@ -21,6 +23,7 @@ export interface GatewayCallOptions {
   readonly timeoutMs: number;
   readonly metrics: MethodMetrics;
   readonly limiter: CallLimiter;
+  readonly account?: Account | undefined;
 }
 
 export class GatewayCall implements Call {
@@ -29,6 +32,7 @@ export class GatewayCall implements Call {
   readonly remoteAddress: string;
   readonly commonName: string | undefined;
   readonly metrics: MethodMetrics;
+  readonly flow: GatewayFlow | undefined;
   readonly #metadata: GatewayMetadata;
   readonly #limiter: CallLimiter;
   readonly #sendError: (error: RpcError) => void;
@@ -46,6 +50,7 @@ export class GatewayCall implements Call {
     this.remoteAddress = options.remoteAddress;
     this.commonName = options.commonName;
     this.metrics = options.metrics;
+    this.flow = options.account && new GatewayFlow(this, options.account);
     this.#metadata = options.metadata;
     this.#limiter = options.limiter;
     this.#sendError = sendError;
@@ -97,6 +102,7 @@ export class GatewayCall implements Call {
     if (this.#isFinished) return false;
     this.#isFinished = true;
     clearTimeout(this.#timer);
+    this.flow?.release();
     if (this.#run !== undefined) this.#limiter.leave(this.#run);
     this.metrics.handled(code, (performance.now() - this.#startedAt) / 1000);
     return true;

@@ -69,7 +69,9 @@ export class GatewayStream implements ServerStream<Uint8Array, Uint8Array> {
     this.#body = body;
     this.call = new GatewayCall(options, (error) => this.#sendError(error));
     this.#body.once("close", () => this.call.disconnect());
-    this.#body.on("drain", () => this.guard(() => this.#onDrain?.()));
+    const drained = (): void => this.guard(() => this.#onDrain?.());
+    this.#body.on("drain", drained);
+    if (this.call.flow !== undefined) this.call.flow.onRoom = drained;
     incoming.pause();
     incoming.on("data", (chunk: Uint8Array) => {
       incoming.pause();

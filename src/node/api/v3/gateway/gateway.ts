@@ -273,6 +273,7 @@ function callOptionsOf(
     timeoutMs,
     metrics,
     limiter,
+    account: Http1Meter.of(socket)?.account,
   };
 }
 
