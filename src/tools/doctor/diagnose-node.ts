@@ -2,7 +2,8 @@
 import { registrationOf } from "../../node/bootstrap/bootstrap.ts";
 import type { NodeConfig } from "../../node/config/node-config.ts";
 import { askDisk, type DiskFacts } from "./ask-disk.ts";
-import { askToken, askTokenV3 } from "./ask-token.ts";
+import { askTokenV3 } from "./ask-token.ts";
+import { askTokenAsMember } from "./ask-token-as-member.ts";
 import {
   type DiagnoseOptions,
   diagnoseDns,
@@ -154,13 +155,13 @@ async function diagnoseListeners(
 /** @param data The member's data directory, if it has a log. */
 async function diagnoseFounders(
   config: NodeConfig,
-  { site, environment }: Launch,
+  launch: Launch,
   self: ExaminedMember | undefined,
   data: DiskFacts | undefined,
   options: DiagnoseOptions,
 ): Promise<Founders> {
-  const { discovery, discoveryProxy, discoveryV3, discoverySrv: domain, discoverySrvName: suffix } = config;
-  const { tls, timeoutMs } = options;
+  const { discovery, discoveryV3, discoverySrv: domain, discoverySrvName: suffix } = config;
+  const { site, environment } = launch;
   let found: Founders = {
     section: undefined,
     peers: peerAddressesOf(listedMembers(config.initialCluster)),
@@ -178,8 +179,8 @@ async function diagnoseFounders(
     const facts = isInside
       ? undefined
       : await (discoveryV3 === undefined
-          ? askToken(discovery, tls, timeoutMs, discoveryProxy)
-          : askTokenV3(discoveryV3, timeoutMs));
+          ? askTokenAsMember(config, launch, options)
+          : askTokenV3(discoveryV3, options.timeoutMs));
     if (facts === undefined || (facts.type === "unreachable" && site.network !== "local")) {
       const why = isLoopback(host)
         ? `${host} is the member's own container or machine, and the discovery service may not run there`

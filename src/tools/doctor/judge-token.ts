@@ -3,7 +3,7 @@
 import { RefusedError } from "../../lib/errors.ts";
 import { plural } from "../../lib/plural.ts";
 import { readMemberValue } from "../../node/bootstrap/initial-cluster.ts";
-import { error, type Finding, judgeSize, moveAway, type ReportSection } from "./finding.ts";
+import { error, type Finding, judgeSize, moveAway, type ReportSection, unchecked } from "./finding.ts";
 import { type AdvertisedMember, judgeReach } from "./hosts.ts";
 import { judgeService, type ServiceFacts } from "./judge-service.ts";
 
@@ -24,10 +24,19 @@ export type TokenFacts =
       /** `NAME=URL[,NAME=URL…]`, in the order of registration. */
       readonly values: readonly string[];
       readonly service?: ServiceFacts | undefined;
+      /** Doctor needed its own CA, and cannot see all the CAs of the member. */
+      readonly isTrustUnknown?: boolean;
     };
 
 /** The reason why a listening service cannot be used: a scheme mismatch, a certificate problem or an HTTP proxy. */
-export type Obstacle = "tls" | "noTls" | "wantsCertificate" | "authority" | "proxy";
+export type Obstacle = "tls" | "noTls" | "wantsCertificate" | "authority" | "memberAuthority" | "proxy";
+
+const TRUST_CA = "set SSL_CERT_FILE to the CA's file in the member's environment";
+const TRUST_UNKNOWN = unchecked(
+  "token_trust_unknown",
+  "the discovery service uses a private CA, and doctor cannot see whether the member trusts it",
+  TRUST_CA,
+);
 
 const OBSTACLES: Readonly<Record<Obstacle, readonly [what: string, fix: string]>> = {
   proxy: [
@@ -38,11 +47,15 @@ const OBSTACLES: Readonly<Record<Obstacle, readonly [what: string, fix: string]>
   noTls: ["the discovery service serves http, not https", "use the http:// discovery URL on all members"],
   wantsCertificate: [
     "the discovery service requires a client certificate from a CA that it trusts",
-    "pass --cert and --key to doctor, or --discovery-cert and --discovery-key with --discovery-token; `etcd --discovery` needs a service without --client-cert-auth",
+    "pass --cert and --key to `quorate doctor URL`, or --discovery-cert and --discovery-key with --discovery-token; `etcd --discovery` needs a service without --client-cert-auth",
+  ],
+  memberAuthority: [
+    "the member does not trust the CA of the discovery service",
+    `${TRUST_CA}; --cacert applies only to doctor`,
   ],
   authority: [
     "the certificate of the discovery service is signed by an untrusted CA",
-    "for `etcd --discovery`, add the CA to the system trust store (`update-ca-certificates`); use --discovery-cacert with --discovery-token, and --cacert with doctor",
+    "name the CA's file: SSL_CERT_FILE for `etcd --discovery`, --discovery-cacert with --discovery-token, or --cacert for `quorate doctor URL`",
   ],
 };
 
@@ -109,7 +122,7 @@ function readFailure(facts: Exclude<TokenFacts, { type: "found" }>): Finding {
 }
 
 function judgeFound(
-  { size: written, values, service }: Extract<TokenFacts, { readonly type: "found" }>,
+  { size: written, values, service, isTrustUnknown }: Extract<TokenFacts, { readonly type: "found" }>,
   self: ExaminedMember | undefined,
   use: TokenUse,
 ): ReportSection {
@@ -147,6 +160,7 @@ function judgeFound(
     `${names.length === 0 ? "" : `: ${names.join(", ")}`}${late > 0 ? `; ${late} more registered after the cluster was full` : ""}`;
   return section(
     seen,
+    ...(isTrustUnknown === true ? [TRUST_UNKNOWN] : []),
     ...judgeUse(use, missing),
     ...(service === undefined ? [] : judgeService(service, missing > 0)),
     ...malformed,
@@ -192,7 +206,9 @@ function incomplete(names: readonly string[], missing: number, self: ExaminedMem
   return error(
     "token_incomplete",
     `the cluster is waiting for ${plural(missing, names.length === 0 ? "member" : "more member")}${isSelfMissing ? `; ${self.name} has not registered` : ""}`,
-    "start each missing member with this token and an empty data directory; if it is already running, run `quorate doctor -- etcd …` on its machine",
+    isSelfMissing
+      ? `start ${self.name} with these settings; if it is already running, its log says why it cannot register`
+      : "start each missing member with this token and an empty data directory; if it is already running, run `quorate doctor -- etcd …` on its machine",
   );
 }
 
