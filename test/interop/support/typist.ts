@@ -2,10 +2,10 @@
  * Runs a document's commands in a shell and checks their output. The shell starts in an empty folder and a network
  * namespace. Its PATH has `quorate`, `etcd`, `etcdctl`, `node` and the tools that `npm start` needs.
  */
-import { readdirSync, readFileSync, symlinkSync } from "node:fs";
+import { readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { TestContext } from "vitest";
-import { both, etcd34, findProgram } from "./binaries.ts";
+import { both, etcd34, etcd35, etcd36, findProgram } from "./binaries.ts";
 import { kubernetes } from "./kubernetes.ts";
 import { type Lab, openLab } from "./lab.ts";
 import { namespaces, openNamespace } from "./namespace.ts";
@@ -16,6 +16,12 @@ import { typedIn } from "./typed.ts";
 
 const ROOT = join(import.meta.dirname, "../../..");
 const RETRY_MS = Number(process.env["RETRY_MS"] ?? PATIENCE_MS);
+
+/** Runs the examples for etcd 3.6 and 3.7. Debian has neither, so the node stands in unless one is installed. */
+const ETCD_NEWEST =
+  process.env["ETCD_37"] ||
+  process.env["ETCD_36"] ||
+  (etcd36.type === "found" ? etcd36.value.etcd : "quorate node");
 
 const needed = namespaces.type === "missing" ? namespaces : both(etcd34, findProgram("dig"));
 
@@ -46,6 +52,13 @@ export async function typeDocument(context: TestContext, markdown: string): Prom
     symlinkSync(kubernetes.value.apiServer, join(lab.dir, "kube-apiserver"));
     symlinkSync(kubernetes.value.kubectl, join(lab.dir, "kubectl"));
   }
+  if (markdown.includes("etcd-3.5")) {
+    if (etcd35.type === "missing") return context.skip(etcd35.reason);
+    // The program may be a script that finds its files next to itself, so a link would not work.
+    writeFileSync(join(lab.dir, "etcd-3.5"), `#!/bin/sh\nexec "${etcd35.value.etcd}" "$@"\n`, {
+      mode: 0o755,
+    });
+  }
   const addresses = ["10.0.1.10", "10.0.1.11", "10.0.1.12"];
   const place = await openNamespace(lab, { addresses, nameserver: "127.0.0.1" });
   symlinkSync(etcd.etcd, join(lab.dir, "etcd"));
@@ -53,7 +66,7 @@ export async function typeDocument(context: TestContext, markdown: string): Prom
   for (const name of ["node_modules", "package.json", "scripts", "bin", "deploy"])
     symlinkSync(join(ROOT, name), join(lab.dir, name));
   const path = [lab.dir, join(ROOT, "bin"), join(ROOT, "node_modules/node/bin"), process.env["PATH"]];
-  const shell = new Shell(lab, place, { PATH: path.join(":") });
+  const shell = new Shell(lab, place, { PATH: path.join(":"), ETCD_NEWEST });
 
   const print = new Print();
   for (const { command, expected } of typedIn(markdown)) {
