@@ -209,7 +209,11 @@ async function signIn(password: string): Promise<void> {
   await page.getByRole("button", { name: "Sign in" }).click();
 }
 
-async function captureOutage([first, second, third]: readonly Member[], url: string, key: string): Promise<void> {
+async function captureOutage(
+  [first, second, third]: readonly Member[],
+  url: string,
+  key: string,
+): Promise<void> {
   await page.goto(url);
   await third?.program.stop("SIGKILL");
   await takeWhen(/Degraded: .* infra[12] leads/, "node-degraded");

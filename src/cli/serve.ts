@@ -202,7 +202,11 @@ async function openHttp(
       polls,
       waitTimeoutMs: options.waitTimeoutMs,
       allowCustomTokens,
-      tokenLimits: { maxSize: options.maxSize, allowedDomains: options.dnsAllowedDomains, clientPort: options.dnsClientPort },
+      tokenLimits: {
+        maxSize: options.maxSize,
+        allowedDomains: options.dnsAllowedDomains,
+        clientPort: options.dnsClientPort,
+      },
       recordsOf: (cluster) => dns?.recordsOf(cluster) ?? [],
     },
     accessLog: options.logLevel === "debug" ? createAccessLog(logger.named("http"), clients) : undefined,

@@ -116,7 +116,12 @@ const FLAGS = {
       placeholder: "DOMAIN",
       each: parseDomain,
     }),
-    "dns-client-port": integer("client port in SRV records and start commands, unless a token sets one", 2379, 1, 65_535),
+    "dns-client-port": integer(
+      "client port in SRV records and start commands, unless a token sets one",
+      2379,
+      1,
+      65_535,
+    ),
     "dns-rate-limit": integer(
       "maximum UDP responses per second per client network (IPv4 /24, IPv6 /56); 0 is unlimited. Use " +
         "about 200 on a public server",

@@ -56,6 +56,13 @@ export function accountOf(socket: object): Account | undefined {
   return accounts.get(socket);
 }
 
+/** Makes `accountOf` also accept a stream of a connection, because node:http2 hides the socket from handlers. */
+export function shareAccount(socket: object, stream: object): Account | undefined {
+  const account = accounts.get(socket);
+  if (account !== undefined) accounts.set(stream, account);
+  return account;
+}
+
 export class SlowClientBudget {
   readonly throttle: ClientThrottle;
   readonly #limits: BudgetLimits;

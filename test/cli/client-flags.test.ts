@@ -25,7 +25,11 @@ test("the former TLS flags and variables work, except for the server's own certi
   const former = { QUORATE_CA_FILE: "a", QUORATE_CERT_FILE: "c", QUORATE_KEY_FILE: "k" };
   expect(read(["--ca-file=a", "-cert-file", "c", "--key-file=k"], { QUORATE_CERT: "x" })).toEqual(files);
   expect(read([], former)).toEqual({ cacert: "a", cert: "", key: "" });
-  expect(read([], { ...former, QUORATE_CERT: "x", QUORATE_KEY: "y" })).toEqual({ cacert: "a", cert: "x", key: "y" });
+  expect(read([], { ...former, QUORATE_CERT: "x", QUORATE_KEY: "y" })).toEqual({
+    cacert: "a",
+    cert: "x",
+    key: "y",
+  });
 });
 
 test.each(["--cacert", "--trusted-ca-file"])("the gateway takes %s", (flag) => {

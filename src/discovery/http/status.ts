@@ -66,7 +66,11 @@ export function answerStatus(
   return v2Response(200, `${JSON.stringify(status, undefined, 2)}\n`, index, headers);
 }
 
-function statusOf(cluster: Cluster, refusals: readonly RefusedRegistration[], defaultClientPort: number): TokenStatus {
+function statusOf(
+  cluster: Cluster,
+  refusals: readonly RefusedRegistration[],
+  defaultClientPort: number,
+): TokenStatus {
   const voters = votersOf(cluster);
   const missing = cluster.size - voters.length;
   const complete = initialCluster(cluster);

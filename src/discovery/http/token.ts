@@ -107,7 +107,12 @@ async function read(services: HttpServices, c: HttpContext): Promise<Response> {
   }
   if (key.node.type === "directory" && isLarge(cluster)) await pacer.turn(services.clients.addressOf(c));
   if (key.node.type === "directory" && wantsStatus(c, parameters))
-    return answerStatus(cluster, services.discovery.refusalsOf(cluster), located.index, services.tokenLimits.clientPort);
+    return answerStatus(
+      cluster,
+      services.discovery.refusalsOf(cluster),
+      located.index,
+      services.tokenLimits.clientPort,
+    );
   // Report the index of the read, not the current one. etcd polls from the next index and must not miss an event.
   const node = nodeOf(key, cluster, booleanParameter(parameters, "sorted"));
   const headers = key.node.type === "directory" ? { Vary: "Accept" } : undefined;

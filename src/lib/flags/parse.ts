@@ -110,7 +110,9 @@ function flagsIn(argument: string, flags: FlagTable, dialect: Dialect): Occurren
   const [, dashes, name = "", text] = /^(--?)([^=]*)(?:=(.*))?$/s.exec(argument) ?? [];
   const flag = Object.hasOwn(flags, name) ? flags[name] : undefined;
   if (flag !== undefined) return [{ name, flag, text }];
-  const renamed = Object.entries(flags).find(([, { formerName, alias }]) => formerName === name || alias === name);
+  const renamed = Object.entries(flags).find(
+    ([, { formerName, alias }]) => formerName === name || alias === name,
+  );
   if (renamed !== undefined) return [{ name: renamed[0], flag: renamed[1], text }];
   if (dialect.hasShortFlags && dashes === "-") return shortFlagsIn(argument.slice(1), flags, dialect);
   if (name === "" || name.startsWith("-")) throw dialect.error({ type: "badSyntax", argument });

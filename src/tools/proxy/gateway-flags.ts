@@ -40,7 +40,10 @@ const FLAGS = {
     "discovery-srv": text("domain whose SRV records list the client endpoints", "", "DOMAIN"),
     "discovery-srv-name": text("suffix of the SRV service name: _etcd-client-NAME._tcp", "", "NAME"),
     "insecure-discovery": boolean("accept endpoints without TLS from SRV records"),
-    cacert: formerly("trusted-ca-file", text("CA bundle to verify endpoints from SRV records with (PEM)", "", "FILE")),
+    cacert: formerly(
+      "trusted-ca-file",
+      text("CA bundle to verify endpoints from SRV records with (PEM)", "", "FILE"),
+    ),
   },
 };
 

@@ -16,7 +16,7 @@ import type { Socket } from "node:net";
 import { LRUCache } from "lru-cache";
 import type { Logger } from "../../lib/logger.ts";
 import { type ClientSlots, clientKey } from "../../lib/per-client-limit.ts";
-import { accountOf } from "../../lib/slow-client-budget.ts";
+import { shareAccount } from "../../lib/slow-client-budget.ts";
 import { INITIAL_WINDOW } from "../grpc/http2.ts";
 import { headerListBytes } from "../grpc/request-head.ts";
 import { TokenBucket } from "../grpc/token-bucket.ts";
@@ -132,7 +132,7 @@ export class Http2Server {
       return;
     }
     this.#requests++;
-    const meter = socket && accountOf(socket)?.meter(() => debtOf(stream));
+    const meter = socket && shareAccount(socket, stream)?.meter(() => debtOf(stream));
     stream.once("close", () => {
       this.#requests--;
       slots?.release();

@@ -95,7 +95,11 @@ export async function openHarness(options: HarnessOptions = {}): Promise<Harness
       polls,
       waitTimeoutMs: options.waitTimeoutMs ?? 50_000,
       allowCustomTokens,
-      tokenLimits: { maxSize: options.maxSize ?? 100, allowedDomains: options.allowedDomains ?? [], clientPort: 2379 },
+      tokenLimits: {
+        maxSize: options.maxSize ?? 100,
+        allowedDomains: options.allowedDomains ?? [],
+        clientPort: 2379,
+      },
       recordsOf: () => [],
     },
     accessLog,

@@ -4,7 +4,12 @@ import type { Cluster, MemberId } from "../../../../src/discovery/cluster.ts";
 import { startCommands } from "../../../../src/discovery/http/browser/start-commands.ts";
 import { BASE_URL, newCluster, registered, request, TOKEN } from "../../make.ts";
 
-const context = { defaultClientPort: 2379, base: BASE_URL, discoveryUrl: `${BASE_URL}/${TOKEN}`, records: [] };
+const context = {
+  defaultClientPort: 2379,
+  base: BASE_URL,
+  discoveryUrl: `${BASE_URL}/${TOKEN}`,
+  records: [],
+};
 const programs = (cluster: Cluster): string[] =>
   startCommands(cluster, context).map(({ program }) => program);
 

@@ -42,14 +42,17 @@ test("the nodes of an unread listing are counted", async () => {
   expect(debt()).toBeGreaterThan(1000);
 });
 
-test.each(["", "?wait=true&waitIndex=1"])("a long value is escaped only as GET /a%s reads it", async (query) => {
-  const served = await serveApi();
-  const [url, value] = [`${served.url}/v2/keys/a`, "<".repeat(1_000_000)];
-  const put = await fetch(url, { method: "PUT", body: new URLSearchParams({ value }) });
-  expect(put.status).toBe(201);
-  await put.text();
-  const text = await (await fetch(url + query)).text();
-  expect([text.includes(`"${"\\u003c".repeat(value.length)}"`), text.slice(-3)]).toEqual([true, "}}\n"]);
-  const debt = await leaveUnread(served, `/v2/keys/a${query}`);
-  expect(debt()).toBe(value.length);
-});
+test.each(["", "?wait=true&waitIndex=1"])(
+  "a long value is escaped only as GET /a%s reads it",
+  async (query) => {
+    const served = await serveApi();
+    const [url, value] = [`${served.url}/v2/keys/a`, "<".repeat(1_000_000)];
+    const put = await fetch(url, { method: "PUT", body: new URLSearchParams({ value }) });
+    expect(put.status).toBe(201);
+    await put.text();
+    const text = await (await fetch(url + query)).text();
+    expect([text.includes(`"${"\\u003c".repeat(value.length)}"`), text.slice(-3)]).toEqual([true, "}}\n"]);
+    const debt = await leaveUnread(served, `/v2/keys/a${query}`);
+    expect(debt()).toBe(value.length);
+  },
+);

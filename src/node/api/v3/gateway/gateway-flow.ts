@@ -38,7 +38,11 @@ export class GatewayFlow implements ResponseFlow {
 
   /** Stops counting and waiting, because the call has ended. */
   release(): void {
-    this.#reservation?.close();
+    if (this.#reservation !== undefined) {
+      this.#reservation.close();
+      // The response is written next, and HTTP/2 and WebSockets would not count it before the next sweep.
+      queueMicrotask(() => this.#account.measure());
+    }
     if (this.onRoom !== undefined) this.#account.budget.throttle.cancel(this.#account, this.onRoom);
     this.onRoom = undefined;
   }

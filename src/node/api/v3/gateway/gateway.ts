@@ -8,6 +8,7 @@ import { must } from "../../../../lib/assert.ts";
 import { Http1Meter } from "../../../../lib/http1-meter.ts";
 import { logBug } from "../../../../lib/log-bug.ts";
 import type { Logger } from "../../../../lib/logger.ts";
+import { accountOf } from "../../../../lib/slow-client-budget.ts";
 import type { MethodMetrics } from "../../../../wire/grpc/metrics.ts";
 import type { Method, Methods, MethodType, UnaryMethod } from "../../../../wire/grpc/service.ts";
 import { statusOfError } from "../../../../wire/grpc/status-of-error.ts";
@@ -256,7 +257,7 @@ const NAME_IGNORED =
 
 /** @returns An RpcError if the timeout header is invalid. */
 function callOptionsOf(
-  { socket }: Incoming,
+  incoming: Incoming,
   headers: IncomingHttpHeaders,
   { path, metrics }: Route,
   limiter: CallLimiter,
@@ -265,6 +266,7 @@ function callOptionsOf(
   const timeoutMs = timeout === "" ? 0 : parseTimeout(String(timeout));
   if (typeof timeoutMs === "string")
     return new RpcError(Code.invalidArgument, `invalid grpc-timeout: ${String(timeout)}`);
+  const { socket } = incoming;
   const { remoteAddress = "", remotePort } = socket;
   return {
     path,
@@ -273,7 +275,7 @@ function callOptionsOf(
     timeoutMs,
     metrics,
     limiter,
-    account: Http1Meter.of(socket)?.account,
+    account: "stream" in incoming ? accountOf(incoming.stream) : Http1Meter.of(socket)?.account,
   };
 }
 
