@@ -7,12 +7,12 @@ import { textOfKey } from "./key-text.ts";
 import { addressOf, type Content } from "./keys-page.ts";
 
 /** @param returnTo The relative URL to open after signing in. @param refusal Why the last attempt failed. */
-export function signInPage(returnTo: string, refusal?: string): Content {
+export function signInPage(returnTo: string, refusal?: string, name = ""): Content {
   return {
     title: "Sign in",
     main: html`<div class="card narrow"><h1>Sign in</h1>
 ${refusal === undefined ? html`<p class="hint">Authentication is enabled. Sign in as an etcd user to browse keys.</p>` : banner("bad", "Sign-in failed", html`${refusal}`)}
-<form method="post" action="sign-in" class="fields"><input type="hidden" name="place" value="${returnTo}"><label>User name<input name="name" required autocomplete="username" autocapitalize="off" spellcheck="false"></label><label>Password<input name="password" type="password" autocomplete="current-password"></label><button>Sign in</button></form></div>`,
+<form method="post" action="sign-in" class="fields"><input type="hidden" name="place" value="${returnTo}"><label>User name<input name="name" value="${name}" required autocomplete="username" autocapitalize="off" spellcheck="false"></label><label>Password<input name="password" type="password" autocomplete="current-password"></label><button>Sign in</button></form></div>`,
   };
 }
 

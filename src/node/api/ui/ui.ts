@@ -47,6 +47,9 @@ const FORM_BYTES_MAX = 160_000;
 
 const KEY_TOO_LONG = `These pages handle keys of up to ${KEY_LENGTH_MAX} characters. Use quorate ctl for longer keys.`;
 
+const TIMEOUT = /^(?:context deadline exceeded|etcdserver: request timed out)/;
+const TIMED_OUT = "The request timed out. A change may still be applied, so check the key before you retry.";
+
 const STATUS = "status";
 
 export class Ui {
@@ -149,7 +152,7 @@ export class Ui {
       return seeOther(/^keys(\?|$)/.test(returnTo) ? returnTo : "keys", cookie);
     } catch (error) {
       if (!(error instanceof RpcError)) throw error;
-      return this.#page(c, signInPage(returnTo, error.message), { status: 401 });
+      return this.#page(c, signInPage(returnTo, error.message, name), { status: 401 });
     }
   }
 
@@ -242,7 +245,8 @@ export class Ui {
   /** Responds to a rejection with a sign-in prompt, or with the list of keys that the user may read. */
   async #explain(c: UiContext, api: "keys" | "v2", error: unknown): Promise<Response> {
     if (!(error instanceof KeysRefusal)) throw error;
-    if (error.reason === "failed") return this.#refuse(c, 503, error.message);
+    if (error.reason === "failed")
+      return this.#refuse(c, 503, TIMEOUT.test(error.message) ? TIMED_OUT : error.message);
     if (api === "v2") {
       // The browser then prompts for name and password, and sends them with each request.
       const headers = { "WWW-Authenticate": 'Basic realm="v2 keys", charset="UTF-8"' };
