@@ -40,6 +40,9 @@ const JSON_SIZE_FACTOR = 4;
  */
 const REJECTED_BYTES_PER_MS = 16 * 1024;
 
+/** A longer body is sent as bytes, because a socket keeps both an unsent string and its encoded copy. */
+const LONG_BODY = 65_536;
+
 export interface JsonGatewayOptions {
   readonly methods: Methods;
   readonly metrics: (path: string, type: MethodType) => MethodMetrics;
@@ -311,5 +314,5 @@ function sendMessage(outgoing: Outgoing, body: string, extra: HeaderList): void 
     "Grpc-Metadata-Content-Type",
     "application/grpc",
   ]);
-  outgoing.end(body);
+  outgoing.end(body.length < LONG_BODY ? body : Buffer.from(body));
 }
