@@ -14,6 +14,7 @@ const SYSTEM_BUNDLES = [
   "/etc/pki/tls/certs/ca-bundle.crt",
   "/etc/ssl/cert.pem",
 ];
+const SYSTEM_FOLDER = "/etc/ssl/certs";
 
 export async function askTokenAsMember(
   { discovery, discoveryProxy }: NodeConfig,
@@ -21,7 +22,7 @@ export async function askTokenAsMember(
   { tls, timeoutMs }: DiagnoseOptions,
 ): Promise<TokenFacts> {
   const ask = (files: TlsFiles): Promise<TokenFacts> => askToken(discovery, files, timeoutMs, discoveryProxy);
-  const { SSL_CERT_FILE: file, SSL_CERT_DIR: folders } = environment;
+  const { SSL_CERT_FILE: file, SSL_CERT_DIR: folders = SYSTEM_FOLDER } = environment;
   const own = file ? site.localPath(file) : undefined;
   const system = SYSTEM_BUNDLES.find((path) => existsSync(path)) ?? "";
   // Go trusts the system's CAs in addition to `SSL_CERT_FILE`, and ignores a file that does not exist.
@@ -31,7 +32,7 @@ export async function askTokenAsMember(
   }
   // An image has its own CAs, and a file of settings does not show the whole environment.
   const seesAllAuthorities =
-    site.localPath("/") === "/" && (program !== undefined || origin === "") && !folders;
+    site.localPath("/") === "/" && (program !== undefined || origin === "") && folders === SYSTEM_FOLDER;
   if (seesAllAuthorities) return { type: "unreachable", reason: "untrusted CA", obstacle: "memberAuthority" };
   const facts = await ask(tls);
   return facts.type === "found" ? { ...facts, isTrustUnknown: true } : facts;

@@ -18,7 +18,7 @@ const ROOT = join(import.meta.dirname, "../../..");
 const RETRY_MS = Number(process.env["RETRY_MS"] ?? PATIENCE_MS);
 
 /** Runs the examples for etcd 3.6 and 3.7. Debian has neither, so the node stands in unless one is installed. */
-const ETCD_NEWEST =
+const NEWEST_ETCD =
   process.env["ETCD_37"] ||
   process.env["ETCD_36"] ||
   (etcd36.type === "found" ? etcd36.value.etcd : "quorate node");
@@ -66,7 +66,9 @@ export async function typeDocument(context: TestContext, markdown: string): Prom
   for (const name of ["node_modules", "package.json", "scripts", "bin", "deploy"])
     symlinkSync(join(ROOT, name), join(lab.dir, name));
   const path = [lab.dir, join(ROOT, "bin"), join(ROOT, "node_modules/node/bin"), process.env["PATH"]];
-  const shell = new Shell(lab, place, { PATH: path.join(":"), ETCD_NEWEST });
+  const shell = new Shell(lab, place, { PATH: path.join(":"), NEWEST_ETCD });
+  // Members and doctor would read these as settings.
+  await shell.run("unset ETCD_36 ETCD_37");
 
   const print = new Print();
   for (const { command, expected } of typedIn(markdown)) {
