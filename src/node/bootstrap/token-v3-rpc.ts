@@ -11,6 +11,7 @@ import { utf8Decode, utf8Encode } from "../../lib/utf8.ts";
 import { KEEPALIVE_MS_MIN } from "../../wire/net/grpc-channel.ts";
 import { type CallOptions, GrpcClient, type GrpcClientOptions } from "../../wire/net/grpc-client.ts";
 import { grpcTarget } from "../../wire/net/grpc-target.ts";
+import { discoveryAuthorities } from "../../wire/pki/secure-context.ts";
 import { ETCD_VERSION } from "../../wire/proto/etcd-version.ts";
 import { EventType, type KeyValue } from "../../wire/proto/gen/kv.ts";
 import {
@@ -195,7 +196,7 @@ function pairOf(kv: KeyValue | Encoded): RegistryPair {
 
 function readTls(config: DiscoveryV3Config): GrpcClientOptions["tls"] {
   const [ca, key, cert] = [config.caFile, config.keyFile, config.certFile].map(readPem);
-  const secureContext = createSecureContext({ ca, key, cert });
+  const secureContext = createSecureContext({ ca: ca ?? discoveryAuthorities(), key, cert });
   return {
     options: ({ socketPath }) => ({
       secureContext,

@@ -6,6 +6,7 @@ import { readFileSync } from "node:fs";
 import type { IncomingMessage, OutgoingHttpHeaders } from "node:http";
 import { EnvironmentError, messageOf } from "../../lib/errors.ts";
 import { readBody } from "../../lib/read-body.ts";
+import { discoveryAuthorities } from "../pki/secure-context.ts";
 import { basicAuth, type DialOptions, dial } from "./dial.ts";
 import { type DialTarget, dialTarget, urlTarget } from "./dial-target.ts";
 import { failureText } from "./failure-text.ts";
@@ -139,7 +140,11 @@ export class HttpClient {
    */
   static fromFiles({ caFile, certFile, keyFile }: TlsFiles, proxy?: URL): HttpClient {
     const tls = { ca: readPem(caFile), cert: readPem(certFile), key: readPem(keyFile) };
-    return new HttpClient({ tls: () => tls, proxyFor: () => proxy, dialTimeoutMs: DIAL_TIMEOUT_MS });
+    return new HttpClient({
+      tls: () => ({ ...tls, ca: tls.ca ?? discoveryAuthorities() }),
+      proxyFor: () => proxy,
+      dialTimeoutMs: DIAL_TIMEOUT_MS,
+    });
   }
 
   /** @throws UnreachableError, or the abort reason of `signal`. */

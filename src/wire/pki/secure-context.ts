@@ -23,6 +23,11 @@ export function systemAuthorities(): string[] {
   return trustStore;
 }
 
+/** Returns the CAs for a discovery service. Node's default ignores the system's store and `SSL_CERT_FILE`, which etcd uses. */
+export function discoveryAuthorities(): string[] {
+  return [...systemAuthorities(), ...nodeTls().getCACertificates("extra")];
+}
+
 /** @throws EnvironmentError naming `paths` if OpenSSL rejects the options. */
 export function checkContext(options: SecureContextOptions, paths: readonly string[]): void {
   try {
