@@ -5,7 +5,7 @@
 import { readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { TestContext } from "vitest";
-import { both, etcd34, etcd35, etcd36, findProgram } from "./binaries.ts";
+import { both, etcd34, etcd35, etcd36, etcd37, findProgram } from "./binaries.ts";
 import { kubernetes } from "./kubernetes.ts";
 import { type Lab, openLab } from "./lab.ts";
 import { namespaces, openNamespace } from "./namespace.ts";
@@ -18,10 +18,7 @@ const ROOT = join(import.meta.dirname, "../../..");
 const RETRY_MS = Number(process.env["RETRY_MS"] ?? PATIENCE_MS);
 
 /** Runs the examples for etcd 3.6 and 3.7. Debian has neither, so the node stands in unless one is installed. */
-const NEWEST_ETCD =
-  process.env["ETCD_37"] ||
-  process.env["ETCD_36"] ||
-  (etcd36.type === "found" ? etcd36.value.etcd : "quorate node");
+const NEWEST_ETCD = [etcd37, etcd36].find((each) => each.type === "found")?.value.etcd ?? "quorate node";
 
 const needed = namespaces.type === "missing" ? namespaces : both(etcd34, findProgram("dig"));
 
@@ -67,8 +64,6 @@ export async function typeDocument(context: TestContext, markdown: string): Prom
     symlinkSync(join(ROOT, name), join(lab.dir, name));
   const path = [lab.dir, join(ROOT, "bin"), join(ROOT, "node_modules/node/bin"), process.env["PATH"]];
   const shell = new Shell(lab, place, { PATH: path.join(":"), NEWEST_ETCD });
-  // Members and doctor would read these as settings.
-  await shell.run("unset ETCD_36 ETCD_37");
 
   const print = new Print();
   for (const { command, expected } of typedIn(markdown)) {
