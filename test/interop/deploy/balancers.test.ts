@@ -1,6 +1,4 @@
 /** Tests the files in deploy/ for HAProxy in front of three members, and for nginx with TLS in front of the service. */
-import { writeFileSync } from "node:fs";
-import { join } from "node:path";
 import { expect, test } from "vitest";
 import { both, etcd34, type Found, findProgram, quorateNode } from "../support/binaries.ts";
 import { makeAuthority } from "../support/certificates.ts";
@@ -9,6 +7,7 @@ import { eventually } from "../support/eventually.ts";
 import { openLab } from "../support/lab.ts";
 import { namespaces, openNamespace } from "../support/namespace.ts";
 import { Quorate } from "../support/quorate.ts";
+import { startNginx } from "./balancers.ts";
 import { deployed, MEMBERS, startMembers } from "./files.ts";
 
 const inNamespace = <T>(found: Found<T>): Found<T> => (namespaces.type === "missing" ? namespaces : found);
@@ -55,24 +54,8 @@ test("nginx puts TLS before the service, for both protocols of discovery", async
   const flags = ["--trust-proxy", "127.0.0.1", "--public-url", `https://${name}`];
   const service = await Quorate.start(lab, { place, port: 8087, dns: "127.0.0.1:8053", flags });
   const authority = await makeAuthority(lab);
-  const { cert, key } = await authority.issue("discovery", [`DNS:${name}`]);
-  const site = deployed(lab, "nginx/quorate.conf", {
-    "/etc/ssl/quorate/discovery.pem": cert,
-    "/etc/ssl/quorate/discovery.key": key,
-  });
-  const temporary = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"]
-    .map((what) => `${what}_temp_path ${lab.dir};`)
-    .join(" ");
-  const config = join(lab.dir, "nginx.conf");
-  writeFileSync(
-    config,
-    `daemon off; master_process off; pid ${lab.dir}/nginx.pid; error_log stderr notice; events { }
-http { access_log off; ${temporary} include ${site}; }\n`,
-  );
-  const nginxFlags = ["-p", lab.dir, "-e", "stderr", "-c", config];
-  expect(await lab.ok(nginx, [...nginxFlags, "-t"], { place })).toMatch(/test is successful$/);
-  const proxy = lab.start("nginx", nginx, nginxFlags, { place });
-  await proxy.says(/start worker|using the "epoll"/);
+  const certificate = await authority.issue("discovery", [`DNS:${name}`]);
+  await startNginx(lab, nginx, "nginx/quorate.conf", certificate, place);
 
   const curl = (path: string, ...args: readonly string[]): Promise<string> =>
     lab.ok("curl", ["-sS", "--cacert", authority.ca, ...args, `https://${name}${path}`], { place });
