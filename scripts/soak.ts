@@ -1,14 +1,16 @@
 /**
  * `npm run soak -- --api v3 --minutes 10`: runs real clusters under load and faults (test/interop/node-faults,
- * test/interop/v3-faults). Exits with 1 if the clients' history is not linearizable.
+ * test/interop/v3-faults). Exits with 1 if the clients' history is not linearizable. With `--of registry`, it runs the
+ * highly available discovery service instead (test/interop/registry-faults).
  */
 import { join } from "node:path";
 import { UsageError } from "../src/lib/errors.ts";
-import { describeFlags, integer, list, text } from "../src/lib/flags/flags.ts";
+import { choice, describeFlags, integer, list, text } from "../src/lib/flags/flags.ts";
 import { parseFlags } from "../src/lib/flags/parse.ts";
 import { seededRandom } from "../test/discovery/torture/random.ts";
 import { Faults } from "../test/interop/node-faults/faults.ts";
 import { type FaultReport, runFaults } from "../test/interop/node-faults/run.ts";
+import { launchRegistryFaults, registryFaultsNeed } from "../test/interop/registry-faults/launch.ts";
 import {
   type EtcdBinaries,
   etcd34,
@@ -55,6 +57,7 @@ const FLAGS = {
     }),
   },
   "The run": {
+    of: choice("What to test; registry takes only --minutes and --seed", ["nodes", "registry"], "nodes"),
     api: text("What the load asks for", "v2", "v2 | v3"),
     story: text("What happens to them: see test/interop/v3-faults/shared-life.ts", "faults", "faults | life"),
     minutes: integer("How long in all", 2, 1, 100_000),
@@ -72,6 +75,7 @@ async function main(argv: readonly string[]): Promise<number> {
     return 0;
   }
   if (rest.length > 0) throw new UsageError(`unexpected argument ${JSON.stringify(rest[0])}`);
+  if (values.of === "registry") return soakRegistry(values.seed, values.minutes);
   const { api, story, members, minutes, seconds, clients, keys } = values;
   if (api !== "v2" && api !== "v3") throw new UsageError(`--api ${api} is neither v2 nor v3`);
   if (story !== "faults" && story !== "life")
@@ -103,6 +107,20 @@ async function main(argv: readonly string[]): Promise<number> {
     }
   }
   return 0;
+}
+
+async function soakRegistry(seed: number, minutes: number): Promise<number> {
+  if (registryFaultsNeed.type === "missing") throw new UsageError(registryFaultsNeed.reason);
+  const lab = new Lab();
+  try {
+    const program = await launchRegistryFaults(lab, { length: "long", seed, minutes, logs: LOGS });
+    program.follow((output) => process.stdout.write(output));
+    if ((await program.exited).code === 0) return 0;
+    print(`again: npm run soak -- --of registry --seed ${seed} --minutes ${minutes}`);
+    return 1;
+  } finally {
+    await lab.close();
+  }
 }
 
 interface V3Run {

@@ -4,6 +4,7 @@
  */
 import { createHash } from "node:crypto";
 import { Agent, request as httpRequest, type IncomingHttpHeaders } from "node:http";
+import { Agent as TlsAgent } from "node:https";
 import { setTimeout as sleep } from "node:timers/promises";
 
 export interface EtcdMember {
@@ -15,8 +16,13 @@ export interface EtcdMember {
   readonly backoffMs?: number;
   /** Limit of one S, D or P. etcd: 5 s. */
   readonly requestTimeoutMs?: number;
+  /** The delay before each request, as on a slow network. */
+  readonly latencyMs?: number;
   /** Called with each request as it is sent: `GET /TOKEN?…`. */
   readonly onRequest?: (line: string) => void;
+  /** Called with each member list, its `X-Etcd-Index` and the `performance.now()` of its request. */
+  readonly onList?: (nodes: readonly Node[], index: number, sentAt: number) => void;
+  readonly onRegistered?: (createdIndex: number) => void;
 }
 
 export type EtcdOutcome =
@@ -79,11 +85,11 @@ export function etcdMemberId(peerUrls: readonly string[], discoveryUrl: string):
 export async function discover(member: EtcdMember): Promise<EtcdOutcome> {
   const client = new Client(member);
   try {
-    return await client.join();
+    return await client.join().catch(async (error: unknown) => {
+      if (!(error instanceof Full)) throw error;
+      return { type: "proxy", id: client.id, initialCluster: await client.joinAsProxy() } as const;
+    });
   } catch (error) {
-    if (error instanceof Full) {
-      return { type: "proxy", id: client.id, initialCluster: await client.joinAsProxy() };
-    }
     if (error instanceof Exit || error instanceof Unreachable) {
       return { type: "exit", id: client.id, message: error.message };
     }
@@ -100,7 +106,7 @@ class Client {
   /** The token's path, cleaned, without a final slash. */
   readonly #path: string;
   /** One kept-alive connection, as Go's transport uses it here. */
-  readonly #agent = new Agent({ keepAlive: true, maxSockets: 1 });
+  readonly #agent: Agent;
   readonly #timeoutMs: number;
   /** Never reset while the process lives. */
   #retries = 0;
@@ -108,6 +114,10 @@ class Client {
   constructor(member: EtcdMember) {
     this.#member = member;
     this.#url = new URL(member.discoveryUrl);
+    this.#agent = new (this.#url.protocol === "https:" ? TlsAgent : Agent)({
+      keepAlive: true,
+      maxSockets: 1,
+    });
     this.#path = this.#url.pathname.replaceAll(/\/{2,}/g, "/").replace(/\/$/, "");
     this.#timeoutMs = member.requestTimeoutMs ?? REQUEST_TIMEOUT_MS;
     this.id = etcdMemberId(member.peerUrls, member.discoveryUrl);
@@ -147,10 +157,12 @@ class Client {
       try {
         const answer = await this.#get(`${this.#path}/_config/size`, READ, this.#timeoutMs);
         const size = sizeOf(answer.node.value);
+        const sentAt = performance.now();
         const directory = await this.#get(this.#directory(), READ, this.#timeoutMs);
         const nodes = (directory.node.nodes ?? [])
           .filter(({ key }) => lastSegment(key) !== "_config")
           .toSorted((a, b) => a.createdIndex - b.createdIndex);
+        this.#member.onList?.(nodes, directory.index, sentAt);
         return checkPlace(nodes, size, self, directory.index);
       } catch (error) {
         if (!(error instanceof Unreachable)) throw error;
@@ -177,6 +189,7 @@ class Client {
       throw error;
     }
     const index = created.node.createdIndex ?? 0;
+    this.#member.onRegistered?.(index);
     await this.#wait(path, "recursive=false", index);
   }
 
@@ -234,6 +247,7 @@ class Client {
   ): Promise<Answer> {
     const own = this.#url.search.slice(1);
     const target = `${path}?${own === "" ? query : `${query}&${own}`}`;
+    if (this.#member.latencyMs) await sleep(this.#member.latencyMs);
     this.#member.onRequest?.(`${method} ${target}`);
     const { status, headers, text } = await this.#exchange(method, target, timeoutMs, body);
     if (status >= 500) throw new Unreachable(`${status}`);
@@ -258,6 +272,7 @@ class Client {
   ): Promise<{ status: number; headers: IncomingHttpHeaders; text: string }> {
     return new Promise((resolve, reject) => {
       const request = httpRequest({
+        protocol: this.#url.protocol,
         host: this.#url.hostname,
         port: this.#url.port,
         method,

@@ -59,13 +59,13 @@ test.for(BALANCERS)(
 
     expect(await newToken()).toContain(`${BASE}/`);
     for (const path of ["/metrics", "/metrics/", "//metrics?x", "/%6Detrics"])
-      expect(await status(BASE + path), path).toBe("403");
+      expect([path, await status(BASE + path)]).toEqual([path, "403"]);
 
     // A retried registration succeeds although it completed the token. One on a new connection does not.
     for (const fault of ["crash", "silence", "403", "503"]) {
       const token = await newToken();
       const put = ["--http1.1", "-XPUT", "-d", `value=${VALUE}`, `${token}/a1?fault=${fault}`];
-      expect([await status(...put), await status(...put)], fault).toEqual(["201", "412"]);
+      expect([fault, await status(...put), await status(...put)]).toEqual([fault, "201", "412"]);
       expect(await membersOf(token)).toMatchObject([{ from: CLIENT }]);
     }
 

@@ -78,6 +78,11 @@ export class Program {
     }
   }
 
+  /** Calls `listener` with all further output. */
+  follow(listener: (text: string) => void): void {
+    for (const stream of [this.#child.stdout, this.#child.stderr]) stream?.on("data", listener);
+  }
+
   /** Returns the current output offset, for a later `says`. */
   mark(): number {
     return this.output.length;

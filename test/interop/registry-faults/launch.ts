@@ -1,0 +1,55 @@
+/** Starts main.ts in its own network and process namespaces. When it ends, the kernel ends everything that it started. */
+import { spawnSync } from "node:child_process";
+import { delimiter, join } from "node:path";
+import { both, etcd35, type Found, findProgram } from "../support/binaries.ts";
+import { type Certificate, makeAuthority } from "../support/certificates.ts";
+import type { Lab } from "../support/lab.ts";
+import { UNSHARE } from "../support/namespace.ts";
+import type { Program } from "../support/program.ts";
+import { BALANCER_ADDRESSES } from "./site.ts";
+
+export interface RunOptions {
+  readonly length: "short" | "long";
+  readonly seed: number;
+  /** No round of faults begins after this time. There is always one. */
+  readonly minutes: number;
+  /** The folder for the logs and the history of a failed run. */
+  readonly logs: string;
+  readonly certificate: Certificate;
+}
+
+const ISOLATE = [...UNSHARE, "--pid", "--kill-child", "--mount-proc"];
+const PATH = [process.env["PATH"], "/usr/local/sbin", "/usr/sbin", "/sbin"].join(delimiter);
+
+function probe(): Found<undefined> {
+  const script = "ip link add name hub type bridge; ip link add type veth; nft add table ip cut";
+  const tried = spawnSync("unshare", [...ISOLATE, "sh", "-ec", script], { encoding: "utf8", env: { PATH } });
+  if (tried.status === 0) return { type: "found", value: undefined };
+  const why = tried.error?.message ?? tried.stderr.trim();
+  return { type: "missing", reason: `namespaces with a bridge and nftables cannot be made here (${why})` };
+}
+
+export const registryFaultsNeed: Found<unknown> = both(
+  both(findProgram("haproxy"), findProgram("nginx")),
+  both(etcd35, probe()),
+);
+
+export async function launchRegistryFaults(
+  lab: Lab,
+  options: Omit<RunOptions, "certificate">,
+): Promise<Program> {
+  const { ca, ...authority } = await makeAuthority(lab);
+  const names = ["DNS:discovery.example.com", ...BALANCER_ADDRESSES.map((address) => `IP:${address}`)];
+  const run: RunOptions = { ...options, certificate: await authority.issue("discovery", names) };
+  const main = [process.execPath, join(import.meta.dirname, "main.ts"), JSON.stringify(run)];
+  const env = {
+    PATH,
+    TMPDIR: lab.dir,
+    NODE_EXTRA_CA_CERTS: ca,
+    SSL_CERT_FILE: ca,
+    GRPC_DEFAULT_SSL_ROOTS_FILE_PATH: ca,
+    NO_PROXY: "*",
+    no_proxy: "*",
+  };
+  return lab.start("registry faults", "unshare", [...ISOLATE, ...main], { env });
+}
