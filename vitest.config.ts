@@ -1,8 +1,9 @@
 import { globSync, readFileSync } from "node:fs";
 import { availableParallelism } from "node:os";
-import { join } from "node:path";
+import { join, matchesGlob } from "node:path";
 import { defineConfig } from "vitest/config";
 import { TestSummary } from "./scripts/test-summary.ts";
+import { importsFile } from "./test/support/imports-file.ts";
 
 const INTEROP = "test/{interop,browser}/**/*.test.ts";
 const ATTACKS = "test/attacks/*.test.ts";
@@ -27,6 +28,19 @@ const isolated = [
   ...filesMatching(PROCESS_WIDE),
 ];
 
+/** These files use the service only as a means to test another program, so one store is enough. */
+const NOT_ABOUT_THE_SERVICE = [
+  "test/interop/{deploy,doctor,documents}/**",
+  "test/interop/{node-*,differences,discover,link-local,page-commands}.test.ts",
+  "test/browser/documentation.test.ts",
+  "test/{attacks,bench,node,tools,wire}/**",
+];
+/** The files that run a second time, with the registry in etcd. */
+const storeTests = globSync("test/**/*.test.ts", { cwd: import.meta.dirname, exclude: NOT_ABOUT_THE_SERVICE }).filter((file) =>
+  importsFile(file, "test/support/test-store.ts"),
+);
+const isolatedStoreTests = storeTests.filter((file) => isolated.some((glob) => matchesGlob(file, glob)));
+
 const common = {
   // Node loads the sources itself, as in production. Vite's loader turns every use of an import into a getter call.
   experimental: { viteModuleRunner: false, nodeLoader: false },
@@ -47,11 +61,18 @@ const common = {
   expect: { poll: { timeout: 120_000 } },
 };
 
+/** Each project needs its own `env`, to which the setup adds the server's address. */
+function overEtcd(name: string, include: string[]) {
+  return { ...common, name, include, env: { ...common.env }, globalSetup: "test/support/store-server.ts" };
+}
+
 // The projects share one pool of workers and start in alphabetical order, so the short unit tests fill the gaps at the end.
 export default defineConfig({
   test: {
     reporters: ["default", new TestSummary()],
     projects: [
+      { test: { ...overEtcd("etcd", storeTests), exclude: isolatedStoreTests, testTimeout: 400_000, maxConcurrency: 2 } },
+      { test: { ...overEtcd("etcd-isolated", isolatedStoreTests), isolate: true } },
       { test: { ...common, name: "interop", include: [INTEROP], testTimeout: 400_000, maxConcurrency: 2 } },
       { test: { ...common, name: "isolated", include: isolated, exclude: mocked, isolate: true } },
       { test: { ...common, name: "mocked", include: mocked, isolate: true, experimental: {} } },

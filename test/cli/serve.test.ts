@@ -8,6 +8,7 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { openWire, registration } from "../discovery/http/socket.ts";
 import { QUORATE, quorate } from "./support/command.ts";
+import { STORE, storeFlags } from "../support/test-store.ts";
 
 function folder(): string {
   const path = mkdtempSync(join(tmpdir(), "quorate-serve-"));
@@ -29,7 +30,7 @@ interface Running {
 async function start(data: string, args: readonly string[] = []): Promise<Running> {
   const child = spawn(
     QUORATE,
-    ["serve", "--data", data, "--listen-http", "http://127.0.0.1:0", "--listen-dns", "127.0.0.1:0", ...args],
+    ["serve", ...storeFlags(data), "--listen-http", "http://127.0.0.1:0", "--listen-dns", "127.0.0.1:0", ...args],
     { stdio: ["ignore", "ignore", "pipe"] },
   );
   onTestFinished(() => {
@@ -190,7 +191,8 @@ test("variables are read, and --help lists them", async () => {
   }
 });
 
-test("its registry is backed up while it runs, and restored as `quorate backup --help` says", async () => {
+test("its registry is backed up while it runs, and restored as `quorate backup --help` says", async ({ skip }) => {
+    skip(STORE !== "sqlite", "only SQLite is restored by copying a file");
   const data = folder();
   const saved = join(folder(), "saved.db");
   const first = await start(data);

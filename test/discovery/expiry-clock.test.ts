@@ -1,18 +1,17 @@
 /** Token expiry under a system clock that jumps, with the real store and collector. */
-import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import type { Token } from "../../src/discovery/cluster.ts";
 import { createDiscovery } from "../../src/discovery/service.ts";
-import { openSqliteStore } from "../../src/discovery/stores/sqlite.ts";
 import { BASE_URL, HOUR_MS, NOW } from "./make.ts";
 import { temporaryFolder } from "./stores/temporary-folder.ts";
+import { openTestStore } from "../support/test-store.ts";
 
 const DAY_MS = 24 * HOUR_MS;
 
-async function start(jump = 0, path = join(temporaryFolder(), "registry.db")) {
+async function start(jump = 0, folder = temporaryFolder()) {
   const clock = { elapsed: 0, jump };
-  const store = await openSqliteStore(path);
-  const forget = vi.spyOn(store, "forget");
+  const store = await openTestStore(folder);
+  const collect = "forget" in store ? vi.spyOn(store, "forget") : vi.spyOn(store, "housekeep");
   const discovery = await createDiscovery({
     store,
     now: () => NOW + clock.elapsed + clock.jump,
@@ -26,8 +25,8 @@ async function start(jump = 0, path = join(temporaryFolder(), "registry.db")) {
     discovery,
     create: async () => (await discovery.create({ size: 3, baseUrl: BASE_URL })).token,
     survivesCollection: async (token: Token) => {
-      forget.mockClear();
-      await vi.waitUntil(() => forget.mock.calls.length >= 2, { interval: 1, timeout: 30_000 });
+      collect.mockClear();
+      await vi.waitUntil(() => collect.mock.calls.length >= 2, { interval: 1, timeout: 30_000 });
       return (await discovery.find(token)).type === "live";
     },
   };
@@ -66,10 +65,10 @@ test("a token created during a jump backward gets its full lifetime", async () =
 });
 
 test("restarts with a wrong clock expire nothing", async () => {
-  const path = join(temporaryFolder(), "registry.db");
+  const folder = temporaryFolder();
   const tokens: Token[] = [];
   for (const days of [0, 10, 10, -10, 0]) {
-    const { discovery, create, survivesCollection } = await start(days * DAY_MS, path);
+    const { discovery, create, survivesCollection } = await start(days * DAY_MS, folder);
     tokens.push(await create());
     for (const token of tokens) expect(await survivesCollection(token)).toBe(true);
     await discovery.close();

@@ -1,4 +1,3 @@
-import { join } from "node:path";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { describe, expect, onTestFinished, test } from "vitest";
 import type { Token } from "../../src/discovery/cluster.ts";
@@ -6,19 +5,19 @@ import type { ClusterChange, Discovery } from "../../src/discovery/discovery-por
 import { ExpiryCollector } from "../../src/discovery/expiry.ts";
 import type { ExpiredTokens, Registry } from "../../src/discovery/registry.ts";
 import { createDiscovery } from "../../src/discovery/service.ts";
-import { openSqliteStore } from "../../src/discovery/stores/sqlite.ts";
 import { EnvironmentError } from "../../src/lib/errors.ts";
 import { createLogger, silentLogger } from "../../src/lib/logger.ts";
 import { HeldStore } from "./held-store.ts";
 import { BASE_URL, HOUR_MS, listOf, NOW, newCluster } from "./make.ts";
 import { temporaryFolder } from "./stores/temporary-folder.ts";
+import { byStore, STORE } from "../support/test-store.ts";
 
 /** A service that collects as often as timers allow. */
 async function setUp(): Promise<{ discovery: Discovery; store: HeldStore; clock: { now: number } }> {
-  const store = new HeldStore(await openSqliteStore(join(temporaryFolder(), "registry.db")));
+  const store = new HeldStore();
   const clock = { now: NOW };
   const discovery = await createDiscovery({
-    store,
+    store: await store.openIn(temporaryFolder()),
     now: () => clock.now,
     monotonicNow: () => clock.now,
     tokenTtlMs: HOUR_MS,
@@ -45,14 +44,17 @@ test("expired tokens are collected in batches, and listeners are notified", asyn
     Array.from({ length: 180 }, () => discovery.create({ size: 3, baseUrl: BASE_URL })),
   );
   const collected = gone(discovery, 180);
-  const { index } = discovery;
+  const [index, creations] = [discovery.index, store.batches.length];
   clock.now = NOW + HOUR_MS;
   const changes = await collected;
-  expect(changes.map(({ before }) => before?.token)).toEqual(made.map(({ token }) => token));
-  const slices = store.batches.slice(1).map(({ changes: slice }) => slice.length);
+  const tokens = made.map(({ token }) => token);
+  // Tokens that expire in the same millisecond are ordered by name in etcd.
+  expect(changes.map(({ before }) => before?.token)).toEqual(byStore({ sqlite: tokens, etcd: tokens.toSorted() }));
+  const slices = store.batches.slice(creations).map(({ changes: slice }) => slice.length);
   expect(Math.max(...slices)).toBeLessThanOrEqual(50);
-  expect(discovery.index).toBe(index + made.length);
-  expect(await discovery.stats()).toMatchObject({ clusters: 0 });
+  expect(discovery.index).toBeGreaterThan(index);
+  if (STORE === "sqlite") expect(discovery.index).toBe(index + made.length);
+  await expect.poll(() => discovery.stats()).toMatchObject({ clusters: 0 });
   expect(await discovery.find(made[0]?.token ?? ("" as Token))).toMatchObject({
     type: "gone",
     tombstone: { reason: "expired", at: NOW + HOUR_MS, forgetAt: NOW + 2 * HOUR_MS },

@@ -1,11 +1,13 @@
-/** A store whose commits wait until the test lets them go, or fail when it says so; otherwise the one inside. */
-import type { Change, Store } from "../../src/discovery/store.ts";
+/** A store whose commits wait until the test lets them go, or fail when it says so. */
+import type { Store } from "../../src/discovery/store.ts";
+import { openTestStore } from "../support/test-store.ts";
+import { Layout } from "../../src/discovery/stores/etcd/layout.ts";
+import type { Registry } from "../../src/discovery/registry.ts";
 
-export class HeldStore implements Store {
-  readonly #inside: Store;
+export class HeldStore {
   readonly #arrivals: (() => void)[] = [];
-  /** Batches that the service has handed over, in order. */
-  readonly batches: { readonly changes: readonly Change[]; readonly index: number }[] = [];
+  /** Batches that the service has handed over, in order. Only SQLite has an index for a batch. */
+  readonly batches: { readonly changes: readonly unknown[]; readonly index: number | undefined }[] = [];
   /** Commits wait for `release` while this is true. */
   holding = false;
   /** The next commits fail with this. */
@@ -17,8 +19,26 @@ export class HeldStore implements Store {
   mostOpen = 0;
   #gates: (() => void)[] = [];
 
-  constructor(inside: Store) {
-    this.#inside = inside;
+  /** Opens the store under test. */
+  openIn(folder: string): Promise<Store | Registry> {
+    return openTestStore(folder, {
+      sqlite: (store) => {
+        const [commit, load] = [store.commit.bind(store), store.load.bind(store)];
+        store.commit = (changes, index) => this.#commit(changes, index, () => commit(changes, index));
+        store.load = (token) => {
+          this.loads.push(token);
+          return load(token);
+        };
+      },
+      etcd: (keyspace) => {
+        const [send, layout] = [keyspace.txn.bind(keyspace), new Layout(`${folder}/`)];
+        keyspace.txn = (txn, timeoutMs) => {
+          this.loads.push(...txn.success.flatMap((each) => (each.type === "range" ? (layout.tokenOf(each.key) ?? []) : [])));
+          const swaps = txn.success.filter(({ type }) => type === "txn");
+          return swaps.length === 0 ? send(txn, timeoutMs) : this.#commit(swaps, undefined, () => send(txn, timeoutMs));
+        };
+      },
+    });
   }
 
   /** Lets all held commits go. */
@@ -36,7 +56,7 @@ export class HeldStore implements Store {
       });
   }
 
-  async commit(changes: readonly Change[], index: number): Promise<void> {
+  async #commit<T>(changes: readonly unknown[], index: number | undefined, commit: () => Promise<T>): Promise<T> {
     this.batches.push({ changes, index });
     for (const arrival of this.#arrivals.splice(0)) arrival();
     this.open++;
@@ -47,26 +67,9 @@ export class HeldStore implements Store {
           this.#gates.push(resolve);
         });
       if (this.failure !== undefined) throw this.failure;
-      await this.#inside.commit(changes, index);
+      return await commit();
     } finally {
       this.open--;
     }
   }
-
-  load: Store["load"] = (token) => {
-    this.loads.push(token);
-    return this.#inside.load(token);
-  };
-
-  lastIndex: Store["lastIndex"] = () => this.#inside.lastIndex();
-  savedTime: Store["savedTime"] = () => this.#inside.savedTime();
-  saveTime: Store["saveTime"] = (time) => this.#inside.saveTime(time);
-  loadByDomain: Store["loadByDomain"] = (domain) => this.#inside.loadByDomain(domain);
-  domainBelow: Store["domainBelow"] = (domain) => this.#inside.domainBelow(domain);
-  expired: Store["expired"] = (now, limit) => this.#inside.expired(now, limit);
-  forget: Store["forget"] = (now, limit) => this.#inside.forget(now, limit);
-  page: Store["page"] = (after, limit) => this.#inside.page(after, limit);
-  checkWritable: Store["checkWritable"] = () => this.#inside.checkWritable();
-  stats: Store["stats"] = () => this.#inside.stats();
-  close: Store["close"] = () => this.#inside.close();
 }

@@ -2,7 +2,7 @@
 import { join } from "node:path";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import Database from "better-sqlite3";
-import { describe, expect, onTestFinished, test } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import type { Cluster, MemberId, Token } from "../../src/discovery/cluster.ts";
 import type {
   ClusterChange,
@@ -11,28 +11,32 @@ import type {
   WaitRequest,
 } from "../../src/discovery/discovery-port.ts";
 import { createDiscovery, type DiscoveryOptions } from "../../src/discovery/service.ts";
-import { openSqliteStore } from "../../src/discovery/stores/sqlite.ts";
 import { EnvironmentError } from "../../src/lib/errors.ts";
 import { createLogger } from "../../src/lib/logger.ts";
 import { HeldStore } from "./held-store.ts";
 import { addressOf, BASE_URL, HOUR_MS, idOf, listOf, NOW, rejectionOf, request, urlOf } from "./make.ts";
 import { temporaryFolder } from "./stores/temporary-folder.ts";
+import { byStore, STORE } from "../support/test-store.ts";
+import { stopClock } from "../support/stop-clock.ts";
 
 interface Setup {
   readonly discovery: Discovery;
   readonly store: HeldStore;
-  readonly path: string;
+  readonly folder: string;
   readonly clock: { now: number };
+  /** Waits for the writes that no request waits for. */
+  readonly settled: () => Promise<void>;
 }
 
 async function setUp(
   options: Partial<DiscoveryOptions> = {},
-  path = join(temporaryFolder(), "r.db"),
+  folder = temporaryFolder(),
 ): Promise<Setup> {
-  const store = new HeldStore(await openSqliteStore(path));
+  const store = new HeldStore();
+ const opened = await store.openIn(folder);
   const clock = { now: NOW };
   const discovery = await createDiscovery({
-    store,
+    store: opened,
     now: () => clock.now,
     monotonicNow: () => clock.now,
     tokenTtlMs: HOUR_MS,
@@ -45,7 +49,7 @@ async function setUp(
     store.release();
     await discovery.close();
   });
-  return { discovery, store, path, clock };
+  return { discovery, store, folder, clock, settled: () => ("settled" in opened ? opened.settled() : nextTurn()) };
 }
 
 function create(discovery: Discovery, size = 3): Promise<Cluster> {
@@ -78,6 +82,17 @@ async function settledNow(promise: Promise<unknown>): Promise<boolean> {
   return settled;
 }
 
+/** In etcd, each token has its own indexes, and `Discovery.index` follows the cluster's revision. */
+function expectSharedIndex({ index }: Discovery, expected: number): void {
+  if (STORE === "sqlite") expect(index).toBe(expected);
+}
+
+async function pollsOpened(discovery: Discovery, count = 1): Promise<void> {
+  await expect.poll(() => discovery.waiting, { interval: 1 }).toBe(count);
+}
+
+const SQLITE_BATCHES = "only SQLite commits one batch at a time, as a whole";
+
 const diskFull = new EnvironmentError("disk_full", "the disk is full");
 
 describe("one turn, one batch", () => {
@@ -86,10 +101,10 @@ describe("one turn, one batch", () => {
     const clusters = await Promise.all(Array.from({ length: 50 }, () => create(discovery)));
     expect(store.batches).toHaveLength(1);
     expect(clusters.map(({ createdIndex }) => createdIndex)).toEqual(
-      Array.from({ length: 50 }, (_c, at) => at + 2),
+      Array.from({ length: 50 }, (_c, at) => byStore({ sqlite: at + 2, etcd: 2 })),
     );
     expect(new Set(clusters.map(({ token }) => token)).size).toBe(50);
-    expect(discovery.index).toBe(51);
+    expectSharedIndex(discovery, 51);
   });
 
   test("tokens are 32 lower-case hex digits", async () => {
@@ -97,7 +112,8 @@ describe("one turn, one batch", () => {
     expect((await create(discovery)).token).toMatch(/^[0-9a-f]{32}$/);
   });
 
-  test("what arrives during a commit gathers for the next; commits never overlap", async () => {
+  test("what arrives during a commit gathers for the next; commits never overlap", async ({ skip }) => {
+    skip(STORE !== "sqlite", SQLITE_BATCHES);
     const { discovery, store } = await setUp();
     store.holding = true;
     const first = create(discovery);
@@ -121,7 +137,7 @@ describe("one turn, one batch", () => {
     const { discovery, store } = await setUp();
     expect((await rejectionOf(create(discovery, 0))).code).toBe("size_out_of_range");
     expect((await rejectionOf(joinAs(discovery, "a".repeat(32) as Token, 1))).code).toBe("token_unknown");
-    expect(discovery.index).toBe(1);
+    expectSharedIndex(discovery, 1);
     expect(store.batches).toHaveLength(0);
   });
 });
@@ -135,8 +151,9 @@ describe("acknowledged means durable", () => {
     await store.arrived(2);
     const before = await discovery.find(token);
     expect(before).toMatchObject({ type: "live", index: 2, cluster: { members: [] } });
-    expect(discovery.index).toBe(2);
+    expectSharedIndex(discovery, 2);
     expect(await settledNow(registration)).toBe(false);
+    store.holding = false;
     store.release();
     expect(await registration).toMatchObject({ created: true, rank: 0, role: "member", index: 3 });
     expect(await discovery.find(token)).toMatchObject({ index: 3, cluster: { members: [{ id: idOf(1) }] } });
@@ -150,6 +167,7 @@ describe("acknowledged means durable", () => {
     const again = joinAs(discovery, token, 1);
     await store.arrived(2);
     expect(await settledNow(again)).toBe(false);
+    store.holding = false;
     store.release();
     expect(await again).toMatchObject({ created: false, rank: 0 });
     expect((await again).member).toEqual((await first).member);
@@ -164,6 +182,7 @@ describe("acknowledged means durable", () => {
     const refused = rejectionOf(clash);
     await store.arrived(2);
     expect(await settledNow(refused)).toBe(false);
+    store.holding = false;
     store.release();
     expect((await refused).code).toBe("name_taken");
     await first;
@@ -183,10 +202,10 @@ describe("acknowledged means durable", () => {
   });
 
   test("also on a token that must be read from the store first, which is read once", async () => {
-    const { discovery, path, store } = await setUp();
+    const { discovery, folder, store } = await setUp();
     const { token } = await create(discovery);
     await discovery.close();
-    const again = await setUp({}, path);
+    const again = await setUp({}, folder);
     const all = await Promise.all([1, 2, 3, 4].map((n) => joinAs(again.discovery, token, n)));
     expect(all.map(({ rank }) => rank)).toEqual([0, 1, 2, 3]);
     expect(again.store.loads).toEqual([token]);
@@ -197,18 +216,24 @@ describe("acknowledged means durable", () => {
     const { discovery } = await setUp();
     const { token } = await create(discovery);
     const order: string[] = [];
-    discovery.onChange((change) => {
+    const reads: Promise<unknown>[] = [];
+const end = discovery.onChange((change, index) => {
+// With etcd, a second change records that the response was sent.
+if (STORE === "etcd") end();
       order.push(
-        `listener ${change.before?.members.length} ${change.after?.members.length} ${discovery.index}`,
+        `listener ${change.before?.members.length} ${change.after?.members.length} ${byStore({ sqlite: discovery.index, etcd: index })}`,
       );
-      void discovery
+      const read = discovery
         .find(token)
         .then((found) =>
           order.push(`found ${found.type === "live" ? found.cluster.members.length : found.type}`),
         );
+reads.push(read);
     });
     const waiting = wait(discovery, token).then(() => order.push("waiter"));
+await pollsOpened(discovery);
     await Promise.all([joinAs(discovery, token, 1).then(() => order.push("caller")), waiting]);
+await Promise.all(reads);
     expect(order[0]).toBe("listener 0 1 3");
     expect(order.toSorted()).toEqual(["caller", "found 1", "listener 0 1 3", "waiter"]);
   });
@@ -236,9 +261,9 @@ describe("a disk that fails", () => {
       discovery.createCustom("discovery/a" as Token, 3),
     ]);
     for (const outcome of outcomes) expect(outcome).toEqual({ status: "rejected", reason: diskFull });
-    expect(discovery.index).toBe(2);
+    expectSharedIndex(discovery, 2);
     expect(await discovery.find(token)).toMatchObject({ type: "live", index: 2, cluster: { members: [] } });
-    expect(await discovery.find("discovery/a" as Token)).toEqual({ type: "unknown", index: 2 });
+    expect(await discovery.find("discovery/a" as Token)).toEqual({ type: "unknown", index: byStore({ sqlite: 2, etcd: 1 }) });
 
     store.failure = undefined;
     const registration = await joinAs(discovery, token, 1);
@@ -246,7 +271,8 @@ describe("a disk that fails", () => {
     expect(await discovery.createCustom("discovery/a" as Token, 5)).toMatchObject({ created: true });
   });
 
-  test("says so once a second in the log, which may be on the same disk", async () => {
+  test("says so once a second in the log, which may be on the same disk", async ({ skip }) => {
+    skip(STORE !== "sqlite", "only SQLite can share a disk with the log");
     const lines: string[] = [];
     const { discovery, store } = await setUp({ logger: createLogger("info", (line) => lines.push(line)) });
     store.failure = diskFull;
@@ -257,13 +283,14 @@ describe("a disk that fails", () => {
     expect(failures[0]).toContain("the disk is full");
   });
 
-  test("no index is given twice, though nobody saw the lost ones", async () => {
+  test("no index is given twice, though nobody saw the lost ones", async ({ skip }) => {
+    skip(STORE !== "sqlite", "only SQLite shares its indexes between tokens");
     const { discovery, store } = await setUp();
     store.failure = diskFull;
     await Promise.allSettled([create(discovery), create(discovery)]);
     store.failure = undefined;
     expect((await create(discovery)).createdIndex).toBe(4);
-    expect(discovery.index).toBe(4);
+    expectSharedIndex(discovery, 4);
   });
 
   test("what was decided on top of a lost batch is lost with it", async () => {
@@ -276,9 +303,9 @@ describe("a disk that fails", () => {
     await nextTurn();
     store.failure = diskFull;
     const outcomes = Promise.allSettled([first, extra]);
+    store.holding = false;
     store.release();
     expect((await outcomes).map(({ status }) => status)).toEqual(["rejected", "rejected"]);
-    store.holding = false;
     store.failure = undefined;
     // Nobody is in the cluster: the second one is its member now, not a proxy of a member that never was.
     expect(await joinAs(discovery, token, 2)).toMatchObject({ created: true, rank: 0, role: "member" });
@@ -324,12 +351,12 @@ describe("long polls", () => {
   });
 
   test("history still answers after a restart", async () => {
-    const { discovery, path } = await setUp();
+    const { discovery, folder } = await setUp();
     const { token } = await create(discovery);
     await joinAs(discovery, token, 1);
     await discovery.close();
-    const again = await setUp({}, path);
-    expect(again.discovery.index).toBe(3);
+    const again = await setUp({}, folder);
+    expectSharedIndex(again.discovery, 3);
     expect(await wait(again.discovery, token, { waitIndex: 3 })).toMatchObject({ member: { id: idOf(1) } });
   });
 
@@ -339,23 +366,23 @@ describe("long polls", () => {
     const { index } = await discovery.find(token);
     await create(discovery);
     await joinAs(discovery, token, 1);
-    expect(await wait(discovery, token, { waitIndex: index + 1 })).toMatchObject({ type: "event", index: 4 });
+    expect(await wait(discovery, token, { waitIndex: index + 1 })).toMatchObject({ type: "event", index: byStore({ sqlite: 4, etcd: 3 }) });
   });
 
   test("an event wakes all polls of its token that want it, and no others", async () => {
     const { discovery } = await setUp();
     const [a, b] = await Promise.all([create(discovery), create(discovery)]);
-    const polls = [wait(discovery, a.token), wait(discovery, a.token, { waitIndex: 4 })];
+const next = byStore({ sqlite: 4, etcd: 3 });
+    const polls = [wait(discovery, a.token), wait(discovery, a.token, { waitIndex: next })];
     const others = [
       wait(discovery, b.token),
       wait(discovery, a.token, { id: idOf(2) }),
-      wait(discovery, a.token, { waitIndex: 5 }),
+      wait(discovery, a.token, { waitIndex: next + 1 }),
     ];
-    await nextTurn();
-    expect(discovery.waiting).toBe(5);
+    await pollsOpened(discovery, 5);
     await joinAs(discovery, a.token, 1);
     for (const outcome of await Promise.all(polls))
-      expect(outcome).toMatchObject({ type: "event", index: 4 });
+      expect(outcome).toMatchObject({ type: "event", index: next });
     expect(await settledNow(Promise.race(others))).toBe(false);
     expect(discovery.waiting).toBe(3);
   });
@@ -364,7 +391,7 @@ describe("long polls", () => {
     const { discovery } = await setUp();
     const { token } = await create(discovery);
     const first = wait(discovery, token);
-    await nextTurn();
+    await pollsOpened(discovery);
     await Promise.all([1, 2, 3].map((n) => joinAs(discovery, token, n)));
     expect(await first).toMatchObject({ member: { createdIndex: 3 } });
     expect(await wait(discovery, token, { waitIndex: 4 })).toMatchObject({ member: { createdIndex: 4 } });
@@ -372,16 +399,18 @@ describe("long polls", () => {
   });
 
   test("repeated successes and lost answers are no events", async () => {
-    const { discovery, store } = await setUp();
+    const { discovery, store, settled } = await setUp();
     const { token } = await create(discovery);
     const { member } = await joinAs(discovery, token, 1);
     const waiting = wait(discovery, token);
-    await nextTurn();
+    await pollsOpened(discovery);
     await joinAs(discovery, token, 1);
     discovery.responseLost(token, idOf(1), member.createdIndex);
     await store.arrived(3);
+await settled();
+expect(await discovery.find(token)).toMatchObject({ index: 3 });
     expect(await settledNow(waiting)).toBe(false);
-    expect(discovery.index).toBe(3);
+    expectSharedIndex(discovery, 3);
   });
 
   test("a poll that may have counted a deleted member is cut off, open or new", async () => {
@@ -389,7 +418,7 @@ describe("long polls", () => {
     const { token } = await create(discovery);
     await joinAs(discovery, token, 1);
     const open = wait(discovery, token, { waitIndex: 4 });
-    await nextTurn();
+    await pollsOpened(discovery);
     expect(await discovery.remove(token, idOf(1))).toMatchObject({ index: 4, member: { id: idOf(1) } });
     expect(await open).toEqual({ type: "stale" });
     expect(await wait(discovery, token, { waitIndex: 4 })).toEqual({ type: "stale" });
@@ -416,7 +445,7 @@ describe("long polls", () => {
     const { discovery } = await setUp();
     const { token } = await create(discovery);
     const waiting = wait(discovery, token);
-    await nextTurn();
+    await pollsOpened(discovery);
     expect(await discovery.retire(token)).toMatchObject({ index: 3, cluster: { token } });
     expect(await waiting).toMatchObject({
       type: "gone",
@@ -431,9 +460,11 @@ describe("long polls", () => {
     const { discovery, clock } = await setUp();
     const { token } = await create(discovery);
     clock.now = NOW + HOUR_MS - 3;
+stopClock("setTimeout", "clearTimeout");
     const waiting = wait(discovery, token);
-    await nextTurn();
+    while (discovery.waiting === 0) await nextTurn();
     clock.now = NOW + HOUR_MS;
+vi.advanceTimersByTime(3);
     expect(await waiting).toMatchObject({
       type: "gone",
       tombstone: { reason: "expired", at: NOW + HOUR_MS },
@@ -445,7 +476,7 @@ describe("long polls", () => {
     const { token } = await create(discovery);
     const client = new AbortController();
     const waiting = wait(discovery, token, { signal: client.signal });
-    await nextTurn();
+    await pollsOpened(discovery);
     expect(discovery.waiting).toBe(1);
     client.abort();
     expect(discovery.waiting).toBe(0);
@@ -501,10 +532,11 @@ describe("the end of a token", () => {
   });
 
   test("a custom token that has expired can be created again, collected or not", async () => {
-    const { discovery, clock } = await setUp();
+    const { discovery, clock, settled } = await setUp();
     const token = "discovery/a" as Token;
     const first = await discovery.createCustom(token, 3);
     await joinAs(discovery, token, 1);
+await settled();
     clock.now = NOW + HOUR_MS;
     const changes: ClusterChange[] = [];
     discovery.onChange((change) => changes.push(change));
@@ -521,26 +553,27 @@ describe("the end of a token", () => {
 
 describe("lost answers", () => {
   test("the exception after the seal is durable, and good for one more time", async () => {
-    const { discovery, store, path } = await setUp();
+    const { discovery, store, folder } = await setUp();
     const { token } = await create(discovery, 1);
     const { member } = await joinAs(discovery, token, 1);
     expect((await rejectionOf(joinAs(discovery, token, 1))).code).toBe("member_exists");
     discovery.responseLost(token, idOf(1), member.createdIndex);
     await store.arrived(3);
     await discovery.close();
-    const again = await setUp({}, path);
+    const again = await setUp({}, folder);
     expect(await joinAs(again.discovery, token, 1)).toMatchObject({ created: false, rank: 0 });
     expect((await rejectionOf(joinAs(again.discovery, token, 1))).code).toBe("member_exists");
   });
 
   test("one that cannot be noted harms nobody", async () => {
-    const { discovery, store } = await setUp();
+    const { discovery, store, settled } = await setUp();
     const { token } = await create(discovery, 1);
     const { member } = await joinAs(discovery, token, 1);
+await settled();
     store.failure = diskFull;
     discovery.responseLost(token, idOf(1), member.createdIndex);
     await store.arrived(3);
-    await nextTurn();
+    await settled();
     store.failure = undefined;
     expect((await rejectionOf(joinAs(discovery, token, 1))).code).toBe("member_exists");
   });
@@ -578,8 +611,8 @@ describe("names in the DNS", () => {
     const declared = [1, 2, 3].map((n) => ({ name: `infra${n}`, peerUrl: urlOf(n) }));
     const cluster = await discovery.create({ size: 3, baseUrl: BASE_URL, declared });
     expect(cluster.sealedIndex).toBe(5);
-    expect(discovery.index).toBe(5);
-    expect((await create(discovery)).createdIndex).toBe(6);
+    expectSharedIndex(discovery, 5);
+    expect((await create(discovery)).createdIndex).toBe(byStore({ sqlite: 6, etcd: 2 }));
     const { id } = cluster.members[0] ?? { id: "" as MemberId };
     const came = await discovery.register(
       request(1, { token: cluster.token, id, value: `infra1=${urlOf(1)}`, discoveryUrls: [] }),
@@ -592,7 +625,8 @@ test("all clusters are walked page by page", async () => {
   const { discovery } = await setUp();
   const made = await Promise.all(Array.from({ length: 450 }, () => create(discovery)));
   const seen = await listOf(discovery.all());
-  expect(seen.map(({ token }) => token)).toEqual(made.map(({ token }) => token));
+const tokens = made.map(({ token }) => token);
+  expect(seen.map(({ token }) => token)).toEqual(byStore({ sqlite: tokens, etcd: tokens.toSorted() }));
 });
 
 test("warnings come with the registration", async () => {
@@ -603,10 +637,10 @@ test("warnings come with the registration", async () => {
 
 describe("closing", () => {
   test("answers what is in flight, ends the polls quietly, then refuses", async () => {
-    const { discovery, store, path } = await setUp();
+    const { discovery, store, folder } = await setUp();
     const { token } = await create(discovery);
     const waiting = wait(discovery, token, { waitIndex: 99 });
-    await nextTurn();
+    await pollsOpened(discovery);
     store.holding = true;
     const registration = joinAs(discovery, token, 1);
     await store.arrived(2);
@@ -623,23 +657,24 @@ describe("closing", () => {
     await expect(create(discovery)).rejects.toThrow("the service is stopping");
     await expect(joinAs(discovery, token, 3)).rejects.toThrow("the service is stopping");
     await discovery.close();
-    const again = await setUp({}, path);
+    const again = await setUp({}, folder);
     expect(await again.discovery.find(token)).toMatchObject({
       cluster: { members: [{ id: idOf(1) }, { id: idOf(2) }] },
     });
   });
 });
 
-test("a change that the store rejects fails only with the later changes of its token", async () => {
+test("a change that the store rejects fails only with the later changes of its token", async ({ skip }) => {
+    skip(STORE !== "sqlite", SQLITE_BATCHES);
   const first = await setUp();
   const [a, b] = [(await create(first.discovery)).token, (await create(first.discovery)).token];
   await first.discovery.close();
-  new Database(first.path)
+  new Database(join(first.folder, "registry.db"))
     .exec(
       "CREATE TRIGGER bug BEFORE INSERT ON members WHEN NEW.name = 'm2' BEGIN SELECT RAISE(ABORT, 'no'); END",
     )
     .close();
-  const { discovery, store } = await setUp({}, first.path);
+  const { discovery, store } = await setUp({}, first.folder);
   store.holding = true;
   const batch = [
     joinAs(discovery, a, 1),

@@ -3,11 +3,12 @@ import { expect, test } from "vitest";
 import { startDirect } from "./torture/direct.ts";
 import { startOverHttp } from "./torture/over-http.ts";
 import { torture } from "./torture/torture.ts";
+import { byStore } from "../support/test-store.ts";
 
 /** Another one every day: a failure names its seed, and `QUORATE_TORTURE_SEED` replays it. */
 const seed = Number(process.env["QUORATE_TORTURE_SEED"] ?? Math.floor(Date.now() / 86_400_000));
-/** Kills in each of the two ways; `npm run torture` makes hundreds. */
-const rounds = Number(process.env["QUORATE_TORTURE_ROUNDS"] ?? 20);
+/** Kills in each of the two ways; `npm run torture` makes hundreds. With etcd, a kill cannot tear a write. */
+const rounds = Number(process.env["QUORATE_TORTURE_ROUNDS"] ?? byStore({ sqlite: 20, etcd: 4 }));
 const TIMEOUT_MS = 60_000 + 5000 * rounds;
 
 test.concurrent("the service itself", { timeout: TIMEOUT_MS }, async () => {

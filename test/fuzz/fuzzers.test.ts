@@ -1,9 +1,12 @@
 import { expect, test } from "vitest";
 import { FUZZERS } from "./fuzzers.ts";
+import { STORE } from "../support/test-store.ts";
 
 const SEEDS = [1, 2];
 
 for (const [name, fuzz] of Object.entries(FUZZERS)) {
+  // The other fuzzers use no store.
+  if (STORE === "etcd" && name !== "tokens") continue;
   test.each(SEEDS)(`npm run fuzz -- --only ${name} --seed %i finds nothing`, async (seed) => {
     expect(await fuzz(seed)).toBeGreaterThan(0);
   });

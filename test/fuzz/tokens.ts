@@ -1,5 +1,5 @@
 /**
- * Runs random token operations over v2 and v3, several to a batch, against the SQLite store. Ids, names and URLs come
+ * Runs random token operations over v2 and v3, several to a batch, against the store under test. Ids, names and URLs come
  * from small pools, so they collide often. No request may fail unexpectedly, and memory must agree with the store.
  */
 import assert from "node:assert/strict";
@@ -15,7 +15,6 @@ import { OpenPolls } from "../../src/discovery/http/open-polls.ts";
 import { PublicUrls } from "../../src/discovery/http/public-url.ts";
 import { memberIdOf } from "../../src/discovery/member-id.ts";
 import { createDiscovery } from "../../src/discovery/service.ts";
-import { openSqliteStore } from "../../src/discovery/stores/sqlite.ts";
 import { RegistryKv } from "../../src/discovery/v3/kv.ts";
 import { tokenOfV3Name } from "../../src/discovery/v3-name.ts";
 import { createLogger, type Logger } from "../../src/lib/logger.ts";
@@ -24,6 +23,7 @@ import { newPutRequest, newRangeRequest } from "../../src/wire/proto/gen/rpc.ts"
 import { RpcError } from "../../src/wire/proto/rpc-error.ts";
 import { BASE_URL, HOUR_MS, NOW } from "../discovery/make.ts";
 import { Random } from "../sim/random.ts";
+import { openTestStore } from "../support/test-store.ts";
 
 const TOKENS = 60;
 const BATCHES_PER_TOKEN = 5;
@@ -49,7 +49,9 @@ export async function fuzzTokens(seed: number): Promise<number> {
   const problems: string[] = [];
   const logger = createLogger("warn", (line) => problems.push(line));
   let [time, minted] = [NOW, 0];
-  const store = await openSqliteStore(join(folder, "registry.db"));
+  const store = await openTestStore(folder);
+  // A second front end knows only what etcd has stored.
+  const witness = "load" in store ? store : await openTestStore(folder);
   const discovery = await createDiscovery({
     store,
     logger,
@@ -67,10 +69,12 @@ export async function fuzzTokens(seed: number): Promise<number> {
         await Promise.all(Array.from({ length: BATCH_OPERATIONS }, () => operate(service, random, name)));
         assert.deepEqual(problems, []);
         if (random.chance(30)) time += HOUR_MS;
+        if ("settled" in store) await store.settled();
         const found = await discovery.find(tokenOfV3Name(name));
         if (found.type !== "live") continue;
         const { cluster } = found;
-        assert.deepEqual(await store.load(cluster.token), cluster);
+        if ("load" in witness) assert.deepEqual(await witness.load(cluster.token), cluster);
+else assert.equal(JSON.stringify((await witness.read(cluster.token, "current")).state), JSON.stringify(cluster));
         assert.equal(isSealed(cluster), cluster.members.length >= cluster.size);
         const names = votersOf(cluster).map((member) => member.name);
         assert.deepEqual([...new Set(names)], names);
@@ -78,6 +82,7 @@ export async function fuzzTokens(seed: number): Promise<number> {
     }
   } finally {
     await discovery.close();
+    if (witness !== store) await witness.close();
     rmSync(folder, { recursive: true });
   }
   return TOKENS * BATCHES_PER_TOKEN * BATCH_OPERATIONS;
@@ -129,7 +134,7 @@ async function operate({ app, kv }: Service, random: Random, name: string): Prom
   ]);
   const [value, size] = [memberValue(random, peerUrl), String(random.below(4))];
   // A canceled call makes the service record a lost answer.
-  const call = { remoteAddress: `192.0.2.${random.below(2)}:1`, isCanceled: random.chance(200) } as Call;
+  const call = { remoteAddress: `192.0.2.${random.below(2)}:1`, isCanceled: random.chance(200), metadata: (_key: string): string | undefined => undefined } as Call;
   const http = async (path: string, init?: RequestInit): Promise<void> => {
     const response = await app.request(url + path, init);
     assert.ok(response.status < 500, await response.text());

@@ -23,10 +23,12 @@ import type {
 
 const READ_ONLY_TXN = { ...rpc.KV.Txn, isRepeatable: true };
 
-export class EtcdKeyspace implements Keyspace {
-  readonly #client: EtcdClient;
+type Client = Pick<EtcdClient, "call" | "stream" | "close">;
 
-  constructor(client: EtcdClient) {
+export class EtcdKeyspace implements Keyspace {
+  readonly #client: Client;
+
+  constructor(client: Client) {
     this.#client = client;
   }
 

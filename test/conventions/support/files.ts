@@ -2,6 +2,7 @@
 import { execFileSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import { importsOf } from "../../support/imports-file.ts";
 
 export const ROOT: string = join(import.meta.dirname, "../../..");
 
@@ -22,11 +23,6 @@ export function linesMatching(files: readonly string[], pattern: RegExp): string
       .split("\n")
       .flatMap((text, index) => (pattern.test(text) ? [`${file}:${index + 1}: ${text.trim()}`] : [])),
   );
-}
-
-/** The relative paths that a file imports, also on demand. */
-export function importsOf(source: string): string[] {
-  return [...source.matchAll(/(?:from|import)\s*\(?\s*"(\.{1,2}\/[^"]+)"/g)].map((match) => match[1] ?? "");
 }
 
 /** The direct and indirect imports of the given files, as paths from the root. */

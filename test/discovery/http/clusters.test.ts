@@ -3,6 +3,7 @@ import { expect, test } from "vitest";
 import { discover, type EtcdMember, type EtcdOutcome, etcdMemberId } from "./etcd-client.ts";
 import { form } from "./harness.ts";
 import { openServer, type ServerHarness } from "./socket.ts";
+import { byStore } from "../../support/test-store.ts";
 
 function member(discoveryUrl: string, n: number, more: Partial<EtcdMember> = {}): EtcdMember {
   return { discoveryUrl, name: `m${n}`, peerUrls: [`http://10.0.${n >> 8}.${n & 255}:2380`], ...more };
@@ -130,7 +131,7 @@ test("what etcd prints when it exits", async () => {
     return outcome.type === "exit" ? outcome.message : outcome.type;
   };
   expect(await exit(member(`${harness.url}/${"0".repeat(32)}`, 1))).toBe(
-    `100: Key not found (no such token: it was never created here, or expired long ago; get a new one: curl "${harness.url}/new?size=3") [2]`,
+    `100: Key not found (no such token: it was never created here, or expired long ago; get a new one: curl "${harness.url}/new?size=3") [${byStore({ sqlite: 2, etcd: 1 })}]`,
   );
   const first = discover(member(url, 1));
   await expect.poll(async () => (await harness.discovery.stats()).members, { interval: 5 }).toBe(1);

@@ -7,6 +7,10 @@ import { expect, test } from "vitest";
 import { FLAG, FRAME, fields, frame, get, PREFACE, reset } from "./frames.ts";
 import { connectionFrom, openHarness, type V2Answer } from "./harness.ts";
 import { openServer, openWire } from "./socket.ts";
+import { byStore } from "../../support/test-store.ts";
+
+/** Most inputs exercise only the parsers, which are the same for both stores. */
+const RUNS = byStore({ sqlite: 2000, etcd: 200 });
 
 const HEX = "0123456789abcdef".split("");
 const METHODS = ["GET", "HEAD", "PUT", "POST", "DELETE", "OPTIONS", "PATCH", "PROPFIND"] as const;
@@ -159,7 +163,7 @@ test("requests made of everything", async () => {
       );
       expect(await problemOf(response, method, wait)).toBeUndefined();
     }),
-    { numRuns: 20_000, interruptAfterTimeLimit: 100_000, markInterruptAsFailure: true },
+    { numRuns: 10 * RUNS, interruptAfterTimeLimit: 100_000, markInterruptAsFailure: true },
   );
   expect([discovery.waiting, polls.size]).toEqual([0, 0]);
 }, 120_000);
@@ -217,7 +221,7 @@ test("bytes that nearly are HTTP", async () => {
       for (const [, status] of answer.matchAll(/^HTTP\/1\.1 (\d+)/gm))
         expect(Number(status)).toBeLessThan(500);
     }),
-    { numRuns: 2_000, interruptAfterTimeLimit: 60_000, markInterruptAsFailure: true },
+    { numRuns: RUNS, interruptAfterTimeLimit: 60_000, markInterruptAsFailure: true },
   );
   expect(await (await fetch(`${harness.url}/health`)).text()).toBe("OK");
   expect(harness.logged.filter((line) => line.includes('"level":"error"'))).toEqual([]);
@@ -270,7 +274,7 @@ test("bytes that nearly are HTTP/2", async () => {
       await wire.closed;
       wire.socket.removeAllListeners();
     }),
-    { numRuns: 2_000, interruptAfterTimeLimit: 60_000, markInterruptAsFailure: true },
+    { numRuns: RUNS, interruptAfterTimeLimit: 60_000, markInterruptAsFailure: true },
   );
   // Some of them were requests.
   expect(harness.discovery.index).toBeGreaterThan(10);

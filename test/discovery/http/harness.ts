@@ -1,4 +1,4 @@
-/** The real service (rules, group commit, SQLite in a folder of its own) behind the app, with time as the test says. */
+/** The real service and the store under test behind the app, with time as the test says. */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -13,9 +13,9 @@ import { HttpMetrics } from "../../../src/discovery/http/metrics.ts";
 import { OpenPolls } from "../../../src/discovery/http/open-polls.ts";
 import { PublicUrls } from "../../../src/discovery/http/public-url.ts";
 import { createDiscovery } from "../../../src/discovery/service.ts";
-import { openSqliteStore } from "../../../src/discovery/stores/sqlite.ts";
 import { createV3Service, type V3Service } from "../../../src/discovery/v3/service.ts";
 import { createLogger } from "../../../src/lib/logger.ts";
+import { openTestStore } from "../../support/test-store.ts";
 
 export interface HarnessOptions {
   readonly publicUrl?: string;
@@ -34,7 +34,7 @@ export interface HarnessOptions {
 
 export interface Harness {
   readonly app: App;
-  /** The folder that holds `registry.db`. */
+  /** Identifies the registry (see test-store.ts). */
   readonly folder: string;
   readonly discovery: Discovery;
   readonly polls: OpenPolls;
@@ -55,8 +55,9 @@ export async function openHarness(options: HarnessOptions = {}): Promise<Harness
   const clock = { now: Date.UTC(2026, 0, 2, 3, 4, 5) };
   const logged: string[] = [];
   const logger = createLogger("debug", (line) => logged.push(line));
+  const store = await openTestStore(folder);
   const service = await createDiscovery({
-    store: await openSqliteStore(join(folder, "registry.db")),
+    store,
     now: () => clock.now,
     monotonicNow: () => clock.now,
     gcIntervalMs: 0,
@@ -123,7 +124,12 @@ export async function openHarness(options: HarnessOptions = {}): Promise<Harness
       if (response.status !== 200) throw new Error(`/new${query} answered ${response.status}`);
       return new URL(await response.text()).pathname;
     },
-    put: async (path, value, env) => app.request(path, { method: "PUT", body: form({ value }) }, env),
+    async put(path, value, env) {
+const response = await app.request(path, { method: "PUT", body: form({ value }) }, env);
+// Without a socket, a member has no address. It then looks declared until etcd has recorded the response.
+if (env === undefined && "settled" in store) await store.settled();
+return response;
+},
   };
 }
 

@@ -12,6 +12,7 @@ import { FLAG, FRAME, type Frame, fields, frame, framesOf, get, PREFACE, reset }
 import { type Client, openClient, valueOf } from "./http2-client.ts";
 import { slowRegistrations } from "./slow-registrations.ts";
 import { openServer, openWire, registration, type ServerHarness, type Wire } from "./socket.ts";
+import type { Token } from "../../../src/discovery/cluster.ts";
 
 const M1 = "m1=http://10.0.0.1:2380";
 const CANCEL = constants.NGHTTP2_CANCEL;
@@ -317,7 +318,7 @@ describe("bounds", () => {
     const { resetCode, status } = await endless;
     expect([status, resetCode]).toEqual([0, CANCEL]);
     expect((await client.ask("PUT", `${path}/a1`, valueOf(M1))).status).toBe(201);
-    expect(discovery.index).toBe(3);
+    expect(await discovery.find(path.slice(1) as Token)).toMatchObject({ index: 3 });
     vi.useRealTimers();
   });
 

@@ -7,6 +7,7 @@ import type { StoreStats } from "../../../src/discovery/store.ts";
 import { tokenHash } from "../../../src/discovery/token-hash.ts";
 import { EnvironmentError } from "../../../src/lib/errors.ts";
 import { json, openHarness, refusal } from "./harness.ts";
+import { byStore } from "../../support/test-store.ts";
 
 /** The service, with some methods replaced. */
 function but(replaced: Partial<Discovery>): (discovery: Discovery) => Discovery {
@@ -87,7 +88,7 @@ test("/metrics has discovery.etcd.io's names and ours", async () => {
       'quorate_registrations_total{role="proxy",repeated="false"} 1',
       'quorate_registry_size{of="clusters"} 2',
       'quorate_registry_size{of="members"} 2',
-      "quorate_registry_index 5",
+      byStore<unknown>({ sqlite: "quorate_registry_index 5", etcd: expect.stringMatching(/^quorate_registry_index [1-9]\d*$/) }),
       "quorate_long_polls_open 0",
       'quorate_http_request_duration_seconds_count{endpoint="new"} 3',
     ]),

@@ -221,7 +221,7 @@ test("pipelined requests are answered in their order", async () => {
   wire.write(
     registration(`${path}/a1`, M1) + registration(`${path}/a2`, M2) + get("/_config") + get("/_config/size"),
   );
-  const text = await wire.until(/_config\/size","value":"3".*\}\}$/s);
+  const text = await wire.until(/"node":\{"key":"[^"]+_config\/size","value":"3".*\}\}$/s);
   const actions = [...text.matchAll(/\{"action":"(\w+)","node":\{"key":"[^"]+\/([^"/]+)"/g)];
   expect(actions.map(([, action, key]) => `${action} ${key}`)).toEqual([
     "create a1",
@@ -294,7 +294,7 @@ test("a connection that breaks inside a registration's body stores nothing", asy
   const path = await harness.newToken();
   const wire = await harness.connect();
   wire.write(`PUT ${path}/a1 HTTP/1.1\r\nHost: q\r\nContent-Length: 100\r\n\r\nvalue=m1%3Dhttp`);
-  await expect.poll(() => harness.discovery.index, { interval: 5 }).toBe(2);
+  expect((await harness.app.request(path)).headers.get("x-etcd-index")).toBe("2");
   wire.socket.destroy();
   await wire.closed;
   expect((await harness.app.request(`${path}/a1`)).status).toBe(404);

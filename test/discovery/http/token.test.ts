@@ -1,6 +1,7 @@
 /** `/TOKEN` and what is below it: etcd's v2 keys as its discovery client uses them, errors included. */
 import { expect, test } from "vitest";
 import { connectionFrom, form, json, openHarness, refusal } from "./harness.ts";
+import { byStore } from "../../support/test-store.ts";
 
 const UNKNOWN = "/0123456789abcdef0123456789abcdef";
 const M1 = "m1=http://10.0.0.1:2380";
@@ -81,7 +82,7 @@ test("every miss has the same shape", async () => {
   await newToken();
   const cause =
     'no such token: it was never created here, or expired long ago; get a new one: curl "http://localhost/new?size=3"';
-  const miss = { errorCode: 100, message: "Key not found", cause, index: 2 };
+  const miss = { errorCode: 100, message: "Key not found", cause, index: byStore({ sqlite: 2, etcd: 1 }) };
   const paths = [
     UNKNOWN,
     `${UNKNOWN}/`,
@@ -98,7 +99,7 @@ test("every miss has the same shape", async () => {
   ];
   for (const path of paths) {
     const response = await app.request(path);
-    expect([path, response.status, response.headers.get("x-etcd-index")]).toEqual([path, 404, "2"]);
+    expect([path, response.status, response.headers.get("x-etcd-index")]).toEqual([path, 404, String(miss.index)]);
     expect(await json(response)).toEqual(miss);
   }
   expect(await refusal(put(`${UNKNOWN}/abc`, M1))).toEqual({ status: 404, errorCode: 100, cause });

@@ -1,16 +1,12 @@
 /** The service without HTTP: one request a message. Run by direct.ts. */
 
 import { flushCompileCache } from "node:module";
-import { join } from "node:path";
 import type { MemberId, Token } from "../../../src/discovery/cluster.ts";
 import type { Discovery } from "../../../src/discovery/discovery-port.ts";
 import { createDiscovery } from "../../../src/discovery/service.ts";
-import { openSqliteStore } from "../../../src/discovery/stores/sqlite.ts";
 import { RefusedError } from "../../../src/lib/errors.ts";
 import type { Listing } from "./service-under-test.ts";
-
-// This program is killed, so it would otherwise strip its types again at every start.
-flushCompileCache();
+import { openTestStore } from "../../support/test-store.ts";
 
 export type Call =
   | { readonly type: "create"; readonly size: number }
@@ -29,8 +25,11 @@ export interface Answered {
 }
 
 const discovery = await createDiscovery({
-  store: await openSqliteStore(join(process.argv[2] ?? "", "registry.db")),
+  store: await openTestStore(process.argv[2] ?? ""),
 });
+
+// This program is killed, so it would otherwise strip its types again at every start.
+flushCompileCache();
 
 process.on("message", ({ number, call }: Asked) => {
   void answer(discovery, call).then((result) => process.send?.({ number, result } satisfies Answered));

@@ -1,5 +1,6 @@
 /** Records every response. Later responses must be consistent with them, whatever happens to the service. */
 import type { Listing, ServiceUnderTest } from "./service-under-test.ts";
+import { byStore } from "../../support/test-store.ts";
 
 interface TokenRecord {
   readonly size: number;
@@ -14,8 +15,9 @@ interface TokenRecord {
 export class Ledger {
   readonly #tokens = new Map<string, TokenRecord>();
   /** Every index that a member was shown with, and whose it is. */
-  readonly #indexes = new Map<number, string>();
-  #highestIndex = 0;
+  readonly #indexes = new Map<string, string>();
+  /** The highest index seen in each sequence. */
+  readonly #highest = new Map<string, number>();
 
   get tokens(): readonly string[] {
     return [...this.#tokens.keys()];
@@ -80,17 +82,23 @@ export class Ledger {
     }
     record.index = Math.max(record.index, index);
     if (members.length > record.members.length) record.members = members;
-    this.#highestIndex = Math.max(this.#highestIndex, index);
+    this.#saw(token, index);
     return listing;
   }
 
-  /** After a restart: the index of the whole registry is not behind anything that anybody saw. */
-  restarted(listing: Listing): void {
+  /** After a restart: the index is not behind anything that anybody saw. */
+  restarted(token: string, listing: Listing): void {
+ const highest = this.#highest.get(sequenceOf(token)) ?? 0;
     must(
-      listing.index >= this.#highestIndex,
-      `X-Etcd-Index went back over a restart from ${this.#highestIndex} to ${listing.index}`,
+      listing.index >= highest,
+      `X-Etcd-Index went back over a restart from ${highest} to ${listing.index}`,
     );
   }
+
+  #saw(token: string, index: number): void {
+const sequence = sequenceOf(token);
+this.#highest.set(sequence, Math.max(this.#highest.get(sequence) ?? 0, index));
+}
 
   #record(token: string): TokenRecord {
     const record = this.#tokens.get(token);
@@ -100,14 +108,20 @@ export class Ledger {
 
   #claim(token: string, id: string, createdIndex: number): void {
     const holder = `${token}/${id}`;
-    const before = this.#indexes.get(createdIndex);
+    const key = `${sequenceOf(token)} ${createdIndex}`;
+const before = this.#indexes.get(key);
     must(
       before === undefined || before === holder,
       `index ${createdIndex} was given to ${before} and ${holder}`,
     );
-    this.#indexes.set(createdIndex, holder);
-    this.#highestIndex = Math.max(this.#highestIndex, createdIndex);
+    this.#indexes.set(key, holder);
+    this.#saw(token, createdIndex);
   }
+}
+
+/** Names the sequence from which a token takes its indexes. */
+function sequenceOf(token: string): string {
+  return byStore({ sqlite: "all", etcd: token });
 }
 
 export function must(condition: boolean, what: string): asserts condition {

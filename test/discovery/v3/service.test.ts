@@ -14,6 +14,7 @@ import {
 } from "../../../src/wire/proto/gen/rpc.ts";
 import { openServer, type ServerHarness } from "../http/socket.ts";
 import { FaceClient, utf8, type Watching } from "./client.ts";
+import { byStore } from "../../support/test-store.ts";
 
 interface Face extends ServerHarness {
   readonly client: FaceClient;
@@ -346,7 +347,7 @@ describe("a watch", () => {
     expect(events(face, await fromNow.next())[0]).toMatch(/@4$/);
     expect(events(face, await fromLater.next())[0]).toMatch(/@5$/);
     expect(events(face, await ofOne.next())[0]).toMatch(/@5$/);
-    expect(events(face, await early.next())[0]).toMatch(/=3@6$/);
+    expect(events(face, await early.next())[0]).toMatch(byStore({ sqlite: /=3@6$/, etcd: /=3@2$/ }));
   });
 
   test("several on one stream, cancelled one by one; progress; filters", async () => {

@@ -4,6 +4,7 @@ import { freePort } from "../../support/ports.ts";
 import type { Certificate } from "./certificates.ts";
 import type { Lab, Place } from "./lab.ts";
 import type { Program } from "./program.ts";
+import { storeFlags } from "../../support/test-store.ts";
 
 const QUORATE = join(import.meta.dirname, "../../../bin/quorate");
 const SERVING = /ready to serve discovery requests/;
@@ -87,7 +88,7 @@ export class Quorate {
 
   #start(): Program {
     const data = join(this.#lab.dir, "registry");
-    const args = ["serve", "--listen-http", this.url, "--listen-dns", this.dns, "--data", data];
+    const args = ["serve", "--listen-http", this.url, "--listen-dns", this.dns, ...storeFlags(data)];
     const { flags = [], place, tls } = this.#options;
     if (this.#options.dns === undefined) args.push("--dns-threads=0");
     args.push(...flags);

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { memberIdOf } from "../../../../src/discovery/member-id.ts";
 import { EnvironmentError } from "../../../../src/lib/errors.ts";
 import { longValueOf } from "../../make.ts";
-import { type Harness, openHarness } from "../harness.ts";
+import { connectionFrom, type Harness, openHarness } from "../harness.ts";
 
 const BROWSER = { Accept: "text/html,application/xhtml+xml,application/xml;q=0.9,*/*;q=0.8" };
 
@@ -135,7 +135,7 @@ test("a page hears of each change, and of the end", async () => {
     new TextDecoder().decode((await reader.read()).value as Uint8Array);
   expect(await next()).toContain("<h1>0 of 1 member registered</h1>");
   expect(await (await app.request("/metrics")).text()).toContain("quorate_pages_open 1");
-  await put(`${path}/a1`, "m1=http://10.0.0.1:2380");
+  await put(`${path}/a1`, "m1=http://10.0.0.1:2380", connectionFrom("10.0.0.1"));
   expect(await next()).toContain("<h1>Complete: 1 of 1 member registered</h1>");
   await app.request(path, { method: "DELETE" });
   expect(await next()).toMatch(/^event: over\n.*This token was deleted/);

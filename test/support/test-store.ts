@@ -1,0 +1,62 @@
+/**
+ * The store under test. Every test file that imports this module, directly or not, runs once with each store (see
+ * vitest.config.ts). A temporary folder identifies a registry: it holds the SQLite file, or its path is the prefix in etcd.
+ */
+import { join } from "node:path";
+import { setImmediate as nextTurn } from "node:timers/promises";
+import type { Registry } from "../../src/discovery/registry.ts";
+import type { Store } from "../../src/discovery/store.ts";
+import { RETRY_MS, type Timers } from "../../src/discovery/stores/etcd/timers.ts";
+import type { Keyspace } from "../../src/wire/etcd/keyspace.ts";
+
+const ENDPOINT = process.env["TEST_STORE_ENDPOINT"] ?? "";
+
+export const STORE: "sqlite" | "etcd" = ENDPOINT === "" ? "sqlite" : "etcd";
+
+/** Selects an expected value that depends on the store. SQLite has one sequence of indexes, and etcd has one per token. */
+export function byStore<T>(values: Readonly<Record<typeof STORE, T>>): T {
+  return values[STORE];
+}
+
+/** Returns the flags for `quorate serve`. */
+export function storeFlags(folder: string): string[] {
+  return byStore({
+    sqlite: [`--data=${folder}`],
+    etcd: ["--store=etcd", `--store-endpoints=${ENDPOINT}`, `--store-prefix=${folder}/`],
+  });
+}
+
+/** Lets a test replace methods of the layer below the registry. */
+export interface Intercept {
+  readonly sqlite?: (store: Store) => void;
+  readonly etcd?: (keyspace: Keyspace) => void;
+}
+
+/** Opens the `store` for `createDiscovery`. Only the code of that store is loaded. */
+export async function openTestStore(folder: string, intercept: Intercept = {}): Promise<Store | Registry> {
+  if (STORE === "sqlite") {
+    const { openSqliteStore } = await import("../../src/discovery/stores/sqlite.ts");
+    const store = await openSqliteStore(join(folder, "registry.db"));
+    intercept.sqlite?.(store);
+    return store;
+  }
+  const { EtcdRegistry } = await import("../../src/discovery/stores/etcd/etcd-registry.ts");
+  const { patientKeyspace } = await import("./patient-keyspace.ts");
+  const keyspace = patientKeyspace(ENDPOINT);
+  intercept.etcd?.(keyspace);
+  return EtcdRegistry.open({ keyspace, prefix: `${folder}/`, timers: PATIENT_TIMERS });
+}
+
+/** The registry's time limits are this many times longer, so that a busy machine does not look like an outage. */
+const PATIENCE = 30;
+/** A test that stops the clock must not stop the store. */
+const { setTimeout, clearTimeout, performance } = globalThis;
+
+const PATIENT_TIMERS: Timers = {
+  now: () => performance.now(),
+  after(ms, run) {
+    const timer = setTimeout(run, ms === RETRY_MS ? ms : ms * PATIENCE);
+    return () => clearTimeout(timer);
+  },
+  nextTurn: () => nextTurn(),
+};
