@@ -36,9 +36,10 @@ const NOT_ABOUT_THE_SERVICE = [
   "test/{attacks,bench,node,tools,wire}/**",
 ];
 /** The files that run a second time, with the registry in etcd. */
-const storeTests = globSync("test/**/*.test.ts", { cwd: import.meta.dirname, exclude: NOT_ABOUT_THE_SERVICE }).filter((file) =>
-  importsFile(file, "test/support/test-store.ts"),
-);
+const storeTests = globSync("test/**/*.test.ts", {
+  cwd: import.meta.dirname,
+  exclude: NOT_ABOUT_THE_SERVICE,
+}).filter((file) => importsFile(file, "test/support/test-store.ts"));
 const isolatedStoreTests = storeTests.filter((file) => isolated.some((glob) => matchesGlob(file, glob)));
 
 const common = {
@@ -71,7 +72,14 @@ export default defineConfig({
   test: {
     reporters: ["default", new TestSummary()],
     projects: [
-      { test: { ...overEtcd("etcd", storeTests), exclude: isolatedStoreTests, testTimeout: 400_000, maxConcurrency: 2 } },
+      {
+        test: {
+          ...overEtcd("etcd", storeTests),
+          exclude: isolatedStoreTests,
+          testTimeout: 400_000,
+          maxConcurrency: 2,
+        },
+      },
       { test: { ...overEtcd("etcd-isolated", isolatedStoreTests), isolate: true } },
       { test: { ...common, name: "interop", include: [INTEROP], testTimeout: 400_000, maxConcurrency: 2 } },
       { test: { ...common, name: "isolated", include: isolated, exclude: mocked, isolate: true } },

@@ -7,8 +7,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { openWire, registration } from "../discovery/http/socket.ts";
-import { QUORATE, quorate } from "./support/command.ts";
 import { STORE, storeFlags } from "../support/test-store.ts";
+import { QUORATE, quorate } from "./support/command.ts";
 
 function folder(): string {
   const path = mkdtempSync(join(tmpdir(), "quorate-serve-"));
@@ -30,7 +30,15 @@ interface Running {
 async function start(data: string, args: readonly string[] = []): Promise<Running> {
   const child = spawn(
     QUORATE,
-    ["serve", ...storeFlags(data), "--listen-http", "http://127.0.0.1:0", "--listen-dns", "127.0.0.1:0", ...args],
+    [
+      "serve",
+      ...storeFlags(data),
+      "--listen-http",
+      "http://127.0.0.1:0",
+      "--listen-dns",
+      "127.0.0.1:0",
+      ...args,
+    ],
     { stdio: ["ignore", "ignore", "pipe"] },
   );
   onTestFinished(() => {
@@ -191,8 +199,10 @@ test("variables are read, and --help lists them", async () => {
   }
 });
 
-test("its registry is backed up while it runs, and restored as `quorate backup --help` says", async ({ skip }) => {
-    skip(STORE !== "sqlite", "only SQLite is restored by copying a file");
+test("its registry is backed up while it runs, and restored as `quorate backup --help` says", async ({
+  skip,
+}) => {
+  skip(STORE !== "sqlite", "only SQLite is restored by copying a file");
   const data = folder();
   const saved = join(folder(), "saved.db");
   const first = await start(data);

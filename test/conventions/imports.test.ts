@@ -2,7 +2,7 @@
 import { globSync, readFileSync } from "node:fs";
 import { dirname, join, relative } from "node:path";
 import { expect, test } from "vitest";
-import { importsOf } from "./support/files.ts";
+import { importsOf } from "../support/imports-file.ts";
 
 const root = join(import.meta.dirname, "../../src");
 

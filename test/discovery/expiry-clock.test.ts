@@ -2,9 +2,9 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import type { Token } from "../../src/discovery/cluster.ts";
 import { createDiscovery } from "../../src/discovery/service.ts";
+import { openTestStore } from "../support/test-store.ts";
 import { BASE_URL, HOUR_MS, NOW } from "./make.ts";
 import { temporaryFolder } from "./stores/temporary-folder.ts";
-import { openTestStore } from "../support/test-store.ts";
 
 const DAY_MS = 24 * HOUR_MS;
 

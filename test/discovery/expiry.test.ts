@@ -7,10 +7,10 @@ import type { ExpiredTokens, Registry } from "../../src/discovery/registry.ts";
 import { createDiscovery } from "../../src/discovery/service.ts";
 import { EnvironmentError } from "../../src/lib/errors.ts";
 import { createLogger, silentLogger } from "../../src/lib/logger.ts";
+import { byStore, STORE } from "../support/test-store.ts";
 import { HeldStore } from "./held-store.ts";
 import { BASE_URL, HOUR_MS, listOf, NOW, newCluster } from "./make.ts";
 import { temporaryFolder } from "./stores/temporary-folder.ts";
-import { byStore, STORE } from "../support/test-store.ts";
 
 /** A service that collects as often as timers allow. */
 async function setUp(): Promise<{ discovery: Discovery; store: HeldStore; clock: { now: number } }> {
@@ -49,7 +49,9 @@ test("expired tokens are collected in batches, and listeners are notified", asyn
   const changes = await collected;
   const tokens = made.map(({ token }) => token);
   // Tokens that expire in the same millisecond are ordered by name in etcd.
-  expect(changes.map(({ before }) => before?.token)).toEqual(byStore({ sqlite: tokens, etcd: tokens.toSorted() }));
+  expect(changes.map(({ before }) => before?.token)).toEqual(
+    byStore({ sqlite: tokens, etcd: tokens.toSorted() }),
+  );
   const slices = store.batches.slice(creations).map(({ changes: slice }) => slice.length);
   expect(Math.max(...slices)).toBeLessThanOrEqual(50);
   expect(discovery.index).toBeGreaterThan(index);

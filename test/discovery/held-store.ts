@@ -1,8 +1,9 @@
 /** A store whose commits wait until the test lets them go, or fail when it says so. */
-import type { Store } from "../../src/discovery/store.ts";
-import { openTestStore } from "../support/test-store.ts";
-import { Layout } from "../../src/discovery/stores/etcd/layout.ts";
+
 import type { Registry } from "../../src/discovery/registry.ts";
+import type { Store } from "../../src/discovery/store.ts";
+import { Layout } from "../../src/discovery/stores/etcd/layout.ts";
+import { openTestStore } from "../support/test-store.ts";
 
 export class HeldStore {
   readonly #arrivals: (() => void)[] = [];
@@ -33,9 +34,13 @@ export class HeldStore {
       etcd: (keyspace) => {
         const [send, layout] = [keyspace.txn.bind(keyspace), new Layout(`${folder}/`)];
         keyspace.txn = (txn, timeoutMs) => {
-          this.loads.push(...txn.success.flatMap((each) => (each.type === "range" ? (layout.tokenOf(each.key) ?? []) : [])));
+          this.loads.push(
+            ...txn.success.flatMap((each) => (each.type === "range" ? (layout.tokenOf(each.key) ?? []) : [])),
+          );
           const swaps = txn.success.filter(({ type }) => type === "txn");
-          return swaps.length === 0 ? send(txn, timeoutMs) : this.#commit(swaps, undefined, () => send(txn, timeoutMs));
+          return swaps.length === 0
+            ? send(txn, timeoutMs)
+            : this.#commit(swaps, undefined, () => send(txn, timeoutMs));
         };
       },
     });
@@ -56,7 +61,11 @@ export class HeldStore {
       });
   }
 
-  async #commit<T>(changes: readonly unknown[], index: number | undefined, commit: () => Promise<T>): Promise<T> {
+  async #commit<T>(
+    changes: readonly unknown[],
+    index: number | undefined,
+    commit: () => Promise<T>,
+  ): Promise<T> {
     this.batches.push({ changes, index });
     for (const arrival of this.#arrivals.splice(0)) arrival();
     this.open++;

@@ -13,11 +13,11 @@ import type {
 import { createDiscovery, type DiscoveryOptions } from "../../src/discovery/service.ts";
 import { EnvironmentError } from "../../src/lib/errors.ts";
 import { createLogger } from "../../src/lib/logger.ts";
+import { stopClock } from "../support/stop-clock.ts";
+import { byStore, STORE } from "../support/test-store.ts";
 import { HeldStore } from "./held-store.ts";
 import { addressOf, BASE_URL, HOUR_MS, idOf, listOf, NOW, rejectionOf, request, urlOf } from "./make.ts";
 import { temporaryFolder } from "./stores/temporary-folder.ts";
-import { byStore, STORE } from "../support/test-store.ts";
-import { stopClock } from "../support/stop-clock.ts";
 
 interface Setup {
   readonly discovery: Discovery;
@@ -28,12 +28,9 @@ interface Setup {
   readonly settled: () => Promise<void>;
 }
 
-async function setUp(
-  options: Partial<DiscoveryOptions> = {},
-  folder = temporaryFolder(),
-): Promise<Setup> {
+async function setUp(options: Partial<DiscoveryOptions> = {}, folder = temporaryFolder()): Promise<Setup> {
   const store = new HeldStore();
- const opened = await store.openIn(folder);
+  const opened = await store.openIn(folder);
   const clock = { now: NOW };
   const discovery = await createDiscovery({
     store: opened,
@@ -49,7 +46,13 @@ async function setUp(
     store.release();
     await discovery.close();
   });
-  return { discovery, store, folder, clock, settled: () => ("settled" in opened ? opened.settled() : nextTurn()) };
+  return {
+    discovery,
+    store,
+    folder,
+    clock,
+    settled: () => ("settled" in opened ? opened.settled() : nextTurn()),
+  };
 }
 
 function create(discovery: Discovery, size = 3): Promise<Cluster> {
@@ -217,9 +220,9 @@ describe("acknowledged means durable", () => {
     const { token } = await create(discovery);
     const order: string[] = [];
     const reads: Promise<unknown>[] = [];
-const end = discovery.onChange((change, index) => {
-// With etcd, a second change records that the response was sent.
-if (STORE === "etcd") end();
+    const end = discovery.onChange((change, index) => {
+      // With etcd, a second change records that the response was sent.
+      if (STORE === "etcd") end();
       order.push(
         `listener ${change.before?.members.length} ${change.after?.members.length} ${byStore({ sqlite: discovery.index, etcd: index })}`,
       );
@@ -228,12 +231,12 @@ if (STORE === "etcd") end();
         .then((found) =>
           order.push(`found ${found.type === "live" ? found.cluster.members.length : found.type}`),
         );
-reads.push(read);
+      reads.push(read);
     });
     const waiting = wait(discovery, token).then(() => order.push("waiter"));
-await pollsOpened(discovery);
+    await pollsOpened(discovery);
     await Promise.all([joinAs(discovery, token, 1).then(() => order.push("caller")), waiting]);
-await Promise.all(reads);
+    await Promise.all(reads);
     expect(order[0]).toBe("listener 0 1 3");
     expect(order.toSorted()).toEqual(["caller", "found 1", "listener 0 1 3", "waiter"]);
   });
@@ -263,7 +266,10 @@ describe("a disk that fails", () => {
     for (const outcome of outcomes) expect(outcome).toEqual({ status: "rejected", reason: diskFull });
     expectSharedIndex(discovery, 2);
     expect(await discovery.find(token)).toMatchObject({ type: "live", index: 2, cluster: { members: [] } });
-    expect(await discovery.find("discovery/a" as Token)).toEqual({ type: "unknown", index: byStore({ sqlite: 2, etcd: 1 }) });
+    expect(await discovery.find("discovery/a" as Token)).toEqual({
+      type: "unknown",
+      index: byStore({ sqlite: 2, etcd: 1 }),
+    });
 
     store.failure = undefined;
     const registration = await joinAs(discovery, token, 1);
@@ -366,13 +372,16 @@ describe("long polls", () => {
     const { index } = await discovery.find(token);
     await create(discovery);
     await joinAs(discovery, token, 1);
-    expect(await wait(discovery, token, { waitIndex: index + 1 })).toMatchObject({ type: "event", index: byStore({ sqlite: 4, etcd: 3 }) });
+    expect(await wait(discovery, token, { waitIndex: index + 1 })).toMatchObject({
+      type: "event",
+      index: byStore({ sqlite: 4, etcd: 3 }),
+    });
   });
 
   test("an event wakes all polls of its token that want it, and no others", async () => {
     const { discovery } = await setUp();
     const [a, b] = await Promise.all([create(discovery), create(discovery)]);
-const next = byStore({ sqlite: 4, etcd: 3 });
+    const next = byStore({ sqlite: 4, etcd: 3 });
     const polls = [wait(discovery, a.token), wait(discovery, a.token, { waitIndex: next })];
     const others = [
       wait(discovery, b.token),
@@ -407,8 +416,8 @@ const next = byStore({ sqlite: 4, etcd: 3 });
     await joinAs(discovery, token, 1);
     discovery.responseLost(token, idOf(1), member.createdIndex);
     await store.arrived(3);
-await settled();
-expect(await discovery.find(token)).toMatchObject({ index: 3 });
+    await settled();
+    expect(await discovery.find(token)).toMatchObject({ index: 3 });
     expect(await settledNow(waiting)).toBe(false);
     expectSharedIndex(discovery, 3);
   });
@@ -460,11 +469,11 @@ expect(await discovery.find(token)).toMatchObject({ index: 3 });
     const { discovery, clock } = await setUp();
     const { token } = await create(discovery);
     clock.now = NOW + HOUR_MS - 3;
-stopClock("setTimeout", "clearTimeout");
+    stopClock("setTimeout", "clearTimeout");
     const waiting = wait(discovery, token);
     while (discovery.waiting === 0) await nextTurn();
     clock.now = NOW + HOUR_MS;
-vi.advanceTimersByTime(3);
+    vi.advanceTimersByTime(3);
     expect(await waiting).toMatchObject({
       type: "gone",
       tombstone: { reason: "expired", at: NOW + HOUR_MS },
@@ -536,7 +545,7 @@ describe("the end of a token", () => {
     const token = "discovery/a" as Token;
     const first = await discovery.createCustom(token, 3);
     await joinAs(discovery, token, 1);
-await settled();
+    await settled();
     clock.now = NOW + HOUR_MS;
     const changes: ClusterChange[] = [];
     discovery.onChange((change) => changes.push(change));
@@ -569,7 +578,7 @@ describe("lost answers", () => {
     const { discovery, store, settled } = await setUp();
     const { token } = await create(discovery, 1);
     const { member } = await joinAs(discovery, token, 1);
-await settled();
+    await settled();
     store.failure = diskFull;
     discovery.responseLost(token, idOf(1), member.createdIndex);
     await store.arrived(3);
@@ -625,7 +634,7 @@ test("all clusters are walked page by page", async () => {
   const { discovery } = await setUp();
   const made = await Promise.all(Array.from({ length: 450 }, () => create(discovery)));
   const seen = await listOf(discovery.all());
-const tokens = made.map(({ token }) => token);
+  const tokens = made.map(({ token }) => token);
   expect(seen.map(({ token }) => token)).toEqual(byStore({ sqlite: tokens, etcd: tokens.toSorted() }));
 });
 
@@ -665,7 +674,7 @@ describe("closing", () => {
 });
 
 test("a change that the store rejects fails only with the later changes of its token", async ({ skip }) => {
-    skip(STORE !== "sqlite", SQLITE_BATCHES);
+  skip(STORE !== "sqlite", SQLITE_BATCHES);
   const first = await setUp();
   const [a, b] = [(await create(first.discovery)).token, (await create(first.discovery)).token];
   await first.discovery.close();

@@ -1,9 +1,9 @@
 /** Killed with SIGKILL under load: nothing acknowledged is lost, nothing is given twice, no waiter misses a member. */
 import { expect, test } from "vitest";
+import { byStore } from "../support/test-store.ts";
 import { startDirect } from "./torture/direct.ts";
 import { startOverHttp } from "./torture/over-http.ts";
 import { torture } from "./torture/torture.ts";
-import { byStore } from "../support/test-store.ts";
 
 /** Another one every day: a failure names its seed, and `QUORATE_TORTURE_SEED` replays it. */
 const seed = Number(process.env["QUORATE_TORTURE_SEED"] ?? Math.floor(Date.now() / 86_400_000));

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { FUZZERS } from "./fuzzers.ts";
 import { STORE } from "../support/test-store.ts";
+import { FUZZERS } from "./fuzzers.ts";
 
 const SEEDS = [1, 2];
 

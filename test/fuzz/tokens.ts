@@ -74,7 +74,11 @@ export async function fuzzTokens(seed: number): Promise<number> {
         if (found.type !== "live") continue;
         const { cluster } = found;
         if ("load" in witness) assert.deepEqual(await witness.load(cluster.token), cluster);
-else assert.equal(JSON.stringify((await witness.read(cluster.token, "current")).state), JSON.stringify(cluster));
+        else
+          assert.equal(
+            JSON.stringify((await witness.read(cluster.token, "current")).state),
+            JSON.stringify(cluster),
+          );
         assert.equal(isSealed(cluster), cluster.members.length >= cluster.size);
         const names = votersOf(cluster).map((member) => member.name);
         assert.deepEqual([...new Set(names)], names);
@@ -134,7 +138,11 @@ async function operate({ app, kv }: Service, random: Random, name: string): Prom
   ]);
   const [value, size] = [memberValue(random, peerUrl), String(random.below(4))];
   // A canceled call makes the service record a lost answer.
-  const call = { remoteAddress: `192.0.2.${random.below(2)}:1`, isCanceled: random.chance(200), metadata: (_key: string): string | undefined => undefined } as Call;
+  const call = {
+    remoteAddress: `192.0.2.${random.below(2)}:1`,
+    isCanceled: random.chance(200),
+    metadata: (_key: string): string | undefined => undefined,
+  } as Call;
   const http = async (path: string, init?: RequestInit): Promise<void> => {
     const response = await app.request(url + path, init);
     assert.ok(response.status < 500, await response.text());

@@ -9,7 +9,8 @@ export function importsFile(file: string, target: string): boolean {
   const reached = new Set([file]);
   for (const from of reached) {
     if (!from.startsWith("test") || !existsSync(join(ROOT, from))) continue;
-    for (const specifier of importsOf(readFileSync(join(ROOT, from), "utf8"))) reached.add(join(from, "..", specifier));
+    for (const specifier of importsOf(readFileSync(join(ROOT, from), "utf8")))
+      reached.add(join(from, "..", specifier));
   }
   return reached.has(join(target));
 }

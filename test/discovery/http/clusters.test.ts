@@ -1,9 +1,9 @@
 /** Simulated etcd members over real HTTP: all of a cluster agree, and who is too many becomes a proxy. */
 import { expect, test } from "vitest";
+import { byStore } from "../../support/test-store.ts";
 import { discover, type EtcdMember, type EtcdOutcome, etcdMemberId } from "./etcd-client.ts";
 import { form } from "./harness.ts";
 import { openServer, type ServerHarness } from "./socket.ts";
-import { byStore } from "../../support/test-store.ts";
 
 function member(discoveryUrl: string, n: number, more: Partial<EtcdMember> = {}): EtcdMember {
   return { discoveryUrl, name: `m${n}`, peerUrls: [`http://10.0.${n >> 8}.${n & 255}:2380`], ...more };

@@ -4,10 +4,10 @@
  */
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
+import { byStore } from "../../support/test-store.ts";
 import { FLAG, FRAME, fields, frame, get, PREFACE, reset } from "./frames.ts";
 import { connectionFrom, openHarness, type V2Answer } from "./harness.ts";
 import { openServer, openWire } from "./socket.ts";
-import { byStore } from "../../support/test-store.ts";
 
 /** Most inputs exercise only the parsers, which are the same for both stores. */
 const RUNS = byStore({ sqlite: 2000, etcd: 200 });

@@ -125,11 +125,11 @@ export async function openHarness(options: HarnessOptions = {}): Promise<Harness
       return new URL(await response.text()).pathname;
     },
     async put(path, value, env) {
-const response = await app.request(path, { method: "PUT", body: form({ value }) }, env);
-// Without a socket, a member has no address. It then looks declared until etcd has recorded the response.
-if (env === undefined && "settled" in store) await store.settled();
-return response;
-},
+      const response = await app.request(path, { method: "PUT", body: form({ value }) }, env);
+      // Without a socket, a member has no address. It then looks declared until etcd has recorded the response.
+      if (env === undefined && "settled" in store) await store.settled();
+      return response;
+    },
   };
 }
 

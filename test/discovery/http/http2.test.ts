@@ -3,6 +3,7 @@ import { readFileSync } from "node:fs";
 import { constants } from "node:http2";
 import { type AddressInfo, createServer, type Socket } from "node:net";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
+import type { Token } from "../../../src/discovery/cluster.ts";
 import { createLogger } from "../../../src/lib/logger.ts";
 import { type Http2Options, Http2Server } from "../../../src/wire/net/http2.ts";
 import { openServerTls } from "../../../src/wire/pki/server-tls.ts";
@@ -12,7 +13,6 @@ import { FLAG, FRAME, type Frame, fields, frame, framesOf, get, PREFACE, reset }
 import { type Client, openClient, valueOf } from "./http2-client.ts";
 import { slowRegistrations } from "./slow-registrations.ts";
 import { openServer, openWire, registration, type ServerHarness, type Wire } from "./socket.ts";
-import type { Token } from "../../../src/discovery/cluster.ts";
 
 const M1 = "m1=http://10.0.0.1:2380";
 const CANCEL = constants.NGHTTP2_CANCEL;

@@ -6,8 +6,8 @@ import { createHealthCheck } from "../../../src/discovery/http/health.ts";
 import type { StoreStats } from "../../../src/discovery/store.ts";
 import { tokenHash } from "../../../src/discovery/token-hash.ts";
 import { EnvironmentError } from "../../../src/lib/errors.ts";
-import { json, openHarness, refusal } from "./harness.ts";
 import { byStore } from "../../support/test-store.ts";
+import { json, openHarness, refusal } from "./harness.ts";
 
 /** The service, with some methods replaced. */
 function but(replaced: Partial<Discovery>): (discovery: Discovery) => Discovery {
@@ -88,7 +88,10 @@ test("/metrics has discovery.etcd.io's names and ours", async () => {
       'quorate_registrations_total{role="proxy",repeated="false"} 1',
       'quorate_registry_size{of="clusters"} 2',
       'quorate_registry_size{of="members"} 2',
-      byStore<unknown>({ sqlite: "quorate_registry_index 5", etcd: expect.stringMatching(/^quorate_registry_index [1-9]\d*$/) }),
+      byStore<unknown>({
+        sqlite: "quorate_registry_index 5",
+        etcd: expect.stringMatching(/^quorate_registry_index [1-9]\d*$/),
+      }),
       "quorate_long_polls_open 0",
       'quorate_http_request_duration_seconds_count{endpoint="new"} 3',
     ]),

@@ -1,7 +1,7 @@
 /** `/TOKEN` and what is below it: etcd's v2 keys as its discovery client uses them, errors included. */
 import { expect, test } from "vitest";
-import { connectionFrom, form, json, openHarness, refusal } from "./harness.ts";
 import { byStore } from "../../support/test-store.ts";
+import { connectionFrom, form, json, openHarness, refusal } from "./harness.ts";
 
 const UNKNOWN = "/0123456789abcdef0123456789abcdef";
 const M1 = "m1=http://10.0.0.1:2380";
@@ -99,7 +99,11 @@ test("every miss has the same shape", async () => {
   ];
   for (const path of paths) {
     const response = await app.request(path);
-    expect([path, response.status, response.headers.get("x-etcd-index")]).toEqual([path, 404, String(miss.index)]);
+    expect([path, response.status, response.headers.get("x-etcd-index")]).toEqual([
+      path,
+      404,
+      String(miss.index),
+    ]);
     expect(await json(response)).toEqual(miss);
   }
   expect(await refusal(put(`${UNKNOWN}/abc`, M1))).toEqual({ status: 404, errorCode: 100, cause });

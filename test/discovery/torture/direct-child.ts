@@ -5,8 +5,8 @@ import type { MemberId, Token } from "../../../src/discovery/cluster.ts";
 import type { Discovery } from "../../../src/discovery/discovery-port.ts";
 import { createDiscovery } from "../../../src/discovery/service.ts";
 import { RefusedError } from "../../../src/lib/errors.ts";
-import type { Listing } from "./service-under-test.ts";
 import { openTestStore } from "../../support/test-store.ts";
+import type { Listing } from "./service-under-test.ts";
 
 export type Call =
   | { readonly type: "create"; readonly size: number }

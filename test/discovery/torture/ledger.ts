@@ -1,6 +1,7 @@
 /** Records every response. Later responses must be consistent with them, whatever happens to the service. */
-import type { Listing, ServiceUnderTest } from "./service-under-test.ts";
+
 import { byStore } from "../../support/test-store.ts";
+import type { Listing, ServiceUnderTest } from "./service-under-test.ts";
 
 interface TokenRecord {
   readonly size: number;
@@ -88,7 +89,7 @@ export class Ledger {
 
   /** After a restart: the index is not behind anything that anybody saw. */
   restarted(token: string, listing: Listing): void {
- const highest = this.#highest.get(sequenceOf(token)) ?? 0;
+    const highest = this.#highest.get(sequenceOf(token)) ?? 0;
     must(
       listing.index >= highest,
       `X-Etcd-Index went back over a restart from ${highest} to ${listing.index}`,
@@ -96,9 +97,9 @@ export class Ledger {
   }
 
   #saw(token: string, index: number): void {
-const sequence = sequenceOf(token);
-this.#highest.set(sequence, Math.max(this.#highest.get(sequence) ?? 0, index));
-}
+    const sequence = sequenceOf(token);
+    this.#highest.set(sequence, Math.max(this.#highest.get(sequence) ?? 0, index));
+  }
 
   #record(token: string): TokenRecord {
     const record = this.#tokens.get(token);
@@ -109,7 +110,7 @@ this.#highest.set(sequence, Math.max(this.#highest.get(sequence) ?? 0, index));
   #claim(token: string, id: string, createdIndex: number): void {
     const holder = `${token}/${id}`;
     const key = `${sequenceOf(token)} ${createdIndex}`;
-const before = this.#indexes.get(key);
+    const before = this.#indexes.get(key);
     must(
       before === undefined || before === holder,
       `index ${createdIndex} was given to ${before} and ${holder}`,

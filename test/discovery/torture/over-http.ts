@@ -4,8 +4,8 @@ import { once } from "node:events";
 import { Agent, request } from "node:http";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
-import { Died, type Listing, type ServiceUnderTest, type Start } from "./service-under-test.ts";
 import { storeFlags } from "../../support/test-store.ts";
+import { Died, type Listing, type ServiceUnderTest, type Start } from "./service-under-test.ts";
 
 const QUORATE = join(import.meta.dirname, "../../../bin/quorate");
 
@@ -23,7 +23,12 @@ interface Node {
 }
 
 export const startOverHttp: Start = (folder) => {
-  const flags = ["--listen-http=http://127.0.0.1:0", "--listen-dns=", "--rate-limit=0", ...storeFlags(folder)];
+  const flags = [
+    "--listen-http=http://127.0.0.1:0",
+    "--listen-dns=",
+    "--rate-limit=0",
+    ...storeFlags(folder),
+  ];
   const child = spawn(QUORATE, ["serve", ...flags], { stdio: ["ignore", "ignore", "pipe"] });
   const exited = once(child, "exit");
   const said: string[] = [];

@@ -98,7 +98,9 @@ export async function torture({ start, seed, rounds, onRound }: TortureOptions):
 
 /** Right after a restart: nothing acknowledged is missing, no index has gone back. */
 async function lookBack(service: ServiceUnderTest, ledger: Ledger, tokens: readonly string[]): Promise<void> {
-  const listings = await Promise.all(tokens.map(async (token) => [token, await ledger.list(service, token)] as const));
+  const listings = await Promise.all(
+    tokens.map(async (token) => [token, await ledger.list(service, token)] as const),
+  );
   for (const [token, listing] of listings) ledger.restarted(token, listing);
 }
 

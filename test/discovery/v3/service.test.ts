@@ -12,9 +12,9 @@ import {
   type WatchCreateRequest,
   type WatchResponse,
 } from "../../../src/wire/proto/gen/rpc.ts";
+import { byStore } from "../../support/test-store.ts";
 import { openServer, type ServerHarness } from "../http/socket.ts";
 import { FaceClient, utf8, type Watching } from "./client.ts";
-import { byStore } from "../../support/test-store.ts";
 
 interface Face extends ServerHarness {
   readonly client: FaceClient;

@@ -1,10 +1,10 @@
 /** `quorate serve` as a process of its own, on a registry that outlives it. */
 import { join } from "node:path";
 import { freePort } from "../../support/ports.ts";
+import { storeFlags } from "../../support/test-store.ts";
 import type { Certificate } from "./certificates.ts";
 import type { Lab, Place } from "./lab.ts";
 import type { Program } from "./program.ts";
-import { storeFlags } from "../../support/test-store.ts";
 
 const QUORATE = join(import.meta.dirname, "../../../bin/quorate");
 const SERVING = /ready to serve discovery requests/;
