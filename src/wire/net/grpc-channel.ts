@@ -169,7 +169,8 @@ export class GrpcChannel {
     session.on("error", () => undefined);
     try {
       const { signal } = attempt;
-      await Promise.race([once(session, "remoteSettings", { signal }), once(session, "close")]);
+      // With TLS 1.3, a rejected client certificate is an error of the socket, which the session may never report.
+      await Promise.race([once(session, "remoteSettings", { signal }), once(session, "close"), once(socket, "close")]);
       signal.throwIfAborted();
       if (session.closed || session.destroyed) throw new Error("error reading server preface: EOF");
     } catch (error) {
