@@ -3,7 +3,12 @@ import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { expect, type TestContext, test } from "vitest";
 import type { Token } from "../../src/discovery/cluster.ts";
-import { type CopiedToken, type CopySource, type CopyTarget, copyRegistry } from "../../src/discovery/stores/copy/copy-registry.ts";
+import {
+  type CopiedToken,
+  type CopySource,
+  type CopyTarget,
+  copyRegistry,
+} from "../../src/discovery/stores/copy/copy-registry.ts";
 import { EtcdPlace } from "../../src/discovery/stores/copy/etcd-place.ts";
 import { openEtcdSource } from "../../src/discovery/stores/copy/etcd-source.ts";
 import { EtcdTarget } from "../../src/discovery/stores/copy/etcd-target.ts";
@@ -21,22 +26,29 @@ import { Quorate } from "./support/quorate.ts";
 import { shared } from "./support/shared.ts";
 
 const QUORATE = join(import.meta.dirname, "../../bin/quorate");
-const storeUrl = shared(async (lab) => (etcd35.type === "found" ? (await startLoner(lab, etcd35.value, "store")).clientUrl : ""));
+const storeUrl = shared(async (lab) =>
+  etcd35.type === "found" ? (await startLoner(lab, etcd35.value, "store")).clientUrl : "",
+);
 
 test("real members keep waiting while the registry moves to etcd and back, and a backup restores", async (context) => {
   const [lab, [etcd, dig]] = openLab(context, both(etcd35, findProgram("dig")));
   const [store, port] = [await storeUrl(lab), await freePort()];
   const inEtcd = ["--store=etcd", `--store-endpoints=${store}`];
-  const serve = (...flags: string[]) => Quorate.start(lab, { port, flags: ["--dns-allow-domain=example.test", ...flags] });
-  const copy = (from: string, to: string, ...flags: string[]) => lab.ok(QUORATE, ["registry", "copy", "--from", from, "--to", to, ...flags]);
+  const serve = (...flags: string[]) =>
+    Quorate.start(lab, { port, flags: ["--dns-allow-domain=example.test", ...flags] });
+  const copy = (from: string, to: string, ...flags: string[]) =>
+    lab.ok(QUORATE, ["registry", "copy", "--from", from, "--to", to, ...flags]);
   let service = await serve();
-  const lookUp = (...query: string[]) => lab.ok(dig, ["+short", "@127.0.0.1", "-p", service.dns.replace(/.*:/, ""), ...query]);
+  const lookUp = (...query: string[]) =>
+    lab.ok(dig, ["+short", "@127.0.0.1", "-p", service.dns.replace(/.*:/, ""), ...query]);
   const serial = async () => Number((await lookUp("discovery.internal", "SOA")).split(" ")[2]);
-  const register = (token: string) => service.curl("--fail", "-XPUT", "-d", "value=x=http://10.0.0.1:2380", `${token}/a?prevExist=false`);
+  const register = (token: string) =>
+    service.curl("--fail", "-XPUT", "-d", "value=x=http://10.0.0.1:2380", `${token}/a?prevExist=false`);
 
   const url = await service.newToken("size=3&domain=a.example.test");
   const deleted = await service.newToken();
-  for (const token of [deleted, await service.customToken("again", 1)]) await service.curl("--fail", "-XDELETE", `${token}?recursive=true`);
+  for (const token of [deleted, await service.customToken("again", 1)])
+    await service.curl("--fail", "-XDELETE", `${token}?recursive=true`);
   await service.customToken("again", 2);
   const members: Member[] = [];
   const add = async (name: string) => {
@@ -85,11 +97,22 @@ function tombstones(count: number, halfway?: () => Promise<unknown>): CopySource
       yield { index: 5, state: { token: `token-${n}` as Token, reason: "deleted", at: 1, forgetAt: 2 } };
     }
   }
-  return { location: "test", count, serial: 7, indexFloor: 6, tokens, isChanging: () => Promise.resolve(false) };
+  return {
+    location: "test",
+    count,
+    serial: 7,
+    indexFloor: 6,
+    tokens,
+    isChanging: () => Promise.resolve(false),
+  };
 }
 
 function transfer(source: CopySource, target: CopyTarget, isLive = false) {
-  return copyRegistry({ openSource: () => Promise.resolve(source), openTarget: () => Promise.resolve(target), isLive });
+  return copyRegistry({
+    openSource: () => Promise.resolve(source),
+    openTarget: () => Promise.resolve(target),
+    isLive,
+  });
 }
 
 async function openPlace(context: TestContext) {
@@ -124,7 +147,8 @@ test("a copy stops when a front end or a second copy writes to its target", asyn
 test("the verification finds a changed field", async (context) => {
   const { prefix, place, fill, put } = await openPlace(context);
   const key = `${prefix}tokens/token-0`;
-  const damage = async () => put(key, (await place.range({ key })).pairs[0]?.value.replace("deleted", "expired"));
+  const damage = async () =>
+    put(key, (await place.range({ key })).pairs[0]?.value.replace("deleted", "expired"));
   await expect(fill(tombstones(400, damage))).rejects.toThrow("differs from its source");
 });
 
@@ -149,7 +173,9 @@ test("a source that changes is refused, or with --live copied as it was", async 
     await Promise.all([put(`${prefix}tokens/late`), put(place.layout.updated)]);
     yield* source.tokens();
   }
-  await expect(transfer({ ...source, tokens }, await SqliteTarget.open(file, "registry"))).rejects.toThrow("still in use");
+  await expect(transfer({ ...source, tokens }, await SqliteTarget.open(file, "registry"))).rejects.toThrow(
+    "still in use",
+  );
   expect(readdirSync(lab.dir)).toEqual([]);
   expect((await transfer(source, await SqliteTarget.open(file, "registry"), true)).count).toBe(3);
   expect(existsSync(file)).toBe(true);

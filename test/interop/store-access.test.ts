@@ -7,7 +7,16 @@ import { connectStore } from "../../src/discovery/stores/connect-store.ts";
 import { must } from "../../src/lib/assert.ts";
 import { silentLogger } from "../../src/lib/logger.ts";
 import type { Keyspace } from "../../src/wire/etcd/keyspace.ts";
-import { both, ETCDS, type EtcdBinaries, etcd35, etcd36, etcd37, findProgram, quorateNode } from "./support/binaries.ts";
+import {
+  both,
+  ETCDS,
+  type EtcdBinaries,
+  etcd35,
+  etcd36,
+  etcd37,
+  findProgram,
+  quorateNode,
+} from "./support/binaries.ts";
 import { makeAuthority } from "./support/certificates.ts";
 import { etcdctl, READY, startMember } from "./support/etcd.ts";
 import { eventually } from "./support/eventually.ts";
@@ -24,9 +33,23 @@ async function startSecured(lab: Lab, etcd: EtcdBinaries) {
   // The certificate names root, so a call that lacks the user's token would have too many rights.
   const { cert, key } = await authority.issue("root", ["IP:127.0.0.1"]);
   const tls = [`--cert-file=${cert}`, `--key-file=${key}`, `--trusted-ca-file=${ca}`, "--client-cert-auth"];
-  const { program, clientUrl } = await startMember(lab, etcd, { name: "store", scheme: "https", flags: [...tls, "--peer-auto-tls", "--bcrypt-cost=4"] });
+  const { program, clientUrl } = await startMember(lab, etcd, {
+    name: "store",
+    scheme: "https",
+    flags: [...tls, "--peer-auto-tls", "--bcrypt-cost=4"],
+  });
   await program.says(READY);
-  const ctl = (line: string): Promise<string> => etcdctl(lab, etcd, [clientUrl], "3", `--cacert=${ca}`, `--cert=${cert}`, `--key=${key}`, ...line.split(" "));
+  const ctl = (line: string): Promise<string> =>
+    etcdctl(
+      lab,
+      etcd,
+      [clientUrl],
+      "3",
+      `--cacert=${ca}`,
+      `--cert=${cert}`,
+      `--key=${key}`,
+      ...line.split(" "),
+    );
   await ctl("role add registry");
   await ctl("role grant-permission registry --prefix readwrite /quorate/");
   await ctl("role grant-permission registry --prefix read /read-only/");
@@ -38,10 +61,24 @@ async function startSecured(lab: Lab, etcd: EtcdBinaries) {
   await ctl("auth enable");
   const passwordFile = join(lab.dir, "password");
   writeFileSync(passwordFile, "secret\n");
-  const access = { endpoints: clientUrl, cacert: ca, cert, key, user: "front", "password-file": passwordFile };
-  const flags = (changes = {}): string[] => ["--store=etcd", ...Object.entries({ ...access, ...changes }).map(([name, value]) => `--store-${name}=${value}`)];
+  const access = {
+    endpoints: clientUrl,
+    cacert: ca,
+    cert,
+    key,
+    user: "front",
+    "password-file": passwordFile,
+  };
+  const flags = (changes = {}): string[] => [
+    "--store=etcd",
+    ...Object.entries({ ...access, ...changes }).map(([name, value]) => `--store-${name}=${value}`),
+  ];
   const connect = (changes = {}): Promise<Keyspace> =>
-    connectStore(must(readServeOptions(flags(changes), {})?.etcd, () => "no store"), silentLogger, "write");
+    connectStore(
+      must(readServeOptions(flags(changes), {})?.etcd, () => "no store"),
+      silentLogger,
+      "write",
+    );
   return { ctl, flags, connect, clientUrl };
 }
 
@@ -57,7 +94,9 @@ test.concurrent.for(STORES)("a secured %s as the store", async ([, found], conte
     [{ cert: "", key: "" }, "--store-cert and --store-key"],
     [{ endpoints: clientUrl.replace("127.0.0.1", "localhost") }, "is in etcd's certificate"],
   ] as const;
-  await Promise.all(mistakes.map(async ([changes, advice]) => expect(await connect(changes).catch(String)).toContain(advice)));
+  await Promise.all(
+    mistakes.map(async ([changes, advice]) => expect(await connect(changes).catch(String)).toContain(advice)),
+  );
 
   const service = await Quorate.start(lab, { flags: flags() });
   const url = await service.newToken();
@@ -69,13 +108,25 @@ test.concurrent.for(STORES)("a secured %s as the store", async ([, found], conte
   await ctl("user grant-role front registry");
   await eventually("the service has logged in again", () => service.newToken());
   const poll = service.curl(`${url}?wait=true&recursive=true&waitIndex=3`);
-  await service.curl("--fail-with-body", "-XPUT", "-d", "value=a=http://10.0.0.1:2380", `${url}/a?prevExist=false`);
+  await service.curl(
+    "--fail-with-body",
+    "-XPUT",
+    "-d",
+    "value=a=http://10.0.0.1:2380",
+    `${url}/a?prevExist=false`,
+  );
   expect(await poll).toContain("a=http://10.0.0.1:2380");
   expect(service.program.output).not.toContain("secret");
 
-  const lock = await eventually("the lock is taken", () => keyspace.tryLock("/quorate/test", 600, PATIENCE_MS));
-  const isHeld = async (): Promise<boolean> => (await keyspace.txn({ compare: [lock.fence], success: [] }, PATIENCE_MS)).succeeded;
-  expect([await isHeld(), await keyspace.tryLock("/quorate/test", 600, PATIENCE_MS)]).toEqual([true, undefined]);
+  const lock = await eventually("the lock is taken", () =>
+    keyspace.tryLock("/quorate/test", 600, PATIENCE_MS),
+  );
+  const isHeld = async (): Promise<boolean> =>
+    (await keyspace.txn({ compare: [lock.fence], success: [] }, PATIENCE_MS)).succeeded;
+  expect([await isHeld(), await keyspace.tryLock("/quorate/test", 600, PATIENCE_MS)]).toEqual([
+    true,
+    undefined,
+  ]);
   await lock.release();
   expect(await isHeld()).toBe(false);
 });
@@ -85,8 +136,19 @@ test("the service follows the SRV records when the store moves to another port",
   const place = await openNamespace(lab, { nameserver: "127.0.0.1", hosts: ["127.0.0.1 a.store.test"] });
   const startAt = async (clientPort: number) => {
     const record = `--srv-host=_etcd-client._tcp.store.test,a.store.test,${clientPort}`;
-    const dns = lab.start("dnsmasq", dnsmasq, ["--no-daemon", "--conf-file=/dev/null", "--no-resolv", "--local=/test/", record], { place });
-    const { program } = await startMember(lab, etcd, { name: "store", flags: [], place, clientPort, peerPort: 2380 });
+    const dns = lab.start(
+      "dnsmasq",
+      dnsmasq,
+      ["--no-daemon", "--conf-file=/dev/null", "--no-resolv", "--local=/test/", record],
+      { place },
+    );
+    const { program } = await startMember(lab, etcd, {
+      name: "store",
+      flags: [],
+      place,
+      clientPort,
+      peerPort: 2380,
+    });
     await Promise.all([dns.says(/started/), program.says(READY)]);
     return [dns, program];
   };
@@ -95,5 +157,7 @@ test("the service follows the SRV records when the store moves to another port",
   await service.newToken();
   await Promise.all(first.map((program) => program.stop("SIGKILL")));
   await startAt(3379);
-  expect(await eventually("the service has found the store", () => service.newToken())).toContain(service.url);
+  expect(await eventually("the service has found the store", () => service.newToken())).toContain(
+    service.url,
+  );
 });

@@ -33,19 +33,17 @@ export async function openBackupSocket(
   logger: Logger,
 ): Promise<BackupSocket> {
   const path = backupSocketOf(registry);
-  let current: Socket | undefined;
+  let current: { readonly socket: Socket; readonly end: () => void } | undefined;
   const server = createServer((socket) => {
     socket.on("error", () => {});
     if (current !== undefined) {
       socket.end("another backup is under way\n");
       return;
     }
-    current = socket;
     let release: () => void;
     try {
       release = store.holdFile();
     } catch (error) {
-      current = undefined;
       logger.error("the registry cannot be copied", { error });
       socket.end(`${messageOf(error)}\n`);
       return;
@@ -54,10 +52,16 @@ export async function openBackupSocket(
       logger.warn("a backup timed out and was canceled", { "limit-ms": HELD_MS_MAX });
       socket.destroy();
     });
-    socket.once("data", () => socket.end("whole\n"));
-    socket.once("close", () => {
-      release();
+    const end = (): void => {
+      if (current?.socket !== socket) return;
       current = undefined;
+      release();
+    };
+    current = { socket, end };
+    socket.once("close", end).once("data", () => {
+      // The next backup may connect before this socket has closed.
+      end();
+      socket.end("whole\n", () => socket.destroy());
     });
     socket.write("still\n");
   });
@@ -72,7 +76,9 @@ export async function openBackupSocket(
     close: () =>
       new Promise((resolve) => {
         server.close(() => resolve());
-        current?.destroy();
+        current?.socket.destroy();
+        // The store may close before the socket does.
+        current?.end();
       }),
   };
 }

@@ -170,7 +170,11 @@ export class GrpcChannel {
     try {
       const { signal } = attempt;
       // With TLS 1.3, a rejected client certificate is an error of the socket, which the session may never report.
-      await Promise.race([once(session, "remoteSettings", { signal }), once(session, "close"), once(socket, "close")]);
+      await Promise.race([
+        once(session, "remoteSettings", { signal }),
+        once(session, "close"),
+        once(socket, "close"),
+      ]);
       signal.throwIfAborted();
       if (session.closed || session.destroyed) throw new Error("error reading server preface: EOF");
     } catch (error) {
