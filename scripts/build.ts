@@ -2,10 +2,12 @@
  * `npm run build`: bundles the sources into `dist/`, which starts in less than half the time. npm publishes this folder,
  * and `bin/quorate` runs it unless a source file is newer.
  */
-import { globSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { join, parse, relative } from "node:path";
+import { globSync, rmSync, writeFileSync } from "node:fs";
+import { join, parse } from "node:path";
 import { type Plugin, rolldown } from "rolldown";
-import { must } from "../src/lib/assert.ts";
+import { lateChunks } from "./build/late-chunks.ts";
+import { sharedAddons } from "./build/shared-addons.ts";
+import { licenseOf } from "./license-of.ts";
 import { root } from "./tools.ts";
 
 const OUTPUT = join(root, "dist");
@@ -16,10 +18,17 @@ const COMMANDS = ["src/cli/node.ts", "src/cli/serve.ts"];
 const ERRORS = "src/lib/errors.ts";
 const THREADS = globSync("src/{discovery,node}/**/*-thread.ts", { cwd: root });
 
-/** These packages have native code or optional native helpers, so they load from node_modules. All others are bundled. */
-const EXTERNAL_PACKAGES = ["@node-rs/bcrypt", "@node-rs/crc32", "better-sqlite3", "ws"];
+/** These packages have native code, so they load from node_modules. All others are bundled. */
+const EXTERNAL_PACKAGES = [
+  "@node-rs/bcrypt",
+  "@node-rs/crc32",
+  "better-sqlite3",
+  "bufferutil",
+  "utf-8-validate",
+];
 const PACKAGE_FOLDER = /^.*node_modules[\\/](?:@[^\\/]+[\\/])?[^\\/]+/;
 const bundledPackages = new Set<string>();
+const lateCode: Record<string, string> = {};
 
 /** Importing a built-in module runs all its lazy getters, which load further modules. Destructuring runs only ours. */
 const lazyBuiltins: Plugin = {
@@ -40,6 +49,7 @@ await bundle("src/main.ts", [ERRORS, ...COMMANDS]);
 await bundle(ERRORS, []);
 for (const command of COMMANDS) await bundle(command, [ERRORS]);
 for (const thread of THREADS) await bundle(thread, []);
+writeFileSync(join(OUTPUT, "late-chunks.json"), JSON.stringify(lateCode));
 writeFileSync(join(OUTPUT, "licenses.txt"), [...bundledPackages].toSorted().map(licenseOf).join("\n"));
 
 /** @param separate Source files to import from their own bundles. */
@@ -51,16 +61,19 @@ async function bundle(entry: string, separate: readonly string[]): Promise<void>
         ? { id: `./${parse(source).name}.js`, external: true }
         : undefined,
   };
+  // A thread runs from memory, as one script.
+  const isThread = THREADS.includes(entry);
   const build = await rolldown({
     cwd: root,
     input: entry,
     platform: "node",
-    plugins: [otherBundles, lazyBuiltins],
-    external: EXTERNAL_PACKAGES,
+    plugins: isThread ? [sharedAddons] : [otherBundles, lazyBuiltins],
+    external: isThread ? [] : EXTERNAL_PACKAGES,
   });
   // The output is flat, because a thread's file must be next to the file that starts it.
   const { output } = await build.write({
     dir: OUTPUT,
+    ...(isThread && { format: "cjs", strict: true }),
     chunkFileNames: "[name]-[hash].js",
     codeSplitting: {
       groups: COMMANDS.includes(entry) ? [{ name: parse(entry).name, tags: ["$initial"] }] : [],
@@ -69,15 +82,8 @@ async function bundle(entry: string, separate: readonly string[]): Promise<void>
     sourcemap: true,
   });
   await build.close();
-  for (const id of output.flatMap((file) => (file.type === "chunk" ? file.moduleIds : [])))
+  const chunks = output.filter((file) => file.type === "chunk");
+  for (const { fileName, code } of lateChunks(chunks)) lateCode[fileName] = code;
+  for (const id of chunks.flatMap(({ moduleIds }) => moduleIds))
     for (const folder of PACKAGE_FOLDER.exec(id) ?? []) bundledPackages.add(folder);
-}
-
-function licenseOf(folder: string): string {
-  const name = relative(join(root, "node_modules"), folder);
-  const [file] = globSync(join(folder, "LICENSE*"));
-  return `== ${name}\n\n${readFileSync(
-    must(file, () => `${name} has no licence file`),
-    "utf8",
-  )}`;
 }

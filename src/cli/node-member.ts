@@ -26,6 +26,7 @@ import { isEmpty, openTlsSide } from "../node/member/node-tls.ts";
 import { hasMemberData, type RunningNode, startNode } from "../node/member/start.ts";
 import { getDowngradeEnabled, getMembers, getVersion } from "../node/peer/cluster-http.ts";
 import { type AuthTokens, openAuthTokens } from "../node/state/auth/auth-tokens.ts";
+import { loadSqlite } from "../node/storage/backend/sqlite-file.ts";
 import { GrpcServer } from "../wire/grpc/server.ts";
 import type { ConnectTls } from "../wire/net/dial.ts";
 import type { Listener } from "../wire/net/listener.ts";
@@ -125,6 +126,9 @@ class MemberLifecycle {
     );
 
     const connectTls: ConnectTls = acceptingDomain(() => peerTls.client.options(), config);
+    // These load libraries, so they precede the wait for other members, during which quorate may be upgraded.
+    loadSqlite();
+    const tokens = this.#openTokens();
     const isRestart = hasMemberData(config);
     const found = isRestart ? undefined : await this.#bootstrap(connectTls, signal);
     if (found?.type === "proxy") {
@@ -133,7 +137,6 @@ class MemberLifecycle {
     }
     this.#logStart(isRestart);
     const registry = new Registry();
-    const tokens = this.#openTokens();
     const node = await startNode({
       config,
       bootstrap: () =>

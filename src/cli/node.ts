@@ -5,7 +5,7 @@
 
 import { flushCompileCache } from "node:module";
 import { EnvironmentError, RefusedError, UsageError } from "../lib/errors.ts";
-import { loadLate } from "../lib/installation.ts";
+import { loadLate } from "../lib/load-late.ts";
 import { createLogger, type Logger } from "../lib/logger.ts";
 import { VERSION } from "../lib/version.ts";
 import { logClockJumps } from "../lib/wall-clock.ts";

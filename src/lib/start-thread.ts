@@ -1,27 +1,28 @@
 /** Starts worker threads. A thread's file must be in the same folder as the file that starts it. */
-import { getCompileCacheDir } from "node:module";
+import { readFileSync } from "node:fs";
+import { createRequire, getCompileCacheDir } from "node:module";
 import { dirname } from "node:path";
-import { Worker, type WorkerOptions } from "node:worker_threads";
-import { checkInstallation, pinFile } from "./installation.ts";
+import { setEnvironmentData, Worker, type WorkerOptions } from "node:worker_threads";
 
 /**
- * Call it while the module loads. It pins the thread's file, so that a later start never runs another version's code.
+ * Call it while the module loads. It reads a built thread's code now, so that the thread can start after an upgrade.
  * @param callerUrl `import.meta.url` of the caller.
  * @param name The file's name without the extension, which is .ts in the sources and .js in the build.
- * @returns A function that starts the thread, or throws InstallationChangedError.
+ * @returns A function that starts the thread.
  */
 export function threadStarter(callerUrl: string, name: string): (options: WorkerOptions) => Worker {
   const file = new URL(callerUrl.replace(/[^/]+(\.\w+)(\?.*)?$/, `${name}$1`));
-  // Built files import each other by content hash, so this file vouches for its imports.
-  const checkFile = pinFile(file);
+  if (file.pathname.endsWith(".ts")) return (options) => startFromSources(file, options);
+  const code = readFileSync(file);
   return (options) => {
-    checkInstallation();
-    checkFile();
-    return startThread(file, options);
+    // The code imports nothing but native addons, which scripts/build/shared-addons.ts takes from this list.
+    const addons = Object.keys(createRequire(callerUrl).cache).filter((path) => path.endsWith(".node"));
+    setEnvironmentData("installation", { addons, callerUrl });
+    return new Worker(`(() => {${code.toString()}\n})()`, { ...options, eval: true });
   };
 }
 
-function startThread(file: URL, options: WorkerOptions): Worker {
+function startFromSources(file: URL, options: WorkerOptions): Worker {
   // A thread uses the compile cache only if its environment names it, and compiling would dominate its start-up.
   // getCompileCacheDir returns the subfolder for this version of Node, so we pass its parent.
   const compiled = getCompileCacheDir();

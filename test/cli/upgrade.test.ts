@@ -9,10 +9,8 @@ import { WebSocket } from "ws";
 import { freePort } from "../support/ports.ts";
 import { ROOT } from "./support/command.ts";
 
-const NEEDS_RESTART = /^503 .*restart the process/;
-
 /** Installs the built program in a new folder, and starts it there. @returns The folder of the installation. */
-async function startInstalled(args: readonly string[]): Promise<string> {
+async function startInstalled(args: readonly string[], line = "ready to serve"): Promise<string> {
   const cwd = mkdtempSync(join(tmpdir(), "quorate-upgrade-"));
   const installed = join(cwd, "quorate");
   for (const name of ["dist", "docs", "migrations", "public", "package.json"])
@@ -34,21 +32,30 @@ async function startInstalled(args: readonly string[]): Promise<string> {
   });
   let log = "";
   child.stderr.on("data", (chunk: Buffer) => (log += chunk.toString()));
-  await expect.poll(() => log.includes("ready to serve") || child.exitCode !== null).toBe(true);
-  expect(log).toContain("ready to serve");
+  await expect.poll(() => log.includes(line) || child.exitCode !== null).toBe(true);
+  expect(log).toContain(line);
   return installed;
 }
 
-async function startNode(): Promise<{ readonly url: string; readonly installed: string }> {
+async function startNode(
+  flags: readonly string[],
+  line?: string,
+): Promise<{ readonly url: string; readonly installed: string }> {
   const url = `http://127.0.0.1:${await freePort()}`;
-  const installed = await startInstalled([
-    "node",
-    `--listen-client-urls=${url}`,
-    `--advertise-client-urls=${url}`,
-    `--listen-peer-urls=http://127.0.0.1:${await freePort()}`,
-    "--auth-token=jwt,sign-method=HS256,priv-key=secret",
-    "--bcrypt-cost=4",
-  ]);
+  const peerUrl = `http://127.0.0.1:${await freePort()}`;
+  const installed = await startInstalled(
+    [
+      "node",
+      `--listen-client-urls=${url}`,
+      `--advertise-client-urls=${url}`,
+      `--listen-peer-urls=${peerUrl}`,
+      `--initial-advertise-peer-urls=${peerUrl}`,
+      "--auth-token=jwt,sign-method=HS256,priv-key=secret",
+      "--bcrypt-cost=4",
+      ...flags,
+    ],
+    line,
+  );
   return { url, installed };
 }
 
@@ -63,18 +70,19 @@ async function ask(url: string, body?: object): Promise<string> {
   return `${response.status} ${await response.text()}`;
 }
 
-test("a node whose files are removed serves keys and logins, and answers 503 for the rest", async () => {
-  const { url, installed } = await startNode();
-  uninstall(installed);
-  expect(await ask(`${url}/ui/`)).toMatch(NEEDS_RESTART);
-  expect(await ask(`${url}/v3/maintenance/hash`, {})).toMatch(NEEDS_RESTART);
-  expect(await ask(`${url}/v3/maintenance/snapshot`, {})).toMatch(NEEDS_RESTART);
-  await expect(once(new WebSocket(`${url}/v3/watch`), "open")).rejects.toThrow("503");
-  expect(await ask(`${url}/metrics`)).toMatch(/^200 /);
+/** Uses each feature whose code a node evaluates on demand. */
+async function expectFullService(url: string): Promise<void> {
+  for (const path of ["/ui/", "/ui/docs/reference/node", "/metrics"])
+    expect(await ask(url + path)).toMatch(/^200 /);
+  const socket = new WebSocket(`${url}/v3/watch`);
+  await once(socket, "open");
+  socket.terminate();
+  expect(await ask(`${url}/v3/maintenance/snapshot`, {})).toMatch(/^200 .*"blob"/);
   const root = { name: "root", password: "p" };
   for (const [path, body] of Object.entries({
     "kv/put": { key: "YQ==" },
     "kv/compaction": { revision: 2, physical: true },
+    "maintenance/hash": {},
     "maintenance/defragment": {},
     "auth/user/add": root,
     "auth/user/grant": { user: "root", role: "root" },
@@ -82,24 +90,18 @@ test("a node whose files are removed serves keys and logins, and answers 503 for
     "auth/authenticate": root,
   }))
     expect(await ask(`${url}/v3/${path}`, body)).toMatch(/^200 /);
-});
+}
 
-test("a node survives each stage of an upgrade, and runs no code of the new version", async () => {
-  const { url, installed } = await startNode();
-  const hash = (): Promise<string> => ask(`${url}/v3/maintenance/hash`, {});
-  expect(await hash()).toMatch(/^200 /);
+test("a node whose files are replaced keeps working, and runs no code of the new version", async () => {
+  const { url, installed } = await startNode(["--name=alone"]);
   rmSync(join(installed, "node_modules"));
-  expect(await hash()).toContain("cannot read the v3 database");
-  symlinkSync(join(ROOT, "node_modules"), join(installed, "node_modules"));
-  for (const file of globSync(join(installed, "dist/*.js")))
+  for (const file of globSync(join(installed, "dist/*")))
     writeFileSync(file, 'process.kill(process.pid, "SIGKILL");');
-  expect(await hash()).toMatch(NEEDS_RESTART);
-  writeFileSync(join(installed, "package.json"), '{"type":"module","version":"99.0.0"}');
-  expect(await ask(`${url}/ui/`)).toMatch(NEEDS_RESTART);
-  expect(await ask(`${url}/v3/kv/put`, { key: "YQ==" })).toMatch(/^200 /);
+  expect(await ask(`${url}/health`)).toMatch(/^200 /);
+  await expectFullService(url);
 });
 
-test("a discovery service whose files are removed serves tokens, pages and documents", async () => {
+test("a service and a waiting node whose files are removed form a cluster and keep working", async () => {
   const address = `127.0.0.1:${await freePort()}`;
   const installed = await startInstalled([
     "serve",
@@ -109,4 +111,11 @@ test("a discovery service whose files are removed serves tokens, pages and docum
   uninstall(installed);
   for (const path of ["/", "/new?size=1", "/docs/reference/protocol", "/docs/all", "/metrics", "/health"])
     expect(await ask(`http://${address}${path}`)).toMatch(/^200 /);
+
+  const discovery = `--discovery=${await (await fetch(`http://${address}/new?size=2`)).text()}`;
+  const waiting = await startNode([discovery, "--name=first"], "found self");
+  uninstall(waiting.installed);
+  await startNode([discovery, "--name=last"]);
+  await expect.poll(() => ask(`${waiting.url}/health`)).toMatch(/^200 /);
+  await expectFullService(waiting.url);
 });

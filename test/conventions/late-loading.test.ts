@@ -23,8 +23,8 @@ const AT_START = [
   "src/wire/web/documents.ts",
 ];
 
-/** The guards themselves, and `up`, which starts whole processes and reports a start that fails. */
-const GUARDED = ["src/cli/up.ts", "src/lib/installation.ts", "src/lib/start-thread.ts"];
+/** `threadStarter` itself, and `up`, which starts whole processes and reports a start that fails. */
+const GUARDED = ["src/cli/up.ts", "src/lib/start-thread.ts"];
 
 const LOADS =
   /(?<!typeof |loadLate\(\(\) => )\bimport\((?!"node:)|createRequire\(|new Worker\(|\(PACKAGE_FOLDER/;

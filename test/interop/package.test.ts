@@ -14,7 +14,7 @@ const RUNTIMES = ["22", "24"] as const;
 const RUNTIME = `node-${process.platform}-${process.arch}`;
 
 const PUBLISHED =
-  /^package\/(LICENSE|README\.md|package\.json|bin\/.+|deploy\/.+|dist\/[^/]+\.js|dist\/licenses\.txt|docs\/.+\.(?:md|png)|migrations\/[^/]+\.sql|public\/.+)$/;
+  /^package\/(LICENSE|README\.md|package\.json|bin\/.+|deploy\/.+|dist\/[^/]+\.js|dist\/late-chunks\.json|dist\/licenses\.txt|docs\/.+\.(?:md|png)|migrations\/[^/]+\.sql|public\/.+)$/;
 /** npm's errors for an unreachable registry. */
 const OFFLINE = /^npm error code (ECONN\w+|ENOTFOUND|EAI_AGAIN|ENETUNREACH|EHOSTUNREACH|ETIMEDOUT)$/m;
 

@@ -43,9 +43,13 @@ port.on("message", (command: ThreadCommand) => {
   else registry.take(command);
 });
 
-try {
-  service = await serveUdp(udp, respond, stats, ({ message }) => post({ type: "error", message }), true);
-  post({ type: "listening" });
-} catch (error) {
-  post({ type: "failed", code: codeOf(error), message: messageOf(error) });
+async function listen(): Promise<void> {
+  try {
+    service = await serveUdp(udp, respond, stats, ({ message }) => post({ type: "error", message }), true);
+    post({ type: "listening" });
+  } catch (error) {
+    post({ type: "failed", code: codeOf(error), message: messageOf(error) });
+  }
 }
+
+void listen();

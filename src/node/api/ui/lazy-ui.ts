@@ -1,6 +1,5 @@
 /** Loads the web UI at its first request, so that a node does not pay for it at start-up. */
-import { InstallationChangedError, loadLate } from "../../../lib/installation.ts";
-import { throttledLog } from "../../../lib/throttled-log.ts";
+import { loadLate } from "../../../lib/load-late.ts";
 import { failRequest } from "../../../wire/net/fail-request.ts";
 import type { Incoming } from "../http/request.ts";
 import { type HeaderList, plainError } from "../http/response.ts";
@@ -8,13 +7,15 @@ import { type Outgoing, sendResponse } from "../http/send.ts";
 import { History, SAMPLE_INTERVAL_MS } from "./history.ts";
 import type { Ui, UiOptions } from "./ui.ts";
 import type { V2Access } from "./v2-keys.ts";
+// oxlint-disable import/no-unassigned-import -- These read the pages' files now, before an upgrade can replace them.
+import "../../../wire/web/assets.ts";
+import "../../../wire/web/documents.ts";
 
 /** A longer URL is rejected before it is parsed. */
 const URL_LENGTH_MAX = 40_000;
 
 export class LazyUi {
   readonly #options: UiOptions;
-  readonly #warn = throttledLog((msg, fields) => this.#options.logger.warn(msg, fields));
   /** Sampled from the start, so that the charts are filled when a page opens. */
   readonly #history = new History();
   readonly #sampler = setInterval(() => this.#sample(), SAMPLE_INTERVAL_MS).unref();
@@ -47,10 +48,7 @@ export class LazyUi {
       .then((ui) => ui.handle(incoming, outgoing))
       .catch((error: unknown) => {
         if (this.#loaded === undefined) this.#loading = undefined;
-        if (error instanceof InstallationChangedError) {
-          this.#warn("cannot load the pages", { error, cause: error.cause });
-          sendResponse(outgoing, plainError(503, error.message), []);
-        } else failRequest(this.#options.logger, outgoing, error);
+        failRequest(this.#options.logger, outgoing, error);
       });
   }
 

@@ -1,7 +1,6 @@
 /** Converts a member's errors to gRPC errors. Source: etcd `api/v3rpc/util.go`. */
 
 import { EnvironmentError, RefusedError } from "../../../lib/errors.ts";
-import { InstallationChangedError } from "../../../lib/installation.ts";
 import { Code, RPC_ERRORS, RpcError } from "../../../wire/proto/rpc-error.ts";
 import { ApiError, type ApiErrorReason } from "../../replica/api-error.ts";
 
@@ -41,8 +40,6 @@ export async function asRpc<T>(operation: Promise<T>): Promise<T> {
     return await operation;
   } catch (error) {
     if (error instanceof ApiError) throw rpcRefusal(error.reason, error.message);
-    if (error instanceof InstallationChangedError)
-      throw new RpcError(Code.unavailable, error.message, { cause: error });
     if (error instanceof EnvironmentError || error instanceof RefusedError)
       throw new RpcError(Code.unknown, error.message, { cause: error });
     throw error;

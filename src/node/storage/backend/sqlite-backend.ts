@@ -290,7 +290,7 @@ export class SqliteBackend implements Backend {
     return this.#views.size;
   }
 
-  /** @throws RefusedError too_many_views; InstallationChangedError */
+  /** @throws RefusedError too_many_views */
   takeView(): BackendView {
     if (this.#views.size >= VIEWS_MAX)
       throw new RefusedError(

@@ -283,3 +283,8 @@ export function attempt<T>(path: string, work: () => T): T {
     throw sqliteFailure(path, error);
   }
 }
+
+/** Loads SQLite's native addon, which the library would otherwise load with the first database. */
+export function loadSqlite(): void {
+  new Database(":memory:").close();
+}

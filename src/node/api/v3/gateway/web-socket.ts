@@ -6,9 +6,8 @@
 import type { IncomingHttpHeaders } from "node:http";
 import { Readable, Writable } from "node:stream";
 import type { WebSocket, WebSocketServer } from "ws";
-import { InstallationChangedError, loadLate } from "../../../../lib/installation.ts";
+import { loadLate } from "../../../../lib/load-late.ts";
 import { accountOf } from "../../../../lib/slow-client-budget.ts";
-import { refuse } from "../../../../wire/net/refusal.ts";
 import type { Upgrade } from "../../../../wire/net/upgrade.ts";
 
 export interface WebSocketStream {
@@ -33,17 +32,7 @@ export class WebSockets {
   async accept({ request, socket, head }: Upgrade, open: (stream: WebSocketStream) => void): Promise<void> {
     // The library has no error listener yet. A `close` event follows every error.
     socket.on("error", () => undefined);
-    try {
-      this.#server ??= await openServer(this.#messageBytesMax);
-    } catch (error) {
-      if (!(error instanceof InstallationChangedError)) throw error;
-      refuse(socket, {
-        status: "503 Service Unavailable",
-        contentType: "text/plain; charset=utf-8",
-        body: `${error.message}\n`,
-      });
-      return;
-    }
+    this.#server ??= await openServer(this.#messageBytesMax);
     this.#server.handleUpgrade(request, socket, head, (webSocket) => open(streamOf(webSocket, socket)));
   }
 }

@@ -1,0 +1,15 @@
+/** The licence notice that must accompany a copy of a package. */
+import { readdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { assert } from "../src/lib/assert.ts";
+
+export function licenseOf(folder: string): string {
+  const read = (file: string): string => readFileSync(join(folder, file), "utf8");
+  const { name, version } = JSON.parse(read("package.json")) as { name: string; version: string };
+  // The binary of a native addon is a package of its own, under the licence of the addon.
+  const addon = /^(@node-rs\/\w+)-/.exec(name)?.[1];
+  const files = readdirSync(folder).filter((file) => /^(?:licen[cs]e|notice|copyright)/i.test(file));
+  const text = addon === undefined ? files.map(read).join("\n") : `See ${addon}.\n`;
+  assert(text !== "", () => `${name} has no licence file`);
+  return `== ${name} ${version}\n\n${text}`;
+}
