@@ -1,9 +1,10 @@
-// Finds a Node that can run quorate and switches to it. This file runs on Node 18 and later.
+// Finds a Node that can run quorate and switches to it. An old Node must get as far as the error message, so this file
+// uses neither new syntax nor the `node:` prefix.
 "use strict";
-const { existsSync } = require("node:fs");
-const path = require("node:path");
-const { spawn } = require("node:child_process");
-const { pathToFileURL } = require("node:url");
+const { existsSync } = require("fs");
+const path = require("path");
+const { spawn } = require("child_process");
+const { pathToFileURL } = require("url");
 
 // The oldest Node that runs TypeScript by erasing its types, without a flag.
 const OLDEST = [22, 18];
@@ -23,9 +24,12 @@ function findNode(version = process.versions.node, pinned = PINNED) {
 /** Replaces this process with `node file args`. Without execve, it stays as a parent that forwards signals. */
 function runUnderRightNode(file, args, node = findNode()) {
   if (node === undefined) {
+    // Only a clone pins its own Node.
+    const advice = existsSync(path.join(__dirname, "../src"))
+      ? "run `npm ci` in its folder to install the pinned version, or install a newer Node"
+      : "install a newer Node, or use quorate's .deb or archive, which include one";
     console.error(
-      `quorate needs Node ${OLDEST.join(".")} or newer and this is ${process.version}: ` +
-        "run `npm ci` in its folder to install the pinned version, or install a newer Node",
+      `quorate needs Node ${OLDEST.join(".")} or newer and this is ${process.version}: ${advice}`,
     );
     process.exit(1);
   }

@@ -1,6 +1,6 @@
 /** Kubernetes creates the intended pods from deploy/kubernetes, and the member pods form a cluster. */
-import { readFileSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
 import { expect, test } from "vitest";
 import { parseAllDocuments } from "yaml";
 import { both, quorateNode } from "../support/binaries.ts";
@@ -10,6 +10,9 @@ import { kubernetes, startKubernetes } from "../support/kubernetes.ts";
 import { openLab } from "../support/lab.ts";
 import { namespaces, openNamespace } from "../support/namespace.ts";
 import { Quorate } from "../support/quorate.ts";
+import { Shell } from "../support/shell.ts";
+import { findSessions } from "../support/typed.ts";
+import { typeStrictly } from "../support/typist.ts";
 import { startContainer } from "./container.ts";
 import { DEPLOY, MEMBERS } from "./files.ts";
 
@@ -103,6 +106,11 @@ test("Kubernetes takes the manifests strictly, and its controllers make the pods
   await kubectl("apply", "--validate=strict", "-f", join(lab.dir, "tls.yaml"));
   const records = await kubectl("get", "service", "etcd", "-o", "jsonpath={.spec.ports[*].name}");
   expect(records).toBe("etcd-server-ssl etcd-client-ssl");
+
+  symlinkSync(DEPLOY, join(lab.dir, "deploy"));
+  const PATH = [join(DEPLOY, "../bin"), dirname(programs.kubectl), process.env["PATH"]].join(":");
+  const shell = new Shell(lab, place, { PATH, KUBECONFIG: join(lab.dir, "admin.conf") });
+  for (const { text } of findSessions("kubernetes")) expect(await typeStrictly(shell, text)).toBeUndefined();
 });
 
 /** Computes a container's variables, and expands `$(NAME)` in them and in its arguments, as Kubernetes does. */

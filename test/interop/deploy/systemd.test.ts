@@ -30,7 +30,7 @@ test("systemd understands the units, and finds them little exposed", async (cont
     const file = join(root, unit);
     // systemd checks that the commands exist and are executable.
     const text = COMMANDS.reduce(
-      (all, name) => all.replaceAll(`/usr/local/bin/${name} `, `${process.execPath} `),
+      (all, name) => all.replaceAll(`ExecStart=${name} `, `ExecStart=${process.execPath} `),
       readFileSync(file, "utf8"),
     );
     writeFileSync(file, text);

@@ -26,8 +26,8 @@ export class Shell {
     this.#child.stdout?.on("data", hear);
     this.#child.stderr?.on("data", hear);
     lab.onClose(async () => {
-      const { pid, exitCode } = this.#child;
-      if (pid === undefined || exitCode !== null) return;
+      const { pid, exitCode, signalCode } = this.#child;
+      if (pid === undefined || exitCode !== null || signalCode !== null) return;
       const ended = once(this.#child, "exit");
       process.kill(-pid, "SIGKILL");
       await ended;

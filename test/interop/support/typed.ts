@@ -7,6 +7,8 @@ const ROOT = join(import.meta.dirname, "../../..");
 export const TERMINAL_PAGE = "docs/get-started/local-cluster.md";
 const CLUSTER_PAGE = "docs/cluster/start.md";
 const CLUSTER_READY = "<!-- test: cluster ready -->";
+/** Sessions that need more than a shell name their site. The tests of that site type them. */
+const SITES = ["server", "kubernetes", "workstation"] as const;
 const STEP =
   /^```(?:console|(?:js|sh|ini|yaml)\n(?:\/\/|#) ([\w.-]+\.\w+))\n([^]*?)^```|^<!-- test: ([^]*?)\s-->/gm;
 
@@ -44,7 +46,12 @@ function repeatForOtherMembers(block: string | undefined): Typed[] {
 
 function commandsOfDirective(directive: string): Typed[] {
   if (directive.startsWith("$ ")) return commandsOf(directive);
-  if (directive === "cluster ready" || directive === "reset") return [];
+  if (
+    directive === "cluster ready" ||
+    directive === "reset" ||
+    SITES.some((site) => directive === `on ${site}`)
+  )
+    return [];
   if (directive !== "cluster") throw new Error(`unknown directive <!-- test: ${directive} -->`);
   const [setup = "", rest] = read(CLUSTER_PAGE).split(CLUSTER_READY);
   if (rest === undefined) throw new Error(`${CLUSTER_PAGE} needs the mark ${CLUSTER_READY}`);
@@ -71,12 +78,11 @@ export interface ShellSession {
   readonly text: string;
 }
 
-/** Returns the shell sessions of the README and of every page under `docs`. */
-export function findSessions(): ShellSession[] {
-  return [
-    "README.md",
-    ...globSync("docs/**/*.md", { cwd: ROOT, exclude: [TERMINAL_PAGE] }).toSorted(),
-  ].flatMap((file) =>
-    sessionsIn(read(file)).map((text, at) => ({ name: at === 0 ? file : `${file}, part ${at + 1}`, text })),
-  );
+/** Returns the shell sessions of the README and of every page under `docs`: those for a site, or those without one. */
+export function findSessions(site?: (typeof SITES)[number]): ShellSession[] {
+  return ["README.md", ...globSync("docs/**/*.md", { cwd: ROOT, exclude: [TERMINAL_PAGE] }).toSorted()]
+    .flatMap((file) =>
+      sessionsIn(read(file)).map((text, at) => ({ name: at === 0 ? file : `${file}, part ${at + 1}`, text })),
+    )
+    .filter(({ text }) => SITES.find((each) => text.includes(`<!-- test: on ${each} -->`)) === site);
 }

@@ -16,6 +16,7 @@ import { typedIn } from "./typed.ts";
 
 const ROOT = join(import.meta.dirname, "../../..");
 const RETRY_MS = Number(process.env["RETRY_MS"] ?? PATIENCE_MS);
+const FAILED = "the command failed with exit code";
 
 /** Runs the examples for etcd 3.6 and 3.7. Debian has neither, so the node stands in unless one is installed. */
 const NEWEST_ETCD = [etcd37, etcd36].find((each) => each.type === "found")?.value.etcd ?? "quorate node";
@@ -64,8 +65,21 @@ export async function typeDocument(context: TestContext, markdown: string): Prom
     symlinkSync(join(ROOT, name), join(lab.dir, name));
   const path = [lab.dir, join(ROOT, "bin"), join(ROOT, "node_modules/node/bin"), process.env["PATH"]];
   const shell = new Shell(lab, place, { PATH: path.join(":"), NEWEST_ETCD });
+  const surprise = await typeInto(shell, markdown);
+  if (surprise !== undefined) console.error(lastWords(lab));
+  return surprise;
+}
 
+/** Like `typeDocument`, in a prepared shell. Each command must also succeed, because `…` would match its error. */
+export function typeStrictly(shell: Shell, markdown: string): Promise<Surprise | undefined> {
+  // Programs such as apt would read the next commands from standard input.
+  const run = (command: string) => shell.run(`{ ${command}\n} < /dev/null 2>&1 || echo ${FAILED} $?`);
+  return typeInto({ run: async (command) => (await run(command)).replaceAll("\r", "") }, markdown);
+}
+
+async function typeInto(shell: Pick<Shell, "run">, markdown: string): Promise<Surprise | undefined> {
   const print = new Print();
+  const matches = (output: string, page: string) => !output.includes(FAILED) && print.matches(output, page);
   for (const { command, expected } of typedIn(markdown)) {
     const typed = print.command(command).replace(/# runs until Ctrl-C$/, ">> terminal.log 2>&1 &");
     // Retry as a user would, while a node starts or its peers have been connected for less than 5 s.
@@ -73,11 +87,9 @@ export async function typeDocument(context: TestContext, markdown: string): Prom
     const first = await shell.run(typed);
     let last = first;
     // The pauses grow, because most commands start a program.
-    for (let attempt = 1; !print.matches(last, expected) && Date.now() < deadline; attempt++)
+    for (let attempt = 1; !matches(last, expected) && Date.now() < deadline; attempt++)
       last = await shell.run(`sleep ${Math.min(attempt * 3, 10) / 10}; ${typed}`);
-    if (print.matches(last, expected)) continue;
-    console.error(lastWords(lab));
-    return { typed, expected, first, last };
+    if (!matches(last, expected)) return { typed, expected, first, last };
   }
   return undefined;
 }

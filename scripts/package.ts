@@ -1,0 +1,72 @@
+/** `npm run package`: writes the archive, the .deb and the container image for this machine's processor. */
+import { existsSync, mkdirSync, mkdtempSync, rmSync, statSync } from "node:fs";
+import { join, resolve } from "node:path";
+import { UsageError } from "../src/lib/errors.ts";
+import { choice, describeFlags, integer, text } from "../src/lib/flags/flags.ts";
+import { parseFlags, refuseArguments } from "../src/lib/flags/parse.ts";
+import { VERSION } from "../src/lib/version.ts";
+import { writeArchive } from "./package/archive.ts";
+import { writeDeb } from "./package/deb.ts";
+import { ARCHITECTURE } from "./package/files.ts";
+import { writeImage } from "./package/image.ts";
+import { assembleImageRoot } from "./package/image-root.ts";
+import { assembleTree } from "./package/tree.ts";
+import { runMain } from "./run-main.ts";
+
+const PREFIX = "PACKAGE_";
+const FLAGS = {
+  Packaging: {
+    only: choice(
+      "The format to write; rootfs is the image's files",
+      ["all", "archive", "deb", "image", "rootfs"],
+      "all",
+    ),
+    output: text("The folder for the packages", "release", "DIR"),
+    compression: integer("The gzip level; 0 is fastest", 6, 0, 9),
+    "as-version": text("The version that the packages report", VERSION, "VERSION"),
+  },
+} as const;
+
+const print = (line: string): void => void process.stdout.write(`${line}\n`);
+
+function main(argv: readonly string[]): number {
+  const { values, rest, help } = parseFlags(FLAGS, argv, process.env, PREFIX);
+  if (help) {
+    print(`npm run package -- [FLAGS]\n\n${describeFlags(FLAGS, PREFIX)}`);
+    return 0;
+  }
+  refuseArguments(rest);
+  const { only, output, compression, asVersion: version } = values;
+  if (!/^\d[\da-z.-]*$/.test(version))
+    throw new UsageError(`invalid version "${version}"; use one like 1.2.3`);
+  if (process.platform !== "linux")
+    throw new UsageError(`cannot package on ${process.platform}; use Linux, npm pack or the Dockerfile`);
+  if (only !== "archive" && !existsSync("/etc/debian_version"))
+    throw new UsageError("the .deb and the image need Debian or Ubuntu; use --only archive");
+
+  process.umask(0o022);
+  mkdirSync(output, { recursive: true });
+  const stage = mkdtempSync(resolve(output, ".stage-"));
+  process.on("exit", () => rmSync(stage, { recursive: true }));
+  const tree = assembleTree(join(stage, "tree"), version);
+  if (only === "rootfs") assembleImageRoot(tree, cleared(join(output, "rootfs")));
+  for (const [format, name, write] of [
+    ["archive", `quorate-${version}-linux-${ARCHITECTURE}.tar.gz`, writeArchive],
+    ["deb", `quorate_${version}_${ARCHITECTURE}.deb`, writeDeb],
+    ["image", `quorate-${version}-image-${ARCHITECTURE}.tar`, writeImage],
+  ] as const) {
+    if (only !== "all" && only !== format) continue;
+    const file = cleared(join(output, name));
+    write(tree, join(stage, format), file, compression);
+    print(`${file}: ${(statSync(file).size / 1e6).toFixed(1)} MB`);
+  }
+  return 0;
+}
+
+/** Removes the result of an earlier run. */
+function cleared(path: string): string {
+  rmSync(path, { recursive: true, force: true });
+  return path;
+}
+
+await runMain("package", main);

@@ -1,0 +1,45 @@
+/** The Debian package. Its control file and scripts are in the folder `debian`. */
+import { globSync, readdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { must } from "../../src/lib/assert.ts";
+import { ARCHITECTURE, copy, link, run, write } from "./files.ts";
+import { binariesOf, CURRENT, installTree, type Tree } from "./tree.ts";
+
+const TEMPLATES = join(import.meta.dirname, "debian");
+
+/** @param stage A new folder to work in. @param level The gzip level. */
+export function writeDeb(tree: Tree, stage: string, file: string, level: number): void {
+  installTree(tree, stage);
+  link(`${CURRENT}/deploy/backup/quorate-backup`, join(stage, "usr/bin/quorate-backup"));
+  const systemd = join(tree.folder, "deploy/systemd");
+  for (const unit of globSync(["quorate-*.{service,timer}", "quorate-*.d/*"], { cwd: systemd }))
+    copy(join(systemd, unit), join(stage, "usr/lib/systemd/system", unit));
+  for (const name of ["sysusers", "tmpfiles"])
+    copy(join(systemd, `${name}.conf`), join(stage, `usr/lib/${name}.d/quorate.conf`));
+  const licenses = ["LICENSE", "THIRD-PARTY-LICENSES"].map((name) => readFileSync(join(tree.folder, name)));
+  write(join(stage, "usr/share/doc/quorate/copyright"), licenses.join("\n"));
+
+  const values: Readonly<Record<string, string>> = {
+    VERSION: tree.version,
+    ARCHITECTURE,
+    KIB: String(Number.parseInt(run("du", "-sk", stage), 10)),
+    GLIBC: requiredGlibc(tree),
+  };
+  for (const name of readdirSync(TEMPLATES)) {
+    const text = readFileSync(join(TEMPLATES, name), "utf8").replaceAll(/@([A-Z]+)@/g, (_, key: string) =>
+      must(values[key], () => `debian/${name} uses the unknown value ${key}`),
+    );
+    write(join(stage, "DEBIAN", name), text, text.startsWith("#!") ? 0o755 : 0o644);
+  }
+  run("dpkg-deb", "--root-owner-group", "-Zgzip", `-z${level}`, "--build", stage, file);
+}
+
+/** Returns the newest version of the C library's symbols that a binary uses. */
+function requiredGlibc(tree: Tree): string {
+  const minors = binariesOf(tree).flatMap((binary) => {
+    // The binary's own requirements come first, and those of its libraries follow.
+    const [, own = ""] = run("ldd", "--verbose", binary).split(/^\t\/.*:$/m);
+    return [...own.matchAll(/GLIBC_2\.(\d+)/g)].map(([, minor]) => Number(minor));
+  });
+  return `2.${Math.max(...minors)}`;
+}

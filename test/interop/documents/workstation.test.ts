@@ -1,0 +1,26 @@
+/** Types the sessions that clone the repository and use npm. They see the last commit, not the working tree. */
+import { symlinkSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { expect, test } from "vitest";
+import { both, findProgram } from "../support/binaries.ts";
+import { openLab } from "../support/lab.ts";
+import { Shell } from "../support/shell.ts";
+import { findSessions } from "../support/typed.ts";
+import { typeStrictly } from "../support/typist.ts";
+
+for (const { name, text } of findSessions("workstation")) {
+  test(`${name}: its commands work in a fresh clone`, async (context) => {
+    if (process.env["CI"] === undefined) context.skip("it installs all dependencies again; set CI=true");
+    const [lab] = openLab(context, both(findProgram("npm"), findProgram("dpkg-deb")));
+    symlinkSync(join(import.meta.dirname, "../../.."), join(lab.dir, "REPOSITORY"));
+    const environment = {
+      PATH: [join(lab.dir, "bin"), dirname(process.execPath), process.env["PATH"]].join(":"),
+      npm_config_prefix: lab.dir,
+      npm_config_prefer_offline: "true",
+      npm_config_audit: "false",
+      PACKAGE_COMPRESSION: "0",
+    };
+    const shell = new Shell(lab, { wrap: (command, args) => [command, args] }, environment);
+    expect(await typeStrictly(shell, text)).toBeUndefined();
+  });
+}

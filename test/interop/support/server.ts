@@ -1,0 +1,64 @@
+/**
+ * A clean Debian server without Node, with systemd as PID 1 and a network of its own. It boots the root that
+ * scripts/fetch-debian.sh installs, and keeps all changes in memory.
+ */
+import { spawnSync } from "node:child_process";
+import { existsSync, mkdirSync, readFileSync } from "node:fs";
+import { basename, join } from "node:path";
+import { type Found, findProgram } from "./binaries.ts";
+import { eventually } from "./eventually.ts";
+import type { Lab, Place } from "./lab.ts";
+
+const DEBIAN = join(import.meta.dirname, "../../../.cache/debian");
+const ENVIRONMENT = [
+  "PATH=/usr/local/bin:/usr/sbin:/usr/bin",
+  "DEBIAN_FRONTEND=noninteractive",
+  "HOME=/root",
+];
+
+/** systemd-nspawn gets its own /run and cgroup tree, so that it needs no systemd outside. Docker needs the system calls. */
+const BOOT = `set -e
+mount -t tmpfs tmpfs /run
+mkdir /run/upper /run/work /run/server
+mount -t overlay -o "lowerdir=$DEBIAN,upperdir=/run/upper,workdir=/run/work" overlay /run/server
+umount --lazy /sys/fs/cgroup
+mount -t cgroup2 cgroup2 /sys/fs/cgroup
+exec systemd-nspawn --boot --directory=/run/server --register=no --keep-unit --private-network --link-journal=no \\
+  --resolv-conf=off --console=read-only --tmpfs=/var/lib/docker --system-call-filter='bpf @keyring' "$@"`;
+/** Killing `unshare` ends every process of the server. */
+const ISOLATE = `echo $$ > "$CGROUP/cgroup.procs" && exec unshare --cgroup --pid --kill-child --mount-proc "$@"`;
+
+function findCgroup(): Found<string> {
+  const nspawn = findProgram("systemd-nspawn");
+  if (nspawn.type === "missing") return nspawn;
+  if (process.getuid?.() !== 0) return { type: "missing", reason: "only root can boot a server" };
+  if (!existsSync(DEBIAN)) return { type: "missing", reason: "run scripts/fetch-debian.sh" };
+  const mount = /^\S+ (\S+) cgroup2 rw/m.exec(readFileSync("/proc/mounts", "utf8"))?.[1];
+  const own = /^0::(.+)/m.exec(readFileSync("/proc/self/cgroup", "utf8"))?.[1];
+  if (mount === undefined || own === undefined || spawnSync("unshare", ["--cgroup", "true"]).status !== 0)
+    return { type: "missing", reason: "control groups cannot be made here" };
+  return { type: "found", value: join(mount, own) };
+}
+
+/** This process's control group, if servers can boot under it. */
+export const servers: Found<string> = findCgroup();
+
+/** @param mounts Folders to show read-only under /mnt, by name. The lab's folder keeps its path. */
+export async function bootServer(
+  lab: Lab,
+  parentCgroup: string,
+  mounts: Readonly<Record<string, string>>,
+): Promise<Place> {
+  const CGROUP = join(parentCgroup, basename(lab.dir));
+  mkdirSync(CGROUP);
+  lab.onClose(() =>
+    eventually("the server is gone", () => lab.ok("find", [CGROUP, "-type", "d", "-delete"])),
+  );
+  const binds = Object.entries(mounts).map(([name, folder]) => `--bind-ro=${folder}:/mnt/${name}`);
+  const boot = ["sh", "-c", BOOT, "boot", `--bind=${lab.dir}`, ...binds];
+  const server = lab.start("server", "sh", ["-c", ISOLATE, "isolate", ...boot], { env: { CGROUP, DEBIAN } });
+  await server.says(/Reached target .*Multi-User System/);
+  const [init = ""] = readFileSync(join(CGROUP, "payload/init.scope/cgroup.procs"), "utf8").split("\n");
+  const enter = ["--target", init, "--all", "env", "--ignore-environment", ...ENVIRONMENT];
+  return { wrap: (command, args) => ["nsenter", [...enter, command, ...args]] };
+}
