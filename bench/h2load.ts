@@ -1,4 +1,4 @@
-/** Generates gRPC load with one h2load thread, which calls one method with an empty message. */
+/** Generates load with one h2load thread. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { EnvironmentError } from "../src/lib/errors.ts";
@@ -21,7 +21,7 @@ const WARM_UP_SECONDS = 1;
 const EMPTY_MESSAGE = Buffer.alloc(5);
 
 /**
- * Measures responses per second and the CPU time that `pid` spends per response.
+ * Calls one gRPC method with an empty message. Measures responses per second and the CPU time that `pid` spends per response.
  * @throws EnvironmentError if any call fails.
  */
 export async function h2load(processes: Processes, load: GrpcLoad, pid: number): Promise<Measured> {
@@ -42,11 +42,26 @@ export async function h2load(processes: Processes, load: GrpcLoad, pid: number):
     load.url,
   ]);
   const used = cpuSeconds([pid]) - before;
-  const rate = Number(/finished in [^,]+, ([\d.]+) req\/s/.exec(output)?.[1]);
+  const rate = rateIn(output);
   const [, failed, errored, timedOut] = / (\d+) failed, (\d+) errored, (\d+) timeout/.exec(output) ?? [];
   if (!(rate > 0) || failed !== "0" || errored !== "0" || timedOut !== "0") {
     throw new EnvironmentError("load_failed", `${load.url}: h2load printed\n${output}`);
   }
   // The CPU time includes the warm-up, so the number of responses must also include it.
   return { value: rate, cpuMicros: (used / (rate * (load.seconds + WARM_UP_SECONDS))) * 1e6 };
+}
+
+/**
+ * Sends exactly `count` GET requests over 100 HTTP/1.1 connections, which wrk cannot do.
+ * @returns the responses per second. @throws EnvironmentError if any request fails.
+ */
+export async function getRepeatedly(processes: Processes, url: string, count: number): Promise<number> {
+  const output = await processes.run("load", "h2load", ["--h1", "-c100", `-n${count}`, url]);
+  if (!output.includes(` ${count} succeeded`))
+    throw new EnvironmentError("load_failed", `${url}: h2load printed\n${output}`);
+  return rateIn(output);
+}
+
+function rateIn(output: string): number {
+  return Number(/finished in [^,]+, ([\d.]+) req\/s/.exec(output)?.[1]);
 }

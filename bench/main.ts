@@ -8,14 +8,17 @@ import { boolean, describeFlags, integer, list, text } from "../src/lib/flags/fl
 import { parseFlags } from "../src/lib/flags/parse.ts";
 import { describeMachine, formatMachine } from "./machine.ts";
 import { findProgram, outputOf, Processes } from "./processes.ts";
-import { formatComparison, type Report } from "./report.ts";
+import { formatComparison, formatTable, type Report } from "./report.ts";
 import { progress, type Run } from "./run.ts";
 import { measureBoot } from "./subjects/boot.ts";
 import { measureDns } from "./subjects/dns.ts";
+import { measureNewOverEtcd, measureWakeOverEtcd } from "./subjects/front-ends.ts";
 import { measureGrpc } from "./subjects/grpc.ts";
 import { measureNew } from "./subjects/new.ts";
 import { measureNode } from "./subjects/node.ts";
+import { measureTokens } from "./subjects/tokens.ts";
 import { measureV3 } from "./subjects/v3.ts";
+import { measureWaiters } from "./subjects/waiters.ts";
 import { measureWake } from "./subjects/wake.ts";
 
 interface Subject {
@@ -24,9 +27,14 @@ interface Subject {
   readonly load?: string;
 }
 
+/** Selecting `new` also selects its part `new/etcd`. */
 const SUBJECTS: Readonly<Record<string, Subject>> = {
   new: { measure: measureNew, load: "wrk" },
+  "new/etcd": { measure: measureNewOverEtcd, load: "wrk" },
   wake: { measure: measureWake },
+  "wake/etcd": { measure: measureWakeOverEtcd },
+  tokens: { measure: measureTokens, load: "h2load" },
+  waiters: { measure: measureWaiters },
   dns: { measure: measureDns, load: "dnsperf" },
   boot: { measure: measureBoot },
   node: { measure: measureNode, load: "wrk" },
@@ -42,7 +50,7 @@ const subject = (name: string): string => {
 const FLAGS = {
   "What to measure": {
     only: list(
-      "Only these subjects: new (tokens), wake (registration and long poll), dns, boot (three etcd), node (v2 API), grpc (the transport alone), v3 (v3 API)",
+      "Only these subjects: new (tokens), wake (registration and long poll), new/etcd and wake/etcd (only their part with --store etcd), tokens and waiters (growth), dns, boot (three etcd), node (v2 API), grpc (the transport alone), v3 (v3 API)",
       {
         placeholder: "SUBJECT",
         each: subject,
@@ -50,6 +58,8 @@ const FLAGS = {
     ),
     clusters: integer("Clusters in the larger DNS zone", 300, 2, 60_000),
     keys: integer("Keys of the v3 keyspace that is restarted", 1_000_000, 1000, 10_000_000),
+    tokens: integer("Tokens that the registry grows to, in powers of ten", 1_000_000, 1000, 1_000_000),
+    waiters: integer("Waiting members that one process grows to, in powers of ten", 100_000, 100, 100_000),
   },
   "How long": {
     quick: boolean("Two rounds of two seconds, unless --rounds or --seconds say otherwise"),
@@ -81,6 +91,8 @@ async function main(argv: readonly string[]): Promise<number> {
     rounds: values.quick && !given.has("rounds") ? 2 : values.rounds,
     clusters: values.clusters,
     keys: values.keys,
+    tokens: values.tokens,
+    waiters: values.waiters,
   };
   process.on("exit", () => rmSync(run.folder, { recursive: true, force: true }));
   for (const signal of ["SIGINT", "SIGTERM"] as const) process.on(signal, () => process.exit(130));
@@ -91,7 +103,7 @@ async function main(argv: readonly string[]): Promise<number> {
   const reports: Report[] = [];
   let failed = false;
   for (const [name, { measure, load }] of Object.entries(SUBJECTS)) {
-    if (values.only.length > 0 && !values.only.includes(name)) continue;
+    if (values.only.length > 0 && !values.only.some((only) => `${name}/`.startsWith(`${only}/`))) continue;
     progress(`== ${name}`);
     if (load !== undefined && findProgram(load) === undefined) {
       reports.push({ comparisons: [], missing: [`${name}: ${load} is not installed`] });
@@ -108,6 +120,7 @@ async function main(argv: readonly string[]): Promise<number> {
   }
   const report = {
     comparisons: reports.flatMap(({ comparisons }) => comparisons),
+    tables: reports.flatMap(({ tables = [] }) => tables),
     missing: reports.flatMap(({ missing }) => missing),
   };
   const conditions = [
@@ -123,6 +136,7 @@ async function main(argv: readonly string[]): Promise<number> {
       ...conditions,
       "",
       ...report.comparisons.map((comparison) => `${formatComparison(comparison)}\n`),
+      ...report.tables.map((table) => `${formatTable(table)}\n`),
       ...report.missing.map((what) => `not compared: ${what}`),
       "",
     ].join("\n"),

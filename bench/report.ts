@@ -18,8 +18,17 @@ export interface Comparison {
   readonly lines: readonly Line[];
 }
 
+/** Several figures for each row. All rows have the same keys, which are the column headings. */
+export interface Table {
+  readonly title: string;
+  readonly rows: readonly Row[];
+}
+
+export type Row = Readonly<Record<string, string | number>>;
+
 export interface Report {
   readonly comparisons: readonly Comparison[];
+  readonly tables?: readonly Table[];
   /** The comparisons that were skipped, each with its reason. */
   readonly missing: readonly string[];
 }
@@ -35,7 +44,7 @@ export function formatNumber(value: number): string {
   return value.toFixed(value >= 10 ? 1 : 2);
 }
 
-function verdict(ratio: number, aim: number | undefined): string {
+export function verdict(ratio: number, aim: number | undefined): string {
   if (aim === undefined) return "";
   return `aim ${aim}x: ${ratio >= aim ? "reached" : "not reached"}`;
 }
@@ -55,13 +64,27 @@ export function formatComparison({ title, unit, better, lines }: Comparison): st
     ];
   });
   const header = ["", unit, "rounds", "CPU/answer", "ours is", ""];
-  const widths = header.map((cell, at) => Math.max(cell.length, ...rows.map((row) => row[at]?.length ?? 0)));
-  const format = (row: readonly string[]): string =>
+  return [`${title} (${better} is better)`, ...align([header, ...rows], (at) => at === 0 || at === 5)].join(
+    "\n",
+  );
+}
+
+export function formatTable({ title, rows }: Table): string {
+  const [first = {}] = rows;
+  const cells = rows.map((row) =>
+    Object.values(row).map((cell) => (typeof cell === "number" ? formatNumber(cell) : cell)),
+  );
+  const isText = (at: number): boolean => typeof Object.values(first)[at] === "string";
+  return [title, ...align([Object.keys(first), ...cells], isText)].join("\n");
+}
+
+/** Aligns columns of text to the left and all others to the right. */
+function align(rows: readonly (readonly string[])[], isText: (column: number) => boolean): string[] {
+  const widthOf = (at: number): number => Math.max(...rows.map((row) => row[at]?.length ?? 0));
+  return rows.map((row) =>
     row
-      .map((cell, at) =>
-        at === 0 || at === 5 ? cell.padEnd(widths[at] ?? 0) : cell.padStart(widths[at] ?? 0),
-      )
+      .map((cell, at) => (isText(at) ? cell.padEnd(widthOf(at)) : cell.padStart(widthOf(at))))
       .join("  ")
-      .trimEnd();
-  return [`${title} (${better} is better)`, format(header), ...rows.map(format)].join("\n");
+      .trimEnd(),
+  );
 }

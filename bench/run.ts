@@ -14,6 +14,9 @@ export interface Run {
   readonly clusters: number;
   /** The number of keys in the v3 restart measurement. */
   readonly keys: number;
+  /** The most tokens and waiting members in the growth measurement. */
+  readonly tokens: number;
+  readonly waiters: number;
 }
 
 /** Creates the folder of one server. */

@@ -1,11 +1,11 @@
 /** Debian's etcd-discovery, the program behind discovery.etcd.io, over a real etcd. */
 import { findProgram, freePort, outputOf } from "../processes.ts";
 import type { Run } from "../run.ts";
-import { etcdVersion, startEtcd } from "./etcd.ts";
+import { type Etcd, etcdVersion, startEtcd } from "./etcd.ts";
 
 export interface EtcdDiscovery {
   readonly url: string;
-  /** The process IDs of the service and its etcd. */
+  /** The process IDs of the service and, unless it is shared, of its etcd. */
   readonly pids: readonly number[];
 }
 
@@ -23,8 +23,14 @@ export function etcdDiscoveryName(): string {
   return `etcd-discovery ${version ?? "?"} over etcd ${etcdVersion() ?? "?"}`;
 }
 
+/** Starts the service over an etcd of its own. */
 export async function startEtcdDiscovery(run: Run, name: string): Promise<EtcdDiscovery> {
   const backend = await startEtcd(run, name);
+  const { url, pids } = await startEtcdDiscoveryOver(run, backend);
+  return { url, pids: [...pids, backend.pid] };
+}
+
+export async function startEtcdDiscoveryOver(run: Run, backend: Etcd): Promise<EtcdDiscovery> {
   const url = `http://127.0.0.1:${await freePort()}`;
   const { pid } = await run.processes.start(
     "server",
@@ -32,5 +38,5 @@ export async function startEtcdDiscovery(run: Run, name: string): Promise<EtcdDi
     ["--etcd", backend.url, "--host", url, "--addr", new URL(url).host],
     async () => (await fetch(`${url}/robots.txt`)).ok,
   );
-  return { url, pids: [pid, backend.pid] };
+  return { url, pids: [pid] };
 }

@@ -2,18 +2,23 @@
 import { join } from "node:path";
 import { freePort } from "../processes.ts";
 import { folderFor, type Run } from "../run.ts";
+import type { Etcd } from "./etcd.ts";
 
 export interface Quorate {
   readonly url: string;
   readonly dnsPort: number;
   readonly zone: string;
   readonly pids: readonly number[];
+  readonly stop: () => Promise<void>;
 }
 
 const ZONE = "discovery.internal";
 
-/** @param name The name of the data folder. Each subject uses its own, so that it starts with an empty registry. */
-export async function startQuorate(run: Run, name: string): Promise<Quorate> {
+/**
+ * @param name The name of the data folder or key prefix. Each subject uses its own, so that it starts with an empty registry.
+ * @param store The etcd that holds the registry. The default is SQLite.
+ */
+export async function startQuorate(run: Run, name: string, store?: Etcd): Promise<Quorate> {
   const [httpPort, dnsPort] = [await freePort(), await freePort()];
   const url = `http://127.0.0.1:${httpPort}`;
   const flags: Readonly<Record<string, string>> = {
@@ -21,17 +26,20 @@ export async function startQuorate(run: Run, name: string): Promise<Quorate> {
     "--public-url": url,
     "--listen-dns": `127.0.0.1:${dnsPort}`,
     "--dns-zone": ZONE,
-    "--data": folderFor(run, name),
+    ...(store === undefined
+      ? { "--data": folderFor(run, name) }
+      : { "--store": "etcd", "--store-endpoints": store.url, "--store-prefix": `/${name}/` }),
+    "--wait-timeout": "10m",
     "--rate-limit": "0",
     "--registration-limit": "0",
     "--client-limit": "0",
     "--dns-rate-limit": "0",
   };
-  const { pid } = await run.processes.start(
+  const { pid, stop } = await run.processes.start(
     "server",
     join(import.meta.dirname, "../../bin/quorate"),
     ["serve", ...Object.entries(flags).flat()],
     async () => (await fetch(`${url}/health`)).ok,
   );
-  return { url, dnsPort, zone: ZONE, pids: [pid] };
+  return { url, dnsPort, zone: ZONE, pids: [pid], stop };
 }

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { formatComparison, formatNumber, ratioOf } from "../../bench/report.ts";
+import { formatComparison, formatNumber, formatTable, ratioOf } from "../../bench/report.ts";
 import { alternate, medianOf, quantileOf, sampleOf } from "../../bench/rounds.ts";
 
 describe("rounds", () => {
@@ -32,6 +32,19 @@ describe("report", () => {
 
   test("numbers show three figures that matter", () => {
     expect([26_904, 123.4, 12.34, 0.294].map(formatNumber)).toEqual(["26,904", "123", "12.3", "0.29"]);
+  });
+
+  test("a table aligns text to the left and numbers to the right", () => {
+    const rows = [
+      { store: "SQLite", tokens: 1000 },
+      { store: "etcd", tokens: 1_000_000 },
+    ];
+    expect(formatTable({ title: "growth", rows }).split("\n")).toEqual([
+      "growth",
+      "store      tokens",
+      "SQLite      1,000",
+      "etcd    1,000,000",
+    ]);
   });
 
   test("a comparison says against whom, how much, and whether that is enough", () => {

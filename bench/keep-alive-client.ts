@@ -1,0 +1,71 @@
+/** A client of the discovery protocol that costs less CPU than `fetch`. */
+import { Agent, request } from "node:http";
+import { EnvironmentError } from "../src/lib/errors.ts";
+import { MEMBERS, memberId } from "./zone.ts";
+
+export interface V2Response {
+  readonly status: number;
+  readonly index: number;
+  readonly text: string;
+}
+
+/** One connection, so that the waiter and the writer never wait for each other in the client. */
+export class KeepAliveClient {
+  readonly #agent = new Agent({ keepAlive: true, maxSockets: 1 });
+
+  send(method: string, url: string, body?: string): Promise<V2Response> {
+    return new Promise((resolve, reject) => {
+      const headers = body === undefined ? {} : { "content-type": "application/x-www-form-urlencoded" };
+      const outgoing = request(url, { method, headers, agent: this.#agent }, (response) => {
+        let text = "";
+        response.setEncoding("utf8").on("data", (chunk: string) => (text += chunk));
+        response.on("end", () => {
+          const status = response.statusCode ?? 0;
+          if (status >= 400)
+            reject(new EnvironmentError("load_failed", `${method} ${url}: ${status} ${text}`));
+          else resolve({ status, index: Number(response.headers["x-etcd-index"] ?? 0), text });
+        });
+      });
+      outgoing.on("error", reject);
+      outgoing.end(body);
+    });
+  }
+
+  /** Returns the discovery URL of a new token. */
+  async newToken(serviceUrl: string): Promise<string> {
+    return (await this.send("GET", `${serviceUrl}/new?size=${MEMBERS}`)).text;
+  }
+
+  /** @param serviceUrl The front end to ask, if it is not the one in the discovery URL. */
+  register(discoveryUrl: string, member: number, serviceUrl: string = discoveryUrl): Promise<V2Response> {
+    const peerUrl = `http://10.0.0.${10 + member}:2380`;
+    const body = new URLSearchParams({ value: `infra${member}=${peerUrl}` }).toString();
+    const url = `${via(serviceUrl, discoveryUrl)}/${memberId(peerUrl, discoveryUrl)}?prevExist=false`;
+    return this.send("PUT", url, body);
+  }
+
+  close(): void {
+    this.#agent.destroy();
+  }
+}
+
+/** Returns a token's URL at another front end. */
+export function via(serviceUrl: string, discoveryUrl: string): string {
+  return new URL(new URL(discoveryUrl).pathname, serviceUrl).href;
+}
+
+/** Does `count` jobs over 100 connections, and returns their results in order. */
+export async function inParallel<T>(
+  count: number,
+  job: (client: KeepAliveClient, at: number) => Promise<T>,
+): Promise<T[]> {
+  const results: T[] = [];
+  let next = 0;
+  const work = async (): Promise<void> => {
+    const client = new KeepAliveClient();
+    for (let at = next++; at < count; at = next++) results[at] = await job(client, at);
+    client.close();
+  };
+  await Promise.all(Array.from({ length: 100 }, work));
+  return results;
+}

@@ -1,0 +1,168 @@
+/**
+ * Measures one, two and three front ends with `--store etcd`, and etcd-discovery, all over the same etcd. The CPU time
+ * of front ends and etcd is reported separately, so that a machine with few cores still shows which one is the limit.
+ */
+import { must } from "../../src/lib/assert.ts";
+import { plural } from "../../src/lib/plural.ts";
+import { inParallel } from "../keep-alive-client.ts";
+import { cpuSeconds } from "../processes.ts";
+import { formatNumber, type Report, type Table, verdict } from "../report.ts";
+import { alternate, medianOf, sampleOf } from "../rounds.ts";
+import { progress, type Run } from "../run.ts";
+import { startEtcd } from "../servers/etcd.ts";
+import {
+  etcdDiscoveryMissing,
+  etcdDiscoveryName,
+  startEtcdDiscoveryOver,
+} from "../servers/etcd-discovery.ts";
+import { startQuorate } from "../servers/quorate.ts";
+import { timeRegistrations, viaNew } from "../time-registrations.ts";
+import { wrk } from "../wrk.ts";
+import { MEMBERS } from "../zone.ts";
+import { CLUSTERS_PER_SECOND } from "./wake.ts";
+
+/** The target ratio over etcd-discovery. */
+const AIM = 2;
+const CONNECTIONS = 100;
+/** Clusters to fill concurrently per second of `--seconds`. This is about the rate of the slowest contender. */
+const CONCURRENT_CLUSTERS_PER_SECOND = 1000;
+
+interface Contender {
+  readonly name: string;
+  readonly urls: readonly string[];
+  readonly pids: readonly number[];
+  readonly etcdPid: number;
+}
+
+interface Throughput {
+  /** Requests per second. */
+  readonly value: number;
+  /** The CPU time per request of all front ends together. */
+  readonly frontMicros: number;
+  readonly etcdMicros: number;
+}
+
+type Load = (run: Run, contender: Contender) => Promise<Throughput>;
+
+export function measureNewOverEtcd(run: Run): Promise<Report> {
+  return withContenders(run, "new", async (contenders) => [
+    await compareThroughput(run, "/new", contenders, createTokens),
+  ]);
+}
+
+export function measureWakeOverEtcd(run: Run): Promise<Report> {
+  return withContenders(run, "wake", async (contenders) => [
+    await compareThroughput(run, "registrations", contenders, fillClusters),
+    await compareLatency(run, contenders),
+  ]);
+}
+
+/** @param measure Gets etcd-discovery as the first contender. */
+async function withContenders(
+  run: Run,
+  subject: string,
+  measure: (contenders: readonly Contender[]) => Promise<Table[]>,
+): Promise<Report> {
+  const reason = etcdDiscoveryMissing();
+  if (reason !== undefined) return { comparisons: [], missing: [`${subject}/etcd against ${reason}`] };
+  const etcd = await startEtcd(run, `${subject}-store`);
+  const peer = await startEtcdDiscoveryOver(run, etcd);
+  const contenders: Contender[] = [
+    { name: etcdDiscoveryName(), urls: [peer.url], pids: peer.pids, etcdPid: etcd.pid },
+  ];
+  for (const count of [1, 2, 3]) {
+    // Each group has its own prefix. Otherwise the idle front ends would receive every change.
+    const group = await Promise.all(
+      Array.from({ length: count }, () => startQuorate(run, `group${count}`, etcd)),
+    );
+    contenders.push({
+      name: `quorate, ${plural(count, "front end")}`,
+      urls: group.map(({ url }) => url),
+      pids: group.flatMap(({ pids }) => pids),
+      etcdPid: etcd.pid,
+    });
+  }
+  return { comparisons: [], tables: await measure(contenders), missing: [] };
+}
+
+async function compareThroughput(
+  run: Run,
+  what: string,
+  contenders: readonly Contender[],
+  load: Load,
+): Promise<Table> {
+  // Every front end must compile its own hot code, so a larger group needs a longer warm-up.
+  for (const contender of contenders) await load({ ...run, seconds: 2 * contender.urls.length }, contender);
+  const rounds = await alternate(contenders, run.rounds, async (contender) => {
+    const measured = await load(run, contender);
+    progress(`  ${what}: ${contender.name} ${Math.round(measured.value)}/s`);
+    return measured;
+  });
+  const peerRate = sampleOf(rounds[0] ?? []).median;
+  const rows = contenders.map(({ name }, at) => {
+    const own = rounds[at] ?? [];
+    const { median, low, high } = sampleOf(own);
+    return {
+      server: name,
+      "per second": median,
+      rounds: `${formatNumber(low)}..${formatNumber(high)}`,
+      "front ends, µs CPU": medianOf(own.map(({ frontMicros }) => frontMicros)),
+      "etcd, µs CPU": medianOf(own.map(({ etcdMicros }) => etcdMicros)),
+      ratio: median / peerRate,
+      "": at === 0 ? "" : verdict(median / peerRate, AIM),
+    };
+  });
+  return { title: `${what} over the same etcd, ${CONNECTIONS} connections`, rows };
+}
+
+/** Starts counting CPU time. The returned function divides it by the requests since then. */
+function startMeter({ pids, etcdPid }: Contender): (requests: number, perSecond: number) => Throughput {
+  const [front, etcd] = [cpuSeconds(pids), cpuSeconds([etcdPid])];
+  return (requests, perSecond) => ({
+    value: perSecond,
+    frontMicros: ((cpuSeconds(pids) - front) / requests) * 1e6,
+    etcdMicros: ((cpuSeconds([etcdPid]) - etcd) / requests) * 1e6,
+  });
+}
+
+async function createTokens({ processes, seconds }: Run, contender: Contender): Promise<Throughput> {
+  const readMeter = startMeter(contender);
+  const shares = await Promise.all(
+    contender.urls.map((url, at, { length }) => {
+      const connections = Math.floor((CONNECTIONS + at) / length);
+      return wrk(processes, { url: `${url}/new?size=${MEMBERS}`, connections, seconds }, []);
+    }),
+  );
+  const perSecond = shares.reduce((sum, { value }) => sum + value, 0);
+  return readMeter(perSecond * seconds, perSecond);
+}
+
+/** The members of a cluster register at different front ends, as they do behind a load balancer. */
+async function fillClusters({ seconds }: Run, contender: Contender): Promise<Throughput> {
+  const clusters = seconds * CONCURRENT_CLUSTERS_PER_SECOND;
+  const tokens = await inParallel(clusters, (client, at) => client.newToken(inTurn(contender.urls, at)));
+  const readMeter = startMeter(contender);
+  const start = performance.now();
+  await inParallel(clusters, async (client, at) => {
+    for (let member = 0; member < MEMBERS; member++)
+      await client.register(inTurn(tokens, at), member, inTurn(contender.urls, at + member));
+  });
+  const requests = clusters * MEMBERS;
+  return readMeter(requests, (requests / (performance.now() - start)) * 1000);
+}
+
+async function compareLatency(run: Run, contenders: readonly Contender[]): Promise<Table> {
+  const rounds = await alternate(contenders, run.rounds, ({ urls }) =>
+    timeRegistrations(run.seconds * CLUSTERS_PER_SECOND, viaNew(inTurn(urls, 0)), urls.at(-1)),
+  );
+  const rows = contenders.map(({ name }, at) => ({
+    server: name,
+    "answered, ms": medianOf((rounds[at] ?? []).map(({ put }) => put)),
+    "member woken, ms": medianOf((rounds[at] ?? []).map(({ woken }) => woken)),
+  }));
+  return { title: "one registration at the first front end, while a member waits at the last", rows };
+}
+
+function inTurn(urls: readonly string[], turn: number): string {
+  return must(urls[turn % urls.length], () => "there are no URLs");
+}
