@@ -1,4 +1,5 @@
 # The discovery service with its registry on a volume. It has one pod, because the registry is a single file.
+# The folder ha has the highly available service.
 apiVersion: v1
 kind: Service
 metadata:

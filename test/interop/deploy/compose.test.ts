@@ -6,6 +6,7 @@ import { expect, test } from "vitest";
 import { parse } from "yaml";
 import { findProgram, quorateNode } from "../support/binaries.ts";
 import { READY } from "../support/etcd.ts";
+import { eventually } from "../support/eventually.ts";
 import { openLab } from "../support/lab.ts";
 import { namespaces, openNamespace } from "../support/namespace.ts";
 import { startContainer } from "./container.ts";
@@ -15,13 +16,18 @@ interface Service {
   readonly entrypoint?: readonly string[];
   readonly command?: readonly string[];
   readonly environment?: Readonly<Record<string, string>>;
+  readonly networks?: { readonly front?: { readonly ipv4_address: string } };
   readonly healthcheck?: { readonly test: readonly string[] };
 }
 
 const dockerfile = readFileSync(join(DEPLOY, "container/Dockerfile"), "utf8");
-const compose = parse(readFileSync(join(DEPLOY, "container/compose.yaml"), "utf8"), { merge: true }) as {
-  readonly services: Readonly<Record<string, Service>>;
-};
+
+function servicesOf(file: string): readonly (readonly [string, Service])[] {
+  const { services } = parse(readFileSync(join(DEPLOY, "container", file), "utf8"), { merge: true }) as {
+    readonly services: Readonly<Record<string, Service>>;
+  };
+  return Object.entries(services);
+}
 
 /** Extracts a list such as `CMD ["serve"]` from the Dockerfile. */
 function listOf(pattern: RegExp): readonly string[] {
@@ -32,16 +38,17 @@ test("the Dockerfile has no mistakes", () => {
   expect(validate(dockerfile)).toEqual([]);
 });
 
-test("Docker Compose understands compose.yaml", async (context) => {
+test.for(["compose.yaml", "compose-ha.yaml"])("Docker Compose understands %s", async (name, context) => {
   const [lab, tool] = openLab(context, findProgram("docker-compose"));
   // Debian 12's docker-compose does not support a project name.
-  const file = deployed(lab, "container/compose.yaml", { "name: quorate\n": "" });
-  expect(await lab.ok(tool, ["--file", file, "config", "--quiet"])).toBe("");
+  const file = deployed(lab, `container/${name}`, { "\nname: ": "\n# " });
+  const env = { DISCOVERY_PEM: "/discovery.pem" };
+  expect(await lab.ok(tool, ["--file", file, "config", "--quiet"], { env })).toBe("");
 });
 
 test("compose.yaml brings three members together by a token", async (context) => {
   const [lab] = openLab(context, namespaces.type === "missing" ? namespaces : quorateNode);
-  const services = Object.entries(compose.services).map(([name, service], i) => ({
+  const services = servicesOf("compose.yaml").map(([name, service], i) => ({
     ...service,
     name,
     address: `10.0.1.${10 + i}`,
@@ -77,4 +84,31 @@ test("compose.yaml brings three members together by a token", async (context) =>
         isHealthy(name, healthcheck?.test.slice(1) ?? [], { ETCDCTL_ENDPOINTS: `${address}:2379` }),
       ),
   );
+});
+
+test("the front ends of compose-ha.yaml share one registry, at the addresses that HAProxy expects", async (context) => {
+  const [lab] = openLab(context, namespaces.type === "missing" ? namespaces : quorateNode);
+  const containers = servicesOf("compose-ha.yaml")
+    .filter(([name]) => name !== "balancer")
+    .map(([name, { command = [], environment = {}, networks }], i) => ({
+      name,
+      args: command,
+      env: environment,
+      address: networks?.front?.ipv4_address ?? `10.0.3.${10 + i}`,
+    }));
+  const place = await openNamespace(lab, {
+    addresses: containers.map(({ address }) => address),
+    nameserver: "127.0.0.1",
+    hosts: containers.map(({ address, name }) => `${address} ${name}`),
+  });
+  for (const kind of ["store", "front"]) {
+    const group = containers.filter(({ name }) => name.startsWith(kind));
+    await Promise.all(group.map((each) => startContainer(lab, place, each).says(/ready to serve/)));
+  }
+
+  const backends = [...new Set(readFileSync(join(DEPLOY, "haproxy/discovery.cfg"), "utf8").match(/[\d.]+:8087/g))];
+  expect(backends).toHaveLength(3);
+  const get = (url: string): Promise<string> => eventually(`${url} answers`, () => lab.ok("curl", ["-fsS", url], { place }));
+  const { pathname } = new URL(await get(`${backends[0]}/new?size=5`));
+  for (const backend of backends) expect(await get(`${backend}${pathname}/_config/size`)).toContain('"value":"5"');
 });

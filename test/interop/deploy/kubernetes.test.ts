@@ -19,7 +19,7 @@ import { DEPLOY, MEMBERS } from "./files.ts";
 interface PodContainer {
   readonly command?: readonly string[];
   readonly args: readonly string[];
-  readonly env: readonly {
+  readonly env?: readonly {
     readonly name: string;
     readonly value?: string;
     readonly valueFrom?: { readonly fieldRef: { readonly fieldPath: string } };
@@ -111,6 +111,15 @@ test("Kubernetes takes the manifests strictly, and its controllers make the pods
   const PATH = [join(DEPLOY, "../bin"), dirname(programs.kubectl), process.env["PATH"]].join(":");
   const shell = new Shell(lab, place, { PATH, KUBECONFIG: join(lab.dir, "admin.conf") });
   for (const { text } of findSessions("kubernetes")) expect(await typeStrictly(shell, text)).toBeUndefined();
+
+  const ha = join(lab.dir, "ha.yaml");
+  writeFileSync(ha, await kubectl("kustomize", ...flags, join(DEPLOY, "kubernetes/ha")));
+  await kubectl("create", "namespace", "ha");
+  expect(await kubectl("apply", "-n", "ha", "--validate=strict", "-f", ha)).toMatch(/^(?:\S+ created\n?){9}$/);
+  await eventually("three front ends may reach the store", async () => {
+    const names = await kubectl("get", "pods", "-n", "ha", "-l", "etcd-client=true", "-o", "name");
+    return names.split("\n").length === 3 || undefined;
+  });
 });
 
 /** Computes a container's variables, and expands `$(NAME)` in them and in its arguments, as Kubernetes does. */
@@ -124,12 +133,12 @@ function resolved(
   const env: Record<string, string> = {};
   const fill = (text: string): string =>
     text.replaceAll(/\$\((\w+)\)/g, (as, name: string) => env[name] ?? as);
-  for (const { name, value, valueFrom } of container.env)
+  for (const { name, value, valueFrom } of container.env ?? [])
     env[name] = valueFrom === undefined ? fill(value ?? "") : (fields[valueFrom.fieldRef.fieldPath] ?? "");
   return { args: container.args.map(fill), env };
 }
 
-test("the pods wait for each other's names, and form a cluster by them", async (context) => {
+test("the pods wait for each other's names, form a cluster by them, and serve a front end", async (context) => {
   const [lab] = openLab(context, namespaces.type === "missing" ? namespaces : quorateNode);
   const set = manifestsOf("cluster.yaml").find(({ kind }) => kind === "StatefulSet");
   const { initContainers = [], containers = [] } = set?.spec.template.spec ?? {};
@@ -137,7 +146,12 @@ test("the pods wait for each other's names, and form a cluster by them", async (
   const [member] = containers;
   if (waiting === undefined || member === undefined) throw new Error("a container is missing");
 
-  const place = await openNamespace(lab, { addresses: MEMBERS, nameserver: "127.0.0.1" });
+  const place = await openNamespace(lab, {
+    addresses: MEMBERS,
+    nameserver: "127.0.0.1",
+    // A pod resolves these short names with its search domains.
+    hosts: MEMBERS.map((address, i) => `${address} etcd-${i}.etcd`),
+  });
   // The service stands in for the cluster's DNS, with the same names that a headless service gets.
   const flags = ["--dns-allow-domain", "cluster.local"];
   const dns = await Quorate.start(lab, { place, port: 8087, dns: "127.0.0.1:53", flags });
@@ -165,13 +179,22 @@ test("the pods wait for each other's names, and form a cluster by them", async (
 
   const running = pods.map(({ start }) => start(member));
   await Promise.all(running.map(async (program) => program.says(READY)));
-  for (const probe of [member.startupProbe, member.livenessProbe, member.readinessProbe]) {
+  const passesProbes = async (container: PodContainer): Promise<void> => {
+  for (const probe of [container.startupProbe, container.livenessProbe, container.readinessProbe]) {
     const { path = "", port } = probe?.httpGet ?? {};
-    const number = member.ports?.find(({ name }) => name === port)?.containerPort;
+    const number = container.ports?.find(({ name }) => name === port)?.containerPort;
     await eventually(`${path} is well`, () =>
       lab.ok("curl", ["-sS", "--fail-with-body", `http://${MEMBERS[0]}:${number}${path}`], { place }),
     );
   }
+};
+  await passesProbes(member);
+
+  const deployment = manifestsOf("ha/front-ends.yaml").find(({ kind }) => kind === "Deployment");
+  const [frontEnd] = deployment?.spec.template.spec.containers ?? [];
+  if (frontEnd === undefined) throw new Error("the front end's container is missing");
+  pods[0]?.start(frontEnd);
+  await passesProbes(frontEnd);
 
   // A member that restarts on its volume does not wait for the others.
   await running[0]?.stop("SIGKILL");

@@ -43,6 +43,15 @@ test("systemd understands the units, and finds them little exposed", async (cont
   }
 });
 
+// The commands of docs/discovery/high-availability.md run etcd and the front ends with the settings beside this file.
+test("systemd understands the additions to etcd's unit", async (context) => {
+  const [lab, analyze] = openLab(context, findProgram("systemd-analyze"));
+  const unit = join(lab.dir, "etcd.service");
+  writeFileSync(unit, `[Service]\nType=notify\nExecStart=${process.execPath}\n`);
+  cpSync(join(DEPLOY, "systemd/ha/store.conf"), `${unit}.d/store.conf`);
+  expect(await lab.ok(analyze, ["verify", "--man=no", unit])).toBe("");
+});
+
 test("the user and the folders come as they are declared", async (context) => {
   const [lab, [sysusers, tmpfiles]] = openLab(
     context,
