@@ -59,7 +59,7 @@ groups:
         for: 5m
         labels: { severity: ticket }
         annotations:
-          summary: "the discovery service on {{ $labels.instance }} is down: no new cluster can form"
+          summary: "the discovery service on {{ $labels.instance }} is down: without another front end, no new cluster can form"
 
       - alert: DiscoveryCannotStore
         # A failed registration gets status 403, like other rejections, so it cannot serve as the signal.
@@ -68,6 +68,37 @@ groups:
         labels: { severity: page }
         annotations:
           summary: "the discovery service on {{ $labels.instance }} cannot store registrations: see its /health for the reason"
+
+  # These metrics exist only with --store etcd. Conflicts have no alert, because members that start together cause them.
+  - name: quorate-store
+    rules:
+      - alert: DiscoveryStoreUnreachable
+        expr: quorate_store_up == 0
+        for: 1m
+        labels: { severity: ticket }
+        annotations:
+          summary: "the front end {{ $labels.instance }} cannot reach its store: see its /readyz for the reason"
+
+      - alert: DiscoveryStoreDown
+        expr: max by (job) (quorate_store_up) == 0
+        for: 1m
+        labels: { severity: page }
+        annotations:
+          summary: "no front end reaches the store, so no new cluster can form: check that its etcd has a leader"
+
+      - alert: DiscoveryStoreSlow
+        expr: histogram_quantile(0.99, sum without (kind) (rate(quorate_store_request_duration_seconds_bucket[5m]))) > 0.5
+        for: 10m
+        labels: { severity: ticket }
+        annotations:
+          summary: "99th percentile store latency is {{ $value | humanizeDuration }} on {{ $labels.instance }}: check the store's disks and network"
+
+      - alert: DiscoveryStoreUnstable
+        expr: rate(quorate_store_retries_total[5m]) > 0 or rate(quorate_store_resyncs_total[5m]) > 0
+        for: 15m
+        labels: { severity: ticket }
+        annotations:
+          summary: "{{ $labels.instance }} keeps retrying writes or missing changes: check the store for leader changes and packet loss"
 
   - name: backups
     rules:

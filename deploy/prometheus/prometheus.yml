@@ -16,6 +16,7 @@ scrape_configs:
   #   dns_sd_configs:
   #     - names: ["_etcd-client._tcp.TOKEN.discovery.internal"]
 
+  # With --store etcd, list every front end instead of the load balancer.
   - job_name: quorate
     static_configs:
       - targets: ["192.0.2.53:8087"]

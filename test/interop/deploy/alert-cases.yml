@@ -124,13 +124,68 @@ tests:
         exp_alerts:
           - exp_labels: { severity: ticket, job: quorate, instance: a }
             exp_annotations:
-              summary: "the discovery service on a is down: no new cluster can form"
+              summary: "the discovery service on a is down: without another front end, no new cluster can form"
       - eval_time: 8m
         alertname: DiscoveryCannotStore
         exp_alerts:
           - exp_labels: { severity: page, job: quorate, instance: b, method: get, code: "503" }
             exp_annotations:
               summary: "the discovery service on b cannot store registrations: see its /health for the reason"
+
+  - name: one front end loses the store, and later the other
+    interval: 1m
+    input_series:
+      - series: quorate_store_up{job="quorate", instance="a"}
+        values: 0x10
+      - series: quorate_store_up{job="quorate", instance="b"}
+        values: 1x5 0x5
+    alert_rule_test:
+      - eval_time: 4m
+        alertname: DiscoveryStoreUnreachable
+        exp_alerts:
+          - exp_labels: { severity: ticket, job: quorate, instance: a }
+            exp_annotations:
+              summary: "the front end a cannot reach its store: see its /readyz for the reason"
+      - eval_time: 4m
+        alertname: DiscoveryStoreDown
+      - eval_time: 9m
+        alertname: DiscoveryStoreDown
+        exp_alerts:
+          - exp_labels: { severity: page, job: quorate }
+            exp_annotations:
+              summary: "no front end reaches the store, so no new cluster can form: check that its etcd has a leader"
+
+  - name: the store is slow and unstable for a and b, and had one election for c
+    interval: 1m
+    input_series:
+      - series: quorate_store_request_duration_seconds_bucket{job="quorate", instance="a", kind="write", le="1"}
+        values: 0x20
+      - series: quorate_store_request_duration_seconds_bucket{job="quorate", instance="a", kind="write", le="2"}
+        values: 0+60x20
+      - series: quorate_store_request_duration_seconds_bucket{job="quorate", instance="a", kind="write", le="+Inf"}
+        values: 0+60x20
+      - series: quorate_store_retries_total{job="quorate", instance="a"}
+        values: 0+1x20
+      - series: quorate_store_resyncs_total{job="quorate", instance="b"}
+        values: 0+1x20
+      - series: quorate_store_retries_total{job="quorate", instance="c"}
+        values: 0 50x20
+    alert_rule_test:
+      - eval_time: 18m
+        alertname: DiscoveryStoreSlow
+        exp_alerts:
+          - exp_labels: { severity: ticket, job: quorate, instance: a }
+            exp_annotations:
+              summary: "99th percentile store latency is 1.99s on a: check the store's disks and network"
+      - eval_time: 18m
+        alertname: DiscoveryStoreUnstable
+        exp_alerts:
+          - exp_labels: { severity: ticket, job: quorate, instance: a }
+            exp_annotations:
+              summary: "a keeps retrying writes or missing changes: check the store for leader changes and packet loss"
+          - exp_labels: { severity: ticket, job: quorate, instance: b }
+            exp_annotations:
+              summary: "b keeps retrying writes or missing changes: check the store for leader changes and packet loss"
 
   - name: one backup is overdue and another is recent
     interval: 5m
