@@ -106,9 +106,13 @@ test("the front ends of compose-ha.yaml share one registry, at the addresses tha
     await Promise.all(group.map((each) => startContainer(lab, place, each).says(/ready to serve/)));
   }
 
-  const backends = [...new Set(readFileSync(join(DEPLOY, "haproxy/discovery.cfg"), "utf8").match(/[\d.]+:8087/g))];
+  const backends = [
+    ...new Set(readFileSync(join(DEPLOY, "haproxy/discovery.cfg"), "utf8").match(/[\d.]+:8087/g)),
+  ];
   expect(backends).toHaveLength(3);
-  const get = (url: string): Promise<string> => eventually(`${url} answers`, () => lab.ok("curl", ["-fsS", url], { place }));
+  const get = (url: string): Promise<string> =>
+    eventually(`${url} answers`, () => lab.ok("curl", ["-fsS", url], { place }));
   const { pathname } = new URL(await get(`${backends[0]}/new?size=5`));
-  for (const backend of backends) expect(await get(`${backend}${pathname}/_config/size`)).toContain('"value":"5"');
+  for (const backend of backends)
+    expect(await get(`${backend}${pathname}/_config/size`)).toContain('"value":"5"');
 });

@@ -115,7 +115,9 @@ test("Kubernetes takes the manifests strictly, and its controllers make the pods
   const ha = join(lab.dir, "ha.yaml");
   writeFileSync(ha, await kubectl("kustomize", ...flags, join(DEPLOY, "kubernetes/ha")));
   await kubectl("create", "namespace", "ha");
-  expect(await kubectl("apply", "-n", "ha", "--validate=strict", "-f", ha)).toMatch(/^(?:\S+ created\n?){9}$/);
+  expect(await kubectl("apply", "-n", "ha", "--validate=strict", "-f", ha)).toMatch(
+    /^(?:\S+ created\n?){9}$/,
+  );
   await eventually("three front ends may reach the store", async () => {
     const names = await kubectl("get", "pods", "-n", "ha", "-l", "etcd-client=true", "-o", "name");
     return names.split("\n").length === 3 || undefined;
@@ -180,14 +182,14 @@ test("the pods wait for each other's names, form a cluster by them, and serve a 
   const running = pods.map(({ start }) => start(member));
   await Promise.all(running.map(async (program) => program.says(READY)));
   const passesProbes = async (container: PodContainer): Promise<void> => {
-  for (const probe of [container.startupProbe, container.livenessProbe, container.readinessProbe]) {
-    const { path = "", port } = probe?.httpGet ?? {};
-    const number = container.ports?.find(({ name }) => name === port)?.containerPort;
-    await eventually(`${path} is well`, () =>
-      lab.ok("curl", ["-sS", "--fail-with-body", `http://${MEMBERS[0]}:${number}${path}`], { place }),
-    );
-  }
-};
+    for (const probe of [container.startupProbe, container.livenessProbe, container.readinessProbe]) {
+      const { path = "", port } = probe?.httpGet ?? {};
+      const number = container.ports?.find(({ name }) => name === port)?.containerPort;
+      await eventually(`${path} is well`, () =>
+        lab.ok("curl", ["-sS", "--fail-with-body", `http://${MEMBERS[0]}:${number}${path}`], { place }),
+      );
+    }
+  };
   await passesProbes(member);
 
   const deployment = manifestsOf("ha/front-ends.yaml").find(({ kind }) => kind === "Deployment");

@@ -74,7 +74,10 @@ export async function startKubernetes(
     lab.ok(programs.kubectl, ["--kubeconfig", file("admin.conf"), ...args], { place });
   await eventually("the API server is ready", () => kubectl("get", "--raw", "/readyz"));
 
-  const controllers = ["--controllers=statefulset-controller,deployment-controller,replicaset-controller", "--leader-elect=false"];
+  const controllers = [
+    "--controllers=statefulset-controller,deployment-controller,replicaset-controller",
+    "--leader-elect=false",
+  ];
   const own = ["--kubeconfig", file("admin.conf"), ...controllers];
   lab.start("kube-controller-manager", programs.controllerManager, own, { place });
   return kubectl;
