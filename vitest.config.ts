@@ -32,6 +32,8 @@ const isolated = [
 const NOT_ABOUT_THE_SERVICE = [
   "test/interop/{deploy,doctor,documents}/**",
   "test/interop/{node-*,differences,discover,link-local,page-commands}.test.ts",
+  // These choose their stores themselves.
+  "test/interop/{registry-copy,store-access}.test.ts",
   "test/browser/documentation.test.ts",
   "test/{attacks,bench,node,tools,wire}/**",
 ];
