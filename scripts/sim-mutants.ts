@@ -6,16 +6,16 @@ import { spawnSync } from "node:child_process";
 import { cpSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { MUTANTS, type Mutant, NODE_MUTANTS } from "../test/sim/mutants.ts";
+import { MUTANTS, type Mutant, NODE_MUTANTS, REGISTRY_MUTANTS } from "../test/sim/mutants.ts";
 import { root } from "./tools.ts";
 
 /** The files that the simulators need. */
 const COPIED = ["package.json", "src", "test/sim", "test/linearizability", "test/support"];
 
 /** A script that prints the first failing seed and its checker, if any seed fails. */
-const HUNT = `const { runSeed, runNodeSeed } = await import(process.argv[3]);
+const HUNT = `const { runSeed, runNodeSeed, runRegistrySeed } = await import(process.argv[3]);
 for (let seed = 1; seed <= Number(process.argv[2]); seed++) {
-  const { failure } = (runSeed ?? runNodeSeed)(seed);
+  const { failure } = await (runSeed ?? runNodeSeed ?? runRegistrySeed)(seed);
   if (failure === undefined) continue;
   console.log(JSON.stringify({ seed, checker: failure.checker, message: failure.message }));
   break;
@@ -33,17 +33,23 @@ interface Detection {
   readonly message: string;
 }
 
+function simulatorOf(mutant: Mutant): string {
+  if (REGISTRY_MUTANTS.includes(mutant)) return "./test/sim/registry/run.ts";
+  return NODE_MUTANTS.includes(mutant) ? "./test/sim/node/run.ts" : "./test/sim/run.ts";
+}
+
 /** Returns the failure that exposed the mutant, or a message that explains why it was not detected. */
 function hunt(folder: string, mutant: Mutant): Detection | string {
-  const { file, text, replacement, seedsMax } = mutant;
-  const path = join(folder, "src", file);
-  const source = readFileSync(path, "utf8");
-  const parts = source.split(text);
-  if (parts.length !== 2)
-    return `its text stands ${parts.length - 1} times in src/${file}: bring it up to date`;
-  writeFileSync(path, parts.join(replacement));
+  const { seedsMax, also = [] } = mutant;
+  const edits = [mutant, ...also];
   try {
-    const simulator = NODE_MUTANTS.includes(mutant) ? "./test/sim/node/run.ts" : "./test/sim/run.ts";
+    for (const { file, text, replacement } of edits) {
+      const path = join(folder, "src", file);
+      const parts = readFileSync(path, "utf8").split(text);
+      if (parts.length !== 2) return `its text stands ${parts.length - 1} times in src/${file}: bring it up to date`;
+      writeFileSync(path, parts.join(replacement));
+    }
+    const simulator = simulatorOf(mutant);
     const { stdout, stderr, error } = spawnSync(process.execPath, ["hunt.ts", String(seedsMax), simulator], {
       cwd: folder,
       encoding: "utf8",
@@ -53,12 +59,12 @@ function hunt(folder: string, mutant: Mutant): Detection | string {
     if (stderr !== "") return `the hunt failed: ${stderr}`;
     return stdout === "" ? `it survived ${seedsMax} seeds` : (JSON.parse(stdout) as Detection);
   } finally {
-    writeFileSync(path, source);
+    for (const { file } of edits) cpSync(join(root, "src", file), join(folder, "src", file));
   }
 }
 
 const given = process.argv.slice(2);
-const chosen = [...MUTANTS, ...NODE_MUTANTS].filter(
+const chosen = [...MUTANTS, ...NODE_MUTANTS, ...REGISTRY_MUTANTS].filter(
   ({ name }) => given.length === 0 || given.some((part) => name.includes(part)),
 );
 const folder = mkdtempSync(join(tmpdir(), "quorate-mutants-"));

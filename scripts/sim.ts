@@ -1,5 +1,5 @@
 /**
- * `npm run sim -- --seeds 2000`: simulates the Raft core and whole nodes (test/sim) and reports the states reached.
+ * `npm run sim -- --seeds 2000`: simulates the Raft core, whole nodes and a shared registry (test/sim).
  * `--seed N --trace` replays one seed. A failing seed prints its last events and makes the exit code 1.
  */
 import { spawnSync } from "node:child_process";
@@ -9,22 +9,36 @@ import { parseFlags } from "../src/lib/flags/parse.ts";
 import { STATES } from "../test/sim/coverage.ts";
 import { NODE_STATES } from "../test/sim/node/coverage.ts";
 import { runNodeSeed } from "../test/sim/node/run.ts";
+import { runRegistrySeed } from "../test/sim/registry/run.ts";
+import { REGISTRY_FAULTS, REGISTRY_STATES } from "../test/sim/registry/world.ts";
 import { Report } from "../test/sim/report.ts";
 import { type Outcome, runSeed } from "../test/sim/run.ts";
 import { runMain } from "./run-main.ts";
 
-type Kind = "core" | "nodes";
+type Kind = "core" | "nodes" | "registry";
+
+interface Simulator {
+  readonly run: (seed: number, keptLines?: number) => Outcome<string> | Promise<Outcome<string>>;
+  readonly states: readonly string[];
+  readonly faults?: readonly string[];
+}
+
+const SIMULATORS: Readonly<Record<Kind, Simulator>> = {
+  core: { run: runSeed, states: STATES },
+  nodes: { run: runNodeSeed, states: NODE_STATES },
+  registry: { run: runRegistrySeed, states: REGISTRY_STATES, faults: REGISTRY_FAULTS },
+};
 
 function kindOf(name: string): Kind {
-  if (name !== "core" && name !== "nodes") throw new Error("expected core, nodes");
+  if (name !== "core" && name !== "nodes" && name !== "registry") throw new Error("expected core, nodes, registry");
   return name;
 }
 
 const FLAGS = {
   "What to simulate": {
-    of: list("The Raft core alone, or whole nodes", {
-      fallback: ["core", "nodes"],
-      placeholder: "core,nodes",
+    of: list("The Raft core alone, whole nodes, or front ends that share a registry", {
+      fallback: ["core", "nodes", "registry"],
+      placeholder: "core,nodes,registry",
       each: kindOf,
     }),
   },
@@ -58,7 +72,7 @@ function printFailure(kind: Kind, { seed, steps, failure, lines }: Outcome<strin
   );
 }
 
-function main(argv: readonly string[]): number {
+async function main(argv: readonly string[]): Promise<number> {
   const { values, rest, help } = parseFlags(FLAGS, argv, process.env, "QUORATE_SIM_");
   if (help) {
     print(`npm run sim -- [FLAGS]\n\n${describeFlags(FLAGS, "QUORATE_SIM_")}`);
@@ -69,14 +83,11 @@ function main(argv: readonly string[]): number {
   if (seed >= 0) {
     const [kind, other] = kinds;
     if (kind === undefined || other !== undefined)
-      throw new UsageError("--seed is of one kind: say --of core or --of nodes");
+      throw new UsageError("--seed is of one kind: say --of core, --of nodes or --of registry");
     return replay(kind, values);
   }
-  const failed = kinds.map((kind) =>
-    kind === "core"
-      ? runSeeds(kind, STATES, runSeed, values)
-      : runSeeds(kind, NODE_STATES, runNodeSeed, values),
-  );
+  const failed: boolean[] = [];
+  for (const kind of kinds) failed.push(await runSeeds(kind, values));
   return failed.some(Boolean) ? 1 : 0;
 }
 
@@ -89,9 +100,9 @@ interface SimOptions {
   readonly failures: number;
 }
 
-function replay(kind: Kind, { seed, trace, lines }: SimOptions): number {
+async function replay(kind: Kind, { seed, trace, lines }: SimOptions): Promise<number> {
   const keptLines = trace ? Infinity : lines;
-  const outcome = kind === "core" ? runSeed(seed, keptLines) : runNodeSeed(seed, keptLines);
+  const outcome = await SIMULATORS[kind].run(seed, keptLines);
   if (trace && outcome.failure === undefined) print(outcome.lines.join("\n"));
   printFailure(kind, outcome);
   const { steps, hash, restTicks } = outcome;
@@ -100,19 +111,15 @@ function replay(kind: Kind, { seed, trace, lines }: SimOptions): number {
 }
 
 /** @returns whether any seed failed. */
-function runSeeds<S extends string>(
-  kind: Kind,
-  states: readonly S[],
-  run: (seed: number, keptLines?: number) => Outcome<S>,
-  { seeds, from, lines, failures }: SimOptions,
-): boolean {
-  const report = new Report(states);
+async function runSeeds(kind: Kind, { seeds, from, lines, failures }: SimOptions): Promise<boolean> {
+  const { run, states, faults } = SIMULATORS[kind];
+  const report = new Report(states, faults);
   const start = performance.now();
   for (let next = from; next < from + seeds && report.failed < failures; next++) {
-    const outcome = run(next);
+    const outcome = await run(next);
     report.add(outcome);
     // Runs are deterministic, so repeat this one with tracing enabled.
-    if (outcome.failure !== undefined) printFailure(kind, run(next, lines));
+    if (outcome.failure !== undefined) printFailure(kind, await run(next, lines));
   }
   const seconds = (performance.now() - start) / 1000;
   print(report.text());

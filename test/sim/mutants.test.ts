@@ -1,16 +1,16 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { MUTANTS, NODE_MUTANTS } from "./mutants.ts";
+import { MUTANTS, NODE_MUTANTS, REGISTRY_MUTANTS } from "./mutants.ts";
 
 const sources = join(import.meta.dirname, "../../src");
-const all = [...MUTANTS, ...NODE_MUTANTS];
+const all = [...MUTANTS, ...NODE_MUTANTS, ...REGISTRY_MUTANTS];
 
 test("every planted fault still fits the sources, once", () => {
-  const misfits = all.filter(
+  const misfits = all.flatMap((mutant) => [mutant, ...(mutant.also ?? [])]).filter(
     ({ file, text }) => readFileSync(join(sources, file), "utf8").split(text).length !== 2,
   );
-  expect(misfits.map(({ name, file }) => `${name}: bring its text up to date with src/${file}`)).toEqual([]);
+  expect(misfits.map(({ text, file }) => `${text}: bring this text up to date with src/${file}`)).toEqual([]);
 });
 
 test("there are enough of them, each with a name of its own", () => {

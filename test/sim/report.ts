@@ -1,7 +1,7 @@
 /** Summarizes many runs in a table. */
 import { EventCounts } from "./coverage.ts";
 import type { Outcome } from "./run.ts";
-import { FAULT_KINDS, type FaultKind } from "./scenario.ts";
+import { FAULT_KINDS } from "./scenario.ts";
 
 /** `S`: the names of the states that are counted. */
 export class Report<S extends string> {
@@ -10,13 +10,14 @@ export class Report<S extends string> {
   steps = 0;
   /** The longest time that a run took to converge, in ticks. */
   restTicksMost = 0;
-  readonly faults: EventCounts<FaultKind> = new EventCounts(FAULT_KINDS);
+  readonly faults: EventCounts<string>;
   readonly states: EventCounts<S>;
   stranded = 0;
   #lost = 0;
   #reordered = 0;
 
-  constructor(states: readonly S[]) {
+  constructor(states: readonly S[], faults: readonly string[] = FAULT_KINDS) {
+this.faults = new EventCounts(faults);
     this.states = new EventCounts(states);
   }
 
@@ -28,19 +29,18 @@ export class Report<S extends string> {
     this.restTicksMost = Math.max(this.restTicksMost, restTicks);
     this.faults.addAll(faults);
     this.states.addAll(states);
-    this.#lost += torn.lost;
-    this.#reordered += torn.reordered;
+    this.#lost += torn?.lost ?? 0;
+    this.#reordered += torn?.reordered ?? 0;
   }
 
   text(): string {
     const faults = {
       ...this.faults.counts,
-      "records lost": this.#lost,
-      "records after a lost one": this.#reordered,
+      ...(this.#lost > 0 && { "records lost": this.#lost, "records after a lost one": this.#reordered }),
     };
     return [
       `${count(this.steps)} steps; at rest at most ${this.restTicksMost} ticks after the faults`,
-      `${count(this.stranded)} groups unable to converge, as in etcd`,
+      ...(this.stranded > 0 ? [`${count(this.stranded)} groups unable to converge, as in etcd`] : []),
       "faults injected",
       ...rows(faults),
       "states reached",

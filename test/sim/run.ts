@@ -3,7 +3,6 @@
 import { InvariantError } from "../../src/lib/errors.ts";
 import { Violation } from "./checkers/checker.ts";
 import type { State } from "./coverage.ts";
-import type { FaultKind } from "./scenario.ts";
 import { World } from "./world.ts";
 
 export interface Failure {
@@ -20,14 +19,14 @@ export interface Outcome<S extends string = State> {
   /** Equal for equal runs. */
   readonly hash: string;
   readonly failure: Failure | undefined;
-  readonly faults: Readonly<Record<FaultKind, number>>;
+  readonly faults: Readonly<Record<string, number>>;
   readonly states: Readonly<Record<S, number>>;
   /** Records lost from disks, and those that outlived one that was lost before them. */
-  readonly torn: { readonly lost: number; readonly reordered: number };
+  readonly torn?: { readonly lost: number; readonly reordered: number };
   /** Ticks from the end of the faults until all agreed; 0 for a run that failed. */
   readonly restTicks: number;
   /** Whether the group legitimately cannot converge (see `World.isStranded`). */
-  readonly isStranded: boolean;
+  readonly isStranded?: boolean;
   /** The last events as text, if requested. */
   readonly lines: readonly string[];
 }

@@ -1,0 +1,135 @@
+/** Members that behave like etcd's discovery client, and operators. Every request goes to any front end. */
+import { type Member, type MemberId, type Token, votersOf } from "../../../src/discovery/cluster.ts";
+import type { Registration, TokenLookup } from "../../../src/discovery/discovery-port.ts";
+import { check } from "./ledger.ts";
+import type { RegistryWorld } from "./world.ts";
+
+export const DOMAIN = "a.example.com";
+const CUSTOM = "discovery/reused" as Token;
+const BASE_URL = "http://discovery.example";
+/** Polls never time out, so a lost wake-up stops the run. */
+const POLL_MS = 3_600_000;
+
+export class Clients {
+  readonly #world: RegistryWorld;
+  #requests = 0;
+
+  constructor(world: RegistryWorld) {
+    this.#world = world;
+  }
+
+  async formCluster(): Promise<void> {
+    const world = this.#world;
+    const size = world.random.between(1, 5);
+    const cluster = await world.ask("new", ({ discovery }) => discovery.create({ size, baseUrl: BASE_URL }));
+    if (typeof cluster === "string") return this.formCluster();
+    const { token } = cluster;
+    const spreadMs = world.random.pick([1, 300, 4000]);
+    const members = Array.from({ length: size + world.random.below(3) }, async (_, n) => {
+      await world.time.sleep(world.random.below(spreadMs));
+      const seen = namesOf(await this.#join(token, n + 1));
+      const stored = namesOf(votersOf(world.ledger.clusters.get(token) ?? cluster));
+      check(seen === stored, "same-list", `m${n + 1} starts with ${seen}, but the cluster is ${stored}`);
+    });
+    await Promise.all([...members, this.#removeMembers(token, size, spreadMs)]);
+    world.states.add("clusters formed");
+  }
+
+  /** Claims the domain and gives it up again. */
+  async competeForDomain(): Promise<void> {
+    const world = this.#world;
+    while (world.isFaulty) {
+      const owner = await world.ask("claim", ({ discovery }) => discovery.create({ size: 1, baseUrl: BASE_URL, domain: DOMAIN }));
+      if (owner === "domain_taken") world.states.add("domains refused");
+      await world.time.sleep(world.random.below(1500));
+      if (typeof owner === "string") continue;
+      while (world.ledger.ownersOf(DOMAIN).includes(owner.token)) await world.ask("release", ({ discovery }) => discovery.retire(owner.token));
+    }
+  }
+
+  /** Creates, fills, deletes and forgets one custom token again and again. */
+  async reuseCustomToken(): Promise<void> {
+    const world = this.#world;
+    const tombstone = { token: CUSTOM, reason: "deleted", at: 0, forgetAt: 0 } as const;
+    while (world.isFaulty) {
+      await world.ask("create custom", ({ discovery }) => discovery.createCustom(CUSTOM, 2));
+      await this.#register(CUSTOM, world.random.between(1, 3));
+      await this.#read(CUSTOM);
+      await world.ask("delete and forget", async ({ registry, machine }) => {
+        await registry.update(CUSTOM, () => ({ result: undefined, states: [tombstone], events: 1 }));
+        await registry.housekeep(async (tokens) => world.states.add("tombstones forgotten", await tokens.forget(0, 50)), 0, machine.life.signal);
+        return {};
+      });
+      await world.time.sleep(world.random.below(1500));
+    }
+  }
+
+  async #join(token: Token, n: number): Promise<readonly Member[]> {
+    for (let [isRegistered, wasAcknowledged] = [false, false]; ; ) {
+      if (!isRegistered) {
+        const result = await this.#register(token, n);
+        check(result !== "member_exists" || wasAcknowledged, "survivable-answer", `m${n} was refused as a duplicate of itself`);
+        if (typeof result === "string" && result !== "member_exists") continue;
+        [isRegistered, wasAcknowledged] = [true, true];
+      }
+      const found = await this.#read(token);
+      if (typeof found === "string") continue;
+      check(found.type === "live", "acked-is-durable", `${token} is ${found.type}`);
+      const { members, size } = found.cluster;
+      isRegistered = members.length >= size || members.some(({ id }) => id === String(n));
+      const list = isRegistered ? await this.#awaitOthers(token, [...members], size, found.index) : undefined;
+      if (list !== undefined) return list;
+    }
+  }
+
+  /** @returns undefined if the member must read the token again. */
+  async #awaitOthers(token: Token, members: Member[], size: number, index: number): Promise<Member[] | undefined> {
+    const world = this.#world;
+    const poll = { token, id: undefined, waitIndex: index + 1, timeoutMs: POLL_MS };
+    while (members.length < size) {
+      const outcome = await world.ask(`wait ${token} ${poll.waitIndex}`, ({ discovery, machine }) => discovery.wait({ ...poll, signal: machine.life.signal }));
+      if (typeof outcome === "string" || outcome.type === "quiet") continue;
+      check(outcome.type !== "gone", "acked-is-durable", `${token} is gone`);
+      world.states.add(outcome.type === "event" ? "polls answered" : "polls cut off");
+      if (outcome.type === "stale") return undefined;
+      members.push(outcome.member);
+      poll.waitIndex = outcome.member.createdIndex + 1;
+    }
+    return members.slice(0, size);
+  }
+
+  async #removeMembers(token: Token, size: number, spreadMs: number): Promise<void> {
+    const world = this.#world;
+    for (let left = world.random.below(6); left > 0; left--) {
+      await world.time.sleep(world.random.below(spreadMs) >> 2);
+      const id = String(world.random.between(1, size)) as MemberId;
+      await world.ask(`remove ${token} m${id}`, ({ discovery }) => discovery.remove(token, id));
+    }
+  }
+
+  async #register(token: Token, n: number): Promise<Registration | string> {
+    const world = this.#world;
+    const from = `10.1.${++this.#requests >> 8}.${this.#requests & 255}`;
+    const request = { token, from, id: String(n) as MemberId, value: `m${n}=http://10.0.0.${n}:2380` };
+    const result = await world.ask(`register ${token} m${n}`, ({ discovery }) => discovery.register({ ...request, protocol: "v2", discoveryUrls: [] }));
+    if (typeof result !== "string") {
+      world.ledger.registered(result);
+      if (!result.created) world.states.add("repeated registrations");
+    } else if (result !== "died" && result !== "registry_uncertain") world.ledger.failed(from);
+    return result;
+  }
+
+  #read(token: Token): Promise<TokenLookup | string> {
+    const { ledger } = this.#world;
+    return this.#world.ask(`read ${token}`, async ({ discovery, machine }) => {
+      const floor = ledger.reported(token);
+      const found = await discovery.find(token);
+      ledger.read(token, found, floor, machine.failedCalls > 0);
+      return found;
+    });
+  }
+}
+
+function namesOf(members: readonly Member[]): string {
+  return members.map(({ name }) => name).join();
+}

@@ -1,0 +1,55 @@
+/** Front ends with the real service and the real etcd registry, over a simulated etcd. */
+import type { Token } from "../../../src/discovery/cluster.ts";
+import type { Discovery } from "../../../src/discovery/discovery-port.ts";
+import { createDiscovery } from "../../../src/discovery/service.ts";
+import { EtcdRegistry } from "../../../src/discovery/stores/etcd/etcd-registry.ts";
+import { Layout } from "../../../src/discovery/stores/etcd/layout.ts";
+import { createLogger } from "../../../src/lib/logger.ts";
+import { Machine } from "./machine.ts";
+import { MemoryEtcd } from "./memory-etcd.ts";
+import { VirtualTime } from "./virtual-time.ts";
+
+export const LAYOUT: Layout = new Layout("/quorate/");
+
+export interface FrontEnd {
+  readonly machine: Machine;
+  readonly registry: EtcdRegistry;
+  readonly discovery: Discovery;
+  /** The messages of its log. */
+  readonly logged: readonly string[];
+}
+
+export class Deployment {
+  readonly time: VirtualTime = new VirtualTime();
+  readonly etcd: MemoryEtcd = new MemoryEtcd();
+  readonly started: FrontEnd[] = [];
+  #minted = 0;
+
+  async start(prepare?: (machine: Machine) => void): Promise<FrontEnd> {
+    const machine = new Machine(this.time, this.etcd);
+    prepare?.(machine);
+    const logged: string[] = [];
+    const logger = createLogger("info", (line) => logged.push((JSON.parse(line) as { msg: string }).msg));
+    const registry = await EtcdRegistry.open({ keyspace: machine, timers: machine, prefix: LAYOUT.prefix, logger });
+    const discovery = await createDiscovery({
+      store: registry,
+      now: () => this.time.now,
+      monotonicNow: () => this.time.now,
+      mintToken: () => String(++this.#minted).padStart(32, "0") as Token,
+      allowedDomains: ["example.com"],
+      gcIntervalMs: 0,
+      logger,
+    });
+    const frontEnd = { machine, registry, discovery, logged };
+    this.started.push(frontEnd);
+    return frontEnd;
+  }
+
+  /** Clears the real timers. Simulated work never continues. */
+  stop(): void {
+    for (const { machine, discovery } of this.started) {
+      machine.life.abort();
+      void discovery.close();
+    }
+  }
+}

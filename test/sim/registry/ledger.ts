@@ -1,0 +1,81 @@
+/** Checks every commit in the simulated etcd, and every response, against what clients have been told before. */
+import { type Cluster, isSealed, type Token } from "../../../src/discovery/cluster.ts";
+import type { Registration, TokenLookup } from "../../../src/discovery/discovery-port.ts";
+import { clusterIn, parseRecord } from "../../../src/discovery/stores/etcd/token-record.ts";
+import type { KeyEvent } from "../../../src/wire/etcd/keyspace.ts";
+import { Violation } from "../checkers/checker.ts";
+import { LAYOUT } from "./deployment.ts";
+
+export function check(holds: boolean, checker: string, message: string): asserts holds {
+  if (!holds) throw new Violation(checker, message);
+}
+
+export class Ledger {
+  readonly clusters: Map<Token, Cluster | undefined> = new Map();
+  /** The highest index of each token in any response. */
+  readonly #reported = new Map<Token, number>();
+  /** The index of the member that each request has added. Every request comes from its own address. */
+  readonly #added = new Map<string, number>();
+  /** The sources of the requests whose clients were told that nothing was stored. */
+  readonly #failed = new Set<string>();
+
+  reported(token: Token): number {
+    return this.#reported.get(token) ?? 0;
+  }
+
+  committed({ key, value }: KeyEvent): void {
+    const token = LAYOUT.tokenOf(key);
+    if (token === undefined) return;
+    const [old, after] = [this.clusters.get(token), clusterIn(parseRecord(token, value))];
+    this.clusters.set(token, after);
+    if (after === undefined) return;
+    const known = old?.createdIndex === after.createdIndex ? eventsOf(old) : [];
+    const events = eventsOf(after);
+    check(known.every((index) => events.includes(index)), "nothing-lost", `${token} had the events ${known.join()}, and now has ${events.join()}`);
+    check(new Set(events).size === events.length, "one-event-per-index", `${token} has the events ${events.join()}`);
+    for (const index of events.filter((each) => !known.includes(each)))
+      check(index > this.reported(token), "index-above-reads", `event ${index} came after a response with index ${this.reported(token)}`);
+    check(new Set(after.members.map(({ id }) => id)).size === after.members.length, "registers-once", `${token} has one ID twice`);
+    for (const { from, createdIndex } of after.members) {
+      const first = this.#added.get(from) ?? createdIndex;
+      check(first === createdIndex, "registers-once", `one request registered at ${first} and at ${createdIndex}`);
+      check(!this.#failed.has(from), "failed-is-not-stored", `the failed request from ${from} was stored later`);
+      this.#added.set(from, createdIndex);
+    }
+    check(after.domain === undefined || this.ownersOf(after.domain).length === 1, "one-owner", `${after.domain} has two owners`);
+  }
+
+  ownersOf(domain: string): Token[] {
+    return [...this.clusters.values()].flatMap((cluster) => (cluster?.domain === domain ? [cluster.token] : []));
+  }
+
+  registered({ cluster, member, rank, index }: Registration): void {
+    this.#report(cluster.token, index);
+    const stored = this.clusters.get(cluster.token);
+    if (stored?.createdIndex !== cluster.createdIndex) return;
+    check(eventsOf(stored).includes(member.createdIndex), "acked-is-durable", `${member.name} is not stored`);
+    if (stored.removed.length === cluster.removed.length)
+      check(stored.members[rank]?.id === member.id, "one-member-per-rank", `${member.name} does not have rank ${rank}`);
+  }
+
+  failed(from: string): void {
+    check(!this.#added.has(from), "failed-is-not-stored", `the failed request from ${from} was stored`);
+    this.#failed.add(from);
+  }
+
+  /** @param floor The token's reported index when the read began. */
+  read(token: Token, found: TokenLookup, floor: number, hadOutage: boolean): void {
+    if (found.type === "unknown") return;
+    const mayBeCached = hadOutage && found.type === "live" && isSealed(found.cluster);
+    check(found.index >= floor || mayBeCached, "reads-never-stale", `a read returned index ${found.index} after a response with ${floor}`);
+    this.#report(token, found.index);
+  }
+
+  #report(token: Token, index: number): void {
+    this.#reported.set(token, Math.max(index, this.reported(token)));
+  }
+}
+
+function eventsOf({ createdIndex, members, removed }: Cluster): number[] {
+  return [createdIndex, ...members.map((member) => member.createdIndex), ...removed.flatMap((gone) => [gone.createdIndex, gone.removedIndex])];
+}

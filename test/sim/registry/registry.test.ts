@@ -1,0 +1,24 @@
+import { expect, test } from "vitest";
+import { Report } from "../report.ts";
+import { runRegistrySeed } from "./run.ts";
+import { REGISTRY_FAULTS, REGISTRY_STATES } from "./world.ts";
+
+/** A slice of what `npm run sim` runs. */
+const SEEDS = 60;
+
+test("the same seed gives the same run of front ends", async () => {
+  const { hash } = await runRegistrySeed(3);
+  expect((await runRegistrySeed(3, 10)).hash).toBe(hash);
+  expect((await runRegistrySeed(4)).hash).not.toBe(hash);
+});
+
+test(`${SEEDS} shared registries break no rule, with every fault and every state`, { timeout: 300_000 }, async () => {
+  const report = new Report(REGISTRY_STATES, REGISTRY_FAULTS);
+  for (let seed = 1; seed <= SEEDS; seed++) {
+    const outcome = await runRegistrySeed(seed);
+    expect(outcome.failure, `replay: npm run sim -- --of registry --seed ${seed} --trace`).toBeUndefined();
+    report.add(outcome);
+  }
+  const counts = { ...report.faults.counts, ...report.states.counts };
+  expect(Object.entries(counts).filter(([, count]) => count === 0)).toEqual([]);
+});

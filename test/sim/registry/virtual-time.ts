@@ -1,0 +1,45 @@
+/** An event loop for asynchronous code. Each event runs with all its promise callbacks before the next one. */
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { Violation } from "../checkers/checker.ts";
+
+/** Work that takes longer than this counts as stuck. */
+const PATIENCE_MS = 120_000;
+
+export class VirtualTime {
+  now = 0;
+  readonly #events: { readonly at: number; run: (() => void) | undefined }[] = [];
+
+  /** @returns a function that cancels the call. */
+  after(ms: number, run: () => void): () => void {
+    const event: { readonly at: number; run: (() => void) | undefined } = { at: this.now + ms, run };
+    this.#events.splice(this.#events.findLastIndex(({ at }) => at <= event.at) + 1, 0, event);
+    return () => {
+      event.run = undefined;
+    };
+  }
+
+  sleep(ms: number): Promise<void> {
+    return new Promise((resolve) => void this.after(ms, resolve));
+  }
+
+  /** Runs events until `work` settles. */
+  async run<T>(work: Promise<T>, patienceMs: number = PATIENCE_MS): Promise<T> {
+    const deadline = this.now + patienceMs;
+    const state = { isSettled: false };
+    void Promise.allSettled([work]).then(() => (state.isSettled = true));
+    await nextTurn();
+    while (!state.isSettled) {
+      const event = this.#events.shift();
+      if (event === undefined || event.at > deadline) throw new Violation("progress", `a request still waits after ${patienceMs} ms`);
+      if (event.run === undefined) continue;
+      this.now = event.at;
+      event.run();
+      await nextTurn();
+    }
+    return work;
+  }
+
+  pass(ms: number): Promise<void> {
+    return this.run(this.sleep(ms), ms);
+  }
+}
