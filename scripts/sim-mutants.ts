@@ -10,7 +10,7 @@ import { MUTANTS, type Mutant, NODE_MUTANTS, REGISTRY_MUTANTS } from "../test/si
 import { root } from "./tools.ts";
 
 /** The files that the simulators need. */
-const COPIED = ["package.json", "src", "test/sim", "test/linearizability", "test/support"];
+const COPIED = ["package.json", "src", "test/sim", "test/linearizability", "test/node/raft/support", "test/support"];
 
 /** A script that prints the first failing seed and its checker, if any seed fails. */
 const HUNT = `const { runSeed, runNodeSeed, runRegistrySeed } = await import(process.argv[3]);

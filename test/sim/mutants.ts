@@ -300,8 +300,8 @@ export const REGISTRY_MUTANTS: readonly Mutant[] = [
  {
   "name": "registry: a retry registers twice",
   "file": "discovery/stores/etcd/token-swapper.ts",
-  "text": "if (writes.includes(write))",
-  "replacement": "if (writes.includes(write) && (succeeded || clusterIn(base.record)?.kind !== \"minted\"))",
+  "text": "writes.includes(write) === true)",
+  "replacement": "writes.includes(write) && (succeeded || clusterIn(base.record)?.kind !== \"minted\"))",
   "seedsMax": 300
  },
  {

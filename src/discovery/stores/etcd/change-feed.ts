@@ -5,7 +5,7 @@ import type { KeyEvent } from "../../../wire/etcd/keyspace.ts";
 import type { StoreLink } from "./store-link.ts";
 import { backOff } from "./timers.ts";
 
-/** A watch that is behind and has delivered nothing for this many probes is replaced. */
+/** A watch that is behind and has delivered nothing for this many probes is replaced. After twice as many, the feed stops. */
 const SILENT_PROBES_MAX = 2;
 /** The longest that a response waits for the watch to deliver its own change. */
 const CATCH_UP_MS = 500;
@@ -24,14 +24,9 @@ export class ChangeFeed {
     this.#deliver = deliver;
   }
 
-  /** False before `start`, after `stop`, and after a compaction has removed undelivered changes. */
+  /** False before `start`, after `stop`, and when the missing changes cannot be delivered. */
   get isRunning(): boolean {
     return this.#watch !== undefined;
-  }
-
-  /** Whether even a replaced watch delivers nothing. */
-  get isStalled(): boolean {
-    return this.#silentProbes > 2 * SILENT_PROBES_MAX;
   }
 
   /** Delivers the changes after `revision`. */
@@ -49,8 +44,10 @@ export class ChangeFeed {
 
   /** Detects a watch that has died silently. @param updated The revision of the last change, from a linearizable read. */
   check(updated: number): void {
+    if (!this.isRunning) return;
     if (updated <= this.#revision) this.#silentProbes = 0;
-    else if (++this.#silentProbes % SILENT_PROBES_MAX === 0) this.start(this.#revision);
+    else if (++this.#silentProbes === SILENT_PROBES_MAX) this.start(this.#revision);
+    else if (this.#silentProbes >= 2 * SILENT_PROBES_MAX) this.stop();
   }
 
   /** Resolves when `revision` has been delivered, or after CATCH_UP_MS. */

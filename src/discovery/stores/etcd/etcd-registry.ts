@@ -264,13 +264,13 @@ export class EtcdRegistry implements Registry {
     const [{ serialBase }, position] = [parseMeta(meta), updated?.modRevision ?? 0];
     this.#link.probeSucceeded();
     this.#counts.probed(counts);
-    if (this.#feed.isRunning && serialBase === this.#serialBase) this.#feed.check(position);
-    else {
+    this.#feed.check(position);
+    if (!this.#feed.isRunning || serialBase !== this.#serialBase) {
       [this.#serialBase, this.#updated] = [serialBase, position];
       this.#feed.start(revision);
       this.#dropCaches(revision);
     }
-    if (!this.#feed.isStalled) this.#currentAt = startedAt;
+    this.#currentAt = startedAt;
     void this.#counts.save();
     void this.#raiseSerial();
     this.#deleteAbandoned();
@@ -363,8 +363,6 @@ export class EtcdRegistry implements Registry {
 
   checkReady(): void {
     this.#link.checkUp();
-    if (this.#feed.isStalled)
-      throw this.#link.error("registry_stalled", "the watch of its etcd cluster delivers no changes");
   }
 
   checkWritable(): Promise<void> {

@@ -81,14 +81,11 @@ export class TokenSwapper {
       : this.#reader.decode(token, ranges[0]?.pairs[0], revision);
     // The watch has usually done this. It skips new tokens, so that a flood of them does not evict the clusters in use.
     if (base.record !== undefined) this.#reader.remember(token, current);
-    const writes = current.record?.writes ?? [];
-    if (writes.includes(write)) {
+    if (current.record?.writes.includes(write) === true) {
       this.#counts.replaced(base, { record, bytes });
       return undefined;
     }
-    // Entries leave oldest first. While an older one remains, this write cannot have been pushed out.
-    if (wasRepeated && writes.length >= WRITERS_MAX && !writes.some((other) => others.includes(other)))
-      throw this.uncertain();
+    if (wasRepeated && !provesAbsence(base, current)) throw this.uncertain();
     if (result.error !== undefined) throw result.error;
     if (claim !== undefined && current.modRevision === base.modRevision && ranges[1]?.count === 1)
       refuseTakenDomain(claim);
@@ -133,8 +130,8 @@ export class TokenSwapper {
   }
 
   /**
-   * Repeats an unanswered transaction unchanged. At most one copy can pass the comparison, so any response settles the
-   * outcome, and a copy that arrives later does nothing.
+   * Repeats an unanswered transaction unchanged. At most one copy can pass the comparison, so a copy that arrives after
+   * the token has changed does nothing.
    */
   async #send(
     { token, isWanted }: Swap,
@@ -165,4 +162,16 @@ export class TokenSwapper {
       throw this.uncertain();
     }
   }
+}
+
+/** Whether a write on `base` that `current` does not name was never applied, and never can be. */
+function provesAbsence(base: TokenVersion, current: TokenVersion): boolean {
+  // Only another key failed the comparison. A delayed copy could still succeed once the domain is free.
+  if (current.modRevision === base.modRevision) return false;
+  // A deleted token may have been forgotten since, together with its list of writes.
+  const before = clusterIn(base.record);
+  if (before !== undefined && before.createdIndex !== clusterIn(current.record)?.createdIndex) return false;
+  // Entries leave oldest first. While an older one remains, the write cannot have been pushed out.
+  const writes = current.record?.writes ?? [];
+  return writes.length < WRITERS_MAX || writes.some((write) => base.record?.writes.includes(write));
 }
