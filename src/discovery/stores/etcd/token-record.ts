@@ -55,6 +55,7 @@ const member = shape({
   from: text,
   discoveryUrl: optional(text),
   answered: oneOf(true, false),
+  connection: optional(text),
 });
 
 const cluster = shape({
