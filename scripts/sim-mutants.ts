@@ -10,7 +10,14 @@ import { MUTANTS, type Mutant, NODE_MUTANTS, REGISTRY_MUTANTS } from "../test/si
 import { root } from "./tools.ts";
 
 /** The files that the simulators need. */
-const COPIED = ["package.json", "src", "test/sim", "test/linearizability", "test/node/raft/support", "test/support"];
+const COPIED = [
+  "package.json",
+  "src",
+  "test/sim",
+  "test/linearizability",
+  "test/node/raft/support",
+  "test/support",
+];
 
 /** A script that prints the first failing seed and its checker, if any seed fails. */
 const HUNT = `const { runSeed, runNodeSeed, runRegistrySeed } = await import(process.argv[3]);
@@ -46,7 +53,8 @@ function hunt(folder: string, mutant: Mutant): Detection | string {
     for (const { file, text, replacement } of edits) {
       const path = join(folder, "src", file);
       const parts = readFileSync(path, "utf8").split(text);
-      if (parts.length !== 2) return `its text stands ${parts.length - 1} times in src/${file}: bring it up to date`;
+      if (parts.length !== 2)
+        return `its text stands ${parts.length - 1} times in src/${file}: bring it up to date`;
       writeFileSync(path, parts.join(replacement));
     }
     const simulator = simulatorOf(mutant);

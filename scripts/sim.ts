@@ -30,7 +30,8 @@ const SIMULATORS: Readonly<Record<Kind, Simulator>> = {
 };
 
 function kindOf(name: string): Kind {
-  if (name !== "core" && name !== "nodes" && name !== "registry") throw new Error("expected core, nodes, registry");
+  if (name !== "core" && name !== "nodes" && name !== "registry")
+    throw new Error("expected core, nodes, registry");
   return name;
 }
 

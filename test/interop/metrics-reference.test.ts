@@ -11,8 +11,8 @@ const read = (file: string): string => readFileSync(join(import.meta.dirname, ".
 
 test("docs/reference/metrics.md lists what there is, and nothing else", async (context) => {
   const [lab, node] = openLab(context, quorateNode);
-  const service = await Quorate.start(lab);
   const { clientUrl } = await startLoner(lab, node, "m");
+  const service = await Quorate.start(lab, { flags: ["--store=etcd", `--store-endpoints=${clientUrl}`] });
   const [, ofNode = "", ofService = ""] = read("docs/reference/metrics.md").split(
     /^## (?:Member|Discovery service)$/m,
   );

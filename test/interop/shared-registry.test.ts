@@ -43,7 +43,9 @@ test("front ends agree, delete expired tokens, and report a store that is down o
   const watch = new FaceClient(b.url).watch();
   watch.send({ createRequest: newWatchCreateRequest({ key: utf8(key) }) });
   expect(await watch.next()).toMatchObject({ created: true, header: { revision: 2 } });
-  expect(await new FaceClient(a.url).put(key, "a=http://10.0.0.1:2380")).toMatchObject({ header: { revision: 3 } });
+  expect(await new FaceClient(a.url).put(key, "a=http://10.0.0.1:2380")).toMatchObject({
+    header: { revision: 3 },
+  });
   expect(await watch.next()).toMatchObject({ header: { revision: 3 }, events: [{ kv: { modRevision: 3 } }] });
   await eventually("the serials agree", async () => (await serialAt(a)) === (await serialAt(b)) || undefined);
 
@@ -58,7 +60,10 @@ test("front ends agree, delete expired tokens, and report a store that is down o
 
   const filler = JSON.stringify({ key: "AAAA", value: "A".repeat(1_600_000) });
   await fetch(`${store.clientUrl}/v3/kv/put`, { method: "POST", body: filler });
-  await eventually("the store is full", async () => (await b.curl("/health")).includes("out of space") || undefined);
+  await eventually(
+    "the store is full",
+    async () => (await b.curl("/health")).includes("out of space") || undefined,
+  );
   expect(await statuses(b, token, custom, "/new", "/readyz")).toEqual([200, 200, 503, 200]);
   await ctl("alarm", "disarm");
   await b.newToken();

@@ -7,9 +7,9 @@ const sources = join(import.meta.dirname, "../../src");
 const all = [...MUTANTS, ...NODE_MUTANTS, ...REGISTRY_MUTANTS];
 
 test("every planted fault still fits the sources, once", () => {
-  const misfits = all.flatMap((mutant) => [mutant, ...(mutant.also ?? [])]).filter(
-    ({ file, text }) => readFileSync(join(sources, file), "utf8").split(text).length !== 2,
-  );
+  const misfits = all
+    .flatMap((mutant) => [mutant, ...(mutant.also ?? [])])
+    .filter(({ file, text }) => readFileSync(join(sources, file), "utf8").split(text).length !== 2);
   expect(misfits.map(({ text, file }) => `${text}: bring this text up to date with src/${file}`)).toEqual([]);
 });
 

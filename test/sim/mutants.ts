@@ -276,67 +276,67 @@ export const NODE_MUTANTS: readonly Mutant[] = [
 ];
 
 export const REGISTRY_MUTANTS: readonly Mutant[] = [
- {
-  "name": "registry: an index is taken from the store's revision at decision time",
-  "file": "discovery/stores/etcd/token-writer.ts",
-  "text": "record?.index ?? floor?.index ?? BASE_INDEX",
-  "replacement": "Math.max(record?.index ?? floor?.index ?? BASE_INDEX, base.revision)",
-  "also": [
-   {
-    "file": "discovery/stores/etcd/etcd-registry.ts",
-    "text": "index: record?.index ?? BASE_INDEX",
-    "replacement": "index: Math.max(record?.index ?? BASE_INDEX, version.revision)"
-   }
-  ],
-  "seedsMax": 300
- },
- {
-  "name": "registry: an incomplete token is read from the cache",
-  "file": "discovery/stores/etcd/etcd-registry.ts",
-  "text": "freshness === \"watched\" && cached !== undefined",
-  "replacement": "cached !== undefined && (freshness === \"watched\" || !isSealed(cached.record.state))",
-  "seedsMax": 300
- },
- {
-  "name": "registry: a retry registers twice",
-  "file": "discovery/stores/etcd/token-swapper.ts",
-  "text": "writes.includes(write) === true)",
-  "replacement": "writes.includes(write) && (succeeded || clusterIn(base.record)?.kind !== \"minted\"))",
-  "seedsMax": 300
- },
- {
-  "name": "registry: a domain is claimed without a comparison",
-  "file": "discovery/stores/etcd/token-swapper.ts",
-  "text": "if (claim !== undefined) compare.push",
-  "replacement": "if (false) compare.push",
-  "seedsMax": 300
- },
- {
-  "name": "registry: a forgotten token starts its indexes again",
-  "file": "discovery/stores/etcd/sweep.ts",
-  "text": "Math.max(meta.indexFloor, ...indexes)",
-  "replacement": "meta.indexFloor",
-  "seedsMax": 300
- },
- {
-  "name": "registry: a silent watch is kept",
-  "file": "discovery/stores/etcd/change-feed.ts",
-  "text": "if (updated <= this.#revision)",
-  "replacement": "if (true)",
-  "seedsMax": 300
- },
- {
-  "name": "registry: polls are not reread after a compaction",
-  "file": "discovery/stores/etcd/etcd-registry.ts",
-  "text": "this.listeners.reset();",
-  "replacement": "",
-  "seedsMax": 300
- },
- {
-  "name": "registry: a response counts as delivered before it is sent",
-  "file": "discovery/service.ts",
-  "text": "unsent ?? plan.cluster",
-  "replacement": "plan.cluster",
-  "seedsMax": 300
- }
+  {
+    name: "registry: an index is taken from the store's revision at decision time",
+    file: "discovery/stores/etcd/token-writer.ts",
+    text: "record?.index ?? floor?.index ?? BASE_INDEX",
+    replacement: "Math.max(record?.index ?? floor?.index ?? BASE_INDEX, base.revision)",
+    also: [
+      {
+        file: "discovery/stores/etcd/etcd-registry.ts",
+        text: "index: record?.index ?? BASE_INDEX",
+        replacement: "index: Math.max(record?.index ?? BASE_INDEX, version.revision)",
+      },
+    ],
+    seedsMax: 300,
+  },
+  {
+    name: "registry: an incomplete token is read from the cache",
+    file: "discovery/stores/etcd/etcd-registry.ts",
+    text: 'freshness === "watched" && cached !== undefined',
+    replacement: 'cached !== undefined && (freshness === "watched" || !isSealed(cached.record.state))',
+    seedsMax: 300,
+  },
+  {
+    name: "registry: a retry registers twice",
+    file: "discovery/stores/etcd/token-swapper.ts",
+    text: "writes.includes(write) === true)",
+    replacement: 'writes.includes(write) && (succeeded || clusterIn(base.record)?.kind !== "minted"))',
+    seedsMax: 300,
+  },
+  {
+    name: "registry: a domain is claimed without a comparison",
+    file: "discovery/stores/etcd/token-swapper.ts",
+    text: "if (claim !== undefined) compare.push",
+    replacement: "if (false) compare.push",
+    seedsMax: 300,
+  },
+  {
+    name: "registry: a forgotten token starts its indexes again",
+    file: "discovery/stores/etcd/sweep.ts",
+    text: "Math.max(meta.indexFloor, ...indexes)",
+    replacement: "meta.indexFloor",
+    seedsMax: 300,
+  },
+  {
+    name: "registry: a silent watch is kept",
+    file: "discovery/stores/etcd/change-feed.ts",
+    text: "if (updated <= this.#revision)",
+    replacement: "if (true)",
+    seedsMax: 300,
+  },
+  {
+    name: "registry: polls are not reread after a compaction",
+    file: "discovery/stores/etcd/etcd-registry.ts",
+    text: "this.listeners.reset();",
+    replacement: "",
+    seedsMax: 300,
+  },
+  {
+    name: "registry: a response counts as delivered before it is sent",
+    file: "discovery/service.ts",
+    text: "unsent ?? plan.cluster",
+    replacement: "plan.cluster",
+    seedsMax: 300,
+  },
 ];

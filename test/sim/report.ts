@@ -17,7 +17,7 @@ export class Report<S extends string> {
   #reordered = 0;
 
   constructor(states: readonly S[], faults: readonly string[] = FAULT_KINDS) {
-this.faults = new EventCounts(faults);
+    this.faults = new EventCounts(faults);
     this.states = new EventCounts(states);
   }
 

@@ -39,11 +39,14 @@ export class Clients {
   async competeForDomain(): Promise<void> {
     const world = this.#world;
     while (world.isFaulty) {
-      const owner = await world.ask("claim", ({ discovery }) => discovery.create({ size: 1, baseUrl: BASE_URL, domain: DOMAIN }));
+      const owner = await world.ask("claim", ({ discovery }) =>
+        discovery.create({ size: 1, baseUrl: BASE_URL, domain: DOMAIN }),
+      );
       if (owner === "domain_taken") world.states.add("domains refused");
       await world.time.sleep(world.random.below(1500));
       if (typeof owner === "string") continue;
-      while (world.ledger.ownersOf(DOMAIN).includes(owner.token)) await world.ask("release", ({ discovery }) => discovery.retire(owner.token));
+      while (world.ledger.ownersOf(DOMAIN).includes(owner.token))
+        await world.ask("release", ({ discovery }) => discovery.retire(owner.token));
     }
   }
 
@@ -57,7 +60,11 @@ export class Clients {
       await this.#read(CUSTOM);
       await world.ask("delete and forget", async ({ registry, machine }) => {
         await registry.update(CUSTOM, () => ({ result: undefined, states: [tombstone], events: 1 }));
-        await registry.housekeep(async (tokens) => world.states.add("tombstones forgotten", await tokens.forget(0, 50)), 0, machine.life.signal);
+        await registry.housekeep(
+          async (tokens) => world.states.add("tombstones forgotten", await tokens.forget(0, 50)),
+          0,
+          machine.life.signal,
+        );
         return {};
       });
       await world.time.sleep(world.random.below(1500));
@@ -68,7 +75,11 @@ export class Clients {
     for (let [isRegistered, wasAcknowledged] = [false, false]; ; ) {
       if (!isRegistered) {
         const result = await this.#register(token, n);
-        check(result !== "member_exists" || wasAcknowledged, "survivable-answer", `m${n} was refused as a duplicate of itself`);
+        check(
+          result !== "member_exists" || wasAcknowledged,
+          "survivable-answer",
+          `m${n} was refused as a duplicate of itself`,
+        );
         if (typeof result === "string" && result !== "member_exists") continue;
         [isRegistered, wasAcknowledged] = [true, true];
       }
@@ -83,11 +94,18 @@ export class Clients {
   }
 
   /** @returns undefined if the member must read the token again. */
-  async #awaitOthers(token: Token, members: Member[], size: number, index: number): Promise<Member[] | undefined> {
+  async #awaitOthers(
+    token: Token,
+    members: Member[],
+    size: number,
+    index: number,
+  ): Promise<Member[] | undefined> {
     const world = this.#world;
     const poll = { token, id: undefined, waitIndex: index + 1, timeoutMs: POLL_MS };
     while (members.length < size) {
-      const outcome = await world.ask(`wait ${token} ${poll.waitIndex}`, ({ discovery, machine }) => discovery.wait({ ...poll, signal: machine.life.signal }));
+      const outcome = await world.ask(`wait ${token} ${poll.waitIndex}`, ({ discovery, machine }) =>
+        discovery.wait({ ...poll, signal: machine.life.signal }),
+      );
       if (typeof outcome === "string" || outcome.type === "quiet") continue;
       check(outcome.type !== "gone", "acked-is-durable", `${token} is gone`);
       world.states.add(outcome.type === "event" ? "polls answered" : "polls cut off");
@@ -111,7 +129,9 @@ export class Clients {
     const world = this.#world;
     const from = `10.1.${++this.#requests >> 8}.${this.#requests & 255}`;
     const request = { token, from, id: String(n) as MemberId, value: `m${n}=http://10.0.0.${n}:2380` };
-    const result = await world.ask(`register ${token} m${n}`, ({ discovery }) => discovery.register({ ...request, protocol: "v2", discoveryUrls: [] }));
+    const result = await world.ask(`register ${token} m${n}`, ({ discovery }) =>
+      discovery.register({ ...request, protocol: "v2", discoveryUrls: [] }),
+    );
     if (typeof result !== "string") {
       world.ledger.registered(result);
       if (!result.created) world.states.add("repeated registrations");

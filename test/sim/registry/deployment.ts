@@ -30,7 +30,12 @@ export class Deployment {
     prepare?.(machine);
     const logged: string[] = [];
     const logger = createLogger("info", (line) => logged.push((JSON.parse(line) as { msg: string }).msg));
-    const registry = await EtcdRegistry.open({ keyspace: machine, timers: machine, prefix: LAYOUT.prefix, logger });
+    const registry = await EtcdRegistry.open({
+      keyspace: machine,
+      timers: machine,
+      prefix: LAYOUT.prefix,
+      logger,
+    });
     const discovery = await createDiscovery({
       store: registry,
       now: () => this.time.now,

@@ -31,22 +31,52 @@ export class Ledger {
     if (after === undefined) return;
     const known = old?.createdIndex === after.createdIndex ? eventsOf(old) : [];
     const events = eventsOf(after);
-    check(known.every((index) => events.includes(index)), "nothing-lost", `${token} had the events ${known.join()}, and now has ${events.join()}`);
-    check(new Set(events).size === events.length, "one-event-per-index", `${token} has the events ${events.join()}`);
+    check(
+      known.every((index) => events.includes(index)),
+      "nothing-lost",
+      `${token} had the events ${known.join()}, and now has ${events.join()}`,
+    );
+    check(
+      new Set(events).size === events.length,
+      "one-event-per-index",
+      `${token} has the events ${events.join()}`,
+    );
     for (const index of events.filter((each) => !known.includes(each)))
-      check(index > this.reported(token), "index-above-reads", `event ${index} came after a response with index ${this.reported(token)}`);
-    check(new Set(after.members.map(({ id }) => id)).size === after.members.length, "registers-once", `${token} has one ID twice`);
+      check(
+        index > this.reported(token),
+        "index-above-reads",
+        `event ${index} came after a response with index ${this.reported(token)}`,
+      );
+    check(
+      new Set(after.members.map(({ id }) => id)).size === after.members.length,
+      "registers-once",
+      `${token} has one ID twice`,
+    );
     for (const { from, createdIndex } of after.members) {
       const first = this.#added.get(from) ?? createdIndex;
-      check(first === createdIndex, "registers-once", `one request registered at ${first} and at ${createdIndex}`);
-      check(!this.#failed.has(from), "failed-is-not-stored", `the failed request from ${from} was stored later`);
+      check(
+        first === createdIndex,
+        "registers-once",
+        `one request registered at ${first} and at ${createdIndex}`,
+      );
+      check(
+        !this.#failed.has(from),
+        "failed-is-not-stored",
+        `the failed request from ${from} was stored later`,
+      );
       this.#added.set(from, createdIndex);
     }
-    check(after.domain === undefined || this.ownersOf(after.domain).length === 1, "one-owner", `${after.domain} has two owners`);
+    check(
+      after.domain === undefined || this.ownersOf(after.domain).length === 1,
+      "one-owner",
+      `${after.domain} has two owners`,
+    );
   }
 
   ownersOf(domain: string): Token[] {
-    return [...this.clusters.values()].flatMap((cluster) => (cluster?.domain === domain ? [cluster.token] : []));
+    return [...this.clusters.values()].flatMap((cluster) =>
+      cluster?.domain === domain ? [cluster.token] : [],
+    );
   }
 
   registered({ cluster, member, rank, index }: Registration): void {
@@ -55,7 +85,11 @@ export class Ledger {
     if (stored?.createdIndex !== cluster.createdIndex) return;
     check(eventsOf(stored).includes(member.createdIndex), "acked-is-durable", `${member.name} is not stored`);
     if (stored.removed.length === cluster.removed.length)
-      check(stored.members[rank]?.id === member.id, "one-member-per-rank", `${member.name} does not have rank ${rank}`);
+      check(
+        stored.members[rank]?.id === member.id,
+        "one-member-per-rank",
+        `${member.name} does not have rank ${rank}`,
+      );
   }
 
   failed(from: string): void {
@@ -67,7 +101,11 @@ export class Ledger {
   read(token: Token, found: TokenLookup, floor: number, hadOutage: boolean): void {
     if (found.type === "unknown") return;
     const mayBeCached = hadOutage && found.type === "live" && isSealed(found.cluster);
-    check(found.index >= floor || mayBeCached, "reads-never-stale", `a read returned index ${found.index} after a response with ${floor}`);
+    check(
+      found.index >= floor || mayBeCached,
+      "reads-never-stale",
+      `a read returned index ${found.index} after a response with ${floor}`,
+    );
     this.#report(token, found.index);
   }
 
@@ -77,5 +115,9 @@ export class Ledger {
 }
 
 function eventsOf({ createdIndex, members, removed }: Cluster): number[] {
-  return [createdIndex, ...members.map((member) => member.createdIndex), ...removed.flatMap((gone) => [gone.createdIndex, gone.removedIndex])];
+  return [
+    createdIndex,
+    ...members.map((member) => member.createdIndex),
+    ...removed.flatMap((gone) => [gone.createdIndex, gone.removedIndex]),
+  ];
 }

@@ -1,7 +1,16 @@
 /** The process and the network of one front end. It can be paused, killed or cut off, and any call can be delayed or lost. */
 import type { Timers } from "../../../src/discovery/stores/etcd/timers.ts";
 import { EtcdError, unavailable } from "../../../src/wire/etcd/etcd-error.ts";
-import type { HeldLock, KeyEvent, KeySpan, Keyspace, RangeQuery, RangeResult, Txn, TxnResult } from "../../../src/wire/etcd/keyspace.ts";
+import type {
+  HeldLock,
+  KeyEvent,
+  KeySpan,
+  Keyspace,
+  RangeQuery,
+  RangeResult,
+  Txn,
+  TxnResult,
+} from "../../../src/wire/etcd/keyspace.ts";
 import { RPC_ERRORS } from "../../../src/wire/proto/rpc-error.ts";
 import { type MemoryEtcd, writesOf } from "./memory-etcd.ts";
 import type { VirtualTime } from "./virtual-time.ts";
@@ -50,14 +59,20 @@ export class Machine implements Keyspace, Timers {
   }
 
   range(query: RangeQuery, timeoutMs: number): Promise<RangeResult> {
-    return this.#call({ compare: [], success: [{ type: "range", ...query }] }, timeoutMs, () => this.#etcd.range(query));
+    return this.#call({ compare: [], success: [{ type: "range", ...query }] }, timeoutMs, () =>
+      this.#etcd.range(query),
+    );
   }
 
   txn(txn: Txn, timeoutMs: number): Promise<TxnResult> {
     return this.#call(txn, timeoutMs, () => this.#etcd.txn(txn));
   }
 
-  async *watch(span: KeySpan, startRevision: number, signal: AbortSignal): AsyncGenerator<readonly KeyEvent[]> {
+  async *watch(
+    span: KeySpan,
+    startRevision: number,
+    signal: AbortSignal,
+  ): AsyncGenerator<readonly KeyEvent[]> {
     this.#watch = { state: "open", wake() {} };
     const watch = this.#watch;
     for (let next = startRevision; ; ) {
@@ -88,7 +103,8 @@ export class Machine implements Keyspace, Timers {
       const { succeeded, revision } = this.#etcd.txn(txn);
       if (!succeeded) return undefined;
       const fence = { key, modRevision: revision };
-      const expire = (): void => void this.#etcd.txn({ compare: [fence], success: [{ type: "delete", key }] });
+      const expire = (): void =>
+        void this.#etcd.txn({ compare: [fence], success: [{ type: "delete", key }] });
       this.#time.after(ttlSeconds * 1000, expire);
       return { fence, lost: this.life.signal, release: () => this.nextTurn().then(expire) };
     });
@@ -102,7 +118,9 @@ export class Machine implements Keyspace, Timers {
     const { arrivesMs = this.latencyMs(), failsMs } = plan;
     const cancel = this.after(failsMs ?? timeoutMs, () => {
       this.failedCalls++;
-      reject(plan.error ?? new EtcdError(writesOf(txn).length > 0 ? "unknown" : "unavailable", RPC_ERRORS.timeout));
+      reject(
+        plan.error ?? new EtcdError(writesOf(txn).length > 0 ? "unknown" : "unavailable", RPC_ERRORS.timeout),
+      );
     });
     const arrive = (): void => {
       try {

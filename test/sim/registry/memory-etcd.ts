@@ -1,6 +1,15 @@
 /** The state of an etcd cluster: keys, their history, and the limits that etcd puts on a transaction by default. */
 import { EtcdError } from "../../../src/wire/etcd/etcd-error.ts";
-import type { KeyEvent, KeySpan, Operation, Pair, RangeQuery, RangeResult, Txn, TxnResult } from "../../../src/wire/etcd/keyspace.ts";
+import type {
+  KeyEvent,
+  KeySpan,
+  Operation,
+  Pair,
+  RangeQuery,
+  RangeResult,
+  Txn,
+  TxnResult,
+} from "../../../src/wire/etcd/keyspace.ts";
 import { RPC_ERRORS } from "../../../src/wire/proto/rpc-error.ts";
 
 type Write = Extract<Operation, { type: "put" | "delete" }>;
@@ -51,7 +60,9 @@ export class MemoryEtcd {
     return this.#history
       .slice(this.#history.findLastIndex(({ modRevision }) => modRevision < revision) + 1)
       .filter(({ key }) => isIn(span, key))
-      .map((event) => (event.modRevision > this.compacted ? event : Object.assign({}, event, { previous: undefined })));
+      .map((event) =>
+        event.modRevision > this.compacted ? event : Object.assign({}, event, { previous: undefined }),
+      );
   }
 
   /** Goes back to a backup that was taken at `revision`. */
@@ -68,7 +79,9 @@ export class MemoryEtcd {
   }
 
   #evaluate({ compare, success, failure = [] }: Txn, writes: Write[]): TxnResult {
-    const succeeded = compare.every(({ key, modRevision }) => (this.#pairs.get(key)?.modRevision ?? 0) === modRevision);
+    const succeeded = compare.every(
+      ({ key, modRevision }) => (this.#pairs.get(key)?.modRevision ?? 0) === modRevision,
+    );
     const [ranges, nested]: [RangeResult[], TxnResult[]] = [[], []];
     for (const operation of succeeded ? success : failure) {
       if (operation.type === "range") ranges.push(this.range(operation));
@@ -93,11 +106,15 @@ function atRevision(result: TxnResult, revision: number): TxnResult {
 }
 
 export function writesOf({ success }: Txn): Write[] {
-  return success.flatMap((each) => (each.type === "txn" ? writesOf(each) : each.type === "range" ? [] : [each]));
+  return success.flatMap((each) =>
+    each.type === "txn" ? writesOf(each) : each.type === "range" ? [] : [each],
+  );
 }
 
 function operationCount({ success }: Txn): number {
-  return success.length + Math.max(0, ...success.map((each) => (each.type === "txn" ? operationCount(each) : 0)));
+  return (
+    success.length + Math.max(0, ...success.map((each) => (each.type === "txn" ? operationCount(each) : 0)))
+  );
 }
 
 function checkLimits(txn: Txn): void {
@@ -105,5 +122,6 @@ function checkLimits(txn: Txn): void {
   const bytes = writes.reduce((sum, write) => sum + (write.type === "put" ? write.value.length : 0), 0);
   if (operationCount(txn) > 128) throw new EtcdError("rejected", RPC_ERRORS.tooManyOps);
   if (bytes > 1.5 * 1024 * 1024) throw new EtcdError("rejected", RPC_ERRORS.requestTooLarge);
-  if (new Set(writes.map(({ key }) => key)).size < writes.length) throw new EtcdError("rejected", RPC_ERRORS.duplicateKey);
+  if (new Set(writes.map(({ key }) => key)).size < writes.length)
+    throw new EtcdError("rejected", RPC_ERRORS.duplicateKey);
 }

@@ -12,7 +12,9 @@ test("the same seed gives the same run of front ends", async () => {
   expect((await runRegistrySeed(4)).hash).not.toBe(hash);
 });
 
-test(`${SEEDS} shared registries break no rule, with every fault and every state`, { timeout: 300_000 }, async () => {
+test(`${SEEDS} shared registries break no rule, with every fault and every state`, {
+  timeout: 300_000,
+}, async () => {
   const report = new Report(REGISTRY_STATES, REGISTRY_FAULTS);
   for (let seed = 1; seed <= SEEDS; seed++) {
     const outcome = await runRegistrySeed(seed);

@@ -17,7 +17,11 @@ export async function runRegistrySeed(seed: number, keptLines = 0): Promise<Outc
   let restTicks = 0;
   try {
     await time.run(world.startFrontEnds());
-    const work = [1, 2].flatMap(() => [clients.formCluster(), clients.competeForDomain(), clients.reuseCustomToken()]);
+    const work = [1, 2].flatMap(() => [
+      clients.formCluster(),
+      clients.competeForDomain(),
+      clients.reuseCustomToken(),
+    ]);
     await time.run(Promise.all([...work, world.injectFaults()]));
     restTicks = time.now - FAULTY_MS;
     await time.pass(CALM_MS);
@@ -26,19 +30,36 @@ export async function runRegistrySeed(seed: number, keptLines = 0): Promise<Outc
     failure = failureOf(error);
   }
   world.stop();
-  return { seed, steps: trace.steps, hash: trace.text, failure, faults: faults.counts, states: states.counts, restTicks, lines: [...trace.lines] };
+  return {
+    seed,
+    steps: trace.steps,
+    hash: trace.text,
+    failure,
+    faults: faults.counts,
+    states: states.counts,
+    restTicks,
+    lines: [...trace.lines],
+  };
 }
 
 async function checkAgreement({ frontEnds, ledger, faults }: RegistryWorld): Promise<void> {
   const serials = frontEnds.map(({ discovery }) => discovery.index);
   check(new Set(serials).size === 1, "same-serial", `the serials are ${serials.join()}`);
   // Only a front end that died during /new can leave a domain with a token that no client knows.
-  check(faults.counts.crash > 0 || ledger.ownersOf(DOMAIN).length === 0, "domain-freed", `a failed /new still holds ${DOMAIN}`);
+  check(
+    faults.counts.crash > 0 || ledger.ownersOf(DOMAIN).length === 0,
+    "domain-freed",
+    `a failed /new still holds ${DOMAIN}`,
+  );
   for (const { discovery } of frontEnds) {
     discovery.checkReady();
     const lookups = [...ledger.clusters].map(async ([token, stored]) => {
       const cached = await discovery.findByLabel(isMintedToken(token) ? token : "reused");
-      check(JSON.stringify(cached) === JSON.stringify(stored), "caches-current", `DNS has an old state of ${token}`);
+      check(
+        JSON.stringify(cached) === JSON.stringify(stored),
+        "caches-current",
+        `DNS has an old state of ${token}`,
+      );
     });
     await Promise.all(lookups);
   }

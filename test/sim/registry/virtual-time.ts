@@ -30,7 +30,8 @@ export class VirtualTime {
     await nextTurn();
     while (!state.isSettled) {
       const event = this.#events.shift();
-      if (event === undefined || event.at > deadline) throw new Violation("progress", `a request still waits after ${patienceMs} ms`);
+      if (event === undefined || event.at > deadline)
+        throw new Violation("progress", `a request still waits after ${patienceMs} ms`);
       if (event.run === undefined) continue;
       this.now = event.at;
       event.run();

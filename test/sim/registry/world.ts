@@ -8,8 +8,26 @@ import { Deployment, type FrontEnd, LAYOUT } from "./deployment.ts";
 import { Ledger } from "./ledger.ts";
 import type { CallPlan } from "./machine.ts";
 
-export const REGISTRY_FAULTS = ["lost request", "lost response", "late commit", "crash", "pause", "cut", "broken watch", "silent watch", "compaction"] as const;
-export const REGISTRY_STATES = ["clusters formed", "polls answered", "polls cut off", "repeated registrations", "unknown outcomes", "domains refused", "tombstones forgotten"] as const;
+export const REGISTRY_FAULTS = [
+  "lost request",
+  "lost response",
+  "late commit",
+  "crash",
+  "pause",
+  "cut",
+  "broken watch",
+  "silent watch",
+  "compaction",
+] as const;
+export const REGISTRY_STATES = [
+  "clusters formed",
+  "polls answered",
+  "polls cut off",
+  "repeated registrations",
+  "unknown outcomes",
+  "domains refused",
+  "tombstones forgotten",
+] as const;
 type Fault = (typeof REGISTRY_FAULTS)[number];
 export type RegistryState = (typeof REGISTRY_STATES)[number];
 
@@ -29,10 +47,13 @@ export class RegistryWorld extends Deployment {
     super();
     this.random = new Random(seed);
     this.trace = new Trace(keptLines);
-    this.#rates = new Map(REGISTRY_FAULTS.map((fault) => [fault, this.random.below(2) * this.random.below(200)]));
+    this.#rates = new Map(
+      REGISTRY_FAULTS.map((fault) => [fault, this.random.below(2) * this.random.below(200)]),
+    );
     this.etcd.listeners.add((events) => {
       for (const event of events) {
-        if (LAYOUT.tokenOf(event.key) !== undefined) this.#note(event.modRevision, () => `${event.type} ${event.key} ${event.value}`);
+        if (LAYOUT.tokenOf(event.key) !== undefined)
+          this.#note(event.modRevision, () => `${event.type} ${event.key} ${event.value}`);
         this.ledger.committed(event);
       }
     });
@@ -43,7 +64,9 @@ export class RegistryWorld extends Deployment {
   }
 
   async startFrontEnds(): Promise<void> {
-    this.frontEnds.push(...(await Promise.all(Array.from({ length: this.random.between(2, 5) }, () => this.#start()))));
+    this.frontEnds.push(
+      ...(await Promise.all(Array.from({ length: this.random.between(2, 5) }, () => this.#start()))),
+    );
   }
 
   async injectFaults(): Promise<void> {
@@ -64,15 +87,25 @@ export class RegistryWorld extends Deployment {
   }
 
   /** Sends a request to any front end. @returns the error code if it fails, or `died`. */
-  async ask<T extends object>(what: string, request: (frontEnd: FrontEnd) => Promise<T>): Promise<T | string> {
+  async ask<T extends object>(
+    what: string,
+    request: (frontEnd: FrontEnd) => Promise<T>,
+  ): Promise<T | string> {
     await this.time.sleep(this.random.below(20));
     const frontEnd = this.random.pick(this.frontEnds);
     const { machine } = frontEnd;
     const at = this.started.indexOf(frontEnd);
-    const died = new Promise<string>((resolve) => machine.life.signal.addEventListener("abort", () => resolve("died")));
+    const died = new Promise<string>((resolve) =>
+      machine.life.signal.addEventListener("abort", () => resolve("died")),
+    );
     this.#note(at, () => `front end ${at} <- ${what}`);
-    const result = await Promise.race([died, machine.nextTurn().then(() => request(frontEnd))]).catch(expectedCode);
-    this.#note(at, () => `front end ${at} -> ${what}: ${JSON.stringify(result, ["type", "index", "rank", "created"])}`);
+    const result = await Promise.race([died, machine.nextTurn().then(() => request(frontEnd))]).catch(
+      expectedCode,
+    );
+    this.#note(
+      at,
+      () => `front end ${at} -> ${what}: ${JSON.stringify(result, ["type", "index", "rank", "created"])}`,
+    );
     if (result === "registry_uncertain") this.states.add("unknown outcomes");
     if (typeof result === "string") await this.time.sleep(200);
     return result;
@@ -91,7 +124,9 @@ export class RegistryWorld extends Deployment {
     const failsMs = this.random.below(1500);
     if (this.#strikes("lost request")) return { failsMs, arrivesMs: "never" };
     if (this.#strikes("lost response")) return { failsMs };
-    return this.#strikes("late commit") ? { failsMs, arrivesMs: failsMs + this.random.below(this.random.pick([300, 6000])) } : {};
+    return this.#strikes("late commit")
+      ? { failsMs, arrivesMs: failsMs + this.random.below(this.random.pick([300, 6000])) }
+      : {};
   }
 
   #strikes(fault: Fault): boolean {
@@ -108,6 +143,7 @@ export class RegistryWorld extends Deployment {
 
 function expectedCode(error: unknown): string {
   const code = codeOf(error);
-  if (error instanceof RefusedError || code === "registry_unreachable" || code === "registry_uncertain") return code;
+  if (error instanceof RefusedError || code === "registry_unreachable" || code === "registry_uncertain")
+    return code;
   throw error;
 }

@@ -13,7 +13,10 @@ import { writesOf } from "../../../sim/registry/memory-etcd.ts";
 import { BASE_URL, HOUR_MS, listOf, longValueOf, request } from "../../make.ts";
 
 const YEAR_MS = 365 * 24 * HOUR_MS;
-const OUTAGE_LINES = ["the registry's etcd cluster is unreachable", "the registry's etcd cluster is reachable again"];
+const OUTAGE_LINES = [
+  "the registry's etcd cluster is unreachable",
+  "the registry's etcd cluster is reachable again",
+];
 
 function scenario(name: string, body: (a: FrontEnd, b: FrontEnd, site: Deployment) => Promise<void>): void {
   test(name, async () => {
@@ -33,7 +36,13 @@ function join({ discovery }: FrontEnd, token: Token, n: number) {
 }
 
 function poll({ discovery, machine }: FrontEnd, token: Token) {
-  return discovery.wait({ token, id: undefined, waitIndex: 0, timeoutMs: HOUR_MS, signal: machine.life.signal });
+  return discovery.wait({
+    token,
+    id: undefined,
+    waitIndex: 0,
+    timeoutMs: HOUR_MS,
+    signal: machine.life.signal,
+  });
 }
 
 function outcomeOf(work: Promise<unknown>): Promise<string> {
@@ -50,19 +59,31 @@ function planWrites({ machine }: FrontEnd, plan: CallPlan): void {
 
 /** Returns a function that counts the SRV records at a domain. */
 function resolverOf({ discovery }: FrontEnd): (domain: string) => Promise<number | undefined> {
-  const zones = { zones: ["d.test"], allowedDomains: ["example.com"], nameServers: [], nameServerAddresses: [] };
+  const zones = {
+    zones: ["d.test"],
+    allowedDomains: ["example.com"],
+    nameServers: [],
+    nameServerAddresses: [],
+  };
   const responder = new Responder({ discovery, clientPort: 2379, ...zones });
   return async (domain) => {
-    const query = encode({ type: "query", questions: [{ type: "SRV", name: `_etcd-server._tcp.${domain}` }] });
+    const query = encode({
+      type: "query",
+      questions: [{ type: "SRV", name: `_etcd-server._tcp.${domain}` }],
+    });
     return decode(Buffer.from((await responder.respond(query, "tcp")) ?? [])).answers?.length;
   };
 }
 
 async function expiredAt({ registry, machine }: FrontEnd, now: number): Promise<Token[] | "locked"> {
   let found: Token[] | "locked" = "locked";
-  await registry.housekeep(async (tokens) => {
-    found = (await tokens.expired(now, 1)).map(({ token }) => token);
-  }, now, machine.life.signal);
+  await registry.housekeep(
+    async (tokens) => {
+      found = (await tokens.expired(now, 1)).map(({ token }) => token);
+    },
+    now,
+    machine.life.signal,
+  );
   return found;
 }
 
@@ -75,7 +96,8 @@ describe("batches", () => {
 
   scenario("large tokens stay within etcd's request limit", async (a) => {
     const tokens = await times(8, () => create(a, 1));
-    const fill = (token: Token) => times(30, (n) => outcomeOf(a.discovery.register(request(n + 1, { token, value: longValueOf(n) }))));
+    const fill = (token: Token) =>
+      times(30, (n) => outcomeOf(a.discovery.register(request(n + 1, { token, value: longValueOf(n) }))));
     expect(new Set((await Promise.all(tokens.map(fill))).flat())).toEqual(new Set(["ok"]));
   });
 
@@ -108,7 +130,10 @@ describe("an outage", () => {
     await Promise.all([join(a, token, 1), join(a, incomplete, 1), time.sleep(100)]);
     await resolverOf(b)("example.com");
     const resolve = resolverOf(b);
-    const reads = () => Promise.all([b.discovery.find(token), resolve(`${token}.d.test`), resolve("example.com")].map(outcomeOf));
+    const reads = () =>
+      Promise.all(
+        [b.discovery.find(token), resolve(`${token}.d.test`), resolve("example.com")].map(outcomeOf),
+      );
     b.machine.cutUntil = Infinity;
     await time.sleep(STALE_MS_MAX - 10_000);
     expect(await reads()).toEqual(["ok", "ok", "ok"]);
@@ -130,13 +155,16 @@ describe("an outage", () => {
     expect(late.logged).toEqual(OUTAGE_LINES);
   });
 
-  scenario("an unknown outcome is reported within etcd's 5 s, and the member may try again once", async (a, b, { time }) => {
-    const token = await create(a, 1);
-    planWrites(a, { failsMs: 3000 });
-    expect(await Promise.race([outcomeOf(join(a, token, 1)), time.sleep(4900)])).toBe("registry_uncertain");
-    expect(await join(b, token, 1)).toMatchObject({ created: false, rank: 0 });
-    expect(await outcomeOf(join(b, token, 1))).toBe("member_exists");
-  });
+  scenario(
+    "an unknown outcome is reported within etcd's 5 s, and the member may try again once",
+    async (a, b, { time }) => {
+      const token = await create(a, 1);
+      planWrites(a, { failsMs: 3000 });
+      expect(await Promise.race([outcomeOf(join(a, token, 1)), time.sleep(4900)])).toBe("registry_uncertain");
+      expect(await join(b, token, 1)).toMatchObject({ created: false, rank: 0 });
+      expect(await outcomeOf(join(b, token, 1))).toBe("member_exists");
+    },
+  );
 
   scenario("the write that fills the store is acknowledged, and reads continue", async (a) => {
     const token = await create(a);
@@ -160,23 +188,26 @@ describe("an outage", () => {
     expect(await waiting).toMatchObject({ type: "event" });
   });
 
-  scenario("a restore drops the caches, cuts off polls and raises the serial", async (a, b, { time, etcd }) => {
-    const [complete, incomplete] = [await create(a, 1), await create(a)];
-    const backup = etcd.revision;
-    await Promise.all([join(a, complete, 1), join(a, incomplete, 1), time.sleep(100)]);
-    const [resolve, waiting, serial] = [resolverOf(b), poll(b, incomplete), b.discovery.index];
-    expect(await resolve(`${complete}.d.test`)).toBe(1);
-    await time.sleep(100);
-    // This front end sleeps until the revision has passed the old one, so only the other one notices the restore.
-    b.machine.pausedUntil = time.now + 3000;
-    etcd.restore(backup);
-    for (let n = 0; n < 10; n++) await create(a);
-    expect(await waiting).toEqual({ type: "stale" });
-    await time.sleep(3000);
-    expect(await resolve(`${complete}.d.test`)).toBe(0);
-    expect(b.discovery.index).toBeGreaterThan(serial + 10);
-    expect(a.discovery.index).toBe(b.discovery.index);
-  });
+  scenario(
+    "a restore drops the caches, cuts off polls and raises the serial",
+    async (a, b, { time, etcd }) => {
+      const [complete, incomplete] = [await create(a, 1), await create(a)];
+      const backup = etcd.revision;
+      await Promise.all([join(a, complete, 1), join(a, incomplete, 1), time.sleep(100)]);
+      const [resolve, waiting, serial] = [resolverOf(b), poll(b, incomplete), b.discovery.index];
+      expect(await resolve(`${complete}.d.test`)).toBe(1);
+      await time.sleep(100);
+      // This front end sleeps until the revision has passed the old one, so only the other one notices the restore.
+      b.machine.pausedUntil = time.now + 3000;
+      etcd.restore(backup);
+      for (let n = 0; n < 10; n++) await create(a);
+      expect(await waiting).toEqual({ type: "stale" });
+      await time.sleep(3000);
+      expect(await resolve(`${complete}.d.test`)).toBe(0);
+      expect(b.discovery.index).toBeGreaterThan(serial + 10);
+      expect(a.discovery.index).toBe(b.discovery.index);
+    },
+  );
 });
 
 describe("stored values", () => {
@@ -192,7 +223,10 @@ describe("stored values", () => {
 
   scenario("a damaged or deleted value affects only its token", async (a, _b, { etcd, time }) => {
     const [damaged, deleted, intact] = [await create(a), await create(a), await create(a)];
-    etcd.write({ type: "put", key: LAYOUT.token(damaged), value: "{" }, { type: "delete", key: LAYOUT.token(deleted) });
+    etcd.write(
+      { type: "put", key: LAYOUT.token(damaged), value: "{" },
+      { type: "delete", key: LAYOUT.token(deleted) },
+    );
     expect(await outcomeOf(join(a, damaged, 1))).toBe("registry_corrupt");
     expect(await listOf(a.discovery.all())).toMatchObject([{ token: intact }]);
     await time.sleep(200_000);
