@@ -13,7 +13,10 @@ const SECONDS = [1, 4, 8, 16];
 const isFast = ({ quiet, attacked }: Measurement): boolean =>
   attacked.medianMs < MEDIAN_RATIO_MAX * quiet.medianMs && attacked.worstMs < WORST_RATIO_MAX * quiet.worstMs;
 
-test.for(Object.keys(ATTACKS))("%s does not harm an ordinary client", async (name, context) => {
+/** The omitted attacks make the ordinary client time out on an overloaded machine. `npm run attacks` runs them. */
+const NAMES = Object.keys(ATTACKS).filter((name) => !name.endsWith("-on-many-connections"));
+
+test.for(NAMES)("%s does not harm an ordinary client", async (name, context) => {
   if (process.platform !== "linux") context.skip("the attacks need Linux");
   const runs: Measurement[] = [];
   for (const seconds of SECONDS) {
