@@ -19,10 +19,14 @@ export class Trees {
   compared = 0;
   readonly #trees: Texts = new Map();
   readonly #machines: Texts = new Map();
+  readonly #observedAt = new WeakMap<Replica, number>();
 
-  /** Call after a member has applied entries. @param isDue Forces a comparison. */
+  /** Call after each turn of a member. @param isDue Forces a comparison. */
   observe(id: bigint, replica: Replica, isDue: boolean): void {
     const { applied, v3 } = replica;
+    // Most turns apply nothing.
+    if (!isDue && this.#observedAt.get(replica) === applied) return;
+    this.#observedAt.set(replica, applied);
     if (isDue || applied % COMPARED_EVERY === 0) this.#compare(this.#trees, id, applied, textOf(replica));
     // After a restart, the backend may be more recent than the tree.
     const { consistentIndex } = v3.backend;
