@@ -7,6 +7,7 @@ import { join, parse } from "node:path";
 import { type Plugin, rolldown } from "rolldown";
 import { lateChunks } from "./build/late-chunks.ts";
 import { sharedAddons } from "./build/shared-addons.ts";
+import { splitOffScript } from "./build/split-off-script.ts";
 import { licenseOf } from "./license-of.ts";
 import { root } from "./tools.ts";
 
@@ -16,6 +17,7 @@ const OUTPUT = join(root, "dist");
 const COMMANDS = ["src/cli/node.ts", "src/cli/serve.ts"];
 /** All bundles share the error classes, so that `instanceof` works across them. */
 const ERRORS = "src/lib/errors.ts";
+const CODE_CACHE = "src/lib/code-cache.ts";
 const THREADS = globSync("src/{discovery,node}/**/*-thread.ts", { cwd: root });
 
 /** These packages have native code, so they load from node_modules. All others are bundled. */
@@ -47,7 +49,8 @@ const lazyBuiltins: Plugin = {
 rmSync(OUTPUT, { recursive: true, force: true });
 await bundle("src/main.ts", [ERRORS, ...COMMANDS]);
 await bundle(ERRORS, []);
-for (const command of COMMANDS) await bundle(command, [ERRORS]);
+await bundle(CODE_CACHE, []);
+for (const command of COMMANDS) await bundle(command, [ERRORS, CODE_CACHE]);
 for (const thread of THREADS) await bundle(thread, []);
 writeFileSync(join(OUTPUT, "late-chunks.json"), JSON.stringify(lateCode));
 writeFileSync(join(OUTPUT, "licenses.txt"), [...bundledPackages].toSorted().map(licenseOf).join("\n"));
@@ -84,6 +87,8 @@ async function bundle(entry: string, separate: readonly string[]): Promise<void>
   await build.close();
   const chunks = output.filter((file) => file.type === "chunk");
   for (const { fileName, code } of lateChunks(chunks)) lateCode[fileName] = code;
+  for (const { fileName, moduleIds } of COMMANDS.includes(entry) ? chunks : [])
+    if (moduleIds.includes(join(root, entry))) splitOffScript(join(OUTPUT, fileName));
   for (const id of chunks.flatMap(({ moduleIds }) => moduleIds))
     for (const folder of PACKAGE_FOLDER.exec(id) ?? []) bundledPackages.add(folder);
 }

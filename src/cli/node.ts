@@ -3,7 +3,7 @@
  * etcd's. Source: etcd `server/etcdmain/etcd.go`.
  */
 
-import { flushCompileCache } from "node:module";
+import { saveCodeCache } from "../lib/code-cache.ts";
 import { EnvironmentError, RefusedError, UsageError } from "../lib/errors.ts";
 import { loadLate } from "../lib/load-late.ts";
 import { createLogger, type Logger } from "../lib/logger.ts";
@@ -109,7 +109,7 @@ async function runNode(config: NodeConfig, log: NodeLog): Promise<number> {
   }
   const systemd = new SystemdNotifier(process.env, logger.named("etcdmain/main.go"));
   await systemd.notify("READY=1");
-  flushCompileCache();
+  saveCodeCache();
 
   const first = await Promise.race([signalled, serving.stopped]);
   await systemd.notify("STOPPING=1");

@@ -1,4 +1,5 @@
 /** `quorate serve`: starts the discovery service's registry, DNS and HTTP, and stops them in order. */
+
 import type { Discovery } from "../discovery/discovery-port.ts";
 import { DnsServer } from "../discovery/dns/server.ts";
 import { createAccessLog } from "../discovery/http/access-log.ts";
@@ -18,6 +19,7 @@ import {
 import { createDiscovery } from "../discovery/service.ts";
 import { type OpenedStore, openStore } from "../discovery/stores/open-store.ts";
 import { createV3Service } from "../discovery/v3/service.ts";
+import { saveCodeCache } from "../lib/code-cache.ts";
 import { joinHostPort } from "../lib/host-port.ts";
 import { createLogger, type Logger } from "../lib/logger.ts";
 import { DISCOVERY_LIMITS, SlowClientBudget } from "../lib/slow-client-budget.ts";
@@ -65,6 +67,7 @@ export const serve: Command = {
     const serving = await startServing(options, logger);
     const systemd = new SystemdNotifier(process.env, logger);
     await systemd.notify("READY=1");
+    saveCodeCache();
     const signal = await stopping;
     logger.info("stopping: finishing requests in flight", { signal, "deadline-ms": SHUTDOWN_DEADLINE_MS });
     await systemd.notify("STOPPING=1");
