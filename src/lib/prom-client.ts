@@ -52,7 +52,7 @@ const PROCESS_METRICS: readonly Register[] = [
   version,
   gc,
 ];
-/** Each sample wakes the process. At prom-client's default of 10 ms, sampling was most of an idle server's work. */
+/** Each sample wakes an idle process. The reported delays include this interval. */
 const EVENT_LOOP_PRECISION_MS = 100;
 
 /** Shared by all registries, because the timers and observers behind these metrics cannot be stopped. */

@@ -11,7 +11,6 @@ const AT_START = [
   "src/cli/run.ts",
   "src/discovery/stores/migrations.ts",
   "src/discovery/stores/open-store.ts",
-  "src/lib/prom-client.ts",
   "src/lib/version.ts",
   "src/main.ts",
   "src/node/bootstrap/bootstrap.ts",
