@@ -13,6 +13,8 @@ const ROOT = join(import.meta.dirname, "../../..");
 const PREVIOUS = join(ROOT, ".cache/previous-release");
 /** The documents upgrade to this version. */
 const NEXT_VERSION = "0.2.1";
+/** Sessions with Docker or the previous release run only in CI. */
+const SLOW = /^\$ docker |install_previous/m;
 const SETUP = readFileSync(join(import.meta.dirname, "server-setup.sh"), "utf8");
 
 const packages = shared(async (release) => {
@@ -24,6 +26,7 @@ const packages = shared(async (release) => {
 
 for (const { name, text } of findSessions("server")) {
   test.concurrent(`${name}: its commands work on a server`, async (context) => {
+    if (SLOW.test(text) && process.env["CI"] === undefined) context.skip("it is slow; set CI=true");
     const needsPrevious = text.includes("install_previous");
     if (needsPrevious && !existsSync(PREVIOUS)) context.skip("run scripts/build-previous-release.sh");
     const [lab, cgroup] = openLab(context, servers);
