@@ -14,6 +14,8 @@ export function assembleImageRoot(tree: Tree, target: string): void {
   installTree(tree, target);
   link(`${CURRENT}/${RUNTIME}`, join(target, "usr/bin/node"));
   link("dash", join(target, "bin/sh"));
+  // Without this folder, Node prints a warning before quorate falls back to the built-in CAs.
+  mkdirSync(join(target, "etc/ssl/certs"), { recursive: true });
   mkdirSync(join(target, "tmp"));
   run("chmod", "1777", join(target, "tmp"));
 
