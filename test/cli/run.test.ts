@@ -37,28 +37,28 @@ test.each(["nonsense", "constructor", "__proto__", "--size"])("%s is no command"
 });
 
 // The tools of ctl and pki have their flags each: ctl.test.ts, pki.test.ts.
-test.each(Object.keys(COMMANDS).filter((name) => !["ctl", "pki"].includes(name)))(
-  "%s --help lists its flags, and an unknown flag is refused in one line",
-  async (name) => {
-    const help = await quorate([name, "--help"]);
-    expect(help).toMatchObject({ code: 0, stderr: "" });
-    expect(help.stdout).toMatch(new RegExp(`^quorate ${name}: .*\\n\\nUsage: quorate ${name} `));
-    expect(help.stdout).toMatch(/\n {2}--\S+/);
-    // A node refuses in etcd's words: node.test.ts.
-    if (name === "node") return;
-    const words = ["gateway", "grpc-proxy"].includes(name) ? [name, "start"] : [name];
-    const unknown = await quorate([...words, "--no-such-flag"]);
-    expect(unknown).toMatchObject({ code: 2, stdout: "" });
-    expect(unknown.stderr).toMatch(/^quorate: unknown flag --no-such-flag[^\n]*\n$/);
-    // It is asked about whatever stands there: test/tools/doctor/subject.test.ts.
-    if (name === "doctor") return;
-    // One is the file that it writes.
-    if (name === "backup") words.push("copy.db");
-    const argument = await quorate([...words, "argument"]);
-    expect(argument.stderr).toBe('quorate: unexpected argument "argument"; flags begin with --\n');
-    expect(argument.code).toBe(2);
-  },
-);
+test.each([
+  ...Object.keys(COMMANDS).filter((name) => !["ctl", "pki", "registry"].includes(name)),
+  "registry copy",
+])("%s --help lists its flags, and an unknown flag is refused in one line", async (name) => {
+  const help = await quorate([...name.split(" "), "--help"]);
+  expect(help).toMatchObject({ code: 0, stderr: "" });
+  expect(help.stdout).toMatch(new RegExp(`^quorate ${name}: .*\\n\\nUsage: quorate ${name} `));
+  expect(help.stdout).toMatch(/\n {2}--\S+/);
+  // A node refuses in etcd's words: node.test.ts.
+  if (name === "node") return;
+  const words = ["gateway", "grpc-proxy"].includes(name) ? [name, "start"] : name.split(" ");
+  const unknown = await quorate([...words, "--no-such-flag"]);
+  expect(unknown).toMatchObject({ code: 2, stdout: "" });
+  expect(unknown.stderr).toMatch(/^quorate: unknown flag --no-such-flag[^\n]*\n$/);
+  // It is asked about whatever stands there: test/tools/doctor/subject.test.ts.
+  if (name === "doctor") return;
+  // One is the file that it writes.
+  if (name === "backup") words.push("copy.db");
+  const argument = await quorate([...words, "argument"]);
+  expect(argument.stderr).toBe('quorate: unexpected argument "argument"; flags begin with --\n');
+  expect(argument.code).toBe(2);
+});
 
 test("a variable that no command knows is warned of; another command's is not", async () => {
   const { code, stderr } = await quorate(["new", "--server", "http://127.0.0.1:9", "--timeout=1s"], {
