@@ -33,7 +33,7 @@ const NOT_ABOUT_THE_SERVICE = [
   "test/interop/{deploy,doctor,documents}/**",
   "test/interop/{node-*,differences,discover,link-local,page-commands}.test.ts",
   // These choose their stores themselves.
-  "test/interop/{registry-copy,store-access}.test.ts",
+  "test/interop/{metrics-reference,registry-copy,shared-registry,store-access}.test.ts",
   "test/browser/documentation.test.ts",
   "test/{attacks,bench,node,tools,wire}/**",
 ];
