@@ -176,7 +176,7 @@ class DiscoveryService implements Discovery {
   // ---- creating
 
   async create(request: CreateRequest): Promise<Cluster> {
-    return await this.#registry.insert((nextIndex) => {
+    return this.#registry.insert((nextIndex) => {
       this.#refuseWhenClosing();
       return createCluster(this.#rules, this.#mintToken(), request, this.#moment(nextIndex));
     });

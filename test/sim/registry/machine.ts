@@ -97,9 +97,9 @@ export class Machine implements Keyspace, Timers {
   }
 
   /** The lease is never renewed, so a slow holder loses the lock without noticing. */
-  async tryLock(key: string, ttlSeconds: number, timeoutMs: number): Promise<HeldLock | undefined> {
+  tryLock(key: string, ttlSeconds: number, timeoutMs: number): Promise<HeldLock | undefined> {
     const txn: Txn = { compare: [{ key, modRevision: 0 }], success: [{ type: "put", key, value: "" }] };
-    return await this.#call(txn, timeoutMs, () => {
+    return this.#call(txn, timeoutMs, () => {
       const { succeeded, revision } = this.#etcd.txn(txn);
       if (!succeeded) return undefined;
       const fence = { key, modRevision: revision };

@@ -70,7 +70,7 @@ export class StoreLink {
 
   readonly range = async (query: RangeQuery): Promise<RangeResult> => {
     this.checkUp();
-    return await this.#measure("read", this.keyspace.range(query, CALL_TIMEOUT_MS));
+    return this.#measure("read", this.keyspace.range(query, CALL_TIMEOUT_MS));
   };
 
   async get(key: string): Promise<Pair | undefined> {
@@ -80,12 +80,12 @@ export class StoreLink {
   /** Reads several spans at one revision. */
   async readAll(queries: readonly RangeQuery[]): Promise<TxnResult> {
     this.checkUp();
-    return await this.#measure("read", this.keyspace.txn(reading(queries), CALL_TIMEOUT_MS));
+    return this.#measure("read", this.keyspace.txn(reading(queries), CALL_TIMEOUT_MS));
   }
 
   async write(txn: Txn): Promise<TxnResult> {
     this.checkUp();
-    return await this.#measure("write", this.keyspace.txn(txn, CALL_TIMEOUT_MS));
+    return this.#measure("write", this.keyspace.txn(txn, CALL_TIMEOUT_MS));
   }
 
   async put(key: string, value: string): Promise<void> {

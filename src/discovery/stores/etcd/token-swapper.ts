@@ -1,5 +1,5 @@
 /** Replaces a token's record with compare-and-swap, and finds out whether that happened even if the response is lost. */
-import { codeOf } from "../../../lib/errors.ts";
+import { codeOf, toError } from "../../../lib/errors.ts";
 import type { Condition, Operation, Txn, TxnResult } from "../../../wire/etcd/keyspace.ts";
 import type { Token } from "../../cluster.ts";
 import { refuseTakenDomain } from "../../cluster-rules.ts";
@@ -137,7 +137,7 @@ export class TokenSwapper {
     { token, isWanted }: Swap,
     txn: Txn,
     weight: number,
-  ): Promise<{ result: TxnResult & { error?: unknown }; wasRepeated: boolean }> {
+  ): Promise<{ result: TxnResult & { error?: Error }; wasRepeated: boolean }> {
     const link = this.#link;
     for (let wasRepeated = false; ; wasRepeated = true) {
       try {
@@ -145,7 +145,7 @@ export class TokenSwapper {
       } catch (error) {
         if (!wasRepeated && !isUncertain(error)) throw error;
         if (!wasRepeated && codeOf(error) === "registry_full")
-          return { result: { ...(await this.#lookUp(token)), error }, wasRepeated };
+          return { result: { ...(await this.#lookUp(token)), error: toError(error) }, wasRepeated };
         if (codeOf(error) !== UNREACHABLE) throw this.uncertain();
       }
       await backOff(link.timers);

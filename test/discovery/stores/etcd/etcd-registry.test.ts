@@ -18,13 +18,14 @@ const OUTAGE_LINES = [
   "the registry's etcd cluster is reachable again",
 ];
 
-function scenario(name: string, body: (a: FrontEnd, b: FrontEnd, site: Deployment) => Promise<void>): void {
-  test(name, async () => {
+/** Returns a test body that runs in simulated time. */
+function simulated(body: (a: FrontEnd, b: FrontEnd, site: Deployment) => Promise<void>): () => Promise<void> {
+  return async () => {
     const site = new Deployment();
     onTestFinished(() => site.stop());
     const [a, b] = [await site.time.run(site.start()), await site.time.run(site.start())];
     await site.time.run(body(a, b, site), HOUR_MS);
-  });
+  };
 }
 
 async function create({ discovery }: FrontEnd, size = 3): Promise<Token> {
@@ -88,109 +89,136 @@ async function expiredAt({ registry, machine }: FrontEnd, now: number): Promise<
 }
 
 describe("batches", () => {
-  scenario("250 new tokens take three transactions", async (a, _b, { etcd }) => {
-    const before = etcd.revision;
-    await times(250, () => create(a));
-    expect(etcd.revision - before).toBe(3);
-  });
+  test(
+    "250 new tokens take three transactions",
+    simulated(async (a, _b, { etcd }) => {
+      const before = etcd.revision;
+      await times(250, () => create(a));
+      expect(etcd.revision - before).toBe(3);
+    }),
+  );
 
-  scenario("large tokens stay within etcd's request limit", async (a) => {
-    const tokens = await times(8, () => create(a, 1));
-    const fill = (token: Token) =>
-      times(30, (n) => outcomeOf(a.discovery.register(request(n + 1, { token, value: longValueOf(n) }))));
-    expect(new Set((await Promise.all(tokens.map(fill))).flat())).toEqual(new Set(["ok"]));
-  });
+  test(
+    "large tokens stay within etcd's request limit",
+    simulated(async (a) => {
+      const tokens = await times(8, () => create(a, 1));
+      const fill = (token: Token) =>
+        times(30, (n) => outcomeOf(a.discovery.register(request(n + 1, { token, value: longValueOf(n) }))));
+      expect(new Set((await Promise.all(tokens.map(fill))).flat())).toEqual(new Set(["ok"]));
+    }),
+  );
 
-  scenario("two claims of one domain do not share a transaction", async ({ discovery }) => {
-    const claim = () => outcomeOf(discovery.create({ size: 1, baseUrl: BASE_URL, domain: "example.com" }));
-    expect(await times(2, claim)).toEqual(["ok", "domain_taken"]);
-  });
+  test(
+    "two claims of one domain do not share a transaction",
+    simulated(async ({ discovery }) => {
+      const claim = () => outcomeOf(discovery.create({ size: 1, baseUrl: BASE_URL, domain: "example.com" }));
+      expect(await times(2, claim)).toEqual(["ok", "domain_taken"]);
+    }),
+  );
 
-  scenario("a flood of DNS names does not delay a member's read", async (a) => {
-    const token = await create(a);
-    let answered = 0;
-    void times(1000, (n) => a.discovery.findByLabel(`random${n}`).then(() => answered++));
-    await a.discovery.find(token);
-    expect(answered).toBeLessThanOrEqual(100);
-  });
+  test(
+    "a flood of DNS names does not delay a member's read",
+    simulated(async (a) => {
+      const token = await create(a);
+      let answered = 0;
+      void times(1000, (n) => a.discovery.findByLabel(`random${n}`).then(() => answered++));
+      await a.discovery.find(token);
+      expect(answered).toBeLessThanOrEqual(100);
+    }),
+  );
 
-  scenario("a registry is listed as it was at one moment", async (a, b) => {
-    const tokens = await times(450, () => create(a));
-    const custom = (await a.discovery.createCustom("zone/last" as Token, 1)).cluster.token;
-    const listed = listOf(b.discovery.all());
-    await a.discovery.retire(custom);
-    expect((await listed).map(({ token }) => token)).toEqual([...tokens, custom]);
-  });
+  test(
+    "a registry is listed as it was at one moment",
+    simulated(async (a, b) => {
+      const tokens = await times(450, () => create(a));
+      const custom = (await a.discovery.createCustom("zone/last" as Token, 1)).cluster.token;
+      const listed = listOf(b.discovery.all());
+      await a.discovery.retire(custom);
+      expect((await listed).map(({ token }) => token)).toEqual([...tokens, custom]);
+    }),
+  );
 });
 
 describe("an outage", () => {
-  scenario("complete tokens and DNS come from the cache for a bounded time", async (a, b, { time }) => {
-    const { token } = await a.discovery.create({ size: 1, baseUrl: BASE_URL, domain: "example.com" });
-    const incomplete = await create(a);
-    await Promise.all([join(a, token, 1), join(a, incomplete, 1), time.sleep(100)]);
-    await resolverOf(b)("example.com");
-    const resolve = resolverOf(b);
-    const reads = () =>
-      Promise.all(
-        [b.discovery.find(token), resolve(`${token}.d.test`), resolve("example.com")].map(outcomeOf),
-      );
-    b.machine.cutUntil = Infinity;
-    await time.sleep(STALE_MS_MAX - 10_000);
-    expect(await reads()).toEqual(["ok", "ok", "ok"]);
-    expect(await outcomeOf(b.discovery.find(incomplete))).toBe("registry_unreachable");
-    expect(await outcomeOf(create(b))).toBe("registry_unreachable");
-    expect(() => b.discovery.checkReady()).toThrow("does not respond");
-    await time.sleep(20_000);
-    expect(await reads()).toEqual(Array(3).fill("registry_unreachable"));
-    b.machine.cutUntil = 0;
-    await time.sleep(3000);
-    expect(await resolve("example.com")).toBe(1);
-    expect(b.logged).toEqual(OUTAGE_LINES);
-  });
+  test(
+    "complete tokens and DNS come from the cache for a bounded time",
+    simulated(async (a, b, { time }) => {
+      const { token } = await a.discovery.create({ size: 1, baseUrl: BASE_URL, domain: "example.com" });
+      const incomplete = await create(a);
+      await Promise.all([join(a, token, 1), join(a, incomplete, 1), time.sleep(100)]);
+      await resolverOf(b)("example.com");
+      const resolve = resolverOf(b);
+      const reads = () =>
+        Promise.all(
+          [b.discovery.find(token), resolve(`${token}.d.test`), resolve("example.com")].map(outcomeOf),
+        );
+      b.machine.cutUntil = Infinity;
+      await time.sleep(STALE_MS_MAX - 10_000);
+      expect(await reads()).toEqual(["ok", "ok", "ok"]);
+      expect(await outcomeOf(b.discovery.find(incomplete))).toBe("registry_unreachable");
+      expect(await outcomeOf(create(b))).toBe("registry_unreachable");
+      expect(() => b.discovery.checkReady()).toThrow("does not respond");
+      await time.sleep(20_000);
+      expect(await reads()).toEqual(Array(3).fill("registry_unreachable"));
+      b.machine.cutUntil = 0;
+      await time.sleep(3000);
+      expect(await resolve("example.com")).toBe(1);
+      expect(b.logged).toEqual(OUTAGE_LINES);
+    }),
+  );
 
-  scenario("a front end starts without its store, and a registration waits for it", async (a, _b, site) => {
-    const token = await create(a);
-    const late = await site.start((machine) => (machine.cutUntil = site.time.now + 3000));
-    expect(await join(late, token, 1)).toMatchObject({ created: true });
-    expect(late.logged).toEqual(OUTAGE_LINES);
-  });
+  test(
+    "a front end starts without its store, and a registration waits for it",
+    simulated(async (a, _b, site) => {
+      const token = await create(a);
+      const late = await site.start((machine) => (machine.cutUntil = site.time.now + 3000));
+      expect(await join(late, token, 1)).toMatchObject({ created: true });
+      expect(late.logged).toEqual(OUTAGE_LINES);
+    }),
+  );
 
-  scenario(
+  test(
     "an unknown outcome is reported within etcd's 5 s, and the member may try again once",
-    async (a, b, { time }) => {
+    simulated(async (a, b, { time }) => {
       const token = await create(a, 1);
       planWrites(a, { failsMs: 3000 });
       expect(await Promise.race([outcomeOf(join(a, token, 1)), time.sleep(4900)])).toBe("registry_uncertain");
       expect(await join(b, token, 1)).toMatchObject({ created: false, rank: 0 });
       expect(await outcomeOf(join(b, token, 1))).toBe("member_exists");
-    },
+    }),
   );
 
-  scenario("the write that fills the store is acknowledged, and reads continue", async (a) => {
-    const token = await create(a);
-    const full = { failsMs: 5, error: new EtcdError("unknown", RPC_ERRORS.noSpace) };
-    planWrites(a, full);
-    expect(await join(a, token, 1)).toMatchObject({ created: true });
-    planWrites(a, { ...full, arrivesMs: "never" });
-    expect(await outcomeOf(join(a, token, 2))).toBe("registry_full");
-    expect(await outcomeOf(a.discovery.checkWritable())).toBe("registry_full");
-    expect(() => a.discovery.checkReady()).not.toThrow();
-  });
+  test(
+    "the write that fills the store is acknowledged, and reads continue",
+    simulated(async (a) => {
+      const token = await create(a);
+      const full = { failsMs: 5, error: new EtcdError("unknown", RPC_ERRORS.noSpace) };
+      planWrites(a, full);
+      expect(await join(a, token, 1)).toMatchObject({ created: true });
+      planWrites(a, { ...full, arrivesMs: "never" });
+      expect(await outcomeOf(join(a, token, 2))).toBe("registry_full");
+      expect(await outcomeOf(a.discovery.checkWritable())).toBe("registry_full");
+      expect(() => a.discovery.checkReady()).not.toThrow();
+    }),
+  );
 
-  scenario("polls are answered even if no watch delivers anything", async (a, b, { time }) => {
-    const token = await create(a);
-    const watch = b.machine.watch.bind(b.machine);
-    b.machine.watch = (_span, revision, signal) => watch({ key: "other" }, revision, signal);
-    b.machine.failWatch("silent");
-    const waiting = poll(b, token);
-    await time.sleep(100);
-    await join(a, token, 1);
-    expect(await waiting).toMatchObject({ type: "event" });
-  });
+  test(
+    "polls are answered even if no watch delivers anything",
+    simulated(async (a, b, { time }) => {
+      const token = await create(a);
+      const watch = b.machine.watch.bind(b.machine);
+      b.machine.watch = (_span, revision, signal) => watch({ key: "other" }, revision, signal);
+      b.machine.failWatch("silent");
+      const waiting = poll(b, token);
+      await time.sleep(100);
+      await join(a, token, 1);
+      expect(await waiting).toMatchObject({ type: "event" });
+    }),
+  );
 
-  scenario(
+  test(
     "a restore drops the caches, cuts off polls and raises the serial",
-    async (a, b, { time, etcd }) => {
+    simulated(async (a, b, { time, etcd }) => {
       const [complete, incomplete] = [await create(a, 1), await create(a)];
       const backup = etcd.revision;
       await Promise.all([join(a, complete, 1), join(a, incomplete, 1), time.sleep(100)]);
@@ -206,61 +234,79 @@ describe("an outage", () => {
       expect(await resolve(`${complete}.d.test`)).toBe(0);
       expect(b.discovery.index).toBeGreaterThan(serial + 10);
       expect(a.discovery.index).toBe(b.discovery.index);
-    },
+    }),
   );
 });
 
 describe("stored values", () => {
-  scenario("fields of a newer version survive a change", async (a, b, { etcd, time }) => {
-    const token = await create(a);
-    await Promise.all([join(a, token, 1), time.sleep(100)]);
-    const key = LAYOUT.token(token);
-    const stored = () => etcd.range({ key }).pairs[0]?.value ?? "";
-    etcd.write({ type: "put", key, value: stored().replaceAll("{", '{"future":1,') });
-    await join(b, token, 2);
-    expect(stored().match(/future/g)).toHaveLength(3);
-  });
+  test(
+    "fields of a newer version survive a change",
+    simulated(async (a, b, { etcd, time }) => {
+      const token = await create(a);
+      await Promise.all([join(a, token, 1), time.sleep(100)]);
+      const key = LAYOUT.token(token);
+      const stored = () => etcd.range({ key }).pairs[0]?.value ?? "";
+      etcd.write({ type: "put", key, value: stored().replaceAll("{", '{"future":1,') });
+      await join(b, token, 2);
+      expect(stored().match(/future/g)).toHaveLength(3);
+    }),
+  );
 
-  scenario("a damaged or deleted value affects only its token", async (a, _b, { etcd, time }) => {
-    const [damaged, deleted, intact] = [await create(a), await create(a), await create(a)];
-    etcd.write(
-      { type: "put", key: LAYOUT.token(damaged), value: "{" },
-      { type: "delete", key: LAYOUT.token(deleted) },
-    );
-    expect(await outcomeOf(join(a, damaged, 1))).toBe("registry_corrupt");
-    expect(await listOf(a.discovery.all())).toMatchObject([{ token: intact }]);
-    await time.sleep(200_000);
-    expect(await expiredAt(a, YEAR_MS)).toEqual([intact]);
-    await time.sleep(2000);
-    expect(await a.discovery.stats()).toMatchObject({ clusters: 1 });
-  });
+  test(
+    "a damaged or deleted value affects only its token",
+    simulated(async (a, _b, { etcd, time }) => {
+      const [damaged, deleted, intact] = [await create(a), await create(a), await create(a)];
+      etcd.write(
+        { type: "put", key: LAYOUT.token(damaged), value: "{" },
+        { type: "delete", key: LAYOUT.token(deleted) },
+      );
+      expect(await outcomeOf(join(a, damaged, 1))).toBe("registry_corrupt");
+      expect(await listOf(a.discovery.all())).toMatchObject([{ token: intact }]);
+      await time.sleep(200_000);
+      expect(await expiredAt(a, YEAR_MS)).toEqual([intact]);
+      await time.sleep(2000);
+      expect(await a.discovery.stats()).toMatchObject({ clusters: 1 });
+    }),
+  );
 
-  scenario("a newer format stops new and running front ends", async (a, _b, site) => {
-    site.etcd.write({ type: "put", key: LAYOUT.meta, value: '{"format":2}' });
-    expect(await outcomeOf(site.start())).toBe("registry_newer");
-    await site.time.sleep(2000);
-    expect(await outcomeOf(create(a))).toBe("registry_newer");
-  });
+  test(
+    "a newer format stops new and running front ends",
+    simulated(async (a, _b, site) => {
+      site.etcd.write({ type: "put", key: LAYOUT.meta, value: '{"format":2}' });
+      expect(await outcomeOf(site.start())).toBe("registry_newer");
+      await site.time.sleep(2000);
+      expect(await outcomeOf(create(a))).toBe("registry_newer");
+    }),
+  );
 });
 
 describe("housekeeping", () => {
-  scenario("one front end works at a time", async (a, b) => {
-    expect(await Promise.all([expiredAt(a, 0), expiredAt(b, 0)])).toEqual([[], "locked"]);
-    expect(await expiredAt(b, 0)).toEqual([]);
-  });
+  test(
+    "one front end works at a time",
+    simulated(async (a, b) => {
+      expect(await Promise.all([expiredAt(a, 0), expiredAt(b, 0)])).toEqual([[], "locked"]);
+      expect(await expiredAt(b, 0)).toEqual([]);
+    }),
+  );
 
-  scenario("a front end whose clock is ahead deletes nothing and warns", async (a) => {
-    await create(a);
-    expect(await expiredAt(a, YEAR_MS)).toEqual([]);
-    await a.registry.saveTime(YEAR_MS);
-    expect(a.logged).toEqual([expect.stringContaining("this clock is ahead")]);
-  });
+  test(
+    "a front end whose clock is ahead deletes nothing and warns",
+    simulated(async (a) => {
+      await create(a);
+      expect(await expiredAt(a, YEAR_MS)).toEqual([]);
+      await a.registry.saveTime(YEAR_MS);
+      expect(a.logged).toEqual([expect.stringContaining("this clock is ahead")]);
+    }),
+  );
 
-  scenario("all front ends report the same size", async (a, b, { time }) => {
-    await join(b, await create(a), 1);
-    await a.discovery.retire(await create(b));
-    await time.sleep(3000);
-    expect(await a.discovery.stats()).toMatchObject({ clusters: 1, members: 1 });
-    expect(await b.discovery.stats()).toEqual(await a.discovery.stats());
-  });
+  test(
+    "all front ends report the same size",
+    simulated(async (a, b, { time }) => {
+      await join(b, await create(a), 1);
+      await a.discovery.retire(await create(b));
+      await time.sleep(3000);
+      expect(await a.discovery.stats()).toMatchObject({ clusters: 1, members: 1 });
+      expect(await b.discovery.stats()).toEqual(await a.discovery.stats());
+    }),
+  );
 });

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import type { Token } from "../../../../src/discovery/cluster.ts";
 import { Layout } from "../../../../src/discovery/stores/etcd/layout.ts";
