@@ -43,7 +43,11 @@ export class LongPolls {
   }
 
   async wait(request: WaitRequest): Promise<WaitOutcome> {
-    const found = await this.#options.find(request.token, request.waitIndex === 0 ? "current" : "watched");
+    const { find } = this.#options;
+    let found = await find(request.token, request.waitIndex === 0 ? "current" : "watched");
+    // The client has seen more at another front end, perhaps a new life of the token. During an outage it still waits.
+    if (request.waitIndex > found.index + 1)
+      found = await find(request.token, "current").catch(() => find(request.token, "watched"));
     // The rest of this method must be synchronous, or the poll could miss a change.
     const { index } = found;
     if (found.type !== "live") return { type: "gone", tombstone: found.tombstone, index };
@@ -81,7 +85,8 @@ export class LongPolls {
 
   #wake({ token, before, after }: ClusterChange, index: number): void {
     for (const poll of this.#polls.of(token)) {
-      if (index < poll.index) continue;
+      // The read included its own index, which a new life of a token can share with the end of the previous one.
+      if (index <= poll.index) continue;
       const outcome =
         after === undefined ? before && this.#gone(before, index) : answerOf(after, poll, index);
       if (outcome !== undefined) poll.end(outcome);
