@@ -10,6 +10,7 @@ import { ChangeListeners } from "./change-listeners.ts";
 import { type Cluster, lastIndexOfNew, type Token } from "./cluster.ts";
 import { isCluster, refuseTakenDomain } from "./cluster-rules.ts";
 import { GroupCommit } from "./group-commit.ts";
+import { RefusalLog } from "./refusal-log.ts";
 import type { Decide, ExpiredTokens, Registry, TokenRead, Updated } from "./registry.ts";
 import { snapshotOf } from "./snapshot.ts";
 import type { Change, Store, StoreStats, Tombstone } from "./store.ts";
@@ -21,6 +22,7 @@ const PAGE_CLUSTERS = 200;
 export class LocalRegistry implements Registry {
   readonly isShared = false;
   readonly listeners: ChangeListeners;
+  readonly refusals: RefusalLog = new RefusalLog();
   readonly #store: Store;
   readonly #commits: GroupCommit;
   readonly #tokens: TokenCache;

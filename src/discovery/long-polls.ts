@@ -43,11 +43,7 @@ export class LongPolls {
   }
 
   async wait(request: WaitRequest): Promise<WaitOutcome> {
-    const { find } = this.#options;
-    let found = await find(request.token, request.waitIndex === 0 ? "current" : "watched");
-    // The client has seen more at another front end, perhaps a new life of the token. During an outage it still waits.
-    if (request.waitIndex > found.index + 1)
-      found = await find(request.token, "current").catch(() => find(request.token, "watched"));
+    const found = await this.#options.find(request.token, request.waitIndex === 0 ? "current" : "watched");
     // The rest of this method must be synchronous, or the poll could miss a change.
     const { index } = found;
     if (found.type !== "live") return { type: "gone", tombstone: found.tombstone, index };

@@ -21,21 +21,39 @@ export interface RefusedRegistration {
   readonly reason: string;
 }
 
+export interface KeyedRefusal extends RefusedRegistration {
+  /** Identifies one life of a token. */
+  readonly key: string;
+}
+
 export class RefusalLog {
   readonly #lists = new LRUCache<string, readonly RefusedRegistration[]>({
     maxSize: TOTAL_MAX,
     sizeCalculation: (list) => list.length,
   });
+  readonly #onAdd: ((refusal: KeyedRefusal) => void) | undefined;
+
+  constructor(onAdd?: (refusal: KeyedRefusal) => void) {
+    this.#onAdd = onAdd;
+  }
 
   add(cluster: Cluster, { value, from }: RegisterRequest, reason: string, time: number): void {
     // A substring keeps the whole request in memory. Its clone does not.
     const refusal = structuredClone({
+      key: keyOf(cluster),
       time,
       name: printable(value.slice(0, Math.max(0, value.indexOf("="))), NAME_LENGTH_MAX),
       address: from,
       reason: printable(reason, REASON_LENGTH_MAX),
     });
-    this.#lists.set(keyOf(cluster), [...this.of(cluster), refusal].slice(-PER_TOKEN_MAX));
+    this.keep(refusal);
+    this.#onAdd?.(refusal);
+  }
+
+  /** Also takes the refusals of other front ends, which may arrive late. */
+  keep({ key, ...refusal }: KeyedRefusal): void {
+    const list = [...(this.#lists.get(key) ?? []), refusal].toSorted((a, b) => a.time - b.time);
+    this.#lists.set(key, list.slice(-PER_TOKEN_MAX));
   }
 
   /** Returns the refusals of a cluster, oldest first. */

@@ -5,6 +5,7 @@
 import type { ChangeListeners } from "./change-listeners.ts";
 import type { Cluster, Token } from "./cluster.ts";
 import type { TokenState } from "./cluster-rules.ts";
+import type { RefusalLog } from "./refusal-log.ts";
 import type { Store, Tombstone } from "./store.ts";
 
 export interface TokenRead {
@@ -44,6 +45,7 @@ export interface Registry
   /** See `Discovery.baseIndex`. */
   readonly baseIndex: number;
   readonly listeners: ChangeListeners;
+  readonly refusals: RefusalLog;
   /** A caller that subscribes in the same turn of the event loop misses no later change. */
   read(token: Token, freshness: Freshness): Promise<TokenRead>;
   /** Stores a cluster with a newly minted token. `build` may run again. @throws RefusedError domain_taken. */

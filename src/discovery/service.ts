@@ -38,7 +38,7 @@ import { labelOfToken, tokenOfLabel } from "./domain-name.ts";
 import { ExpiryCollector } from "./expiry.ts";
 import { LocalRegistry } from "./local-registry.ts";
 import { LongPolls } from "./long-polls.ts";
-import { RefusalLog, type RefusedRegistration } from "./refusal-log.ts";
+import type { RefusedRegistration } from "./refusal-log.ts";
 import { RegistrationLimit } from "./registration-limit.ts";
 import type { Decision, Freshness, Registry, Updated } from "./registry.ts";
 import type { CreateRequest, RegisterRequest } from "./requests.ts";
@@ -99,7 +99,6 @@ class DiscoveryService implements Discovery {
   readonly #polls: LongPolls;
   readonly #registrations: RegistrationLimit;
   readonly #collector: ExpiryCollector;
-  readonly #refusals = new RefusalLog();
   #closing = false;
 
   constructor(options: DiscoveryOptions, registry: Registry, savedTime: number | undefined, logger: Logger) {
@@ -222,13 +221,13 @@ class DiscoveryService implements Discovery {
       return { ...result, index, warnings: warningsOf(result.cluster) };
     } catch (error) {
       if (error instanceof RefusedError && cluster !== undefined)
-        this.#refusals.add(cluster, request, error.message, this.#clock.read().latest);
+        this.#registry.refusals.add(cluster, request, error.message, this.#clock.read().latest);
       throw error;
     }
   }
 
   refusalsOf(cluster: Cluster): readonly RefusedRegistration[] {
-    return this.#refusals.of(cluster);
+    return this.#registry.refusals.of(cluster);
   }
 
   responseLost(token: Token, id: MemberId, createdIndex: number): void {

@@ -8,6 +8,7 @@ import type { Registry as MetricRegistry } from "../../../lib/prom-client.ts";
 import { type KeyEvent, type Keyspace, prefixSpan, type RangeQuery } from "../../../wire/etcd/keyspace.ts";
 import { ChangeListeners } from "../../change-listeners.ts";
 import { type Cluster, isSealed, lastIndexOfNew, type Token } from "../../cluster.ts";
+import type { RefusalLog } from "../../refusal-log.ts";
 import type { Decide, ExpiredTokens, Freshness, Registry, TokenRead, Updated } from "../../registry.ts";
 import { StoreError, type StoreStats, type Tombstone, UNREACHABLE } from "../../store.ts";
 import { tokenHash } from "../../token-hash.ts";
@@ -16,6 +17,7 @@ import { Counts } from "./counts.ts";
 import { Layout } from "./layout.ts";
 import { parseMeta } from "./meta.ts";
 import { PeerClocks } from "./peer-clocks.ts";
+import { PeerRefusals } from "./peer-refusals.ts";
 import { scanTokens } from "./scan.ts";
 import { StoreLink } from "./store-link.ts";
 import { Sweep } from "./sweep.ts";
@@ -46,12 +48,14 @@ export class EtcdRegistry implements Registry {
   readonly isShared = true;
   readonly baseIndex: number = BASE_INDEX;
   readonly listeners: ChangeListeners;
+  readonly refusals: RefusalLog;
   readonly #link: StoreLink;
   readonly #reader: TokenReader;
   readonly #writer: TokenWriter;
   readonly #feed: ChangeFeed;
   readonly #counts: Counts;
   readonly #clocks: PeerClocks;
+  readonly #peerRefusals: PeerRefusals;
   readonly #domains = new LRUCache<string, { readonly owner: Token | undefined }>({
     max: CACHED_DOMAINS_MAX,
   });
@@ -106,6 +110,8 @@ export class EtcdRegistry implements Registry {
     this.#feed = new ChangeFeed(link, (events) => this.#deliver(events));
     this.#counts = new Counts(link);
     this.#clocks = new PeerClocks(id, link);
+    this.#peerRefusals = new PeerRefusals(id, link);
+    this.refusals = this.#peerRefusals.log;
     this.#writer = new TokenWriter(
       link,
       this.#reader,
@@ -227,6 +233,7 @@ export class EtcdRegistry implements Registry {
       const token = layout.tokenOf(event.key);
       if (token !== undefined) this.#tokenChanged(token, event);
       else if (event.key === layout.wallClock) this.#clocks.heard(event.value);
+      else if (event.key === layout.unaccepted) this.#peerRefusals.heard(event.value);
     }
     this.listeners.advanced();
   }
@@ -274,6 +281,7 @@ export class EtcdRegistry implements Registry {
     void this.#counts.save();
     void this.#raiseSerial();
     this.#deleteAbandoned();
+    this.#peerRefusals.announce();
   }
 
   #probeAfter(ms: number): void {

@@ -25,7 +25,7 @@ type Check = (value: unknown) => boolean;
 
 const text: Check = (value) => typeof value === "string";
 const integer: Check = Number.isSafeInteger;
-const time: Check = (value) => typeof value === "number" && !Number.isNaN(new Date(value).getTime());
+export const isTime: Check = (value) => typeof value === "number" && !Number.isNaN(new Date(value).getTime());
 
 function optional(check: Check): Check {
   return (value) => value === undefined || check(value);
@@ -51,7 +51,7 @@ const member = shape({
   name: text,
   peerUrls: listOf(text),
   createdIndex: integer,
-  registeredAt: time,
+  registeredAt: isTime,
   from: text,
   discoveryUrl: optional(text),
   answered: oneOf(true, false),
@@ -62,8 +62,8 @@ const cluster = shape({
   kind: oneOf("minted", "custom"),
   size: integer,
   createdIndex: integer,
-  createdAt: time,
-  expiresAt: optional(time),
+  createdAt: isTime,
+  expiresAt: optional(isTime),
   domain: optional(text),
   clientPort: optional(integer),
   members: listOf(member),
@@ -73,8 +73,8 @@ const cluster = shape({
 
 const tombstone = shape({
   reason: oneOf("expired", "deleted"),
-  at: time,
-  forgetAt: time,
+  at: isTime,
+  forgetAt: isTime,
   members: oneOf(undefined),
 });
 
