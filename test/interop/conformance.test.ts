@@ -5,6 +5,7 @@
  */
 import { isDeepStrictEqual } from "node:util";
 import { expect, test } from "vitest";
+import { byStore } from "../support/test-store.ts";
 import { type EtcdBinaries, etcd34 } from "./support/binaries.ts";
 import { startLoner } from "./support/etcd.ts";
 import { type Lab, openLab } from "./support/lab.ts";
@@ -175,6 +176,9 @@ const LIFE: readonly Step[] = [
   },
 ];
 
+/** The index of an unknown token, after one event of another token. */
+const OTHER_INDEX = byStore({ sqlite: 1, etcd: 0 });
+
 /** Requests that etcd accepts and quorate refuses. Each runs on a new token of size 4. */
 const REFUSED: readonly Step[] = [
   {
@@ -238,7 +242,10 @@ const REFUSED: readonly Step[] = [
     method: "PUT",
     path: "-other/_config/size",
     value: "0",
-    decided: { why: "sizes are 1 and more", answer: { status: 400, index: 1, body: invalid(1) } },
+    decided: {
+      why: "sizes are 1 and more",
+      answer: { status: 400, index: OTHER_INDEX, body: invalid(OTHER_INDEX) },
+    },
   },
   {
     title: "a key of the service's choice",

@@ -8,6 +8,9 @@ export type NodeBindings = HttpBindings | Http2Bindings;
 export type HttpContext = Context<{ Bindings: NodeBindings }>;
 export type HttpHandler = (c: HttpContext) => Response | Promise<Response>;
 
+/** The index at which a request read its token. A client that gets an error may wait from the next index. */
+export const readIndexes: WeakMap<HttpContext, number> = new WeakMap();
+
 /** Returns undefined in tests that call the app without a socket. */
 export function bindingsOf(c: HttpContext): NodeBindings | undefined {
   // `app.request()` passes no env, despite the type.

@@ -3,13 +3,13 @@ import { codeOf, RefusedError } from "../../lib/errors.ts";
 import { logFailure } from "../log-failure.ts";
 import { RetryLaterError, TokenGoneError } from "../refusal.ts";
 import { clientMessageOf } from "../store.ts";
-import type { HttpContext } from "./context.ts";
+import { type HttpContext, readIndexes } from "./context.ts";
 import type { HttpServices } from "./services.ts";
 import { errorNameOf, plainError, statusOf, V2Refusal, v2Error } from "./v2-error.ts";
 
 export function tokenFailure(services: HttpServices, c: HttpContext, error: unknown): Response {
   const { reason, message, headers } = refusalOf(services, c, error);
-  return v2Error(reason, message, services.discovery.baseIndex, headers);
+  return v2Error(reason, message, readIndexes.get(c) ?? services.discovery.baseIndex, headers);
 }
 
 /** Converts any error on a token path to a V2Refusal, and logs it if the service is at fault. */

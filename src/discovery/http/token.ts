@@ -12,7 +12,7 @@ import { isLarge, pacer } from "../pacer.ts";
 import { methods } from "./allowed-methods.ts";
 import type { BrowserPages, KeyLookup } from "./browser/pages.ts";
 import { onResponseLost } from "./connection-loss.ts";
-import { bindingsOf, type HttpContext, type HttpHandler } from "./context.ts";
+import { bindingsOf, type HttpContext, type HttpHandler, readIndexes } from "./context.ts";
 import { customTokensRefusal, putSize, unknownCustomTokenRefusal } from "./custom-keys.ts";
 import { refusalOf } from "./error-response.ts";
 import { customNameProblem, type KeyName, keyNamesOf, pathOf } from "./key-path.ts";
@@ -44,16 +44,23 @@ export function createTokenRoutes(services: HttpServices, browser: BrowserPages)
     ),
   );
   const [set, drop] = [withCustomTokenAdvice(services, put), withCustomTokenAdvice(services, remove)];
-  return methods({ GET: get, PUT: set, DELETE: drop }, (c, allow) =>
-    v2Error(
+  const route = methods({ GET: get, PUT: set, DELETE: drop }, (c, allow) => {
+    throw new V2Refusal(
       "methodNotAllowed",
       `${c.req.method} is not allowed on this path; allowed: ${allow}`,
-      services.discovery.baseIndex,
-      {
-        Allow: allow,
-      },
-    ),
-  );
+      { Allow: allow },
+    );
+  });
+  return async (c) => {
+    try {
+      return await route(c);
+    } catch (error) {
+      // Every refusal carries its token's index. If the token cannot be read, the lowest index is still safe.
+      if ((error instanceof RefusedError || error instanceof V2Refusal) && !readIndexes.has(c))
+        await lookUp(services, c).catch(() => undefined);
+      throw error;
+    }
+  };
 }
 
 /** Replaces the advice to call `/new` when the unknown token is a custom one, which `/new` cannot create. */
@@ -271,13 +278,14 @@ function namesOf(services: HttpServices, c: HttpContext): readonly KeyName[] {
 
 /** Tries each interpretation of the path. Prefers a live token, then a tombstone. */
 async function lookUp(services: HttpServices, c: HttpContext): Promise<KeyLookup> {
-  let missed: KeyLookup = { key: undefined, found: { type: "unknown", index: services.discovery.baseIndex } };
+  let best: KeyLookup = { key: undefined, found: { type: "unknown", index: services.discovery.baseIndex } };
   for (const key of namesOf(services, c)) {
     const found = await services.discovery.find(key.token);
-    if (found.type === "live") return { key, found };
-    if (missed.found.type === "unknown") missed = { key, found };
+    if (found.type === "live" || best.found.type === "unknown") best = { key, found };
+    if (found.type === "live") break;
   }
-  return missed;
+  readIndexes.set(c, best.found.index);
+  return best;
 }
 
 /** @throws RefusedError token_unknown, token_expired or token_retired. */
