@@ -4,6 +4,7 @@
  */
 import { describe, expect, test } from "vitest";
 import { freePort } from "../support/ports.ts";
+import { STORE } from "../support/test-store.ts";
 import { both, type EtcdBinaries, etcd35, etcd36, quorateNode } from "./support/binaries.ts";
 import { makeAuthority } from "./support/certificates.ts";
 import {
@@ -173,7 +174,8 @@ describe.concurrent("through this service", () => {
   });
 });
 
-describe.concurrent("through another", () => {
+// These tests do not use the service.
+describe.runIf(STORE === "sqlite").concurrent("through another", () => {
   test("a real etcd, whose history is compacted while a node waits", async (context) => {
     const [lab, [etcd, node]] = openLab(context, needed);
     const registry = await startLoner(lab, etcd, "registry");

@@ -6,7 +6,6 @@ import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import {
   both,
-  ETCDS,
   type EtcdBinaries,
   etcd34,
   etcd35,
@@ -19,7 +18,7 @@ import { allReady, type Member, startMember } from "./support/etcd.ts";
 import { eventually } from "./support/eventually.ts";
 import { type Lab, openLab, type Place } from "./support/lab.ts";
 import { namespaces, openNamespace } from "./support/namespace.ts";
-import { Quorate } from "./support/quorate.ts";
+import { CLIENT_ETCDS, Quorate } from "./support/quorate.ts";
 
 const QUORATE = join(import.meta.dirname, "../../bin/quorate");
 const DOMAIN = "example.com";
@@ -197,7 +196,7 @@ test("where both names have records, etcd 3.5 takes two URLs for one member; quo
   expect(ours.output).toContain(`both _etcd-server-ssl and _etcd-server have records for ${DOMAIN}`);
 });
 
-describe.concurrent.each(ETCDS)("%s", (_name, found) => {
+describe.concurrent.each(CLIENT_ETCDS)("%s", (_name, found) => {
   test.for(["names", "addresses"])("boots from https names, advertising %s", async (advertised, context) => {
     const [lab, [etcd]] = openLab(context, withNamespace(found));
     const site = await openSite(lab);

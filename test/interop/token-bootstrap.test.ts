@@ -1,6 +1,7 @@
 /** Unmodified etcd bootstraps with a token. Three nodes become members, the fourth a proxy, and the fifth exits. */
 import { describe, expect, test } from "vitest";
-import { both, ETCDS, type EtcdBinaries, etcd34 } from "./support/binaries.ts";
+import { STORE } from "../support/test-store.ts";
+import { both, type EtcdBinaries, etcd34 } from "./support/binaries.ts";
 import {
   allReady,
   dataGoesInAndOut,
@@ -14,7 +15,7 @@ import {
   WAITING,
 } from "./support/etcd.ts";
 import { type Lab, openLab } from "./support/lab.ts";
-import { prepareCustomToken, Quorate } from "./support/quorate.ts";
+import { CLIENT_ETCDS, prepareCustomToken, Quorate } from "./support/quorate.ts";
 import { shared } from "./support/shared.ts";
 
 const sharedService = shared((lab) => Quorate.start(lab));
@@ -53,7 +54,7 @@ async function aClusterForms(lab: Lab, etcd: EtcdBinaries, discovery: string): P
   expect(await memberNames(lab, etcd, again)).toEqual(["first", "second", "third"]);
 }
 
-describe.concurrent.each(ETCDS)("%s", (_name, found) => {
+describe.concurrent.each(CLIENT_ETCDS)("%s", (_name, found) => {
   test("a minted token", async (context) => {
     const [lab, etcd] = openLab(context, found);
     const service = await sharedService(lab);
@@ -105,7 +106,8 @@ describe.concurrent.each(ETCDS)("%s", (_name, found) => {
   });
 });
 
-describe.concurrent.each(ETCDS)("the harness itself, %s", (_name, found) => {
+// These tests do not use the service.
+describe.runIf(STORE === "sqlite").concurrent.each(CLIENT_ETCDS)("the harness itself, %s", (_name, found) => {
   // The same scenario with the protocol's original backend. If this fails, the tests are wrong.
   test("an etcd 3.4 keeps the token", async (context) => {
     const [lab, [etcd, backend]] = openLab(context, both(found, etcd34));

@@ -3,7 +3,7 @@ import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { freePort } from "../support/ports.ts";
-import { both, ETCDS, type EtcdBinaries } from "./support/binaries.ts";
+import { both, type EtcdBinaries } from "./support/binaries.ts";
 import {
   allReady,
   DUPLICATE,
@@ -18,7 +18,7 @@ import {
 import { startForwardProxy } from "./support/forward-proxy.ts";
 import { type Lab, openLab } from "./support/lab.ts";
 import { namespaces, openNamespace } from "./support/namespace.ts";
-import { Quorate } from "./support/quorate.ts";
+import { CLIENT_ETCDS, Quorate } from "./support/quorate.ts";
 import { shared } from "./support/shared.ts";
 
 const sharedService = shared((lab) => Quorate.start(lab));
@@ -60,7 +60,7 @@ async function lastWords({ program }: Member): Promise<string> {
 const ONE_MORE = /waiting for 1 more|"needed-peers":1\b/;
 const TWO_MORE = /waiting for 2 more|"needed-peers":2\b/;
 
-describe.concurrent.each(ETCDS)("%s", (_name, found) => {
+describe.concurrent.each(CLIENT_ETCDS)("%s", (_name, found) => {
   test("two nodes under one name: the second learns who has it, and the token is not spoilt", async (context) => {
     const [lab, etcd] = openLab(context, found);
     const started = await oneWaits(lab, etcd);

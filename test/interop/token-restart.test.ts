@@ -1,13 +1,12 @@
 /** The service goes away in the middle of a bootstrap and comes back on its registry: no member is lost. */
 import { describe, expect, test } from "vitest";
-import { ETCDS } from "./support/binaries.ts";
 import { allReady, dataGoesInAndOut, memberNames, startMember, WAITING } from "./support/etcd.ts";
 import { openLab } from "./support/lab.ts";
-import { Quorate } from "./support/quorate.ts";
+import { CLIENT_ETCDS, Quorate } from "./support/quorate.ts";
 
 const SIGNALS = ["SIGTERM", "SIGKILL"] as const;
 
-describe.concurrent.each(ETCDS)("%s", (_name, found) => {
+describe.concurrent.each(CLIENT_ETCDS)("%s", (_name, found) => {
   test.for(SIGNALS)("%s between registrations, while members wait", async (signal, context) => {
     const [lab, etcd] = openLab(context, found);
     const service = await Quorate.start(lab);

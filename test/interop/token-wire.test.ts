@@ -1,7 +1,6 @@
 /** HTTP proxies and broken connections between a node and the service. */
 import { describe, expect, test } from "vitest";
 import { freePort } from "../support/ports.ts";
-import { ETCDS } from "./support/binaries.ts";
 import { makeAuthority } from "./support/certificates.ts";
 import { type CuttingProxy, startCuttingProxy } from "./support/cutting-proxy.ts";
 import {
@@ -15,7 +14,7 @@ import {
 } from "./support/etcd.ts";
 import { startForwardProxy } from "./support/forward-proxy.ts";
 import { type Lab, openLab } from "./support/lab.ts";
-import { Quorate } from "./support/quorate.ts";
+import { CLIENT_ETCDS, Quorate } from "./support/quorate.ts";
 import { shared } from "./support/shared.ts";
 
 const sharedService = shared((lab) => Quorate.start(lab));
@@ -30,7 +29,7 @@ async function behindAWire(
   return { token, wire, flags: ["-discovery", `${wire.url}${token}`] };
 }
 
-describe.concurrent.each(ETCDS)("%s", (_name, found) => {
+describe.concurrent.each(CLIENT_ETCDS)("%s", (_name, found) => {
   test("three nodes behind --discovery-proxy", async (context) => {
     const [lab, etcd] = openLab(context, found);
     const service = await sharedService(lab);

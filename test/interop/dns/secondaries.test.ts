@@ -154,7 +154,12 @@ describe.each([knot, bind])("$program", (kind) => {
     const secondary: Secondary = { port, program: kind.start(lab, binary, port, service.dns) };
     const at = `127.0.0.1:${secondary.port}`;
     const catchUp = async (zone: string, from: number): Promise<void> => {
-      await secondary.program.says(kind.serves(zone, await serialOf(lab, digBinary, service, zone)), from);
+      // With etcd, the serial grows once more after a registration's response.
+      const isCurrent = async (): Promise<boolean> =>
+        kind
+          .serves(zone, await serialOf(lab, digBinary, service, zone))
+          .test(secondary.program.output.slice(from));
+      await expect.poll(isCurrent, { interval: 250 }).toBe(true);
     };
     await Promise.all([catchUp(TOKENS, 0), catchUp(DOMAIN, 0)]);
     expect(await ask(lab, digBinary, at, "SRV", `_etcd-server._tcp.${DOMAIN}`)).toEqual(

@@ -1,13 +1,17 @@
 /** `quorate serve` as a process of its own, on a registry that outlives it. */
 import { join } from "node:path";
 import { freePort } from "../../support/ports.ts";
-import { storeFlags } from "../../support/test-store.ts";
+import { byStore, storeFlags } from "../../support/test-store.ts";
+import { ETCDS } from "./binaries.ts";
 import type { Certificate } from "./certificates.ts";
 import type { Lab, Place } from "./lab.ts";
 import type { Program } from "./program.ts";
 
 const QUORATE = join(import.meta.dirname, "../../../bin/quorate");
 const SERVING = /ready to serve discovery requests/;
+
+/** The etcd versions that register with the service. Their differences do not reach the store, so one store covers them. */
+export const CLIENT_ETCDS: typeof ETCDS = byStore({ sqlite: ETCDS, etcd: ETCDS.slice(0, 1) });
 
 export interface QuorateOptions {
   readonly flags?: readonly string[];
