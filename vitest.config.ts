@@ -28,8 +28,11 @@ const isolated = [
   ...filesMatching(PROCESS_WIDE),
 ];
 
-/** These files use the service only as a means to test another program, so one store is enough. */
-const NOT_ABOUT_THE_SERVICE = [
+/** These files run only once, although they start the service. */
+const ONE_STORE = [
+  // These choose their own store.
+  "test/interop/{metrics-reference,shared-registry,registry-*}.test.ts",
+  // These test other programs.
   "test/interop/{deploy,doctor,documents}/**",
   "test/interop/{node-*,differences,discover,link-local,page-commands}.test.ts",
   // These choose their stores themselves.
@@ -40,7 +43,7 @@ const NOT_ABOUT_THE_SERVICE = [
 /** The files that run a second time, with the registry in etcd. */
 const storeTests = globSync("test/**/*.test.ts", {
   cwd: import.meta.dirname,
-  exclude: NOT_ABOUT_THE_SERVICE,
+  exclude: ONE_STORE,
 }).filter((file) => importsFile(file, "test/support/test-store.ts"));
 const isolatedStoreTests = storeTests.filter((file) => isolated.some((glob) => matchesGlob(file, glob)));
 
