@@ -7,7 +7,7 @@ import type { ExpiredTokens, Registry } from "../../src/discovery/registry.ts";
 import { createDiscovery } from "../../src/discovery/service.ts";
 import { EnvironmentError } from "../../src/lib/errors.ts";
 import { createLogger, silentLogger } from "../../src/lib/logger.ts";
-import { byStore, STORE } from "../support/test-store.ts";
+import { byStore } from "../support/test-store.ts";
 import { HeldStore } from "./held-store.ts";
 import { BASE_URL, HOUR_MS, listOf, NOW, newCluster } from "./make.ts";
 import { temporaryFolder } from "./stores/temporary-folder.ts";
@@ -55,7 +55,9 @@ test("expired tokens are collected in batches, and listeners are notified", asyn
   const slices = store.batches.slice(creations).map(({ changes: slice }) => slice.length);
   expect(Math.max(...slices)).toBeLessThanOrEqual(50);
   expect(discovery.index).toBeGreaterThan(index);
-  if (STORE === "sqlite") expect(discovery.index).toBe(index + made.length);
+  expect(discovery.index).toEqual(
+    byStore<unknown>({ sqlite: index + made.length, etcd: expect.any(Number) }),
+  );
   await expect.poll(() => discovery.stats()).toMatchObject({ clusters: 0 });
   expect(await discovery.find(made[0]?.token ?? ("" as Token))).toMatchObject({
     type: "gone",

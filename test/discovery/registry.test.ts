@@ -310,7 +310,7 @@ describe("housekeeping", () => {
   test("only one front end works at a time, and a failure does not block the next run", async () => {
     const { registry, peer } = await open();
     const other = () => sweep(peer, () => Promise.resolve("ran"));
-    if (registry.isShared) expect(await sweep(registry, other)).toBeUndefined();
+    expect(await sweep(registry, other)).toBe(registry.isShared ? undefined : "ran");
     await expect(sweep(registry, () => Promise.reject(new Error("broken")))).rejects.toThrow("broken");
     expect(await other()).toBe("ran");
   });

@@ -87,7 +87,8 @@ async function settledNow(promise: Promise<unknown>): Promise<boolean> {
 
 /** In etcd, each token has its own indexes, and `Discovery.index` follows the cluster's revision. */
 function expectSharedIndex({ index }: Discovery, expected: number): void {
-  if (STORE === "sqlite") expect(index).toBe(expected);
+  if (STORE === "etcd") return;
+  expect(index).toBe(expected);
 }
 
 async function pollsOpened(discovery: Discovery, count = 1): Promise<void> {
