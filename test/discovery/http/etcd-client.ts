@@ -53,6 +53,7 @@ interface Answer {
   readonly node: Partial<Node> & { readonly nodes?: readonly Node[] };
   /** `X-Etcd-Index`, or 0 if it is absent. */
   readonly index: number;
+  readonly sentAt: number;
 }
 
 interface State {
@@ -157,12 +158,11 @@ class Client {
       try {
         const answer = await this.#get(`${this.#path}/_config/size`, READ, this.#timeoutMs);
         const size = sizeOf(answer.node.value);
-        const sentAt = performance.now();
         const directory = await this.#get(this.#directory(), READ, this.#timeoutMs);
         const nodes = (directory.node.nodes ?? [])
           .filter(({ key }) => lastSegment(key) !== "_config")
           .toSorted((a, b) => a.createdIndex - b.createdIndex);
-        this.#member.onList?.(nodes, directory.index, sentAt);
+        this.#member.onList?.(nodes, directory.index, directory.sentAt);
         return checkPlace(nodes, size, self, directory.index);
       } catch (error) {
         if (!(error instanceof Unreachable)) throw error;
@@ -248,6 +248,7 @@ class Client {
     const own = this.#url.search.slice(1);
     const target = `${path}?${own === "" ? query : `${query}&${own}`}`;
     if (this.#member.latencyMs) await sleep(this.#member.latencyMs);
+    const sentAt = performance.now();
     this.#member.onRequest?.(`${method} ${target}`);
     const { status, headers, text } = await this.#exchange(method, target, timeoutMs, body);
     if (status >= 500) throw new Unreachable(`${status}`);
@@ -261,7 +262,7 @@ class Client {
     if (node === undefined) throw new Error(`panic: no node in ${text}`);
     const index = headers["x-etcd-index"] ?? "0";
     if (typeof index !== "string" || !/^\d+$/.test(index)) throw new Exit("bad X-Etcd-Index");
-    return { node, index: Number(index) };
+    return { node, index: Number(index), sentAt };
   }
 
   #exchange(

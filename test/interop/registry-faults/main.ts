@@ -3,7 +3,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Random } from "../../sim/random.ts";
 import { pause } from "../node-faults/pause.ts";
-import { etcd34, etcd35, etcd36 } from "../support/binaries.ts";
+import { etcd34, etcd35, etcd36, etcd37 } from "../support/binaries.ts";
 import { Lab } from "../support/lab.ts";
 import { PATIENCE_MS } from "../support/program.ts";
 import { checkHistory } from "./check.ts";
@@ -48,7 +48,7 @@ async function disturb(site: Site, load: Load, { length, seed, minutes }: RunOpt
 }
 
 async function record(site: Site, load: Load, options: RunOptions): Promise<History> {
-  const etcds = [etcd34, etcd35, etcd36].flatMap((found) => (found.type === "found" ? found.value : []));
+  const etcds = [etcd34, etcd35, etcd36, etcd37].flatMap((found) => (found.type === "found" ? found.value : []));
   const [loading, probing] = [new AbortController(), new AbortController()];
   const measured = storeOutages(
     site.stores.map(({ url }) => url),
