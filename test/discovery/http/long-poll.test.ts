@@ -1,6 +1,6 @@
 /** `?wait=true`: history first, then early headers and one event; never a 5xx, never a broken promise. */
 import { getEventListeners } from "node:events";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import type { Discovery, WaitRequest } from "../../../src/discovery/discovery-port.ts";
 import { EnvironmentError } from "../../../src/lib/errors.ts";
 import { type Harness, json, openHarness, refusal, type V2Answer } from "./harness.ts";
@@ -24,6 +24,17 @@ test("an event in the history is answered at once, in one piece", async () => {
     `${path}/a2`,
   );
   expect((await json(app.request(`${path}/?wait=true&waitIndex=1`))).node?.key).toBe(`${path}/a1`);
+});
+
+test("a front end that lost its store rejects a wait for an unknown member, so that a balancer can retry", async () => {
+  const { app, discovery, newToken, put } = await openHarness();
+  const path = await newToken();
+  await put(`${path}/a1`, M1);
+  vi.spyOn(discovery, "checkReady").mockImplementation(() => {
+    throw new EnvironmentError("registry_unreachable", "no store");
+  });
+  expect((await app.request(`${path}/a1?wait=true&waitIndex=3`)).status).toBe(200);
+  expect((await app.request(`${path}/a2?wait=true&waitIndex=4`)).status).toBe(503);
 });
 
 test("headers come first, the event when it happens", async () => {
