@@ -112,7 +112,8 @@ async function read(services: HttpServices, c: HttpContext): Promise<Response> {
     if (key.node.type === "none") throw new V2Refusal("keyNotFound", fullKey(key));
     // A cached token may lack a member that registered elsewhere. A balancer can retry a 503, but not an open poll.
     const awaited = key.node;
-    if (awaited.type === "member" && !cluster.members.some(({ id }) => id === awaited.id)) services.discovery.checkReady();
+    if (awaited.type === "member" && !cluster.members.some(({ id }) => id === awaited.id))
+      services.discovery.checkReady();
     return answerPoll(services, c, key, parameters, located.index);
   }
   if (key.node.type === "directory" && isLarge(cluster)) await pacer.turn(services.clients.addressOf(c));

@@ -48,7 +48,9 @@ async function disturb(site: Site, load: Load, { length, seed, minutes }: RunOpt
 }
 
 async function record(site: Site, load: Load, options: RunOptions): Promise<History> {
-  const etcds = [etcd34, etcd35, etcd36, etcd37].flatMap((found) => (found.type === "found" ? found.value : []));
+  const etcds = [etcd34, etcd35, etcd36, etcd37].flatMap((found) =>
+    found.type === "found" ? found.value : [],
+  );
   const [loading, probing] = [new AbortController(), new AbortController()];
   const measured = storeOutages(
     site.stores.map(({ url }) => url),
