@@ -24,7 +24,7 @@ const ROWS: Readonly<Record<string, readonly (readonly string[])[]>> = {
   ],
   "node/state": [["."], ["auth", "lease", "mvcc", "v2store"]],
   "node/storage": [["backend"], ["bbolt", "snap", "wal"]],
-  wire: [["etcd"], ["net"], ["grpc"], ["pki", "proto", "web"]],
+  wire: [["report"], ["etcd"], ["net"], ["grpc"], ["pki", "proto", "web"]],
 };
 
 /** The module of `folder` that contains a file. */

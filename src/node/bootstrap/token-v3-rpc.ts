@@ -24,6 +24,7 @@ import {
 } from "../../wire/proto/gen/rpc.ts";
 import { Code, RPC_ERRORS, RpcError } from "../../wire/proto/rpc-error.ts";
 import type { Encoded } from "../../wire/proto/wire.ts";
+import { founderHeader } from "../../wire/report/founder-key.ts";
 import type { DiscoveryV3Config } from "../config/discovery-v3.ts";
 
 export interface RegistryPair {
@@ -121,7 +122,8 @@ class GrpcDiscovery implements DiscoveryRpc {
 
   async put(key: string, value: string): Promise<void> {
     const request = newPutRequest({ key: utf8Encode(key), value: utf8Encode(value) });
-    await this.#withFailover((options) => this.#client.call(KV.Put, request, options));
+    const metadata = { ...METADATA, ...founderHeader() };
+    await this.#withFailover((options) => this.#client.call(KV.Put, request, { ...options, metadata }));
   }
 
   async *watch(
