@@ -25,7 +25,7 @@ import { CLUSTERS_PER_SECOND } from "./wake.ts";
 const AIM = 2;
 const CONNECTIONS = 100;
 /** Clusters to fill concurrently per second of `--seconds`. This is about the rate of the slowest contender. */
-const CONCURRENT_CLUSTERS_PER_SECOND = 1000;
+const CONCURRENT_CLUSTERS_PER_SECOND = 400;
 
 interface Contender {
   readonly name: string;
@@ -95,7 +95,7 @@ async function compareThroughput(
   for (const contender of contenders) await load({ ...run, seconds: 2 * contender.urls.length }, contender);
   const rounds = await alternate(contenders, run.rounds, async (contender) => {
     const measured = await load(run, contender);
-    progress(`  ${what}: ${contender.name} ${Math.round(measured.value)}/s`);
+    progress(`  ${what}: ${contender.name} ${JSON.stringify(measured)}`);
     return measured;
   });
   const peerRate = sampleOf(rounds[0] ?? []).median;

@@ -1,8 +1,11 @@
-/** Holds ever more long polls at one process, measures a registration beside them, and then wakes them all. */
+/** Holds more and more waiting members at one process, measures a registration beside them, and then wakes them all. */
 import { once } from "node:events";
 import { get, type IncomingMessage } from "node:http";
-import { connect } from "node:http2";
+import { utf8Encode } from "../../src/lib/utf8.ts";
+import * as rpc from "../../src/wire/proto/gen/rpc.ts";
+import { GrpcConnection } from "../load/grpc-connection.ts";
 import type { Readable } from "node:stream";
+import { must } from "../../src/lib/assert.ts";
 import { EnvironmentError } from "../../src/lib/errors.ts";
 import { withBothStores } from "../both-stores.ts";
 import { inParallel } from "../keep-alive-client.ts";
@@ -14,11 +17,14 @@ import { residentMebibytes } from "../servers/nodes.ts";
 import { startQuorate } from "../servers/quorate.ts";
 import { timeRegistrations, viaNew } from "../time-registrations.ts";
 
-const POLLS_PER_TOKEN = 20;
-/** The service accepts 20,000 connections. In larger measurements, the polls of a token share one HTTP/2 connection. */
-const OWN_CONNECTIONS_MAX = 10_000;
+const WAITERS_PER_TOKEN = 20;
+/** The service accepts 20,000 long polls. Larger measurements use v3 watches, with one connection per token. */
+const LONG_POLLS_MAX = 10_000;
 const SAMPLES = 50;
 const POLL_QUERY = "?wait=true&recursive=true";
+
+/** Resolves when all waiters of a token have received its event. */
+type Woken = () => Promise<unknown>;
 
 export function measureWaiters(run: Run): Promise<Report> {
   return withBothStores(run, "waiters", grow);
@@ -29,55 +35,60 @@ async function* grow(run: Run, name: string, etcd?: Etcd): AsyncIterable<Row> {
   // With etcd, the registrations arrive at another front end.
   const writer = etcd === undefined ? holder : await startQuorate(run, name, etcd);
   for (let waiters = 100; waiters <= run.waiters; waiters *= 10) {
-    const openPolls = waiters > OWN_CONNECTIONS_MAX ? pollOverHttp2 : pollOverHttp1;
-    const tokens = await inParallel(waiters / POLLS_PER_TOKEN, async (client) => {
+    const wait = waiters > LONG_POLLS_MAX ? openWatches : openPolls;
+    const tokens = await inParallel(waiters / WAITERS_PER_TOKEN, async (client) => {
       const url = await client.newToken(holder.url);
-      return { url, polls: await openPolls(url) };
+      return { url, woken: await wait(url) };
     });
     const memory = Math.max(...holder.pids.map(residentMebibytes));
-    const wakeAll = (some: typeof tokens): Promise<unknown> =>
-      inParallel(some.length, (client, at) => {
-        const { url = "", polls = [] } = some[at] ?? {};
-        return Promise.all([client.register(url, 0, writer.url), ...polls.map(expectEvent)]);
-      });
-
-    // This makes room for the sample's poll, which would evict another one at the service's limit.
-    await wakeAll(tokens.slice(0, 1));
     const { woken } = await timeRegistrations(SAMPLES, viaNew(writer.url), holder.url);
     const [start, cpuBefore] = [performance.now(), cpuSeconds(holder.pids)];
-    await wakeAll(tokens.slice(1));
+    await inParallel(tokens.length, (client, at) => {
+      const token = must(tokens[at], () => `there is no token ${at}`);
+      return Promise.all([client.register(token.url, 0, writer.url), token.woken()]);
+    });
     yield {
       "waiting members": waiters,
       "memory, MiB": memory,
       "one woken, ms": woken,
       "all woken, ms": performance.now() - start,
-      "µs CPU each": ((cpuSeconds(holder.pids) - cpuBefore) / (waiters - POLLS_PER_TOKEN)) * 1e6,
+      "µs CPU each": ((cpuSeconds(holder.pids) - cpuBefore) / waiters) * 1e6,
     };
   }
 }
 
-/** Resolves with the unread responses. The service sends the headers as soon as a poll waits. */
-async function pollOverHttp1(discoveryUrl: string): Promise<Readable[]> {
+/** The service sends the headers as soon as a poll waits. */
+async function openPolls(discoveryUrl: string): Promise<Woken> {
   const polls: Readable[] = [];
   // Connecting in turn keeps the listen queue from overflowing.
-  while (polls.length < POLLS_PER_TOKEN) {
+  while (polls.length < WAITERS_PER_TOKEN) {
     const [response] = (await once(get(discoveryUrl + POLL_QUERY, { agent: false }), "response")) as [
       IncomingMessage,
     ];
     polls.push(response);
   }
-  return polls;
+  return () => Promise.all(polls.map(expectEvent));
 }
 
-async function pollOverHttp2(discoveryUrl: string): Promise<Readable[]> {
+async function openWatches(discoveryUrl: string): Promise<Woken> {
   const { origin, pathname } = new URL(discoveryUrl);
-  // A failed connection also fails its streams, which report it.
-  const session = connect(origin).on("error", () => {});
-  const polls = Array.from({ length: POLLS_PER_TOKEN }, () =>
-    session.request({ ":path": pathname + POLL_QUERY }),
-  );
-  await Promise.all(polls.map((poll) => once(poll, "response")));
-  return polls;
+  const members = `/_etcd/registry${pathname}/members`;
+  const createRequest = rpc.newWatchCreateRequest({ key: utf8Encode(`${members}/`), rangeEnd: utf8Encode(`${members}0`) });
+  const request = rpc.encodeWatchRequest(rpc.newWatchRequest({ createRequest }));
+  const connection = await GrpcConnection.open(origin);
+  const [created, woken] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+  let [watches, events] = [0, 0];
+  const onEnd = (_: unknown, text: string): void => woken.reject(new EnvironmentError("load_failed", `a watch ended: ${text}`));
+  const onMessage = (message: Uint8Array): void => {
+    const response = rpc.decodeWatchResponse(message);
+    if (response.canceled) onEnd(undefined, response.cancelReason);
+    if (response.created && ++watches === WAITERS_PER_TOKEN) created.resolve();
+    if (response.events.length > 0 && ++events === WAITERS_PER_TOKEN) woken.resolve();
+  };
+  for (let at = 0; at < WAITERS_PER_TOKEN; at++)
+    connection.send(connection.open(rpc.Watch.Watch.path, { onMessage, onEnd }), request, false);
+  await Promise.race([created.promise, woken.promise]);
+  return () => woken.promise.finally(() => connection.close());
 }
 
 async function expectEvent(poll: Readable): Promise<void> {
