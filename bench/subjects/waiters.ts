@@ -1,14 +1,14 @@
 /** Holds more and more waiting members at one process, measures a registration beside them, and then wakes them all. */
 import { once } from "node:events";
 import { get, type IncomingMessage } from "node:http";
-import { utf8Encode } from "../../src/lib/utf8.ts";
-import * as rpc from "../../src/wire/proto/gen/rpc.ts";
-import { GrpcConnection } from "../load/grpc-connection.ts";
 import type { Readable } from "node:stream";
 import { must } from "../../src/lib/assert.ts";
 import { EnvironmentError } from "../../src/lib/errors.ts";
+import { utf8Encode } from "../../src/lib/utf8.ts";
+import * as rpc from "../../src/wire/proto/gen/rpc.ts";
 import { withBothStores } from "../both-stores.ts";
 import { inParallel } from "../keep-alive-client.ts";
+import { GrpcConnection } from "../load/grpc-connection.ts";
 import { cpuSeconds } from "../processes.ts";
 import type { Report, Row } from "../report.ts";
 import type { Run } from "../run.ts";
@@ -73,12 +73,16 @@ async function openPolls(discoveryUrl: string): Promise<Woken> {
 async function openWatches(discoveryUrl: string): Promise<Woken> {
   const { origin, pathname } = new URL(discoveryUrl);
   const members = `/_etcd/registry${pathname}/members`;
-  const createRequest = rpc.newWatchCreateRequest({ key: utf8Encode(`${members}/`), rangeEnd: utf8Encode(`${members}0`) });
+  const createRequest = rpc.newWatchCreateRequest({
+    key: utf8Encode(`${members}/`),
+    rangeEnd: utf8Encode(`${members}0`),
+  });
   const request = rpc.encodeWatchRequest(rpc.newWatchRequest({ createRequest }));
   const connection = await GrpcConnection.open(origin);
   const [created, woken] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
   let [watches, events] = [0, 0];
-  const onEnd = (_: unknown, text: string): void => woken.reject(new EnvironmentError("load_failed", `a watch ended: ${text}`));
+  const onEnd = (_: unknown, text: string): void =>
+    woken.reject(new EnvironmentError("load_failed", `a watch ended: ${text}`));
   const onMessage = (message: Uint8Array): void => {
     const response = rpc.decodeWatchResponse(message);
     if (response.canceled) onEnd(undefined, response.cancelReason);
