@@ -70,6 +70,9 @@ export class Maintenance {
       ],
       dbSizeInUse: machine.backend.sizeInUse,
       isLearner: node.isLearner,
+      storageVersion: "",
+      dbSizeQuota: 0,
+      downgradeInfo: undefined,
     };
   }
 
@@ -94,7 +97,7 @@ export class Maintenance {
     await rootOnly.checkForMaintenance(call);
     const hashed = await measured(durations.hashKv, () => database.hashKv(revision, call.signal));
     const { hash, compactRevision, revision: current } = hashed;
-    return { header: headers.at(current), hash, compactRevision };
+    return { header: headers.at(current), hash, compactRevision, hashRevision: 0 };
   }
 
   snapshot(stream: ServerStream<never, SnapshotResponse>): void {

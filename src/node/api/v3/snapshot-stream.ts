@@ -42,14 +42,14 @@ export async function sendSnapshot({
     for await (const blob of blobsOf(chunks)) {
       sent += blob.length;
       hash.update(blob);
-      if (!(await writer.send({ header: undefined, remainingBytes: size - sent, blob }))) return;
+      if (!(await writer.send({ header: undefined, remainingBytes: size - sent, blob, version: "" }))) return;
     }
     const digest = hash.digest();
     logger.info("sending database sha256 checksum to client", {
       "total-bytes": size,
       "checksum-size": digest.length,
     });
-    if (!(await writer.send({ header: undefined, remainingBytes: 0, blob: digest }))) return;
+    if (!(await writer.send({ header: undefined, remainingBytes: 0, blob: digest, version: "" }))) return;
     stream.end();
     logger.info("successfully sent database snapshot to client", { "total-bytes": size });
   } catch (error) {

@@ -443,6 +443,17 @@ export const MESSAGES: Readonly<Record<string, MessageDescriptor>> = {
       { name: "errors", jsonName: "errors", property: "errors", kind: "string", isRepeated: true },
       { name: "dbSizeInUse", jsonName: "dbSizeInUse", property: "dbSizeInUse", kind: "int64", isCount: true },
       { name: "isLearner", jsonName: "isLearner", property: "isLearner", kind: "bool" },
+      { name: "storageVersion", jsonName: "storageVersion", property: "storageVersion", kind: "string" },
+      { name: "dbSizeQuota", jsonName: "dbSizeQuota", property: "dbSizeQuota", kind: "int64", isCount: true },
+      { name: "downgradeInfo", jsonName: "downgradeInfo", property: "downgradeInfo", kind: "message", type: "etcdserverpb.DowngradeInfo" },
+    ],
+  ),
+  "etcdserverpb.DowngradeInfo": message(
+    "etcdserverpb.DowngradeInfo",
+    rpc.decodeDowngradeInfo, rpc.encodeDowngradeInfo, rpc.newDowngradeInfo,
+    [
+      { name: "enabled", jsonName: "enabled", property: "enabled", kind: "bool" },
+      { name: "targetVersion", jsonName: "targetVersion", property: "targetVersion", kind: "string" },
     ],
   ),
   "etcdserverpb.DefragmentRequest": message(
@@ -484,6 +495,7 @@ export const MESSAGES: Readonly<Record<string, MessageDescriptor>> = {
       { name: "header", jsonName: "header", property: "header", kind: "message", type: "etcdserverpb.ResponseHeader" },
       { name: "hash", jsonName: "hash", property: "hash", kind: "uint32" },
       { name: "compact_revision", jsonName: "compactRevision", property: "compactRevision", kind: "int64", isCount: true },
+      { name: "hash_revision", jsonName: "hashRevision", property: "hashRevision", kind: "int64", isCount: true },
     ],
   ),
   "etcdserverpb.SnapshotRequest": message(
@@ -498,6 +510,7 @@ export const MESSAGES: Readonly<Record<string, MessageDescriptor>> = {
       { name: "header", jsonName: "header", property: "header", kind: "message", type: "etcdserverpb.ResponseHeader" },
       { name: "remaining_bytes", jsonName: "remainingBytes", property: "remainingBytes", kind: "uint64", isCount: true },
       { name: "blob", jsonName: "blob", property: "blob", kind: "bytes" },
+      { name: "version", jsonName: "version", property: "version", kind: "string" },
     ],
   ),
   "etcdserverpb.MoveLeaderRequest": message(

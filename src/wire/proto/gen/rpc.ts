@@ -336,6 +336,54 @@ export function writeRangeResponse(writer: Writer, message: RangeResponse): void
   if (message.count !== 0) writer.int(4, message.count);
 }
 
+export interface RangeStreamResponse {
+  readonly rangeResponse: RangeResponse | undefined;
+}
+
+export const RANGE_STREAM_RESPONSE: RangeStreamResponse = {
+  rangeResponse: undefined,
+};
+
+export function newRangeStreamResponse(fields: Partial<RangeStreamResponse> = {}): RangeStreamResponse {
+  return {
+    rangeResponse: fields.rangeResponse,
+  };
+}
+
+/** @throws RefusedError malformed_message */
+export function decodeRangeStreamResponse(bytes: Uint8Array): RangeStreamResponse {
+  return readRangeStreamResponse(new Reader(bytes, "RangeStreamResponse"), RANGE_STREAM_RESPONSE);
+}
+
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
+export function readRangeStreamResponse(reader: Reader, base: RangeStreamResponse): RangeStreamResponse {
+  let rangeResponse = base.rangeResponse;
+  while (reader.next()) {
+    switch (reader.field) {
+      case 1:
+        rangeResponse = readRangeResponse(reader.message("RangeResponse"), rangeResponse ?? RANGE_RESPONSE);
+        break;
+      default:
+        reader.skip();
+    }
+  }
+  return { rangeResponse };
+}
+
+export function encodeRangeStreamResponse(message: RangeStreamResponse): Uint8Array {
+  const writer = emptyWriter();
+  writeRangeStreamResponse(writer, message);
+  return slab.copy(writer.view());
+}
+
+export function writeRangeStreamResponse(writer: Writer, message: RangeStreamResponse): void {
+  if (message.rangeResponse !== undefined) {
+    const body = writer.begin(1);
+    writeRangeResponse(writer, message.rangeResponse);
+    writer.end(body);
+  }
+}
+
 export interface PutRequest {
   readonly key: Uint8Array;
   readonly value: Uint8Array;
@@ -1273,12 +1321,15 @@ export interface HashKVResponse {
   readonly header: ResponseHeader | undefined;
   readonly hash: number;
   readonly compactRevision: number;
+  /** Since etcd 3.6. */
+  readonly hashRevision: number;
 }
 
 export const HASH_KV_RESPONSE: HashKVResponse = {
   header: undefined,
   hash: 0,
   compactRevision: 0,
+  hashRevision: 0,
 };
 
 export function newHashKVResponse(fields: Partial<HashKVResponse> = {}): HashKVResponse {
@@ -1286,6 +1337,7 @@ export function newHashKVResponse(fields: Partial<HashKVResponse> = {}): HashKVR
     header: fields.header,
     hash: fields.hash ?? 0,
     compactRevision: fields.compactRevision ?? 0,
+    hashRevision: fields.hashRevision ?? 0,
   };
 }
 
@@ -1299,6 +1351,7 @@ export function readHashKVResponse(reader: Reader, base: HashKVResponse): HashKV
   let header = base.header;
   let hash = base.hash;
   let compactRevision = base.compactRevision;
+  let hashRevision = base.hashRevision;
   while (reader.next()) {
     switch (reader.field) {
       case 1:
@@ -1310,11 +1363,14 @@ export function readHashKVResponse(reader: Reader, base: HashKVResponse): HashKV
       case 3:
         compactRevision = reader.safeInt();
         break;
+      case 4:
+        hashRevision = reader.safeInt();
+        break;
       default:
         reader.skip();
     }
   }
-  return { header, hash, compactRevision };
+  return { header, hash, compactRevision, hashRevision };
 }
 
 export function encodeHashKVResponse(message: HashKVResponse): Uint8Array {
@@ -1331,6 +1387,7 @@ export function writeHashKVResponse(writer: Writer, message: HashKVResponse): vo
   }
   if (message.hash !== 0) writer.uint(2, message.hash);
   if (message.compactRevision !== 0) writer.int(3, message.compactRevision);
+  if (message.hashRevision !== 0) writer.int(4, message.hashRevision);
 }
 
 export interface HashResponse {
@@ -1420,12 +1477,15 @@ export interface SnapshotResponse {
   readonly header: ResponseHeader | undefined;
   readonly remainingBytes: number;
   readonly blob: Uint8Array;
+  /** Since etcd 3.6: the storage version of the database. */
+  readonly version: string;
 }
 
 export const SNAPSHOT_RESPONSE: SnapshotResponse = {
   header: undefined,
   remainingBytes: 0,
   blob: EMPTY_BYTES,
+  version: "",
 };
 
 export function newSnapshotResponse(fields: Partial<SnapshotResponse> = {}): SnapshotResponse {
@@ -1433,6 +1493,7 @@ export function newSnapshotResponse(fields: Partial<SnapshotResponse> = {}): Sna
     header: fields.header,
     remainingBytes: fields.remainingBytes ?? 0,
     blob: fields.blob ?? EMPTY_BYTES,
+    version: fields.version ?? "",
   };
 }
 
@@ -1446,6 +1507,7 @@ export function readSnapshotResponse(reader: Reader, base: SnapshotResponse): Sn
   let header = base.header;
   let remainingBytes = base.remainingBytes;
   let blob = base.blob;
+  let version = base.version;
   while (reader.next()) {
     switch (reader.field) {
       case 1:
@@ -1457,11 +1519,14 @@ export function readSnapshotResponse(reader: Reader, base: SnapshotResponse): Sn
       case 3:
         blob = reader.bytes();
         break;
+      case 4:
+        version = reader.string();
+        break;
       default:
         reader.skip();
     }
   }
-  return { header, remainingBytes, blob };
+  return { header, remainingBytes, blob, version };
 }
 
 export function encodeSnapshotResponse(message: SnapshotResponse): Uint8Array {
@@ -1478,6 +1543,7 @@ export function writeSnapshotResponse(writer: Writer, message: SnapshotResponse)
   }
   if (message.remainingBytes !== 0) writer.uint(2, message.remainingBytes);
   if (message.blob.length !== 0) writer.bytes(3, message.blob);
+  if (message.version !== "") writer.string(4, message.version);
 }
 
 export interface WatchRequest {
@@ -3712,6 +3778,10 @@ export interface StatusResponse {
   readonly errors: readonly string[];
   readonly dbSizeInUse: number;
   readonly isLearner: boolean;
+  /** The remaining fields exist since etcd 3.6. */
+  readonly storageVersion: string;
+  readonly dbSizeQuota: number;
+  readonly downgradeInfo: DowngradeInfo | undefined;
 }
 
 export const STATUS_RESPONSE: StatusResponse = {
@@ -3725,6 +3795,9 @@ export const STATUS_RESPONSE: StatusResponse = {
   errors: [],
   dbSizeInUse: 0,
   isLearner: false,
+  storageVersion: "",
+  dbSizeQuota: 0,
+  downgradeInfo: undefined,
 };
 
 export function newStatusResponse(fields: Partial<StatusResponse> = {}): StatusResponse {
@@ -3739,6 +3812,9 @@ export function newStatusResponse(fields: Partial<StatusResponse> = {}): StatusR
     errors: fields.errors ?? [],
     dbSizeInUse: fields.dbSizeInUse ?? 0,
     isLearner: fields.isLearner ?? false,
+    storageVersion: fields.storageVersion ?? "",
+    dbSizeQuota: fields.dbSizeQuota ?? 0,
+    downgradeInfo: fields.downgradeInfo,
   };
 }
 
@@ -3759,6 +3835,9 @@ export function readStatusResponse(reader: Reader, base: StatusResponse): Status
   const errors = base.errors.slice();
   let dbSizeInUse = base.dbSizeInUse;
   let isLearner = base.isLearner;
+  let storageVersion = base.storageVersion;
+  let dbSizeQuota = base.dbSizeQuota;
+  let downgradeInfo = base.downgradeInfo;
   while (reader.next()) {
     switch (reader.field) {
       case 1:
@@ -3791,11 +3870,20 @@ export function readStatusResponse(reader: Reader, base: StatusResponse): Status
       case 10:
         isLearner = reader.bool();
         break;
+      case 11:
+        storageVersion = reader.string();
+        break;
+      case 12:
+        dbSizeQuota = reader.safeInt();
+        break;
+      case 13:
+        downgradeInfo = readDowngradeInfo(reader.message("DowngradeInfo"), downgradeInfo ?? DOWNGRADE_INFO);
+        break;
       default:
         reader.skip();
     }
   }
-  return { header, version, dbSize, leader, raftIndex, raftTerm, raftAppliedIndex, errors, dbSizeInUse, isLearner };
+  return { header, version, dbSize, leader, raftIndex, raftTerm, raftAppliedIndex, errors, dbSizeInUse, isLearner, storageVersion, dbSizeQuota, downgradeInfo };
 }
 
 export function encodeStatusResponse(message: StatusResponse): Uint8Array {
@@ -3819,6 +3907,65 @@ export function writeStatusResponse(writer: Writer, message: StatusResponse): vo
   for (const item of message.errors) writer.string(8, item);
   if (message.dbSizeInUse !== 0) writer.int(9, message.dbSizeInUse);
   if (message.isLearner) writer.bool(10, message.isLearner);
+  if (message.storageVersion !== "") writer.string(11, message.storageVersion);
+  if (message.dbSizeQuota !== 0) writer.int(12, message.dbSizeQuota);
+  if (message.downgradeInfo !== undefined) {
+    const body = writer.begin(13);
+    writeDowngradeInfo(writer, message.downgradeInfo);
+    writer.end(body);
+  }
+}
+
+export interface DowngradeInfo {
+  readonly enabled: boolean;
+  readonly targetVersion: string;
+}
+
+export const DOWNGRADE_INFO: DowngradeInfo = {
+  enabled: false,
+  targetVersion: "",
+};
+
+export function newDowngradeInfo(fields: Partial<DowngradeInfo> = {}): DowngradeInfo {
+  return {
+    enabled: fields.enabled ?? false,
+    targetVersion: fields.targetVersion ?? "",
+  };
+}
+
+/** @throws RefusedError malformed_message */
+export function decodeDowngradeInfo(bytes: Uint8Array): DowngradeInfo {
+  return readDowngradeInfo(new Reader(bytes, "DowngradeInfo"), DOWNGRADE_INFO);
+}
+
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
+export function readDowngradeInfo(reader: Reader, base: DowngradeInfo): DowngradeInfo {
+  let enabled = base.enabled;
+  let targetVersion = base.targetVersion;
+  while (reader.next()) {
+    switch (reader.field) {
+      case 1:
+        enabled = reader.bool();
+        break;
+      case 2:
+        targetVersion = reader.string();
+        break;
+      default:
+        reader.skip();
+    }
+  }
+  return { enabled, targetVersion };
+}
+
+export function encodeDowngradeInfo(message: DowngradeInfo): Uint8Array {
+  const writer = emptyWriter();
+  writeDowngradeInfo(writer, message);
+  return slab.copy(writer.view());
+}
+
+export function writeDowngradeInfo(writer: Writer, message: DowngradeInfo): void {
+  if (message.enabled) writer.bool(1, message.enabled);
+  if (message.targetVersion !== "") writer.string(2, message.targetVersion);
 }
 
 export type AuthEnableRequest = Readonly<Record<string, never>>;

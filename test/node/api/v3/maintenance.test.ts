@@ -40,6 +40,8 @@ test("the status is what this member knows", async () => {
     raftAppliedIndex: 2,
     errors: ["etcdserver: no leader", "memberID:7 alarm:NOSPACE ", "alarm:CORRUPT "],
     dbSizeInUse: node.dbSizeInUse,
+    storageVersion: "",
+    dbSizeQuota: 0,
     isLearner: false,
   });
 });
@@ -173,7 +175,12 @@ test("a snapshot is sent in blobs of 32 KiB, and its hash behind it", async () =
     for (const { blob, remainingBytes } of sent.slice(0, -1))
       expect(remainingBytes).toBe((left -= blob.length));
     const digest = createHash("sha256").update(whole).digest();
-    expect(sent.at(-1)).toEqual({ header: undefined, remainingBytes: 0, blob: new Uint8Array(digest) });
+    expect(sent.at(-1)).toEqual({
+      header: undefined,
+      remainingBytes: 0,
+      blob: new Uint8Array(digest),
+      version: "",
+    });
   }
 });
 
