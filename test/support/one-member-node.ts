@@ -60,6 +60,7 @@ export function createOneMemberNode(
     leader: MEMBER_ID,
     alarms: [],
     clusterVersion: "3.5.0",
+    serverVersion: "3.5.16",
     failure: undefined,
     proposed: [],
     get committed() {

@@ -14,4 +14,6 @@ export interface MemberStatus {
   readonly members: readonly Member[];
   /** For example `3.5.0`. Undefined until the cluster has agreed on a version. */
   readonly clusterVersion: string | undefined;
+  /** The etcd release that the node presents to clients, for example `3.6.14`. It can change while the node runs. */
+  readonly serverVersion: string;
 }

@@ -1,5 +1,7 @@
 /** A node's validated configuration, with all defaults applied. `readNodeConfig` builds it once. */
+
 import type { ListenUrl } from "../../lib/flags/go-url.ts";
+import type { MinorVersion } from "../../wire/proto/etcd-version.ts";
 import type { DiscoveryV3Config } from "./discovery-v3.ts";
 import type { V3Config } from "./v3-config.ts";
 
@@ -32,6 +34,8 @@ export interface NodeConfig {
   readonly heartbeatMs: number;
   readonly electionMs: number;
   readonly initialElectionTickAdvance: boolean;
+  /** `--cluster-version`. Undefined for `auto`. */
+  readonly pinnedVersion: MinorVersion | undefined;
   readonly preVote: boolean;
   readonly strictReconfigCheck: boolean;
   readonly maxRequestBytes: number;

@@ -8,6 +8,7 @@ import { boolean, type FlagGroups, flagsOf, text } from "../../lib/flags/flags.t
 import type { ListenUrl } from "../../lib/flags/go-url.ts";
 import { goChoice, goDuration, goInteger, goList, goOrigins, goUrls } from "../../lib/flags/go-values.ts";
 import { type GivenFlags, valuesOf } from "../../lib/flags/parse.ts";
+import type { MinorVersion } from "../../wire/proto/etcd-version.ts";
 import { extension, type NodeFlag, noEffect, OBSOLETE, refused, withNote } from "./node-flag.ts";
 
 export const DEFAULT_NAME = "default";
@@ -118,6 +119,13 @@ const GROUPS = {
     "discovery-password": text("password for --discovery-user", "", "PASSWORD"),
     "discovery-srv": text("domain whose SRV records list the initial members", "", "DOMAIN"),
     "discovery-srv-name": text("suffix of the SRV service names", "", "NAME"),
+    "cluster-version": extension(
+      goChoice(
+        "etcd version to act as; auto starts as 3.5 and follows newer members",
+        ["auto", "3.4", "3.5", "3.6", "3.7"],
+        "auto",
+      ),
+    ),
     "strict-reconfig-check": boolean("reject membership changes that would lose quorum", true),
     "pre-vote": boolean("check that an election can be won before starting it", true),
     "auto-compaction-retention": text("history to keep, as hours, a duration or revisions; 0 keeps all", "0"),
@@ -389,6 +397,7 @@ export interface NodeSettings {
   readonly discoveryPassword: string;
   readonly discoverySrv: string;
   readonly discoverySrvName: string;
+  readonly clusterVersion: MinorVersion | "auto";
   readonly strictReconfigCheck: boolean;
   readonly preVote: boolean;
   readonly autoCompactionMode: string;

@@ -178,6 +178,7 @@ function complete(
     heartbeatMs: settings.heartbeatInterval,
     electionMs: settings.electionTimeout,
     initialElectionTickAdvance: settings.initialElectionTickAdvance,
+    pinnedVersion: settings.clusterVersion === "auto" ? undefined : settings.clusterVersion,
     preVote: settings.preVote,
     strictReconfigCheck: settings.strictReconfigCheck,
     maxRequestBytes: settings.maxRequestBytes,

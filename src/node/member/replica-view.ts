@@ -47,6 +47,10 @@ export class ReplicaView implements MemberStatus {
     return this.replica.cluster.version;
   }
 
+  get serverVersion(): string {
+    return this.replica.serverVersion;
+  }
+
   /** All members except this one. */
   get peers(): readonly Member[] {
     return this.members.filter(({ id }) => id !== this.memberId);

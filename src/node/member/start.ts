@@ -4,10 +4,10 @@ import { setImmediate } from "node:timers/promises";
 import { EnvironmentError } from "../../lib/errors.ts";
 import { filesEnding } from "../../lib/files-ending.ts";
 import type { Registry } from "../../lib/prom-client.ts";
-import { ETCD_VERSION } from "../../wire/proto/etcd-version.ts";
 import type { NodePort } from "../api/v2/node-port.ts";
 import type { V3Ports } from "../api/v3/node-port.ts";
 import type { NodeConfig } from "../config/node-config.ts";
+import { versionRange } from "../membership/presented-version.ts";
 import type { PeerSink, PeerTransport } from "../peer/ports.ts";
 import { PeerStats } from "../peer/stats.ts";
 import { HttpTransport } from "../peer/transport.ts";
@@ -188,7 +188,7 @@ function restoreReplica(options: StartOptions, data: MemberData, transport: Peer
   return new Replica({
     memberId,
     clusterId,
-    version: ETCD_VERSION,
+    ...versionRange(config.pinnedVersion),
     attributes: { name: config.name, clientUrls: config.advertiseClientUrls },
     stored,
     v3,

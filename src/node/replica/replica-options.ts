@@ -1,6 +1,7 @@
 /** A replica's settings and initial state. Pure. */
 
 import type { Attributes, Member } from "../membership/member.ts";
+import type { VersionRange } from "../membership/presented-version.ts";
 import type { Entry, HardState, NodeId, Snapshot } from "../raft/message.ts";
 import type { RaftLogger } from "../raft/raft-logger.ts";
 import type { Nanoseconds } from "../state/v2store/tree-store.ts";
@@ -36,11 +37,9 @@ export interface ApplyMeter {
   applyEnds(version: "v2" | "v3", operation: string, succeeded: boolean): void;
 }
 
-export interface ReplicaSettings {
+export interface ReplicaSettings extends VersionRange {
   readonly memberId: NodeId;
   readonly clusterId: bigint;
-  /** The server version, for example `3.5.16`. */
-  readonly version: string;
   /** Published to the cluster at every start. */
   readonly attributes: Attributes;
   /** Length of a tick. */

@@ -12,6 +12,7 @@
 import { assert } from "../../lib/assert.ts";
 import { RefusedError } from "../../lib/errors.ts";
 import type { Cluster } from "../membership/cluster.ts";
+import { presentedVersion } from "../membership/presented-version.ts";
 import { hex } from "../raft/describe.ts";
 import {
   APPEND_THREAD,
@@ -152,6 +153,11 @@ export class Replica {
 
   get downgrade(): Downgrade {
     return this.#state.downgrade;
+  }
+
+  /** The etcd release that this member presents to clients. */
+  get serverVersion(): string {
+    return presentedVersion(this.#options, [this.cluster.version]);
   }
 
   /** Index of the last entry applied to the tree. */

@@ -1,8 +1,23 @@
-/**
- * The etcd version that a node reports in `/version` and to its peers. Peers derive the cluster version from it and
- * reject incompatible members. Source: etcd `api/version/version.go`.
- */
-export const ETCD_VERSION = "3.5.16";
+/** The etcd versions that a node presents. Source: etcd `api/version/version.go`. */
+
+export type MinorVersion = "3.4" | "3.5" | "3.6" | "3.7";
+
+/** The release that a node presents for each minor version. */
+export const ETCD_RELEASES: Readonly<Record<MinorVersion, string>> = {
+  "3.4": "3.4.23",
+  "3.5": "3.5.16",
+  "3.6": "3.6.14",
+  "3.7": "3.7.1",
+};
+
+/** The version that a node presents unless its cluster or `--cluster-version` needs another. */
+export const ETCD_VERSION: string = ETCD_RELEASES["3.5"];
 
 /** The oldest etcd version that may share a cluster with a node. It is sent to peers. */
 export const MIN_CLUSTER_VERSION = "3.0.0";
+
+/** @param version For example `3.6.14`. An unknown or unreadable version is treated as old. */
+export function isAtLeast(version: string | undefined, least: MinorVersion): boolean {
+  const [major = 0, minor = 0] = (version ?? "").split(".", 2).map(Number);
+  return major > 3 || (major === 3 && minor >= Number(least.slice(2)));
+}

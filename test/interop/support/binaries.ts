@@ -1,7 +1,7 @@
 /** Finds the real programs, or says why they are not here. */
 import { spawnSync } from "node:child_process";
 import { accessSync, constants } from "node:fs";
-import { delimiter, join } from "node:path";
+import { delimiter, dirname, join } from "node:path";
 
 export interface EtcdBinaries {
   /** `3.4.23` */
@@ -73,11 +73,12 @@ export const etcdutl: Found<string> = findProgram("etcdutl", [
 
 /** Debian does not have these releases yet, so CI skips their tests. */
 function findNewEtcd(minor: string, variable: string): Found<EtcdBinaries> {
-  const folder = process.env[variable] ?? join(CACHE, `etcd-${minor}/bin`);
-  return findEtcd(minor, [folder, ...PLACES], `set ${variable} to a folder with its etcd and etcdctl`);
+  const path = process.env[variable] ?? join(CACHE, `etcd-${minor}/bin`);
+  const folder = findProgram("etcd", [path]).type === "found" ? path : dirname(path);
+  return findEtcd(minor, [folder, ...PLACES], `set ${variable} to its etcd binary, with etcdctl next to it`);
 }
-export const etcd36: Found<EtcdBinaries> = findNewEtcd("3.6", "ETCD36_BIN");
-export const etcd37: Found<EtcdBinaries> = findNewEtcd("3.7", "ETCD37_BIN");
+export const etcd36: Found<EtcdBinaries> = findNewEtcd("3.6", "ETCD_36");
+export const etcd37: Found<EtcdBinaries> = findNewEtcd("3.7", "ETCD_37");
 
 /** This checkout's node as a stand-in for etcd, paired with etcdctl 3.4. */
 export const quorateNode: Found<EtcdBinaries> =

@@ -41,6 +41,7 @@ export class TestNode implements V3NodePort {
     { id: MEMBER_ID, name: "default", peerUrls: ["http://localhost:2380"], clientUrls: [], isLearner: false },
   ];
   clusterVersion: string | undefined = "3.5.0";
+  serverVersion = "3.5.16";
   isDefragmenting = false;
   /** Kinds and requests, as they were proposed. */
   readonly proposed: {

@@ -1,0 +1,32 @@
+/**
+ * Chooses the etcd version that a node presents. Pure.
+ *
+ * A pinned node acts as one release of etcd. Any other node starts as 3.5 and follows its cluster.
+ */
+import { ETCD_RELEASES, ETCD_VERSION, isAtLeast, type MinorVersion } from "../../wire/proto/etcd-version.ts";
+
+export interface VersionRange {
+  /** The node's own version, for example `3.5.16`. It goes into Raft's headers, where other nodes follow it. */
+  readonly version: string;
+  /** The newest version that the node follows its cluster to. Absent if the node is pinned. */
+  readonly newestVersion?: string;
+}
+
+/** @param pinned The value of `--cluster-version`, unless that is `auto`. */
+export function versionRange(pinned: MinorVersion | undefined): VersionRange {
+  if (pinned !== undefined) return { version: ETCD_RELEASES[pinned] };
+  return { version: ETCD_VERSION, newestVersion: ETCD_RELEASES["3.7"] };
+}
+
+/** Returns the release in `range` that is closest to the highest of the `followed` versions. */
+export function presentedVersion(range: VersionRange, followed: readonly (string | undefined)[]): string {
+  const minor = (["3.7", "3.6"] as const).find(
+    (each) => isAtLeast(range.newestVersion, each) && followed.some((version) => isAtLeast(version, each)),
+  );
+  return minor === undefined ? range.version : ETCD_RELEASES[minor];
+}
+
+/** The version of the database's schema. etcd takes a database that names no version for 3.5. */
+export function storageVersion(clusterVersion: string | undefined): string {
+  return clusterVersion !== undefined && isAtLeast(clusterVersion, "3.6") ? clusterVersion : "3.5.0";
+}
