@@ -1,20 +1,18 @@
 /** `quorate new`: gets a token and prints its discovery URL, alone on standard output. */
 
-import { RefusedError } from "../lib/errors.ts";
-import { duration, integer, list, text } from "../lib/flags/flags.ts";
+import { existsSync, writeFileSync } from "node:fs";
+import { messageOf, RefusedError, UsageError } from "../lib/errors.ts";
+import { integer, list, text } from "../lib/flags/flags.ts";
 import { excerpt } from "../node/bootstrap/token-response.ts";
-import { HttpClient } from "../wire/net/http-client.ts";
+import type { HttpResponse } from "../wire/net/http-client.ts";
 import { ZonedUrl } from "../wire/net/zoned-url.ts";
-import { clientTls, TLS_FLAGS } from "./client-flags.ts";
 import { type Command, defineCommand, printNote } from "./command.ts";
+import { SERVICE_FLAGS, serviceClient, serviceRefusal } from "./service-client.ts";
 
 const FLAGS = {
   Token: {
     size: integer("number of members; usually 3 or 5", 3, 1, 1000),
-    server: {
-      ...text("URL of the discovery service", "http://127.0.0.1:8087", "URL"),
-      parse: parseServer,
-    },
+    label: text("label that helps the operator find the token, such as team-a", "", "LABEL"),
     member: list("declare a member for DNS bootstrap; repeat for each member", {
       placeholder: "NAME=URL",
     }),
@@ -29,9 +27,13 @@ const FLAGS = {
       0,
       65_535,
     ),
-    timeout: duration("how long to wait for the service", "10s", 1, 3_600_000),
+    "owner-key-file": text(
+      "new file for the owner key, if the service returns one; defaults to standard error",
+      "",
+      "FILE",
+    ),
   },
-  TLS: TLS_FLAGS,
+  ...SERVICE_FLAGS,
 };
 
 const HELP = `quorate new: create a discovery token and print its URL
@@ -43,25 +45,47 @@ export const newToken: Command = defineCommand({
   flags: FLAGS,
   help: HELP,
   async run(values) {
-    const client = HttpClient.fromFiles(clientTls(values));
+    const request = serviceClient(values);
+    if (existsSync(values.ownerKeyFile))
+      throw new UsageError(
+        `--owner-key-file ${values.ownerKeyFile} exists and may hold another token's key; choose a new file`,
+      );
     const url = new ZonedUrl(`${values.server}/new`);
     url.searchParams.set("size", String(values.size));
     for (const member of values.member) url.searchParams.append("member", member);
+    if (values.label !== "") url.searchParams.set("label", values.label);
     if (values.domain !== "") url.searchParams.set("domain", values.domain);
     if (values.clientPort !== 0) url.searchParams.set("client-port", String(values.clientPort));
-    const { status, headers, body } = await client.request(url, {
-      method: "POST",
-      timeoutMs: values.timeout,
-    });
+    const response = await request("POST", url);
+    const { headers } = response;
     const warning = headers["x-quorate-warning"];
     if (warning !== undefined) printNote(`warning: ${warning}`);
-    process.stdout.write(`${url.addZone(readUrl(url, status, body, headers["retry-after"]))}\n`);
-    return 0;
+    process.stdout.write(`${url.addZone(readUrl(url, response))}\n`);
+    return saveOwnerKey(headers["x-quorate-owner-key"], values.ownerKeyFile);
   },
 });
 
+/** Returns the exit code. The service cannot repeat the key, so a key that was not saved is printed. */
+function saveOwnerKey(key: string | undefined, file: string): number {
+  if (key === undefined) {
+    if (file !== "")
+      printNote(`warning: the service runs without --require-owner-key, so ${file} was not written`);
+    return 0;
+  }
+  const shown = `owner key, shown only once: ${key}`;
+  try {
+    if (file === "") printNote(shown);
+    else writeFileSync(file, `${key}\n`, { mode: 0o600, flag: "wx" });
+    return 0;
+  } catch (error) {
+    printNote(`cannot write --owner-key-file: ${messageOf(error)}; ${shown}`);
+    return 1;
+  }
+}
+
 /** @throws RefusedError with the service's message, or with an excerpt if the server is not a discovery service. */
-function readUrl(requested: URL, status: number, body: string, retryAfter: string | undefined): string {
+function readUrl(requested: URL, response: HttpResponse): string {
+  const { status, body } = response;
   const answer = body.trim();
   if (status === 200 && /^https?:\/\/\S+$/.test(answer)) return answer;
   if (status === 200 || status === 404 || (status >= 300 && status < 400)) {
@@ -71,17 +95,5 @@ function readUrl(requested: URL, status: number, body: string, retryAfter: strin
         `${requested.pathname} answered ${status}${excerpt(answer)}`,
     );
   }
-  const later = retryAfter === undefined ? "" : ` (Retry-After: ${retryAfter})`;
-  throw new RefusedError(
-    "refused_by_service",
-    `the service refused with ${status}${excerpt(answer)}${later}`,
-  );
-}
-
-/** Returns the base URL without a trailing slash. */
-function parseServer(given: string): string {
-  const url = ZonedUrl.canParse(given) ? new ZonedUrl(given) : undefined;
-  if (url === undefined || !["http:", "https:"].includes(url.protocol))
-    throw new Error("expected a URL such as https://discovery.example.com");
-  return `${url.addZone(url.origin)}${url.pathname.replace(/\/+$/, "")}`;
+  throw serviceRefusal(response);
 }

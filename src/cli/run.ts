@@ -49,6 +49,10 @@ export const COMMANDS: CommandLoaders = {
     summary: "create a discovery token and print its URL",
     load: async () => (await import("./new.ts")).newToken,
   },
+  token: {
+    summary: "list, inspect, extend and delete discovery tokens",
+    load: async () => (await import("./token.ts")).token,
+  },
   discover: {
     summary: "register a member, wait for its peers and print etcd's settings",
     load: async () => (await import("./discover.ts")).discover,

@@ -1,5 +1,6 @@
 /** `quorate serve`: starts the discovery service's registry, DNS and HTTP, and stops them in order. */
 
+import { Access } from "../discovery/access.ts";
 import type { Discovery } from "../discovery/discovery-port.ts";
 import { DnsServer } from "../discovery/dns/server.ts";
 import { createAccessLog } from "../discovery/http/access-log.ts";
@@ -19,6 +20,7 @@ import {
 import { createDiscovery } from "../discovery/service.ts";
 import { type OpenedStore, openStore } from "../discovery/stores/open-store.ts";
 import { createV3Service } from "../discovery/v3/service.ts";
+import { batchedWrite } from "../lib/batched-write.ts";
 import { saveCodeCache } from "../lib/code-cache.ts";
 import { joinHostPort } from "../lib/host-port.ts";
 import { createLogger, type Logger } from "../lib/logger.ts";
@@ -57,7 +59,12 @@ export const serve: Command = {
       process.stdout.write(`${HELP}\n${describeServeFlags()}\n`);
       return 0;
     }
-    const logger = createLogger(options.logLevel).named("cli/serve");
+    // Every token is logged, so a log on a full disk or a closed pipe would let any client stop the service.
+    process.stderr.on("error", () => {});
+    const logger = createLogger(
+      options.logLevel,
+      batchedWrite((text) => process.stderr.write(text)),
+    ).named("cli/serve");
     for (const warning of warnings) logger.warn(warning);
     // Handle signals before opening anything, so that a signal during start-up also stops the service gracefully.
     const stopping = stopSignal((second) => {
@@ -95,6 +102,7 @@ export async function startServing(options: ServeOptions, logger: Logger): Promi
             { files: options.tls, trustedCaFile: options.tls.trustedCaFile, crlFile: options.tls.crlFile },
             logger.named("http/tls"),
           );
+    const access = new Access(options.access, logger.named("discovery/access"));
     const store = await openStore(options, logger);
     const discovery = await openDiscovery(options, store, logger);
     opened.push(() => discovery.close());
@@ -105,7 +113,7 @@ export async function startServing(options: ServeOptions, logger: Logger): Promi
     if (dns !== undefined) opened.push(() => dns.close());
     const metrics = new HttpMetrics(discovery, dns && (() => dns.stats));
     if (store.metrics !== undefined) metrics.include(store.metrics);
-    const http = await openHttp(options, discovery, tls, dns, metrics, budget, logger);
+    const http = await openHttp(options, discovery, access, tls, dns, metrics, budget, logger);
     opened.push(() => http.close(SHUTDOWN_DEADLINE_MS));
 
     const dnsAddresses = (dns?.addresses ?? []).map(({ host, port }) => joinHostPort(host, port));
@@ -167,6 +175,7 @@ async function openDns(
 async function openHttp(
   options: ServeOptions,
   discovery: Discovery,
+  access: Access,
   tls: ServerTls | undefined,
   dns: DnsServer | undefined,
   metrics: HttpMetrics,
@@ -185,6 +194,7 @@ async function openHttp(
     `${first?.scheme ?? "http"}://${joinHostPort(first?.host ?? "127.0.0.1", first?.port ?? 0)}`,
   );
   const v3 = createV3Service({
+    access,
     urls,
     logger: logger.named("grpc"),
     discovery,
@@ -196,6 +206,7 @@ async function openHttp(
   });
   const app = createApp({
     services: {
+      access,
       discovery,
       logger: logger.named("http"),
       metrics,
@@ -206,6 +217,7 @@ async function openHttp(
       waitTimeoutMs: options.waitTimeoutMs,
       allowCustomTokens,
       tokenLimits: {
+        needsKey: access.newKeys !== undefined,
         maxSize: options.maxSize,
         allowedDomains: options.dnsAllowedDomains,
         clientPort: options.dnsClientPort,

@@ -25,11 +25,12 @@ import {
   sameMachine,
 } from "./conflicts.ts";
 import { isHostLabel, isWithin, normalDomain } from "./domain-name.ts";
+import { checkLabel } from "./label.ts";
 import { idIn, memberIdOf } from "./member-id.ts";
 import { type MemberValue, parseMemberValue } from "./member-value.ts";
 import { isLocalOnly } from "./peer-url.ts";
 import { refuse, TokenGoneError } from "./refusal.ts";
-import type { CreateRequest, Declaration, RegisterRequest } from "./requests.ts";
+import type { CreateRequest, Declaration, Ownership, RegisterRequest } from "./requests.ts";
 import type { Tombstone } from "./store.ts";
 
 /** The most registrations that a token records beyond its size. Further ones fail with too_many_members. */
@@ -77,6 +78,10 @@ export function createCluster(rules: Rules, token: Token, request: CreateRequest
     expiresAt: domain === undefined ? moment.now + rules.tokenTtlMs : undefined,
     domain,
     clientPort: request.clientPort,
+    label: checkLabel(request.label),
+    createdBy: request.caller?.keyName,
+    ownerKeyHash: request.ownerKeyHash,
+    refusals: undefined,
     members: [],
     removed: [],
     sealedIndex: undefined,
@@ -102,6 +107,7 @@ export function createCustomCluster(
   size: number,
   existing: Cluster | undefined,
   moment: Moment,
+  { label, caller, ownerKeyHash }: Ownership = {},
 ): Cluster {
   if (existing !== undefined) {
     if (existing.size === size) return existing;
@@ -120,6 +126,10 @@ export function createCustomCluster(
     expiresAt: moment.now + rules.tokenTtlMs,
     domain: undefined,
     clientPort: undefined,
+    label: checkLabel(label),
+    createdBy: caller?.keyName,
+    ownerKeyHash,
+    refusals: undefined,
     members: [],
     removed: [],
     sealedIndex: undefined,

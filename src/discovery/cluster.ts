@@ -60,6 +60,15 @@ export interface RemovedMember {
   readonly removedIndex: number;
 }
 
+export interface RefusedRegistration {
+  /** Milliseconds since 1970. */
+  readonly time: number;
+  /** Empty if the value contained no name. */
+  readonly name: string;
+  readonly address: string;
+  readonly reason: string;
+}
+
 export interface Cluster {
   readonly token: Token;
   readonly kind: "minted" | "custom";
@@ -75,6 +84,13 @@ export interface Cluster {
   readonly domain: string | undefined;
   /** The port in the client SRV records. The default is `--dns-client-port`. */
   readonly clientPort?: number | undefined;
+  readonly label?: string | undefined;
+  /** The name of the key that created the token. */
+  readonly createdBy?: string | undefined;
+  /** The SHA-256 of the owner key, in hex. */
+  readonly ownerKeyHash?: string | undefined;
+  /** The last refused registrations, oldest first. */
+  readonly refusals?: readonly RefusedRegistration[] | undefined;
   /** Sorted by `createdIndex`. A member's position is its rank. */
   readonly members: readonly Member[];
   readonly removed: readonly RemovedMember[];
@@ -100,6 +116,12 @@ export function lastIndexOfNew(cluster: Cluster): number {
 
 export function isSealed(cluster: Cluster): boolean {
   return cluster.sealedIndex !== undefined;
+}
+
+export type ClusterState = "waiting" | "complete";
+
+export function stateOf(cluster: Cluster): ClusterState {
+  return isSealed(cluster) ? "complete" : "waiting";
 }
 
 /** Returns the value for `--initial-cluster`, or undefined while the cluster is incomplete. */

@@ -1,8 +1,7 @@
 /** The interface that HTTP, gRPC and DNS use. service.ts implements it. Every result is already durable. */
 import type { Cluster, Member, MemberId, Token } from "./cluster.ts";
 import type { RegistrationPlan } from "./cluster-rules.ts";
-import type { RefusedRegistration } from "./refusal-log.ts";
-import type { CreateRequest, RegisterRequest } from "./requests.ts";
+import type { Caller, CreateRequest, Ownership, RegisterRequest, TokenQuery } from "./requests.ts";
 import type { StoreStats, Tombstone } from "./store.ts";
 
 export interface Registration extends RegistrationPlan {
@@ -14,6 +13,12 @@ export type TokenLookup =
   | { readonly type: "live"; readonly cluster: Cluster; readonly index: number }
   | { readonly type: "gone"; readonly tombstone: Tombstone; readonly index: number }
   | { readonly type: "unknown"; readonly tombstone?: never; readonly index: number };
+
+export interface ClusterPage {
+  readonly clusters: readonly Cluster[];
+  /** Undefined at the end of the registry. An empty page does not mark the end. */
+  readonly next: string | undefined;
+}
 
 export interface WaitRequest {
   readonly token: Token;
@@ -64,18 +69,25 @@ export interface Discovery {
   createCustom(
     token: Token,
     size: number,
+    ownership?: Ownership,
   ): Promise<{ readonly cluster: Cluster; readonly created: boolean; readonly index: number }>;
   find(token: Token): Promise<TokenLookup>;
   /** @throws RefusedError token_unknown, member_exists, value_malformed, name_taken, url_taken … */
   register(request: RegisterRequest): Promise<Registration>;
-  /** Returns the latest refused registrations of a cluster, oldest first. */
-  refusalsOf(cluster: Cluster): readonly RefusedRegistration[];
   /** Records that the connection broke before the response to a registration was delivered. */
   responseLost(token: Token, id: MemberId, createdIndex: number): void;
   /** Deletes a member of an incomplete cluster. @throws RefusedError token_unknown, member_unknown, sealed. */
-  remove(token: Token, id: MemberId): Promise<{ readonly member: Member; readonly index: number }>;
+  remove(
+    token: Token,
+    id: MemberId,
+    caller?: Caller,
+  ): Promise<{ readonly member: Member; readonly index: number }>;
   /** Deletes a token before it expires. @throws RefusedError token_unknown. */
-  retire(token: Token): Promise<{ readonly cluster: Cluster; readonly index: number }>;
+  retire(token: Token, caller?: Caller): Promise<{ readonly cluster: Cluster; readonly index: number }>;
+  /** Postpones a token's expiry. @throws RefusedError token_unknown, bad_extension. */
+  extend(token: Token, byMs: number, caller?: Caller): Promise<Cluster>;
+  /** Returns live clusters that match, from a bounded part of the registry. */
+  list(query: TokenQuery): Promise<ClusterPage>;
   wait(request: WaitRequest): Promise<WaitOutcome>;
   /** The number of open long polls. */
   readonly waiting: number;

@@ -9,20 +9,20 @@ import { throttledLog } from "../lib/throttled-log.ts";
 import { ChangeListeners } from "./change-listeners.ts";
 import { type Cluster, lastIndexOfNew, type Token } from "./cluster.ts";
 import { isCluster, refuseTakenDomain } from "./cluster-rules.ts";
+import type { ClusterPage } from "./discovery-port.ts";
 import { GroupCommit } from "./group-commit.ts";
-import { RefusalLog } from "./refusal-log.ts";
+import { refuseCursor } from "./refusal.ts";
 import type { Decide, ExpiredTokens, Registry, TokenRead, Updated } from "./registry.ts";
 import { snapshotOf } from "./snapshot.ts";
 import type { Change, Store, StoreStats, Tombstone } from "./store.ts";
 import { TokenCache, type TokenEntry } from "./token-cache.ts";
 
-/** The number of clusters that `all` reads at a time. */
+/** The number of clusters that are read at a time. */
 const PAGE_CLUSTERS = 200;
 
 export class LocalRegistry implements Registry {
   readonly isShared = false;
   readonly listeners: ChangeListeners;
-  readonly refusals: RefusalLog = new RefusalLog();
   readonly #store: Store;
   readonly #commits: GroupCommit;
   readonly #tokens: TokenCache;
@@ -137,6 +137,17 @@ export class LocalRegistry implements Registry {
       // The store may be synchronous. Without this, a zone transfer would block all other requests.
       await nextTurn();
     }
+  }
+
+  async page(cursor = "0"): Promise<ClusterPage> {
+    if (!/^\d{1,15}$/.test(cursor)) refuseCursor();
+    const clusters = await this.#store.page(Number(cursor), PAGE_CLUSTERS);
+    const last = clusters.at(-1);
+    return { clusters, next: last && this.cursorAfter(last) };
+  }
+
+  cursorAfter({ createdIndex }: Cluster): string {
+    return String(createdIndex);
   }
 
   housekeep(work: (tokens: ExpiredTokens) => Promise<void>): Promise<void> {

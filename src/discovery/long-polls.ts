@@ -65,16 +65,20 @@ export class LongPolls {
     const { promise, resolve } = Promise.withResolvers<WaitOutcome>();
     const end = (outcome: WaitOutcome = { type: "quiet", index }): void => {
       clearTimeout(timer);
-      request.signal.removeEventListener("abort", onAbort);
+      request.signal.removeEventListener("abort", endQuietly);
       this.#polls.delete(poll);
       resolve(outcome);
     };
     const poll = { ...request, index, end };
-    const onAbort = (): void => end();
-    const onTimeout = (): void => end(isExpired(cluster, now()) ? this.#gone(cluster, index) : undefined);
+    const endQuietly = (): void => end();
+    const onTimeout = (): void => {
+      // The token may have been extended since it was read.
+      if (isExpired(cluster, now())) this.#reread(poll).then(endQuietly, endQuietly);
+      else end();
+    };
     const lifeMs = (cluster.expiresAt ?? Number.POSITIVE_INFINITY) - now();
     const timer = setTimeout(onTimeout, timerMs(Math.min(request.timeoutMs, lifeMs))).unref();
-    request.signal.addEventListener("abort", onAbort);
+    request.signal.addEventListener("abort", endQuietly);
     this.#polls.add(poll);
     return promise;
   }

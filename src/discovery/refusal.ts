@@ -9,6 +9,7 @@ const REFUSAL_CODES = [
   "size_out_of_range",
   "bad_declaration",
   "bad_domain",
+  "bad_label",
   "domain_not_allowed",
   "domain_taken",
   /** A custom token exists with another size. */
@@ -40,6 +41,12 @@ const REFUSAL_CODES = [
   /** A v3 member is waiting and would not notice the deletion. */
   "waited_for",
   "too_many_removals",
+  // access and administration
+  /** The key is missing or wrong. */
+  "key_required",
+  "admin_disabled",
+  "bad_extension",
+  "bad_cursor",
 ] as const;
 
 export type RefusalCode = (typeof REFUSAL_CODES)[number];
@@ -68,6 +75,10 @@ export function newTokenCommand(baseUrl: string): string {
 /** Throws a RefusedError. The message must name the problem, the offending value and the next step. */
 export function refuse(code: RefusalCode, message: string, options?: ErrorOptions): never {
   throw new RefusedError(code, message, options);
+}
+
+export function refuseCursor(): never {
+  return refuse("bad_cursor", "the cursor is not valid; pass `next` from the previous response unchanged");
 }
 
 export function isRefusalCode(code: string): code is RefusalCode {

@@ -5,7 +5,7 @@
 import type { ChangeListeners } from "./change-listeners.ts";
 import type { Cluster, Token } from "./cluster.ts";
 import type { TokenState } from "./cluster-rules.ts";
-import type { RefusalLog } from "./refusal-log.ts";
+import type { ClusterPage } from "./discovery-port.ts";
 import type { Store, Tombstone } from "./store.ts";
 
 export interface TokenRead {
@@ -45,7 +45,6 @@ export interface Registry
   /** See `Discovery.baseIndex`. */
   readonly baseIndex: number;
   readonly listeners: ChangeListeners;
-  readonly refusals: RefusalLog;
   /** A caller that subscribes in the same turn of the event loop misses no later change. */
   read(token: Token, freshness: Freshness): Promise<TokenRead>;
   /** Stores a cluster with a newly minted token. `build` may run again. @throws RefusedError domain_taken. */
@@ -56,6 +55,9 @@ export interface Registry
   ownerOf(domain: string): Promise<Token | undefined>;
   /** Yields the stored clusters as they were at one moment, including expired ones. */
   all(): AsyncIterable<Cluster>;
+  /** Reads the next few clusters in the store's own order, including expired ones. @throws RefusedError bad_cursor. */
+  page(cursor: string | undefined): Promise<ClusterPage>;
+  cursorAfter(cluster: Cluster): string;
   /** Runs `work` and the registry's own upkeep, unless another front end is doing so. */
   housekeep(work: (tokens: ExpiredTokens) => Promise<void>, now: number, stopped: AbortSignal): Promise<void>;
   /** See `Discovery.checkReady`. */

@@ -1,5 +1,5 @@
 /** Requests to the discovery service, independent of the protocol that carried them. */
-import type { MemberId, Protocol, Token } from "./cluster.ts";
+import type { Cluster, ClusterState, MemberId, Protocol, Token } from "./cluster.ts";
 
 /** A member named at creation, before any node runs: `infra0=http://10.0.1.10:2380`. */
 export interface Declaration {
@@ -7,7 +7,20 @@ export interface Declaration {
   readonly peerUrl: string;
 }
 
-export interface CreateRequest {
+/** The client behind a request, as access.ts has identified it. */
+export interface Caller {
+  readonly from: string;
+  readonly keyName?: string;
+  /** Throws unless the client may change this cluster. It runs inside the decision, as a custom token can change owners. */
+  readonly authorize?: (cluster: Cluster) => void;
+}
+
+/** The origin of a new token, whether minted or custom. */
+export interface Ownership extends Pick<Cluster, "label" | "ownerKeyHash"> {
+  readonly caller?: Caller;
+}
+
+export interface CreateRequest extends Ownership {
   readonly size: number;
   readonly domain?: string;
   /** The port for the client SRV records, from 1 to 65535. */
@@ -30,4 +43,18 @@ export interface RegisterRequest {
   readonly discoveryUrls: readonly string[];
   /** The value of `--public-url`. A discovery URL outside it is never recorded. */
   readonly publicUrl?: string | undefined;
+}
+
+export interface TokenQuery {
+  readonly label?: string | undefined;
+  readonly createdBy?: string | undefined;
+  readonly state?: ClusterState | undefined;
+  readonly hash?: string | undefined;
+  /** Selects the tokens with a refusal that still matters. */
+  readonly refused?: boolean | undefined;
+  readonly olderThanMs?: number | undefined;
+  readonly newerThanMs?: number | undefined;
+  readonly limit: number;
+  /** The `next` of the previous step. */
+  readonly cursor?: string | undefined;
 }

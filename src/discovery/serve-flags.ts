@@ -21,12 +21,12 @@ import { decodeZone } from "../lib/ipv6-zone.ts";
 import { LOG_LEVELS, type LogLevel } from "../lib/logger.ts";
 import { parseNetwork } from "../lib/networks.ts";
 import { ZonedUrl } from "../wire/net/zoned-url.ts";
+import type { AccessOptions } from "./access.ts";
 import { normalName } from "./domain-name.ts";
+import { LIFETIME_MS_MAX } from "./extend-cluster.ts";
 import { type EtcdStoreOptions, readStoreOptions, STORE_FLAGS } from "./store-flags.ts";
 
 const HOUR_MS = 3_600_000;
-/** Ten years. A longer duration is assumed to be a mistake. */
-const LONGEST_MS = 87_600 * HOUR_MS;
 
 /** The registry's file name inside `--data-dir`. */
 export const REGISTRY_FILE = "registry.db";
@@ -92,10 +92,21 @@ const FLAGS = {
       "FILE",
     ),
   },
+  Access: {
+    "new-key": text(
+      "keys that may create tokens, one NAME KEY per line; reloaded when it changes. Without it, anybody may",
+      "",
+      "FILE",
+    ),
+    "admin-key": text("keys for `quorate token` and the admin API, in the format of --new-key", "", "FILE"),
+    "require-owner-key": boolean(
+      "return an owner key with each new token, and require it to delete the token or a member",
+    ),
+  },
   Registry: {
     "data-dir": formerly("data", text("directory for the registry", "./quorate-data", "DIR")),
     "max-size": integer("maximum cluster size", 100, 1, 1000),
-    "token-ttl": duration("lifetime of a token, from its creation", "168h", 1000, LONGEST_MS),
+    "token-ttl": duration("lifetime of a token, from its creation", "168h", 1000, LIFETIME_MS_MAX),
     "gc-interval": duration("how often to delete expired tokens", "5m", 100, 24 * HOUR_MS),
     "allow-custom-tokens": boolean("let clients create tokens with custom names under /v2/keys", true),
   },
@@ -172,6 +183,7 @@ export interface ServeOptions {
         readonly crlFile: string | undefined;
       }
     | undefined;
+  readonly access: AccessOptions;
   readonly data: string;
   /** Undefined for `--store sqlite`. */
   readonly etcd: EtcdStoreOptions | undefined;
@@ -225,6 +237,11 @@ export function readServeOptions(
             trustedCaFile: values.clientCertAuth ? values.trustedCaFile : undefined,
             crlFile: values.clientCrlFile === "" ? undefined : values.clientCrlFile,
           },
+    access: {
+      newKeyFile: values.newKey || undefined,
+      adminKeyFile: values.adminKey || undefined,
+      requireOwnerKey: values.requireOwnerKey,
+    },
     data: values.dataDir,
     etcd: readStoreOptions(values, given),
     maxSize: values.maxSize,

@@ -27,6 +27,7 @@ import {
 } from "./cluster-rules.ts";
 import type {
   ChangeListener,
+  ClusterPage,
   Discovery,
   Registration,
   SyncListeners,
@@ -35,13 +36,17 @@ import type {
   WaitRequest,
 } from "./discovery-port.ts";
 import { labelOfToken, tokenOfLabel } from "./domain-name.ts";
+import { EventLog, progressOf, withoutTokens } from "./event-log.ts";
 import { ExpiryCollector } from "./expiry.ts";
+import { extendCluster } from "./extend-cluster.ts";
+import { listTokens } from "./list-tokens.ts";
 import { LocalRegistry } from "./local-registry.ts";
 import { LongPolls } from "./long-polls.ts";
-import type { RefusedRegistration } from "./refusal-log.ts";
+import { RefusalWriter } from "./refusal-writer.ts";
+import { refusedRegistration } from "./refused-registrations.ts";
 import { RegistrationLimit } from "./registration-limit.ts";
 import type { Decision, Freshness, Registry, Updated } from "./registry.ts";
-import type { CreateRequest, RegisterRequest } from "./requests.ts";
+import type { Caller, CreateRequest, Ownership, RegisterRequest, TokenQuery } from "./requests.ts";
 import { isOutage, type Store, type StoreStats } from "./store.ts";
 import { tokenHash } from "./token-hash.ts";
 import { warningsOf } from "./warnings.ts";
@@ -99,6 +104,8 @@ class DiscoveryService implements Discovery {
   readonly #polls: LongPolls;
   readonly #registrations: RegistrationLimit;
   readonly #collector: ExpiryCollector;
+  readonly #events: EventLog;
+  readonly #refusals: RefusalWriter;
   #closing = false;
 
   constructor(options: DiscoveryOptions, registry: Registry, savedTime: number | undefined, logger: Logger) {
@@ -110,9 +117,12 @@ class DiscoveryService implements Discovery {
     };
     this.#mintToken = options.mintToken ?? (() => mintHex() as Token);
     this.#logger = logger;
+    const { monotonicNow = () => performance.now() } = options;
+    this.#events = new EventLog(logger);
+    this.#refusals = new RefusalWriter(registry, monotonicNow);
     this.#clock = new ExpiryClock({
       systemNow: options.now ?? Date.now,
-      monotonicNow: options.monotonicNow ?? (() => performance.now()),
+      monotonicNow,
       savedTime,
       toleranceMs: CLOCK_TOLERANCE_MS,
       settlesMs: CLOCK_JUMP_SETTLES_MS,
@@ -175,22 +185,36 @@ class DiscoveryService implements Discovery {
   // ---- creating
 
   async create(request: CreateRequest): Promise<Cluster> {
-    return this.#registry.insert((nextIndex) => {
-      this.#refuseWhenClosing();
-      return createCluster(this.#rules, this.#mintToken(), request, this.#moment(nextIndex));
-    });
+    try {
+      const cluster = await this.#registry.insert((nextIndex) => {
+        this.#refuseWhenClosing();
+        return createCluster(this.#rules, this.#mintToken(), request, this.#moment(nextIndex));
+      });
+      this.#events.created(cluster, request.caller);
+      return cluster;
+    } catch (error) {
+      return this.#events.rethrow("token refused", undefined, request.caller, error);
+    }
   }
 
-  async createCustom(token: Token, size: number): ReturnType<Discovery["createCustom"]> {
+  async createCustom(
+    token: Token,
+    size: number,
+    ownership?: Ownership,
+  ): ReturnType<Discovery["createCustom"]> {
+    let expired: Cluster | undefined;
     const { result, index } = await this.#update(token, (stored, moment) => {
       const now = this.#now();
       const state = stateAt(this.#rules, stored, now);
       const existing = isCluster(state) ? state : undefined;
-      const cluster = createCustomCluster(this.#rules, token, size, existing, moment);
+      expired = existing === undefined && isCluster(stored) ? stored : undefined;
+      const cluster = createCustomCluster(this.#rules, token, size, existing, moment, ownership);
       if (cluster === existing) return { result: { cluster, created: false } };
-      const expired = isCluster(stored) ? [tombstoneOf(this.#rules, stored, now)] : [];
-      return { result: { cluster, created: true }, states: [...expired, cluster], events: 1 };
-    });
+      const ended = expired === undefined ? [] : [tombstoneOf(this.#rules, expired, now)];
+      return { result: { cluster, created: true }, states: [...ended, cluster], events: 1 };
+    }).catch((error: unknown) => this.#events.rethrow("token refused", token, ownership?.caller, error));
+    if (expired !== undefined) this.#events.write("token expired", expired, undefined, progressOf(expired));
+    if (result.created) this.#events.created(result.cluster, ownership?.caller);
     return { ...result, index };
   }
 
@@ -218,16 +242,23 @@ class DiscoveryService implements Discovery {
       });
       if (isShared && result.cluster !== cluster)
         this.#recordResponse(markResponseSent, request.token, result.member.id, result.member.createdIndex);
+      this.#events.registered(cluster, result);
       return { ...result, index, warnings: warningsOf(result.cluster) };
     } catch (error) {
-      if (error instanceof RefusedError && cluster !== undefined)
-        this.#registry.refusals.add(cluster, request, error.message, this.#clock.read().latest);
+      if (error instanceof RefusedError) await this.#recordRefusal(cluster, request, error);
       throw error;
     }
   }
 
-  refusalsOf(cluster: Cluster): readonly RefusedRegistration[] {
-    return this.#registry.refusals.of(cluster);
+  async #recordRefusal(
+    cluster: Cluster | undefined,
+    request: RegisterRequest,
+    { code, message }: RefusedError,
+  ): Promise<void> {
+    const refusal = refusedRegistration(request, message, this.#clock.read().latest);
+    const { name, reason } = refusal;
+    this.#events.refused("registration refused", cluster ?? request, request, { name, code, reason });
+    if (cluster !== undefined && !this.#closing) await this.#refusals.add(cluster, refusal);
   }
 
   responseLost(token: Token, id: MemberId, createdIndex: number): void {
@@ -249,31 +280,50 @@ class DiscoveryService implements Discovery {
     });
   }
 
-  async remove(token: Token, id: MemberId): ReturnType<Discovery["remove"]> {
+  async remove(token: Token, id: MemberId, caller?: Caller): ReturnType<Discovery["remove"]> {
     const { result } = await this.#update(token, (stored, moment) => {
-      const { cluster, member } = removeMember(this.#mustBeLive(stored), id, moment);
-      return { result: { member, index: moment.nextIndex }, states: [cluster], events: 1 };
+      const removal = removeMember(this.#mustBeLive(stored, caller), id, moment);
+      return { result: { ...removal, index: moment.nextIndex }, states: [removal.cluster], events: 1 };
+    }).catch((error: unknown) => this.#events.rethrow("deletion refused", token, caller, error));
+    const { cluster, member, index } = result;
+    this.#events.write("member deleted", cluster, caller, {
+      name: withoutTokens(member.name, cluster),
+      id,
+      ...progressOf(cluster),
     });
+    return { member, index };
+  }
+
+  // ---- lifetime
+
+  async extend(token: Token, byMs: number, caller?: Caller): Promise<Cluster> {
+    const { result } = await this.#update(token, (stored, { now }) => {
+      const cluster = extendCluster(this.#mustBeLive(stored, caller), byMs, now);
+      return { result: cluster, states: [cluster] };
+    });
+    this.#events.write("token extended", result, caller, { "expires-at": new Date(result.expiresAt) });
     return result;
   }
 
-  async retire(token: Token): ReturnType<Discovery["retire"]> {
+  async retire(token: Token, caller?: Caller): ReturnType<Discovery["retire"]> {
     const { result } = await this.#update(token, (stored, { now, nextIndex }) => ({
-      result: { cluster: this.#mustBeLive(stored), index: nextIndex },
+      result: { cluster: this.#mustBeLive(stored, caller), index: nextIndex },
       states: [deletionOf(this.#rules, token, now)],
       events: 1,
-    }));
+    })).catch((error: unknown) => this.#events.rethrow("deletion refused", token, caller, error));
+    this.#events.write("token deleted", result.cluster, caller, progressOf(result.cluster));
     return result;
   }
 
   async #retireExpired({ token, createdIndex }: Cluster): Promise<void> {
-    await this.#update(token, (stored) => {
+    const { result } = await this.#update<Cluster | undefined>(token, (stored) => {
       const now = this.#now();
-      // Since the store was read, the token may have been deleted or even created again.
+      // Since the store was read, the token may have been extended, deleted or even created again.
       if (!isCluster(stored) || stored.createdIndex !== createdIndex || !isExpired(stored, now))
         return { result: undefined };
-      return { result: undefined, states: [tombstoneOf(this.#rules, stored, now)], events: 1 };
+      return { result: stored, states: [tombstoneOf(this.#rules, stored, now)], events: 1 };
     });
+    if (result !== undefined) this.#events.write("token expired", result, undefined, progressOf(result));
   }
 
   // ---- reading
@@ -315,6 +365,10 @@ class DiscoveryService implements Discovery {
     for await (const cluster of this.#registry.all()) if (!isExpired(cluster, now)) yield cluster;
   }
 
+  list(query: TokenQuery): Promise<ClusterPage> {
+    return listTokens(this.#registry, query, this.#clock.read());
+  }
+
   wait(request: WaitRequest): Promise<WaitOutcome> {
     return this.#polls.wait(request);
   }
@@ -341,6 +395,7 @@ class DiscoveryService implements Discovery {
     this.#closing = true;
     clearInterval(this.#saveTimer);
     await this.#collector.stop();
+    await this.#refusals.close();
     await this.#registry.settled();
     this.#polls.close();
     await this.#registry.close();
@@ -354,10 +409,12 @@ class DiscoveryService implements Discovery {
     return this.#registry.update(token, (stored, nextIndex) => decide(stored, this.#moment(nextIndex)));
   }
 
-  /** @throws RefusedError token_expired, token_retired, token_unknown. */
-  #mustBeLive(stored: TokenState): Cluster {
+  /** @throws RefusedError token_expired, token_retired, token_unknown, key_required. */
+  #mustBeLive(stored: TokenState, caller?: Caller): Cluster {
     const state = stateAt(this.#rules, stored, this.#now());
-    return isCluster(state) ? state : refuseGone(state);
+    if (!isCluster(state)) return refuseGone(state);
+    caller?.authorize?.(state);
+    return state;
   }
 
   #refuseWhenClosing(): void {

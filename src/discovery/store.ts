@@ -56,6 +56,8 @@ export interface Tombstone {
 
 export interface StoreStats {
   readonly clusters: number;
+  /** The number of clusters that are complete. */
+  readonly complete: number;
   readonly members: number;
   readonly bytes: number;
 }

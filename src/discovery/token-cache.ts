@@ -108,10 +108,14 @@ export class TokenCache {
   }
 }
 
-function estimateBytes(state: TokenState): number {
+export function estimateBytes(state: TokenState): number {
   if (!isCluster(state)) return 256;
+  const refused = state.refusals?.reduce(
+    (sum, { name, reason }) => sum + 100 + 3 * (name.length + reason.length),
+    0,
+  );
   return state.members.reduce(
     (sum, member) => sum + 400 + 4 * member.value.length,
-    512 + 64 * state.removed.length,
+    512 + 64 * state.removed.length + (refused ?? 0),
   );
 }

@@ -1,7 +1,7 @@
-import { createHash } from "node:crypto";
+import { hash } from "node:crypto";
 import type { Token } from "./cluster.ts";
 
 /** Identifies a token in logs. The token itself grants access to its cluster and must never be logged. */
 export function tokenHash(token: Token): string {
-  return createHash("sha256").update(token).digest("hex").slice(0, 12);
+  return hash("sha256", token).slice(0, 12);
 }

@@ -38,8 +38,9 @@ test.each(["nonsense", "constructor", "__proto__", "--size"])("%s is no command"
 
 // The tools of ctl and pki have their flags each: ctl.test.ts, pki.test.ts.
 test.each([
-  ...Object.keys(COMMANDS).filter((name) => !["ctl", "pki", "registry"].includes(name)),
+  ...Object.keys(COMMANDS).filter((name) => !["ctl", "pki", "registry", "token"].includes(name)),
   "registry copy",
+  "token list",
 ])("%s --help lists its flags, and an unknown flag is refused in one line", async (name) => {
   const help = await quorate([...name.split(" "), "--help"]);
   expect(help).toMatchObject({ code: 0, stderr: "" });

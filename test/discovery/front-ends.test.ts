@@ -55,10 +55,10 @@ test.each(["deleted", "expired"])("a poll survives the %s earlier life of its to
 test("every front end shows a refused registration once", async () => {
   const { current, lagging, catchUp } = await openPair();
   catchUp();
-  const { cluster } = await current.createCustom(token, 3);
+  await current.createCustom(token, 3);
   const { message } = await rejectionOf(current.register(request(1, { token, value: "m1=nonsense" })));
   const expected = [{ time: NOW, name: "m1", address: "10.0.0.1", reason: message }];
-  await expect.poll(() => lagging.refusalsOf(cluster)).toEqual(expected);
+  expect(await lagging.find(token)).toMatchObject({ cluster: { refusals: expected } });
   await current.register(request(1, { token }));
-  expect(current.refusalsOf(cluster)).toEqual(expected);
+  expect(await current.find(token)).toMatchObject({ cluster: { refusals: expected } });
 });

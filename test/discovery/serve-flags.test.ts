@@ -11,6 +11,7 @@ test("the defaults", () => {
   expect(read([])).toEqual({
     listenHttp: [{ scheme: "http", host: "127.0.0.1", port: 8087 }],
     publicUrl: undefined,
+    access: { requireOwnerKey: false },
     trustProxy: [],
     rateLimit: 1000,
     clientLimit: 5000,

@@ -6,6 +6,7 @@ import assert from "node:assert/strict";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { Access } from "../../src/discovery/access.ts";
 import { isSealed, type Token, votersOf } from "../../src/discovery/cluster.ts";
 import type { Discovery } from "../../src/discovery/discovery-port.ts";
 import { type App, createApp } from "../../src/discovery/http/app.ts";
@@ -95,6 +96,7 @@ export async function fuzzTokens(seed: number): Promise<number> {
 function serviceOf(discovery: Discovery, logger: Logger): Service {
   const clients = new ClientAddresses([]);
   const services = {
+    access: new Access({}, logger),
     discovery,
     logger,
     clients,

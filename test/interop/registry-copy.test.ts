@@ -30,6 +30,42 @@ const storeUrl = shared(async (lab) =>
   etcd35.type === "found" ? (await startLoner(lab, etcd35.value, "store")).clientUrl : "",
 );
 
+test("a copy carries labels, key names, owner keys and refusals both ways", async (context) => {
+  const [lab] = openLab(context, etcd35);
+  const [store, key] = [await storeUrl(lab), "0123456789abcdef"];
+  await lab.ok("sh", ["-c", `echo team-a ${key} > keys`]);
+  const serve = (...flags: string[]) => Quorate.start(lab, { flags: ["--admin-key=keys", ...flags] });
+  let service = await serve("--new-key=keys", "--require-owner-key");
+  const created = await fetch(`${service.url}/new?size=1&label=blue`, {
+    headers: { Authorization: `Bearer ${key}` },
+  });
+  const { pathname } = new URL(await created.text());
+  for (const value of ["a=http://10.0.0.1:2380", "b=nonsense"])
+    await service.curl("-XPUT", "-d", `value=${value}`, `${service.url}${pathname}/a`);
+  const list = () => service.curl("-u", `:${key}`, `${service.url}/admin/tokens`);
+  const before = await list();
+  expect(before).toMatch(/blue.*team-a.*refused b/);
+  const inEtcd = ["--store=etcd", `--store-endpoints=${store}`, "--store-prefix=/access/"];
+  for (const [from, to, flags] of [
+    ["registry", store, inEtcd],
+    [store, "back", ["--data-dir=back"]],
+  ] as const) {
+    await service.program.stop();
+    await lab.ok(QUORATE, ["registry", "copy", "--from", from, "--to", to, "--store-prefix=/access/"]);
+    service = await serve(...flags);
+    expect(await list()).toBe(before);
+    expect(await service.curl(`${service.url}/metrics`)).toContain('quorate_tokens{state="complete"} 1');
+    expect(await service.curl("-XDELETE", service.url + pathname)).toContain("needs the owner key");
+  }
+  await service.curl(
+    "--fail",
+    "-XDELETE",
+    "-u",
+    `:${created.headers.get("x-quorate-owner-key")}`,
+    service.url + pathname,
+  );
+});
+
 test("real members keep waiting while the registry moves to etcd and back, and a backup restores", async (context) => {
   const [lab, [etcd, dig]] = openLab(context, both(etcd35, findProgram("dig")));
   const [store, port] = [await storeUrl(lab), await freePort()];

@@ -1,5 +1,6 @@
 /** Dispatches a path's requests by method, answers OPTIONS and rejects unsupported methods. */
 import type { HttpContext, HttpHandler } from "./context.ts";
+import { plainError } from "./v2-error.ts";
 
 export type HandlersByMethod = Readonly<Record<string, HttpHandler>>;
 
@@ -22,4 +23,8 @@ export function methods(
     if (c.req.method === "OPTIONS") return new Response(null, { status: 204, headers: { Allow: allow } });
     return refuse(c, allow);
   };
+}
+
+export function refuseMethod(c: HttpContext, allow: string): Response {
+  return plainError(405, `${c.req.method} is not allowed on this path; allowed: ${allow}`, { Allow: allow });
 }

@@ -2,7 +2,8 @@
 import { Hono } from "hono";
 import { wantedBy } from "../../wire/web/accept.ts";
 import type { AccessLog } from "./access-log.ts";
-import { type HandlersByMethod, methods } from "./allowed-methods.ts";
+import { createAdminRoutes } from "./admin.ts";
+import { type HandlersByMethod, methods, refuseMethod } from "./allowed-methods.ts";
 import { BrowserPages } from "./browser/pages.ts";
 import type { HttpContext, HttpHandler, NodeBindings } from "./context.ts";
 import { plainFailure, tokenFailure } from "./error-response.ts";
@@ -13,7 +14,6 @@ import { createNew } from "./new.ts";
 import { asset, health, home, metricsPage, readiness, robots, version } from "./pages.ts";
 import type { HttpServices } from "./services.ts";
 import { createTokenRoutes } from "./token.ts";
-import { plainError } from "./v2-error.ts";
 
 export type App = Hono<{ Bindings: NodeBindings }>;
 
@@ -56,6 +56,7 @@ export function createApp({ services, accessLog }: AppOptions): App {
   const create = createNew(services);
   const creating = observed("new", page({ GET: create, PUT: create, POST: create }, { head: false }));
   app.all("/new", (c) => browser.create(c, creating));
+  app.all("/admin/tokens/*", unobserved(createAdminRoutes(services)));
   app.all("/health", observed("health", page({ GET: health(healthCheck) })));
   app.all("/readyz", unobserved(page({ GET: readiness(discovery) })));
   app.all("/metrics", unobserved(page({ GET: metricsPage(metrics) })));
@@ -78,10 +79,6 @@ export function createApp({ services, accessLog }: AppOptions): App {
   app.notFound(observed("token", createTokenRoutes(services, browser)));
   app.onError((error, c) => tokenFailure(services, c, error));
   return app;
-}
-
-function refuseMethod(c: HttpContext, allow: string): Response {
-  return plainError(405, `${c.req.method} is not allowed on this path; allowed: ${allow}`, { Allow: allow });
 }
 
 /**

@@ -2,7 +2,10 @@
  * Creates custom tokens with `PUT /v2/keys/ANY/PATH/_config/size` and `value=N`, as etcd's guides do with a real etcd.
  * token.ts handles all other requests below `/v2/keys`.
  */
+
+import { SEND_KEY } from "../access.ts";
 import type { HttpContext } from "./context.ts";
+import { credentialsOf, OWNER_KEY_HEADER } from "./credentials.ts";
 import type { KeyName } from "./key-path.ts";
 import { quote } from "./parameters.ts";
 import type { HttpServices } from "./services.ts";
@@ -32,8 +35,9 @@ export async function putSize(
   key: KeyName,
   value: string | null,
   prevExist: boolean | undefined,
+  label: string | undefined,
 ): Promise<Response> {
-  const { discovery, limiter, clients } = services;
+  const { access, discovery, limiter, clients } = services;
   if (key.kind === "minted") {
     throw new V2Refusal("readOnly", "the size of a token cannot be changed; get a new token instead");
   }
@@ -49,11 +53,18 @@ export async function putSize(
       { "Retry-After": String(retryAfter) },
     );
   }
+  const caller = access.creator(credentialsOf(services, c), SEND_KEY);
   if (prevExist !== undefined) {
     const exists = (await discovery.find(key.token)).type === "live";
     if (exists !== prevExist)
       throw new V2Refusal(exists ? "alreadyExists" : "keyNotFound", `${key.key}/_config/size`);
   }
-  const { cluster, created, index } = await discovery.createCustom(key.token, Number(value));
-  return v2Response(created ? 201 : 200, eventBody("set", sizeNode(key, cluster)), index);
+  const owner = access.mintOwnerKey();
+  const { cluster, created, index } = await discovery.createCustom(key.token, Number(value), {
+    caller,
+    label,
+    ownerKeyHash: owner?.hash,
+  });
+  const headers = created && owner !== undefined ? { [OWNER_KEY_HEADER]: owner.key } : undefined;
+  return v2Response(created ? 201 : 200, eventBody("set", sizeNode(key, cluster)), index, headers);
 }

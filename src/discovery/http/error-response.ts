@@ -7,6 +7,9 @@ import { type HttpContext, readIndexes } from "./context.ts";
 import type { HttpServices } from "./services.ts";
 import { errorNameOf, plainError, statusOf, V2Refusal, v2Error } from "./v2-error.ts";
 
+/** A Basic challenge would make a browser remember the key, and then send it with the requests of other sites. */
+const CHALLENGE = { "WWW-Authenticate": 'Bearer realm="quorate"' };
+
 export function tokenFailure(services: HttpServices, c: HttpContext, error: unknown): Response {
   const { reason, message, headers } = refusalOf(services, c, error);
   return v2Error(reason, message, readIndexes.get(c) ?? services.discovery.baseIndex, headers);
@@ -21,17 +24,29 @@ export function refusalOf(services: HttpServices, c: HttpContext, error: unknown
     const headers = { "Retry-After": String(error.retryAfterSeconds) };
     return new V2Refusal(errorNameOf(error.code), error.message, headers);
   }
-  if (error instanceof RefusedError) return new V2Refusal(errorNameOf(error.code), error.message);
+  if (error instanceof RefusedError)
+    return new V2Refusal(errorNameOf(error.code), error.message, challengeFor(error));
   const reason = reasonOf(services, `${c.req.method} /TOKEN`, error);
   // A 5xx here would make the etcd that registers exit without printing the reason.
   if (c.req.method === "PUT") return new V2Refusal("notStored", reason);
   return new V2Refusal("unavailable", reason, { "Retry-After": "1" });
 }
 
-export function plainFailure(services: HttpServices, c: HttpContext, error: unknown): Response {
+/** @param path The path for the log. It must not contain a token. */
+export function plainFailure(
+  services: HttpServices,
+  c: HttpContext,
+  error: unknown,
+  path: string = c.req.path,
+): Response {
   if (error instanceof V2Refusal) return plainError(statusOf(error.reason), error.message, error.headers);
-  if (error instanceof RefusedError) return plainError(statusOf(errorNameOf(error.code)), error.message);
-  return plainError(503, reasonOf(services, `${c.req.method} ${c.req.path}`, error), { "Retry-After": "1" });
+  if (error instanceof RefusedError)
+    return plainError(statusOf(errorNameOf(error.code)), error.message, challengeFor(error));
+  return plainError(503, reasonOf(services, `${c.req.method} ${path}`, error), { "Retry-After": "1" });
+}
+
+function challengeFor({ code }: RefusedError): Readonly<Record<string, string>> {
+  return code === "key_required" ? CHALLENGE : {};
 }
 
 function reasonOf({ logger }: HttpServices, request: string, error: unknown): string {

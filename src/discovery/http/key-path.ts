@@ -1,5 +1,5 @@
 /** Parses request paths: `/TOKEN/…` for minted tokens and `/v2/keys/ANY/PATH/…` for custom tokens. Pure. */
-import { isMemberId, type MemberId, type Token } from "../cluster.ts";
+import { type Cluster, isMemberId, type MemberId, type Token } from "../cluster.ts";
 import { isMintedToken } from "../domain-name.ts";
 
 /** The longest custom token, including slashes. */
@@ -50,7 +50,7 @@ export function pathOf(url: string): string {
  * @returns undefined if the percent-encoding is invalid.
  */
 export function keyNamesOf(path: string): readonly KeyName[] | undefined {
-  const decoded = decode(path);
+  const decoded = decodePath(path);
   if (decoded === undefined) return undefined;
   if (CONTROL.test(decoded)) return [];
   return decoded.startsWith(KEYS_ROOT) ? customNames(decoded.slice(KEYS_ROOT.length)) : mintedNames(decoded);
@@ -77,7 +77,7 @@ function customNames(path: string): readonly KeyName[] {
 
 /** Explains why a path below `/v2/keys` has an empty or overlong token name. Returns undefined for other paths. */
 export function customNameProblem(path: string): string | undefined {
-  const decoded = decode(path);
+  const decoded = decodePath(path);
   if (decoded?.startsWith(KEYS_ROOT) !== true) return undefined;
   const segments = decoded.slice(KEYS_ROOT.length).split("/");
   const config = segments.indexOf("_config");
@@ -97,7 +97,13 @@ function nodeOf(rest: readonly string[]): NodeName {
   return { type: "none", name: rest.join("/") };
 }
 
-function decode(path: string): string | undefined {
+/** New members must spell the URL exactly as the registered members did. */
+export function discoveryUrlOf({ token, kind, members }: Cluster, base: string): string {
+  const used = members.find(({ discoveryUrl }) => discoveryUrl !== undefined)?.discoveryUrl;
+  return used ?? `${base}${kind === "custom" ? KEYS_ROOT : "/"}${encodeURI(token)}`;
+}
+
+export function decodePath(path: string): string | undefined {
   if (!path.includes("%")) return path;
   try {
     return collapseSlashes(decodeURIComponent(path));

@@ -60,16 +60,7 @@ export class HttpMetrics {
     for (const kind of ["connections", "polls"]) this.clientLimitRefusals.inc({ of: kind }, 0);
     this.#collectGauge("quorate_long_polls_open", "Long polls waiting for an event", () => discovery.waiting);
     this.#collectGauge("quorate_registry_index", "Index of the last durable event", () => discovery.index);
-    void new Gauge({
-      name: "quorate_registry_size",
-      help: "Registry size: clusters, members and bytes on disk",
-      labelNames: ["of"],
-      registers: [this.registry],
-      async collect() {
-        const stats = await discovery.stats();
-        for (const kind of ["clusters", "members", "bytes"] as const) this.set({ of: kind }, stats[kind]);
-      },
-    });
+    this.#collectSize(discovery);
     if (dns !== undefined) this.#collectDns(dns);
   }
 
@@ -103,6 +94,38 @@ export class HttpMetrics {
     const help = `Number of requests for /${name}`;
     const requests = this.#counter(`endpoint_${name}_requests_total`, help, ["code", "method"]);
     return { requests, duration: this.#latency.labels(name) };
+  }
+
+  #collectSize(discovery: Discovery): void {
+    // Both gauges of a scrape share one reading, so that they agree.
+    let reading: ReturnType<Discovery["stats"]> | undefined;
+    const read: Discovery["stats"] = () => {
+      reading ??= discovery.stats().finally(() => {
+        reading = undefined;
+      });
+      return reading;
+    };
+    void new Gauge({
+      name: "quorate_registry_size",
+      help: "Registry size: clusters, members and bytes on disk",
+      labelNames: ["of"],
+      registers: [this.registry],
+      async collect() {
+        const stats = await read();
+        for (const kind of ["clusters", "members", "bytes"] as const) this.set({ of: kind }, stats[kind]);
+      },
+    });
+    void new Gauge({
+      name: "quorate_tokens",
+      help: "Stored tokens by state",
+      labelNames: ["state"],
+      registers: [this.registry],
+      async collect() {
+        const { clusters, complete } = await read();
+        this.set({ state: "waiting" }, Math.max(0, clusters - complete));
+        this.set({ state: "complete" }, complete);
+      },
+    });
   }
 
   #collectDns(dns: () => DnsStats): void {

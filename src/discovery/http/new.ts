@@ -1,14 +1,16 @@
 /**
  * Serves `/new`, which creates a token and returns its URL as plain text without a newline, like discovery.etcd.io. The
- * parameters are `size`, `domain`, `member` and `client-port`. `createCluster` in ../cluster-rules.ts applies the
- * rules.
+ * parameters are `size`, `label`, `domain`, `member` and `client-port`. `createCluster` in ../cluster-rules.ts applies
+ * the rules.
  */
 
 import { RefusedError } from "../../lib/errors.ts";
 import { wantedBy } from "../../wire/web/accept.ts";
-import type { CreateRequest, Declaration } from "../requests.ts";
+import { SEND_KEY } from "../access.ts";
+import type { Caller, CreateRequest, Declaration } from "../requests.ts";
 import { warningsOf } from "../warnings.ts";
 import type { HttpContext, HttpHandler } from "./context.ts";
+import { credentialsOf, OWNER_KEY_HEADER } from "./credentials.ts";
 import { formOf, queryOf, queryText, quote } from "./parameters.ts";
 import type { HttpServices } from "./services.ts";
 import { plainError } from "./v2-error.ts";
@@ -23,7 +25,7 @@ const ONLY_SIZE = /^size=([1-9]\d{0,8})$/;
 const HEADERS = { "Content-Type": "text/plain; charset=utf-8", "Cache-Control": "no-store" };
 
 export function createNew(services: HttpServices): HttpHandler {
-  const { discovery, limiter, clients, urls } = services;
+  const { access, discovery, limiter, clients, urls } = services;
   return async (c) => {
     if (limiter !== undefined) {
       const retryAfter = await limiter.take(clients.addressOf(c));
@@ -34,11 +36,32 @@ export function createNew(services: HttpServices): HttpHandler {
       }
     }
     const baseUrl = urls.baseOf(c);
-    const cluster = await discovery.create(await requestOf(c, baseUrl));
+    const caller =
+      access.newKeys === undefined ? { from: clients.addressOf(c) } : await creatorOf(services, c);
+    const owner = access.mintOwnerKey();
+    const cluster = await discovery.create({
+      caller,
+      ownerKeyHash: owner?.hash,
+      ...(await requestOf(c, baseUrl)),
+    });
     const warnings = warningsOf(cluster);
-    const headers = warnings.length === 0 ? HEADERS : { ...HEADERS, ...warningHeader(warnings) };
+    const headers =
+      warnings.length === 0 && owner === undefined
+        ? HEADERS
+        : { ...HEADERS, ...warningHeader(warnings), ...(owner && { [OWNER_KEY_HEADER]: owner.key }) };
     return new Response(`${baseUrl}/${cluster.token}`, { headers });
   };
+}
+
+/** The form's field comes first, because a browser may also send the credentials of a reverse proxy. */
+async function creatorOf(services: HttpServices, c: HttpContext): Promise<Caller> {
+  const { from, key } = credentialsOf(services, c);
+  const typed = c.req.method === "GET" ? undefined : (await cachedFormOf(c)).get("key")?.trim();
+  const advice =
+    wantedBy(c.req.header("accept")) === "page"
+      ? "enter it here"
+      : `${SEND_KEY} or use \`quorate new --key-file\``;
+  return services.access.creator({ from, key: typed || key }, advice);
 }
 
 async function requestOf(c: HttpContext, baseUrl: string): Promise<CreateRequest> {
@@ -59,6 +82,7 @@ async function requestOf(c: HttpContext, baseUrl: string): Promise<CreateRequest
   const declared = members.filter((line) => line !== "").map(declarationOf);
   return {
     size: sizeOf(one("size", all("size"))),
+    label: one("label", all("label")),
     clientPort: clientPortOf(one("client-port", all("client-port"))),
     baseUrl,
     ...(domain === undefined ? {} : { domain }),
@@ -69,11 +93,15 @@ async function requestOf(c: HttpContext, baseUrl: string): Promise<CreateRequest
 /** A body can be read only once, and the page for a refused form needs it again. */
 const forms = new WeakMap<HttpContext, Promise<URLSearchParams>>();
 
-/** Returns the parameters of the body and the query. The body takes precedence. */
-export async function parametersOf(c: HttpContext): Promise<URLSearchParams> {
+function cachedFormOf(c: HttpContext): Promise<URLSearchParams> {
   const reading = forms.get(c) ?? formOf(c);
   forms.set(c, reading);
-  const form = await reading;
+  return reading;
+}
+
+/** Returns the parameters of the body and the query. The body takes precedence. */
+export async function parametersOf(c: HttpContext): Promise<URLSearchParams> {
+  const form = await cachedFormOf(c);
   const inBody = new Set(form.keys());
   return new URLSearchParams([...form, ...[...queryOf(c)].filter(([name]) => !inBody.has(name))]);
 }

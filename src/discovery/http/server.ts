@@ -274,6 +274,6 @@ const REFUSALS: Readonly<
     "methodNotAllowed",
     "CONNECT is for proxies, and this server is not a proxy",
     // These are the methods of all routes combined.
-    "Allow: GET, HEAD, POST, PUT, DELETE, OPTIONS\r\n",
+    "Allow: GET, HEAD, POST, PUT, PATCH, DELETE, OPTIONS\r\n",
   ],
 };

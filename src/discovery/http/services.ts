@@ -1,6 +1,7 @@
 /** The dependencies and settings that all routes share. */
 
 import type { Logger } from "../../lib/logger.ts";
+import type { Access } from "../access.ts";
 import type { Cluster } from "../cluster.ts";
 import type { Discovery } from "../discovery-port.ts";
 import type { RRset } from "../dns/records.ts";
@@ -12,6 +13,7 @@ import type { OpenPolls } from "./open-polls.ts";
 import type { PublicUrls } from "./public-url.ts";
 
 export interface HttpServices {
+  readonly access: Access;
   readonly discovery: Discovery;
   readonly logger: Logger;
   readonly metrics: HttpMetrics;

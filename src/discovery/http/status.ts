@@ -1,7 +1,15 @@
 /** A token's status for people and tools: `GET /TOKEN?status` or `Accept: application/vnd.quorate+json`. */
 import { plural } from "../../lib/plural.ts";
-import { type Cluster, initialCluster, isSealed, roleOf, votersOf } from "../cluster.ts";
-import type { RefusedRegistration } from "../refusal-log.ts";
+import {
+  type Cluster,
+  type ClusterState,
+  initialCluster,
+  isSealed,
+  type RefusedRegistration,
+  roleOf,
+  stateOf,
+  votersOf,
+} from "../cluster.ts";
 import { warningsOf } from "../warnings.ts";
 import type { HttpContext } from "./context.ts";
 import { v2Response } from "./v2-error.ts";
@@ -28,7 +36,8 @@ export interface StatusRefusal extends Omit<RefusedRegistration, "time"> {
 
 export interface TokenStatus {
   /** `waiting` until `size` members have registered, then `complete`. */
-  readonly state: "waiting" | "complete";
+  readonly state: ClusterState;
+  readonly label?: string | undefined;
   /** The state as a human-readable phrase. */
   readonly summary: string;
   readonly size: number;
@@ -38,7 +47,7 @@ export interface TokenStatus {
   /** The members that are waiting for the missing ones. */
   readonly waiting: readonly { readonly name: string; readonly since: string }[];
   readonly warnings: readonly string[];
-  /** The last ten refused registrations since the service started, oldest first. */
+  /** The last ten refused registrations, oldest first. */
   readonly refusals: readonly StatusRefusal[];
   /** The value for etcd's `--initial-cluster`; absent while incomplete. */
   readonly initial_cluster?: string;
@@ -55,28 +64,20 @@ export function wantsStatus(c: HttpContext, parameters: URLSearchParams): boolea
 }
 
 /** @param index The registry index at which `cluster` was read. */
-export function answerStatus(
-  cluster: Cluster,
-  refusals: readonly RefusedRegistration[],
-  index: number,
-  defaultClientPort: number,
-): Response {
-  const status = statusOf(cluster, refusals, defaultClientPort);
+export function answerStatus(cluster: Cluster, index: number, defaultClientPort: number): Response {
+  const status = statusOf(cluster, defaultClientPort);
   const headers = { "Content-Type": STATUS_TYPE, Vary: "Accept", ...warningHeader(status.warnings) };
   return v2Response(200, `${JSON.stringify(status, undefined, 2)}\n`, index, headers);
 }
 
-function statusOf(
-  cluster: Cluster,
-  refusals: readonly RefusedRegistration[],
-  defaultClientPort: number,
-): TokenStatus {
+export function statusOf(cluster: Cluster, defaultClientPort: number): TokenStatus {
   const voters = votersOf(cluster);
   const missing = cluster.size - voters.length;
   const complete = initialCluster(cluster);
   const isoTime = (ms: number): string => new Date(ms).toISOString();
   return {
-    state: isSealed(cluster) ? "complete" : "waiting",
+    state: stateOf(cluster),
+    label: cluster.label,
     summary: summaryOf(cluster),
     size: cluster.size,
     registered: cluster.members.length,
@@ -97,7 +98,7 @@ function statusOf(
           .filter((member) => member.from !== "")
           .map((member) => ({ name: member.name, since: isoTime(member.registeredAt) })),
     warnings: warningsOf(cluster),
-    refusals: refusals.map((refusal) => ({ ...refusal, time: isoTime(refusal.time) })),
+    refusals: (cluster.refusals ?? []).map((refusal) => ({ ...refusal, time: isoTime(refusal.time) })),
     ...(complete === undefined ? {} : { initial_cluster: complete }),
     ...(cluster.domain === undefined ? {} : { domain: cluster.domain }),
     client_port: cluster.clientPort ?? defaultClientPort,

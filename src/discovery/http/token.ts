@@ -13,6 +13,7 @@ import { methods } from "./allowed-methods.ts";
 import type { BrowserPages, KeyLookup } from "./browser/pages.ts";
 import { onResponseLost } from "./connection-loss.ts";
 import { bindingsOf, type HttpContext, type HttpHandler, readIndexes } from "./context.ts";
+import { credentialsOf } from "./credentials.ts";
 import { customTokensRefusal, putSize, unknownCustomTokenRefusal } from "./custom-keys.ts";
 import { refusalOf } from "./error-response.ts";
 import { customNameProblem, type KeyName, keyNamesOf, pathOf } from "./key-path.ts";
@@ -118,12 +119,7 @@ async function read(services: HttpServices, c: HttpContext): Promise<Response> {
   }
   if (key.node.type === "directory" && isLarge(cluster)) await pacer.turn(services.clients.addressOf(c));
   if (key.node.type === "directory" && wantsStatus(c, parameters))
-    return answerStatus(
-      cluster,
-      services.discovery.refusalsOf(cluster),
-      located.index,
-      services.tokenLimits.clientPort,
-    );
+    return answerStatus(cluster, located.index, services.tokenLimits.clientPort);
   // Report the index of the read, not the current one. etcd polls from the next index and must not miss an event.
   const node = nodeOf(key, cluster, booleanParameter(parameters, "sorted"));
   const headers = key.node.type === "directory" ? { Vary: "Accept" } : undefined;
@@ -177,7 +173,7 @@ async function put(services: HttpServices, c: HttpContext): Promise<Response> {
 
   switch (key.node.type) {
     case "size":
-      return putSize(services, c, key, value, prevExist);
+      return putSize(services, c, key, value, prevExist, parameter("label") ?? undefined);
     case "member":
       return register(services, c, { ...key, node: key.node }, value ?? "", prevExist);
     case "directory":
@@ -248,13 +244,14 @@ function discoveryUrlQuery(c: HttpContext): string {
 async function remove(services: HttpServices, c: HttpContext): Promise<Response> {
   const { key, cluster } = await locate(services, c);
   const { node } = key;
+  const caller = services.access.owner(credentialsOf(services, c));
   if (node.type === "directory") {
-    const retired = await services.discovery.retire(key.token);
+    const retired = await services.discovery.retire(key.token, caller);
     // etcd omits the children of a deleted directory.
     return deleted(directoryNode(key, { ...retired.cluster, members: [] }, false), retired.index);
   }
   if (node.type === "member") {
-    const removed = await services.discovery.remove(key.token, node.id);
+    const removed = await services.discovery.remove(key.token, node.id, caller);
     return deleted(memberNode(key, removed.member), removed.index);
   }
   // This throws "Key not found" unless the key is `_config` or its size.

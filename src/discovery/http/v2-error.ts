@@ -10,6 +10,7 @@ export type V2RefusalName =
   | "alreadyExists"
   | "conflict"
   | "readOnly"
+  | "unauthorized"
   | "invalidField"
   | "invalidForm"
   | "bodyTooLarge"
@@ -23,6 +24,7 @@ const V2_ERRORS: Readonly<Record<V2RefusalName, { status: number; errorCode: num
   alreadyExists: { status: 412, errorCode: 105, message: "Key already exists" },
   conflict: { status: 409, errorCode: 105, message: "Key already exists" },
   readOnly: { status: 403, errorCode: 107, message: "Root is read only" },
+  unauthorized: { status: 401, errorCode: 110, message: "The request requires user authentication" },
   invalidField: { status: 400, errorCode: 209, message: "Invalid field" },
   invalidForm: { status: 400, errorCode: 210, message: "Invalid POST form" },
   bodyTooLarge: { status: 413, errorCode: 210, message: "Invalid POST form" },
@@ -38,6 +40,7 @@ const V2_ERRORS: Readonly<Record<V2RefusalName, { status: number; errorCode: num
 const BY_CODE: Readonly<Record<RefusalCode, V2RefusalName>> = {
   size_out_of_range: "invalidField",
   bad_declaration: "invalidField",
+  bad_label: "invalidField",
   bad_domain: "invalidField",
   domain_not_allowed: "readOnly",
   domain_taken: "conflict",
@@ -59,6 +62,10 @@ const BY_CODE: Readonly<Record<RefusalCode, V2RefusalName>> = {
   sealed: "readOnly",
   waited_for: "readOnly",
   too_many_removals: "readOnly",
+  key_required: "unauthorized",
+  admin_disabled: "readOnly",
+  bad_cursor: "invalidField",
+  bad_extension: "invalidField",
 };
 
 /** Codes that the rules do not define come from parameter parsing. */

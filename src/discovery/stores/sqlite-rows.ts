@@ -1,5 +1,13 @@
 /** The registry's row types and their conversion to domain values. */
-import type { Cluster, Member, MemberId, Protocol, RemovedMember, Token } from "../cluster.ts";
+import type {
+  Cluster,
+  Member,
+  MemberId,
+  Protocol,
+  RefusedRegistration,
+  RemovedMember,
+  Token,
+} from "../cluster.ts";
 import type { Tombstone } from "../store.ts";
 
 export interface ClusterRow {
@@ -15,6 +23,10 @@ export interface ClusterRow {
   readonly gone_at: number | null;
   readonly forget_at: number | null;
   readonly client_port: number | null;
+  readonly label: string | null;
+  readonly created_by: string | null;
+  readonly owner_key_hash: string | null;
+  readonly refusals: string | null;
 }
 
 export interface MemberRow {
@@ -51,6 +63,10 @@ export function toCluster(
     expiresAt: row.expires_at ?? undefined,
     domain: row.domain_path === null ? undefined : reverseLabels(row.domain_path),
     clientPort: row.client_port ?? undefined,
+    label: row.label ?? undefined,
+    createdBy: row.created_by ?? undefined,
+    ownerKeyHash: row.owner_key_hash ?? undefined,
+    refusals: row.refusals === null ? undefined : (JSON.parse(row.refusals) as RefusedRegistration[]),
     members,
     removed,
     sealedIndex: row.sealed_index ?? undefined,

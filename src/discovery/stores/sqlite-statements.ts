@@ -16,9 +16,24 @@ export interface Statements {
   readonly page: Database.Statement<[number, number], ClusterRow>;
   readonly expired: Database.Statement<[number, number], ClusterRow>;
   readonly insertCluster: Database.Statement<
-    [number, string, string, number, number, number | null, string | null, number | null, number | null]
+    [
+      number,
+      string,
+      string,
+      number,
+      number,
+      number | null,
+      string | null,
+      number | null,
+      number | null,
+      string | null,
+      string | null,
+      string | null,
+    ]
   >;
   readonly seal: Database.Statement<[number | null, number]>;
+  readonly setExpiry: Database.Statement<[number | null, number]>;
+  readonly setRefusals: Database.Statement<[string, number]>;
   readonly deleteCluster: Database.Statement<[number]>;
   readonly members: Database.Statement<[number], MemberRow>;
   readonly insertMember: Database.Statement<
@@ -67,8 +82,12 @@ export function prepareStatements(db: Database.Database): Statements {
     expired: db.prepare(
       "SELECT * FROM clusters WHERE expires_at <= ? AND gone_at IS NULL ORDER BY expires_at LIMIT ?",
     ),
-    insertCluster: db.prepare("INSERT INTO clusters VALUES (?, ?, ?, ?, ?, ?, ?, ?, NULL, NULL, NULL, ?)"),
+    insertCluster: db.prepare(
+      "INSERT INTO clusters VALUES (?, ?, ?, ?, ?, ?, ?, ?, NULL, NULL, NULL, ?, ?, ?, ?, NULL)",
+    ),
     seal: db.prepare("UPDATE clusters SET sealed_index = ? WHERE created_index = ?"),
+    setExpiry: db.prepare("UPDATE clusters SET expires_at = ? WHERE created_index = ?"),
+    setRefusals: db.prepare("UPDATE clusters SET refusals = ? WHERE created_index = ?"),
     deleteCluster: db.prepare("DELETE FROM clusters WHERE created_index = ?"),
     members: db.prepare("SELECT * FROM members WHERE cluster = ? ORDER BY created_index"),
     insertMember: db.prepare("INSERT INTO members VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)"),
@@ -79,7 +98,7 @@ export function prepareStatements(db: Database.Database): Statements {
     removed: db.prepare("SELECT * FROM removed_members WHERE cluster = ? ORDER BY removed_index"),
     insertRemoved: db.prepare("INSERT INTO removed_members VALUES (?, ?, ?, ?)"),
     setTombstone: db.prepare(
-      "UPDATE clusters SET gone_reason = ?, gone_at = ?, forget_at = ?, domain_path = NULL WHERE created_index = ?",
+      "UPDATE clusters SET gone_reason = ?, gone_at = ?, forget_at = ?, domain_path = NULL, refusals = NULL WHERE created_index = ?",
     ),
     deleteMembers: db.prepare("DELETE FROM members WHERE cluster = ?"),
     deleteRemoved: db.prepare("DELETE FROM removed_members WHERE cluster = ?"),

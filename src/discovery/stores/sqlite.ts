@@ -64,6 +64,7 @@ export class SqliteStore implements Store {
   readonly #tokens: TokenIndex;
   readonly #files: FileGuard;
   #clusters: number;
+  #complete: number;
   #members: number;
   #lastIndex: number;
 
@@ -73,12 +74,13 @@ export class SqliteStore implements Store {
     this.#sql = prepareStatements(db);
     this.#tokens = new TokenIndex(db);
     const counts = db
-      .prepare<[], { clusters: number; members: number; last_index: number }>(
-        "SELECT (SELECT count(*) FROM clusters WHERE gone_at IS NULL) AS clusters, (SELECT count(*) FROM members) AS members, last_index FROM registry",
+      .prepare<[], { clusters: number; complete: number; members: number; last_index: number }>(
+        "SELECT count(*) AS clusters, count(sealed_index) AS complete, (SELECT count(*) FROM members) AS members, (SELECT last_index FROM registry) AS last_index FROM clusters WHERE gone_at IS NULL",
       )
       .get();
     this.#files = new FileGuard(path);
     this.#clusters = counts?.clusters ?? 0;
+    this.#complete = counts?.complete ?? 0;
     this.#members = counts?.members ?? 0;
     this.#lastIndex = counts?.last_index ?? 1;
   }
@@ -122,9 +124,11 @@ export class SqliteStore implements Store {
         index >= this.#lastIndex,
         () => `batch up to index ${index} after ${this.#lastIndex}: the index decreased`,
       );
-      let [clusters, members] = [0, 0];
+      let [clusters, complete, members] = [0, 0, 0];
       this.#transact(() => {
         for (const change of changes) {
+          if (change.before?.sealedIndex !== undefined) complete--;
+          if (change.after?.sealedIndex !== undefined) complete++;
           try {
             if (change.after !== undefined) {
               members += this.#save(change.before, change.after);
@@ -144,6 +148,7 @@ export class SqliteStore implements Store {
       });
       this.#lastIndex = index;
       this.#clusters += clusters;
+      this.#complete += complete;
       this.#members += members;
     });
   }
@@ -197,6 +202,7 @@ export class SqliteStore implements Store {
   stats(): Promise<StoreStats> {
     return settle(this.#path, () => ({
       clusters: this.#clusters,
+      complete: this.#complete,
       members: this.#members,
       bytes: [this.#path, `${this.#path}-wal`]
         .map((file) => statSync(file, { throwIfNoEntry: false })?.size ?? 0)
@@ -260,12 +266,19 @@ export class SqliteStore implements Store {
         after.domain === undefined ? null : reverseLabels(after.domain),
         after.sealedIndex ?? null,
         after.clientPort ?? null,
+        after.label ?? null,
+        after.createdBy ?? null,
+        after.ownerKeyHash ?? null,
       );
       if (after.kind === "minted") this.#tokens.addMinted(after.token, after.createdIndex);
       else this.#tokens.addCustom(after.token, after.createdIndex);
     } else if (before.sealedIndex !== after.sealedIndex) {
       sql.seal.run(after.sealedIndex ?? null, after.createdIndex);
     }
+    if (before !== undefined && before.expiresAt !== after.expiresAt)
+      sql.setExpiry.run(after.expiresAt ?? null, after.createdIndex);
+    if (before?.refusals !== after.refusals)
+      sql.setRefusals.run(JSON.stringify(after.refusals ?? []), after.createdIndex);
     this.#saveMembers(after.createdIndex, before?.members ?? [], after.members);
     for (const removed of after.removed.slice(before?.removed.length ?? 0))
       sql.insertRemoved.run(removed.removedIndex, after.createdIndex, removed.id, removed.createdIndex);

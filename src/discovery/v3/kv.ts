@@ -10,6 +10,7 @@ import { refuseGone } from "../cluster-rules.ts";
 import { CONNECTION_HEADER, connectionNameOf } from "../connection-name.ts";
 import type { Registration, TokenLookup } from "../discovery-port.ts";
 import { isMintedToken } from "../domain-name.ts";
+import { keyIn } from "../http/credentials.ts";
 import type { HttpServices } from "../http/services.ts";
 import { logFailure } from "../log-failure.ts";
 import { isLarge, pacer } from "../pacer.ts";
@@ -22,7 +23,15 @@ import { NOT_WRITABLE, OUTSIDE, rpcErrorOf } from "./refusals.ts";
 
 export type V3Services = Pick<
   HttpServices,
-  "discovery" | "logger" | "clients" | "limiter" | "metrics" | "polls" | "urls" | "allowCustomTokens"
+  | "access"
+  | "discovery"
+  | "logger"
+  | "clients"
+  | "limiter"
+  | "metrics"
+  | "polls"
+  | "urls"
+  | "allowCustomTokens"
 >;
 
 type PutResult = Pick<Registration, "cluster" | "created" | "index">;
@@ -92,7 +101,7 @@ export class RegistryKv {
 
   /** Creates a custom token in the way that etcd's documentation describes. */
   async #putSize(token: Token, value: string, call: Call): Promise<PutResult> {
-    const { discovery, limiter, clients, urls, allowCustomTokens } = this.#services;
+    const { access, discovery, limiter, clients, urls, allowCustomTokens } = this.#services;
     const size = Number(value);
     if (!SIZE.test(value) || !Number.isSafeInteger(size)) {
       throw new RpcError(
@@ -122,7 +131,13 @@ export class RegistryKv {
         `too many new tokens from your address; try again in ${retryAfter} s`,
       );
     }
-    return discovery.createCustom(token, size);
+    const key = call.metadata("token") ?? keyIn(call.metadata("authorization"));
+    const caller = access.creator(
+      { from: clients.addressOfCall(call), key },
+      "pass it to etcdctl as --user NAME:KEY",
+    );
+    // etcdctl could not show an owner key, so the token gets none.
+    return discovery.createCustom(token, size, { caller });
   }
 
   async #putMember(token: Token, id: MemberId, value: string, call: Call): Promise<PutResult> {

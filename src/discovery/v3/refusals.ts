@@ -7,6 +7,7 @@ import { clientMessageOf } from "../store.ts";
 const BY_CODE: Readonly<Record<RefusalCode, Code>> = {
   size_out_of_range: Code.invalidArgument,
   bad_declaration: Code.invalidArgument,
+  bad_label: Code.invalidArgument,
   bad_domain: Code.invalidArgument,
   domain_not_allowed: Code.permissionDenied,
   domain_taken: Code.alreadyExists,
@@ -28,6 +29,10 @@ const BY_CODE: Readonly<Record<RefusalCode, Code>> = {
   sealed: Code.failedPrecondition,
   waited_for: Code.failedPrecondition,
   too_many_removals: Code.failedPrecondition,
+  key_required: Code.permissionDenied,
+  admin_disabled: Code.permissionDenied,
+  bad_cursor: Code.invalidArgument,
+  bad_extension: Code.invalidArgument,
 };
 
 /** @param onFailure Called with any error that is not a refusal, such as a full disk or a bug. */

@@ -5,7 +5,9 @@ import { Health, newHealthCheckResponse, ServingStatus } from "../../wire/proto/
 import { Auth, KV, Watch, type WatchRequest, type WatchResponse } from "../../wire/proto/gen/rpc.ts";
 import { Code, RPC_ERRORS, RpcError } from "../../wire/proto/rpc-error.ts";
 import { TOO_MANY_WAIT } from "../http/limits.ts";
+import { isKey } from "../key-file.ts";
 import { logFailure } from "../log-failure.ts";
+import { headerAt } from "./keys.ts";
 import { RegistryKv, type V3Services } from "./kv.ts";
 import { ONLY_DISCOVERY } from "./refusals.ts";
 import { TokenWatchStream, trackWatches, type Watches } from "./watch-stream.ts";
@@ -43,8 +45,15 @@ export function createV3Service(services: V3Services): V3Service {
         serveWatch(stream, services, watches),
       ),
     ],
-    // A member that was configured with a user continues without authentication after this error.
-    [Auth.Authenticate.path, refused(RPC_ERRORS.authNotEnabled)],
+    [
+      Auth.Authenticate.path,
+      unary(Auth.Authenticate.decodeRequest, Auth.Authenticate.encodeResponse, ({ password }) => {
+        // A member that was configured with a user continues without authentication after this error.
+        if (services.access.newKeys === undefined || !isKey(password)) throw RPC_ERRORS.authNotEnabled;
+        // The client sends this back with each call. Checking it there needs no session, and obeys the rate limit.
+        return { header: headerAt(services.discovery.baseIndex), token: password };
+      }),
+    ],
     [
       Health.Check.path,
       unary(Health.Check.decodeRequest, Health.Check.encodeResponse, ({ service }) => {

@@ -102,8 +102,8 @@ function readVisibleChild(value: unknown): TokenNode[] {
 const EXCERPT_LENGTH = 120;
 
 /** The start of a body on one line, for error messages. */
-export function excerpt(body: string): string {
+export function excerpt(body: string, lengthMax: number = EXCERPT_LENGTH): string {
   const line = body.replaceAll(/\s+/g, " ").trim();
   if (line === "") return "";
-  return `: ${line.length > EXCERPT_LENGTH ? `${line.slice(0, EXCERPT_LENGTH)}…` : line}`;
+  return `: ${line.length > lengthMax ? `${line.slice(0, lengthMax)}…` : line}`;
 }

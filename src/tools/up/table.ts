@@ -1,4 +1,6 @@
 /** Formats the cluster as a table with one row per process. Pure. */
+
+import { alignColumns } from "../../lib/align-columns.ts";
 import type { ProcessState, ProcessStatus } from "./process-state.ts";
 
 const HEADINGS = ["NAME", "ROLE", "TERM", "INDEX", "LAG", "ADDRESS"] as const;
@@ -16,15 +18,7 @@ export function tableOf(statuses: readonly ProcessStatus[]): readonly string[] {
       address,
     ]),
   ];
-  const widths = HEADINGS.map((_heading, at) => Math.max(...rows.map((row) => row[at]?.length ?? 0)));
-  return rows.map((row) =>
-    row
-      .map((cell, at) =>
-        NUMBERS.has(HEADINGS[at] ?? "") ? cell.padStart(widths[at] ?? 0) : cell.padEnd(widths[at] ?? 0),
-      )
-      .join("  ")
-      .trimEnd(),
-  );
+  return alignColumns(rows, (at) => NUMBERS.has(HEADINGS[at] ?? ""));
 }
 
 function roleOf(state: ProcessState): string {

@@ -22,7 +22,7 @@ export interface TlsFiles {
 }
 
 interface RequestContent {
-  readonly method: "GET" | "PUT" | "POST" | "DELETE";
+  readonly method: "GET" | "PUT" | "POST" | "PATCH" | "DELETE";
   readonly headers?: OutgoingHttpHeaders;
   readonly body?: Uint8Array | string | undefined;
   readonly responseBytesMax?: number;

@@ -10,6 +10,8 @@ import type { Logger } from "../../lib/logger.ts";
 /** Returns the same object until the files change. Unusable files are logged once, and the old value stays. */
 export type Reloading<T> = () => T;
 
+type FileKind = "certificate" | "key";
+
 /**
  * @param make Throws an EnvironmentError that names the file.
  * @throws EnvironmentError if the files are unreadable or unusable at the start.
@@ -18,8 +20,9 @@ export function reloading<T>(
   paths: readonly string[],
   make: (contents: readonly Buffer[]) => T,
   logger: Logger,
+  kind: FileKind = "certificate",
 ): Reloading<T> {
-  const read = (): Buffer[] => paths.map(readCertificateFile);
+  const read = (): Buffer[] => paths.map((path) => readFileOf(kind, path));
   let contents = read();
   let value = make(contents);
   let lastProblem = "";
@@ -31,11 +34,13 @@ export function reloading<T>(
       value = make(found);
       contents = found;
       lastProblem = "";
-      logger.info("certificate files changed; new connections use them", { files: paths });
+      logger.info(`${kind} files changed; new ${kind === "key" ? "requests" : "connections"} use them`, {
+        files: paths,
+      });
     } catch (error) {
       const problem = messageOf(error);
       if (problem !== lastProblem) {
-        logger.error("changed certificate files cannot be used; the old ones stay in use", {
+        logger.error(`changed ${kind} files cannot be used; the old ones stay in use`, {
           error: problem,
         });
       }
@@ -47,11 +52,15 @@ export function reloading<T>(
 
 /** @throws EnvironmentError certificate_unreadable */
 export function readCertificateFile(path: string): Buffer {
+  return readFileOf("certificate", path);
+}
+
+export function readFileOf(kind: FileKind, path: string): Buffer {
   try {
     return readFileSync(path);
   } catch (error) {
-    const message = `cannot read a certificate file: ${messageOf(error)}`;
-    throw new EnvironmentError("certificate_unreadable", message, { cause: error });
+    const message = `cannot read a ${kind} file: ${messageOf(error)}`;
+    throw new EnvironmentError(`${kind}_unreadable`, message, { cause: error });
   }
 }
 

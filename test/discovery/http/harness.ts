@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { HttpBindings } from "@hono/node-server";
 import { onTestFinished } from "vitest";
+import { Access, type AccessOptions } from "../../../src/discovery/access.ts";
 import type { Discovery } from "../../../src/discovery/discovery-port.ts";
 import { type AccessLog, createAccessLog } from "../../../src/discovery/http/access-log.ts";
 import { type App, createApp } from "../../../src/discovery/http/app.ts";
@@ -18,6 +19,7 @@ import { createLogger } from "../../../src/lib/logger.ts";
 import { openTestStore } from "../../support/test-store.ts";
 
 export interface HarnessOptions {
+  readonly access?: AccessOptions;
   readonly publicUrl?: string;
   readonly trustProxy?: readonly string[];
   readonly rateLimit?: number;
@@ -75,7 +77,9 @@ export async function openHarness(options: HarnessOptions = {}): Promise<Harness
   const metrics = new HttpMetrics(discovery);
   const allowCustomTokens = options.allowCustomTokens ?? true;
   const urls = new PublicUrls(options.publicUrl, clients, "http://127.0.0.1:8087");
+  const access = new Access(options.access ?? {}, logger);
   const v3 = createV3Service({
+    access,
     urls,
     logger,
     discovery,
@@ -87,6 +91,7 @@ export async function openHarness(options: HarnessOptions = {}): Promise<Harness
   });
   const app = createApp({
     services: {
+      access,
       discovery,
       logger,
       metrics,

@@ -54,7 +54,7 @@ test("/metrics is made once for all that ask at the same time, and again for who
   let made = 0;
   const stats = (): Promise<StoreStats> => {
     made++;
-    return Promise.resolve({ clusters: made, members: 0, bytes: 0 });
+    return Promise.resolve({ complete: 0, clusters: made, members: 0, bytes: 0 });
   };
   const { app } = await openHarness({ wrap: but({ stats }) });
   const clusters = async (): Promise<string> =>

@@ -202,12 +202,12 @@ describe("a file that cannot be a registry", () => {
     const path = join(temporaryFolder(), "registry.db");
     const db = new Database(path);
     migrate(db, path);
-    db.pragma("user_version = 7");
+    db.pragma("user_version = 999");
     db.close();
     const before = readFileSync(path);
     const error = await environmentError(openSqliteStore(path));
     expect(error.message).toContain(
-      `format 7, but this version supports formats up to ${readMigrations().length}`,
+      `format 999, but this version supports formats up to ${readMigrations().length}`,
     );
     expect(readFileSync(path)).toEqual(before);
   });

@@ -15,7 +15,7 @@ export interface FrontEnd {
   readonly machine: Machine;
   readonly registry: EtcdRegistry;
   readonly discovery: Discovery;
-  /** The messages of its log. */
+  /** The messages of its log, without the events of tokens. */
   readonly logged: readonly string[];
 }
 
@@ -29,7 +29,10 @@ export class Deployment {
     const machine = new Machine(this.time, this.etcd);
     prepare?.(machine);
     const logged: string[] = [];
-    const logger = createLogger("info", (line) => logged.push((JSON.parse(line) as { msg: string }).msg));
+    const logger = createLogger("info", (line) => {
+      const { msg, caller } = JSON.parse(line) as { msg: string; caller: string };
+      if (caller !== "discovery/events") logged.push(msg);
+    });
     const registry = await EtcdRegistry.open({
       keyspace: machine,
       timers: machine,

@@ -15,15 +15,15 @@ import {
   votersOf,
 } from "../../cluster.ts";
 import type { RRset } from "../../dns/records.ts";
-import type { RefusedRegistration } from "../../refusal-log.ts";
+import { openRefusals } from "../../refused-registrations.ts";
 import { warningsOf } from "../../warnings.ts";
 import { type CommandContext, type StartCommand, shellQuoted, startCommands } from "./start-commands.ts";
 import { agoText, dateText } from "./time-text.ts";
 
 export interface ClusterView extends CommandContext {
   readonly cluster: Cluster;
-  /** Oldest first. */
-  readonly refusals: readonly RefusedRegistration[];
+  /** Whether deletions need the owner key or an admin key. */
+  readonly isProtected: boolean;
   /** The relative path to the service's root. */
   readonly root: string;
   /** Milliseconds since 1970. */
@@ -45,7 +45,7 @@ export function clusterPage(view: ClusterView): PageContent {
   const isComplete = registered === cluster.size;
   const [tone, title, detail] = verdictOf(cluster, registered);
   const progress = isSealed(cluster) ? cluster.size : registered;
-  const main = html`${verdict(tone, title, detail)}
+  const main = html`${verdict(tone, title, cluster.label === undefined ? detail : html`<b>${cluster.label}</b> · ${detail}`)}
 <progress class="${tone}" max="${cluster.size}" value="${progress}" aria-label="${title}"></progress>
 ${section("address", "Discovery URL", addressOf(view))}
 <div id="notices">${refusalsOf(view, isComplete)}${warningsBanner(warningsOf(cluster))}</div>
@@ -146,21 +146,8 @@ function lateOf({ cluster, now }: ClusterView): Markup | undefined {
 <ol class="members">${shown.map((member) => rowOf(member, now, badge("neutral", "Not a member")))}</ol>${more(extras.length - shown.length)}`;
 }
 
-/** Shows each member's latest refusal, newest first, unless it has since registered or the cluster has completed. */
-function refusalsOf({ cluster, refusals, now }: ClusterView, isComplete: boolean): Markup | "" {
-  const completedAt = isComplete ? Math.max(...votersOf(cluster).map(({ registeredAt }) => registeredAt)) : 0;
-  const open = refusals
-    .filter(({ time }) => time >= completedAt)
-    .filter(
-      (refusal) =>
-        refusal ===
-        refusals.findLast(({ name, address }) => name === refusal.name && address === refusal.address),
-    )
-    .filter(
-      ({ name, time }) =>
-        !cluster.members.some((member) => member.name === name && member.registeredAt > time),
-    )
-    .toReversed();
+function refusalsOf({ cluster, now }: ClusterView, isComplete: boolean): Markup | "" {
+  const open = openRefusals(cluster);
   if (open.length === 0) return "";
   const items = open
     .slice(0, REFUSALS_MAX)
@@ -227,12 +214,12 @@ function resultOf(cluster: Cluster): Markup | undefined {
   return html`<p>To start all members without discovery, pass this value to <code>--initial-cluster</code>.</p>${copyable(shellQuoted(members), "Copy the member list")}`;
 }
 
-function addressOf({ cluster, discoveryUrl }: ClusterView): Markup {
+function addressOf({ cluster, discoveryUrl, isProtected }: ClusterView): Markup {
   const expiry =
     cluster.expiresAt === undefined ? "Never expires" : html`Expires ${dateText(cluster.expiresAt)}`;
   const advice = isSealed(cluster)
     ? "Members need this URL only for their first start."
-    : "Keep it secret: anyone with this URL can join or remove members.";
+    : `Keep it secret: anyone with this URL can join${isProtected ? "" : " or remove members"}.`;
   return html`${copyable(discoveryUrl, "Copy the discovery URL")}<p class="hint">${advice} ${expiry}.</p>`;
 }
 
@@ -248,7 +235,7 @@ ${copyable(`quorate doctor ${shellQuoted(discoveryUrl)}`, "Copy the doctor comma
 <p>If the member logged an error, look it up in <a href="${root}docs/troubleshoot/errors">Error messages</a>.</p>`;
 }
 
-function removalOf({ cluster, discoveryUrl }: ClusterView): Markup | undefined {
+function removalOf({ cluster, discoveryUrl, isProtected }: ClusterView): Markup | undefined {
   // `removeMember` refuses deletions once a v3 member is waiting.
   const isFixed = isSealed(cluster) || cluster.members.some(({ protocol }) => protocol === "v3");
   if (isFixed || cluster.members.length === 0) return undefined;
@@ -257,7 +244,7 @@ function removalOf({ cluster, discoveryUrl }: ClusterView): Markup | undefined {
       id: `remove-${createdIndex}`,
       label: name,
       content: copyable(
-        `curl -X DELETE ${shellQuoted(`${withoutQuery(discoveryUrl)}/${id}`)}`,
+        `curl -X DELETE ${isProtected ? '-H "Authorization: Bearer $OWNER_KEY" ' : ""}${shellQuoted(`${withoutQuery(discoveryUrl)}/${id}`)}`,
         `Copy the command that removes ${name}`,
       ),
     }),

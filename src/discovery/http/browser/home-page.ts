@@ -13,6 +13,8 @@ export interface TokenLimits {
   readonly allowedDomains: readonly string[];
   /** The client port of a token that does not set one. */
   readonly clientPort: number;
+  /** Whether the service runs with `--new-key`. */
+  readonly needsKey?: boolean;
 }
 
 export interface RefusedForm {
@@ -22,12 +24,14 @@ export interface RefusedForm {
   readonly code: string | undefined;
 }
 
-type Field = "size" | "domain" | "member" | "client-port";
+type Field = "size" | "key" | "label" | "domain" | "member" | "client-port";
 
 const FIELD_OF_CODE: Readonly<Record<string, Field>> = {
   size_malformed: "size",
   size_out_of_range: "size",
   client_port_malformed: "client-port",
+  key_required: "key",
+  bad_label: "label",
   bad_domain: "domain",
   domain_not_allowed: "domain",
   domain_taken: "domain",
@@ -55,7 +59,7 @@ export function homePage(
 ${tokenForm(root, limits, refused)}
 <section aria-labelledby="shell">
 <h2 id="shell">Or use a shell</h2>
-${copyable(`curl "${base}/new?size=${Math.min(USUAL_SIZE, limits.maxSize)}"`, "Copy the command that creates a token")}
+${copyable(`curl ${limits.needsKey ? '-H "Authorization: Bearer $KEY" ' : ""}"${base}/new?size=${Math.min(USUAL_SIZE, limits.maxSize)}"`, "Copy the command that creates a token")}
 <p class="hint">This prints a discovery URL. Open it in a browser to get the start commands.</p>
 </section>
 <nav class="guides" aria-label="Guides">
@@ -84,10 +88,12 @@ ${tokenForm(root, limits)}`,
 function tokenForm(root: string, limits: TokenLimits, refused?: RefusedForm): Markup {
   const hasDns = limits.allowedDomains.length > 0;
   const field = fieldOf(refused);
-  const isInline = field === "size" || field === "client-port" || (hasDns && field !== undefined);
+  const isInline = field === "domain" || field === "member" ? hasDns : field !== undefined;
   return html`<form method="post" action="${root}new" class="card">
 ${refused === undefined || isInline ? "" : banner("bad", "Token not created", sentence(refused.message))}
 ${sizeField(limits, refused)}
+${limits.needsKey ? keyField(refused) : ""}
+${labelField(refused)}
 ${hasDns ? dnsFields(limits, refused) : ""}
 ${clientPortField(limits, refused)}
 <button>Create token</button>
@@ -103,6 +109,25 @@ function sizeField({ maxSize }: TokenLimits, refused: RefusedForm | undefined): 
     const failures = Math.floor((size - 1) / 2);
     return html`<label><input type="radio" name="size" value="${size}"${size === chosen ? html` checked` : ""}> <b>${size}</b> <span>${failures === 0 ? "For testing" : `${failures} can fail`}</span></label>`;
   })}</fieldset>${errorOf("size", refused)}`;
+}
+
+/** A refused form never repeats the key. */
+function keyField(refused: RefusedForm | undefined): Markup {
+  return html`<div class="fields">
+<label>Key <span>The operator of this service gives each team a key.</span>
+<input name="key" type="password" autocomplete="current-password" required${validityOf("key", refused)}></label>
+${errorOf("key", refused)}
+</div>`;
+}
+
+function labelField(refused: RefusedForm | undefined): Markup {
+  const given = refused?.input.get("label") ?? "";
+  return html`<details class="fields"${given === "" ? "" : html` open`}>
+<summary>Label (optional)</summary>
+<label>Label <span>Helps the operator find this token.</span>
+<input name="label" value="${given}" placeholder="team-a" autocapitalize="off" spellcheck="false"${validityOf("label", refused)}></label>
+${errorOf("label", refused)}
+</details>`;
 }
 
 function dnsFields({ allowedDomains }: TokenLimits, refused: RefusedForm | undefined): Markup {

@@ -11,19 +11,21 @@ import type { TokenLookup } from "../../discovery-port.ts";
 import { logFailure } from "../../log-failure.ts";
 import { pacer } from "../../pacer.ts";
 import type { HttpContext, HttpHandler } from "../context.ts";
+import { OWNER_KEY_HEADER } from "../credentials.ts";
 import type { HealthCheck } from "../health.ts";
-import type { KeyName } from "../key-path.ts";
+import { discoveryUrlOf, type KeyName } from "../key-path.ts";
 import { parametersOf } from "../new.ts";
 import type { HttpServices } from "../services.ts";
 import { statusOf, type V2Refusal } from "../v2-error.ts";
 import { clusterPage } from "./cluster-page.ts";
 import { gonePage, homePage, type RefusedForm } from "./home-page.ts";
+import { ownerKeyPage } from "./owner-key-page.ts";
 
 /** The most live pages, in total and per cluster. Beyond either limit, the oldest page has to reconnect. */
 const STREAMS_MAX = 2000;
 const CLUSTER_STREAMS_MAX = 200;
 /**
- * How often an idle page is refreshed. This updates relative times, refusals and the health banner, and keeps load
+ * How often an idle page is refreshed. This updates relative times and the health banner, and keeps load
  * balancers from closing the stream.
  */
 const REFRESH_MS = 20_000;
@@ -80,6 +82,9 @@ export class BrowserPages {
     }
     // The redirect is relative, because the browser may use a different address than the members.
     const token = text.slice(text.lastIndexOf("/") + 1);
+    const [ownerKey, root] = [response.headers.get(OWNER_KEY_HEADER), rootOf(c.req.url)];
+    if (ownerKey !== null)
+      return pageResponse({ links: LINKS, ...ownerKeyPage(root + token, ownerKey), root });
     return new Response(null, { status: 303, headers: { Location: token, "Cache-Control": "no-store" } });
   }
 
@@ -132,21 +137,17 @@ export class BrowserPages {
   }
 
   #render(base: string, root: string, { key, found }: KeyLookup): PageContent {
-    const { discovery, tokenLimits, recordsOf } = this.#services;
+    const { access, tokenLimits, recordsOf } = this.#services;
     if (key === undefined || found.type !== "live") {
       return gonePage(found.type === "gone" ? found.tombstone : undefined, root, tokenLimits);
     }
     const { cluster } = found;
-    const own = `${base}${key.kind === "custom" ? "/v2/keys" : ""}${encodeURI(key.key)}`;
-    // New members must spell the URL exactly as the registered members did.
-    const discoveryUrl =
-      cluster.members.find((member) => member.discoveryUrl !== undefined)?.discoveryUrl ?? own;
     return clusterPage({
       cluster,
       base,
       root,
-      discoveryUrl,
-      refusals: discovery.refusalsOf(cluster),
+      discoveryUrl: discoveryUrlOf(cluster, base),
+      isProtected: access.requiresOwnerKey || cluster.ownerKeyHash !== undefined,
       defaultClientPort: tokenLimits.clientPort,
       records: recordsOf(cluster),
       now: Date.now(),

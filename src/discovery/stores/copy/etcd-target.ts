@@ -21,7 +21,7 @@ export class EtcdTarget implements CopyTarget {
   readonly location: string;
   readonly #place: EtcdPlace;
   readonly #batch: Operation[] = [];
-  readonly #counts = { clusters: 0, members: 0, bytes: 0 };
+  readonly #counts = { clusters: 0, complete: 0, members: 0, bytes: 0 };
   #batchBytes = 0;
   /** The last known revisions of the keys `meta` and `updated`. */
   #revisions = { meta: 0, updated: 0 };
@@ -52,6 +52,7 @@ export class EtcdTarget implements CopyTarget {
     this.#counts.bytes += bytes;
     if (!isCluster(state)) return;
     this.#counts.clusters++;
+    if (state.sealedIndex !== undefined) this.#counts.complete++;
     this.#counts.members += state.members.length;
   }
 

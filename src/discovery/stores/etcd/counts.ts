@@ -10,7 +10,7 @@ import { isUncertain, type StoreLink } from "./store-link.ts";
 import { clusterIn, type TokenRecord } from "./token-record.ts";
 
 const RECOUNT_INTERVAL_MS = 24 * 3_600_000;
-const NONE: StoreStats = { clusters: 0, members: 0, bytes: 0 };
+const NONE: StoreStats = { clusters: 0, complete: 0, members: 0, bytes: 0 };
 
 interface Sized {
   readonly record: TokenRecord | undefined;
@@ -29,8 +29,13 @@ export class Counts {
 
   /** Needs no call, so that metrics work during an outage. The changes of other front ends appear within two probes. */
   get current(): StoreStats {
-    const { clusters, members, bytes } = sum(this.#stored, this.#unsaved);
-    return { clusters: Math.max(0, clusters), members: Math.max(0, members), bytes: Math.max(0, bytes) };
+    const { clusters, complete, members, bytes } = sum(this.#stored, this.#unsaved);
+    return {
+      clusters: Math.max(0, clusters),
+      complete: Math.max(0, complete),
+      members: Math.max(0, members),
+      bytes: Math.max(0, bytes),
+    };
   }
 
   replaced(before: Sized, after: Sized | undefined): void {
@@ -88,6 +93,7 @@ function parseCounts(pair: Pair | undefined): StoreStats & { readonly countedAt:
   const read = (name: string): number => (typeof fields?.[name] === "number" ? fields[name] : 0);
   return {
     clusters: read("clusters"),
+    complete: read("complete"),
     members: read("members"),
     bytes: read("bytes"),
     countedAt: read("countedAt"),
@@ -98,6 +104,7 @@ function sizeOf(sized: Sized | undefined): StoreStats {
   const cluster = clusterIn(sized?.record);
   return {
     clusters: cluster === undefined ? 0 : 1,
+    complete: cluster?.sealedIndex === undefined ? 0 : 1,
     members: cluster?.members.length ?? 0,
     bytes: sized?.bytes ?? 0,
   };
@@ -106,6 +113,7 @@ function sizeOf(sized: Sized | undefined): StoreStats {
 function sum(a: StoreStats, b: StoreStats, sign = 1): StoreStats {
   return {
     clusters: a.clusters + sign * b.clusters,
+    complete: a.complete + sign * b.complete,
     members: a.members + sign * b.members,
     bytes: a.bytes + sign * b.bytes,
   };

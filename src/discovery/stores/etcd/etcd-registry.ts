@@ -8,7 +8,7 @@ import type { Registry as MetricRegistry } from "../../../lib/prom-client.ts";
 import { type KeyEvent, type Keyspace, prefixSpan, type RangeQuery } from "../../../wire/etcd/keyspace.ts";
 import { ChangeListeners } from "../../change-listeners.ts";
 import { type Cluster, isSealed, lastIndexOfNew, type Token } from "../../cluster.ts";
-import type { RefusalLog } from "../../refusal-log.ts";
+import type { ClusterPage } from "../../discovery-port.ts";
 import type { Decide, ExpiredTokens, Freshness, Registry, TokenRead, Updated } from "../../registry.ts";
 import { StoreError, type StoreStats, type Tombstone, UNREACHABLE } from "../../store.ts";
 import { tokenHash } from "../../token-hash.ts";
@@ -17,8 +17,7 @@ import { Counts } from "./counts.ts";
 import { Layout } from "./layout.ts";
 import { parseMeta } from "./meta.ts";
 import { PeerClocks } from "./peer-clocks.ts";
-import { PeerRefusals } from "./peer-refusals.ts";
-import { scanTokens } from "./scan.ts";
+import { cursorAfter, readPage, scanTokens } from "./scan.ts";
 import { StoreLink } from "./store-link.ts";
 import { Sweep } from "./sweep.ts";
 import { RETRY_MS, SYSTEM_TIMERS, type Timers } from "./timers.ts";
@@ -48,14 +47,12 @@ export class EtcdRegistry implements Registry {
   readonly isShared = true;
   readonly baseIndex: number = BASE_INDEX;
   readonly listeners: ChangeListeners;
-  readonly refusals: RefusalLog;
   readonly #link: StoreLink;
   readonly #reader: TokenReader;
   readonly #writer: TokenWriter;
   readonly #feed: ChangeFeed;
   readonly #counts: Counts;
   readonly #clocks: PeerClocks;
-  readonly #peerRefusals: PeerRefusals;
   readonly #domains = new LRUCache<string, { readonly owner: Token | undefined }>({
     max: CACHED_DOMAINS_MAX,
   });
@@ -110,8 +107,6 @@ export class EtcdRegistry implements Registry {
     this.#feed = new ChangeFeed(link, (events) => this.#deliver(events));
     this.#counts = new Counts(link);
     this.#clocks = new PeerClocks(id, link);
-    this.#peerRefusals = new PeerRefusals(id, link);
-    this.refusals = this.#peerRefusals.log;
     this.#writer = new TokenWriter(
       link,
       this.#reader,
@@ -191,6 +186,14 @@ export class EtcdRegistry implements Registry {
     }
   }
 
+  page(cursor: string | undefined): Promise<ClusterPage> {
+    return readPage(this.#link.range, this.#link.layout, this.#counts.current.bytes, cursor);
+  }
+
+  cursorAfter({ token }: Cluster): string {
+    return cursorAfter(token);
+  }
+
   // ---- writing
 
   async insert(build: (nextIndex: number) => Cluster): Promise<Cluster> {
@@ -233,7 +236,6 @@ export class EtcdRegistry implements Registry {
       const token = layout.tokenOf(event.key);
       if (token !== undefined) this.#tokenChanged(token, event);
       else if (event.key === layout.wallClock) this.#clocks.heard(event.value);
-      else if (event.key === layout.unaccepted) this.#peerRefusals.heard(event.value);
     }
     this.listeners.advanced();
   }
@@ -281,7 +283,6 @@ export class EtcdRegistry implements Registry {
     void this.#counts.save();
     void this.#raiseSerial();
     this.#deleteAbandoned();
-    this.#peerRefusals.announce();
   }
 
   #probeAfter(ms: number): void {

@@ -19,12 +19,10 @@ export class Layout {
   readonly meta: string;
   readonly probe: string;
   readonly tokens: Required<KeySpan>;
-  /** The latest refused registrations of one front end. */
-  readonly unaccepted: string;
   /** Written with every batch of changes. Its revision is the position of the registry. */
   readonly updated: string;
   readonly wallClock: string;
-  /** Covers `tokens`, `unaccepted`, `updated` and `wallClock`, which sort after all other keys. */
+  /** Covers `tokens`, `updated` and `wallClock`, which sort after all other keys. */
   readonly watched: KeySpan;
 
   constructor(prefix: string) {
@@ -34,7 +32,6 @@ export class Layout {
     this.meta = `${prefix}meta`;
     this.probe = `${prefix}probe`;
     this.tokens = prefixSpan(`${prefix}tokens/`);
-    this.unaccepted = `${prefix}unaccepted`;
     this.updated = `${prefix}updated`;
     this.wallClock = `${prefix}wall-clock`;
     this.watched = { key: this.tokens.key, end: prefixSpan(this.wallClock).end };

@@ -25,7 +25,7 @@ type Check = (value: unknown) => boolean;
 
 const text: Check = (value) => typeof value === "string";
 const integer: Check = Number.isSafeInteger;
-export const isTime: Check = (value) => typeof value === "number" && !Number.isNaN(new Date(value).getTime());
+const isTime: Check = (value) => typeof value === "number" && !Number.isNaN(new Date(value).getTime());
 
 function optional(check: Check): Check {
   return (value) => value === undefined || check(value);
@@ -66,6 +66,10 @@ const cluster = shape({
   expiresAt: optional(isTime),
   domain: optional(text),
   clientPort: optional(integer),
+  label: optional(text),
+  createdBy: optional(text),
+  ownerKeyHash: optional((value) => typeof value === "string" && /^[0-9a-f]{64}$/.test(value)),
+  refusals: optional(listOf(shape({ time: isTime, name: text, address: text, reason: text }))),
   members: listOf(member),
   removed: listOf(shape({ id: text, createdIndex: integer, removedIndex: integer })),
   sealedIndex: optional(integer),

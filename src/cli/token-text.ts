@@ -1,0 +1,69 @@
+/** Formats the output of `quorate token` for people. */
+import type { TokenDetails, TokenSummary } from "../discovery/http/token-summary.ts";
+import { alignColumns } from "../lib/align-columns.ts";
+
+const UNITS = [
+  ["d", 86_400_000],
+  ["h", 3_600_000],
+  ["m", 60_000],
+] as const;
+
+export function listText(tokens: readonly TokenSummary[], now: number): string {
+  return table([
+    ["HASH", "LABEL", "KEY", "STATE", "MEMBERS", "AGE", "EXPIRES", "PROBLEM"],
+    ...tokens.map((token) => [
+      token.hash,
+      token.label,
+      token.created_by,
+      token.state,
+      `${Math.min(token.registered, token.size)}/${token.size}`,
+      roughly(now - Date.parse(token.created_at)),
+      token.expires_at === undefined ? "never" : roughly(Date.parse(token.expires_at) - now),
+      token.problem,
+    ]),
+  ]);
+}
+
+export function detailsText(token: TokenDetails): string {
+  const facts = [
+    ["Hash:", token.hash],
+    ["URL:", token.url],
+    ["Label:", token.label],
+    ["Key:", token.created_by],
+    ["Domain:", token.domain],
+    ["State:", token.state === "complete" ? token.summary : `${token.state}: ${token.summary}`],
+    ["Created:", token.created_at],
+    ["Expires:", token.expires_at ?? "never"],
+    ...token.warnings.map((warning) => ["Warning:", warning]),
+  ].filter(([, value]) => value !== undefined);
+  const members = [
+    ["MEMBER", "ID", "ROLE", "FROM", "PEER URLS"],
+    ...token.members.map(({ name, id, role, from, peer_urls }) => [
+      name,
+      id,
+      role,
+      from,
+      peer_urls.join(","),
+    ]),
+  ];
+  const refusals = [
+    ["REFUSED", "FROM", "TIME", "REASON"],
+    ...token.refusals.map(({ name, address, time, reason }) => [name, address, time, reason]),
+  ];
+  return [facts, members, refusals]
+    .filter((rows) => rows.length > 1)
+    .map(table)
+    .join("\n\n");
+}
+
+/** Clients choose much of this text, so it must not control the operator's terminal. */
+function table(rows: readonly (readonly (string | undefined)[])[]): string {
+  return alignColumns(
+    rows.map((row) => row.map((cell) => cell?.replaceAll(/\p{C}/gu, "\uFFFD") || "-")),
+  ).join("\n");
+}
+
+function roughly(ms: number): string {
+  const [unit, length] = UNITS.find(([, each]) => ms >= 2 * each) ?? ["s", 1000];
+  return `${Math.max(0, Math.round(ms / length))}${unit}`;
+}

@@ -1,0 +1,34 @@
+/** The parameters of the admin API, which are also the flags of `quorate token`. Pure. */
+import { boolean, choice, duration, type Flag, text } from "../lib/flags/flags.ts";
+import type { ClusterState } from "./cluster.ts";
+import { LIFETIME_MS_MAX } from "./extend-cluster.ts";
+
+/** The most tokens in one response. */
+export const PAGE_TOKENS_MAX = 500;
+
+export const TOKEN_FILTERS: {
+  readonly label: Flag<string | undefined>;
+  readonly "created-by": Flag<string | undefined>;
+  readonly state: Flag<ClusterState | undefined>;
+  readonly refused: Flag<boolean>;
+  readonly "older-than": Flag<number | undefined>;
+  readonly "newer-than": Flag<number | undefined>;
+} = {
+  label: optional(text("only tokens with this label", "", "LABEL")),
+  "created-by": optional(text("only tokens created with the key of this name", "", "NAME")),
+  state: optional(choice("only tokens in this state", ["waiting", "complete"], "waiting")),
+  refused: boolean("only tokens with a refused member that has not registered since"),
+  "older-than": optional(duration("only tokens created at least this long ago", "0s", 0, LIFETIME_MS_MAX)),
+  "newer-than": optional(duration("only tokens created less than this long ago", "0s", 0, LIFETIME_MS_MAX)),
+};
+
+export const EXTENSION: Flag<number> = duration(
+  "time to add to the token's lifetime",
+  "7d",
+  1000,
+  LIFETIME_MS_MAX,
+);
+
+export function optional<T>(flag: Flag<T>): Flag<T | undefined> {
+  return { ...flag, fallback: undefined, shown: "" };
+}

@@ -1,0 +1,27 @@
+/** The rule for postponing a token's expiry. Pure. */
+import { formatDuration } from "../lib/flags/flags.ts";
+import type { Cluster } from "./cluster.ts";
+import { refuse } from "./refusal.ts";
+
+/** Ten years. A longer lifetime is assumed to be a mistake. */
+export const LIFETIME_MS_MAX: number = 87_600 * 3_600_000;
+
+/** Uses no index. @throws RefusedError bad_extension. */
+export function extendCluster(
+  cluster: Cluster,
+  byMs: number,
+  now: number,
+): Cluster & { readonly expiresAt: number } {
+  if (cluster.expiresAt === undefined)
+    refuse(
+      "bad_extension",
+      `this token owns the domain ${cluster.domain} and never expires, so it needs no extension`,
+    );
+  const expiresAt = cluster.expiresAt + Math.round(byMs);
+  if (expiresAt - now > LIFETIME_MS_MAX)
+    refuse(
+      "bad_extension",
+      `another ${formatDuration(byMs)} would keep this token for more than ten years; choose a shorter time`,
+    );
+  return { ...cluster, expiresAt };
+}

@@ -1,0 +1,60 @@
+/** The rules for the refused registrations that a token keeps. Pure. */
+import { truncate } from "../lib/truncate.ts";
+import { type Cluster, hasRegistered, type RefusedRegistration, votersOf } from "./cluster.ts";
+import { NAME_LENGTH_MAX } from "./member-value.ts";
+import type { RegisterRequest } from "./requests.ts";
+
+/** Refusals kept for one token. A further refusal replaces the oldest. */
+const PER_TOKEN_MAX = 10;
+/** Longer reasons are cut, because a reason can quote the request. */
+const REASON_LENGTH_MAX = 1000;
+/** A member that restarts in a loop updates the time of its refusal only this often. */
+const REPEAT_INTERVAL_MS = 60_000;
+
+type Refusals = readonly RefusedRegistration[];
+
+export function refusedRegistration(
+  { value, from }: RegisterRequest,
+  reason: string,
+  time: number,
+): RefusedRegistration {
+  return {
+    time,
+    name: printable(value.slice(0, Math.max(0, value.indexOf("="))), NAME_LENGTH_MAX),
+    address: from,
+    reason: printable(reason, REASON_LENGTH_MAX),
+  };
+}
+
+/** A repeated refusal replaces its earlier copy. Returns the list itself if there is nothing to store. */
+export function withRefusal(list: Refusals, refusal: RefusedRegistration): Refusals {
+  const own = list.filter((other) => isSameMember(other, refusal));
+  const copy = own.find(({ reason }) => reason === refusal.reason);
+  if (copy !== undefined && copy === own.at(-1) && refusal.time - copy.time < REPEAT_INTERVAL_MS) return list;
+  return [...list.filter((other) => other !== copy), refusal]
+    .toSorted((a, b) => a.time - b.time)
+    .slice(-PER_TOKEN_MAX);
+}
+
+/** Returns each member's latest refusal, newest first, unless it has since registered or the cluster has completed. */
+export function openRefusals(cluster: Cluster): Refusals {
+  const { refusals, members, size } = cluster;
+  if (refusals === undefined) return [];
+  const voters = votersOf(cluster).filter(hasRegistered);
+  const completedAt =
+    voters.length === size ? Math.max(...voters.map(({ registeredAt }) => registeredAt)) : 0;
+  return refusals
+    .filter(({ time }) => time >= completedAt)
+    .filter((refusal) => refusal === refusals.findLast((other) => isSameMember(other, refusal)))
+    .filter(({ name, time }) => !members.some((member) => member.name === name && member.registeredAt > time))
+    .toReversed();
+}
+
+function isSameMember(a: RefusedRegistration, b: RefusedRegistration): boolean {
+  return a.name === b.name && a.address === b.address;
+}
+
+/** Refused input has passed no validation, and tools print it to terminals. */
+function printable(text: string, lengthMax: number): string {
+  return truncate(text, lengthMax).replaceAll(/\p{C}/gu, "\uFFFD");
+}
