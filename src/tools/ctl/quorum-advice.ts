@@ -10,6 +10,7 @@ export function warnOfLostQuorum(name: string, voters: readonly { readonly name:
   if (!lacksQuorum(voters)) return;
   process.stderr.write(
     `warning: the cluster has no quorum until ${name} starts, so writes and 'member remove' will fail. ` +
-      "To undo this, restart one existing member once with --force-new-cluster\n",
+      "To undo this, restart one existing member once with --force-new-cluster. " +
+"To keep writes going, use the v3 API's 'member add --learner', and then 'member promote'\n",
   );
 }

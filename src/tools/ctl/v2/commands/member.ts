@@ -1,5 +1,6 @@
 /** `member …`: manages the cluster's members. Source: etcd `etcdctl/ctlv2/command/member_commands.go@v3.4.23`. */
 
+import { refuseTakenName } from "../../taken-name.ts";
 import { messageOf } from "../../../../lib/errors.ts";
 import { parseUrls } from "../../../../lib/flags/go-url.ts";
 import { quoted } from "../../../../lib/go-quote.ts";
@@ -42,6 +43,7 @@ export const memberAdd: Command<V2Session> = command({
     const urls = peerUrls([url]);
     const client = await session.connect();
     const limits = session.limits();
+    refuseTakenName(newName, await listMembers(client, limits));
     const { id: newId } = await addMember(client, limits, urls);
     write(`Added member named ${newName} with ID ${newId} to cluster\n`);
     const members = await listMembers(client, limits);

@@ -1,5 +1,7 @@
 /** `member …`: manages the cluster's members. Source: etcd `etcdctl/ctlv3/command/member_command.go`. */
 
+import { refuseTakenName } from "../../taken-name.ts";
+import { formatId } from "../../../../wire/proto/member-id.ts";
 import { messageOf } from "../../../../lib/errors.ts";
 import { boolean, text } from "../../../../lib/flags/flags.ts";
 import { parseUrls } from "../../../../lib/flags/go-url.ts";
@@ -25,7 +27,7 @@ export const memberList: Command<V3Session> = command({
 
 export const memberAdd: Command<V3Session> = command({
   usage: "add <memberName> [options]",
-  more: "Prints the environment variables to start the new member with.",
+  more: "Prints the environment variables to start the new member with. In a cluster of one, writes stop until the new member runs, unless you use --learner.",
   flags: {
     "peer-urls": PEER_URLS,
     learner: boolean("add a learner, which does not vote until 'member promote'"),
@@ -40,6 +42,8 @@ export const memberAdd: Command<V3Session> = command({
     const peerUrls = urlsOf(flags.peerUrls);
     const { client, show } = await session.connect();
     const request = { peerUrls: checked(peerUrls), isLearner: flags.learner };
+    const { members } = await client.call(Cluster.MemberList, { linearizable: true }, session);
+    refuseTakenName(name, members.map((member) => ({ ...member, id: formatId(member.id) })));
     const response = await client.call(Cluster.MemberAdd, request, session);
     show("memberAdd", { response, name, peerUrls: flags.peerUrls });
     warnOfLostQuorum(
