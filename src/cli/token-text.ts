@@ -33,6 +33,7 @@ export function detailsText(token: TokenDetails): string {
     ["Domain:", token.domain],
     ["State:", token.state === "complete" ? token.summary : `${token.state}: ${token.summary}`],
     ["Created:", token.created_at],
+    ["Reported:", token.reported_at],
     ["Expires:", token.expires_at ?? "never"],
     ...token.warnings.map((warning) => ["Warning:", warning]),
   ].filter(([, value]) => value !== undefined);

@@ -1,11 +1,14 @@
 /** Decides which clients may create, delete and administer tokens. Members need no key, because etcd cannot send one. */
+
 import { timingSafeEqual } from "node:crypto";
 import { customAlphabet } from "nanoid";
 import type { Logger } from "../lib/logger.ts";
+import { isKey, publicKeyOf, REPORT_KEY_PATH } from "../wire/report/report-key.ts";
+import type { Cluster } from "./cluster.ts";
 import { EventLog } from "./event-log.ts";
 import { digestOf, KeyFile } from "./key-file.ts";
 import { refuse } from "./refusal.ts";
-import type { Caller } from "./requests.ts";
+import type { Caller, Reporter } from "./requests.ts";
 
 export interface AccessOptions {
   /** Without this file, anybody may create tokens. */
@@ -56,7 +59,30 @@ export class Access {
   owner({ from, key }: Credentials): Caller {
     const keyName = this.#adminKeys?.nameOf(key);
     if (keyName !== undefined) return { from, keyName };
-    return { from, authorize: ({ ownerKeyHash }) => this.#checkOwnerKey(ownerKeyHash, key) };
+    const authorize = (cluster: Cluster): void => {
+      this.#checkOwnerKey(cluster.ownerKeyHash, key);
+      // A stranger who could delete a reported token could then claim its domain or its custom name.
+      if (cluster.report !== undefined) checkClusterKey(cluster, key);
+    };
+    return { from, authorize };
+  }
+
+  /** Unlike a deletion, a resize always needs a key. */
+  resizer({ from, key }: Credentials): Caller {
+    const keyName = this.#adminKeys?.nameOf(key);
+    return keyName === undefined
+      ? { from, authorize: (cluster) => checkClusterKey(cluster, key) }
+      : { from, keyName };
+  }
+
+  reporter({ from, key }: Credentials): Reporter {
+    const keyName = this.#adminKeys?.nameOf(key);
+    if (keyName !== undefined) return { from, keyName, founderKey: undefined, owns: () => true };
+    return {
+      from,
+      founderKey: isKey(key) ? publicKeyOf(key) : undefined,
+      owns: (cluster) => isClusterKey(cluster, key),
+    };
   }
 
   /** Returns the owner key for a new token, if the service issues them. Only the hash may be stored. */
@@ -73,7 +99,7 @@ export class Access {
           "key_required",
           "this token has no owner key, so this request needs an admin key; ask the operator",
         );
-    } else if (key === undefined || !timingSafeEqual(digestOf(key), Buffer.from(hash, "hex")))
+    } else if (!isOwnerKey(hash, key))
       refuse(
         "key_required",
         `this request needs the owner key that came with the token${wrongKeyNote(key)}; ${SEND_KEY}, or ask the operator`,
@@ -90,6 +116,22 @@ export class Access {
       `${reason}; ask the operator for one${key === undefined ? `, and ${advice}` : ""}`,
     );
   }
+}
+
+function isOwnerKey(hash: string | undefined, key: string | undefined): boolean {
+  return hash !== undefined && key !== undefined && timingSafeEqual(digestOf(key), Buffer.from(hash, "hex"));
+}
+
+function isClusterKey({ ownerKeyHash, report }: Cluster, key: string | undefined): boolean {
+  return isOwnerKey(ownerKeyHash, key) || (isKey(key) && publicKeyOf(key) === report?.publicKey);
+}
+
+function checkClusterKey(cluster: Cluster, key: string | undefined): void {
+  if (isClusterKey(cluster, key)) return;
+  refuse(
+    "key_required",
+    `this request needs the owner key, an admin key or the value of ${REPORT_KEY_PATH} in the cluster${wrongKeyNote(key)}; ${SEND_KEY}`,
+  );
 }
 
 function wrongKeyNote(key: string | undefined): string {

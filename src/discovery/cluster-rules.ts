@@ -30,6 +30,7 @@ import { idIn, memberIdOf } from "./member-id.ts";
 import { type MemberValue, parseMemberValue } from "./member-value.ts";
 import { isLocalOnly } from "./peer-url.ts";
 import { refuse, TokenGoneError } from "./refusal.ts";
+import { refuseRefounding } from "./reports/refuse-refounding.ts";
 import type { CreateRequest, Declaration, Ownership, RegisterRequest } from "./requests.ts";
 import type { Tombstone } from "./store.ts";
 
@@ -136,7 +137,7 @@ export function createCustomCluster(
   };
 }
 
-function checkSize({ maxSize }: Rules, size: number): void {
+export function checkSize({ maxSize }: Rules, size: number): void {
   if (Number.isInteger(size) && size >= 1 && size <= maxSize) return;
   refuse(
     "size_out_of_range",
@@ -250,6 +251,7 @@ export function registerMember(cluster: Cluster, request: RegisterRequest, momen
   // A v2 member has another id in v3, so the search above can miss the member that is stored under this id.
   const holder = cluster.members.find((member) => member.id === request.id && member !== existing);
   if (holder !== undefined) refuseTakenId(request.id, holder);
+  refuseRefounding(cluster, existing);
   return existing === undefined
     ? addMember(cluster, request, parsed, moment)
     : repeatMember(cluster, request, parsed, existing, rank);
@@ -298,6 +300,7 @@ function addMember(
     discoveryUrl: isTrusted ? discoveryUrl : undefined,
     answered: true,
     connection: request.connection,
+    founderKey: request.founderKey,
   };
   const after: Cluster = {
     ...cluster,

@@ -1,4 +1,5 @@
 /** The immutable values that describe a cluster. cluster-rules.ts creates them and the store persists them. */
+import type { Report } from "../wire/report/report.ts";
 
 /**
  * The name of a cluster in the registry. A token grants access to its cluster, so log only its `tokenHash`.
@@ -46,6 +47,8 @@ export interface Member {
   readonly answered: boolean;
   /** The client connection that carried the registration, if a load balancer named it (connection-name.ts). */
   readonly connection?: string | undefined;
+  /** The public key with which this member can prove the cluster's first report. Plain etcd sends none. */
+  readonly founderKey?: string | undefined;
 }
 
 /** Returns false for a declared member that has not contacted the service yet. */
@@ -69,6 +72,13 @@ export interface RefusedRegistration {
   readonly reason: string;
 }
 
+export interface AcceptedReport extends Pick<Report, "publicKey" | "clusterId" | "members"> {
+  /** The number of reports accepted so far. */
+  readonly count: number;
+  /** Milliseconds since 1970, on the service's clock. */
+  readonly at: number;
+}
+
 export interface Cluster {
   readonly token: Token;
   readonly kind: "minted" | "custom";
@@ -78,7 +88,7 @@ export interface Cluster {
   readonly createdIndex: number;
   /** Milliseconds since 1970. */
   readonly createdAt: number;
-  /** Milliseconds since 1970. Undefined for a cluster that owns a domain, which never expires. */
+  /** Milliseconds since 1970. Undefined for a cluster that owns a domain or has reported, which never expires. */
   readonly expiresAt: number | undefined;
   /** The DNS domain that the cluster owns. Lower case, no trailing dot. */
   readonly domain: string | undefined;
@@ -96,6 +106,10 @@ export interface Cluster {
   readonly removed: readonly RemovedMember[];
   /** The index of the registration that completed ("sealed") the cluster. Undefined while it is incomplete. */
   readonly sealedIndex: number | undefined;
+  /** The running cluster's last report. See reports/current-members.ts. */
+  readonly report?: AcceptedReport | undefined;
+  /** The size that a resize has set. `size` remains the number of founders. */
+  readonly wantedSize?: number | undefined;
 }
 
 export type MemberRole = "member" | "proxy";

@@ -1,7 +1,8 @@
 /** The interface that HTTP, gRPC and DNS use. service.ts implements it. Every result is already durable. */
+import type { Report } from "../wire/report/report.ts";
 import type { Cluster, Member, MemberId, Token } from "./cluster.ts";
 import type { RegistrationPlan } from "./cluster-rules.ts";
-import type { Caller, CreateRequest, Ownership, RegisterRequest, TokenQuery } from "./requests.ts";
+import type { Caller, CreateRequest, Ownership, RegisterRequest, Reporter, TokenQuery } from "./requests.ts";
 import type { StoreStats, Tombstone } from "./store.ts";
 
 export interface Registration extends RegistrationPlan {
@@ -86,6 +87,12 @@ export interface Discovery {
   retire(token: Token, caller?: Caller): Promise<{ readonly cluster: Cluster; readonly index: number }>;
   /** Postpones a token's expiry. @throws RefusedError token_unknown, bad_extension. */
   extend(token: Token, byMs: number, caller?: Caller): Promise<Cluster>;
+  /** @param report Its signature must have been verified. @throws RefusedError, see `acceptReport`. */
+  report(token: Token, report: Report, reporter: Reporter): Promise<Changed>;
+  /** Sets the size up to which machines may join the running cluster. @throws RefusedError, see `resizeCluster`. */
+  resize(token: Token, size: number, caller: Caller): Promise<Changed>;
+  /** Whether the cluster should report even if nothing has changed. */
+  isReportDue(cluster: Cluster): boolean;
   /** Returns live clusters that match, from a bounded part of the registry. */
   list(query: TokenQuery): Promise<ClusterPage>;
   wait(request: WaitRequest): Promise<WaitOutcome>;
@@ -110,4 +117,10 @@ export interface Discovery {
   stats(): Promise<StoreStats>;
   /** Finishes pending writes, ends the long polls and closes the store. */
   close(): Promise<void>;
+}
+
+/** A cluster after a change, and the index at which that change is durable. */
+export interface Changed {
+  readonly cluster: Cluster;
+  readonly index: number;
 }

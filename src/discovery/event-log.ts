@@ -2,6 +2,7 @@
 
 import { RefusedError } from "../lib/errors.ts";
 import type { LogFields, Logger } from "../lib/logger.ts";
+import { sameMembers } from "../wire/report/report.ts";
 import { type Cluster, hasRegistered, isSealed, type Token } from "./cluster.ts";
 import type { RegistrationPlan } from "./cluster-rules.ts";
 import type { Caller } from "./requests.ts";
@@ -12,10 +13,19 @@ type TokenEvent =
   | "member registered"
   | "token complete"
   | "token extended"
+  | "report key accepted"
+  | "members reported"
+  | "token resized"
   | "member deleted"
   | "token deleted"
   | "token expired";
-type RefusalEvent = "token refused" | "registration refused" | "deletion refused" | "key refused";
+type RefusalEvent =
+  | "token refused"
+  | "registration refused"
+  | "deletion refused"
+  | "key refused"
+  | "report refused"
+  | "resize refused";
 type Subject = Pick<Cluster, "token" | "label">;
 
 /** Lines for each kind of refusal. Anybody can cause refusals, so further ones only count as `skipped` in the next line. */
@@ -62,6 +72,17 @@ export class EventLog {
     );
     if (created && cluster.sealedIndex === member.createdIndex)
       this.write("token complete", cluster, undefined, progressOf(cluster));
+  }
+
+  /** Logs the changes that a report or a resize made. */
+  followed(before: Cluster, after: Cluster, caller: Caller): void {
+    const { report, wantedSize } = after;
+    const fields = { "cluster-id": report?.clusterId };
+    if (report?.publicKey !== before.report?.publicKey || report?.clusterId !== before.report?.clusterId)
+      this.write("report key accepted", after, caller, fields);
+    if (report !== undefined && !sameMembers(report.members, before.report?.members ?? []))
+      this.write("members reported", after, caller, { ...fields, ids: report.members.map(({ id }) => id) });
+    if (wantedSize !== before.wantedSize) this.write("token resized", after, caller, { size: wantedSize });
   }
 
   /** Logs the error if it is a refusal, and throws it. */

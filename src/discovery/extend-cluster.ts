@@ -15,7 +15,7 @@ export function extendCluster(
   if (cluster.expiresAt === undefined)
     refuse(
       "bad_extension",
-      `this token owns the domain ${cluster.domain} and never expires, so it needs no extension`,
+      `this token ${cluster.domain === undefined ? "follows a running cluster" : `owns the domain ${cluster.domain}`} and never expires, so it needs no extension`,
     );
   const expiresAt = cluster.expiresAt + Math.round(byMs);
   if (expiresAt - now > LIFETIME_MS_MAX)

@@ -87,8 +87,10 @@ export class Pacer {
 export const pacer: Pacer = new Pacer();
 
 /** Returns whether answers that list this cluster's members must wait for the pacer. */
-export function isLarge({ members }: Cluster): boolean {
+export function isLarge({ members, report }: Cluster): boolean {
+  const reported = report === undefined ? 0 : JSON.stringify(report.members).length;
   return (
-    members.reduce((sum, { value }) => sum + value.length + MEMBER_OVERHEAD_BYTES, 0) > LARGE_ANSWER_BYTES
+    members.reduce((sum, { value }) => sum + value.length + MEMBER_OVERHEAD_BYTES, reported) >
+    LARGE_ANSWER_BYTES
   );
 }

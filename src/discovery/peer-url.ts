@@ -26,9 +26,9 @@ const AUTHORITY = /^(?:\[([^\]]*)\]|([^:[\]]*))(?::([^:]*))?$/;
 const PORT_MAX = 65_535;
 
 /** @throws RefusedError value_malformed. */
-export function parsePeerUrl(text: string): PeerUrl {
+export function parsePeerUrl(text: string, kind: "peer" | "client" = "peer"): PeerUrl {
   const malformed = (problem: string): never =>
-    refuse("value_malformed", `peer URL ${JSON.stringify(text)} ${problem}`);
+    refuse("value_malformed", `${kind} URL ${JSON.stringify(text)} ${problem}`);
   const shape = SHAPE.exec(text);
   if (shape === null)
     return malformed(
@@ -65,7 +65,7 @@ const parsedUrls = new WeakMap<readonly string[], readonly PeerUrl[]>();
 
 /** Returns the parsed URLs of a registered member. The member's own `peerUrls` array is the cache key. */
 export function knownPeerUrls(texts: readonly string[]): readonly PeerUrl[] {
-  const urls = parsedUrls.get(texts) ?? texts.map(parsePeerUrl);
+  const urls = parsedUrls.get(texts) ?? texts.map((text) => parsePeerUrl(text));
   parsedUrls.set(texts, urls);
   return urls;
 }

@@ -47,6 +47,11 @@ const REFUSAL_CODES = [
   "admin_disabled",
   "bad_extension",
   "bad_cursor",
+  // a report or a resize
+  "incomplete",
+  "report_unproven",
+  "report_stale",
+  "other_cluster",
 ] as const;
 
 export type RefusalCode = (typeof REFUSAL_CODES)[number];

@@ -39,6 +39,8 @@ export interface RegisterRequest {
   readonly from: string;
   /** The client's connection, if a load balancer named it (connection-name.ts). */
   readonly connection?: string | undefined;
+  /** See `Member.founderKey`. */
+  readonly founderKey?: string | undefined;
   /** Discovery URLs that a v2 member may have been started with. Its ID shows which one it used. */
   readonly discoveryUrls: readonly string[];
   /** The value of `--public-url`. A discovery URL outside it is never recorded. */
@@ -57,4 +59,12 @@ export interface TokenQuery {
   readonly limit: number;
   /** The `next` of the previous step. */
   readonly cursor?: string | undefined;
+}
+
+/** The proofs that a report's request carries besides its signature. */
+export interface Reporter extends Caller {
+  /** The public half of the founder key that the request revealed. */
+  readonly founderKey: string | undefined;
+  /** Whether the request has an admin key, or the cluster's owner key or report key. */
+  readonly owns: (cluster: Cluster) => boolean;
 }

@@ -7,6 +7,7 @@ import { customAlphabet } from "nanoid";
 import { EnvironmentError, RefusedError } from "../lib/errors.ts";
 import { ExpiryClock } from "../lib/expiry-clock.ts";
 import { type Logger, silentLogger } from "../lib/logger.ts";
+import type { Report } from "../wire/report/report.ts";
 import type { Cluster, MemberId, Token } from "./cluster.ts";
 import {
   createCluster,
@@ -26,6 +27,7 @@ import {
   tombstoneOf,
 } from "./cluster-rules.ts";
 import type {
+  Changed,
   ChangeListener,
   ClusterPage,
   Discovery,
@@ -46,7 +48,8 @@ import { RefusalWriter } from "./refusal-writer.ts";
 import { refusedRegistration } from "./refused-registrations.ts";
 import { RegistrationLimit } from "./registration-limit.ts";
 import type { Decision, Freshness, Registry, Updated } from "./registry.ts";
-import type { Caller, CreateRequest, Ownership, RegisterRequest, TokenQuery } from "./requests.ts";
+import { acceptReport, isReportDue, resizeCluster } from "./reports/report-rules.ts";
+import type { Caller, CreateRequest, Ownership, RegisterRequest, Reporter, TokenQuery } from "./requests.ts";
 import { isOutage, type Store, type StoreStats } from "./store.ts";
 import { tokenHash } from "./token-hash.ts";
 import { warningsOf } from "./warnings.ts";
@@ -292,6 +295,39 @@ class DiscoveryService implements Discovery {
       ...progressOf(cluster),
     });
     return { member, index };
+  }
+
+  // ---- following the running cluster
+
+  report(token: Token, report: Report, reporter: Reporter): Promise<Changed> {
+    return this.#follow(token, reporter, (cluster, now) =>
+      acceptReport(this.#rules, cluster, report, reporter, now),
+    ).catch((error: unknown) => this.#events.rethrow("report refused", token, reporter, error));
+  }
+
+  resize(token: Token, size: number, caller: Caller): Promise<Changed> {
+    return this.#follow(token, caller, (cluster) => resizeCluster(this.#rules, cluster, size)).catch(
+      (error: unknown) => this.#events.rethrow("resize refused", token, caller, error),
+    );
+  }
+
+  isReportDue(cluster: Cluster): boolean {
+    return isReportDue(cluster, this.#clock.read().latest);
+  }
+
+  /** Uses one index, which raises the DNS serial. */
+  async #follow(
+    token: Token,
+    caller: Caller,
+    rule: (cluster: Cluster, now: number) => Cluster,
+  ): Promise<Changed> {
+    const { result, index } = await this.#update(token, (stored, { now }) => {
+      const before = this.#mustBeLive(stored, caller);
+      const after = rule(before, now);
+      return { result: { before, after }, states: [after], events: 1 };
+    });
+    this.#events.followed(result.before, result.after, caller);
+    return { cluster: result.after, index };
   }
 
   // ---- lifetime

@@ -1,8 +1,10 @@
 /** Warnings about cluster configurations that can work but are risky. They appear in the status, page and headers. */
+
 import { plural } from "../lib/plural.ts";
 import { type Cluster, type Member, votersOf } from "./cluster.ts";
 import { isHostLabel, labelOfToken } from "./domain-name.ts";
 import { authorityOf, isLocalOnly, knownPeerUrls, type PeerUrl } from "./peer-url.ts";
+import { listingOf, wantedSizeOf } from "./reports/current-members.ts";
 
 /** etcd's documentation advises at most seven members: every write waits for a majority of them. */
 const SIZE_ADVISED_MAX = 7;
@@ -19,9 +21,9 @@ export function warningsOf(cluster: Cluster): readonly string[] {
 }
 
 function findWarnings(cluster: Cluster): readonly string[] {
-  const voters = votersOf(cluster).map(withUrls);
+  const voters = votersOf(listingOf(cluster)).map(withUrls);
   return [
-    ...sizeWarnings(cluster.size),
+    ...sizeWarnings(wantedSizeOf(cluster)),
     ...nameWarnings(cluster, voters),
     ...schemeWarnings(voters),
     ...addressWarnings(voters),

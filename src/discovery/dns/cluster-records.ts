@@ -1,12 +1,16 @@
 /**
  * Builds a cluster's SRV, A, AAAA and TXT records, below `TOKEN.ZONE` or a domain that it owns.
  *
- * Only the first member's scheme, http or https, gets SRV records. Given both, etcd 3.4 uses only the https records.
+ * Only the first member's scheme, http or https, gets server records. Given both, etcd 3.4 uses only the https records.
  * etcd 3.5 numbers each list from 0 and mistakes two machines for one.
  */
+
 import ipaddr from "ipaddr.js";
-import { type Cluster, isSealed, type Member, type Scheme, votersOf } from "../cluster.ts";
+import type { ReportedMember } from "../../wire/report/report.ts";
+import { type Cluster, isSealed, type Scheme } from "../cluster.ts";
 import { isHostLabel } from "../domain-name.ts";
+import { isLocalOnly, knownPeerUrls } from "../peer-url.ts";
+import { currentMembers, currentVoters, wantedSizeOf } from "../reports/current-members.ts";
 import { isName } from "./name.ts";
 import type { RRset, Srv } from "./records.ts";
 import { addressSets, FORMING_TTL_SECONDS, STABLE_TTL_SECONDS } from "./zone.ts";
@@ -42,47 +46,81 @@ export function clusterNames(origin: string): readonly string[] {
   return [origin, ...SERVICES.map((service) => `${service}._tcp.${origin}`)].filter(isName);
 }
 
-/** Returns all records of a cluster at a site. Proxies are not published. */
+/** Returns all records of a cluster's current members at a site. Proxies are not published. */
 export function clusterRecords(cluster: Cluster, site: Site): readonly RRset[] {
   const ttl = isSealed(cluster) ? STABLE_TTL_SECONDS : FORMING_TTL_SECONDS;
-  const voters = votersOf(cluster);
-  const peers = new Map(voters.map((member) => [member, peersOf(member)]));
+  const members = currentMembers(cluster);
+  const peers = new Map(members.map((member) => [member, peersOf(member.peerUrls)]));
   const scheme = [...peers.values()].flat()[0]?.scheme;
   const summary: RRset = {
     name: site.origin,
     type: "TXT",
     ttl,
-    data: [[`size=${cluster.size}`, `registered=${voters.length}`, `sealed=${isSealed(cluster)}`]],
+    data: [
+      [
+        `size=${wantedSizeOf(cluster)}`,
+        `registered=${currentVoters(cluster).length}`,
+        `sealed=${isSealed(cluster)}`,
+      ],
+    ],
   };
   if (scheme === undefined) return [summary];
 
-  const labels = labelsOf(voters, peers, site);
-  const servers = new Map<string, Srv>();
-  const clients = new Map<string, Srv>();
+  const labels = labelsOf(members, peers, site);
+  const services: Services = new Map(SERVICES.map((service) => [service, new Map()]));
   const addresses: RRset[] = [];
   for (const [member, all] of peers) {
-    const published = all.filter((peer) => peer.scheme === scheme);
+    const servers = all.filter((peer) => peer.scheme === scheme);
+    const clients = clientsOf(member, servers, cluster.clientPort ?? site.clientPort);
+    const [own, forClients] = [addressesOf(servers), addressesOf(clients)];
     const ownName = `${labels.get(member) ?? member.id}.${site.origin}`;
-    for (const peer of published) {
-      const target = peer.isAddress ? ownName : peer.host;
-      if (!isName(target)) continue;
-      addSrv(servers, target, peer.port);
-      addSrv(clients, target, cluster.clientPort ?? site.clientPort);
-    }
-    const own = published.filter((peer) => peer.isAddress).map((peer) => peer.host);
+    const clientName = own.join() === forClients.join() ? ownName : clientNameOf(member, site);
+    addSrv(services, "_etcd-server", servers, ownName);
+    addSrv(services, "_etcd-client", clients, clientName);
     if (isName(ownName)) addresses.push(...addressSets(ownName, ttl, own));
+    if (clientName !== ownName && isName(clientName))
+      addresses.push(...addressSets(clientName, ttl, forClients));
   }
-  const srv = (service: string, set: ReadonlyMap<string, Srv>): RRset[] => {
-    const name = `${service}${SUFFIX[scheme]}._tcp.${site.origin}`;
+  const srv = [...services].flatMap(([service, set]): RRset[] => {
+    const name = `${service}._tcp.${site.origin}`;
     return set.size > 0 && isName(name) ? [{ name, type: "SRV", ttl, data: [...set.values()] }] : [];
-  };
-  return [summary, ...srv("_etcd-server", servers), ...srv("_etcd-client", clients), ...addresses];
+  });
+  return [summary, ...srv, ...addresses];
 }
 
-/** Adds a record unless its host and port are already present. */
-function addSrv(set: Map<string, Srv>, target: string, port: number): void {
-  const key = `${target.toLowerCase()}:${port}`;
-  if (!set.has(key)) set.set(key, { priority: 0, weight: 0, port, target });
+/** SRV records by service, and then by host and port. */
+type Services = ReadonlyMap<string, Map<string, Srv>>;
+
+/** Adds each host and port once. @param addressName The target for peers that have an address instead of a name. */
+function addSrv(services: Services, service: string, peers: readonly Peer[], addressName: string): void {
+  for (const { scheme, host, port, isAddress } of peers) {
+    const set = services.get(service + SUFFIX[scheme]);
+    const target = isAddress ? addressName : host;
+    const key = `${target.toLowerCase()}:${port}`;
+    if (isName(target) && set?.has(key) === false) set.set(key, { priority: 0, weight: 0, port, target });
+  }
+}
+
+/** Returns where a member serves clients. Without a client URL that other machines can use, its peer hosts are assumed. */
+function clientsOf(member: ReportedMember, servers: readonly Peer[], defaultPort: number): readonly Peer[] {
+  if (member.isLearner || member.name === "") return [];
+  const urls = knownPeerUrls(member.clientUrls);
+  const reachable = peersOf(urls.filter((url) => !isLocalOnly(url)).map(({ text }) => text));
+  if (reachable.length > 0) return reachable;
+  return servers.map((peer) => ({
+    ...peer,
+    scheme: urls[0]?.scheme ?? peer.scheme,
+    port: urls[0]?.port ?? defaultPort,
+  }));
+}
+
+/** The name for a member's client addresses, if they differ from its peer addresses. */
+function clientNameOf({ id }: ReportedMember, { origin }: Site): string {
+  return `${id}-client.${origin}`;
+}
+
+function addressesOf(peers: readonly Peer[]): string[] {
+  return [...new Set(peers.filter((peer) => peer.isAddress).map((peer) => peer.host))];
 }
 
 /**
@@ -90,15 +128,20 @@ function addSrv(set: Map<string, Srv>, target: string, port: number): void {
  * must also differ from all IDs, reserved names, advertised hosts and earlier members' names.
  */
 function labelsOf(
-  voters: readonly Member[],
-  peers: ReadonlyMap<Member, readonly Peer[]>,
+  members: readonly ReportedMember[],
+  peers: ReadonlyMap<ReportedMember, readonly Peer[]>,
   site: Site,
-): ReadonlyMap<Member, string> {
-  const labels = new Map<Member, string>();
+): ReadonlyMap<ReportedMember, string> {
+  const labels = new Map<ReportedMember, string>();
   if (site.labels === "id") return labels;
-  const used = new Set([...site.taken, ...voters.map((member) => `${member.id}.${site.origin}`)]);
-  for (const peer of [...peers.values()].flat()) if (!peer.isAddress) used.add(peer.host.toLowerCase());
-  for (const member of voters) {
+  const used = new Set([
+    ...site.taken,
+    ...members.flatMap((member) => [`${member.id}.${site.origin}`, clientNameOf(member, site)]),
+  ]);
+  const clients = members.map((member) => peersOf(member.clientUrls));
+  for (const peer of [...peers.values(), ...clients].flat())
+    if (!peer.isAddress) used.add(peer.host.toLowerCase());
+  for (const member of members) {
     const name = `${member.name}.${site.origin}`.toLowerCase();
     if (!isHostLabel(member.name) || used.has(name)) continue;
     used.add(name);
@@ -107,9 +150,9 @@ function labelsOf(
   return labels;
 }
 
-/** The peer URLs of a member that DNS can express. */
-function peersOf(member: Member): readonly Peer[] {
-  return member.peerUrls.flatMap((url): Peer[] => {
+/** The URLs that DNS can express. */
+function peersOf(urls: readonly string[]): readonly Peer[] {
+  return urls.flatMap((url): Peer[] => {
     const [, scheme, v6, host = "", port] = PEER_URL.exec(url) ?? [];
     if (scheme === undefined) return [];
     const rest = { scheme: scheme.toLowerCase() === "https" ? "https" : "http", port: Number(port) } as const;

@@ -80,11 +80,11 @@ function tokenOf(c: HttpContext): Token {
   return (decodePath(c.req.path.slice(ROOT.length + 1)) as Token | undefined) ?? refuseGone(undefined);
 }
 
-function detailsOf({ urls, tokenLimits }: HttpServices, c: HttpContext, cluster: Cluster): TokenDetails {
+function detailsOf(services: HttpServices, c: HttpContext, cluster: Cluster): TokenDetails {
   return {
     ...tokenSummary(cluster),
-    url: discoveryUrlOf(cluster, urls.baseOf(c)),
-    ...statusOf(cluster, tokenLimits.clientPort),
+    url: discoveryUrlOf(cluster, services.urls.baseOf(c)),
+    ...statusOf(services, cluster),
   };
 }
 

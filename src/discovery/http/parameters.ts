@@ -48,7 +48,7 @@ export async function formOf(c: HttpContext): Promise<URLSearchParams> {
 }
 
 /** Reads the body as text, without buffering more than BODY_BYTES_MAX. */
-async function bodyText(c: HttpContext): Promise<string> {
+export async function bodyText(c: HttpContext): Promise<string> {
   const declared = c.req.header("content-length");
   if (declared !== undefined) {
     if (declared === "0") return "";

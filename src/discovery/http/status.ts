@@ -1,4 +1,5 @@
 /** A token's status for people and tools: `GET /TOKEN?status` or `Accept: application/vnd.quorate+json`. */
+
 import { plural } from "../../lib/plural.ts";
 import {
   type Cluster,
@@ -10,8 +11,18 @@ import {
   stateOf,
   votersOf,
 } from "../cluster.ts";
+import {
+  clusterIdOf,
+  currentVoters,
+  isFollowed,
+  listingOf,
+  vacanciesOf,
+  wantedSizeOf,
+} from "../reports/current-members.ts";
+import { challengeOf } from "../reports/report-rules.ts";
 import { warningsOf } from "../warnings.ts";
 import type { HttpContext } from "./context.ts";
+import type { HttpServices } from "./services.ts";
 import { v2Response } from "./v2-error.ts";
 import { warningHeader } from "./warning-header.ts";
 
@@ -22,9 +33,11 @@ export interface StatusMember {
   readonly name: string;
   readonly peer_urls: readonly string[];
   readonly rank: number;
-  readonly role: "member" | "proxy";
-  /** RFC 3339. */
-  readonly registered_at: string;
+  readonly role: "member" | "learner" | "proxy";
+  /** Present for a reported member. Empty until that member has started. */
+  readonly client_urls?: readonly string[];
+  /** RFC 3339. Absent for a reported member. */
+  readonly registered_at?: string;
   /** The client's address. Absent for a declared member that has not registered yet. */
   readonly from?: string;
 }
@@ -32,6 +45,16 @@ export interface StatusMember {
 export interface StatusRefusal extends Omit<RefusedRegistration, "time"> {
   /** RFC 3339. */
   readonly time: string;
+}
+
+export interface StatusReport {
+  /** The value that the next report must quote. */
+  readonly challenge: string;
+  /** Whether the cluster should report even if nothing has changed. */
+  readonly due: boolean;
+  /** RFC 3339. Absent before the first report, like `public_key`. */
+  readonly time?: string;
+  readonly public_key?: string;
 }
 
 export interface TokenStatus {
@@ -43,6 +66,7 @@ export interface TokenStatus {
   readonly size: number;
   readonly registered: number;
   readonly missing: number;
+  /** The members of the last report, or else the registrations. */
   readonly members: readonly StatusMember[];
   /** The members that are waiting for the missing ones. */
   readonly waiting: readonly { readonly name: string; readonly since: string }[];
@@ -57,6 +81,9 @@ export interface TokenStatus {
   readonly created_at: string;
   /** Absent if the token never expires. */
   readonly expires_at?: string;
+  readonly cluster_id?: string | undefined;
+  /** Absent while incomplete. */
+  readonly report?: StatusReport;
 }
 
 export function wantsStatus(c: HttpContext, parameters: URLSearchParams): boolean {
@@ -64,33 +91,23 @@ export function wantsStatus(c: HttpContext, parameters: URLSearchParams): boolea
 }
 
 /** @param index The registry index at which `cluster` was read. */
-export function answerStatus(cluster: Cluster, index: number, defaultClientPort: number): Response {
-  const status = statusOf(cluster, defaultClientPort);
+export function answerStatus(services: HttpServices, cluster: Cluster, index: number): Response {
+  const status = statusOf(services, cluster);
   const headers = { "Content-Type": STATUS_TYPE, Vary: "Accept", ...warningHeader(status.warnings) };
   return v2Response(200, `${JSON.stringify(status, undefined, 2)}\n`, index, headers);
 }
 
-export function statusOf(cluster: Cluster, defaultClientPort: number): TokenStatus {
+export function statusOf({ discovery, tokenLimits }: HttpServices, cluster: Cluster): TokenStatus {
   const voters = votersOf(cluster);
-  const missing = cluster.size - voters.length;
-  const complete = initialCluster(cluster);
-  const isoTime = (ms: number): string => new Date(ms).toISOString();
+  const complete = initialCluster(listingOf(cluster));
   return {
     state: stateOf(cluster),
     label: cluster.label,
     summary: summaryOf(cluster),
-    size: cluster.size,
-    registered: cluster.members.length,
-    missing,
-    members: cluster.members.map((member, rank) => ({
-      id: member.id,
-      name: member.name,
-      peer_urls: member.peerUrls,
-      rank,
-      role: roleOf(cluster, rank),
-      registered_at: isoTime(member.registeredAt),
-      ...(member.from === "" ? {} : { from: member.from }),
-    })),
+    size: wantedSizeOf(cluster),
+    registered: registeredCount(cluster),
+    missing: vacanciesOf(cluster),
+    members: membersOf(cluster),
     // A declared member is not waiting until it has registered.
     waiting: isSealed(cluster)
       ? []
@@ -101,14 +118,56 @@ export function statusOf(cluster: Cluster, defaultClientPort: number): TokenStat
     refusals: (cluster.refusals ?? []).map((refusal) => ({ ...refusal, time: isoTime(refusal.time) })),
     ...(complete === undefined ? {} : { initial_cluster: complete }),
     ...(cluster.domain === undefined ? {} : { domain: cluster.domain }),
-    client_port: cluster.clientPort ?? defaultClientPort,
+    client_port: cluster.clientPort ?? tokenLimits.clientPort,
     created_at: isoTime(cluster.createdAt),
     ...(cluster.expiresAt === undefined ? {} : { expires_at: isoTime(cluster.expiresAt) }),
+    cluster_id: clusterIdOf(cluster),
+    ...(isSealed(cluster) && { report: reportOf(cluster, discovery.isReportDue(cluster)) }),
   };
 }
 
+export function registeredCount(cluster: Cluster): number {
+  return (cluster.report === undefined ? cluster.members : currentVoters(cluster)).length;
+}
+
+function membersOf(cluster: Cluster): StatusMember[] {
+  if (cluster.report !== undefined)
+    return cluster.report.members.map(({ id, name, peerUrls, clientUrls, isLearner }, rank) => ({
+      id,
+      name,
+      peer_urls: peerUrls,
+      client_urls: clientUrls,
+      rank,
+      role: isLearner ? "learner" : "member",
+    }));
+  return cluster.members.map((member, rank) => ({
+    id: member.id,
+    name: member.name,
+    peer_urls: member.peerUrls,
+    rank,
+    role: roleOf(cluster, rank),
+    registered_at: isoTime(member.registeredAt),
+    ...(member.from === "" ? {} : { from: member.from }),
+  }));
+}
+
+function reportOf(cluster: Cluster, due: boolean): StatusReport {
+  const { report } = cluster;
+  return {
+    challenge: challengeOf(cluster),
+    due,
+    ...(report && { time: isoTime(report.at), public_key: report.publicKey }),
+  };
+}
+
+function isoTime(ms: number): string {
+  return new Date(ms).toISOString();
+}
+
 export function summaryOf(cluster: Cluster): string {
-  const members = votersOf(cluster).length;
+  const members = currentVoters(cluster).length;
+  if (isFollowed(cluster))
+    return `complete: the cluster has ${members} of ${plural(wantedSizeOf(cluster), "member")}`;
   const proxies = cluster.members.length - members;
   const extra = proxies > 0 ? `, and ${plural(proxies, "proxy", "proxies")}` : "";
   return isSealed(cluster)

@@ -1,9 +1,11 @@
 /** A token as the admin API describes it. */
+
 import { plural } from "../../lib/plural.ts";
 import { type Cluster, hasRegistered, isSealed, stateOf, votersOf } from "../cluster.ts";
 import { openRefusals } from "../refused-registrations.ts";
+import { isFollowed, vacanciesOf, wantedSizeOf } from "../reports/current-members.ts";
 import { tokenHash } from "../token-hash.ts";
-import type { TokenStatus } from "./status.ts";
+import { registeredCount, type TokenStatus } from "./status.ts";
 
 export interface TokenSummary
   extends Pick<TokenStatus, "label" | "state" | "size" | "registered" | "created_at" | "expires_at"> {
@@ -12,6 +14,8 @@ export interface TokenSummary
   readonly token: string;
   /** The name of the key that created the token. */
   readonly created_by?: string | undefined;
+  /** The time of the cluster's last report. RFC 3339. */
+  readonly reported_at?: string | undefined;
   /** Why the cluster does not form, as far as the service knows. */
   readonly problem?: string | undefined;
 }
@@ -33,8 +37,9 @@ export function tokenSummary(cluster: Cluster): TokenSummary {
     label: cluster.label,
     created_by: cluster.createdBy,
     state: stateOf(cluster),
-    size: cluster.size,
-    registered: cluster.members.length,
+    size: wantedSizeOf(cluster),
+    registered: registeredCount(cluster),
+    reported_at: cluster.report && new Date(cluster.report.at).toISOString(),
     created_at: new Date(cluster.createdAt).toISOString(),
     ...(cluster.expiresAt === undefined ? {} : { expires_at: new Date(cluster.expiresAt).toISOString() }),
     problem: problemOf(cluster),
@@ -45,6 +50,10 @@ function problemOf(cluster: Cluster): string | undefined {
   const [refusal] = openRefusals(cluster);
   if (refusal !== undefined)
     return `refused ${refusal.name || "a member"} from ${refusal.address}: ${refusal.reason}`;
+  if (isFollowed(cluster))
+    return vacanciesOf(cluster) > 0
+      ? `waiting for ${plural(vacanciesOf(cluster), "machine")} to join`
+      : undefined;
   const late = cluster.members.length - cluster.size;
   if (late > 0) return `${plural(late, "machine")} registered after the cluster was full`;
   if (isSealed(cluster)) return undefined;

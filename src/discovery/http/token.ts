@@ -2,13 +2,17 @@
  * Serves `/TOKEN`, `/TOKEN/MEMBER` and `/TOKEN/_config/size`, and the same paths for custom tokens below `/v2/keys`.
  * This is the subset of etcd's v2 keys API that its discovery client uses.
  */
+
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { RefusedError } from "../../lib/errors.ts";
+import { FOUNDER_HEADER } from "../../wire/report/report.ts";
+import { asKey } from "../../wire/report/report-key.ts";
 import { wantedBy } from "../../wire/web/accept.ts";
 import type { Cluster } from "../cluster.ts";
 import { refuseGone } from "../cluster-rules.ts";
 import { CONNECTION_HEADER, connectionNameOf } from "../connection-name.ts";
 import { isLarge, pacer } from "../pacer.ts";
+import { listingOf } from "../reports/current-members.ts";
 import { methods } from "./allowed-methods.ts";
 import type { BrowserPages, KeyLookup } from "./browser/pages.ts";
 import { onResponseLost } from "./connection-loss.ts";
@@ -20,6 +24,7 @@ import { customNameProblem, type KeyName, keyNamesOf, pathOf } from "./key-path.
 import { READS_IN_FLIGHT_MAX } from "./limits.ts";
 import { answerPoll } from "./long-poll.ts";
 import { booleanParameter, formOf, optionalBoolean, queryOf, queryText, quote } from "./parameters.ts";
+import { answerReportOrResize, isReportOrResize } from "./report.ts";
 import type { HttpServices } from "./services.ts";
 import { answerStatus, wantsStatus } from "./status.ts";
 import { V2Refusal, v2Error, v2Response } from "./v2-error.ts";
@@ -54,7 +59,7 @@ export function createTokenRoutes(services: HttpServices, browser: BrowserPages)
   });
   return async (c) => {
     try {
-      return await route(c);
+      return await (isReportOrResize(c) ? post(services, c) : route(c));
     } catch (error) {
       // Every refusal carries its token's index. If the token cannot be read, the lowest index is still safe.
       if ((error instanceof RefusedError || error instanceof V2Refusal) && !readIndexes.has(c))
@@ -119,9 +124,9 @@ async function read(services: HttpServices, c: HttpContext): Promise<Response> {
   }
   if (key.node.type === "directory" && isLarge(cluster)) await pacer.turn(services.clients.addressOf(c));
   if (key.node.type === "directory" && wantsStatus(c, parameters))
-    return answerStatus(cluster, located.index, services.tokenLimits.clientPort);
+    return answerStatus(services, cluster, located.index);
   // Report the index of the read, not the current one. etcd polls from the next index and must not miss an event.
-  const node = nodeOf(key, cluster, booleanParameter(parameters, "sorted"));
+  const node = nodeOf(key, listingOf(cluster), booleanParameter(parameters, "sorted"));
   const headers = key.node.type === "directory" ? { Vary: "Accept" } : undefined;
   return v2Response(200, eventBody("get", node), located.index, headers);
 }
@@ -214,6 +219,7 @@ async function register(
     value,
     from: services.clients.addressOf(c),
     connection: connectionNameOf(c.req.header(CONNECTION_HEADER)),
+    founderKey: asKey(c.req.header(FOUNDER_HEADER)),
     discoveryUrls: services.urls.candidates(c, path.slice(0, path.lastIndexOf("/")), discoveryUrlQuery(c)),
     publicUrl: services.urls.publicUrl,
   });
@@ -237,6 +243,14 @@ function discoveryUrlQuery(c: HttpContext): string {
     .split("&")
     .filter((part) => part !== "" && !part.startsWith("prevExist="));
   return rest.length === 0 ? "" : `?${rest.join("&")}`;
+}
+
+// ---- POST
+
+async function post(services: HttpServices, c: HttpContext): Promise<Response> {
+  const { key } = await locate(services, c);
+  if (key.node.type !== "directory") throw new V2Refusal("keyNotFound", fullKey(key));
+  return answerReportOrResize(services, c, key.token);
 }
 
 // ---- DELETE

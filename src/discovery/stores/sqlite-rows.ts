@@ -1,5 +1,6 @@
 /** The registry's row types and their conversion to domain values. */
 import type {
+  AcceptedReport,
   Cluster,
   Member,
   MemberId,
@@ -27,6 +28,8 @@ export interface ClusterRow {
   readonly created_by: string | null;
   readonly owner_key_hash: string | null;
   readonly refusals: string | null;
+  readonly report: string | null;
+  readonly wanted_size: number | null;
 }
 
 export interface MemberRow {
@@ -41,6 +44,7 @@ export interface MemberRow {
   readonly answered: 0 | 1;
   readonly protocol: Protocol;
   readonly connection: string | null;
+  readonly founder_key: string | null;
 }
 
 export interface RemovedRow {
@@ -70,6 +74,8 @@ export function toCluster(
     members,
     removed,
     sealedIndex: row.sealed_index ?? undefined,
+    report: row.report === null ? undefined : (JSON.parse(row.report) as AcceptedReport),
+    wantedSize: row.wanted_size ?? undefined,
   };
 }
 
@@ -86,6 +92,7 @@ export function toMember(row: MemberRow): Member {
     discoveryUrl: row.discovery_url ?? undefined,
     answered: row.answered === 1,
     connection: row.connection ?? undefined,
+    founderKey: row.founder_key ?? undefined,
   };
 }
 

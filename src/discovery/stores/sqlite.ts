@@ -279,6 +279,12 @@ export class SqliteStore implements Store {
       sql.setExpiry.run(after.expiresAt ?? null, after.createdIndex);
     if (before?.refusals !== after.refusals)
       sql.setRefusals.run(JSON.stringify(after.refusals ?? []), after.createdIndex);
+    if (before?.report !== after.report || before?.wantedSize !== after.wantedSize)
+      sql.setReport.run(
+        after.report ? JSON.stringify(after.report) : null,
+        after.wantedSize ?? null,
+        after.createdIndex,
+      );
     this.#saveMembers(after.createdIndex, before?.members ?? [], after.members);
     for (const removed of after.removed.slice(before?.removed.length ?? 0))
       sql.insertRemoved.run(removed.removedIndex, after.createdIndex, removed.id, removed.createdIndex);
@@ -322,6 +328,7 @@ export class SqliteStore implements Store {
         member.answered ? 1 : 0,
         member.protocol,
         member.connection ?? null,
+        member.founderKey ?? null,
       );
     }
   }
@@ -340,7 +347,7 @@ export class SqliteStore implements Store {
     for (const row of rows) {
       if (members >= PAGE_MEMBERS) break;
       const cluster = this.#loadCluster(row);
-      members += cluster.members.length;
+      members += cluster.members.length + (cluster.report?.members.length ?? 0);
       clusters.push(cluster);
     }
     return clusters;

@@ -1,10 +1,13 @@
 /** Implements Range and Put of etcd's KV service on the registry. */
+
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { latin1Of } from "../../lib/latin1.ts";
 import { utf8Decode } from "../../lib/utf8.ts";
 import type { Call } from "../../wire/grpc/service.ts";
 import type { PutRequest, PutResponse, RangeRequest, RangeResponse } from "../../wire/proto/gen/rpc.ts";
 import { Code, RPC_ERRORS, RpcError } from "../../wire/proto/rpc-error.ts";
+import { FOUNDER_HEADER } from "../../wire/report/report.ts";
+import { asKey } from "../../wire/report/report-key.ts";
 import type { MemberId, Token } from "../cluster.ts";
 import { refuseGone } from "../cluster-rules.ts";
 import { CONNECTION_HEADER, connectionNameOf } from "../connection-name.ts";
@@ -15,6 +18,7 @@ import type { HttpServices } from "../http/services.ts";
 import { logFailure } from "../log-failure.ts";
 import { isLarge, pacer } from "../pacer.ts";
 import { newTokenCommand, refuse, TokenGoneError } from "../refusal.ts";
+import { listingOf } from "../reports/current-members.ts";
 import { v3NameOf } from "../v3-name.ts";
 import { FirstRequests } from "./first-request.ts";
 import { headerAt, keyNameOf, keyValueOf, pairsIn, tokenRangeOf } from "./keys.ts";
@@ -60,7 +64,7 @@ export class RegistryKv {
         refuseMissing(range.token, found);
       if (found.type === "live" && !range.isSingle && isLarge(found.cluster))
         await pacer.turn(this.#services.clients.addressOfCall(call));
-      const pairs = found.type === "live" ? pairsIn(found.cluster, range) : [];
+      const pairs = found.type === "live" ? pairsIn(listingOf(found.cluster), range) : [];
       return answerRange(pairs, request, headerAt(found.index));
     } catch (error) {
       throw this.#rpcErrorOf(error, call);
@@ -152,6 +156,7 @@ export class RegistryKv {
       value,
       from,
       connection: connectionNameOf(call.metadata(CONNECTION_HEADER)),
+      founderKey: asKey(call.metadata(FOUNDER_HEADER)),
       discoveryUrls: [],
     });
     metrics.registered(registration.role, registration.created);

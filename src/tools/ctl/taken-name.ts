@@ -2,7 +2,10 @@
 import { ExitCode, Failure } from "./exit.ts";
 
 /** @throws Failure */
-export function refuseTakenName(name: string, members: readonly { readonly id: string; readonly name: string }[]): void {
+export function refuseTakenName(
+  name: string,
+  members: readonly { readonly id: string; readonly name: string }[],
+): void {
   const holder = members.find((member) => member.name === name && name !== "");
   if (holder === undefined) return;
   throw new Failure(

@@ -17,6 +17,10 @@ export function isKey(value: unknown): value is string {
   return typeof value === "string" && /^[0-9a-f]{64}$/.test(value);
 }
 
+export function asKey(text: string | undefined): string | undefined {
+  return isKey(text) ? text : undefined;
+}
+
 export function publicKeyOf(key: string): string {
   const der = createPublicKey(privateKey(key)).export({ format: "der", type: "spki" });
   return der.toString("hex").slice(PUBLIC_PREFIX.length);

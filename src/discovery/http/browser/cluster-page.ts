@@ -1,7 +1,9 @@
 /** The page of a cluster: registered and missing members, warnings and the next commands to run. */
+
 import { html } from "hono/html";
 import { plural } from "../../../lib/plural.ts";
 import { truncate } from "../../../lib/truncate.ts";
+import type { ReportedMember } from "../../../wire/report/report.ts";
 import { copyable } from "../../../wire/web/copyable.ts";
 import type { Markup, PageContent } from "../../../wire/web/page.ts";
 import { badge, banner, sentence, type Tone, verdict } from "../../../wire/web/status.ts";
@@ -16,6 +18,13 @@ import {
 } from "../../cluster.ts";
 import type { RRset } from "../../dns/records.ts";
 import { openRefusals } from "../../refused-registrations.ts";
+import {
+  currentMembers,
+  currentVoters,
+  isFollowed,
+  vacanciesOf,
+  wantedSizeOf,
+} from "../../reports/current-members.ts";
 import { warningsOf } from "../../warnings.ts";
 import { type CommandContext, type StartCommand, shellQuoted, startCommands } from "./start-commands.ts";
 import { agoText, dateText } from "./time-text.ts";
@@ -41,11 +50,12 @@ const REFUSALS_MAX = 3;
 
 export function clusterPage(view: ClusterView): PageContent {
   const { cluster } = view;
+  if (isFollowed(cluster)) return runningPage(view);
   const registered = votersOf(cluster).filter(hasRegistered).length;
   const isComplete = registered === cluster.size;
   const [tone, title, detail] = verdictOf(cluster, registered);
   const progress = isSealed(cluster) ? cluster.size : registered;
-  const main = html`${verdict(tone, title, cluster.label === undefined ? detail : html`<b>${cluster.label}</b> · ${detail}`)}
+  const main = html`${verdict(tone, title, labelled(cluster, detail))}
 <progress class="${tone}" max="${cluster.size}" value="${progress}" aria-label="${title}"></progress>
 ${section("address", "Discovery URL", addressOf(view))}
 <div id="notices">${refusalsOf(view, isComplete)}${warningsBanner(warningsOf(cluster))}</div>
@@ -61,6 +71,51 @@ ${section("start", "Start the members", startOf(startCommands(cluster, view), cl
   return { title, main };
 }
 
+/** Has the same sections as the page of a bootstrap, so that a live update can replace them. */
+function runningPage(view: ClusterView): PageContent {
+  const { cluster } = view;
+  const [voters, size, vacancies] = [
+    currentVoters(cluster).length,
+    wantedSizeOf(cluster),
+    vacanciesOf(cluster),
+  ];
+  const title = `The cluster has ${voters} of ${plural(size, "member")}`;
+  const tone = vacancies > 0 ? "pending" : "good";
+  const detail =
+    vacancies > 0
+      ? `Waiting for ${plural(vacancies, "machine")} to join.`
+      : "A new machine can replace a failed member.";
+  const main = html`${verdict(tone, title, labelled(cluster, detail))}
+<progress class="${tone}" max="${size}" value="${voters}" aria-label="${title}"></progress>
+${section("address", "Discovery URL", addressOf(view))}
+<div id="notices">${refusalsOf(view, true)}${warningsBanner(warningsOf(cluster))}</div>
+${section("members", "Members", currentMembersOf(view))}
+${section("late", "", undefined)}
+${section("start", "Add or replace a machine", html`<p class="hint">Start etcd through <code>quorate join</code> with this discovery URL.</p>`)}
+<div class="folds" id="folds">${fold("dns", "DNS records", namesOf(view.records))}</div>`;
+  return { title, main };
+}
+
+function labelled({ label }: Cluster, detail: string): Markup | string {
+  return label === undefined ? detail : html`<b>${label}</b> · ${detail}`;
+}
+
+function currentMembersOf({ cluster, now }: ClusterView): Markup {
+  const members = currentMembers(cluster);
+  const shown = fitting(members, rowTextOf);
+  const source =
+    cluster.report === undefined
+      ? "These are the founders. The cluster has not reported yet."
+      : html`Reported by the cluster ${agoText(cluster.report.at, now)}.`;
+  return html`<p class="hint">${source}</p><ol class="members">${shown.map(currentRowOf)}</ol>${more(members.length - shown.length)}`;
+}
+
+function currentRowOf(member: ReportedMember): Markup {
+  const role = member.isLearner ? badge("pending", "Learner") : badge("good", "Member");
+  const state = member.name === "" ? badge("pending", "Not started") : role;
+  return html`<li class="here"><b>${member.name || member.id}</b><span class="url">${urlsOf(member)}</span>${state}</li>`;
+}
+
 /** Returns the leading items that fit in one list. */
 function fitting<T>(items: readonly T[], textOf: (item: T) => string): readonly T[] {
   let length = 0;
@@ -71,11 +126,11 @@ function fitting<T>(items: readonly T[], textOf: (item: T) => string): readonly 
   });
 }
 
-function urlsOf(member: Member): string {
+function urlsOf(member: Pick<Member, "peerUrls">): string {
   return truncate(member.peerUrls.join(" "), TEXT_LENGTH_MAX);
 }
 
-function rowTextOf(member: Member): string {
+function rowTextOf(member: Pick<Member, "name" | "peerUrls">): string {
   return member.name + urlsOf(member);
 }
 

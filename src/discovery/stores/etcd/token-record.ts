@@ -56,6 +56,23 @@ const member = shape({
   discoveryUrl: optional(text),
   answered: oneOf(true, false),
   connection: optional(text),
+  founderKey: optional(text),
+});
+
+const report = shape({
+  publicKey: text,
+  clusterId: text,
+  members: listOf(
+    shape({
+      id: text,
+      name: text,
+      peerUrls: listOf(text),
+      clientUrls: listOf(text),
+      isLearner: oneOf(true, false),
+    }),
+  ),
+  count: integer,
+  at: isTime,
 });
 
 const cluster = shape({
@@ -73,6 +90,8 @@ const cluster = shape({
   members: listOf(member),
   removed: listOf(shape({ id: text, createdIndex: integer, removedIndex: integer })),
   sealedIndex: optional(integer),
+  report: optional(report),
+  wantedSize: optional(integer),
 });
 
 const tombstone = shape({

@@ -1,14 +1,14 @@
 /** `member …`: manages the cluster's members. Source: etcd `etcdctl/ctlv3/command/member_command.go`. */
 
-import { refuseTakenName } from "../../taken-name.ts";
-import { formatId } from "../../../../wire/proto/member-id.ts";
 import { messageOf } from "../../../../lib/errors.ts";
 import { boolean, text } from "../../../../lib/flags/flags.ts";
 import { parseUrls } from "../../../../lib/flags/go-url.ts";
 import { Cluster } from "../../../../wire/proto/gen/rpc.ts";
+import { formatId } from "../../../../wire/proto/member-id.ts";
 import { type Command, command } from "../../command.ts";
 import { ExitCode, Failure, refuse, singleArgument } from "../../exit.ts";
 import { warnOfLostQuorum } from "../../quorum-advice.ts";
+import { refuseTakenName } from "../../taken-name.ts";
 import { parseMemberId } from "../hex-ids.ts";
 import { listMembers } from "../list-members.ts";
 import type { V3Session } from "../session.ts";
@@ -43,7 +43,10 @@ export const memberAdd: Command<V3Session> = command({
     const { client, show } = await session.connect();
     const request = { peerUrls: checked(peerUrls), isLearner: flags.learner };
     const { members } = await client.call(Cluster.MemberList, { linearizable: true }, session);
-    refuseTakenName(name, members.map((member) => ({ ...member, id: formatId(member.id) })));
+    refuseTakenName(
+      name,
+      members.map((member) => ({ ...member, id: formatId(member.id) })),
+    );
     const response = await client.call(Cluster.MemberAdd, request, session);
     show("memberAdd", { response, name, peerUrls: flags.peerUrls });
     warnOfLostQuorum(

@@ -1,0 +1,47 @@
+/** Serves `POST /TOKEN?report` and `POST /TOKEN?resize=N`. */
+import { SIGNATURE_HEADER } from "../../wire/report/report.ts";
+import { isSignedBy } from "../../wire/report/report-key.ts";
+import type { Token } from "../cluster.ts";
+import type { Changed } from "../discovery-port.ts";
+import { refuse } from "../refusal.ts";
+import { parseReport } from "../reports/parse-report.ts";
+import type { HttpContext } from "./context.ts";
+import { credentialsOf } from "./credentials.ts";
+import { bodyText, queryOf, quote } from "./parameters.ts";
+import type { HttpServices } from "./services.ts";
+import { answerStatus } from "./status.ts";
+import { V2Refusal } from "./v2-error.ts";
+
+/** Any other POST is etcd's request for an in-order key, which a token does not allow. */
+export function isReportOrResize(c: HttpContext): boolean {
+  return c.req.method === "POST" && (queryOf(c).has("report") || queryOf(c).has("resize"));
+}
+
+export async function answerReportOrResize(
+  services: HttpServices,
+  c: HttpContext,
+  token: Token,
+): Promise<Response> {
+  const size = queryOf(c).get("resize");
+  const { cluster, index } = await (size === null
+    ? report(services, c, token)
+    : resize(services, c, token, size));
+  return answerStatus(services, cluster, index);
+}
+
+async function report(services: HttpServices, c: HttpContext, token: Token): Promise<Changed> {
+  const body = await bodyText(c);
+  const parsed = parseReport(body);
+  if (!isSignedBy(parsed.publicKey, body, c.req.header(SIGNATURE_HEADER) ?? ""))
+    refuse(
+      "report_unproven",
+      `the ${SIGNATURE_HEADER} header does not match the body and its public_key; use \`quorate discover --report\``,
+    );
+  return services.discovery.report(token, parsed, services.access.reporter(credentialsOf(services, c)));
+}
+
+function resize(services: HttpServices, c: HttpContext, token: Token, size: string): Promise<Changed> {
+  if (!/^\d{1,9}$/.test(size))
+    throw new V2Refusal("invalidField", `resize is ${quote(size)}; expected a size such as 5`);
+  return services.discovery.resize(token, Number(size), services.access.resizer(credentialsOf(services, c)));
+}
