@@ -33,16 +33,25 @@ export async function askService(
           textAt(each, "id") !== formatId(memberId(textsAt(each, "peer_urls"), spelling)),
       )
       .map((each) => textAt(each, "name"));
-    return { healthUrl, state, reason, refusals: openRefusals(parsed), otherSpelling };
+    return {
+      healthUrl,
+      state,
+      reason,
+      label: textAt(parsed, "label"),
+      refusals: openRefusals(parsed),
+      otherSpelling,
+    };
   } catch (failure) {
     if (!(failure instanceof UnreachableError || failure instanceof SyntaxError)) throw failure;
     return { healthUrl, state: "unknown", reason: failure.message, refusals: [], otherSpelling: [] };
   }
 }
 
-/** Leaves out a refusal if the same name has registered since. */
+/** Leaves out a refusal if the same name has registered since, or the cluster has completed since. */
 function openRefusals(status: unknown): readonly ReportedRefusal[] {
   const members = listAt(status, "members");
+  const lastVoter = members.findLast((member) => textAt(member, "role") === "member");
+  const completedAt = textAt(status, "state") === "complete" ? textAt(lastVoter, "registered_at") : "";
   return listAt(status, "refusals")
     .map((each) => ({
       time: textAt(each, "time"),
@@ -52,6 +61,7 @@ function openRefusals(status: unknown): readonly ReportedRefusal[] {
     }))
     .filter(
       ({ time, name }) =>
+        time >= completedAt &&
         !members.some((member) => textAt(member, "name") === name && textAt(member, "registered_at") > time),
     );
 }

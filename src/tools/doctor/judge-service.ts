@@ -1,5 +1,5 @@
 /** Reports a discovery service that cannot store registrations, or that has refused some. Pure. */
-import { error, type Finding, unchecked } from "./finding.ts";
+import { error, type Finding, unchecked, warning } from "./finding.ts";
 
 export interface ReportedRefusal {
   /** RFC 3339, in UTC. */
@@ -13,12 +13,13 @@ export interface ServiceFacts {
   readonly healthUrl: string;
   readonly state: "ok" | "failing" | "unknown";
   readonly reason: string;
+  readonly label?: string;
   readonly refusals: readonly ReportedRefusal[];
   /** The names of the members that registered with another spelling of the token. */
   readonly otherSpelling: readonly string[];
 }
 
-/** @param isWaiting True while the token is incomplete. Refusals no longer matter once it is complete. */
+/** @param isWaiting True while the token is incomplete. Later refusals affect only the refused machine. */
 export function* judgeService(
   { healthUrl, state, reason, refusals }: ServiceFacts,
   isWaiting: boolean,
@@ -35,12 +36,11 @@ export function* judgeService(
       `the health of the discovery service is unknown: ${reason}`,
       `run \`curl ${healthUrl}\``,
     );
-  if (!isWaiting) return;
   // A member that is restarted in a loop is refused many times for one reason.
   const sorted = refusals.toSorted((a, b) => a.time.localeCompare(b.time));
   const latest = new Map(sorted.map((each) => [`${each.name} ${each.address}`, each]));
   for (const { time, name, address, reason: why } of [...latest.values()].toReversed()) {
-    yield error(
+    yield (isWaiting ? error : warning)(
       "registration_refused",
       `the service refused ${name || "a member"} from ${address} at ${time}: ${why}`,
       "correct that member's settings and restart it; `quorate doctor -- etcd …` on its machine checks them",

@@ -159,7 +159,7 @@ function judgeFound(
     `${Math.min(size, values.length)} of ${plural(size, "member")} registered` +
     `${names.length === 0 ? "" : `: ${names.join(", ")}`}${late > 0 ? `; ${late} more registered after the cluster was full` : ""}`;
   return section(
-    seen,
+    service?.label ? `${seen} (label ${service.label})` : seen,
     ...(isTrustUnknown === true ? [TRUST_UNKNOWN] : []),
     ...judgeUse(use, missing),
     ...(service === undefined ? [] : judgeService(service, missing > 0)),

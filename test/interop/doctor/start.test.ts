@@ -13,6 +13,17 @@ import { containing, QUORATE } from "./examine.ts";
 
 const codes = async (command: readonly string[]): Promise<string[]> => codesOf(await examine([], command));
 
+test("a complete token shows only the refusals since its completion", async (context) => {
+  const [lab] = openLab(context, etcd35);
+  const service = await Quorate.start(lab);
+  const [url, peerUrl] = [await service.newToken("size=1"), await freeUrl()];
+  for (const value of ["early=nonsense", `a=${peerUrl}`, `a=${peerUrl}`])
+    await service.curl("-X", "PUT", "-d", `value=${value}`, `${url}/1`);
+  expect((await examine([url])).filter(({ code }) => code === "registration_refused")).toMatchObject([
+    { severity: "warning", what: containing("has already joined") },
+  ]);
+});
+
 test("an old data directory or a refusal is named before the incomplete token", async (context) => {
   const [lab, etcd] = openLab(context, etcd35);
   const [service, member] = await Promise.all([Quorate.start(lab), startLoner(lab, etcd, "a")]);
