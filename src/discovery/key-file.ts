@@ -58,7 +58,9 @@ export function parseKeys(path: string, content: string): readonly NamedKey[] {
       throw invalid("expected NAME KEY, separated by a space");
     if (!isLabel(name)) throw invalid(`expected a name of ${LABEL_SYNTAX}`);
     if (!isKey(key))
-      throw invalid("expected a key of 16 to 256 ASCII characters; create one with `openssl rand -hex 24`");
+      throw invalid(
+        "expected a key of 16 to 256 ASCII characters; create one with `head -c 24 /dev/urandom | base64`",
+      );
     if (keys.has(key)) throw invalid("an earlier line has the same key; give each name its own");
     if (keys.size === KEYS_MAX) throw invalid(`there are more than ${KEYS_MAX} keys; remove the unused ones`);
     keys.set(key, { name, digest: digestOf(key) });

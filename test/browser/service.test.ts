@@ -1,9 +1,12 @@
 /** The discovery service's pages as people use them: one browser and one service for all tests. */
+
+import { writeFileSync } from "node:fs";
 import type { Page } from "playwright-core";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { both, etcd34, quorateNode } from "../interop/support/binaries.ts";
 import { type Lab, openLab } from "../interop/support/lab.ts";
 import { freePort } from "../support/ports.ts";
+import { temporaryFolder } from "../support/temporary-folder.ts";
 import { chromiumFound, closeBrowser, visit } from "./support/browser.ts";
 import { legibilityOf, SMALL } from "./support/legibility.ts";
 import { type Service, startService } from "./support/service.ts";
@@ -167,4 +170,29 @@ test("on a phone the discovery URL is above the fold, and commands scroll", asyn
   expect(await page.evaluate("document.querySelector('#start pre').scrollWidth")).toBeGreaterThan(
     SMALL.width,
   );
+});
+
+test("the form asks for a key, and shows the owner key once", async (context) => {
+  const [file, key] = [`${temporaryFolder()}/keys`, "0123456789abcdef"];
+  writeFileSync(file, `team-a ${key}`);
+  const guarded = await startService([`--new-key=${file}`, "--require-owner-key"]);
+  onTestFinished(() => guarded.close());
+  const page = await visit(context, `${guarded.url}/new?size=5&label=payments`);
+  const submit = async (typed: string): Promise<void> => {
+    await page.locator("[name=key]").fill(typed);
+    await page.getByRole("button", { name: "Create token" }).click();
+  };
+  await submit("wrong-secret");
+  await page.getByText("the given key is not valid").waitFor();
+  expect(await page.content()).not.toContain("wrong-secret");
+  await submit(key);
+  await headline(page, "Token created");
+  const ownerKey = await page.locator("pre").innerText();
+  await page.getByRole("link", { name: "Continue to the token" }).click();
+  await headline(page, "0 of 5");
+  expect(await page.locator(".verdict").textContent()).toContain("payments");
+  expect(await page.content()).not.toContain(ownerKey);
+  expect(
+    (await fetch(page.url(), { method: "DELETE", headers: { Authorization: `Bearer ${ownerKey}` } })).status,
+  ).toBe(200);
 });

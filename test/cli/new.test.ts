@@ -1,5 +1,7 @@
+import { readFileSync, statSync, writeFileSync } from "node:fs";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { describe, expect, test } from "vitest";
+import { temporaryFolder } from "../support/temporary-folder.ts";
 import { type Outcome, quorate, serveHttp } from "./support/command.ts";
 
 const URL_GIVEN = "https://discovery.example.com/0123456789abcdef0123456789abcdef";
@@ -132,4 +134,29 @@ describe("fails with one line", () => {
     expect(stderr).toMatch(/^quorate: [^\n]+\n$/);
     expect(stderr).toContain(message);
   });
+});
+
+test("sends exactly one key, and never loses or overwrites an owner key", async () => {
+  const folder = temporaryFolder();
+  const run = (...args: string[]) =>
+    against(
+      ({ headers }, response) =>
+        response.setHeader("X-Quorate-Owner-Key", `for ${headers.authorization}`).end(URL_GIVEN),
+      `--key-file=${folder}/key`,
+      ...args,
+    );
+  writeFileSync(`${folder}/key`, "# ours\nteam-a a#b\n");
+  expect(await run(`--owner-key-file=${folder}/owner`)).toMatchObject({
+    stdout: `${URL_GIVEN}\n`,
+    stderr: "",
+  });
+  expect(await run(`--owner-key-file=${folder}/owner`)).toMatchObject({ code: 2, asked: [] });
+  expect(readFileSync(`${folder}/owner`, "utf8")).toBe("for Bearer a#b\n");
+  expect(statSync(`${folder}/owner`).mode & 0o777).toBe(0o600);
+  expect(await run(`--owner-key-file=${folder}/no/owner`)).toMatchObject({
+    code: 1,
+    stderr: expect.stringContaining("for Bearer a#b"),
+  });
+  writeFileSync(`${folder}/key`, "-----BEGIN PRIVATE KEY-----\nabc\n");
+  expect(await run()).toMatchObject({ code: 2, asked: [] });
 });

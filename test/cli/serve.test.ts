@@ -59,6 +59,14 @@ async function start(data: string, args: readonly string[] = []): Promise<Runnin
   return { child, ready, url, port: Number(new URL(url).port), stderr: () => stderr, exited };
 }
 
+test("a log that cannot be written does not stop the service", async () => {
+  const { child, url, exited } = await start(folder());
+  child.stderr?.destroy();
+  for (let n = 0; n < 3; n++) expect((await fetch(`${url}/new`)).status).toBe(200);
+  child.kill("SIGTERM");
+  expect(await exited).toBe(0);
+});
+
 test("it says where it is and how to try it, and stops when told", async () => {
   const { child, ready, url, exited, stderr } = await start(folder());
   expect(ready).toMatchObject({

@@ -111,9 +111,10 @@ function sizeField({ maxSize }: TokenLimits, refused: RefusedForm | undefined): 
   })}</fieldset>${errorOf("size", refused)}`;
 }
 
-/** A refused form never repeats the key. */
+/** A refused form never repeats the key. Password managers expect a user name. */
 function keyField(refused: RefusedForm | undefined): Markup {
   return html`<div class="fields">
+<input autocomplete="username" value="quorate" hidden>
 <label>Key <span>The operator of this service gives each team a key.</span>
 <input name="key" type="password" autocomplete="current-password" required${validityOf("key", refused)}></label>
 ${errorOf("key", refused)}

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import { Layout } from "../../../../src/discovery/stores/etcd/layout.ts";
-import { scanTokens } from "../../../../src/discovery/stores/etcd/scan.ts";
+import { readPage, scanTokens } from "../../../../src/discovery/stores/etcd/scan.ts";
 import { MemoryEtcd } from "../../../sim/registry/memory-etcd.ts";
-import { listOf } from "../../make.ts";
+import { listOf, newCluster } from "../../make.ts";
 
 test("the spans of a large registry cover every token once", async () => {
   const [etcd, layout] = [new MemoryEtcd(), new Layout("/")];
@@ -15,9 +15,21 @@ test("the spans of a large registry cover every token once", async () => {
     "zone/ä",
     ...Array.from({ length: 450 }, (_, n) => `aa${n}`),
   ];
-  for (const token of tokens) etcd.write({ type: "put", key: layout.tokens.key + token, value: "{}" });
+  for (const token of tokens) {
+    const value = JSON.stringify({ format: 1, index: 2, writes: [], state: { ...newCluster(3), token } });
+    etcd.write({ type: "put", key: layout.tokens.key + token, value });
+  }
   const scanned = await listOf(
     scanTokens((query) => Promise.resolve({ ...etcd.range(query), count: 1e6 }), layout),
   );
   expect(scanned.map(({ token }) => token)).toEqual(tokens.toSorted());
+
+  const listed: string[] = [];
+  let cursor: string | undefined;
+  do {
+    const page = await readPage((query) => Promise.resolve(etcd.range(query)), layout, 1e9, cursor);
+    listed.push(...page.clusters.map(({ token }) => token));
+    cursor = page.next;
+  } while (cursor !== undefined);
+  expect(listed).toEqual(tokens.toSorted());
 });
