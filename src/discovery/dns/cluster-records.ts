@@ -71,7 +71,8 @@ export function clusterRecords(cluster: Cluster, site: Site): readonly RRset[] {
   const addresses: RRset[] = [];
   for (const [member, all] of peers) {
     const servers = all.filter((peer) => peer.scheme === scheme);
-    const clients = clientsOf(member, servers, cluster.clientPort ?? site.clientPort);
+    const isJoining = cluster.report !== undefined && (member.isLearner || member.name === "");
+    const clients = isJoining ? [] : clientsOf(member, servers, cluster.clientPort ?? site.clientPort);
     const [own, forClients] = [addressesOf(servers), addressesOf(clients)];
     const ownName = `${labels.get(member) ?? member.id}.${site.origin}`;
     const clientName = own.join() === forClients.join() ? ownName : clientNameOf(member, site);
@@ -103,7 +104,6 @@ function addSrv(services: Services, service: string, peers: readonly Peer[], add
 
 /** Returns where a member serves clients. Without a client URL that other machines can use, its peer hosts are assumed. */
 function clientsOf(member: ReportedMember, servers: readonly Peer[], defaultPort: number): readonly Peer[] {
-  if (member.isLearner || member.name === "") return [];
   const urls = knownPeerUrls(member.clientUrls);
   const reachable = peersOf(urls.filter((url) => !isLocalOnly(url)).map(({ text }) => text));
   if (reachable.length > 0) return reachable;

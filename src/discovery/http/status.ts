@@ -52,9 +52,11 @@ export interface StatusReport {
   readonly challenge: string;
   /** Whether the cluster should report even if nothing has changed. */
   readonly due: boolean;
-  /** RFC 3339. Absent before the first report, like `public_key`. */
+  /** RFC 3339. Absent before the first report, like the fields below. */
   readonly time?: string;
   readonly public_key?: string;
+  /** The values that the founders registered. A client can compute the original cluster ID from them. */
+  readonly founders?: readonly string[];
 }
 
 export interface TokenStatus {
@@ -156,7 +158,11 @@ function reportOf(cluster: Cluster, due: boolean): StatusReport {
   return {
     challenge: challengeOf(cluster),
     due,
-    ...(report && { time: isoTime(report.at), public_key: report.publicKey }),
+    ...(report && {
+      time: isoTime(report.at),
+      public_key: report.publicKey,
+      founders: votersOf(cluster).map(({ value }) => value),
+    }),
   };
 }
 

@@ -11,6 +11,8 @@ export interface TokenView {
   readonly clusterId: string | undefined;
   /** The members of the last report, or else the founders, which have no client URLs. Proxies are left out. */
   readonly members: readonly ReportedMember[];
+  /** The founders' `NAME=URL` values. Undefined before the first report, when the discovery protocols still list them. */
+  readonly founders: readonly string[] | undefined;
   /** The probable client port of a member without client URLs. */
   readonly clientPort: number;
   /** The value that the next report must quote. */
@@ -38,6 +40,7 @@ export function viewOf(status: JsonObject, url: URL): TokenView {
       .filter(isJsonObject)
       .filter((member) => member["role"] !== "proxy")
       .map(memberOf),
+    founders: report["founders"] === undefined ? undefined : textsOf(report["founders"]),
     clientPort,
     challenge: textOf(report["challenge"]),
     publicKey: textOf(report["public_key"]),
@@ -49,14 +52,18 @@ function memberOf(member: JsonObject): ReportedMember {
   return {
     id: textOf(member["id"]) ?? "",
     name: textOf(member["name"]) ?? "",
-    peerUrls: listOf(member["peer_urls"]).flatMap((url) => textOf(url) ?? []),
-    clientUrls: listOf(member["client_urls"]).flatMap((url) => textOf(url) ?? []),
+    peerUrls: textsOf(member["peer_urls"]),
+    clientUrls: textsOf(member["client_urls"]),
     isLearner: member["role"] === "learner",
   };
 }
 
 function textOf(value: unknown): string | undefined {
   return typeof value === "string" ? value : undefined;
+}
+
+function textsOf(value: unknown): string[] {
+  return listOf(value).filter((item) => typeof item === "string");
 }
 
 function listOf(value: unknown): readonly unknown[] {
