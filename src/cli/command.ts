@@ -2,6 +2,9 @@
 import { describeFlags, type FlagGroups } from "../lib/flags/flags.ts";
 import { type ParsedFlags, parseFlags, refuseArguments } from "../lib/flags/parse.ts";
 
+/** A separate exit code lets a script start a proxy instead of a member. */
+export const EXIT_FULL = 3;
+
 export interface Command {
   /** The text above the flags in `--help` and in docs/reference. `node` and `ctl` have their own layouts. */
   readonly help?: string;

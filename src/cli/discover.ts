@@ -14,7 +14,7 @@ import type { JoinRequest } from "../node/bootstrap/token-join.ts";
 import type { JoinProgress } from "../node/bootstrap/token-rules.ts";
 import { joinByToken, parseTokenUrl } from "../node/bootstrap/token-v2.ts";
 import { clientTls, TLS_FLAGS } from "./client-flags.ts";
-import { type Command, defineCommand, printNote } from "./command.ts";
+import { type Command, defineCommand, EXIT_FULL, printNote } from "./command.ts";
 import { FORMATS, formatEnvironment } from "./environment-format.ts";
 
 /** Timers hold 31 bits of milliseconds; 500 h is below that. */
@@ -33,8 +33,6 @@ const FLAGS = {
   TLS: TLS_FLAGS,
 };
 
-/** A separate exit code lets a script start a proxy instead of a member. */
-const EXIT_FULL = 3;
 const EXIT_SIGNAL: Readonly<Record<string, number>> = { SIGINT: 130, SIGTERM: 143 };
 
 /** The advice after a timeout, by how far the registration got. */

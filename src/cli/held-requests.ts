@@ -32,6 +32,12 @@ export class HeldRequests {
     this.#held.clear();
   }
 
+  /** Answers the requests that are held now with 503. */
+  refuseHeld(): void {
+    for (const [outgoing, incoming] of this.#held) refuse(incoming, outgoing);
+    this.#held.clear();
+  }
+
   /** Answers the held requests and all later ones with 503, unless `release` was called. */
   close(): void {
     if (this.#handler === undefined) this.release(refuse);

@@ -15,6 +15,7 @@ import { type Bootstrap, bootstrap } from "../node/bootstrap/bootstrap.ts";
 import type { ClusterClient } from "../node/bootstrap/cluster-client.ts";
 import type { NodeConfig } from "../node/config/node-config.ts";
 import type { StopReason } from "../node/member/engine.ts";
+import { hasMemberData } from "../node/member/has-member-data.ts";
 import {
   openClientListeners,
   openMetricsListeners,
@@ -23,7 +24,7 @@ import {
 } from "../node/member/listeners.ts";
 import { createNodeMetrics } from "../node/member/node-metrics.ts";
 import { isEmpty, openTlsSide } from "../node/member/node-tls.ts";
-import { hasMemberData, type RunningNode, startNode } from "../node/member/start.ts";
+import { type RunningNode, startNode } from "../node/member/start.ts";
 import { getDowngradeEnabled, getMembers, getVersion } from "../node/peer/cluster-http.ts";
 import { type AuthTokens, openAuthTokens } from "../node/state/auth/auth-tokens.ts";
 import { loadSqlite } from "../node/storage/backend/sqlite-file.ts";
@@ -87,6 +88,7 @@ class MemberLifecycle {
   #v3Api: V3Api | undefined = undefined;
   #grpc: GrpcServer | undefined = undefined;
   #node: RunningNode | undefined = undefined;
+  readonly #closing = new AbortController();
 
   constructor(config: NodeConfig, log: NodeLog) {
     this.#config = config;
@@ -130,11 +132,16 @@ class MemberLifecycle {
     loadSqlite();
     const tokens = this.#openTokens();
     const isRestart = hasMemberData(config);
-    const found = isRestart ? undefined : await this.#bootstrap(connectTls, signal);
+    const join = config.discoveryReplace ? await import("../node/join/native-join.ts") : undefined;
+    const found = isRestart
+      ? undefined
+      : await this.#bootstrap(join?.bootstrapOrReplace ?? bootstrap, connectTls, signal);
     if (found?.type === "proxy") {
       await this.close();
       return found;
     }
+    // Raft messages that arrived until now may be meant for a replaced member with the same address.
+    if (found?.isNew === false) peers.refuseHeld();
     this.#logStart(isRestart);
     const registry = new Registry();
     const node = await startNode({
@@ -172,6 +179,7 @@ class MemberLifecycle {
       clients.release(api.listener);
       calls.release((socket) => grpc.serve(socket));
       this.#logReady();
+      void join?.finishNativeJoin(config, this.#logger, this.#closing.signal);
     }
     return { stopped: this.#stopped(node), stop: () => this.#stop(node) };
   }
@@ -263,14 +271,14 @@ class MemberLifecycle {
     return side;
   }
 
-  #bootstrap(tls: ConnectTls, signal: AbortSignal): Promise<Bootstrap> {
+  #bootstrap(find: typeof bootstrap, tls: ConnectTls, signal: AbortSignal): Promise<Bootstrap> {
     const client: ClusterClient = {
       members: (url, timeoutMs) => getMembers(url, { tls, timeoutMs }),
       version: (url, timeoutMs) => getVersion(url, { tls, timeoutMs }),
       downgradeEnabled: (url, timeoutMs) => getDowngradeEnabled(url, { tls, timeoutMs }),
     };
     const logger = this.#log.logger.named("etcdserver/bootstrap.go");
-    return bootstrap(this.#config, { names: systemResolver, client, logger, signal });
+    return find(this.#config, { names: systemResolver, client, logger, signal });
   }
 
   #logStart(isRestart: boolean): void {
@@ -373,6 +381,7 @@ class MemberLifecycle {
   }
 
   async #closeClients(): Promise<void> {
+    this.#closing.abort();
     this.#held.clients.close();
     this.#held.metrics.close();
     const listeners = this.#clientListeners.splice(0);

@@ -16,7 +16,7 @@ import { describeNodeFlags, readNodeConfig } from "../node/config/read-node-conf
 import type { StopReason } from "../node/member/engine.ts";
 import { systemResolver } from "../wire/net/resolver.ts";
 import { ETCD_VERSION } from "../wire/proto/etcd-version.ts";
-import type { Command } from "./command.ts";
+import { type Command, EXIT_FULL } from "./command.ts";
 import { openDataDir } from "./data-dir.ts";
 import { NodeLog } from "./node-log.ts";
 import { startMember } from "./node-member.ts";
@@ -89,7 +89,7 @@ function failedFlags(error: unknown, early: Logger): number {
   return 1;
 }
 
-async function runNode(config: NodeConfig, log: NodeLog): Promise<number> {
+export async function runNode(config: NodeConfig, log: NodeLog): Promise<number> {
   const logger = log.logger.named(CALLER);
   const starting = new AbortController();
   const signalled = stopSignal((second) => {
@@ -105,7 +105,7 @@ async function runNode(config: NodeConfig, log: NodeLog): Promise<number> {
     if (starting.signal.aborted) return abandonStart(await signalled, logger);
     if (!(error instanceof RefusedError || error instanceof EnvironmentError)) throw error;
     logStartFailure(error, config, logger);
-    return 1;
+    return error.code === "not_needed" ? EXIT_FULL : 1;
   }
   const systemd = new SystemdNotifier(process.env, logger.named("etcdmain/main.go"));
   await systemd.notify("READY=1");

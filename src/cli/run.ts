@@ -57,6 +57,10 @@ export const COMMANDS: CommandLoaders = {
     summary: "register a member, wait for its peers and print etcd's settings",
     load: async () => (await import("./discover.ts")).discover,
   },
+  join: {
+    summary: "run etcd, and replace a dead member if this machine is new",
+    load: async () => (await import("./join.ts")).join,
+  },
   doctor: {
     summary: "diagnose a cluster that does not form or is unhealthy",
     load: async () => (await import("./doctor.ts")).doctor,

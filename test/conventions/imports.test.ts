@@ -10,10 +10,11 @@ const root = join(import.meta.dirname, "../../src");
 const ROWS: Readonly<Record<string, readonly (readonly string[])[]>> = {
   ".": [["."], ["cli"], ["tools"], ["discovery", "node"], ["wire"], ["lib"]],
   tools: [
-    ["doctor", "up"],
+    ["doctor", "join", "up"],
     ["ctl", "proxy"],
   ],
   node: [
+    ["join"],
     ["member"],
     ["api"],
     ["bootstrap", "peer", "replica"],

@@ -7,6 +7,8 @@ const SHORT_LIVED = /^src\/tools\/(?:ctl|doctor)\//;
 
 /** These files load code or read installed files, but only before the process serves requests. */
 const AT_START = [
+  "src/cli/join.ts",
+  "src/cli/node-member.ts",
   "src/cli/node.ts",
   "src/cli/run.ts",
   "src/discovery/stores/migrations.ts",

@@ -31,6 +31,8 @@ export interface Flag<T> {
   readonly formerName?: string;
   /** Another name on the command line only. Its variable is not read, because it configures another command. */
   readonly alias?: string;
+  /** Replaces the command's prefix, for a flag that shares another program's variable. */
+  readonly variablePrefix?: string;
   /** Makes an empty environment variable override the default. */
   readonly acceptsEmptyVariable?: boolean;
 }
@@ -206,9 +208,11 @@ export function describeFlags(
   const lines: string[] = [];
   for (const [title, table] of Object.entries(groups)) {
     lines.push("", `${title}:`);
-    for (const [name, { placeholder, shown, fallback, help }] of Object.entries(table)) {
+    for (const [name, { placeholder, shown, fallback, help, variablePrefix = prefix }] of Object.entries(
+      table,
+    )) {
       const hasDefault = shown !== "" && (fallback !== false || showsFalse);
-      const sentence = `${help} (${hasDefault ? `default ${shown}; ` : ""}${variableName(name, prefix)})`;
+      const sentence = `${help} (${hasDefault ? `default ${shown}; ` : ""}${variableName(name, variablePrefix)})`;
       lines.push(`  --${name} ${placeholder}`.trimEnd());
       lines.push(...wrap(sentence, HELP_WIDTH - 8).map((part) => `        ${part}`));
     }

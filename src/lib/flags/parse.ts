@@ -158,7 +158,11 @@ export function withVariables(
 ): GivenFlags {
   const all = new Map(given);
   for (const [name, flag] of Object.entries(flags)) {
-    const variable = chooseVariable({ name, flag }, environment, dialect.variablePrefix);
+    const variable = chooseVariable(
+      { name, flag },
+      environment,
+      flag.variablePrefix ?? dialect.variablePrefix,
+    );
     const text = environment[variable];
     if (given.has(name) || text === undefined || (text === "" && !flag.acceptsEmptyVariable)) continue;
     // Kubernetes sets QUORATE_PORT=tcp://ADDRESS:PORT in every pod next to a Service named "quorate".

@@ -37,6 +37,8 @@ export function unknownVariableWarning(
 
 function namesOf(tables: readonly FlagGroups[], prefix: string): ReadonlySet<string> {
   const flags = tables.flatMap((groups) => Object.values(groups)).flatMap((table) => Object.entries(table));
-  const names = flags.flatMap(([name, { formerName = name }]) => [name, formerName]);
+  const names = flags
+    .filter(([, flag]) => flag.variablePrefix === undefined)
+    .flatMap(([name, { formerName = name }]) => [name, formerName]);
   return new Set(names.map((name) => variableName(name, prefix)));
 }

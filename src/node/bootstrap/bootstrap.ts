@@ -141,7 +141,7 @@ async function byToken(config: NodeConfig, { logger, signal }: BootstrapTools): 
   }
 }
 
-function founded(cluster: InitialCluster, name: string): Bootstrap {
+export function founded(cluster: InitialCluster, name: string): Bootstrap {
   const { id, members } = foundCluster(cluster.members, cluster.token);
   const self = members.find((member) => member.name === name);
   // This should be unreachable. `ownUrls` throws the error for a missing name.

@@ -32,10 +32,15 @@ const REQUEST_TIMEOUT_MS = 5000;
 const POLL_TIMEOUT_MS = 120_000;
 
 /** Like etcd, a node trusts the system's authorities and presents no certificate. */
-const NO_TLS = { caFile: "", certFile: "", keyFile: "" };
+export const NO_TLS: TlsFiles = { caFile: "", certFile: "", keyFile: "" };
 
 /** @param proxy `--discovery-proxy`, or empty. */
-export function v2Protocol(tokenUrl: string, proxy: string, role?: "observer"): TokenProtocol {
+export function v2Protocol(
+  tokenUrl: string,
+  proxy: string,
+  role?: "observer",
+  tls: TlsFiles = NO_TLS,
+): TokenProtocol {
   const logFields = { "discovery-url": tokenUrl };
   return {
     token: tokenUrl,
@@ -54,7 +59,7 @@ export function v2Protocol(tokenUrl: string, proxy: string, role?: "observer"): 
         });
       };
       const earlier = mark.exists() ? {} : ({ earlierRegistration: "refused" } as const);
-      const request = { ...member, tokenUrl, tls: NO_TLS, proxyUrl, ...(role ? { role } : earlier) };
+      const request = { ...member, tokenUrl, tls, proxyUrl, ...(role ? { role } : earlier) };
       return (await joinByToken(request, { progress, retry, registering: () => mark.put() }, signal)).cluster;
     },
   };
@@ -88,7 +93,7 @@ export async function joinByToken(
     switch (step.type) {
       case "request":
         if (step.request.type === "register") watcher.registering?.();
-        step = join.answered(await send(client, base, step.request, signal), Math.random());
+        step = join.answered(await sendTokenRequest(client, base, step.request, signal), Math.random());
         break;
       case "pause":
         if (step.reason !== undefined) watcher.retry(step.reason, step.ms);
@@ -105,7 +110,7 @@ export async function joinByToken(
   }
 }
 
-async function send(
+export async function sendTokenRequest(
   client: HttpClient,
   base: URL,
   request: TokenRequest,

@@ -80,6 +80,8 @@ function checkBootstrap(settings: NodeSettings): void {
     );
   }
   checkDiscoveryV3(settings);
+  if (settings.discoveryReplace && discovery === "" && !isByEndpoints)
+    refuse("--discovery-replace needs --discovery or --discovery-token");
 }
 
 function checkDiscoveryV3(settings: NodeSettings): void {

@@ -56,6 +56,10 @@ export interface NodeConfig {
   readonly discovery: string;
   readonly discoveryProxy: string;
   readonly discoveryFallback: "proxy" | "exit";
+  readonly discoveryReplace: boolean;
+  readonly discoveryReplaceAfterMs: number;
+  /** Hexadecimal. If empty, the ID follows from the token's founders. */
+  readonly discoveryClusterId: string;
   readonly discoverySrv: string;
   readonly discoverySrvName: string;
   /** undefined without `--discovery-token`. */

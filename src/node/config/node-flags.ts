@@ -4,12 +4,13 @@
  * Source: etcd `server/etcdmain/{config,help}.go`, `server/embed/config.go`.
  */
 
-import { boolean, type FlagGroups, flagsOf, text } from "../../lib/flags/flags.ts";
+import { boolean, type FlagGroups, flagsOf, text, withAlias } from "../../lib/flags/flags.ts";
 import type { ListenUrl } from "../../lib/flags/go-url.ts";
 import { goChoice, goDuration, goInteger, goList, goOrigins, goUrls } from "../../lib/flags/go-values.ts";
 import { type GivenFlags, valuesOf } from "../../lib/flags/parse.ts";
 import type { MinorVersion } from "../../wire/proto/etcd-version.ts";
 import { extension, type NodeFlag, noEffect, OBSOLETE, refused, withNote } from "./node-flag.ts";
+import { CLUSTER_ID_FLAG, REPLACE_AFTER_FLAG } from "./replace-flags.ts";
 
 export const DEFAULT_NAME = "default";
 export const DEFAULT_PEER_URL = "http://localhost:2380";
@@ -90,6 +91,13 @@ const GROUPS = {
       ["proxy", "exit"],
       "proxy",
     ),
+    "discovery-replace": extension(
+      boolean(
+        "replace a dead member if the token is full, like `quorate join`; reads credentials from etcdctl's variables",
+      ),
+    ),
+    "discovery-replace-after": extension(withAlias("replace-after", REPLACE_AFTER_FLAG)),
+    "discovery-cluster-id": extension(CLUSTER_ID_FLAG),
     "discovery-proxy": text("HTTP proxy for requests to the discovery service", "", "URL"),
     "discovery-token": text("token for v3 discovery; needs --discovery-endpoints", "", "TOKEN"),
     "discovery-endpoints": goList(
@@ -381,6 +389,9 @@ export interface NodeSettings {
   readonly initialClusterToken: string;
   readonly discovery: string;
   readonly discoveryFallback: "proxy" | "exit";
+  readonly discoveryReplace: boolean;
+  readonly discoveryReplaceAfter: number;
+  readonly discoveryClusterId: string;
   readonly discoveryProxy: string;
   readonly discoveryToken: string;
   readonly discoveryEndpoints: readonly string[];

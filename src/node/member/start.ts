@@ -1,12 +1,9 @@
 /** Starts and stops a member: its data directory, engine, services and background tasks, in that order. */
 import { randomInt } from "node:crypto";
 import { setImmediate } from "node:timers/promises";
-import { EnvironmentError } from "../../lib/errors.ts";
-import { filesEnding } from "../../lib/files-ending.ts";
 import type { Registry } from "../../lib/prom-client.ts";
 import type { NodePort } from "../api/v2/node-port.ts";
 import type { V3Ports } from "../api/v3/node-port.ts";
-import type { NodeConfig } from "../config/node-config.ts";
 import { versionRange } from "../membership/presented-version.ts";
 import type { PeerSink, PeerTransport } from "../peer/ports.ts";
 import { PeerStats } from "../peer/stats.ts";
@@ -14,9 +11,7 @@ import { HttpTransport } from "../peer/transport.ts";
 import { readMembers } from "../replica/member-buckets.ts";
 import { Replica } from "../replica/replica.ts";
 import type { AuthTokens } from "../state/auth/auth-tokens.ts";
-import { walExists } from "../storage/wal/wal.ts";
 import { BackgroundTasks } from "./background-tasks.ts";
-import { dataPaths } from "./data-paths.ts";
 import { v3Options } from "./databases.ts";
 import type { StopReason } from "./engine.ts";
 import { currentTime, Engine } from "./engine.ts";
@@ -45,22 +40,6 @@ export interface RunningNode {
   readonly stopped: Promise<StopReason>;
   /** Transfers leadership, fails pending requests and closes everything. Idempotent. */
   stop(): Promise<void>;
-}
-
-/**
- * Whether the data directory holds a WAL, so that the member restarts without bootstrapping.
- * @throws EnvironmentError log_gone if it holds snapshots but no WAL. The member would forget its votes and its data.
- */
-export function hasMemberData(config: Pick<NodeConfig, "dataDir" | "walDir">): boolean {
-  const { wal, snapshots } = dataPaths(config);
-  if (walExists(wal)) return true;
-  if (filesEnding(".snap", snapshots).length === 0) return false;
-  throw new EnvironmentError(
-    "log_gone",
-    `${snapshots} contains a member's snapshots, but ${wal} has no log; if the log is elsewhere, set ` +
-      "--wal-dir; if it is lost, remove this member from the cluster and add it again with an " +
-      "empty data directory",
-  );
 }
 
 /** @throws EnvironmentError if the data directory is unusable; RefusedError if bootstrapping fails. */

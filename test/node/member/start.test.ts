@@ -3,7 +3,8 @@ import { cpSync, mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { EnvironmentError } from "../../../src/lib/errors.ts";
-import { hasMemberData, type RunningNode } from "../../../src/node/member/start.ts";
+import { hasMemberData } from "../../../src/node/member/has-member-data.ts";
+import type { RunningNode } from "../../../src/node/member/start.ts";
 import { readMembers } from "../../../src/node/replica/member-buckets.ts";
 import { joining, Lab, neverAsked, newCluster, read, until, write } from "./running.ts";
 

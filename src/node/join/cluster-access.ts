@@ -1,0 +1,97 @@
+/**
+ * The credentials for the member API, and the rules for where they may go. Member URLs come from the discovery
+ * service, which is not trusted with the cluster.
+ */
+import { UsageError } from "../../lib/errors.ts";
+import { boolean, type Flag, type FlagValues, text } from "../../lib/flags/flags.ts";
+import { type Environment, parseFlags } from "../../lib/flags/parse.ts";
+import { silentLogger } from "../../lib/logger.ts";
+import type { ConnectionOptions } from "../../wire/etcd/member-connection.ts";
+import { openClientTls } from "../../wire/pki/client-tls.ts";
+import type { ClientTls } from "../../wire/pki/tls.ts";
+import type { NodeConfig, TlsFlags } from "../config/node-config.ts";
+
+type AccessFlags = Readonly<
+  Record<"cacert" | "cert" | "key" | "user" | "password", Flag<string>> &
+    Record<"insecure-transport" | "insecure-skip-tls-verify", Flag<boolean>>
+>;
+
+export const ACCESS_FLAGS: AccessFlags = {
+  cacert: etcdctl(text("CA bundle to verify the members' client URLs with (PEM)", "", "FILE")),
+  cert: etcdctl(text("client certificate for the member API (PEM)", "", "FILE")),
+  key: etcdctl(text("private key for --cert (PEM)", "", "FILE")),
+  user: etcdctl(text("user with the root role, if authentication is enabled", "", "NAME[:PASSWORD]")),
+  password: etcdctl(text("password for --user", "", "PASSWORD")),
+  "insecure-transport": etcdctl(boolean("send the password even to members that no CA bundle verifies")),
+  "insecure-skip-tls-verify": etcdctl(boolean("do not verify the certificates of client URLs")),
+};
+
+function etcdctl<T>(flag: Flag<T>): Flag<T> {
+  return { ...flag, variablePrefix: "ETCDCTL_" };
+}
+
+export type Credentials = FlagValues<AccessFlags>;
+
+export interface ClusterAccess extends ConnectionOptions {
+  readonly tls: ClientTls;
+  readonly peerTls: ClientTls;
+  /** Whether a member list from this URL is acceptable. */
+  readonly allowsPeer: (url: string) => boolean;
+  /** Whether the credentials may be sent to this URL. */
+  readonly allowsClient: (url: string) => boolean;
+}
+
+export function credentialsIn(environment: Environment): Credentials {
+  return parseFlags({ ACCESS_FLAGS }, [], environment).values;
+}
+
+/** @throws UsageError, or EnvironmentError for an unusable file. */
+export function clusterAccess(config: NodeConfig, credentials: Credentials): ClusterAccess {
+  const { cacert, cert, key, insecureSkipTlsVerify, insecureTransport } = credentials;
+  if ((cert === "") !== (key === "")) throw new UsageError("--cert and --key must be set together");
+  const user = userOf(credentials);
+  const hasPeerTls = config.advertisePeerUrls.every(isSecure);
+  // The system's authorities do not count, because anybody can get a certificate from them.
+  const verifiesPeers = hasPeerTls && config.peerTls.trustedCaFile !== "" && !isAutomatic(config.peerTls);
+  const verifiesClients = cacert !== "" && !insecureSkipTlsVerify;
+  const needsClientTls = user !== undefined && !verifiesPeers && !insecureTransport;
+  if (needsClientTls && !verifiesClients) {
+    throw new UsageError(
+      `the password of ${JSON.stringify(user.name)} would go to any address that the discovery service lists; ` +
+        "verify the members with --cacert (ETCDCTL_CACERT), or accept that with --insecure-transport (ETCDCTL_INSECURE_TRANSPORT=true)",
+    );
+  }
+  const peer = config.peerTls;
+  return {
+    user,
+    tls: openTls(cert, key, cacert, insecureSkipTlsVerify),
+    peerTls: openTls(
+      peer.clientCertFile || peer.certFile,
+      peer.clientKeyFile || peer.keyFile,
+      peer.trustedCaFile,
+      isAutomatic(peer),
+    ),
+    allowsPeer: (url) => !hasPeerTls || isSecure(url),
+    allowsClient: (url) => !needsClientTls || isSecure(url),
+  };
+}
+
+function userOf({ user, password }: Credentials): ConnectionOptions["user"] {
+  if (user === "") return undefined;
+  if (password !== "") return { name: user, password };
+  const [name = "", ...rest] = user.split(":");
+  if (rest.length > 0) return { name, password: rest.join(":") };
+  throw new UsageError(`user ${JSON.stringify(user)} has no password; set ETCDCTL_PASSWORD`);
+}
+
+function openTls(certFile: string, keyFile: string, caFile: string, skipVerification: boolean): ClientTls {
+  const files = certFile === "" ? undefined : { certFile, keyFile };
+  const allowed = { commonNames: [], hostnames: [] };
+  return openClientTls(
+    { files, trustedCaFile: caFile || undefined, skipVerification, allowed },
+    silentLogger,
+  );
+}
+
+const isSecure = (url: string): boolean => /^(?:https|unixs):/.test(url);
+const isAutomatic = ({ autoTls, certFile }: TlsFlags): boolean => autoTls && certFile === "";

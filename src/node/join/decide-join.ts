@@ -1,0 +1,98 @@
+/** Chooses the next step of a machine without data whose cluster already runs (docs/internals/replacement.md). Pure. */
+import { formatDuration } from "../../lib/flags/flags.ts";
+import { formatId } from "../../wire/proto/member-id.ts";
+import type { Registrant } from "../bootstrap/token-rules.ts";
+import type { Member } from "../membership/member.ts";
+import type { Observation } from "./liveness.ts";
+import type { Survey } from "./survey.ts";
+
+export interface Newcomer extends Registrant {
+  /** The token's size. */
+  readonly size: number;
+  readonly replaceAfterMs: number;
+}
+
+export type JoinDecision = { readonly reason: string } & (
+  | { readonly type: "wait" }
+  | { readonly type: "full" }
+  | { readonly type: "add" }
+  | { readonly type: "remove" | "promote"; readonly member: Member }
+);
+
+/** @param isAddRefused Whether the cluster has just rejected this machine as long as a member is down. */
+export function decideJoin(self: Newcomer, seen: Observation, isAddRefused: boolean): JoinDecision {
+  const isAlive = ({ id }: Member): boolean => seen.liveness.get(id)?.type === "alive";
+  const own = seen.members.filter((member) => member.name === self.name || sharesUrl(member, self));
+  const twin = own.find(isAlive);
+  if (twin !== undefined)
+    return { type: "full", reason: `${describeMember(twin, seen)}; it has this machine's name or peer URL` };
+
+  const voters = votersOf(seen);
+  const size = Math.max(self.size, seen.record?.voters ?? 0);
+  const hasVacancy = voters.length < size;
+  const count = `${voters.length} of ${size} voting members`;
+  const [missing] = voters.filter((member) => !isAlive(member)).toSorted((a, b) => byAbsence(a, b, seen));
+  if (!hasVacancy && missing === undefined)
+    return { type: "full", reason: `the cluster is full (${count}) and no member is dead` };
+
+  const learner = seen.members.find(({ isLearner }) => isLearner);
+  if (learner !== undefined)
+    return isAlive(learner) ? awaitLearner(learner, seen) : removeIfDead(learner, self, seen);
+  if (own[0] !== undefined) return removeIfDead(own[0], self, seen);
+  // Without learners, the new member raises the quorum before it runs.
+  const mayAdd = hasVacancy && !isAddRefused && seen.hasLearners;
+  if (missing !== undefined && !mayAdd) return removeIfDead(missing, self, seen);
+  return { type: "add", reason: `the cluster has ${count}` };
+}
+
+/** Any machine promotes a learner that the record names, in case the learner's own machine fails to. */
+export function awaitLearner(member: Member, { record, answering }: Survey): JoinDecision {
+  const label = `learner ${labelOf(member)}`;
+  if (record === undefined || !sharesUrl(member, record))
+    return {
+      type: "wait",
+      reason: `${label} was added by hand; promote or remove it with \`etcdctl member\``,
+    };
+  // etcd would also promote a learner that has caught up and then died.
+  if (member.name === "" || !answering.has(member.id)) return { type: "wait", reason: `${label} is joining` };
+  return { type: "promote", member, reason: `${label} has started` };
+}
+
+function removeIfDead(member: Member, self: Newcomer, seen: Observation): JoinDecision {
+  // A learner with our address is left from our own earlier attempt, and has no vote.
+  const neededMs = member.isLearner && sharesUrl(member, self) ? 0 : self.replaceAfterMs;
+  const reason = describeMember(member, seen);
+  if (silenceMs(member, seen) >= neededMs) return { type: "remove", member, reason };
+  return { type: "wait", reason: `${reason}; it is replaced after ${formatDuration(neededMs)} of silence` };
+}
+
+/** @returns -1 unless the member is silent. */
+function silenceMs({ id }: Member, { liveness, startMs }: Observation): number {
+  const state = liveness.get(id);
+  return state?.type === "silent" ? startMs - state.sinceMs : -1;
+}
+
+/** Sorts the longest absence first. Failed heartbeats order the members that died before the observation began. */
+function byAbsence(a: Member, b: Member, seen: Observation): number {
+  const failures = ({ id }: Member): number =>
+    [...seen.traffic.values()].reduce((sum, { sendFailures }) => sum + (sendFailures.get(id) ?? 0), 0);
+  return silenceMs(b, seen) - silenceMs(a, seen) || failures(b) - failures(a) || Number(a.id - b.id);
+}
+
+export function describeMember(member: Member, { liveness }: Observation): string {
+  const state = liveness.get(member.id);
+  const reason = state?.type === "silent" ? "does not answer, and no member hears from it" : state?.reason;
+  return `${member.isLearner ? "learner" : "member"} ${labelOf(member)} ${reason}`;
+}
+
+export function labelOf({ id, name, peerUrls }: Member): string {
+  return `${name || peerUrls.join(",")} (${formatId(id)})`;
+}
+
+export function sharesUrl(a: Pick<Member, "peerUrls">, b: Pick<Member, "peerUrls">): boolean {
+  return a.peerUrls.some((url) => b.peerUrls.includes(url));
+}
+
+export function votersOf({ members }: Pick<Survey, "members">): readonly Member[] {
+  return members.filter(({ isLearner }) => !isLearner);
+}

@@ -1,0 +1,16 @@
+/** Builds `--initial-cluster` for a running cluster. Pure. */
+import { formatId } from "../../wire/proto/member-id.ts";
+import { type InitialCluster, initialCluster, memberValue } from "../bootstrap/initial-cluster.ts";
+import type { Member } from "../membership/member.ts";
+
+/** The other members are named by ID, because their names may be empty or equal. etcd matches them by URL. */
+export function existingCluster(
+  members: readonly Member[],
+  token: string,
+  self?: Pick<Member, "id" | "name">,
+): InitialCluster {
+  const values = members.map(({ id, peerUrls }) =>
+    memberValue(id === self?.id ? self.name : formatId(id), peerUrls),
+  );
+  return initialCluster(values, token);
+}

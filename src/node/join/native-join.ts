@@ -1,0 +1,55 @@
+/** Connects `quorate node --discovery-replace` to the Joiner. */
+import { RefusedError } from "../../lib/errors.ts";
+import type { Logger } from "../../lib/logger.ts";
+import { founderKey } from "../../wire/report/founder-key.ts";
+import {
+  type Bootstrap,
+  type BootstrapTools,
+  bootstrap,
+  checkJoinsWithoutToken,
+  founded,
+} from "../bootstrap/bootstrap.ts";
+import { NO_TLS } from "../bootstrap/token-v2.ts";
+import type { NodeConfig } from "../config/node-config.ts";
+import { credentialsIn } from "./cluster-access.ts";
+import { finishJoin, Joiner, type JoinerOptions } from "./joiner.ts";
+
+/** Replaces `bootstrap`. @throws RefusedError not_needed if nobody is dead and the node may not become a proxy. */
+export async function bootstrapOrReplace(config: NodeConfig, tools: BootstrapTools): Promise<Bootstrap> {
+  checkJoinsWithoutToken(config);
+  const start = await new Joiner(optionsOf(config, tools.logger, tools.signal)).prepare();
+  const { cluster } = start;
+  if (start.type === "new") return founded(cluster, config.name);
+  if (start.type !== "full")
+    return bootstrap(
+      {
+        ...config,
+        discovery: "",
+        discoveryV3: undefined,
+        initialCluster: cluster.text,
+        initialClusterState: "existing",
+      },
+      tools,
+    );
+  const error = new RefusedError("not_needed", start.reason);
+  if (config.discoveryV3 !== undefined || config.discoveryFallback === "exit") throw error;
+  tools.logger.warn("discovery cluster is full, falling back to proxy", { "fallback-proxy": "proxy", error });
+  return { type: "proxy", peerUrls: [...cluster.members.values()].flat() };
+}
+
+export function finishNativeJoin(config: NodeConfig, logger: Logger, signal: AbortSignal): Promise<void> {
+  return finishJoin(optionsOf(config, logger, signal), founderKey());
+}
+
+function optionsOf(config: NodeConfig, logger: Logger, signal: AbortSignal): JoinerOptions {
+  const credentials = credentialsIn(process.env);
+  return {
+    config,
+    credentials,
+    serviceTls: NO_TLS,
+    markDir: config.dataDir,
+    listens: true,
+    logger: logger.named("join"),
+    signal,
+  };
+}

@@ -1,0 +1,96 @@
+/** The requests that a joining machine sends to single members. None of them carries a password. */
+import { once } from "node:events";
+import { messageOf } from "../../lib/errors.ts";
+import { joinHostPort } from "../../lib/host-port.ts";
+import { dial } from "../../wire/net/dial.ts";
+import { dialTarget } from "../../wire/net/dial-target.ts";
+import { type MemberRequestOptions, requestMember } from "../../wire/net/http-client.ts";
+import type { NodeConfig } from "../config/node-config.ts";
+import type { Member } from "../membership/member.ts";
+import { getMembers, getVersion, type RemoteCluster } from "../peer/cluster-http.ts";
+import type { ClusterAccess } from "./cluster-access.ts";
+import { type PeerTraffic, parsePeerTraffic } from "./peer-traffic.ts";
+
+const REQUEST_TIMEOUT_MS = 2000;
+const DIAL_TIMEOUT_MS = 1000;
+/** A port forwarder accepts connections for a dead member, but closes them within this time. */
+const STAYS_OPEN_MS = 300;
+
+export class PeerProbe {
+  readonly #config: NodeConfig;
+  readonly #access: ClusterAccess;
+  readonly #options: MemberRequestOptions;
+  readonly #ownUrls: readonly string[];
+
+  /** @param ownUrls The peer URLs on which this process listens before it is a member. They prove nothing. */
+  constructor(config: NodeConfig, access: ClusterAccess, ownUrls: readonly string[], signal: AbortSignal) {
+    this.#config = config;
+    this.#access = access;
+    this.#options = { tls: access.peerTls.options, timeoutMs: REQUEST_TIMEOUT_MS, signal };
+    this.#ownUrls = ownUrls;
+  }
+
+  /** @returns the peer's view of its cluster, or the reason why there is none. */
+  members(url: string): Promise<RemoteCluster | string> {
+    if (this.#ownUrls.includes(url)) return Promise.resolve(`${url} is this machine`);
+    if (!this.#access.allowsPeer(url))
+      return Promise.resolve(`${url} has no TLS, unlike this machine's peer URL`);
+    return getMembers(url, this.#options).catch(messageOf);
+  }
+
+  /** The views of the peers that answer. */
+  async views(urls: readonly string[]): Promise<readonly RemoteCluster[]> {
+    return (await Promise.all(urls.map((url) => this.members(url)))).filter(
+      (view) => typeof view !== "string",
+    );
+  }
+
+  async reach({ peerUrls }: Member, clusterId: bigint): Promise<"answering" | "listening" | "gone"> {
+    const views = await this.views(peerUrls);
+    // Another cluster may have been given the address of a dead machine.
+    if (views.length > 0) return views.some((view) => view.clusterId === clusterId) ? "answering" : "gone";
+    const others = peerUrls.filter((url) => !this.#ownUrls.includes(url));
+    return (await Promise.all(others.map(isListening))).includes(true) ? "listening" : "gone";
+  }
+
+  async predatesLearners({ peerUrls: [url = ""] }: Member): Promise<boolean> {
+    const version = await getVersion(url, this.#options).catch(() => undefined);
+    return /^3\.[0-3]\./.test(version?.server ?? "");
+  }
+
+  async traffic(member: Member): Promise<PeerTraffic | undefined> {
+    const options = { ...this.#options, tls: this.#access.tls.options };
+    const pages = this.#metricsUrls(member).map((url) =>
+      requestMember(url, { method: "GET", path: "/metrics" }, options).then(
+        ({ body }) => parsePeerTraffic(body, member.id),
+        () => undefined,
+      ),
+    );
+    return (await Promise.all(pages)).find((traffic) => traffic !== undefined);
+  }
+
+  /** `--listen-client-http-urls` moves the metrics to ports that are not advertised. All machines have the same flags. */
+  #metricsUrls({ clientUrls }: Member): readonly string[] {
+    const { listenClientHttpUrls, listenMetricsUrls } = this.#config;
+    const ports = listenClientHttpUrls.length === 0 ? [] : [...listenClientHttpUrls, ...listenMetricsUrls];
+    const hosts = clientUrls.flatMap((url) => dialTarget(url)?.host ?? []);
+    return [
+      ...clientUrls,
+      ...hosts.flatMap((host) => ports.map(({ scheme, port }) => `${scheme}://${joinHostPort(host, port)}`)),
+    ];
+  }
+}
+
+/** The kernel accepts connections for a process that is paused or still replays its log. */
+async function isListening(url: string): Promise<boolean> {
+  const target = dialTarget(url);
+  if (target === undefined) return false;
+  const socket = await dial({ ...target, secure: false }, { dialTimeoutMs: DIAL_TIMEOUT_MS }).catch(
+    () => undefined,
+  );
+  if (socket === undefined) return false;
+  const signal = AbortSignal.timeout(STAYS_OPEN_MS);
+  await once(socket.resume(), "close", { signal }).catch(() => undefined);
+  socket.destroy();
+  return signal.aborted;
+}

@@ -1,0 +1,185 @@
+/**
+ * Performs the steps that `decideJoin` chooses. Each step starts from a new survey, so a crash at any point needs no
+ * recovery. Pure: the simulator runs this class with its own cluster and clock.
+ */
+import { EnvironmentError } from "../../lib/errors.ts";
+import { formatId } from "../../wire/proto/member-id.ts";
+import type { Registrant } from "../bootstrap/token-rules.ts";
+import type { Member } from "../membership/member.ts";
+import {
+  awaitLearner,
+  decideJoin,
+  type JoinDecision,
+  labelOf,
+  type Newcomer,
+  sharesUrl,
+  votersOf,
+} from "./decide-join.ts";
+import type { JoinRecord } from "./join-record.ts";
+import { type Observation, observe } from "./liveness.ts";
+import type { Admission, JoinLock, RunningCluster } from "./survey.ts";
+import { type JoinClock, type JoinLogger, waitLog } from "./wait-log.ts";
+
+export const POLL_MS = 1000;
+/** A member change is not sent once its survey is older than this. */
+export const SURVEY_VALID_MS = 10_000;
+/** A crashed machine blocks the others for this long. */
+export const LOCK_TTL_SECONDS = 15;
+
+export type Entry =
+  | ({ readonly type: "added" } & Admission)
+  | { readonly type: "full"; readonly reason: string; readonly members: readonly Member[] };
+
+export class Replacement {
+  readonly #cluster: RunningCluster;
+  readonly #clock: JoinClock;
+  readonly #logger: JoinLogger;
+  readonly #wait: (reason: string) => void;
+  #seen: Observation | undefined;
+  #isAddRefused = false;
+
+  constructor(cluster: RunningCluster, clock: JoinClock, logger: JoinLogger) {
+    this.#cluster = cluster;
+    this.#clock = clock;
+    this.#logger = logger;
+    this.#wait = waitLog(logger, clock.now);
+  }
+
+  /** Waits, without a time limit, until this machine has been added or is not needed. */
+  enter(self: Newcomer): Promise<Entry> {
+    return this.#poll(async () => {
+      const seen = await this.observe();
+      const { type, reason } = this.#decide(self, seen);
+      if (type === "full") return { type, reason, members: seen.members };
+      if (type !== "wait") return this.#locked((lock) => this.#change(self, lock));
+      this.#wait(reason);
+      return undefined;
+    });
+  }
+
+  /** Runs beside the started member until no step of its join is left. */
+  async finish(self: Registrant): Promise<void> {
+    await this.#poll(() => this.tryFinish(self));
+  }
+
+  /** One attempt of `finish`. @returns true if no step is left. */
+  async tryFinish(self: Registrant): Promise<true | undefined> {
+    if (unfinished(self, await this.observe()) === undefined) return true;
+    return this.#locked(async (lock) => {
+      const seen = await this.observe();
+      const member = unfinished(self, seen);
+      if (member === undefined) return true;
+      if (member.isLearner && awaitLearner(member, seen).type !== "promote") return undefined;
+      await this.#promote(member, seen, lock);
+      return true;
+    });
+  }
+
+  async observe(): Promise<Observation> {
+    const previous = this.#seen;
+    // A failed survey restarts the observation, because silence counts only while there is a quorum.
+    this.#seen = undefined;
+    const startMs = this.#clock.now();
+    const survey = await this.#cluster.survey();
+    this.#seen = observe(previous, { ...survey, startMs, endMs: this.#clock.now() });
+    return this.#seen;
+  }
+
+  #decide(self: Newcomer, seen: Observation): JoinDecision {
+    return decideJoin(self, seen, this.#isAddRefused);
+  }
+
+  /** Keeps the lock from a removal to the addition, so that no other machine takes the vacancy. */
+  async #change(self: Newcomer, lock: JoinLock): Promise<Entry | undefined> {
+    for (;;) {
+      const seen = await this.observe();
+      const decision = this.#decide(self, seen);
+      if (decision.type === "add") return this.#add(self, seen, lock);
+      if (decision.type === "wait" || decision.type === "full") return undefined;
+      const { type, member, reason } = decision;
+      if (type === "promote") await this.#promote(member, seen, lock);
+      else {
+        // If a learner's removal fails and the learner returns, it still needs its record.
+        await lock.write(member.isLearner ? seen.record : recordOf("remove", self, seen));
+        await this.#cluster.remove(member.id, this.#validMs(seen));
+        this.#isAddRefused = false;
+        this.#logger.info("removed a dead member", { member: labelOf(member), reason });
+      }
+    }
+  }
+
+  async #add(self: Newcomer, seen: Observation, lock: JoinLock): Promise<Entry> {
+    await lock.write(recordOf("add", self, seen));
+    const admission = await this.#cluster.add(self.peerUrls, seen.hasLearners, this.#validMs(seen));
+    // This fails if the addition was delayed past the lease. The new member then never starts, and is removed.
+    await lock.write(recordOf("promote", self, seen));
+    this.#logger.info("added this machine to the cluster", {
+      "member-id": formatId(admission.memberId),
+      learner: seen.hasLearners,
+    });
+    return { type: "added", ...admission };
+  }
+
+  /** Also closes the record of a member that already votes. */
+  async #promote(member: Member, seen: Observation, lock: JoinLock): Promise<void> {
+    const { record } = seen;
+    if (member.isLearner) {
+      await lock.write(record);
+      await this.#cluster.promote(member.id, this.#validMs(seen));
+      this.#logger.info("promoted the learner to a voting member", { member: labelOf(member) });
+    }
+    const voters = votersOf(seen).length + (member.isLearner ? 1 : 0);
+    await lock.write(
+      record !== undefined && voters < record.voters ? { ...record, step: "done" } : undefined,
+    );
+  }
+
+  /** etcd cannot make a member change depend on a key, so this check comes last before each change. */
+  #validMs({ startMs }: Observation): number {
+    const leftMs = startMs + SURVEY_VALID_MS - this.#clock.now();
+    if (leftMs > 0) return leftMs;
+    throw new EnvironmentError(
+      "stale_survey",
+      "this machine was paused or slow, so it checks the members again",
+    );
+  }
+
+  async #locked<T>(work: (lock: JoinLock) => Promise<T>): Promise<T> {
+    const lock = await this.#cluster.tryLock();
+    if (lock === undefined) throw new EnvironmentError("locked", "another machine is changing the members");
+    try {
+      return await work(lock);
+    } finally {
+      await lock.release();
+    }
+  }
+
+  async #poll<T>(attempt: () => Promise<T | undefined>): Promise<T> {
+    for (;;) {
+      try {
+        const result = await attempt();
+        if (result !== undefined) return result;
+      } catch (error) {
+        if (!(error instanceof EnvironmentError)) throw error;
+        if (error.code === "unhealthy") this.#isAddRefused = true;
+        this.#wait(error.message);
+      }
+      await this.#clock.sleep(POLL_MS);
+    }
+  }
+}
+
+function recordOf(
+  step: JoinRecord["step"],
+  { name, peerUrls, size }: Newcomer,
+  seen: Observation,
+): JoinRecord {
+  const voters = Math.max(votersOf(seen).length, seen.record?.voters ?? 0);
+  return { step, name, peerUrls, voters: voters > size ? voters : 0 };
+}
+
+/** Finds this machine's member, if the record says that it is still joining. */
+function unfinished(self: Registrant, { record, members }: Observation): Member | undefined {
+  if (record?.step !== "promote" || !sharesUrl(record, self)) return undefined;
+  return members.find((member) => sharesUrl(member, self));
+}

@@ -1,0 +1,41 @@
+/** One observation of a running cluster, and the operations that a joining machine performs on it. Pure. */
+import type { Member } from "../membership/member.ts";
+import type { JoinRecord } from "./join-record.ts";
+import type { PeerTraffic } from "./peer-traffic.ts";
+
+export interface Survey {
+  /** From a linearizable read, which also proves a quorum. */
+  readonly members: readonly Member[];
+  readonly record: JoinRecord | undefined;
+  /** The members that responded to this machine. */
+  readonly answering: ReadonlySet<bigint>;
+  /** The members that only accepted a connection, as a paused process does. */
+  readonly listening: ReadonlySet<bigint>;
+  /** By the member that counted it. */
+  readonly traffic: ReadonlyMap<bigint, PeerTraffic>;
+  /** False if a member is older than etcd 3.4. */
+  readonly hasLearners: boolean;
+}
+
+/** Every method throws EnvironmentError if a retry may help, and RefusedError otherwise. */
+export interface RunningCluster {
+  survey(): Promise<Survey>;
+  /** @returns undefined if another machine holds the lock. */
+  tryLock(): Promise<JoinLock | undefined>;
+  /** @throws EnvironmentError `unhealthy` if etcd's strict reconfiguration check rejects the member. */
+  add(peerUrls: readonly string[], isLearner: boolean, timeoutMs: number): Promise<Admission>;
+  remove(id: bigint, timeoutMs: number): Promise<void>;
+  promote(id: bigint, timeoutMs: number): Promise<void>;
+}
+
+export interface JoinLock {
+  /** Stores or deletes the record. @throws EnvironmentError if the lock has been lost. */
+  write(record: JoinRecord | undefined): Promise<void>;
+  release(): Promise<void>;
+}
+
+export interface Admission {
+  readonly memberId: bigint;
+  /** Includes the new member. */
+  readonly members: readonly Member[];
+}

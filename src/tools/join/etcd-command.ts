@@ -1,0 +1,143 @@
+/** The command line that `quorate join` wraps, with the settings from its flags, variables or configuration file. */
+import { writeFileSync } from "node:fs";
+import { resolve } from "node:path";
+import { type Document, isMap, parseDocument, stringify } from "yaml";
+import { assert } from "../../lib/assert.ts";
+import { EnvironmentError, messageOf, UsageError } from "../../lib/errors.ts";
+import { isSwitch, variableName } from "../../lib/flags/flags.ts";
+import type { Environment } from "../../lib/flags/parse.ts";
+import { silentLogger } from "../../lib/logger.ts";
+import { ETCD_PREFIX } from "../../node/config/etcd-dialect.ts";
+import type { NodeConfig } from "../../node/config/node-config.ts";
+import { NODE_FLAGS } from "../../node/config/node-flags.ts";
+import { readConfigFile, readNodeConfig } from "../../node/config/read-node-config.ts";
+
+export interface Launch {
+  /** The program and its arguments. */
+  readonly argv: readonly string[];
+  readonly environment: Environment;
+}
+
+/** The settings that matter for joining or for a proxy. Only etcd checks the others, because they vary by release. */
+const READ =
+  /^(?:name|(?:data|wal)-dir|initial-cluster|cors|auto-tls|(?:cert|key|trusted-ca)-file|.*-urls|(?:discovery|peer-|client-|proxy-).*)$/;
+const DISCOVERY = /^discovery/;
+/** The dialect of etcd's YAML library. */
+const YAML = { version: "1.1", uniqueKeys: false, intAsBigInt: true, logLevel: "error" } as const;
+
+/** A flag with its value, or any other single word, whose name is empty. */
+interface Argument {
+  readonly name: string;
+  readonly value: string;
+  readonly words: readonly string[];
+}
+
+export class EtcdCommand {
+  readonly config: NodeConfig;
+  readonly #arguments: readonly Argument[];
+  readonly #environment: Environment;
+  /** With a configuration file, etcd ignores all flags and variables. */
+  readonly #file: Document | undefined;
+
+  /** @param discovery Overrides etcd's own setting, unless it is empty. @throws RefusedError */
+  constructor({ argv, environment }: Launch, discovery: string) {
+    this.#arguments = splitArguments(argv);
+    this.#environment = environment;
+    const path = this.#flag("config-file");
+    this.#file = path === "" ? undefined : parseFile(path);
+    const settings = discovery === "" ? {} : { discovery };
+    const read = this.#edit((name) => READ.test(name) && Object.hasOwn(NODE_FLAGS, name), settings);
+    const file = this.#editFile((name) => READ.test(name), settings);
+    const flags = file === undefined ? read.argv : ["--config-file", path];
+    const command = readNodeConfig(flags, read.environment, silentLogger, undefined, () => file ?? "");
+    assert(command.type === "run", () => "--help and --version are not read");
+    this.config = command.config;
+  }
+
+  /** Whether etcd's own settings ask for a proxy explicitly. */
+  get wantsProxy(): boolean {
+    const name = "discovery-fallback";
+    return (this.#file === undefined ? this.#flag(name) : this.#file.get(name)) === "proxy";
+  }
+
+  /** Writes no file, so that a full disk does not prevent a start. etcd ignores discovery in a file once it has data. */
+  forRestart(): Launch {
+    return this.#edit((name) => !DISCOVERY.test(name), {});
+  }
+
+  /** @param folder Receives the changed copy of a configuration file. @throws EnvironmentError */
+  withSettings(settings: Readonly<Record<string, string>>, folder: string): Launch {
+    const keeps = (name: string): boolean => !DISCOVERY.test(name);
+    const file = this.#editFile(keeps, settings);
+    if (file === undefined) return this.#edit(keeps, settings);
+    const path = resolve(folder, "first-start.yaml");
+    try {
+      writeFileSync(path, file, { mode: 0o600 });
+    } catch (cause) {
+      throw new EnvironmentError(
+        "data_dir",
+        `cannot write to data directory: ${messageOf(cause)} (--data-dir)`,
+        { cause },
+      );
+    }
+    const { argv, environment } = this.#edit((name) => keeps(name) && name !== "config-file", {});
+    return { argv: [...argv, `--config-file=${path}`], environment };
+  }
+
+  #flag(name: string): string {
+    const given = this.#arguments.findLast((each) => each.name === name);
+    return given?.value ?? this.#environment[variableName(name, ETCD_PREFIX)] ?? "";
+  }
+
+  /** A setting also removes its flag, because etcd refuses to start with both a flag and its variable. */
+  #edit(keeps: (name: string) => boolean, settings: Readonly<Record<string, string>>): Launch {
+    const kept = this.#arguments.filter(({ name }) => keeps(name) && !Object.hasOwn(settings, name));
+    const variables = Object.entries(this.#environment).filter(([variable]) => keeps(flagOf(variable)));
+    const added = Object.entries(settings).map(
+      ([name, value]) => [variableName(name, ETCD_PREFIX), value] as const,
+    );
+    return {
+      argv: kept.flatMap(({ words }) => words),
+      environment: Object.fromEntries([...variables, ...added]),
+    };
+  }
+
+  #editFile(
+    keeps: (name: string) => boolean,
+    settings: Readonly<Record<string, string>>,
+  ): string | undefined {
+    if (this.#file === undefined) return undefined;
+    // Go ignores the case of keys.
+    const entries = Object.entries(this.#file.toJS() as object).map(
+      ([key, value]) => [key.toLowerCase(), value] as const,
+    );
+    return stringify({ ...Object.fromEntries(entries.filter(([key]) => keeps(key))), ...settings }, YAML);
+  }
+}
+
+/** Maps `ETCD_DATA_DIR` to `data-dir`, and other programs' variables to an empty name. */
+function flagOf(variable: string): string {
+  return variable.startsWith(ETCD_PREFIX)
+    ? variable.slice(ETCD_PREFIX.length).toLowerCase().replaceAll("_", "-")
+    : "";
+}
+
+/** The value of an unknown flag becomes a word of its own, which is passed on as well. */
+function splitArguments(argv: readonly string[]): readonly Argument[] {
+  const [unread, all]: [string[], Argument[]] = [[...argv], []];
+  for (let word = unread.shift(); word !== undefined; word = unread.shift()) {
+    const [, name = "", inline] = /^--?([^=]+)(?:=(.*))?$/s.exec(word) ?? [];
+    const flag = Object.hasOwn(NODE_FLAGS, name) ? NODE_FLAGS[name] : undefined;
+    const next = unread.splice(0, flag === undefined || isSwitch(flag) || inline !== undefined ? 0 : 1);
+    all.push({ name, value: inline ?? next[0] ?? "", words: [word, ...next] });
+  }
+  return all;
+}
+
+function parseFile(path: string): Document {
+  const document = parseDocument(readConfigFile(path), YAML);
+  const problem =
+    document.errors[0]?.message.split("\n")[0] ?? (isMap(document.contents) ? "" : "expected KEY: VALUE");
+  if (problem !== "") throw new UsageError(`cannot read etcd's configuration file ${path}: ${problem}`);
+  return document;
+}
