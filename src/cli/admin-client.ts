@@ -1,10 +1,14 @@
 /** A client of the discovery service's admin API. */
+
 import { PAGE_TOKENS_MAX } from "../discovery/admin-parameters.ts";
+import { isMintedToken } from "../discovery/domain-name.ts";
 import { decodePath } from "../discovery/http/key-path.ts";
 import type { TokenDetails, TokenList, TokenSummary } from "../discovery/http/token-summary.ts";
 import { RefusedError, UsageError } from "../lib/errors.ts";
 import { parseJsonObject } from "../lib/json-object.ts";
 import { ZonedUrl } from "../wire/net/zoned-url.ts";
+import { type TokenView, viewOf } from "../wire/report/read-token.ts";
+import { askToken } from "../wire/report/token-service.ts";
 import { type ServiceClient, type ServiceValues, serviceClient, serviceRefusal } from "./service-client.ts";
 
 type Method = "GET" | "PATCH" | "DELETE";
@@ -36,10 +40,28 @@ export class AdminClient {
 
   /** @param name A token, its hash or its discovery URL. The key goes only to `--server`, never to that URL's host. */
   async token(method: Method, name: string | undefined, query: Query = {}): Promise<TokenDetails> {
+    return this.#call<TokenDetails>(
+      method,
+      `/${encodeURIComponent(await this.#resolve(name))}`,
+      query,
+      "members",
+    );
+  }
+
+  async #resolve(name: string | undefined): Promise<string> {
     const token = /^[0-9a-f]{12}$/.test(name ?? "") ? await this.#findByHash(name) : tokenIn(name ?? "");
     if (token === "")
       throw new UsageError("missing token; give its hash, its discovery URL or the token itself");
-    return this.#call<TokenDetails>(method, `/${encodeURIComponent(token)}`, query, "members");
+    return token;
+  }
+
+  /** Uses the token's own path, which also accepts its owner key. */
+  async resize(name: string, size: number): Promise<TokenView> {
+    const token = await this.#resolve(name);
+    const path = token.split("/").map(encodeURIComponent).join("/");
+    const url = new ZonedUrl(`${this.#server}/${isMintedToken(token) ? "" : "v2/keys/"}${path}`);
+    const http = { request: (target: URL) => this.#request("POST", new ZonedUrl(target.href, target)) };
+    return viewOf(await askToken({ url, http }, `resize=${size}`, { method: "POST" }), url);
   }
 
   async #findByHash(hash: string | undefined): Promise<string> {

@@ -1,7 +1,7 @@
-/** The TLS flags of the commands that are clients of a discovery service. */
+/** The shared flags of the commands that are clients of a discovery service. */
 
 import { UsageError } from "../lib/errors.ts";
-import { type Flag, formerly, text, withAlias } from "../lib/flags/flags.ts";
+import { type Flag, formerly, list, text, withAlias } from "../lib/flags/flags.ts";
 import type { TlsFiles } from "../wire/net/http-client.ts";
 
 type TlsFlagName = "cacert" | "cert" | "key";
@@ -17,6 +17,11 @@ export const TLS_FLAGS: Readonly<Record<TlsFlagName, Flag<string>>> = {
     text("client certificate, for a service with --client-cert-auth (PEM)", "", "FILE"),
   ),
   key: withAlias("key-file", text("private key for --cert (PEM)", "", "FILE")),
+};
+
+export const ENDPOINTS_FLAG: Flag<readonly string[]> = {
+  ...list("client URLs of the cluster, instead of those that the token lists", { placeholder: "URL" }),
+  variablePrefix: "ETCDCTL_",
 };
 
 /** @throws UsageError if only one of certificate and key is set. */

@@ -6,16 +6,27 @@
 
 import { parseMemberValue } from "../discovery/member-value.ts";
 import { EnvironmentError, RefusedError, UsageError } from "../lib/errors.ts";
-import { choice, duration, formatDuration, list, text } from "../lib/flags/flags.ts";
+import {
+  boolean,
+  choice,
+  duration,
+  type FlagValues,
+  formatDuration,
+  list,
+  type MergedGroups,
+  text,
+} from "../lib/flags/flags.ts";
 import { plural } from "../lib/plural.ts";
 import { ProgressLine } from "../lib/progress-line.ts";
 import type { InitialCluster } from "../node/bootstrap/initial-cluster.ts";
 import type { JoinRequest } from "../node/bootstrap/token-join.ts";
 import type { JoinProgress } from "../node/bootstrap/token-rules.ts";
 import { joinByToken, parseTokenUrl } from "../node/bootstrap/token-v2.ts";
-import { clientTls, TLS_FLAGS } from "./client-flags.ts";
+import { HttpClient } from "../wire/net/http-client.ts";
+import { clientTls, ENDPOINTS_FLAG, TLS_FLAGS } from "./client-flags.ts";
 import { type Command, defineCommand, EXIT_FULL, printNote } from "./command.ts";
 import { FORMATS, formatEnvironment } from "./environment-format.ts";
+import { readKey } from "./service-client.ts";
 
 /** Timers hold 31 bits of milliseconds; 500 h is below that. */
 const TIMEOUT_MAX_MS = 500 * 3_600_000;
@@ -29,6 +40,12 @@ const FLAGS = {
   Output: {
     format: choice("output format", FORMATS, "env"),
     timeout: duration("how long to wait for all members; 0s waits forever", "0s", 0, TIMEOUT_MAX_MS),
+  },
+  Report: {
+    report: boolean("report a running cluster's members to the token, instead of registering"),
+    endpoints: ENDPOINTS_FLAG,
+    "access-key-file": text("file with the owner key or an admin key, if the report needs one", "", "FILE"),
+    "take-over": boolean("make the token follow this cluster after a restore or a change of its report key"),
   },
   TLS: TLS_FLAGS,
 };
@@ -50,6 +67,8 @@ Pass the output to etcd as environment variables:
 
   env $(quorate discover ...) etcd --listen-peer-urls ... --listen-client-urls ... --advertise-client-urls ...
 
+With \`--report\`, the command needs only \`--token-url\`. It reads the cluster's credentials from etcdctl's variables.
+
 Exit codes: 0 success, 1 failure, 2 bad usage, ${EXIT_FULL} the cluster is full.
 `;
 
@@ -66,6 +85,10 @@ export const discover: Command = defineCommand({
   flags: FLAGS,
   help: HELP,
   async run(values) {
+    if (values.tokenUrl === "")
+      throw new UsageError("--token-url is missing: set it to the URL that `quorate new` printed");
+    if (values.report) return report(values);
+    if (values.takeOver) throw new UsageError("--take-over needs --report");
     const request: JoinRequest = { tokenUrl: values.tokenUrl, name: values.name, peerUrls: values.peerUrl };
     checkRequest(request);
     const tls = clientTls(values);
@@ -103,6 +126,17 @@ export const discover: Command = defineCommand({
   },
 });
 
+async function report(values: FlagValues<MergedGroups<typeof FLAGS>>): Promise<number> {
+  const { tokenUrl, endpoints, accessKeyFile, takeOver } = values;
+  const service = { url: parseTokenUrl(tokenUrl), http: HttpClient.fromFiles(clientTls(values)) };
+  const credential = accessKeyFile === "" ? undefined : readKey(accessKeyFile, "--access-key-file");
+  const { reportThrough } = await import("./report-through.ts");
+  const { members } = await reportThrough(service, endpoints, { credential, takeOver });
+  const names = members.map(({ name, id }) => name || id).toSorted();
+  process.stdout.write(`The token lists ${plural(names.length, "member")}: ${names.join(", ")}\n`);
+  return 0;
+}
+
 function variablesOf({ name, peerUrls }: JoinRequest, cluster: InitialCluster): Record<string, string> {
   return {
     ETCD_NAME: name,
@@ -115,8 +149,6 @@ function variablesOf({ name, peerUrls }: JoinRequest, cluster: InitialCluster): 
 
 /** @throws UsageError for a registration that the service or etcd would reject. */
 function checkRequest({ tokenUrl, name, peerUrls }: JoinRequest): void {
-  if (tokenUrl === "")
-    throw new UsageError("--token-url is missing: set it to the URL that `quorate new` printed");
   if (name === "") throw new UsageError("--name is missing: give this member a unique name");
   // etcd accepts spaces, but a shell would split the output at them. "=" and "," are separators in --initial-cluster.
   if (/[\s\p{C}=,]/u.test(name))

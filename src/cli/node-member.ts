@@ -179,7 +179,7 @@ class MemberLifecycle {
       clients.release(api.listener);
       calls.release((socket) => grpc.serve(socket));
       this.#logReady();
-      void join?.finishNativeJoin(config, this.#logger, this.#closing.signal);
+      void join?.finishNativeJoin(config, node.port.clusterId, this.#logger, this.#closing.signal);
     }
     return { stopped: this.#stopped(node), stop: () => this.#stop(node) };
   }

@@ -61,14 +61,14 @@ export function serviceRefusal({ status, headers, body }: HttpResponse): Refused
   );
 }
 
-function readKey(file: string): string {
+export function readKey(file: string, flag = "--key-file"): string {
   const content = String(readFileOf("key", file))
     .replaceAll(/(?<!\S)#.*/g, "")
     .trim();
   const [, key] = /^(?:\S+[ \t]+)?([!-~]+)$/.exec(content) ?? [];
   if (key !== undefined) return key;
   throw new UsageError(
-    `--key-file ${file} must contain exactly one key, as KEY or NAME KEY; for a TLS key, use --cert and --key`,
+    `${flag} ${file} must contain exactly one key, as KEY or NAME KEY; for a TLS key, use --cert and --key`,
   );
 }
 

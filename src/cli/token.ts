@@ -1,4 +1,5 @@
 /** `quorate token`: the operator's commands for the tokens of a discovery service. */
+
 import { EXTENSION, TOKEN_FILTERS } from "../discovery/admin-parameters.ts";
 import type { TokenSummary } from "../discovery/http/token-summary.ts";
 import { boolean, formatDuration, integer } from "../lib/flags/flags.ts";
@@ -6,6 +7,7 @@ import { AdminClient } from "./admin-client.ts";
 import { type Command, defineCommand, printNote } from "./command.ts";
 import { commandGroup } from "./command-group.ts";
 import { SERVICE_FLAGS } from "./service-client.ts";
+import { resize } from "./token-resize.ts";
 import { detailsText, listText } from "./token-text.ts";
 
 const COMMON_FLAGS = {
@@ -17,14 +19,15 @@ const SUMMARIES = {
   list: "list tokens, and why their clusters do not form",
   show: "show a token's members and refused registrations",
   extend: "postpone a token's expiry",
+  resize: "let more machines join a running cluster",
   delete: "delete a token and its DNS names",
 };
 
-const HELP = `quorate token: list, inspect, extend and delete discovery tokens
+const HELP = `quorate token: list, inspect, extend, resize and delete discovery tokens
 
 Usage: quorate token COMMAND --key-file FILE [FLAGS]
 
-The key must be in the service's \`--admin-key\` file. To create a token, use \`quorate new\`.
+The key must be in the service's \`--admin-key\` file, except for \`resize\`. To create a token, use \`quorate new\`.
 
 Commands:
 
@@ -97,6 +100,7 @@ export const token: Command = commandGroup("token", HELP, {
   list: { command: list },
   show: { command: show },
   extend: { command: extend },
+  resize: { command: resize },
   delete: { command: remove },
 });
 

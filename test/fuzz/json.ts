@@ -48,7 +48,7 @@ export function fuzzJson(seed: number): Promise<number> {
   return Promise.resolve(2 * REQUESTS);
 }
 
-function damage(random: Random, json: string): string {
+export function damage(random: Random, json: string): string {
   const tokens: string[] = json.match(TOKEN) ?? [];
   for (let count = random.between(1, 2); count > 0; count -= 1)
     tokens[random.below(tokens.length)] = random.pick(random.chance(800) ? REPLACEMENTS : tokens);

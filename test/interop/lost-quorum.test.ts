@@ -11,7 +11,11 @@ test("ctl warns when a new member costs the quorum, and its advice works without
     lab.run(node.etcd, ["ctl", `--endpoints=${member.clientUrl}`, ...line.split(" ")], {
       env: { ETCDCTL_API: api },
     });
-  const warning = /warning: the cluster has no quorum until n2 starts.*--force-new-cluster/;
+  const warning = /warning: the cluster has no quorum until n2 starts.*--force-new-cluster.*--learner/;
+
+  const taken = { code: 1, output: expect.stringContaining('is already named "n1"') };
+  expect(await ctl("member add n1 --peer-urls=http://127.0.0.1:2")).toMatchObject(taken);
+  expect(await ctl("member add n1 http://127.0.0.1:2", "2")).toMatchObject(taken);
 
   expect((await ctl("member list")).output).not.toContain("warning");
   expect((await ctl("member add n3 --learner --peer-urls=http://127.0.0.1:3")).output).not.toContain(

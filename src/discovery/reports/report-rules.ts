@@ -82,7 +82,7 @@ function refuseUnproven(cluster: Cluster, { publicKey }: Report, reporter: Repor
     refuse(
       "report_unproven",
       `the first report must come from a founding member, and none both registered from and advertises ${reporter.from}; ` +
-        "run `quorate discover --report` on such a member, or once with the owner key or an admin key",
+        "run `quorate discover --report` on such a member, or once with the owner key or an admin key in --access-key-file",
     );
 }
 

@@ -46,10 +46,16 @@ export function credentialsIn(environment: Environment): Credentials {
 }
 
 /** @throws UsageError, or EnvironmentError for an unusable file. */
-export function clusterAccess(config: NodeConfig, credentials: Credentials): ClusterAccess {
-  const { cacert, cert, key, insecureSkipTlsVerify, insecureTransport } = credentials;
+export function clientAccess(credentials: Credentials): Pick<ClusterAccess, "user" | "tls"> {
+  const { cacert, cert, key, insecureSkipTlsVerify } = credentials;
   if ((cert === "") !== (key === "")) throw new UsageError("--cert and --key must be set together");
-  const user = userOf(credentials);
+  return { user: userOf(credentials), tls: openTls(cert, key, cacert, insecureSkipTlsVerify) };
+}
+
+/** @throws the errors of `clientAccess`. */
+export function clusterAccess(config: NodeConfig, credentials: Credentials): ClusterAccess {
+  const { cacert, insecureSkipTlsVerify, insecureTransport } = credentials;
+  const { user, tls } = clientAccess(credentials);
   const hasPeerTls = config.advertisePeerUrls.every(isSecure);
   // The system's authorities do not count, because anybody can get a certificate from them.
   const verifiesPeers = hasPeerTls && config.peerTls.trustedCaFile !== "" && !isAutomatic(config.peerTls);
@@ -64,7 +70,7 @@ export function clusterAccess(config: NodeConfig, credentials: Credentials): Clu
   const peer = config.peerTls;
   return {
     user,
-    tls: openTls(cert, key, cacert, insecureSkipTlsVerify),
+    tls,
     peerTls: openTls(
       peer.clientCertFile || peer.certFile,
       peer.clientKeyFile || peer.keyFile,

@@ -147,6 +147,15 @@ export class Joiner {
     }
   }
 
+  /** Sends one report for a running member. */
+  async report(clusterId: bigint, founderKey: string): Promise<void> {
+    const { config, signal } = this.#options;
+    const probe = new PeerProbe(config, this.#access, [], signal);
+    await this.#withCluster({ clusterId, peerUrls: this.#self.peerUrls }, probe, (_, cluster) =>
+      this.#token.ask((service) => cluster.report(service, founderKey)),
+    ).finally(() => signal.throwIfAborted());
+  }
+
   async #report(replacement: Replacement, cluster: EtcdCluster, credential: string): Promise<void> {
     for (let attempt = 1; ; attempt++) {
       try {

@@ -1,7 +1,10 @@
 /** Connects `quorate node --discovery-replace` to the Joiner. */
+
 import { RefusedError } from "../../lib/errors.ts";
+import { logBug } from "../../lib/log-bug.ts";
 import type { Logger } from "../../lib/logger.ts";
 import { founderKey } from "../../wire/report/founder-key.ts";
+import { keepReporting } from "../../wire/report/keep-reporting.ts";
 import {
   type Bootstrap,
   type BootstrapTools,
@@ -9,6 +12,7 @@ import {
   checkJoinsWithoutToken,
   founded,
 } from "../bootstrap/bootstrap.ts";
+import { pause } from "../bootstrap/token-protocol.ts";
 import { NO_TLS } from "../bootstrap/token-v2.ts";
 import type { NodeConfig } from "../config/node-config.ts";
 import { credentialsIn } from "./cluster-access.ts";
@@ -37,8 +41,20 @@ export async function bootstrapOrReplace(config: NodeConfig, tools: BootstrapToo
   return { type: "proxy", peerUrls: [...cluster.members.values()].flat() };
 }
 
-export function finishNativeJoin(config: NodeConfig, logger: Logger, signal: AbortSignal): Promise<void> {
-  return finishJoin(optionsOf(config, logger, signal), founderKey());
+/** Finishes the join, and then reports the members regularly until `signal` aborts. */
+export async function finishNativeJoin(
+  config: NodeConfig,
+  clusterId: bigint,
+  logger: Logger,
+  signal: AbortSignal,
+): Promise<void> {
+  const options = optionsOf(config, logger, signal);
+  await finishJoin(options, founderKey());
+  // A new Joiner reads the certificates again, which may have been renewed.
+  const report = (): Promise<void> => new Joiner(options).report(clusterId, founderKey());
+  await keepReporting(report, (ms) => pause(ms, signal), options.logger).catch((error: unknown) => {
+    if (!signal.aborted) logBug(logger, "report of the members", error);
+  });
 }
 
 function optionsOf(config: NodeConfig, logger: Logger, signal: AbortSignal): JoinerOptions {

@@ -8,6 +8,8 @@ export interface TokenService {
   /** The discovery URL. */
   readonly url: URL;
   readonly http: Pick<HttpClient, "request">;
+  /** The limit for each request. */
+  readonly timeoutMs?: number | undefined;
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -27,15 +29,16 @@ export function urlOfV3Token(endpoint: string, token: string): URL {
  * @throws EnvironmentError if a retry may help.
  */
 export async function askToken(
-  { url, http, signal }: TokenService,
+  { url, http, signal, timeoutMs = TIMEOUT_MS }: TokenService,
   query: string,
   request: Pick<HttpRequest, "method" | "headers" | "body">,
 ): Promise<JsonObject> {
   const target = new ZonedUrl(url.href, url);
-  target.search = query;
+  // The query of a discovery URL may be meant for a proxy.
+  target.search = url.search === "" ? query : `${url.search}&${query}`;
   const { status, body } = await http.request(target, {
     ...request,
-    timeoutMs: TIMEOUT_MS,
+    timeoutMs,
     ...(signal && { signal }),
   });
   const json = parseJsonObject(body);

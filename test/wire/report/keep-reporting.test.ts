@@ -1,0 +1,21 @@
+import { expect, test } from "vitest";
+import { EnvironmentError, RefusedError } from "../../../src/lib/errors.ts";
+import { createLogger } from "../../../src/lib/logger.ts";
+import { keepReporting } from "../../../src/wire/report/keep-reporting.ts";
+
+test("reports continue through an outage, which is logged once, and end at a foreign service", async () => {
+  const down = new EnvironmentError("unreachable", "down");
+  const outcomes = [undefined, down, down, undefined, undefined, new RefusedError("no_status", "foreign")];
+  const report = (): Promise<void> => {
+    const failure = outcomes.shift();
+    return failure === undefined ? Promise.resolve() : Promise.reject(failure);
+  };
+  const lines: string[] = [];
+  await keepReporting(
+    report,
+    () => Promise.resolve(),
+    createLogger("info", (line) => lines.push(line)),
+  );
+  expect(outcomes).toEqual([]);
+  expect(lines).toEqual([expect.stringContaining("failed to report"), expect.stringContaining("again")]);
+});
