@@ -1,5 +1,5 @@
 /**
- * `npm run sim -- --seeds 2000`: simulates the Raft core, whole nodes and a shared registry (test/sim).
+ * `npm run sim -- --seeds 2000`: simulates the Raft core, whole nodes, a shared registry and replacements (test/sim).
  * `--seed N --trace` replays one seed. A failing seed prints its last events and makes the exit code 1.
  */
 import { spawnSync } from "node:child_process";
@@ -7,6 +7,8 @@ import { UsageError } from "../src/lib/errors.ts";
 import { boolean, describeFlags, integer, list } from "../src/lib/flags/flags.ts";
 import { parseFlags } from "../src/lib/flags/parse.ts";
 import { STATES } from "../test/sim/coverage.ts";
+import { runJoinSeed } from "../test/sim/join/run.ts";
+import { JOIN_FAULTS, JOIN_STATES } from "../test/sim/join/world.ts";
 import { NODE_STATES } from "../test/sim/node/coverage.ts";
 import { runNodeSeed } from "../test/sim/node/run.ts";
 import { runRegistrySeed } from "../test/sim/registry/run.ts";
@@ -15,7 +17,8 @@ import { Report } from "../test/sim/report.ts";
 import { type Outcome, runSeed } from "../test/sim/run.ts";
 import { runMain } from "./run-main.ts";
 
-type Kind = "core" | "nodes" | "registry";
+const KINDS = ["core", "nodes", "registry", "join"] as const;
+type Kind = (typeof KINDS)[number];
 
 interface Simulator {
   readonly run: (seed: number, keptLines?: number) => Outcome<string> | Promise<Outcome<string>>;
@@ -27,19 +30,20 @@ const SIMULATORS: Readonly<Record<Kind, Simulator>> = {
   core: { run: runSeed, states: STATES },
   nodes: { run: runNodeSeed, states: NODE_STATES },
   registry: { run: runRegistrySeed, states: REGISTRY_STATES, faults: REGISTRY_FAULTS },
+  join: { run: runJoinSeed, states: JOIN_STATES, faults: JOIN_FAULTS },
 };
 
 function kindOf(name: string): Kind {
-  if (name !== "core" && name !== "nodes" && name !== "registry")
-    throw new Error("expected core, nodes, registry");
-  return name;
+  const kind = KINDS.find((each) => each === name);
+  if (kind === undefined) throw new Error(`expected ${KINDS.join(", ")}`);
+  return kind;
 }
 
 const FLAGS = {
   "What to simulate": {
-    of: list("The Raft core alone, whole nodes, or front ends that share a registry", {
-      fallback: ["core", "nodes", "registry"],
-      placeholder: "core,nodes,registry",
+    of: list("The Raft core alone, whole nodes, front ends that share a registry, or replaced machines", {
+      fallback: KINDS,
+      placeholder: KINDS.join(","),
       each: kindOf,
     }),
   },
@@ -84,7 +88,7 @@ async function main(argv: readonly string[]): Promise<number> {
   if (seed >= 0) {
     const [kind, other] = kinds;
     if (kind === undefined || other !== undefined)
-      throw new UsageError("--seed is of one kind: say --of core, --of nodes or --of registry");
+      throw new UsageError("--seed is of one kind: say --of core, --of nodes, --of registry or --of join");
     return replay(kind, values);
   }
   const failed: boolean[] = [];

@@ -1,10 +1,10 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { MUTANTS, NODE_MUTANTS, REGISTRY_MUTANTS } from "./mutants.ts";
+import { JOIN_MUTANTS, MUTANTS, NODE_MUTANTS, REGISTRY_MUTANTS } from "./mutants.ts";
 
 const sources = join(import.meta.dirname, "../../src");
-const all = [...MUTANTS, ...NODE_MUTANTS, ...REGISTRY_MUTANTS];
+const all = [...MUTANTS, ...NODE_MUTANTS, ...REGISTRY_MUTANTS, ...JOIN_MUTANTS];
 
 test("every planted fault still fits the sources, once", () => {
   const misfits = all

@@ -1,0 +1,70 @@
+/** Runs one seed of the replacement simulator. Machines die and newcomers compete under faults, and then the cluster must heal. */
+import { check } from "../registry/ledger.ts";
+import { type Failure, failureOf, type Outcome } from "../run.ts";
+import { Crash, JoinProcess } from "./join-process.ts";
+import { REPLACE_AFTER_MS, TICK_MS } from "./model-cluster.ts";
+import { FAULTY_MS, type JoinState, JoinWorld } from "./world.ts";
+
+const HEALING_MS = 300_000;
+
+/** @param keptLines How many of the last events to keep as text. */
+export async function runJoinSeed(seed: number, keptLines = 0): Promise<Outcome<JoinState>> {
+  const world = new JoinWorld(seed, keptLines);
+  const { time, trace, faults, states } = world;
+  const newcomers = ["a", "b", "c"].slice(world.random.below(2)).map((group) => launchMachines(world, group));
+  let failure: Failure | undefined;
+  try {
+    await time.run(Promise.race([runUntilHealed(world), ...newcomers]), FAULTY_MS + HEALING_MS);
+  } catch (error) {
+    failure = failureOf(error);
+  }
+  const restTicks = Math.round((time.now - FAULTY_MS) / TICK_MS);
+  return { seed, steps: trace.steps, hash: trace.text, failure, faults: faults.counts, states: states.counts, restTicks, lines: [...trace.lines] };
+}
+
+async function runUntilHealed(world: JoinWorld): Promise<void> {
+  const { cluster, time } = world;
+  for (;;) {
+    world.injectFault();
+    cluster.tick(time.now);
+    const { members, voters } = cluster;
+    const learners = members.filter(({ isLearner, name }) => isLearner && name !== "");
+    check(learners.length <= 1, "one-at-a-time", `${learners.length} learners have started`);
+    check(voters.length + learners.length <= world.wanted, "never-too-many", `there are more than ${world.wanted} members`);
+    if (time.now > FAULTY_MS && voters.filter(({ runs }) => runs).length === world.wanted) return;
+    await time.sleep(TICK_MS);
+  }
+}
+
+/** An auto-scaling group that keeps launching machines, whether or not one is needed. */
+async function launchMachines(world: JoinWorld, group: string): Promise<never> {
+  const { random, time, freeUrls } = world;
+  for (let count = 1; ; count++) {
+    await time.sleep(random.between(0, 10_000));
+    await runMachine(world, (random.chance(500) ? freeUrls.pop() : undefined) ?? `${group}${count}`);
+  }
+}
+
+/** After a crash, the same command runs again, or never. */
+async function runMachine(world: JoinWorld, url: string): Promise<void> {
+  const { random, time, cluster } = world;
+  const self = { name: url, peerUrls: [url], size: world.size, replaceAfterMs: REPLACE_AFTER_MS };
+  let hasData = false;
+  do {
+    try {
+      if (!hasData) {
+        const entry = await new JoinProcess(world, url).replacement.enter(self);
+        if (entry.type === "full") return world.states.add("full");
+        await time.sleep(random.between(100, 3000));
+        const member = cluster.members.find(({ id }) => id === entry.memberId);
+        if (member === undefined || world.strikes("crash", 100)) continue;
+        world.start(member);
+        hasData = true;
+        await time.sleep(random.between(100, 3000));
+      }
+      return await new JoinProcess(world, url).replacement.finish(self);
+    } catch (error) {
+      if (!(error instanceof Crash)) throw error;
+    }
+  } while (random.chance(600));
+}
