@@ -2,7 +2,8 @@
  * Detects whether a data directory is a member's or a proxy's. Source: etcd `server/etcdmain/etcd.go`
  * (identifyDataDirOrDie).
  */
-import { readdirSync, statSync } from "node:fs";
+import { readdirSync, rmSync, statSync } from "node:fs";
+import { join } from "node:path";
 import { EnvironmentError, messageOf } from "../lib/errors.ts";
 import type { Logger } from "../lib/logger.ts";
 import { makeDirectory } from "../lib/make-directory.ts";
@@ -31,6 +32,21 @@ export function openDataDir(dataDir: string, logger: Logger): DataDirKind {
   return kind;
 }
 
+/** Lets a former proxy become a member. Its folder only caches peer URLs. @throws EnvironmentError data_dir */
+export function forgetProxy(dataDir: string): void {
+  try {
+    rmSync(join(dataDir, "proxy"), { recursive: true, force: true });
+  } catch (error) {
+    throw inaccessible(error);
+  }
+}
+
+export function inaccessible(cause: unknown): EnvironmentError {
+  return new EnvironmentError("data_dir", `cannot access data directory: ${messageOf(cause)} (--data-dir)`, {
+    cause,
+  });
+}
+
 function listOrMake(dataDir: string, logger: Logger): readonly string[] {
   try {
     makeDirectory(dataDir, PERMISSIONS);
@@ -44,9 +60,6 @@ function listOrMake(dataDir: string, logger: Logger): readonly string[] {
     }
     return readdirSync(dataDir);
   } catch (error) {
-    const why = messageOf(error);
-    throw new EnvironmentError("data_dir", `cannot access data directory: ${why} (--data-dir)`, {
-      cause: error,
-    });
+    throw inaccessible(error);
   }
 }

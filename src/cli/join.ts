@@ -1,8 +1,7 @@
 /** `quorate join`: one command for a machine's first start, its restarts and its replacement. */
-import { accessSync, constants, readdirSync, rmdirSync, rmSync } from "node:fs";
-import { join as joinPath } from "node:path";
+import { accessSync, constants, readdirSync, rmdirSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
-import { EnvironmentError, messageOf, UsageError } from "../lib/errors.ts";
+import { UsageError } from "../lib/errors.ts";
 import { filesEnding } from "../lib/files-ending.ts";
 import { boolean, choice, type FlagValues, type MergedGroups, text } from "../lib/flags/flags.ts";
 import { createLogger } from "../lib/logger.ts";
@@ -18,6 +17,7 @@ import { EtcdCommand } from "../tools/join/etcd-command.ts";
 import { findProgram, runEtcd, runIfSideProcess, type SideTask } from "../tools/join/run-etcd.ts";
 import { founderKey } from "../wire/report/founder-key.ts";
 import { type Command, defineCommand, EXIT_FULL, printNote } from "./command.ts";
+import { forgetProxy, inaccessible } from "./data-dir.ts";
 import { endBySignal } from "./stop-signal.ts";
 
 const FLAGS = {
@@ -127,13 +127,10 @@ async function prepare(options: JoinerOptions): ReturnType<Joiner["prepare"]> {
   try {
     makeDirectory(options.markDir);
     accessSync(options.markDir, constants.W_OK);
-    // A former proxy decides again. Its folder only caches peer URLs.
-    rmSync(joinPath(options.config.dataDir, "proxy"), { recursive: true, force: true });
-  } catch (cause) {
-    throw new EnvironmentError("data_dir", `cannot access data directory: ${messageOf(cause)} (--data-dir)`, {
-      cause,
-    });
+  } catch (error) {
+    throw inaccessible(error);
   }
+  forgetProxy(options.config.dataDir);
   // Process 1 of a container ignores the signals that it does not handle.
   for (const signal of STOP_SIGNALS) process.on(signal, endBySignal);
   const start = await joiner.prepare();

@@ -17,7 +17,7 @@ import type { StopReason } from "../node/member/engine.ts";
 import { systemResolver } from "../wire/net/resolver.ts";
 import { ETCD_VERSION } from "../wire/proto/etcd-version.ts";
 import { type Command, EXIT_FULL } from "./command.ts";
-import { openDataDir } from "./data-dir.ts";
+import { forgetProxy, openDataDir } from "./data-dir.ts";
 import { NodeLog } from "./node-log.ts";
 import { startMember } from "./node-member.ts";
 import { logStartFailure } from "./start-failure.ts";
@@ -135,6 +135,7 @@ function exitCode(reason: StopReason, logger: Logger): number {
 /** Chooses between member and proxy: first by the data directory, then by the flags, then by discovery. */
 async function start(config: NodeConfig, log: NodeLog, signal: AbortSignal): Promise<Serving> {
   const logger = log.logger.named(CALLER);
+  if (config.discoveryReplace && config.proxy === "off") forgetProxy(config.dataDir);
   const kind = openDataDir(config.dataDir, logger);
   if (kind === "proxy" || (kind === "empty" && config.proxy !== "off")) {
     return asProxy(config, () => proxyPeerUrls(config, proxyTools(log, signal)), log);

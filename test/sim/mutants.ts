@@ -342,28 +342,89 @@ export const REGISTRY_MUTANTS: readonly Mutant[] = [
 ];
 
 export const JOIN_MUTANTS: readonly Mutant[] = [
-{
-name: "join: a paused member is dead", file: "node/join/liveness.ts", text: "now.listening.has(id)", replacement: "false", seedsMax: 500 },
-{
-name: "join: only the newcomer's own view counts", file: "node/join/liveness.ts", text: "return earlier === undefined ? []", replacement: "return true ? []", seedsMax: 500 },
-{
-name: "join: followers prove silence", file: "node/join/liveness.ts", text: "  if (leader === undefined)\n", replacement: "  if (false)\n", seedsMax: 500 },
-{
-name: "join: silence counts without a quorum", file: "node/join/replacement.ts", text: "this.#seen = undefined;", replacement: "", seedsMax: 500 },
-{
-name: "join: a survey is used after a pause", file: "node/join/replacement.ts", text: "if (leftMs > 0)", replacement: "if (true)", seedsMax: 500 },
-{
-name: "join: a member starts although its addition was late", file: "node/join/replacement.ts", text: "await lock.write(recordOf(\"promote\", self, seen));", replacement: "await lock.write(recordOf(\"promote\", self, seen)).catch((error) => { if (!error.code) throw error; });", seedsMax: 500 },
-{
-name: "join: a restart is a death", file: "node/join/decide-join.ts", text: ">= neededMs", replacement: ">= 0", seedsMax: 500 },
-{
-name: "join: a dead learner is promoted", file: "node/join/decide-join.ts", text: " || !answering.has(member.id)", replacement: "", seedsMax: 500 },
-{
-name: "join: a learner does not block other newcomers", file: "node/join/decide-join.ts", text: "if (learner !== undefined)", replacement: "if (learner !== undefined && !isAlive(learner))", seedsMax: 500 },
-{
-name: "join: an abandoned learner stays", file: "node/join/decide-join.ts", text: "isAlive(learner) ?", replacement: "true ?", seedsMax: 500 },
-{
-name: "join: a second dead member blocks the addition", file: "node/join/decide-join.ts", text: " && !isAddRefused", replacement: "", seedsMax: 500 },
-{
-name: "join: a cluster shrinks to its token's size", file: "node/join/decide-join.ts", text: "seen.record?.voters ?? 0", replacement: "0", seedsMax: 500 },
+  {
+    name: "join: a paused member is dead",
+    file: "node/join/liveness.ts",
+    text: "now.listening.has(id)",
+    replacement: "false",
+    seedsMax: 500,
+  },
+  {
+    name: "join: only the newcomer's own view counts",
+    file: "node/join/liveness.ts",
+    text: "return earlier === undefined ? []",
+    replacement: "return true ? []",
+    seedsMax: 500,
+  },
+  {
+    name: "join: followers prove silence",
+    file: "node/join/liveness.ts",
+    text: "  if (leader === undefined)\n",
+    replacement: "  if (false)\n",
+    seedsMax: 500,
+  },
+  {
+    name: "join: silence counts without a quorum",
+    file: "node/join/replacement.ts",
+    text: "this.#seen = undefined;",
+    replacement: "",
+    seedsMax: 500,
+  },
+  {
+    name: "join: a survey is used after a pause",
+    file: "node/join/replacement.ts",
+    text: "if (leftMs > 0)",
+    replacement: "if (true)",
+    seedsMax: 500,
+  },
+  {
+    name: "join: a member starts although its addition was late",
+    file: "node/join/replacement.ts",
+    text: 'await lock.write(recordOf("promote", self, seen));',
+    replacement:
+      'await lock.write(recordOf("promote", self, seen)).catch((error) => { if (!error.code) throw error; });',
+    seedsMax: 500,
+  },
+  {
+    name: "join: a restart is a death",
+    file: "node/join/decide-join.ts",
+    text: ">= neededMs",
+    replacement: ">= 0",
+    seedsMax: 500,
+  },
+  {
+    name: "join: a dead learner is promoted",
+    file: "node/join/decide-join.ts",
+    text: " || !answering.has(member.id)",
+    replacement: "",
+    seedsMax: 500,
+  },
+  {
+    name: "join: a learner does not block other newcomers",
+    file: "node/join/decide-join.ts",
+    text: "if (learner !== undefined)",
+    replacement: "if (learner !== undefined && !isAlive(learner))",
+    seedsMax: 500,
+  },
+  {
+    name: "join: an abandoned learner stays",
+    file: "node/join/decide-join.ts",
+    text: "isAlive(learner) ?",
+    replacement: "true ?",
+    seedsMax: 500,
+  },
+  {
+    name: "join: a second dead member blocks the addition",
+    file: "node/join/decide-join.ts",
+    text: " && !isAddRefused",
+    replacement: "",
+    seedsMax: 500,
+  },
+  {
+    name: "join: a cluster shrinks to its token's size",
+    file: "node/join/decide-join.ts",
+    text: "seen.record?.voters ?? 0",
+    replacement: "0",
+    seedsMax: 500,
+  },
 ];

@@ -56,6 +56,8 @@ interface Formed {
 
 /** After this many polls, the member starts although a peer has not applied its addition. */
 const AGREEMENT_POLLS_MAX = 10;
+/** A member normally starts within this many polls, so they are quick and not logged. */
+const QUIET_POLLS = 40;
 /** The report is left to later starts and other members after this many attempts. */
 const REPORT_ATTEMPTS_MAX = 10;
 
@@ -131,19 +133,29 @@ export class Joiner {
    */
   async finish(founderKey: string): Promise<void> {
     const { config, signal } = this.#options;
-    const self = this.#self;
     const probe = new PeerProbe(config, this.#access, [], signal);
-    for (;;) {
-      const [view] = await probe.views(self.peerUrls);
-      const own = view?.members.find((member) => sharesUrl(member, self) && member.name !== "");
-      if (view !== undefined && own !== undefined) {
-        const location = { clusterId: view.clusterId, peerUrls: self.peerUrls };
-        return this.#withCluster(location, probe, async (replacement, cluster) => {
-          if (own.isLearner) await replacement.finish(self);
-          await this.#report(replacement, cluster, founderKey);
-        });
-      }
-      await this.#clock.sleep(POLL_MS / 4);
+    const { clusterId, isLearner } = await this.#awaitStart(probe);
+    await this.#withCluster(
+      { clusterId, peerUrls: this.#self.peerUrls },
+      probe,
+      async (replacement, cluster) => {
+        if (isLearner) await replacement.finish(this.#self);
+        await this.#report(replacement, cluster, founderKey);
+      },
+    );
+  }
+
+  /** Asks this machine's own member, so that a promotion does not depend on the discovery service. */
+  async #awaitStart(probe: PeerProbe): Promise<{ clusterId: bigint; isLearner: boolean }> {
+    const { peerUrls } = this.#self;
+    const wait = waitLog(this.#options.logger, this.#clock.now);
+    for (let poll = 1; ; poll++) {
+      const [view] = await probe.views(peerUrls);
+      const own = view?.members.find((member) => sharesUrl(member, this.#self) && member.name !== "");
+      if (view !== undefined && own !== undefined)
+        return { clusterId: view.clusterId, isLearner: own.isLearner };
+      if (poll > QUIET_POLLS) wait(`${peerUrls.join(",")} does not answer as a started member`);
+      await this.#clock.sleep(poll > QUIET_POLLS ? POLL_MS : POLL_MS / 4);
     }
   }
 
@@ -167,6 +179,7 @@ export class Joiner {
         });
         return;
       } catch (error) {
+        if (error instanceof RefusedError && error.code === "no_status") return;
         if (!(error instanceof EnvironmentError) || attempt === REPORT_ATTEMPTS_MAX) throw error;
       }
       await this.#clock.sleep(POLL_MS * attempt);
@@ -174,7 +187,7 @@ export class Joiner {
   }
 
   async #situation(): Promise<Situation> {
-    const { size, values } = await this.#token.founders();
+    const { size, values, current } = await this.#token.read();
     const cluster = initialCluster(values, this.#token.protocol.token);
     const founderUrls = [...cluster.members.values()].flat();
     const isRegistered = values.includes(memberValue(this.#self.name, this.#self.peerUrls));
@@ -188,16 +201,15 @@ export class Joiner {
         `only ${reason}, but one of them already runs; registering could found a second cluster`,
       );
     }
-    const current = await this.#token.current();
     const peerUrls = [...new Set([...peerUrlsOf(current?.members ?? []), ...founderUrls])];
-    if (isRegistered && (await this.#hasNeverRun(peerUrls)))
-      return { type: "resume", cluster, reason: "this machine has registered, and has not run yet" };
     const { discoveryClusterId, discoveryReplaceAfterMs: replaceAfterMs } = this.#options.config;
     // The ID is a hash of the token, so no list from the service can make it match another cluster.
     const clusterId =
       discoveryClusterId === ""
         ? foundCluster(cluster.members, cluster.token).id
         : BigInt(`0x${discoveryClusterId}`);
+    if (isRegistered && (await this.#hasNeverRun(clusterId, peerUrls)))
+      return { type: "resume", cluster, reason: "this machine has registered, and has not run yet" };
     return {
       type: "formed",
       clusterId,
@@ -207,9 +219,9 @@ export class Joiner {
   }
 
   /** Only the mark proves that a founder has never voted. The cluster may still have replaced the founder since. */
-  async #hasNeverRun(peerUrls: readonly string[]): Promise<boolean> {
+  async #hasNeverRun(clusterId: bigint, peerUrls: readonly string[]): Promise<boolean> {
     if (!this.#mark.exists()) return false;
-    const views = await this.#probe.views(peerUrls);
+    const views = (await this.#probe.views(peerUrls)).filter((view) => view.clusterId === clusterId);
     return views.every(
       ({ members }) => members.find(({ id }) => id === this.#founderId)?.clientUrls.length === 0,
     );

@@ -20,6 +20,8 @@ export interface Founders {
 
 /** etcd's v2 error code for a missing key. */
 const KEY_NOT_FOUND = 100;
+/** After more failed status requests, the endpoints of a v3 token are assumed to speak only gRPC. */
+const STATUS_FAILURES_MAX = 3;
 
 /** Its methods throw EnvironmentError if a retry may help, and RefusedError otherwise. */
 export class TokenReader {
@@ -28,6 +30,7 @@ export class TokenReader {
   readonly #http: HttpClient;
   readonly #urls: readonly URL[];
   readonly #signal: AbortSignal;
+  #failures = 0;
 
   /** @param tls For a discovery URL. A v3 token has its own settings. */
   constructor(
@@ -45,7 +48,15 @@ export class TokenReader {
     this.#signal = signal;
   }
 
-  async founders(): Promise<Founders> {
+  async read(): Promise<Founders & { readonly current: TokenView | undefined }> {
+    const listed = await this.#list();
+    // A report replaces the founders in the list, so the status must be read second.
+    const current = await this.current();
+    const founders = current?.founders;
+    return { ...(founders === undefined ? listed : { size: founders.length, values: founders }), current };
+  }
+
+  async #list(): Promise<Founders> {
     const found = await (this.#v3 === undefined
       ? this.ask(({ url }) => this.#readV2(url))
       : readV3(this.#v3));
@@ -63,9 +74,9 @@ export class TokenReader {
     try {
       return await this.ask(readToken);
     } catch (error) {
-      // The endpoints of a v3 token need not speak HTTP/1.1 at all.
-      if (error instanceof RefusedError || (error instanceof EnvironmentError && this.#v3 !== undefined))
-        return undefined;
+      const isGrpcOnly =
+        this.#v3 !== undefined && error instanceof EnvironmentError && ++this.#failures > STATUS_FAILURES_MAX;
+      if (error instanceof RefusedError || isGrpcOnly) return undefined;
       throw error;
     }
   }

@@ -42,6 +42,9 @@ export class EtcdCommand {
   /** @param discovery Overrides etcd's own setting, unless it is empty. @throws RefusedError */
   constructor({ argv, environment }: Launch, discovery: string) {
     this.#arguments = splitArguments(argv);
+    const query = this.#arguments.find(({ name }) => name === "help" || name === "version");
+    if (query !== undefined)
+      throw new UsageError(`etcd would not start with --${query.name}; run it without \`quorate join\``);
     this.#environment = environment;
     const path = this.#flag("config-file");
     this.#file = path === "" ? undefined : parseFile(path);

@@ -25,7 +25,8 @@ export class JoinProcess implements RunningCluster {
     this.#url = url;
     const offset = random.between(0, 1e9);
     const clock = { now: () => time.now + offset, sleep: (ms: number) => time.sleep(ms) };
-    const info = (msg: string, fields: object): void => world.note(`${url}: ${msg} ${JSON.stringify(fields)}`);
+    const info = (msg: string, fields: object): void =>
+      world.note(`${url}: ${msg} ${JSON.stringify(fields)}`);
     this.replacement = new Replacement(this, clock, { info });
   }
 
@@ -64,7 +65,11 @@ export class JoinProcess implements RunningCluster {
     const { isLearner, peerUrls, state, deadAt, provenDeadAt } = cluster.get(id);
     const isOwn = isLearner && state === "gone" && peerUrls.includes(this.#url);
     check(isOwn || this.#isRecent(deadAt), "only-the-dead", `member ${id} is ${state}, and was not dead`);
-    check(isOwn || this.#wasPaused || this.#isRecent(provenDeadAt), "with-a-quorum", `member ${id} was silent without a quorum`);
+    check(
+      isOwn || this.#wasPaused || this.#isRecent(provenDeadAt),
+      "with-a-quorum",
+      `member ${id} was silent without a quorum`,
+    );
     if (isLearner) states.add(isOwn ? "ownLearnerRemoved" : "abandonedLearnerRemoved");
     else states.add(peerUrls.includes(this.#url) ? "sameAddressReplaced" : "voterRemoved");
     return this.#change(() => cluster.remove(id));
@@ -86,7 +91,11 @@ export class JoinProcess implements RunningCluster {
 
   /** A pause inside this call delays a change that has passed all checks, possibly beyond the lease. */
   #change<T>(apply: () => T): Promise<T> {
-    check(this.#world.lock?.holder === this, "under-the-lock", `${this.#url} changes members without the lock`);
+    check(
+      this.#world.lock?.holder === this,
+      "under-the-lock",
+      `${this.#url} changes members without the lock`,
+    );
     return this.#call(apply);
   }
 

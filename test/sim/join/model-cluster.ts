@@ -74,7 +74,8 @@ export class ModelCluster {
     const running = this.members.filter(({ runs }) => runs);
     for (const to of running) {
       for (const from of running)
-        if (from !== to && [undefined, from, to].includes(leader)) to.received.set(from.id, (to.received.get(from.id) ?? 0) + 1);
+        if (from !== to && [undefined, from, to].includes(leader))
+          to.received.set(from.id, (to.received.get(from.id) ?? 0) + 1);
     }
     if (leader !== undefined) this.#quorumAt = now;
     else if (now - this.#quorumAt > NOTICEABLE_MS) this.#quorumSince = now;
@@ -87,11 +88,22 @@ export class ModelCluster {
   }
 
   survey(): Survey {
-    const ids = (wanted: string): Set<bigint> => new Set(this.members.filter(({ state }) => state === wanted).map(({ id }) => id));
+    const ids = (wanted: string): Set<bigint> =>
+      new Set(this.members.filter(({ state }) => state === wanted).map(({ id }) => id));
     const witnesses = this.members.filter(({ state, hidesMetrics }) => state === "up" && !hidesMetrics);
-    const trafficOf = (member: ModelMember): PeerTraffic => ({ isLeader: member === this.#leader, receivedBytes: new Map(member.received), sendFailures: new Map() });
+    const trafficOf = (member: ModelMember): PeerTraffic => ({
+      isLeader: member === this.#leader,
+      receivedBytes: new Map(member.received),
+      sendFailures: new Map(),
+    });
     return {
-      members: this.members.map(({ id, name, peerUrls, isLearner }) => ({ id, name, peerUrls, isLearner, clientUrls: [] })),
+      members: this.members.map(({ id, name, peerUrls, isLearner }) => ({
+        id,
+        name,
+        peerUrls,
+        isLearner,
+        clientUrls: [],
+      })),
       record: this.record,
       answering: ids("up"),
       listening: ids("paused"),

@@ -19,7 +19,16 @@ export async function runJoinSeed(seed: number, keptLines = 0): Promise<Outcome<
     failure = failureOf(error);
   }
   const restTicks = Math.round((time.now - FAULTY_MS) / TICK_MS);
-  return { seed, steps: trace.steps, hash: trace.text, failure, faults: faults.counts, states: states.counts, restTicks, lines: [...trace.lines] };
+  return {
+    seed,
+    steps: trace.steps,
+    hash: trace.text,
+    failure,
+    faults: faults.counts,
+    states: states.counts,
+    restTicks,
+    lines: [...trace.lines],
+  };
 }
 
 async function runUntilHealed(world: JoinWorld): Promise<void> {
@@ -30,7 +39,11 @@ async function runUntilHealed(world: JoinWorld): Promise<void> {
     const { members, voters } = cluster;
     const learners = members.filter(({ isLearner, name }) => isLearner && name !== "");
     check(learners.length <= 1, "one-at-a-time", `${learners.length} learners have started`);
-    check(voters.length + learners.length <= world.wanted, "never-too-many", `there are more than ${world.wanted} members`);
+    check(
+      voters.length + learners.length <= world.wanted,
+      "never-too-many",
+      `there are more than ${world.wanted} members`,
+    );
     if (time.now > FAULTY_MS && voters.filter(({ runs }) => runs).length === world.wanted) return;
     await time.sleep(TICK_MS);
   }

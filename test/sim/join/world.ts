@@ -5,10 +5,29 @@ import { VirtualTime } from "../registry/virtual-time.ts";
 import { Trace } from "../trace.ts";
 import { ModelCluster, type ModelMember, REPLACE_AFTER_MS } from "./model-cluster.ts";
 
-export const JOIN_FAULTS = ["destroyed", "down", "paused", "cut", "noMetrics", "crash", "newcomerPaused", "lostResponse"] as const;
+export const JOIN_FAULTS = [
+  "destroyed",
+  "down",
+  "paused",
+  "cut",
+  "noMetrics",
+  "crash",
+  "newcomerPaused",
+  "lostResponse",
+] as const;
 export const JOIN_STATES = [
-  "voterRemoved", "sameAddressReplaced", "ownLearnerRemoved", "abandonedLearnerRemoved", "promoted", "promotedByAnother",
-  "lockTaken", "leaseExpired", "noQuorum", "full", "resized", "largerThanToken",
+  "voterRemoved",
+  "sameAddressReplaced",
+  "ownLearnerRemoved",
+  "abandonedLearnerRemoved",
+  "promoted",
+  "promotedByAnother",
+  "lockTaken",
+  "leaseExpired",
+  "noQuorum",
+  "full",
+  "resized",
+  "largerThanToken",
 ] as const;
 
 type Fault = (typeof JOIN_FAULTS)[number];
@@ -50,7 +69,8 @@ export class JoinWorld {
   }
 
   strikes(fault: Fault, permille: number): boolean {
-    if (this.time.now >= FAULTY_MS || !this.#enabled.includes(fault) || !this.random.chance(permille)) return false;
+    if (this.time.now >= FAULTY_MS || !this.#enabled.includes(fault) || !this.random.chance(permille))
+      return false;
     this.faults.add(fault);
     this.note(`fault: ${fault}`);
     return true;
@@ -72,7 +92,8 @@ export class JoinWorld {
     const member = random.pick(this.cluster.members);
     if (member.state !== "up") return;
     const permille = member.isLearner ? 100 : 3;
-    const later = (undo: () => unknown): unknown => time.after(random.between(1000, 2 * REPLACE_AFTER_MS), undo);
+    const later = (undo: () => unknown): unknown =>
+      time.after(random.between(1000, 2 * REPLACE_AFTER_MS), undo);
     if (this.strikes("noMetrics", permille)) {
       member.hidesMetrics = true;
       later(() => (member.hidesMetrics = false));
@@ -97,7 +118,9 @@ export class JoinWorld {
   /** No replacement can heal a cluster that has lost a majority of its disks. */
   #survivesLossOf(member: ModelMember): boolean {
     const { voters, members } = this.cluster;
-    const safe = voters.filter((each) => each !== member && each.runs && this.time.now - each.deadAt > DOOMED_MS);
+    const safe = voters.filter(
+      (each) => each !== member && each.runs && this.time.now - each.deadAt > DOOMED_MS,
+    );
     return safe.length > members.length / 2;
   }
 }
