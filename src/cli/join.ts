@@ -3,48 +3,20 @@ import { accessSync, constants, readdirSync, rmdirSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { UsageError } from "../lib/errors.ts";
 import { filesEnding } from "../lib/files-ending.ts";
-import { boolean, choice, type FlagValues, type MergedGroups, text } from "../lib/flags/flags.ts";
 import { createLogger } from "../lib/logger.ts";
 import { makeDirectory } from "../lib/make-directory.ts";
 import { removeRegistrationMark } from "../node/bootstrap/registration-mark.ts";
 import type { NodeConfig } from "../node/config/node-config.ts";
-import { CLUSTER_ID_FLAG, REPLACE_AFTER_FLAG } from "../node/config/replace-flags.ts";
-import { ACCESS_FLAGS } from "../node/join/cluster-access.ts";
 import { finishJoin, Joiner, type JoinerOptions } from "../node/join/joiner.ts";
 import { dataPaths } from "../node/member/data-paths.ts";
 import { hasMemberData } from "../node/member/has-member-data.ts";
 import { EtcdCommand } from "../tools/join/etcd-command.ts";
+import { JOIN_FLAGS, type JoinValues, joiningConfig } from "../tools/join/join-flags.ts";
 import { findProgram, runEtcd, runIfSideProcess, type SideTask } from "../tools/join/run-etcd.ts";
 import { founderKey } from "../wire/report/founder-key.ts";
 import { type Command, defineCommand, EXIT_FULL, printNote } from "./command.ts";
 import { forgetProxy, inaccessible } from "./data-dir.ts";
 import { endBySignal } from "./stop-signal.ts";
-
-const FLAGS = {
-  Joining: {
-    discovery: text("discovery URL; defaults to etcd's own --discovery or --discovery-token", "", "URL"),
-    "replace-after": REPLACE_AFTER_FLAG,
-    "discovery-fallback": choice(
-      "action to take if the cluster is full and no member is dead",
-      ["exit", "proxy"],
-      "exit",
-    ),
-    "cluster-id": CLUSTER_ID_FLAG,
-    "dry-run": boolean("print the decision and its reasons, and change nothing"),
-  },
-  "Member API": ACCESS_FLAGS,
-  "Discovery service": {
-    "discovery-cacert": text(
-      "CA bundle to verify the discovery URL with, instead of the system's (PEM)",
-      "",
-      "FILE",
-    ),
-    "discovery-cert": text("client certificate for the discovery URL (PEM)", "", "FILE"),
-    "discovery-key": text("private key for --discovery-cert (PEM)", "", "FILE"),
-  },
-};
-
-type Values = FlagValues<MergedGroups<typeof FLAGS>>;
 
 const HELP = `quorate join: run etcd, and replace a dead member if this machine is new
 
@@ -62,7 +34,7 @@ const WAL_POLL_MS = 100;
 const STOP_SIGNALS = ["SIGTERM", "SIGINT"] as const;
 
 export const join: Command = defineCommand({
-  flags: FLAGS,
+  flags: JOIN_FLAGS,
   help: HELP,
   wrapsProgram: true,
   async run(values, _args, { afterDashes: argv = [], given }) {
@@ -103,14 +75,10 @@ export const join: Command = defineCommand({
   },
 });
 
-function optionsOf(values: Values, config: NodeConfig): JoinerOptions {
+function optionsOf(values: JoinValues, config: NodeConfig): JoinerOptions {
   const { discoveryCacert: caFile, discoveryCert: certFile, discoveryKey: keyFile } = values;
-  if (config.discovery === "" && config.discoveryV3 === undefined)
-    throw new UsageError("--discovery is missing: set it to the URL that `quorate new` printed");
-  if ((certFile === "") !== (keyFile === ""))
-    throw new UsageError("--discovery-cert and --discovery-key must be set together");
   return {
-    config: { ...config, discoveryReplaceAfterMs: values.replaceAfter, discoveryClusterId: values.clusterId },
+    config: joiningConfig(values, config),
     credentials: values,
     serviceTls: { caFile, certFile, keyFile },
     // etcd does not remove the mark, so it must disappear together with the member's data.
@@ -151,7 +119,7 @@ async function dryRun(options: JoinerOptions): Promise<number> {
   const { config } = options;
   const lines = hasMemberData(config)
     ? [`start with the data in ${config.dataDir}`]
-    : await new Joiner(options).explain();
+    : (await new Joiner(options).explain()).lines;
   process.stdout.write(`Decision: ${lines.join("\n  ")}\n`);
   return 0;
 }

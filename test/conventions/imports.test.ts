@@ -10,8 +10,8 @@ const root = join(import.meta.dirname, "../../src");
 const ROWS: Readonly<Record<string, readonly (readonly string[])[]>> = {
   ".": [["."], ["cli"], ["tools"], ["discovery", "node"], ["wire"], ["lib"]],
   tools: [
-    ["doctor", "join", "up"],
-    ["ctl", "proxy"],
+    ["doctor", "up"],
+    ["ctl", "join", "proxy"],
   ],
   node: [
     ["join"],

@@ -2,7 +2,8 @@ import { type Cluster, type Member } from "../cluster.ts";
 import { refuse } from "../refusal.ts";
 import { listingOf, reportOfFounder } from "./current-members.ts";
 
-const ADVICE = "start this machine with `quorate join`, or add it with `etcdctl member add`";
+const ADVICE =
+  "start this machine with `quorate join` (docs/cluster/replace.md), or add it with `etcdctl member add`";
 
 /**
  * Refuses a registration that could found a reported cluster again. etcd never bootstraps without registering.

@@ -16,7 +16,14 @@ import { ClusterFullError, type Registrant } from "../bootstrap/token-rules.ts";
 import type { NodeConfig } from "../config/node-config.ts";
 import { foundCluster } from "../membership/founding.ts";
 import { type ClusterAccess, type Credentials, clusterAccess } from "./cluster-access.ts";
-import { decideJoin, describeMember, labelOf, type Newcomer, sharesUrl } from "./decide-join.ts";
+import {
+  decideJoin,
+  describeMember,
+  type JoinDecision,
+  labelOf,
+  type Newcomer,
+  sharesUrl,
+} from "./decide-join.ts";
 import { EtcdCluster, peerUrlsOf } from "./etcd-cluster.ts";
 import { existingCluster } from "./existing-cluster.ts";
 import { PeerProbe } from "./peer-probe.ts";
@@ -41,6 +48,12 @@ export interface JoinerOptions {
 export type Start =
   | { readonly type: "new" | "existing"; readonly cluster: InitialCluster }
   | { readonly type: "full"; readonly reason: string; readonly cluster: InitialCluster };
+
+export interface Explanation {
+  readonly type: JoinDecision["type"] | "bootstrap";
+  /** The decision, and then the state of each member. */
+  readonly lines: readonly string[];
+}
 
 type Situation =
   | { readonly type: "register"; readonly isRegistered: boolean; readonly reason: string }
@@ -104,9 +117,10 @@ export class Joiner {
   }
 
   /** Describes the decision of `prepare` and its reasons, and changes nothing. */
-  async explain(): Promise<readonly string[]> {
+  async explain(): Promise<Explanation> {
     const situation = await this.#situation();
-    if (situation.type !== "formed") return [`bootstrap a new cluster: ${situation.reason}`];
+    if (situation.type !== "formed")
+      return { type: "bootstrap", lines: [`bootstrap a new cluster: ${situation.reason}`] };
     const { newcomer } = situation;
     return this.#withCluster(situation, this.#probe, async (replacement) => {
       await replacement.observe();
@@ -123,7 +137,10 @@ export class Joiner {
         decision.type === "remove"
           ? `replace ${labelOf(decision.member)}, if it stays silent for ${formatDuration(newcomer.replaceAfterMs)}`
           : `${verbs[decision.type]}: ${decision.reason}`;
-      return [headline, ...seen.members.map((member) => describeMember(member, seen))];
+      return {
+        type: decision.type,
+        lines: [headline, ...seen.members.map((member) => describeMember(member, seen))],
+      };
     });
   }
 
@@ -246,7 +263,7 @@ export class Joiner {
       replacement.enter(formed.newcomer),
     );
     if (entry.type === "full") {
-      const reason = `${entry.reason}; to add a member, give it its own name and address and run \`quorate token resize\``;
+      const reason = `${entry.reason}; to add a member, give it its own name and address and run \`quorate token resize\` (docs/cluster/replace.md)`;
       return { type: "full", reason, cluster: existingCluster(entry.members, token) };
     }
     await this.#awaitAgreement(entry);

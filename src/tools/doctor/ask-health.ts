@@ -2,6 +2,8 @@
 
 import { setTimeout as pause } from "node:timers/promises";
 import { EnvironmentError } from "../../lib/errors.ts";
+import { utf8Decode, utf8Encode } from "../../lib/utf8.ts";
+import { JOIN_RECORD_KEY, type JoinRecord, parseJoinRecord } from "../../node/join/join-record.ts";
 import { GrpcClient } from "../../wire/net/grpc-client.ts";
 import type { ClientMethod } from "../../wire/net/grpc-client-stream.ts";
 import { requestMember } from "../../wire/net/http-client.ts";
@@ -9,6 +11,7 @@ import { type ProbeResult, probeConnection } from "../../wire/net/probe-connecti
 import type { ClientTls } from "../../wire/pki/tls.ts";
 import * as rpc from "../../wire/proto/gen/rpc.ts";
 import { RpcError } from "../../wire/proto/rpc-error.ts";
+import { decoded } from "../../wire/proto/wire.ts";
 import { hostOf } from "./hosts.ts";
 import type { ClockSample } from "./judge-clocks.ts";
 
@@ -32,6 +35,8 @@ export interface HealthFacts {
   readonly members: readonly rpc.Member[];
   /** The peer URLs that refuse connections, although their member answers clients on the same host. */
   readonly closedPeerUrls?: readonly string[];
+  /** Undefined if no machine is joining. Authentication makes the record unreadable. */
+  readonly joinRecord?: JoinRecord | "unreadable" | undefined;
 }
 
 /** A member that seems to lag gets this long to catch up. */
@@ -69,6 +74,7 @@ export async function askHealth(
   );
   return {
     members,
+    joinRecord: await readJoinRecord(endpoints, tls, timeoutMs),
     closedPeerUrls: peerUrls.filter((_url, at) => connections[at]?.type === "refused"),
     endpoints: await recheckLagging(endpoints, tls, timeoutMs),
   };
@@ -105,6 +111,23 @@ async function listMembers(
     }
   }
   return [];
+}
+
+async function readJoinRecord(
+  endpoints: readonly EndpointFacts[],
+  tls: ClientTls,
+  timeoutMs: number,
+): Promise<HealthFacts["joinRecord"]> {
+  const voter = endpoints.find(({ status }) => status?.isLearner === false);
+  if (voter === undefined) return "unreadable";
+  try {
+    const request = rpc.newRangeRequest({ key: utf8Encode(JOIN_RECORD_KEY), serializable: true });
+    const pair = decoded((await call(voter.url, tls, timeoutMs, rpc.KV.Range, request)).kvs[0]);
+    return pair && parseJoinRecord(utf8Decode(pair.value));
+  } catch (failure) {
+    if (failure instanceof RpcError) return "unreadable";
+    throw failure;
+  }
 }
 
 async function call<Q, R>(

@@ -38,6 +38,7 @@ export async function askService(
       state,
       reason,
       label: textAt(parsed, "label"),
+      wantedSize: Number(textAt(parsed, "size")) || 0,
       refusals: openRefusals(parsed),
       otherSpelling,
     };

@@ -7,6 +7,7 @@ import type { DiagnoseOptions } from "./diagnose-cluster.ts";
 import type { Launch } from "./files/launch.ts";
 import type { TokenFacts } from "./judge-token.ts";
 import { NO_FILES } from "./open-tls-files.ts";
+import { readWrapper, serviceTlsOf } from "./read-wrapper.ts";
 
 /** The system's CA bundle on Debian, Red Hat and Alpine. Naming it keeps doctor's own `SSL_CERT_FILE` from applying. */
 const SYSTEM_BUNDLES = [
@@ -18,10 +19,13 @@ const SYSTEM_FOLDER = "/etc/ssl/certs";
 
 export async function askTokenAsMember(
   { discovery, discoveryProxy }: NodeConfig,
-  { site, environment, program, origin }: Launch,
+  launch: Launch,
   { tls, timeoutMs }: DiagnoseOptions,
 ): Promise<TokenFacts> {
+  const { site, environment, program, origin } = launch;
   const ask = (files: TlsFiles): Promise<TokenFacts> => askToken(discovery, files, timeoutMs, discoveryProxy);
+  const wrapper = readWrapper(launch);
+  if (wrapper?.discoveryCacert || wrapper?.discoveryCert) return ask(serviceTlsOf(launch));
   const { SSL_CERT_FILE: file, SSL_CERT_DIR: folders = SYSTEM_FOLDER } = environment;
   const own = file ? site.localPath(file) : undefined;
   const system = SYSTEM_BUNDLES.find((path) => existsSync(path)) ?? "";

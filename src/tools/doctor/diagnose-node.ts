@@ -25,6 +25,7 @@ import { tryAdvertised } from "./try-advertised.ts";
 import { listedMembers, tryFirstStart } from "./try-bootstrap.ts";
 import { tryDatabase } from "./try-database.ts";
 import { tryFiles, withLocalPaths } from "./try-files.ts";
+import { tryJoiner } from "./try-joiner.ts";
 import { type MemberState, tryListen } from "./try-listen.ts";
 
 const RUN_THERE =
@@ -45,8 +46,9 @@ export async function diagnoseNode(
   const disk = isVisible ? askDisk(config) : undefined;
   const hasLog = disk?.identity !== undefined || disk?.damage !== undefined;
   const isRegistered = isVisible && registrationOf(config).exists();
-  const isProxy =
-    disk?.kind === "proxy" || disk?.kind === "both" || (disk?.kind !== "member" && config.proxy !== "off");
+  // A former proxy that may replace a member decides again at each start.
+  const staysProxy = disk?.kind === "proxy" && !config.discoveryReplace;
+  const isProxy = staysProxy || disk?.kind === "both" || (disk?.kind !== "member" && config.proxy !== "off");
   const isUnknown = disk === undefined || disk.problem !== undefined;
 
   const files = await tryFiles(given, site);
@@ -76,11 +78,14 @@ export async function diagnoseNode(
     (found.section?.findings ?? []).every(({ severity }) => severity !== "error");
   const { peer: tls, client: clientTls } = files.tls;
   const context = { tls, clientTls, config, disk, isNew, isStopped: listen.isStopped };
+  const isJoining =
+    config.discoveryReplace && self !== undefined && !hasLog && !isUnknown && !found.isIncomplete;
   return [
     { ...flags, seen: origin === "" ? flags.seen : `${flags.seen} (${origin})`, findings: settings },
     diagnoseDisk(config, launch, disk, found, listen.isStopped),
     listen.section,
     ...(found.section === undefined ? [] : [found.section]),
+    ...(isJoining && site.network === "local" ? [await tryJoiner(config, launch, listen.isStopped)] : []),
     ...(site.network === "local"
       ? await diagnosePeers(hasLog ? withStoredPeers(found, config, disk) : found, context, options)
       : []),
@@ -192,6 +197,7 @@ async function diagnoseFounders(
     }
     found = diagnoseToken(token, facts, self, {
       usedDataDirs: data === undefined ? [] : [data.dataDir],
+      replacesMembers: config.discoveryReplace,
       isForNewMachines: site.network === "remote" && self === undefined && config.proxy === "off",
     });
   }

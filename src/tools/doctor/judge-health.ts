@@ -7,6 +7,7 @@ import type { EndpointFacts, HealthFacts } from "./ask-health.ts";
 import { answering, error, type Finding, judgeSize, type ReportSection, unchecked } from "./finding.ts";
 import { judgeClocks } from "./judge-clocks.ts";
 import { FORCE_NEW_CLUSTER, judgeEndpoint } from "./judge-endpoint.ts";
+import { joiningMember, judgeJoin } from "./judge-join.ts";
 import { judgeVersions } from "./judge-peers.ts";
 
 export interface HealthInput extends HealthFacts {
@@ -60,8 +61,10 @@ export function judgeHealth(input: HealthInput): ReportSection {
     findings: [
       ...endpoints.flatMap((endpoint) => judgeEndpoint({ ...cluster, endpoint, member: memberOf(endpoint) })),
       ...neverStarted
+        .filter((member) => member !== joiningMember(input) || !hasQuorum)
         .filter((member) => answered.every((each) => memberOf(each) !== member))
         .map((member) => unstarted(member, hasQuorum)),
+      ...judgeJoin(input),
       ...judgeLeader(answered, voters.length, nameOf),
       ...judgeClusters(answered),
       ...judgeUnseen(input, answered),

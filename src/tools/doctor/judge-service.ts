@@ -14,6 +14,8 @@ export interface ServiceFacts {
   readonly state: "ok" | "failing" | "unknown";
   readonly reason: string;
   readonly label?: string;
+  /** The size after `quorate token resize`. The discovery protocols only show the number of voting members. */
+  readonly wantedSize?: number;
   readonly refusals: readonly ReportedRefusal[];
   /** The names of the members that registered with another spelling of the token. */
   readonly otherSpelling: readonly string[];

@@ -3,7 +3,15 @@
 import { RefusedError } from "../../lib/errors.ts";
 import { plural } from "../../lib/plural.ts";
 import { readMemberValue } from "../../node/bootstrap/initial-cluster.ts";
-import { error, type Finding, judgeSize, moveAway, type ReportSection, unchecked } from "./finding.ts";
+import {
+  error,
+  type Finding,
+  judgeSize,
+  moveAway,
+  type ReportSection,
+  unchecked,
+  warning,
+} from "./finding.ts";
 import { type AdvertisedMember, judgeReach } from "./hosts.ts";
 import { judgeService, type ServiceFacts } from "./judge-service.ts";
 
@@ -70,8 +78,11 @@ export interface TokenUse {
   readonly usedDataDirs?: readonly string[];
   /** True for a cloud-config, whose machines all start without data. */
   readonly isForNewMachines?: boolean;
+  /** True with `quorate join` or `--discovery-replace`, for which a complete token is no obstacle. */
+  readonly replacesMembers?: boolean;
 }
 
+const USE_JOIN = "to replace a dead member, start with `quorate join` (docs/cluster/replace.md)";
 const NEW_TOKEN =
   "create a new token (`quorate new`) and start all members with it and with empty data directories";
 
@@ -167,9 +178,19 @@ function judgeFound(
     ...judgeDuplicates(members),
     ...judgeReach(newcomer === undefined ? members : [...members, newcomer], size, missing > 0),
     ...(newcomer === undefined ? [] : judgeSpelling(newcomer, service?.otherSpelling ?? [])),
-    ...judgeSelf(members, missing, self),
+    ...(missing === 0 && use.replacesMembers === true ? [] : judgeSelf(members, missing, self)),
+    ...(missing === 0 ? judgeVacancies(size, service?.wantedSize ?? size) : []),
     ...(missing > 0 && !isUnused ? [incomplete(names, missing, self)] : []),
-    ...judgeSize(size),
+    ...judgeSize(Math.max(size, service?.wantedSize ?? 0)),
+  );
+}
+
+function* judgeVacancies(voters: number, wanted: number): Generator<Finding> {
+  if (voters >= wanted) return;
+  yield warning(
+    "token_vacancy",
+    `the token lists ${plural(voters, "voting member")}, but its size is ${wanted}`,
+    `boot ${plural(wanted - voters, "more machine")} with \`quorate join\` (docs/cluster/replace.md)`,
   );
 }
 
@@ -183,13 +204,13 @@ function* judgeSpelling({ name }: ExaminedMember, others: readonly string[]): Ge
 }
 
 function judgeUse(
-  { usedDataDirs = [], isForNewMachines = false }: TokenUse,
+  { usedDataDirs = [], isForNewMachines = false, replacesMembers = false }: TokenUse,
   missing: number,
 ): readonly Finding[] {
   if (missing === 0) {
-    if (!isForNewMachines) return [];
+    if (!isForNewMachines || replacesMembers) return [];
     const what = "the cluster is full, so a new machine that boots with this token cannot become a member";
-    return [error("token_full", what, `for a new cluster, ${NEW_TOKEN}`)];
+    return [error("token_full", what, `${USE_JOIN}; for a new cluster, ${NEW_TOKEN}`)];
   }
   // A member writes its log only after its token is complete, so these logs come from another token.
   return usedDataDirs.map((dataDir) =>
@@ -248,7 +269,7 @@ function judgeSelf(
       error(
         "member_lost_data",
         `${self.name} has already registered but its data directory is empty, so it exits with "duplicate id"`,
-        "replace the member (docs/cluster/members.md); if the cluster never formed, " + NEW_TOKEN,
+        `${USE_JOIN}; if the cluster never formed, ${NEW_TOKEN}`,
       ),
     ];
   }
@@ -267,7 +288,7 @@ function judgeSelf(
     error(
       "token_full",
       `the cluster is full, and ${self.name} is not a member`,
-      "to join, run `etcdctl member add` and use the settings that it prints; for a new cluster, create a new token",
+      `${USE_JOIN}; to add a member, run \`etcdctl member add\`; for a new cluster, create a new token`,
     ),
   ];
 }

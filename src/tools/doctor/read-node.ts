@@ -9,9 +9,11 @@ import { ETCD_PREFIX } from "../../node/config/etcd-dialect.ts";
 import type { NodeConfig } from "../../node/config/node-config.ts";
 import { NODE_FLAGS } from "../../node/config/node-flags.ts";
 import { readConfigFile, readNodeConfig } from "../../node/config/read-node-config.ts";
+import { joiningConfig } from "../join/join-flags.ts";
 import { type Launch, SAMPLE_ADDRESS } from "./files/launch.ts";
 import { error, type Finding, unchecked, warning } from "./finding.ts";
 import { expectedFailure, nodeWarning, warningsTo } from "./node-messages.ts";
+import { readWrapper } from "./read-wrapper.ts";
 import { usesDiscovery } from "./try-bootstrap.ts";
 
 export interface InspectedSettings {
@@ -44,17 +46,19 @@ export function readNode(launch: Launch): InspectedSettings {
   };
   const defaultHost = site.network === "local" ? findDefaultHost : (): string => SAMPLE_ADDRESS;
   try {
+    const wrapper = readWrapper(launch);
     const read = readNodeConfig(
       withoutNewerFlags(launch, findings),
-      environment,
+      wrapper?.discovery ? withDiscovery(launch, wrapper.discovery) : environment,
       logger,
       defaultHost,
       readFile,
     );
     if (read.type !== "run")
       throw new UsageError(`with --${read.type}, the program prints a message and exits`);
-    findings.push(...judgeEmptyDiscovery(launch, read.config));
-    return { launch, config: read.config, findings };
+    const config = wrapper === undefined ? read.config : joiningConfig(wrapper, read.config);
+    findings.push(...judgeEmptyDiscovery(launch, config));
+    return { launch, config, findings };
   } catch (failure) {
     const { code, message } = expectedFailure(failure);
     findings.push(
@@ -64,6 +68,13 @@ export function readNode(launch: Launch): InspectedSettings {
     );
     return { launch, config: undefined, findings };
   }
+}
+
+/** Lets the parser see a conflict with other bootstrap settings. It would reject the variable next to its flag. */
+function withDiscovery({ argv, environment }: Launch, discovery: string): Launch["environment"] {
+  return argv.some((word) => /^--?discovery(?:=|$)/.test(word))
+    ? environment
+    : { ...environment, ETCD_DISCOVERY: discovery };
 }
 
 function refusedFlags(message: string): Finding {

@@ -49,7 +49,7 @@ function launchesOf(document: unknown, embedded: ReadonlyMap<string, string>): r
   if (units.length > 0) return units.map((unit) => launchOfUnit(unit, files));
   const commands = listAt(document, "runcmd").flatMap((command) => {
     if (typeof command !== "string") return invocationOf(textsAt(command), {}) ?? [];
-    return /^\S*(?:etcd|quorate node) /.test(command)
+    return /^\S*(?:etcd|quorate (?:node|join)) /.test(command)
       ? (invocationOf(["sh", "-c", command.replace(/\s*&\s*$/, "")], {}) ?? [])
       : [];
   });

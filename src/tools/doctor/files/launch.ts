@@ -14,6 +14,8 @@ export interface Invocation {
   readonly program: "etcd" | "quorate" | undefined;
   readonly argv: readonly string[];
   readonly environment: Environment;
+  /** The arguments of the `quorate join` that starts the program, if any. */
+  readonly joinArgv?: readonly string[];
 }
 
 export interface Launch extends Invocation {
@@ -82,10 +84,10 @@ export function mountedPath(
 }
 
 const ETCD_PROGRAM = /^etcd(?:-?v?\d[\d.]*|-wrapper)?$/;
-const MEMBER_IN_SCRIPT = /(?:^|[\s/])(?:etcd|quorate node)(?:\s+[-$\\]|\s*$)/m;
+const MEMBER_IN_SCRIPT = /(?:^|[\s/])(?:etcd|quorate (?:node|join))(?:\s+[-$\\]|\s*$)/m;
 
 /**
- * Finds the member in a command, also behind `env` or a simple `sh -c`.
+ * Finds the member in a command, also behind `env`, `quorate join` or a simple `sh -c`.
  * @returns undefined if the command starts something else.
  * @throws RefusedError for a script that would have to be run.
  */
@@ -97,6 +99,7 @@ export function invocationOf(command: readonly string[], environment: Environmen
   if (name === "env" || name === "exec") return invocationOf(rest, environment);
   if (name === "quorate" && rest[0] === "node")
     return { program: "quorate", argv: rest.slice(1), environment };
+  if (name === "quorate" && rest[0] === "join") return wrappedBy(rest.slice(1), environment);
   if (ETCD_PROGRAM.test(name))
     return rest[0] === "gateway" || rest[0] === "grpc-proxy"
       ? undefined
@@ -107,6 +110,18 @@ export function invocationOf(command: readonly string[], environment: Environmen
   if (words === undefined)
     throw notUnderstood("a shell script starts the member, and doctor does not run scripts");
   return invocationOf(words, environment);
+}
+
+/** `quorate join` takes a program of any name for etcd. */
+function wrappedBy(joinArgv: readonly string[], environment: Environment): Invocation {
+  const command = joinArgv.includes("--") ? joinArgv.slice(joinArgv.indexOf("--") + 1) : [];
+  return {
+    program: "etcd",
+    argv: command.slice(1),
+    environment,
+    ...invocationOf(command, environment),
+    joinArgv,
+  };
 }
 
 /** Returns a container's command. Without an entry point, the image's name decides which program runs. */

@@ -37,9 +37,9 @@ export function readManifests(path: string, documents: readonly unknown[]): read
       if (invocation === undefined) return [];
       const environment = withoutHelpers(invocation.environment, JSON.stringify(container));
       const settings = [
-        ...invocation.argv,
+        ...(invocation.joinArgv ?? invocation.argv),
         ...Object.entries(environment)
-          .filter(([name]) => name.startsWith("ETCD_"))
+          .filter(([name]) => name.startsWith("ETCD_") || name === "QUORATE_DISCOVERY")
           .map(([, value]) => value),
       ].join(" ");
       if (settings.includes(UNKNOWN))

@@ -6,7 +6,14 @@ import type { Environment } from "../../../lib/flags/parse.ts";
 import { error, type Finding, unchecked, warning } from "../finding.ts";
 import { readEnvironmentFile } from "./environment-file.ts";
 import { type FileTree, localFiles } from "./file-tree.ts";
-import { invocationOf, type Launch, notUnderstood, type SystemAccount, withoutHelpers } from "./launch.ts";
+import {
+  type Invocation,
+  invocationOf,
+  type Launch,
+  notUnderstood,
+  type SystemAccount,
+  withoutHelpers,
+} from "./launch.ts";
 import { expandSpecifiers, type Unit } from "./unit-file.ts";
 import { systemdWords } from "./words.ts";
 
@@ -17,7 +24,7 @@ export function launchOfUnit(unit: Unit, files: FileTree): Launch {
   const line = unit.directives.get("ExecStart")?.at(-1);
   const command = line === undefined ? [] : commandOf(unit, line, environment);
   const [executable = ""] = command;
-  const invocation =
+  const invocation: Invocation | undefined =
     line === undefined ? { program: undefined, argv: [], environment } : invocationOf(command, environment);
   if (invocation === undefined)
     throw notUnderstood(`it starts \`${command.slice(0, 2).join(" ")}\`, not etcd or \`quorate node\``);
@@ -27,7 +34,7 @@ export function launchOfUnit(unit: Unit, files: FileTree): Launch {
     !Object.keys(environment).some((name) => name.startsWith("ETCD_"))
   )
     throw notUnderstood("it has no command and no ETCD_ variables");
-  findings.push(...judgeReferences(line ?? "", invocation.argv, environment));
+  findings.push(...judgeReferences(line ?? "", invocation.joinArgv ?? invocation.argv, environment));
   const account = accountOf(unit);
   const directory = valuesOf(unit, "WorkingDirectory").at(-1) ?? "/";
   for (const path of files === localFiles ? [executable, directory] : []) {

@@ -1,0 +1,31 @@
+/** Reads the flags of the `quorate join` that wraps a member. */
+import { existsSync } from "node:fs";
+import { UsageError } from "../../lib/errors.ts";
+import { parseFlags, refuseArguments } from "../../lib/flags/parse.ts";
+import type { TlsFiles } from "../../wire/net/http-client.ts";
+import { JOIN_FLAGS, type JoinValues } from "../join/join-flags.ts";
+import type { Launch } from "./files/launch.ts";
+
+/** @returns undefined if the member is started directly. @throws UsageError */
+export function readWrapper({ joinArgv, environment }: Launch): JoinValues | undefined {
+  if (joinArgv === undefined) return undefined;
+  const { values, afterDashes = [], rest, help } = parseFlags(JOIN_FLAGS, joinArgv, environment);
+  if (help || values.dryRun)
+    throw new UsageError("with --help or --dry-run, `quorate join` does not start etcd");
+  if (afterDashes.length === 0)
+    throw new UsageError("`quorate join` must end with `-- etcd` and etcd's flags");
+  refuseArguments(rest.slice(0, -afterDashes.length));
+  return values;
+}
+
+/** Returns the files for the discovery URL that are visible on this machine. */
+export function serviceTlsOf(launch: Launch): TlsFiles {
+  const wrapper = readWrapper(launch);
+  const local = (path = ""): string => path && (launch.site.localPath(path) ?? "");
+  const bundle = local(launch.environment["SSL_CERT_FILE"]);
+  return {
+    caFile: local(wrapper?.discoveryCacert) || (existsSync(bundle) ? bundle : ""),
+    certFile: local(wrapper?.discoveryCert),
+    keyFile: local(wrapper?.discoveryKey),
+  };
+}

@@ -1,0 +1,67 @@
+/** The flags of `quorate join`, which `quorate doctor` also reads. */
+import { UsageError } from "../../lib/errors.ts";
+import {
+  boolean,
+  choice,
+  type Flag,
+  type FlagValues,
+  type MergedGroups,
+  text,
+} from "../../lib/flags/flags.ts";
+import type { NodeConfig } from "../../node/config/node-config.ts";
+import { CLUSTER_ID_FLAG, REPLACE_AFTER_FLAG } from "../../node/config/replace-flags.ts";
+import { ACCESS_FLAGS } from "../../node/join/cluster-access.ts";
+
+type JoinFlags = {
+  Joining: {
+    discovery: Flag<string>;
+    "replace-after": Flag<number>;
+    "discovery-fallback": Flag<"exit" | "proxy">;
+    "cluster-id": Flag<string>;
+    "dry-run": Flag<boolean>;
+  };
+  "Member API": typeof ACCESS_FLAGS;
+  "Discovery service": Record<`discovery-${"cacert" | "cert" | "key"}`, Flag<string>>;
+};
+
+export type JoinValues = FlagValues<MergedGroups<JoinFlags>>;
+
+export const JOIN_FLAGS: JoinFlags = {
+  Joining: {
+    discovery: text("discovery URL; defaults to etcd's own --discovery or --discovery-token", "", "URL"),
+    "replace-after": REPLACE_AFTER_FLAG,
+    "discovery-fallback": choice(
+      "action to take if the cluster is full and no member is dead",
+      ["exit", "proxy"],
+      "exit",
+    ),
+    "cluster-id": CLUSTER_ID_FLAG,
+    "dry-run": boolean("print the decision and its reasons, and change nothing"),
+  },
+  "Member API": ACCESS_FLAGS,
+  "Discovery service": {
+    "discovery-cacert": text(
+      "CA bundle to verify the discovery URL with, instead of the system's (PEM)",
+      "",
+      "FILE",
+    ),
+    "discovery-cert": text("client certificate for the discovery URL (PEM)", "", "FILE"),
+    "discovery-key": text("private key for --discovery-cert (PEM)", "", "FILE"),
+  },
+};
+
+/** Combines the flags with etcd's settings. @throws UsageError */
+export function joiningConfig(values: JoinValues, config: NodeConfig): NodeConfig {
+  const discovery = values.discovery || config.discovery;
+  if (discovery === "" && config.discoveryV3 === undefined)
+    throw new UsageError("--discovery is missing: set it to the URL that `quorate new` printed");
+  if ((values.discoveryCert === "") !== (values.discoveryKey === ""))
+    throw new UsageError("--discovery-cert and --discovery-key must be set together");
+  return {
+    ...config,
+    discovery,
+    discoveryReplace: true,
+    discoveryReplaceAfterMs: values.replaceAfter,
+    discoveryClusterId: values.clusterId,
+  };
+}
