@@ -33,7 +33,7 @@ const ONE_STORE = [
   // These choose their own store.
   "test/interop/{metrics-reference,shared-registry,registry-*}.test.ts",
   // These test other programs.
-  "test/interop/{deploy,doctor,documents}/**",
+  "test/interop/{deploy,doctor,documents,versions}/**",
   "test/interop/{node-*,differences,discover,link-local,page-commands}.test.ts",
   // These choose their stores themselves.
   "test/interop/{metrics-reference,registry-copy,shared-registry,store-access}.test.ts",

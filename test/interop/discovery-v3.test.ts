@@ -5,7 +5,7 @@
 import { describe, expect, test } from "vitest";
 import { freePort } from "../support/ports.ts";
 import { STORE } from "../support/test-store.ts";
-import { both, type EtcdBinaries, etcd35, etcd36, quorateNode } from "./support/binaries.ts";
+import { both, type EtcdBinaries, etcd35, etcd36, etcd37, quorateNode } from "./support/binaries.ts";
 import { makeAuthority } from "./support/certificates.ts";
 import {
   allReady,
@@ -77,6 +77,7 @@ const needed = both(etcd35, quorateNode);
 const KINDS = [
   ["a quorate node", needed],
   ["etcd 3.6", both(etcd35, etcd36)],
+  ["etcd 3.7", both(etcd35, etcd37)],
 ] as const;
 
 describe.concurrent("through this service", () => {

@@ -9,6 +9,8 @@ import {
   type EtcdBinaries,
   etcd34,
   etcd35,
+  etcd36,
+  etcd37,
   type Found,
   findProgram,
   quorateNode,
@@ -69,6 +71,8 @@ async function declare({ service }: Site, scheme: "http" | "https", more = ""): 
 
 interface StartOptions {
   readonly flags: readonly string[];
+  /** The program of the first node, if it differs. */
+  readonly first?: EtcdBinaries;
   readonly scheme?: "http" | "https";
   /** If set, nodes advertise names in this domain instead of their addresses. */
   readonly domain?: string;
@@ -79,12 +83,12 @@ async function startAll(
   lab: Lab,
   etcd: EtcdBinaries,
   { place }: Site,
-  { domain, scheme = "http", flags }: StartOptions,
+  { domain, scheme = "http", flags, first = etcd }: StartOptions,
 ): Promise<Member[]> {
-  const started = NODES.map(({ name, address }) => {
+  const started = NODES.map(({ name, address }, at) => {
     const advertised = domain === undefined ? address : `${name}.${domain}`;
     const ports = { clientPort: CLIENT_PORT, peerPort: PEER_PORT };
-    return startMember(lab, etcd, { name, host: address, advertised, scheme, place, flags, ...ports });
+    return startMember(lab, at === 0 ? first : etcd, { name, host: address, advertised, scheme, place, flags, ...ports });
   });
   const members = await Promise.all(started);
   await allReady(members);
@@ -142,6 +146,17 @@ test("etcd 3.5 boots from a token's own names, advertising addresses", async (co
   const domain = `${token}.discovery.internal`;
   await startAll(lab, etcd, site, { flags: ["-discovery-srv", domain] });
   expect(await namesFoundBy(lab, etcd, site, domain)).toEqual(NAMES);
+});
+
+test.for([
+  ["3.6", etcd36],
+  ["3.7", etcd37],
+] as const)("etcd %s and a quorate node boot together", async ([, found], context) => {
+  const [lab, [[etcd, first]]] = openLab(context, withNamespace(both(found, quorateNode)));
+  const site = await openSite(lab);
+  await declare(site, "http", `&domain=${DOMAIN}`);
+  await startAll(lab, etcd, site, { first, domain: DOMAIN, flags: ["-discovery-srv", DOMAIN] });
+  expect(await namesFoundBy(lab, etcd, site, DOMAIN)).toEqual(NAMES);
 });
 
 test("etcd 3.4 cannot boot from http names, and says so in its own words", async (context) => {

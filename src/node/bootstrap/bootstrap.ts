@@ -4,6 +4,7 @@
  * `server/etcdmain/etcd.go`.
  */
 
+import { newestSupported } from "../membership/presented-version.ts";
 import { RefusedError } from "../../lib/errors.ts";
 import type { Logger } from "../../lib/logger.ts";
 import type { NameResolver } from "../../wire/net/resolver.ts";
@@ -51,7 +52,8 @@ export async function bootstrap(config: NodeConfig, tools: BootstrapTools): Prom
   checkJoinsWithoutToken(config);
   if (config.initialClusterState === "existing") {
     const cluster = await givenCluster(config, "member", addresses, tools);
-    const joined = await joinExisting(cluster, config.name, { ...tools, resolver: addresses });
+    const newestVersion = newestSupported(config.pinnedVersion);
+    const joined = await joinExisting(cluster, config.name, { ...tools, resolver: addresses }, newestVersion);
     return { type: "member", isNew: false, ...joined };
   }
   const own: InitialCluster = {

@@ -33,6 +33,7 @@ export async function joinExisting(
   cluster: InitialCluster,
   name: string,
   tools: ExistingTools,
+  newestVersion: string = ETCD_VERSION,
 ): Promise<ExistingCluster> {
   const own = ownUrls(cluster, name);
   checkUnique(cluster);
@@ -43,6 +44,7 @@ export async function joinExisting(
   if (self === undefined) throw differ(remote.members, `no member has the peer URL ${own.join(",")}`);
   await checkVersions(
     remote.members.filter((member) => member !== self),
+    newestVersion,
     tools,
   );
   return { clusterId: remote.clusterId, memberId: self.id, members: remote.members };
@@ -111,9 +113,9 @@ function differ(remote: readonly Member[], why: string): RefusedError {
 }
 
 /** At least one member must report a cluster version, and this node must support every reported one. */
-async function checkVersions(others: readonly Member[], { client, logger }: ExistingTools): Promise<void> {
+async function checkVersions(others: readonly Member[], newestVersion: string, { client, logger }: ExistingTools): Promise<void> {
   const least = versionOf(MIN_CLUSTER_VERSION);
-  const most = versionOf(ETCD_VERSION);
+  const most = versionOf(newestVersion);
   let answered = false;
   for (const member of others) {
     const cluster = await versionOfMember(member, client, logger);
@@ -125,7 +127,7 @@ async function checkVersions(others: readonly Member[], { client, logger }: Exis
       throw new RefusedError(
         "incompatible",
         `incompatible with current running cluster: member ${formatId(member.id)} reports version ${cluster}, but this member ` +
-          `supports ${MIN_CLUSTER_VERSION} to ${ETCD_VERSION.replace(/\.\d+$/, ".0")}`,
+          `supports ${MIN_CLUSTER_VERSION} to ${newestVersion.replace(/\.\d+$/, ".0")} (--cluster-version)`,
       );
     }
     answered = true;

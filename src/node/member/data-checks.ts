@@ -3,7 +3,6 @@ import { existsSync, statSync } from "node:fs";
 import { basename, join } from "node:path";
 import { EnvironmentError, RefusedError } from "../../lib/errors.ts";
 import { filesEnding } from "../../lib/files-ending.ts";
-import { ETCD_VERSION } from "../../wire/proto/etcd-version.ts";
 import { decodePayload } from "../../wire/proto/payload.ts";
 import { Cluster } from "../membership/cluster.ts";
 import { VERSION_KEY } from "../membership/store-keys.ts";
@@ -38,6 +37,7 @@ export function checkEtcdData(
   { snapshots, wal }: DataPaths,
   snapshot: Snapshot | undefined,
   entries: readonly Entry[],
+  newestVersion: string,
 ): void {
   if (!existsSync(join(snapshots, "db"))) return;
   const isRestored = filesEnding(".snap", snapshots).some((path) =>
@@ -52,14 +52,14 @@ export function checkEtcdData(
   }
   const versions = [snapshot && versionOfSnapshot(snapshots, snapshot), ...entries.map(versionSetBy)];
   const newer = versions.findLast(
-    (version) => version !== undefined && isBelowCluster(ETCD_VERSION, version),
+    (version) => version !== undefined && isBelowCluster(newestVersion, version),
   );
   if (newer === undefined) return;
   throw new EnvironmentError(
     "version_too_low",
     `invalid downgrade; server version is lower than determined cluster version: ${snapshots} holds data ` +
-      `of etcd ${newer} and was not modified. Start that etcd again and downgrade to 3.5 with \`etcdctl ` +
-      "downgrade enable`, one minor version at a time",
+      `of etcd ${newer} and was not modified. This member supports up to ${newestVersion} (--cluster-version). ` +
+      "Start that etcd again and run `etcdctl downgrade enable`, one minor version at a time",
   );
 }
 

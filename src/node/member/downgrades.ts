@@ -1,9 +1,10 @@
 /**
  * Validates, enables and cancels a cluster downgrade to the previous minor version. Source: etcd 3.5
  * `server/etcdserver/v3_server.go` (downgradeValidate, downgradeEnable, downgradeCancel), `server.go`
- * (monitorDowngrade).
+ * (monitorDowngrade); etcd 3.6 `server/etcdserver/version`.
  */
 
+import { isAtLeast } from "../../wire/proto/etcd-version.ts";
 import type { Logger } from "../../lib/logger.ts";
 import { DowngradeAction } from "../../wire/proto/gen/rpc.ts";
 import { Code, RPC_ERRORS, RpcError } from "../../wire/proto/rpc-error.ts";
@@ -15,7 +16,6 @@ import type { FetchVersions } from "./fetch-versions.ts";
 
 export interface DowngradesOptions {
   readonly engine: Engine;
-  /** Fetches the cluster version that each member knows. */
   readonly fetchVersions: FetchVersions;
   readonly logger: Logger;
 }
@@ -30,6 +30,8 @@ export class Downgrades implements DowngradePort {
   }
 
   async downgrade(action: number, version: string): Promise<string> {
+    // The downgrade itself may change the version that this member presents.
+    const isSince36 = isAtLeast(this.#options.engine.serverVersion, "3.6");
     switch (action) {
       case DowngradeAction.validate:
         await this.#validate(version);
@@ -38,18 +40,18 @@ export class Downgrades implements DowngradePort {
         await this.#enable(version);
         break;
       case DowngradeAction.cancel:
-        await this.#cancel();
+        if (!(await this.#cancel()) && !isSince36) throw RPC_ERRORS.noInflightDowngrade;
         break;
       default:
         throw new RpcError(Code.unknown, "etcdserver: unknown method");
     }
-    return this.#clusterVersion();
+    return isSince36 ? majorMinor(this.#clusterVersion()) : this.#clusterVersion();
   }
 
   /** Warns at start-up, where etcd would refuse to start. */
   warnIfEnabled(): void {
     const { isEnabled, targetVersion } = this.#options.engine.replica.downgrade;
-    if (!isEnabled) return;
+    if (!isEnabled || isAtLeast(targetVersion, "3.5")) return;
     this.#log.warn(
       "a downgrade of the cluster is enabled: etcd 3.5 members cannot start until it is cancelled (Maintenance.Downgrade)",
       { "target-cluster-version": targetVersion },
@@ -59,11 +61,11 @@ export class Downgrades implements DowngradePort {
   /** Cancels the downgrade once every member has the target version. Runs periodically on the leader. Never rejects. */
   async cancelIfComplete(): Promise<void> {
     const { engine, fetchVersions } = this.#options;
-    const { downgrade, cluster } = engine.replica;
-    if (!downgrade.isEnabled) return;
+    const { downgrade, cluster, versions } = engine.replica;
+    if (!downgrade.isEnabled || cluster.version !== downgrade.targetVersion) return;
     try {
-      const versions = [cluster.version, ...(await fetchVersions(engine.peers)).values()];
-      if (versions.some((version) => version !== downgrade.targetVersion)) return;
+      const servers = [versions.forLeader, ...(await fetchVersions(engine.peers)).values()];
+      if (servers.some((version = "") => majorMinor(version) !== majorMinor(downgrade.targetVersion))) return;
       this.#log.info("the cluster has been downgraded", { "cluster-version": downgrade.targetVersion });
       await this.#cancel();
     } catch (error) {
@@ -98,12 +100,14 @@ export class Downgrades implements DowngradePort {
     }
   }
 
-  async #cancel(): Promise<void> {
+  /** @returns False if no downgrade was enabled. */
+  async #cancel(): Promise<boolean> {
     const { engine } = this.#options;
     await engine.linearize();
-    if (!engine.replica.downgrade.isEnabled) throw RPC_ERRORS.noInflightDowngrade;
+    if (!engine.replica.downgrade.isEnabled) return false;
     this.#refuseWithOldMembers();
     await engine.propose("downgradeInfoSet", { enabled: false, ver: "" });
+    return true;
   }
 
   /** An unknown request in the log crashes etcd 3.4 on every start. */
@@ -118,3 +122,5 @@ export class Downgrades implements DowngradePort {
     return version;
   }
 }
+
+const majorMinor = (version: string): string => version.split(".", 2).join(".");

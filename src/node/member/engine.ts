@@ -472,6 +472,6 @@ function versionTooLow(clusterVersion: string): EnvironmentError {
   return new EnvironmentError(
     "version_too_low",
     "invalid downgrade; server version is lower than determined cluster version: the cluster " +
-      `version is ${clusterVersion}; run that version or a newer one`,
+      `version is ${clusterVersion}; run that version or a newer one (--cluster-version)`,
   );
 }

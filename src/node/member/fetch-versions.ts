@@ -8,15 +8,13 @@ import { getVersion, type RemoteVersion, VERSION_TIMEOUT_MS } from "../peer/clus
 /** A member that responds on none of its URLs maps to undefined. Never rejects. */
 export type FetchVersions = (members: readonly Member[]) => Promise<ReadonlyMap<bigint, string | undefined>>;
 
-/** @param kind Selects a member's own version, or the cluster version that it knows. */
 export function versionFetcher(
-  kind: "server" | "cluster",
   tls: ConnectTls | undefined,
   logger: Logger,
 ): FetchVersions {
   return async (members) => {
     const versions = await Promise.all(members.map((member) => fetchVersion(member, tls, logger)));
-    return new Map(members.map(({ id }, at) => [id, versions[at]?.[kind]]));
+    return new Map(members.map(({ id }, at) => [id, versions[at]?.server]));
   };
 }
 

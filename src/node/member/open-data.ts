@@ -1,4 +1,5 @@
 /** Opens or creates a member's data directory. Source: etcd `server/etcdserver/{bootstrap,raft}.go`. */
+import { newestSupported } from "../membership/presented-version.ts";
 import { EnvironmentError, messageOf } from "../../lib/errors.ts";
 import type { Logger } from "../../lib/logger.ts";
 import { makeDirectory } from "../../lib/make-directory.ts";
@@ -117,7 +118,7 @@ async function reopen(
     refuseV2Content(snapshot.data, config.v2Deprecation);
   const start = { index: snapshot?.index ?? 0, term: snapshot?.term ?? 0 };
   const { wal, contents } = await openWal(options, start, (found) =>
-    checkEtcdData(paths, snapshot, found.entries),
+    checkEtcdData(paths, snapshot, found.entries, newestSupported(config.pinnedVersion)),
   );
   const { nodeId: memberId, clusterId } = contents.metadata;
   const { hardState, entries } = contents;

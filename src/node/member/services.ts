@@ -62,12 +62,12 @@ export class Services {
     });
     const v2Support = new V2Support({
       others: () => engine.peers,
-      fetchVersions: versionFetcher("server", peerTls, log),
+      fetchVersions: versionFetcher(peerTls, log),
       now: () => performance.now(),
     });
     const downgrades = new Downgrades({
       engine,
-      fetchVersions: versionFetcher("cluster", peerTls, log),
+      fetchVersions: versionFetcher(peerTls, log),
       logger,
     });
     this.downgrades = downgrades;
@@ -89,6 +89,7 @@ export class Services {
       transport: engine.transport,
       clusterId,
       members: () => engine.members,
+      serverVersion: () => engine.replica.versions.forLeader,
       clusterVersion: () => engine.clusterVersion,
       promote: (id) => cluster.promote(id),
       isDowngrading: () => engine.replica.downgrade.isEnabled,

@@ -133,6 +133,7 @@ function assembleEngine(options: StartOptions, data: MemberData): Engine {
   const transport = new HttpTransport({
     memberId,
     clusterId,
+    version: versionRange(config.pinnedVersion).version,
     peerUrls: config.advertisePeerUrls,
     sink: peerSink(() => engine, data),
     tls: peerTls,
@@ -152,7 +153,7 @@ function assembleEngine(options: StartOptions, data: MemberData): Engine {
     snapshots: data.snapshots,
     transport,
     peerStats,
-    fetchVersions: versionFetcher("server", peerTls, logger.named("etcdserver/server.go")),
+    fetchVersions: versionFetcher(peerTls, logger.named("etcdserver/server.go")),
     installDatabase: (index) => data.databases.install(index),
     v3: config.v3,
     metrics,

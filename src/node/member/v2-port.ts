@@ -11,7 +11,7 @@ import type { V2Error } from "../state/v2store/v2-error.ts";
 import type { Engine } from "./engine.ts";
 import type { MemberChanges } from "./member-changes.ts";
 import { ReplicaView } from "./replica-view.ts";
-import type { V2Support } from "./v2-support.ts";
+import { type V2Support, v2Refusal } from "./v2-support.ts";
 
 export class V2Port extends ReplicaView implements NodePort {
   readonly store: TreeStore;
@@ -49,6 +49,9 @@ export class V2Port extends ReplicaView implements NodePort {
   }
 
   propose(request: Omit<Request, "id">, timeoutMs?: number): Promise<Event | V2Error> {
+    const { versions } = this.replica;
+    if (!versions.allowsV2) return Promise.reject(v2Refusal(versions));
+    // Other members may be connected to an etcd that this one has not heard from.
     const checking = this.#support.check();
     if (checking === undefined) return this.#engine.proposeV2(request, timeoutMs);
     return checking.then(() => this.#engine.proposeV2(request, timeoutMs));

@@ -5,13 +5,13 @@
 
 import { formatId } from "../../wire/proto/member-id.ts";
 import type { Member } from "../membership/member.ts";
-import { compareVersions, parseVersion } from "../membership/version.ts";
+import { isAtLeast } from "../../wire/proto/etcd-version.ts";
+import type { MemberVersions } from "../replica/member-versions.ts";
 import { ApiError } from "../replica/api-error.ts";
 import type { FetchVersions } from "./fetch-versions.ts";
 
 /** How often versions are fetched while v2 proposals arrive. */
 const REFRESH_MS = 5_000;
-const WITHOUT_V2 = { major: 3, minor: 6, patch: 0, preRelease: "", metadata: "" };
 
 export interface V2SupportOptions {
   readonly others: () => readonly Member[];
@@ -56,23 +56,30 @@ export class V2Support {
         return version === undefined ? [] : [[id, version] as const];
       }),
     );
-    this.#incompatible = [...this.#versions].find(([, version]) => isWithoutV2(version));
+    this.#incompatible = [...this.#versions].find(([, version]) => isAtLeast(version, "3.6"));
   }
 
   #refuse(): Promise<void> {
     if (this.#incompatible === undefined) return Promise.resolve();
-    const [id, version] = this.#incompatible;
-    return Promise.reject(
-      new ApiError(
-        "endsMembers",
-        `member ${formatId(id)} runs etcd ${version}, which crashes permanently on a v2 write or quorum read; use the v3` +
-          " API, and start all members without --enable-v2",
-      ),
-    );
+    return Promise.reject(crashesMember(...this.#incompatible));
   }
 }
 
-function isWithoutV2(text: string): boolean {
-  const version = parseVersion(text);
-  return version !== undefined && compareVersions(version, WITHOUT_V2) >= 0;
+/** Explains why `versions` does not allow v2 proposals. */
+export function v2Refusal({ peers, forClients }: MemberVersions): ApiError {
+  const peer = [...peers].find(([, version]) => isAtLeast(version, "3.6"));
+  if (peer !== undefined) return crashesMember(...peer);
+  return new ApiError(
+    "endsMembers",
+    `this member acts as etcd ${forClients}, which has no v2 writes or quorum reads; use the v3 API, or downgrade the` +
+      " cluster to 3.5",
+  );
+}
+
+function crashesMember(id: bigint, version: string): ApiError {
+  return new ApiError(
+    "endsMembers",
+    `member ${formatId(id)} runs etcd ${version}, which crashes permanently on a v2 write or quorum read; use the v3` +
+      " API, and start all members without --enable-v2",
+  );
 }

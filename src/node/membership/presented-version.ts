@@ -15,7 +15,12 @@ export interface VersionRange {
 /** @param pinned The value of `--cluster-version`, unless that is `auto`. */
 export function versionRange(pinned: MinorVersion | undefined): VersionRange {
   if (pinned !== undefined) return { version: ETCD_RELEASES[pinned] };
-  return { version: ETCD_VERSION, newestVersion: ETCD_RELEASES["3.7"] };
+  return { version: ETCD_VERSION, newestVersion: newestSupported(pinned) };
+}
+
+/** The newest version whose clusters and data a node accepts. */
+export function newestSupported(pinned: MinorVersion | undefined): string {
+  return ETCD_RELEASES[pinned ?? "3.7"];
 }
 
 /** Returns the release in `range` that is closest to the highest of the `followed` versions. */

@@ -2,7 +2,7 @@
  * Parses etcd versions and decides the cluster version. Pure. Source: coreos/go-semver (parsing and order), etcd
  * `server/etcdserver/{cluster_util,server}.go` (monitorVersions), `api/membership/{cluster,downgrade}.go`.
  */
-import { MIN_CLUSTER_VERSION } from "../../wire/proto/etcd-version.ts";
+import { isAtLeast, MIN_CLUSTER_VERSION } from "../../wire/proto/etcd-version.ts";
 
 export interface Version {
   readonly major: number;
@@ -66,23 +66,28 @@ function minorOf({ major, minor }: Version): Version {
 }
 
 /**
- * Returns the cluster version that the leader should propose, if any, as etcd 3.5.16 does.
+ * Returns the cluster version that the leader should propose, if any.
  * @param current The cluster version, if one is set.
  * @param servers Every member's server version, including this member's. An unreachable member (undefined) blocks any
  *   change, because it may be older.
+ * @param downgradeTarget Empty unless a downgrade is enabled.
  */
 export function decideVersion(
   current: string | undefined,
   servers: readonly (string | undefined)[],
+  downgradeTarget = "",
 ): string | undefined {
   const lowest = lowestVersion(servers);
   const decided = lowest === undefined ? undefined : minorOf(lowest);
   const before = current === undefined ? undefined : parseVersion(current);
   if (before === undefined) return decided === undefined ? MIN_CLUSTER_VERSION : formatVersion(decided);
   if (decided === undefined || decided.major !== before.major) return undefined;
-  // The version may rise by any amount but fall by only one minor version, as in a 3.5 downgrade.
-  const mayBecome = decided.minor > before.minor || decided.minor === before.minor - 1;
-  return mayBecome ? formatVersion(decided) : undefined;
+  // From 3.6 on, a downgrade lowers the version before any member is replaced.
+  if (isAtLeast(downgradeTarget, "3.5"))
+    return parseVersion(downgradeTarget)?.minor === before.minor - 1 ? downgradeTarget : undefined;
+  // Up to 3.5, the version falls when the first older member appears.
+  const falls = decided.minor === before.minor - 1 && !isAtLeast(current, "3.6");
+  return falls || decided.minor > before.minor ? formatVersion(decided) : undefined;
 }
 
 function lowestVersion(texts: readonly (string | undefined)[]): Version | undefined {

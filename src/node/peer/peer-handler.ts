@@ -1,7 +1,8 @@
 /** Routes the requests on peer listeners, including Raft's (etcd `api/etcdhttp/peer.go`). */
+import { storageVersion } from "../membership/presented-version.ts";
 import type { IncomingMessage, RequestListener, ServerResponse } from "node:http";
 import { failRequest } from "../../wire/net/fail-request.ts";
-import { ETCD_VERSION } from "../../wire/proto/etcd-version.ts";
+import { ETCD_VERSION, isAtLeast } from "../../wire/proto/etcd-version.ts";
 import { renderMembers } from "../membership/member-json.ts";
 import { ID_NOT_FOUND, LEARNER_NOT_READY, NOT_LEARNER } from "./cluster-http.ts";
 import { HASH_KV_PATH, handleHashKv } from "./hash-http.ts";
@@ -51,7 +52,9 @@ async function route(
     case "/version": {
       if (!allowMethod(request, response, "GET")) return;
       const etcdcluster = options.clusterVersion() ?? "not_decided";
-      sendBody(response, JSON_TYPE, JSON.stringify({ etcdserver: ETCD_VERSION, etcdcluster }));
+      const etcdserver = options.serverVersion?.() ?? ETCD_VERSION;
+      const storage = isAtLeast(etcdserver, "3.6") ? storageVersion(etcdcluster) : undefined;
+      sendBody(response, JSON_TYPE, JSON.stringify({ etcdserver, etcdcluster, storage }));
       return;
     }
     case "/downgrade/enabled":

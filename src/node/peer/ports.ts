@@ -31,6 +31,8 @@ export interface PeerTransport {
   removeAllPeers(): void;
   /** The `performance.now()` time since which the peer is connected, or undefined. */
   activeSince(id: bigint): number | undefined;
+  /** The `X-Server-Version` that each member last sent. It is known before that member's first message. */
+  readonly peerVersions: ReadonlyMap<bigint, string>;
   /** Transfers that are running or succeeded in the last 30 s. The log must not be compacted during them. */
   readonly snapshotsInFlight: number;
   /** @returns false for paths outside `/raft`. */
@@ -59,6 +61,8 @@ export interface PeerSink {
 export interface PeerTransportOptions {
   readonly memberId: bigint;
   readonly clusterId: bigint;
+  /** Sent as `X-Server-Version`. The default is `ETCD_VERSION`. */
+  readonly version?: string;
   /** The advertised peer URLs, which are used until this member appears in `sink.members`. */
   readonly peerUrls: readonly string[];
   readonly sink: PeerSink;
@@ -127,6 +131,8 @@ export interface PeerHandlerOptions {
   readonly transport: Pick<PeerTransport, "handle">;
   readonly clusterId: bigint;
   readonly members: () => readonly Member[];
+  /** The version from which the leader derives the cluster version. The default is `ETCD_VERSION`. */
+  readonly serverVersion?: () => string;
   /** `3.5.0`; undefined until the cluster has agreed on one. */
   readonly clusterVersion: () => string | undefined;
   /** `POST /members/promote/ID`. Never rejects. */

@@ -8,7 +8,6 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import { RefusedError } from "../../lib/errors.ts";
 import { throttledLog } from "../../lib/throttled-log.ts";
 import { failRequest } from "../../wire/net/fail-request.ts";
-import { ETCD_VERSION } from "../../wire/proto/etcd-version.ts";
 import { formatId } from "../../wire/proto/member-id.ts";
 import type { Message } from "../raft/message.ts";
 import { allowMethod, headerOf, pathOf, sendBody, sendError, sendNotFound, TEXT } from "./http-responses.ts";
@@ -102,7 +101,7 @@ export class RaftHandler {
 
   #stream(path: string, request: IncomingMessage, response: ServerResponse): void {
     if (!allowMethod(request, response, "GET")) return;
-    response.setHeader("X-Server-Version", ETCD_VERSION);
+    response.setHeader("X-Server-Version", this.#context.version);
     if (!this.#checkCompatibility(request, response)) return;
     const slash = path.lastIndexOf("/");
     const type = STREAM_TYPES[path.slice(0, slash)];
@@ -134,6 +133,7 @@ export class RaftHandler {
       sendError(response, 412, "to field mismatch");
       return;
     }
+    this.#context.recordVersion(from, request);
     response.writeHead(200);
     response.flushHeaders();
     this.#directory.attach(from, type, response);
@@ -154,7 +154,7 @@ export class RaftHandler {
     const about = {
       "local-member-id": formatId(this.#context.id),
       "local-member-cluster-id": this.#clusterId,
-      "local-member-server-version": ETCD_VERSION,
+      "local-member-server-version": this.#context.version,
       "remote-peer-server-name": headerOf(request, "x-server-from"),
       "remote-peer-server-version": server,
       "remote-peer-server-minimum-cluster-version": minimum,
@@ -174,6 +174,7 @@ export class RaftHandler {
   }
 
   #recordSender(id: bigint, request: IncomingMessage): void {
+    this.#context.recordVersion(id, request);
     const urls = headerOf(request, "x-peerurls");
     if (urls !== undefined) this.#directory.recordSender(id, urls.split(","));
   }

@@ -91,6 +91,7 @@ export class StreamReader {
       outgoing.end();
       const response = await responseOf(outgoing);
       await this.#checkResponse(response);
+      this.#context.recordVersion(this.#peerId, response);
       action = "read";
       await this.#read(response);
     } catch (error) {

@@ -25,6 +25,8 @@ export type PeerRefusal = "removed" | "misdirected" | "forged" | "misplaced snap
 export class TransportContext {
   readonly id: bigint;
   readonly clusterId: bigint;
+  readonly version: string;
+  readonly peerVersions: Map<bigint, string> = new Map();
   readonly sink: PeerSink;
   readonly stats: PeerStats;
   readonly logger: Logger;
@@ -43,6 +45,7 @@ export class TransportContext {
   constructor(options: PeerTransportOptions) {
     this.id = options.memberId;
     this.clusterId = options.clusterId;
+    this.version = options.version ?? ETCD_VERSION;
     this.sink = options.sink;
     this.stats = options.stats;
     this.logger = options.logger.named("peer/transport");
@@ -55,7 +58,7 @@ export class TransportContext {
     this.#advertised = options.peerUrls;
     this.#headers = {
       "X-Server-From": formatId(this.id),
-      "X-Server-Version": ETCD_VERSION,
+      "X-Server-Version": this.version,
       "X-Min-Cluster-Version": MIN_CLUSTER_VERSION,
       "X-Etcd-Cluster-Id": formatId(this.clusterId),
     };
@@ -77,6 +80,13 @@ export class TransportContext {
     return startRequest({ target, method, path, headers, tls, dialTimeoutMs, pool });
   }
 
+  /** Ignores senders that are not members, which bounds the map. */
+  recordVersion(peerId: bigint, { headers }: IncomingMessage): void {
+    const version = headers["x-server-version"];
+    const isPeer = peerId !== this.id && this.sink.members.some(({ id }) => id === peerId);
+    if (isPeer && typeof version === "string") this.peerVersions.set(peerId, version);
+  }
+
   /** Reads a peer's response. @throws the peer's reason unless the status is 204. */
   async checkAccepted(response: IncomingMessage, peerId: bigint): Promise<void> {
     const text = (await readBody(response, ERROR_TEXT_BYTES_MAX)).toString("utf8").trimEnd();
@@ -88,7 +98,7 @@ export class TransportContext {
     this.#warnIgnored(`request sent was ignored by remote peer due to ${text}`, {
       "local-member-id": formatId(this.id),
       "local-member-cluster-id": formatId(this.clusterId),
-      "local-member-version": ETCD_VERSION,
+      "local-member-version": this.version,
       "remote-peer-id": formatId(peerId),
       "remote-peer-cluster-id": response.headers["x-etcd-cluster-id"],
     });

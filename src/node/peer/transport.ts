@@ -43,6 +43,10 @@ export class HttpTransport implements PeerTransport, PeerDirectory {
     this.#beats.unref();
   }
 
+  get peerVersions(): ReadonlyMap<bigint, string> {
+    return this.#context.peerVersions;
+  }
+
   get snapshotsInFlight(): number {
     return this.#snapshots.inFlight;
   }
@@ -106,6 +110,8 @@ export class HttpTransport implements PeerTransport, PeerDirectory {
   }
 
   removePeer(id: bigint): void {
+    // A snapshot removes all peers and adds them again. Their versions must outlast that.
+    if (this.#context.sink.isRemoved(id)) this.#context.peerVersions.delete(id);
     const peer = this.#peers.get(id);
     this.#remotes.get(id)?.stop();
     this.#remotes.delete(id);

@@ -3,6 +3,7 @@
  * its client. Pure. Source: etcd `server/etcdserver/server.go` (applyEntryNormal, applyConfChange).
  */
 
+import { storageVersion } from "../membership/presented-version.ts";
 import { RefusedError } from "../../lib/errors.ts";
 import { decodePayload, type EntryPayload } from "../../wire/proto/payload.ts";
 import { EMPTY_REQUEST, type Request } from "../../wire/proto/request.ts";
@@ -163,6 +164,7 @@ export class Applier {
     if (own === undefined) return applyRequest(store, request, now);
     if (own.type === "version") {
       this.#v3.versionSet(own.to);
+      if (storageVersion(own.from) !== storageVersion(own.to)) state.storageChangedAt = state.applied + 1;
       effects.add({ type: "clusterVersion", from: own.from, to: own.to });
       this.#versionChanged(own.to);
     } else if (own.type === "attributes") {
@@ -174,7 +176,7 @@ export class Applier {
   }
 
   #versionChanged(version: string): void {
-    if (isBelowCluster(this.#context.settings.version, version)) {
+    if (isBelowCluster(this.#context.versions.forClients, version)) {
       this.#context.effects.add({ type: "versionTooLow", clusterVersion: version });
     }
   }

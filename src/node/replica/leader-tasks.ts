@@ -4,6 +4,7 @@
  * `server/lease/lessor.go` (runLoop).
  */
 
+import { mayHaveOldMembers } from "../state/old-members.ts";
 import { EMPTY_REQUEST } from "../../wire/proto/request.ts";
 import type { Member } from "../membership/member.ts";
 import { VERSION_KEY } from "../membership/store-keys.ts";
@@ -54,17 +55,20 @@ export class LeaderTasks {
     this.#context.effects.add({ type: "fetchVersions", members: this.#peers() });
   }
 
-  updateClusterVersion(versions: ReadonlyMap<NodeId, string | undefined>): void {
-    const { state, settings, core, requests } = this.#context;
-    const others = this.#peers().map(({ id }) => versions.get(id));
-    const val = decideVersion(state.cluster.version, [settings.version, ...others]);
+  updateClusterVersion(fetched: ReadonlyMap<NodeId, string | undefined>): void {
+    const { state, versions, core, requests } = this.#context;
+    const others = this.#peers().map(({ id }) => fetched.get(id));
+    const val = decideVersion(state.cluster.version, [versions.forLeader, ...others], state.downgrade.targetVersion);
     if (val === undefined) return;
-    core.propose([requests.encodeUntrackedV2({ ...EMPTY_REQUEST, method: "PUT", path: VERSION_KEY, val })]);
+    const entry = versions.allowsV2 && mayHaveOldMembers(val)
+      ? requests.encodeUntrackedV2({ ...EMPTY_REQUEST, method: "PUT", path: VERSION_KEY, val })
+      : requests.encodeUntrackedV3("clusterVersionSet", { ver: val }, undefined);
+    core.propose([entry]);
   }
 
   #expireKeys({ monotonicMs, wall }: Now): void {
-    const { state, core, requests } = this.#context;
-    if (!state.store.hasTtlKeys || monotonicMs - this.#keysExpiredAt < EXPIRY_MS) return;
+    const { state, core, requests, versions } = this.#context;
+    if (!state.store.hasTtlKeys || !versions.allowsV2 || monotonicMs - this.#keysExpiredAt < EXPIRY_MS) return;
     this.#keysExpiredAt = monotonicMs;
     core.propose([requests.encodeUntrackedV2({ ...EMPTY_REQUEST, method: "SYNC", path: "", time: wall })]);
   }

@@ -4,6 +4,7 @@
  * `server/etcdserver/api/membership/store.go`, `server/mvcc/buckets`, `server/etcdserver/backend.go`.
  */
 
+import { isAtLeast } from "../../wire/proto/etcd-version.ts";
 import { goString } from "../../lib/go-json.ts";
 import { utf8Decode, utf8Encode } from "../../lib/utf8.ts";
 import { formatId } from "../../wire/proto/member-id.ts";
@@ -16,6 +17,7 @@ import type { Backend } from "../storage/backend/backend.ts";
 const VERSION = "clusterVersion";
 const DOWNGRADE = "downgrade";
 const CONF_STATE = "confState";
+const STORAGE_VERSION = "storageVersion";
 const REMOVED = utf8Encode("removed");
 
 /** The state of a cluster downgrade. */
@@ -37,11 +39,13 @@ export function storeMember(backend: Backend, member: Member): void {
 }
 
 /** Makes the buckets match `cluster`, which must be at the same log index as the backend. */
-export function repairMembers(backend: Backend, { members, removedIds }: Cluster): void {
+export function repairMembers(backend: Backend, { members, removedIds, version }: Cluster): void {
   const keys = new Set(members.map(({ id }) => formatId(id)));
   for (const [key] of backend.entries("members")) if (!keys.has(key)) backend.delete("members", key);
   for (const member of members) storeMember(backend, member);
   for (const id of removedIds) storeRemoval(backend, id);
+  // etcd updates its storage version some seconds after the cluster version.
+  if (version !== undefined) storeVersion(backend, version);
 }
 
 /** The stored members, without unreadable rows. */
@@ -57,6 +61,13 @@ export function storeRemoval(backend: Backend, id: bigint): void {
 
 export function storeVersion(backend: Backend, version: string): void {
   backend.put("cluster", VERSION, utf8Encode(version));
+  if (isAtLeast(version, "3.6")) backend.put("meta", STORAGE_VERSION, utf8Encode(version));
+  else backend.delete("meta", STORAGE_VERSION);
+}
+
+/** Empty if the database has no cluster version. */
+export function readVersion(backend: Backend): string {
+  return utf8Decode(backend.get("cluster", VERSION) ?? new Uint8Array());
 }
 
 export function storeDowngrade(backend: Backend, { isEnabled, targetVersion }: Downgrade): void {

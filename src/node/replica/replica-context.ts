@@ -1,4 +1,5 @@
 /** The collaborators that the parts of a replica share. Pure. */
+import type { MemberVersions } from "./member-versions.ts";
 import type { RawNode } from "../raft/raw-node.ts";
 import type { EffectQueue } from "./effect-queue.ts";
 import type { PendingRequests } from "./pending-requests.ts";
@@ -13,6 +14,7 @@ export interface ReplicaContext {
   readonly core: RawNode;
   readonly log: ReplicaLog;
   readonly state: ReplicatedState;
+  readonly versions: MemberVersions;
   readonly requests: Requests;
   readonly pending: PendingRequests;
   readonly ids: RequestIds;

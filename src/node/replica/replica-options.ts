@@ -26,6 +26,8 @@ export interface StoredState {
 export interface PeerConnections {
   /** When the peer connected, in monotonic milliseconds. Undefined while it is disconnected. */
   activeSince(id: NodeId): number | undefined;
+  /** The version that each peer last sent in its headers. Absent if the transport has no headers. */
+  readonly peerVersions?: ReadonlyMap<NodeId, string>;
   /** The number of snapshot transfers in progress or just finished. They suspend log compaction. */
   readonly snapshotsInFlight: number;
 }

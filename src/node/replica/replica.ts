@@ -12,7 +12,8 @@
 import { assert } from "../../lib/assert.ts";
 import { RefusedError } from "../../lib/errors.ts";
 import type { Cluster } from "../membership/cluster.ts";
-import { presentedVersion } from "../membership/presented-version.ts";
+import { MemberVersions } from "./member-versions.ts";
+import { lastFatalEntry } from "./fatal-entry.ts";
 import { hex } from "../raft/describe.ts";
 import {
   APPEND_THREAD,
@@ -57,6 +58,7 @@ const APPLYING_BYTES_MAX = 2 ** 26;
 export class Replica {
   /** The entry point for proposals and linearizable reads. */
   readonly requests: Requests;
+  readonly versions: MemberVersions;
   readonly #options: ReplicaSettings;
   readonly #core: RawNode;
   readonly #log: ReplicaLog;
@@ -85,6 +87,7 @@ export class Replica {
     this.#now = now;
     this.#ids = new RequestIds(memberId, Number(now.wall / 1_000_000n));
     this.#state = new ReplicatedState(options.clusterId, initialMembers, v3, stored.snapshot);
+    this.versions = new MemberVersions(options, this.#state);
     this.#log = new ReplicaLog(stored);
     this.#core = new RawNode({
       id: memberId,
@@ -123,6 +126,7 @@ export class Replica {
       core: this.#core,
       log: this.#log,
       state: this.#state,
+      versions: this.versions,
       requests: this.requests,
       pending: this.#pending,
       ids: this.#ids,
@@ -131,7 +135,7 @@ export class Replica {
     this.#snapshots = new SnapshotKeeper(context);
     this.#leaderTasks = new LeaderTasks(context);
     this.#applier = new Applier(context, this.#leaderTasks, stored.entries.at(-1));
-    this.#announcement = new SelfAnnouncement(context);
+    this.#announcement = new SelfAnnouncement(context, this.#proposals);
     this.#applier.begin();
     this.#announcement.proposeIfDue();
   }
@@ -157,7 +161,7 @@ export class Replica {
 
   /** The etcd release that this member presents to clients. */
   get serverVersion(): string {
-    return presentedVersion(this.#options, [this.cluster.version]);
+    return this.versions.forClients;
   }
 
   /** Index of the last entry applied to the tree. */
@@ -297,9 +301,10 @@ export class Replica {
   }
 
   #advance(): void {
-    this.#proposals.flush(this.#core, this.#pending);
-    this.#reads.flush(this.#core, this.#now.monotonicMs, this.#ids);
-    while (this.#core.hasReady()) this.#handleReady(this.#core.ready());
+    this.#announcement.revise();
+      this.#proposals.flush(this.#core, this.#pending);
+      this.#reads.flush(this.#core, this.#now.monotonicMs, this.#ids);
+      while (this.#core.hasReady()) this.#handleReady(this.#core.ready());
     this.#applier.release();
     for (const ticket of this.#reads.takeReadable(this.applied)) {
       if (this.#pending.take(ticket) !== undefined) this.#effects.answer(ticket, READABLE);
@@ -380,7 +385,16 @@ export class Replica {
   #send(m: Message): void {
     if (this.cluster.isRemoved(m.to)) return;
     if (m.type === MessageType.snap) this.#effects.add({ type: "sendSnapshot", message: m });
-    else this.#effects.send(m);
+    else if (!this.#withholds(m)) this.#effects.send(m);
+  }
+
+  /** Keeps entries from a peer that they would crash. Once they are compacted, Raft sends that peer a snapshot. */
+  #withholds({ type, to, entries }: Message): boolean {
+    if (type !== MessageType.app && type !== MessageType.prop) return false;
+    const fatal = lastFatalEntry(entries, this.versions.peers.get(to));
+    if (fatal === undefined) return false;
+    if (type === MessageType.app && fatal.index <= this.applied) this.#log.compact(fatal.index);
+    return true;
   }
 
   #timedOut(startedAt: number): Outcome {

@@ -3,6 +3,9 @@
  * appliers and snapshots change it.
  */
 
+import { isAtLeast } from "../../wire/proto/etcd-version.ts";
+import { EMPTY_REQUEST } from "../../wire/proto/request.ts";
+import { VERSION_KEY } from "../membership/store-keys.ts";
 import { assert } from "../../lib/assert.ts";
 import { RefusedError } from "../../lib/errors.ts";
 import { Cluster } from "../membership/cluster.ts";
@@ -11,7 +14,7 @@ import { type ConfState, EMPTY_CONF_STATE } from "../raft/conf.ts";
 import type { Snapshot } from "../raft/message.ts";
 import { TreeStore } from "../state/v2store/tree-store.ts";
 import type { V3Machine } from "../state/v3-machine.ts";
-import { type Downgrade, readDowngrade } from "./member-buckets.ts";
+import { type Downgrade, readDowngrade, readVersion } from "./member-buckets.ts";
 
 export class ReplicatedState {
   readonly store: TreeStore = new TreeStore();
@@ -21,6 +24,8 @@ export class ReplicatedState {
   downgrade: Downgrade;
   applied = 0;
   appliedTerm = 0;
+  /** The index of the last entry that changed the storage version. */
+  storageChangedAt = 0;
   /** The configuration at `applied`. The core may already use that of a snapshot that is not installed yet. */
   confState: ConfState = EMPTY_CONF_STATE;
 
@@ -47,9 +52,17 @@ export class ReplicatedState {
     this.downgrade = readDowngrade(v3.backend);
     this.store.recover(data);
     this.cluster.recover();
+    this.#adoptStoredVersion();
     this.applied = index;
     this.appliedTerm = term;
     this.confState = confState;
+  }
+
+  /** A restored backup has its version only in the database. An etcd leader reads it there, and never proposes it. */
+  #adoptStoredVersion(): void {
+    const val = readVersion(this.v3.backend);
+    if (this.cluster.version !== undefined || !isAtLeast(val, "3.6")) return;
+    this.cluster.applyRequest({ ...EMPTY_REQUEST, id: 0n, method: "PUT", path: VERSION_KEY, val }, 0n);
   }
 }
 

@@ -71,7 +71,9 @@ export class Requests {
     const ticket = ids.next();
     const full = this.#v3Request(ticket, kind, request, caller);
     const data = encodeInternalRaftRequest(full);
-    if (data.length > requestBytesMax || data.length > PROPOSAL_BYTES_MAX) {
+    // The limit for clients must not keep a member from publishing itself.
+    const isLimited = kind !== "clusterMemberAttrSet";
+    if ((isLimited && data.length > requestBytesMax) || data.length > PROPOSAL_BYTES_MAX) {
       effects.answer(ticket, TOO_LARGE);
     } else if (this.#admit(ticket, data, timeoutMs, undefined, full)) {
       proposals.addData(ticket, data);

@@ -3,26 +3,50 @@
  * locally, the member has caught up and can serve clients. Pure. Source: etcd `server/etcdserver/server.go` (publish).
  */
 
+import { isAtLeast } from "../../wire/proto/etcd-version.ts";
+import type { ProposalQueue } from "./proposal-queue.ts";
+import { canBeProposed } from "../state/old-members.ts";
 import { EMPTY_REQUEST } from "../../wire/proto/request.ts";
 import { renderAttributes } from "../membership/member-json.ts";
 import { attributesKey } from "../membership/store-keys.ts";
 import type { ReplicaContext } from "./replica-context.ts";
 
+/** etcd 3.4 reads only the v2 form, and etcd 3.7 only the v3 form. */
+type Form = "v2" | "v3" | "undecided";
+
 export class SelfAnnouncement {
   readonly #context: ReplicaContext;
+  readonly #proposals: ProposalQueue;
+  #form: Form = "undecided";
   /** A number is the ticket of the pending proposal. */
   #status: number | "due" | "done" = "due";
 
-  constructor(context: ReplicaContext) {
+  constructor(context: ReplicaContext, proposals: ProposalQueue) {
     this.#context = context;
+    this.#proposals = proposals;
   }
 
   proposeIfDue(): void {
     if (this.#status !== "due") return;
     const { settings, requests } = this.#context;
-    const path = attributesKey(settings.memberId);
-    const val = renderAttributes(settings.attributes);
-    this.#status = requests.proposeV2({ ...EMPTY_REQUEST, method: "PUT", path, val });
+    const { memberId, attributes } = settings;
+    this.#form = this.#chooseForm();
+    if (this.#form === "v3") {
+      this.#status = requests.proposeV3("clusterMemberAttrSet", { memberId, memberAttributes: attributes });
+    } else if (this.#form === "v2") {
+      const val = renderAttributes(attributes);
+      this.#status = requests.proposeV2({ ...EMPTY_REQUEST, method: "PUT", path: attributesKey(memberId), val });
+    }
+  }
+
+  /** Call before proposals leave. The member learns the versions in its cluster while it waits for a leader. */
+  revise(): void {
+    if (this.#status === "done" || this.#chooseForm() === this.#form) return;
+    if (this.#status !== "due" && this.#proposals.isWaiting(this.#status)) {
+      this.#context.pending.take(this.#status);
+      this.#status = "due";
+    }
+    this.proposeIfDue();
   }
 
   /** Call when a request times out. @returns Whether that request was the announcement. */
@@ -47,6 +71,13 @@ export class SelfAnnouncement {
     const known = this.#context.state.cluster.member(memberId);
     const isKnown = known !== undefined && renderAttributes(known) === renderAttributes(attributes);
     if (this.#status !== "done" && isKnown) this.#end();
+  }
+
+  #chooseForm(): Form {
+    const { core, state, versions } = this.#context;
+    if (!versions.allowsV2 || canBeProposed("clusterMemberAttrSet", state.cluster.version)) return "v3";
+    // The first entries show a new member the cluster version. An older leader already implies it.
+    return state.applied === 0 && isAtLeast(versions.peers.get(core.raft.leader), "3.5") ? "undecided" : "v2";
   }
 
   #end(): void {

@@ -29,7 +29,7 @@ export class SnapshotKeeper {
     this.#lastIndex = context.state.applied;
   }
 
-  /** Starts a snapshot if enough entries were applied since the last one, or if a peer needs one. */
+  /** Starts a snapshot after enough entries or a new storage version, or if a peer needs one. */
   begin(): void {
     const { settings, state, log, effects } = this.#context;
     const { applied, appliedTerm, confState } = state;
@@ -37,7 +37,9 @@ export class SnapshotKeeper {
     // Drop old snapshots first, because the next one may have the same index.
     for (const index of log.takeDropped()) effects.add({ type: "dropSnapshot", index });
     if (this.#gathering !== undefined) return;
-    const shouldSave = !this.#isSaving && applied - this.#lastIndex > settings.snapshotCount;
+    // Another version may start on this data next, and could not replay the entries before a version change.
+    const isDue = applied - this.#lastIndex > settings.snapshotCount || state.storageChangedAt > this.#lastIndex;
+    const shouldSave = isDue && !this.#isSaving;
     const isForPeers = log.isSnapshotWanted;
     if (!shouldSave && !isForPeers) return;
     if (shouldSave) this.#lastIndex = applied;

@@ -71,8 +71,9 @@ export class V3Applier {
     const before = this.#context.state.v3.kv.compactRevision;
     const { applyMeter } = this.#context.settings;
     applyMeter?.applyBegins();
-    const hasOldMembers = mayHaveOldMembers(this.#context.state.cluster.version);
-    const entry = { index, now, isServing: ticket !== undefined, hasOldMembers };
+    const clusterVersion = this.#context.state.cluster.version;
+    const hasOldMembers = mayHaveOldMembers(clusterVersion);
+    const entry = { index, now, isServing: ticket !== undefined, hasOldMembers, clusterVersion };
     const outcome = this.#context.state.v3.apply(request, entry);
     const succeeded = outcome.type === "answered" || outcome.type === "membership";
     applyMeter?.applyEnds("v3", operationIn(request), succeeded);

@@ -3,6 +3,7 @@
  * on an unknown request, and again at every restart. Pure.
  * Source: etcd `etcdserver/apply.go@v3.4.23`, `auth/store.go@v3.4.23`.
  */
+import { isAtLeast } from "../../wire/proto/etcd-version.ts";
 import type { V3Kind } from "../../wire/proto/v3-requests.ts";
 
 const SINCE_3_5: readonly V3Kind[] = [
@@ -14,8 +15,7 @@ const SINCE_3_5: readonly V3Kind[] = [
 
 /** @param clusterVersion For example `3.4.0`. An unknown version is treated as old. */
 export function mayHaveOldMembers(clusterVersion: string | undefined): boolean {
-  const [major = 0, minor = 0] = (clusterVersion ?? "0.0").split(".").map(Number);
-  return major < 3 || (major === 3 && minor < 5);
+  return !isAtLeast(clusterVersion, "3.5");
 }
 
 /** Whether every member can apply this kind of request. If not, the request must stay out of the log. */

@@ -181,12 +181,13 @@ function checkAppliedTxn(state: Permissions, caller: Caller, request: TxnRequest
   }
 }
 
-function checkWholeTxn(state: Permissions, caller: Caller, request: TxnRequest): void {
+/** @param withRanges False skips the top-level ranges. */
+export function checkWholeTxn(state: Permissions, caller: Caller, request: TxnRequest, withRanges = true): void {
   checkCompares(state.auth, caller, request);
   for (const { requestRange: range, requestPut: put, requestDeleteRange: deletion, requestTxn } of opsOf(
     request,
   )) {
-    if (range !== undefined) state.auth.checkRead(caller, range.key, range.rangeEnd);
+    if (withRanges && range !== undefined) state.auth.checkRead(caller, range.key, range.rangeEnd);
     if (put !== undefined) checkPut(state, caller, put);
     if (deletion !== undefined) checkDeleteInTxn(state, caller, deletion);
     if (requestTxn !== undefined) checkWholeTxn(state, caller, requestTxn);

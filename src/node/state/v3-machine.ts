@@ -7,6 +7,7 @@
  * Source: etcd `server/etcdserver/{server,apply,apply_auth,corrupt}.go`.
  */
 
+import { isAtLeast } from "../../wire/proto/etcd-version.ts";
 import { unreachable } from "../../lib/assert.ts";
 import type { InternalRaftRequest } from "../../wire/proto/gen/raft-internal.ts";
 import {
@@ -29,7 +30,7 @@ import { commandIn, type MembershipCommand, type StoreCommand, type V3Command } 
 import type { Milliseconds } from "./lease/lease.ts";
 import { Lessor, type LessorOptions } from "./lease/lessor.ts";
 import { KeySpace } from "./mvcc/key-space.ts";
-import { checkApplied, checkReads } from "./permissions.ts";
+import { checkApplied, checkReads, checkWholeTxn } from "./permissions.ts";
 import { quotaCostOf } from "./quota.ts";
 
 export interface V3Options {
@@ -47,6 +48,8 @@ export interface AppliedEntry {
   readonly isServing: boolean;
   /** The cluster may have etcd 3.4 members, so their stricter checks apply. */
   readonly hasOldMembers?: boolean;
+  /** etcd 3.6 and 3.7 each reject more transactions. */
+  readonly clusterVersion?: string | undefined;
 }
 
 export type V3Outcome =
@@ -130,7 +133,9 @@ export class V3Machine {
   /** @throws RpcError */
   #applyCommand(command: StoreCommand, caller: Caller, entry: AppliedEntry): V3Outcome {
     this.#checkAlarms(command);
-    checkApplied(this, caller, command, entry.hasOldMembers);
+    if (command.kind === "txn" && isAtLeast(entry.clusterVersion, "3.6"))
+      this.#checkTxn(command.request, caller, isAtLeast(entry.clusterVersion, "3.7"));
+    else checkApplied(this, caller, command, entry.hasOldMembers);
     // The check adds the write's cost to the size, so it must run before the write.
     const isWithinQuota = this.isWithinQuota(command);
     const outcome =
@@ -146,6 +151,15 @@ export class V3Machine {
   #checkAlarms({ kind, request }: StoreCommand): void {
     if (this.alarms.isActive(AlarmType.corrupt) && REFUSED_WHEN_CORRUPT.has(kind)) throw RPC_ERRORS.corrupt;
     if (this.alarms.isActive(AlarmType.nospace) && quotaCostOf(kind, request) > 0) throw RPC_ERRORS.noSpace;
+  }
+
+  /**
+   * etcd 3.6 closes the gaps of `checkApplied`. In 3.7, a top-level range that fails also prevents the writes.
+   * @throws RpcError
+   */
+  #checkTxn(request: TxnRequest, caller: Caller, withRanges: boolean): void {
+    if (this.auth.isEnabled) checkWholeTxn(this, caller, request, withRanges);
+    if (withRanges) this.kv.checkTxnNow(request);
   }
 
   /** Read permissions affect only the response, because the other members do not check them. */

@@ -1,5 +1,6 @@
 /** Checks that a stopped member's database can be opened and belongs with its log. It only reads. */
 
+import { newestSupported } from "../../node/membership/presented-version.ts";
 import { existsSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { messageOf } from "../../lib/errors.ts";
@@ -20,12 +21,12 @@ import { expectedFailure } from "./node-messages.ts";
 const REPLACE = "replace the member (docs/cluster/members.md) or restore a backup (docs/cluster/backup.md)";
 
 export function* tryDatabase(
-  directories: Pick<NodeConfig, "dataDir" | "walDir">,
+  directories: Pick<NodeConfig, "dataDir" | "walDir"> & Partial<Pick<NodeConfig, "pinnedVersion">>,
   { identity, damage }: DiskFacts,
   program: Launch["program"],
 ): Generator<Finding> {
   const { snapshots, wal } = dataPaths(directories);
-  if (identity !== undefined && damage === undefined) yield* tryLog(dataPaths(directories), program);
+  if (identity !== undefined && damage === undefined) yield* tryLog(dataPaths(directories), program, newestSupported(directories.pinnedVersion));
   const path = join(snapshots, "db");
   const has = (ending: string): boolean => filesEnding(ending, snapshots).length > 0;
   try {
@@ -50,12 +51,12 @@ export function* tryDatabase(
   }
 }
 
-function* tryLog(paths: DataPaths, program: Launch["program"]): Generator<Finding> {
+function* tryLog(paths: DataPaths, program: Launch["program"], newestVersion: string): Generator<Finding> {
   try {
     refuseTwoLogs(paths);
     const snapshot = newestSnapshot(paths);
     const { contents } = readContents(paths.wal, snapshot ?? { index: 0, term: 0 });
-    checkEtcdData(paths, snapshot, contents.entries);
+    checkEtcdData(paths, snapshot, contents.entries, newestVersion);
   } catch (failure) {
     const { code, message } = expectedFailure(failure);
     // A newer etcd reads its own data.

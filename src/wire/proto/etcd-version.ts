@@ -18,6 +18,8 @@ export const MIN_CLUSTER_VERSION = "3.0.0";
 
 /** @param version For example `3.6.14`. An unknown or unreadable version is treated as old. */
 export function isAtLeast(version: string | undefined, least: MinorVersion): boolean {
-  const [major = 0, minor = 0] = (version ?? "").split(".", 2).map(Number);
-  return major > 3 || (major === 3 && minor >= Number(least.slice(2)));
+  if (version === undefined) return false;
+  // This runs for every entry and request, so it builds no arrays.
+  if (!version.startsWith("3.")) return Number.parseInt(version, 10) > 3;
+  return Number.parseInt(version.slice(2), 10) >= Number(least.slice(2));
 }

@@ -65,7 +65,8 @@ export function decodePayload(data: Uint8Array): EntryPayload {
 /** The first tag of a request: field 1, varint. No method name starts with this byte. */
 const FIRST_TAG = 0x08;
 
-function isBareRequest(data: Uint8Array): boolean {
+/** Whether this is a v2 request in the form that members write. @throws RefusedError malformed_message */
+export function isBareRequest(data: Uint8Array): boolean {
   const reader = new Reader(data, "entry");
   while (reader.next()) {
     if (reader.field === 2) {

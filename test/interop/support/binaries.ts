@@ -94,6 +94,13 @@ export const quorateNode: Found<EtcdBinaries> =
         },
       };
 
+const PREVIOUS = findProgram("quorate", [join(CACHE, "previous-release/bin")]);
+/** The node of quorate's previous release. */
+export const previousNode: Found<EtcdBinaries> =
+  quorateNode.type === "found" && PREVIOUS.type === "found"
+    ? { type: "found", value: { ...quorateNode.value, version: "previous", etcd: PREVIOUS.value } }
+    : { type: "missing", reason: "run scripts/build-previous-release.sh" };
+
 /** Every etcd version that the service is tested with. */
 export const ETCDS: readonly (readonly [name: string, found: Found<EtcdBinaries>])[] = [
   ["etcd 3.4", etcd34],

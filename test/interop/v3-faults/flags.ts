@@ -1,4 +1,5 @@
 /** Flags for members under load. Low limits make them take and send snapshots during the test. */
+import { isAtLeast } from "../../../src/wire/proto/etcd-version.ts";
 import { type EtcdBinaries, etcd34 } from "../support/binaries.ts";
 
 const isOld = (kind: EtcdBinaries): boolean => etcd34.type === "found" && kind === etcd34.value;
@@ -12,5 +13,6 @@ export function flagsOf(kind: EtcdBinaries): readonly string[] {
   // The strict check would block adding a member for 5 s after each start.
   flags.push("--strict-reconfig-check=false");
   if (isOld(kind)) return flags;
-  return [...flags, "--experimental-snapshot-catchup-entries", String(catchUpEntries(kind))];
+  const prefix = isAtLeast(kind.version, "3.6") ? "" : "experimental-";
+  return [...flags, `--${prefix}snapshot-catchup-entries`, String(catchUpEntries(kind))];
 }

@@ -1,17 +1,21 @@
 /** Connections to the current members of a changing cluster. */
 import type { Random } from "../../discovery/torture/random.ts";
-import type { Cluster } from "../support/cluster.ts";
+import type { ClusterMember } from "../support/cluster.ts";
 import { Server } from "../v3-differential/server.ts";
 
 export interface AnyMember {
   any(random: Random): Server;
 }
 
+export interface MemberList {
+  readonly members: readonly Pick<ClusterMember, "clientUrl" | "kind">[];
+}
+
 export class Members implements AnyMember {
-  readonly #cluster: Cluster;
+  readonly #cluster: MemberList;
   readonly #servers = new Map<string, Server>();
 
-  constructor(cluster: Cluster) {
+  constructor(cluster: MemberList) {
     this.#cluster = cluster;
   }
 

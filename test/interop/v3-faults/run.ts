@@ -12,14 +12,13 @@ import { FOLDERS } from "../../linearizability/v3/calls.ts";
 import { checkOperations, checkWatch, FIRST_REVISION, type Log } from "../../linearizability/v3/check.ts";
 import { checkGrants, GUEST, ROOT } from "../../linearizability/v3/grants.ts";
 import type { Change } from "../../linearizability/v3/keyspace.ts";
-import type { Cluster } from "../support/cluster.ts";
 import { eventually } from "../support/eventually.ts";
 import { type Ask, ask, shown } from "../v3-differential/rpcs.ts";
 import { Administrator } from "./administrator.ts";
 import { askAs } from "./calls.ts";
 import { Client, History } from "./client.ts";
 import { Compactor } from "./compactor.ts";
-import { Members } from "./members.ts";
+import { type MemberList, Members } from "./members.ts";
 import { LEASED, Tenant } from "./tenant.ts";
 import { Watcher } from "./watcher.ts";
 
@@ -44,7 +43,7 @@ export const OPERATIONS_MIN = 100;
  * @throws Error if the history is impossible, or the members end up different.
  */
 export async function runV3Faults(
-  cluster: Cluster,
+  cluster: MemberList,
   run: FaultRun,
   disturb: () => Promise<void>,
 ): Promise<FaultReport> {
@@ -76,7 +75,7 @@ class Load {
   #watching: Promise<unknown> = Promise.resolve();
   readonly #end = new AbortController();
 
-  constructor(cluster: Cluster, { seed, clients }: FaultRun) {
+  constructor(cluster: MemberList, { seed, clients }: FaultRun) {
     const members = new Members(cluster);
     this.#hasEtcd = cluster.members.some(({ kind }) => kind.version !== "quorate");
     const clientOf = (name: string, at: number): Client =>

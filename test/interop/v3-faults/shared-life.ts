@@ -11,7 +11,7 @@ import type { Lab } from "../support/lab.ts";
 import { catchUpEntries, SNAPSHOT_COUNT } from "./flags.ts";
 
 /** Matches the log line of every kind of member. */
-const APPLIED_SNAPSHOT = /applied snapshot|finished applying incoming snapshot/;
+export const APPLIED_SNAPSHOT: RegExp = /applied snapshot|finished applying incoming snapshot/;
 
 export async function shareLife(lab: Lab, cluster: Cluster, kinds: readonly EtcdBinaries[]): Promise<void> {
   for (const leading of kinds)
@@ -56,7 +56,7 @@ export async function replace(
 }
 
 /** @param isDone The error which shows that an earlier attempt succeeded and its response was lost. */
-async function doneOnce(what: string, isDone: RegExp, act: () => Promise<unknown>): Promise<void> {
+export async function doneOnce(what: string, isDone: RegExp, act: () => Promise<unknown>): Promise<void> {
   await eventually(what, async () => {
     try {
       await act();

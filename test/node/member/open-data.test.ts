@@ -105,7 +105,7 @@ test.each([
   ],
 ])("refuses data of a newer etcd, with the version in %s", async (_, data) => {
   await writeEtcdData(data);
-  expect(await refusal(["--force-new-cluster"])).toMatch(
+  expect(await refusal(["--force-new-cluster", "--cluster-version=3.5"])).toMatch(
     /invalid downgrade.*3\.[67]\.0.*etcdctl downgrade enable/,
   );
 });

@@ -14,7 +14,7 @@ import { encodeRevisionKey } from "./revision-key.ts";
 type Revisions = Pick<Contents, "revisions">;
 
 /** Members with equal data may be at different log positions (etcd `DefaultIgnores`). */
-const IGNORED_META: ReadonlySet<string> = new Set(["consistent_index", "term"]);
+const IGNORED_META: ReadonlySet<string> = new Set(["consistent_index", "term", "storageVersion"]);
 
 /** Implements `BackendView.hash`. */
 export function hashOf(contents: Contents): number {

@@ -1,0 +1,29 @@
+/**
+ * Finds the v2 entries that crash a newer etcd at every start. etcd 3.6 still reads attributes and the cluster version,
+ * and etcd 3.7 reads none. Pure. Source: etcd `server/etcdserver/apply_v2.go@v3.6.14`.
+ */
+import { RefusedError } from "../../lib/errors.ts";
+import { isAtLeast } from "../../wire/proto/etcd-version.ts";
+import { isBareRequest } from "../../wire/proto/payload.ts";
+import { decodeRequest } from "../../wire/proto/request-codec.ts";
+import { attributesOwner, VERSION_KEY } from "../membership/store-keys.ts";
+import { type Entry, EntryType } from "../raft/message.ts";
+
+/** @param version The version of the member that would receive the entries. */
+export function lastFatalEntry(entries: readonly Entry[], version: string | undefined): Entry | undefined {
+  if (entries.length === 0 || !isAtLeast(version, "3.6")) return undefined;
+  return entries.findLast(({ type, data }) => type === EntryType.normal && isFatal(data, version));
+}
+
+function isFatal(data: Uint8Array, version: string | undefined): boolean {
+  try {
+    if (!isBareRequest(data)) return false;
+    if (isAtLeast(version, "3.7")) return true;
+    const { method, path } = decodeRequest(data);
+    return method !== "PUT" || (path !== VERSION_KEY && attributesOwner(path) === undefined);
+  } catch (error) {
+    // Every etcd crashes on an unreadable entry.
+    if (error instanceof RefusedError) return true;
+    throw error;
+  }
+}
