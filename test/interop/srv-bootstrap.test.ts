@@ -88,7 +88,15 @@ async function startAll(
   const started = NODES.map(({ name, address }, at) => {
     const advertised = domain === undefined ? address : `${name}.${domain}`;
     const ports = { clientPort: CLIENT_PORT, peerPort: PEER_PORT };
-    return startMember(lab, at === 0 ? first : etcd, { name, host: address, advertised, scheme, place, flags, ...ports });
+    return startMember(lab, at === 0 ? first : etcd, {
+      name,
+      host: address,
+      advertised,
+      scheme,
+      place,
+      flags,
+      ...ports,
+    });
   });
   const members = await Promise.all(started);
   await allReady(members);

@@ -12,3 +12,9 @@ afterAll(deleteTemporaryFolders);
 
 // The next file may run in this process, and a failed test must not leave it a stopped clock.
 afterAll(() => void vi.useRealTimers());
+
+// etcd and quorate warn about unknown variables that begin with ETCD_, and would inherit these.
+for (const name of ["ETCD_36", "ETCD_37"]) {
+  if (name in process.env) process.env[`TEST_${name}`] = process.env[name];
+  delete process.env[name];
+}

@@ -4,7 +4,6 @@
  * `server/etcdmain/etcd.go`.
  */
 
-import { newestSupported } from "../membership/presented-version.ts";
 import { RefusedError } from "../../lib/errors.ts";
 import type { Logger } from "../../lib/logger.ts";
 import type { NameResolver } from "../../wire/net/resolver.ts";
@@ -13,6 +12,7 @@ import { formatId, memberId } from "../../wire/proto/member-id.ts";
 import type { NodeConfig } from "../config/node-config.ts";
 import { foundCluster } from "../membership/founding.ts";
 import type { Member } from "../membership/member.ts";
+import { newestSupported } from "../membership/presented-version.ts";
 import { checkAdvertised, checkUnique, ownUrls, staticCluster } from "./cluster-checks.ts";
 import type { ClusterClient } from "./cluster-client.ts";
 import { type InitialCluster, initialCluster } from "./initial-cluster.ts";

@@ -113,7 +113,11 @@ function differ(remote: readonly Member[], why: string): RefusedError {
 }
 
 /** At least one member must report a cluster version, and this node must support every reported one. */
-async function checkVersions(others: readonly Member[], newestVersion: string, { client, logger }: ExistingTools): Promise<void> {
+async function checkVersions(
+  others: readonly Member[],
+  newestVersion: string,
+  { client, logger }: ExistingTools,
+): Promise<void> {
   const least = versionOf(MIN_CLUSTER_VERSION);
   const most = versionOf(newestVersion);
   let answered = false;

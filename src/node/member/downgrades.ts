@@ -4,8 +4,8 @@
  * (monitorDowngrade); etcd 3.6 `server/etcdserver/version`.
  */
 
-import { isAtLeast } from "../../wire/proto/etcd-version.ts";
 import type { Logger } from "../../lib/logger.ts";
+import { isAtLeast } from "../../wire/proto/etcd-version.ts";
 import { DowngradeAction } from "../../wire/proto/gen/rpc.ts";
 import { Code, RPC_ERRORS, RpcError } from "../../wire/proto/rpc-error.ts";
 import type { DowngradePort } from "../api/v3/node-port.ts";

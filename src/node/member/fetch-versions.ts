@@ -8,10 +8,7 @@ import { getVersion, type RemoteVersion, VERSION_TIMEOUT_MS } from "../peer/clus
 /** A member that responds on none of its URLs maps to undefined. Never rejects. */
 export type FetchVersions = (members: readonly Member[]) => Promise<ReadonlyMap<bigint, string | undefined>>;
 
-export function versionFetcher(
-  tls: ConnectTls | undefined,
-  logger: Logger,
-): FetchVersions {
+export function versionFetcher(tls: ConnectTls | undefined, logger: Logger): FetchVersions {
   return async (members) => {
     const versions = await Promise.all(members.map((member) => fetchVersion(member, tls, logger)));
     return new Map(members.map(({ id }, at) => [id, versions[at]?.server]));

@@ -1,5 +1,5 @@
 /** Opens or creates a member's data directory. Source: etcd `server/etcdserver/{bootstrap,raft}.go`. */
-import { newestSupported } from "../membership/presented-version.ts";
+
 import { EnvironmentError, messageOf } from "../../lib/errors.ts";
 import type { Logger } from "../../lib/logger.ts";
 import { makeDirectory } from "../../lib/make-directory.ts";
@@ -10,6 +10,7 @@ import type { NodeConfig } from "../config/node-config.ts";
 import { standaloneLog } from "../membership/force-new-cluster.ts";
 import { foundingEntries } from "../membership/founding.ts";
 import type { Member } from "../membership/member.ts";
+import { newestSupported } from "../membership/presented-version.ts";
 import { EMPTY_HARD_STATE } from "../raft/message.ts";
 import type { StoredState } from "../replica/replica-options.ts";
 import { refuseV2Content } from "../replica/v2-content.ts";

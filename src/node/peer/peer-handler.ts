@@ -1,9 +1,10 @@
 /** Routes the requests on peer listeners, including Raft's (etcd `api/etcdhttp/peer.go`). */
-import { storageVersion } from "../membership/presented-version.ts";
+
 import type { IncomingMessage, RequestListener, ServerResponse } from "node:http";
 import { failRequest } from "../../wire/net/fail-request.ts";
 import { ETCD_VERSION, isAtLeast } from "../../wire/proto/etcd-version.ts";
 import { renderMembers } from "../membership/member-json.ts";
+import { storageVersion } from "../membership/presented-version.ts";
 import { ID_NOT_FOUND, LEARNER_NOT_READY, NOT_LEARNER } from "./cluster-http.ts";
 import { HASH_KV_PATH, handleHashKv } from "./hash-http.ts";
 import { allowMethod, JSON_TYPE, pathOf, sendBody, sendError, sendNotFound, TEXT } from "./http-responses.ts";

@@ -4,13 +4,13 @@
  * `server/lease/lessor.go` (runLoop).
  */
 
-import { mayHaveOldMembers } from "../state/old-members.ts";
 import { EMPTY_REQUEST } from "../../wire/proto/request.ts";
 import type { Member } from "../membership/member.ts";
 import { VERSION_KEY } from "../membership/store-keys.ts";
 import { decideVersion } from "../membership/version.ts";
 import type { NodeId } from "../raft/message.ts";
 import { ROOT } from "../state/auth/caller.ts";
+import { mayHaveOldMembers } from "../state/old-members.ts";
 import type { ReplicaContext } from "./replica-context.ts";
 import type { Now } from "./replica-options.ts";
 
@@ -58,17 +58,23 @@ export class LeaderTasks {
   updateClusterVersion(fetched: ReadonlyMap<NodeId, string | undefined>): void {
     const { state, versions, core, requests } = this.#context;
     const others = this.#peers().map(({ id }) => fetched.get(id));
-    const val = decideVersion(state.cluster.version, [versions.forLeader, ...others], state.downgrade.targetVersion);
+    const val = decideVersion(
+      state.cluster.version,
+      [versions.forLeader, ...others],
+      state.downgrade.targetVersion,
+    );
     if (val === undefined) return;
-    const entry = versions.allowsV2 && mayHaveOldMembers(val)
-      ? requests.encodeUntrackedV2({ ...EMPTY_REQUEST, method: "PUT", path: VERSION_KEY, val })
-      : requests.encodeUntrackedV3("clusterVersionSet", { ver: val }, undefined);
+    const entry =
+      versions.allowsV2 && mayHaveOldMembers(val)
+        ? requests.encodeUntrackedV2({ ...EMPTY_REQUEST, method: "PUT", path: VERSION_KEY, val })
+        : requests.encodeUntrackedV3("clusterVersionSet", { ver: val }, undefined);
     core.propose([entry]);
   }
 
   #expireKeys({ monotonicMs, wall }: Now): void {
     const { state, core, requests, versions } = this.#context;
-    if (!state.store.hasTtlKeys || !versions.allowsV2 || monotonicMs - this.#keysExpiredAt < EXPIRY_MS) return;
+    if (!state.store.hasTtlKeys || !versions.allowsV2 || monotonicMs - this.#keysExpiredAt < EXPIRY_MS)
+      return;
     this.#keysExpiredAt = monotonicMs;
     core.propose([requests.encodeUntrackedV2({ ...EMPTY_REQUEST, method: "SYNC", path: "", time: wall })]);
   }

@@ -1,7 +1,8 @@
 /** The collaborators that the parts of a replica share. Pure. */
-import type { MemberVersions } from "./member-versions.ts";
+
 import type { RawNode } from "../raft/raw-node.ts";
 import type { EffectQueue } from "./effect-queue.ts";
+import type { MemberVersions } from "./member-versions.ts";
 import type { PendingRequests } from "./pending-requests.ts";
 import type { ReplicaLog } from "./replica-log.ts";
 import type { ReplicaSettings } from "./replica-options.ts";

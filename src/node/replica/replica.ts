@@ -12,8 +12,6 @@
 import { assert } from "../../lib/assert.ts";
 import { RefusedError } from "../../lib/errors.ts";
 import type { Cluster } from "../membership/cluster.ts";
-import { MemberVersions } from "./member-versions.ts";
-import { lastFatalEntry } from "./fatal-entry.ts";
 import { hex } from "../raft/describe.ts";
 import {
   APPEND_THREAD,
@@ -32,9 +30,11 @@ import type { V3Machine } from "../state/v3-machine.ts";
 import { Applier } from "./applier.ts";
 import { EffectQueue } from "./effect-queue.ts";
 import type { DiskWrite, Effect, Outcome } from "./effects.ts";
+import { lastFatalEntry } from "./fatal-entry.ts";
 import { LeaderTasks } from "./leader-tasks.ts";
 import { LinearizableReads } from "./linearizable-reads.ts";
 import type { Downgrade } from "./member-buckets.ts";
+import { MemberVersions } from "./member-versions.ts";
 import { PendingRequests } from "./pending-requests.ts";
 import { ProposalQueue } from "./proposal-queue.ts";
 import type { ReplicaContext } from "./replica-context.ts";
@@ -302,9 +302,9 @@ export class Replica {
 
   #advance(): void {
     this.#announcement.revise();
-      this.#proposals.flush(this.#core, this.#pending);
-      this.#reads.flush(this.#core, this.#now.monotonicMs, this.#ids);
-      while (this.#core.hasReady()) this.#handleReady(this.#core.ready());
+    this.#proposals.flush(this.#core, this.#pending);
+    this.#reads.flush(this.#core, this.#now.monotonicMs, this.#ids);
+    while (this.#core.hasReady()) this.#handleReady(this.#core.ready());
     this.#applier.release();
     for (const ticket of this.#reads.takeReadable(this.applied)) {
       if (this.#pending.take(ticket) !== undefined) this.#effects.answer(ticket, READABLE);

@@ -4,11 +4,11 @@
  */
 
 import { isAtLeast } from "../../wire/proto/etcd-version.ts";
-import type { ProposalQueue } from "./proposal-queue.ts";
-import { canBeProposed } from "../state/old-members.ts";
 import { EMPTY_REQUEST } from "../../wire/proto/request.ts";
 import { renderAttributes } from "../membership/member-json.ts";
 import { attributesKey } from "../membership/store-keys.ts";
+import { canBeProposed } from "../state/old-members.ts";
+import type { ProposalQueue } from "./proposal-queue.ts";
 import type { ReplicaContext } from "./replica-context.ts";
 
 /** etcd 3.4 reads only the v2 form, and etcd 3.7 only the v3 form. */
@@ -35,7 +35,12 @@ export class SelfAnnouncement {
       this.#status = requests.proposeV3("clusterMemberAttrSet", { memberId, memberAttributes: attributes });
     } else if (this.#form === "v2") {
       const val = renderAttributes(attributes);
-      this.#status = requests.proposeV2({ ...EMPTY_REQUEST, method: "PUT", path: attributesKey(memberId), val });
+      this.#status = requests.proposeV2({
+        ...EMPTY_REQUEST,
+        method: "PUT",
+        path: attributesKey(memberId),
+        val,
+      });
     }
   }
 

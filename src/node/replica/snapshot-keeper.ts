@@ -38,7 +38,8 @@ export class SnapshotKeeper {
     for (const index of log.takeDropped()) effects.add({ type: "dropSnapshot", index });
     if (this.#gathering !== undefined) return;
     // Another version may start on this data next, and could not replay the entries before a version change.
-    const isDue = applied - this.#lastIndex > settings.snapshotCount || state.storageChangedAt > this.#lastIndex;
+    const isDue =
+      applied - this.#lastIndex > settings.snapshotCount || state.storageChangedAt > this.#lastIndex;
     const shouldSave = isDue && !this.#isSaving;
     const isForPeers = log.isSnapshotWanted;
     if (!shouldSave && !isForPeers) return;

@@ -182,7 +182,12 @@ function checkAppliedTxn(state: Permissions, caller: Caller, request: TxnRequest
 }
 
 /** @param withRanges False skips the top-level ranges. */
-export function checkWholeTxn(state: Permissions, caller: Caller, request: TxnRequest, withRanges = true): void {
+export function checkWholeTxn(
+  state: Permissions,
+  caller: Caller,
+  request: TxnRequest,
+  withRanges = true,
+): void {
   checkCompares(state.auth, caller, request);
   for (const { requestRange: range, requestPut: put, requestDeleteRange: deletion, requestTxn } of opsOf(
     request,

@@ -7,8 +7,8 @@
  * Source: etcd `server/etcdserver/{server,apply,apply_auth,corrupt}.go`.
  */
 
-import { isAtLeast } from "../../wire/proto/etcd-version.ts";
 import { unreachable } from "../../lib/assert.ts";
+import { isAtLeast } from "../../wire/proto/etcd-version.ts";
 import type { InternalRaftRequest } from "../../wire/proto/gen/raft-internal.ts";
 import {
   AlarmAction,

@@ -1,6 +1,5 @@
 /** Checks that a stopped member's database can be opened and belongs with its log. It only reads. */
 
-import { newestSupported } from "../../node/membership/presented-version.ts";
 import { existsSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { messageOf } from "../../lib/errors.ts";
@@ -8,6 +7,7 @@ import { filesEnding } from "../../lib/files-ending.ts";
 import type { NodeConfig } from "../../node/config/node-config.ts";
 import { checkEtcdData, refuseTwoLogs } from "../../node/member/data-checks.ts";
 import { type DataPaths, dataPaths } from "../../node/member/data-paths.ts";
+import { newestSupported } from "../../node/membership/presented-version.ts";
 import type { Snapshot } from "../../node/raft/message.ts";
 import { inspectBbolt } from "../../node/storage/backend/open-backend.ts";
 import { decodeSnapFile } from "../../node/storage/snap/snap-file.ts";
@@ -26,7 +26,8 @@ export function* tryDatabase(
   program: Launch["program"],
 ): Generator<Finding> {
   const { snapshots, wal } = dataPaths(directories);
-  if (identity !== undefined && damage === undefined) yield* tryLog(dataPaths(directories), program, newestSupported(directories.pinnedVersion));
+  if (identity !== undefined && damage === undefined)
+    yield* tryLog(dataPaths(directories), program, newestSupported(directories.pinnedVersion));
   const path = join(snapshots, "db");
   const has = (ending: string): boolean => filesEnding(ending, snapshots).length > 0;
   try {

@@ -73,7 +73,7 @@ export const etcdutl: Found<string> = findProgram("etcdutl", [
 
 /** Debian does not have these releases yet, so CI skips their tests. */
 function findNewEtcd(minor: string, variable: string): Found<EtcdBinaries> {
-  const path = process.env[variable] ?? join(CACHE, `etcd-${minor}/bin`);
+  const path = process.env[variable] ?? process.env[`TEST_${variable}`] ?? join(CACHE, `etcd-${minor}/bin`);
   const folder = findProgram("etcd", [path]).type === "found" ? path : dirname(path);
   return findEtcd(minor, [folder, ...PLACES], `set ${variable} to its etcd binary, with etcdctl next to it`);
 }

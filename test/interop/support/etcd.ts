@@ -1,5 +1,7 @@
 /** Runs etcd and etcdctl as their users do. */
+
 import { join } from "node:path";
+import { isAtLeast } from "../../../src/wire/proto/etcd-version.ts";
 import { freePort } from "../../support/ports.ts";
 import type { EtcdBinaries } from "./binaries.ts";
 import { eventually } from "./eventually.ts";
@@ -133,7 +135,9 @@ export async function etcdctlOnce(
   api: "2" | "3",
   ...args: readonly string[]
 ): Promise<string> {
-  return lab.ok(etcd.etcdctl, [`--endpoints=${endpoints.join(",")}`, ...args], { env: { ETCDCTL_API: api } });
+  // Newer versions of etcdctl warn about this variable.
+  const env = isAtLeast(etcd.version, "3.6") ? {} : { ETCDCTL_API: api };
+  return lab.ok(etcd.etcdctl, [`--endpoints=${endpoints.join(",")}`, ...args], { env });
 }
 
 /** Puts through the first member and gets from the last, over both APIs; throws unless it is the same. */

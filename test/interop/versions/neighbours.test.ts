@@ -27,19 +27,23 @@ describe.for(["3.4", "3.5", "3.6", "3.7"] as const)("etcd %s", (minor) => {
     await cluster.reaches(minor);
   });
 
-  test("is joined by quorate; under load each leads and sends a snapshot; quorate leaves", LONG, async (context) => {
-    const [lab, quorate, etcd] = openReleases(context, "quorate", minor);
-    const cluster = await V3Cluster.found(lab, [etcd, etcd]);
-    await cluster.reaches(minor);
-    await cluster.add(quorate);
-    await runV3Faults(cluster, { seed: 1, clients: 2 }, async () => {
-      await cluster.sendSnapshot(cluster.at(0), cluster.at(2));
-      await cluster.sendSnapshot(cluster.at(2), cluster.at(1));
-    });
-    await cluster.agrees();
-    await cluster.reaches(minor);
-    await cluster.remove(cluster.at(2));
-  });
+  test(
+    "is joined by quorate; under load each leads and sends a snapshot; quorate leaves",
+    LONG,
+    async (context) => {
+      const [lab, quorate, etcd] = openReleases(context, "quorate", minor);
+      const cluster = await V3Cluster.found(lab, [etcd, etcd]);
+      await cluster.reaches(minor);
+      await cluster.add(quorate);
+      await runV3Faults(cluster, { seed: 1, clients: 2 }, async () => {
+        await cluster.sendSnapshot(cluster.at(0), cluster.at(2));
+        await cluster.sendSnapshot(cluster.at(2), cluster.at(1));
+      });
+      await cluster.agrees();
+      await cluster.reaches(minor);
+      await cluster.remove(cluster.at(2));
+    },
+  );
 });
 
 describe.for(["3.6", "3.7"] as const)("etcd %s", (minor) => {
@@ -67,7 +71,9 @@ describe.for(["3.6", "3.7"] as const)("etcd %s", (minor) => {
     const nested = { success: [{ request_txn: { success: [{ request_put: PAIR }] } }] };
     await expect(call(first, "kv/txn", nested, "guest")).rejects.toThrow("permission denied");
     // Members of etcd 3.6 disagree among themselves about this one.
-    const unreadable = { success: [{ request_put: PAIR }, { request_range: { key: PAIR.key, revision: 99 } }] };
+    const unreadable = {
+      success: [{ request_put: PAIR }, { request_range: { key: PAIR.key, revision: 99 } }],
+    };
     if (minor === "3.7") await expect(call(first, "kv/txn", unreadable)).rejects.toThrow("future revision");
     await cluster.agrees();
   });

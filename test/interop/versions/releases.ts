@@ -1,10 +1,25 @@
 /** The programs for the tests in this folder. The tests take minutes, so all of them need `ETCD_36` or `ETCD_37`. */
 import type { TestContext } from "vitest";
 import type { MinorVersion } from "../../../src/wire/proto/etcd-version.ts";
-import { type EtcdBinaries, etcd34, etcd35, etcd36, etcd37, previousNode, quorateNode } from "../support/binaries.ts";
+import {
+  type EtcdBinaries,
+  etcd34,
+  etcd35,
+  etcd36,
+  etcd37,
+  previousNode,
+  quorateNode,
+} from "../support/binaries.ts";
 import { type Lab, openLab } from "../support/lab.ts";
 
-const RELEASES = { "3.4": etcd34, "3.5": etcd35, "3.6": etcd36, "3.7": etcd37, quorate: quorateNode, previous: previousNode };
+const RELEASES = {
+  "3.4": etcd34,
+  "3.5": etcd35,
+  "3.6": etcd36,
+  "3.7": etcd37,
+  quorate: quorateNode,
+  previous: previousNode,
+};
 
 export const LONG = { timeout: 600_000 };
 

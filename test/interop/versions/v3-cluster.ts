@@ -32,7 +32,11 @@ export class V3Cluster {
   }
 
   /** @param bootstrap The default is a static list. */
-  static async found(lab: Lab, kinds: readonly EtcdBinaries[], bootstrap?: readonly string[]): Promise<V3Cluster> {
+  static async found(
+    lab: Lab,
+    kinds: readonly EtcdBinaries[],
+    bootstrap?: readonly string[],
+  ): Promise<V3Cluster> {
     const cluster = new V3Cluster(lab);
     const seats = await Promise.all(kinds.map(async (kind) => ({ kind, ...(await newSeat()) })));
     const flags = bootstrap ?? [initialCluster(seats)];
@@ -120,7 +124,9 @@ export class V3Cluster {
 
   async #leader(): Promise<V3Member> {
     for (const member of this.members.filter(({ program }) => program.running)) {
-      const { header, leader } = await eventually("a status", () => call<Status>(member, "maintenance/status"));
+      const { header, leader } = await eventually("a status", () =>
+        call<Status>(member, "maintenance/status"),
+      );
       if (header.member_id === leader) return member;
     }
     throw new Error("no member leads");
@@ -133,11 +139,16 @@ export class V3Cluster {
   }
 
   #change(action: string, isDone: RegExp, body: object): Promise<void> {
-    return doneOnce(`member ${action}`, isDone, async () => call(await this.#leader(), `cluster/member/${action}`, body));
+    return doneOnce(`member ${action}`, isDone, async () =>
+      call(await this.#leader(), `cluster/member/${action}`, body),
+    );
   }
 
   async #start(kind: EtcdBinaries, seat: Seat, bootstrap: readonly string[]): Promise<V3Member> {
-    return { kind, ...(await startMember(this.#lab, kind, { ...seat, flags: [...bootstrap, ...flagsOf(kind)] })) };
+    return {
+      kind,
+      ...(await startMember(this.#lab, kind, { ...seat, flags: [...bootstrap, ...flagsOf(kind)] })),
+    };
   }
 }
 
@@ -154,7 +165,9 @@ const initialCluster = (seats: readonly Seat[]): string =>
 /** Adds entries without revisions, which the checker of the load would not expect. */
 async function growLog(member: Member): Promise<unknown> {
   const token = await logIn(member, ROOT);
-  return Promise.all(Array.from({ length: WRITERS }, () => post(member, "kv/deleterange", { key: btoa("absent") }, token)));
+  return Promise.all(
+    Array.from({ length: WRITERS }, () => post(member, "kv/deleterange", { key: btoa("absent") }, token)),
+  );
 }
 
 /** Waits until the body of a URL matches. */
@@ -166,7 +179,12 @@ export function serves(url: string, pattern: string): Promise<RegExpExecArray> {
 }
 
 /** Calls the JSON gateway. @param user Logs in if auth is enabled, with the name as the password. */
-export async function call<T = unknown>(member: Member, path: string, body: object = {}, user: string = ROOT): Promise<T> {
+export async function call<T = unknown>(
+  member: Member,
+  path: string,
+  body: object = {},
+  user: string = ROOT,
+): Promise<T> {
   return (await post(member, path, body, await logIn(member, user))) as T;
 }
 

@@ -2,9 +2,10 @@
  * The checks that run before every call: cluster version, learner status and the client's demand for a leader. Source:
  * etcd `server/etcdserver/api/v3rpc/interceptor.go`, `server/etcdserver/api/capability.go`.
  */
-import { isBelowCluster } from "../../membership/version.ts";
+
 import type { Call } from "../../../wire/grpc/service.ts";
 import { RPC_ERRORS } from "../../../wire/proto/rpc-error.ts";
+import { isBelowCluster } from "../../membership/version.ts";
 import type { V3NodePort } from "./node-port.ts";
 
 export interface ClientRequests {
@@ -37,7 +38,11 @@ export class CallChecks {
 
   /** @param version Undefined until the cluster has agreed on a version. @throws RpcError notCapable */
   #checkVersion(version: string | undefined): void {
-    if (version !== undefined && (!version.startsWith("3.") || isBelowCluster(this.#node.serverVersion, version))) throw RPC_ERRORS.notCapable;
+    if (
+      version !== undefined &&
+      (!version.startsWith("3.") || isBelowCluster(this.#node.serverVersion, version))
+    )
+      throw RPC_ERRORS.notCapable;
     this.#capable = version;
   }
 }
