@@ -59,12 +59,7 @@ export const serve: Command = {
       process.stdout.write(`${HELP}\n${describeServeFlags()}\n`);
       return 0;
     }
-    // Every token is logged, so a log on a full disk or a closed pipe would let any client stop the service.
-    process.stderr.on("error", () => {});
-    const logger = createLogger(
-      options.logLevel,
-      batchedWrite((text) => process.stderr.write(text)),
-    ).named("cli/serve");
+    const logger = createLogger(options.logLevel, batchedWrite(process.stderr)).named("cli/serve");
     for (const warning of warnings) logger.warn(warning);
     // Handle signals before opening anything, so that a signal during start-up also stops the service gracefully.
     const stopping = stopSignal((second) => {

@@ -63,9 +63,27 @@ function twoDigits(number: number): string {
   return String(number).padStart(2, "0");
 }
 
+/** The text around the fraction in the last timestamp. Formatting a date costs more than the rest of a line. */
+let stamp = { second: Number.NaN, head: "", zone: "" };
+
+function timestamp(): string {
+  const microseconds = clockMicroseconds();
+  const second = Math.floor(microseconds / 1_000_000);
+  if (second !== stamp.second) {
+    const [head = "", zone = ""] = formatTimestamp(microseconds).split(/\.\d+/);
+    stamp = { second, head, zone };
+  }
+  return `${stamp.head}.${String(microseconds % 1_000_000).padStart(6, "0")}${stamp.zone}`;
+}
+
 function line(level: LogThreshold, caller: string, msg: string, fields: LogFields | undefined): string {
-  const ts = formatTimestamp(clockMicroseconds());
-  return `${JSON.stringify({ level, ts, caller, msg, ...fields }, jsonSafe)}\n`;
+  const record = { level, ts: timestamp(), caller, msg, ...fields };
+  // A replacer disables V8's fast path, and the service logs a line for every token.
+  return `${Object.values(record).every(isPlain) ? JSON.stringify(record) : JSON.stringify(record, jsonSafe)}\n`;
+}
+
+function isPlain(value: unknown): boolean {
+  return typeof value !== "object" && jsonSafe("", value) === value;
 }
 
 /** Converts errors and bigints to text. JSON.stringify would drop an error's message and throw on a bigint. */

@@ -2,6 +2,7 @@
 import { beforeEach, expect, onTestFinished, test } from "vitest";
 import type { Token } from "../../src/discovery/cluster.ts";
 import { createDiscovery } from "../../src/discovery/service.ts";
+import { createLogger } from "../../src/lib/logger.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 import { type Intercept, openTestStore, STORE } from "../support/test-store.ts";
 import { HOUR_MS, idOf, NOW, rejectionOf, request } from "./make.ts";
@@ -13,12 +14,14 @@ beforeEach(({ skip }) => skip(STORE !== "etcd", "only etcd has several front end
 /** The watch of `lagging` delivers nothing before `catchUp`. */
 async function openPair() {
   const [folder, clock, gate] = [temporaryFolder(), { now: NOW }, Promise.withResolvers<void>()];
+  const logged: string[] = [];
   const now = (): number => clock.now;
   const open = async (intercept?: Intercept) => {
     const discovery = await createDiscovery({
       store: await openTestStore(folder, intercept),
       now,
       monotonicNow: now,
+      logger: createLogger("info", (line) => logged.push(line)),
       tokenTtlMs: HOUR_MS,
     });
     onTestFinished(() => discovery.close());
@@ -33,7 +36,7 @@ async function openPair() {
       };
     },
   });
-  return { current: await open(), lagging, clock, catchUp: gate.resolve };
+  return { current: await open(), lagging, clock, logged, catchUp: gate.resolve };
 }
 
 test.each(["deleted", "expired"])("a poll survives the %s earlier life of its token", async (end) => {
@@ -61,4 +64,15 @@ test("every front end shows a refused registration once", async () => {
   expect(await lagging.find(token)).toMatchObject({ cluster: { refusals: expected } });
   await current.register(request(1, { token }));
   expect(await current.find(token)).toMatchObject({ cluster: { refusals: expected } });
+});
+
+test("front ends that race for the same changes log each of them once", async () => {
+  const { current, lagging, logged, catchUp } = await openPair();
+  catchUp();
+  const both = [current, lagging];
+  await Promise.all(both.map((each) => each.createCustom(token, 1)));
+  await Promise.allSettled(both.map((each) => each.register(request(1, { token }))));
+  await Promise.allSettled(both.map((each) => each.retire(token)));
+  for (const event of ["token created", "member registered", "token complete", "token deleted"])
+    expect(logged.filter((line) => line.includes(`"${event}"`))).toHaveLength(1);
 });
