@@ -21,7 +21,7 @@ export async function listTokens(
   const clusters: Cluster[] = [];
   let [next, bytes] = [query.cursor, 0];
   for (let reads = 0; reads < READS_MAX && bytes < READ_BYTES_MAX; reads++) {
-    const page = await registry.page(next);
+    const page = await registry.page({ ...query, cursor: next });
     for (const cluster of page.clusters) {
       bytes += estimateBytes(cluster);
       if (!isExpired(cluster, now.earliest) && matches(cluster, query, now.latest)) clusters.push(cluster);

@@ -13,11 +13,12 @@ import type { ClusterPage } from "./discovery-port.ts";
 import { GroupCommit } from "./group-commit.ts";
 import { refuseCursor } from "./refusal.ts";
 import type { Decide, ExpiredTokens, Registry, TokenRead, Updated } from "./registry.ts";
+import type { TokenQuery } from "./requests.ts";
 import { snapshotOf } from "./snapshot.ts";
 import type { Change, Store, StoreStats, Tombstone } from "./store.ts";
 import { TokenCache, type TokenEntry } from "./token-cache.ts";
 
-/** The number of clusters that are read at a time. */
+/** The number of clusters that `all` reads at a time. */
 const PAGE_CLUSTERS = 200;
 
 export class LocalRegistry implements Registry {
@@ -139,11 +140,11 @@ export class LocalRegistry implements Registry {
     }
   }
 
-  async page(cursor = "0"): Promise<ClusterPage> {
+  async page(query: TokenQuery): Promise<ClusterPage> {
+    const { cursor = "0" } = query;
     if (!/^\d{1,15}$/.test(cursor)) refuseCursor();
-    const clusters = await this.#store.page(Number(cursor), PAGE_CLUSTERS);
-    const last = clusters.at(-1);
-    return { clusters, next: last && this.cursorAfter(last) };
+    const { clusters, until } = await this.#store.search(Number(cursor), query);
+    return { clusters, next: until?.toString() };
   }
 
   cursorAfter({ createdIndex }: Cluster): string {

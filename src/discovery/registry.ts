@@ -6,6 +6,7 @@ import type { ChangeListeners } from "./change-listeners.ts";
 import type { Cluster, Token } from "./cluster.ts";
 import type { TokenState } from "./cluster-rules.ts";
 import type { ClusterPage } from "./discovery-port.ts";
+import type { TokenQuery } from "./requests.ts";
 import type { Store, Tombstone } from "./store.ts";
 
 export interface TokenRead {
@@ -55,8 +56,11 @@ export interface Registry
   ownerOf(domain: string): Promise<Token | undefined>;
   /** Yields the stored clusters as they were at one moment, including expired ones. */
   all(): AsyncIterable<Cluster>;
-  /** Reads the next few clusters in the store's own order, including expired ones. @throws RefusedError bad_cursor. */
-  page(cursor: string | undefined): Promise<ClusterPage>;
+  /**
+   * Reads the next few clusters in the store's own order, including expired ones. It may omit those that do not match.
+   * @throws RefusedError bad_cursor.
+   */
+  page(query: TokenQuery): Promise<ClusterPage>;
   cursorAfter(cluster: Cluster): string;
   /** Runs `work` and the registry's own upkeep, unless another front end is doing so. */
   housekeep(work: (tokens: ExpiredTokens) => Promise<void>, now: number, stopped: AbortSignal): Promise<void>;

@@ -2,6 +2,7 @@
 
 import { EnvironmentError, messageOf } from "../lib/errors.ts";
 import type { Cluster, Token } from "./cluster.ts";
+import type { TokenQuery } from "./requests.ts";
 
 /** A change to one token: it saves a cluster or replaces it with a tombstone. A new cluster has no `before`. */
 export type Change = { readonly token: Token } & (
@@ -86,6 +87,11 @@ export interface Store {
   forget(now: number, limit: number): Promise<number>;
   /** Returns up to `limit` clusters by `createdIndex`, fewer if they are large. Only an empty page marks the end. */
   page(afterCreatedIndex: number, limit: number): Promise<readonly Cluster[]>;
+  /** Returns at least the matches among the next few tokens. `until` is the index to continue after, if more may follow. */
+  search(
+    afterCreatedIndex: number,
+    query: TokenQuery,
+  ): Promise<{ readonly clusters: readonly Cluster[]; readonly until: number | undefined }>;
   /** Tests a write that clients cannot see. @throws EnvironmentError if it fails. */
   checkWritable(): Promise<void>;
   stats(): Promise<StoreStats>;

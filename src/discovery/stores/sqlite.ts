@@ -8,6 +8,7 @@ import { assert } from "../../lib/assert.ts";
 import { EnvironmentError } from "../../lib/errors.ts";
 import { type Logger, silentLogger } from "../../lib/logger.ts";
 import type { Cluster, Member, Token } from "../cluster.ts";
+import type { TokenQuery } from "../requests.ts";
 import { type Change, RejectedChangeError, type Store, type StoreStats, type Tombstone } from "../store.ts";
 import { FileGuard } from "./file-guard.ts";
 import { toEnvironmentError } from "./sqlite-errors.ts";
@@ -20,6 +21,7 @@ import {
   toRemoved,
   toTombstone,
 } from "./sqlite-rows.ts";
+import { prepareSearch, type SqliteSearch } from "./sqlite-search.ts";
 import { prepareStatements, type Statements } from "./sqlite-statements.ts";
 import { TokenIndex } from "./token-index.ts";
 
@@ -63,6 +65,7 @@ export class SqliteStore implements Store {
   readonly #sql: Statements;
   readonly #tokens: TokenIndex;
   readonly #files: FileGuard;
+  #search: SqliteSearch | undefined;
   #clusters: number;
   #complete: number;
   #members: number;
@@ -172,6 +175,15 @@ export class SqliteStore implements Store {
 
   page(afterCreatedIndex: number, limit: number): Promise<readonly Cluster[]> {
     return settle(this.#path, () => this.#loadPage(this.#sql.page.all(afterCreatedIndex, limit)));
+  }
+
+  search(afterCreatedIndex: number, query: TokenQuery): ReturnType<Store["search"]> {
+    return settle(this.#path, () => {
+      this.#search ??= prepareSearch(this.#db);
+      const { rows, until } = this.#search(afterCreatedIndex, query);
+      const clusters = this.#loadPage(rows);
+      return { clusters, until: clusters.length < rows.length ? clusters.at(-1)?.createdIndex : until };
+    });
   }
 
   /** Yields every cluster and tombstone. The store cannot be written until the iteration ends. */

@@ -10,6 +10,7 @@ import { ChangeListeners } from "../../change-listeners.ts";
 import { type Cluster, isSealed, lastIndexOfNew, type Token } from "../../cluster.ts";
 import type { ClusterPage } from "../../discovery-port.ts";
 import type { Decide, ExpiredTokens, Freshness, Registry, TokenRead, Updated } from "../../registry.ts";
+import type { TokenQuery } from "../../requests.ts";
 import { StoreError, type StoreStats, type Tombstone, UNREACHABLE } from "../../store.ts";
 import { tokenHash } from "../../token-hash.ts";
 import { ChangeFeed } from "./change-feed.ts";
@@ -186,7 +187,7 @@ export class EtcdRegistry implements Registry {
     }
   }
 
-  page(cursor: string | undefined): Promise<ClusterPage> {
+  page({ cursor }: TokenQuery): Promise<ClusterPage> {
     return readPage(this.#link.range, this.#link.layout, this.#counts.current.bytes, cursor);
   }
 
