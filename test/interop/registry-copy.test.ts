@@ -116,6 +116,8 @@ test("real members keep waiting while the registry moves to etcd and back, and a
   await allReady(members);
   for (const member of members) expect(await memberNames(lab, etcd, member)).toEqual(["a", "b", "c"]);
   expect((await lookUp("_etcd-server._tcp.a.example.test", "SRV")).split("\n")).toHaveLength(3);
+  await lab.ok(QUORATE, ["token", "resize", url, "5", `--endpoints=${members[0]?.clientUrl}`]);
+  const reported = await service.status(url);
   expect(await copy("back", "live", "--live")).toContain("4 tokens, 4 members");
 
   await expect(copy("backup.db", "back")).rejects.toThrow("the target is not empty");
@@ -123,6 +125,13 @@ test("real members keep waiting while the registry moves to etcd and back, and a
   await lab.ok(etcd.etcdctl, ["--endpoints", store, "del", "--prefix", "/quorate/"]);
   await move("backup.db", store, inEtcd);
   expect((await service.status(url)).members).toHaveLength(2);
+
+  await copy("live", store, "--store-prefix=/reported/");
+  await lab.ok(QUORATE, ["backup", ...inEtcd, "--store-prefix=/reported/", "reported.db"]);
+  await copy("reported.db", "reported");
+  await service.program.stop();
+  service = await serve("--data-dir=reported");
+  expect(await service.status(url)).toEqual(reported);
 });
 
 /** @param halfway Runs when the target has received some of the tokens. */

@@ -1,4 +1,9 @@
 /** A token follows a real etcd cluster until no founder is left. */
+import { joinByToken, NO_TLS } from "../../src/node/bootstrap/token-v2.ts";
+import { EtcdClient } from "../../src/wire/etcd/etcd-client.ts";
+import { HttpClient } from "../../src/wire/net/http-client.ts";
+import { founderKey } from "../../src/wire/report/founder-key.ts";
+import { reportCluster } from "../../src/wire/report/report-cluster.ts";
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { writeFileSync } from "node:fs";
@@ -6,7 +11,7 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { freePort } from "../support/ports.ts";
 import { both, etcd34, etcd36, findProgram } from "./support/binaries.ts";
-import { etcdctl, PROXY_READY, READY, startAgain, startMember } from "./support/etcd.ts";
+import { etcdctl, PROXY_READY, READY, startAgain, startLoner, startMember } from "./support/etcd.ts";
 import { eventually } from "./support/eventually.ts";
 import { openLab } from "./support/lab.ts";
 import { Quorate } from "./support/quorate.ts";
@@ -61,7 +66,8 @@ test("DNS, proxies and late founders find today's member after a full replacemen
   await member.program.says(READY);
   const shrunk = await lab.run(QUORATE, ["token", "resize", url, "1"]);
   expect(shrunk).toMatchObject({ code: 1, output: expect.stringContaining("etcdctl member remove") });
-  await lab.run(etcd.etcdctl, ["--endpoints", member.clientUrl, "member", "remove", founderId]);
+  // The response can be lost with the removed leader.
+  await etcdctl(lab, etcd, [member.clientUrl], "3", "member", "remove", founderId).catch(() => undefined);
   await founder.program.ends();
   await etcdctl(lab, etcd, [member.clientUrl], "2", "set", "/k", "v");
 
@@ -126,4 +132,26 @@ test("a v3 founder that the cluster has moved cannot found it again", async (con
   const again = await startAgain(lab, etcd, founder, { flags, dataDir: join(lab.dir, "empty") });
   await again.program.says(/has already run in this cluster/);
   await (await startMember(lab, etcd, { name: "b", flags })).program.says(/cluster is full/);
+});
+
+test("a founder behind NAT proves itself with its key, and a member without a quorum cannot report", async (context) => {
+  const [lab, etcd] = openLab(context, etcd34);
+  const [service, member] = await Promise.all([Quorate.start(lab), startLoner(lab, etcd, "a")]);
+  const tokenUrl = await service.newToken("size=1");
+  const request = { tokenUrl, name: "a", peerUrls: ["http://10.0.0.1:2380"], tls: NO_TLS };
+  await joinByToken(request, { progress: () => {}, retry: () => {} }, context.signal);
+  await service.restart("SIGKILL");
+  const token = { url: new URL(tokenUrl), http: HttpClient.fromFiles(NO_TLS) };
+  const client = new EtcdClient({ endpoints: [member.clientUrl], probeKey: "k" });
+  lab.onClose(() => client.close());
+
+  await expect(reportCluster(token, client)).rejects.toThrow("the first report must come from a founding member");
+  const credential = founderKey();
+  await expect(reportCluster(token, client, { credential })).rejects.toThrow("but the token belongs to");
+  const views = await Promise.all([1, 2, 3].map(() => reportCluster(token, client, { credential, takeOver: true })));
+  expect(new Set(views.map(({ challenge }) => challenge)).size, "one report is stored").toBe(1);
+
+  await etcdctl(lab, etcd, [member.clientUrl], "3", "member", "add", "b", "--peer-urls=http://127.0.0.1:1");
+  const call: EtcdClient["call"] = (method, message) => client.call(method, message, { timeoutMs: 500 });
+  await expect(reportCluster(token, { call })).rejects.toMatchObject({ outcome: "unavailable" });
 });
