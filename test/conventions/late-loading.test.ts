@@ -7,10 +7,12 @@ const SHORT_LIVED = /^src\/tools\/(?:ctl|doctor)\//;
 
 /** These files load code or read installed files, but only before the process serves requests. */
 const AT_START = [
+  "src/cli/discover.ts",
   "src/cli/join.ts",
   "src/cli/node-member.ts",
   "src/cli/node.ts",
   "src/cli/run.ts",
+  "src/cli/token-resize.ts",
   "src/discovery/stores/migrations.ts",
   "src/discovery/stores/open-store.ts",
   "src/lib/version.ts",

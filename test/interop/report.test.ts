@@ -1,14 +1,15 @@
 /** A token follows a real etcd cluster until no founder is left. */
-import { joinByToken, NO_TLS } from "../../src/node/bootstrap/token-v2.ts";
-import { EtcdClient } from "../../src/wire/etcd/etcd-client.ts";
-import { HttpClient } from "../../src/wire/net/http-client.ts";
-import { founderKey } from "../../src/wire/report/founder-key.ts";
-import { reportCluster } from "../../src/wire/report/report-cluster.ts";
+
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
+import { joinByToken, NO_TLS } from "../../src/node/bootstrap/token-v2.ts";
+import { EtcdClient } from "../../src/wire/etcd/etcd-client.ts";
+import { HttpClient } from "../../src/wire/net/http-client.ts";
+import { founderKey } from "../../src/wire/report/founder-key.ts";
+import { reportCluster } from "../../src/wire/report/report-cluster.ts";
 import { freePort } from "../support/ports.ts";
 import { both, etcd34, etcd36, findProgram } from "./support/binaries.ts";
 import { etcdctl, PROXY_READY, READY, startAgain, startLoner, startMember } from "./support/etcd.ts";
@@ -132,6 +133,7 @@ test("a v3 founder that the cluster has moved cannot found it again", async (con
   const again = await startAgain(lab, etcd, founder, { flags, dataDir: join(lab.dir, "empty") });
   await again.program.says(/has already run in this cluster/);
   await (await startMember(lab, etcd, { name: "b", flags })).program.says(/cluster is full/);
+  expect(await service.status(url)).toMatchObject({ size: 3, members: [{ id }] });
 });
 
 test("a founder behind NAT proves itself with its key, and a member without a quorum cannot report", async (context) => {
@@ -145,10 +147,14 @@ test("a founder behind NAT proves itself with its key, and a member without a qu
   const client = new EtcdClient({ endpoints: [member.clientUrl], probeKey: "k" });
   lab.onClose(() => client.close());
 
-  await expect(reportCluster(token, client)).rejects.toThrow("the first report must come from a founding member");
+  await expect(reportCluster(token, client)).rejects.toThrow(
+    "the first report must come from a founding member",
+  );
   const credential = founderKey();
   await expect(reportCluster(token, client, { credential })).rejects.toThrow("but the token belongs to");
-  const views = await Promise.all([1, 2, 3].map(() => reportCluster(token, client, { credential, takeOver: true })));
+  const views = await Promise.all(
+    [1, 2, 3].map(() => reportCluster(token, client, { credential, takeOver: true })),
+  );
   expect(new Set(views.map(({ challenge }) => challenge)).size, "one report is stored").toBe(1);
 
   await etcdctl(lab, etcd, [member.clientUrl], "3", "member", "add", "b", "--peer-urls=http://127.0.0.1:1");

@@ -48,7 +48,7 @@ export async function askService(
   }
 }
 
-/** Leaves out a refusal if the same name has registered since, or the cluster has completed since. */
+/** Leaves out a refusal if the same name has registered since, or the cluster has completed or reported since. */
 function openRefusals(status: unknown): readonly ReportedRefusal[] {
   const members = listAt(status, "members");
   const lastVoter = members.findLast((member) => textAt(member, "role") === "member");
@@ -62,7 +62,7 @@ function openRefusals(status: unknown): readonly ReportedRefusal[] {
     }))
     .filter(
       ({ time, name }) =>
-        time >= completedAt &&
+        time >= (textAt(status, "report", "time") || completedAt) &&
         !members.some((member) => textAt(member, "name") === name && textAt(member, "registered_at") > time),
     );
 }

@@ -113,7 +113,7 @@ function currentMembersOf({ cluster, now }: ClusterView): Markup {
 function currentRowOf(member: ReportedMember): Markup {
   const role = member.isLearner ? badge("pending", "Learner") : badge("good", "Member");
   const state = member.name === "" ? badge("pending", "Not started") : role;
-  return html`<li class="here"><b>${member.name || member.id}</b><span class="url">${urlsOf(member)}</span>${state}</li>`;
+  return html`<li class="here"><b>${member.name || "New member"}</b><span class="url">${urlsOf(member)}</span>${state}</li>`;
 }
 
 /** Returns the leading items that fit in one list. */
