@@ -34,7 +34,7 @@ const ONE_STORE = [
   "test/interop/{metrics-reference,shared-registry,registry-*}.test.ts",
   // These test other programs.
   "test/interop/{deploy,doctor,documents,versions}/**",
-  "test/interop/{node-*,differences,discover,link-local,page-commands}.test.ts",
+  "test/interop/{node-*,differences,discover,join-command,link-local,page-commands}.test.ts",
   // These choose their stores themselves.
   "test/interop/{metrics-reference,registry-copy,shared-registry,store-access}.test.ts",
   "test/browser/documentation.test.ts",

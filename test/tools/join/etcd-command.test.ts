@@ -1,0 +1,66 @@
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import fc from "fast-check";
+import { expect, test } from "vitest";
+import { EtcdCommand } from "../../../src/tools/join/etcd-command.ts";
+import { temporaryFolder } from "../../support/temporary-folder.ts";
+
+const TOKEN_URL = "http://service/token";
+const STATE = { "initial-cluster-state": "existing" };
+
+const command = (line: string, environment = {}, discovery = TOKEN_URL): EtcdCommand =>
+  new EtcdCommand({ argv: line.split(" "), environment }, discovery);
+
+test("settings come from flags and variables, between those of unknown releases", () => {
+  const { config } = command("etcd --new-switch -name a --max-learners 2 --v2-deprecation=new", {
+    ETCD_DATA_DIR: "/d",
+  });
+  expect(config).toMatchObject({ name: "a", dataDir: "/d", discovery: TOKEN_URL });
+});
+
+test("etcd gets no discovery settings, and no flag that shadows a variable", () => {
+  const etcd = command(
+    "etcd --discovery-fallback proxy --initial-cluster-state new --name a",
+    { ETCD_DISCOVERY: TOKEN_URL, HOME: "/" },
+    "",
+  );
+  expect([etcd.config.discovery, etcd.wantsProxy]).toEqual([TOKEN_URL, true]);
+  expect(etcd.withSettings(STATE, "")).toEqual({
+    argv: ["etcd", "--name", "a"],
+    environment: { HOME: "/", ETCD_INITIAL_CLUSTER_STATE: "existing" },
+  });
+  expect(etcd.forRestart().environment).toEqual({ HOME: "/" });
+});
+
+test("a configuration file hides the flags, and is changed only in a copy", () => {
+  const folder = temporaryFolder();
+  const [file, copy] = [join(folder, "etcd.yaml"), join(folder, "first-start.yaml")];
+  const kept = 'name: "no"\nfuture-setting: 9223372036854775807\n';
+  writeFileSync(file, `${kept}Initial-Cluster-State: new\ndiscovery: http://old/token\n`);
+  const etcd = command("etcd --name a", { ETCD_CONFIG_FILE: file });
+  expect(etcd.config).toMatchObject({ name: "no", discovery: TOKEN_URL });
+  expect(etcd.withSettings(STATE, folder)).toEqual({
+    argv: ["etcd", "--name", "a", `--config-file=${copy}`],
+    environment: {},
+  });
+  expect(readFileSync(copy, "utf8")).toBe(`${kept}initial-cluster-state: existing\n`);
+});
+
+test.for([
+  ["--initial-cluster a=http://a:1", "multiple discovery or bootstrap flags"],
+  ["--version", "would not start with --version"],
+  ["--config-file /missing", "no such file"],
+])("%s is refused", ([flags, message]) => {
+  expect(() => command(`etcd ${flags}`)).toThrow(message);
+});
+
+test("unknown words reach etcd unchanged", () => {
+  const word = fc
+    .tuple(fc.constantFrom("x", "-x", "--x", "--x=", "---"), fc.string())
+    .map((parts) => parts.join(""));
+  fc.assert(
+    fc.property(fc.array(word), (argv) => {
+      expect(new EtcdCommand({ argv, environment: {} }, TOKEN_URL).forRestart().argv).toEqual(argv);
+    }),
+  );
+});
