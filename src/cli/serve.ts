@@ -138,6 +138,7 @@ async function openDiscovery(
     tokenTtlMs: options.tokenTtlMs,
     gcIntervalMs: options.gcIntervalMs,
     registrationLimit: options.registrationLimit,
+    storeWriteLimit: options.storeWriteLimit,
     allowedDomains: options.dnsAllowedDomains,
     logger: logger.named("discovery"),
   });

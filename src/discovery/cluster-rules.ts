@@ -376,11 +376,12 @@ function replaceMember(cluster: Cluster, before: Member, after: Member): Cluster
 
 /**
  * Records that the response to a registration was lost, so the member may register again even after the seal.
+ * A proxy always may, so nothing is recorded for it.
  * @param createdIndex Identifies the registration. A later registration with the same ID is not affected.
  * @returns undefined if nothing changes.
  */
 export function markResponseLost(cluster: Cluster, id: MemberId, createdIndex: number): Cluster | undefined {
-  const member = cluster.members.find(
+  const member = votersOf(cluster).find(
     (candidate) => candidate.id === id && candidate.createdIndex === createdIndex && candidate.answered,
   );
   return member && replaceMember(cluster, member, { ...member, answered: false });

@@ -7,6 +7,7 @@ import { isCluster } from "./cluster-rules.ts";
 import { withRefusal } from "./refused-registrations.ts";
 import type { Registry } from "./registry.ts";
 import { estimateBytes } from "./token-cache.ts";
+import type { WriteLimit } from "./write-limit.ts";
 
 const BYTES_PER_SECOND = 32 * 1024;
 const BURST_BYTES = 1024 * 1024;
@@ -25,14 +26,16 @@ interface Unwritten {
 
 export class RefusalWriter {
   readonly #registry: Pick<Registry, "update">;
+  readonly #limit: WriteLimit;
   readonly #monotonicNow: () => number;
   readonly #waiting = new Map<Token, Unwritten>();
   /** When the budget will have paid for all writes so far. */
   #paidAt = Number.NEGATIVE_INFINITY;
   #timer: NodeJS.Timeout | undefined;
 
-  constructor(registry: Pick<Registry, "update">, monotonicNow: () => number) {
+  constructor(registry: Pick<Registry, "update">, limit: WriteLimit, monotonicNow: () => number) {
     this.#registry = registry;
+this.#limit = limit;
     this.#monotonicNow = monotonicNow;
   }
 
@@ -50,10 +53,9 @@ export class RefusalWriter {
       earlier?.createdIndex === createdIndex ? earlier.refusals : [],
       structuredClone(refusal),
     );
-    const bytes = Math.max(
-      WRITE_BYTES_MIN,
-      estimateBytes({ ...cluster, refusals: [...stored, ...refusals] }),
-    );
+    const after = { ...cluster, refusals: [...stored, ...refusals] };
+    if (!this.#limit.chargeIfSpare(refusal.address, after)) return;
+    const bytes = Math.max(WRITE_BYTES_MIN, estimateBytes(after));
     this.#waiting.set(token, { createdIndex, refusals, bytes });
     await this.#drain();
   }

@@ -19,6 +19,8 @@ const REFUSAL_CODES = [
   "token_expired",
   /** A client deleted the token. */
   "token_retired",
+  /** The client has reached `--store-write-limit`. */
+  "too_many_writes",
   // a member's registration
   "value_malformed",
   /** The ID is registered with another value, or with the same value in a complete cluster. */

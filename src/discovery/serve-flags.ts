@@ -110,7 +110,10 @@ const FLAGS = {
     "gc-interval": duration("how often to delete expired tokens", "5m", 100, 24 * HOUR_MS),
     "allow-custom-tokens": boolean("let clients create tokens with custom names under /v2/keys", true),
   },
-  Store: STORE_FLAGS,
+  Store: {
+...STORE_FLAGS,
+"store-write-limit": integer("maximum MiB written to etcd per day per client address; 0 is unlimited, and implied by --rate-limit 0", 64, 0, 1_000_000),
+},
   DNS: {
     "listen-dns": list("addresses to serve DNS on, over UDP and TCP; an empty value disables DNS", {
       acceptsEmptyVariable: true,
@@ -174,6 +177,7 @@ export interface ServeOptions {
   readonly rateLimit: number;
   readonly clientLimit: number;
   readonly registrationLimit: number;
+  readonly storeWriteLimit: number;
   readonly waitTimeoutMs: number;
   readonly tls:
     | {
@@ -227,6 +231,7 @@ export function readServeOptions(
     rateLimit: values.rateLimit,
     clientLimit: values.clientLimit,
     registrationLimit: values.registrationLimit,
+    storeWriteLimit: values.rateLimit === 0 && !given.has("store-write-limit") ? 0 : values.storeWriteLimit,
     waitTimeoutMs: values.waitTimeout,
     tls:
       values.certFile === ""

@@ -53,6 +53,7 @@ import type { Caller, CreateRequest, Ownership, RegisterRequest, Reporter, Token
 import { isOutage, type Store, type StoreStats } from "./store.ts";
 import { tokenHash } from "./token-hash.ts";
 import { warningsOf } from "./warnings.ts";
+import { WriteLimit } from "./write-limit.ts";
 
 export interface DiscoveryOptions {
   /** A store that only this process uses, or a registry that it shares with other front ends. */
@@ -71,6 +72,8 @@ export interface DiscoveryOptions {
   readonly allowedDomains?: readonly string[];
   /** New members per client and hour. Default: 0, which means no limit. */
   readonly registrationLimit?: number;
+  /** MiB per client and day, if the registry is shared. Default: 0, which means no limit. */
+  readonly storeWriteLimit?: number;
   /** The most open long polls. Beyond this number, the oldest ends without an event. Default: 100,000. */
   readonly maxWaits?: number;
   /** How often to delete expired tokens. 0 disables it. Default: 5 minutes. */
@@ -84,6 +87,10 @@ const SAVE_TIME_INTERVAL_MS = 30_000;
 const CLOCK_TOLERANCE_MS = 60_000;
 /** Tokens live for days, so a clock jump must last an hour before it can expire any. */
 const CLOCK_JUMP_SETTLES_MS = 3_600_000;
+/** A new token also pays for its tombstone, so that deleting it is never refused. */
+const CREATION_WRITES = 2;
+/** A voting member also pays for recording that its response was sent, and then that it was lost. */
+const REGISTRATION_WRITES = { member: 3, proxy: 1 } as const;
 
 const mintHex = customAlphabet("0123456789abcdef", 32);
 
@@ -106,6 +113,7 @@ class DiscoveryService implements Discovery {
   readonly #logger: Logger;
   readonly #polls: LongPolls;
   readonly #registrations: RegistrationLimit;
+  readonly #writes: WriteLimit;
   readonly #collector: ExpiryCollector;
   readonly #events: EventLog;
   readonly #refusals: RefusalWriter;
@@ -122,7 +130,8 @@ class DiscoveryService implements Discovery {
     this.#logger = logger;
     const { monotonicNow = () => performance.now() } = options;
     this.#events = new EventLog(logger);
-    this.#refusals = new RefusalWriter(registry, monotonicNow);
+    this.#writes = new WriteLimit(registry.isShared ? (options.storeWriteLimit ?? 0) : 0, monotonicNow);
+    this.#refusals = new RefusalWriter(registry, this.#writes, monotonicNow);
     this.#clock = new ExpiryClock({
       systemNow: options.now ?? Date.now,
       monotonicNow,
@@ -188,10 +197,13 @@ class DiscoveryService implements Discovery {
   // ---- creating
 
   async create(request: CreateRequest): Promise<Cluster> {
+    const charge = this.#writes.chargeFor(request.caller?.from);
     try {
       const cluster = await this.#registry.insert((nextIndex) => {
         this.#refuseWhenClosing();
-        return createCluster(this.#rules, this.#mintToken(), request, this.#moment(nextIndex));
+        const built = createCluster(this.#rules, this.#mintToken(), request, this.#moment(nextIndex));
+charge(built, CREATION_WRITES);
+return built;
       });
       this.#events.created(cluster, request.caller);
       return cluster;
@@ -205,6 +217,7 @@ class DiscoveryService implements Discovery {
     size: number,
     ownership?: Ownership,
   ): ReturnType<Discovery["createCustom"]> {
+    const charge = this.#writes.chargeFor(ownership?.caller?.from);
     let expired: Cluster | undefined;
     const { result, index } = await this.#update(token, (stored, moment) => {
       const now = this.#now();
@@ -213,6 +226,7 @@ class DiscoveryService implements Discovery {
       expired = existing === undefined && isCluster(stored) ? stored : undefined;
       const cluster = createCustomCluster(this.#rules, token, size, existing, moment, ownership);
       if (cluster === existing) return { result: { cluster, created: false } };
+      charge(cluster, CREATION_WRITES);
       const ended = expired === undefined ? [] : [tombstoneOf(this.#rules, expired, now)];
       return { result: { cluster, created: true }, states: [...ended, cluster], events: 1 };
     }).catch((error: unknown) => this.#events.rethrow("token refused", token, ownership?.caller, error));
@@ -229,6 +243,7 @@ class DiscoveryService implements Discovery {
    */
   async register(request: RegisterRequest): Promise<Registration> {
     const { isShared } = this.#registry;
+    const charge = this.#writes.chargeFor(request.from);
     let cluster: Cluster | undefined;
     let isCounted = false;
     try {
@@ -238,12 +253,13 @@ class DiscoveryService implements Discovery {
         if (plan.created && !isCounted) this.#registrations.add(request.from, moment.now);
         isCounted ||= plan.created;
         if (plan.cluster === cluster) return { result: plan };
+        charge(plan.cluster, REGISTRATION_WRITES[plan.role]);
         const unsent = isShared
           ? markResponseLost(plan.cluster, plan.member.id, plan.member.createdIndex)
           : undefined;
         return { result: plan, states: [unsent ?? plan.cluster], events: plan.created ? 1 : 0 };
       });
-      if (isShared && result.cluster !== cluster)
+      if (isShared && result.role === "member" && result.cluster !== cluster)
         this.#recordResponse(markResponseSent, request.token, result.member.id, result.member.createdIndex);
       this.#events.registered(cluster, result);
       return { ...result, index, warnings: warningsOf(result.cluster) };
@@ -284,8 +300,10 @@ class DiscoveryService implements Discovery {
   }
 
   async remove(token: Token, id: MemberId, caller?: Caller): ReturnType<Discovery["remove"]> {
+    const charge = this.#writes.chargeFor(caller?.from);
     const { result } = await this.#update(token, (stored, moment) => {
       const removal = removeMember(this.#mustBeLive(stored, caller), id, moment);
+      charge(removal.cluster);
       return { result: { ...removal, index: moment.nextIndex }, states: [removal.cluster], events: 1 };
     }).catch((error: unknown) => this.#events.rethrow("deletion refused", token, caller, error));
     const { cluster, member, index } = result;

@@ -16,6 +16,7 @@ test("the defaults", () => {
     rateLimit: 1000,
     clientLimit: 5000,
     registrationLimit: 10_000,
+    storeWriteLimit: 64,
     waitTimeoutMs: 50_000,
     tls: undefined,
     data: "./quorate-data",
@@ -179,4 +180,10 @@ test("--help lists the flags by group and checks nothing", () => {
   const text = describeServeFlags();
   for (const heading of ["HTTP:", "TLS:", "Registry:", "DNS:", "Logging:"]) expect(text).toContain(heading);
   expect(text).toContain("(default 168h; QUORATE_TOKEN_TTL)");
+});
+
+test("unlimited tokens lift the write limit, unless it is set", () => {
+  const flags = ["--store=etcd", "--store-endpoints=http://a:2379", "--rate-limit=0"];
+  expect(readServeOptions(flags, {})?.storeWriteLimit).toBe(0);
+  expect(readServeOptions(flags, { QUORATE_STORE_WRITE_LIMIT: "5" })?.storeWriteLimit).toBe(5);
 });

@@ -20,12 +20,8 @@ export function refusalOf(services: HttpServices, c: HttpContext, error: unknown
   if (error instanceof V2Refusal) return error;
   if (error instanceof TokenGoneError)
     return new V2Refusal(errorNameOf(error.code), error.messageWithAdvice(services.urls.baseOf(c)));
-  if (error instanceof RetryLaterError) {
-    const headers = { "Retry-After": String(error.retryAfterSeconds) };
-    return new V2Refusal(errorNameOf(error.code), error.message, headers);
-  }
   if (error instanceof RefusedError)
-    return new V2Refusal(errorNameOf(error.code), error.message, challengeFor(error));
+    return new V2Refusal(errorNameOf(error.code), error.message, headersFor(error));
   const reason = reasonOf(services, `${c.req.method} /TOKEN`, error);
   // A 5xx here would make the etcd that registers exit without printing the reason.
   if (c.req.method === "PUT") return new V2Refusal("notStored", reason);
@@ -41,12 +37,13 @@ export function plainFailure(
 ): Response {
   if (error instanceof V2Refusal) return plainError(statusOf(error.reason), error.message, error.headers);
   if (error instanceof RefusedError)
-    return plainError(statusOf(errorNameOf(error.code)), error.message, challengeFor(error));
+    return plainError(statusOf(errorNameOf(error.code)), error.message, headersFor(error));
   return plainError(503, reasonOf(services, `${c.req.method} ${path}`, error), { "Retry-After": "1" });
 }
 
-function challengeFor({ code }: RefusedError): Readonly<Record<string, string>> {
-  return code === "key_required" ? CHALLENGE : {};
+function headersFor(error: RefusedError): Readonly<Record<string, string>> {
+  if (error instanceof RetryLaterError) return { "Retry-After": String(error.retryAfterSeconds) };
+  return error.code === "key_required" ? CHALLENGE : {};
 }
 
 function reasonOf({ logger }: HttpServices, request: string, error: unknown): string {

@@ -1,7 +1,7 @@
 /** Front ends with the real service and the real etcd registry, over a simulated etcd. */
 import type { Token } from "../../../src/discovery/cluster.ts";
 import type { Discovery } from "../../../src/discovery/discovery-port.ts";
-import { createDiscovery } from "../../../src/discovery/service.ts";
+import { createDiscovery, type DiscoveryOptions } from "../../../src/discovery/service.ts";
 import { EtcdRegistry } from "../../../src/discovery/stores/etcd/etcd-registry.ts";
 import { Layout } from "../../../src/discovery/stores/etcd/layout.ts";
 import { createLogger } from "../../../src/lib/logger.ts";
@@ -25,7 +25,7 @@ export class Deployment {
   readonly started: FrontEnd[] = [];
   #minted = 0;
 
-  async start(prepare?: (machine: Machine) => void): Promise<FrontEnd> {
+  async start(prepare?: (machine: Machine) => void, options?: Partial<DiscoveryOptions>): Promise<FrontEnd> {
     const machine = new Machine(this.time, this.etcd);
     prepare?.(machine);
     const logged: string[] = [];
@@ -47,6 +47,7 @@ export class Deployment {
       allowedDomains: ["example.com"],
       gcIntervalMs: 0,
       logger,
+...options,
     });
     const frontEnd = { machine, registry, discovery, logged };
     this.started.push(frontEnd);
