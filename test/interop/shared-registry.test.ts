@@ -1,10 +1,11 @@
-/** Two front ends over one real etcd: what they must agree on, and what they say when the etcd is full or down. */
+/** Two front ends over one real etcd: what they must agree on, and what they say when the etcd is full, down or restored. */
 import { Resolver } from "node:dns/promises";
+import { join } from "node:path";
 import { expect, test } from "vitest";
 import { newWatchCreateRequest } from "../../src/wire/proto/gen/rpc.ts";
 import { FaceClient, utf8 } from "../discovery/v3/client.ts";
 import { freePort } from "../support/ports.ts";
-import { etcd34 } from "./support/binaries.ts";
+import { etcd34, etcd35 } from "./support/binaries.ts";
 import { etcdctl, READY, startMember } from "./support/etcd.ts";
 import { eventually } from "./support/eventually.ts";
 import { openLab } from "./support/lab.ts";
@@ -14,10 +15,14 @@ async function statuses({ url }: Quorate, ...paths: readonly string[]): Promise<
   return Promise.all(paths.map(async (path) => (await fetch(new URL(path, url))).status));
 }
 
-async function serialAt({ dns }: Quorate): Promise<number> {
+function resolverOf({ dns }: Quorate): Resolver {
   const resolver = new Resolver();
   resolver.setServers([dns]);
-  return (await resolver.resolveSoa("discovery.internal")).serial;
+  return resolver;
+}
+
+async function serialAt(front: Quorate): Promise<number> {
+  return (await resolverOf(front).resolveSoa("discovery.internal")).serial;
 }
 
 test("front ends agree, delete expired tokens, and report a store that is down or full", async (context) => {
@@ -68,4 +73,52 @@ test("front ends agree, delete expired tokens, and report a store that is down o
   await ctl("alarm", "disarm");
   await b.newToken();
   expect(await b.program.stop("SIGTERM")).toMatchObject({ code: 0 });
+});
+
+test("front ends start before their store, and follow it through restores", async (context) => {
+  const [lab, etcd] = openLab(context, etcd35);
+  const member = { name: "store", clientPort: await freePort(), peerPort: await freePort(), flags: ["--heartbeat-interval=20", "--election-timeout=200"] };
+  const [clientUrl, peerUrl] = [`http://127.0.0.1:${member.clientPort}`, `http://127.0.0.1:${member.peerPort}`];
+  const ctl = (...args: string[]): Promise<string> => etcdctl(lab, etcd, [clientUrl], "3", ...args);
+  const flags = ["--store=etcd", `--store-endpoints=${clientUrl}`];
+  const fronts = await Promise.all([Quorate.start(lab, { flags }), Quorate.start(lab, { flags })]);
+  const [a, b] = fronts;
+  const everywhere = (what: string, holds: (front: Quorate) => Promise<boolean>) =>
+    eventually(what, async () => (await Promise.all(fronts.map(holds))).every(Boolean) || undefined);
+
+  expect(await statuses(a, "/new", "/health", "/readyz")).toEqual([503, 503, 503]);
+  let store = await startMember(lab, etcd, member);
+  await everywhere("the store is found", async (front) => (await front.curl("/readyz")) === "OK");
+  const token = new URL(await a.newToken()).pathname;
+  const snapshot = join(lab.dir, "snapshot.db");
+  await ctl("snapshot", "save", snapshot);
+
+  const restore = async (...extra: readonly string[]): Promise<void> => {
+    await store.program.stop("SIGKILL");
+    const dataDir = `${store.dataDir}+`;
+    await ctl("snapshot", "restore", snapshot, `--data-dir=${dataDir}`, "--name=store", `--initial-cluster=store=${peerUrl}`, `--initial-advertise-peer-urls=${peerUrl}`, ...extra);
+    store = await startMember(lab, etcd, { ...member, dataDir });
+  };
+  const inDns = (text: string) =>
+    everywhere(`DNS has ${text}`, async (front) => (await resolverOf(front).resolveTxt(`${token.slice(1)}.discovery.internal`)).flat().includes(text));
+
+  for (const extra of [["--bump-revision=1000000", "--mark-compacted"], []]) {
+    await a.curl("--fail-with-body", "-XPUT", "-dvalue=a=http://10.0.0.1:2380", `${token}/a1`);
+    await inDns("registered=1");
+    const serial = await serialAt(b);
+    const poll = await fetch(`${b.url}${token}?wait=true&recursive=true&waitIndex=4`);
+    const polled = poll.text().catch(() => "cut off");
+    await restore(...extra);
+    expect(await polled).toBe("cut off");
+    await everywhere("the serial rises", async (front) => (await serialAt(front)) > serial);
+    await inDns("registered=0");
+  }
+
+  // Another cluster ID could also mean wrong endpoints, so the operator must confirm it with a restart.
+  await store.program.stop("SIGKILL");
+  await everywhere("the store is missed", async (front) => (await front.curl("/readyz")) !== "OK");
+  await restore("--initial-cluster-token=other");
+  await a.program.says(/restart to use the new cluster/);
+  await a.restart("SIGTERM");
+  expect(await a.status(token)).toMatchObject({ missing: 3 });
 });
