@@ -42,10 +42,11 @@ const list = defineCommand({
   },
   help: helpOf("list", ""),
   async run(values) {
-    const { label, state, refused, createdBy, olderThan, newerThan, limit } = values;
+    const { label, domain, state, refused, createdBy, olderThan, newerThan, limit } = values;
     const [older, newer] = [olderThan, newerThan].map((ms) => (ms === undefined ? ms : formatDuration(ms)));
     const filters = {
       label,
+      domain,
       state,
       refused,
       "created-by": createdBy,

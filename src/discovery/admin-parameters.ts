@@ -9,6 +9,7 @@ export const PAGE_TOKENS_MAX = 500;
 export const TOKEN_FILTERS: {
   readonly label: Flag<string | undefined>;
   readonly "created-by": Flag<string | undefined>;
+  readonly domain: Flag<string | undefined>;
   readonly state: Flag<ClusterState | undefined>;
   readonly refused: Flag<boolean>;
   readonly "older-than": Flag<number | undefined>;
@@ -16,6 +17,7 @@ export const TOKEN_FILTERS: {
 } = {
   label: optional(text("only tokens with this label", "", "LABEL")),
   "created-by": optional(text("only tokens created with the key of this name", "", "NAME")),
+  domain: optional(text("only the token that owns this domain", "", "DOMAIN")),
   state: optional(choice("only tokens in this state", ["waiting", "complete"], "waiting")),
   refused: boolean("only tokens with a refused member that has not registered since"),
   "older-than": optional(duration("only tokens created at least this long ago", "0s", 0, LIFETIME_MS_MAX)),

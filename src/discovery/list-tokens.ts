@@ -3,6 +3,7 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { type Cluster, stateOf } from "./cluster.ts";
 import { isExpired } from "./cluster-rules.ts";
 import type { ClusterPage } from "./discovery-port.ts";
+import { normalDomain } from "./domain-name.ts";
 import { openRefusals } from "./refused-registrations.ts";
 import type { Registry } from "./registry.ts";
 import type { TokenQuery } from "./requests.ts";
@@ -36,11 +37,12 @@ export async function listTokens(
 }
 
 function matches(cluster: Cluster, query: TokenQuery, now: number): boolean {
-  const { label, createdBy, state, hash, refused, olderThanMs, newerThanMs } = query;
+  const { label, createdBy, domain, state, hash, refused, olderThanMs, newerThanMs } = query;
   const ageMs = now - cluster.createdAt;
   return (
     (label === undefined || label === cluster.label) &&
     (createdBy === undefined || createdBy === cluster.createdBy) &&
+    (domain === undefined || (cluster.domain !== undefined && normalDomain(domain) === cluster.domain)) &&
     (state === undefined || state === stateOf(cluster)) &&
     (olderThanMs === undefined || ageMs >= olderThanMs) &&
     (newerThanMs === undefined || ageMs < newerThanMs) &&

@@ -50,6 +50,7 @@ export interface RegisterRequest {
 export interface TokenQuery {
   readonly label?: string | undefined;
   readonly createdBy?: string | undefined;
+  readonly domain?: string | undefined;
   readonly state?: ClusterState | undefined;
   readonly hash?: string | undefined;
   /** Selects the tokens with a refusal that still matters. */

@@ -25,6 +25,7 @@ async function open() {
   const server = await openServer({
     access: { newKeyFile, adminKeyFile, requireOwnerKey: true },
     tokenTtlMs: HOUR_MS,
+    allowedDomains: ["example.com"],
   });
   const send = async (method: string, path: string, key = "") =>
     server.app.request(path, { method, headers: { Authorization: `Bearer ${key}` } });
@@ -163,6 +164,18 @@ test("the admin API needs an admin key, and is off by default", async () => {
       expect(await status(method, `/admin/tokens${path}`, key)).toBe(401);
   }
   expect((await (await openServer()).app.request("/admin/tokens")).status).toBe(403);
+});
+
+test("the operator frees a domain whose token was lost", async () => {
+  const { create, list, send, status } = await open();
+  for (const query of ["", "domain=a.example.com", "domain=b.example.com"]) await create(query);
+  const claim = () => send("POST", "/new?domain=a.example.com", TEAM);
+  expect(await (await claim()).text()).toContain("quorate token list --domain a.example.com");
+  expect((await list("domain=!")).tokens).toEqual([]);
+  const { tokens } = await list("domain=A.example.com.");
+  expect(tokens).toHaveLength(1);
+  expect(await status("DELETE", `/admin/tokens/${tokens[0]?.token}`, ADMIN)).toBe(200);
+  expect((await claim()).status).toBe(200);
 });
 
 test("the list filters and explains, and the metrics count by state", async () => {
