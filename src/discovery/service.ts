@@ -339,9 +339,11 @@ return built;
     caller: Caller,
     rule: (cluster: Cluster, now: number) => Cluster,
   ): Promise<Changed> {
+    const charge = this.#writes.chargeFor(caller.from);
     const { result, index } = await this.#update(token, (stored, { now }) => {
       const before = this.#mustBeLive(stored, caller);
       const after = rule(before, now);
+      charge(after);
       return { result: { before, after }, states: [after], events: 1 };
     });
     this.#events.followed(result.before, result.after, caller);

@@ -23,6 +23,10 @@ const ATTACKS: Readonly<Record<string, Attack>> = {
     await discovery.retire(long, caller);
   },
   proxies: (discovery, n) => discovery.register(request(n, { token, from: `2001:db8::${n}` })),
+  resizes: async (discovery, n) => {
+    if (n > 3) await discovery.resize(token, 3 + (n % 2), caller);
+    else await discovery.register(request(n, { token, from, value: longValueOf(n) }));
+  },
   removals: async (discovery) => {
     await discovery.register(request(1, { token, from }));
     await discovery.remove(token, idOf(1), caller);
