@@ -70,3 +70,6 @@ export function toEtcdError(error: unknown, isRepeatable: boolean): EtcdError {
 export function unavailable(message: string): EtcdError {
   return new EtcdError("unavailable", { code: Code.unavailable, message });
 }
+
+/** Part of the error for a member with an unexpected cluster ID. Waiting does not fix that. */
+export const OTHER_CLUSTER_ADVICE = "correct the endpoints, or restart to use the new cluster";

@@ -7,7 +7,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { messageOf } from "../../lib/errors.ts";
 import { utf8Encode } from "../../lib/utf8.ts";
 import { KV, newRangeRequest, type ResponseHeader } from "../proto/gen/rpc.ts";
-import { toEtcdError, unavailable } from "./etcd-error.ts";
+import { OTHER_CLUSTER_ADVICE, toEtcdError, unavailable } from "./etcd-error.ts";
 import { type ConnectionOptions, MemberConnection } from "./member-connection.ts";
 
 export interface FailoverOptions extends ConnectionOptions {
@@ -160,7 +160,7 @@ export class Failover {
     if (clusterId !== this.#clusterId) {
       const ids = `cluster ${clusterId.toString(16)}, not ${this.#clusterId.toString(16)}`;
       throw unavailable(
-        `the member belongs to ${ids}; correct the endpoints, or restart to use the new cluster`,
+        `the member belongs to ${ids}; ${OTHER_CLUSTER_ADVICE}`,
       );
     }
     // A write that was forwarded to the old leader may be lost, and etcd would report that only after 7 s.

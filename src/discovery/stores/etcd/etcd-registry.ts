@@ -263,7 +263,7 @@ export class EtcdRegistry implements Registry {
   /** Checks that the cluster answers and that the watch has delivered its last change. */
   async #probe(): Promise<void> {
     const { layout, timers } = this.#link;
-    const startedAt = timers.now();
+    const [startedAt, published] = [timers.now(), this.index];
     const { ranges, revision } = await this.#link.probe(
       [layout.meta, layout.updated, layout.counts].map((key) => ({ key })),
     );
@@ -272,6 +272,8 @@ export class EtcdRegistry implements Registry {
     if (this.#isClosed) return;
     const [meta, updated, counts] = ranges.map(({ pairs }) => pairs[0]);
     const [{ serialBase }, position] = [parseMeta(meta), updated?.modRevision ?? 0];
+    // The cluster's revision can hide a restore, after `--bump-revision` or the writes of its other users.
+    if (serialBase + position < published && this.#lostSerial === undefined) this.#rewound();
     this.#link.probeSucceeded();
     this.#counts.probed(counts);
     this.#feed.check(position);
@@ -316,7 +318,7 @@ export class EtcdRegistry implements Registry {
 
   #rewound(): void {
     this.#link.logger.warn(
-      "the revision of the registry's etcd cluster has decreased, as after a restore; restart the members that are still waiting",
+      "the registry's revision has decreased, as after a restore; restart the members that are still waiting",
     );
     this.#lostSerial ??= this.index;
     this.#feed.stop();

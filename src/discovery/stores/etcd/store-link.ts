@@ -1,7 +1,7 @@
 /** A front end's calls to its etcd cluster. It measures them, translates their errors and knows whether the cluster is down. */
 import { codeOf, messageOf } from "../../../lib/errors.ts";
 import type { Logger } from "../../../lib/logger.ts";
-import { EtcdError } from "../../../wire/etcd/etcd-error.ts";
+import { EtcdError, OTHER_CLUSTER_ADVICE } from "../../../wire/etcd/etcd-error.ts";
 import type {
   HeldLock,
   Keyspace,
@@ -46,6 +46,8 @@ export class StoreLink {
   /** A cluster that has never answered gets only one probe before it counts as down. */
   #failedProbes = FAILED_PROBES_MAX - 1;
   #outage: { readonly since: number; readonly error: unknown } | undefined;
+  /** The kinds of failure logged in this outage. A cluster can come back in a state that needs the operator. */
+  readonly #logged = new Set<string>();
 
   constructor(options: LinkOptions) {
     this.keyspace = options.keyspace;
@@ -123,15 +125,16 @@ export class StoreLink {
     if (this.#outage === undefined) return;
     const outageMs = Math.round(this.timers.now() - this.#outage.since);
     this.#outage = undefined;
+    this.#logged.clear();
     this.logger.info("the registry's etcd cluster is reachable again", { "outage-ms": outageMs });
   }
 
   probeFailed(error: StoreError): void {
     if (codeOf(error) === UNREACHABLE && ++this.#failedProbes < FAILED_PROBES_MAX) return;
-    if (this.#outage === undefined)
-      this.logger.error("the registry's etcd cluster is unreachable", {
-        error: messageOf(error.cause ?? error),
-      });
+    const reason = messageOf(error.cause ?? error);
+    const kind = reason.includes(OTHER_CLUSTER_ADVICE) ? OTHER_CLUSTER_ADVICE : error.code;
+    if (!this.#logged.has(kind)) this.logger.error("the registry's etcd cluster is unreachable", { error: reason });
+    this.#logged.add(kind);
     this.#outage = { since: this.#outage?.since ?? this.timers.now(), error };
     this.metrics.up.set(0);
   }

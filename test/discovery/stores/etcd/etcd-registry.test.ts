@@ -236,6 +236,31 @@ describe("an outage", () => {
       expect(a.discovery.index).toBe(b.discovery.index);
     }),
   );
+
+  test(
+    "a restore is noticed although other users have raised the revision again",
+    simulated(async (a, _b, { time, etcd }) => {
+      const [token, backup, resolve] = [await create(a, 1), etcd.revision, resolverOf(a)];
+      await Promise.all([join(a, token, 1), time.sleep(100)]);
+      expect(await resolve(`${token}.d.test`)).toBe(1);
+      const serial = a.discovery.index;
+      etcd.restore(backup);
+      for (let n = 0; n < 20; n++) etcd.write({ type: "put", key: "/other", value: "" });
+      await time.sleep(4000);
+      expect(await resolve(`${token}.d.test`)).toBe(0);
+      expect(a.discovery.index).toBeGreaterThan(serial);
+    }),
+  );
+
+  test(
+    "a store that returns unusable is logged once more",
+    simulated(async (_a, _b, site) => {
+      site.etcd.write({ type: "put", key: LAYOUT.meta, value: "foreign" });
+      const late = await site.start((machine) => (machine.cutUntil = site.time.now + 3000));
+      await site.time.sleep(10_000);
+      expect(late.logged).toEqual([OUTAGE_LINES[0], OUTAGE_LINES[0]]);
+    }),
+  );
 });
 
 describe("stored values", () => {
