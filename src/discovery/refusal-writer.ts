@@ -35,7 +35,7 @@ export class RefusalWriter {
 
   constructor(registry: Pick<Registry, "update">, limit: WriteLimit, monotonicNow: () => number) {
     this.#registry = registry;
-this.#limit = limit;
+    this.#limit = limit;
     this.#monotonicNow = monotonicNow;
   }
 

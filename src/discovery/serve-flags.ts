@@ -111,9 +111,14 @@ const FLAGS = {
     "allow-custom-tokens": boolean("let clients create tokens with custom names under /v2/keys", true),
   },
   Store: {
-...STORE_FLAGS,
-"store-write-limit": integer("maximum MiB written to etcd per day per client address; 0 is unlimited, and implied by --rate-limit 0", 64, 0, 1_000_000),
-},
+    ...STORE_FLAGS,
+    "store-write-limit": integer(
+      "maximum MiB written to etcd per day per client address; 0 is unlimited, and implied by --rate-limit 0",
+      64,
+      0,
+      1_000_000,
+    ),
+  },
   DNS: {
     "listen-dns": list("addresses to serve DNS on, over UDP and TCP; an empty value disables DNS", {
       acceptsEmptyVariable: true,

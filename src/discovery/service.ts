@@ -202,8 +202,8 @@ class DiscoveryService implements Discovery {
       const cluster = await this.#registry.insert((nextIndex) => {
         this.#refuseWhenClosing();
         const built = createCluster(this.#rules, this.#mintToken(), request, this.#moment(nextIndex));
-charge(built, CREATION_WRITES);
-return built;
+        charge(built, CREATION_WRITES);
+        return built;
       });
       this.#events.created(cluster, request.caller);
       return cluster;

@@ -51,7 +51,10 @@ export class WriteLimit {
       const debtMs = this.#debtMs(from) + (DAY_MS * dueBytes) / (this.#mibPerDay * MIB);
       // An address from a header is a substring, which keeps the whole header in memory. Its clone does not.
       const client = clientKey(from);
-      this.#regainedAt.set(this.#regainedAt.has(client) ? client : structuredClone(client), this.#monotonicNow() + debtMs);
+      this.#regainedAt.set(
+        this.#regainedAt.has(client) ? client : structuredClone(client),
+        this.#monotonicNow() + debtMs,
+      );
     };
   }
 

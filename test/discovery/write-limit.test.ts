@@ -16,7 +16,12 @@ type Attack = (discovery: Discovery, n: number) => Promise<unknown>;
 
 const ATTACKS: Readonly<Record<string, Attack>> = {
   "new tokens": (discovery) =>
-    discovery.create({ size: 3, baseUrl: BASE_URL, caller, declared: [1, 2, 3].map((n) => ({ name: `${n}`.repeat(255), peerUrl: `http://m${n}:2380` })) }),
+    discovery.create({
+      size: 3,
+      baseUrl: BASE_URL,
+      caller,
+      declared: [1, 2, 3].map((n) => ({ name: `${n}`.repeat(255), peerUrl: `http://m${n}:2380` })),
+    }),
   "custom tokens and deletions": async (discovery) => {
     const long = "é".repeat(500) as Token;
     await discovery.createCustom(long, 3, { caller });
@@ -45,11 +50,14 @@ async function run(attack: Attack) {
   const { time } = site;
   const clock = { aheadMs: 0 };
   const now = (): number => time.now + clock.aheadMs;
-  const { discovery, machine } = await time.run(site.start(undefined, { storeWriteLimit: 1, now, monotonicNow: now }));
+  const { discovery, machine } = await time.run(
+    site.start(undefined, { storeWriteLimit: 1, now, monotonicNow: now }),
+  );
   await time.run(discovery.createCustom(token, 3));
   let bytes = 0;
   machine.plan = (txn) => {
-    for (const write of writesOf(txn)) if (write.type === "put") bytes += Buffer.byteLength(write.key + write.value);
+    for (const write of writesOf(txn))
+      if (write.type === "put") bytes += Buffer.byteLength(write.key + write.value);
     return {};
   };
   for (let n = 1; n <= 250; n++) {
@@ -58,18 +66,23 @@ async function run(attack: Attack) {
     clock.aheadMs += 1000;
   }
   const create = (address: string): Promise<string> =>
-    time.run(discovery.create({ size: 3, baseUrl: BASE_URL, caller: { from: address } }).then(() => "ok", codeOf));
+    time.run(
+      discovery.create({ size: 3, baseUrl: BASE_URL, caller: { from: address } }).then(() => "ok", codeOf),
+    );
   return { bytes, clock, create };
 }
 
-test.each(Object.entries(ATTACKS))("%s stop at the limit, for one client and for a while", async (_, attack) => {
-  const { bytes, clock, create } = await run(attack);
-  expect(bytes).toBeGreaterThan(0.3 * MIB);
-  expect(bytes).toBeLessThan(1.05 * MIB);
-  expect([await create(from), await create("10.0.0.1")]).toEqual(["too_many_writes", "ok"]);
-  clock.aheadMs += 2 * HOUR_MS;
-  expect(await create(from)).toBe("ok");
-});
+test.each(Object.entries(ATTACKS))(
+  "%s stop at the limit, for one client and for a while",
+  async (_, attack) => {
+    const { bytes, clock, create } = await run(attack);
+    expect(bytes).toBeGreaterThan(0.3 * MIB);
+    expect(bytes).toBeLessThan(1.05 * MIB);
+    expect([await create(from), await create("10.0.0.1")]).toEqual(["too_many_writes", "ok"]);
+    clock.aheadMs += 2 * HOUR_MS;
+    expect(await create(from)).toBe("ok");
+  },
+);
 
 test("stored refusals leave half of the allowance to members", async () => {
   const { bytes, create } = await run((discovery, n) =>

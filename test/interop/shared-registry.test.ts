@@ -77,8 +77,16 @@ test("front ends agree, delete expired tokens, and report a store that is down o
 
 test("front ends start before their store, and follow it through restores", async (context) => {
   const [lab, etcd] = openLab(context, etcd35);
-  const member = { name: "store", clientPort: await freePort(), peerPort: await freePort(), flags: ["--heartbeat-interval=20", "--election-timeout=200"] };
-  const [clientUrl, peerUrl] = [`http://127.0.0.1:${member.clientPort}`, `http://127.0.0.1:${member.peerPort}`];
+  const member = {
+    name: "store",
+    clientPort: await freePort(),
+    peerPort: await freePort(),
+    flags: ["--heartbeat-interval=20", "--election-timeout=200"],
+  };
+  const [clientUrl, peerUrl] = [
+    `http://127.0.0.1:${member.clientPort}`,
+    `http://127.0.0.1:${member.peerPort}`,
+  ];
   const ctl = (...args: string[]): Promise<string> => etcdctl(lab, etcd, [clientUrl], "3", ...args);
   const flags = ["--store=etcd", `--store-endpoints=${clientUrl}`];
   const fronts = await Promise.all([Quorate.start(lab, { flags }), Quorate.start(lab, { flags })]);
@@ -96,11 +104,22 @@ test("front ends start before their store, and follow it through restores", asyn
   const restore = async (...extra: readonly string[]): Promise<void> => {
     await store.program.stop("SIGKILL");
     const dataDir = `${store.dataDir}+`;
-    await ctl("snapshot", "restore", snapshot, `--data-dir=${dataDir}`, "--name=store", `--initial-cluster=store=${peerUrl}`, `--initial-advertise-peer-urls=${peerUrl}`, ...extra);
+    await ctl(
+      "snapshot",
+      "restore",
+      snapshot,
+      `--data-dir=${dataDir}`,
+      "--name=store",
+      `--initial-cluster=store=${peerUrl}`,
+      `--initial-advertise-peer-urls=${peerUrl}`,
+      ...extra,
+    );
     store = await startMember(lab, etcd, { ...member, dataDir });
   };
   const inDns = (text: string) =>
-    everywhere(`DNS has ${text}`, async (front) => (await resolverOf(front).resolveTxt(`${token.slice(1)}.discovery.internal`)).flat().includes(text));
+    everywhere(`DNS has ${text}`, async (front) =>
+      (await resolverOf(front).resolveTxt(`${token.slice(1)}.discovery.internal`)).flat().includes(text),
+    );
 
   for (const extra of [["--bump-revision=1000000", "--mark-compacted"], []]) {
     await a.curl("--fail-with-body", "-XPUT", "-dvalue=a=http://10.0.0.1:2380", `${token}/a1`);

@@ -159,9 +159,7 @@ export class Failover {
     this.#clusterId ??= clusterId;
     if (clusterId !== this.#clusterId) {
       const ids = `cluster ${clusterId.toString(16)}, not ${this.#clusterId.toString(16)}`;
-      throw unavailable(
-        `the member belongs to ${ids}; ${OTHER_CLUSTER_ADVICE}`,
-      );
+      throw unavailable(`the member belongs to ${ids}; ${OTHER_CLUSTER_ADVICE}`);
     }
     // A write that was forwarded to the old leader may be lost, and etcd would report that only after 7 s.
     if (raftTerm !== this.#term) this.#current?.abandonCalls();

@@ -47,7 +47,7 @@ export class Deployment {
       allowedDomains: ["example.com"],
       gcIntervalMs: 0,
       logger,
-...options,
+      ...options,
     });
     const frontEnd = { machine, registry, discovery, logged };
     this.started.push(frontEnd);

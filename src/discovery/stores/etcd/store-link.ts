@@ -133,7 +133,8 @@ export class StoreLink {
     if (codeOf(error) === UNREACHABLE && ++this.#failedProbes < FAILED_PROBES_MAX) return;
     const reason = messageOf(error.cause ?? error);
     const kind = reason.includes(OTHER_CLUSTER_ADVICE) ? OTHER_CLUSTER_ADVICE : error.code;
-    if (!this.#logged.has(kind)) this.logger.error("the registry's etcd cluster is unreachable", { error: reason });
+    if (!this.#logged.has(kind))
+      this.logger.error("the registry's etcd cluster is unreachable", { error: reason });
     this.#logged.add(kind);
     this.#outage = { since: this.#outage?.since ?? this.timers.now(), error };
     this.metrics.up.set(0);
