@@ -31,12 +31,12 @@ const isolated = [
 /** These files run only once, although they start the service. */
 const ONE_STORE = [
   // These choose their own store.
-  "test/interop/{metrics-reference,shared-registry,registry-*}.test.ts",
+  "test/interop/{metrics-reference,shared-registry,store-access,registry-*}.test.ts",
+  // This guards the files of SQLite.
+  "test/discovery/stores/file-guard.test.ts",
   // These test other programs.
   "test/interop/{deploy,doctor,documents,versions}/**",
   "test/interop/{node-*,differences,discover,join-command,link-local,page-commands}.test.ts",
-  // These choose their stores themselves.
-  "test/interop/{metrics-reference,registry-copy,shared-registry,store-access}.test.ts",
   "test/browser/documentation.test.ts",
   "test/{attacks,bench,node,tools,wire}/**",
 ];
