@@ -30,7 +30,7 @@ export class PeerProbe {
     this.#ownUrls = ownUrls;
   }
 
-  /** @returns the peer's view of its cluster, or the reason why there is none. */
+  /** @returns the peer's view of its cluster, or why the request failed. */
   members(url: string): Promise<RemoteCluster | string> {
     if (this.#ownUrls.includes(url)) return Promise.resolve(`${url} is this machine`);
     if (!this.#access.allowsPeer(url))

@@ -59,19 +59,16 @@ export class Replacement {
 
   /** Runs beside the started member until no step of its join is left. */
   async finish(self: Registrant): Promise<void> {
-    await this.#poll(() => this.tryFinish(self));
+    await this.#poll(() => this.tryFinish(self).then(() => true));
   }
 
-  /** One attempt of `finish`. @returns true if no step is left. */
-  async tryFinish(self: Registrant): Promise<true | undefined> {
-    if (unfinished(self, await this.observe()) === undefined) return true;
-    return this.#locked(async (lock) => {
+  /** One attempt of `finish`. @throws EnvironmentError if a step is left. */
+  async tryFinish(self: Registrant): Promise<void> {
+    if (unfinished(self, await this.observe()) === undefined) return;
+    await this.#locked(async (lock) => {
       const seen = await this.observe();
       const member = unfinished(self, seen);
-      if (member === undefined) return true;
-      if (member.isLearner && awaitLearner(member, seen).type !== "promote") return undefined;
-      await this.#promote(member, seen, lock);
-      return true;
+      if (member !== undefined) await this.#promote(member, seen, lock);
     });
   }
 
@@ -128,7 +125,9 @@ export class Replacement {
       await this.#cluster.promote(member.id, this.#validMs(seen));
       this.#logger.info("promoted the learner to a voting member", { member: labelOf(member) });
     }
-    const voters = votersOf(seen).length + (member.isLearner ? 1 : 0);
+    // The size is kept while a voter is missing, because its removal may be on its way.
+    const voters =
+      votersOf(seen).filter(({ id }) => seen.answering.has(id)).length + (member.isLearner ? 1 : 0);
     await lock.write(
       record !== undefined && voters < record.voters ? { ...record, step: "done" } : undefined,
     );
@@ -178,8 +177,12 @@ function recordOf(
   return { step, name, peerUrls, voters: voters > size ? voters : 0 };
 }
 
-/** Finds this machine's member, if the record says that it is still joining. */
-function unfinished(self: Registrant, { record, members }: Observation): Member | undefined {
+/** Finds this machine's member, if the record says that it is still joining. @throws EnvironmentError until it may vote. */
+function unfinished(self: Registrant, seen: Observation): Member | undefined {
+  const { record, members } = seen;
   if (record?.step !== "promote" || !sharesUrl(record, self)) return undefined;
-  return members.find((member) => sharesUrl(member, self));
+  const member = members.find((each) => sharesUrl(each, self));
+  const next = member?.isLearner ? awaitLearner(member, seen) : undefined;
+  if (next?.type === "wait") throw new EnvironmentError("learner_not_ready", next.reason);
+  return member;
 }

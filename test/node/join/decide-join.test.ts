@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { decideJoin, type Newcomer, sharesUrl, votersOf } from "../../../src/node/join/decide-join.ts";
 import {

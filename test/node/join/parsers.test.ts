@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { parseJoinRecord } from "../../../src/node/join/join-record.ts";
 import { parsePeerTraffic } from "../../../src/node/join/peer-traffic.ts";

@@ -5,7 +5,7 @@
 import { LOCK_TTL_SECONDS, Replacement, SURVEY_VALID_MS } from "../../../src/node/join/replacement.ts";
 import type { Admission, JoinLock, RunningCluster, Survey } from "../../../src/node/join/survey.ts";
 import { check } from "../registry/ledger.ts";
-import { fail, TICK_MS } from "./model-cluster.ts";
+import { fail, type ModelMember, TICK_MS } from "./model-cluster.ts";
 import type { JoinWorld } from "./world.ts";
 
 export class Crash extends Error {}
@@ -16,13 +16,16 @@ export class JoinProcess implements RunningCluster {
   readonly replacement: Replacement;
   readonly #world: JoinWorld;
   readonly #url: string;
+  readonly #member: ModelMember | undefined;
   #hasCrashed = false;
   #wasPaused = false;
 
-  constructor(world: JoinWorld, url: string) {
+  /** @param member The started member beside which this process runs, and with which it is destroyed. */
+  constructor(world: JoinWorld, url: string, member?: ModelMember) {
     const { time, random } = world;
     this.#world = world;
     this.#url = url;
+    this.#member = member;
     const offset = random.between(0, 1e9);
     const clock = { now: () => time.now + offset, sleep: (ms: number) => time.sleep(ms) };
     const info = (msg: string, fields: object): void =>
@@ -37,7 +40,10 @@ export class JoinProcess implements RunningCluster {
   tryLock(): Promise<JoinLock | undefined> {
     const world = this.#world;
     return this.#call(() => {
-      if (world.lock !== undefined) return void world.states.add("lockTaken");
+      if (world.lock !== undefined) {
+        world.states.add("lockTaken");
+        return undefined;
+      }
       const lock = { holder: this };
       world.lock = lock;
       return {
@@ -123,7 +129,7 @@ export class JoinProcess implements RunningCluster {
   async #travel(): Promise<void> {
     const world = this.#world;
     const { time, random } = world;
-    if (world.strikes("crash", this.#permille)) {
+    if (this.#member?.state === "gone" || world.strikes("crash", this.#permille)) {
       this.#hasCrashed = true;
       this.#stopRenewing();
       throw new Crash();

@@ -2,7 +2,7 @@
 import { check } from "../registry/ledger.ts";
 import { type Failure, failureOf, type Outcome } from "../run.ts";
 import { Crash, JoinProcess } from "./join-process.ts";
-import { REPLACE_AFTER_MS, TICK_MS } from "./model-cluster.ts";
+import { type ModelMember, REPLACE_AFTER_MS, TICK_MS } from "./model-cluster.ts";
 import { FAULTY_MS, type JoinState, JoinWorld } from "./world.ts";
 
 const HEALING_MS = 300_000;
@@ -62,20 +62,20 @@ async function launchMachines(world: JoinWorld, group: string): Promise<never> {
 async function runMachine(world: JoinWorld, url: string): Promise<void> {
   const { random, time, cluster } = world;
   const self = { name: url, peerUrls: [url], size: world.size, replaceAfterMs: REPLACE_AFTER_MS };
-  let hasData = false;
+  let started: ModelMember | undefined;
   do {
     try {
-      if (!hasData) {
+      if (started === undefined) {
         const entry = await new JoinProcess(world, url).replacement.enter(self);
         if (entry.type === "full") return world.states.add("full");
         await time.sleep(random.between(100, 3000));
         const member = cluster.members.find(({ id }) => id === entry.memberId);
         if (member === undefined || world.strikes("crash", 100)) continue;
         world.start(member);
-        hasData = true;
+        started = member;
         await time.sleep(random.between(100, 3000));
       }
-      return await new JoinProcess(world, url).replacement.finish(self);
+      return await new JoinProcess(world, url, started).replacement.finish(self);
     } catch (error) {
       if (!(error instanceof Crash)) throw error;
     }

@@ -1,6 +1,6 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { EtcdCommand } from "../../../src/tools/join/etcd-command.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
