@@ -2,6 +2,7 @@
 import { setMaxListeners } from "node:events";
 import { EnvironmentError, RefusedError } from "../../lib/errors.ts";
 import { formatDuration } from "../../lib/flags/flags.ts";
+import { logBug } from "../../lib/log-bug.ts";
 import type { Logger } from "../../lib/logger.ts";
 import type { TlsFiles } from "../../wire/net/http-client.ts";
 import { memberId } from "../../wire/proto/member-id.ts";
@@ -307,8 +308,12 @@ export async function finishJoin(options: JoinerOptions, founderKey: string): Pr
   try {
     await new Joiner(options).finish(founderKey);
   } catch (error) {
-    if (options.signal.aborted) return;
-    if (!(error instanceof RefusedError || error instanceof EnvironmentError)) throw error;
-    options.logger.warn("failed to promote or report this member; the next start tries again", { error });
+    if (!options.signal.aborted) logUnfinished(options.logger, error);
   }
+}
+
+export function logUnfinished(logger: Logger, error: unknown): void {
+  if (error instanceof RefusedError || error instanceof EnvironmentError)
+    logger.warn("failed to promote or report this member; the next start tries again", { error });
+  else logBug(logger, "promotion or report of this member", error);
 }

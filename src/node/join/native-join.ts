@@ -1,7 +1,6 @@
 /** Connects `quorate node --discovery-replace` to the Joiner. */
 
 import { RefusedError } from "../../lib/errors.ts";
-import { logBug } from "../../lib/log-bug.ts";
 import type { Logger } from "../../lib/logger.ts";
 import { founderKey } from "../../wire/report/founder-key.ts";
 import { keepReporting } from "../../wire/report/keep-reporting.ts";
@@ -16,7 +15,7 @@ import { pause } from "../bootstrap/token-protocol.ts";
 import { NO_TLS } from "../bootstrap/token-v2.ts";
 import type { NodeConfig } from "../config/node-config.ts";
 import { credentialsIn } from "./cluster-access.ts";
-import { finishJoin, Joiner, type JoinerOptions } from "./joiner.ts";
+import { finishJoin, Joiner, type JoinerOptions, logUnfinished } from "./joiner.ts";
 
 /** Replaces `bootstrap`. @throws RefusedError not_needed if nobody is dead and the node may not become a proxy. */
 export async function bootstrapOrReplace(config: NodeConfig, tools: BootstrapTools): Promise<Bootstrap> {
@@ -41,20 +40,22 @@ export async function bootstrapOrReplace(config: NodeConfig, tools: BootstrapToo
   return { type: "proxy", peerUrls: [...cluster.members.values()].flat() };
 }
 
-/** Finishes the join, and then reports the members regularly until `signal` aborts. */
+/** Finishes the join, and then reports the members regularly until `signal` aborts. Never rejects. */
 export async function finishNativeJoin(
   config: NodeConfig,
   clusterId: bigint,
   logger: Logger,
   signal: AbortSignal,
 ): Promise<void> {
+  try {
   const options = optionsOf(config, logger, signal);
   await finishJoin(options, founderKey());
   // A new Joiner reads the certificates again, which may have been renewed.
   const report = (): Promise<void> => new Joiner(options).report(clusterId, founderKey());
-  await keepReporting(report, (ms) => pause(ms, signal), options.logger).catch((error: unknown) => {
-    if (!signal.aborted) logBug(logger, "report of the members", error);
-  });
+  await keepReporting(report, (ms) => pause(ms, signal), options.logger);
+  } catch (error) {
+    if (!signal.aborted) logUnfinished(logger, error);
+  }
 }
 
 function optionsOf(config: NodeConfig, logger: Logger, signal: AbortSignal): JoinerOptions {
