@@ -48,11 +48,11 @@ export async function finishNativeJoin(
   signal: AbortSignal,
 ): Promise<void> {
   try {
-  const options = optionsOf(config, logger, signal);
-  await finishJoin(options, founderKey());
-  // A new Joiner reads the certificates again, which may have been renewed.
-  const report = (): Promise<void> => new Joiner(options).report(clusterId, founderKey());
-  await keepReporting(report, (ms) => pause(ms, signal), options.logger);
+    const options = optionsOf(config, logger, signal);
+    await finishJoin(options, founderKey());
+    // A new Joiner reads the certificates again, which may have been renewed.
+    const report = (): Promise<void> => new Joiner(options).report(clusterId, founderKey());
+    await keepReporting(report, (ms) => pause(ms, signal), options.logger);
   } catch (error) {
     if (!signal.aborted) logUnfinished(logger, error);
   }

@@ -73,8 +73,8 @@ export class LeaderTasks {
 
   #expireKeys({ monotonicMs, wall }: Now): void {
     const { state, core, requests, versions } = this.#context;
-    if (!state.store.hasTtlKeys || !versions.allowsV2 || monotonicMs - this.#keysExpiredAt < EXPIRY_MS)
-      return;
+    if (!state.store.hasTtlKeys || monotonicMs - this.#keysExpiredAt < EXPIRY_MS) return;
+    if (!versions.allowsV2 || versions.needsUnknownVoter) return;
     this.#keysExpiredAt = monotonicMs;
     core.propose([requests.encodeUntrackedV2({ ...EMPTY_REQUEST, method: "SYNC", path: "", time: wall })]);
   }

@@ -1,7 +1,8 @@
 /** A live view of the versions in the cluster, and of what this member presents and writes because of them. Pure. */
 import { isAtLeast } from "../../wire/proto/etcd-version.ts";
 import { presentedVersion } from "../membership/presented-version.ts";
-import type { NodeId } from "../raft/message.ts";
+import type { Entry, NodeId } from "../raft/message.ts";
+import { lastFatalEntry } from "./fatal-entry.ts";
 import type { ReplicaSettings } from "./replica-options.ts";
 import type { ReplicatedState } from "./replicated-state.ts";
 
@@ -10,6 +11,7 @@ export class MemberVersions {
   readonly peers: ReadonlyMap<NodeId, string>;
   readonly #settings: ReplicaSettings;
   readonly #state: ReplicatedState;
+  #hasWarned = false;
 
   constructor(settings: ReplicaSettings, state: ReplicatedState) {
     this.peers = settings.connections.peerVersions ?? new Map();
@@ -23,11 +25,12 @@ export class MemberVersions {
 
   /**
    * The leader makes the lowest version of all members the cluster version. Matching the newest peer therefore leaves
-   * that decision to the others. A downgrade ends only when every member reports its target.
+   * that decision to the others. A downgrade ends only when every member reports its target. A member with v2
+   * keys does not follow, so that they are writable again once the newer peer has left.
    */
   get forLeader(): string {
-    const { cluster, downgrade } = this.#state;
-    if (downgrade.isEnabled) return this.forClients;
+    const { cluster, downgrade, store } = this.#state;
+    if (downgrade.isEnabled || store.hasUserKeys) return this.forClients;
     return presentedVersion(this.#settings, [cluster.version, ...this.peers.values()]);
   }
 
@@ -35,5 +38,33 @@ export class MemberVersions {
   get allowsV2(): boolean {
     for (const version of this.peers.values()) if (isAtLeast(version, "3.6")) return false;
     return !isAtLeast(this.#settings.version, "3.6") && !isAtLeast(this.#state.cluster.version, "3.6");
+  }
+
+  /**
+   * Whether a commit needs a voter that has never run. If that voter turns out to be etcd 3.6, a v2 entry can be neither
+   * sent nor committed, and blocks the log for good.
+   */
+  get needsUnknownVoter(): boolean {
+    const voters = this.#state.cluster.members.filter(({ isLearner }) => !isLearner);
+    const known = voters.filter(({ id, name }) => name !== "" || this.peers.has(id));
+    return known.length <= voters.length / 2;
+  }
+
+  /** Whether a peer's proposal may enter the log. Below cluster version 3.7, older members may still publish themselves. */
+  admits(entries: readonly Entry[]): boolean {
+    if (this.allowsV2) return true;
+    const reader = isAtLeast(this.#state.cluster.version, "3.7") ? "3.7.0" : "3.6.0";
+    return lastFatalEntry(entries, reader) === undefined;
+  }
+
+  /** Warns once if v2 keys have become read-only. */
+  warnOfV2Keys(): void {
+    if (this.#hasWarned || !this.#state.store.hasUserKeys || this.allowsV2) return;
+    this.#hasWarned = true;
+    this.#settings.logger.warn(
+      () =>
+        "the v2 keys are read-only next to version 3.6 or later, and a snapshot from such an etcd deletes them; " +
+        "return all members to 3.5, and move or delete the keys first (docs/cluster/versions.md)",
+    );
   }
 }

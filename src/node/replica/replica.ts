@@ -207,6 +207,7 @@ export class Replica {
     this.#proposals.retry();
     this.#reads.prune((ticket) => this.#pending.has(ticket));
     this.#announcement.proposeIfDue();
+    this.versions.warnOfV2Keys();
     if (this.#isLeader) this.#leaderTasks.tick(this.#now);
   }
 
@@ -225,6 +226,13 @@ export class Replica {
     // No member proposes a joint change, and etcd's could not apply one.
     if (m.type === MessageType.prop && m.entries.some(({ type }) => type === EntryType.confChangeV2)) {
       logger.error(() => `dropped a proposal from ${hex(m.from)}: it contains a ConfChangeV2`);
+      return;
+    }
+    // The entry would be withheld from newer members, so it might never be committed.
+    if (m.type === MessageType.prop && !this.versions.admits(m.entries)) {
+      logger.warn(
+        () => `dropped a proposal from ${hex(m.from)}: etcd 3.6 and later cannot apply its v2 request`,
+      );
       return;
     }
     // Validate a snapshot before it reaches the disk.

@@ -1,9 +1,9 @@
 import { afterEach, expect, test, vi } from "vitest";
 import { silentLogger } from "../../../src/lib/logger.ts";
+import { NO_TLS } from "../../../src/node/bootstrap/token-v2.ts";
 import { credentialsIn } from "../../../src/node/join/cluster-access.ts";
 import { finishJoin, Joiner } from "../../../src/node/join/joiner.ts";
 import { finishNativeJoin } from "../../../src/node/join/native-join.ts";
-import { NO_TLS } from "../../../src/node/bootstrap/token-v2.ts";
 import { nodeConfig } from "../../support/node-config.ts";
 
 const config = nodeConfig("--discovery=http://127.0.0.1:1/token");
@@ -21,6 +21,14 @@ test("a malformed etcdctl variable does not end a running member", async () => {
 
 test("a bug in the promotion or the report does not end a running member", async () => {
   vi.spyOn(Joiner.prototype, "finish").mockRejectedValue(new TypeError("planted"));
-  const options = { config, credentials: credentialsIn({}), serviceTls: NO_TLS, markDir: "", listens: true, logger: silentLogger, signal };
+  const options = {
+    config,
+    credentials: credentialsIn({}),
+    serviceTls: NO_TLS,
+    markDir: "",
+    listens: true,
+    logger: silentLogger,
+    signal,
+  };
   await expect(finishJoin(options, "")).resolves.toBeUndefined();
 });

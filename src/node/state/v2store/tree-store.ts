@@ -60,6 +60,10 @@ export class TreeStore {
     return this.#index;
   }
 
+  get hasUserKeys(): boolean {
+    return (childrenOf(this.#root).entries.get("1")?.children?.entries.size ?? 0) > 0;
+  }
+
   /** The leader proposes SYNC while this is true. */
   get hasTtlKeys(): boolean {
     return this.#heap.size > 0;
