@@ -12,7 +12,7 @@ const DAY_MS = 24 * 3_600_000;
 const MIB = 1024 * 1024;
 /** Beyond this number, the client that has been idle longest regains its allowance. */
 const CLIENTS_MAX = 100_000;
-/** What etcd stores for a change besides the token's name and state. */
+/** The bytes that etcd stores for a change besides the token's name and state. */
 const OVERHEAD_BYTES = 300;
 
 /**

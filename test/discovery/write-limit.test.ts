@@ -86,8 +86,9 @@ test.each(Object.entries(ATTACKS))(
 
 test("stored refusals leave half of the allowance to members", async () => {
   const { bytes, create } = await run((discovery, n) =>
-    discovery.register(request(1, { token, from, value: `m${n}=${"x".repeat(1000)}` })),
+    discovery.register(request(n, { token, from, value: n === 1 ? longValueOf(1) : `m${n}=nonsense` })),
   );
+  expect(bytes).toBeGreaterThan(0.3 * MIB);
   expect(bytes).toBeLessThan(0.55 * MIB);
   expect(await create(from)).toBe("ok");
 });
