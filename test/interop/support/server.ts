@@ -55,7 +55,16 @@ export async function bootServer(
     eventually("the server is gone", () => lab.ok("find", [CGROUP, "-type", "d", "-delete"])),
   );
   const binds = Object.entries(mounts).map(([name, folder]) => `--bind-ro=${folder}:/mnt/${name}`);
-  const boot = ["sh", "-c", BOOT, "boot", `--bind=${lab.dir}`, ...binds];
+  // systemd stops printing its status once a login prompt has the console.
+  const boot = [
+    "sh",
+    "-c",
+    BOOT,
+    "boot",
+    `--bind=${lab.dir}`,
+    ...binds,
+    "systemd.mask=console-getty.service",
+  ];
   const server = lab.start("server", "sh", ["-c", ISOLATE, "isolate", ...boot], { env: { CGROUP, DEBIAN } });
   await server.says(/Reached target .*Multi-User System/);
   const [init = ""] = readFileSync(join(CGROUP, "payload/init.scope/cgroup.procs"), "utf8").split("\n");

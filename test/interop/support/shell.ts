@@ -29,7 +29,11 @@ export class Shell {
       const { pid, exitCode, signalCode } = this.#child;
       if (pid === undefined || exitCode !== null || signalCode !== null) return;
       const ended = once(this.#child, "exit");
-      process.kill(-pid, "SIGKILL");
+      try {
+        process.kill(-pid, "SIGKILL");
+      } catch {
+        // The shell has just ended with its server, and its exit event is still to come.
+      }
       await ended;
     });
   }
