@@ -35,7 +35,7 @@ const ONE_STORE = [
   // This guards the files of SQLite.
   "test/discovery/stores/file-guard.test.ts",
   // These test other programs.
-  "test/interop/{deploy,doctor,documents,versions}/**",
+  "test/interop/{deploy,doctor,documents,replacement,versions}/**",
   "test/interop/{node-*,differences,discover,join-command,link-local,page-commands}.test.ts",
   "test/browser/documentation.test.ts",
   "test/{attacks,bench,node,tools,wire}/**",

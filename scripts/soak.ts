@@ -1,7 +1,8 @@
 /**
  * `npm run soak -- --api v3 --minutes 10`: runs real clusters under load and faults (test/interop/node-faults,
  * test/interop/v3-faults). Exits with 1 if the clients' history is not linearizable. With `--of registry`, it runs the
- * highly available discovery service instead (test/interop/registry-faults).
+ * highly available discovery service instead (test/interop/registry-faults). With `--of replacement`, it replaces machines
+ * (test/interop/replacement).
  */
 import { join } from "node:path";
 import { UsageError } from "../src/lib/errors.ts";
@@ -11,6 +12,7 @@ import { seededRandom } from "../test/discovery/torture/random.ts";
 import { Faults } from "../test/interop/node-faults/faults.ts";
 import { type FaultReport, runFaults } from "../test/interop/node-faults/run.ts";
 import { launchRegistryFaults, registryFaultsNeed } from "../test/interop/registry-faults/launch.ts";
+import { soakReplacement } from "../test/interop/replacement/soak.ts";
 import {
   type EtcdBinaries,
   etcd34,
@@ -57,7 +59,12 @@ const FLAGS = {
     }),
   },
   "The run": {
-    of: choice("What to test; registry takes only --minutes and --seed", ["nodes", "registry"], "nodes"),
+    of: choice(
+      "What to test; registry takes only --minutes and --seed, and replacement only --only",
+      ["nodes", "registry", "replacement"],
+      "nodes",
+    ),
+    only: text("The one replacement run to make, such as mixed", "", "NAME"),
     api: text("What the load asks for", "v2", "v2 | v3"),
     story: text("What happens to them: see test/interop/v3-faults/shared-life.ts", "faults", "faults | life"),
     minutes: integer("How long in all", 2, 1, 100_000),
@@ -76,6 +83,7 @@ async function main(argv: readonly string[]): Promise<number> {
   }
   if (rest.length > 0) throw new UsageError(`unexpected argument ${JSON.stringify(rest[0])}`);
   if (values.of === "registry") return soakRegistry(values.seed, values.minutes);
+  if (values.of === "replacement") return soakReplacement(values.only, LOGS, print);
   const { api, story, members, minutes, seconds, clients, keys } = values;
   if (api !== "v2" && api !== "v3") throw new UsageError(`--api ${api} is neither v2 nor v3`);
   if (story !== "faults" && story !== "life")

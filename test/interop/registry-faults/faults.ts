@@ -1,6 +1,6 @@
 /** The faults of a run. They happen one at a time. */
 import type { Random } from "../../sim/random.ts";
-import type { Machine } from "./machine.ts";
+import type { Machine } from "../support/machine.ts";
 import { leaderOf, type Server, type Site } from "./site.ts";
 
 export interface Fault {

@@ -1,9 +1,9 @@
 /** Starts main.ts in its own network and process namespaces. When it ends, the kernel ends everything that it started. */
-import { spawnSync } from "node:child_process";
-import { delimiter, join } from "node:path";
+import { join } from "node:path";
 import { both, etcd35, type Found, findProgram } from "../support/binaries.ts";
 import { type Certificate, makeAuthority } from "../support/certificates.ts";
 import type { Lab } from "../support/lab.ts";
+import { ADMIN_PATH, probeMachines } from "../support/machine.ts";
 import { UNSHARE } from "../support/namespace.ts";
 import type { Program } from "../support/program.ts";
 import { BALANCER_ADDRESSES } from "./site.ts";
@@ -19,19 +19,10 @@ export interface RunOptions {
 }
 
 const ISOLATE = [...UNSHARE, "--pid", "--kill-child", "--mount-proc"];
-const PATH = [process.env["PATH"], "/usr/local/sbin", "/usr/sbin", "/sbin"].join(delimiter);
-
-function probe(): Found<undefined> {
-  const script = "ip link add name hub type bridge; ip link add type veth; nft add table ip cut";
-  const tried = spawnSync("unshare", [...ISOLATE, "sh", "-ec", script], { encoding: "utf8", env: { PATH } });
-  if (tried.status === 0) return { type: "found", value: undefined };
-  const why = tried.error?.message ?? tried.stderr.trim();
-  return { type: "missing", reason: `namespaces with a bridge and nftables cannot be made here (${why})` };
-}
 
 export const registryFaultsNeed: Found<unknown> = both(
   both(findProgram("haproxy"), findProgram("nginx")),
-  both(etcd35, probe()),
+  both(etcd35, probeMachines(ISOLATE)),
 );
 
 export async function launchRegistryFaults(
@@ -43,7 +34,7 @@ export async function launchRegistryFaults(
   const run: RunOptions = { ...options, certificate: await authority.issue("discovery", names) };
   const main = [process.execPath, join(import.meta.dirname, "main.ts"), JSON.stringify(run)];
   const env = {
-    PATH,
+    PATH: ADMIN_PATH,
     TMPDIR: lab.dir,
     NODE_EXTRA_CA_CERTS: ca,
     SSL_CERT_FILE: ca,

@@ -4,8 +4,8 @@ import { discover } from "../../discovery/http/etcd-client.ts";
 import type { EtcdBinaries } from "../support/binaries.ts";
 import { type Member, READY, startMember } from "../support/etcd.ts";
 import type { Lab } from "../support/lab.ts";
+import { CLIENT_ADDRESS } from "../support/machine.ts";
 import { entryOf, type MemberHistory, type Outcome, type TokenHistory, tokenOf, urlIn } from "./history.ts";
-import { CLIENT_ADDRESS } from "./machine.ts";
 import { V3Member } from "./v3-member.ts";
 
 /** The members of one cluster. */

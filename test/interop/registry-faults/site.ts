@@ -7,8 +7,8 @@ import type { Certificate } from "../support/certificates.ts";
 import { startMember } from "../support/etcd.ts";
 import { eventually } from "../support/eventually.ts";
 import type { Lab } from "../support/lab.ts";
+import { createBridge, Machine } from "../support/machine.ts";
 import type { Program } from "../support/program.ts";
-import { createBridge, Machine } from "./machine.ts";
 
 const QUORATE = join(import.meta.dirname, "../../../bin/quorate");
 const PROBE_TIMEOUT_MS = 2000;

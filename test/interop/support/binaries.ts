@@ -17,6 +17,8 @@ export type Found<T> =
   | { readonly type: "found"; readonly value: T }
   | { readonly type: "missing"; readonly reason: string };
 
+export const QUORATE: string = join(import.meta.dirname, "../../../bin/quorate");
+
 const CACHE = join(import.meta.dirname, "../../../.cache");
 /** Debian installs servers in sbin, which may not be on the PATH. */
 const PLACES = [
@@ -88,7 +90,7 @@ export const quorateNode: Found<EtcdBinaries> =
         type: "found",
         value: {
           version: "quorate",
-          etcd: join(import.meta.dirname, "../../../bin/quorate"),
+          etcd: QUORATE,
           command: ["node"],
           etcdctl: etcd34.value.etcdctl,
         },
