@@ -1,5 +1,5 @@
 /** Kubernetes creates the intended pods from deploy/kubernetes, and the member pods form a cluster. */
-import { readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import { readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { expect, test } from "vitest";
 import { parseAllDocuments } from "yaml";
@@ -9,6 +9,7 @@ import { eventually } from "../support/eventually.ts";
 import { kubernetes, startKubernetes } from "../support/kubernetes.ts";
 import { openLab } from "../support/lab.ts";
 import { namespaces, openNamespace } from "../support/namespace.ts";
+import type { Program } from "../support/program.ts";
 import { Quorate } from "../support/quorate.ts";
 import { Shell } from "../support/shell.ts";
 import { findSessions } from "../support/typed.ts";
@@ -203,4 +204,29 @@ test("the pods wait for each other's names, form a cluster by them, and serve a 
   await dns.program.stop("SIGKILL");
   const [first] = pods;
   expect(await first?.start(waiting).ends()).toEqual({ code: 0, signal: null });
+});
+
+test("a pod that has lost its volume replaces its former member", async (context) => {
+  const [lab, [{ kubectl }]] = openLab(context, both(kubernetes, namespaces));
+  const overlay = ["--load-restrictor=LoadRestrictionsNone", join(DEPLOY, "kubernetes/replace")];
+  const manifests = parseAllDocuments(await lab.ok(kubectl, ["kustomize", ...overlay])).map(
+    (each) => each.toJS() as Manifest,
+  );
+  const [member] = manifests.find(({ kind }) => kind === "StatefulSet")?.spec.template.spec.containers ?? [];
+  if (member === undefined) throw new Error("the container is missing");
+  const hosts = MEMBERS.map((address, i) => `${address} etcd-${i}.etcd.default.svc.cluster.local`);
+  const place = await openNamespace(lab, { addresses: MEMBERS, nameserver: "127.0.0.1", hosts });
+  const service = await Quorate.start(lab, { place });
+  const secret = { ETCD_DISCOVERY: await service.newToken(), ETCD_DISCOVERY_REPLACE_AFTER: "1s" };
+  const start = (i: number): Program => {
+    const name = `etcd-${i}`;
+    const { args, env } = resolved(member, { "metadata.name": name, "metadata.namespace": "default" });
+    return startContainer(lab, place, { name, address: MEMBERS[i] ?? "", args, env: { ...env, ...secret } });
+  };
+  const pods = [0, 1, 2].map(start);
+  await Promise.all(pods.map((pod) => pod.says(READY)));
+  await pods[2]?.stop();
+  rmSync(join(lab.dir, "etcd-2"), { recursive: true });
+  await start(2).says(/promoted the learner/);
+  await expect.poll(() => service.curl(`http://${MEMBERS[2]}:2379/readyz`), { interval: 500 }).toBe("ok");
 });
