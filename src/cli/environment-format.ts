@@ -1,5 +1,8 @@
 /** Writes variables in the forms that shells, systemd, containers and etcd's own flags take. */
 
+import { RefusedError } from "../lib/errors.ts";
+import { truncate } from "../lib/truncate.ts";
+
 export const FORMATS = ["env", "export", "flags", "json"] as const;
 export type Format = (typeof FORMATS)[number];
 
@@ -9,15 +12,27 @@ export type Format = (typeof FORMATS)[number];
  * - `flags`: `--name=value` lines, for `etcd $(…)`
  * - `json`: one object
  * @param variables Names are etcd's: `ETCD_INITIAL_CLUSTER`.
+ * @throws RefusedError value_malformed.
  */
 export function formatEnvironment(variables: Readonly<Record<string, string>>, format: Format): string {
   if (format === "json") return `${JSON.stringify(variables, null, 2)}\n`;
   return Object.entries(variables)
     .map(([name, value]) => {
+      if (format !== "export") refuseWhiteSpace(name, value);
       if (format === "flags") return `${flagName(name)}=${quote(value)}\n`;
       return `${format === "export" ? "export " : ""}${name}=${quote(value)}\n`;
     })
     .join("");
+}
+
+/** A shell splits `$(…)` even inside quotes, so `env` would run the second word of another member's name as a command. */
+function refuseWhiteSpace(name: string, value: string): void {
+  const part = value.split(",").find((each) => /\s/.test(each));
+  if (part === undefined) return;
+  throw new RefusedError(
+    "value_malformed",
+    `${name} has white space in ${JSON.stringify(truncate(part, 80))}, which a shell could run as a command; if you trust that member, use --format export or json`,
+  );
 }
 
 /**

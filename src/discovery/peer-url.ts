@@ -109,8 +109,8 @@ function readPlainHost(text: string): Host | undefined {
 
 function readIpv6(text: string): Host | undefined {
   // A zone is written "%25eth0" inside a URL (RFC 6874).
-  const [address = "", zone] = text.split("%25", 2);
-  if (!ipaddr.IPv6.isValid(address) || address.includes("%")) return undefined;
+  const [address = "", zone, ...rest] = text.split("%25");
+  if (rest.length > 0 || !ipaddr.IPv6.isValid(address) || address.includes("%")) return undefined;
   if (zone !== undefined && !/^[A-Za-z0-9_.-]+$/.test(zone)) return undefined;
   const parsed = ipaddr.process(address);
   return { host: parsed.toString() + (zone === undefined ? "" : `%${zone}`), range: parsed.range() };

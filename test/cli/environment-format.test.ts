@@ -6,7 +6,7 @@ const plain = {
   ETCD_NAME: "infra0",
   ETCD_INITIAL_CLUSTER: "infra0=http://[fd00::1]:2380,infra1=http://b.example.com:2380",
 };
-/** The worst possible names and URLs. Spaces and control characters are rejected earlier. */
+/** The worst possible names and URLs without white space. */
 const hostile = {
   ETCD_NAME: "a$HOME`id`\"'\\;&|<>*?~#()!é",
   ETCD_INITIAL_CLUSTER_TOKEN: "http://d/t?x=1&y=2",
@@ -48,4 +48,11 @@ describe("a shell gets back what went in, whatever it was", () => {
       `${plain.ETCD_NAME}\n${plain.ETCD_INITIAL_CLUSTER}\n`,
     );
   });
+});
+
+test("another member's name cannot become a command or a flag", () => {
+  const variables = { ETCD_INITIAL_CLUSTER: "a=http://a:2380,b touch hacked c=http://b:2380" };
+  for (const format of ["env", "flags"] as const)
+    expect(() => formatEnvironment(variables, format)).toThrow('white space in "b touch hacked c=');
+  expect(formatEnvironment(variables, "export")).toContain(`"${variables.ETCD_INITIAL_CLUSTER}"`);
 });
