@@ -136,6 +136,7 @@ async function openDiscovery(
     store,
     maxSize: options.maxSize,
     tokenTtlMs: options.tokenTtlMs,
+    reportTtlMs: options.reportTtlMs,
     gcIntervalMs: options.gcIntervalMs,
     registrationLimit: options.registrationLimit,
     storeWriteLimit: options.storeWriteLimit,

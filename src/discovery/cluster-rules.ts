@@ -48,6 +48,8 @@ export interface Rules {
   readonly maxSize: number;
   /** The time from creation to expiry. A tombstone is stored for the same time. */
   readonly tokenTtlMs: number;
+  /** The time from a report to expiry. Without it, a reported token never expires. */
+  readonly reportTtlMs?: number | undefined;
   /** Domains that clusters may own, including subdomains. Lower case, no trailing dot. */
   readonly allowedDomains: readonly string[];
 }

@@ -88,7 +88,7 @@ export interface Cluster {
   readonly createdIndex: number;
   /** Milliseconds since 1970. */
   readonly createdAt: number;
-  /** Milliseconds since 1970. Undefined for a cluster that owns a domain or has reported, which never expires. */
+  /** Milliseconds since 1970. Undefined if the cluster owns a domain, or has reported and there is no `--report-ttl`. */
   readonly expiresAt: number | undefined;
   /** The DNS domain that the cluster owns. Lower case, no trailing dot. */
   readonly domain: string | undefined;

@@ -2,6 +2,7 @@
 
 import { RefusedError } from "../lib/errors.ts";
 import type { LogFields, Logger } from "../lib/logger.ts";
+import { truncate } from "../lib/truncate.ts";
 import { sameMembers } from "../wire/report/report.ts";
 import { type Cluster, hasRegistered, isSealed, type Token } from "./cluster.ts";
 import type { RegistrationPlan } from "./cluster-rules.ts";
@@ -30,6 +31,8 @@ type Subject = Pick<Cluster, "token" | "label">;
 
 /** Lines for each kind of refusal. Anybody can cause refusals, so further ones only count as `skipped` in the next line. */
 const REFUSALS_PER_SECOND_MAX = 100;
+/** Longer text is cut, because a reason can quote a whole request. */
+const TEXT_LENGTH_MAX = 1000;
 
 export class EventLog {
   readonly #logger: Logger;
@@ -103,7 +106,10 @@ export class EventLog {
     this.#seconds.set(event, second);
     if (++second.refusals > REFUSALS_PER_SECOND_MAX) return;
     const skipped = (last?.refusals ?? 0) - REFUSALS_PER_SECOND_MAX;
-    const texts = Object.entries(fields).map(([name, value]) => [name, withoutTokens(value, subject)]);
+    const texts = Object.entries(fields).map(([name, value]) => [
+      name,
+      truncate(withoutTokens(value, subject), TEXT_LENGTH_MAX),
+    ]);
     this.write(event, subject, caller, {
       ...Object.fromEntries(texts),
       skipped: skipped > 0 ? skipped : undefined,

@@ -22,9 +22,9 @@ export class RegistrationLimit {
     this.#perHour = perHour;
   }
 
-  /** Counts a new member at `now`, in milliseconds. @throws RetryLaterError too_many_registrations. */
-  add(from: string, now: number): void {
-    if (this.#perHour === 0) return;
+  /** Counts new members, or their equivalent in reports, at `now`, in milliseconds. @throws RetryLaterError too_many_registrations. */
+  add(from: string, now: number, count = 1): void {
+    if (this.#perHour === 0 || count === 0) return;
     // Setting the clock back also starts a new hour.
     if (now - this.#hourBeganAt >= HOUR_MS || now < this.#hourBeganAt) {
       this.#byClient.clear();
@@ -36,11 +36,11 @@ export class RegistrationLimit {
       const leftMs = this.#hourBeganAt + HOUR_MS - now;
       throw new RetryLaterError(
         "too_many_registrations",
-        `${plural(before, "new member")} registered from ${from} within an hour, which reaches --registration-limit; try again in ${Math.ceil(leftMs / MINUTE_MS)} min`,
+        `${plural(before, "new member")} registered or reported from ${from} within an hour, which reaches --registration-limit; try again in ${Math.ceil(leftMs / MINUTE_MS)} min`,
         Math.ceil(leftMs / 1000),
       );
     }
-    this.#byClient.set(client, before + 1);
+    this.#byClient.set(client, before + count);
     const [oldest] = this.#byClient.keys();
     if (this.#byClient.size > CLIENTS_MAX && oldest !== undefined) this.#byClient.delete(oldest);
   }

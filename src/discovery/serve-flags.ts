@@ -61,7 +61,7 @@ const FLAGS = {
       1_000_000,
     ),
     "registration-limit": integer(
-      "maximum registrations per hour per client address; 0 is unlimited",
+      "maximum registrations and reports per hour per client address; 0 is unlimited",
       10_000,
       0,
       1_000_000_000,
@@ -107,6 +107,12 @@ const FLAGS = {
     "data-dir": formerly("data", text("directory for the registry", "./quorate-data", "DIR")),
     "max-size": integer("maximum cluster size", 100, 1, 1000),
     "token-ttl": duration("lifetime of a token, from its creation", "168h", 1000, LIFETIME_MS_MAX),
+    "report-ttl": duration(
+      "lifetime of a token, from its last report; 0s is unlimited",
+      "0s",
+      0,
+      LIFETIME_MS_MAX,
+    ),
     "gc-interval": duration("how often to delete expired tokens", "5m", 100, 24 * HOUR_MS),
     "allow-custom-tokens": boolean("let clients create tokens with custom names under /v2/keys", true),
   },
@@ -198,6 +204,7 @@ export interface ServeOptions {
   readonly etcd: EtcdStoreOptions | undefined;
   readonly maxSize: number;
   readonly tokenTtlMs: number;
+  readonly reportTtlMs: number | undefined;
   readonly gcIntervalMs: number;
   readonly allowCustomTokens: boolean;
   readonly listenDns: readonly HostPort[];
@@ -256,6 +263,7 @@ export function readServeOptions(
     etcd: readStoreOptions(values, given),
     maxSize: values.maxSize,
     tokenTtlMs: values.tokenTtl,
+    reportTtlMs: values.reportTtl === 0 ? undefined : values.reportTtl,
     gcIntervalMs: values.gcInterval,
     allowCustomTokens: values.allowCustomTokens,
     listenDns: values.listenDns,

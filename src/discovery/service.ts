@@ -48,7 +48,7 @@ import { RefusalWriter } from "./refusal-writer.ts";
 import { refusedRegistration } from "./refused-registrations.ts";
 import { RegistrationLimit } from "./registration-limit.ts";
 import type { Decision, Freshness, Registry, Updated } from "./registry.ts";
-import { acceptReport, isReportDue, resizeCluster } from "./reports/report-rules.ts";
+import { acceptReport, isReportDue, registrationsFor, resizeCluster } from "./reports/report-rules.ts";
 import type { Caller, CreateRequest, Ownership, RegisterRequest, Reporter, TokenQuery } from "./requests.ts";
 import { isOutage, type Store, type StoreStats } from "./store.ts";
 import { tokenHash } from "./token-hash.ts";
@@ -66,6 +66,7 @@ export interface DiscoveryOptions {
   readonly mintToken?: () => Token;
   /** Default: a week. */
   readonly tokenTtlMs?: number;
+  readonly reportTtlMs?: Rules["reportTtlMs"];
   /** Default: 100. */
   readonly maxSize?: number;
   /** Domains that clusters may own, including subdomains. Default: none. */
@@ -124,6 +125,7 @@ class DiscoveryService implements Discovery {
     this.#rules = {
       maxSize: options.maxSize ?? 100,
       tokenTtlMs: options.tokenTtlMs ?? WEEK_MS,
+      reportTtlMs: options.reportTtlMs,
       allowedDomains: options.allowedDomains ?? [],
     };
     this.#mintToken = options.mintToken ?? (() => mintHex() as Token);
@@ -340,9 +342,12 @@ class DiscoveryService implements Discovery {
     rule: (cluster: Cluster, now: number) => Cluster,
   ): Promise<Changed> {
     const charge = this.#writes.chargeFor(caller.from);
+    let isCounted = false;
     const { result, index } = await this.#update(token, (stored, { now }) => {
       const before = this.#mustBeLive(stored, caller);
       const after = rule(before, now);
+      if (!isCounted) this.#registrations.add(caller.from, now, registrationsFor(before, after, now));
+      isCounted = true;
       charge(after);
       return { result: { before, after }, states: [after], events: 1 };
     });

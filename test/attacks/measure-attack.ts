@@ -40,7 +40,7 @@ interface Target {
 }
 
 const RECOMMENDED_FLAGS =
-  "--rate-limit 2 --registration-limit 100 --client-limit 200 --token-ttl 24h --max-size 9 --allow-custom-tokens=false --dns-rate-limit 200";
+  "--rate-limit 2 --registration-limit 100 --client-limit 200 --token-ttl 24h --report-ttl 720h --max-size 9 --allow-custom-tokens=false --dns-rate-limit 200";
 const PACKAGE = ["bin", "dist", "docs", "migrations", "public", "src", "package.json", "README.md"];
 const PROBE_INTERVAL_MS = 17;
 const PROBE_TIMEOUT_MS = 20_000;

@@ -252,3 +252,9 @@ test("bad parameters are refused, and none causes a failure", async () => {
     }),
   );
 });
+
+test("a refused request cannot write its whole body to the log", async () => {
+  const { status, logged } = await open();
+  expect(await status("POST", `/new?domain=${"z".repeat(10_000)}`, TEAM)).toBe(400);
+  expect(logged.find((line) => line.includes("token refused"))?.length).toBeLessThan(2000);
+});

@@ -164,5 +164,7 @@ test("any text is read or refused with a sentence, and what was read is read aga
 });
 
 test("a second zone cannot carry unchecked text", () => {
-  expect(() => parseMemberValue("m=http://[fe80::1%25a%25 \u001Bc $(id)]:2380")).toThrow("neither a name nor an address");
+  expect(() => parseMemberValue("m=http://[fe80::1%25a%25 \u001Bc $(id)]:2380")).toThrow(
+    "neither a name nor an address",
+  );
 });

@@ -11,7 +11,7 @@ test("a client registers as many members an hour as it may, and learns when to r
     expect.objectContaining({
       code: "too_many_registrations",
       message:
-        "2 new members registered from 10.0.0.1 within an hour, which reaches --registration-limit; try again in 60 min",
+        "2 new members registered or reported from 10.0.0.1 within an hour, which reaches --registration-limit; try again in 60 min",
       retryAfterSeconds: 3570,
     }),
   );

@@ -3,7 +3,7 @@
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { expect, test } from "vitest";
 import { joinByToken, NO_TLS } from "../../src/node/bootstrap/token-v2.ts";
 import { EtcdClient } from "../../src/wire/etcd/etcd-client.ts";
@@ -11,7 +11,8 @@ import { HttpClient } from "../../src/wire/net/http-client.ts";
 import { founderKey } from "../../src/wire/report/founder-key.ts";
 import { reportCluster } from "../../src/wire/report/report-cluster.ts";
 import { freePort } from "../support/ports.ts";
-import { both, etcd34, etcd36, findProgram } from "./support/binaries.ts";
+import { both, etcd34, etcd36, etcd37, findProgram } from "./support/binaries.ts";
+import { makeAuthority } from "./support/certificates.ts";
 import { etcdctl, PROXY_READY, READY, startAgain, startLoner, startMember } from "./support/etcd.ts";
 import { eventually } from "./support/eventually.ts";
 import { openLab } from "./support/lab.ts";
@@ -160,4 +161,47 @@ test("a founder behind NAT proves itself with its key, and a member without a qu
   await etcdctl(lab, etcd, [member.clientUrl], "3", "member", "add", "b", "--peer-urls=http://127.0.0.1:1");
   const call: EtcdClient["call"] = (method, message) => client.call(method, message, { timeoutMs: 500 });
   await expect(reportCluster(token, { call })).rejects.toMatchObject({ outcome: "unavailable" });
+});
+
+test("etcd 3.7 needs no key, reports over TLS, and takes its token over after a restore", async (context) => {
+  const [lab, etcd] = openLab(context, etcd37);
+  const { ca, issue } = await makeAuthority(lab);
+  const { cert, key } = await issue("all", ["IP:127.0.0.1"]);
+  const [keys, teamKey] = [join(lab.dir, "new.keys"), "k".repeat(32)];
+  writeFileSync(keys, `team ${teamKey}\n`);
+  const service = await Quorate.start(lab, {
+    tls: { cert, key, ca },
+    flags: [`--new-key=${keys}`, "--require-owner-key", "--report-ttl=720h"],
+  });
+  const url = await service.curl("-u", `:${teamKey}`, "/new?size=1");
+  const env = { ETCDCTL_CACERT: ca, ETCDCTL_CERT: cert, ETCDCTL_KEY: key };
+  const report = async (...flags: string[]) =>
+    (await lab.run(QUORATE, ["discover", "--report", "--token-url", url, "--cacert", ca, ...flags], { env }))
+      .output;
+  const founder = await startMember(lab, etcd, {
+    name: "old",
+    scheme: "https",
+    flags: [
+      `--cert-file=${cert}`,
+      `--key-file=${key}`,
+      `--trusted-ca-file=${ca}`,
+      "--client-cert-auth",
+      "--peer-auto-tls",
+      `--discovery-token=${url.slice(-32)}`,
+      `--discovery-endpoints=${service.url}`,
+      `--discovery-cacert=${ca}`,
+    ],
+  });
+  await founder.program.says(READY);
+  expect(await report("--endpoints", founder.clientUrl)).toContain("1 member: old");
+
+  const [snapshot, dataDir] = [join(lab.dir, "snapshot.db"), join(lab.dir, "restored")];
+  await lab.ok(etcd.etcdctl, ["--endpoints", founder.clientUrl, "snapshot", "save", snapshot], { env });
+  await lab.ok(join(dirname(etcd.etcd), "etcdutl"), ["snapshot", "restore", snapshot, "--data-dir", dataDir]);
+  const restored = await startMember(lab, etcd, { name: "new", dataDir, flags: [] });
+  await restored.program.says(READY);
+  expect(await report("--endpoints", restored.clientUrl)).toContain("add --take-over after a restore");
+  expect(await report("--endpoints", restored.clientUrl, "--take-over")).toContain("1 member: new");
+  expect(await report("--endpoints", founder.clientUrl)).toContain("but the token belongs to");
+  expect(await service.status(url)).toHaveProperty("expires_at");
 });

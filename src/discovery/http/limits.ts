@@ -2,7 +2,7 @@
  * Limits on request size, concurrency and rate.
  *
  * etcd exits when it gets a 429, so excess reads and polls get a 503, which it retries. A 429 is used only for token
- * creation and for an address that has registered thousands of members (`../registration-limit.ts`, `../write-limit.ts`).
+ * creation, reports and an address that has registered thousands of members (`../registration-limit.ts`, `../write-limit.ts`).
  */
 import { RateLimiterMemory, type RateLimiterRes } from "rate-limiter-flexible";
 import type { Logger } from "../../lib/logger.ts";

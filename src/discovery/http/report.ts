@@ -12,6 +12,9 @@ import type { HttpServices } from "./services.ts";
 import { answerStatus } from "./status.ts";
 import { V2Refusal } from "./v2-error.ts";
 
+/** A longer report is as costly to parse as a request for a token, so it counts for `--rate-limit` even if refused. */
+const SMALL_REPORT_LENGTH_MAX = 4096;
+
 /** Any other POST is etcd's request for an in-order key, which a token does not allow. */
 export function isReportOrResize(c: HttpContext): boolean {
   return c.req.method === "POST" && (queryOf(c).has("report") || queryOf(c).has("resize"));
@@ -31,6 +34,7 @@ export async function answerReportOrResize(
 
 async function report(services: HttpServices, c: HttpContext, token: Token): Promise<Changed> {
   const body = await bodyText(c);
+  if (body.length > SMALL_REPORT_LENGTH_MAX) await limitRate(services, c);
   const parsed = parseReport(body);
   if (!isSignedBy(parsed.publicKey, body, c.req.header(SIGNATURE_HEADER) ?? ""))
     refuse(
@@ -38,6 +42,16 @@ async function report(services: HttpServices, c: HttpContext, token: Token): Pro
       `the ${SIGNATURE_HEADER} header does not match the body and its public_key; use \`quorate discover --report\``,
     );
   return services.discovery.report(token, parsed, services.access.reporter(credentialsOf(services, c)));
+}
+
+async function limitRate({ limiter, clients }: HttpServices, c: HttpContext): Promise<void> {
+  const retryAfter = await limiter?.take(clients.addressOf(c));
+  if (retryAfter === undefined) return;
+  throw new V2Refusal(
+    "tooManyRequests",
+    `too many large reports from your address (--rate-limit); try again in ${retryAfter} s`,
+    { "Retry-After": String(retryAfter) },
+  );
 }
 
 function resize(services: HttpServices, c: HttpContext, token: Token, size: string): Promise<Changed> {

@@ -2,10 +2,11 @@
 
 import { hash } from "node:crypto";
 import { plural } from "../../lib/plural.ts";
-import type { Report } from "../../wire/report/report.ts";
+import { type Report, sameMembers } from "../../wire/report/report.ts";
 import { REPORT_KEY_PATH } from "../../wire/report/report-key.ts";
 import { type Cluster, isSealed, type Member, votersOf } from "../cluster.ts";
 import { checkSize, type Rules } from "../cluster-rules.ts";
+import { VALUE_LENGTH_MAX } from "../member-value.ts";
 import { isLoopbackAddress, knownPeerUrls } from "../peer-url.ts";
 import { refuse } from "../refusal.ts";
 import type { Reporter } from "../requests.ts";
@@ -19,8 +20,22 @@ export function challengeOf({ token, createdAt, wantedSize, report }: Cluster): 
   return hash("sha256", JSON.stringify([token, createdAt, wantedSize, report?.count, report?.at]));
 }
 
-export function isReportDue({ report }: Cluster, now: number): boolean {
-  return report === undefined || Math.abs(now - report.at) >= REPORT_DUE_MS;
+export function isReportDue({ report, expiresAt = Number.POSITIVE_INFINITY }: Cluster, now: number): boolean {
+  if (report === undefined) return true;
+  return Math.abs(now - report.at) >= Math.min(REPORT_DUE_MS, (expiresAt - report.at) / 2);
+}
+
+/**
+ * Returns how many registrations a report or resize counts as, because it uses the disk and the log as they do. A due
+ * report of the same members is free, so that a busy neighbour behind the same NAT cannot make a token expire.
+ */
+export function registrationsFor(before: Cluster, { report }: Cluster, now: number): number {
+  if (report === undefined) return 1;
+  const isRenewal =
+    report !== before.report &&
+    isReportDue(before, now) &&
+    sameMembers(report.members, before.report?.members ?? []);
+  return isRenewal ? 0 : Math.ceil(JSON.stringify(report).length / VALUE_LENGTH_MAX);
 }
 
 /**
@@ -43,7 +58,7 @@ export function acceptReport(
   const count = (cluster.report?.count ?? 0) + 1;
   const after = {
     ...cluster,
-    expiresAt: undefined,
+    expiresAt: expiryAfterReport(rules, cluster, now),
     report: { publicKey, clusterId, members, count, at: now },
   };
   return size === undefined ? after : resizeCluster(rules, after, size);
@@ -61,6 +76,16 @@ export function resizeCluster(rules: Rules, cluster: Cluster, size: number): Clu
         "`etcdctl member list` and `etcdctl member remove ID`, run `quorate discover --report --token-url URL`, and resize again",
     );
   return { ...cluster, wantedSize: size };
+}
+
+/** A report does not undo an extension. */
+function expiryAfterReport(
+  { reportTtlMs }: Rules,
+  { domain, expiresAt = 0 }: Cluster,
+  now: number,
+): number | undefined {
+  if (reportTtlMs === undefined || domain !== undefined) return undefined;
+  return Math.max(expiresAt, now + Math.round(reportTtlMs));
 }
 
 function refuseIncomplete(cluster: Cluster, advice: string): void {

@@ -132,6 +132,6 @@ test("new members beyond an hour's allowance get 429, or RESOURCE_EXHAUSTED; tho
   const client = new FaceClient(harness.url);
   const key = `/_etcd/registry${await harness.newToken()}/members/b1`;
   expect(await client.refusal(client.put(key, "m1=http://10.0.0.1:2380"))).toMatch(
-    /^8 2 new members registered from 127\.0\.0\.1/,
+    /^8 2 new members registered or reported from 127\.0\.0\.1/,
   );
 });

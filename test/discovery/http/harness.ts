@@ -30,6 +30,7 @@ export interface HarnessOptions {
   readonly allowedDomains?: readonly string[];
   readonly maxSize?: number;
   readonly tokenTtlMs?: number;
+  readonly reportTtlMs?: number;
   /** Stands in for parts of the service, to see what the HTTP side makes of them. */
   readonly wrap?: (discovery: Discovery) => Discovery;
 }
@@ -64,6 +65,7 @@ export async function openHarness(options: HarnessOptions = {}): Promise<Harness
     monotonicNow: () => clock.now,
     gcIntervalMs: 0,
     logger,
+    reportTtlMs: options.reportTtlMs,
     registrationLimit: options.registrationLimit ?? 0,
     ...(options.allowedDomains === undefined ? {} : { allowedDomains: options.allowedDomains }),
     ...(options.maxSize === undefined ? {} : { maxSize: options.maxSize }),

@@ -13,7 +13,7 @@ import {
 } from "../../../src/wire/report/report.ts";
 import { newKey, publicKeyOf, signatureOf } from "../../../src/wire/report/report-key.ts";
 import { bearer } from "../../../src/wire/report/token-service.ts";
-import { connectionFrom, form, json, openHarness, refusal } from "./harness.ts";
+import { connectionFrom, form, type HarnessOptions, json, openHarness, refusal } from "./harness.ts";
 
 const [KEY, FOUNDER_KEY, OTHER_KEY] = [newKey(), newKey(), newKey()];
 const [FOUNDER, NAT] = ["10.0.0.1", "198.51.100.1"];
@@ -30,8 +30,8 @@ function member(n: number, more: Partial<ReportedMember> = {}): ReportedMember {
   };
 }
 
-async function open(query = "size=1", requireOwnerKey = false) {
-  const harness = await openHarness({ access: { requireOwnerKey } });
+async function open(query = "size=1", requireOwnerKey = false, options: HarnessOptions = {}) {
+  const harness = await openHarness({ ...options, access: { requireOwnerKey } });
   const { app } = harness;
   const created = await app.request(`/new?${query}`);
   const path = new URL(await created.text()).pathname;
@@ -146,6 +146,50 @@ test("a reported token does not expire, and a stranger cannot delete it", async 
   const remove = async (key?: string) =>
     (await app.request(path, { method: "DELETE", headers: bearer(key) })).status;
   expect([await remove(), await remove(publicKeyOf(KEY)), await remove(KEY)]).toEqual([401, 401, 200]);
+});
+
+test("with --report-ttl, a token lives only while its cluster reports, and renewals pass every limit", async () => {
+  const options = { tokenTtlMs: 1000, reportTtlMs: 60_000, registrationLimit: 2 };
+  const { app, path, register, sign, send, status, clock } = await open("size=1", false, options);
+  await register(1);
+  for (let round = 0; round < 4; round++) {
+    expect((await status()).report?.due).toBe(true);
+    expect(await send(await sign())).toBe(200);
+    clock.now += 30_000;
+  }
+  clock.now += 30_000;
+  expect((await refusal(app.request(path))).cause).toContain("this token expired");
+});
+
+test.for(["size=1", "size=1&domain=example.com"])(
+  "--report-ttl does not shorten the life of %s",
+  async (query) => {
+    const { register, sign, send, status } = await open(query, false, {
+      reportTtlMs: 1,
+      allowedDomains: ["example.com"],
+    });
+    await register(1);
+    const before = await status();
+    expect(await send(await sign())).toBe(200);
+    expect((await status()).expires_at).toBe(before.expires_at);
+  },
+);
+
+test("reports and resizes count as registrations, and a large report as several", async () => {
+  const { register, sign, send, resize } = await open("size=1", false, { registrationLimit: 4 });
+  await register(1);
+  expect(await send(await sign({ members: Array.from({ length: 100 }, (_, n) => member(n)) }))).toBe(200);
+  expect([await send(await sign()), await send(await sign())]).toEqual([200, 429]);
+  for (const size of [2, 3, 4, 5]) await resize(size, KEY);
+  expect((await resize(6, KEY)).status).toBe(429);
+});
+
+test("a flood of large reports is refused before they are parsed", async () => {
+  const { send } = await open("size=1", false, { rateLimit: 1 });
+  const flood = (length: number) =>
+    Promise.all(Array.from({ length: 20 }, () => send({ body: "x".repeat(length), signature: "" })));
+  expect(await flood(5000)).toContain(429);
+  expect(await flood(500)).not.toContain(429);
 });
 
 test("a resize needs a key and a complete token, and opens no place for a founder", async () => {
