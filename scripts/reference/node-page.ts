@@ -1,4 +1,5 @@
 /** Builds the reference page of `quorate node`, as a list of Markdown blocks. */
+import { FEATURE_GATES } from "../../src/node/config/feature-gates.ts";
 import { FILE_KEYS } from "../../src/node/config/node-file.ts";
 import { withNotesInHelp } from "../../src/node/config/node-flag.ts";
 import { NODE_FLAG_GROUPS, NODE_FLAGS } from "../../src/node/config/node-flags.ts";
@@ -6,11 +7,11 @@ import { code, flagTable, prose, table } from "./markdown.ts";
 
 const INTRODUCTION = `# quorate node
 
-Run an etcd-compatible cluster member or proxy. It accepts the flags of etcd 3.4 and 3.5, and the discovery flags of 3.6.
+Run an etcd-compatible cluster member or proxy. It accepts the flags of etcd 3.4 to 3.7.
 
 - Each flag has an environment variable: --data-dir is ETCD_DATA_DIR. As in etcd, setting both is an error.
 - Turn a boolean flag off with an equals sign: --pre-vote=false. Write durations as '100ms', '5s' or '1h30m'.
-- Separate list items with commas. If you repeat a flag, only the last value is used.
+- Separate list items with commas. If you repeat a flag, only the last value is used, except with --feature-gates.
 - A member that has data keeps its cluster and peer URLs, regardless of the bootstrap and discovery flags.
 - 'QUORATE_NAME_SERVER=ADDRESS[:PORT]' sends the SRV queries of --discovery-srv to that DNS server.`;
 
@@ -37,5 +38,18 @@ export function nodePage(): string[] {
       const key = FILE_KEYS.get(name);
       return [code(`--${name}`), key === undefined ? "not available" : code(key.replaceAll(": ", "."))];
     });
-  return [prose(INTRODUCTION), ...groups, prose(FILE), table(["Flag", "Key"], keys)];
+  const gates = Object.entries(FEATURE_GATES).map(([name, { help, stage, isOn = false, noEffect }]) => [
+    code(name),
+    stage.toLowerCase(),
+    code(String(isOn)),
+    noEffect === undefined ? help : `${help}. No effect: ${noEffect}`,
+  ]);
+  return [
+    prose(INTRODUCTION),
+    ...groups,
+    "## Feature gates",
+    table(["Gate", "Stage", "Default", "Description"], gates),
+    prose(FILE),
+    table(["Flag", "Key"], keys),
+  ];
 }

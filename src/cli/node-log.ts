@@ -2,7 +2,7 @@
 import { openSync, writeSync } from "node:fs";
 import { dirname } from "node:path";
 import { EnvironmentError, messageOf } from "../lib/errors.ts";
-import { createLogger, LOG_THRESHOLDS, type Logger, type LogThreshold } from "../lib/logger.ts";
+import { consoleLine, createLogger, LOG_THRESHOLDS, type Logger, type LogThreshold } from "../lib/logger.ts";
 import { makeDirectory } from "../lib/make-directory.ts";
 import type { NodeConfig } from "../node/config/node-config.ts";
 
@@ -13,9 +13,10 @@ export class NodeLog {
   /** @throws EnvironmentError log_file if a file cannot be opened. */
   constructor({
     logLevel,
+    logFormat,
     logOutputs,
     enableLogRotation = false,
-  }: Pick<NodeConfig, "logLevel" | "logOutputs" | "enableLogRotation">) {
+  }: Pick<NodeConfig, "logLevel" | "logFormat" | "logOutputs" | "enableLogRotation">) {
     this.#level = logLevel;
     const outputs = logOutputs.map((name) => openOutput(name, enableLogRotation));
     this.logger = createLogger(
@@ -23,6 +24,7 @@ export class NodeLog {
       (line) => {
         for (const write of outputs) write(line);
       },
+      logFormat === "console" ? consoleLine : undefined,
     );
   }
 

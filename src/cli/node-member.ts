@@ -15,6 +15,7 @@ import { type Bootstrap, bootstrap } from "../node/bootstrap/bootstrap.ts";
 import type { ClusterClient } from "../node/bootstrap/cluster-client.ts";
 import type { NodeConfig } from "../node/config/node-config.ts";
 import type { StopReason } from "../node/member/engine.ts";
+import { registerFeatureMetrics } from "../node/member/feature-metrics.ts";
 import { hasMemberData } from "../node/member/has-member-data.ts";
 import {
   openClientListeners,
@@ -25,6 +26,7 @@ import {
 import { createNodeMetrics } from "../node/member/node-metrics.ts";
 import { isEmpty, openTlsSide } from "../node/member/node-tls.ts";
 import { type RunningNode, startNode } from "../node/member/start.ts";
+import { versionRange } from "../node/membership/presented-version.ts";
 import { getDowngradeEnabled, getMembers, getVersion } from "../node/peer/cluster-http.ts";
 import { type AuthTokens, openAuthTokens } from "../node/state/auth/auth-tokens.ts";
 import { loadSqlite } from "../node/storage/backend/sqlite-file.ts";
@@ -33,7 +35,6 @@ import type { ConnectTls } from "../wire/net/dial.ts";
 import type { Listener } from "../wire/net/listener.ts";
 import { systemResolver } from "../wire/net/resolver.ts";
 import type { TlsSide } from "../wire/pki/tls.ts";
-import { ETCD_VERSION } from "../wire/proto/etcd-version.ts";
 import { formatId } from "../wire/proto/member-id.ts";
 import { acceptingDomain } from "./accepting-domain.ts";
 import { HeldConnections } from "./held-connections.ts";
@@ -144,6 +145,7 @@ class MemberLifecycle {
     if (found?.isNew === false) peers.refuseHeld();
     this.#logStart(isRestart);
     const registry = new Registry();
+    registerFeatureMetrics(registry, config.v3.features);
     const node = await startNode({
       config,
       bootstrap: () =>
@@ -203,6 +205,7 @@ class MemberLifecycle {
       watchProgressMs: v3.watchProgressMs,
       quotaBytes: v3.quotaBytes,
       stopsOnDefragment: v3.stopGrpcOnDefrag,
+      slowCallMs: v3.slowCallMs,
       isExtensive: metrics === "extensive",
       registry,
       logger: this.#log.logger,
@@ -219,6 +222,7 @@ class MemberLifecycle {
       receiveBytesMax: maxRequestBytes + GRPC_OVERHEAD_BYTES,
       concurrentStreamsMax: v3.maxConcurrentStreams,
       clientCertAuth: clientTls.clientCertAuth,
+      serverVersion: () => node.v3.node.serverVersion,
       isAuthEnabled: () => node.v3.node.machine.auth.isEnabled,
       logger: this.#log.logger.named("api/gateway"),
     });
@@ -290,7 +294,7 @@ class MemberLifecycle {
       );
     }
     this.#logger.info("starting an etcd server", {
-      "etcd-version": ETCD_VERSION,
+      "etcd-version": versionRange(config.pinnedVersion).version,
       "quorate-version": VERSION,
       "node-version": process.version,
       "member-initialized": isRestart,

@@ -1,6 +1,6 @@
 /** Formats sizes like go-humanize. Pure. */
 
-const UNITS = ["B", "kB", "MB", "GB", "TB", "PB"] as const;
+const UNITS = ["B", "kB", "MB", "GB", "TB", "PB", "EB"] as const;
 
 /** Returns text such as `20 kB` or `1.2 MB`. */
 export function humanBytes(bytes: number): string {

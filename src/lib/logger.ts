@@ -76,7 +76,18 @@ function timestamp(): string {
   return `${stamp.head}.${String(microseconds % 1_000_000).padStart(6, "0")}${stamp.zone}`;
 }
 
-function line(level: LogThreshold, caller: string, msg: string, fields: LogFields | undefined): string {
+type LineFormat = (level: LogThreshold, caller: string, msg: string, fields: LogFields | undefined) => string;
+
+/** zap's console format: columns separated by tabs. The message is escaped, so that it cannot forge a line. */
+export const consoleLine: LineFormat = (level, caller, msg, fields = {}) => {
+  const text = truncate(msg, FIELD_LENGTH_MAX).replaceAll(/\p{Cc}/gu, (control) =>
+    JSON.stringify(control).slice(1, -1),
+  );
+  const json = JSON.stringify(fields, jsonSafe);
+  return `${timestamp()}\t${level}\t${caller}\t${text}${json === "{}" ? "" : `\t${json}`}\n`;
+};
+
+function jsonLine(level: LogThreshold, caller: string, msg: string, fields: LogFields | undefined): string {
   const record = { level, ts: timestamp(), caller, msg, ...fields };
   // A replacer disables V8's fast path, and the service logs a line for every token.
   return `${Object.values(record).every(isPlain) ? JSON.stringify(record) : JSON.stringify(record, jsonSafe)}\n`;
@@ -100,6 +111,7 @@ function jsonSafe(_key: string, value: unknown): unknown {
 export function createLogger(
   minimum: LogThreshold | (() => LogThreshold) = "info",
   write: (line: string) => void = (text) => process.stderr.write(text),
+  line: LineFormat = jsonLine,
 ): Logger {
   const threshold = typeof minimum === "function" ? minimum : (): LogThreshold => minimum;
   const named = (caller: string): Logger => {

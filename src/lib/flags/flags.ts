@@ -25,6 +25,8 @@ export interface Flag<T> {
   readonly placeholder: string;
   /** @throws Error whose message says what is expected. */
   readonly parse: (text: string) => T;
+  /** Joins the values of a repeated flag with commas, in every dialect. */
+  readonly accumulates?: boolean;
   /** A one-letter alias, for dialects that have them. */
   readonly short?: string;
   /** An earlier name, which still works as a flag and as a variable. The current name's variable takes precedence. */

@@ -98,7 +98,8 @@ export function readCommandLine(flags: FlagTable, argv: readonly string[], diale
       const text = occurrence.text ?? (isSwitch(flag) ? "true" : unread.shift());
       if (text === undefined) throw dialect.error({ type: "missingValue", ...occurrence });
       if (dialect.isSequential) parseValue(flags, name, text, dialect);
-      const appends = flag.type === "[]string" && texts.has(name) && !dialect.isSequential;
+      const appends =
+        texts.has(name) && (flag.accumulates ?? (flag.type === "[]string" && !dialect.isSequential));
       texts.set(name, appends ? `${texts.get(name)},${text}` : text);
     }
   }

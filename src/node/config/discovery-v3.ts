@@ -1,5 +1,5 @@
 /** The part of `NodeConfig` for bootstrapping with `--discovery-token`. Pure. */
-import type { NodeSettings } from "./node-flags.ts";
+import type { NodeSettings } from "./node-settings.ts";
 
 /** Source: etcd `server/embed/config.go@release-3.6`, `client/v3/config.go` (ConfigSpec). */
 export interface DiscoveryV3Config {

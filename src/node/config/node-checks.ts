@@ -2,8 +2,11 @@
 import { isIP } from "node:net";
 import { messageOf, RefusedError } from "../../lib/errors.ts";
 import type { ListenUrl } from "../../lib/flags/go-url.ts";
+import type { GivenFlags } from "../../lib/flags/parse.ts";
 import { formatGoDuration, parseGoDuration } from "../../lib/go-duration.ts";
-import { DEFAULT_LOG_OUTPUT, type NodeSettings } from "./node-flags.ts";
+import { refuseBothNames } from "./former-flags.ts";
+import { DEFAULT_LOG_OUTPUT } from "./node-flags.ts";
+import type { NodeSettings } from "./node-settings.ts";
 
 const ELECTION_MAX_MS = 50_000;
 const TLS_VERSIONS = ["TLS1.2", "TLS1.3"];
@@ -11,7 +14,8 @@ const LOG_LEVELS = ["debug", "info", "warn", "error", "dpanic", "panic", "fatal"
 const JOURNAL = "systemd/journal";
 
 /** @throws RefusedError flags. Source: etcd `server/embed/config.go` (Validate). */
-export function checkNodeSettings(settings: NodeSettings): void {
+export function checkNodeSettings(settings: NodeSettings, given: GivenFlags): void {
+  refuseBothNames(given, settings.featureGates);
   checkLog(settings);
   checkListen(settings.listenPeerUrls);
   checkListen(settings.listenClientUrls);
@@ -22,8 +26,9 @@ export function checkNodeSettings(settings: NodeSettings): void {
   checkBootstrap(settings);
   checkTimes(settings);
   checkCompaction(settings);
-  checkExperimental(settings);
+  checkFeatures(settings, given);
   checkTls(settings);
+  if (settings.maxLearners < 0) refuse(`--max-learners must be >=0 (set to ${settings.maxLearners})`);
   if (settings.enableV2 && settings.v2Deprecation !== "not-yet")
     refuse(`--enable-v2 and --v2-deprecation=${settings.v2Deprecation} are mutually exclusive`);
   if (settings.metrics !== "basic" && settings.metrics !== "extensive")
@@ -38,6 +43,8 @@ function checkLog(settings: NodeSettings): void {
   const { logger, logOutputs: outputs, logLevel } = settings;
   if (logger === "capnslog") refuse("--logger=capnslog is removed in v3.5");
   if (logger !== "zap") refuse(`unknown logger option ${JSON.stringify(logger)}`);
+  if (!["", "json", "console"].includes(settings.logFormat))
+    refuse(`unknown log format: ${settings.logFormat}, supported values json, console`);
   if (outputs.length > 1 && outputs.includes(DEFAULT_LOG_OUTPUT))
     refuse(`multi logoutput for "${DEFAULT_LOG_OUTPUT}" is not supported yet`);
   if (outputs.includes(JOURNAL) && outputs.length > 1) {
@@ -137,14 +144,18 @@ function checkCompaction({
   }
 }
 
-function checkExperimental(settings: NodeSettings): void {
-  if (settings.experimentalEnableLeaseCheckpointPersist && !settings.experimentalEnableLeaseCheckpoint)
+/** The messages use the names that the operator used. */
+function checkFeatures(settings: NodeSettings, given: GivenFlags): void {
+  if (settings.features.LeaseCheckpointPersist && !settings.features.LeaseCheckpoint)
     refuse(
-      "setting experimental-enable-lease-checkpoint-persist requires experimental-enable-lease-checkpoint",
+      given.has("experimental-enable-lease-checkpoint-persist")
+        ? "setting experimental-enable-lease-checkpoint-persist requires experimental-enable-lease-checkpoint"
+        : "enabling feature gate LeaseCheckpointPersist requires enabling feature gate LeaseCheckpoint",
     );
-  const compactHash = settings.experimentalCompactHashCheckTime;
+  const compactHash = settings.compactHashCheckTime;
+  const prefix = given.has("compact-hash-check-time") ? "" : "experimental-";
   if (compactHash <= 0)
-    refuse(`--experimental-compact-hash-check-time must be >0 (set to ${formatGoDuration(compactHash)})`);
+    refuse(`--${prefix}compact-hash-check-time must be >0 (set to ${formatGoDuration(compactHash)})`);
 }
 
 function checkTls(settings: NodeSettings): void {
@@ -156,8 +167,8 @@ function checkTls(settings: NodeSettings): void {
   if (max !== "" && min > max) refuse(`min version (${min}) is greater than max version (${max})`);
   if (min === "TLS1.3" && settings.cipherSuites.length > 0)
     refuse("cipher suites cannot be configured when only TLS1.3 is enabled");
-  if (settings.experimentalEnableDistributedTracing) {
-    const rate = settings.experimentalDistributedTracingSamplingRate;
+  if (settings.enableDistributedTracing) {
+    const rate = settings.distributedTracingSamplingRate;
     if (rate < 0)
       refuse("distributed tracing configurition is not valid: (tracing sampling rate must be positive)");
     if (rate > 1_000_000)

@@ -18,7 +18,7 @@ export interface TlsFlags {
   readonly autoTls: boolean;
   readonly allowedCommonNames: readonly string[];
   readonly allowedHostnames: readonly string[];
-  /** Peers only: `--experimental-peer-skip-client-san-verification`. */
+  /** Peers only: `--peer-skip-client-san-verification`. */
   readonly skipClientSanVerification: boolean;
 }
 
@@ -36,6 +36,7 @@ export interface NodeConfig {
   readonly initialElectionTickAdvance: boolean;
   /** `--cluster-version`. Undefined for `auto`. */
   readonly pinnedVersion: MinorVersion | undefined;
+  readonly maxLearners: number;
   readonly preVote: boolean;
   readonly strictReconfigCheck: boolean;
   readonly maxRequestBytes: number;
@@ -70,7 +71,12 @@ export interface NodeConfig {
   readonly enableV2: boolean;
   /** Whether the node's web pages may change keys. */
   readonly uiWrite: boolean;
-  readonly v2Deprecation: "not-yet" | "write-only" | "write-only-drop-data" | "gone";
+  readonly v2Deprecation:
+    | "not-yet"
+    | "write-only"
+    | "write-only-skip-check"
+    | "write-only-drop-data"
+    | "gone";
   readonly cors: readonly string[];
   readonly hostWhitelist: readonly string[];
   readonly metrics: "basic" | "extensive";
@@ -94,6 +100,7 @@ export interface NodeConfig {
   readonly proxyReadTimeoutMs: number;
 
   readonly logLevel: "debug" | "info" | "warn" | "error" | "panic" | "fatal";
+  readonly logFormat?: "json" | "console";
   /** `stderr`, `stdout`, `systemd/journal` or paths. */
   readonly logOutputs: readonly string[];
   /** Rotates nothing, but creates the log's directory and makes a new log file private, as in etcd. */

@@ -65,6 +65,7 @@ const IRREGULAR_KEYS: Section = {
   "peer-transport-security": {
     ...prefixed("peer-", TLS_KEYS),
     ...prefixed("peer-cert-", ["allowed-cn", "allowed-hostname"]),
+    "skip-client-san-verification": "peer-skip-client-san-verification",
   },
   "socket-options": prefixed("socket-", ["reuse-port", "reuse-address"]),
   // Source: etcd 3.6's `v3discovery.DiscoveryConfig` and `clientv3.ConfigSpec`.

@@ -12,6 +12,8 @@ export interface NodeFlag<T> extends Flag<T> {
   readonly support?: "noEffect" | "refused" | "obsolete" | "extension";
   /** The reason for `support`, or another difference from etcd. */
   readonly note?: string;
+  /** The flag that replaces this one since etcd 3.6. */
+  readonly successor?: string;
 }
 
 export function withNote<T>(flag: Flag<T>, note: string): NodeFlag<T> {

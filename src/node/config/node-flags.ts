@@ -1,15 +1,17 @@
 /**
- * Every flag of `quorate node`: those of etcd 3.5.16 and 3.4.23, and the v3 discovery flags of 3.6. A test compares
+ * Every flag of `quorate node`: those of etcd 3.4.23, 3.5.16, 3.6.14 and 3.7.1. A test compares
  * this table with docs/reference/node.md. Pure.
  * Source: etcd `server/etcdmain/{config,help}.go`, `server/embed/config.go`.
  */
 
 import { boolean, type FlagGroups, flagsOf, text, withAlias } from "../../lib/flags/flags.ts";
-import type { ListenUrl } from "../../lib/flags/go-url.ts";
 import { goChoice, goDuration, goInteger, goList, goOrigins, goUrls } from "../../lib/flags/go-values.ts";
 import { type GivenFlags, valuesOf } from "../../lib/flags/parse.ts";
-import type { MinorVersion } from "../../wire/proto/etcd-version.ts";
+import { isAtLeast } from "../../wire/proto/etcd-version.ts";
+import { FEATURE_GATES_FLAG, resolveFeatures } from "./feature-gates.ts";
+import { formerFlags, withCurrentNames } from "./former-flags.ts";
 import { extension, type NodeFlag, noEffect, OBSOLETE, refused, withNote } from "./node-flag.ts";
+import type { NodeSettings } from "./node-settings.ts";
 import { CLUSTER_ID_FLAG, REPLACE_AFTER_FLAG } from "./replace-flags.ts";
 
 export const DEFAULT_NAME = "default";
@@ -26,7 +28,11 @@ const GROUPS = {
     name: text("human-readable name of this member", DEFAULT_NAME, "NAME"),
     "data-dir": text("data directory; defaults to NAME.etcd", "", "DIR"),
     "wal-dir": text("write-ahead log directory, if separate from the data directory", "", "DIR"),
-    "snapshot-count": goInteger("number of applied entries between snapshots", 100_000, "uint64"),
+    "snapshot-count": goInteger(
+      "number of applied entries between snapshots; as 3.6 or later, the default is 10000",
+      100_000,
+      "uint64",
+    ),
     "heartbeat-interval": goInteger("time between heartbeats, in milliseconds", 100, "uint"),
     "election-timeout": goInteger(
       "election timeout in milliseconds; at least five heartbeat intervals",
@@ -87,7 +93,7 @@ const GROUPS = {
     "advertise-client-urls": goUrls("URLs to advertise to clients", DEFAULT_CLIENT_URL),
     discovery: text("discovery URL, as printed by `quorate new`", "", "URL"),
     "discovery-fallback": goChoice(
-      "action to take if the cluster is already full",
+      "action to take if the cluster is already full; as 3.6 or later, the default is exit",
       ["proxy", "exit"],
       "proxy",
     ),
@@ -135,6 +141,7 @@ const GROUPS = {
       ),
     ),
     "strict-reconfig-check": boolean("reject membership changes that would lose quorum", true),
+    "max-learners": goInteger("maximum number of learners; must be the same on all members", 1, "int"),
     "pre-vote": boolean("check that an election can be won before starting it", true),
     "auto-compaction-retention": text("history to keep, as hours, a duration or revisions; 0 keeps all", "0"),
     "auto-compaction-mode": text(
@@ -143,8 +150,8 @@ const GROUPS = {
     ),
     "enable-v2": boolean("serve the v2 API"),
     "v2-deprecation": goChoice(
-      "v2 deprecation stage; from write-only on, the node refuses to start with v2 user keys in its snapshot",
-      ["not-yet", "write-only", "write-only-drop-data", "gone"],
+      "v2 deprecation stage; except at not-yet and write-only-skip-check, the node refuses to start with v2 user keys in its snapshot",
+      ["not-yet", "write-only", "write-only-skip-check", "write-only-drop-data", "gone"],
       "not-yet",
       (given) => `invalid value ${JSON.stringify(given)}`,
     ),
@@ -215,6 +222,11 @@ const GROUPS = {
       "default and systemd/journal write to standard error",
     ),
     "log-level": text("minimum log level: debug, info, warn, error, panic or fatal", "info"),
+    "log-format": text("log format: json or console", "json"),
+    "warning-unary-request-duration": goDuration(
+      "log a warning for gRPC calls that take longer than this",
+      "300ms",
+    ),
     "enable-log-rotation": noEffect(boolean("rotate the log file"), NO_ROTATION),
     "log-rotation-config-json": noEffect(
       text(
@@ -226,17 +238,14 @@ const GROUPS = {
     ),
   },
   "Distributed tracing": {
-    "experimental-enable-distributed-tracing": noEffect(boolean("trace with OpenTelemetry"), NO_TRACING),
-    "experimental-distributed-tracing-address": noEffect(
+    "enable-distributed-tracing": noEffect(boolean("trace with OpenTelemetry"), NO_TRACING),
+    "distributed-tracing-address": noEffect(
       text("address of the trace collector", "localhost:4317"),
       NO_TRACING,
     ),
-    "experimental-distributed-tracing-service-name": noEffect(
-      text("service name in traces", "etcd"),
-      NO_TRACING,
-    ),
-    "experimental-distributed-tracing-instance-id": noEffect(text("instance ID in traces"), NO_TRACING),
-    "experimental-distributed-tracing-sampling-rate": noEffect(
+    "distributed-tracing-service-name": noEffect(text("service name in traces", "etcd"), NO_TRACING),
+    "distributed-tracing-instance-id": noEffect(text("instance ID in traces"), NO_TRACING),
+    "distributed-tracing-sampling-rate": noEffect(
       goInteger("samples per million spans", 0, "int"),
       NO_TRACING,
     ),
@@ -257,51 +266,36 @@ const GROUPS = {
       "uint",
     ),
   },
-  Experimental: {
-    "experimental-initial-corrupt-check": boolean("compare data hashes with peers before serving clients"),
-    "experimental-corrupt-check-time": goDuration(
+  Features: {
+    "feature-gates": FEATURE_GATES_FLAG,
+    "corrupt-check-time": goDuration(
       "how often to compare data hashes with peers; 0 disables the check",
       "0s",
     ),
-    "experimental-compact-hash-check-enabled": boolean("compare compaction hashes with peers"),
-    "experimental-compact-hash-check-time": goDuration("how often to compare compaction hashes", "1m0s"),
+    "compact-hash-check-time": goDuration("how often to compare compaction hashes", "1m0s"),
     "experimental-enable-v2v3": refused(
       text("serve the v2 API from v3 keys below a prefix", "", "PREFIX"),
       "use --enable-v2, which keeps v2 keys in a separate store",
     ),
-    "experimental-enable-lease-checkpoint": boolean("replicate the remaining TTL of leases"),
-    "experimental-enable-lease-checkpoint-persist": boolean(
-      "persist lease checkpoints; needs --experimental-enable-lease-checkpoint",
-    ),
-    "experimental-compaction-batch-limit": goInteger("maximum revisions per compaction batch", 1000, "int"),
-    "experimental-compaction-sleep-interval": goDuration("pause between compaction batches", "10ms"),
-    "experimental-peer-skip-client-san-verification": boolean(
-      "do not check a peer's address against its certificate",
-    ),
-    "experimental-watch-progress-notify-interval": goDuration(
+    "compaction-batch-limit": goInteger("maximum revisions per compaction batch", 1000, "int"),
+    "compaction-sleep-interval": goDuration("pause between compaction batches", "10ms"),
+    "peer-skip-client-san-verification": boolean("do not check a peer's address against its certificate"),
+    "watch-progress-notify-interval": goDuration(
       "how often to send progress notifications to idle watchers",
       "10m0s",
     ),
-    "experimental-downgrade-check-time": goDuration("how often to check the status of a downgrade", "5s"),
-    "experimental-memory-mlock": noEffect(
+    "downgrade-check-time": goDuration("how often to check the status of a downgrade", "5s"),
+    "memory-mlock": noEffect(
       boolean("keep the process in memory"),
       "Node.js cannot lock its memory; turn swap off instead",
     ),
-    "experimental-warning-apply-duration": goDuration(
-      "log a warning for requests that take longer than this",
-      "100ms",
-    ),
-    "experimental-txn-mode-write-with-shared-buffer": noEffect(
-      boolean("share the read buffer in transactions that write", true),
-      NOT_BBOLT,
-    ),
-    "experimental-bootstrap-defrag-threshold-megabytes": goInteger(
+    "warning-apply-duration": goDuration("log a warning for requests that take longer than this", "100ms"),
+    "bootstrap-defrag-threshold-megabytes": goInteger(
       "defragment at startup if that frees at least this many megabytes; 0 disables it",
       0,
       "uint",
     ),
-    "experimental-stop-grpc-service-on-defrag": boolean("reject gRPC calls during defragmentation"),
-    "experimental-snapshot-catchup-entries": goInteger(
+    "snapshot-catchup-entries": goInteger(
       "log entries to keep for slow followers after a snapshot",
       5000,
       "uint64",
@@ -350,140 +344,21 @@ const GROUPS = {
   },
 } as const;
 
-export const NODE_FLAG_GROUPS: FlagGroups = GROUPS;
 const FLAGS = flagsOf(GROUPS);
-export const NODE_FLAGS: Readonly<Record<string, NodeFlag<unknown>>> = FLAGS;
-
-/** The values of the flags that the node uses. Durations are in milliseconds unless noted. */
-export interface NodeSettings {
-  readonly name: string;
-  readonly dataDir: string;
-  readonly walDir: string;
-  readonly snapshotCount: number;
-  readonly heartbeatInterval: number;
-  readonly electionTimeout: number;
-  readonly initialElectionTickAdvance: boolean;
-  readonly listenPeerUrls: readonly ListenUrl[];
-  readonly listenClientUrls: readonly ListenUrl[];
-  readonly listenClientHttpUrls: readonly ListenUrl[];
-  readonly listenMetricsUrls: readonly ListenUrl[];
-  readonly maxSnapshots: number;
-  readonly maxWals: number;
-  readonly maxRequestBytes: number;
-  readonly quotaBackendBytes: number;
-  readonly backendBatchInterval: number;
-  readonly backendBatchLimit: number;
-  readonly maxTxnOps: number;
-  readonly maxConcurrentStreams: number;
-  readonly enableGrpcGateway: boolean;
-  readonly grpcKeepaliveMinTime: number;
-  readonly grpcKeepaliveInterval: number;
-  readonly grpcKeepaliveTimeout: number;
-  readonly socketReusePort: boolean;
-  readonly raftReadTimeout: number;
-  readonly raftWriteTimeout: number;
-  readonly initialAdvertisePeerUrls: readonly ListenUrl[];
-  readonly advertiseClientUrls: readonly ListenUrl[];
-  readonly initialCluster: string;
-  readonly initialClusterState: "new" | "existing";
-  readonly initialClusterToken: string;
-  readonly discovery: string;
-  readonly discoveryFallback: "proxy" | "exit";
-  readonly discoveryReplace: boolean;
-  readonly discoveryReplaceAfter: number;
-  readonly discoveryClusterId: string;
-  readonly discoveryProxy: string;
-  readonly discoveryToken: string;
-  readonly discoveryEndpoints: readonly string[];
-  readonly discoveryDialTimeout: number;
-  readonly discoveryRequestTimeout: number;
-  readonly discoveryKeepaliveTime: number;
-  readonly discoveryKeepaliveTimeout: number;
-  readonly discoveryInsecureTransport: boolean;
-  readonly discoveryInsecureSkipTlsVerify: boolean;
-  readonly discoveryCert: string;
-  readonly discoveryKey: string;
-  readonly discoveryCacert: string;
-  readonly discoveryUser: string;
-  readonly discoveryPassword: string;
-  readonly discoverySrv: string;
-  readonly discoverySrvName: string;
-  readonly clusterVersion: MinorVersion | "auto";
-  readonly strictReconfigCheck: boolean;
-  readonly preVote: boolean;
-  readonly autoCompactionMode: string;
-  readonly autoCompactionRetention: string;
-  readonly enableV2: boolean;
-  readonly uiWrite: boolean;
-  readonly v2Deprecation: "not-yet" | "write-only" | "write-only-drop-data" | "gone";
-  readonly certFile: string;
-  readonly keyFile: string;
-  readonly clientCertFile: string;
-  readonly clientKeyFile: string;
-  readonly clientCertAuth: boolean;
-  readonly clientCrlFile: string;
-  readonly clientCertAllowedHostname: readonly string[];
-  readonly trustedCaFile: string;
-  readonly autoTls: boolean;
-  readonly peerCertFile: string;
-  readonly peerKeyFile: string;
-  readonly peerClientCertFile: string;
-  readonly peerClientKeyFile: string;
-  readonly peerClientCertAuth: boolean;
-  readonly peerTrustedCaFile: string;
-  readonly peerCertAllowedCn: readonly string[];
-  readonly peerCertAllowedHostname: readonly string[];
-  readonly peerAutoTls: boolean;
-  readonly peerCrlFile: string;
-  /** Years. */
-  readonly selfSignedCertValidity: number;
-  readonly cipherSuites: readonly string[];
-  readonly tlsMinVersion: string;
-  readonly tlsMaxVersion: string;
-  readonly cors: readonly string[];
-  readonly hostWhitelist: readonly string[];
-  readonly authToken: string;
-  readonly bcryptCost: number;
-  /** Seconds. */
-  readonly authTokenTtl: number;
-  readonly metrics: string;
-  readonly logger: string;
-  readonly logOutputs: readonly string[];
-  readonly enableLogRotation: boolean;
-  readonly logLevel: string;
-  readonly experimentalEnableDistributedTracing: boolean;
-  readonly experimentalDistributedTracingSamplingRate: number;
-  readonly experimentalEnableLeaseCheckpoint: boolean;
-  readonly experimentalEnableLeaseCheckpointPersist: boolean;
-  readonly experimentalInitialCorruptCheck: boolean;
-  readonly experimentalCorruptCheckTime: number;
-  readonly experimentalCompactHashCheckEnabled: boolean;
-  readonly experimentalCompactHashCheckTime: number;
-  readonly experimentalCompactionBatchLimit: number;
-  readonly experimentalCompactionSleepInterval: number;
-  readonly experimentalWatchProgressNotifyInterval: number;
-  readonly experimentalDowngradeCheckTime: number;
-  readonly experimentalWarningApplyDuration: number;
-  readonly experimentalBootstrapDefragThresholdMegabytes: number;
-  readonly experimentalStopGrpcServiceOnDefrag: boolean;
-  readonly experimentalEnableV2v3: string;
-  readonly experimentalPeerSkipClientSanVerification: boolean;
-  readonly experimentalSnapshotCatchupEntries: number;
-  readonly proxy: "off" | "readonly" | "on";
-  readonly proxyFailureWait: number;
-  readonly proxyRefreshInterval: number;
-  readonly proxyDialTimeout: number;
-  readonly proxyWriteTimeout: number;
-  readonly proxyReadTimeout: number;
-  readonly forceNewCluster: boolean;
-  readonly unsafeNoFsync: boolean;
-  readonly configFile: string;
-  readonly version: boolean;
-  readonly debug: boolean;
-  readonly logOutput: string;
-}
+const FORMER_FLAGS = formerFlags(FLAGS);
+export const NODE_FLAG_GROUPS: FlagGroups = { ...GROUPS, "Names before etcd 3.6": FORMER_FLAGS };
+export const NODE_FLAGS: Readonly<Record<string, NodeFlag<unknown>>> = { ...FLAGS, ...FORMER_FLAGS };
 
 /** Applies the defaults of the flags that are not in `given`. */
 export function nodeSettings(given: GivenFlags): NodeSettings {
-  return valuesOf(FLAGS, given);
+  const { clusterVersion, enableV2, featureGates } = valuesOf(FLAGS, given);
+  const defaults = isAtLeast(clusterVersion, "3.6")
+    ? {
+        "snapshot-count": 10_000,
+        "discovery-fallback": "exit",
+        ...(!enableV2 && { "v2-deprecation": "write-only" }),
+      }
+    : {};
+  const all = new Map([...Object.entries(defaults), ...withCurrentNames(given)]);
+  return { ...valuesOf(FLAGS, all), features: resolveFeatures(featureGates, given) };
 }

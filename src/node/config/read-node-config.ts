@@ -13,6 +13,7 @@ import { LOG_THRESHOLDS, type Logger } from "../../lib/logger.ts";
 import { findDefaultHost } from "./default-host.ts";
 import { discoveryV3Config } from "./discovery-v3.ts";
 import { ETCD_PREFIX, type LogNote, readEtcdFlags, withEtcdVariables } from "./etcd-dialect.ts";
+import { FEATURE_GATES, FEATURES } from "./feature-gates.ts";
 import { checkNodeSettings } from "./node-checks.ts";
 import type { NodeConfig, TlsFlags } from "./node-config.ts";
 import { type FileOnly, NO_FILE, readNodeFile } from "./node-file.ts";
@@ -24,9 +25,9 @@ import {
   DEFAULT_PEER_URL,
   NODE_FLAG_GROUPS,
   NODE_FLAGS,
-  type NodeSettings,
   nodeSettings,
 } from "./node-flags.ts";
+import type { NodeSettings } from "./node-settings.ts";
 import { v3Config } from "./v3-config.ts";
 
 export type NodeCommand =
@@ -91,8 +92,10 @@ export function readConfigFile(file: string): string {
 }
 
 function checked(settings: NodeSettings, given: GivenFlags, early: Logger): NodeSettings {
-  checkNodeSettings(settings);
+  checkNodeSettings(settings, given);
   reportUnsupported(given, early);
+  reportFormerNames(settings, given, early);
+  reportIneffectiveGates(settings, early);
   return settings;
 }
 
@@ -158,6 +161,24 @@ function reportUnsupported(given: GivenFlags, early: Logger): void {
   }
 }
 
+/** etcd 3.4 and 3.5 know only the former names, so a node that is pinned to them does not warn. */
+function reportFormerNames({ clusterVersion }: NodeSettings, given: GivenFlags, early: Logger): void {
+  if (clusterVersion === "3.4" || clusterVersion === "3.5") return;
+  for (const name of given.keys()) {
+    const successor = NODE_FLAGS[name]?.successor;
+    if (successor !== undefined)
+      early.warn(`--${name} is deprecated since etcd 3.6: use ${successor}`, { flag: name });
+  }
+}
+
+function reportIneffectiveGates({ features }: NodeSettings, early: Logger): void {
+  for (const name of FEATURES) {
+    const { isOn = false, noEffect } = FEATURE_GATES[name];
+    if (noEffect !== undefined && features[name] !== isOn)
+      early.warn(`feature gate ${name} has no effect: ${noEffect}`);
+  }
+}
+
 function complete(
   settings: NodeSettings,
   fileOnly: FileOnly,
@@ -172,13 +193,14 @@ function complete(
     dataDir,
     walDir: settings.walDir,
     snapshotCount: settings.snapshotCount,
-    snapshotCatchUpEntries: settings.experimentalSnapshotCatchupEntries,
+    snapshotCatchUpEntries: settings.snapshotCatchupEntries,
     maxSnapshots: settings.maxSnapshots,
     maxWals: settings.maxWals,
     heartbeatMs: settings.heartbeatInterval,
     electionMs: settings.electionTimeout,
     initialElectionTickAdvance: settings.initialElectionTickAdvance,
     pinnedVersion: settings.clusterVersion === "auto" ? undefined : settings.clusterVersion,
+    maxLearners: settings.maxLearners,
     preVote: settings.preVote,
     strictReconfigCheck: settings.strictReconfigCheck,
     maxRequestBytes: settings.maxRequestBytes,
@@ -232,6 +254,7 @@ function complete(
     proxyReadTimeoutMs: settings.proxyReadTimeout,
 
     logLevel: logLevel(settings),
+    logFormat: settings.logFormat === "console" ? "console" : "json",
     logOutputs: logOutputs(settings),
     enableLogRotation: settings.enableLogRotation,
   };
@@ -303,7 +326,7 @@ function peerTls(settings: NodeSettings): TlsFlags {
     autoTls: settings.peerAutoTls,
     allowedCommonNames: settings.peerCertAllowedCn,
     allowedHostnames: settings.peerCertAllowedHostname,
-    skipClientSanVerification: settings.experimentalPeerSkipClientSanVerification,
+    skipClientSanVerification: settings.peerSkipClientSanVerification,
   };
 }
 

@@ -2,13 +2,15 @@
 
 import { parseGoDuration } from "../../lib/go-duration.ts";
 import { timerMs } from "../../lib/timer-ms.ts";
-import type { NodeSettings } from "./node-flags.ts";
+import type { Features } from "./feature-gates.ts";
+import type { NodeSettings } from "./node-settings.ts";
 
 const QUOTA_DEFAULT_BYTES = 2 * 1024 ** 3;
 const BATCH_INTERVAL_DEFAULT_MS = 100;
 const BATCH_LIMIT_DEFAULT = 10_000;
 const COMPACTION_BATCH_DEFAULT = 1_000;
 const COMPACTION_SLEEP_DEFAULT_MS = 10;
+export const SLOW_CALL_DEFAULT_MS = 300;
 const HOUR_MS = 3_600_000;
 
 /** How much history automatic compaction keeps: a period or a number of revisions. */
@@ -47,6 +49,9 @@ export interface V3Config {
   readonly watchProgressMs: number;
   readonly downgradeCheckMs: number;
   readonly warningApplyMs: number;
+  /** A unary call that takes longer is logged. */
+  readonly slowCallMs: number;
+  readonly features: Features;
   /** 0 disables defragmentation at start-up. */
   readonly bootstrapDefragThresholdMb: number;
   readonly stopGrpcOnDefrag: boolean;
@@ -54,17 +59,15 @@ export interface V3Config {
 
 export function v3Config(settings: NodeSettings): V3Config {
   const quota = settings.quotaBackendBytes;
-  const isHashChecked = settings.experimentalCompactHashCheckEnabled;
+  const isHashChecked = settings.features.CompactHashCheck;
   return {
     quotaBytes: quota < 0 ? Number.POSITIVE_INFINITY : quota || QUOTA_DEFAULT_BYTES,
     batchIntervalMs: timerMs(positive(settings.backendBatchInterval, BATCH_INTERVAL_DEFAULT_MS)),
     batchLimit: positive(settings.backendBatchLimit, BATCH_LIMIT_DEFAULT),
     maxTxnOps: settings.maxTxnOps,
     autoCompaction: autoCompaction(settings),
-    compactionBatchLimit: positive(settings.experimentalCompactionBatchLimit, COMPACTION_BATCH_DEFAULT),
-    compactionSleepMs: timerMs(
-      positive(settings.experimentalCompactionSleepInterval, COMPACTION_SLEEP_DEFAULT_MS),
-    ),
+    compactionBatchLimit: positive(settings.compactionBatchLimit, COMPACTION_BATCH_DEFAULT),
+    compactionSleepMs: timerMs(positive(settings.compactionSleepInterval, COMPACTION_SLEEP_DEFAULT_MS)),
     enableGrpcGateway: settings.enableGrpcGateway,
     maxConcurrentStreams: settings.maxConcurrentStreams || Number.POSITIVE_INFINITY,
     grpcKeepaliveMinTimeMs: settings.grpcKeepaliveMinTime,
@@ -73,16 +76,18 @@ export function v3Config(settings: NodeSettings): V3Config {
     authToken: settings.authToken,
     authTokenTtlSeconds: settings.authTokenTtl,
     bcryptCost: settings.bcryptCost,
-    initialCorruptCheck: settings.experimentalInitialCorruptCheck,
-    corruptCheckMs: timerMs(settings.experimentalCorruptCheckTime),
-    compactHashCheckMs: isHashChecked ? timerMs(settings.experimentalCompactHashCheckTime) : 0,
-    leaseCheckpoint: settings.experimentalEnableLeaseCheckpoint,
-    leaseCheckpointPersist: settings.experimentalEnableLeaseCheckpointPersist,
-    watchProgressMs: settings.experimentalWatchProgressNotifyInterval,
-    downgradeCheckMs: timerMs(settings.experimentalDowngradeCheckTime),
-    warningApplyMs: settings.experimentalWarningApplyDuration,
-    bootstrapDefragThresholdMb: settings.experimentalBootstrapDefragThresholdMegabytes,
-    stopGrpcOnDefrag: settings.experimentalStopGrpcServiceOnDefrag,
+    initialCorruptCheck: settings.features.InitialCorruptCheck,
+    corruptCheckMs: timerMs(settings.corruptCheckTime),
+    compactHashCheckMs: isHashChecked ? timerMs(settings.compactHashCheckTime) : 0,
+    leaseCheckpoint: settings.features.LeaseCheckpoint,
+    leaseCheckpointPersist: settings.features.LeaseCheckpointPersist,
+    watchProgressMs: settings.watchProgressNotifyInterval,
+    downgradeCheckMs: timerMs(settings.downgradeCheckTime),
+    slowCallMs: positive(settings.warningUnaryRequestDuration, SLOW_CALL_DEFAULT_MS),
+    features: settings.features,
+    warningApplyMs: settings.warningApplyDuration,
+    bootstrapDefragThresholdMb: settings.bootstrapDefragThresholdMegabytes,
+    stopGrpcOnDefrag: settings.features.StopGRPCServiceOnDefrag,
   };
 }
 

@@ -93,7 +93,9 @@ export class BackendMaintenance implements DatabasePort {
   async hashKv(revision: number, signal?: AbortSignal): Promise<KvHash> {
     const hash = await asRpc(this.hashes.at(revision, signal));
     if (hash.type !== "hash") throw RPC_ERRORS[hash.type];
-    return hash;
+    // After a compaction to revision 0, a request for revision 0 gets that compaction's hash, as in etcd.
+    const isCurrent = revision === 0 && this.hashes.compactionHashes[0]?.revision !== 0;
+    return { ...hash, hashRevision: isCurrent ? hash.revision : revision };
   }
 
   snapshot(signal?: AbortSignal): Promise<DatabaseCopy> {

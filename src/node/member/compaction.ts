@@ -1,6 +1,6 @@
 /**
  * Removes compacted revisions in batches. Requests are served in the pauses between batches
- * (`--experimental-compaction-sleep-interval`).
+ * (`--compaction-sleep-interval`).
  */
 import type { Logger } from "../../lib/logger.ts";
 import type { KeySpace } from "../state/mvcc/key-space.ts";

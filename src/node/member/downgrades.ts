@@ -29,6 +29,10 @@ export class Downgrades implements DowngradePort {
     this.#log = options.logger.named("etcdserver/server.go");
   }
 
+  get downgradeTarget(): string {
+    return this.#options.engine.replica.downgrade.targetVersion;
+  }
+
   async downgrade(action: number, version: string): Promise<string> {
     // The downgrade itself may change the version that this member presents.
     const isSince36 = isAtLeast(this.#options.engine.serverVersion, "3.6");

@@ -115,7 +115,7 @@ async function reopen(
 ): Promise<Opened> {
   const log = options.logger.named("etcdserver/bootstrap.go");
   const snapshot = await snapshots.loadNewest(validMarks(paths.wal));
-  if (snapshot !== undefined && config.v2Deprecation !== "not-yet")
+  if (snapshot !== undefined && !["not-yet", "write-only-skip-check"].includes(config.v2Deprecation))
     refuseV2Content(snapshot.data, config.v2Deprecation);
   const start = { index: snapshot?.index ?? 0, term: snapshot?.term ?? 0 };
   const { wal, contents } = await openWal(options, start, (found) =>

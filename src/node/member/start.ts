@@ -176,6 +176,7 @@ function restoreReplica(options: StartOptions, data: MemberData, transport: Peer
     now: currentTime(),
     heartbeatMs: config.heartbeatMs,
     electionTicks: electionTicksOf(config),
+    learnersMax: config.maxLearners,
     preVote: config.preVote,
     requestBytesMax: config.maxRequestBytes,
     snapshotCount: config.snapshotCount,

@@ -34,8 +34,6 @@ import {
 } from "./store-keys.ts";
 import { formatVersion, parseVersion } from "./version.ts";
 
-const LEARNERS_MAX = 1;
-
 const NO_TTL: TtlOptions = { expiration: undefined, refresh: false };
 
 /** The result of a committed membership change. A refused change still goes to Raft, with member id 0. */
@@ -106,8 +104,8 @@ export class Cluster {
     this.#removed = removed;
   }
 
-  /** Returns the reason to refuse a change, if any. */
-  check(change: ConfChangeV1, now: Nanoseconds): ChangeRefusal | undefined {
+  /** Returns the reason to refuse a change, if any. All members must use the same `learnersMax`. */
+  check(change: ConfChangeV1, now: Nanoseconds, learnersMax = 1): ChangeRefusal | undefined {
     const { members, removed } = this.#load(now);
     const { type, nodeId: id } = change;
     if (removed.has(id)) return "idRemoved";
@@ -129,7 +127,7 @@ export class Cluster {
     if (member.peerUrls.some((url) => used.has(url))) return "peerUrlExists";
     const learners = others.filter(({ isLearner }) => isLearner).length;
     const isNewLearner = type !== "updateNode" && member.isLearner;
-    return isNewLearner && learners >= LEARNERS_MAX ? "tooManyLearners" : undefined;
+    return isNewLearner && learners >= learnersMax ? "tooManyLearners" : undefined;
   }
 
   /** Does a committed change, or finds that it must not be done. */

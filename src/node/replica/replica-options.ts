@@ -48,6 +48,8 @@ export interface ReplicaSettings extends VersionRange {
   readonly heartbeatMs: number;
   readonly electionTicks: number;
   readonly preVote: boolean;
+  /** `--max-learners`. The default is 1. */
+  readonly learnersMax?: number;
   /** Larger v3 requests are rejected. */
   readonly requestBytesMax: number;
   /** A snapshot is taken when more than this many entries were applied since the last one. */

@@ -4,9 +4,10 @@ import { plural } from "../../lib/plural.ts";
 import { isPeerPortResponse } from "../../wire/net/probe-connection.ts";
 import type { Member } from "../../wire/proto/gen/rpc.ts";
 import { formatId } from "../../wire/proto/member-id.ts";
+import { RPC_ERRORS } from "../../wire/proto/rpc-error.ts";
 import type { EndpointFacts } from "./ask-health.ts";
 import type { ProbeFailure } from "./ask-peers.ts";
-import { error, type Finding } from "./finding.ts";
+import { error, type Finding, unchecked } from "./finding.ts";
 import { hostOf } from "./hosts.ts";
 import { judgeCertificate } from "./judge-certificate.ts";
 
@@ -39,6 +40,14 @@ export function judgeEndpoint(input: EndpointInput): readonly Finding[] {
       ? []
       : judgeCertificate({ shown, label, host: hostOf(url), usages: ["server"], trustFlag: "--cacert", now });
   if (status !== undefined || certificate.length > 0) return certificate;
+  if (reason === RPC_ERRORS.userEmpty.message)
+    return [
+      unchecked(
+        "endpoint_login",
+        `${label} responds, but shows its status only to users`,
+        "pass a user's certificate with --cert and --key, or run `quorate ctl endpoint status --user NAME`",
+      ),
+    ];
   if (isPeerPortResponse(connection.answer))
     return [
       error(

@@ -1,6 +1,7 @@
 /** Finds the problems of a running cluster. */
 
 import { plural } from "../../lib/plural.ts";
+import { isAtLeast } from "../../wire/proto/etcd-version.ts";
 import type { Member, StatusResponse } from "../../wire/proto/gen/rpc.ts";
 import { formatId } from "../../wire/proto/member-id.ts";
 import type { EndpointFacts, HealthFacts } from "./ask-health.ts";
@@ -9,6 +10,7 @@ import { judgeClocks } from "./judge-clocks.ts";
 import { FORCE_NEW_CLUSTER, judgeEndpoint } from "./judge-endpoint.ts";
 import { joiningMember, judgeJoin } from "./judge-join.ts";
 import { judgeVersions } from "./judge-peers.ts";
+import { ETCD_37_HINT } from "./judge-token.ts";
 
 export interface HealthInput extends HealthFacts {
   readonly now: Date;
@@ -146,7 +148,8 @@ function* judgeClusters(answered: readonly Answered[]): Generator<Finding> {
   yield error(
     "clusters_differ",
     `${first.url} and ${other.url} are members of different clusters`,
-    "pass the endpoints of one cluster; to move a member, stop it, move its data directory aside and run `etcdctl member add`",
+    "pass the endpoints of one cluster; to move a member, stop it, move its data directory aside and run `etcdctl member add`" +
+      (answered.some(({ status }) => isAtLeast(status.version, "3.7")) ? ` (${ETCD_37_HINT})` : ""),
   );
 }
 

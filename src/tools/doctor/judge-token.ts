@@ -82,6 +82,8 @@ export interface TokenUse {
   readonly replacesMembers?: boolean;
 }
 
+export const ETCD_37_HINT = "etcd 3.7 ignores ETCD_DISCOVERY and needs --discovery-token";
+
 const USE_JOIN = "to replace a dead member, start with `quorate join` (docs/cluster/replace.md)";
 const NEW_TOKEN =
   "create a new token (`quorate new`) and start all members with it and with empty data directories";
@@ -228,8 +230,8 @@ function incomplete(names: readonly string[], missing: number, self: ExaminedMem
     "token_incomplete",
     `the cluster is waiting for ${plural(missing, names.length === 0 ? "member" : "more member")}${isSelfMissing ? `; ${self.name} has not registered` : ""}`,
     isSelfMissing
-      ? `start ${self.name} with these settings; if it is already running, its log says why it cannot register`
-      : "start each missing member with this token and an empty data directory; if it is already running, run `quorate doctor -- etcd …` on its machine",
+      ? `start ${self.name} with these settings; if it is already running, its log says why it cannot register (${ETCD_37_HINT})`
+      : `start each missing member with this token and an empty data directory; if it is already running, run \`quorate doctor -- etcd …\` on its machine (${ETCD_37_HINT})`,
   );
 }
 

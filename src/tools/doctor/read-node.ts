@@ -11,7 +11,9 @@ import { NODE_FLAGS } from "../../node/config/node-flags.ts";
 import { readConfigFile, readNodeConfig } from "../../node/config/read-node-config.ts";
 import { joiningConfig } from "../join/join-flags.ts";
 import { type Launch, SAMPLE_ADDRESS } from "./files/launch.ts";
+import { findRelease } from "./find-release.ts";
 import { error, type Finding, unchecked, warning } from "./finding.ts";
+import { judgeRelease } from "./judge-release.ts";
 import { expectedFailure, nodeWarning, warningsTo } from "./node-messages.ts";
 import { readWrapper } from "./read-wrapper.ts";
 import { usesDiscovery } from "./try-bootstrap.ts";
@@ -24,8 +26,6 @@ export interface InspectedSettings {
 }
 
 const FLAGS = new Map(Object.entries(NODE_FLAGS));
-/** etcd 3.6 added these flags, and dropped the prefix `experimental-` from others. */
-const ADDED_FLAGS = /^(?:feature-gates|log-format|max-learners|warning-unary-request-duration)$/;
 /** Install scripts, wrappers and images read these variables, so they are not misspelt settings. */
 export const WRAPPER_VARIABLES: RegExp =
   /^ETCD_(?:VER|OPTS|ARGS|USER|HOME|ENDPOINTS?|SSL_DIR|IMAGE\w*|ROOT_PASSWORD|ON_K8S|CLUSTER_DOMAIN|START_FROM_SNAPSHOT|DISASTER_RECOVERY)$/;
@@ -48,7 +48,7 @@ export function readNode(launch: Launch): InspectedSettings {
   try {
     const wrapper = readWrapper(launch);
     const read = readNodeConfig(
-      withoutNewerFlags(launch, findings),
+      launch.argv,
       wrapper?.discovery ? withDiscovery(launch, wrapper.discovery) : environment,
       logger,
       defaultHost,
@@ -58,6 +58,10 @@ export function readNode(launch: Launch): InspectedSettings {
       throw new UsageError(`with --${read.type}, the program prints a message and exits`);
     const config = wrapper === undefined ? read.config : joiningConfig(wrapper, read.config);
     findings.push(...judgeEmptyDiscovery(launch, config));
+    // `quorate join` does the discovery itself.
+    const discovery = wrapper === undefined ? config.discovery : "";
+    if (launch.program !== "quorate")
+      findings.push(...judgeRelease(launch, discovery, () => findRelease(launch)));
     return { launch, config, findings };
   } catch (failure) {
     const { code, message } = expectedFailure(failure);
@@ -87,35 +91,11 @@ function refusedFlags(message: string): Finding {
   );
 }
 
-const isNewerFlag = ({ program }: Launch, name: string): boolean =>
-  program !== "quorate" && !FLAGS.has(name) && (ADDED_FLAGS.test(name) || FLAGS.has(`experimental-${name}`));
-
-const newerSetting = (name: string): Finding =>
-  unchecked(
-    "setting_newer",
-    `${name} needs etcd 3.6 or later, and doctor cannot validate its value`,
-    "check the version with `etcd --version`",
-  );
-
-function withoutNewerFlags(launch: Launch, findings: Finding[]): readonly string[] {
-  let mayBeValue = false;
-  return launch.argv.filter((word) => {
-    const [, name, equals] = /^--?([^=]+)(=?)/.exec(word) ?? [];
-    const isDropped = name === undefined ? mayBeValue : isNewerFlag(launch, name);
-    mayBeValue = isDropped && equals === "";
-    if (isDropped && name !== undefined) findings.push(newerSetting(`--${name}`));
-    return !isDropped;
-  });
-}
-
 function judgeWarning(launch: Launch, message: string, fields: LogFields): readonly Finding[] {
   const { hint, key, "environment-variable": variable, "data-dir": dataDir } = fields;
   if (typeof hint === "string") {
     // The value is left out, because it may be a password.
     const [name = ""] = String(variable ?? key).split("=");
-    const flag =
-      variable === undefined ? name : name.slice("ETCD_".length).toLowerCase().replaceAll("_", "-");
-    if (isNewerFlag(launch, flag)) return [newerSetting(name)];
     const report = WRAPPER_VARIABLES.test(name) || SERVICE_LINK_VARIABLE.test(name) ? warning : error;
     return [
       report(
@@ -136,6 +116,8 @@ function judgeWarning(launch: Launch, message: string, fields: LogFields): reado
       ),
     ];
   }
+  // Whether a former name is a problem depends on the release; see `judgeRelease`.
+  if (message.includes("is deprecated since etcd 3.6")) return [];
   // Such a flag does have an effect in etcd.
   return launch.program !== "quorate" && message.includes("has no effect")
     ? []

@@ -31,6 +31,8 @@ export interface GrpcClientOptions extends GrpcChannelOptions {
   /** The limit for each response. The default is unlimited, as in etcd's client. */
   readonly receiveBytesMax?: number;
   readonly user?: { readonly name: string; readonly password: string } | undefined;
+  /** An auth token that was issued elsewhere. */
+  readonly token?: string | undefined;
 }
 
 export interface CallOptions {
@@ -68,6 +70,7 @@ export class GrpcClient {
   /** Connects on the first call. */
   constructor(options: GrpcClientOptions) {
     this.#options = options;
+    this.#token = options.token;
     setMaxListeners(0, this.#closing.signal);
     this.setEndpoints(options.endpoints);
   }

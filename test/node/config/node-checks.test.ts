@@ -6,7 +6,7 @@ import { NODE_FLAGS, nodeSettings } from "../../../src/node/config/node-flags.ts
 function check(argv: readonly string[]): void {
   const found = readEtcdFlags(NODE_FLAGS, argv);
   if (found === "help") throw new Error("help");
-  checkNodeSettings(nodeSettings(found));
+  checkNodeSettings(nodeSettings(found), found);
 }
 
 test.each([

@@ -1,4 +1,4 @@
-import { mkdtempSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readFileSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
@@ -227,3 +227,84 @@ test.each(["--enable-log-rotation", "--log-rotation-config-json={}"])(
     expect(log).toMatch(/has no effect: .* logrotate/);
   },
 );
+
+describe("the settings of etcd 3.6 and 3.7", () => {
+  /** The help describes these defaults instead of giving their values. */
+  const DESCRIBED = /^--(?:data-dir|max-concurrent-streams)=|=$/;
+
+  test.each(["3.6.14", "3.7.1"])("every flag in the help of %s exists, with its default", (release) => {
+    const recorded = readFileSync(join(import.meta.dirname, `recorded/etcd-${release}.txt`), "utf8");
+    const pin = `--cluster-version=${release.slice(0, 3)}`;
+    for (const line of recorded.trimEnd().split("\n")) {
+      expect(Object.keys(NODE_FLAGS)).toContain(line.slice(2, line.indexOf("=")));
+      if (DESCRIBED.test(line)) continue;
+      expect(config(pin, "--advertise-client-urls=http://localhost:2379", line)).toEqual(config(pin));
+    }
+  });
+
+  test("flags, variables, a file and the former names mean the same", () => {
+    const gates = "InitialCorruptCheck=true, LeaseCheckpoint=1";
+    const expected = config(
+      `--feature-gates=${gates}`,
+      "--snapshot-catchup-entries=7",
+      "--peer-skip-client-san-verification",
+    );
+    expect(expected).toMatchObject({
+      snapshotCatchUpEntries: 7,
+      peerTls: { skipClientSanVerification: true },
+      v3: { initialCorruptCheck: true, leaseCheckpoint: true },
+    });
+    const variables = {
+      ETCD_FEATURE_GATES: gates,
+      ETCD_SNAPSHOT_CATCHUP_ENTRIES: "7",
+      ETCD_PEER_SKIP_CLIENT_SAN_VERIFICATION: "true",
+    };
+    const yaml = `feature-gates: ${gates}\nsnapshot-catchup-entries: 7\npeer-transport-security: {skip-client-san-verification: true}`;
+    const former = [
+      "initial-corrupt-check",
+      "enable-lease-checkpoint",
+      "snapshot-catchup-entries=7",
+      "peer-skip-client-san-verification",
+    ];
+    expect(read([], variables).config).toEqual(expected);
+    expect(config(`--config-file=${file(yaml)}`)).toEqual(expected);
+    expect(config(...former.map((name) => `--experimental-${name}`))).toEqual(expected);
+  });
+
+  test("gates add up, and a listed gate overrides its stage", () => {
+    const { features } = config("--feature-gates=CompactHashCheck=false", "--feature-gates=AllAlpha=true").v3;
+    expect(features).toMatchObject({
+      CompactHashCheck: false,
+      LeaseCheckpoint: true,
+      FastLeaseKeepAlive: true,
+    });
+  });
+
+  test.each([
+    ["--experimental-corrupt-check-time=1h", [/deprecated .* use --corrupt-check-time$/]],
+    ["--experimental-initial-corrupt-check", [/use --feature-gates=InitialCorruptCheck=/]],
+    ["--experimental-initial-corrupt-check --cluster-version=3.5", []],
+    ["--memory-mlock", [/^--memory-mlock has no effect/]],
+    ["--feature-gates=PriorityRequest=true,FastLeaseKeepAlive=true", [/PriorityRequest has no effect/]],
+  ])("the warnings for %s", (line, expected) => {
+    const { warnings } = read(["--data-dir=d", ...line.split(" ")]);
+    expect(warnings.map(({ msg }) => msg)).toEqual(expected.map((pattern) => expect.stringMatching(pattern)));
+  });
+
+  test.each([
+    ["--feature-gates=toString=true", "unrecognized feature gate: toString"],
+    ["--feature-gates=LeaseCheckpoint", "missing bool value for LeaseCheckpoint"],
+    ["--feature-gates=LeaseCheckpoint=yes", "invalid value of LeaseCheckpoint=yes"],
+    ["--feature-gates=LeaseCheckpointPersist=true", "requires enabling feature gate LeaseCheckpoint"],
+    [
+      "--feature-gates=InitialCorruptCheck=true --experimental-initial-corrupt-check",
+      "cannot specify both flags",
+    ],
+    ["--memory-mlock --experimental-memory-mlock", "please use --memory-mlock only"],
+    ["--compact-hash-check-time=0", "--compact-hash-check-time must be >0"],
+    ["--log-format=text", "unknown log format: text"],
+    ["--max-learners=-1", "--max-learners must be >=0"],
+  ])("%s is refused", (line, message) => {
+    expect(() => read(line.split(" "))).toThrow(message);
+  });
+});

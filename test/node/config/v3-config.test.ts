@@ -33,6 +33,8 @@ test("without flags it has etcd's defaults", () => {
     leaseCheckpointPersist: false,
     watchProgressMs: 600_000,
     downgradeCheckMs: 5_000,
+    slowCallMs: 300,
+    features: expect.objectContaining({ InitialCorruptCheck: false, TxnModeWriteWithSharedBuffer: true }),
     warningApplyMs: 100,
     bootstrapDefragThresholdMb: 0,
     stopGrpcOnDefrag: false,

@@ -53,7 +53,7 @@ test.each<[title: string, flags: string[], codes: string[]]>([
   ["a log directory that the node creates", ["--log-outputs=/nowhere/etcd.log", "--enable-log-rotation"], []],
   [
     "flags of etcd 3.6",
-    ["--feature-gates", "A=true", "--watch-progress-notify-interval=5s"],
+    ["--feature-gates", "LeaseCheckpoint=true", "--watch-progress-notify-interval=5s"],
     ["setting_newer", "setting_newer"],
   ],
 ])("a command line with %s", async (_title, flags, codes) => {

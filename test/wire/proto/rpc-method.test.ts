@@ -9,13 +9,13 @@ const names = (matches: (method: RpcMethodInfo) => boolean): string =>
 
 test("only reads, keep-alives and sign-ins may be retried", () => {
   expect(names((method) => method.isRepeatable && !method.changesData)).toBe(
-    "Range Watch LeaseTimeToLive LeaseLeases MemberList Status Hash HashKV Snapshot " +
+    "Range RangeStream Watch LeaseTimeToLive LeaseLeases MemberList Status Hash HashKV Snapshot " +
       "AuthStatus UserGet UserList RoleGet RoleList Leader Observe",
   );
   expect(names((method) => method.isRepeatable && method.changesData)).toBe("LeaseKeepAlive Authenticate");
 });
 
 test("streaming methods have their type", () => {
-  expect(names(({ type }) => type === "server_stream")).toBe("Snapshot Observe");
+  expect(names(({ type }) => type === "server_stream")).toBe("RangeStream Snapshot Observe");
   expect(names(({ type }) => type === "bidi_stream")).toBe("Watch LeaseKeepAlive");
 });

@@ -12,7 +12,6 @@ import {
   Histogram,
   type Registry,
 } from "../../../lib/prom-client.ts";
-import { ETCD_VERSION } from "../../../wire/proto/etcd-version.ts";
 import type { OperationCount, StoreMetrics } from "../../state/v2store/statistics.ts";
 import { computedCounters, computedGauges } from "../computed-metrics.ts";
 import { isLearner, type NodePort } from "./node-port.ts";
@@ -142,7 +141,7 @@ function registerNodeGauges(registry: Registry, node: NodePort): void {
     "etcd_server_version",
     "Which version is running. 1 for 'server_version' label with current version.",
     "server_version",
-    () => ETCD_VERSION,
+    () => node.serverVersion,
   );
   label(
     "etcd_server_id",

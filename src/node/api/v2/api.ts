@@ -9,7 +9,8 @@ import type { Registry } from "../../../lib/prom-client.ts";
 import { throttledLog } from "../../../lib/throttled-log.ts";
 import { TimeShare } from "../../../lib/time-share.ts";
 import { failRequest } from "../../../wire/net/fail-request.ts";
-import { ETCD_VERSION } from "../../../wire/proto/etcd-version.ts";
+import { isAtLeast } from "../../../wire/proto/etcd-version.ts";
+import { storageVersion } from "../../membership/presented-version.ts";
 import { ApiError } from "../../replica/api-error.ts";
 import { DEFAULT_COST } from "../../state/auth/bcrypt.ts";
 import { muxPath, parseTarget, type RequestTarget } from "../http/go-path.ts";
@@ -318,8 +319,13 @@ function createMetrics(registry: Registry): Handler {
 function createVersion(node: NodePort): Handler {
   return ({ method }) => {
     if (method !== "GET") return methodNotAllowed("GET");
-    const cluster = node.clusterVersion ?? "not_decided";
-    return jsonResponse(200, `{"etcdserver":"${ETCD_VERSION}","etcdcluster":"${cluster}"}`);
+    const { serverVersion: etcdserver, clusterVersion } = node;
+    const storage = clusterVersion === undefined ? "unknown" : storageVersion(clusterVersion);
+    const versions = { etcdserver, etcdcluster: clusterVersion ?? "not_decided" };
+    return jsonResponse(
+      200,
+      JSON.stringify(isAtLeast(etcdserver, "3.6") ? { ...versions, storage } : versions),
+    );
   };
 }
 

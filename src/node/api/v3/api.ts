@@ -26,6 +26,8 @@ import { addServices } from "./methods.ts";
 import type { V3Ports } from "./node-port.ts";
 import { OpenStreams } from "./open-streams.ts";
 import { Proposer } from "./proposer.ts";
+import { RangeStreams } from "./range-streams.ts";
+import { RequestTimers } from "./request-timers.ts";
 import { ResponseHeaders } from "./response-headers.ts";
 import { RootOnly } from "./root-only.ts";
 import { registerDurations, registerV3Metrics } from "./v3-metrics.ts";
@@ -45,7 +47,7 @@ export interface V3ApiOptions {
   readonly maxTxnOps: number;
   /** `--max-request-bytes`. */
   readonly maxRequestBytes: number;
-  /** `--experimental-watch-progress-notify-interval`. */
+  /** `--watch-progress-notify-interval`. */
   readonly watchProgressMs: number;
   /** Replaces the default limit on the memory of all watches. */
   readonly watchBytesMax?: number;
@@ -53,6 +55,8 @@ export interface V3ApiOptions {
   readonly quotaBytes: number;
   /** `--experimental-stop-grpc-service-on-defrag`. */
   readonly stopsOnDefragment: boolean;
+  /** `--warning-unary-request-duration`. */
+  readonly slowCallMs?: number;
   /** `--metrics extensive`. */
   readonly isExtensive: boolean;
   readonly registry: Registry;
@@ -75,6 +79,7 @@ export function createV3Api(options: V3ApiOptions): V3Api {
     registry,
     options.isExtensive,
     options.logger.named("v3rpc/interceptor.go"),
+    options.slowCallMs,
   );
   const passwords = new Passwords(options.bcryptCost, {
     tooMany: () => RPC_ERRORS.tooManyRequests,
@@ -83,15 +88,17 @@ export function createV3Api(options: V3ApiOptions): V3Api {
   const streams = new OpenStreams(node);
   const headers = new ResponseHeaders(node);
   const authenticator = new Authenticator({ node, tokens, clientCertAuth, logger });
-  const proposer = new Proposer(node, authenticator);
+  const timers = new RequestTimers(registry, node);
+  const proposer = new Proposer(node, authenticator, timers);
   const rootOnly = new RootOnly(node, authenticator);
-  const kv = new Kv({ node, database, authenticator, proposer, maxTxnOps });
+  const kv = new Kv({ node, database, authenticator, proposer, timers, maxTxnOps });
   const watch = new WatchService(
     {
       node,
       authenticator,
       headers,
       logger,
+      timers,
       progressMs: Math.max(options.watchProgressMs, PROGRESS_MS_MIN),
       watchBytesMax: options.watchBytesMax,
       fragmentBytes: options.maxRequestBytes + GRPC_OVERHEAD_BYTES,
@@ -100,7 +107,16 @@ export function createV3Api(options: V3ApiOptions): V3Api {
   );
   const leases = new Leases({ node, leasePort, authenticator, proposer, headers, streams, logger });
   const durations = registerDurations(registry);
-  const maintenance = new Maintenance({ ...ports, proposer, rootOnly, headers, streams, durations, logger });
+  const maintenance = new Maintenance({
+    ...ports,
+    proposer,
+    rootOnly,
+    headers,
+    streams,
+    quotaBytes,
+    durations,
+    logger,
+  });
   const queue = new LockQueue({ node, leasePort, kv, leases, headers, streams, logger });
   registerV3Metrics(registry, {
     node,
@@ -113,9 +129,10 @@ export function createV3Api(options: V3ApiOptions): V3Api {
   const table = new MethodTable(new CallChecks(node, metrics));
   addServices(table, {
     kv,
+    ranges: new RangeStreams({ node, authenticator, headers, streams, logger }),
     watch,
     leases,
-    auth: new Auth({ node, proposer, rootOnly, passwords, tokens, logger }),
+    auth: new Auth({ node, proposer, rootOnly, passwords, timers, tokens, logger }),
     proposer,
     cluster: new ClusterApi(node, ports.cluster, rootOnly, headers),
     maintenance,

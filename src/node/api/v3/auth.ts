@@ -7,9 +7,13 @@
 import type { Logger } from "../../../lib/logger.ts";
 import { rawOfText } from "../../../lib/raw-text.ts";
 import type { Call } from "../../../wire/grpc/service.ts";
+import { isAtLeast } from "../../../wire/proto/etcd-version.ts";
+import { newPermission, PermissionType } from "../../../wire/proto/gen/auth.ts";
 import type {
   AuthenticateRequest,
   AuthenticateResponse,
+  AuthRoleGetRequest,
+  AuthRoleGetResponse,
   AuthStatusResponse,
   AuthUserAddRequest,
   AuthUserAddResponse,
@@ -23,17 +27,21 @@ import { canBeProposed, passwordFields } from "../../state/old-members.ts";
 import type { Passwords } from "../passwords.ts";
 import type { V3NodePort } from "./node-port.ts";
 import type { Proposer } from "./proposer.ts";
+import type { RequestTimers } from "./request-timers.ts";
 import type { RootOnly } from "./root-only.ts";
 
 /** The limit and the error message of Go's bcrypt. */
 const PASSWORD_BYTES_MAX = 72;
 const PASSWORD_TOO_LONG = new RpcError(Code.unknown, "bcrypt: password length exceeds 72 bytes");
 
+const ALL_KEYS = newPermission({ permType: PermissionType.readwrite, rangeEnd: Uint8Array.of(0) });
+
 export interface AuthOptions {
   readonly node: V3NodePort;
   readonly proposer: Proposer;
   readonly rootOnly: RootOnly;
   readonly passwords: Passwords;
+  readonly timers: RequestTimers;
   readonly tokens: AuthTokens;
   readonly logger: Logger;
 }
@@ -47,13 +55,13 @@ export class Auth {
   }
 
   async authenticate({ name, password }: AuthenticateRequest): Promise<AuthenticateResponse> {
-    const { node, tokens } = this.#options;
+    const { node, timers, tokens } = this.#options;
     await node.linearize();
     for (;;) {
       const revision = await this.#checkPassword(name, password);
       if (tokens.simple === undefined && tokens.jwt === undefined) throw RPC_ERRORS.authFailed;
       const request = { name, password: "", simpleToken: newTokenPrefix() };
-      const response = await node.propose("authenticate", request);
+      const response = await timers.request("authenticate", () => node.propose("authenticate", request));
       // Check again if the password or the permissions may have changed since the check.
       if (node.machine.auth.revision !== revision) continue;
       return tokens.jwt === undefined
@@ -64,12 +72,23 @@ export class Auth {
 
   async status(call: Call): Promise<AuthStatusResponse> {
     const { node, proposer, rootOnly } = this.#options;
-    if (canBeProposed("authStatus", node.clusterVersion)) return proposer.propose("authStatus", {}, call);
+    const isPublic = isAtLeast(node.serverVersion, "3.7");
+    if (!isPublic && canBeProposed("authStatus", node.clusterVersion))
+      return proposer.propose("authStatus", {}, call);
     // An AuthStatus entry in the log crashes every etcd 3.4 member.
     await node.linearize();
-    await rootOnly.check(call);
+    await (isPublic ? rootOnly.checkToken(call) : rootOnly.check(call));
     const { isEnabled, revision } = node.machine.auth;
     return { header: undefined, enabled: isEnabled, authRevision: revision };
+  }
+
+  /** Since etcd 3.6, the root role shows the access that it gives, instead of the permissions granted to it. */
+  async getRole(request: AuthRoleGetRequest, call: Call): Promise<AuthRoleGetResponse> {
+    const { node, proposer } = this.#options;
+    const response = await proposer.propose("authRoleGet", request, call);
+    return request.role === "root" && isAtLeast(node.serverVersion, "3.6")
+      ? { ...response, perm: [ALL_KEYS] }
+      : response;
   }
 
   async addUser(request: AuthUserAddRequest, call: Call): Promise<AuthUserAddResponse> {

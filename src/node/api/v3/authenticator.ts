@@ -5,11 +5,14 @@
 
 import type { Logger } from "../../../lib/logger.ts";
 import type { Call } from "../../../wire/grpc/service.ts";
+import { isAtLeast } from "../../../wire/proto/etcd-version.ts";
 import { RPC_ERRORS, RpcError } from "../../../wire/proto/rpc-error.ts";
 import type { AuthTokens } from "../../state/auth/auth-tokens.ts";
 import { type Caller, NOBODY } from "../../state/auth/caller.ts";
 import { indexOfToken } from "../../state/auth/simple-tokens.ts";
 import type { V3NodePort } from "./node-port.ts";
+
+const BEARER = "Bearer ";
 
 export function tokenOf(call: Call): string | undefined {
   return call.metadata("token") ?? call.metadata("authorization");
@@ -47,8 +50,10 @@ export class Authenticator {
     return auth.callerNamed(name);
   }
 
-  #callerOfToken(token: string): Caller | Promise<Caller> {
+  #callerOfToken(given: string): Caller | Promise<Caller> {
     const { node, tokens } = this.#options;
+    const token =
+      given.startsWith(BEARER) && isAtLeast(node.serverVersion, "3.6") ? given.slice(BEARER.length) : given;
     if (tokens.jwt !== undefined) return tokens.jwt.callerOf(token);
     const index = indexOfToken(token);
     if (index === undefined) return this.#refuse(token);

@@ -59,8 +59,10 @@ export class ClusterApi {
     return this.#memberList();
   }
 
-  list({ linearizable }: MemberListRequest): MemberListResponse | Promise<MemberListResponse> {
-    return linearizable ? this.#node.linearize().then(() => this.#memberList()) : this.#memberList();
+  async list({ linearizable }: MemberListRequest, call: Call): Promise<MemberListResponse> {
+    if (linearizable) await this.#node.linearize();
+    await this.#rootOnly.checkLoginSince36(call);
+    return this.#memberList();
   }
 
   async promote({ id }: MemberPromoteRequest, call: Call): Promise<MemberPromoteResponse> {

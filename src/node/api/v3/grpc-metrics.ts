@@ -10,12 +10,11 @@ import { throttledLog } from "../../../lib/throttled-log.ts";
 import type { MethodMetrics } from "../../../wire/grpc/metrics.ts";
 import type { MethodType } from "../../../wire/grpc/service.ts";
 import { Code } from "../../../wire/proto/rpc-error.ts";
+import { SLOW_CALL_DEFAULT_MS } from "../../config/v3-config.ts";
 import { computedCounters } from "../computed-metrics.ts";
 import type { ClientRequests } from "./call-checks.ts";
 import { goCodeName } from "./go-error-text.ts";
 
-/** A unary call that takes longer is logged. */
-const SLOW_SECONDS = 0.3;
 /** Clients can claim any version, so versions beyond this number are counted as "other". */
 const VERSIONS_MAX = 100;
 /** A longer version is counted as "other", because every scrape repeats it. */
@@ -37,7 +36,12 @@ interface Counts {
 }
 
 /** @param isExtensive `--metrics extensive`, which adds a histogram of call durations. */
-export function createGrpcMetrics(registry: Registry, isExtensive: boolean, logger: Logger): GrpcMetrics {
+export function createGrpcMetrics(
+  registry: Registry,
+  isExtensive: boolean,
+  logger: Logger,
+  slowCallMs: number = SLOW_CALL_DEFAULT_MS,
+): GrpcMetrics {
   const methods: Counts[] = [];
   const bytes = { received: 0, sent: 0 };
   registerCalls(registry, methods);
@@ -67,7 +71,7 @@ export function createGrpcMetrics(registry: Registry, isExtensive: boolean, logg
         handled(code, seconds) {
           counts.handled[code] = (counts.handled[code] ?? 0) + 1;
           duration?.observe(seconds);
-          if (seconds > SLOW_SECONDS && type === "unary")
+          if (seconds * 1000 > slowCallMs && type === "unary")
             warn("request stats", {
               "time spent": `${seconds.toFixed(3)}s`,
               "response type": path,

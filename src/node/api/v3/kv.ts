@@ -5,6 +5,7 @@ import { andThen } from "../../../lib/maybe-async.ts";
 import { SMALL_DEBT_BYTES } from "../../../lib/slow-client-budget.ts";
 import { TimeShare } from "../../../lib/time-share.ts";
 import type { Call } from "../../../wire/grpc/service.ts";
+import { isAtLeast } from "../../../wire/proto/etcd-version.ts";
 import type {
   CompactionRequest,
   CompactionResponse,
@@ -33,6 +34,7 @@ import { decodeBoundedTxn } from "./bounded-txn.ts";
 import { COMPARES_TOO_MANY_KEYS, comparesTooManyKeys } from "./compare-limit.ts";
 import type { DatabasePort, V3NodePort } from "./node-port.ts";
 import type { Proposer } from "./proposer.ts";
+import type { RequestTimers } from "./request-timers.ts";
 
 /** A range with more keys is read in slices, so that it does not block other clients. */
 const SHORT_RANGE_KEYS = 1000;
@@ -44,6 +46,7 @@ export interface KvOptions {
   readonly database: DatabasePort;
   readonly authenticator: Authenticator;
   readonly proposer: Proposer;
+  readonly timers: RequestTimers;
   /** `--max-txn-ops`. */
   readonly maxTxnOps: number;
 }
@@ -54,26 +57,31 @@ export class Kv {
   readonly #database: DatabasePort;
   readonly #authenticator: Authenticator;
   readonly #proposer: Proposer;
+  readonly #timers: RequestTimers;
   readonly #maxTxnOps: number;
   /** Spreads long ranges over turns of the event loop, so that a small request does not wait for all of them. */
   readonly #share = new TimeShare();
+  readonly #isStrict = (): boolean => isAtLeast(this.#node.serverVersion, "3.6");
   #longRanges = 0;
   /** Each of these reads a waiting long range again from its start. */
   readonly #waitingRanges: (() => void)[] = [];
 
-  constructor({ node, database, authenticator, proposer, maxTxnOps }: KvOptions) {
+  constructor({ node, database, authenticator, proposer, timers, maxTxnOps }: KvOptions) {
     this.#node = node;
     this.#database = database;
     this.#authenticator = authenticator;
     this.#proposer = proposer;
+    this.#timers = timers;
     this.#maxTxnOps = maxTxnOps;
   }
 
   /** @param encode Encodes the response. For a long range this is expensive, so it runs within the time share. */
   range<T>(request: RangeRequest, call: Call, encode: (found: RangeResponse) => T): T | Promise<T> {
-    checkRangeRequest(request);
-    if (request.serializable) return this.#readRange(request, call, encode);
-    return this.#node.linearize().then(() => this.#readRange(request, call, encode));
+    checkRangeRequest(request, this.#isStrict);
+    const read = (): T | Promise<T> => this.#timers.range(() => this.#readRange(request, call, encode));
+    return this.#timers.request("range", () =>
+      request.serializable ? read() : this.#node.linearize().then(read),
+    );
   }
 
   put(request: PutRequest, call: Call): Promise<PutResponse> {
@@ -91,7 +99,7 @@ export class Kv {
   }
 
   txn<T>(request: TxnRequest, call: Call, encode: (done: TxnResponse) => T): T | Promise<T> {
-    checkTxn(request, this.#maxTxnOps);
+    checkTxn(request, this.#maxTxnOps, this.#isStrict);
     if (comparesTooManyKeys(this.#node.machine.kv, request)) {
       // Permissions are checked first, because the refusal reveals how many keys a range has.
       return andThen(this.#authenticator.callerOf(call), (caller) => {
@@ -100,8 +108,10 @@ export class Kv {
       });
     }
     if (!isReadOnlyTxn(request)) return this.#proposer.propose("txn", request, call).then(encode);
-    if (isSerializable(request)) return this.#readTxn(request, call, encode);
-    return this.#node.linearize().then(() => this.#readTxn(request, call, encode));
+    const read = (): T | Promise<T> => this.#readTxn(request, call, encode);
+    return this.#timers.request("readonlyTxn", () =>
+      isSerializable(request) ? read() : this.#node.linearize().then(read),
+    );
   }
 
   async compact(request: CompactionRequest, call: Call): Promise<CompactionResponse> {

@@ -2,7 +2,7 @@
 
 import type { Logger } from "../../../lib/logger.ts";
 import type { Call, ServerStream } from "../../../wire/grpc/service.ts";
-import { ETCD_VERSION } from "../../../wire/proto/etcd-version.ts";
+import { isAtLeast } from "../../../wire/proto/etcd-version.ts";
 import {
   AlarmAction,
   type AlarmMember,
@@ -17,10 +17,12 @@ import {
   type HashResponse,
   type MoveLeaderRequest,
   type MoveLeaderResponse,
+  newStatusResponse,
   type SnapshotResponse,
   type StatusResponse,
 } from "../../../wire/proto/gen/rpc.ts";
 import { RPC_ERRORS } from "../../../wire/proto/rpc-error.ts";
+import { storageVersion } from "../../membership/presented-version.ts";
 import type { V3Ports } from "./node-port.ts";
 import type { OpenStreams } from "./open-streams.ts";
 import type { Proposer } from "./proposer.ts";
@@ -34,6 +36,8 @@ export interface MaintenanceOptions extends Pick<V3Ports, "node" | "database" | 
   readonly rootOnly: RootOnly;
   readonly headers: ResponseHeaders;
   readonly streams: OpenStreams;
+  /** Infinity if the quota is disabled. */
+  readonly quotaBytes: number;
   readonly durations: Durations;
   readonly logger: Logger;
 }
@@ -47,18 +51,21 @@ export class Maintenance {
   }
 
   async alarm(request: AlarmRequest, call: Call): Promise<AlarmResponse> {
-    const { proposer, headers } = this.#options;
+    const { proposer, rootOnly, headers } = this.#options;
     checkAlarmRequest(request);
+    await rootOnly.checkLoginSince36(call);
     const { header, alarms } = await proposer.propose("alarm", request, call);
     return { header: headers.filled(header), alarms };
   }
 
-  status(): StatusResponse {
-    const { node, headers } = this.#options;
+  async status(call: Call): Promise<StatusResponse> {
+    const { node, downgrades, rootOnly, headers, quotaBytes } = this.#options;
+    await rootOnly.checkLoginSince36(call);
     const { leader, machine } = node;
-    return {
+    const targetVersion = downgrades.downgradeTarget;
+    return newStatusResponse({
       header: headers.filled(),
-      version: ETCD_VERSION,
+      version: node.serverVersion,
       dbSize: machine.backend.size,
       leader,
       raftIndex: node.committed,
@@ -70,10 +77,16 @@ export class Maintenance {
       ],
       dbSizeInUse: machine.backend.sizeInUse,
       isLearner: node.isLearner,
-      storageVersion: "",
-      dbSizeQuota: 0,
-      downgradeInfo: undefined,
-    };
+      ...(this.#hasNewFields && {
+        storageVersion: storageVersion(node.clusterVersion),
+        dbSizeQuota: Number.isFinite(quotaBytes) ? quotaBytes : -1,
+        downgradeInfo: { enabled: targetVersion !== "", targetVersion },
+      }),
+    });
+  }
+
+  get #hasNewFields(): boolean {
+    return isAtLeast(this.#options.node.serverVersion, "3.6");
   }
 
   async defragment(call: Call): Promise<DefragmentResponse> {
@@ -97,13 +110,21 @@ export class Maintenance {
     await rootOnly.checkForMaintenance(call);
     const hashed = await measured(durations.hashKv, () => database.hashKv(revision, call.signal));
     const { hash, compactRevision, revision: current } = hashed;
-    return { header: headers.at(current), hash, compactRevision, hashRevision: 0 };
+    return {
+      header: headers.at(current),
+      hash,
+      compactRevision,
+      hashRevision: this.#hasNewFields ? hashed.hashRevision : 0,
+    };
   }
 
   snapshot(stream: ServerStream<never, SnapshotResponse>): void {
-    const { database, rootOnly, streams, durations, logger } = this.#options;
+    const { node, database, rootOnly, streams, durations, logger } = this.#options;
     const mayRead = (): Promise<void> => rootOnly.checkForMaintenance(stream.call);
-    void measured(durations.snapshot, () => sendSnapshot({ database, stream, streams, mayRead, logger }));
+    const version = this.#hasNewFields ? storageVersion(node.clusterVersion) : "";
+    void measured(durations.snapshot, () =>
+      sendSnapshot({ database, stream, streams, mayRead, version, logger }),
+    );
   }
 
   async moveLeader({ targetId }: MoveLeaderRequest, call: Call): Promise<MoveLeaderResponse> {

@@ -14,11 +14,13 @@ import type { Lock } from "./lock.ts";
 import type { Maintenance } from "./maintenance.ts";
 import type { MethodTable, ServerMethod } from "./method-table.ts";
 import type { Proposer } from "./proposer.ts";
+import type { RangeStreams } from "./range-streams.ts";
 import type { ResponseHeaders } from "./response-headers.ts";
 import type { WatchService } from "./watch.ts";
 
 export interface V3Services {
   readonly kv: Kv;
+  readonly ranges: RangeStreams;
   readonly watch: WatchService;
   readonly leases: Leases;
   readonly auth: Auth;
@@ -66,6 +68,7 @@ export function addServices(table: MethodTable, services: V3Services): void {
     { ...rpc.KV.Txn, decodeRequest: (bytes) => kv.decodeTxn(bytes), encodeResponse: alreadyEncoded },
     (request, call) => kv.txn(request, call, encodeTxn),
   );
+  table.serverStream(rpc.KV.RangeStream, (request, stream) => void services.ranges.serve(request, stream));
   table.unary(withHeader(rpc.KV.Put), (request, call) => kv.put(request, call));
   table.unary(withHeader(rpc.KV.DeleteRange), (request, call) => kv.deleteRange(request, call));
   table.unary(withHeader(rpc.KV.Compact), (request, call) => kv.compact(request, call));
@@ -82,6 +85,7 @@ export function addServices(table: MethodTable, services: V3Services): void {
   table.unary(withHeader(rpc.Auth.AuthStatus), (_request, call) => auth.status(call));
   table.unary(withHeader(rpc.Auth.UserAdd), (request, call) => auth.addUser(request, call));
   table.unary(withHeader(rpc.Auth.UserChangePassword), (request, call) => auth.changePassword(request, call));
+  table.unary(withHeader(rpc.Auth.RoleGet), (request, call) => auth.getRole(request, call));
   proposed(rpc.Auth.AuthEnable, "authEnable");
   proposed(rpc.Auth.AuthDisable, "authDisable");
   proposed(rpc.Auth.UserGet, "authUserGet");
@@ -90,7 +94,6 @@ export function addServices(table: MethodTable, services: V3Services): void {
   proposed(rpc.Auth.UserGrantRole, "authUserGrantRole");
   proposed(rpc.Auth.UserRevokeRole, "authUserRevokeRole");
   proposed(rpc.Auth.RoleAdd, "authRoleAdd");
-  proposed(rpc.Auth.RoleGet, "authRoleGet");
   proposed(rpc.Auth.RoleList, "authRoleList");
   proposed(rpc.Auth.RoleDelete, "authRoleDelete");
   proposed(rpc.Auth.RoleGrantPermission, "authRoleGrantPermission");
@@ -99,13 +102,13 @@ export function addServices(table: MethodTable, services: V3Services): void {
   table.unary(rpc.Cluster.MemberAdd, (request, call) => cluster.add(request, call));
   table.unary(rpc.Cluster.MemberRemove, (request, call) => cluster.remove(request, call));
   table.unary(rpc.Cluster.MemberUpdate, (request, call) => cluster.update(request, call));
-  table.unary(rpc.Cluster.MemberList, (request) => cluster.list(request));
+  table.unary(rpc.Cluster.MemberList, (request, call) => cluster.list(request, call));
   table.unary(rpc.Cluster.MemberPromote, (request, call) => cluster.promote(request, call));
 
   table.unary(rpc.Maintenance.Alarm, (request, call) => maintenance.alarm(request, call));
   table.unary(
     rpc.Maintenance.Status,
-    () => maintenance.status(),
+    (_request, call) => maintenance.status(call),
     () => true,
   );
   table.unary(rpc.Maintenance.Defragment, (_request, call) => maintenance.defragment(call));

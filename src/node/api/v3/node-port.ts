@@ -100,6 +100,8 @@ export interface DatabasePort {
 
 export interface KvHash {
   readonly hash: number;
+  /** The last revision that the hash covers. */
+  readonly hashRevision: number;
   readonly compactRevision: number;
   /** The current revision. */
   readonly revision: number;
@@ -123,6 +125,8 @@ export interface LeadershipPort {
 }
 
 export interface DowngradePort {
+  /** For example `3.5.0`. Empty unless a downgrade is enabled. */
+  readonly downgradeTarget: string;
   /**
    * @param action A `DowngradeAction`.
    * @returns The cluster version.

@@ -13,18 +13,25 @@ import type { V3Command } from "../../state/command.ts";
 import { checkProposal, isBeyondApplied } from "../../state/permissions.ts";
 import type { Authenticator } from "./authenticator.ts";
 import type { V3NodePort } from "./node-port.ts";
+import type { RequestTimers } from "./request-timers.ts";
 
 export class Proposer {
   readonly #node: V3NodePort;
   readonly #authenticator: Authenticator;
+  readonly #timers: RequestTimers;
 
-  constructor(node: V3NodePort, authenticator: Authenticator) {
+  constructor(node: V3NodePort, authenticator: Authenticator, timers: RequestTimers) {
     this.#node = node;
     this.#authenticator = authenticator;
+    this.#timers = timers;
   }
 
   /** @throws RpcError, synchronously or as a rejection. */
   propose<K extends V3Kind>(kind: K, request: V3Requests[K], call: Call): Promise<V3Responses[K]> {
+    return this.#timers.request(kind, () => this.#propose(kind, request, call));
+  }
+
+  #propose<K extends V3Kind>(kind: K, request: V3Requests[K], call: Call): Promise<V3Responses[K]> {
     const { machine } = this.#node;
     // The compiler cannot infer that a generic kind and its request form a member of the union.
     const command = { kind, request } as unknown as V3Command;

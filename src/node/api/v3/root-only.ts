@@ -1,6 +1,7 @@
-/** Requires the root role for operations that are not authorized when a log entry is applied. */
+/** Requires the root role, or a login, for operations that are not authorized when a log entry is applied. */
 
 import type { Call } from "../../../wire/grpc/service.ts";
+import { isAtLeast } from "../../../wire/proto/etcd-version.ts";
 import { RPC_ERRORS, RpcError } from "../../../wire/proto/rpc-error.ts";
 import type { Caller } from "../../state/auth/caller.ts";
 import type { Authenticator } from "./authenticator.ts";
@@ -22,11 +23,24 @@ export class RootOnly {
     this.#node.machine.auth.checkAdmin(caller);
   }
 
-  /** Like `check`, but throws the untranslated errors that etcd's maintenance service returns. */
+  /** Passes without credentials, but not with wrong ones. @throws RpcError invalidAuthToken */
+  async checkToken(call: Call): Promise<void> {
+    await this.#authenticator.callerOf(call);
+  }
+
+  /** etcd 3.6 shows its status, members and alarms only to users. @throws RpcError userEmpty, invalidAuthToken */
+  async checkLoginSince36(call: Call): Promise<void> {
+    if (!isAtLeast(this.#node.serverVersion, "3.6")) return;
+    const caller = await this.#authenticator.callerOf(call);
+    this.#node.machine.auth.checkUser(caller);
+  }
+
+  /** Like `check`, but throws the untranslated errors that etcd's maintenance service returns before 3.6. */
   async checkForMaintenance(call: Call): Promise<void> {
     try {
       await this.check(call);
     } catch (error) {
+      if (isAtLeast(this.#node.serverVersion, "3.6")) throw error;
       throw error instanceof RpcError ? (UNTRANSLATED.get(error) ?? error) : error;
     }
   }

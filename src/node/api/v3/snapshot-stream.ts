@@ -9,7 +9,8 @@ import type { SnapshotResponse } from "../../../wire/proto/gen/rpc.ts";
 import { Code, RpcError } from "../../../wire/proto/rpc-error.ts";
 import { needsLeader } from "./call-checks.ts";
 import type { DatabasePort } from "./node-port.ts";
-import type { OpenStream, OpenStreams } from "./open-streams.ts";
+import type { OpenStreams } from "./open-streams.ts";
+import { PacedWriter } from "./paced-writer.ts";
 
 /** The size of every blob except the last. */
 const BLOB_BYTES = 32 * 1024;
@@ -20,6 +21,8 @@ export interface SnapshotOptions {
   readonly streams: OpenStreams;
   /** @throws RpcError */
   readonly mayRead: () => Promise<void>;
+  /** The storage version to send, or empty. */
+  readonly version: string;
   readonly logger: Logger;
 }
 
@@ -29,6 +32,7 @@ export async function sendSnapshot({
   stream,
   streams,
   mayRead,
+  version,
   logger,
 }: SnapshotOptions): Promise<void> {
   const writer = new PacedWriter(stream);
@@ -42,14 +46,14 @@ export async function sendSnapshot({
     for await (const blob of blobsOf(chunks)) {
       sent += blob.length;
       hash.update(blob);
-      if (!(await writer.send({ header: undefined, remainingBytes: size - sent, blob, version: "" }))) return;
+      if (!(await writer.send({ header: undefined, remainingBytes: size - sent, blob, version }))) return;
     }
     const digest = hash.digest();
     logger.info("sending database sha256 checksum to client", {
       "total-bytes": size,
       "checksum-size": digest.length,
     });
-    if (!(await writer.send({ header: undefined, remainingBytes: 0, blob: digest, version: "" }))) return;
+    if (!(await writer.send({ header: undefined, remainingBytes: 0, blob: digest, version }))) return;
     stream.end();
     logger.info("successfully sent database snapshot to client", { "total-bytes": size });
   } catch (error) {
@@ -57,44 +61,6 @@ export async function sendSnapshot({
     stream.fail(error instanceof RpcError ? error : new RpcError(Code.unknown, (error as Error).message));
   } finally {
     streams.delete(writer);
-  }
-}
-
-/** Writes to a stream only as fast as the client reads. */
-class PacedWriter implements OpenStream {
-  readonly #stream: ServerStream<never, SnapshotResponse>;
-  #isClosed = false;
-  #onDrained: (() => void) | undefined = undefined;
-
-  constructor(stream: ServerStream<never, SnapshotResponse>) {
-    this.#stream = stream;
-    stream.onDrain(() => this.#wake());
-    stream.call.onCancel(() => {
-      this.#isClosed = true;
-      this.#wake();
-    });
-  }
-
-  /** @returns False if the stream has ended. */
-  async send(response: SnapshotResponse): Promise<boolean> {
-    if (this.#isClosed) return false;
-    if (!this.#stream.write(response)) {
-      await new Promise<void>((resolve) => {
-        this.#onDrained = resolve;
-      });
-    }
-    return !this.#isClosed;
-  }
-
-  fail(error: RpcError): void {
-    this.#isClosed = true;
-    this.#stream.fail(error);
-    this.#wake();
-  }
-
-  #wake(): void {
-    this.#onDrained?.();
-    this.#onDrained = undefined;
   }
 }
 

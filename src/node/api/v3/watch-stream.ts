@@ -22,6 +22,7 @@ import type { Authenticator } from "./authenticator.ts";
 import { goErrorText } from "./go-error-text.ts";
 import type { V3NodePort } from "./node-port.ts";
 import type { OpenStream } from "./open-streams.ts";
+import type { RequestTimers } from "./request-timers.ts";
 import type { ResponseHeaders } from "./response-headers.ts";
 import {
   canceledResponse,
@@ -57,6 +58,7 @@ export interface WatchStreamOptions {
   readonly node: V3NodePort;
   readonly authenticator: Authenticator;
   readonly headers: ResponseHeaders;
+  readonly timers: RequestTimers;
   readonly logger: Logger;
   /** The interval between progress notifications, for watches that request them. */
   readonly progressMs: number;
@@ -105,7 +107,7 @@ export class WatchStream implements WatchReceiver, OpenStream {
   /** Starts serving. The client may already have disconnected. */
   start(): void {
     const stream = this.#stream;
-    stream.onMessage((request) => this.#request(request));
+    stream.onMessage((request) => this.#options.timers.watch("control", () => this.#request(request)));
     stream.onDrain(() => this.#drained());
     stream.call.onCancel(() => this.#close());
   }
@@ -117,7 +119,7 @@ export class WatchStream implements WatchReceiver, OpenStream {
   /** Never throws: the store calls it, and an exception there would stop the node. */
   events(watch: Watch, batch: WatchBatch): void {
     try {
-      this.#sendEvents(watch, batch);
+      this.#options.timers.watch("events", () => this.#sendEvents(watch, batch), batch.events.length);
     } catch (error) {
       this.#failWith(error);
     }
@@ -285,10 +287,13 @@ export class WatchStream implements WatchReceiver, OpenStream {
 
   #startTimer(): void {
     if (this.#progressTimer !== undefined) return;
-    const { progressMs } = this.#options;
+    const { progressMs, timers } = this.#options;
     // Jitter spreads the notifications of streams that reconnected at the same time.
     const everyMs = timerMs(progressMs * (1 + Math.random() / 10));
-    this.#progressTimer = setInterval(() => this.#sendWatchProgress(), everyMs);
+    this.#progressTimer = setInterval(
+      () => timers.watch("progress", () => this.#sendWatchProgress()),
+      everyMs,
+    );
     this.#progressTimer.unref();
   }
 

@@ -5,7 +5,7 @@ import { needsLeader } from "./call-checks.ts";
 import type { OpenStreams } from "./open-streams.ts";
 import { WatchStream, type WatchStreamOptions } from "./watch-stream.ts";
 
-/** The lower bound for `--experimental-watch-progress-notify-interval`. */
+/** The lower bound for `--watch-progress-notify-interval`. */
 export const PROGRESS_MS_MIN = 100;
 
 /** The estimated memory for all watches of a member, which is about a million watches. More are refused. */

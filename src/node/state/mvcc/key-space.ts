@@ -25,6 +25,7 @@ import { Compaction, readFinished, readScheduled, SLICE_DELETES } from "./compac
 import { type KeyChange, type KeyLeases, KeyStore, type OpCounts } from "./key-store.ts";
 import { indexedFields } from "./key-value.ts";
 import { readRange, readRangeInSlices } from "./range.ts";
+import type { RangeCursor } from "./range-cursor.ts";
 import { applyTxn, checkTxnNow, readTxn, type TxnOutcome } from "./txn.ts";
 import { checkIgnored, checkLease, deleteRange, put } from "./write.ts";
 
@@ -104,6 +105,11 @@ export class KeySpace {
     } finally {
       this.#pinned.splice(this.#pinned.indexOf(revision), 1);
     }
+  }
+
+  /** @throws RpcError futureRevision, compacted */
+  nextPart(cursor: RangeCursor): RangeResponse {
+    return cursor.next(this.#store);
   }
 
   /** @throws RpcError leaseNotFound, keyNotFound: nothing has changed. */

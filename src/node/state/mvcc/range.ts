@@ -19,10 +19,10 @@ import type { KeyStore } from "./key-store.ts";
 import { withoutValue } from "./key-value.ts";
 
 /** The number of index keys visited in one slice. */
-const SLICE_KEYS = 10_000;
+export const SLICE_KEYS = 10_000;
 /** A slice of backend reads ends at either limit. */
-const SLICE_BYTES = 1024 * 1024;
-const SLICE_VALUES = 1000;
+export const SLICE_BYTES: number = 1024 * 1024;
+export const SLICE_VALUES = 1000;
 /** The amount that visiting a key adds to `KeyStore.readBytes`. */
 const VISIT_BYTES = 256;
 
@@ -98,7 +98,7 @@ function readKey(store: KeyStore, request: RangeRequest, range: KeyRange): Range
   return { header, kvs, more: false, count: 1 };
 }
 
-const responseKv = (stored: Uint8Array, request: RangeRequest): Encoded => ({
+export const responseKv = (stored: Uint8Array, request: RangeRequest): Encoded => ({
   encoded: request.keysOnly ? withoutValue(stored) : stored,
 });
 
@@ -147,7 +147,7 @@ function keysToRead(request: RangeRequest): number {
   return request.limit + 1;
 }
 
-const isFiltered = (request: RangeRequest): boolean =>
+export const isFiltered = (request: RangeRequest): boolean =>
   request.minModRevision !== 0 ||
   request.maxModRevision !== 0 ||
   request.minCreateRevision !== 0 ||

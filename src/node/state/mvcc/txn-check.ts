@@ -3,17 +3,21 @@
  * Source: etcd `server/etcdserver/api/v3rpc/key.go` (checkTxnRequest, checkIntervals), `apply.go`.
  */
 import { latin1Of } from "../../../lib/latin1.ts";
-import type {
-  DeleteRangeRequest,
-  PutRequest,
-  RangeRequest,
-  RequestOp,
-  TxnRequest,
+import {
+  type DeleteRangeRequest,
+  type PutRequest,
+  type RangeRequest,
+  type RequestOp,
+  SortOrder,
+  type TxnRequest,
 } from "../../../wire/proto/gen/rpc.ts";
 import { keyRangeOf } from "../../../wire/proto/key-range.ts";
 import { RPC_ERRORS } from "../../../wire/proto/rpc-error.ts";
 import { IntervalTree } from "./interval-tree.ts";
 import { checkSort } from "./range.ts";
+
+/** Whether to reject an unknown sort order, as etcd does since 3.6. */
+type IsStrict = (() => boolean) | undefined;
 
 /** Whether all operations are ranges. A nested transaction counts as a write. */
 export function isReadOnlyTxn({ success, failure }: TxnRequest): boolean {
@@ -27,8 +31,8 @@ export function isReadOnlyTxn({ success, failure }: TxnRequest): boolean {
  * @throws RpcError tooManyOps, emptyKey, valueProvided, leaseProvided, keyNotFound (an empty operation),
  *   invalidSortOption, duplicateKey
  */
-export function checkTxn(request: TxnRequest, maxOps: number): void {
-  checkOps(request, maxOps);
+export function checkTxn(request: TxnRequest, maxOps: number, isStrict?: IsStrict): void {
+  checkOps(request, maxOps, isStrict);
   for (const ops of [request.success, request.failure]) {
     writesOf(ops);
     checkIgnoreFlags(ops, undefined);
@@ -36,9 +40,11 @@ export function checkTxn(request: TxnRequest, maxOps: number): void {
 }
 
 /** @throws RpcError emptyKey, invalidSortOption */
-export function checkRangeRequest(request: RangeRequest): void {
+export function checkRangeRequest(request: RangeRequest, isStrict?: IsStrict): void {
   checkKey(request.key);
   checkSort(request);
+  const isKnown = request.sortOrder >= SortOrder.none && request.sortOrder <= SortOrder.descend;
+  if (!isKnown && isStrict?.() === true) throw RPC_ERRORS.invalidSortOption;
 }
 
 /** @throws RpcError emptyKey, valueProvided, leaseProvided */
@@ -57,20 +63,20 @@ function checkKey(key: Uint8Array): void {
   if (key.length === 0) throw RPC_ERRORS.emptyKey;
 }
 
-function checkOps(request: TxnRequest, maxOps: number): void {
+function checkOps(request: TxnRequest, maxOps: number, isStrict: IsStrict): void {
   const count = Math.max(request.compare.length, request.success.length, request.failure.length);
   if (count > maxOps) throw RPC_ERRORS.tooManyOps;
   for (const { key } of request.compare) checkKey(key);
-  for (const op of request.success) checkOp(op, maxOps - count);
-  for (const op of request.failure) checkOp(op, maxOps - count);
+  for (const op of request.success) checkOp(op, maxOps - count, isStrict);
+  for (const op of request.failure) checkOp(op, maxOps - count, isStrict);
 }
 
-function checkOp(op: RequestOp, maxOps: number): void {
-  if (op.requestRange !== undefined) checkRangeRequest(op.requestRange);
+function checkOp(op: RequestOp, maxOps: number, isStrict: IsStrict): void {
+  if (op.requestRange !== undefined) checkRangeRequest(op.requestRange, isStrict);
   else if (op.requestPut !== undefined) checkPutRequest(op.requestPut);
   else if (op.requestDeleteRange !== undefined) checkDeleteRequest(op.requestDeleteRange);
   else if (op.requestTxn === undefined) throw RPC_ERRORS.keyNotFound;
-  else checkOps(op.requestTxn, maxOps);
+  else checkOps(op.requestTxn, maxOps, isStrict);
 }
 
 /** The writes of a list of operations, including nested transactions. */

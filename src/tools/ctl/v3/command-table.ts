@@ -1,11 +1,12 @@
 /** The command table of the v3 API. Flag names and defaults are etcdctl's. */
 
-import { boolean, text, withShort } from "../../../lib/flags/flags.ts";
-import { goDuration, goList } from "../../../lib/flags/go-values.ts";
+import { boolean, choice, text, withShort } from "../../../lib/flags/flags.ts";
+import { goDecimal, goDuration, goList } from "../../../lib/flags/go-values.ts";
 import { valuesOf } from "../../../lib/flags/parse.ts";
 import type { CommandTable } from "../command.ts";
 import { ExitCode } from "../exit.ts";
 import { COMMANDS } from "./commands.ts";
+import { OUTPUT_VERSIONS } from "./output-style.ts";
 import { V3Session } from "./session.ts";
 
 const FLAGS = {
@@ -16,6 +17,13 @@ const FLAGS = {
   "insecure-discovery": boolean("accept endpoints without TLS from SRV records", true),
   "write-out": withShort("w", text("output format: simple, json, fields, table or protobuf", "simple")),
   hex: boolean("print keys, values and IDs in hexadecimal"),
+  "output-version": choice(
+    "etcdctl release to print like; auto is 3.5, plus the fields that newer members send",
+    OUTPUT_VERSIONS,
+    "auto",
+  ),
+  "max-request-bytes": goDecimal("maximum size of a request, in bytes; 0 means 2 MiB"),
+  "max-recv-bytes": goDecimal("maximum size of a response, in bytes; 0 is unlimited"),
   "command-timeout": goDuration("timeout for a command, except long-running ones such as watch", "5s"),
   "dial-timeout": goDuration("timeout for logging in", "2s"),
   "keepalive-time": goDuration("how often to ping an idle connection", "2s"),
@@ -27,6 +35,7 @@ const FLAGS = {
   "insecure-skip-tls-verify": boolean("do not verify the members' certificates (for testing only)"),
   user: text("NAME:PASSWORD, or NAME to prompt for the password"),
   password: text("password for --user"),
+  "auth-jwt-token": text("auth token to send instead of logging in with --user"),
   debug: boolean("no effect; accepted for compatibility with etcdctl"),
 };
 

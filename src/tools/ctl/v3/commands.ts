@@ -6,6 +6,7 @@ import type { V3Session } from "./session.ts";
 const alarm = async () => import("./commands/alarm.ts");
 const auth = async () => import("./commands/auth.ts");
 const check = async () => import("./commands/check.ts");
+const downgrade = async () => import("./commands/downgrade.ts");
 const endpoint = async () => import("./commands/endpoint.ts");
 const lease = async () => import("./commands/lease.ts");
 const member = async () => import("./commands/member.ts");
@@ -70,6 +71,14 @@ export const COMMANDS: Commands<V3Session> = {
     "defrag",
     "release unused database space to the file system",
   ),
+  downgrade: {
+    summary: "lower the cluster version",
+    commands: {
+      validate: from(downgrade, "downgradeValidate", "check that the cluster can be downgraded"),
+      enable: from(downgrade, "downgradeEnable", "start a downgrade"),
+      cancel: from(downgrade, "downgradeCancel", "cancel a downgrade"),
+    },
+  },
   snapshot: {
     summary: "back up and restore the database",
     commands: {

@@ -15,6 +15,7 @@ export interface ClusterFlags extends ClientTlsFlags {
   /** `NAME` or `NAME:PASSWORD`. Empty means anonymous. */
   readonly user: string;
   readonly password: string;
+  readonly authJwtToken?: string;
   /** Called if only a name was given. */
   readonly getPassword: () => Promise<string>;
 }
@@ -23,6 +24,10 @@ export interface ClusterFlags extends ClientTlsFlags {
 export async function clusterOf(values: GlobalValues, given: ReadonlySet<string>): Promise<ClusterFlags> {
   for (const name of ["cert", "key", "cacert"] as const)
     if (given.has(name) && values[name] === "") refuse(`empty string is passed to --${name} option`);
+  if (values.authJwtToken !== "" && values.user !== "")
+    refuse("--auth-jwt-token and --user cannot be set at the same time, choose one");
+  if (!/^[ -~]*$/.test(values.authJwtToken))
+    refuse("--auth-jwt-token must be printable ASCII", "remove any line break from the token");
   const { discoverySrv, discoveryUrl, insecureDiscovery } = values;
   const serverName = insecureDiscovery ? "" : discoverySrv;
   const cluster = { ...values, serverName, getPassword: promptPasswordOnce("Password: ") };
@@ -38,7 +43,7 @@ export function usesTls({ cert, key, cacert, insecureTransport }: ClusterFlags):
 }
 
 /** @throws Failure, or CallFailure if authentication fails. */
-export async function connect(cluster: ClusterFlags, times: GlobalValues): Promise<GrpcClient> {
+export async function connect(cluster: ClusterFlags, values: GlobalValues): Promise<GrpcClient> {
   const endpoints = cluster.endpoints
     .map((endpoint) => endpoint.trim())
     .filter((endpoint) => endpoint !== "");
@@ -52,11 +57,14 @@ export async function connect(cluster: ClusterFlags, times: GlobalValues): Promi
     endpoints,
     isSecure,
     tls: needsTls ? await openTls(cluster) : undefined,
-    keepalive: { intervalMs: times.keepaliveTime, timeoutMs: times.keepaliveTimeout },
+    keepalive: { intervalMs: values.keepaliveTime, timeoutMs: values.keepaliveTimeout },
     user: await userOf(cluster),
+    token: cluster.authJwtToken || undefined,
+    ...(values.maxRequestBytes > 0 && { sendBytesMax: values.maxRequestBytes }),
+    ...(values.maxRecvBytes > 0 && { receiveBytesMax: values.maxRecvBytes }),
   });
   try {
-    await client.logIn({ timeoutMs: times.dialTimeout });
+    await client.logIn({ timeoutMs: values.dialTimeout });
     return client;
   } catch (error) {
     client.close();

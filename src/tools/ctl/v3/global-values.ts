@@ -1,12 +1,13 @@
+import type { OutputStyle } from "./output-style.ts";
+
 /** The values of the flags that all v3 commands accept. Times are in milliseconds. */
-export interface GlobalValues {
+export interface GlobalValues extends OutputStyle {
   readonly endpoints: readonly string[];
   readonly discoverySrv: string;
   readonly discoverySrvName: string;
   readonly discoveryUrl: string;
   readonly insecureDiscovery: boolean;
   readonly writeOut: string;
-  readonly hex: boolean;
   readonly commandTimeout: number;
   readonly dialTimeout: number;
   readonly keepaliveTime: number;
@@ -18,4 +19,7 @@ export interface GlobalValues {
   readonly insecureSkipTlsVerify: boolean;
   readonly user: string;
   readonly password: string;
+  readonly authJwtToken: string;
+  readonly maxRequestBytes: number;
+  readonly maxRecvBytes: number;
 }

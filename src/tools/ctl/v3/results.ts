@@ -21,6 +21,10 @@ export interface CommandResults {
   readonly endpointHealth: readonly EndpointHealth[];
   readonly endpointStatus: readonly EndpointResult<m.StatusResponse>[];
   readonly endpointHashKv: readonly EndpointResult<m.HashKVResponse>[];
+  /** The same two results with the fields that etcdctl 3.6 added. */
+  readonly endpointStatus36: CommandResults["endpointStatus"];
+  readonly endpointHashKv36: CommandResults["endpointHashKv"];
+  readonly downgrade: Result<m.DowngradeResponse, { readonly action: string }>;
   readonly moveLeader: Result<m.MoveLeaderResponse, { readonly from: bigint; readonly to: bigint }>;
   readonly alarm: Result<m.AlarmResponse>;
   readonly authStatus: Result<m.AuthStatusResponse>;

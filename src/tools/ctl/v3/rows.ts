@@ -1,5 +1,6 @@
 /** List results as rows, for the table and simple formats. Source: etcd `etcdctl/ctlv3/command/printer.go`. Pure. */
 import { humanBytes } from "../../../lib/human-bytes.ts";
+import type { StatusResponse } from "../../../wire/proto/gen/rpc.ts";
 import type { CommandResults, Formatters } from "./results.ts";
 
 interface Rows<T> {
@@ -7,7 +8,43 @@ interface Rows<T> {
   readonly cells: (result: T) => readonly (readonly string[])[];
 }
 
-type Lists = "memberList" | "endpointHealth" | "endpointStatus" | "endpointHashKv" | "snapshotStatus";
+type Lists = "memberList" | Extract<keyof CommandResults, `endpoint${string}`> | "snapshotStatus";
+
+type StatusColumn = readonly [
+  heading: string,
+  cell: (status: StatusResponse) => string | number | boolean,
+  since?: "3.6",
+];
+
+const STATUS_COLUMNS: readonly StatusColumn[] = [
+  ["ID", ({ header }) => (header?.memberId ?? 0n).toString(16)],
+  ["VERSION", ({ version }) => version],
+  ["STORAGE VERSION", ({ storageVersion }) => storageVersion, "3.6"],
+  ["DB SIZE", ({ dbSize }) => humanBytes(dbSize)],
+  ["IN USE", ({ dbSizeInUse }) => humanBytes(dbSizeInUse), "3.6"],
+  ["PERCENTAGE NOT IN USE", (status) => `${unusedPercent(status)}%`, "3.6"],
+  // etcdctl reads the negative value of a disabled quota as unsigned.
+  ["QUOTA", ({ dbSizeQuota }) => humanBytes(dbSizeQuota < 0 ? 2 ** 64 : dbSizeQuota), "3.6"],
+  ["IS LEADER", ({ leader, header }) => leader === header?.memberId],
+  ["IS LEARNER", ({ isLearner }) => isLearner],
+  ["RAFT TERM", ({ raftTerm }) => raftTerm],
+  ["RAFT INDEX", ({ raftIndex }) => raftIndex],
+  ["RAFT APPLIED INDEX", ({ raftAppliedIndex }) => raftAppliedIndex],
+  ["ERRORS", ({ errors }) => errors.join(", ")],
+  ["DOWNGRADE TARGET VERSION", ({ downgradeInfo }) => downgradeInfo?.targetVersion ?? "", "3.6"],
+  ["DOWNGRADE ENABLED", ({ downgradeInfo }) => downgradeInfo?.enabled ?? false, "3.6"],
+];
+
+const unusedPercent = ({ dbSize, dbSizeInUse }: StatusResponse): number =>
+  dbSize === 0 ? 0 : 100 - Math.floor((dbSizeInUse * 100) / dbSize);
+
+function statusRows(columns: readonly StatusColumn[]): Rows<CommandResults["endpointStatus"]> {
+  return {
+    headings: ["ENDPOINT", ...columns.map(([heading]) => heading)],
+    cells: (all) =>
+      all.map(({ endpoint, response }) => [endpoint, ...columns.map(([, cell]) => String(cell(response)))]),
+  };
+}
 
 export const ROWS: { readonly [K in Lists]: Rows<CommandResults[K]> } = {
   memberList: {
@@ -27,32 +64,12 @@ export const ROWS: { readonly [K in Lists]: Rows<CommandResults[K]> } = {
     cells: (all) =>
       all.map(({ endpoint, isHealthy, took, error }) => [endpoint, String(isHealthy), took, error]),
   },
-  endpointStatus: {
-    headings: [
-      "ENDPOINT",
-      "ID",
-      "VERSION",
-      "DB SIZE",
-      "IS LEADER",
-      "IS LEARNER",
-      "RAFT TERM",
-      "RAFT INDEX",
-      "RAFT APPLIED INDEX",
-      "ERRORS",
-    ],
+  endpointStatus: statusRows(STATUS_COLUMNS.filter(([, , since]) => since === undefined)),
+  endpointStatus36: statusRows(STATUS_COLUMNS),
+  endpointHashKv36: {
+    headings: ["ENDPOINT", "HASH", "HASH REVISION"],
     cells: (all) =>
-      all.map(({ endpoint, response }) => [
-        endpoint,
-        (response.header?.memberId ?? 0n).toString(16),
-        response.version,
-        humanBytes(response.dbSize),
-        String(response.leader === response.header?.memberId),
-        String(response.isLearner),
-        String(response.raftTerm),
-        String(response.raftIndex),
-        String(response.raftAppliedIndex),
-        response.errors.join(", "),
-      ]),
+      all.map(({ endpoint, response }) => [endpoint, String(response.hash), String(response.hashRevision)]),
   },
   endpointHashKv: {
     headings: ["ENDPOINT", "HASH"],

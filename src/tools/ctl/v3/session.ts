@@ -62,9 +62,9 @@ export class V3Session {
 
   /** @throws Failure */
   async printer(): Promise<Printer> {
-    const { writeOut, hex } = this.values;
+    const { writeOut } = this.values;
     const { createPrinter } = await import("./printer.ts");
-    const printer = await createPrinter(writeOut, hex);
+    const printer = await createPrinter(writeOut, this.values);
     if (printer !== undefined) return printer;
     const hint = `${quoted(writeOut)} is not one of simple, json, fields, table, protobuf (--write-out)`;
     throw new Failure(ExitCode.badFeature, "unsupported output format", { hint });

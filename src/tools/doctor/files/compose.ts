@@ -71,6 +71,7 @@ export function readCompose(path: string, document: unknown, shell: Environment)
     return [
       {
         ...invocation,
+        image: textAt(service, "image"),
         environment: withoutHelpers(invocation.environment, command.join(" ")),
         origin: `${path}, service ${name}`,
         site: {

@@ -12,6 +12,8 @@ import { shellCommand } from "./words.ts";
 export interface Invocation {
   /** Undefined for a file that does not name the program. */
   readonly program: "etcd" | "quorate" | undefined;
+  /** The name or path of etcd in the command. */
+  readonly executable?: string;
   readonly argv: readonly string[];
   readonly environment: Environment;
   /** The arguments of the `quorate join` that starts the program, if any. */
@@ -22,6 +24,8 @@ export interface Launch extends Invocation {
   /** The file, and the part of it, that describes the member. Empty for a command line. */
   readonly origin: string;
   readonly site: LaunchSite;
+  /** The container image, with its tag. */
+  readonly image?: string;
   /** Mistakes in the file itself. */
   readonly findings: readonly Finding[];
 }
@@ -103,7 +107,7 @@ export function invocationOf(command: readonly string[], environment: Environmen
   if (ETCD_PROGRAM.test(name))
     return rest[0] === "gateway" || rest[0] === "grpc-proxy"
       ? undefined
-      : { program: "etcd", argv: rest, environment };
+      : { program: "etcd", executable: first, argv: rest, environment };
   const script = rest.find((word) => !word.startsWith("-")) ?? "";
   if (!/^(?:ba|da|a)?sh$/.test(name) || !MEMBER_IN_SCRIPT.test(script)) return undefined;
   const words = shellCommand(script, environment);

@@ -54,6 +54,7 @@ export function readManifests(path: string, documents: readonly unknown[]): read
       return [
         {
           ...invocation,
+          image: textAt(container, "image"),
           environment,
           origin: `${path}, container ${textAt(container, "name")}`,
           site: { network: isLocal ? "local" : "container", localPath, embedded, isTemplate },

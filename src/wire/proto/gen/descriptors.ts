@@ -59,6 +59,13 @@ export const MESSAGES: Readonly<Record<string, MessageDescriptor>> = {
       { name: "lease", jsonName: "lease", property: "lease", kind: "int64" },
     ],
   ),
+  "etcdserverpb.RangeStreamResponse": message(
+    "etcdserverpb.RangeStreamResponse",
+    rpc.decodeRangeStreamResponse, rpc.encodeRangeStreamResponse, rpc.newRangeStreamResponse,
+    [
+      { name: "range_response", jsonName: "rangeResponse", property: "rangeResponse", kind: "message", type: "etcdserverpb.RangeResponse" },
+    ],
+  ),
   "etcdserverpb.PutRequest": message(
     "etcdserverpb.PutRequest",
     rpc.decodePutRequest, rpc.encodePutRequest, rpc.newPutRequest,

@@ -5605,6 +5605,7 @@ export function writeAuthRoleRevokePermissionResponse(writer: Writer, message: A
 
 export const KV: {
   readonly Range: RpcMethod<RangeRequest, RangeResponse, "unary">;
+  readonly RangeStream: RpcMethod<RangeRequest, RangeStreamResponse, "server_stream">;
   readonly Put: RpcMethod<PutRequest, PutResponse, "unary">;
   readonly DeleteRange: RpcMethod<DeleteRangeRequest, DeleteRangeResponse, "unary">;
   readonly Txn: RpcMethod<TxnRequest, TxnResponse, "unary">;
@@ -5621,6 +5622,18 @@ export const KV: {
     decodeRequest: decodeRangeRequest,
     encodeResponse: encodeRangeResponse,
     decodeResponse: decodeRangeResponse,
+  },
+  RangeStream: {
+    path: "/etcdserverpb.KV/RangeStream",
+    type: "server_stream",
+    requestName: "etcdserverpb.RangeRequest",
+    responseName: "etcdserverpb.RangeStreamResponse",
+    isRepeatable: true,
+    changesData: false,
+    encodeRequest: encodeRangeRequest,
+    decodeRequest: decodeRangeRequest,
+    encodeResponse: encodeRangeStreamResponse,
+    decodeResponse: decodeRangeStreamResponse,
   },
   Put: {
     path: "/etcdserverpb.KV/Put",

@@ -12,9 +12,10 @@ import { Code, RpcError } from "../../../../wire/proto/rpc-error.ts";
 import { JsonError, type JsonSplitter } from "../../http/json-splitter.ts";
 import type { HeaderList } from "../../http/response.ts";
 import { GatewayCall, type GatewayCallOptions } from "./gateway-call.ts";
+import type { GatewayDialect } from "./gateway-dialect.ts";
 import { httpStatusOf } from "./http-status.ts";
 import { fieldsOfJson, requestSplitter, UNEXPECTED_END } from "./json-message.ts";
-import { errorChunk, resultLine } from "./message-json.ts";
+import { resultLine } from "./message-json.ts";
 
 /** A slow client is disconnected when its stream has this many unsent bytes. */
 const UNSENT_BYTES_MAX = 64 * 1024 * 1024;
@@ -33,6 +34,7 @@ const ERROR_HEADERS: HeaderList = ["Content-Type", "application/json"];
 export interface GatewayStreamOptions extends GatewayCallOptions {
   readonly request: MessageDescriptor;
   readonly response: MessageDescriptor;
+  readonly dialect: GatewayDialect;
   /** The size limit for one JSON value in the body. */
   readonly jsonBytesMax: number;
   /** Called whenever no part of a value is buffered any more. */
@@ -159,7 +161,7 @@ export class GatewayStream implements ServerStream<Uint8Array, Uint8Array> {
 
   #sendError(error: RpcError): void {
     this.#writeHead(httpStatusOf(error.code), ERROR_HEADERS);
-    this.#body.end(errorChunk(error));
+    this.#body.end(this.#options.dialect.errorChunk(error));
   }
 
   #writeHead(status: number, headers: HeaderList): void {
@@ -219,10 +221,10 @@ export class GatewayStream implements ServerStream<Uint8Array, Uint8Array> {
   }
 
   #deliver(value: Uint8Array): void {
-    const { request } = this.#options;
+    const { request, dialect } = this.#options;
     let message: Uint8Array;
     try {
-      message = request.encode(fieldsOfJson(value, request));
+      message = request.encode(fieldsOfJson(value, request, dialect.ignoresUnknownEnums));
     } catch (error) {
       this.#stopReading(statusOfError(this.#options.logger, this.call.path, error));
       return;

@@ -19,15 +19,15 @@ import { MESSAGES } from "../../../../wire/proto/gen/descriptors.ts";
 import { Code, RpcError } from "../../../../wire/proto/rpc-error.ts";
 import { JsonError } from "../../http/json-splitter.ts";
 import { type Incoming, IncomingRequest } from "../../http/request.ts";
-import { type ApiResponse, type HeaderList, jsonResponse, plainError } from "../../http/response.ts";
+import { type ApiResponse, type HeaderList, plainError } from "../../http/response.ts";
 import { type Outgoing, sendResponse, writeHead } from "../../http/send.ts";
 import { CallLimiter } from "./call-limiter.ts";
 import { GatewayCall, type GatewayCallOptions } from "./gateway-call.ts";
+import { type GatewayDialect, gatewayDialect } from "./gateway-dialect.ts";
 import { metadataOf } from "./gateway-metadata.ts";
 import { GatewayStream } from "./gateway-stream.ts";
-import { httpStatusOf } from "./http-status.ts";
 import { fieldsOfJson, requestSplitter, UNEXPECTED_END } from "./json-message.ts";
-import { errorJson, messageJson } from "./message-json.ts";
+import { messageJson } from "./message-json.ts";
 import { GATEWAY_ROUTES } from "./routes.ts";
 import { headersOfWebSocket, type WebSocketStream, WebSockets } from "./web-socket.ts";
 
@@ -52,6 +52,8 @@ export interface JsonGatewayOptions {
   readonly concurrentStreamsMax: number;
   /** `--client-cert-auth`. */
   readonly clientCertAuth: boolean;
+  /** The etcd version that the node presents. */
+  readonly serverVersion: () => string;
   readonly isAuthEnabled: () => boolean;
   readonly logger: Logger;
 }
@@ -114,14 +116,19 @@ export class Gateway {
           logBug(this.#options.logger, `WebSocket ${path}`, error);
           upgrade.socket.destroy();
         });
-    else if (route === undefined) sendResponse(outgoing, plainError(404, "Not Found"), extra);
-    else if (incoming.method !== "POST") sendResponse(outgoing, plainError(405, "Method Not Allowed"), extra);
+    else if (route === undefined) sendResponse(outgoing, this.#dialect.notFound, extra);
+    else if (incoming.method !== "POST") sendResponse(outgoing, this.#dialect.wrongMethod, extra);
     else this.#overHttp(incoming, outgoing, route, extra);
+  }
+
+  get #dialect(): GatewayDialect {
+    return gatewayDialect(this.#options.serverVersion());
   }
 
   #overHttp(incoming: Incoming, outgoing: Outgoing, route: Route, extra: HeaderList): void {
     const call = callOptionsOf(incoming, incoming.headers, route, this.#limiter);
-    const refuse = (error: RpcError): void => sendResponse(outgoing, errorResponse(error), extra);
+    const refuse = (error: RpcError): void =>
+      sendResponse(outgoing, this.#dialect.errorResponse(error), extra);
     if (call instanceof RpcError) {
       refuse(call);
       return;
@@ -186,7 +193,7 @@ export class Gateway {
     };
     call.start(() => {
       try {
-        const message = request.encode(firstValue(body, request, this.#jsonBytesMax));
+        const message = request.encode(firstValue(body, request, this.#jsonBytesMax, this.#dialect));
         if (message.length > this.#options.receiveBytesMax) throw this.#tooLarge(message.length);
         call.metrics.received(message.length);
         const result = method.answer(message, call);
@@ -212,6 +219,7 @@ export class Gateway {
       request,
       response,
       jsonBytesMax: this.#jsonBytesMax,
+      dialect: this.#dialect,
       sendHead,
       logger: this.#options.logger,
       onConsumed,
@@ -229,7 +237,7 @@ export class Gateway {
 
   /** Like etcd, serves every method over a WebSocket. A unary method takes only the first message. */
   #overWebSocket(request: Incoming, { incoming, body }: WebSocketStream, route: Route | undefined): void {
-    const refuse = (error: RpcError): unknown => body.end(errorJson(error));
+    const refuse = (error: RpcError): unknown => body.end(this.#dialect.errorJson(error));
     if (route === undefined) {
       body.end("Not Found");
       return;
@@ -287,6 +295,7 @@ function firstValue(
   body: Uint8Array,
   request: MessageDescriptor,
   jsonBytesMax: number,
+  { ignoresUnknownEnums }: GatewayDialect,
 ): Readonly<Record<string, unknown>> {
   const splitter = requestSplitter(jsonBytesMax);
   let end: number;
@@ -298,11 +307,8 @@ function firstValue(
   }
   if (end === -1 && splitter.isBetweenValues) return {};
   if (splitter.isIncomplete) throw UNEXPECTED_END;
-  return fieldsOfJson(end === -1 ? body : body.subarray(0, end), request);
+  return fieldsOfJson(end === -1 ? body : body.subarray(0, end), request, ignoresUnknownEnums);
 }
-
-const errorResponse = (error: RpcError): ApiResponse =>
-  jsonResponse(httpStatusOf(error.code), errorJson(error));
 
 function sendMessage(outgoing: Outgoing, body: string, extra: HeaderList): void {
   writeHead(outgoing, 200, [

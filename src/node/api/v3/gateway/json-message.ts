@@ -42,18 +42,26 @@ type Fields = Readonly<Record<string, unknown>>;
  * @returns The fields of the message, keyed by the property names of its generated type.
  * @throws RpcError invalidArgument
  */
-export function fieldsOfJson(bytes: Uint8Array, descriptor: MessageDescriptor): Fields {
+export function fieldsOfJson(
+  bytes: Uint8Array,
+  descriptor: MessageDescriptor,
+  ignoresUnknownEnums = false,
+): Fields {
   const { buffer, byteOffset, byteLength } = bytes;
-  return new JsonMessage(Buffer.from(buffer, byteOffset, byteLength).toString()).read(descriptor);
+  return new JsonMessage(Buffer.from(buffer, byteOffset, byteLength).toString(), ignoresUnknownEnums).read(
+    descriptor,
+  );
 }
 
 /** Reads JSON token by token. `JSON.parse` would round 64-bit numbers, and build objects for unknown fields. */
 class JsonMessage {
   readonly #text: string;
+  readonly #ignoresUnknownEnums: boolean;
   #at = 0;
 
-  constructor(text: string) {
+  constructor(text: string, ignoresUnknownEnums: boolean) {
     this.#text = text;
+    this.#ignoresUnknownEnums = ignoresUnknownEnums;
   }
 
   read(descriptor: MessageDescriptor): Fields {
@@ -75,7 +83,7 @@ class JsonMessage {
       this.#space();
       this.#at += 1;
       this.#space();
-      if (field === undefined || this.#isNull) this.#skip();
+      if (field === undefined || this.#isNull || this.#isIgnoredEnum(field)) this.#skip();
       else
         fields.set(field.oneof ?? field.property, [
           field.property,
@@ -88,7 +96,10 @@ class JsonMessage {
   #list(field: FieldDescriptor, depth: number): unknown[] {
     this.#enter("[", "[]json.RawMessage");
     const list: unknown[] = [];
-    while (this.#next("]")) list.push(this.#value(field, depth));
+    while (this.#next("]")) {
+      if (this.#isIgnoredEnum(field)) this.#skip();
+      else list.push(this.#value(field, depth));
+    }
     return list;
   }
 
@@ -120,6 +131,14 @@ class JsonMessage {
       if ("{}[],:".includes(first)) this.#at += 1;
       else this.#scalar();
     } while (depth > 0);
+  }
+
+  #isIgnoredEnum({ kind, type = "" }: FieldDescriptor): boolean {
+    const start = this.#at;
+    if (!this.#ignoresUnknownEnums || kind !== "enum" || this.#text[start] !== '"') return false;
+    const name = textOf(this.#string());
+    this.#at = start;
+    return !Object.hasOwn(ENUMS[type] ?? {}, name);
   }
 
   get #isNull(): boolean {

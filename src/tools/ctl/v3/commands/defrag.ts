@@ -1,6 +1,7 @@
 /** `defrag`: returns free database space to the file system. Source: etcd `etcdctl/ctlv3/command/defrag_command.go`. */
 
 import { boolean, text } from "../../../../lib/flags/flags.ts";
+import { formatGoDuration } from "../../../../lib/go-duration.ts";
 import { humanBytes } from "../../../../lib/human-bytes.ts";
 import { Maintenance } from "../../../../wire/proto/gen/rpc.ts";
 import { type Command, command } from "../../command.ts";
@@ -9,6 +10,7 @@ import { write } from "../../output.ts";
 import { withProgress } from "../../progress.ts";
 import { endpointsOf } from "../endpoints.ts";
 import { textOf } from "../explain.ts";
+import { printsAs36 } from "../output-style.ts";
 import type { V3Session } from "../session.ts";
 
 export const defrag: Command<V3Session> = command({
@@ -24,11 +26,16 @@ export const defrag: Command<V3Session> = command({
     let failures = 0;
     for (const endpoint of await endpointsOf(session, cluster)) {
       const options = { timeoutMs: session.timeoutMs, endpoint };
+      const begin = performance.now();
+      const took = (end = ""): string =>
+        printsAs36(session.values) ? `. took ${formatGoDuration(performance.now() - begin)}${end}` : "";
       try {
         await withProgress(`defragmenting ${endpoint}`, client.call(Maintenance.Defragment, {}, options));
-        write(`Finished defragmenting etcd member[${endpoint}]\n`);
+        write(`Finished defragmenting etcd member[${endpoint}]${took()}\n`);
       } catch (error) {
-        process.stderr.write(`Failed to defragment etcd member[${endpoint}] (${textOf(error)})\n`);
+        process.stderr.write(
+          `Failed to defragment etcd member[${endpoint}]${took(".")} (${textOf(error)})\n`,
+        );
         failures += 1;
       }
     }

@@ -19,6 +19,7 @@ import { ExitCode, Failure } from "../../exit.ts";
 import { write } from "../../output.ts";
 import { endpointsOf } from "../endpoints.ts";
 import { hintFor, textOf } from "../explain.ts";
+import { printsAs36 } from "../output-style.ts";
 import type { EndpointHealth, EndpointResult } from "../results.ts";
 import type { V3Session } from "../session.ts";
 
@@ -107,14 +108,15 @@ export const endpointStatus: Command<V3Session> = command({
   usage: "status",
   more:
     "Columns: endpoint, ID, version, database size, is leader, is learner, Raft term, index, applied " +
-    "index, errors.",
+    "index, errors. Members of 3.6 or later add storage version, space in use, quota and downgrade; see --write-out=table.",
   flags: { cluster: CLUSTER },
   async run(session, _args, { cluster }) {
     const { client, show } = await session.connect();
     const { results, failed } = await callEach(session, cluster, "status", (options) =>
       client.call(Maintenance.Status, {}, options),
     );
-    show("endpointStatus", results);
+    const isNew = results.some(({ response }) => response.downgradeInfo !== undefined);
+    show(printsAs36(session.values, isNew) ? "endpointStatus36" : "endpointStatus", results);
     if (failed.length > 0) throw new Failure(ExitCode.error, "", await adviceOn(session, failed));
   },
 });
@@ -128,7 +130,8 @@ export const endpointHashKv: Command<V3Session> = command({
     const { results, failed } = await callEach(session, cluster, "hash", (options) =>
       client.call(Maintenance.HashKV, { revision: rev }, options),
     );
-    show("endpointHashKv", results);
+    const isNew = results.some(({ response }) => response.hashRevision !== 0);
+    show(printsAs36(session.values, isNew) ? "endpointHashKv36" : "endpointHashKv", results);
     const last = failed.at(-1);
     if (last !== undefined) throw last.cause;
   },

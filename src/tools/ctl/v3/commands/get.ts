@@ -6,18 +6,21 @@ import { valuesOf } from "../../../../lib/flags/parse.ts";
 import {
   KV,
   newRangeRequest,
+  RANGE_RESPONSE,
   type RangeRequest,
+  type RangeResponse,
   SortOrder,
   SortTarget,
 } from "../../../../wire/proto/gen/rpc.ts";
 import { type Command, command } from "../../command.ts";
 import { readFlags } from "../../etcdctl-dialect.ts";
 import { ExitCode, Failure, refuse } from "../../exit.ts";
+import { CONSISTENCY, isSerializable } from "../consistency.ts";
 import { parseKeyRange } from "../key-range.ts";
-import type { V3Session } from "../session.ts";
+import type { Connected, V3Session } from "../session.ts";
 
 const FLAGS = {
-  consistency: text("l (linearizable), or s (serializable, may be stale)", "l"),
+  consistency: CONSISTENCY,
   order: text("sort order: ASCEND or DESCEND"),
   "sort-by": text("sort field: CREATE, KEY, MODIFY, VALUE or VERSION"),
   limit: goDecimal("maximum number of keys; 0 for all"),
@@ -27,6 +30,11 @@ const FLAGS = {
   "keys-only": boolean("print only the keys"),
   "count-only": boolean("print only the number of keys; needs --write-out=fields"),
   "print-value-only": boolean("print only the values; needs --write-out=simple"),
+  "min-create-rev": goDecimal("skip keys created before this revision"),
+  "max-create-rev": goDecimal("skip keys created after this revision; 0 skips none"),
+  "min-mod-rev": goDecimal("skip keys last changed before this revision"),
+  "max-mod-rev": goDecimal("skip keys last changed after this revision; 0 skips none"),
+  stream: boolean("receive the keys in several messages; needs etcd 3.7 or quorate"),
 };
 
 const ORDERS = { "": SortOrder.none, ASCEND: SortOrder.ascend, DESCEND: SortOrder.descend };
@@ -45,7 +53,9 @@ export const get: Command<V3Session> = command({
   async run(session, args, flags) {
     const request = getRequest(args, flags);
     const { client, show } = await session.connect();
-    const response = await client.call(KV.Range, request, session);
+    const response = flags.stream
+      ? await streamRange(client, request, session)
+      : await client.call(KV.Range, request, session);
     const { writeOut } = session.values;
     if (flags.countOnly && writeOut !== "fields") refuse("--count-only is only for `--write-out=fields`");
     if (flags.printValueOnly && writeOut !== "simple")
@@ -53,6 +63,20 @@ export const get: Command<V3Session> = command({
     show("get", { response, isValueOnly: flags.printValueOnly });
   },
 });
+
+/** Merges the messages, so that a failed stream prints no partial result. @throws RpcError */
+async function streamRange(
+  client: Connected["client"],
+  request: RangeRequest,
+  session: V3Session,
+): Promise<RangeResponse> {
+  const stream = await client.stream(KV.RangeStream, session);
+  stream.write(request);
+  stream.end();
+  const parts: RangeResponse[] = [];
+  for await (const { rangeResponse = RANGE_RESPONSE } of stream) parts.push(rangeResponse);
+  return { ...RANGE_RESPONSE, ...parts.at(-1), kvs: parts.flatMap(({ kvs }) => kvs) };
+}
 
 /** Parses a `get` line of a transaction. @throws Failure, FlagError */
 export function readGet(argv: readonly string[]): RangeRequest {
@@ -71,17 +95,17 @@ function getRequest(args: readonly string[], flags: FlagValues<typeof FLAGS>): R
   const range = parseKeyRange(args, flags);
   if (keysOnly && countOnly)
     refuse("`--keys-only` and `--count-only` cannot be set at the same time, choose one");
-  if (consistency !== "l" && consistency !== "s")
-    throw new Failure(ExitCode.badFeature, `unknown consistency flag "${consistency}"`, {
-      hint: "use l (linearizable) or s (serializable)",
-    });
   return newRangeRequest({
     ...range,
+    serializable: isSerializable(consistency),
     limit: flags.limit,
     revision: Math.max(0, flags.rev),
     sortOrder: oneOf(ORDERS, flags.order, "order"),
     sortTarget: oneOf(TARGETS, flags.sortBy, "target"),
-    serializable: consistency === "s",
+    minModRevision: flags.minModRev,
+    maxModRevision: flags.maxModRev,
+    minCreateRevision: flags.minCreateRev,
+    maxCreateRevision: flags.maxCreateRev,
     keysOnly,
     countOnly,
   });

@@ -4,6 +4,7 @@
  */
 
 import { boolean, type FlagValues, text } from "../../../../lib/flags/flags.ts";
+import { goDecimal } from "../../../../lib/flags/go-values.ts";
 import { plural } from "../../../../lib/plural.ts";
 import { rawOfText } from "../../../../lib/raw-text.ts";
 import type { GrpcClient } from "../../../../wire/net/grpc-client.ts";
@@ -32,6 +33,8 @@ import { NO_TIMEOUT, type V3Session } from "../session.ts";
 
 const FLAGS = {
   prefix: text("copy only keys with this prefix"),
+  rev: goDecimal("replicate the changes from this revision on; 0 or 1 copies the current keys first"),
+  "max-txn-ops": goDecimal("maximum operations per transaction at the destination; 0 means 128"),
   "dest-prefix": text("prefix that replaces --prefix at the destination"),
   "no-dest-prefix": boolean("remove --prefix from the keys at the destination"),
   "dest-cert": text("client certificate for the destination (PEM)"),
@@ -77,11 +80,15 @@ class Mirror {
   readonly #to: GrpcClient;
   readonly #prefix: Uint8Array;
   readonly #newPrefix: Uint8Array;
+  readonly #startRevision: number;
+  readonly #txnOps: number;
   #copied = 0;
 
   constructor(from: GrpcClient, to: GrpcClient, flags: FlagValues<typeof FLAGS>) {
     this.#from = from;
     this.#to = to;
+    this.#startRevision = flags.rev;
+    this.#txnOps = flags.maxTxnOps > 0 ? flags.maxTxnOps : TXN_OPS;
     this.#prefix = rawOfText(flags.prefix);
     const keepsPrefix = !flags.noDestPrefix && flags.destPrefix === "";
     this.#newPrefix = keepsPrefix ? this.#prefix : rawOfText(flags.destPrefix);
@@ -94,11 +101,14 @@ class Mirror {
     try {
       const key = this.#prefix.length === 0 ? Uint8Array.of(0) : this.#prefix;
       const range = { key, rangeEnd: this.#prefix.length === 0 ? key : prefixEnd(key) };
-      const { header } = await this.#from.call(KV.Range, newRangeRequest({ key }), NO_TIMEOUT);
-      const revision = header?.revision ?? 0;
-      await this.#copy(range, revision, () =>
-        line.show(`copied ${plural(this.#copied, "key")} as of revision ${revision}`),
-      );
+      let revision = this.#startRevision - 1;
+      if (revision <= 0) {
+        const { header } = await this.#from.call(KV.Range, newRangeRequest({ key }), NO_TIMEOUT);
+        revision = header?.revision ?? 0;
+        await this.#copy(range, revision, () =>
+          line.show(`copied ${plural(this.#copied, "key")} as of revision ${revision}`),
+        );
+      }
       line.show(`${plural(this.#copied, "key")} copied; following changes`);
       const watcher = new ResumingWatch(this.#from, {
         ...range,
@@ -144,8 +154,12 @@ class Mirror {
           ? [newRequestOp({ requestDeleteRange: newDeleteRangeRequest({ key: this.#renamed(kv.key) }) })]
           : [newRequestOp({ requestPut: this.#put(kv) })];
       });
-      for (let at = 0; at < success.length; at += TXN_OPS)
-        await this.#to.call(KV.Txn, newTxnRequest({ success: success.slice(at, at + TXN_OPS) }), NO_TIMEOUT);
+      for (let at = 0; at < success.length; at += this.#txnOps)
+        await this.#to.call(
+          KV.Txn,
+          newTxnRequest({ success: success.slice(at, at + this.#txnOps) }),
+          NO_TIMEOUT,
+        );
       this.#copied += success.length;
     }
   }

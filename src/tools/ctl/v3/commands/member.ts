@@ -9,6 +9,7 @@ import { type Command, command } from "../../command.ts";
 import { ExitCode, Failure, refuse, singleArgument } from "../../exit.ts";
 import { warnOfLostQuorum } from "../../quorum-advice.ts";
 import { refuseTakenName } from "../../taken-name.ts";
+import { CONSISTENCY, isSerializable } from "../consistency.ts";
 import { parseMemberId } from "../hex-ids.ts";
 import { listMembers } from "../list-members.ts";
 import type { V3Session } from "../session.ts";
@@ -18,10 +19,13 @@ const PEER_URLS = text("comma-separated peer URLs of the member");
 export const memberList: Command<V3Session> = command({
   usage: "list",
   more: "Columns: ID, status, name, peer URLs, client URLs, is learner.",
-  flags: {},
-  async run(session) {
+  flags: { consistency: CONSISTENCY },
+  async run(session, _args, { consistency }) {
     const { client, show } = await session.connect();
-    show("memberList", { response: await listMembers(client, session) });
+    const response = isSerializable(consistency)
+      ? await client.call(Cluster.MemberList, { linearizable: false }, session)
+      : await listMembers(client, session);
+    show("memberList", { response });
   },
 });
 

@@ -14,6 +14,7 @@ import { onInterrupt } from "../../interruption.ts";
 import { write } from "../../output.ts";
 import { progress } from "../../progress.ts";
 import { systemErrorText } from "../../system-error.ts";
+import { printsAs36 } from "../output-style.ts";
 import type { V3Session } from "../session.ts";
 
 /** A snapshot consists of pages, whose size is a multiple of 512 bytes, followed by a SHA-256 hash. */
@@ -27,24 +28,30 @@ export const snapshotSave: Command<V3Session> = command({
   unless --command-timeout is given.`,
   flags: {},
   async run(session, args) {
-    const path = singleArgument(args, "snapshot save expects one argument");
+    const placeholder = printsAs36(session.values) ? " <filename>" : "";
+    const path = singleArgument(args, `snapshot save expects one argument${placeholder}`);
     const { client } = await session.connect();
     const endpoint = await failingWith({ exitCode: ExitCode.interrupted }, chooseEndpoint(client, session));
     // Closing the client fails the transfer, which removes the partial file.
     void onInterrupt().received.then(() => client.close());
     const timeoutMs = session.given.has("command-timeout") ? session.timeoutMs : undefined;
     const part = `${path}.part`;
+    let version: string;
     try {
       const file = await open(part, "w", PRIVATE).catch((error: unknown) => {
         throw new Failure(ExitCode.interrupted, `could not open ${part} (${systemErrorText(error)})`);
       });
-      await failingWith({ exitCode: ExitCode.interrupted }, receive(client, { endpoint, timeoutMs }, file));
+      version = await failingWith(
+        { exitCode: ExitCode.interrupted },
+        receive(client, { endpoint, timeoutMs }, file),
+      );
       await rename(part, path);
       await syncDirectory(dirname(path));
     } finally {
       await rm(part, { force: true });
     }
     write(`Snapshot saved at ${path}\n`);
+    if (version !== "" && printsAs36(session.values, true)) write(`Server version ${version}\n`);
   },
 });
 
@@ -70,14 +77,17 @@ async function chooseEndpoint(client: GrpcClient, { timeoutMs }: CallOptions): P
   return fallback;
 }
 
-async function receive(client: GrpcClient, options: CallOptions, file: FileHandle): Promise<void> {
+/** @returns The storage version, which is empty before etcd 3.6. */
+async function receive(client: GrpcClient, options: CallOptions, file: FileHandle): Promise<string> {
   const line = progress("requesting a snapshot");
   try {
     const stream = await client.stream(Maintenance.Snapshot, options);
     stream.write({});
     stream.end();
     let size = 0;
-    for await (const { blob, remainingBytes } of stream) {
+    let storageVersion = "";
+    for await (const { blob, remainingBytes, version } of stream) {
+      storageVersion = version;
       // Unlike `writeFile`, `write` may stop halfway on a nearly full disk.
       await file.writeFile(blob);
       size += blob.length;
@@ -88,6 +98,7 @@ async function receive(client: GrpcClient, options: CallOptions, file: FileHandl
     if (size % SECTOR !== HASH_BYTES)
       throw new Failure(ExitCode.interrupted, `sha256 checksum not found [bytes: ${size}]`);
     await file.sync();
+    return storageVersion;
   } finally {
     line.end();
     await file.close();

@@ -7,166 +7,164 @@ import type {
   PutResponse,
   RangeResponse,
   ResponseHeader,
+  StatusResponse,
 } from "../../../../wire/proto/gen/rpc.ts";
 import { decoded, type Encoded } from "../../../../wire/proto/wire.ts";
-import type { CommandResults, Formatters } from "../results.ts";
+import { type OutputStyle, printsAs36 } from "../output-style.ts";
+import type { CommandResults, EndpointResult, Formatters } from "../results.ts";
 
 /** The names of AlarmType and PermissionType values, by number. */
 const ALARMS = ["NONE", "NOSPACE", "CORRUPT"] as const;
 const PERMISSIONS = ["READ", "WRITE", "READWRITE"] as const;
 
-type Fields = readonly (readonly [name: string, value: string | number | bigint | boolean])[];
+/** Finished text, or a function for text that depends on the style. */
+type Line = string | ((style: OutputStyle) => string);
 
-const lines = (fields: Fields): string => fields.map(([name, value]) => `"${name}" : ${value}\n`).join("");
-const bytes = (value: Uint8Array): string => quoted(textOfRaw(value));
+const field = (name: string, value: string | number | bigint | boolean): string => `"${name}" : ${value}\n`;
+const bytes = (name: string, value: Uint8Array): string => field(name, quoted(textOfRaw(value)));
+const END_OF_ITEM = "\n";
 
-function header(given: ResponseHeader | undefined): string {
-  if (given === undefined) return "";
-  return lines([
-    ["ClusterID", given.clusterId],
-    ["MemberID", given.memberId],
-    ["Revision", given.revision],
-    ["RaftTerm", given.raftTerm],
-  ]);
+/** etcdctl 3.5 ignores `--hex` in this format. */
+const id =
+  (name: string, value: bigint, digits = 0): Line =>
+  (style) =>
+    field(name, style.hex && printsAs36(style) ? value.toString(16).padStart(digits, "0") : value);
+const leaseId = (name: string, value: bigint): Line => id(name, value, 16);
+
+function header({ header: given }: { readonly header: ResponseHeader | undefined }): Line[] {
+  if (given === undefined) return [];
+  return [
+    id("ClusterID", given.clusterId),
+    id("MemberID", given.memberId),
+    (style) => (given.revision === 0 && printsAs36(style) ? "" : field("Revision", given.revision)),
+    field("RaftTerm", given.raftTerm),
+  ];
 }
 
-function pair(given: KeyValue | Encoded | undefined, prefix = ""): string {
+function pair(given: KeyValue | Encoded | undefined, prefix = ""): Line[] {
   const kv = decoded(given);
-  if (kv === undefined) return "";
-  return lines([
-    [`${prefix}Key`, bytes(kv.key)],
-    [`${prefix}CreateRevision`, kv.createRevision],
-    [`${prefix}ModRevision`, kv.modRevision],
-    [`${prefix}Version`, kv.version],
-    [`${prefix}Value`, bytes(kv.value)],
-    [`${prefix}Lease`, kv.lease],
-  ]);
+  if (kv === undefined) return [];
+  return [
+    bytes(`${prefix}Key`, kv.key),
+    field(`${prefix}CreateRevision`, kv.createRevision),
+    field(`${prefix}ModRevision`, kv.modRevision),
+    field(`${prefix}Version`, kv.version),
+    bytes(`${prefix}Value`, kv.value),
+    leaseId(`${prefix}Lease`, kv.lease),
+  ];
 }
 
-const get = ({ header: head, kvs, more, count }: RangeResponse): string =>
-  header(head) +
-  kvs.map((kv) => pair(kv)).join("") +
-  lines([
-    ["More", more],
-    ["Count", count],
-  ]);
-const put = (response: PutResponse): string => header(response.header) + pair(response.prevKv, "Prev");
-const del = (response: DeleteRangeResponse): string =>
-  header(response.header) +
-  lines([["Deleted", response.deleted]]) +
-  response.prevKvs.map((kv) => pair(kv, "Prev")).join("");
-/** Formats a response that has only a header. */
-const headerOnly = ({
-  response,
-}: {
-  readonly response: { readonly header: ResponseHeader | undefined };
-}): string => header(response.header);
+const get = (response: RangeResponse): Line[] => [
+  ...header(response),
+  ...response.kvs.flatMap((kv) => pair(kv)),
+  field("More", response.more),
+  field("Count", response.count),
+];
+const put = (response: PutResponse): Line[] => [...header(response), ...pair(response.prevKv, "Prev")];
+const del = (response: DeleteRangeResponse): Line[] => [
+  ...header(response),
+  field("Deleted", response.deleted),
+  ...response.prevKvs.flatMap((kv) => pair(kv, "Prev")),
+];
+const headerOnly = ({ response }: CommandResults["userPasswd"]): Line[] => header(response);
+const lease = ({ response }: CommandResults["leaseKeepAlive"]): Line[] => [
+  ...header(response),
+  leaseId("ID", response.id),
+  field("TTL", response.ttl),
+];
 
-const lease = ({ response }: CommandResults["leaseKeepAlive"]): string =>
-  header(response.header) +
-  lines([
-    ["ID", response.id],
-    ["TTL", response.ttl],
+function status({ endpoint, response }: EndpointResult<StatusResponse>, is36: boolean): Line[] {
+  const since36: typeof field = is36 ? field : () => "";
+  return [
+    ...header(response),
+    field("Version", quoted(response.version)),
+    since36("StorageVersion", quoted(response.storageVersion)),
+    field("DBSize", response.dbSize),
+    since36("DBSizeInUse", response.dbSizeInUse),
+    since36("DBSizeQuota", response.dbSizeQuota),
+    field("Leader", response.leader),
+    field("IsLearner", response.isLearner),
+    field("RaftIndex", response.raftIndex),
+    field("RaftTerm", response.raftTerm),
+    field("RaftAppliedIndex", response.raftAppliedIndex),
+    field("Errors", `[${response.errors.join(" ")}]`),
+    field("Endpoint", quoted(endpoint)),
+    since36("DowngradeTargetVersion", quoted(response.downgradeInfo?.targetVersion ?? "")),
+    since36("DowngradeEnabled", response.downgradeInfo?.enabled ?? false),
+    END_OF_ITEM,
+  ];
+}
+
+const hashes = (all: CommandResults["endpointHashKv"], is36: boolean): Line[] =>
+  all.flatMap(({ endpoint, response }) => [
+    ...header(response),
+    field("Endpoint", quoted(endpoint)),
+    field("Hash", response.hash),
+    is36 ? field("HashRevision", response.hashRevision) : "",
+    END_OF_ITEM,
   ]);
 
-export const FIELDS: Formatters = {
+const LINES: { readonly [K in keyof CommandResults]?: (result: CommandResults[K]) => Line[] } = {
   get: ({ response }) => get(response),
   put: ({ response }) => put(response),
   del: ({ response }) => del(response),
-  txn: ({ response }) =>
-    header(response.header) +
-    lines([["Succeeded", response.succeeded]]) +
-    response.responses
-      .map(({ responseRange, responsePut, responseDeleteRange }) => {
-        if (responseRange !== undefined) return get(responseRange);
-        if (responsePut !== undefined) return put(responsePut);
-        return responseDeleteRange === undefined ? "" : del(responseDeleteRange);
-      })
-      .join(""),
-  watch: ({ response }) =>
-    header(response.header) +
-    response.events
-      .map(
-        ({ type, prevKv, kv }) =>
-          lines([["Type", type === EventType.delete ? "DELETE" : "PUT"]]) + pair(prevKv, "Prev") + pair(kv),
-      )
-      .join(""),
+  txn: ({ response }) => [
+    ...header(response),
+    field("Succeeded", response.succeeded),
+    ...response.responses.flatMap(({ responseRange, responsePut, responseDeleteRange }) => {
+      if (responseRange !== undefined) return get(responseRange);
+      if (responsePut !== undefined) return put(responsePut);
+      return responseDeleteRange === undefined ? [] : del(responseDeleteRange);
+    }),
+  ],
+  watch: ({ response }) => [
+    ...header(response),
+    ...response.events.flatMap(({ type, prevKv, kv }) => [
+      field("Type", type === EventType.delete ? "DELETE" : "PUT"),
+      ...pair(prevKv, "Prev"),
+      ...pair(kv),
+    ]),
+  ],
   leaseGrant: lease,
   leaseRevoke: headerOnly,
   leaseKeepAlive: lease,
-  leaseTimeToLive: ({ response }) =>
-    header(response.header) +
-    lines([
-      ["ID", response.id],
-      ["TTL", response.ttl],
-      ["GrantedTTL", response.grantedTtl],
-      ...response.keys.map((key) => ["Key", bytes(key)] as const),
+  leaseTimeToLive: ({ response }) => [
+    ...lease({ response }),
+    field("GrantedTTL", response.grantedTtl),
+    ...response.keys.map((key) => bytes("Key", key)),
+  ],
+  leases: ({ response }) => [...header(response), ...response.leases.map((each) => leaseId("ID", each.id))],
+  memberList: ({ response }) => [
+    ...header(response),
+    ...response.members.flatMap((member) => [
+      id("ID", member.id),
+      field("Name", quoted(member.name)),
+      ...member.peerUrls.map((url) => field("PeerURL", quoted(url))),
+      ...member.clientUrls.map((url) => field("ClientURL", quoted(url))),
+      field("IsLearner", member.isLearner),
+      END_OF_ITEM,
     ]),
-  leases: ({ response }) => header(response.header) + lines(response.leases.map(({ id }) => ["ID", id])),
-  memberList: ({ response }) =>
-    header(response.header) +
-    response.members
-      .map(({ id, name, peerUrls, clientUrls, isLearner }) => {
-        const fields: Fields = [
-          ["ID", id],
-          ["Name", quoted(name)],
-          ...peerUrls.map((url) => ["PeerURL", quoted(url)] as const),
-          ...clientUrls.map((url) => ["ClientURL", quoted(url)] as const),
-          ["IsLearner", isLearner],
-        ];
-        return `${lines(fields)}\n`;
-      })
-      .join(""),
+  ],
   endpointHealth: (all) =>
-    all
-      .map(({ endpoint, isHealthy, took, error }) => {
-        const fields: Fields = [
-          ["Endpoint", quoted(endpoint)],
-          ["Health", isHealthy],
-          ["Took", took],
-          ["Error", error],
-        ];
-        return `${lines(fields)}\n`;
-      })
-      .join(""),
-  endpointStatus: (all) =>
-    all
-      .map(({ endpoint, response }) => {
-        const fields: Fields = [
-          ["Version", quoted(response.version)],
-          ["DBSize", response.dbSize],
-          ["Leader", response.leader],
-          ["IsLearner", response.isLearner],
-          ["RaftIndex", response.raftIndex],
-          ["RaftTerm", response.raftTerm],
-          ["RaftAppliedIndex", response.raftAppliedIndex],
-          ["Errors", `[${response.errors.join(" ")}]`],
-          ["Endpoint", quoted(endpoint)],
-        ];
-        return `${header(response.header)}${lines(fields)}\n`;
-      })
-      .join(""),
-  endpointHashKv: (all) =>
-    all
-      .map(({ endpoint, response }) => {
-        const fields: Fields = [
-          ["Endpoint", quoted(endpoint)],
-          ["Hash", response.hash],
-        ];
-        return `${header(response.header)}${lines(fields)}\n`;
-      })
-      .join(""),
-  alarm: ({ response }) =>
-    header(response.header) +
-    response.alarms
-      .map(({ memberId, alarm }) => {
-        const fields: Fields = [
-          ["MemberID", memberId],
-          ["AlarmType", ALARMS[alarm] ?? alarm],
-        ];
-        return `${lines(fields)}\n`;
-      })
-      .join(""),
+    all.flatMap(({ endpoint, isHealthy, took, error }) => [
+      field("Endpoint", quoted(endpoint)),
+      field("Health", isHealthy),
+      field("Took", took),
+      field("Error", error),
+      END_OF_ITEM,
+    ]),
+  endpointStatus: (all) => all.flatMap((each) => status(each, false)),
+  endpointStatus36: (all) => all.flatMap((each) => status(each, true)),
+  endpointHashKv: (all) => hashes(all, false),
+  endpointHashKv36: (all) => hashes(all, true),
+  alarm: ({ response }) => [
+    ...header(response),
+    ...response.alarms.flatMap(({ memberId, alarm }) => [
+      id("MemberID", memberId),
+      field("AlarmType", ALARMS[alarm] ?? alarm),
+      END_OF_ITEM,
+    ]),
+  ],
   userAdd: headerOnly,
   userDelete: headerOnly,
   userPasswd: headerOnly,
@@ -176,22 +174,30 @@ export const FIELDS: Formatters = {
   roleDelete: headerOnly,
   roleGrant: headerOnly,
   roleRevoke: headerOnly,
-  roleGet: ({ response }) =>
-    header(response.header) +
-    lines(
-      response.perm.flatMap(({ permType, key, rangeEnd }) => [
-        ["PermType", ` ${PERMISSIONS[permType] ?? permType}`] as const,
-        ["Key", bytes(key)] as const,
-        ["RangeEnd", bytes(rangeEnd)] as const,
-      ]),
-    ),
-  roleList: ({ response }) =>
-    `${header(response.header)}"Roles" :${response.roles.map((role) => ` ${quoted(role)}`).join("")}\n`,
-  snapshotStatus: ({ hash, revision, totalKey, totalSize }) =>
-    lines([
-      ["Hash", hash],
-      ["Revision", revision],
-      ["Keys", totalKey],
-      ["Size", totalSize],
+  roleGet: ({ response }) => [
+    ...header(response),
+    ...response.perm.flatMap(({ permType, key, rangeEnd }) => [
+      field("PermType", ` ${PERMISSIONS[permType] ?? permType}`),
+      bytes("Key", key),
+      bytes("RangeEnd", rangeEnd),
     ]),
+  ],
+  roleList: ({ response }) => [
+    ...header(response),
+    `"Roles" :${response.roles.map((role) => ` ${quoted(role)}`).join("")}\n`,
+  ],
+  snapshotStatus: ({ hash, revision, totalKey, totalSize }) => [
+    field("Hash", hash),
+    field("Revision", revision),
+    field("Keys", totalKey),
+    field("Size", totalSize),
+  ],
 };
+
+export function fields(style: OutputStyle): Formatters {
+  const render = (lines: readonly Line[]): string =>
+    lines.map((line) => (typeof line === "string" ? line : line(style))).join("");
+  return Object.fromEntries(
+    Object.entries(LINES).map(([kind, linesOf]) => [kind, (result: never) => render(linesOf(result))]),
+  );
+}

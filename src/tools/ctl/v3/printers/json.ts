@@ -6,12 +6,21 @@
 import { goString } from "../../../../lib/go-json.ts";
 import type { FieldDescriptor } from "../../../../wire/proto/descriptor.ts";
 import { MESSAGES } from "../../../../wire/proto/gen/descriptors.ts";
-import type { MemberListResponse, ResponseHeader } from "../../../../wire/proto/gen/rpc.ts";
+import type { MemberListResponse, ResponseHeader, WatchResponse } from "../../../../wire/proto/gen/rpc.ts";
 import { decoded, type Encoded } from "../../../../wire/proto/wire.ts";
+import { type OutputStyle, printsAs36 } from "../output-style.ts";
 import type { EndpointResult, Formatters } from "../results.ts";
 
-export function json(isHex: boolean): Formatters {
-  return { ...FORMATTERS, ...(isHex && { memberList: ({ response }) => hexMembers(response) }) };
+export function json(style: OutputStyle): Formatters {
+  if (style.outputVersion === "3.7")
+    return {
+      ...FORMATTERS,
+      ...(style.hex && HEX_MEMBERS_37),
+      watch: ({ response }) =>
+        line({ ...watchFields(response), CancelReason: goString(response.cancelReason) }),
+    };
+  if (!style.hex) return FORMATTERS;
+  return { ...FORMATTERS, memberList: ({ response }) => hexMembers(response, style) };
 }
 
 /** Formats the response as the given protobuf message. */
@@ -20,19 +29,29 @@ const as =
   ({ response }: { readonly response: object }): string =>
     `${message(`etcdserverpb.${type}`, response)}\n`;
 
+/** A string cannot contain the pattern, because its quotes are escaped. */
+const withHexIds =
+  (type: string) =>
+  (result: { readonly response: object }): string =>
+    as(type)(result).replaceAll(
+      /(?<="(?:cluster_id|member_id|ID)":)\d+/g,
+      (id) => `"${BigInt(id).toString(16)}"`,
+    );
+
+const HEX_MEMBERS_37: Formatters = {
+  memberAdd: withHexIds("MemberAddResponse"),
+  memberRemove: withHexIds("MemberRemoveResponse"),
+  memberUpdate: withHexIds("MemberUpdateResponse"),
+  memberPromote: withHexIds("MemberPromoteResponse"),
+  memberList: withHexIds("MemberListResponse"),
+};
+
 const FORMATTERS: Formatters = {
   get: as("RangeResponse"),
   put: as("PutResponse"),
   del: as("DeleteRangeResponse"),
   txn: as("TxnResponse"),
-  watch: ({ response: { header, events, compactRevision, canceled, created } }) =>
-    line({
-      Header: header === undefined ? "{}" : message("etcdserverpb.ResponseHeader", header),
-      Events: list(events.map((event) => message("mvccpb.Event", event))),
-      CompactRevision: compactRevision,
-      Canceled: canceled,
-      Created: created,
-    }),
+  watch: ({ response }) => line(watchFields(response)),
   leaseGrant: ({ response: { header, id, ttl, error } }) =>
     line({ ...flat(header), ID: id, TTL: ttl, Error: goString(error) }),
   leaseRevoke: as("LeaseRevokeResponse"),
@@ -63,9 +82,17 @@ const FORMATTERS: Formatters = {
         }),
       ),
     )}\n`,
-  endpointStatus: (all) => byEndpoint(all, "Status", "StatusResponse"),
-  endpointHashKv: (all) => byEndpoint(all, "HashKV", "HashKVResponse"),
+  endpointStatus: (all) =>
+    byEndpoint(all, "Status", "StatusResponse", {
+      storageVersion: "",
+      dbSizeQuota: 0,
+      downgradeInfo: undefined,
+    }),
+  endpointHashKv: (all) => byEndpoint(all, "HashKV", "HashKVResponse", { hashRevision: 0 }),
+  endpointStatus36: (all) => byEndpoint(all, "Status", "StatusResponse"),
+  endpointHashKv36: (all) => byEndpoint(all, "HashKV", "HashKVResponse"),
   moveLeader: as("MoveLeaderResponse"),
+  downgrade: as("DowngradeResponse"),
   alarm: as("AlarmResponse"),
   authStatus: as("AuthStatusResponse"),
   userAdd: as("AuthUserAddResponse"),
@@ -97,6 +124,16 @@ const line = (fields: Fields): string => `${object(fields)}\n`;
 const list = (values: readonly string[]): string => `[${values.join(",")}]`;
 const base64 = (bytes: Uint8Array): string => `"${Buffer.from(bytes).toString("base64")}"`;
 
+function watchFields({ header, events, compactRevision, canceled, created }: WatchResponse): Fields {
+  return {
+    Header: header === undefined ? "{}" : message("etcdserverpb.ResponseHeader", header),
+    Events: list(events.map((event) => message("mvccpb.Event", event))),
+    CompactRevision: compactRevision,
+    Canceled: canceled,
+    Created: created,
+  };
+}
+
 /** Flattens a header into the fields of its response. */
 function flat(header: ResponseHeader | undefined): Fields {
   const { clusterId = 0n, memberId = 0n, revision = 0, raftTerm = 0 } = header ?? {};
@@ -108,15 +145,19 @@ function flat(header: ResponseHeader | undefined): Fields {
   };
 }
 
-function byEndpoint(all: readonly EndpointResult<object>[], name: string, type: string): string {
+/** @param unset Default values for the fields to leave out. */
+function byEndpoint(all: readonly EndpointResult<object>[], name: string, type: string, unset = {}): string {
   const objects = all.map(({ endpoint, response }) =>
-    object({ Endpoint: goString(endpoint), [name]: message(`etcdserverpb.${type}`, response) }),
+    object({
+      Endpoint: goString(endpoint),
+      [name]: message(`etcdserverpb.${type}`, { ...response, ...unset }),
+    }),
   );
   return `${list(objects)}\n`;
 }
 
-/** The member list is the only result that etcdctl prints with hexadecimal ids, and only with these fields. */
-function hexMembers({ header, members }: MemberListResponse): string {
+/** Before 3.7, etcdctl prints only the member list with hexadecimal ids, and only with these fields. */
+function hexMembers({ header, members }: MemberListResponse, style: OutputStyle): string {
   const hex = (id = 0n): string => `"${id.toString(16)}"`;
   const head = object({
     cluster_id: hex(header?.clusterId),
@@ -128,7 +169,8 @@ function hexMembers({ header, members }: MemberListResponse): string {
       ID: hex(id),
       name: goString(name),
       peerURLs: list(peerUrls.map(goString)),
-      clientURLS: clientUrls.length === 0 ? "null" : list(clientUrls.map(goString)),
+      [printsAs36(style) ? "clientURLs" : "clientURLS"]:
+        clientUrls.length === 0 ? "null" : list(clientUrls.map(goString)),
     }),
   );
   return line({ header: head, ...(all.length > 0 && { members: list(all) }) });

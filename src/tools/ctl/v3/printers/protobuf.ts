@@ -24,6 +24,7 @@ export const PROTOBUF: Formatters = {
   memberPromote: as(m.encodeMemberPromoteResponse),
   memberList: as(m.encodeMemberListResponse),
   moveLeader: as(m.encodeMoveLeaderResponse),
+  downgrade: as(m.encodeDowngradeResponse),
   alarm: as(m.encodeAlarmResponse),
   authStatus: as(m.encodeAuthStatusResponse),
   userAdd: as(m.encodeAuthUserAddResponse),

@@ -13,12 +13,13 @@ import {
 } from "../../../../wire/proto/gen/rpc.ts";
 import { prefixEnd } from "../../../../wire/proto/prefix-end.ts";
 import { decoded, type Encoded } from "../../../../wire/proto/wire.ts";
+import { type OutputStyle, printsAs36 } from "../output-style.ts";
 import type { CommandResults, Formatters } from "../results.ts";
 import { lineOf } from "../rows.ts";
 
-/** @param isHex Whether to print bytes as `\x66\x6f\x6f`. */
-export function simple(isHex: boolean): Formatters {
-  const bytes = isHex ? hexOf : textOfRaw;
+/** With `--hex`, bytes are printed as `\x66\x6f\x6f`. */
+export function simple(style: OutputStyle): Formatters {
+  const bytes = style.hex ? hexOf : textOfRaw;
   const pair = (given: KeyValue | Encoded | undefined, isValueOnly = false): string => {
     const kv = decoded(given);
     if (kv === undefined) return "";
@@ -31,6 +32,18 @@ export function simple(isHex: boolean): Formatters {
     `${deleted}\n${prevKvs.map((kv) => pair(kv)).join("")}`;
   return {
     ...FORMATTERS,
+    memberAdd(result) {
+      const { id, isLearner = false } = result.response.member ?? {};
+      const added = isLearner && printsAs36(style) ? "added as learner" : "added";
+      return `Member ${member(id)} ${added} to cluster ${cluster(result.response)}\n\n${variables(result)}`;
+    },
+    roleGet({ role, response: { perm } }) {
+      const granted = (type: PermissionType): string =>
+        role === "root" && perm.length === 0 && printsAs36(style)
+          ? "\t[, <open ended>\n"
+          : permissions(perm, type);
+      return `Role ${role}\nKV Read:\n${granted(PermissionType.read)}KV Write:\n${granted(PermissionType.write)}`;
+    },
     get: ({ response, isValueOnly }) => get(response, isValueOnly),
     put: ({ response }) => put(response),
     del: ({ response }) => del(response),
@@ -63,8 +76,6 @@ const FORMATTERS: Formatters = {
   },
   leases: ({ response: { leases } }) =>
     `found ${leases.length} leases\n${leases.map(({ id }) => `${lease(id)}\n`).join("")}`,
-  memberAdd: (result) =>
-    `Member ${member(result.response.member?.id)} added to cluster ${cluster(result.response)}\n\n${variables(result)}`,
   memberRemove: ({ response, id }) => `Member ${member(id)} removed from cluster ${cluster(response)}\n`,
   memberUpdate: ({ response, id }) => `Member ${member(id)} updated in cluster ${cluster(response)}\n`,
   memberPromote: ({ response, id }) => `Member ${member(id)} promoted in cluster ${cluster(response)}\n`,
@@ -78,6 +89,9 @@ const FORMATTERS: Formatters = {
       .join(""),
   endpointStatus: lineOf("endpointStatus"),
   endpointHashKv: lineOf("endpointHashKv"),
+  endpointStatus36: lineOf("endpointStatus36"),
+  endpointHashKv36: lineOf("endpointHashKv36"),
+  downgrade: ({ action, response }) => `Downgrade ${action} success, cluster version ${response.version}\n`,
   moveLeader: ({ from, to }) => `Leadership transferred from ${from.toString(16)} to ${to.toString(16)}\n`,
   alarm: ({ response: { alarms } }) =>
     alarms
@@ -98,8 +112,6 @@ const FORMATTERS: Formatters = {
   userRevokeRole: ({ user, role }) => `Role ${role} is revoked from user ${user}\n`,
   roleAdd: ({ role }) => `Role ${role} created\n`,
   roleDelete: ({ role }) => `Role ${role} deleted\n`,
-  roleGet: ({ role, response: { perm } }) =>
-    `Role ${role}\nKV Read:\n${permissions(perm, PermissionType.read)}KV Write:\n${permissions(perm, PermissionType.write)}`,
   roleList: ({ response: { roles } }) => roles.map((role) => `${role}\n`).join(""),
   roleGrant: ({ role }) => `Role ${role} updated\n`,
   roleRevoke({ role, key, rangeEnd }) {
@@ -140,7 +152,7 @@ function permissions(all: readonly Permission[], type: PermissionType): string {
     .map(({ key, rangeEnd }) => {
       const [first, end] = [textOfRaw(key), textOfRaw(rangeEnd)];
       if (end === "") return `\t${first}\n`;
-      const isPrefix = textOfRaw(prefixEnd(key)) === end;
+      const isPrefix = first !== "" && textOfRaw(prefixEnd(key)) === end;
       return `\t[${first}, ${end === "\0" ? "<open ended>" : `${end})`}${isPrefix ? ` (prefix ${first})` : ""}\n`;
     })
     .join("");

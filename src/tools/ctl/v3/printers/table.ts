@@ -13,6 +13,8 @@ export const TABLE: Formatters = {
   endpointHealth: (result) => table(ROWS.endpointHealth.headings, ROWS.endpointHealth.cells(result)),
   endpointStatus: (result) => table(ROWS.endpointStatus.headings, ROWS.endpointStatus.cells(result)),
   endpointHashKv: (result) => table(ROWS.endpointHashKv.headings, ROWS.endpointHashKv.cells(result)),
+  endpointStatus36: (result) => table(ROWS.endpointStatus36.headings, ROWS.endpointStatus36.cells(result)),
+  endpointHashKv36: (result) => table(ROWS.endpointHashKv36.headings, ROWS.endpointHashKv36.cells(result)),
   snapshotStatus: (result) => table(ROWS.snapshotStatus.headings, ROWS.snapshotStatus.cells(result)),
 };
 

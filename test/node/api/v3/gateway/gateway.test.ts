@@ -200,6 +200,7 @@ test("whose certificate has a name is refused while auth is on, since it would n
     logger: silentLogger,
     methods: api.methods,
     metrics: api.ofMethod,
+    serverVersion: () => "3.5.16",
     receiveBytesMax: 1,
     concurrentStreamsMax: 1,
     clientCertAuth: true,

@@ -73,8 +73,9 @@ const read = (json: string, descriptor: MessageDescriptor): object =>
   descriptor.create(fieldsOfJson(utf8Encode(json), descriptor));
 
 test("all methods have their messages and a route", () => {
-  expect(METHODS).toHaveLength(48);
-  expect(new Set(Object.values(GATEWAY_ROUTES))).toEqual(new Set(METHODS));
+  expect(METHODS).toHaveLength(49);
+  const routed = METHODS.filter(({ path }) => !path.endsWith("/RangeStream"));
+  expect(new Set(Object.values(GATEWAY_ROUTES))).toEqual(new Set(routed));
   for (const { requestName, responseName } of METHODS)
     expect([of(requestName), of(responseName)]).toHaveLength(2);
 });

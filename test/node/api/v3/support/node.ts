@@ -42,6 +42,7 @@ export class TestNode implements V3NodePort {
   ];
   clusterVersion: string | undefined = "3.5.0";
   serverVersion = "3.5.16";
+  downgradeTarget = "";
   isDefragmenting = false;
   /** Kinds and requests, as they were proposed. */
   readonly proposed: {
@@ -178,12 +179,19 @@ export class TestNode implements V3NodePort {
     }
   }
 
-  async hashKv(revision: number): Promise<{ hash: number; compactRevision: number; revision: number }> {
+  async hashKv(
+    revision: number,
+  ): Promise<Record<"hash" | "hashRevision" | "compactRevision" | "revision", number>> {
     const { kv } = this.machine;
     const view = this.backend.takeView();
     try {
       const hash = await view.hashKv(revision === 0 ? kv.revision : revision, kv.compactRevision);
-      return { hash, compactRevision: kv.compactRevision, revision: kv.revision };
+      return {
+        hash,
+        hashRevision: revision || kv.revision,
+        compactRevision: kv.compactRevision,
+        revision: kv.revision,
+      };
     } finally {
       view.close();
     }

@@ -47,6 +47,7 @@ export async function serveGateway(
     receiveBytesMax: 2_097_152,
     concurrentStreamsMax: 100,
     clientCertAuth: false,
+    serverVersion: () => node.serverVersion,
     isAuthEnabled: () => node.machine.auth.isEnabled,
     logger: silentLogger,
     ...options,

@@ -1,0 +1,95 @@
+/**
+ * `KV.RangeStream`: a range as several messages at one revision. A stream holds at most one message, and reads the next
+ * when its client has room. Source: etcd 3.7 `server/etcdserver/v3_server.go`, `server/etcdserver/api/v3rpc/key.go`.
+ */
+import { deferred } from "../../../lib/deferred.ts";
+import type { Logger } from "../../../lib/logger.ts";
+import { TimeShare } from "../../../lib/time-share.ts";
+import type { ServerStream } from "../../../wire/grpc/service.ts";
+import { statusOfError } from "../../../wire/grpc/status-of-error.ts";
+import {
+  type RangeRequest,
+  type RangeStreamResponse,
+  SortOrder,
+  SortTarget,
+} from "../../../wire/proto/gen/rpc.ts";
+import { Code, RpcError } from "../../../wire/proto/rpc-error.ts";
+import { isFiltered } from "../../state/mvcc/range.ts";
+import { RangeCursor } from "../../state/mvcc/range-cursor.ts";
+import { checkRangeRequest } from "../../state/mvcc/txn-check.ts";
+import { checkProposal } from "../../state/permissions.ts";
+import type { Authenticator } from "./authenticator.ts";
+import { needsLeader } from "./call-checks.ts";
+import type { V3NodePort } from "./node-port.ts";
+import type { OpenStreams } from "./open-streams.ts";
+import { PacedWriter } from "./paced-writer.ts";
+import type { ResponseHeaders } from "./response-headers.ts";
+
+const CUSTOM_ORDER = new RpcError(Code.unimplemented, "RangeStream does not support custom sort orders");
+const REVISION_FILTERS = new RpcError(Code.unimplemented, "RangeStream does not support revision filters");
+
+type Stream = ServerStream<never, RangeStreamResponse>;
+
+export interface RangeStreamsOptions {
+  readonly node: V3NodePort;
+  readonly authenticator: Authenticator;
+  readonly headers: ResponseHeaders;
+  readonly streams: OpenStreams;
+  readonly logger: Logger;
+}
+
+export class RangeStreams {
+  readonly #options: RangeStreamsOptions;
+  readonly #share = new TimeShare();
+
+  constructor(options: RangeStreamsOptions) {
+    this.#options = options;
+  }
+
+  /** Resolves when the stream has ended, whether or not it succeeded. */
+  async serve(request: RangeRequest, stream: Stream): Promise<void> {
+    const { streams, logger } = this.#options;
+    const writer = new PacedWriter(stream);
+    streams.add(writer, needsLeader(stream.call));
+    try {
+      checkStreamRequest(request);
+      await this.#send(request, stream, writer);
+    } catch (error) {
+      stream.fail(statusOfError(logger, stream.call.path, error));
+    } finally {
+      streams.delete(writer);
+    }
+  }
+
+  async #send(
+    request: RangeRequest,
+    stream: Stream,
+    writer: PacedWriter<RangeStreamResponse>,
+  ): Promise<void> {
+    const { node, authenticator, headers } = this.#options;
+    if (!request.serializable) await node.linearize();
+    const caller = await authenticator.callerOf(stream.call);
+    const cursor = new RangeCursor(request);
+    /** Checks for room and writes in one step, so that many streams cannot all claim the same room. */
+    const sendPart = (): Promise<unknown> | undefined => {
+      if (writer.isClosed || stream.call.flow?.checkRoom() === false) return writer.drained();
+      // Permissions may change while the client reads.
+      checkProposal(node.machine, caller, { kind: "range", request });
+      const part = node.machine.kv.nextPart(cursor);
+      if (part.header !== undefined)
+        writer.end({ rangeResponse: { ...part, header: headers.filled(part.header) } });
+      else if (part.kvs.length > 0) return writer.send({ rangeResponse: part });
+      return undefined;
+    };
+    while (!writer.isClosed) await deferred((run) => this.#share.whenTime(run), sendPart);
+  }
+}
+
+/** @throws RpcError */
+function checkStreamRequest(request: RangeRequest): void {
+  const { sortOrder, sortTarget } = request;
+  checkRangeRequest(request, () => true);
+  // etcd accepts another target without an order. It then sorts each message by itself, and repeats or skips keys.
+  if (sortOrder === SortOrder.descend || sortTarget !== SortTarget.key) throw CUSTOM_ORDER;
+  if (isFiltered(request)) throw REVISION_FILTERS;
+}

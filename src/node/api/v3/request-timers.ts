@@ -1,0 +1,125 @@
+/**
+ * The duration histograms that etcd 3.6 and 3.7 added. They time the hottest paths, so they record only while the node
+ * presents a version that has them. Source: etcd 3.7 `server/etcdserver/{,txn/,api/v3rpc/}metrics.go`.
+ */
+import { exponentialBounds, PlainHistogram } from "../../../lib/plain-histogram.ts";
+import type { Registry } from "../../../lib/prom-client.ts";
+import { isAtLeast } from "../../../wire/proto/etcd-version.ts";
+import { type LabelledHistogram, registerPlainHistograms } from "../computed-metrics.ts";
+import type { MemberStatus } from "../member-status.ts";
+
+const BOUNDS = exponentialBounds(0.001, 2, 14);
+const RANGE_BOUNDS = exponentialBounds(0.0001, 2, 20);
+
+export type WatchWork = "events" | "control" | "progress";
+type ObserveOutcome = (type: string, success: boolean, seconds: number) => void;
+
+export class RequestTimers {
+  readonly #node: MemberStatus;
+  readonly #ranges: ObserveOutcome;
+  readonly #requests: ObserveOutcome;
+  readonly #watches: Readonly<Record<WatchWork | "perEvent", PlainHistogram>>;
+  #cached:
+    | { readonly clusterVersion: string | undefined; readonly is36: boolean; readonly is37: boolean }
+    | undefined;
+
+  constructor(registry: Registry, node: MemberStatus) {
+    const watch = (name: string, work: string): PlainHistogram => {
+      const histogram = new PlainHistogram(BOUNDS);
+      registerPlainHistograms(registry, {
+        name: `etcd_debugging_server_watch_send_loop_${name}_seconds`,
+        help: `The time that a watch stream takes to ${work}.`,
+        histograms: () => (this.#presented.is37 ? [{ labels: {}, histogram }] : []),
+      });
+      return histogram;
+    };
+    this.#node = node;
+    this.#ranges = registerOutcomes(
+      registry,
+      "range",
+      "The time to read a range from the keyspace.",
+      RANGE_BOUNDS,
+    );
+    this.#requests = registerOutcomes(registry, "request", "The time to serve a request, by type.", BOUNDS);
+    this.#watches = {
+      events: watch("watch_stream_duration", "send a batch of events"),
+      perEvent: watch("watch_stream_duration_per_event", "send one event, averaged over its batch"),
+      control: watch("control_stream_duration", "answer a request"),
+      progress: watch("progress_duration", "send its periodic progress notifications"),
+    };
+  }
+
+  range<T>(read: () => T): T {
+    return this.#presented.is36 ? timed(this.#ranges, "", read) : read();
+  }
+
+  /** @param kind The label `type`, with a small first letter. */
+  request<T>(kind: string, serve: () => T): T {
+    if (!this.#presented.is37) return serve();
+    return timed(this.#requests, kind.charAt(0).toUpperCase() + kind.slice(1), serve);
+  }
+
+  watch(work: WatchWork, run: () => void, events = 0): void {
+    const start = this.#presented.is37 ? performance.now() : undefined;
+    run();
+    if (start === undefined) return;
+    const seconds = (performance.now() - start) / 1000;
+    this.#watches[work].add(seconds);
+    if (events > 0) this.#watches.perEvent.add(seconds / events);
+  }
+
+  /** The presented version changes only with the cluster version, which is cheaper to read. */
+  get #presented(): { readonly is36: boolean; readonly is37: boolean } {
+    const { clusterVersion } = this.#node;
+    if (this.#cached === undefined || this.#cached.clusterVersion !== clusterVersion) {
+      const { serverVersion } = this.#node;
+      this.#cached = {
+        clusterVersion,
+        is36: isAtLeast(serverVersion, "3.6"),
+        is37: isAtLeast(serverVersion, "3.7"),
+      };
+    }
+    return this.#cached;
+  }
+}
+
+function registerOutcomes(
+  registry: Registry,
+  name: string,
+  help: string,
+  bounds: readonly number[],
+): ObserveOutcome {
+  const all = new Map<string, LabelledHistogram>();
+  registerPlainHistograms(registry, {
+    name: `etcd_server_${name}_duration_seconds`,
+    help,
+    histograms: () => all.values(),
+  });
+  return (type, success, seconds) => {
+    const key = `${type} ${success}`;
+    if (!all.has(key)) {
+      const labels = { success: String(success), ...(type !== "" && { type }) };
+      all.set(key, { labels, histogram: new PlainHistogram(bounds) });
+    }
+    all.get(key)?.histogram.add(seconds);
+  };
+}
+
+/** Times `run` until it returns or throws, or until the promise that it returns has settled. */
+function timed<T>(observe: ObserveOutcome, type: string, run: () => T): T {
+  const start = performance.now();
+  const end = (success: boolean): void => observe(type, success, (performance.now() - start) / 1000);
+  try {
+    const result = run();
+    if (result instanceof Promise)
+      result.then(
+        () => end(true),
+        () => end(false),
+      );
+    else end(true);
+    return result;
+  } catch (error) {
+    end(false);
+    throw error;
+  }
+}

@@ -1,0 +1,64 @@
+/**
+ * Reads a range in key order, one bounded part at a time. Between parts it holds only its position, so a slow reader
+ * delays no compaction. Pure.
+ */
+import { newResponseHeader, type RangeRequest, type RangeResponse } from "../../../wire/proto/gen/rpc.ts";
+import { keyRangeOf } from "../../../wire/proto/key-range.ts";
+import type { Encoded } from "../../../wire/proto/wire.ts";
+import type { KeyStore } from "./key-store.ts";
+import { responseKv, SLICE_BYTES, SLICE_KEYS, SLICE_VALUES } from "./range.ts";
+
+/** The first part is short and each later one may be twice as long, as in etcd. */
+const FIRST_VALUES = 10;
+
+export class RangeCursor {
+  readonly #request: RangeRequest;
+  readonly #end: string | undefined;
+  /** The number of keys to return. Further keys are only counted. */
+  readonly #wanted: number;
+  #start: string;
+  #valuesMax = FIRST_VALUES;
+  #count = 0;
+  /** The store's revision at the first part. */
+  #current: number | undefined;
+
+  constructor(request: RangeRequest) {
+    const { start, end, isSingle } = keyRangeOf(request.key, request.rangeEnd);
+    this.#request = request;
+    this.#start = start;
+    this.#end = isSingle ? `${start}\0` : end;
+    const limit = request.limit > 0 ? request.limit : Number.POSITIVE_INFINITY;
+    this.#wanted = request.countOnly ? 0 : limit;
+  }
+
+  /**
+   * Returns the next part, which may be empty. Only the last part has a header, `more` and `count`.
+   * @throws RpcError futureRevision, compacted
+   */
+  next(store: KeyStore): RangeResponse {
+    const request = this.#request;
+    const current = (this.#current ??= store.visible);
+    const revision = store.readable(request.revision > 0 ? request.revision : current);
+    const kvs: Encoded[] = [];
+    const part = { keys: 0, bytes: 0, isFull: false };
+    store.counts.ranges += 1;
+    store.index.visit(this.#start, this.#end, (history) => {
+      const at = history.liveAt(revision);
+      const isWanted = at !== -1 && this.#count < this.#wanted;
+      const hasRoom = kvs.length < this.#valuesMax && part.bytes < SLICE_BYTES;
+      this.#start = history.key;
+      part.isFull = part.keys++ === SLICE_KEYS || (isWanted && !hasRoom);
+      if (part.isFull) return false;
+      if (at !== -1) this.#count += 1;
+      if (!isWanted) return true;
+      const stored = store.stored(history.mainAt(at), history.subAt(at));
+      part.bytes += stored.length;
+      kvs.push(responseKv(stored, request));
+      return true;
+    });
+    this.#valuesMax = Math.min(2 * this.#valuesMax, SLICE_VALUES);
+    if (part.isFull) return { header: undefined, kvs, more: false, count: 0 };
+    const more = !request.countOnly && this.#count > this.#wanted;
+    return { header: newResponseHeader({ revision: current }), kvs, more, count: this.#count };
+  }
+}

@@ -1,0 +1,33 @@
+/** Finds the version of the etcd that a member will run, without running it: doctor may be root, and the file untrusted. */
+import { existsSync, readFileSync, statSync } from "node:fs";
+import { delimiter, join } from "node:path";
+import type { Launch } from "./files/launch.ts";
+
+/** Go lists the modules of a program in its binary. Debian's builds lack the list. */
+const API_MODULE = "dep\tgo.etcd.io/etcd/api/v3\tv";
+/** A larger file is not read. */
+const BINARY_BYTES_MAX = 128 * 1024 * 1024;
+
+/** @returns For example `3.7`, or undefined if the version is unknown. */
+export function findRelease({ image, executable = "etcd", site, environment }: Launch): string | undefined {
+  if (image !== undefined) return /etcd[^/:]*:v?(3\.\d+)/.exec(image)?.[1];
+  const folders = (environment["PATH"] ?? process.env["PATH"] ?? "").split(delimiter);
+  const binary = (executable.includes("/") ? [executable] : folders.map((folder) => join(folder, executable)))
+    .map((path) => site.localPath(path))
+    .find((path) => path !== undefined && existsSync(path));
+  return (binary === undefined ? undefined : releaseIn(binary)) ?? /etcd-?v?(3\.\d+)/.exec(executable)?.[1];
+}
+
+function releaseIn(binary: string): string | undefined {
+  try {
+    const stats = statSync(binary);
+    if (!stats.isFile() || stats.size > BINARY_BYTES_MAX) return undefined;
+    const bytes = readFileSync(binary);
+    const at = bytes.indexOf(API_MODULE);
+    if (at === -1) return undefined;
+    return /^3\.\d+/.exec(bytes.subarray(at + API_MODULE.length).toString("latin1", 0, "3.NN".length))?.[0];
+  } catch {
+    // A program can be executable without being readable.
+    return undefined;
+  }
+}

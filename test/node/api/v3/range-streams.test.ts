@@ -1,0 +1,127 @@
+import { expect, test } from "vitest";
+import {
+  Auth,
+  KV,
+  newPutRequest,
+  newRangeRequest,
+  RANGE_RESPONSE,
+  type RangeRequest,
+  type RangeResponse,
+  SortTarget,
+} from "../../../../src/wire/proto/gen/rpc.ts";
+import { Code, RPC_ERRORS } from "../../../../src/wire/proto/rpc-error.ts";
+import { ask, openServerStream, TestCall, type TestStream, turns } from "./support/calls.ts";
+import { bytes, callOf, enableAuth, openApi, ROOT_PASSWORD } from "./support/open.ts";
+
+const ALL = newRangeRequest({ key: bytes("a"), rangeEnd: bytes("b") });
+
+function withKeys(count: number, valueBytes = 1) {
+  const { api, node } = openApi();
+  const put = (key: string) =>
+    node.machine.kv.put(newPutRequest({ key: bytes(key), value: new Uint8Array(valueBytes) }));
+  for (let at = 0; at < count; at++) put(`a${at}`);
+  const open = (request: RangeRequest, call?: TestCall): TestStream =>
+    openServerStream(api, KV.RangeStream.path, KV.RangeStream.encodeRequest(request), call);
+  /** Opens a stream whose client stops reading after one message. */
+  const stall = async (call?: TestCall): Promise<TestStream> => {
+    const stream = open(ALL, call);
+    stream.room = 1;
+    await turns(20);
+    expect(stream.written).toHaveLength(1);
+    return stream;
+  };
+  return { api, put, open, stall };
+}
+
+async function partsOf(stream: TestStream): Promise<RangeResponse[]> {
+  stream.drain();
+  while (stream.status === undefined) await turns();
+  return stream.written.map(
+    (message) => KV.RangeStream.decodeResponse(message).rangeResponse ?? RANGE_RESPONSE,
+  );
+}
+
+const merged = (parts: readonly RangeResponse[]) => ({
+  ...parts.at(-1),
+  kvs: parts.flatMap(({ kvs }) => kvs),
+});
+
+test("the messages add up to the response of Range", async () => {
+  const { api, open } = withKeys(10_050);
+  const ends = ["", "\0", "a", "a100", "a1001"].map((end) => ({
+    key: bytes("a10"),
+    rangeEnd: bytes(end),
+    limit: 40,
+  }));
+  const limits = [1, 10, 11, 30].flatMap((limit) => [{ limit }, { limit, revision: 31 }]);
+  for (const more of [
+    ...ends,
+    ...limits,
+    { countOnly: true, limit: 1 },
+    { keysOnly: true, revision: 99, limit: -1 },
+  ]) {
+    const request = { ...ALL, ...more };
+    expect(merged(await partsOf(open(request)))).toEqual(await ask(api, KV.Range, request));
+  }
+});
+
+test("messages double as in etcd, and only the last has a header and a count", async () => {
+  const parts = await partsOf(withKeys(75).open(ALL));
+  expect(parts.map(({ kvs }) => kvs.length)).toEqual([10, 20, 40, 5]);
+  expect(parts.filter(({ header, count }) => header !== undefined || count > 0)).toEqual(parts.slice(-1));
+});
+
+test("large values end a message early", async () => {
+  const parts = await partsOf(withKeys(5, 600_000).open(ALL));
+  expect(parts.map(({ kvs }) => kvs.length)).toEqual([2, 2, 1]);
+});
+
+test("a slow client sees the revision of the start, unless that is compacted", async () => {
+  const { api, put, stall } = withKeys(40);
+  const before = await ask(api, KV.Range, ALL);
+  const [first, second] = [await stall(), await stall()];
+  put("a9");
+  put("az");
+  expect(merged(await partsOf(first))).toEqual(before);
+  await ask(api, KV.Compact, { revision: 43, physical: false });
+  expect(await partsOf(second)).toHaveLength(1);
+  expect(second.status).toBe(RPC_ERRORS.compacted);
+});
+
+test("nothing more is sent after a permission is revoked", async () => {
+  const { api, stall } = withKeys(40);
+  await enableAuth(api);
+  const stream = await stall((await callOf(api, "alice", "a"))());
+  await ask(
+    api,
+    Auth.UserRevokeRole,
+    { name: "alice", role: "ofA" },
+    (await callOf(api, "root", ROOT_PASSWORD))(),
+  );
+  expect(await partsOf(stream)).toHaveLength(1);
+  expect(stream.status).toBe(RPC_ERRORS.authOldRevision);
+});
+
+test("nothing is sent while the client's other responses fill its budget", async () => {
+  let hasRoom = false;
+  const stream = withKeys(1).open(ALL, Object.assign(new TestCall(), { flow: { checkRoom: () => hasRoom } }));
+  await turns(20);
+  expect(stream.written).toEqual([]);
+  hasRoom = true;
+  expect(await partsOf(stream)).toHaveLength(1);
+});
+
+test("a stream ends when its client leaves or the server stops", async () => {
+  const { api, stall } = withKeys(40);
+  const [left, stayed] = [await stall(), await stall()];
+  left.call.cancel();
+  await turns();
+  await api.close();
+  expect([left.written.length, left.status, stayed.status]).toEqual([1, undefined, RPC_ERRORS.stopped]);
+});
+
+test("a sort target without an order is refused", async () => {
+  const stream = withKeys(1).open({ ...ALL, sortTarget: SortTarget.value });
+  expect(await partsOf(stream)).toEqual([]);
+  expect(stream.status).toMatchObject({ code: Code.unimplemented });
+});
