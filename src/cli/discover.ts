@@ -67,6 +67,8 @@ Pass the output to etcd as environment variables:
 
   env $(quorate discover ...) etcd --listen-peer-urls ... --listen-client-urls ... --advertise-client-urls ...
 
+etcd 3.7 ignores ETCD_DISCOVERY and starts a cluster of its own. Use this command, or etcd's --discovery-token.
+
 With \`--report\`, the command needs only \`--token-url\`. It reads the cluster's credentials from etcdctl's variables.
 
 Exit codes: 0 success, 1 failure, 2 bad usage, ${EXIT_FULL} the cluster is full.

@@ -67,6 +67,8 @@ GET /metrics        Prometheus metrics
 Start each member with one of:
   etcd --discovery ${baseUrl}/TOKEN   (etcd 2 to 3.6)
   etcd --discovery-token TOKEN --discovery-endpoints ${baseUrl}   (etcd 3.6 and later)
+
+etcd 3.7 ignores ETCD_DISCOVERY and needs --discovery-token.
 `,
     { headers: PLAIN },
   );

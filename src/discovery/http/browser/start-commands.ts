@@ -27,6 +27,8 @@ export interface CommandContext {
 /** The most declared members shown at once. Further ones appear as these register. */
 const DECLARED_SHOWN_MAX = 9;
 
+const IGNORED_BY_37 = "etcd 3.7 ignores ETCD_DISCOVERY and starts a cluster of its own.";
+
 const NEXT_LINE = " \\\n  ";
 
 const PEER_URL = /^(https?):\/\/(.+):(\d+)\/?$/i;
@@ -89,7 +91,13 @@ export function startCommands(cluster: Cluster, context: CommandContext): readon
   const isV2Only = first === "v2" || v3Name === undefined || declared.length > 0;
   return [
     ...byDns,
-    offer("etcd 2 to 3.6", "etcd", byUrl),
+    offer(
+      "etcd 2 to 3.6",
+      "etcd",
+      byUrl,
+      missing,
+      `${IGNORED_BY_37} ${isV2Only ? "With this token, start 3.7 through quorate discover." : "Use --discovery-token with 3.7."}`,
+    ),
     ...(isV2Only ? [] : [v3Offer]),
     offer("quorate node", "quorate node", byUrl),
   ];

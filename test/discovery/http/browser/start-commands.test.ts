@@ -92,7 +92,11 @@ test("what people have named cannot run anything in a shell", () => {
 
 test("only v3 discovery over https mentions --discovery-cacert", () => {
   const notes = startCommands(newCluster(3), { ...context, base: "https://d.test" }).map(({ note }) => note);
-  expect(notes).toEqual([undefined, expect.stringContaining("--discovery-cacert FILE"), undefined]);
+  expect(notes).toEqual([
+    expect.not.stringContaining("cacert"),
+    expect.stringContaining("--discovery-cacert FILE"),
+    undefined,
+  ]);
 });
 
 test("commands use the token's client port", () => {
@@ -103,4 +107,11 @@ test("commands use the token's client port", () => {
 test("a token without a client port uses the service's default", () => {
   const [offer] = startCommands(newCluster(3), { ...context, defaultClientPort: 4001 });
   expect(offer?.commands[0]?.text).toContain("--advertise-client-urls http://$IP:4001");
+});
+
+test("the discovery URL comes with a way for etcd 3.7 that the token still allows", () => {
+  expect(startCommands(newCluster(3), context)[0]?.note).toMatch(/ETCD_DISCOVERY.*--discovery-token/);
+  expect(startCommands(registered(newCluster(3), request(1)), context)[0]?.note).toContain(
+    "quorate discover",
+  );
 });
