@@ -10,7 +10,7 @@ import { both, etcd35, quorateNode } from "./support/binaries.ts";
 import { startGrpcProxy } from "./support/grpc-proxy.ts";
 import { openLab } from "./support/lab.ts";
 import { shared } from "./support/shared.ts";
-import { compareScripts, referenceTranscript, transcripts } from "./v3-etcdctl/compare.ts";
+import { common, compareScripts, referenceTranscript, transcripts } from "./v3-etcdctl/compare.ts";
 import { CTL } from "./v3-etcdctl/known.ts";
 import { type Script, scripts, type Typed, typeScript } from "./v3-etcdctl/session.ts";
 
@@ -29,18 +29,6 @@ test.concurrent.for(scripts)("$name", async (script, context) => {
   const { expected, actual } = transcripts(script, theirs.map(common), own.map(common), CTL);
   expect(actual).toBe(expected);
 });
-
-const ALONE = [
-  /^ *(?:1 )?(?:\{"level":|hint: |In etcd v3\.6, the operation will).*\n?/gm,
-  /^Deprecated: Use `etcdutl .*\n\n/gm,
-  /^(?:Password.*: )?stty: .*\n\n?/gm,
-];
-
-function common({ command, printed }: Typed): Typed {
-  const once = printed.replaceAll(/^(Error: .*)\n(?:NAME:\n[^]*?\n|Run .* for usage\.)\n\1$/gm, "$1");
-  const text = ALONE.reduce((rest, alone) => rest.replaceAll(alone, ""), once);
-  return { command, printed: text.replaceAll("quorate ctl", "etcdctl").trimEnd() };
-}
 
 /** The scripts in which a proxy does more than forward. */
 const PROXIED = ["kv", "streams", "txn"];

@@ -4,7 +4,7 @@
  */
 import { expect, test } from "vitest";
 import { encodePutRequest, newPutRequest } from "../../src/wire/proto/gen/rpc.ts";
-import { both, etcd35, quorateNode } from "./support/binaries.ts";
+import { both, etcd35, etcd36, etcd37, quorateAs, quorateNode } from "./support/binaries.ts";
 import { openLab } from "./support/lab.ts";
 import { ask } from "./v3-differential/rpcs.ts";
 import { DifferenceError, runGenerated } from "./v3-differential/run.ts";
@@ -38,4 +38,18 @@ test.for([1, 2, 3])("quorate answers as etcd 3.5 does: seed %i", async (seed, co
   const [lab, [etcd, node]] = openLab(context, both(etcd35, quorateNode));
   const { servers } = await openPair(lab, [etcd, node]);
   expect(await runGenerated(servers, { seed, requests: 800 })).toBeGreaterThan(700);
+});
+
+test.for([
+  ["3.6", etcd36],
+  ["3.7", etcd37],
+] as const)("quorate answers as etcd %s does", async ([minor, found], context) => {
+  const [lab, kinds] = openLab(context, both(found, quorateAs(minor)));
+  for (const seed of [1, 2, 3]) {
+    const pair = await openPair(lab, kinds);
+    // etcd 3.7 omits the lease from a response with only keys.
+    const options = { seed, requests: 800, hasKeysOnly: minor !== "3.7" };
+    expect(await runGenerated(pair.servers, options)).toBeGreaterThan(700);
+    await pair.close();
+  }
 });

@@ -109,6 +109,13 @@ export const ETCDS: readonly (readonly [name: string, found: Found<EtcdBinaries>
   ["etcd 3.5", etcd35],
 ];
 
+/** This checkout's node, pinned to a version of etcd. */
+export function quorateAs(minor: string): Found<EtcdBinaries> {
+  if (quorateNode.type === "missing") return quorateNode;
+  const command = ["node", `--cluster-version=${minor}`];
+  return { type: "found", value: { ...quorateNode.value, version: `${minor}.quorate`, command } };
+}
+
 /** Combines two requirements. */
 export function both<A, B>(a: Found<A>, b: Found<B>): Found<readonly [A, B]> {
   if (a.type === "missing") return a;

@@ -49,6 +49,21 @@ interface Listed {
   readonly peerURLs: readonly string[];
 }
 
+/** A cluster of etcd 3.6 or 3.7 can only be founded, and asked for its leader. */
+const lacksV2 = ({ version }: EtcdBinaries): boolean => /^3\.[67]\./.test(version);
+const hexId = (decimal = "0"): string => BigInt(decimal).toString(16);
+
+async function askV3<T>(clientUrl: string, path: string): Promise<T> {
+  return (await (await ask(`${clientUrl}/v3/${path}`, { method: "POST" })).json()) as T;
+}
+
+async function membersAt({ clientUrl, kind }: ClusterMember): Promise<readonly Listed[]> {
+  if (!lacksV2(kind))
+    return ((await (await ask(`${clientUrl}/v2/members`)).json()) as { members: Listed[] }).members;
+  const { members } = await askV3<{ members: (Listed & { ID: string })[] }>(clientUrl, "cluster/member/list");
+  return members.map(({ ID, name, peerURLs }) => ({ id: hexId(ID), name, peerURLs }));
+}
+
 export class Cluster {
   readonly links: PeerLinks;
   readonly #lab: Lab;
@@ -95,7 +110,9 @@ export class Cluster {
   async leader(): Promise<ClusterMember> {
     return eventually("all members name one leader", async () => {
       const named = await Promise.all(
-        this.running.map(async ({ clientUrl }) => {
+        this.running.map(async ({ clientUrl, kind }) => {
+          if (lacksV2(kind))
+            return hexId((await askV3<{ leader?: string }>(clientUrl, "maintenance/status")).leader);
           const { id } = (await (await ask(`${clientUrl}/v2/members/leader`)).json()) as { id?: string };
           return id;
         }),
@@ -248,10 +265,7 @@ export class Cluster {
     const [first] = this.running;
     // The queried member may be the last to learn of a new one.
     await eventually("all members are listed", async () => {
-      const { members } = (await (await ask(`${first?.clientUrl}/v2/members`)).json()) as {
-        members: Listed[];
-      };
-      for (const { id, peerURLs } of members) {
+      for (const { id, peerURLs } of first === undefined ? [] : await membersAt(first)) {
         const member = this.#members.find(({ peerUrl }) => peerURLs.includes(peerUrl));
         if (member === undefined) continue;
         member.id = id;

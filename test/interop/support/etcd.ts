@@ -73,8 +73,10 @@ export async function startMember(lab: Lab, etcd: EtcdBinaries, options: MemberO
 /** Waits for the cluster version. Setting it is a write, which could otherwise come after the test's first one. */
 export async function agreedVersion(clientUrl: string): Promise<string> {
   return eventually("a version is agreed on", async () => {
-    const { etcdcluster } = (await (await fetch(`${clientUrl}/version`)).json()) as { etcdcluster: string };
-    return etcdcluster === "not_decided" ? undefined : etcdcluster;
+    const { etcdcluster, storage = etcdcluster } = (await (
+      await fetch(`${clientUrl}/version`)
+    ).json()) as Record<string, string>;
+    return etcdcluster === "not_decided" || storage !== etcdcluster ? undefined : etcdcluster;
   });
 }
 

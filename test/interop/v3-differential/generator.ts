@@ -41,8 +41,10 @@ export class Generator {
   #inTxn = false;
   /** The steps left until auth is enabled or disabled. */
   #untilTurn: number;
+  readonly #hasKeysOnly: boolean;
 
-  constructor(seed: number) {
+  constructor(seed: number, hasKeysOnly = true) {
+    this.#hasKeysOnly = hasKeysOnly;
     this.#random = seededRandom(seed);
     this.#untilTurn = 150 + this.#random.below(150);
   }
@@ -137,7 +139,7 @@ export class Generator {
       sortOrder: this.#random.chance(0.6) ? 0 : this.#random.below(4),
       sortTarget: this.#random.chance(0.6) ? 0 : this.#random.below(5),
       serializable: chance(),
-      keysOnly: chance(),
+      keysOnly: chance() && this.#hasKeysOnly,
       countOnly: chance(),
       minModRevision: this.#bound(),
       maxModRevision: this.#bound(),

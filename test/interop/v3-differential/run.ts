@@ -43,10 +43,14 @@ export class DifferenceError extends Error {
  */
 export async function runGenerated(
   servers: Pair["servers"],
-  { seed, requests }: { readonly seed: number; readonly requests: number },
+  {
+    seed,
+    requests,
+    hasKeysOnly,
+  }: { readonly seed: number; readonly requests: number; readonly hasKeysOnly?: boolean },
   tampered: (step: Step) => Step = (step) => step,
 ): Promise<number> {
-  const generator = new Generator(seed);
+  const generator = new Generator(seed, hasKeysOnly);
   const lockstep = new Lockstep(servers, tampered);
   try {
     for (let sent = 0; sent < requests; sent++) {

@@ -62,3 +62,16 @@ export function transcripts(
   const whole = (which: "expected" | "actual"): string => pairs.map((pair) => pair[which]).join("\n");
   return { expected: whole("expected"), actual: whole("actual") };
 }
+
+const ALONE = [
+  /^ *(?:1 )?(?:\{"level":|hint: |In etcd v3\.6, the operation will).*\n?/gm,
+  /^Deprecated: Use `etcdutl .*\n\n/gm,
+  /^(?:Password.*: )?stty: .*\n\n?/gm,
+];
+
+/** Removes the output that only one of etcdctl and `quorate ctl` has. */
+export function common({ command, printed }: Typed): Typed {
+  const once = printed.replaceAll(/^(Error: .*)\n(?:NAME:\n[^]*?\n|Run .* for usage\.)\n\1$/gm, "$1");
+  const text = ALONE.reduce((rest, alone) => rest.replaceAll(alone, ""), once);
+  return { command, printed: text.replaceAll("quorate ctl", "etcdctl").trimEnd() };
+}

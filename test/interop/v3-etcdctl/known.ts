@@ -55,3 +55,6 @@ export const CTL: readonly Known[] = [
     why: "it explains why there is no hash",
   },
 ];
+
+/** Deliberate differences between `quorate ctl` and etcdctl 3.6 or 3.7. */
+export const CTL_36: readonly Known[] = CTL.filter(({ script }) => script === "txn");

@@ -1,7 +1,7 @@
 /**
  * Runs a script of etcdctl commands in a shell and records their output. Empty lines separate the commands, and `#
  * members: 3` at the top requests a cluster. A script can use `$E1 $E2 …` (client URLs in ID order), `$ID1 …`,
- * `$LEADER`, `$FOLLOWER`, `$FOLLOWER_ID` and these functions:
+ * `$LEADER`, `$FOLLOWER`, `$FOLLOWER_ID`, `$DIRECT` (the leader, bypassing any proxy) and these functions:
  *
  * - `etcdctl …` runs against all members, and records standard error and a failure's exit code. It reads only pipes,
  *   never the script itself.
@@ -21,7 +21,6 @@ import type { Lab, Place } from "../support/lab.ts";
 import { PIPES, Shell } from "../support/shell.ts";
 import { Masks } from "./mask.ts";
 
-const SCRIPTS = join(import.meta.dirname, "scripts");
 const HERE: Place = { wrap: (command, args) => [command, args] };
 
 const WORDS = `
@@ -41,6 +40,7 @@ export interface Script {
   readonly members: number;
   readonly flags: readonly string[];
   readonly commands: readonly string[];
+  readonly variables?: Readonly<Record<string, string>>;
 }
 
 export interface Typed {
@@ -48,13 +48,20 @@ export interface Typed {
   readonly printed: string;
 }
 
-export const scripts: readonly Script[] = readdirSync(SCRIPTS).map((file) => {
-  const text = readFileSync(join(SCRIPTS, file), "utf8");
+export const scripts: readonly Script[] = scriptsIn("scripts");
+
+export function scriptsIn(name: string): readonly Script[] {
+  const folder = join(import.meta.dirname, name);
+  return readdirSync(folder).map((file) => readScript(join(folder, file)));
+}
+
+function readScript(file: string): Script {
+  const text = readFileSync(file, "utf8");
   const flags = /^# flags: (.*)$/m.exec(text)?.[1]?.split(" ") ?? [];
   const members = Number(/^# members: (\d+)$/m.exec(text)?.[1] ?? 1);
   const blocks = text.split(/\n{2,}/).map((block) => block.replaceAll(/^#.*\n?/gm, "").trim());
   return { name: basename(file, ".sh"), members, flags, commands: blocks.filter((block) => block !== "") };
-});
+}
 
 /**
  * @param name The name of the shell's working folder. @param etcdctl The client to run.
@@ -65,7 +72,7 @@ export async function typeScript(
   name: string,
   kind: EtcdBinaries,
   etcdctl: string,
-  { members, flags, commands }: Script,
+  { members, flags, commands, variables = { ETCDCTL_API: "3" } }: Script,
   front?: (endpoints: readonly string[]) => Promise<string>,
 ): Promise<readonly Typed[]> {
   const cluster = await Cluster.found(
@@ -77,14 +84,18 @@ export async function typeScript(
   const ordered = cluster.members.toSorted((a, b) => (BigInt(`0x${a.id}`) < BigInt(`0x${b.id}`) ? -1 : 1));
   await agreedVersion(leader.clientUrl);
   const urls = ordered.map(({ clientUrl }) => clientUrl);
-  const environment: Record<string, string> = { ETCDCTL_API: "3", LEADER: leader.clientUrl };
+  const environment: Record<string, string> = {
+    ...variables,
+    LEADER: leader.clientUrl,
+    DIRECT: leader.clientUrl,
+  };
   const follower = ordered.find((member) => member !== leader) ?? leader;
   environment["FOLLOWER"] = follower.clientUrl;
   environment["FOLLOWER_ID"] = follower.id;
   environment["ETCDCTL_ENDPOINTS"] = urls.join(",");
   const texts = new Map<string, string>();
   const ids = new Map<string, bigint>();
-  const answer = await fetch(`${leader.clientUrl}/v2/members`);
+  const answer = await fetch(`${leader.peerUrl}/members`);
   await answer.text();
   ids.set("CLUSTER", BigInt(`0x${answer.headers.get("x-etcd-cluster-id")}`));
   for (const [at, member] of ordered.entries()) {
