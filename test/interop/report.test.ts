@@ -165,8 +165,9 @@ test("a founder behind NAT proves itself with its key, and a member without a qu
 
 test("etcd 3.7 needs no key, reports over TLS, and takes its token over after a restore", async (context) => {
   const [lab, etcd] = openLab(context, etcd37);
-  const { ca, issue } = await makeAuthority(lab);
-  const { cert, key } = await issue("all", ["IP:127.0.0.1"]);
+  const authority = await makeAuthority(lab);
+  const { ca } = authority;
+  const { cert, key } = await authority.issue("all", ["IP:127.0.0.1"]);
   const [keys, teamKey] = [join(lab.dir, "new.keys"), "k".repeat(32)];
   writeFileSync(keys, `team ${teamKey}\n`);
   const service = await Quorate.start(lab, {
