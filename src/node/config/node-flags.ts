@@ -141,7 +141,7 @@ const GROUPS = {
       ),
     ),
     "strict-reconfig-check": boolean("reject membership changes that would lose quorum", true),
-    "max-learners": goInteger("maximum number of learners; must be the same on all members", 1, "int"),
+    "max-learners": goInteger("learner limit from cluster version 3.6; same on all members", 1, "int"),
     "pre-vote": boolean("check that an election can be won before starting it", true),
     "auto-compaction-retention": text("history to keep, as hours, a duration or revisions; 0 keeps all", "0"),
     "auto-compaction-mode": text(

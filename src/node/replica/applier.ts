@@ -202,7 +202,7 @@ export class Applier {
   #change(change: ConfChangeV1, now: Nanoseconds): ChangeOutcome {
     const { core, settings, state } = this.#context;
     const { cluster } = state;
-    const reason = cluster.check(change, now, settings.learnersMax);
+    const reason = cluster.check(change, now, this.#v3.learnersMaxFor(change.nodeId));
     if (reason !== undefined) {
       // Raft must still see the change, as a no-op.
       core.applyConfChange({ ...change, nodeId: NONE });

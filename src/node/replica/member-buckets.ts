@@ -53,6 +53,11 @@ export function readMembers(backend: Backend): readonly Member[] {
   return backend.entries("members").flatMap(([, value]) => decodeContext(value)?.member ?? []);
 }
 
+export function wasEverMember(backend: Backend, id: bigint): boolean {
+  const key = formatId(id);
+  return (backend.get("members", key) ?? backend.get("members_removed", key)) !== undefined;
+}
+
 export function storeRemoval(backend: Backend, id: bigint): void {
   const key = formatId(id);
   backend.delete("members", key);

@@ -4,6 +4,7 @@
  * `server/etcdserver/server.go` (applyEntryNormal), `apply.go`.
  */
 
+import { isAtLeast } from "../../wire/proto/etcd-version.ts";
 import type { InternalRaftRequest } from "../../wire/proto/gen/raft-internal.ts";
 import { AlarmAction, AlarmType } from "../../wire/proto/gen/rpc.ts";
 import { RPC_ERRORS } from "../../wire/proto/rpc-error.ts";
@@ -24,6 +25,7 @@ import {
   storeMember,
   storeRemoval,
   storeVersion,
+  wasEverMember,
 } from "./member-buckets.ts";
 import type { ReplicaContext } from "./replica-context.ts";
 
@@ -110,6 +112,17 @@ export class V3Applier {
       this.#heldBack.delete(alarm);
       this.#context.effects.answer(ticket, outcome);
     }
+  }
+
+  /**
+   * The limit for the current entry, if it adds the learner `id`. Members older than 3.6 allow one learner. A replayed
+   * entry keeps the outcome that the backend shows, because `--max-learners` may have changed since.
+   */
+  learnersMaxFor(id: bigint): number {
+    const { settings, state } = this.#context;
+    if (!this.#isNew && wasEverMember(this.#backend, id)) return Number.POSITIVE_INFINITY;
+    if (!isAtLeast(state.cluster.version, "3.6")) return 1;
+    return this.#isNew ? (settings.learnersMax ?? 1) : 0;
   }
 
   memberChanged(member: Member): void {

@@ -48,7 +48,7 @@ export interface AppliedEntry {
   readonly isServing: boolean;
   /** The cluster may have etcd 3.4 members, so their stricter checks apply. */
   readonly hasOldMembers?: boolean;
-  /** etcd 3.6 and 3.7 each reject more transactions. */
+  /** etcd 3.6 and 3.7 each reject more transactions, and both store every lease checkpoint. */
   readonly clusterVersion?: string | undefined;
 }
 
@@ -171,7 +171,10 @@ export class V3Machine {
   }
 
   /** @throws RpcError, leaving the state unchanged. */
-  #execute(command: Exclude<StoreCommand, { kind: "txn" }>, { index, now }: AppliedEntry): V3Response {
+  #execute(
+    command: Exclude<StoreCommand, { kind: "txn" }>,
+    { index, now, clusterVersion }: AppliedEntry,
+  ): V3Response {
     const { auth, kv, lessor } = this;
     switch (command.kind) {
       case "range":
@@ -192,7 +195,7 @@ export class V3Machine {
         break;
       case "leaseCheckpoint":
         for (const { id, remainingTtl } of command.request.checkpoints)
-          lessor.checkpoint(id, remainingTtl, now);
+          lessor.checkpoint(id, remainingTtl, now, isAtLeast(clusterVersion, "3.6"));
         break;
       case "alarm":
         return this.#changeAlarm(command.request);

@@ -139,13 +139,13 @@ export class Lessor {
     this.#leaseOfKey.delete(key);
   }
 
-  /** Applies a leader's checkpoint, unless the lease no longer exists. */
-  checkpoint(id: bigint, remainingTtl: number, now: Milliseconds): void {
+  /** Applies a leader's checkpoint, unless the lease no longer exists. @param mustKeep Stores it despite the options. */
+  checkpoint(id: bigint, remainingTtl: number, now: Milliseconds, mustKeep = false): void {
     const lease = this.#leases.get(id);
     if (lease === undefined) return;
     lease.remainingTtl = remainingTtl;
     if (remainingTtl === 0) lease.inFlight = undefined;
-    if (this.#options.isCheckpointKept) this.#persist(lease);
+    if (mustKeep || this.#options.isCheckpointKept) this.#persist(lease);
     if (this.#isPrimary) this.#scheduleCheckpoint(lease, now);
   }
 

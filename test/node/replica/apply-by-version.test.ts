@@ -1,0 +1,54 @@
+/** Entries whose effect depends on the cluster version, and must not depend on one member's flags. */
+import { expect, test } from "vitest";
+import { addedMember } from "../../../src/node/membership/founding.ts";
+import { encodeMemberContext } from "../../../src/node/membership/member-json.ts";
+import { newLeaseGrantRequest } from "../../../src/wire/proto/gen/rpc.ts";
+import { copyOf } from "../../support/v3-state.ts";
+import { Group } from "../member/group.ts";
+
+test.for([
+  ["3.5.16", false],
+  ["3.6.14", true],
+] as const)("without the flag, %s stores a lease's checkpoint: %s", ([version, isStored]) => {
+  const group = new Group({ size: 1, options: { version } });
+  const { requests, v3 } = group.ready().replica;
+  requests.proposeV3("leaseGrant", newLeaseGrantRequest({ id: 1n, ttl: 900 }));
+  group.settle();
+  const before = String(v3.backend.entries("lease"));
+  requests.proposeV3("leaseCheckpoint", { checkpoints: [{ id: 1n, remainingTtl: 600 }] });
+  group.settle();
+  expect(String(v3.backend.entries("lease")) !== before).toBe(isStored);
+});
+
+function afterThreeLearners(version: string): Group {
+  const group = new Group({ size: 1, options: { version, learnersMax: 2 } });
+  const { requests } = group.ready().replica;
+  for (const host of ["a", "b", "c"]) {
+    const member = addedMember([`http://${host}:2380`], true, 1);
+    requests.proposeConfChange({
+      type: "addLearnerNode",
+      nodeId: member.id,
+      context: encodeMemberContext(member),
+    });
+    group.settle();
+  }
+  return group;
+}
+
+test("a cluster at 3.5 has one learner, because its older members allow no more", () => {
+  expect(afterThreeLearners("3.5.16").leader.replica.cluster.members).toHaveLength(2);
+});
+
+test.for([1, 3])(
+  "a restart with --max-learners=%i does not decide earlier additions again",
+  (learnersMax) => {
+    const group = afterThreeLearners("3.6.14");
+    const { leader } = group;
+    const { members } = leader.replica.cluster;
+    expect(members).toHaveLength(3);
+    leader.database = copyOf(leader.replica.v3.backend);
+    leader.restart({ learnersMax });
+    group.settle();
+    expect(leader.replica.cluster.members).toEqual(members);
+  },
+);
