@@ -4,7 +4,7 @@ import { setImmediate } from "node:timers/promises";
 import type { Registry } from "../../lib/prom-client.ts";
 import type { NodePort } from "../api/v2/node-port.ts";
 import type { V3Ports } from "../api/v3/node-port.ts";
-import { versionRange } from "../membership/presented-version.ts";
+import { headerVersion, versionRange } from "../membership/presented-version.ts";
 import type { PeerSink, PeerTransport } from "../peer/ports.ts";
 import { PeerStats } from "../peer/stats.ts";
 import { HttpTransport } from "../peer/transport.ts";
@@ -133,7 +133,7 @@ function assembleEngine(options: StartOptions, data: MemberData): Engine {
   const transport = new HttpTransport({
     memberId,
     clusterId,
-    version: versionRange(config.pinnedVersion).version,
+    version: headerVersion(config.pinnedVersion),
     peerUrls: config.advertisePeerUrls,
     sink: peerSink(() => engine, data),
     tls: peerTls,

@@ -3,6 +3,7 @@
  * start. Source: etcd `server/etcdserver/apply_v2.go@release-3.6`.
  */
 
+import { crashesOnV2 } from "../membership/presented-version.ts";
 import { isAtLeast } from "../../wire/proto/etcd-version.ts";
 import { formatId } from "../../wire/proto/member-id.ts";
 import type { Member } from "../membership/member.ts";
@@ -67,11 +68,12 @@ export class V2Support {
 
 /** Explains why `versions` does not allow v2 proposals. */
 export function v2Refusal({ peers, forClients }: MemberVersions): ApiError {
-  const peer = [...peers].find(([, version]) => isAtLeast(version, "3.6"));
+  const peer = [...peers].find(([, version]) => crashesOnV2(version));
   if (peer !== undefined) return crashesMember(...peer);
+  const newer = [forClients, ...peers.values()].find((version) => isAtLeast(version, "3.6"));
   return new ApiError(
     "endsMembers",
-    `this member acts as etcd ${forClients}, which has no v2 writes or quorum reads; use the v3 API, or downgrade the` +
+    `a member acts as etcd ${newer}, which has no v2 writes or quorum reads; use the v3 API, or downgrade the` +
       " cluster to 3.5",
   );
 }

@@ -18,6 +18,19 @@ export function versionRange(pinned: MinorVersion | undefined): VersionRange {
   return { version: ETCD_VERSION, newestVersion: newestSupported(pinned) };
 }
 
+/** Build metadata, which etcd ignores. */
+const PINNED_MARK = "+quorate";
+
+/** The value of `X-Server-Version`. */
+export function headerVersion(pinned: MinorVersion | undefined): string {
+  return pinned === undefined ? ETCD_VERSION : ETCD_RELEASES[pinned] + PINNED_MARK;
+}
+
+/** Whether a peer with this header is a real etcd 3.6 or later. A pinned node still reads every entry. */
+export function crashesOnV2(header = ""): boolean {
+  return isAtLeast(header, "3.6") && !header.endsWith(PINNED_MARK);
+}
+
 /** The newest version whose clusters and data a node accepts. */
 export function newestSupported(pinned: MinorVersion | undefined): string {
   return ETCD_RELEASES[pinned ?? "3.7"];

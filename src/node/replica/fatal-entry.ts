@@ -2,6 +2,7 @@
  * Finds the v2 entries that crash a newer etcd at every start. etcd 3.6 still reads attributes and the cluster version,
  * and etcd 3.7 reads none. Pure. Source: etcd `server/etcdserver/apply_v2.go@v3.6.14`.
  */
+import { crashesOnV2 } from "../membership/presented-version.ts";
 import { RefusedError } from "../../lib/errors.ts";
 import { isAtLeast } from "../../wire/proto/etcd-version.ts";
 import { isBareRequest } from "../../wire/proto/payload.ts";
@@ -11,7 +12,7 @@ import { type Entry, EntryType } from "../raft/message.ts";
 
 /** @param version The version of the member that would receive the entries. */
 export function lastFatalEntry(entries: readonly Entry[], version: string | undefined): Entry | undefined {
-  if (entries.length === 0 || !isAtLeast(version, "3.6")) return undefined;
+  if (entries.length === 0 || !crashesOnV2(version)) return undefined;
   return entries.findLast(({ type, data }) => type === EntryType.normal && isFatal(data, version));
 }
 

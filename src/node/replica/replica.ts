@@ -79,6 +79,7 @@ export class Replica {
   /** When this member last became the leader, in monotonic milliseconds. */
   #electedAt: number | undefined = undefined;
   #reportedLeader: NodeId = NONE;
+  #reportedFatalIndex = 0;
 
   /** @throws InvariantError, RefusedError if the stored state is inconsistent. */
   constructor({ stored, v3, initialMembers, now, ...options }: ReplicaOptions) {
@@ -401,6 +402,12 @@ export class Replica {
     if (type !== MessageType.app && type !== MessageType.prop) return false;
     const fatal = lastFatalEntry(entries, this.versions.peers.get(to));
     if (fatal === undefined) return false;
+    if (fatal.index > this.#reportedFatalIndex) {
+      this.#reportedFatalIndex = fatal.index;
+      this.#options.logger.warn(
+        () => `v2 entry ${fatal.index} would crash member ${hex(to)}, which gets a snapshot once the entry is committed`,
+      );
+    }
     if (type === MessageType.app && fatal.index <= this.applied) this.#log.compact(fatal.index);
     return true;
   }

@@ -3,7 +3,7 @@
  * locally, the member has caught up and can serve clients. Pure. Source: etcd `server/etcdserver/server.go` (publish).
  */
 
-import { isAtLeast } from "../../wire/proto/etcd-version.ts";
+import { isAtLeast, MIN_CLUSTER_VERSION } from "../../wire/proto/etcd-version.ts";
 import { EMPTY_REQUEST } from "../../wire/proto/request.ts";
 import { renderAttributes } from "../membership/member-json.ts";
 import { attributesKey } from "../membership/store-keys.ts";
@@ -18,6 +18,8 @@ export class SelfAnnouncement {
   readonly #context: ReplicaContext;
   readonly #proposals: ProposalQueue;
   #form: Form = "undecided";
+  /** The cluster version when the last announcement was applied. Undefined before the first. */
+  #publishedAt: string | undefined = undefined;
   /** A number is the ticket of the pending proposal. */
   #status: number | "due" | "done" = "due";
 
@@ -27,6 +29,7 @@ export class SelfAnnouncement {
   }
 
   proposeIfDue(): void {
+    if (this.#status === "done" && this.#mayBeForgotten) this.#status = "due";
     if (this.#status !== "due") return;
     const { settings, requests } = this.#context;
     const { memberId, attributes } = settings;
@@ -78,6 +81,14 @@ export class SelfAnnouncement {
     if (this.#status !== "done" && isKnown) this.#end();
   }
 
+  /**
+   * etcd 3.6 reads attributes from its database, where 3.5.16 did not store them. etcd members repair that when they
+   * restart for the upgrade, but this member keeps running.
+   */
+  get #mayBeForgotten(): boolean {
+    return !isAtLeast(this.#publishedAt, "3.6") && isAtLeast(this.#context.state.cluster.version, "3.6");
+  }
+
   #chooseForm(): Form {
     const { core, state, versions } = this.#context;
     if (!versions.allowsV2 || canBeProposed("clusterMemberAttrSet", state.cluster.version)) return "v3";
@@ -88,6 +99,7 @@ export class SelfAnnouncement {
   #end(): void {
     if (typeof this.#status === "number") this.#context.pending.take(this.#status);
     this.#status = "done";
-    this.#context.effects.add({ type: "published" });
+    if (this.#publishedAt === undefined) this.#context.effects.add({ type: "published" });
+    this.#publishedAt = this.#context.state.cluster.version ?? MIN_CLUSTER_VERSION;
   }
 }

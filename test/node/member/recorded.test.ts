@@ -1,0 +1,102 @@
+/** Replays the data and traffic of etcd 3.6 and 3.7 into whole members. See recorded/README.md. */
+import { globSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { gunzipSync } from "node:zlib";
+import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { must } from "../../../src/lib/assert.ts";
+import { latin1Of } from "../../../src/lib/latin1.ts";
+import type { RunningNode } from "../../../src/node/member/start.ts";
+import { parseMembers } from "../../../src/node/membership/member-json.ts";
+import { getHashKv } from "../../../src/node/peer/hash-http.ts";
+import { MessageDecoder } from "../../../src/node/peer/message-stream.ts";
+import { MsgAppDecoder } from "../../../src/node/peer/msgapp-stream.ts";
+import type { StreamDecoder } from "../../../src/node/peer/stream-codec.ts";
+import type { Message } from "../../../src/node/raft/message.ts";
+import { encodeMessage } from "../../../src/node/raft/raftpb.ts";
+import { BboltReader } from "../../../src/node/storage/bbolt/reader.ts";
+import { DowngradeAction } from "../../../src/wire/proto/gen/rpc.ts";
+import { Lab, neverAsked, type Place, until, write } from "./running.ts";
+
+let lab: Lab;
+let place: Place;
+beforeEach(async () => {
+  lab = new Lab();
+  place = await lab.place("leader");
+});
+afterEach(() => lab.end());
+
+const answer = async (path: string): Promise<string> => (await fetch(place.peerUrl + path)).text();
+
+function* messagesIn(frames: Uint8Array, decoder: StreamDecoder): Generator<Message> {
+  decoder.push(frames);
+  for (let m = decoder.next(); m !== undefined; m = decoder.next()) if (m.to !== 0n) yield m;
+}
+
+describe.for([
+  ["3.6.14", "3.5"],
+  ["3.7.1", "3.6"],
+] as const)("etcd %s", ([version, previous]) => {
+  const folder = join(import.meta.dirname, "recorded", version);
+  const recorded = (name: string): Buffer => gunzipSync(readFileSync(join(folder, `${name}.gz`)));
+  const numberOf = (name: string): string => new RegExp(`"${name}":(\\d+)`).exec(String(recorded("hashkv.json")))?.[1] ?? "";
+  const [clusterId, leaderId] = [BigInt(numberOf("cluster_id")), BigInt(numberOf("member_id"))];
+  const members = parseMembers(String(recorded("members.json"))) ?? [];
+  const learnerId = must(members.find(({ isLearner }) => isLearner), () => "no learner was recorded").id;
+
+  function unpack(dataDir: string): void {
+    for (const name of globSync("member/*/*", { cwd: folder }).map((path) => path.replace(/\.gz$/, ""))) {
+      mkdirSync(dirname(join(dataDir, name)), { recursive: true });
+      writeFileSync(join(dataDir, name), recorded(name));
+    }
+  }
+
+  async function expectRecordedState({ v3 }: RunningNode): Promise<void> {
+    await until(() => v3.node.machine.kv.revision === Number(numberOf("revision")));
+    const hash = await getHashKv(place.peerUrl, 0, clusterId, { tls: undefined, timeoutMs: 60_000 });
+    expect(hash).toMatchObject({ hash: Number(numberOf("hash")) });
+    expect(await answer("/version")).toBe(String(recorded("version.json")));
+    expect(v3.node.serverVersion).toBe(version);
+  }
+
+  test("a member continues from its data directory, and leads a downgrade", async () => {
+    unpack(place.dataDir);
+    const node = await lab.start(place, neverAsked, ["--experimental-downgrade-check-time=50ms"]);
+    await node.ready;
+    await expectRecordedState(node);
+    await expect(write(node, "key", "value")).rejects.toThrow(`acts as etcd ${version}`);
+
+    await node.port.removeMember(learnerId);
+    const { downgrades } = node.v3;
+    expect(await downgrades.downgrade(DowngradeAction.cancel, "")).toBe(version.slice(0, 3));
+    await downgrades.downgrade(DowngradeAction.enable, previous);
+    await expect.poll(() => answer("/downgrade/enabled")).toBe("false");
+    await node.stop();
+    const older = await lab.start(place, neverAsked, [`--cluster-version=${previous}`]);
+    await older.ready;
+    expect(older.port.clusterVersion).toBe(`${previous}.0`);
+  });
+
+  test("a new member reaches the same keys and buckets from its snapshot and streams", async () => {
+    const node = await lab.start(place, () => ({ memberId: learnerId, clusterId, isNew: false, members }));
+    const headers = { "X-Server-From": leaderId.toString(16), "X-Server-Version": version, "X-Etcd-Cluster-Id": clusterId.toString(16) };
+    const post = async (path: string, body: Uint8Array): Promise<void> =>
+      expect((await fetch(place.peerUrl + path, { method: "POST", headers, body })).status).toBe(204);
+    await post("/raft/snapshot", recorded("snapshot"));
+    for (const m of [
+      ...messagesIn(recorded("msgapp"), new MsgAppDecoder(learnerId, leaderId, 2 ** 20)),
+      ...messagesIn(recorded("message"), new MessageDecoder(2 ** 20)),
+    ])
+      await post("/raft", encodeMessage(m));
+    await expectRecordedState(node);
+    expect(await answer("/members")).toBe(String(recorded("members.json")));
+    await expect(write(node, "key", "value")).rejects.toThrow(`runs etcd ${version}`);
+
+    unpack(lab.dir);
+    const theirs = BboltReader.open(join(lab.dir, "member/snap/db"));
+    for (const bucket of ["members", "cluster", "meta"] as const) {
+      const ours = (): unknown => node.v3.node.machine.backend.entries(bucket).map(([key, value]) => [key, latin1Of(value)]);
+      await expect.poll(ours).toEqual([...theirs.items(bucket)].map(({ key, value }) => [key, value].map((bytes) => latin1Of(bytes))));
+    }
+    theirs.close();
+  });
+});
