@@ -164,7 +164,7 @@ test.for([
   const site = await openSite(lab);
   await declare(site, "http", `&domain=${DOMAIN}`);
   await startAll(lab, etcd, site, { first, domain: DOMAIN, flags: ["-discovery-srv", DOMAIN] });
-  expect(await namesFoundBy(lab, etcd, site, DOMAIN)).toEqual(NAMES);
+  expect(await namesFoundBy(lab, first, site, DOMAIN)).toEqual(NAMES);
 });
 
 test("etcd 3.4 cannot boot from http names, and says so in its own words", async (context) => {

@@ -405,7 +405,8 @@ export class Replica {
     if (fatal.index > this.#reportedFatalIndex) {
       this.#reportedFatalIndex = fatal.index;
       this.#options.logger.warn(
-        () => `v2 entry ${fatal.index} would crash member ${hex(to)}, which gets a snapshot once the entry is committed`,
+        () =>
+          `v2 entry ${fatal.index} would crash member ${hex(to)}, which gets a snapshot once the entry is committed`,
       );
     }
     if (type === MessageType.app && fatal.index <= this.applied) this.#log.compact(fatal.index);

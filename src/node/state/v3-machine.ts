@@ -135,7 +135,7 @@ export class V3Machine {
     this.#checkAlarms(command);
     if (command.kind === "txn" && isAtLeast(entry.clusterVersion, "3.6"))
       this.#checkTxn(command.request, caller, isAtLeast(entry.clusterVersion, "3.7"));
-    else checkApplied(this, caller, command, entry.hasOldMembers);
+    checkApplied(this, caller, command, entry.hasOldMembers);
     // The check adds the write's cost to the size, so it must run before the write.
     const isWithinQuota = this.isWithinQuota(command);
     const outcome =

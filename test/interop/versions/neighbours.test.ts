@@ -6,7 +6,7 @@ import { etcdctl } from "../support/etcd.ts";
 import { Quorate } from "../support/quorate.ts";
 import { runV3Faults } from "../v3-faults/run.ts";
 import { LONG, openReleases, pinned } from "./releases.ts";
-import { call, serves, V3Cluster } from "./v3-cluster.ts";
+import { agreedState, call, serves, V3Cluster } from "./v3-cluster.ts";
 
 const PAIR = { key: btoa("key"), value: btoa("value") };
 
@@ -22,7 +22,7 @@ describe.for(["3.4", "3.5", "3.6", "3.7"] as const)("etcd %s", (minor) => {
     await cluster.reaches(minor);
     await cluster.lead(cluster.at(1));
     for (const member of cluster.members) await cluster.restart(member);
-    await cluster.agrees();
+    expect(await agreedState(cluster)).toContain(cluster.at(0).clientUrl);
     await cluster.remove(cluster.at(1));
     await cluster.reaches(minor);
   });
@@ -39,7 +39,7 @@ describe.for(["3.4", "3.5", "3.6", "3.7"] as const)("etcd %s", (minor) => {
         await cluster.sendSnapshot(cluster.at(0), cluster.at(2));
         await cluster.sendSnapshot(cluster.at(2), cluster.at(1));
       });
-      await cluster.agrees();
+      expect(await agreedState(cluster)).toContain(cluster.at(0).clientUrl);
       await cluster.reaches(minor);
       await cluster.remove(cluster.at(2));
     },
@@ -57,7 +57,7 @@ describe.for(["3.6", "3.7"] as const)("etcd %s", (minor) => {
     await serves(`${clientUrl}/v2/keys/?quorum=true`, `runs etcd ${minor}`);
     await serves(`${clientUrl}/health`, "true");
     await cluster.restart(cluster.at(2));
-    await cluster.agrees();
+    expect(await agreedState(cluster)).toContain(cluster.at(0).clientUrl);
   });
 
   test("rejects the same transactions as quorate", LONG, async (context) => {
@@ -74,8 +74,9 @@ describe.for(["3.6", "3.7"] as const)("etcd %s", (minor) => {
     const unreadable = {
       success: [{ request_put: PAIR }, { request_range: { key: PAIR.key, revision: 99 } }],
     };
-    if (minor === "3.7") await expect(call(first, "kv/txn", unreadable)).rejects.toThrow("future revision");
-    await cluster.agrees();
+    for (const txn of minor === "3.7" ? [unreadable] : [])
+      await expect(call(first, "kv/txn", txn)).rejects.toThrow("future revision");
+    expect(await agreedState(cluster)).toContain(cluster.at(0).clientUrl);
   });
 
   test("exchanges data directories and backups with quorate", LONG, async (context) => {

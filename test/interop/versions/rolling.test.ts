@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { etcdctl } from "../support/etcd.ts";
 import { runV3Faults } from "../v3-faults/run.ts";
 import { LONG, openReleases, pinned } from "./releases.ts";
-import { serves, V3Cluster } from "./v3-cluster.ts";
+import { agreedState, serves, V3Cluster } from "./v3-cluster.ts";
 
 const LOAD = { seed: 1, clients: 1 };
 
@@ -16,7 +16,7 @@ test("etcd goes from 3.4 to 3.5 next to quorate", LONG, async (context) => {
     await cluster.restart(member, to);
   }
   await cluster.reaches("3.5");
-  await cluster.agrees();
+  expect(await agreedState(cluster)).toContain(cluster.at(0).clientUrl);
 });
 
 test.for([
@@ -56,7 +56,7 @@ test.for([
         await serves(`${cluster.at(0).peerUrl}/downgrade/enabled`, "false");
       }
     });
-    await cluster.agrees();
+    expect(await agreedState(cluster)).toContain(cluster.at(0).clientUrl);
   },
 );
 
@@ -89,6 +89,6 @@ test(
       await serves(`${first.peerUrl}/downgrade/enabled`, "false");
     }
     await cluster.restart(first, previous);
-    await cluster.agrees();
+    expect(await agreedState(cluster)).toContain(cluster.at(0).clientUrl);
   },
 );

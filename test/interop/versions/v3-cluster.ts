@@ -108,20 +108,6 @@ export class V3Cluster {
     for (const { peerUrl } of this.members) await serves(`${peerUrl}/version`, pattern);
   }
 
-  /** Waits until all members have the same keys and the same member list. */
-  async agrees(): Promise<void> {
-    await eventually("all members agree", async () => {
-      const views = await Promise.all(
-        this.members.map(async (member) => {
-          const keys = await call<{ kvs?: unknown }>(member, "kv/range", { key: "AA==", range_end: "AA==" });
-          return `${JSON.stringify(keys.kvs)} ${await (await fetch(`${member.peerUrl}/members`)).text()}`;
-        }),
-      );
-      if (new Set(views).size > 1) throw new Error(views.join(""));
-      return true;
-    });
-  }
-
   async #leader(): Promise<V3Member> {
     for (const member of this.members.filter(({ program }) => program.running)) {
       const { header, leader } = await eventually("a status", () =>
@@ -150,6 +136,20 @@ export class V3Cluster {
       ...(await startMember(this.#lab, kind, { ...seat, flags: [...bootstrap, ...flagsOf(kind)] })),
     };
   }
+}
+
+/** Waits until all members have the same keys and the same member list, and returns both as text. */
+export async function agreedState({ members }: V3Cluster): Promise<string> {
+  return eventually("all members agree", async () => {
+    const views = await Promise.all(
+      members.map(async (member) => {
+        const keys = await call<{ kvs?: unknown }>(member, "kv/range", { key: "AA==", range_end: "AA==" });
+        return `${JSON.stringify(keys.kvs)} ${await (await fetch(`${member.peerUrl}/members`)).text()}`;
+      }),
+    );
+    if (new Set(views).size > 1) throw new Error(views.join(""));
+    return views[0];
+  });
 }
 
 type Seat = Pick<Member, "name" | "peerPort" | "peerUrl">;

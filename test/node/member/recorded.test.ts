@@ -38,10 +38,14 @@ describe.for([
 ] as const)("etcd %s", ([version, previous]) => {
   const folder = join(import.meta.dirname, "recorded", version);
   const recorded = (name: string): Buffer => gunzipSync(readFileSync(join(folder, `${name}.gz`)));
-  const numberOf = (name: string): string => new RegExp(`"${name}":(\\d+)`).exec(String(recorded("hashkv.json")))?.[1] ?? "";
+  const numberOf = (name: string): string =>
+    new RegExp(`"${name}":(\\d+)`).exec(String(recorded("hashkv.json")))?.[1] ?? "";
   const [clusterId, leaderId] = [BigInt(numberOf("cluster_id")), BigInt(numberOf("member_id"))];
   const members = parseMembers(String(recorded("members.json"))) ?? [];
-  const learnerId = must(members.find(({ isLearner }) => isLearner), () => "no learner was recorded").id;
+  const learnerId = must(
+    members.find(({ isLearner }) => isLearner),
+    () => "no learner was recorded",
+  ).id;
 
   function unpack(dataDir: string): void {
     for (const name of globSync("member/*/*", { cwd: folder }).map((path) => path.replace(/\.gz$/, ""))) {
@@ -78,7 +82,11 @@ describe.for([
 
   test("a new member reaches the same keys and buckets from its snapshot and streams", async () => {
     const node = await lab.start(place, () => ({ memberId: learnerId, clusterId, isNew: false, members }));
-    const headers = { "X-Server-From": leaderId.toString(16), "X-Server-Version": version, "X-Etcd-Cluster-Id": clusterId.toString(16) };
+    const headers = {
+      "X-Server-From": leaderId.toString(16),
+      "X-Server-Version": version,
+      "X-Etcd-Cluster-Id": clusterId.toString(16),
+    };
     const post = async (path: string, body: Uint8Array): Promise<void> =>
       expect((await fetch(place.peerUrl + path, { method: "POST", headers, body })).status).toBe(204);
     await post("/raft/snapshot", recorded("snapshot"));
@@ -94,8 +102,13 @@ describe.for([
     unpack(lab.dir);
     const theirs = BboltReader.open(join(lab.dir, "member/snap/db"));
     for (const bucket of ["members", "cluster", "meta"] as const) {
-      const ours = (): unknown => node.v3.node.machine.backend.entries(bucket).map(([key, value]) => [key, latin1Of(value)]);
-      await expect.poll(ours).toEqual([...theirs.items(bucket)].map(({ key, value }) => [key, value].map((bytes) => latin1Of(bytes))));
+      const ours = (): unknown =>
+        node.v3.node.machine.backend.entries(bucket).map(([key, value]) => [key, latin1Of(value)]);
+      await expect
+        .poll(ours)
+        .toEqual(
+          [...theirs.items(bucket)].map(({ key, value }) => [key, value].map((bytes) => latin1Of(bytes))),
+        );
     }
     theirs.close();
   });

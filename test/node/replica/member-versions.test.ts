@@ -15,13 +15,20 @@ const CHECK_TICKS = 45;
 /** A following leader, and its only neighbour. */
 class Pair {
   readonly #peerVersions = new Map<bigint, string>();
-  readonly group = new Group({ size: 1, options: { ...versionRange(undefined), connections: connections(this.#peerVersions) } });
+  readonly group = new Group({
+    size: 1,
+    options: { ...versionRange(undefined), connections: connections(this.#peerVersions) },
+  });
   readonly leader = this.group.ready();
   readonly #member = { ...addedMember(["http://m2:2380"], true, 1), name: "m2" };
 
   join(version: string): Node {
     const context = encodeMemberContext(this.#member);
-    this.leader.replica.requests.proposeConfChange({ type: "addLearnerNode", nodeId: this.#member.id, context });
+    this.leader.replica.requests.proposeConfChange({
+      type: "addLearnerNode",
+      nodeId: this.#member.id,
+      context,
+    });
     this.group.settle();
     const options = { version, connections: connections(new Map([[this.leader.id, "3.5.16"]])) };
     const node = this.group.start(this.#member, EMPTY, this.leader.replica.cluster.members, options);
@@ -47,7 +54,11 @@ class Pair {
   }
 }
 
-const connections = (peerVersions: ReadonlyMap<bigint, string>) => ({ activeSince: () => 0, snapshotsInFlight: 0, peerVersions });
+const connections = (peerVersions: ReadonlyMap<bigint, string>) => ({
+  activeSince: () => 0,
+  snapshotsInFlight: 0,
+  peerVersions,
+});
 
 function requestsIn({ entries }: Node): readonly string[] {
   return entries
@@ -88,7 +99,11 @@ test("members publish themselves once more when the cluster reaches 3.6", () => 
   const pair = new Pair();
   pair.join("3.6.14");
   pair.group.tick(CHECK_TICKS);
-  expect(requestsIn(pair.leader).slice(-3)).toEqual(["cluster_version_set", "cluster_member_attr_set", "cluster_member_attr_set"]);
+  expect(requestsIn(pair.leader).slice(-3)).toEqual([
+    "cluster_version_set",
+    "cluster_member_attr_set",
+    "cluster_member_attr_set",
+  ]);
 });
 
 test("only a founder publishes itself with a v2 entry", () => {
@@ -96,7 +111,12 @@ test("only a founder publishes itself with a v2 entry", () => {
   pair.join("3.5.16");
   pair.leader.restart();
   pair.group.tick(CHECK_TICKS);
-  expect(requestsIn(pair.leader)).toEqual(["v2", "cluster_version_set", "cluster_member_attr_set", "cluster_member_attr_set"]);
+  expect(requestsIn(pair.leader)).toEqual([
+    "v2",
+    "cluster_version_set",
+    "cluster_member_attr_set",
+    "cluster_member_attr_set",
+  ]);
 });
 
 test.for([
@@ -105,11 +125,14 @@ test.for([
   ["3.6.14", true, true],
   ["3.7.1", false, true],
   ["3.7.1+quorate", true, false],
-] as const)("etcd %s joins; a v2 client was served: %s; it needs a snapshot: %s", ([version, hadClient, needsSnapshot]) => {
-  const pair = new Pair();
-  if (hadClient) pair.group.propose(pair.leader, { ...NO_REQUEST, method: "QGET" });
-  const node = pair.join(version);
-  expect(node.saw("published")).toHaveLength(1);
-  expect(pair.leader.saw("sendSnapshot").length > 0).toBe(needsSnapshot);
-  expect(requestsIn(node).includes("v2")).toBe(!needsSnapshot);
-});
+] as const)(
+  "etcd %s joins; a v2 client was served: %s; it needs a snapshot: %s",
+  ([version, hadClient, needsSnapshot]) => {
+    const pair = new Pair();
+    if (hadClient) pair.group.propose(pair.leader, { ...NO_REQUEST, method: "QGET" });
+    const node = pair.join(version);
+    expect(node.saw("published")).toHaveLength(1);
+    expect(pair.leader.saw("sendSnapshot").length > 0).toBe(needsSnapshot);
+    expect(requestsIn(node).includes("v2")).toBe(!needsSnapshot);
+  },
+);

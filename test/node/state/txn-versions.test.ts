@@ -1,10 +1,17 @@
 /** Members diverge unless they reject the same transactions as the etcd of their cluster version. */
 import { expect, test } from "vitest";
-import { newAuthUserAddRequest, newPutRequest, newRangeRequest, newRequestOp, newTxnRequest } from "../../../src/wire/proto/gen/rpc.ts";
+import {
+  newAuthUserAddRequest,
+  newPutRequest,
+  newRangeRequest,
+  newRequestOp,
+  newTxnRequest,
+} from "../../../src/wire/proto/gen/rpc.ts";
 import { bytes, Member, requestOf } from "./support/member.ts";
 
 const put = newRequestOp({ requestPut: newPutRequest({ key: bytes("a") }) });
-const range = (revision: number) => newRequestOp({ requestRange: newRangeRequest({ key: bytes("a"), revision }) });
+const range = (revision: number) =>
+  newRequestOp({ requestRange: newRangeRequest({ key: bytes("a"), revision }) });
 const nested = newRequestOp({ requestTxn: newTxnRequest({ success: [put] }) });
 
 test.for([
@@ -18,6 +25,7 @@ test.for([
   member.must("authUserGrantRole", { user: "root", role: "root" });
   member.must("authEnable", {});
   const request = requestOf("txn", newTxnRequest({ success }), member.as(user));
-  const rejects = (clusterVersion: string): boolean => member.apply(request, { clusterVersion }).type === "refused";
+  const rejects = (clusterVersion: string): boolean =>
+    member.apply(request, { clusterVersion }).type === "refused";
   expect(["3.5.0", "3.6.0", "3.7.0"].filter(rejects)).toEqual(rejectedBy);
 });
