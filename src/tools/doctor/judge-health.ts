@@ -4,6 +4,7 @@ import { plural } from "../../lib/plural.ts";
 import { isAtLeast } from "../../wire/proto/etcd-version.ts";
 import type { Member, StatusResponse } from "../../wire/proto/gen/rpc.ts";
 import { formatId } from "../../wire/proto/member-id.ts";
+import { RPC_ERRORS } from "../../wire/proto/rpc-error.ts";
 import type { EndpointFacts, HealthFacts } from "./ask-health.ts";
 import { answering, error, type Finding, judgeSize, type ReportSection, unchecked } from "./finding.ts";
 import { judgeClocks } from "./judge-clocks.ts";
@@ -52,12 +53,13 @@ export function judgeHealth(input: HealthInput): ReportSection {
     ({ clientUrls, peerUrls }) =>
       clientUrls.length === 0 && !peerUrls.some((url) => newcomerUrls.includes(url)),
   );
+  const needsLogin = endpoints.some(({ reason }) => reason === RPC_ERRORS.userEmpty.message);
   const cluster = { voters: voters.length, hasQuorum, isAutoTls, now };
   return {
     name: "health",
     seen:
       answered.length === 0
-        ? `no response from ${endpoints.map(({ url }) => url).join(", ")}`
+        ? `no ${needsLogin ? "status" : "response"} from ${endpoints.map(({ url }) => url).join(", ")}`
         : `${answering(answered.length, Math.max(members.length, answered.length), "member")}, ` +
           `${leaderId === undefined ? "no leader" : `${leader} leads`}, etcd ${[...new Set(answered.map(({ status }) => status.version))].join(", ")}`,
     findings: [

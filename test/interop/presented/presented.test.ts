@@ -101,7 +101,7 @@ describe.for([
   });
 });
 
-test("a node applies the new flags, and ctl follows the member's version by default", async (context) => {
+test("a node applies the new flags, and ctl and doctor follow the member's version by default", async (context) => {
   const [lab, node] = openLab(context, quorateAs("3.7"));
   const log = join(lab.dir, "node.log");
   const flags = [
@@ -114,6 +114,7 @@ test("a node applies the new flags, and ctl follows the member's version by defa
     "etcdctl endpoint status | cut -d, -f3,4; etcdctl endpoint status --output-version 3.5 | cut -d, -f3,4",
     "etcdctl downgrade enable 3.6 >/dev/null; etcdctl endpoint status | cut -d, -f15,16",
     "for n in 1 2 3; do etcdctl member add l$n --learner --peer-urls http://127.0.0.1:$n; done | grep -o 'added\\|too many learner'",
+    `{ etcdctl user add root:r; etcdctl auth enable; } >/dev/null; '${node.etcd}' doctor $E1 | grep -o 'no status\\|only to users\\|ERROR'`,
   ];
   const typed = await typeScript(lab, "ours", node, await sharedCtl(lab), {
     name: "flags",
@@ -125,6 +126,7 @@ test("a node applies the new flags, and ctl follows the member's version by defa
     "3.7.1, 3.7.0\n 3.7.1, … B",
     "3.6.0, true",
     "added\nadded\ntoo many learner",
+    "no status\nonly to users",
   ]);
   expect(readFileSync(log, "utf8")).toMatch(/^\d{4}-\S+\twarn\t\S+\trequest stats\t\{"time spent"/m);
 });

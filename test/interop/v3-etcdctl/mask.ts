@@ -31,7 +31,7 @@ const MASKS: readonly (readonly [pattern: RegExp, text: string])[] = [
   [/("(?:RaftTerm|RaftIndex|RaftAppliedIndex|DBSize|DBSizeInUse)" ?: ?)\d+/g, "$1…"],
   [/\b\d+(?:\.\d+)? [kM]?B\b/g, "… B"],
   // The columns of etcdctl 3.6's status that depend on the database file and on timing.
-  [/\b\d+%((?:,| \|) … B(?:(?:,| \|) (?:true|false)){2})(?:(?:,| \|) \d+){3}/g, "…%$1 …"],
+  [/\b\d+%((?:,| \|) \S+ G?B(?:(?:,| \|) (?:true|false)){2})(?:(?:,| \|) \d+){3}/g, "…%$1 …"],
   [/\b\d+%(?=,| \|)/g, "…%"],
 ];
 

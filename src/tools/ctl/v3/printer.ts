@@ -7,7 +7,7 @@ const FORMATS: Readonly<Record<string, (style: OutputStyle) => Promise<Formatter
   simple: async (style) => (await import("./printers/simple.ts")).simple(style),
   json: async (style) => (await import("./printers/json.ts")).json(style),
   fields: async (style) => (await import("./printers/fields.ts")).fields(style),
-  table: async () => (await import("./printers/table.ts")).TABLE,
+  table: async (style) => (await import("./printers/table.ts")).table(style),
   protobuf: async () => (await import("./printers/protobuf.ts")).PROTOBUF,
 };
 

@@ -1,4 +1,6 @@
-# get --stream.
+# get --stream, and the table borders of 3.7, which the masks would hide.
+
+etcdctl endpoint hashkv -w table | tr -d ' -~' | sed 's/\(─\)\+/─/g' | od -An -v -tx1
 
 for i in $(seq 12); do etcdctl put k$i v$i >/dev/null; done; etcdctl del k2
 

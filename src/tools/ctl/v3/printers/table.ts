@@ -2,29 +2,39 @@
  * Tables with centered headings and right-aligned, wrapped cells. Source: etcd
  * `etcdctl/ctlv3/command/printer_table.go`; github.com/olekukonko/tablewriter. Pure.
  */
+import type { OutputStyle } from "../output-style.ts";
 import type { Formatters } from "../results.ts";
 import { ROWS } from "../rows.ts";
 
 /** Longer cells are wrapped at spaces. */
 const CELL_WIDTH = 30;
 
-export const TABLE: Formatters = {
-  memberList: (result) => table(ROWS.memberList.headings, ROWS.memberList.cells(result)),
-  endpointHealth: (result) => table(ROWS.endpointHealth.headings, ROWS.endpointHealth.cells(result)),
-  endpointStatus: (result) => table(ROWS.endpointStatus.headings, ROWS.endpointStatus.cells(result)),
-  endpointHashKv: (result) => table(ROWS.endpointHashKv.headings, ROWS.endpointHashKv.cells(result)),
-  endpointStatus36: (result) => table(ROWS.endpointStatus36.headings, ROWS.endpointStatus36.cells(result)),
-  endpointHashKv36: (result) => table(ROWS.endpointHashKv36.headings, ROWS.endpointHashKv36.cells(result)),
-  snapshotStatus: (result) => table(ROWS.snapshotStatus.headings, ROWS.snapshotStatus.cells(result)),
-};
+/** The left, middle and right joint of each rule, and the horizontal and vertical stroke. */
+const ASCII = { top: "+++", middle: "+++", bottom: "+++", dash: "-", bar: "|" };
+const BOX = { top: "┌┬┐", middle: "├┼┤", bottom: "└┴┘", dash: "─", bar: "│" };
 
-function table(headings: readonly string[], rows: readonly (readonly string[])[]): string {
+export function table({ outputVersion }: OutputStyle): Formatters {
+  const border = outputVersion === "3.7" ? BOX : ASCII;
+  return Object.fromEntries(
+    Object.entries(ROWS).map(([kind, { headings, cells }]) => [
+      kind,
+      (result: never) => draw(headings, cells(result), border),
+    ]),
+  );
+}
+
+function draw(
+  headings: readonly string[],
+  rows: readonly (readonly string[])[],
+  { top, middle, bottom, dash, bar }: typeof ASCII,
+): string {
   const broken = rows.map((row) => row.map(wrapped));
   const widths = headings.map((heading, at) =>
     Math.max(heading.length, ...broken.flatMap((row) => (row[at] ?? []).map(({ length }) => length))),
   );
-  const rule = `+${widths.map((width) => "-".repeat(width + 2)).join("+")}+`;
-  const line = (cells: readonly string[]): string => `| ${cells.join(" | ")} |`;
+  const rule = ([left, joint, right]: string): string =>
+    `${left}${widths.map((width) => dash.repeat(width + 2)).join(joint)}${right}`;
+  const line = (cells: readonly string[]): string => `${bar} ${cells.join(` ${bar} `)} ${bar}`;
   const centered = headings.map((heading, at) => {
     const width = widths[at] ?? 0;
     return heading.padStart(heading.length + Math.floor((width - heading.length) / 2)).padEnd(width);
@@ -35,7 +45,7 @@ function table(headings: readonly string[], rows: readonly (readonly string[])[]
       line(row.map((cell, at) => (cell[y] ?? "").padStart(widths[at] ?? 0))),
     );
   });
-  return `${[rule, line(centered), rule, ...body, rule].join("\n")}\n`;
+  return `${[rule(top), line(centered), rule(middle), ...body, rule(bottom)].join("\n")}\n`;
 }
 
 /** Wraps a cell into lines of similar length by minimizing the sum of the squared unused widths. */
