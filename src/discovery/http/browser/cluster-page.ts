@@ -14,6 +14,7 @@ import {
   initialCluster,
   isSealed,
   type Member,
+  type RefusedRegistration,
   votersOf,
 } from "../../cluster.ts";
 import type { RRset } from "../../dns/records.ts";
@@ -45,7 +46,9 @@ const ROWS_MAX = 50;
 const LIST_LENGTH_MAX = 4096;
 /** Characters of one warning or refusal, or of one member's URLs. Longer text is cut. */
 const TEXT_LENGTH_MAX = 600;
-/** The most members whose refusals are shown. */
+/** Characters of a reason in the list of recent refusals. `?status` has the rest. */
+const PAST_REASON_LENGTH_MAX = 300;
+/** The most refusals in the banner. */
 const REFUSALS_MAX = 3;
 
 export function clusterPage(view: ClusterView): PageContent {
@@ -64,6 +67,7 @@ ${section("late", "Registered after the cluster was full", lateOf(view))}
 ${section("start", "Start the members", startOf(startCommands(cluster, view), cluster))}
 <div class="folds" id="folds">${[
     fold("trouble", "Troubleshoot a missing member", isComplete ? undefined : troubleOf(view)),
+    refusalHistory(view),
     fold("removal", "Remove a registration", removalOf(view)),
     fold("result", "Static member list", resultOf(cluster)),
     fold("dns", "DNS records", namesOf(view.records)),
@@ -92,7 +96,7 @@ ${section("address", "Discovery URL", addressOf(view))}
 ${section("members", "Members", currentMembersOf(view))}
 ${section("late", "", undefined)}
 ${section("start", "Add or replace a machine", html`<p class="hint">Start etcd through <code>quorate join</code> with this discovery URL.</p>`)}
-<div class="folds" id="folds">${fold("dns", "DNS records", namesOf(view.records))}</div>`;
+<div class="folds" id="folds">${refusalHistory(view)}${fold("dns", "DNS records", namesOf(view.records))}</div>`;
   return { title, main };
 }
 
@@ -204,17 +208,27 @@ function lateOf({ cluster, now }: ClusterView): Markup | undefined {
 function refusalsOf({ cluster, now }: ClusterView, isComplete: boolean): Markup | "" {
   const open = openRefusals(cluster);
   if (open.length === 0) return "";
-  const items = open
-    .slice(0, REFUSALS_MAX)
-    .map(
-      ({ name, address, time, reason }) =>
-        html`<li><span class="hint"><b>${name || "Unnamed member"}</b> from ${address}, ${agoText(time, now)}</span><br>${sentence(truncate(reason, TEXT_LENGTH_MAX))}</li>`,
-    );
+  const items = open.slice(0, REFUSALS_MAX).map((refusal) => refusalItem(refusal, now, TEXT_LENGTH_MAX));
   return banner(
     isComplete ? "warning" : "bad",
     `${plural(open.length, "registration")} refused`,
     html`<ul>${items}</ul>${more(open.length - items.length)}`,
   );
+}
+
+function refusalHistory({ cluster, now }: ClusterView): Markup | "" {
+  const items = cluster.refusals
+    ?.toReversed()
+    .map((refusal) => refusalItem(refusal, now, PAST_REASON_LENGTH_MAX));
+  return fold("refusals", "Recent refusals", items && html`<ul>${items}</ul>`);
+}
+
+function refusalItem(
+  { name, address, time, reason }: RefusedRegistration,
+  now: number,
+  lengthMax: number,
+): Markup {
+  return html`<li><span class="hint"><b>${name || "Unnamed member"}</b> from ${address}, ${agoText(time, now)}</span><br>${sentence(truncate(reason, lengthMax))}</li>`;
 }
 
 function warningsBanner(warnings: readonly string[]): Markup | "" {

@@ -210,6 +210,19 @@ test("a refusal and the troubleshooting advice are shown until the member has re
   expect(await pageOf(harness, path)).not.toMatch(/refused|Troubleshoot/);
 });
 
+test("the page lists the last ten refusals, newest first, also after the token is complete", async () => {
+  const harness = await openHarness();
+  const path = await harness.newToken("?size=2");
+  await harness.put(`${path}/a1`, "a1=http://10.0.0.1:2380");
+  for (let n = 0; n <= 10; n++) {
+    harness.clock.now += 1000;
+    await harness.put(`${path}/b${n}`, `b${n}=http://10.0.0.1:2380`);
+  }
+  harness.clock.now += 1;
+  await harness.put(`${path}/a2`, "a2=http://10.0.0.2:2380");
+  expect((await pageOf(harness, path)).match(/(?<=<b>b)\d+/g)?.join(" ")).toBe("10 9 8 7 6 5 4 3 2 1");
+});
+
 test("a path that is unlike a token gets the general 404 page", async () => {
   expect(await pageOf(await openHarness(), "/no/such/page")).toContain("<h1>Page not found</h1>");
 });
