@@ -68,7 +68,8 @@ class Model {
   }
 
   lose(id: string): string {
-    const node = this.nodes.find((candidate) => candidate.id === id);
+    // A proxy may always register again, so only a voting member's lost response is recorded.
+    const node = this.nodes.slice(0, this.size).find((candidate) => candidate.id === id);
     if (node !== undefined) node.answered = false;
     return "lost";
   }
