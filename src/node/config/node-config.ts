@@ -28,6 +28,8 @@ export interface NodeConfig {
   /** If empty, the WAL is in `<dataDir>/member/wal`. */
   readonly walDir: string;
   readonly snapshotCount: number;
+  /** Replaces `snapshotCount` while the cluster version is 3.6 or later. */
+  readonly snapshotCountSince36: number;
   readonly snapshotCatchUpEntries: number;
   readonly maxSnapshots: number;
   readonly maxWals: number;

@@ -349,16 +349,22 @@ const FORMER_FLAGS = formerFlags(FLAGS);
 export const NODE_FLAG_GROUPS: FlagGroups = { ...GROUPS, "Names before etcd 3.6": FORMER_FLAGS };
 export const NODE_FLAGS: Readonly<Record<string, NodeFlag<unknown>>> = { ...FLAGS, ...FORMER_FLAGS };
 
+const SNAPSHOT_COUNT_SINCE_36 = 10_000;
+
 /** Applies the defaults of the flags that are not in `given`. */
 export function nodeSettings(given: GivenFlags): NodeSettings {
-  const { clusterVersion, enableV2, featureGates } = valuesOf(FLAGS, given);
+  const { clusterVersion, enableV2, featureGates, snapshotCount } = valuesOf(FLAGS, given);
   const defaults = isAtLeast(clusterVersion, "3.6")
     ? {
-        "snapshot-count": 10_000,
+        "snapshot-count": SNAPSHOT_COUNT_SINCE_36,
         "discovery-fallback": "exit",
         ...(!enableV2 && { "v2-deprecation": "write-only" }),
       }
     : {};
   const all = new Map([...Object.entries(defaults), ...withCurrentNames(given)]);
-  return { ...valuesOf(FLAGS, all), features: resolveFeatures(featureGates, given) };
+  return {
+    ...valuesOf(FLAGS, all),
+    features: resolveFeatures(featureGates, given),
+    snapshotCountSince36: given.has("snapshot-count") ? snapshotCount : SNAPSHOT_COUNT_SINCE_36,
+  };
 }

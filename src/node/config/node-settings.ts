@@ -8,6 +8,7 @@ export interface NodeSettings {
   readonly dataDir: string;
   readonly walDir: string;
   readonly snapshotCount: number;
+  readonly snapshotCountSince36: number;
   readonly heartbeatInterval: number;
   readonly electionTimeout: number;
   readonly initialElectionTickAdvance: boolean;

@@ -193,6 +193,7 @@ function complete(
     dataDir,
     walDir: settings.walDir,
     snapshotCount: settings.snapshotCount,
+    snapshotCountSince36: settings.snapshotCountSince36,
     snapshotCatchUpEntries: settings.snapshotCatchupEntries,
     maxSnapshots: settings.maxSnapshots,
     maxWals: settings.maxWals,

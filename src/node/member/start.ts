@@ -180,6 +180,7 @@ function restoreReplica(options: StartOptions, data: MemberData, transport: Peer
     preVote: config.preVote,
     requestBytesMax: config.maxRequestBytes,
     snapshotCount: config.snapshotCount,
+    snapshotCountSince36: config.snapshotCountSince36,
     snapshotCatchUpEntries: config.snapshotCatchUpEntries,
     connections: transport,
     applyMeter: metrics,

@@ -54,6 +54,8 @@ export interface ReplicaSettings extends VersionRange {
   readonly requestBytesMax: number;
   /** A snapshot is taken when more than this many entries were applied since the last one. */
   readonly snapshotCount: number;
+  /** Replaces `snapshotCount` while the cluster version is 3.6 or later. */
+  readonly snapshotCountSince36?: number;
   /** How many entries before a snapshot stay in memory for slow followers. */
   readonly snapshotCatchUpEntries: number;
   readonly connections: PeerConnections;

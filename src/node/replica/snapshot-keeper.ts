@@ -5,6 +5,7 @@
  * One snapshot is built at a time, over several turns. It may be saved to disk, sent to a lagging peer, or both.
  */
 import { assert } from "../../lib/assert.ts";
+import { isAtLeast } from "../../wire/proto/etcd-version.ts";
 import type { Snapshot } from "../raft/message.ts";
 import type { ReplicaContext } from "./replica-context.ts";
 
@@ -37,9 +38,10 @@ export class SnapshotKeeper {
     // Drop old snapshots first, because the next one may have the same index.
     for (const index of log.takeDropped()) effects.add({ type: "dropSnapshot", index });
     if (this.#gathering !== undefined) return;
+    const { snapshotCount, snapshotCountSince36 = snapshotCount } = settings;
+    const count = isAtLeast(state.cluster.version, "3.6") ? snapshotCountSince36 : snapshotCount;
     // Another version may start on this data next, and could not replay the entries before a version change.
-    const isDue =
-      applied - this.#lastIndex > settings.snapshotCount || state.storageChangedAt > this.#lastIndex;
+    const isDue = applied - this.#lastIndex > count || state.storageChangedAt > this.#lastIndex;
     const shouldSave = isDue && !this.#isSaving;
     const isForPeers = log.isSnapshotWanted;
     if (!shouldSave && !isForPeers) return;

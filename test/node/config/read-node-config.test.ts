@@ -35,6 +35,7 @@ test("without flags it is etcd's default", () => {
     name: "default",
     dataDir: "default.etcd",
     snapshotCount: 100_000,
+    snapshotCountSince36: 10_000,
     snapshotCatchUpEntries: 5000,
     maxSnapshots: 5,
     maxWals: 5,

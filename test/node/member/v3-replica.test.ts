@@ -376,3 +376,17 @@ test("what no leader was there for is refused in Go's words, and by the v2 API i
     "etcdserver: request timed out",
   ]);
 });
+
+test.each([
+  ["3.5.16", 0],
+  ["3.6.14", 2],
+])("the snapshot count follows the cluster version %s", (version, snapshots) => {
+  const group = new Group({ size: 1, options: { version, snapshotCount: 100, snapshotCountSince36: 10 } });
+  const node = group.node(0);
+  group.settle();
+  node.replica.campaign();
+  group.settle();
+  const before = node.saw("saveSnapshot").length;
+  for (let at = 0; at < 22; at += 1) ask(group, node, "put", put("k", `v${at}`));
+  expect(node.saw("saveSnapshot").length - before).toBe(snapshots);
+});
