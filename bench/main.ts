@@ -12,12 +12,13 @@ import { formatComparison, formatTable, type Report } from "./report.ts";
 import { progress, type Run } from "./run.ts";
 import { measureBoot } from "./subjects/boot.ts";
 import { measureDns } from "./subjects/dns.ts";
+import { measureFootprint } from "./subjects/footprint.ts";
 import { measureNewOverEtcd, measureWakeOverEtcd } from "./subjects/front-ends.ts";
 import { measureGrpc } from "./subjects/grpc.ts";
 import { measureNew } from "./subjects/new.ts";
 import { measureNode } from "./subjects/node.ts";
 import { measureTokens } from "./subjects/tokens.ts";
-import { measureV3 } from "./subjects/v3.ts";
+import { measureManyKeys, measureV3 } from "./subjects/v3.ts";
 import { measureWaiters } from "./subjects/waiters.ts";
 import { measureWake } from "./subjects/wake.ts";
 
@@ -37,9 +38,11 @@ const SUBJECTS: Readonly<Record<string, Subject>> = {
   waiters: { measure: measureWaiters },
   dns: { measure: measureDns, load: "dnsperf" },
   boot: { measure: measureBoot },
+  footprint: { measure: measureFootprint },
   node: { measure: measureNode, load: "wrk" },
   grpc: { measure: measureGrpc, load: "h2load" },
   v3: { measure: measureV3 },
+  "v3/keys": { measure: measureManyKeys },
 };
 
 const subject = (name: string): string => {
@@ -50,7 +53,7 @@ const subject = (name: string): string => {
 const FLAGS = {
   "What to measure": {
     only: list(
-      "Only these subjects: new (tokens), wake (registration and long poll), new/etcd and wake/etcd (only their part with --store etcd), tokens and waiters (growth), dns, boot (three etcd), node (v2 API), grpc (the transport alone), v3 (v3 API)",
+      "Only these subjects: new (tokens), wake (registration and long poll), new/etcd and wake/etcd (only their part with --store etcd), tokens and waiters (growth), dns, boot (three etcd), footprint (start and rest of nodes), node (v2 API), grpc (the transport alone), v3 (v3 API), v3/keys (only its part with many keys)",
       {
         placeholder: "SUBJECT",
         each: subject,

@@ -49,24 +49,31 @@ export function verdict(ratio: number, aim: number | undefined): string {
   return `aim ${aim}x: ${ratio >= aim ? "reached" : "not reached"}`;
 }
 
+const LATENCIES = ["p50", "p99"] as const;
+
+function withUnit(value: number | undefined, unit: string): string {
+  return value === undefined ? "" : `${formatNumber(value)} ${unit}`;
+}
+
 /** Formats a table with one row per server. */
 export function formatComparison({ title, unit, better, lines }: Comparison): string {
   const ours = lines[0]?.sample.median ?? Number.NaN;
+  const latencies = lines.some(({ sample }) => sample.p50Ms !== undefined) ? LATENCIES : [];
   const rows = lines.map(({ server, sample, aim }, at) => {
     const ratio = ratioOf(ours, sample.median, better);
     return [
       server,
       formatNumber(sample.median),
       `${formatNumber(sample.low)}..${formatNumber(sample.high)}`,
-      sample.cpuMicros === undefined ? "" : `${formatNumber(sample.cpuMicros)} µs`,
+      withUnit(sample.cpuMicros, "µs"),
+      ...latencies.map((name) => withUnit(sample[`${name}Ms`], "ms")),
       at === 0 ? "" : `${ratio.toFixed(2)}x`,
       at === 0 ? "" : verdict(ratio, aim),
     ];
   });
-  const header = ["", unit, "rounds", "CPU/answer", "ours is", ""];
-  return [`${title} (${better} is better)`, ...align([header, ...rows], (at) => at === 0 || at === 5)].join(
-    "\n",
-  );
+  const header = ["", unit, "rounds", "CPU/answer", ...latencies, "ours is", ""];
+  const isText = (at: number): boolean => at === 0 || at === header.length - 1;
+  return [`${title} (${better} is better)`, ...align([header, ...rows], isText)].join("\n");
 }
 
 export function formatTable({ title, rows }: Table): string {

@@ -5,6 +5,9 @@ export interface Measured {
   readonly value: number;
   /** The server's CPU time per response, which other load on the machine hardly affects. */
   readonly cpuMicros?: number;
+  /** The median and 99th percentile of the latency. */
+  readonly p50Ms?: number;
+  readonly p99Ms?: number;
 }
 
 /** A summary of one contender's rounds. */
@@ -13,6 +16,8 @@ export interface Sample {
   readonly low: number;
   readonly high: number;
   readonly cpuMicros: number | undefined;
+  readonly p50Ms: number | undefined;
+  readonly p99Ms: number | undefined;
 }
 
 export function medianOf(values: readonly number[]): number {
@@ -30,12 +35,17 @@ export function quantileOf(values: readonly number[], fraction: number): number 
 
 export function sampleOf(rounds: readonly Measured[]): Sample {
   const values = rounds.map((round) => round.value);
-  const cpu = rounds.map((round) => round.cpuMicros).filter((micros) => micros !== undefined);
+  const medianOfOptional = (figure: keyof Measured): number | undefined => {
+    const figures = rounds.flatMap((round) => round[figure] ?? []);
+    return figures.length === 0 ? undefined : medianOf(figures);
+  };
   return {
     median: medianOf(values),
     low: Math.min(...values),
     high: Math.max(...values),
-    cpuMicros: cpu.length === 0 ? undefined : medianOf(cpu),
+    cpuMicros: medianOfOptional("cpuMicros"),
+    p50Ms: medianOfOptional("p50Ms"),
+    p99Ms: medianOfOptional("p99Ms"),
   };
 }
 

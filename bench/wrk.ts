@@ -13,7 +13,7 @@ export interface HttpLoad {
 }
 
 /**
- * Measures requests per second and the CPU time that `pids` spend per request.
+ * Measures requests per second, their latency and the CPU time that `pids` spend per request.
  * @throws EnvironmentError if any request fails.
  */
 export async function wrk(processes: Processes, load: HttpLoad, pids: readonly number[]): Promise<Measured> {
@@ -21,6 +21,7 @@ export async function wrk(processes: Processes, load: HttpLoad, pids: readonly n
   const before = cpuSeconds(pids);
   const output = await processes.run("load", "wrk", [
     "-t1",
+    "--latency",
     `-c${load.connections}`,
     `-d${load.seconds}s`,
     ...script,
@@ -34,5 +35,14 @@ export async function wrk(processes: Processes, load: HttpLoad, pids: readonly n
   if (trouble !== undefined || !(rate > 0)) {
     throw new EnvironmentError("load_failed", `${load.url}: ${trouble ?? `wrk printed\n${output}`}`);
   }
-  return { value: rate, cpuMicros: (used / requests) * 1e6 };
+  const [p50Ms, p99Ms] = [percentileMs(output, 50), percentileMs(output, 99)];
+  return { value: rate, cpuMicros: (used / requests) * 1e6, p50Ms, p99Ms };
+}
+
+const MS_PER_UNIT: Readonly<Record<string, number>> = { us: 0.001, ms: 1, s: 1000 };
+
+/** Reads a line such as `50%  231.00us`. */
+function percentileMs(output: string, percent: number): number {
+  const [, value, unit = ""] = new RegExp(`^\\s+${percent}%\\s+([\\d.]+)(\\w+)`, "m").exec(output) ?? [];
+  return Number(value) * (MS_PER_UNIT[unit] ?? Number.NaN);
 }

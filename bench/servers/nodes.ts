@@ -2,9 +2,10 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { EnvironmentError } from "../../src/lib/errors.ts";
-import { freePort, type Running } from "../processes.ts";
+import { freePort, outputOf, type Running } from "../processes.ts";
 import { folderFor, type Run } from "../run.ts";
-import { etcdVersion } from "./etcd.ts";
+
+const ROOT = join(import.meta.dirname, "../..");
 
 export interface NodeKind {
   readonly name: string;
@@ -15,16 +16,28 @@ export interface NodeKind {
 
 export const QUORATE_NODE: NodeKind = {
   name: "quorate node",
-  program: join(import.meta.dirname, "../../bin/quorate"),
-  command: ["node"],
+  program: join(ROOT, "bin/quorate"),
+  command: ["node", "--enable-v2"],
 };
 
-/** Returns undefined if etcd is not installed. */
-export function etcdKind(): NodeKind | undefined {
-  const version = etcdVersion();
-  return version === undefined
-    ? undefined
-    : { name: `etcd ${version}`, program: "etcd", command: ["--logger", "zap"] };
+/**
+ * Returns the newest installed etcd that has the API, or undefined. The places are those of the interop tests.
+ * etcd 3.6 removed the v2 API.
+ */
+export function newestEtcd(api: "v2" | "v3"): NodeKind | undefined {
+  const programs = [
+    ...["ETCD_37", "ETCD_36"].flatMap((name) => process.env[name] ?? []),
+    ...["3.7", "3.6", "3.5"].map((minor) => join(ROOT, `.cache/etcd-${minor}/bin/etcd`)),
+    "etcd",
+  ];
+  const installed = programs.flatMap((program) => {
+    const [, version, minor] = /etcd Version: (3\.(\d+)\S+)/.exec(outputOf(program, ["--version"])) ?? [];
+    const hasV2 = Number(minor) < 6;
+    if (version === undefined || (api === "v2" && !hasV2)) return [];
+    const command = ["--logger", "zap", ...(hasV2 ? ["--enable-v2"] : [])];
+    return [{ name: `etcd ${version}`, program, command }];
+  });
+  return installed.toSorted((a, b) => b.name.localeCompare(a.name, "en", { numeric: true }))[0];
 }
 
 export interface Node extends Running {
@@ -74,15 +87,17 @@ export async function startByToken(
 
 export async function leaderOf(nodes: readonly Node[]): Promise<Node> {
   for (const node of nodes) {
-    const response = await fetch(`${node.url}/v2/stats/leader`);
-    await response.arrayBuffer();
-    if (response.ok) return node;
+    const response = await fetch(`${node.url}/v3/maintenance/status`, { method: "POST", body: "{}" });
+    const { header, leader } = (await response.json()) as { header: { member_id: string }; leader?: string };
+    if (header.member_id === leader) return node;
   }
   throw new EnvironmentError("no_leader", `none of ${nodes.map(({ url }) => url).join(", ")} leads`);
 }
 
-export function residentMebibytes(pid: number): number {
-  const kibibytes = /^VmRSS:\s*(\d+) kB/m.exec(readFileSync(`/proc/${pid}/status`, "utf8"))?.[1];
+/** @param field `RssAnon` leaves out the pages of files, which processes share (proc(5)). */
+export function residentMebibytes(pid: number, field: "VmRSS" | "RssAnon" = "VmRSS"): number {
+  const status = readFileSync(`/proc/${pid}/status`, "utf8");
+  const kibibytes = new RegExp(`^${field}:\\s*(\\d+) kB`, "m").exec(status)?.[1];
   return Number(kibibytes) / 1024;
 }
 
@@ -101,7 +116,7 @@ async function start(
     "--listen-peer-urls": peerUrl,
     "--initial-advertise-peer-urls": peerUrl,
   };
-  const args = [...kind.command, "--enable-v2", ...Object.entries(flags).flat(), ...bootstrap];
+  const args = [...kind.command, ...Object.entries(flags).flat(), ...bootstrap];
   const begin = async (): Promise<Node> => {
     const running = await run.processes.start("server", kind.program, args, () => isHealthy(url));
     return { ...running, url, restart: begin };

@@ -15,7 +15,7 @@ import { checkAnswers, publish, queries } from "../zone.ts";
 const AIMS: Readonly<Record<keyof typeof DNS_PEERS, number | undefined>> = {
   dnsmasq: 1,
   bind: undefined,
-  knot: 0.8,
+  knot: 0.9,
 };
 
 interface Contender {

@@ -26,7 +26,7 @@ async function* grow(run: Run, name: string, etcd?: Etcd): AsyncIterable<Row> {
     const { url, pids } = service;
     const samples = await inParallel(SAMPLES, (client) => client.newToken(url));
     const rate = await getRepeatedly(run.processes, `${url}/new?size=${MEMBERS}`, tokens - stored - SAMPLES);
-    const memory = Math.max(...pids.map(residentMebibytes));
+    const memory = Math.max(...pids.map((pid) => residentMebibytes(pid)));
 
     // The restart also empties the caches, so the samples must come from the store.
     await service.stop();

@@ -1,12 +1,11 @@
-/** Compares the v3 API with etcd 3.5, on one node and three. Also measures memory and restart time with many keys. */
-import { existsSync } from "node:fs";
+/** Compares the v3 API with the newest installed etcd, on one node and three. Also measures memory and restart time with many keys. */
 import { join } from "node:path";
 import { must } from "../../src/lib/assert.ts";
 import { plural } from "../../src/lib/plural.ts";
 import { compare } from "../compare.ts";
 import type { Work } from "../load/main.ts";
 import type { Load, Result } from "../load/work.ts";
-import { cpuSeconds, outputOf } from "../processes.ts";
+import { cpuSeconds } from "../processes.ts";
 import type { Comparison, Report } from "../report.ts";
 import { alternate, type Measured } from "../rounds.ts";
 import { progress, type Run } from "../run.ts";
@@ -14,19 +13,20 @@ import {
   leaderOf,
   type Node,
   type NodeKind,
+  newestEtcd,
   QUORATE_NODE,
   residentMebibytes,
   startCluster,
 } from "../servers/nodes.ts";
 
-/** scripts/fetch-etcd.sh installs etcd 3.5 here. */
-const ETCD_35 = join(import.meta.dirname, "../../.cache/etcd-3.5/bin/etcd");
 const KEYS = 10_000;
 const VALUE_BYTES = 256;
 const MANY_CONNECTIONS = 100;
 const WARM_UP_SECONDS = 1;
 const WARM_UP_CLIENTS = 1000;
 const QUOTA = ["--quota-backend-bytes", String(8 * 2 ** 30)];
+
+const NO_ETCD = "v3 against etcd: etcd is not installed (run scripts/fetch-etcd.sh, or set ETCD_37)";
 
 interface Step {
   readonly work: Work;
@@ -42,7 +42,7 @@ const STEPS: readonly Step[] = [
   { work: "serializable", what: "serializable range", clients: [1, 1000], aim: 1.3 },
   { work: "txn", what: "txn (compare, put, range)", clients: [1000], aim: 1 },
   { work: "watch", what: "events of one key to its watchers", clients: [1000], aim: 1 },
-  { work: "keepAlive", what: "lease keepalives", clients: [1000], aim: 1 },
+  { work: "keepAlive", what: "lease keepalives", clients: [1000], aim: 1.3 },
   { work: "compact", what: "put while all is compacted", clients: [100], aim: 1 },
 ];
 
@@ -53,7 +53,7 @@ interface Contender {
 }
 
 export async function measureV3(run: Run): Promise<Report> {
-  const etcd = etcd35();
+  const etcd = newestEtcd("v3");
   const kinds = [QUORATE_NODE, ...(etcd === undefined ? [] : [etcd])];
   const comparisons: Comparison[] = [];
   for (const size of [1, 3]) {
@@ -67,14 +67,11 @@ export async function measureV3(run: Run): Promise<Report> {
     // The JIT compiler needs tens of thousands of requests to warm up.
     for (const { leader } of contenders) await load(run, leader, { work: "put", clients: WARM_UP_CLIENTS });
     for (const step of STEPS) {
-      for (const clients of step.clients)
-        comparisons.push(...(await measureStep(run, contenders, step, clients)));
+      for (const clients of step.clients) comparisons.push(await measureStep(run, contenders, step, clients));
     }
     for (const { nodes } of contenders) await Promise.all(nodes.map((node) => node.stop()));
   }
-  comparisons.push(...(await measureMany(run, kinds)));
-  const reason = `v3 against etcd: neither ${ETCD_35} nor an etcd 3.5 on the path`;
-  return { comparisons, missing: etcd === undefined ? [reason] : [] };
+  return { comparisons, missing: etcd === undefined ? [NO_ETCD] : [] };
 }
 
 async function measureStep(
@@ -82,7 +79,7 @@ async function measureStep(
   contenders: readonly Contender[],
   { work, what, aim }: Step,
   clients: number,
-): Promise<readonly Comparison[]> {
+): Promise<Comparison> {
   const size = contenders[0]?.nodes.length ?? 0;
   const title = `v3 ${what}, ${plural(size, "node")}, ${plural(clients, "client")}`;
   const rounds = await alternate(contenders, run.rounds, async ({ kind, nodes, leader }) => {
@@ -91,33 +88,16 @@ async function measureStep(
     const result = await load(run, leader, { work, clients });
     const cpuMicros = ((cpuSeconds(pids) - before) / result.answers) * 1e6;
     progress(`  ${title}: ${kind.name} ${Math.round(result.perSecond)}/s, p99 ${result.p99.toFixed(1)} ms`);
-    return { rate: { value: result.perSecond, cpuMicros }, tail: { value: result.p99 } };
+    return { value: result.perSecond, cpuMicros, p50Ms: result.p50, p99Ms: result.p99 };
   });
   const kinds = contenders.map(({ kind }) => kind);
-  const of = (pick: (round: { rate: Measured; tail: Measured }) => Measured): readonly Measured[][] =>
-    rounds.map((each) => each.map(pick));
-  return [
-    compare(
-      title,
-      "/s",
-      "more",
-      kinds,
-      of(({ rate }) => rate),
-      aim,
-    ),
-    compare(
-      `${title}: 99 of 100 are answered within`,
-      "ms",
-      "less",
-      kinds,
-      of(({ tail }) => tail),
-      1,
-    ),
-  ];
+  return compare(title, "/s", "more", kinds, rounds, aim);
 }
 
 /** The kinds run one after another, so that only one large keyspace is in memory. */
-async function measureMany(run: Run, kinds: readonly NodeKind[]): Promise<readonly Comparison[]> {
+export async function measureManyKeys(run: Run): Promise<Report> {
+  const etcd = newestEtcd("v3");
+  const kinds = [QUORATE_NODE, ...(etcd === undefined ? [] : [etcd])];
   const filled: Measured[][] = [];
   const memory: Measured[][] = [];
   const starts: Measured[][] = [];
@@ -144,12 +124,13 @@ async function measureMany(run: Run, kinds: readonly NodeKind[]): Promise<readon
     await node.stop();
   }
   const many = `${run.keys.toLocaleString("en-US")} keys of ${VALUE_BYTES} B`;
-  return [
-    compare(`v3 ${many} by transactions of 50`, "/s", "more", kinds, filled, 1),
+  const comparisons = [
+    compare(`v3 ${many} by transactions of 50`, "/s", "more", kinds, filled, 1.3),
     compare(`v3 memory after ${many} were put`, "MiB", "less", kinds, memory, 1),
     compare(`v3 restart with ${many}, to healthy`, "s", "less", kinds, starts, 1),
     compare(`v3 memory after a restart with ${many}`, "MiB", "less", kinds, sizes, 1),
   ];
+  return { comparisons, missing: etcd === undefined ? [NO_ETCD] : [] };
 }
 
 async function load(
@@ -170,12 +151,4 @@ async function load(
   };
   const output = await run.processes.run("load", process.execPath, [script, JSON.stringify(order)]);
   return JSON.parse(output) as Result;
-}
-
-function etcd35(): NodeKind | undefined {
-  for (const program of existsSync(ETCD_35) ? [ETCD_35, "etcd"] : ["etcd"]) {
-    const version = /etcd Version: (3\.5\.\S+)/.exec(outputOf(program, ["--version"]))?.[1];
-    if (version !== undefined) return { name: `etcd ${version}`, program, command: ["--logger", "zap"] };
-  }
-  return undefined;
 }

@@ -40,7 +40,7 @@ async function* grow(run: Run, name: string, etcd?: Etcd): AsyncIterable<Row> {
       const url = await client.newToken(holder.url);
       return { url, woken: await wait(url) };
     });
-    const memory = Math.max(...holder.pids.map(residentMebibytes));
+    const memory = Math.max(...holder.pids.map((pid) => residentMebibytes(pid)));
     const { woken } = await timeRegistrations(SAMPLES, viaNew(writer.url), holder.url);
     const [start, cpuBefore] = [performance.now(), cpuSeconds(holder.pids)];
     await inParallel(tokens.length, (client, at) => {

@@ -47,6 +47,17 @@ describe("report", () => {
     ]);
   });
 
+  test("latencies get columns only where they were measured", () => {
+    const sample = sampleOf([{ value: 1000, p50Ms: 0.5, p99Ms: 12 }]);
+    const text = formatComparison({
+      title: "put",
+      unit: "/s",
+      better: "more",
+      lines: [{ server: "quorate", sample }],
+    });
+    expect(text).toMatch(/p50 +p99 +ours is\nquorate .* 0\.50 ms +12\.0 ms$/);
+  });
+
   test("a comparison says against whom, how much, and whether that is enough", () => {
     const sample = (value: number) => sampleOf([{ value, cpuMicros: 1e6 / value }]);
     const text = formatComparison({

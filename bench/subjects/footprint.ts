@@ -1,0 +1,117 @@
+/** Compares nodes with etcd when they start and when they are idle. */
+import { join } from "node:path";
+import { setTimeout as pause } from "node:timers/promises";
+import { compare } from "../compare.ts";
+import { cpuSeconds, type Running } from "../processes.ts";
+import type { Comparison, Report } from "../report.ts";
+import { alternate, type Measured } from "../rounds.ts";
+import { progress, type Run } from "../run.ts";
+import {
+  type NodeKind,
+  newestEtcd,
+  QUORATE_NODE,
+  residentMebibytes,
+  startByToken,
+  startCluster,
+} from "../servers/nodes.ts";
+import { startQuorate } from "../servers/quorate.ts";
+
+/** Starts are short and vary with the random election timeouts, so each round has several. */
+const STARTS_PER_ROUND = 3;
+/** The idle time before the first measurement. V8 releases unused memory about 8 s after a start. */
+const REST_MS = 12_000;
+/** The kernel counts CPU time in steps of 10 ms, and an idle node needs about one step a second. */
+const IDLE_SECONDS = 10;
+/** `up` needs several ports after this one, so it is below the range that the kernel hands out. */
+const UP_PORT = 23_790;
+
+export async function measureFootprint(run: Run): Promise<Report> {
+  const newest = newestEtcd("v3");
+  // Discovery URLs belong to the v2 API.
+  const withV2 = newestEtcd("v2");
+  const kindsWith = (etcd: NodeKind | undefined): NodeKind[] => [QUORATE_NODE, ...(etcd ? [etcd] : [])];
+  return {
+    comparisons: [
+      await measureStart(run, kindsWith(newest)),
+      await measureToken(run, kindsWith(withV2)),
+      await measureUp(run, kindsWith(withV2)),
+      ...(await measureRest(run, kindsWith(newest))),
+    ],
+    missing: withV2
+      ? []
+      : ["starts against etcd: etcd 3.4 or 3.5 is not installed (Debian package etcd-server)"],
+  };
+}
+
+function measureStart(run: Run, kinds: readonly NodeKind[]): Promise<Comparison> {
+  return timeStarts(run, "one new node, from its start to healthy", kinds, (kind, count) =>
+    startCluster(run, kind, `start-${count}`, 1),
+  );
+}
+
+async function measureToken(run: Run, kinds: readonly NodeKind[]): Promise<Comparison> {
+  const service = await startQuorate(run, "node-service");
+  const comparison = await timeStarts(run, "three nodes from /new to healthy", kinds, async (kind, count) => {
+    const discoveryUrl = await (await fetch(`${service.url}/new?size=3`)).text();
+    return Promise.all([1, 2, 3].map((at) => startByToken(run, kind, `token-${count}-${at}`, discoveryUrl)));
+  });
+  await service.stop();
+  return comparison;
+}
+
+/** `npm run up` is never pinned, because developers run it on all their cores. */
+function measureUp(run: Run, kinds: readonly NodeKind[]): Promise<Comparison> {
+  return timeStarts(run, "from `npm run up` to the first answer", kinds, async (kind, count) => {
+    const npm = ["--prefix", join(import.meta.dirname, "../.."), "run", "up", "--"];
+    const flags = ["--port", String(UP_PORT), "--data-dir", join(run.folder, `up-${count}`)];
+    const members = kind === QUORATE_NODE ? [] : ["--etcd", kind.program];
+    const put = { method: "POST", body: JSON.stringify({ key: btoa("bench") }) };
+    const isAnswered = async (): Promise<boolean> =>
+      (await fetch(`http://127.0.0.1:${UP_PORT}/v3/kv/put`, put)).ok;
+    return [await run.processes.start("any", "npm", [...npm, ...flags, ...members], isAnswered)];
+  });
+}
+
+/** @param start Resolves when the processes are ready. `count` is different in each call. */
+async function timeStarts(
+  run: Run,
+  title: string,
+  kinds: readonly NodeKind[],
+  start: (kind: NodeKind, count: number) => Promise<readonly Running[]>,
+): Promise<Comparison> {
+  let count = 0;
+  const rounds = await alternate(kinds, run.rounds * STARTS_PER_ROUND, async (kind) => {
+    const startedAt = performance.now();
+    const processes = await start(kind, count++);
+    const value = (performance.now() - startedAt) / 1000;
+    // A leader that stops together with its followers would wait for one of them to take over.
+    for (const each of processes) await each.stop();
+    progress(`  ${title}: ${kind.name} ${value.toFixed(2)} s`);
+    return { value };
+  });
+  return compare(title, "s", "less", kinds, rounds);
+}
+
+/** All clusters rest at the same time. The figures are means over the three nodes. */
+async function measureRest(run: Run, kinds: readonly NodeKind[]): Promise<readonly Comparison[]> {
+  const clusters: (readonly number[])[] = [];
+  for (const [at, kind] of kinds.entries())
+    clusters.push((await startCluster(run, kind, `rest-${at}`, 3)).map(({ pid }) => pid));
+  await pause(REST_MS);
+  const cpu = await Promise.all(
+    clusters.map(async (pids) => {
+      const before = cpuSeconds(pids);
+      await pause(IDLE_SECONDS * 1000);
+      return [{ value: ((cpuSeconds(pids) - before) * 1000) / IDLE_SECONDS / pids.length }];
+    }),
+  );
+  const memory = (field: "VmRSS" | "RssAnon"): Measured[][] =>
+    clusters.map((pids) => [
+      { value: pids.reduce((sum, pid) => sum + residentMebibytes(pid, field), 0) / pids.length },
+    ]);
+  return [
+    compare("CPU time of one of three idle nodes", "ms/s", "less", kinds, cpu),
+    compare("memory of one of three idle nodes", "MiB", "less", kinds, memory("VmRSS")),
+    compare("that memory without pages mapped from files", "MiB", "less", kinds, memory("RssAnon")),
+  ];
+}
