@@ -79,7 +79,7 @@ async function imported(lab: Lab, path: string): Promise<SqliteBackend> {
   const folder = join(lab.dir, `imported-${Math.random()}`);
   mkdirSync(folder);
   await importBbolt(path, generationPath(folder, 1));
-  const backend = await SqliteBackend.open({ folder, generation: 1 });
+  const backend = new SqliteBackend({ folder, generation: 1 });
   lab.onClose(() => backend.close());
   return backend;
 }

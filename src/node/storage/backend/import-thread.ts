@@ -59,6 +59,7 @@ function load(reader: BboltReader): void {
       writer.putRevision(main, sub, isTombstone, value);
       wrote(value.length);
     }
+    writer.flush();
     db.exec("COMMIT");
   } finally {
     db.close();

@@ -65,7 +65,7 @@ export async function openBackend(options: OpenBackendOptions, log: LogState): P
 async function find(options: OpenBackendOptions, log: LogState): Promise<SqliteBackend> {
   const { folder } = options;
   const { snapshotIndex } = log;
-  const own = await openOwn(options);
+  const own = openOwn(options);
   let opened = own;
   try {
     const path = join(folder, ETCD_DATABASE);
@@ -124,10 +124,9 @@ function checkAgainstLog(
   );
 }
 
-function openOwn(options: OpenBackendOptions): Promise<SqliteBackend | undefined> {
+function openOwn(options: OpenBackendOptions): SqliteBackend | undefined {
   const generation = newestGeneration(options.folder);
-  if (generation === 0) return Promise.resolve(undefined);
-  return SqliteBackend.open({ ...options, generation });
+  return generation === 0 ? undefined : new SqliteBackend({ ...options, generation });
 }
 
 /** Handles a `db` file, left by etcd, by a crash after an import, or by an export. */
@@ -254,7 +253,7 @@ function openNextGeneration(
 ): Promise<SqliteBackend> {
   if (own !== undefined) return own.replaceWith(path);
   promote(path, options.folder, 1);
-  return SqliteBackend.open({ ...options, generation: 1 });
+  return Promise.resolve(new SqliteBackend({ ...options, generation: 1 }));
 }
 
 /** Turns a RefusedError into an EnvironmentError, because a local file has no sender to reject. */

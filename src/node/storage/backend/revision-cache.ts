@@ -9,15 +9,17 @@
  */
 import type { RevisionId, StoredRevision } from "./backend.ts";
 
-/** The overhead of a revision: its array slots and the Uint8Array object. */
-const REVISION_BYTES = 150;
+/** The overhead of a revision: its array slots, with their spare capacity. */
+const REVISION_BYTES = 60;
 
 class Half {
   bytes = 0;
-  /** Parallel arrays: main, `sub * 2` plus 1 for a tombstone, and the value (undefined once deleted). */
+  /** Parallel arrays: main, `sub * 2` plus 1 for a tombstone, and the place of the value (no buffer once deleted). */
   readonly #mains: number[] = [];
   readonly #marks: number[] = [];
-  readonly #values: (Uint8Array | undefined)[] = [];
+  readonly #buffers: (ArrayBufferLike | undefined)[] = [];
+  readonly #offsets: number[] = [];
+  readonly #lengths: number[] = [];
 
   get newestMain(): number {
     return this.#mains.at(-1) ?? 0;
@@ -26,26 +28,33 @@ class Half {
   add(main: number, sub: number, isTombstone: boolean, value: Uint8Array): void {
     this.#mains.push(main);
     this.#marks.push(sub * 2 + (isTombstone ? 1 : 0));
-    this.#values.push(value);
+    this.#buffers.push(value.buffer);
+    this.#offsets.push(value.byteOffset);
+    this.#lengths.push(value.length);
     this.bytes += value.length + REVISION_BYTES;
   }
 
   get(main: number, sub: number): Uint8Array | undefined {
     const index = this.#search(main, sub);
-    return this.#isAt(index, main, sub) ? this.#values[index] : undefined;
+    return this.#isAt(index, main, sub) ? this.#valueAt(index) : undefined;
   }
 
   delete(main: number, sub: number): void {
     const index = this.#search(main, sub);
-    if (this.#isAt(index, main, sub)) this.#values[index] = undefined;
+    if (this.#isAt(index, main, sub)) this.#buffers[index] = undefined;
   }
 
   /** Appends the undeleted revisions from the given one on, until `into` has `limit` elements. */
   collect({ main, sub }: RevisionId, limit: number, into: StoredRevision[]): void {
     for (let index = this.#search(main, sub); index < this.#mains.length && into.length < limit; index += 1) {
-      const value = this.#values[index];
+      const value = this.#valueAt(index);
       if (value !== undefined) into.push({ main: this.#mains[index] ?? 0, ...this.#markAt(index), value });
     }
+  }
+
+  #valueAt(index: number): Uint8Array | undefined {
+    const buffer = this.#buffers[index];
+    return buffer && new Uint8Array(buffer, this.#offsets[index], this.#lengths[index]);
   }
 
   #isAt(index: number, main: number, sub: number): boolean {

@@ -1,14 +1,12 @@
 /**
- * A backend in an SQLite file. Writes go to a writer thread and stay in memory until that thread has committed them.
+ * A backend in an SQLite file. Writes go to a writer (writer-host.ts) and stay in memory until it has committed them.
  * Reads try the recent writes, then the value cache, then the file. Only a read of old data waits for the disk.
  */
 
-import type { Worker } from "node:worker_threads";
 import type Database from "better-sqlite3";
 import { assert } from "../../../lib/assert.ts";
 import { type EnvironmentError, RefusedError } from "../../../lib/errors.ts";
 import { bytesOfLatin1 } from "../../../lib/latin1.ts";
-import { threadStarter } from "../../../lib/start-thread.ts";
 import type { Backend, BackendView, Bucket, BucketEntry, RevisionId, StoredRevision } from "./backend.ts";
 import { BatchWriter } from "./batch.ts";
 import { CONSISTENT_INDEX, readConsistentIndex, TERM } from "./consistent-index.ts";
@@ -20,18 +18,8 @@ import { FileContents, openFile } from "./sqlite-file.ts";
 import { SqliteView } from "./sqlite-view.ts";
 import { ThreadCalls } from "./thread-calls.ts";
 import { ValueCache } from "./value-cache.ts";
-import {
-  createBarrier,
-  createSharedState,
-  NUMBER,
-  type SharedState,
-  WORD,
-  type WriterCommand,
-  type WriterData,
-  type WriterMessage,
-} from "./writer-protocol.ts";
-
-const startThread = threadStarter(import.meta.url, "writer-thread");
+import { WriterHost } from "./writer-host.ts";
+import { createBarrier, createSharedState, NUMBER, WORD, type WriterMessage } from "./writer-protocol.ts";
 
 /** The two caches and the unwritten changes make up the backend's memory use. */
 const REVISION_CACHE_BYTES = 32 * 1024 * 1024;
@@ -91,8 +79,8 @@ export interface SqliteBackendOptions {
 export class SqliteBackend implements Backend {
   readonly failed: Promise<EnvironmentError>;
   readonly #options: SqliteBackendOptions;
-  readonly #worker: Worker;
-  readonly #shared: SharedState;
+  readonly #writer: WriterHost;
+  readonly #shared = createSharedState();
   readonly #ended = Promise.withResolvers<void>();
   readonly #failing = Promise.withResolvers<EnvironmentError>();
   #failure: EnvironmentError | undefined;
@@ -120,38 +108,23 @@ export class SqliteBackend implements Backend {
   readonly #calls = new ThreadCalls<void>();
   readonly #views = new Set<SqliteView>();
 
-  constructor(options: SqliteBackendOptions, worker: Worker, shared: SharedState) {
-    this.#options = options;
-    this.#generation = options.generation;
-    this.#worker = worker;
-    this.#shared = shared;
-    this.failed = this.#failing.promise;
-    [this.#db, this.#file] = this.#openFile();
-    this.#last = this.#file.last() ?? { main: 0, sub: 0 };
-    this.#consistent = readConsistentIndex(this);
-  }
-
   /** Opens an existing generation. @throws EnvironmentError */
-  static async open(options: SqliteBackendOptions): Promise<SqliteBackend> {
-    const shared = createSharedState();
-    shared.words[WORD.generation] = options.generation;
+  constructor(options: SqliteBackendOptions) {
     const { folder, generation, unsafeNoFsync = false } = options;
-    const workerData: WriterData = { folder, generation, shared, unsafeNoFsync };
-    const worker = startThread({ workerData, name: "v3-writer" });
-    // The writer throws only on our own bugs, which must stop the process.
-    worker.on("error", (error) => {
-      throw error;
-    });
-    const first = await new Promise<WriterMessage>((resolve) => {
-      worker.once("message", resolve);
-    });
+    const shared = this.#shared;
+    shared.words[WORD.generation] = generation;
+    this.#options = options;
+    this.#generation = generation;
+    this.failed = this.#failing.promise;
+    this.#writer = new WriterHost({ folder, generation, shared, unsafeNoFsync }, (message) =>
+      this.#onMessage(message),
+    );
     try {
-      if (first.type === "failed") throw fromFailure(first.failure);
-      const backend = new SqliteBackend(options, worker, shared);
-      worker.on("message", (message: WriterMessage) => backend.#onMessage(message));
-      return backend;
+      [this.#db, this.#file] = this.#openFile();
+      this.#last = this.#file.last() ?? { main: 0, sub: 0 };
+      this.#consistent = readConsistentIndex(this);
     } catch (error) {
-      await worker.terminate();
+      this.#writer.send({ type: "close" });
       throw error;
     }
   }
@@ -271,7 +244,7 @@ export class SqliteBackend implements Backend {
     this.#changes = 0;
     this.#sendChunk();
     if (this.#batch.bytes === 0) return;
-    this.#send({ type: "commit", batch: this.#batch.number });
+    this.#writer.send({ type: "commit", batch: this.#batch.number });
     this.#batch.lastMain = this.#last.main;
     this.#batches.push(this.#batch);
     this.#batch = newBatch(this.#batch.number + 1);
@@ -301,7 +274,7 @@ export class SqliteBackend implements Backend {
     const barrier = createBarrier();
     const view: SqliteView = new SqliteView(this.#options.folder, barrier, () => this.#views.delete(view));
     this.#views.add(view);
-    this.#send({ type: "view", barrier });
+    this.#writer.send({ type: "view", barrier });
     return view;
   }
 
@@ -329,7 +302,7 @@ export class SqliteBackend implements Backend {
     this.#isReplaced = true;
     const generation = this.#generation + 1;
     promote(path, this.#options.folder, generation);
-    return SqliteBackend.open({ ...this.#options, generation });
+    return new SqliteBackend({ ...this.#options, generation });
   }
 
   close(): Promise<void> {
@@ -342,7 +315,7 @@ export class SqliteBackend implements Backend {
     for (const view of this.#views) view.close();
     // Close this connection before the writer's, because the last connection cleans up.
     this.#db.close();
-    this.#send({ type: "close" });
+    this.#writer.send({ type: "close" });
     await this.#ended.promise;
     if (this.#isReplaced) removeGeneration(this.#options.folder, this.#generation);
   }
@@ -375,8 +348,7 @@ export class SqliteBackend implements Backend {
     if (length === 0) return;
     this.#batch.bytes += length;
     this.#unwritten += length;
-    const bytes = this.#chunk.take();
-    this.#send({ type: "chunk", bytes }, [bytes.buffer]);
+    this.#writer.send({ type: "chunk", bytes: this.#chunk.take() });
   }
 
   /** Releases the transactions that the writer has committed. */
@@ -413,14 +385,12 @@ export class SqliteBackend implements Backend {
 
   #call(type: "sync" | "defragment"): Promise<void> {
     if (this.#failure !== undefined) return Promise.reject(this.#failure);
-    return this.#calls.start((call) => this.#send({ type, call }));
+    return this.#calls.start((call) => this.#writer.send({ type, call }));
   }
 
   #onMessage(message: WriterMessage): void {
     this.#releaseCommitted();
     switch (message.type) {
-      case "ready":
-        break;
       case "committed":
         this.#options.onCommit?.(message.seconds);
         break;
@@ -437,10 +407,6 @@ export class SqliteBackend implements Backend {
       default:
         message satisfies never;
     }
-  }
-
-  #send(command: WriterCommand, transfer: readonly ArrayBuffer[] = []): void {
-    this.#worker.postMessage(command, transfer);
   }
 }
 

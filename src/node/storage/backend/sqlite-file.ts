@@ -2,7 +2,7 @@
  * The SQLite file of a backend: one table for revisions and one for the items of the small buckets.
  *
  * Revisions get row numbers in insertion order, and an index maps main and sub to the row. With a million values of 290
- * bytes, a put takes 1.6 µs, a random read 5.4 µs and a scan 1.5 µs a row. With main and sub as the primary key,
+ * bytes, a put takes 1.6 µs, a random read 7 µs and a scan 1.5 µs a row. With main and sub as the primary key,
  * reading a 64 KiB value took 240 µs instead of 28. Larger pages made reads slower and nothing faster.
  */
 import { closeSync, openSync } from "node:fs";
@@ -36,10 +36,11 @@ const SCHEMA = `
   ) STRICT, WITHOUT ROWID;
 `;
 
-/** Memory mapping cuts a random read from 7 µs to 5. The operating system can reclaim this memory. */
-const MAPPED_BYTES = 256 * 1024 * 1024;
-/** The page cache of each connection. It holds the upper tree levels and one transaction's changes. */
-const CACHE_KIB = 16 * 1024;
+/**
+ * The page cache of each connection, which holds the upper tree levels. Mapping the file would cut an uncached read
+ * from 7 µs to 5, but the scan at start-up would make the whole file resident.
+ */
+const CACHE_KIB = 4 * 1024;
 /** SQLite truncates its log to this size after a large transaction. */
 const LOG_BYTES_KEPT = 64 * 1024 * 1024;
 
@@ -100,7 +101,6 @@ export function openFile(path: string, mode: "read" | "write"): Database.Databas
       checkFormat(db, path);
       db.pragma(`cache_size = -${CACHE_KIB}`);
       db.pragma("temp_store = MEMORY");
-      if (mode === "read") db.pragma(`mmap_size = ${MAPPED_BYTES}`);
       return db;
     } catch (error) {
       db.close();

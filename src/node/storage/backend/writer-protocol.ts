@@ -1,4 +1,4 @@
-/** The messages and shared memory between a backend and its writer thread. */
+/** The messages and shared memory between a backend and its writer. */
 
 import type { SqliteFailure } from "./sqlite-failure.ts";
 import type { ThreadReply } from "./thread-calls.ts";
@@ -13,7 +13,7 @@ export interface WriterData {
 /** The writer executes commands in order. */
 export type WriterCommand =
   /** Part of a transaction. */
-  | { readonly type: "chunk"; readonly bytes: Uint8Array }
+  | { readonly type: "chunk"; readonly bytes: Uint8Array<ArrayBuffer> }
   | { readonly type: "commit"; readonly batch: number }
   | { readonly type: "sync"; readonly call: number }
   | { readonly type: "defragment"; readonly call: number }
@@ -22,7 +22,6 @@ export type WriterCommand =
   | { readonly type: "close" };
 
 export type WriterMessage =
-  | { readonly type: "ready" }
   /** `seconds` is the duration of the commit. */
   | { readonly type: "committed"; readonly seconds: number }
   | ({ readonly type: "done" } & ThreadReply<void>)

@@ -30,10 +30,10 @@ test("they are found by both of their numbers, and come in order, from both halv
   recent.written(6);
   recent.add(5, 2, false, values[2]);
   recent.add(2 ** 40, 7, true, values[3]);
-  expect(recent.get(5, 0)).toBe(values[0]);
-  expect(recent.get(5, 1)).toBe(values[1]);
-  expect(recent.get(5, 2)).toBe(values[2]);
-  expect(recent.get(2 ** 40, 7)).toBe(values[3]);
+  expect(recent.get(5, 0)).toEqual(values[0]);
+  expect(recent.get(5, 1)).toEqual(values[1]);
+  expect(recent.get(5, 2)).toEqual(values[2]);
+  expect(recent.get(2 ** 40, 7)).toEqual(values[3]);
   expect([recent.get(4, 0), recent.get(5, 3), recent.get(6, 0), recent.get(2 ** 40, 6)]).toEqual([
     undefined,
     undefined,
