@@ -380,6 +380,7 @@ export class Replica {
 
   #apply({ entries, responses }: Message): void {
     this.#applier.apply(entries, this.#now);
+    this.#snapshots.applied(entries);
     this.#respond(responses);
     this.#proposals.retry();
   }

@@ -6,8 +6,14 @@
  */
 import { assert } from "../../lib/assert.ts";
 import { isAtLeast } from "../../wire/proto/etcd-version.ts";
-import type { Snapshot } from "../raft/message.ts";
+import { type Entry, payloadSize, type Snapshot } from "../raft/message.ts";
 import type { ReplicaContext } from "./replica-context.ts";
+
+/**
+ * A snapshot is also saved after this many bytes of entries, which etcd does not do. Large entries would otherwise stay in
+ * memory, and be read again at each start, until there are `--snapshot-count` of them.
+ */
+const ENTRY_BYTES_MAX = 32 * 2 ** 20;
 
 interface Gathering {
   readonly head: Omit<Snapshot, "data">;
@@ -20,6 +26,10 @@ export class SnapshotKeeper {
   readonly #context: ReplicaContext;
   /** The index of the last snapshot that was installed, or started in order to be saved. */
   #lastIndex: number;
+  /** The size of the entries applied since then. */
+  #entryBytes = 0;
+  /** The size of the last snapshot. Waiting for as many bytes of entries bounds the cost of saving a large v2 tree. */
+  #snapshotBytes = 0;
   #gathering: Gathering | undefined = undefined;
   #isSaving = false;
   /** The index to compact the log to once no snapshot is being sent, or 0. */
@@ -28,6 +38,10 @@ export class SnapshotKeeper {
   constructor(context: ReplicaContext) {
     this.#context = context;
     this.#lastIndex = context.state.applied;
+  }
+
+  applied(entries: readonly Entry[]): void {
+    this.#entryBytes += payloadSize(entries);
   }
 
   /** Starts a snapshot after enough entries or a new storage version, or if a peer needs one. */
@@ -40,12 +54,15 @@ export class SnapshotKeeper {
     if (this.#gathering !== undefined) return;
     const { snapshotCount, snapshotCountSince36 = snapshotCount } = settings;
     const count = isAtLeast(state.cluster.version, "3.6") ? snapshotCountSince36 : snapshotCount;
-    // Another version may start on this data next, and could not replay the entries before a version change.
-    const isDue = applied - this.#lastIndex > count || state.storageChangedAt > this.#lastIndex;
+    const isDue =
+      applied - this.#lastIndex > count ||
+      this.#entryBytes > Math.max(ENTRY_BYTES_MAX, this.#snapshotBytes) ||
+      // Another version may start on this data next, and could not replay the entries before a version change.
+      state.storageChangedAt > this.#lastIndex;
     const shouldSave = isDue && !this.#isSaving;
     const isForPeers = log.isSnapshotWanted;
     if (!shouldSave && !isForPeers) return;
-    if (shouldSave) this.#lastIndex = applied;
+    if (shouldSave) this.#startAt(applied);
     this.#gathering = { head: { index: applied, term: appliedTerm, confState }, shouldSave, isForPeers };
     const pieces = state.store.saveChunks();
     effects.add({ type: "gatherSnapshot", index: applied, pieces, isForPeers });
@@ -55,6 +72,7 @@ export class SnapshotKeeper {
     const gathering = this.#gathering;
     assert(gathering !== undefined, () => "a snapshot was gathered without being requested");
     this.#gathering = undefined;
+    this.#snapshotBytes = data.length;
     const snapshot = { ...gathering.head, data };
     if (gathering.isForPeers) this.#context.log.offer(snapshot);
     // A newer snapshot may have been received and stored in the meantime.
@@ -65,15 +83,18 @@ export class SnapshotKeeper {
 
   saved(index: number): void {
     this.#isSaving = false;
+    const { settings, state } = this.#context;
+    // A member without peers needs no entries for them, because a new member starts from a snapshot.
+    const kept = state.cluster.members.length > 1 ? settings.snapshotCatchUpEntries : 0;
     // Compact at least entry 1, so that an empty member gets a snapshot rather than the founding entries.
-    this.#compactTo = Math.max(1, index - this.#context.settings.snapshotCatchUpEntries);
+    this.#compactTo = Math.max(1, index - kept);
     this.compact();
     this.#context.effects.add({ type: "release", index });
   }
 
   /** Call after a snapshot from the leader was installed. */
   installed(index: number): void {
-    this.#lastIndex = index;
+    this.#startAt(index);
     this.#compactTo = 0;
   }
 
@@ -82,5 +103,10 @@ export class SnapshotKeeper {
     if (this.#compactTo === 0 || this.#context.settings.connections.snapshotsInFlight > 0) return;
     this.#context.log.compact(this.#compactTo);
     this.#compactTo = 0;
+  }
+
+  #startAt(index: number): void {
+    this.#lastIndex = index;
+    this.#entryBytes = 0;
   }
 }

@@ -43,6 +43,20 @@ test("one is kept when more than snapshotCount entries were applied since the la
   expect(node.saw("saveSnapshot").map(({ snapshot }) => snapshot.index)).toEqual([11, 22]);
 });
 
+test("large entries cause one long before snapshotCount, but only once they outweigh the last one", () => {
+  const group = new Group({ size: 1 });
+  const node = group.ready();
+  const mebibyte = "v".repeat(2 ** 20);
+  const savedAfter = (count: number, keyOf: (at: number) => string): number => {
+    for (let at = 0; at < count; at += 1) group.propose(node, put(keyOf(at), mebibyte));
+    return node.saw("saveSnapshot").length;
+  };
+  expect(savedAfter(31, (at) => `/1/a${at}`)).toBe(0);
+  expect(savedAfter(1, () => "/1/a31")).toBe(1);
+  // That snapshot has 64 MiB, because it holds each value in the tree and in the history of events.
+  expect(savedAfter(40, () => "/1/a0")).toBe(1);
+});
+
 test("the hard state that commits it is ordered before it", () => {
   const group = new Group({ size: 1, options: SMALL });
   const node = group.node(0);
