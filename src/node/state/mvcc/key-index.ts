@@ -1,19 +1,19 @@
 /**
- * The index of all key histories: a hash table for lookups and a chunked sorted list for ranges. Puts and gets of
- * existing keys use only the table. The list is flatter than a tree, and keeps a key count for each chunk. Pure.
+ * The index of all key histories: a sorted list in chunks. It is flatter than a tree, and keeps a key count for each
+ * chunk. Pure.
+ *
+ * There is no hash table for single keys. A Map cost a third of the index's memory and most of the time of an insert.
  */
 import { must } from "../../../lib/assert.ts";
 import { type Chunk, KeyHistory } from "./key-history.ts";
-import { KeyTable } from "./key-table.ts";
 
 /** A chunk with more keys is split. */
 const CHUNK_MAX = 256;
 /** A chunk with fewer keys is merged with the next one, if that has room. */
 const CHUNK_SMALL = CHUNK_MAX / 4;
 
-/** Invariant: chunks are not empty, their keys increase, `#firsts` has the first key of each, and `#table` has all. */
+/** Invariant: chunks are not empty, their keys increase, and `#firsts` has the first key of each. */
 export class KeyIndex {
-  readonly #table = new KeyTable<KeyHistory>();
   readonly #chunks: Chunk[] = [];
   readonly #firsts: string[] = [];
   #live = 0;
@@ -25,7 +25,7 @@ export class KeyIndex {
 
   /** The number of keys, including deleted ones that still have a history. */
   get size(): number {
-    return this.#table.size;
+    return this.#chunks.reduce((sum, { items }) => sum + items.length, 0);
   }
 
   /** The number of keys that currently exist. */
@@ -33,13 +33,15 @@ export class KeyIndex {
     return this.#live;
   }
 
-  /** Keys often arrive in order. Skipping the table for a new greatest key avoids CPU cache misses. */
   get(key: string): KeyHistory | undefined {
-    return key > this.#greatest ? undefined : this.#table.get(key);
+    this.#seek(key);
+    const found = this.#chunks[this.#chunk]?.items[this.#at];
+    return found?.key === key ? found : undefined;
   }
 
   /** Records the first put of a key without a history. */
   add(key: string, main: number, sub: number): void {
+    this.#seek(key);
     this.#insert(new KeyHistory(key, main, sub * 2, main, 1));
   }
 
@@ -120,10 +122,7 @@ export class KeyIndex {
   }
 
   #compactChunk(chunk: Chunk, compact: (history: KeyHistory) => boolean): void {
-    const kept: KeyHistory[] = [];
-    for (const history of chunk.items)
-      if (compact(history)) this.#table.delete(history.key);
-      else kept.push(history);
+    const kept = chunk.items.filter((history) => !compact(history));
     if (kept.length < chunk.items.length) chunk.items = kept;
     chunk.isCompactable = kept.some((history) => history.isCompactable);
   }
@@ -140,6 +139,12 @@ export class KeyIndex {
   /** Sets `#chunk` and `#at`. */
   #seek(key: string): void {
     const firsts = this.#firsts;
+    // Keys often arrive in order.
+    if (key > this.#greatest) {
+      this.#chunk = Math.max(0, firsts.length - 1);
+      this.#at = this.#chunks[this.#chunk]?.items.length ?? 0;
+      return;
+    }
     let low = 0;
     let high = firsts.length;
     while (low < high) {
@@ -159,11 +164,10 @@ export class KeyIndex {
     this.#at = low;
   }
 
+  /** Inserts at the position that `#seek` has just found for the key. */
   #insert(history: KeyHistory): void {
-    this.#table.add(history.key, history);
     if (history.key > this.#greatest) this.#greatest = history.key;
     if (history.isLive) this.#live += 1;
-    this.#seek(history.key);
     const chunk = this.#chunks[this.#chunk];
     if (chunk === undefined) {
       this.#chunks.push(newChunk([history]));
@@ -172,7 +176,8 @@ export class KeyIndex {
     }
     if (this.#at === 0) this.#firsts[this.#chunk] = history.key;
     history.chunk = chunk;
-    chunk.items.splice(this.#at, 0, history);
+    if (this.#at === chunk.items.length) chunk.items.push(history);
+    else chunk.items.splice(this.#at, 0, history);
     if (history.isLive) chunk.live += 1;
     else chunk.isCompactable = true;
     if (chunk.items.length > CHUNK_MAX) this.#split(chunk);

@@ -2,6 +2,7 @@
  * Stateless validation of requests, which keeps invalid ones out of the log. Pure.
  * Source: etcd `server/etcdserver/api/v3rpc/key.go` (checkTxnRequest, checkIntervals), `apply.go`.
  */
+import { fnvStep } from "../../../lib/fnv.ts";
 import { latin1Of } from "../../../lib/latin1.ts";
 import {
   type DeleteRangeRequest,
@@ -34,7 +35,7 @@ export function isReadOnlyTxn({ success, failure }: TxnRequest): boolean {
 export function checkTxn(request: TxnRequest, maxOps: number, isStrict?: IsStrict): void {
   checkOps(request, maxOps, isStrict);
   for (const ops of [request.success, request.failure]) {
-    writesOf(ops);
+    if (mayConflict(ops)) writesOf(ops);
     checkIgnoreFlags(ops, undefined);
   }
 }
@@ -77,6 +78,20 @@ function checkOp(op: RequestOp, maxOps: number, isStrict: IsStrict): void {
   else if (op.requestDeleteRange !== undefined) checkDeleteRequest(op.requestDeleteRange);
   else if (op.requestTxn === undefined) throw RPC_ERRORS.keyNotFound;
   else checkOps(op.requestTxn, maxOps, isStrict);
+}
+
+/** Clears plain puts of different keys by their hashes, which costs a tenth of building a string for each key. */
+function mayConflict(ops: readonly RequestOp[]): boolean {
+  const hashes = new Set<number>();
+  for (const { requestPut, requestRange } of ops) {
+    if (requestRange !== undefined) continue;
+    if (requestPut === undefined) return true;
+    let hash = 0;
+    for (let at = 0; at < requestPut.key.length; at += 1) hash = fnvStep(hash, requestPut.key[at] ?? 0);
+    if (hashes.has(hash)) return true;
+    hashes.add(hash);
+  }
+  return false;
 }
 
 /** The writes of a list of operations, including nested transactions. */
