@@ -98,6 +98,8 @@ export class Engine extends ReplicaView implements V3NodePort {
   /** The read index request that all v3 reads of this turn share. */
   #linearizing: Promise<void> | undefined = undefined;
   #appliedBefore = 0;
+  #readIndexCount = 0;
+  #readsBefore = 0;
   readonly #published = Promise.withResolvers<void>();
   readonly #ended = Promise.withResolvers<StopReason>();
   #leaderChange = new AbortController();
@@ -192,6 +194,7 @@ export class Engine extends ReplicaView implements V3NodePort {
 
   /** Resolves when everything committed before the call is applied. @throws ApiError */
   async readIndex(timeoutMs?: number): Promise<void> {
+    this.#readIndexCount += 1;
     try {
       await this.#request((replica) => replica.requests.readIndex(timeoutMs));
     } catch (error) {
@@ -322,7 +325,7 @@ export class Engine extends ReplicaView implements V3NodePort {
     switch (effect.type) {
       case "write":
         if (effect.write.snapshot !== undefined) this.#options.metrics.snapshotApplying(true);
-        this.#disk.write(effect.write);
+        this.#disk.write(effect.write, !this.#hasServedReads());
         break;
       case "send":
         transport.send(effect.messages);
@@ -386,6 +389,14 @@ export class Engine extends ReplicaView implements V3NodePort {
       default:
         effect satisfies never;
     }
+  }
+
+  /** Whether a client has read a key or renewed a lease since the last call. */
+  #hasServedReads(): boolean {
+    const before = this.#readsBefore;
+    this.#readsBefore =
+      this.#readIndexCount + this.replica.v3.kv.counts.ranges + this.replica.store.readCount;
+    return this.#readsBefore !== before;
   }
 
   #sendSnapshot(m: Message): void {

@@ -4,7 +4,7 @@
  */
 
 import { exponentialBounds, PlainHistogram } from "../../lib/plain-histogram.ts";
-import { Counter, exponentialBuckets, Gauge, Histogram, type Registry } from "../../lib/prom-client.ts";
+import { Counter, Gauge, type Registry } from "../../lib/prom-client.ts";
 import { computedGauges, type LabelledHistogram, registerPlainHistograms } from "../api/computed-metrics.ts";
 
 export interface NodeMetrics {
@@ -49,9 +49,10 @@ export function createNodeMetrics(registry: Registry): NodeMetrics {
     const metric = new Counter({ name, help, registers });
     return () => metric.inc();
   };
-  const histogram: MakeHistogram = (name, help, buckets = exponentialBuckets(0.001, 2, 14)) => {
-    const metric = new Histogram({ name, help, buckets, registers });
-    return (value) => metric.observe(value);
+  const histogram: MakeHistogram = (name, help, bounds = exponentialBounds(0.001, 2, 14)) => {
+    const plain = new PlainHistogram(bounds);
+    registerPlainHistograms(registry, { name, help, histograms: () => [{ labels: {}, histogram: plain }] });
+    return (value) => plain.add(value);
   };
   const gauge = (name: string, help: string): Gauge => new Gauge({ name, help, registers });
 
@@ -62,7 +63,12 @@ export function createNodeMetrics(registry: Registry): NodeMetrics {
     () => pending,
   );
   // Despite its name, this is a gauge in etcd.
-  const walBytes = gauge("etcd_disk_wal_write_bytes_total", "Total number of bytes written in WAL.");
+  let walBytes = 0;
+  computedGauges(registry)(
+    "etcd_disk_wal_write_bytes_total",
+    "Total number of bytes written in WAL.",
+    () => walBytes,
+  );
   const observeWalWrite = histogram(
     "etcd_disk_wal_write_duration_seconds",
     "The latency distributions of write called by WAL.",
@@ -93,7 +99,7 @@ export function createNodeMetrics(registry: Registry): NodeMetrics {
     databaseSaved: histogram(
       "etcd_snap_db_save_total_duration_seconds",
       "The total latency distributions of v3 snapshot save",
-      exponentialBuckets(0.1, 2, 10),
+      exponentialBounds(0.1, 2, 10),
     ),
     ...compactionMetrics(registry, histogram),
     ...applyMeter(registry),
@@ -135,7 +141,7 @@ export function createNodeMetrics(registry: Registry): NodeMetrics {
       "The latency distributions of fsync called by WAL.",
     ),
     walWritten(bytes, seconds) {
-      walBytes.inc(bytes);
+      walBytes += bytes;
       observeWalWrite(seconds);
     },
     backendCommitted: histogram(
@@ -149,7 +155,7 @@ export function createNodeMetrics(registry: Registry): NodeMetrics {
   };
 }
 
-type MakeHistogram = (name: string, help: string, buckets?: number[]) => (value: number) => void;
+type MakeHistogram = (name: string, help: string, bounds?: number[]) => (value: number) => void;
 
 function compactionMetrics(
   registry: Registry,
@@ -159,18 +165,18 @@ function compactionMetrics(
     database: histogram(
       "etcd_debugging_mvcc_db_compaction_pause_duration_milliseconds",
       "Bucketed histogram of db compaction pause duration.",
-      exponentialBuckets(1, 2, 13),
+      exponentialBounds(1, 2, 13),
     ),
     index: histogram(
       "etcd_debugging_mvcc_index_compaction_pause_duration_milliseconds",
       "Bucketed histogram of index compaction pause duration.",
-      exponentialBuckets(0.5, 2, 14),
+      exponentialBounds(0.5, 2, 14),
     ),
   };
   const observeTotal = histogram(
     "etcd_debugging_mvcc_db_compaction_total_duration_milliseconds",
     "Bucketed histogram of db compaction total duration.",
-    exponentialBuckets(100, 2, 14),
+    exponentialBounds(100, 2, 14),
   );
   const last = new Gauge({
     name: "etcd_debugging_mvcc_db_compaction_last",
@@ -186,7 +192,6 @@ function compactionMetrics(
   };
 }
 
-/** Uses plain histograms, because this runs for every write. */
 function applyMeter(registry: Registry): Pick<NodeMetrics, "applyBegins" | "applyEnds"> {
   const all: LabelledHistogram[] = [];
   const makeMap = (): Map<string, PlainHistogram> => new Map();

@@ -40,9 +40,10 @@ export class WriteQueue {
     this.#listener = listener;
   }
 
-  write(write: DiskWrite): void {
+  /** @param isAlone See `Wal.append`. */
+  write(write: DiskWrite, isAlone = false): void {
     if (this.#blocked !== undefined) this.#blocked.push(write);
-    else if (write.snapshot === undefined) this.#append(write);
+    else if (write.snapshot === undefined) this.#append(write, isAlone);
     else this.#run(this.#install(write, write.snapshot));
   }
 
@@ -67,8 +68,8 @@ export class WriteQueue {
     await this.#wal.close();
   }
 
-  #append(write: DiskWrite): void {
-    const done = this.#wal.append([write], write.mustSync);
+  #append(write: DiskWrite, isAlone: boolean): void {
+    const done = this.#wal.append([write], write.mustSync, isAlone);
     this.#run(write.mustSync ? done.then(() => this.#report(write, undefined)) : done);
   }
 

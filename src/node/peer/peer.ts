@@ -3,6 +3,7 @@ import type { ServerResponse } from "node:http";
 import type { DialTarget } from "../../wire/net/dial-target.ts";
 import type { Message } from "../raft/message.ts";
 import { channelFor } from "./channel-choice.ts";
+import { CommitNotices, NOTICE_WAIT_MS } from "./commit-notices.ts";
 import { PeerStatus } from "./peer-status.ts";
 import { Pipeline } from "./pipeline.ts";
 import { Prober } from "./prober.ts";
@@ -43,6 +44,8 @@ export class Peer implements SnapshotTarget {
   readonly #pipeline: Pipeline;
   readonly #prober: Prober;
   readonly #ended: Promise<unknown>;
+  readonly #notices = new CommitNotices();
+  #noticeTimer: NodeJS.Timeout | undefined = undefined;
 
   constructor(context: TransportContext, id: bigint, urls: readonly DialTarget[]) {
     this.id = id;
@@ -55,9 +58,13 @@ export class Peer implements SnapshotTarget {
       message: new StreamWriter(context, id, "message", status, followerStats),
       msgapp: new StreamWriter(context, id, "msgapp", status, followerStats),
     };
+    const deliver = (m: Message): void => {
+      this.#notices.received(m, performance.now());
+      context.deliver(m);
+    };
     this.#readers = [
-      new StreamReader(context, id, "msgapp", picker, status),
-      new StreamReader(context, id, "message", picker, status),
+      new StreamReader(context, id, "msgapp", picker, status, deliver),
+      new StreamReader(context, id, "message", picker, status, deliver),
     ];
     this.#pipeline = new Pipeline(context, id, picker, status, followerStats);
     this.#prober = new Prober(context, id, picker);
@@ -66,9 +73,11 @@ export class Peer implements SnapshotTarget {
 
   /** @returns false if the message was dropped. Stream messages are buffered until `flush`. */
   send(m: Message): boolean {
-    const { message, msgapp } = this.#writers;
-    const channel = channelFor(m, { message: message.isAttached, msgapp: msgapp.isAttached });
-    return channel === "pipeline" ? this.#pipeline.send(m) : this.#writers[channel].send(m);
+    const due = this.#notices.offer(m, performance.now());
+    if (!due.includes(m))
+      this.#noticeTimer =
+        this.#noticeTimer?.refresh() ?? setTimeout(() => this.#sendNotice(), NOTICE_WAIT_MS);
+    return due.every((each) => this.#sendNow(each));
   }
 
   flush(): void {
@@ -91,6 +100,8 @@ export class Peer implements SnapshotTarget {
 
   /** Resolves when both stream readers have ended. */
   async stop(): Promise<void> {
+    clearTimeout(this.#noticeTimer);
+    this.#sendNotice();
     for (const reader of this.#readers) reader.stop();
     this.#writers.msgapp.close();
     this.#writers.message.close();
@@ -98,5 +109,17 @@ export class Peer implements SnapshotTarget {
     this.#prober.stop();
     this.status.stop();
     await this.#ended;
+  }
+
+  #sendNow(m: Message): boolean {
+    const { message, msgapp } = this.#writers;
+    const channel = channelFor(m, { message: message.isAttached, msgapp: msgapp.isAttached });
+    return channel === "pipeline" ? this.#pipeline.send(m) : this.#writers[channel].send(m);
+  }
+
+  /** A dropped notice needs no report, because the next heartbeat repeats the commit index. */
+  #sendNotice(): void {
+    const notice = this.#notices.release();
+    if (notice !== undefined && this.#sendNow(notice)) this.flush();
   }
 }

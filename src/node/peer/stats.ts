@@ -12,7 +12,7 @@ import { FollowerStats } from "./follower-stats.ts";
 type State = "StateFollower" | "StateLeader";
 
 export class PeerStats {
-  readonly #id: string;
+  readonly #id: bigint;
   readonly #name: string;
   readonly #startedMs: number;
   readonly #followers = new Map<string, FollowerStats>();
@@ -26,13 +26,13 @@ export class PeerStats {
    * Only traffic and `becameLeader` change this, as in etcd. A leader that lost its quorum still reports StateLeader.
    */
   #state: State = "StateFollower";
-  #leader = "";
+  #leader = 0n;
   #leaderSinceMs: number;
   #sentAppends = 0;
   #receivedAppends = 0;
 
   constructor(id: bigint, name: string, nowMs: number) {
-    this.#id = formatId(id);
+    this.#id = id;
     this.#name = name;
     this.#startedMs = nowMs;
     this.#leaderSinceMs = nowMs;
@@ -54,9 +54,8 @@ export class PeerStats {
 
   receivedAppend(from: bigint, bytes: number, nowMs: number): void {
     this.#state = "StateFollower";
-    const leader = formatId(from);
-    if (leader !== this.#leader) {
-      this.#leader = leader;
+    if (from !== this.#leader) {
+      this.#leader = from;
       this.#leaderSinceMs = nowMs;
     }
     this.#received.add(bytes, nowMs);
@@ -89,11 +88,11 @@ export class PeerStats {
     const received = this.#received.rates(nowMs);
     const sent = this.#sent.rates(nowMs);
     const rest = {
-      id: this.#id,
+      id: formatId(this.#id),
       state: this.#state,
       startTime: timeText(this.#startedMs),
       leaderInfo: {
-        leader: this.#leader,
+        leader: this.#leader === 0n ? "" : formatId(this.#leader),
         uptime: formatGoDuration(Math.max(0, nowMs - this.#leaderSinceMs)),
         startTime: timeText(this.#leaderSinceMs),
       },
@@ -111,7 +110,7 @@ export class PeerStats {
   leaderJson(): string {
     const sorted = [...this.#followers].toSorted(([a], [b]) => (a < b ? -1 : 1));
     const followers = sorted.map(([id, stats]) => `${JSON.stringify(id)}:${JSON.stringify(stats.read())}`);
-    return `{"leader":${JSON.stringify(this.#id)},"followers":{${followers.join(",")}}}`;
+    return `{"leader":${JSON.stringify(formatId(this.#id))},"followers":{${followers.join(",")}}}`;
   }
 }
 

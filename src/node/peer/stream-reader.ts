@@ -29,6 +29,7 @@ export class StreamReader {
   readonly #type: StreamType;
   readonly #picker: UrlPicker<DialTarget>;
   readonly #status: PeerStatus;
+  readonly #onMessage: (m: Message) => void;
   readonly #log: DebouncedLog;
   #isStopped = false;
   #outgoing: ClientRequest | undefined = undefined;
@@ -41,7 +42,9 @@ export class StreamReader {
     type: StreamType,
     picker: UrlPicker<DialTarget>,
     status: PeerStatus,
+    deliver: (m: Message) => void,
   ) {
+    this.#onMessage = deliver;
     this.#context = context;
     this.#peerId = peerId;
     this.#type = type;
@@ -159,7 +162,7 @@ export class StreamReader {
   }
 
   #deliver(m: Message): void {
-    if (!this.#isStopped) this.#context.deliver(m);
+    if (!this.#isStopped) this.#onMessage(m);
   }
 
   #logLost(error: string): void {

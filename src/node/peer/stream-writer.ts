@@ -139,11 +139,13 @@ export class StreamWriter {
   }
 
   #write(attached: Attached): void {
-    const bytes = attached.out.finish();
-    const { length } = bytes;
+    const { response, out } = attached;
+    const { length } = out;
+    const bytes = response.chunkedEncoding ? chunkOf(out.view()) : out.finish();
     if (attached.inFlight === 0) attached.movedAt = performance.now();
     attached.inFlight += length;
-    attached.response.write(bytes, (error) => {
+    // `response.write` would send each chunk in four pieces, and only in the next tick.
+    response.socket?.write(bytes, (error) => {
       // A failed write is followed by the end of the response.
       if (error !== null && error !== undefined) return;
       attached.inFlight -= length;
@@ -196,4 +198,15 @@ export class StreamWriter {
       "remote-peer-id": formatId(this.#peerId),
     };
   }
+}
+
+/** Frames data as one chunk of an HTTP/1.1 body (RFC 9112 §7.1). */
+function chunkOf(data: Uint8Array): Buffer {
+  const head = `${data.length.toString(16)}\r\n`;
+  const chunk = Buffer.allocUnsafe(head.length + data.length + 2);
+  chunk.write(head, "latin1");
+  chunk.set(data, head.length);
+  chunk[chunk.length - 2] = 0x0d;
+  chunk[chunk.length - 1] = 0x0a;
+  return chunk;
 }

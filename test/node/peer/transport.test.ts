@@ -3,6 +3,7 @@ import { connect } from "node:net";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { type Message, MessageType, message } from "../../../src/node/raft/message.ts";
 import { messageSize } from "../../../src/node/raft/raftpb.ts";
+import { stopClock } from "../../support/stop-clock.ts";
 import { open } from "./support/request.ts";
 import { listen, listenTcp } from "./support/serve.ts";
 import { append, connected, heartbeat, openPair, openWire } from "./support/wire.ts";
@@ -35,6 +36,15 @@ test("large and small appends keep their order, also where the connection has to
   await two.sink.until("all", () => appendsIn(two.sink.delivered).length === sizes.length);
   expect(appendsIn(two.sink.delivered).map(({ index }) => index)).toEqual([1, 2, 3, 4, 5, 6, 7]);
   expect(one.sink.unreachable).toEqual([]);
+});
+
+test("the last commit notice of a run of writes arrives without a further message", async () => {
+  const [one, two] = await openPair();
+  stopClock();
+  const last = append(one, two, 3, 0);
+  one.transport.send([append(one, two, 1), append(one, two, 2, 0), append(one, two, 2), last]);
+  await two.sink.until("the notice", () => appendsIn(two.sink.delivered).at(-1)?.index === last.index);
+  expect(appendsIn(two.sink.delivered).at(-1)).toEqual(last);
 });
 
 test("an entry that came in is plain bytes, not node's Buffer", async () => {

@@ -4,16 +4,10 @@
  */
 
 import { existsSync, readdirSync, readFileSync } from "node:fs";
-import {
-  Counter,
-  collectDefaultMetrics,
-  exponentialBuckets,
-  Gauge,
-  Histogram,
-  type Registry,
-} from "../../../lib/prom-client.ts";
+import { exponentialBounds, PlainHistogram } from "../../../lib/plain-histogram.ts";
+import { Counter, collectDefaultMetrics, Gauge, type Registry } from "../../../lib/prom-client.ts";
 import type { OperationCount, StoreMetrics } from "../../state/v2store/statistics.ts";
-import { computedCounters, computedGauges } from "../computed-metrics.ts";
+import { computedCounters, computedGauges, registerPlainHistograms } from "../computed-metrics.ts";
 import { isLearner, type NodePort } from "./node-port.ts";
 
 export interface ApiMetrics {
@@ -32,11 +26,18 @@ export function createApiMetrics(registry: Registry, node: NodePort): ApiMetrics
   registerStoreMetrics(registry, node);
   registerFiles(registry);
 
-  const received = new Counter({
+  // These two change with every request, so they avoid prom-client's lookup of labels.
+  const received = new Map<string, number>();
+  const durations = new Map<string, PlainHistogram>();
+  void new Counter({
     name: "etcd_http_received_total",
     help: "Counter of requests received into the system (successfully parsed and authd).",
     labelNames: ["method"],
     registers,
+    collect() {
+      this.reset();
+      for (const [method, count] of received) this.inc({ method }, count);
+    },
   });
   const failed = new Counter({
     name: "etcd_http_failed_total",
@@ -44,12 +45,10 @@ export function createApiMetrics(registry: Registry, node: NodePort): ApiMetrics
     labelNames: ["code", "method"],
     registers,
   });
-  const durations = new Histogram({
+  registerPlainHistograms(registry, {
     name: "etcd_http_successful_duration_seconds",
     help: "Bucketed histogram of processing time (s) of successfully handled requests (non-watches), by method (GET/PUT etc.).",
-    labelNames: ["method"],
-    buckets: exponentialBuckets(0.0005, 2, 13),
-    registers,
+    histograms: () => [...durations].map(([method, histogram]) => ({ labels: { method }, histogram })),
   });
   const healthy = new Counter({
     name: "etcd_server_health_success",
@@ -74,31 +73,18 @@ export function createApiMetrics(registry: Registry, node: NodePort): ApiMetrics
     registers,
   });
 
-  // Looking up labels costs more than counting, and there are only a few methods.
-  const receivedBy = memoize((method: string) => received.labels(method));
-  const durationsBy = memoize((method: string) => durations.labels(method));
-
   return {
-    received: (method) => receivedBy(method).inc(),
-    completed: (method, seconds) => durationsBy(method).observe(seconds),
+    received: (method) => void received.set(method, (received.get(method) ?? 0) + 1),
+    completed(method, seconds) {
+      if (!durations.has(method)) durations.set(method, new PlainHistogram(exponentialBounds(0.0005, 2, 13)));
+      durations.get(method)?.add(seconds);
+    },
     failed: (method, status) => failed.labels(String(status), method).inc(),
     healthChecked: (isHealthy) => (isHealthy ? healthy : unhealthy).inc(),
     healthCheckDone(type, name, succeeded) {
       check.labels(name, type).set(succeeded ? 1 : 0);
       checks.labels(name, succeeded ? "success" : "error", type).inc();
     },
-  };
-}
-
-function memoize<T>(make: (name: string) => T): (name: string) => T {
-  const cache = new Map<string, T>();
-  return (name) => {
-    let found = cache.get(name);
-    if (found === undefined) {
-      found = make(name);
-      cache.set(name, found);
-    }
-    return found;
   };
 }
 

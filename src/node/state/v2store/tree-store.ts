@@ -69,6 +69,12 @@ export class TreeStore {
     return this.#heap.size > 0;
   }
 
+  /** The number of reads, including failed ones. */
+  get readCount(): number {
+    const { getsSuccess, getsFail } = this.#statistics.stats;
+    return getsSuccess + getsFail;
+  }
+
   get metrics(): StoreMetrics {
     return this.#statistics.metrics(this.#hub.count);
   }

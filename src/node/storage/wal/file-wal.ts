@@ -11,6 +11,7 @@ import type { Logger } from "../../../lib/logger.ts";
 import { syncDirectory } from "../../../lib/sync-directory.ts";
 import { type HardState, isEmptyHardState } from "../../raft/message.ts";
 import { RecordEncoder } from "./encoder.ts";
+import { LoneWrites } from "./lone-writes.ts";
 import type { SnapshotMark, Wal, WalWrite } from "./ports.ts";
 import { SegmentFile } from "./segment-file.ts";
 import { formatSegmentName, type SegmentName } from "./segment-name.ts";
@@ -86,6 +87,9 @@ export class FileWal implements Wal {
   /** The start of the current segment relative to the encoder's buffer. It is negative after a flush. */
   #segmentStart: number;
   #waiting: PromiseWithResolvers<void>[] = [];
+  /** The number of entries in the encoder's buffer. */
+  #entryCount = 0;
+  readonly #loneWrites = new LoneWrites();
   /** Set while the flush loop runs. */
   #flushing: Promise<void> | undefined;
   /** The timer for UNSYNCED_MS_MAX. */
@@ -109,8 +113,9 @@ export class FileWal implements Wal {
     this.#segmentStart = -tail.file.offset;
   }
 
-  async append(writes: readonly WalWrite[], mustSync: boolean): Promise<void> {
+  async append(writes: readonly WalWrite[], mustSync: boolean, isAlone = false): Promise<void> {
     if (this.#failure !== undefined) throw this.#failure;
+    if (!isAlone) this.#loneWrites.interrupt();
     for (const write of writes) this.#encode(write);
     if (mustSync || this.#encoder.length > UNSYNCED_BYTES_MAX) await this.#flushed();
     else this.#flushTimer ??= setTimeout(() => this.#onFlushTimer(), UNSYNCED_MS_MAX);
@@ -169,6 +174,7 @@ export class FileWal implements Wal {
       this.#encoder.entry(entry);
       this.#lastIndex = entry.index;
     }
+    this.#entryCount += entries.length;
     if (hardState !== undefined && !isEmptyHardState(hardState)) {
       this.#encoder.state(hardState);
       this.#hardState = hardState;
@@ -212,9 +218,19 @@ export class FileWal implements Wal {
       this.#pieces = [{ begins: undefined, start: 0 }];
       this.#segmentStart -= bytes.length;
       const startedAt = performance.now();
+      const mayBlock = this.#loneWrites.begin(this.#entryCount, startedAt) && pieces.length === 1;
+      this.#entryCount = 0;
       try {
-        await this.#write(bytes, pieces);
-        this.#onWrite?.(bytes.length, (performance.now() - startedAt) / 1000);
+        if (mayBlock) {
+          // The caller finishes its turn first, so that the followers write at the same time as their leader.
+          await Promise.resolve();
+          const syncStartedAt = performance.now();
+          this.#file.writeBlocking(bytes);
+          this.#synced(syncStartedAt);
+        } else await this.#write(bytes, pieces);
+        const now = performance.now();
+        this.#loneWrites.end(startedAt, now);
+        this.#onWrite?.(bytes.length, (now - startedAt) / 1000);
       } catch (error) {
         this.#fail(writeFailed(this.#directory, error), waiting);
         break;
@@ -261,8 +277,12 @@ export class FileWal implements Wal {
   async #timed(durable: Promise<void>): Promise<void> {
     const start = performance.now();
     await durable;
+    this.#synced(start);
+  }
+
+  #synced(startedAt: number): void {
     if (this.#unsafeNoFsync) return;
-    const seconds = (performance.now() - start) / 1000;
+    const seconds = (performance.now() - startedAt) / 1000;
     this.#onSync?.(seconds);
     if (seconds > SLOW_SYNC_SECONDS)
       this.#logger.warn("slow fdatasync", {

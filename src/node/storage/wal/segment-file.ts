@@ -1,6 +1,6 @@
-/** The segment that is open for writing. Writes and syncs run off the main thread. */
+/** The segment that is open for writing. Except for `writeBlocking`, writes and syncs run off the main thread. */
 
-import { close, constants, fdatasync, ftruncate, open, writev } from "node:fs";
+import { close, constants, fdatasync, fdatasyncSync, ftruncate, open, writev, writevSync } from "node:fs";
 import { promisify } from "node:util";
 import Database from "better-sqlite3";
 import { codeOf } from "../../../lib/errors.ts";
@@ -77,11 +77,20 @@ export class SegmentFile {
   async write(bytes: Uint8Array): Promise<void> {
     if (bytes.length === 0) return;
     const end = this.#offset + bytes.length;
-    const buffers = [bytes];
-    if (end > this.#filled && end < this.#reserved) buffers.push(AHEAD.subarray(0, this.#reserved - end));
-    await this.#writeAll(buffers);
+    for (let rest = this.#withZeros(bytes); rest.length > 0; )
+      rest = this.#advance(rest, (await writeBuffers(this.#fd, rest, this.#offset)).bytesWritten);
     this.#offset = end;
     if (SYNC_FLAG === 0) await this.sync();
+  }
+
+  /** Returns when the bytes are durable. */
+  writeBlocking(bytes: Uint8Array): void {
+    if (bytes.length === 0) return;
+    const end = this.#offset + bytes.length;
+    for (let rest = this.#withZeros(bytes); rest.length > 0; )
+      rest = this.#advance(rest, writevSync(this.#fd, rest, this.#offset));
+    this.#offset = end;
+    if (SYNC_FLAG === 0 && this.#isDurable) fdatasyncSync(this.#fd);
   }
 
   async sync(): Promise<void> {
@@ -102,17 +111,18 @@ export class SegmentFile {
     this.#lock = lockSegment(path);
   }
 
-  /** Continues after short writes, which happen on a nearly full disk, for example. */
-  async #writeAll(buffers: readonly Uint8Array[]): Promise<void> {
-    let rest = [...buffers];
-    let at = this.#offset;
-    while (rest.length > 0) {
-      const { bytesWritten } = await writeBuffers(this.#fd, rest, at);
-      if (bytesWritten === 0) throw new Error("the system wrote nothing");
-      at += bytesWritten;
-      rest = after(rest, bytesWritten);
-    }
-    this.#filled = Math.max(this.#filled, at);
+  #withZeros(bytes: Uint8Array): Uint8Array[] {
+    const end = this.#offset + bytes.length;
+    const isFilling = end > this.#filled && end < this.#reserved;
+    return isFilling ? [bytes, AHEAD.subarray(0, this.#reserved - end)] : [bytes];
+  }
+
+  /** Returns what is left after a write, which may be short, for example on a nearly full disk. */
+  #advance(buffers: readonly Uint8Array[], written: number): Uint8Array[] {
+    if (written === 0) throw new Error("the system wrote nothing");
+    this.#offset += written;
+    this.#filled = Math.max(this.#filled, this.#offset);
+    return after(buffers, written);
   }
 
   async #orClose(work: Promise<void>): Promise<void> {

@@ -26,7 +26,7 @@ test("what was asked and what the node is like, by etcd's names", async () => {
     'etcd_http_received_total{method="HEAD"} 1',
     'etcd_http_failed_total{code="404",method="GET"} 1',
     'etcd_http_successful_duration_seconds_count{method="PUT"} 2',
-    'etcd_http_successful_duration_seconds_bucket{le="2.048",method="QGET"} 1',
+    'etcd_http_successful_duration_seconds_bucket{method="QGET",le="2.048"} 1',
     'etcd_debugging_store_writes_total{action="set"} 4',
     'etcd_debugging_store_reads_total{action="getRecursive"} 1',
     "etcd_debugging_store_watchers 0",

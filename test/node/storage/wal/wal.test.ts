@@ -9,14 +9,16 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import * as fc from "fast-check";
-import { describe, expect, test } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 import type { Entry } from "../../../../src/node/raft/message.ts";
 import { readContents } from "../../../../src/node/storage/wal/contents.ts";
 import type { WalOptions } from "../../../../src/node/storage/wal/file-wal.ts";
 import { listSegments, readRecords } from "../../../../src/node/storage/wal/log-reader.ts";
 import type { Wal, WalContents, WalWrite } from "../../../../src/node/storage/wal/ports.ts";
 import { RecordType } from "../../../../src/node/storage/wal/record.ts";
+import { SegmentFile } from "../../../../src/node/storage/wal/segment-file.ts";
 import { createWal, openWal, validMarks, walExists } from "../../../../src/node/storage/wal/wal.ts";
+import { stopClock } from "../../../support/stop-clock.ts";
 import {
   entriesFrom,
   entryAt,
@@ -403,5 +405,37 @@ describe("a write that fails", () => {
     const wal = await createWal(optionsFor(newFolder()), METADATA);
     await wal.close();
     await expect(wal.append([save([entryAt(1)], 0)], true)).rejects.toThrow("is closed");
+  });
+});
+
+describe("a run of lone writes", () => {
+  const entries = entriesFrom(1, 100, 1, 1000);
+
+  async function writeAll(isAlone: boolean): Promise<{ wal: Wal; directory: string; blocked: number }> {
+    stopClock();
+    const blocking = vi.spyOn(SegmentFile.prototype, "writeBlocking");
+    const directory = newFolder();
+    const wal = await createWal(optionsFor(directory, { segmentBytes: 80_000 }), METADATA);
+    for (const entry of entries) await wal.append([save([entry], entry.index - 1)], true, isAlone);
+    return { wal, directory, blocked: blocking.mock.calls.length };
+  }
+
+  test.each([true, false])("blocks only if it is alone (%s), and stores the same", async (isAlone) => {
+    const { wal, directory, blocked } = await writeAll(isAlone);
+    await wal.close();
+    expect(blocked > 0).toBe(isAlone);
+    expect((await contentsOf(directory)).entries).toEqual(entries);
+  });
+
+  test("stops the log if a blocking write fails", async () => {
+    const { wal } = await writeAll(true);
+    vi.spyOn(SegmentFile.prototype, "writeBlocking").mockImplementationOnce(() => {
+      throw new Error("EIO");
+    });
+    for (const index of [101, 102])
+      await expect(wal.append([save([entryAt(index)], 100)], true, true)).rejects.toMatchObject({
+        code: "wal_write",
+      });
+    await wal.close();
   });
 });

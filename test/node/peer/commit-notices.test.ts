@@ -1,0 +1,55 @@
+import { expect, test } from "vitest";
+import { CommitNotices } from "../../../src/node/peer/commit-notices.ts";
+import { type Message, MessageType, message } from "../../../src/node/raft/message.ts";
+import { append, heartbeat } from "./support/wire.ts";
+
+const [LEADER, FOLLOWER] = [{ id: 1n }, { id: 2n }];
+const entryAfter = (index: number): Message => ({ ...append(LEADER, FOLLOWER, index), commit: index });
+const notice = (index: number): Message => ({ ...append(LEADER, FOLLOWER, index, 0), commit: index });
+
+/** Returns a follower that has just received the second entry of a run, at time 1. */
+function inRun(): CommitNotices {
+  const notices = new CommitNotices();
+  for (const m of [entryAfter(1), notice(2), entryAfter(2)]) expect(notices.offer(m, 1)).toEqual([m]);
+  return notices;
+}
+
+test("the commit of an occasional write is announced at once", () => {
+  const notices = new CommitNotices();
+  for (let index = 1; index < 5; index += 1)
+    for (const m of [entryAfter(index), notice(index + 1)]) expect(notices.offer(m, index * 10)).toEqual([m]);
+});
+
+test("in a run of writes, the next append replaces the notice", () => {
+  const notices = inRun();
+  for (let index = 3; index < 6; index += 1) {
+    expect(notices.offer(notice(index), index)).toEqual([]);
+    expect(notices.offer(entryAfter(index), index)).toEqual([entryAfter(index)]);
+  }
+  expect(notices.release()).toBeUndefined();
+});
+
+test.each([
+  ["a heartbeat", heartbeat(LEADER, FOLLOWER)],
+  ["an append of another term", { ...entryAfter(3), term: 2 }],
+  ["an append at another index", entryAfter(4)],
+])("%s does not overtake a waiting notice", (_name, m) => {
+  const notices = inRun();
+  notices.offer(notice(3), 2);
+  expect(notices.offer(m, 2)).toEqual([notice(3), m]);
+});
+
+test("a notice that replaces a waiting one does not wait again", () => {
+  const notices = inRun();
+  notices.offer({ ...notice(3), commit: 2 }, 2);
+  expect(notices.offer(notice(3), 2)).toEqual([notice(3)]);
+});
+
+test.each([MessageType.prop, MessageType.readIndex])(
+  "a follower that forwards type %i gets notices at once",
+  (type) => {
+    const notices = inRun();
+    notices.received(message(type, FOLLOWER.id, LEADER.id, 1), 1);
+    expect(notices.offer(notice(3), 2)).toEqual([notice(3)]);
+  },
+);
