@@ -15,6 +15,7 @@ const CATCH_UP_MS = 1_000;
 const RETRY_MS = 50;
 
 type Failed = { readonly type: "failed" };
+type Undecided = { readonly type: "notPrimary" } | { readonly type: "behind" };
 
 export interface LeaseServiceOptions {
   readonly engine: Engine;
@@ -28,25 +29,33 @@ export interface LeaseServiceOptions {
   ) => Promise<LeaseState | Failed>;
 }
 
+const NOT_PRIMARY = { type: "notPrimary" } as const;
 const NO_LEASE: LeaseTimes = { ttl: -1, grantedTtl: 0, keys: [] };
 
 export class LeaseService implements LeasePort, LeaseKeeper {
   readonly #options: LeaseServiceOptions;
+  #check: { readonly read: Promise<void>; readonly refusal: Promise<Undecided | undefined> } | undefined;
 
   constructor(options: LeaseServiceOptions) {
     this.#options = options;
   }
 
-  async leaseKeepAlive(id: bigint): Promise<number> {
-    const renewal = await this.#onLeader(
-      () => this.renew(id),
-      (url, signal) => this.#options.forwardRenew(url, id, signal),
-    );
-    return renewal === undefined ? 0 : renewal.ttl;
+  /** The usual case avoids the retry loop and its promises, which would double the cost of a renewal. */
+  leaseKeepAlive(id: bigint): Promise<number> {
+    const { engine } = this.#options;
+    const deadline = performance.now() + engine.requestTimeoutMs;
+    if (!engine.isLeader) return this.#renewOnLeader(id, deadline);
+    return this.#checkLeadership().then((refusal) => {
+      if (refusal?.type === "behind") throw RPC_ERRORS.timeoutWaitApplied;
+      const { lessor } = engine.replica.v3;
+      const renewal = refusal ?? lessor.renew(id, performance.now());
+      return renewal.type === "renewed" ? renewal.ttl : this.#renewOnLeader(id, deadline);
+    });
   }
 
   async leaseTimeToLive(id: bigint, withKeys: boolean): Promise<LeaseTimes> {
     const state = await this.#onLeader(
+      performance.now() + this.#options.engine.requestTimeoutMs,
       () => this.timeToLive(id, withKeys),
       (url, signal) => this.#options.forwardTimeToLive(url, id, withKeys, signal),
     );
@@ -57,10 +66,9 @@ export class LeaseService implements LeasePort, LeaseKeeper {
 
   /** Renews a lease on this member, without forwarding. Never rejects. */
   async renew(id: bigint): Promise<LeaseRenewal> {
-    // A deposed leader that has not noticed yet must not renew leases.
-    const refusal = (await this.#confirmLeadership()) ?? (await this.#catchUp());
-    if (refusal !== undefined) return refusal;
     const { engine } = this.#options;
+    const refusal = engine.isLeader ? await this.#checkLeadership() : NOT_PRIMARY;
+    if (refusal !== undefined) return refusal;
     const deadline = performance.now() + engine.requestTimeoutMs;
     for (;;) {
       const renewal = engine.replica.v3.lessor.renew(id, performance.now());
@@ -88,20 +96,29 @@ export class LeaseService implements LeasePort, LeaseKeeper {
     const refusal = await this.#catchUp();
     if (refusal !== undefined) return refusal;
     const { lessor } = this.#options.engine.replica.v3;
-    if (!lessor.isPrimary) return { type: "notPrimary" };
+    if (!lessor.isPrimary) return NOT_PRIMARY;
     const times = lessor.timeToLive(id, performance.now());
     if (times === undefined) return { type: "notFound" };
     const keys = withKeys ? (lessor.keysOf(id) ?? []) : [];
     return { type: "found", ...times, keys: keys.map(bytesOfLatin1) };
   }
 
+  async #renewOnLeader(id: bigint, deadline: number): Promise<number> {
+    const renewal = await this.#onLeader(
+      deadline,
+      () => this.renew(id),
+      (url, signal) => this.#options.forwardRenew(url, id, signal),
+    );
+    return renewal === undefined ? 0 : renewal.ttl;
+  }
+
   /** Runs a request on the leader, with retries. @returns Undefined if the lease does not exist. @throws RpcError */
   async #onLeader<T extends { readonly type: string }>(
+    deadline: number,
     local: () => Promise<T>,
     forward: (peerUrl: string, signal: AbortSignal) => Promise<T | Failed>,
   ): Promise<Exclude<T, { readonly type: LeaseRefusal }> | undefined> {
     const { engine } = this.#options;
-    const deadline = performance.now() + engine.requestTimeoutMs;
     while (performance.now() < deadline) {
       const leader = await this.#leader(deadline);
       if (leader.id === engine.memberId) {
@@ -136,15 +153,20 @@ export class LeaseService implements LeasePort, LeaseKeeper {
     }
   }
 
-  async #confirmLeadership(): Promise<{ readonly type: "notPrimary" } | undefined> {
-    const { engine } = this.#options;
-    if (!engine.isLeader) return { type: "notPrimary" };
-    try {
-      await engine.linearize();
-      return undefined;
-    } catch {
-      return { type: "notPrimary" };
+  /**
+   * A deposed leader that has not noticed yet must not renew leases. Renewals that share a read index share this check.
+   * Never rejects.
+   */
+  #checkLeadership(): Promise<Undecided | undefined> {
+    const read = this.#options.engine.linearize();
+    if (this.#check?.read !== read) {
+      const refusal = read.then(
+        () => this.#catchUp(),
+        () => NOT_PRIMARY,
+      );
+      this.#check = { read, refusal };
     }
+    return this.#check.refusal;
   }
 
   async #catchUp(): Promise<{ readonly type: "behind" } | undefined> {
