@@ -154,7 +154,7 @@ const FLAGS = {
       0,
       10_000_000,
     ),
-    "dns-threads": integer("worker threads for DNS over UDP; 0 uses the main thread", 2, 0, 64),
+    "dns-threads": integer("worker threads for DNS over UDP; 0 uses the main thread", 1, 0, 64),
     "dns-name-server": list("host names for the NS records; defaults to ns.ZONE", {
       placeholder: "NAME",
       each: parseDomain,

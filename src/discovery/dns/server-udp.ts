@@ -3,6 +3,7 @@
  */
 import { createSocket, type RemoteInfo, type Socket } from "node:dgram";
 import { isIPv6 } from "node:net";
+import { type BatchHandler, DatagramBatch } from "./datagram-batch.ts";
 import type { DnsReply } from "./reply.ts";
 
 /** Absorbs bursts while the event loop is busy. The kernel may apply a lower limit. */
@@ -14,7 +15,9 @@ export type UdpHandler = (query: Buffer, from: string) => DnsReply | Promise<Dns
 export class UdpServer {
   /** The caller must bind this socket. */
   readonly socket: Socket;
-  readonly #answer: UdpHandler;
+  readonly #handler: BatchHandler;
+  /** Opened at the first query. Undefined if the system has no batches. */
+  #batch: DatagramBatch | undefined;
   readonly #inFlight = new Set<Promise<void>>();
   #isClosed = false;
 
@@ -24,7 +27,7 @@ export class UdpServer {
    */
   constructor(address: string, answer: UdpHandler, reusePort = false) {
     const family = isIPv6(address) ? 6 : 4;
-    this.#answer = answer;
+    this.#handler = { answer, later: (reply, send) => this.#sendLater(reply, send) };
     this.socket = createSocket({
       type: family === 6 ? "udp6" : "udp4",
       ipv6Only: family === 6,
@@ -34,7 +37,14 @@ export class UdpServer {
       // Node's default lookup costs a tick for every destination, even an IP address.
       lookup: (host, _options, callback) => callback(null, host, family),
     });
-    this.socket.on("message", (query, from) => this.#receive(query, from));
+    this.socket.once("message", () => {
+      this.#batch = DatagramBatch.open(this.socket);
+    });
+    this.socket.on("message", (query, from) => {
+      this.#receive(query, from);
+      // Node has reported one datagram. Under load, more are waiting.
+      this.#batch?.serve(this.#handler);
+    });
   }
 
   /** Waits up to `graceMs` for pending replies, then closes the socket. */
@@ -51,15 +61,20 @@ export class UdpServer {
   #receive(query: Buffer, from: RemoteInfo): void {
     // Only a forged datagram has port 0, and `send` would throw on it.
     if (from.port === 0) return;
-    const reply = this.#answer(query, from.address);
-    if (reply instanceof Promise) {
-      const sent = reply.then((late) => this.#send(late, from)).finally(() => this.#inFlight.delete(sent));
-      this.#inFlight.add(sent);
-    } else this.#send(reply, from);
+    const reply = this.#handler.answer(query, from.address);
+    if (reply instanceof Promise) this.#sendLater(reply, (late) => this.#send(late, from));
+    else if (reply !== undefined) this.#send(reply, from);
   }
 
-  #send(reply: DnsReply, to: RemoteInfo): void {
+  #sendLater(reply: Promise<DnsReply>, send: (reply: Buffer) => void): void {
+    const sent = reply
+      .then((late) => (late === undefined || this.#isClosed ? undefined : send(late)))
+      .finally(() => this.#inFlight.delete(sent));
+    this.#inFlight.add(sent);
+  }
+
+  #send(reply: Buffer, to: RemoteInfo): void {
     // No callback is needed. To the client, a failed send is a lost datagram, which it retries.
-    if (reply !== undefined && !this.#isClosed) this.socket.send(reply, 0, reply.length, to.port, to.address);
+    this.socket.send(reply, 0, reply.length, to.port, to.address);
   }
 }

@@ -1,6 +1,6 @@
 /**
- * Serves UDP on worker threads. A datagram costs Node twice as much as it costs the kernel, so one thread cannot match
- * servers written in C. Threads also keep queries from waiting for HTTP requests and disk writes.
+ * Serves UDP on worker threads, so that queries do not wait for HTTP requests and disk writes. Several threads can use
+ * several cores.
  *
  * No thread serves a stale answer: the main thread invalidates all caches before it acknowledges a change (answer-cache.ts).
  */

@@ -24,6 +24,39 @@ describe.each(["127.0.0.1", "::1"])("on %s", (host) => {
     expect(String(await client.ask(Buffer.of(2)))).toBe("at once");
     expect(client.waiting).toBe(0);
   });
+
+  test("a burst from two clients is answered in batches, and every reply reaches its own client", async () => {
+    const senders = new Set<string>();
+    const { udp, client } = await serve(host, (query, from) => {
+      senders.add(from);
+      const reply = Buffer.from(`${query[0]} ${query.length}`);
+      if (query[1] === 0) return undefined;
+      return query[1] === 1 ? Promise.resolve(reply) : reply;
+    });
+    const other = new UdpClient({ host, port: udp.socket.address().port });
+    onTestFinished(() => other.close());
+    onTestFinished(() => udp.close(0));
+    await Promise.all([client, other].map((each) => each.ask(Buffer.of(0, 2))));
+    let unbatched = 0;
+    udp.socket.on("message", () => (unbatched += 1));
+
+    const queries = Array.from({ length: 80 }, (_, at) => {
+      const query = Buffer.alloc(at === 42 ? 60_000 : 2 + at);
+      query.set([at, at % 5]);
+      return query;
+    });
+    // The server runs on this thread, so it reads nothing until all queries are sent.
+    await Promise.all(queries.map((query, at) => (at % 2 === 0 ? client : other).send(query)));
+    for (const [parity, each] of [client, other].entries()) {
+      const expected = queries
+        .filter((query, at) => at % 2 === parity && query[1] !== 0)
+        .map((query) => `${query[0]} ${query.length}`);
+      const replies = await Promise.all(expected.map(() => each.next()));
+      expect(replies.map(String).toSorted()).toEqual(expected.toSorted());
+    }
+    expect([...senders]).toEqual([host]);
+    expect(unbatched < queries.length / 2).toBe(process.platform === "linux");
+  });
 });
 
 test("closing sends what is being answered", async () => {
