@@ -6,7 +6,7 @@ import { globSync, rmSync, writeFileSync } from "node:fs";
 import { join, parse } from "node:path";
 import { type Plugin, rolldown } from "rolldown";
 import { lateChunks } from "./build/late-chunks.ts";
-import { sharedAddons } from "./build/shared-addons.ts";
+import { NATIVE_PACKAGES, serverAddons, threadAddons } from "./build/native-addons.ts";
 import { splitOffScript } from "./build/split-off-script.ts";
 import { licenseOf } from "./license-of.ts";
 import { root } from "./tools.ts";
@@ -20,14 +20,8 @@ const ERRORS = "src/lib/errors.ts";
 const CODE_CACHE = "src/lib/code-cache.ts";
 const THREADS = globSync("src/{discovery,node}/**/*-thread.ts", { cwd: root });
 
-/** These packages have native code, so they load from node_modules. All others are bundled. */
-const EXTERNAL_PACKAGES = [
-  "@node-rs/bcrypt",
-  "@node-rs/crc32",
-  "better-sqlite3",
-  "bufferutil",
-  "utf-8-validate",
-];
+/** ws uses these if they are installed. All packages without native code are bundled. */
+const OPTIONAL_PACKAGES = ["bufferutil", "utf-8-validate"];
 const PACKAGE_FOLDER = /^.*node_modules[\\/](?:@[^\\/]+[\\/])?[^\\/]+/;
 const bundledPackages = new Set<string>();
 const lateCode: Record<string, string> = {};
@@ -66,12 +60,13 @@ async function bundle(entry: string, separate: readonly string[]): Promise<void>
   };
   // A thread runs from memory, as one script.
   const isThread = THREADS.includes(entry);
+  const isServer = COMMANDS.includes(entry);
   const build = await rolldown({
     cwd: root,
     input: entry,
     platform: "node",
-    plugins: isThread ? [sharedAddons] : [otherBundles, lazyBuiltins],
-    external: isThread ? [] : EXTERNAL_PACKAGES,
+    plugins: isThread ? [threadAddons] : [otherBundles, lazyBuiltins, ...(isServer ? [serverAddons] : [])],
+    external: isThread ? [] : [...OPTIONAL_PACKAGES, ...(isServer ? [] : NATIVE_PACKAGES)],
   });
   // The output is flat, because a thread's file must be next to the file that starts it.
   const { output } = await build.write({
@@ -79,7 +74,7 @@ async function bundle(entry: string, separate: readonly string[]): Promise<void>
     ...(isThread && { format: "cjs", strict: true }),
     chunkFileNames: "[name]-[hash].js",
     codeSplitting: {
-      groups: COMMANDS.includes(entry) ? [{ name: parse(entry).name, tags: ["$initial"] }] : [],
+      groups: isServer ? [{ name: parse(entry).name, tags: ["$initial"] }] : [],
     },
     comments: { jsdoc: false },
     sourcemap: true,
@@ -87,7 +82,7 @@ async function bundle(entry: string, separate: readonly string[]): Promise<void>
   await build.close();
   const chunks = output.filter((file) => file.type === "chunk");
   for (const { fileName, code } of lateChunks(chunks)) lateCode[fileName] = code;
-  for (const { fileName, moduleIds } of COMMANDS.includes(entry) ? chunks : [])
+  for (const { fileName, moduleIds } of isServer ? chunks : [])
     if (moduleIds.includes(join(root, entry))) splitOffScript(join(OUTPUT, fileName));
   for (const id of chunks.flatMap(({ moduleIds }) => moduleIds))
     for (const folder of PACKAGE_FOLDER.exec(id) ?? []) bundledPackages.add(folder);

@@ -17,11 +17,18 @@ export function splitOffScript(file: string): void {
   for (const [, name = ""] of code.matchAll(/^let ([\w$]+)/gm))
     assert(!exported.includes(name), () => `${file} exports the variable ${name}; export a function instead`);
 
+  assert(!/\\[\u0080-\uffff]|String\.raw/.test(code), () => `${file} has text that escaping would change`);
+
   const body = code
     .replaceAll(IMPORTS, "")
     .replace(EXPORTS, () => `return {${exported.join()}};`)
     .replaceAll(/\bimport\.meta\b/g, "__meta")
-    .replaceAll(/\bimport\(/g, "__import(");
+    .replaceAll(/\bimport\(/g, "__import(")
+    // V8 keeps the source in memory, with two bytes for every character if a single one needs them.
+    .replaceAll(
+      /[\u0080-\uffff]/g,
+      (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`,
+    );
   const script = `(function (__meta, __import, ${imported}) { "use strict"; ${body}\n})`;
   const name = `${basename(file, ".js")}-${hash("sha256", script).slice(0, 8)}.js`;
   writeFileSync(join(file, "..", name), script);

@@ -15,7 +15,7 @@ export function threadStarter(callerUrl: string, name: string): (options: Worker
   if (file.pathname.endsWith(".ts")) return (options) => startFromSources(file, options);
   const code = readFileSync(file);
   return (options) => {
-    // The code imports nothing but native addons, which scripts/build/shared-addons.ts takes from this list.
+    // The code imports nothing but native addons, which scripts/build/native-addons.ts takes from this list.
     const addons = Object.keys(createRequire(callerUrl).cache).filter((path) => path.endsWith(".node"));
     setEnvironmentData("installation", { addons, callerUrl });
     return new Worker(`(() => {${code.toString()}\n})()`, { ...options, eval: true });

@@ -27,9 +27,8 @@ for (let symbol = 0; symbol < EOS; symbol++) {
 lengths[EOS] = LONGEST_BITS;
 let next = 0;
 for (let bits = SHORTEST_BITS; bits <= LONGEST_BITS; bits++) {
-  for (let symbol = 0; symbol <= EOS; symbol++) {
-    if (lengths[symbol] === bits) codes[symbol] = next++;
-  }
+  for (let symbol = lengths.indexOf(bits); symbol !== -1; symbol = lengths.indexOf(bits, symbol + 1))
+    codes[symbol] = next++;
   next *= 2;
 }
 
@@ -44,9 +43,11 @@ const FAILS = 1 << 17;
 const SYMBOL_SHIFT = 8;
 /** Whether a string may end in each state. */
 const mayEnd = new Uint8Array(EOS);
-buildSteps();
+let hasSteps = false;
 
+/** Runs at the first use, because it would take 6 ms of every start. */
 function buildSteps(): void {
+  hasSteps = true;
   // `tree[node][bit]` is the next node (>= 0), or the complement of the symbol that ends there.
   const tree: [number, number][] = [[0, 0]];
   for (let symbol = 0; symbol <= EOS; symbol++) {
@@ -93,6 +94,7 @@ const scratch = new Uint8Array(4096);
 
 /** @returns one character per decoded byte, or undefined if the input is invalid. */
 export function huffmanDecode(bytes: Uint8Array, from: number, to: number): string | undefined {
+  if (!hasSteps) buildSteps();
   const most = Math.ceil((to - from) * GROWTH);
   const out = most <= scratch.length ? scratch : new Uint8Array(most);
   let state = 0;
