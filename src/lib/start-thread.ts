@@ -22,6 +22,15 @@ export function threadStarter(callerUrl: string, name: string): (options: Worker
   };
 }
 
+/** Whether a thread can still load its native addons after an upgrade has replaced them, which only glibc guarantees. */
+export function canStartThreadsLate(): boolean {
+  try {
+    return readFileSync("/proc/self/maps", "latin1").includes("/libc.so.6");
+  } catch {
+    return false;
+  }
+}
+
 function startFromSources(file: URL, options: WorkerOptions): Worker {
   // A thread uses the compile cache only if its environment names it, and compiling would dominate its start-up.
   // getCompileCacheDir returns the subfolder for this version of Node, so we pass its parent.

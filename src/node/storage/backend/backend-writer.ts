@@ -6,7 +6,7 @@ import { syncPath } from "../../../lib/sync-directory.ts";
 import { readBatch } from "./batch.ts";
 import { generationPath, promote, removeGeneration } from "./generations.ts";
 import { type SqliteFailure, toFailure } from "./sqlite-failure.ts";
-import { configureWriter, createEmpty, openFile, PAGE_BYTES } from "./sqlite-file.ts";
+import { attempt, configureWriter, createEmpty, openFile, PAGE_BYTES } from "./sqlite-file.ts";
 import { FileWriter } from "./sqlite-writer.ts";
 import {
   BARRIER,
@@ -43,16 +43,12 @@ export class BackendWriter {
   #state: OpenFile | SqliteFailure;
   #logBytes = 0;
 
-  /** Reports a file that cannot be opened like any later failure, with a `failed` message. */
+  /** @throws EnvironmentError if the file cannot be opened for writing. */
   constructor(data: WriterData, send: (message: WriterMessage) => void) {
     this.#data = data;
     this.#send = send;
     this.#generation = data.generation;
-    try {
-      this.#state = this.#open();
-    } catch (error) {
-      this.#state = this.#fail(error);
-    }
+    this.#state = attempt(this.#path, () => this.#open());
   }
 
   /** Undefined while the writer works. */
@@ -67,8 +63,19 @@ export class BackendWriter {
     } catch (error) {
       this.#state = this.#fail(error);
     }
-    if (this.failure !== undefined) this.#refuse(command, this.failure);
+    if (this.failure !== undefined) this.refuse(command, this.failure);
     if (command.type === "close") this.#send({ type: "closed" });
+  }
+
+  /** Releases the caller of a command that is not executed. */
+  refuse(command: WriterCommand, failure: SqliteFailure): void {
+    if (command.type === "sync" || command.type === "defragment")
+      this.#send({ type: "done", call: command.call, failure });
+    if (command.type === "view") {
+      const barrier = new Int32Array(command.barrier);
+      Atomics.store(barrier, BARRIER_STATE, BARRIER.ended);
+      Atomics.notify(barrier, BARRIER_STATE);
+    }
   }
 
   /** Closes the file without a checkpoint, so that another writer can continue. Call it between transactions. */
@@ -194,16 +201,5 @@ export class BackendWriter {
     Atomics.notify(words, WORD.committed);
     this.#send({ type: "failed", failure });
     return failure;
-  }
-
-  /** Releases the caller of a command after the writer has failed. */
-  #refuse(command: WriterCommand, failure: SqliteFailure): void {
-    if (command.type === "sync" || command.type === "defragment")
-      this.#send({ type: "done", call: command.call, failure });
-    if (command.type === "view") {
-      const barrier = new Int32Array(command.barrier);
-      Atomics.store(barrier, BARRIER_STATE, BARRIER.ended);
-      Atomics.notify(barrier, BARRIER_STATE);
-    }
   }
 }

@@ -1,5 +1,5 @@
 /**
- * Serializes changes for the writer thread. A buffer is transferred without copying, whereas objects would be cloned
+ * Serializes changes for the writer. A buffer is transferred to its thread without copying, whereas objects would be cloned
  * one by one. Pure.
  */
 import { assert } from "../../../lib/assert.ts";

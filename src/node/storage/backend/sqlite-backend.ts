@@ -391,6 +391,8 @@ export class SqliteBackend implements Backend {
   #onMessage(message: WriterMessage): void {
     this.#releaseCommitted();
     switch (message.type) {
+      case "ready":
+        break;
       case "committed":
         this.#options.onCommit?.(message.seconds);
         break;

@@ -116,7 +116,7 @@ export function openFile(path: string, mode: "read" | "write"): Database.Databas
 export function configureWriter(db: Database.Database, unsafeNoFsync: boolean): void {
   db.pragma("journal_mode = WAL");
   db.pragma(`synchronous = ${unsafeNoFsync ? "OFF" : "NORMAL"}`);
-  // The writer thread decides when to checkpoint.
+  // The writer decides when to checkpoint.
   db.pragma("wal_autocheckpoint = 0");
   db.pragma(`journal_size_limit = ${LOG_BYTES_KEPT}`);
 }

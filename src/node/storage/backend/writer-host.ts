@@ -1,11 +1,13 @@
 /**
  * Runs a backend's writer, at first on the main thread and then on its own. A thread costs 35 ms of CPU time and 8 MB,
  * which is far more than the few small commits of a start.
+ *
+ * A thread that cannot start, for example for lack of file descriptors, leaves its work to the main thread.
  */
 import type { Worker } from "node:worker_threads";
-import { threadStarter } from "../../../lib/start-thread.ts";
+import { messageOf } from "../../../lib/errors.ts";
+import { canStartThreadsLate, threadStarter } from "../../../lib/start-thread.ts";
 import { BackendWriter } from "./backend-writer.ts";
-import { fromFailure } from "./sqlite-failure.ts";
 import type { WriterCommand, WriterData, WriterMessage } from "./writer-protocol.ts";
 
 const startThread = threadStarter(import.meta.url, "writer-thread");
@@ -14,37 +16,40 @@ const startThread = threadStarter(import.meta.url, "writer-thread");
 const INLINE_TRANSACTIONS_MAX = 100;
 /** The thread also starts for a larger chunk. A smaller one is a whole transaction, which takes under a millisecond. */
 const INLINE_CHUNK_BYTES_MAX = 16 * 1024;
-/** A new member syncs once, for the snapshot that records the cluster's version. */
-const INLINE_SYNCS_MAX = 1;
 
 export class WriterHost {
   readonly #data: WriterData;
   readonly #onMessage: (message: WriterMessage) => void;
-  #writer: BackendWriter | Worker;
+  /** Released when the thread is ready. */
+  readonly #inline: BackendWriter;
+  #worker: Worker | undefined;
+  /** The commands sent to a thread that is not ready yet. */
+  #unconfirmed: WriterCommand[] | undefined;
+  #isInTransaction = false;
   #transactions = 0;
-  #syncs = 0;
 
   /** @param onMessage Never called synchronously. @throws EnvironmentError if the file cannot be written. */
   constructor(data: WriterData, onMessage: (message: WriterMessage) => void) {
     this.#data = data;
     this.#onMessage = onMessage;
-    const writer = new BackendWriter(data, (message) => queueMicrotask(() => onMessage(message)));
-    if (writer.failure !== undefined) throw fromFailure(writer.failure);
-    this.#writer = writer;
+    this.#inline = new BackendWriter(data, (message) => queueMicrotask(() => onMessage(message)));
+    if (!canStartThreadsLate()) this.#startThread();
   }
 
   /** A chunk's buffer belongs to the writer afterwards. */
   send(command: WriterCommand): void {
-    if (this.#writer instanceof BackendWriter) {
-      // A failed writer keeps refusing commands. A new one would write after the lost transaction.
-      if (this.#writer.failure !== undefined || this.#staysInline(command)) {
-        this.#writer.handle(command);
-        return;
-      }
-      this.#writer.release();
-      this.#writer = this.#startThread();
+    // A failed writer keeps refusing commands, because a new one would write after the lost transaction.
+    const mayStart =
+      this.#worker === undefined && !this.#isInTransaction && this.#inline.failure === undefined;
+    if (mayStart && !this.#staysInline(command)) this.#startThread();
+    this.#isInTransaction = command.type === "chunk";
+    if (this.#worker === undefined) {
+      this.#handleInline(command, "the system has no resources for it");
+      return;
     }
-    this.#writer.postMessage(command, command.type === "chunk" ? [command.bytes.buffer] : []);
+    this.#unconfirmed?.push(command);
+    const isTransferred = command.type === "chunk" && this.#unconfirmed === undefined;
+    this.#worker.postMessage(command, isTransferred ? [command.bytes.buffer] : []);
   }
 
   #staysInline(command: WriterCommand): boolean {
@@ -52,17 +57,36 @@ export class WriterHost {
       return (
         command.bytes.length <= INLINE_CHUNK_BYTES_MAX && ++this.#transactions <= INLINE_TRANSACTIONS_MAX
       );
-    if (command.type === "sync") return ++this.#syncs <= INLINE_SYNCS_MAX;
-    return command.type === "commit" || command.type === "close";
+    return command.type === "close";
   }
 
-  #startThread(): Worker {
-    const worker = startThread({ workerData: this.#data, name: "v3-writer" });
-    worker.on("message", this.#onMessage);
-    // The writer throws only on our own bugs, which must stop the process.
-    worker.on("error", (error) => {
-      throw error;
+  /** Views and defragmentation could block the main thread for many seconds, so they fail without a thread. */
+  #handleInline(command: WriterCommand, reason: string): void {
+    if (command.type === "view" || command.type === "defragment") {
+      const message = `cannot start the database's thread: ${reason}; check the limits on files and threads, and try again`;
+      this.#inline.refuse(command, this.#inline.failure ?? { code: "thread_failed", message });
+    } else this.#inline.handle(command);
+  }
+
+  #startThread(): void {
+    try {
+      this.#worker = startThread({ workerData: this.#data, name: "v3-writer" });
+    } catch {
+      // The next transaction tries again.
+      return;
+    }
+    this.#unconfirmed = [];
+    this.#worker.once("message", () => {
+      this.#unconfirmed = undefined;
+      this.#inline.release();
     });
-    return worker;
+    this.#worker.on("message", this.#onMessage);
+    this.#worker.on("error", (error) => {
+      const commands = this.#unconfirmed;
+      // A running writer throws only on our own bugs, which must stop the process.
+      if (commands === undefined) throw error;
+      [this.#worker, this.#unconfirmed] = [undefined, undefined];
+      for (const command of commands) this.#handleInline(command, messageOf(error));
+    });
   }
 }

@@ -22,6 +22,8 @@ export type WriterCommand =
   | { readonly type: "close" };
 
 export type WriterMessage =
+  /** The thread has opened the file. Until then, it has executed no command. */
+  | { readonly type: "ready" }
   /** `seconds` is the duration of the commit. */
   | { readonly type: "committed"; readonly seconds: number }
   | ({ readonly type: "done" } & ThreadReply<void>)

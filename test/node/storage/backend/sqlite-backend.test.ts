@@ -45,7 +45,6 @@ test.each([
   const backend = open(folder);
   commitEach(backend, 1, 2);
   commitEach(backend, 3, 2 + count, bytes);
-  await backend.makeDurable();
   await backend.close();
   expect(await started()).toBe(threads);
   const reopened = open(folder);
