@@ -10,7 +10,11 @@ import type { ListenUrl } from "../../lib/flags/go-url.ts";
 import type { Logger } from "../../lib/logger.ts";
 import type { SlowClientBudget } from "../../lib/slow-client-budget.ts";
 import { throttledLog } from "../../lib/throttled-log.ts";
-import { connectionLimit, warnOfLowConnectionLimit } from "../../wire/net/connection-limit.ts";
+import {
+  admitConnections,
+  connectionLimit,
+  warnOfLowConnectionLimit,
+} from "../../wire/net/connection-limit.ts";
 import type { ListenAddress } from "../../wire/net/listen.ts";
 import { Listener, type ListenerLimits, type ListenerOptions } from "../../wire/net/listener.ts";
 import type { HttpRefusal, RefusalReason } from "../../wire/net/refusal.ts";
@@ -130,6 +134,7 @@ export async function openClientListeners(
     plans.map(({ address, namedBy, plain, secure, httpOnly }) => ({
       ...serving,
       webSockets: true,
+      admits: admitConnections("client", logger),
       address,
       namedBy,
       plain,
@@ -175,6 +180,7 @@ export async function openPeerListeners(
       }
       return {
         ...serving,
+        admits: admitConnections("peer", logger),
         address: addressOf(url),
         namedBy: `--listen-peer-urls ${url.text}`,
         plain: !secure,
@@ -209,6 +215,7 @@ export async function openMetricsListeners(
         );
       }
       return {
+        admits: admitConnections("client", logger),
         address: addressOf(url),
         namedBy: `--listen-metrics-urls ${url.text}`,
         plain: !secure,
