@@ -98,7 +98,6 @@ export class Engine extends ReplicaView implements V3NodePort {
   /** The read index request that all v3 reads of this turn share. */
   #linearizing: Promise<void> | undefined = undefined;
   #appliedBefore = 0;
-  #readIndexCount = 0;
   #readsBefore = 0;
   readonly #published = Promise.withResolvers<void>();
   readonly #ended = Promise.withResolvers<StopReason>();
@@ -194,7 +193,6 @@ export class Engine extends ReplicaView implements V3NodePort {
 
   /** Resolves when everything committed before the call is applied. @throws ApiError */
   async readIndex(timeoutMs?: number): Promise<void> {
-    this.#readIndexCount += 1;
     try {
       await this.#request((replica) => replica.requests.readIndex(timeoutMs));
     } catch (error) {
@@ -325,7 +323,7 @@ export class Engine extends ReplicaView implements V3NodePort {
     switch (effect.type) {
       case "write":
         if (effect.write.snapshot !== undefined) this.#options.metrics.snapshotApplying(true);
-        this.#disk.write(effect.write, !this.#hasServedReads());
+        this.#disk.write(effect.write, this.#isWritingAlone());
         break;
       case "send":
         transport.send(effect.messages);
@@ -391,12 +389,15 @@ export class Engine extends ReplicaView implements V3NodePort {
     }
   }
 
-  /** Whether a client has read a key or renewed a lease since the last call. */
-  #hasServedReads(): boolean {
+  /**
+   * Whether no client has read a key since the last call, and no client holds a lease. A lease would expire while its
+   * keep-alives wait for a stalled disk.
+   */
+  #isWritingAlone(): boolean {
+    const { v3, store } = this.replica;
     const before = this.#readsBefore;
-    this.#readsBefore =
-      this.#readIndexCount + this.replica.v3.kv.counts.ranges + this.replica.store.readCount;
-    return this.#readsBefore !== before;
+    this.#readsBefore = v3.kv.counts.ranges + store.readCount;
+    return this.#readsBefore === before && v3.lessor.size === 0;
   }
 
   #sendSnapshot(m: Message): void {

@@ -1,11 +1,12 @@
 /** The v3 ports of whole members, with real files and sockets. */
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { must } from "../../../src/lib/assert.ts";
 import { bytesOfLatin1 } from "../../../src/lib/latin1.ts";
 import { asRpc } from "../../../src/node/api/v3/as-rpc.ts";
 import type { Engine } from "../../../src/node/member/engine.ts";
 import type { RunningNode } from "../../../src/node/member/start.ts";
 import { BboltDatabase } from "../../../src/node/storage/bbolt/database.ts";
+import { SegmentFile } from "../../../src/node/storage/wal/segment-file.ts";
 import {
   DowngradeAction,
   newAuthUserAddRequest,
@@ -14,6 +15,7 @@ import {
   type RangeResponse,
 } from "../../../src/wire/proto/gen/rpc.ts";
 import { RPC_ERRORS, RpcError } from "../../../src/wire/proto/rpc-error.ts";
+import { stopClock } from "../../support/stop-clock.ts";
 import { joining, Lab, neverAsked, newCluster, type Place, until } from "./running.ts";
 
 let lab: Lab;
@@ -58,6 +60,25 @@ const range = ({ v3 }: RunningNode, key: string): RangeResponse =>
   v3.node.machine.kv.range(newRangeRequest({ key: bytesOfLatin1(key) }));
 
 describe("one member", () => {
+  test("syncs on the main thread for a lone writer, but not while a client reads or holds a lease", async () => {
+    const node = await oneMember();
+    // With a stopped clock, every flush counts as fast.
+    stopClock();
+    const blocking = vi.spyOn(SegmentFile.prototype, "writeBlocking");
+    const blocksIn = async (between: () => unknown): Promise<boolean> => {
+      blocking.mockClear();
+      for (let count = 0; count < 150; count += 1) {
+        between();
+        await put(node, "k", "v");
+      }
+      return blocking.mock.calls.length > 0;
+    };
+    expect(await blocksIn(() => range(node, "k"))).toBe(false);
+    expect(await blocksIn(() => undefined)).toBe(true);
+    await node.v3.node.propose("leaseGrant", { id: 7n, ttl: 100 });
+    expect(await blocksIn(() => undefined)).toBe(false);
+  });
+
   test("keeps what it was told over a stop and a start", async () => {
     const place = await lab.place("a");
     const node = await lab.start(place, newCluster([place]));

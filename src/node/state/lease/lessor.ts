@@ -82,6 +82,10 @@ export class Lessor {
   }
 
   /** Counters since start-up or the last installed snapshot. `expired` counts the results of `takeExpired`. */
+  get size(): number {
+    return this.#leases.size;
+  }
+
   get counts(): Readonly<Record<"granted" | "revoked" | "renewed" | "expired", number>> {
     return this.#counts;
   }

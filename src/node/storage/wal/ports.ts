@@ -28,7 +28,7 @@ export interface Wal {
   /**
    * Writes in call order. With `mustSync`, it resolves when this write and all earlier ones are durable. Otherwise it
    * resolves once the write is buffered for the next flush. Calls during a sync share the next sync.
-   * @param isAlone Whether no client has read since the last write. Only then may a sync block the thread.
+   * @param isAlone Whether no other client could be waiting for this thread. Only then may a sync block the thread.
    * @throws EnvironmentError wal_write: no further write is possible, and the node must stop.
    */
   append(writes: readonly WalWrite[], mustSync: boolean, isAlone?: boolean): Promise<void>;
