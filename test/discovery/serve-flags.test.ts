@@ -29,7 +29,7 @@ test("the defaults", () => {
     dnsAllowedDomains: [],
     dnsClientPort: 2379,
     dnsRateLimit: 0,
-    dnsThreads: 2,
+    dnsThreads: 1,
     dnsNameServers: [],
     dnsNameServerAddresses: [],
     dnsSecondaries: [],

@@ -3,7 +3,8 @@
  * halves the messages for a client that sends one write after another. Pure: callers pass monotonic milliseconds.
  *
  * Raft tolerates delayed and lost messages, so this affects only how soon a follower applies an entry. A notice waits
- * only in a run of writes, and never for a follower whose own clients write or read.
+ * only in a run of writes, and never for a follower that forwards writes or linearizable reads. Watches and other reads
+ * on a follower may see the last write of a run that much later.
  */
 import { type Message, MessageType } from "../raft/message.ts";
 

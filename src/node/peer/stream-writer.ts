@@ -79,6 +79,11 @@ export class StreamWriter {
 
   /** Replaces the current response. The new one's headers must have been sent. */
   attach(response: ServerResponse): void {
+    // A pipelined request has no socket yet. No member pipelines its requests for streams.
+    if (response.socket === null) {
+      response.destroy();
+      return;
+    }
     const hadOne = this.#attached !== undefined;
     if (this.#detach()) this.#context.sink.reportUnreachable(this.#peerId);
     const encoder = this.#type === "message" ? new MessageEncoder() : new MsgAppEncoder();

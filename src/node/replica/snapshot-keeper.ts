@@ -10,8 +10,8 @@ import { type Entry, payloadSize, type Snapshot } from "../raft/message.ts";
 import type { ReplicaContext } from "./replica-context.ts";
 
 /**
- * A snapshot is also saved after this many bytes of entries, which etcd does not do. Large entries would otherwise stay in
- * memory, and be read again at each start, until there are `--snapshot-count` of them.
+ * A snapshot is also saved after this many bytes of entries, which etcd does not do. Each start would otherwise read up
+ * to `--snapshot-count` large entries. Afterwards, only `--snapshot-catchup-entries` stay in memory, whatever their size.
  */
 const ENTRY_BYTES_MAX = 32 * 2 ** 20;
 
