@@ -74,7 +74,8 @@ describe("one member", () => {
       return blocking.mock.calls.length > 0;
     };
     expect(await blocksIn(() => range(node, "k"))).toBe(false);
-    expect(await blocksIn(() => undefined)).toBe(true);
+    expect(await blocksIn(() => node.port.store.get("/", false, false, 0n))).toBe(false);
+    expect(await blocksIn(() => node.port.store.get("/2/enabled", false, false, 0n))).toBe(true);
     await node.v3.node.propose("leaseGrant", { id: 7n, ttl: 100 });
     expect(await blocksIn(() => undefined)).toBe(false);
   });

@@ -69,10 +69,9 @@ export class TreeStore {
     return this.#heap.size > 0;
   }
 
-  /** The number of reads, including failed ones. */
+  /** The number of successful reads. Every request causes a failed one, which finds authentication disabled. */
   get readCount(): number {
-    const { getsSuccess, getsFail } = this.#statistics.stats;
-    return getsSuccess + getsFail;
+    return this.#statistics.stats.getsSuccess;
   }
 
   get metrics(): StoreMetrics {
