@@ -62,12 +62,14 @@ async function measureToken(run: Run, kinds: readonly NodeKind[]): Promise<Compa
 /** `npm run up` is never pinned, because developers run it on all their cores. */
 function measureUp(run: Run, kinds: readonly NodeKind[]): Promise<Comparison> {
   return timeStarts(run, "from `npm run up` to the first answer", kinds, async (kind, count) => {
+    // npm may exit before the previous cluster has released its ports.
+    const port = UP_PORT + 30 * count;
     const npm = ["--prefix", join(import.meta.dirname, "../.."), "run", "up", "--"];
-    const flags = ["--port", String(UP_PORT), "--data-dir", join(run.folder, `up-${count}`)];
+    const flags = ["--port", String(port), "--data-dir", join(run.folder, `up-${count}`)];
     const members = kind === QUORATE_NODE ? [] : ["--etcd", kind.program];
     const put = { method: "POST", body: JSON.stringify({ key: btoa("bench") }) };
     const isAnswered = async (): Promise<boolean> =>
-      (await fetch(`http://127.0.0.1:${UP_PORT}/v3/kv/put`, put)).ok;
+      (await fetch(`http://127.0.0.1:${port}/v3/kv/put`, put)).ok;
     return [await run.processes.start("any", "npm", [...npm, ...flags, ...members], isAnswered)];
   });
 }
