@@ -17,8 +17,9 @@ export class Shell {
     const [command, args] = place.wrap("bash", ["--norc", "--noprofile"]);
     // A separate process group can be killed with all its children, even in the middle of a command.
     this.#child = spawn(command, args, { env: { ...process.env, ...environment }, detached: true });
-    // Entering a namespace resets the working directory.
-    this.#child.stdin?.write(`cd '${lab.dir}'\n`);
+    // Entering a namespace resets the working directory. With two streams, a command's errors could be read after
+    // its end, and count as output of the next command.
+    this.#child.stdin?.write(`exec 2>&1; cd '${lab.dir}'\n`);
     const hear = (chunk: Buffer): void => {
       this.#output += chunk.toString();
       this.#heard();
