@@ -40,7 +40,7 @@ export class LeaseService implements LeasePort, LeaseKeeper {
     this.#options = options;
   }
 
-  /** The usual case avoids the retry loop and its promises, which would double the cost of a renewal. */
+  /** The usual case avoids the retry loop and its promises, because a leader may renew very many leases. */
   leaseKeepAlive(id: bigint): Promise<number> {
     const { engine } = this.#options;
     const deadline = performance.now() + engine.requestTimeoutMs;
