@@ -31,7 +31,7 @@ const PACKAGES: Readonly<Record<string, NativePackage>> = {
 export const NATIVE_PACKAGES: readonly string[] = Object.keys(PACKAGES);
 
 /**
- * For servers. The packages' own loaders take 15 ms of every start. The allocator in two of the addons would also take
+ * For servers. The packages' own loaders slow down every start. The allocator in two of the addons would also take
  * a huge page of 2 MB each, unless its variable forbids that.
  */
 export const serverAddons: Plugin = pluginOf(

@@ -1,6 +1,6 @@
 /**
  * Receives and answers many datagrams with two system calls, recvmmsg(2) and sendmmsg(2). `node:dgram` needs two calls
- * and several objects for each datagram, which doubles the cost of a cached answer.
+ * and several objects for each datagram.
  *
  * The calls go through `node:ffi`. The kernel gets pointers only into one buffer of fixed size that this class owns.
  */

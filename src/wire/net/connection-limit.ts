@@ -25,11 +25,8 @@ export function connectionLimit(limits: string = readLimits()): number {
 const open = { client: 0, peer: 0 };
 
 /** Returns a listener's `admits` option. A limit for each listener would let two of them use up the reserve. */
-export function admitConnections(
-  kind: keyof typeof open,
-  logger: Logger,
-  limit: number = connectionLimit(),
-): (socket: Socket) => boolean {
+export function admitConnections(kind: keyof typeof open, logger: Logger): (socket: Socket) => boolean {
+  const limit = connectionLimit();
   const warn = throttledLog((msg, fields) => logger.warn(msg, fields));
   return (socket) => {
     const isReserved = kind === "peer" && open.peer < RESERVED_FOR_PEERS;

@@ -21,7 +21,7 @@ export interface ListenOptions {
 const BACKLOG = 4096;
 
 /**
- * Binds without a lookup. After a lookup, Node compiles its pattern for IPv6 addresses, which takes 8 ms of every
+ * Binds without a lookup. After a lookup, Node compiles its pattern for IPv6 addresses, which slows down every
  * start. Node 22 lacks the class.
  */
 const { BoundSocket } = process.getBuiltinModule("node:net") as {

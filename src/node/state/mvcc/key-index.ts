@@ -2,7 +2,7 @@
  * The index of all key histories: a sorted list in chunks. It is flatter than a tree, and keeps a key count for each
  * chunk. Pure.
  *
- * There is no hash table for single keys. A Map cost a third of the index's memory and most of the time of an insert.
+ * There is no hash table for single keys. An insert needs the search anyway, and a Map would add memory for every key.
  */
 import { must } from "../../../lib/assert.ts";
 import { type Chunk, KeyHistory } from "./key-history.ts";

@@ -80,7 +80,7 @@ function checkOp(op: RequestOp, maxOps: number, isStrict: IsStrict): void {
   else checkOps(op.requestTxn, maxOps, isStrict);
 }
 
-/** Clears plain puts of different keys by their hashes, which costs a tenth of building a string for each key. */
+/** Returns false if the operations are only ranges and puts of different keys. Hashes are cheaper than a Set of strings. */
 function mayConflict(ops: readonly RequestOp[]): boolean {
   const hashes = new Set<number>();
   for (const { requestPut, requestRange } of ops) {

@@ -6,7 +6,7 @@ import type { BatchTarget } from "./batch.ts";
 /** With the default of ABORT, SQLite would keep a journal for each statement. Any error ends the transaction anyway. */
 const INSERT = "INSERT OR FAIL INTO revision (main, sub, tombstone, value) VALUES";
 const COLUMNS = 4;
-/** Revisions are inserted in groups of this many, because running a statement costs about as much as storing a row. */
+/** Revisions are inserted in groups of this many, because each run of a statement has a fixed cost. */
 const GROUP_ROWS = 32;
 
 type Column = number | Uint8Array;

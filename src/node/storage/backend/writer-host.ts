@@ -14,7 +14,7 @@ const startThread = threadStarter(import.meta.url, "writer-thread");
 
 /** The thread starts after this many transactions, which is long before SQLite's log needs a checkpoint. */
 const INLINE_TRANSACTIONS_MAX = 100;
-/** The thread also starts for a larger chunk. A smaller one is a whole transaction, which takes under a millisecond. */
+/** The thread also starts for a larger chunk. A smaller one is always a whole transaction. */
 const INLINE_CHUNK_BYTES_MAX = 16 * 1024;
 
 export class WriterHost {
