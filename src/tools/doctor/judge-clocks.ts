@@ -12,19 +12,21 @@ export interface ClockSample {
 
 /** etcd warns about a larger skew. */
 const SKEW_MAX_MS = 1000;
+/** A reading with a larger margin of error is reported as a range. */
+const PRECISE_MS = 100;
 const FIX = "enable NTP on every machine (`timedatectl set-ntp true`, or chrony)";
 
 export function judgeClocks(readings: readonly ClockSample[]): readonly Finding[] {
   const wrong = readings.filter(({ aheadMs, uncertainMs }) => Math.abs(aheadMs) > SKEW_MAX_MS + uncertainMs);
-  const [first] = wrong;
-  if (first === undefined) return [];
+  const [best] = wrong.toSorted((a, b) => a.uncertainMs - b.uncertainMs);
+  if (best === undefined) return [];
   const agree = readings.every(
     ({ aheadMs, uncertainMs }) =>
-      Math.abs(aheadMs - first.aheadMs) <= SKEW_MAX_MS + uncertainMs + first.uncertainMs,
+      Math.abs(aheadMs - best.aheadMs) <= SKEW_MAX_MS + uncertainMs + best.uncertainMs,
   );
   if (readings.length > 1 && agree) {
     return [
-      error("clock_skew", `the clock of this machine is ${distance(first, -1)} the members' clocks`, FIX),
+      error("clock_skew", `the clock of this machine is ${distance(best, -1)} the members' clocks`, FIX),
     ];
   }
   return wrong.map((reading) =>
@@ -33,6 +35,10 @@ export function judgeClocks(readings: readonly ClockSample[]): readonly Finding[
 }
 
 function distance({ aheadMs, uncertainMs }: ClockSample, sign: 1 | -1): string {
-  const seconds = (Math.abs(aheadMs) / 1000).toFixed(uncertainMs < 100 ? 1 : 0);
+  const skewMs = Math.abs(aheadMs);
+  const seconds =
+    uncertainMs < PRECISE_MS
+      ? (skewMs / 1000).toFixed(1)
+      : `${Math.floor((skewMs - uncertainMs) / 1000)} to ${Math.ceil((skewMs + uncertainMs) / 1000)}`;
   return `${seconds} s ${aheadMs * sign > 0 ? "ahead of" : "behind"}`;
 }

@@ -94,9 +94,12 @@ test("a mixed cluster with a removed member and an unstarted member", async (con
   const control = (...args: readonly string[]): Promise<string> => etcdctl(lab, newer, urls, "3", ...args);
   const [asked = ""] = urls;
   expect(await findingsOf(lab, [urls.join(",")])).toEqual({});
-  expect(await findingsOf(lab, urls, { env: wrongClock(lab, 10_000) })).toEqual({
-    clock_skew: containing("the clock of this machine is 10 s ahead of the members' clocks"),
-  });
+  const skewed = await findingsOf(lab, urls, { env: wrongClock(lab, 100_000) });
+  expect(skewed).toEqual({ clock_skew: containing("s ahead of the members' clocks") });
+  // The width of the range depends on how fast the members answered, but it always contains the true skew.
+  const [, least, most] = /this machine is (\d+) to (\d+) s/.exec(skewed["clock_skew"] ?? "") ?? [];
+  expect(Number(least)).toBeLessThanOrEqual(100);
+  expect(Number(most)).toBeGreaterThanOrEqual(100);
 
   const gone = await cluster.add(newer);
   await cluster.remove(gone);
