@@ -46,7 +46,7 @@ function runUnderRightNode(file, args, node = findNode()) {
     process.on("warning", () => {}); // execve announces itself as experimental
     process.execve(node, argv);
   }
-  const child = spawn(node, argv.slice(1), { stdio: "inherit" });
+  // A signal between the spawn and its handler would end this process and orphan the child.
   for (const signal of ["SIGINT", "SIGTERM", "SIGHUP", "SIGUSR1", "SIGUSR2"]) {
     try {
       process.on(signal, () => child.kill(signal));
@@ -54,6 +54,7 @@ function runUnderRightNode(file, args, node = findNode()) {
       // A platform without this signal has nothing to pass on.
     }
   }
+  const child = spawn(node, argv.slice(1), { stdio: "inherit" });
   child.on("error", (error) => {
     console.error(`quorate: cannot start ${node}: ${error.message}`);
     process.exit(1);

@@ -105,6 +105,21 @@ describe.each(WAYS.map((way, index) => [way, index] as const))("started %s", (_w
   });
 });
 
+test("a launcher that stays as the parent forwards a signal that arrives during the spawn", async () => {
+  checkout("setTimeout(() => {}, 60_000);", { pinned: true });
+  const signalled = `
+    const children = require("child_process");
+    const { spawn } = children;
+    children.spawn = (node, args) => {
+      const child = spawn(node, args, { stdio: "ignore" });
+      child.on("exit", (_code, signal) => console.log("the child got", signal));
+      process.kill(process.pid, "SIGTERM");
+      return child;
+    };${AS_PARENT}`;
+  const { stdout } = await run(process.execPath, ["--input-type=commonjs", "-e", signalled, "--", folder]);
+  expect(stdout).toBe("the child got SIGTERM\n");
+});
+
 test("kill -9 of bin/quorate ends the program itself: there is no launcher in between", async () => {
   const file = checkout("console.log(process.pid); setInterval(() => {}, 1000);", { pinned: true });
   const child = spawn(file, [], { stdio: ["ignore", "pipe", "inherit"] });
