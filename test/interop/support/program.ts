@@ -17,7 +17,7 @@ const TAIL_COLUMNS = 400;
 export class Program {
   readonly name: string;
   readonly exited: Promise<Exit>;
-  /** Standard output and error, interleaved. */
+  /** Standard output and error, in the order of writing. */
   output = "";
   readonly #child: ChildProcess;
   readonly #waiting = new Set<() => void>();
@@ -25,14 +25,13 @@ export class Program {
 
   constructor(name: string, command: string, args: readonly string[], env: NodeJS.ProcessEnv, cwd: string) {
     this.name = name;
-    this.#child = spawn(command, args, { cwd, env, stdio: ["ignore", "pipe", "pipe"] });
-    for (const stream of [this.#child.stdout, this.#child.stderr]) {
-      stream?.setEncoding("utf8");
-      stream?.on("data", (text: string) => {
-        this.output += text;
-        this.#wake();
-      });
-    }
+    // Two pipes could be read in any order, and Node cannot give a child one pipe for both outputs.
+    const merged = ["-c", 'exec "$@" 2>&1', "sh", command, ...args];
+    this.#child = spawn("/bin/sh", merged, { cwd, env, stdio: ["ignore", "pipe", "ignore"] });
+    this.#child.stdout?.setEncoding("utf8").on("data", (text: string) => {
+      this.output += text;
+      this.#wake();
+    });
     this.exited = new Promise((resolve) => {
       const end = (exit: Exit): void => {
         this.#exit = exit;
@@ -80,7 +79,7 @@ export class Program {
 
   /** Calls `listener` with all further output. */
   follow(listener: (text: string) => void): void {
-    for (const stream of [this.#child.stdout, this.#child.stderr]) stream?.on("data", listener);
+    this.#child.stdout?.on("data", listener);
   }
 
   /** Returns the current output offset, for a later `says`. */
