@@ -162,9 +162,18 @@ async function compact(member: Member, token?: string): Promise<void> {
   await must(member, "kv/compaction", { revision, physical: true }, token);
 }
 
+/** A lease that expires while etcd stops would be revoked in the log but not in the database. */
+async function revokeShortLeases(member: Member): Promise<void> {
+  const { leases = [] } = (await must(member, "lease/leases", {})) as { leases?: readonly object[] };
+  for (const body of leases) {
+    const { grantedTTL } = await must(member, "lease/timetolive", body);
+    if (grantedTTL !== "3600") await post(member, { path: "lease/revoke", body });
+  }
+}
+
 /** @param looksInside From 3.5.28 on, etcd rejects more transactions on apply than we do, so only root sends them. */
-async function makeHistory(member: Member, seed: number, looksInside: boolean): Promise<void> {
-  const requests = fc.sample(fc.oneof(keyRequest, keyRequest, authRequest), { seed, numRuns: REQUESTS });
+async function makeHistory(member: Member, looksInside: boolean): Promise<void> {
+  const requests = fc.sample(fc.oneof(keyRequest, keyRequest, authRequest), REQUESTS);
   const half = requests.slice(0, REQUESTS / 2);
   for (const request of half) await post(member, request);
   await compact(member);
@@ -200,6 +209,7 @@ async function makeHistory(member: Member, seed: number, looksInside: boolean): 
   await must(member, "maintenance/alarm", { action: "DEACTIVATE", ...alarm, memberID: "8" });
   await compact(member);
   for (const request of half.slice(0, 60)) await post(member, request);
+  await revokeShortLeases(member);
   await must(member, "maintenance/alarm", { action: "ACTIVATE", ...alarm, memberID: "9" });
 }
 
@@ -245,12 +255,11 @@ describe.each(ETCDS)("%s", (_, found) => {
   test("its log leaves its database", async (context) => {
     const [lab, etcd] = openLab(context, found);
     const member = await startLoner(lab, etcd, "replayed");
-    const seed = Math.floor(Math.random() * 2 ** 31);
-    await makeHistory(member, seed, hasPatch(etcd, 28));
+    await makeHistory(member, hasPatch(etcd, 28));
     await member.program.stop("SIGTERM");
     const isOld = etcd.version.startsWith("3.4");
     const [theirs, ours] = [databaseOf(member), replay(member)].map((backend) => comparable(backend, isOld));
     expect(theirs?.length).toBeGreaterThan(20);
-    expect(ours, `seed ${seed}`).toEqual(theirs);
+    expect(ours).toEqual(theirs);
   });
 });

@@ -1,11 +1,14 @@
 /** Runs before each test file. The modules that it imports run only once in each process. */
+import { configureGlobal } from "fast-check";
 import { afterAll, beforeEach, chai, vi } from "vitest";
 import "./equal-bytes.ts";
+import { SEED } from "./seed.ts";
 import { settleWallClock } from "./settle-wall-clock.ts";
 import { deleteTemporaryFolders } from "./temporary-folder.ts";
 
 // The proxy slows every assertion down to catch misspelled matchers, which the type check catches anyway.
 chai.config.useProxy = false;
+configureGlobal({ seed: SEED });
 
 beforeEach(settleWallClock);
 afterAll(deleteTemporaryFolders);
