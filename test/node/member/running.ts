@@ -17,6 +17,9 @@ import { V2Error } from "../../../src/node/state/v2store/v2-error.ts";
 import { formatId } from "../../../src/wire/proto/member-id.ts";
 import { put } from "./group.ts";
 
+/** A leadership transfer is abandoned after one election timeout. This one outlasts a stall of the process or disk. */
+export const LONG_ELECTION_TIMEOUT = "--election-timeout=10000";
+
 export interface Place {
   readonly name: string;
   readonly peerUrl: string;

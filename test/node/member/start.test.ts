@@ -1,12 +1,21 @@
 /** Whole members: started, stopped, started again, joined and removed; on real files, and over real sockets. */
-import { cpSync, mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, readdirSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { EnvironmentError } from "../../../src/lib/errors.ts";
+import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
+import { codeOf, EnvironmentError } from "../../../src/lib/errors.ts";
 import { hasMemberData } from "../../../src/node/member/has-member-data.ts";
 import type { RunningNode } from "../../../src/node/member/start.ts";
 import { readMembers } from "../../../src/node/replica/member-buckets.ts";
-import { joining, Lab, neverAsked, newCluster, read, until, write } from "./running.ts";
+import {
+  joining,
+  Lab,
+  LONG_ELECTION_TIMEOUT,
+  neverAsked,
+  newCluster,
+  read,
+  until,
+  write,
+} from "./running.ts";
 
 let lab: Lab;
 beforeEach(() => {
@@ -28,6 +37,33 @@ const leaderOf = (nodes: readonly RunningNode[]): RunningNode => {
   if (leader === undefined) throw new Error("nobody leads");
   return leader;
 };
+
+/** Lists each file's path, size and time of modification. */
+function listingOf(folder: string): string {
+  return readdirSync(folder, { recursive: true, encoding: "utf8" })
+    .map((path) => {
+      const stats = statSync(join(folder, path), { throwIfNoEntry: false });
+      return `${path} ${stats?.size} ${stats?.mtimeMs}`;
+    })
+    .join("\n");
+}
+
+/**
+ * Copies the files of one moment, as a crash would leave them. The member's other threads can still finish a write or a
+ * rename meanwhile. They get no new work while this function blocks, so the loop ends.
+ */
+function copyAsCrashed(from: string, to: string): void {
+  for (;;) {
+    const before = listingOf(from);
+    try {
+      cpSync(from, to, { recursive: true });
+      if (listingOf(from) === before) return;
+    } catch (error) {
+      if (codeOf(error) !== "ENOENT" || listingOf(from) === before) throw error;
+    }
+    rmSync(to, { recursive: true, force: true });
+  }
+}
 
 describe("one member", () => {
   test("keeps what it was told over a stop and a start", async () => {
@@ -65,9 +101,8 @@ describe("one member", () => {
       const goal = acknowledged + 25;
       await until(() => acknowledged >= goal);
       const known = acknowledged;
-      // Copy the files as a crash would leave them.
       const copy = { ...(await lab.place(`cut${cut}`)) };
-      cpSync(place.dataDir, copy.dataDir, { recursive: true });
+      copyAsCrashed(place.dataDir, copy.dataDir);
       rmSync(join(copy.dataDir, "member/lock-journal"), { force: true });
       const survivor = await lab.start(copy, neverAsked, flags);
       await survivor.ready;
@@ -147,7 +182,7 @@ describe("one member", () => {
 
 describe("a cluster", () => {
   test("serves on every member, and goes on when its leader leaves", async () => {
-    const nodes = await threeMembers();
+    const nodes = await threeMembers([LONG_ELECTION_TIMEOUT]);
     for (const [at, node] of nodes.entries()) await write(node, `k${at}`, "v");
     const old = leaderOf(nodes);
     const { term } = old.port;
@@ -195,14 +230,21 @@ describe("a cluster", () => {
   });
 
   test("protects its quorum with the strict reconfiguration check", async () => {
+    const startedAt = performance.now();
     const nodes = await threeMembers();
     const [node] = nodes;
     if (node === undefined) throw new Error("no node");
-    await expect(node.port.addMember(["http://127.0.0.1:1"], false)).rejects.toMatchObject({
+    // The cluster becomes healthy after five seconds, which a slow start can take.
+    const clock = vi.spyOn(performance, "now").mockReturnValue(startedAt);
+    const adding = node.port.addMember(["http://127.0.0.1:1"], false);
+    clock.mockRestore();
+    await expect(adding).rejects.toMatchObject({
       reason: "unhealthy",
       message: "etcdserver: unhealthy cluster",
     });
     await expect(node.port.removeMember(77n)).rejects.toMatchObject({ reason: expect.any(String) });
+    // The leader drops a membership change until it has applied the previous one.
+    await leaderOf(nodes).port.linearize();
     await expect(node.port.updateMember(77n, ["http://127.0.0.1:1"])).rejects.toMatchObject({
       reason: "idNotFound",
     });
@@ -242,9 +284,8 @@ describe("a disk that fails", () => {
     const walDir = join(lab.dir, "wal");
     const node = await lab.start(place, newCluster([place]), ["--wal-dir", walDir, "--snapshot-count", "1"]);
     await node.ready;
-    // No snapshot can be written any more.
-    rmSync(join(place.dataDir, "member/snap"), { recursive: true });
-    mkdirSync(join(place.dataDir, "member"), { recursive: true });
+    // No snapshot can be written any more. Deleting the folder would race with the snapshot that is being written.
+    renameSync(join(place.dataDir, "member/snap"), join(lab.dir, "snap"));
     writeFileSync(join(place.dataDir, "member/snap"), "");
     const writes = Promise.allSettled([1, 2, 3, 4].map((at) => write(node, `k${at}`, "v")));
     expect(await node.stopped).toMatchObject({ type: "failed", error: { code: "snap_write" } });

@@ -16,7 +16,7 @@ import {
 } from "../../../src/wire/proto/gen/rpc.ts";
 import { RPC_ERRORS, RpcError } from "../../../src/wire/proto/rpc-error.ts";
 import { stopClock } from "../../support/stop-clock.ts";
-import { joining, Lab, neverAsked, newCluster, type Place, until } from "./running.ts";
+import { joining, Lab, LONG_ELECTION_TIMEOUT, neverAsked, newCluster, type Place, until } from "./running.ts";
 
 let lab: Lab;
 beforeEach(() => {
@@ -261,6 +261,8 @@ describe("three members", () => {
     if (follower === undefined) throw new Error("no follower");
     await follower.v3.node.propose("leaseGrant", { id: 7n, ttl: 60 });
     await put(follower, "leased", "v", 7n);
+    // A leader with a slow disk applies entries later than its followers.
+    await leader.v3.node.linearize();
     for (const node of [leader, follower]) {
       expect(await node.v3.leases.leaseKeepAlive(7n)).toBe(60);
       expect(await node.v3.leases.leaseKeepAlive(8n)).toBe(0);
@@ -279,7 +281,7 @@ describe("three members", () => {
   });
 
   test("hand leadership to a member of one's choice", async () => {
-    const { leader, followers } = await threeMembers();
+    const { leader, followers } = await threeMembers([LONG_ELECTION_TIMEOUT]);
     const [next, other] = followers;
     if (next === undefined || other === undefined) throw new Error("no followers");
     await expect(
@@ -302,10 +304,13 @@ describe("three members", () => {
     for (let at = 0; at < 20; at += 1) await put(leader, `k${at}`, `v${at}`);
     const place = await lab.place("d");
     const added = await follower.v3.cluster.addMember([place.peerUrl], true);
+    // The leader drops a membership change until it has applied the previous one, which a follower may do earlier.
+    await leader.v3.node.linearize();
     await expect(asRpc(follower.v3.cluster.addMember([place.peerUrl, "http://x:1"], true))).rejects.toBe(
       RPC_ERRORS.peerUrlExists,
     );
-    await until(() => leader.port.members.length === 4);
+    await leader.v3.node.linearize();
+    expect(leader.port.members).toHaveLength(4);
     await expect(follower.v3.cluster.promoteMember(added.id)).rejects.toBe(RPC_ERRORS.learnerNotReady);
     await expect(follower.v3.cluster.promoteMember(1n)).rejects.toBe(RPC_ERRORS.memberNotFound);
     await expect(leader.v3.cluster.promoteMember(leader.v3.node.memberId)).rejects.toBe(
@@ -319,6 +324,7 @@ describe("three members", () => {
     await until(() => !learner.v3.node.isLearner);
     await put(learner, "k", "v");
     await follower.v3.cluster.updateMember(added.id, [place.peerUrl]);
+    await leader.v3.node.linearize();
     await expect(asRpc(follower.v3.cluster.removeMember(1n))).rejects.toBe(RPC_ERRORS.memberNotFound);
   });
 
@@ -340,6 +346,7 @@ describe("three members", () => {
     const third = await lab.start(placeOf(follower), neverAsked, flags);
     await third.ready;
     await third.v3.node.linearize();
+    await leader.v3.node.linearize();
     expect(await third.v3.database.hashKv(0)).toEqual(await leader.v3.database.hashKv(0));
   });
 
@@ -370,6 +377,7 @@ describe("three members", () => {
     expect(follower.v3.node.machine).not.toBe(machine);
     await put(follower, "k", "last");
     await until(() => seen.length === 62);
+    await leader.v3.node.linearize();
     expect(await follower.v3.database.hashKv(0)).toEqual(await leader.v3.database.hashKv(0));
     await follower.stop();
     const again = await lab.start(placeOf(follower), neverAsked, flags);

@@ -10,13 +10,13 @@ interface Probed {
 }
 
 /** A member whose only peer answers probes with this. */
-async function probing(body: string): Promise<Probed> {
+async function probing(body: () => string): Promise<Probed> {
   vi.useFakeTimers({ toFake: ["setInterval", "clearInterval"] });
   onTestFinished(() => void vi.useRealTimers());
   const lines: string[] = [];
   const wire = await openWire(1n, { logger: createLogger("warn", (line) => lines.push(line)) });
   const server = createServer((request, response) => {
-    if (request.url === "/raft/probing") response.end(body);
+    if (request.url === "/raft/probing") response.end(body());
     else response.writeHead(404).end();
   });
   wire.transport.addPeer(2n, [`http://127.0.0.1:${await listen(server)}`]);
@@ -27,7 +27,7 @@ const saying = (lines: readonly string[], text: string): string[] =>
   lines.filter((line) => line.includes(text));
 
 test("round trips are measured every four seconds", async () => {
-  const { wire, lines } = await probing(`{"OK":true,"Now":"${new Date().toISOString()}"}\n`);
+  const { wire, lines } = await probing(() => `{"OK":true,"Now":"${new Date().toISOString()}"}\n`);
   const { roundTripSeconds } = wire.stats.counters(2n);
   for (const count of [1, 2]) {
     vi.advanceTimersByTime(4_000);
@@ -38,7 +38,7 @@ test("round trips are measured every four seconds", async () => {
 });
 
 test("Go writes its time with nanoseconds and a zone; a clock that is off is logged, but not each time", async () => {
-  const { wire, lines } = await probing('{"OK":true,"Now":"2020-01-02T03:04:05.123456789+01:00"}\n');
+  const { wire, lines } = await probing(() => '{"OK":true,"Now":"2020-01-02T03:04:05.123456789+01:00"}\n');
   const { roundTripSeconds } = wire.stats.counters(2n);
   for (const count of [1, 2]) {
     vi.advanceTimersByTime(4_000);
@@ -50,7 +50,7 @@ test("Go writes its time with nanoseconds and a zone; a clock that is off is log
 test.for(["", "{}", '{"OK":true,"Now":"soon"}', "x".repeat(10_000)])(
   "an answer of %j is logged as a failure",
   async (body) => {
-    const { lines } = await probing(body);
+    const { lines } = await probing(() => body);
     vi.advanceTimersByTime(4_000);
     await expect.poll(() => saying(lines, "prober detected unhealthy status")).toHaveLength(1);
   },

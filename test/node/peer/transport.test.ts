@@ -124,7 +124,7 @@ test("more than 64 waiting requests are dropped, and told once a turn, after the
 });
 
 test("what waited for a peer that did not answer is lost after an election, and does not come late", async () => {
-  const one = await openWire(1n, { dialTimeoutMs: 2_000 });
+  const one = await openWire(1n, { dialTimeoutMs: 60_000 });
   const held: ServerResponse[] = [];
   const port = await listen(
     createServer((request, response) => {
@@ -137,7 +137,7 @@ test("what waited for a peer that did not answer is lost after an election, and 
   onTestFinished(() => void vi.useRealTimers());
   one.transport.send(Array.from({ length: 10 }, () => heartbeat(one, { id: 9n })));
   await expect.poll(() => held.length).toBe(4);
-  vi.advanceTimersByTime(2_001);
+  vi.advanceTimersByTime(60_001);
   one.transport.send([heartbeat(one, { id: 9n })]);
   for (const response of held) response.writeHead(204).end();
   await expect.poll(() => held.length).toBe(5);

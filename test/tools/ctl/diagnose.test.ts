@@ -3,10 +3,12 @@ import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
 import { createServer as createTlsServer, type TlsOptions } from "node:tls";
-import { expect, onTestFinished, test } from "vitest";
+import { beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { diagnose } from "../../../src/tools/ctl/diagnose.ts";
 import { type ClientTlsFlags, openTls } from "../../../src/tools/ctl/tls.ts";
 import { HAS_OPENSSL, makeAuthority } from "../../support/certificates.ts";
+import { freePort } from "../../support/ports.ts";
+import { stopClock } from "../../support/stop-clock.ts";
 
 const NO_FILES: ClientTlsFlags = {
   cert: "",
@@ -16,6 +18,9 @@ const NO_FILES: ClientTlsFlags = {
   serverName: "",
 };
 const FLAGS = { authority: "--cacert=FILE", certificate: "--cert=FILE --key=FILE" };
+
+// A probe gives up after one second, which a busy machine can exceed.
+beforeEach(() => stopClock("setTimeout", "clearTimeout"));
 
 /** @returns the hint, with HERE instead of the server's address. */
 async function told(
@@ -47,17 +52,14 @@ test.for([
 });
 
 test("a port where nobody listens", async () => {
-  const server = createServer().listen(0, "127.0.0.1");
-  await once(server, "listening");
-  const { port } = server.address() as AddressInfo;
-  server.close();
-  await once(server, "close");
+  const port = await freePort();
   const asked = { tls: await openTls(NO_FILES), flags: FLAGS, environment: {} };
   expect(await diagnose(`http://127.0.0.1:${port}`, asked)).toContain(`nothing listens on 127.0.0.1:${port}`);
 });
 
 test("somebody who accepts connections but does not respond", async () => {
-  expect(await told("http", createServer())).toContain("HERE accepts connections but does not respond");
+  const silent = createServer((socket) => socket.once("data", () => vi.advanceTimersByTime(1000)));
+  expect(await told("http", silent)).toContain("HERE accepts connections but does not respond");
 });
 
 test("a proxy on the way is named", async () => {

@@ -4,6 +4,7 @@ import { afterEach, expect, test } from "vitest";
 import { createLogger, silentLogger } from "../../../src/lib/logger.ts";
 import type { SrvOptions } from "../../../src/tools/proxy/gateway-flags.ts";
 import { srvEndpoints } from "../../../src/tools/proxy/srv-endpoints.ts";
+import { freePort } from "../../support/ports.ts";
 
 const OPTIONS: SrvOptions = { domain: "example.com", suffix: "", isInsecure: true, trustedCaFile: "" };
 const record = (
@@ -57,11 +58,7 @@ test("unless told otherwise, only endpoints with TLS that can be reached count",
   await once(server, "listening");
   closers.push(() => server.close());
   const { port } = server.address() as AddressInfo;
-  const gone = createServer().listen(0, "127.0.0.1");
-  await once(gone, "listening");
-  const { port: gonePort } = gone.address() as AddressInfo;
-  gone.close();
-  await once(gone, "close");
+  const gonePort = await freePort();
   const lines: string[] = [];
   const found = await srvEndpoints(
     { ...OPTIONS, isInsecure: false },

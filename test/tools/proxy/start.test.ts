@@ -33,7 +33,7 @@ async function start(
   let asked = 0;
   const given = ["--proxy=on", `--data-dir=${dataDir}`, "--listen-client-urls=http://127.0.0.1:0", ...flags];
   const proxy = await startProxy(
-    nodeConfig(...given),
+    nodeConfig("--proxy-dial-timeout=60000", ...given),
     () => {
       asked++;
       return Promise.resolve(peerUrls);

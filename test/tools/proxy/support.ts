@@ -12,6 +12,7 @@ import { Tunnels } from "../../../src/tools/proxy/tunnel.ts";
 import { Upstream, type UpstreamOptions } from "../../../src/tools/proxy/upstream.ts";
 import { dialTarget } from "../../../src/wire/net/dial-target.ts";
 import { Listener } from "../../../src/wire/net/listener.ts";
+import { freePort } from "../../support/ports.ts";
 
 export interface FakeMember {
   readonly url: string;
@@ -49,9 +50,7 @@ export async function openMember(
 
 /** Nobody listens there. */
 export async function deadUrl(): Promise<string> {
-  const member = await openMember(() => undefined);
-  await new Promise((resolve) => member.server.close(resolve));
-  return member.url;
+  return `http://127.0.0.1:${await freePort()}`;
 }
 
 export interface TestProxy {

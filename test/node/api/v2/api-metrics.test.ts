@@ -2,9 +2,11 @@
 import { Registry } from "prom-client";
 import { expect, test } from "vitest";
 import { createNodeMetrics } from "../../../../src/node/member/node-metrics.ts";
+import { stopClock } from "../../../support/stop-clock.ts";
 import { serveApi } from "./support/serve.ts";
 
 test("what was asked and what the node is like, by etcd's names", async () => {
+  stopClock();
   const { url, node } = await serveApi();
   const put = (value: string): Promise<Response> =>
     fetch(`${url}/v2/keys/a`, { method: "PUT", body: new URLSearchParams({ value }) });

@@ -1,5 +1,5 @@
 /** The responses of `/v2/keys` to a node's errors. The transcripts cover the rest. */
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { ApiError } from "../../../../src/node/replica/api-error.ts";
 import { serveApi } from "./support/serve.ts";
 
@@ -35,10 +35,14 @@ test("a time to live is counted from now, by seconds", async () => {
     return (await (await fetch(`${url}/v2/keys/a`, { method: "PUT", body })).json()) as never;
   };
   const before = Date.now();
+  // Both clocks stop, because a difference between them would look like a jump of the date.
+  const monotonic = performance.now();
+  vi.spyOn(Date, "now").mockReturnValue(before);
+  vi.spyOn(performance, "now").mockReturnValue(monotonic);
+  onTestFinished(() => void vi.restoreAllMocks());
   const { ttl, expiration } = (await put("100")).node;
   expect(ttl).toBe(100);
-  expect(Date.parse(expiration ?? "") - before).toBeGreaterThanOrEqual(100_000);
-  expect(Date.parse(expiration ?? "") - Date.now()).toBeLessThanOrEqual(100_000);
+  expect(Date.parse(expiration ?? "") - before).toBe(100_000);
   node.expire();
   expect((await fetch(`${url}/v2/keys/a`)).status).toBe(200);
   // 64 bits of nanoseconds overflow: to long ago, which is never, or to a second ago.

@@ -1,11 +1,12 @@
 /** Leases: granted, kept alive in the order of the asking, looked at, revoked. */
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import {
   decodeLeaseKeepAliveResponse,
   encodeLeaseKeepAliveRequest,
   newPutRequest,
 } from "../../../../src/wire/proto/gen/rpc.ts";
 import { RPC_ERRORS, RpcError } from "../../../../src/wire/proto/rpc-error.ts";
+import { stopClock } from "../../../support/stop-clock.ts";
 import { ask, openStream, refusalOf, type TestCall, type TestStream, turns } from "./support/calls.ts";
 import { GRANT, KEEP_ALIVE, LEASES, PUT, REVOKE, TIME_TO_LIVE } from "./support/methods.ts";
 import { bytes, callOf, enableAuth, openApi, ROOT_PASSWORD, text } from "./support/open.ts";
@@ -29,10 +30,12 @@ test("a lease gets a name where it has none, and lives as long as it is granted 
 });
 
 test("the remaining TTL is reported, with the keys for users who may read them", async () => {
+  stopClock();
   const { api } = openApi();
   await ask(api, GRANT, { id: 7n, ttl: 100 });
   await ask(api, PUT, newPutRequest({ key: bytes("a"), lease: 7n }));
   await ask(api, PUT, newPutRequest({ key: bytes("z"), lease: 7n }));
+  vi.advanceTimersByTime(1);
   const { ttl, grantedTtl, keys, header } = await ask(api, TIME_TO_LIVE, { id: 7n, keys: true });
   expect([ttl, grantedTtl, keys.map(text), header?.revision]).toEqual([99, 100, ["a", "z"], 3]);
   expect(await ask(api, TIME_TO_LIVE, { id: 8n, keys: true })).toMatchObject({

@@ -73,7 +73,7 @@ export class RaftMember implements PeerSink {
   readonly #closers: (() => unknown)[] = [];
   readonly #watchers = new Set<() => void>();
 
-  constructor({ name, founders, hasFoundingEntries = true }: RaftMemberOptions) {
+  constructor({ name, founders, hasFoundingEntries = true, isPassive = false }: RaftMemberOptions) {
     const founded = foundedBy(founders);
     const self = must(
       founded.members.find((member) => member.name === name),
@@ -97,7 +97,8 @@ export class RaftMember implements PeerSink {
       uncommittedBytesMax: Number.POSITIVE_INFINITY,
       inflightMessagesMax: 512,
       inflightBytesMax: 0,
-      checkQuorum: true,
+      // A passive follower does not tick, so its leader's lease would never expire and it would ignore all candidates.
+      checkQuorum: !isPassive,
       preVote: true,
       readOnly: "safe",
       disableProposalForwarding: false,

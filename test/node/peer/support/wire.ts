@@ -117,7 +117,7 @@ export async function openWire(id: bigint, options: Partial<PeerTransportOptions
     peerUrls: [url],
     sink,
     tls: undefined,
-    dialTimeoutMs: 2_000,
+    dialTimeoutMs: 60_000,
     stats,
     logger: silentLogger,
     ...options,

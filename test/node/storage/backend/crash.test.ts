@@ -51,7 +51,11 @@ test("what was durable is there after a kill, and nothing by halves", async () =
 /** Everything that was written and not moved into the file, as a crash leaves it. */
 async function crashed(): Promise<{ readonly folder: string; readonly log: string }> {
   const folder = snapFolder();
-  await killedAfter(folder, 3);
+  // The program stops before its first defragmentation, which would empty the log.
+  const child = spawn(process.execPath, [PROGRAM, folder, "200", "700"], {
+    stdio: ["ignore", "ignore", "inherit"],
+  });
+  expect(await once(child, "exit")).toEqual([null, "SIGKILL"]);
   const [log = ""] = globSync("*-wal", { cwd: folder });
   return { folder, log: join(folder, log) };
 }

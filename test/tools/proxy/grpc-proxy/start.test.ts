@@ -37,6 +37,10 @@ test.skipIf(!HAS_OPENSSL)("/metrics uses a renewed certificate, and gRPC keeps t
   onTestFinished(() => proxy.close(0));
 
   issue("", 2, "DNS:new");
-  await Promise.all([fetch(`${proxy.url}/metrics`), fetch(`${proxy.url}/health`)]);
+  await fetch(`${proxy.url}/metrics`);
+  // A health check gives up after one second, on a busy machine possibly before it has reached the member.
+  await expect
+    .poll(() => fetch(`${proxy.url}/health`).then(() => Object.keys(seen)))
+    .toContain("/etcdserverpb.KV/Range");
   expect(seen).toEqual({ "/metrics": "DNS:new", "/etcdserverpb.KV/Range": "DNS:old" });
 });

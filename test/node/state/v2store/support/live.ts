@@ -2,8 +2,11 @@
 import { once } from "node:events";
 import { type ClientRequest, get, request as httpRequest, type IncomingMessage } from "node:http";
 import { createInterface } from "node:readline";
+import { setTimeout as pause } from "node:timers/promises";
 import type { Directive } from "../../../raft/datadriven.ts";
 import { withoutReads, withoutTimes } from "./transcript.ts";
+
+const POLL_MS = 100;
 
 interface LiveWatch {
   readonly request: ClientRequest;
@@ -29,7 +32,7 @@ export class LiveStore {
     if (command === "watch") return this.#watch(name, input);
     if (command === "events") return this.#events(name, Number(rest[0]));
     if (command === "expire") {
-      for (const key of rest) while ((await this.#ask(`GET ${key}`)).startsWith("200")) continue;
+      for (const key of rest) while ((await this.#ask(`GET ${key}`)).startsWith("200")) await pause(POLL_MS);
       return "";
     }
     if (command === "stats") return withoutReads(await textOf(await this.#get("/v2/stats/store")));

@@ -4,6 +4,8 @@
  *
  * The window reuses the space that it frees, so it may never notice a full disk. After SIGUSR2 each entry also adds a value
  * that is never deleted.
+ *
+ * With a third argument, the program kills itself as soon as the entry with that index is durable.
  */
 import { mkdirSync } from "node:fs";
 import { flushCompileCache } from "node:module";
@@ -17,7 +19,7 @@ import { objectionToWindow, WINDOW } from "./window.ts";
 // This program is killed, so it would otherwise strip its types again at every start.
 flushCompileCache();
 
-const [folder = "", valueBytes = "200"] = process.argv.slice(2);
+const [folder = "", valueBytes = "200", lastIndex] = process.argv.slice(2);
 const value = "v".repeat(Number(valueBytes));
 let isGrowing = false;
 process.on("SIGUSR2", () => (isGrowing = true));
@@ -47,6 +49,10 @@ for (let index = Math.max(1, backend.consistentIndex) + 1; !stopped.signal.abort
   backend.put("lease", "\u0001", Buffer.from(`${index}`));
   if (isGrowing) backend.put("lease", `ballast ${index}`, Buffer.from(value));
   backend.setConsistentIndex(index, 1);
+  if (index === Number(lastIndex)) {
+    await backend.makeDurable();
+    process.kill(process.pid, "SIGKILL");
+  }
   if (index % 37 === 0) backend.commit();
   if (index % 211 === 0) tellDurable().catch(() => {});
   if (index % 701 === 0) backend.defragment().catch(() => {});
