@@ -96,9 +96,20 @@ test("JSON for programs, and a member with two peer URLs", async () => {
 
 describe("an end before the cluster is complete", () => {
   test("when the time is up", async () => {
-    const { code, stdout, stderr } = await discover(await newToken(2), "a", ["--timeout", "2s"]);
+    // The timer fires on a signal, so that the time is not up before the member has registered.
+    const preload = `const real = setTimeout;
+      globalThis.setTimeout = (run, ms, ...args) => {
+        if (ms === 7 * 3_600_000) process.once("SIGUSR2", run);
+        return real(run, ms, ...args);
+      };`;
+    const { code, stdout, stderr } = await discover(await newToken(2), "a", ["--timeout", "7h"], {
+      env: { NODE_OPTIONS: `--import=data:text/javascript,${encodeURIComponent(preload)}` },
+      onStderr(text, child) {
+        if (text.includes("waiting for 1 more") && !child.killed) child.kill("SIGUSR2");
+      },
+    });
     expect({ code, stdout }).toEqual({ code: 1, stdout: "" });
-    expect(stderr).toContain("quorate: the cluster was not complete within 2s; this member stays registered");
+    expect(stderr).toContain("quorate: the cluster was not complete within 7h; this member stays registered");
   });
 
   test("does not claim a registration if the service was never reached", async () => {

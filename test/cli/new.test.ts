@@ -1,6 +1,7 @@
 import { readFileSync, statSync, writeFileSync } from "node:fs";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { describe, expect, test } from "vitest";
+import { freePort } from "../support/ports.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 import { type Outcome, quorate, serveHttp } from "./support/command.ts";
 
@@ -103,8 +104,7 @@ describe("fails with one line", () => {
   });
 
   test("when nobody listens", async () => {
-    const { url, close } = await serveHttp(() => {});
-    close();
+    const url = `http://127.0.0.1:${await freePort()}`;
     expect(await quorate(["new", "--server", url])).toMatchObject({
       code: 1,
       stdout: "",

@@ -3,7 +3,7 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { chmodSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { type IncomingMessage, request } from "node:http";
-import { type AddressInfo, createServer } from "node:net";
+import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
@@ -271,9 +271,10 @@ describe("what cannot be started ends with code 1 and the reason", () => {
   test.each(["peer", "metrics"])(
     "an address for %s that is in use, and a member that comes back later",
     async (which) => {
-      const other = createServer().listen(0, "127.0.0.1");
+      const port = await freePort();
+      const other = createServer().listen(port, "127.0.0.1");
       await once(other, "listening");
-      const address = `127.0.0.1:${(other.address() as AddressInfo).port}`;
+      const address = `127.0.0.1:${port}`;
       const flags = [`--listen-${which}-urls=http://${address}`];
       const node = await start(flags);
       expect(await node.ends).toBe(1);

@@ -22,7 +22,7 @@ interface Running {
   readonly url: string;
   readonly port: number;
   readonly stderr: () => string;
-  /** Resolves with the exit code. */
+  /** Resolves with the exit code, once `stderr` is complete. */
   readonly exited: Promise<number | null>;
 }
 
@@ -45,7 +45,7 @@ async function start(data: string, args: readonly string[] = []): Promise<Runnin
     child.kill("SIGKILL");
   });
   let stderr = "";
-  const exited = once(child, "exit").then(([code]) => code as number | null);
+  const exited = once(child, "close").then(([code]) => code as number | null);
   const line = await new Promise<string>((resolve, reject) => {
     child.stderr.on("data", (chunk: Buffer) => {
       stderr += chunk.toString();

@@ -97,7 +97,8 @@ test("a node whose files are replaced keeps working, and runs no code of the new
   rmSync(join(installed, "node_modules"));
   for (const file of globSync(join(installed, "dist/*")))
     writeFileSync(file, 'process.kill(process.pid, "SIGKILL");');
-  expect(await ask(`${url}/health`)).toMatch(/^200 /);
+  // The health check fails if its read takes more than a second.
+  await expect.poll(() => ask(`${url}/health`)).toMatch(/^200 /);
   await expectFullService(url);
 });
 

@@ -9,6 +9,7 @@ import { type DnsOptions, DnsServer } from "../../../src/discovery/dns/server.ts
 import { EnvironmentError } from "../../../src/lib/errors.ts";
 import type { HostPort } from "../../../src/lib/host-port.ts";
 import { createLogger, silentLogger } from "../../../src/lib/logger.ts";
+import { freePort } from "../../support/ports.ts";
 import { stopClock } from "../../support/stop-clock.ts";
 import { decode, isTruncated, queryFor, rcodeOf, TcpClient, UdpClient } from "./support/ask.ts";
 import { MemoryRegistry } from "./support/memory-registry.ts";
@@ -95,6 +96,7 @@ test("an answer is never older than a change that was announced", async () => {
 });
 
 test("what the registry cannot say is SERVFAIL, one line in the log, and over when it is over", async () => {
+  stopClock();
   const log: Record<string, unknown>[] = [];
   const { registry, at } = await start({
     logger: createLogger("error", (line) => log.push(JSON.parse(line) as Record<string, unknown>)),
@@ -205,13 +207,13 @@ describe("NOTIFY", () => {
 describe("addresses that cannot be listened on", () => {
   test("a port in use by TCP alone", async () => {
     const other = createServer();
-    other.listen(0, "127.0.0.1");
+    // Another program may hold the UDP port with the number of an ephemeral TCP port.
+    const port = await freePort();
+    other.listen(port, "127.0.0.1");
     await once(other, "listening");
     onTestFinished(() => {
       other.close();
     });
-    const address = other.address();
-    const port = typeof address === "object" && address !== null ? address.port : 0;
     const starting = DnsServer.start(
       optionsFor(new MemoryRegistry(), { listen: [{ host: "127.0.0.1", port }] }),
     );
@@ -300,7 +302,8 @@ test("any bytes whatever over TCP: other connections are served", async () => {
 
 test("closing ends everything: sockets, the registry's listeners, and it can start again on the same port", async () => {
   const registry = new MemoryRegistry();
-  const first = await DnsServer.start(optionsFor(registry));
+  const listen = [{ host: "127.0.0.1", port: await freePort() }];
+  const first = await DnsServer.start(optionsFor(registry, { listen }));
   const [at] = first.addresses;
   const idle = await TcpClient.open(at ?? { host: "", port: 0 });
   await first.close();

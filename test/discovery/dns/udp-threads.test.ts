@@ -4,6 +4,8 @@ import { type DnsOptions, DnsServer } from "../../../src/discovery/dns/server.ts
 import { EnvironmentError } from "../../../src/lib/errors.ts";
 import type { HostPort } from "../../../src/lib/host-port.ts";
 import { createLogger, silentLogger } from "../../../src/lib/logger.ts";
+import { freePort } from "../../support/ports.ts";
+import { stopClock } from "../../support/stop-clock.ts";
 import { decode, isTruncated, queryFor, rcodeOf, TcpClient, UdpClient } from "./support/ask.ts";
 import { MemoryRegistry } from "./support/memory-registry.ts";
 
@@ -11,9 +13,10 @@ const TOKEN = "0123456789abcdef0123456789abcdef";
 /** From as many ports that no thread is left out. */
 const CLIENTS = 16;
 
-function optionsFor(registry: MemoryRegistry, changed: Partial<DnsOptions> = {}): DnsOptions {
+async function optionsFor(registry: MemoryRegistry, changed: Partial<DnsOptions> = {}): Promise<DnsOptions> {
   return {
-    listen: [{ host: "127.0.0.1", port: 0 }],
+    // Another program could take an ephemeral port while the threads start.
+    listen: [{ host: "127.0.0.1", port: await freePort() }],
     zones: ["discovery.internal"],
     allowedDomains: ["example.com"],
     clientPort: 2379,
@@ -39,7 +42,7 @@ interface Running {
 async function start(changed: Partial<DnsOptions> = {}): Promise<Running> {
   const registry = new MemoryRegistry();
   registry.textbook(TOKEN, 3, "example.com");
-  const dns = await DnsServer.start(optionsFor(registry, changed));
+  const dns = await DnsServer.start(await optionsFor(registry, changed));
   onTestFinished(() => dns.close());
   const at = dns.addresses[0] ?? { host: "", port: 0 };
   const clients = Array.from({ length: CLIENTS }, () => new UdpClient(at));
@@ -78,6 +81,7 @@ test("the serial is everywhere the last event's", async () => {
 });
 
 test("what the registry cannot say is SERVFAIL, with a line in the log, and over when it is over", async () => {
+  stopClock();
   const log: Record<string, unknown>[] = [];
   const logger = createLogger("error", (line) => log.push(JSON.parse(line) as Record<string, unknown>));
   const { registry, clients } = await start({ logger });
@@ -110,19 +114,19 @@ test("a client network has one rate, whichever thread it reaches", async () => {
 
 test("a port in use is found out, though threads share theirs", async () => {
   const { at } = await start();
-  const second = DnsServer.start(optionsFor(new MemoryRegistry(), { listen: [at] }));
+  const second = DnsServer.start(await optionsFor(new MemoryRegistry(), { listen: [at] }));
   await expect(second).rejects.toThrow(`--listen-dns 127.0.0.1:${at.port} (UDP): the port is in use`);
 });
 
 test("closing ends the threads: the port is free again, and so is the registry", async () => {
   const registry = new MemoryRegistry();
-  const first = await DnsServer.start(optionsFor(registry));
+  const first = await DnsServer.start(await optionsFor(registry));
   const at = first.addresses[0] ?? { host: "", port: 0 };
   const idle = await TcpClient.open(at);
   await first.close();
   expect(await idle.next()).toBeUndefined();
   idle.close();
   expect(registry.listeners).toBe(0);
-  const alone = await DnsServer.start(optionsFor(registry, { listen: [at], udpThreads: 0 }));
+  const alone = await DnsServer.start(await optionsFor(registry, { listen: [at], udpThreads: 0 }));
   await alone.close();
 });

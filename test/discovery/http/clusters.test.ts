@@ -5,8 +5,10 @@ import { discover, type EtcdMember, type EtcdOutcome, etcdMemberId } from "./etc
 import { form } from "./harness.ts";
 import { openServer, type ServerHarness } from "./socket.ts";
 
+/** Clients and service share one thread here, so etcd's own 5 s limit on a request says nothing about the service. */
 function member(discoveryUrl: string, n: number, more: Partial<EtcdMember> = {}): EtcdMember {
-  return { discoveryUrl, name: `m${n}`, peerUrls: [`http://10.0.${n >> 8}.${n & 255}:2380`], ...more };
+  const peerUrls = [`http://10.0.${n >> 8}.${n & 255}:2380`];
+  return { discoveryUrl, name: `m${n}`, peerUrls, requestTimeoutMs: 60_000, ...more };
 }
 
 async function newToken({ url }: ServerHarness, size: number): Promise<string> {
@@ -36,18 +38,13 @@ test("the ids are etcd's own", () => {
   expect(etcdMemberId(["http://127.0.0.1:31112"], url)).toBe("507b662c76f3659f");
 });
 
-// Clients and service share one thread here, so etcd's own 5 s say nothing about the service.
 test("100 clusters of 3 to 7, with extras, registering at once", async () => {
   const harness = await openServer();
   const plans = Array.from({ length: 100 }, (_unused, at) => ({ size: 3 + (at % 5), extras: at % 3 }));
   const clusters = await Promise.all(
     plans.map(async ({ size, extras }) => {
       const url = await newToken(harness, size);
-      return Promise.all(
-        Array.from({ length: size + extras }, (_unused, n) =>
-          discover(member(url, n + 1, { requestTimeoutMs: 60_000 })),
-        ),
-      );
+      return Promise.all(Array.from({ length: size + extras }, (_unused, n) => discover(member(url, n + 1))));
     }),
   );
   for (const [at, outcomes] of clusters.entries()) {

@@ -506,6 +506,8 @@ function putFrames(stream: number, path: string): Buffer {
 
 /** Resolves when the server has read all that was sent: it answers a PING. */
 async function untilAcknowledged(wire: Wire): Promise<void> {
-  wire.socket.write(frame(FRAME.ping, 0, 0, Buffer.from("all-read")));
-  await wire.until(/all-read/);
+  // The payload must differ from that of the earlier PINGs on this connection.
+  const payload = `read${String(wire.text().length).padStart(4, "0")}`;
+  wire.socket.write(frame(FRAME.ping, 0, 0, Buffer.from(payload)));
+  await wire.until(new RegExp(payload));
 }

@@ -5,8 +5,9 @@ import { expect, test } from "vitest";
 import { HttpServer } from "../../../src/discovery/http/server.ts";
 import { EnvironmentError } from "../../../src/lib/errors.ts";
 import { silentLogger } from "../../../src/lib/logger.ts";
+import { freePort } from "../../support/ports.ts";
 import { slowRegistrations } from "./slow-registrations.ts";
-import { openServer, registration, type ServerHarness } from "./socket.ts";
+import { openServer, openWire, registration, type ServerHarness } from "./socket.ts";
 
 const M1 = "m1=http://10.0.0.1:2380";
 const M2 = "m2=http://10.0.0.2:2380";
@@ -356,9 +357,7 @@ test("a port in use, an address that is not ours, and a bad name are said in one
 
 test("when one of several addresses fails, none is left open", async () => {
   const harness = await openServer();
-  const free = await openServer();
-  const { port } = free;
-  await free.server.close(100);
+  const port = await freePort();
   await expect(
     HttpServer.start({
       app: harness.app,
@@ -377,7 +376,7 @@ test("when one of several addresses fails, none is left open", async () => {
       logger: silentLogger,
     }),
   ).rejects.toThrow("the port is in use");
-  await expect(free.connect()).rejects.toThrow("ECONNREFUSED");
+  await expect(openWire(port)).rejects.toThrow("ECONNREFUSED");
 });
 
 test("several addresses serve one registry, including IPv6", async () => {

@@ -1,4 +1,4 @@
-import { describe, expect, test } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import type { MemberId, Token } from "../../../src/discovery/cluster.ts";
 import { ClientAddresses } from "../../../src/discovery/http/client-address.ts";
 import { memberIdOf } from "../../../src/discovery/member-id.ts";
@@ -306,12 +306,14 @@ describe("a token of one's own name", () => {
     const closed = await openFace(3, { allowCustomTokens: false });
     expect(await closed.client.refusal(closed.client.put(KEY, "3"))).toMatch(/^7 .*--allow-custom-tokens/);
     const limited = await openFace(3, { rateLimit: 1 });
-    const [, second] = await Promise.all(
-      ["A", "B"].map((name) =>
-        limited.client.refusal(limited.client.put(`/_etcd/registry/${name}/_config/size`, "3")),
-      ),
-    );
-    expect(second).toMatch(/^8 too many new tokens/);
+    // Connecting needs real timers.
+    await limited.client.range(members(limited));
+    // `stopClock` would also set `performance.now()` back, which trips the flood guard of an open connection.
+    vi.useFakeTimers({ toFake: ["Date", "setTimeout", "clearTimeout"] });
+    onTestFinished(() => void vi.useRealTimers());
+    const create = (name: string) => limited.client.put(`/_etcd/registry/${name}/_config/size`, "3");
+    await create("A");
+    expect(await limited.client.refusal(create("B"))).toMatch(/^8 too many new tokens/);
   });
 });
 

@@ -8,6 +8,7 @@ import { utf8Decode, utf8Encode } from "../../../src/lib/utf8.ts";
 import { GrpcClient, type GrpcClientOptions } from "../../../src/wire/net/grpc-client.ts";
 import type { ClientMethod } from "../../../src/wire/net/grpc-client-stream.ts";
 import { freePort } from "../../support/ports.ts";
+import { stopClock } from "../../support/stop-clock.ts";
 
 const ECHO: ClientMethod<string, string> = {
   path: "/test/Echo",
@@ -99,13 +100,14 @@ test.for<[string, (stream: ServerHttp2Stream) => void, string, number]>([
 });
 
 test("a call without a response is reset at its deadline", async () => {
-  const timeouts: unknown[] = [];
-  const client = await clientOf((stream) => {
-    stream.on("aborted", () => timeouts.push(stream.rstCode));
-  });
-  const failure = { message: "context deadline exceeded", code: 4 };
-  await expect(call(client, 50)).rejects.toMatchObject(failure);
-  await expect.poll(() => timeouts).toEqual([8]);
+  stopClock("setTimeout", "clearTimeout");
+  const arrived = Promise.withResolvers<ServerHttp2Stream>();
+  const failure = call(await clientOf(arrived.resolve), 50).catch((error: unknown) => error);
+  const stream = await arrived.promise;
+  const resetCode = new Promise((resolve) => stream.once("aborted", () => resolve(stream.rstCode)));
+  vi.advanceTimersByTime(50);
+  expect(await failure).toMatchObject({ message: "context deadline exceeded", code: 4 });
+  expect(await resetCode).toBe(8);
 });
 
 test("a refused stream is retried even if the method is not repeatable", async () => {

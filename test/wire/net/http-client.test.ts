@@ -3,6 +3,7 @@ import { createServer, type RequestListener, type Server } from "node:http";
 import { createServer as createTcpServer } from "node:net";
 import { afterEach, describe, expect, test } from "vitest";
 import { HttpClient, UnreachableError } from "../../../src/wire/net/http-client.ts";
+import { freePort } from "../../support/ports.ts";
 
 const NO_TLS = { caFile: "", certFile: "", keyFile: "" };
 const closing: (() => unknown)[] = [];
@@ -96,8 +97,7 @@ test("credentials follow a redirect only within their origin", async () => {
 
 describe("no answer", () => {
   test("nobody listens", async () => {
-    const url = await serve(() => {});
-    for (const close of closing.splice(0)) await close();
+    const url = new URL(`http://127.0.0.1:${await freePort()}/`);
     const request = client().request(url, { method: "GET", timeoutMs: 5000 });
     expect(await reasonOf(request)).toBe("connection refused; is the service running there?");
   });

@@ -163,21 +163,22 @@ describe("plain", () => {
     waiting.socket.write(`${body}abc`);
     expect(await waiting.closed).toBe("");
 
-    let answer: ServerResponse | undefined;
+    const arrived = Promise.withResolvers<ServerResponse>();
     const unread = wire(
       await open({
         limits,
         onRequest: (incoming, outgoing) => {
           incoming.pause();
-          answer = outgoing;
+          arrived.resolve(outgoing);
         },
       }),
     );
     unread.socket.write(body + "x".repeat(500_000));
+    const answer = await arrived.promise;
     await new Promise((resolve) => {
       setTimeout(resolve, 200);
     });
-    answer?.end("read at last");
+    answer.end("read at last");
     expect(await unread.until(/read at last/)).toContain("200 OK");
   });
 
