@@ -12,13 +12,15 @@ export interface Victim {
   /** The HTTP port of the service, or the client port of the leader. */
   readonly port: number;
   readonly dnsPort: number;
-  /** A temporary copy of the package, from which the victim runs. */
+  /** A temporary folder. For an attack that `needsCopy`, it holds the package from which the victim runs. */
   readonly installation: string;
 }
 
 export interface Attack {
   /** `service` has the limits of docs/discovery/production.md, and `default-service` has none. */
   readonly target: "service" | "default-service" | "node";
+  /** Whether the attack changes the victim's installed files. A copy is slow to make, and has no compile cache. */
+  readonly needsCopy?: boolean;
   /** Prepares the victim and starts the traffic. */
   readonly start: (victim: Victim) => void | Promise<void>;
 }
@@ -113,6 +115,7 @@ export const ATTACKS: Readonly<Record<string, Attack>> = {
   },
   "upgrade-then-page": {
     target: "node",
+    needsCopy: true,
     start({ port, installation }) {
       for (const folder of ["dist", "src", "public"]) rmSync(join(installation, folder), { recursive: true });
       setInterval(() => void send({ port, path: "/ui/" }).catch(() => undefined), 20);

@@ -2,7 +2,7 @@
 import { createSocket } from "node:dgram";
 import { EventEmitter, once } from "node:events";
 import { readFileSync, symlinkSync } from "node:fs";
-import { join } from "node:path";
+import { join, resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Lab } from "../interop/support/lab.ts";
 import type { Program } from "../interop/support/program.ts";
@@ -56,13 +56,13 @@ export async function measureAttack(name: string, options: MeasureOptions): Prom
 
 async function measureIn(lab: Lab, name: string, options: MeasureOptions): Promise<Measurement> {
   const { seconds, nodes, checkout = join(import.meta.dirname, "../..") } = options;
-  await lab.ok("cp", ["-a", ...PACKAGE.map((file) => join(checkout, file)), lab.dir]);
-  symlinkSync(join(checkout, "node_modules"), join(lab.dir, "node_modules"));
+  const root = ATTACKS[name]?.needsCopy === true ? await copyPackage(lab, checkout) : checkout;
+  const quorate = resolve(root, "bin/quorate");
   const kind = ATTACKS[name]?.target;
   const { programs, port, dnsPort, probe } =
     kind === "node"
-      ? await startCluster(lab, nodes)
-      : await startService(lab, kind === "service" ? RECOMMENDED_FLAGS.split(" ") : []);
+      ? await startCluster(lab, quorate, nodes)
+      : await startService(lab, quorate, kind === "service" ? RECOMMENDED_FLAGS.split(" ") : []);
 
   // Code that has not warmed up would make the quiet period look slow, and the attack harmless.
   await measureLatency(probe, sleep((seconds * 1000) / 8));
@@ -78,6 +78,13 @@ async function measureIn(lab: Lab, name: string, options: MeasureOptions): Promi
   const attacked = await measureLatency(probe, attacker.exited);
   if ((await attacker.exited).code !== 0) throw new Error(attacker.tail());
   return { quiet, attacked, peakMegabytes: Math.max(...programs.map(peakMegabytesOf)) };
+}
+
+/** @returns the folder of the copy. */
+async function copyPackage(lab: Lab, checkout: string): Promise<string> {
+  await lab.ok("cp", ["-a", ...PACKAGE.map((file) => join(checkout, file)), lab.dir]);
+  symlinkSync(join(checkout, "node_modules"), join(lab.dir, "node_modules"));
+  return lab.dir;
 }
 
 /** Probes on a fixed schedule. A client that waited for each response would record a long stall as one slow request. */
@@ -99,10 +106,10 @@ async function measureLatency(probe: Target["probe"], until: Promise<unknown>): 
 }
 
 /** The ordinary client reads its own token over HTTP and DNS. */
-async function startService(lab: Lab, flags: readonly string[]): Promise<Target> {
+async function startService(lab: Lab, quorate: string, flags: readonly string[]): Promise<Target> {
   const [port, dnsPort] = [await freePort(), await freePort()];
   const listen = [`--listen-http=${urlOf(port)}`, `--listen-dns=${HOST}:${dnsPort}`];
-  const program = lab.start("service", join(lab.dir, "bin/quorate"), ["serve", ...listen, ...flags]);
+  const program = lab.start("service", quorate, ["serve", ...listen, ...flags]);
   await program.says(/ready to serve discovery requests/);
   const token = await newToken(port, 1);
   await sendOk({ port, method: "PUT", path: `/${token}/1`, headers: FORM }, "value=a=http://a.test:2380");
@@ -119,7 +126,7 @@ async function startService(lab: Lab, flags: readonly string[]): Promise<Target>
 }
 
 /** The leader is attacked, and the ordinary client writes a key to it. */
-async function startCluster(lab: Lab, size: number): Promise<Target> {
+async function startCluster(lab: Lab, quorate: string, size: number): Promise<Target> {
   const members = await Promise.all(
     Array.from({ length: size }, async (_, at) => ({
       name: `n${at}`,
@@ -128,7 +135,7 @@ async function startCluster(lab: Lab, size: number): Promise<Target> {
     })),
   );
   const programs = members.map(({ name, port, peer }) =>
-    lab.start(name, join(lab.dir, "bin/quorate"), [
+    lab.start(name, quorate, [
       "node",
       `--name=${name}`,
       `--listen-client-urls=${urlOf(port)}`,
