@@ -1,11 +1,10 @@
 /** The pages of a real node as people use them: one browser and one node for all tests. */
-import type { Page } from "playwright-core";
 import { afterAll, expect, type TestContext, test } from "vitest";
 import { quorateNode } from "../interop/support/binaries.ts";
 import { READY, startMember } from "../interop/support/etcd.ts";
 import { Lab } from "../interop/support/lab.ts";
 import { freePort } from "../support/ports.ts";
-import { closeBrowser, visit } from "./support/browser.ts";
+import { closeBrowser, headline, visit } from "./support/browser.ts";
 import { legibilityOf, SMALL } from "./support/legibility.ts";
 
 const lab = new Lab();
@@ -52,9 +51,6 @@ async function ask(url: string, method: string, request: Readonly<Record<string,
   const response = await fetch(`${url}/v3/${method}`, { method: "POST", body: JSON.stringify(request) });
   if (!response.ok) throw new Error(`${method}: ${await response.text()}`);
 }
-
-const headline = (page: Page, text: string): Promise<void> =>
-  page.locator("h1", { hasText: text }).waitFor({ timeout: 120_000 });
 
 test("status changes by itself, while somebody looks", async (context) => {
   const { http } = await node(context);

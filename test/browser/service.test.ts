@@ -7,7 +7,7 @@ import { both, etcd34, quorateNode } from "../interop/support/binaries.ts";
 import { type Lab, openLab } from "../interop/support/lab.ts";
 import { freePort } from "../support/ports.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
-import { chromiumFound, closeBrowser, visit } from "./support/browser.ts";
+import { chromiumFound, closeBrowser, headline, visit } from "./support/browser.ts";
 import { legibilityOf, SMALL } from "./support/legibility.ts";
 import { type Service, startService } from "./support/service.ts";
 
@@ -19,10 +19,6 @@ afterAll(async () => {
   await closeBrowser();
   await service.close();
 });
-
-/** Waits for a headline, since the page updates itself. */
-const headline = (page: Page, text: string): Promise<void> =>
-  page.locator("h1", { hasText: text }).waitFor({ timeout: 120_000 });
 
 /** Runs a command from the page, changing only the settings that two members on one machine cannot share. */
 async function paste(lab: Lab, page: Page, program: string, name: string): Promise<void> {

@@ -121,10 +121,11 @@ describe.concurrent.each(ETCDS)("%s", (_name, found) => {
     const token = await service.newToken("size=2");
     const first = await startByDiscover(lab, etcd, "env", "first", token);
     await first.program.says(/1 of 2 members registered/);
+    await service.program.stop("SIGKILL");
+    await expect.poll(() => first.program.output).toMatch(/quorate: cannot reach .*trying again in/);
     await service.restart("SIGKILL");
     const second = await startByDiscover(lab, etcd, "env", "second", token);
     await allReady([first, second]);
-    expect(first.program.output).toMatch(/quorate: cannot reach .*trying again in/);
     await dataGoesInAndOut(lab, etcd, [first, second]);
   });
 });

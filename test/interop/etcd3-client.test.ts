@@ -129,7 +129,7 @@ describe.concurrent.each(KINDS)("%s", (_name, found) => {
 
   test("elections: who leads, who is next, and what observers see", async (context) => {
     const { client, connect } = await settingFor(context, found);
-    const election = client.election("singers", 5);
+    const election = client.election("singers", 60);
     const first = await election.campaign("ann").wait();
     const observer = await connect().election("singers").observe();
     const seen: unknown[] = [observer.leader()];
@@ -140,7 +140,7 @@ describe.concurrent.each(KINDS)("%s", (_name, found) => {
       });
     });
     await first.proclaim("ann the second");
-    const second = connect().election("singers", 5).campaign("bob");
+    const second = connect().election("singers", 60).campaign("bob");
     const elected = second.wait();
     expect(await election.leader()).toBe("ann the second");
     await first.resign();

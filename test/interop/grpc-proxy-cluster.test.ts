@@ -34,7 +34,10 @@ test("proxies find each other, ours and etcd's, and clients learn of all of them
 
 test("watches and leases outlive members and proxies, and end where there is no leader", async (context) => {
   const [lab, [etcd, ours]] = openLab(context, both(etcd35, quorateNode));
-  const cluster = await Cluster.found(lab, [ours, ours, ours], { flags: [] });
+  // Watches end after three checks without a leader, one election timeout apart. A stalled voter must not cause that.
+  const cluster = await Cluster.found(lab, [ours, ours, ours], {
+    flags: ["--election-timeout=2000", "--heartbeat-interval=200"],
+  });
   const [first, second] = cluster.members;
   if (first === undefined || second === undefined) throw new Error("three were founded");
   const flags = ["--endpoints-auto-sync-interval=1s"];
@@ -44,7 +47,10 @@ test("watches and leases outlive members and proxies, and end where there is no 
   const stay = (name: string, endpoints: string, ...command: readonly string[]): Program =>
     lab.start(name, etcd.etcdctl, [`--endpoints=${endpoints}`, ...command], { env: { ETCDCTL_API: "3" } });
 
-  await ask("put", "k", "0");
+  // A retried put would produce a second event.
+  const put = (value: string): Promise<string> => ask("--command-timeout=60s", "put", "k", value);
+
+  await put("0");
   const watches = [1, 2].map((at) => stay(`watch ${at}`, url, "watch", "k", "--rev=1"));
   const [, lease = ""] = /lease (\w+) granted/.exec(await ask("lease", "grant", "20")) ?? [];
   await ask("put", "leased", "x", `--lease=${lease}`);
@@ -60,8 +66,7 @@ test("watches and leases outlive members and proxies, and end where there is no 
   await doomed.program.stop("SIGKILL");
   const mark = renewing.mark();
   await cluster.leader();
-  // A retried put would produce a second event.
-  for (const value of ["1", "2", "3"]) await ask("--command-timeout=60s", "put", "k", value);
+  for (const value of ["1", "2", "3"]) await put(value);
   for (const watch of watches) await watch.says(/k\n3\n/);
   // The first renewal may already have been in flight.
   await renewing.says(/keepalived[^]*keepalived/, mark);

@@ -2,6 +2,7 @@
 import { expect, test } from "vitest";
 import { both, type EtcdBinaries, etcd35, quorateNode } from "./support/binaries.ts";
 import { etcdctl, startLoner } from "./support/etcd.ts";
+import { eventually } from "./support/eventually.ts";
 import { startGrpcProxy } from "./support/grpc-proxy.ts";
 import { openLab } from "./support/lab.ts";
 
@@ -16,6 +17,15 @@ const COMMANDS = [
   ["get", "a/b", "--consistency=s", "--print-value-only"],
 ];
 
+/** A health check fails if its read takes more than a second. */
+function healthyPage(url: string): Promise<string> {
+  return eventually(`${url} answers 200`, async () => {
+    const response = await fetch(url);
+    const text = await response.text();
+    return response.ok ? text : undefined;
+  });
+}
+
 test.for([["--debug"], ["--experimental-serializable-ordering"]])(
   "what is asked through a proxy with %j is answered as through etcd's",
   async (flags, context) => {
@@ -26,8 +36,7 @@ test.for([["--debug"], ["--experimental-serializable-ordering"]])(
       const lines: string[] = [];
       for (const command of COMMANDS) lines.push(await etcdctl(lab, etcd, [url], "3", ...command));
       lines.push(await etcdctl(lab, etcd, [clientUrl], "3", "get", "", "--prefix"));
-      for (const page of ["/health", "/proxy/health"])
-        lines.push(await (await fetch(`${url}${page}`)).text());
+      for (const page of ["/health", "/proxy/health"]) lines.push(await healthyPage(`${url}${page}`));
       return lines;
     };
     expect(await printed(ours, "a")).toEqual(await printed(etcd, "b"));

@@ -59,7 +59,8 @@ test("grpcio calls, streams, waits, cancels and compresses", async (context) => 
     "later later",
     "fail NOT_FOUND: nothing of 2 bytes: 100 % ü",
     "unknown UNIMPLEMENTED: unknown method Nothing for service test.Echo",
-    "deadline DEADLINE_EXCEEDED: Deadline Exceeded",
+    // The timers of the client and the server expire within 10 ms of each other, and either can be first.
+    expect.stringMatching(/^deadline DEADLINE_EXCEEDED: (Deadline Exceeded|context deadline exceeded)$/),
     `too long RESOURCE_EXHAUSTED: grpc: received message larger than max (2097153 vs. ${RECEIVE_BYTES_MAX})`,
     "many 10000000",
     "count 3000000",

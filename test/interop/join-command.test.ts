@@ -112,6 +112,8 @@ test("with TLS and authentication, a restart finishes a promotion while the serv
   await ctl("user add root:secret");
   await ctl("auth enable");
   await c.program.stop("SIGKILL");
+  // A dry run does not wait for the election that follows if c was the leader.
+  await ctl("--user=root:secret get key");
 
   const dry = await startMember(lab, wrapped(plain, url, ...tls, "--dry-run"), { ...options, name: "d" });
   await dry.program.says(/^Decision: .*\bc \(\w+\)/);

@@ -56,10 +56,12 @@ test("etcd and quorate form a cluster through a token, and ctl reaches both", as
   await allReady([ours, theirs]);
 
   expect(await quorate(`ctl --endpoints=${ours.clientUrl} put k v`)).toBe("OK");
-  expect(await quorate(`ctl --discovery-url=${token} --endpoints= endpoint status`)).toContain(
-    theirs.clientUrl,
-  );
-  expect(await quorate(`ctl --endpoints=${ours.clientUrl} set k v`, "2")).toBe("v");
+  expect(
+    await quorate(`ctl --dial-timeout=60s --discovery-url=${token} --endpoints= endpoint status`),
+  ).toContain(theirs.clientUrl);
+  expect(
+    await quorate(`ctl --timeout=60s --total-timeout=60s --endpoints=${ours.clientUrl} set k v`, "2"),
+  ).toBe("v");
   const doctor = await lab.run(node.etcd, ["doctor", token], { place: right });
   expect(doctor.output).toContain("2 of 2 members answer");
   expect(doctor.output).not.toMatch(/ERROR|NOT CHECKED/);

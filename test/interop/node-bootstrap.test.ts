@@ -23,11 +23,18 @@ const sharedService = shared((lab) => Quorate.start(lab));
 
 const NAMES = ["m1", "m2", "m3"];
 
-/** Puts through the first member and gets from the last. @returns the names that all of them list, sorted. */
+/** Without `--no-sync`, etcdctl would ask a random member. */
+function quorumRead(lab: Lab, etcd: EtcdBinaries, { clientUrl }: Member, key: string): Promise<string> {
+  return etcdctl(lab, etcd, [clientUrl], "2", "--no-sync", "get", "--quorum", key);
+}
+
+/** Puts through the first member and gets from all. @returns the names that all of them list, sorted. */
 async function namesIn(lab: Lab, etcd: EtcdBinaries, members: readonly Member[]): Promise<string[]> {
-  const [first, last] = [members[0]?.clientUrl ?? "", members.at(-1)?.clientUrl ?? ""];
+  const first = members[0]?.clientUrl ?? "";
   await etcdctl(lab, etcd, [first], "2", "set", "/greeting", `from ${first}`);
-  expect(await etcdctl(lab, etcd, [last], "2", "get", "--quorum", "/greeting")).toBe(`from ${first}`);
+  // A member list is local, and is current only after a quorum read from the same member.
+  for (const member of members)
+    expect(await quorumRead(lab, etcd, member, "/greeting")).toBe(`from ${first}`);
   const lists = await Promise.all(
     members.map(async ({ clientUrl }) =>
       listed(await etcdctl(lab, etcd, [clientUrl], "2", "member", "list")),
@@ -60,8 +67,7 @@ async function tokenStory(
   const proxy = await startMember(lab, extra, { name: "proxy", flags });
   await proxy.program.says(PROXY_READY);
   await etcdctl(lab, etcd, [proxy.clientUrl], "2", "--no-sync", "set", "/by-proxy", "hello");
-  for (const { clientUrl } of members)
-    expect(await etcdctl(lab, etcd, [clientUrl], "2", "get", "--quorum", "/by-proxy")).toBe("hello");
+  for (const member of members) expect(await quorumRead(lab, etcd, member, "/by-proxy")).toBe("hello");
   const late = await startMember(lab, extra, {
     name: "late",
     flags: [...flags, "--discovery-fallback", "exit"],
@@ -163,6 +169,7 @@ describe("by DNS", () => {
       );
     expect(await ctl("set", "/greeting", "hello")).toBe("hello");
     expect(await ctl("get", "--quorum", "/greeting")).toBe("hello");
-    expect(listed(await ctl("member", "list"))).toEqual(NODES.map(([name]) => name));
+    // etcdctl asks a random member, which may not have applied all names yet.
+    await expect.poll(async () => listed(await ctl("member", "list"))).toEqual(NODES.map(([name]) => name));
   });
 });

@@ -99,6 +99,9 @@ const COMMANDS: readonly string[] = [
   "cluster-health",
 ];
 
+/** The default timeouts are too short for a busy machine. */
+const PATIENT = ["--timeout=60s", "--total-timeout=60s"];
+
 async function transcript(lab: Lab, binaries: EtcdBinaries, etcdctl: string): Promise<string[]> {
   const member = await startLoner(lab, binaries, "m");
   const id = await idOf(member);
@@ -107,8 +110,7 @@ async function transcript(lab: Lab, binaries: EtcdBinaries, etcdctl: string): Pr
     const args = command
       .split(" ")
       .map((word) => (word === "$PEER" ? member.peerUrl : word === "$ID" ? id : word));
-    // Checking a password can take longer than the default timeouts on a busy machine.
-    const argv = ["--endpoints", member.clientUrl, "--timeout=60s", "--total-timeout=60s", ...args];
+    const argv = ["--endpoints", member.clientUrl, ...PATIENT, ...args];
     const { code, output } = await lab.run(etcdctl, argv, { env: { ETCDCTL_API: "2" } });
     lines.push(`$ etcdctl ${command}\n${masked(output, member, id)}(${code})`);
   }
@@ -141,8 +143,9 @@ test("etcdctl watches a node, and runs a command at each change", async (context
   const [lab, [etcd, node]] = openLab(context, both(etcd34, quorateNode));
   const { clientUrl } = await startLoner(lab, node, "m");
   const env = { ETCDCTL_API: "2" };
+  const flags = ["--endpoints", clientUrl, ...PATIENT];
   const set = async (value: string): Promise<string> =>
-    lab.ok(etcd.etcdctl, ["--endpoints", clientUrl, "set", "/watched/key", value], { env });
+    lab.ok(etcd.etcdctl, [...flags, "set", "/watched/key", value], { env });
   const command = [
     "exec-watch",
     "--recursive",
@@ -153,8 +156,8 @@ test("etcdctl watches a node, and runs a command at each change", async (context
     "echo $ETCD_WATCH_ACTION=$ETCD_WATCH_VALUE",
   ];
   const forever = ["watch", "--forever", "--recursive", "/watched"];
-  const watcher = lab.start("exec-watch", etcd.etcdctl, ["--endpoints", clientUrl, ...command], { env });
-  const printer = lab.start("watch", etcd.etcdctl, ["--endpoints", clientUrl, ...forever], { env });
+  const watcher = lab.start("exec-watch", etcd.etcdctl, [...flags, ...command], { env });
+  const printer = lab.start("watch", etcd.etcdctl, [...flags, ...forever], { env });
   // Watchers print nothing when they start, so repeat the change until they have seen it.
   for (let at = 0; !watcher.output.includes("set=") || !printer.output.includes("[set]"); at++)
     await set(`${at}`);

@@ -18,7 +18,12 @@ async function letLead(lab: Lab, cluster: Cluster, kind: EtcdBinaries): Promise<
     if (leader.kind === kind) return leader;
     const [heir] = cluster.ofKind(kind);
     if (leader.kind.command === undefined && heir !== undefined) {
-      await etcdctl(lab, leader.kind, [leader.clientUrl], "3", "move-leader", heir.id);
+      await etcdctl(lab, leader.kind, [leader.clientUrl], "3", "move-leader", heir.id).catch(
+        (error: unknown) => {
+          // The member has lost its leadership since it was asked.
+          if (!/no leader endpoint given|not leader/.test(String(error))) throw error;
+        },
+      );
     } else {
       await leader.program.stop("SIGKILL");
       await cluster.leader();

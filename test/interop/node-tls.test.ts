@@ -5,7 +5,7 @@ import { promisify } from "node:util";
 import { expect, test } from "vitest";
 import { both, etcd34, etcd35, findProgram } from "./support/binaries.ts";
 import { type Authority, type Certificate, makeAuthority } from "./support/certificates.ts";
-import { READY } from "./support/etcd.ts";
+import { acrossElections, READY } from "./support/etcd.ts";
 import { openLab } from "./support/lab.ts";
 import { startTlsCluster, type TlsMember } from "./support/tls-cluster.ts";
 
@@ -30,7 +30,11 @@ test("certificates of one authority, with one name; and one with another name", 
   const ask = async ({ port }: TlsMember, ...more: string[]): Promise<string> => {
     const shown = ["--cacert", authority.ca, "--cert", client.cert, "--key", client.key];
     const argv = ["-sS", ...shown, ...more, `https://127.0.0.1:${port}/v2/keys/a?quorum=true`];
-    return (await promisify(execFile)(curl, argv)).stdout;
+    return acrossElections(async () => {
+      const { stdout } = await promisify(execFile)(curl, argv);
+      if (stdout.includes('"errorCode"')) throw new Error(stdout);
+      return stdout;
+    });
   };
   for (const [at, member] of members.entries()) {
     expect(await ask(member, "-XPUT", "-d", `value=${at}`)).toContain(`"value":"${at}"`);
@@ -56,10 +60,17 @@ test("automatic certificates, and http and https on one port", async (context) =
   const members = await startTlsCluster(lab, commands, () => ["--auto-tls", "--peer-auto-tls"]);
   await Promise.all(members.map(async ({ program }) => program.says(READY)));
   const [ours] = members;
-  const plain = `http://127.0.0.1:${ours?.port}/v2/keys/a`;
-  expect((await fetch(`${plain}?value=1`, { method: "PUT" })).status).toBe(201);
+  // A write that fails during an election may still be applied, so each attempt creates its own key.
+  let key = 0;
+  await acrossElections(async () => {
+    const response = await fetch(`http://127.0.0.1:${ours?.port}/v2/keys/${++key}?value=1`, {
+      method: "PUT",
+    });
+    if (!response.ok) throw new Error(await response.text());
+    expect(response.status).toBe(201);
+  });
   for (const { port } of members) {
-    const argv = ["-sSk", `https://127.0.0.1:${port}/v2/keys/a`];
+    const argv = ["-sSk", `https://127.0.0.1:${port}/v2/keys/${key}`];
     await expect.poll(async () => (await promisify(execFile)(curl, argv)).stdout).toContain('"value":"1"');
   }
 });

@@ -8,8 +8,9 @@ import { RaftMember } from "../node/peer/support/raft-member.ts";
 import { freePort } from "../support/ports.ts";
 import { ETCDS, type EtcdBinaries } from "./support/binaries.ts";
 import { etcdctl, type Member, READY, startAgain, startMember } from "./support/etcd.ts";
+import { eventually } from "./support/eventually.ts";
 import { type Lab, openLab } from "./support/lab.ts";
-import { PATIENCE_MS } from "./support/program.ts";
+import { doneOnce } from "./v3-faults/shared-life.ts";
 
 interface Mixed {
   readonly founders: readonly { readonly name: string; readonly peerUrl: string }[];
@@ -44,20 +45,28 @@ async function startOurs(
   return member;
 }
 
-/** Runs a v2 etcdctl command against this member only, and allows time for an election. */
-async function ask(
-  lab: Lab,
-  etcd: EtcdBinaries,
-  member: Member,
-  ...args: readonly string[]
-): Promise<string> {
-  const deadline = Date.now() + PATIENCE_MS;
+/** Runs a v2 etcdctl command against this member only. */
+function ask(lab: Lab, etcd: EtcdBinaries, member: Member, ...args: readonly string[]): Promise<string> {
+  return etcdctl(lab, etcd, [member.clientUrl], "2", "--no-sync", ...args);
+}
+
+/** Runs `prepare`, takes the leadership and runs `act`. Starts again if an election interrupts `act`. */
+async function whileLeading(
+  ours: RaftMember,
+  act: () => Promise<unknown>,
+  prepare?: () => Promise<void>,
+): Promise<void> {
   for (;;) {
-    try {
-      return await etcdctl(lab, etcd, [member.clientUrl], "2", "--no-sync", ...args);
-    } catch (error) {
-      if (!/has no leader|header timeout/.test(String(error)) || Date.now() > deadline) throw error;
-    }
+    await prepare?.();
+    // Our member never campaigns, so the leader must transfer its leadership. It abandons a slow transfer.
+    const term = await eventually("our leadership", () => {
+      if (ours.isLeader) return Promise.resolve(ours.node.raft.term);
+      ours.node.transferLeader(ours.id);
+      ours.crank();
+      return Promise.resolve(undefined);
+    });
+    await act();
+    if (ours.node.raft.term === term) return;
   }
 }
 
@@ -77,22 +86,16 @@ describe.concurrent.each(ETCDS)("%s", (_name, found) => {
 
     // Without b, each entry needs our acknowledgement; without a leader, our vote.
     await b.program.stop("SIGKILL");
-    ours.node.forgetLeader();
     await ask(lab, etcd, a, "set", "/second", "by our acknowledgement");
     await ours.until("the second entry", () => ours.hasApplied("by our acknowledgement"));
     await a.program.stop("SIGKILL");
     ours.received.clear();
-    ours.node.forgetLeader();
     const again = await startAgain(lab, etcd, a, { flags: mixed.flags });
     await again.program.says(READY);
     await ask(lab, etcd, again, "set", "/third", "by our vote");
     expect(ours.received).toContain(MessageType.vote);
 
-    // A live leader cannot be voted out, so it must transfer leadership.
-    ours.node.transferLeader(ours.id);
-    ours.crank();
-    await ours.until("our leadership", () => ours.isLeader);
-    await ask(lab, etcd, again, "set", "/fourth", "led by us");
+    await whileLeading(ours, () => ask(lab, etcd, again, "set", "/fourth", "led by us"));
     await ours.until("the fourth entry", () => ours.hasApplied("led by us"));
     expect(ours.received).toContain(MessageType.timeoutNow);
     expect(ours.received).toContain(MessageType.prop);
@@ -112,7 +115,8 @@ describe.concurrent.each(ETCDS)("%s", (_name, found) => {
 
   test("a snapshot comes in, goes out to one who lost everything, and a removed member learns it", async (context) => {
     const [lab, etcd] = openLab(context, found);
-    const mixed = await startTwo(lab, etcd, ["--snapshot-count", "5"]);
+    // The strict check would reject the removal for 5 s after b has started.
+    const mixed = await startTwo(lab, etcd, ["--snapshot-count", "5", "--strict-reconfig-check=false"]);
     const [a, b] = mixed.etcds;
     await Promise.all([a.program.says(READY), b.program.says(READY)]);
     for (let i = 0; i < 8; i += 1) await ask(lab, etcd, a, "set", "/k", `${i}`);
@@ -128,22 +132,26 @@ describe.concurrent.each(ETCDS)("%s", (_name, found) => {
 
     // Our log begins after the snapshot, so an empty member needs the snapshot. Stop b before we lead: a leader that
     // remembered b's progress would send a commit index at which etcd panics.
-    await b.program.stop("SIGKILL");
-    rmSync(b.dataDir, { recursive: true });
-    // A transfer needs a leader. It may have been b, and our clock does not tick.
-    ours.node.forgetLeader();
-    await ask(lab, etcd, a, "set", "/k", "without b");
-    await ours.until("the entry without b", () => ours.hasApplied("without b"));
-    ours.node.transferLeader(ours.id);
-    ours.crank();
-    await ours.until("our leadership", () => ours.isLeader);
-    const flags = [...mixed.flags, "--initial-cluster-state", "existing"];
-    const back = await startAgain(lab, etcd, b, { flags });
-    await back.program.says(READY);
+    let back = b;
+    const wipe = async (): Promise<void> => {
+      await back.program.stop("SIGKILL");
+      rmSync(b.dataDir, { recursive: true });
+      await ask(lab, etcd, a, "set", "/k", "without b");
+      await ours.until("the entry without b", () => ours.hasApplied("without b"));
+    };
+    const rejoin = async (): Promise<void> => {
+      back = await startAgain(lab, etcd, b, {
+        flags: [...mixed.flags, "--initial-cluster-state", "existing"],
+      });
+      await back.program.says(READY);
+    };
+    await whileLeading(ours, rejoin, wipe);
     expect(await ask(lab, etcd, back, "get", "--quorum", "/k")).toBe("without b");
     expect(ours.stats.counters(ours.idOf("b")).snapshotSendSuccess).toBeGreaterThan(0);
 
-    await ask(lab, etcd, back, "member", "remove", formatId(ours.id));
+    await doneOnce("our member is removed", /Couldn't find a member|permanently removed/, () =>
+      ask(lab, etcd, back, "member", "remove", formatId(ours.id)),
+    );
     await ours.until("the news of its removal", () => ours.isRemovedSelf);
   });
 });

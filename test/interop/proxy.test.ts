@@ -63,8 +63,9 @@ describe.each(ETCDS)("%s", (_name, found) => {
       etcdctl(lab, etcd, [proxy.url], api, ...args);
 
     await ctl("2", DIRECT, "set", "/a", "one");
-    expect(await ctl("2", DIRECT, "get", "/a")).toBe("one");
-    expect(await ctl("2", "cluster-health")).toContain("cluster is healthy");
+    expect(await ctl("2", DIRECT, "get", "--quorum", "/a")).toBe("one");
+    // A member reports that it is unhealthy if its read takes more than a second.
+    await expect.poll(() => ctl("2", "cluster-health")).toContain("cluster is healthy");
     await ctl("3", "put", "b", "one");
     expect(await ctl("3", "get", "b", "--print-value-only")).toBe("one");
     const own = JSON.parse((await v2(proxy.url, "/v2/config/local/proxy")).text) as { endpoints: string[] };

@@ -54,14 +54,16 @@ test("front ends agree, delete expired tokens, and report a store that is down o
   expect(await watch.next()).toMatchObject({ header: { revision: 3 }, events: [{ kv: { modRevision: 3 } }] });
   await eventually("the serials agree", async () => (await serialAt(a)) === (await serialAt(b)) || undefined);
 
+  // A slow store may already have caused a warning at the start.
+  const mark = b.program.mark();
   store.program.kill("SIGSTOP");
-  await b.program.says(/etcd cluster is unreachable/);
+  await b.program.says(/etcd cluster is unreachable/, mark);
   expect(await statuses(b, token, custom, "/new", "/health", "/readyz")).toEqual([200, 503, 503, 503, 503]);
   expect((await fetch(`${b.url}/new`)).headers.get("Retry-After")).toBe("1");
   expect(await b.curl("/metrics")).toContain("quorate_store_up 0");
   store.program.kill("SIGCONT");
-  await b.program.says(/etcd cluster is reachable again/);
-  expect(b.program.output.match(/"level":"(?:warn|error)"/g)).toHaveLength(1);
+  await b.program.says(/etcd cluster is reachable again/, mark);
+  expect(b.program.output.slice(mark).match(/"level":"(?:warn|error)"/g)).toHaveLength(1);
 
   const filler = JSON.stringify({ key: "AAAA", value: "A".repeat(1_600_000) });
   await fetch(`${store.clientUrl}/v3/kv/put`, { method: "POST", body: filler });

@@ -121,9 +121,13 @@ async function namesFoundBy(
   return namesListed(lab, place, ...found);
 }
 
-/** Lists the members with `quorate ctl`. */
+/** Lists the members with `quorate ctl`. The dial timeout also limits the request to a discovery URL. */
 async function namesListed(lab: Lab, place: Place, ...flags: readonly string[]): Promise<string[]> {
-  const text = await lab.ok(QUORATE, ["ctl", ...flags, "member", "list", "-w", "json"], { place });
+  const text = await lab.ok(
+    QUORATE,
+    ["ctl", "--dial-timeout=60s", ...flags, "member", "list", "-w", "json"],
+    { place },
+  );
   const { members } = JSON.parse(text) as { readonly members: readonly { readonly name: string }[] };
   return members.map(({ name }) => name).toSorted();
 }

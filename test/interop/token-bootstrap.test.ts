@@ -36,7 +36,9 @@ async function aClusterForms(lab: Lab, etcd: EtcdBinaries, discovery: string): P
   const fourth = await startMember(lab, etcd, { name: "fourth", flags });
   await fourth.program.says(PROXY_READY);
   const through = [fourth.clientUrl];
-  expect(await etcdctl(lab, etcd, through, "2", "get", "/in-v2")).toBe(`written through ${first.clientUrl}`);
+  expect(await etcdctl(lab, etcd, through, "2", "get", "--quorum", "/in-v2")).toBe(
+    `written through ${first.clientUrl}`,
+  );
   await etcdctl(lab, etcd, through, "2", "set", "/by-proxy", "hello");
   expect(await etcdctl(lab, etcd, [third.clientUrl], "2", "get", "--quorum", "/by-proxy")).toBe("hello");
 

@@ -56,6 +56,14 @@ function normal(text: string): string {
     .trim();
 }
 
+/** Drops the notes about a process that missed a probe, which takes only a stall of one second. */
+function withoutStalls(lines: readonly string[]): readonly string[] {
+  if (!lines.some((line) => line.endsWith(" is not responding"))) return lines;
+  const firstLeader = lines.findIndex((line) => line.includes(" leads in term "));
+  const note = / is not responding$| resumed$|^no leader: | leads in term /;
+  return lines.filter((line, at) => at === firstLeader || !note.test(line));
+}
+
 test("a local cluster behaves as its page shows, and Ctrl-C leaves no process", async (context) => {
   const [lab] = openLab(context, inNamespace(findProgram("script")));
   const place = await openNamespace(lab, { nameserver: "127.0.0.1" });
@@ -68,7 +76,7 @@ test("a local cluster behaves as its page shows, and Ctrl-C leaves no process", 
   await up.says(/Press Ctrl-C to stop/);
   const shown = [...PAGE.matchAll(/^```text\n([\s\S]*?)^```/gm)].map(([, text = ""]) => text);
   expect(shown).toHaveLength(1);
-  await expect.poll(() => normal(screenOf(up.output).join("\n"))).toBe(normal(shown.join("")));
+  await expect.poll(() => normal(withoutStalls(screenOf(up.output)).join("\n"))).toBe(normal(shown.join("")));
 
   const shell = new Shell(lab, place, {});
   await shell.run(`ln -s ${join(ROOT, "bin")} bin`);

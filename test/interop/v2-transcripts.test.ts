@@ -12,6 +12,18 @@ import { etcd34 } from "./support/binaries.ts";
 import { startLoner } from "./support/etcd.ts";
 import { openLab } from "./support/lab.ts";
 
+const TTL = /"expiration":"T"(?:,"ttl":(-?[1-9]\d*))?/g;
+
+/** Restores each recorded TTL that etcd has counted down by at most `seconds`. A TTL of 0 is omitted. */
+function withRecordedTtls(answer: string, recorded: string, seconds: number): string {
+  const matches = [...recorded.matchAll(TTL)];
+  return answer.replaceAll(TTL, (found, ttl: string | undefined) => {
+    const match = matches.shift();
+    const lost = Number(match?.[1] ?? 0) - Number(ttl ?? 0);
+    return match !== undefined && lost > 0 && lost <= seconds ? match[0] : found;
+  });
+}
+
 test.for(TRANSCRIPTS.map((file) => ({ name: basename(file), file })))(
   "etcd 3.4 answers as in $name",
   async ({ name, file }, context) => {
@@ -20,7 +32,11 @@ test.for(TRANSCRIPTS.map((file) => ({ name: basename(file), file })))(
     const live = new LiveStore(member.clientUrl);
     const text = readFileSync(file, "utf8");
     const answers: string[] = [];
-    for (const { directive } of parseScript(name, text).steps) answers.push(await live.run(directive));
+    const start = performance.now();
+    for (const { directive, expected } of parseScript(name, text).steps) {
+      const answer = await live.run(directive);
+      answers.push(withRecordedTtls(answer, expected, (performance.now() - start) / 1000));
+    }
     live.close();
     const commands = ["requests", "watch", "events", "expire", "stats"];
     const replay = { name: "etcd", commands, start: () => () => answers.shift() ?? "" };

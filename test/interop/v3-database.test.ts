@@ -14,8 +14,11 @@ import { type Lab, openLab } from "./support/lab.ts";
 import { maintenanceHash } from "./support/maintenance.ts";
 import type { Program } from "./support/program.ts";
 import { openSmallDisk, smallDisks } from "./support/small-disk.ts";
+import { type Message, RawClient } from "./v3-errors/client.ts";
 
 const QUORATE = join(import.meta.dirname, "../../bin/quorate");
+/** Like the IDs that etcd chooses, this one exceeds the safe integers. */
+const LEASE = "7587862078911312901";
 
 /** One member's response to `hashkv`. */
 interface HashKv {
@@ -40,17 +43,29 @@ class History {
 
   /** Creates, updates, deletes and recreates keys, with a transaction and a lease. @returns the revision. */
   async write(): Promise<number> {
-    for (const value of ["1", "2", "3"]) {
-      await this.ask("put", "a", value);
-      await this.ask("put", `b${value}`, "x".repeat(2000));
+    // One connection costs much less than starting etcdctl for each write.
+    const client = new RawClient(`127.0.0.1:${this.member.clientPort}`);
+    const call = async (method: string, message: Message): Promise<void> =>
+      expect((await client.ask(`etcdserverpb.${method}`, message)).line).toMatch(/^OK /);
+    const put = (key: string, value: string, lease = "0"): Promise<void> =>
+      call("KV/Put", { key: btoa(key), value: btoa(value), lease });
+    const remove = (key: string, end = ""): Promise<void> =>
+      call("KV/DeleteRange", { key: btoa(key), rangeEnd: btoa(end) });
+    try {
+      for (const value of ["1", "2", "3"]) {
+        await put("a", value);
+        await put(`b${value}`, "x".repeat(2000));
+      }
+      await remove("a");
+      await put("a", "again");
+      await remove("b", "c");
+      await call("Lease/LeaseGrant", { ID: LEASE, TTL: 1000 });
+      await put("leased", "v", LEASE);
+      await put("c", "");
+      await remove("c");
+    } finally {
+      client.close();
     }
-    await this.ask("del", "a");
-    await this.ask("put", "a", "again");
-    await this.ask("del", "--prefix", "b");
-    const lease = /lease (\S+) granted/.exec(await this.ask("lease", "grant", "1000"))?.[1] ?? "";
-    await this.ask("put", "--lease", lease, "leased", "v");
-    await this.ask("put", "c", "");
-    await this.ask("del", "c");
     return this.revision();
   }
 

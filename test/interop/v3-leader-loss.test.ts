@@ -1,27 +1,29 @@
 /** A read fails when its leader is lost, with the error that client libraries recognise as retryable. */
 import { expect, test } from "vitest";
 import { both, etcd35, quorateNode } from "./support/binaries.ts";
-import { Cluster } from "./support/cluster.ts";
+import { Cluster, type ClusterMember } from "./support/cluster.ts";
 import { eventually } from "./support/eventually.ts";
 import { openLab } from "./support/lab.ts";
 import { RawClient } from "./v3-errors/client.ts";
+
+/** On a busy machine, a read can arrive after the election or time out before it. */
+const MISSED_ELECTION = /^OK |^4 |request timed out/;
 
 test("followers refuse the reads that a lost leader was to confirm", async (context) => {
   const [lab, [etcd, quorate]] = openLab(context, both(etcd35, quorateNode));
   // Whichever member is lost, a quorate node remains.
   const cluster = await Cluster.found(lab, [etcd, quorate, quorate], { flags: [] });
-  const leader = await cluster.leader();
-  const followers = cluster.members.filter((member) => member !== leader);
-  const refused = followers.map(async ({ clientPort }) => {
+  const read = async ({ clientPort }: ClusterMember): Promise<string> => {
     const client = new RawClient(`127.0.0.1:${clientPort}`);
-    lab.onClose(() => client.close());
-    // Keep a read in flight, even if the election takes so long that earlier reads time out.
-    return eventually("a read is refused with its leader", async () => {
-      const { line } = await client.ask("etcdserverpb.KV/Range", { key: "YQ==" });
-      return line === "14 etcdserver: leader changed" ? true : undefined;
-    });
+    return (await client.ask("etcdserverpb.KV/Range", { key: "YQ==" }).finally(() => client.close())).line;
+  };
+  const lines = await eventually("both reads are in flight when an election ends", async () => {
+    const leader = await cluster.leader();
+    // A frozen leader keeps its connections open, so requests to it are lost.
+    leader.program.kill("SIGSTOP");
+    const answers = await Promise.all(cluster.members.filter((member) => member !== leader).map(read));
+    leader.program.kill("SIGCONT");
+    return answers.some((line) => MISSED_ELECTION.test(line)) ? undefined : answers;
   });
-  // A frozen leader keeps its connections open, so requests to it are lost.
-  leader.program.kill("SIGSTOP");
-  expect(await Promise.all(refused)).toEqual([true, true]);
+  expect(lines).toEqual(["14 etcdserver: leader changed", "14 etcdserver: leader changed"]);
 });

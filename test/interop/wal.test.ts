@@ -29,6 +29,8 @@ async function killedMember(lab: Lab, etcd: EtcdBinaries): Promise<Member> {
   await member.program.says(READY);
   await etcdctl(lab, etcd, [member.clientUrl], "3", "put", "in-v3", "three");
   for (let n = 0; n < 25; n += 1) await put(member, `/before/${n}`, `${n}`);
+  // etcd saves snapshots in the background.
+  await member.program.says(/saved snapshot/);
   await member.program.stop("SIGKILL");
   return member;
 }

@@ -30,6 +30,12 @@ export async function closeBrowser(): Promise<void> {
   launched = undefined;
 }
 
+/** Waits for a headline, which a live update or a navigation brings, and then for the page's style and script. */
+export async function headline(page: Page, text: string): Promise<void> {
+  await page.locator("h1", { hasText: text }).waitFor({ timeout: 120_000 });
+  await page.waitForLoadState();
+}
+
 /** Opens a page with a profile of its own, closed when the test ends. Without a browser the test is skipped. */
 export async function visit(
   context: TestContext,
@@ -54,6 +60,8 @@ export async function visit(
   });
   await page.goto(url);
   onTestFinished(async () => {
+    // A test can end while its last page is still loading.
+    await page.waitForLoadState();
     const bytes = await page.evaluate<number>(LOADED_BYTES);
     await profile.close();
     expect(complaints).toEqual([]);

@@ -17,7 +17,12 @@ test("HAProxy gives each member its turn, and leaves out the one that is gone", 
   const front = "10.0.1.5:2379";
   const place = await openNamespace(lab, { addresses: [...MEMBERS, "10.0.1.5"], nameserver: "127.0.0.1" });
   // The members share this machine, and use the same port on their own addresses.
-  const changed = { "bind :2379": `bind ${front}`, "inter 2s": "inter 200ms" };
+  const changed = {
+    "bind :2379": `bind ${front}`,
+    "inter 2s": "inter 200ms",
+    // Without this setting, the interval is also the time limit of a check.
+    "timeout connect 5s": "timeout connect 5s\n    timeout check 10s",
+  };
   const config = deployed(lab, "haproxy/haproxy.cfg", changed);
   expect(await lab.ok(haproxy, ["-c", "-f", config])).toBe("Configuration file is valid");
 
@@ -39,7 +44,11 @@ test("HAProxy gives each member its turn, and leaves out the one that is gone", 
     return ids;
   };
   await eventually("all three answer in turn", async () => (await whoAnswers()).size === 3 || undefined);
-  expect(await ask("put", "greeting", "hello")).toBe("OK");
+  // HAProxy closes all connections during an election, which a busy machine can cause at any time.
+  await eventually(
+    "a write succeeds",
+    async () => (await ask("put", "greeting", "hello")) === "OK" || undefined,
+  );
 
   await members[0]?.program.stop("SIGKILL");
   await eventually("the other two have a leader", () => ask("put", "greeting", "hello again"));

@@ -2,6 +2,7 @@
 
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { setTimeout as pause } from "node:timers/promises";
 import { expect, test } from "vitest";
 import { encodePutRequest, newPutRequest } from "../../../src/wire/proto/gen/rpc.ts";
 import { both, etcd34, findProgram } from "../support/binaries.ts";
@@ -17,6 +18,8 @@ const BASE = "https://127.0.0.1";
 /** A source address that no interface has, so the service does not take it for its own machine. */
 const CLIENT = "127.0.0.77";
 const VALUE = "a=http://10.0.1.10:2380";
+/** nginx skips a failed front end for `fail_timeout`, which it measures in whole seconds. */
+const NGINX_SKIPS_MS = 4000;
 
 function grpcPut(token: string): Buffer {
   const key = Buffer.from(`/_etcd/registry/${token.slice(-32)}/members/a1`);
@@ -101,6 +104,8 @@ test.for(BALANCERS)(
     await member.program.says(READY);
     for (const address of FRONT_ENDS) expect(fronts.output).toContain(address);
 
+    // While nginx skips the other two front ends, its second try can go to the stopped one again, as a backup.
+    if (name === "nginx") await pause(NGINX_SKIPS_MS);
     // A claim does move on if it was never sent.
     fronts.kill("SIGUSR2");
     await fronts.says(/stopped/);

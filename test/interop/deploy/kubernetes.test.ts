@@ -5,7 +5,7 @@ import { expect, test } from "vitest";
 import { parseAllDocuments } from "yaml";
 import { both, quorateNode } from "../support/binaries.ts";
 import { READY, startMember } from "../support/etcd.ts";
-import { eventually } from "../support/eventually.ts";
+import { eventually, SLOW_POLL_MS } from "../support/eventually.ts";
 import { kubernetes, startKubernetes } from "../support/kubernetes.ts";
 import { openLab } from "../support/lab.ts";
 import { namespaces, openNamespace } from "../support/namespace.ts";
@@ -79,10 +79,14 @@ test("Kubernetes takes the manifests strictly, and its controllers make the pods
     Array.from({ length: 8 }, () => "created"),
   );
 
-  const pods = await eventually("there are four pods", async () => {
-    const { items } = JSON.parse(await kubectl("get", "pods", "-o", "json")) as { items: readonly Pod[] };
-    return items.length === 4 ? items : undefined;
-  });
+  const pods = await eventually(
+    "there are four pods",
+    async () => {
+      const { items } = JSON.parse(await kubectl("get", "pods", "-o", "json")) as { items: readonly Pod[] };
+      return items.length === 4 ? items : undefined;
+    },
+    SLOW_POLL_MS,
+  );
   const [, user] = /^USER (\S+)$/m.exec(readFileSync(join(DEPLOY, "container/Dockerfile"), "utf8")) ?? [];
   const made = pods.map(({ metadata: { name }, spec }) => ({
     name,

@@ -8,6 +8,8 @@ import { Quorate } from "../support/quorate.ts";
 
 const ZONE = "discovery.internal";
 const SRV = "_etcd-server._tcp.example.com";
+/** By default, kdig waits for only two seconds. */
+const PATIENT = "+timeout=60";
 
 const dig = findProgram("dig");
 const kdig = findProgram("kdig");
@@ -50,7 +52,7 @@ async function settingFor(
   services.set(address, [service, discovery]);
   const at = service.dns.lastIndexOf(":");
   const host = service.dns.slice(0, at).replaceAll(/[[\]]/g, "");
-  const server = [`@${host}`, "-p", service.dns.slice(at + 1)];
+  const server = [`@${host}`, "-p", service.dns.slice(at + 1), PATIENT];
   return {
     lab,
     service,
@@ -212,6 +214,7 @@ describe("kdig", () => {
 
   test("is refused a transfer", async () => {
     const { output } = await setting.lab.run("kdig", [
+      PATIENT,
       "@127.0.0.1",
       "-p",
       setting.service.dns.split(":")[1] ?? "",

@@ -189,15 +189,14 @@ describe.each([knot, bind])("$program", (kind) => {
       `infra0.${DOMAIN}`,
     ];
     for (const answer of answers) names.push((answer.split(" ")[3] ?? "").replace(/\.$/, ""));
-    for (const name of names) {
-      for (const type of ["SRV", "A", "TXT", "NS"]) {
-        expect([name, type, await ask(lab, digBinary, at, type, name)]).toEqual([
-          name,
-          type,
-          await ask(lab, digBinary, service.dns, type, name),
-        ]);
-      }
-    }
+    const questions = names.flatMap((name) => ["SRV", "A", "TXT", "NS"].flatMap((type) => [name, type]));
+    const recordsAt = (server: string): Promise<string[]> =>
+      ask(lab, digBinary, server, "+noshort", "+noall", "+answer", ...questions);
+    const records = await recordsAt(service.dns);
+    expect(new Set(records.map((record) => record.split(/\s+/)[3]))).toEqual(
+      new Set(["SRV", "A", "TXT", "NS"]),
+    );
+    expect(await recordsAt(at)).toEqual(records);
     expect(secondary.program.output).not.toMatch(/REFUSED|NOTAUTH|FORMERR|SERVFAIL|malformed/);
   });
 

@@ -10,7 +10,7 @@ import { allReady, type Member, REGISTERED, startLoner, startMember } from "../s
 import { type Lab, openLab, type Place } from "../support/lab.ts";
 import { namespaces, openNamespace } from "../support/namespace.ts";
 import { prepareCustomToken, Quorate } from "../support/quorate.ts";
-import { containing, findingsOf } from "./examine.ts";
+import { caughtUp, containing, findingsOf } from "./examine.ts";
 
 const ADDRESSES = ["10.0.1.10", "10.0.1.11", "10.0.1.12"];
 /** Long timeouts keep a busy test machine from causing findings. */
@@ -96,6 +96,7 @@ test("a token", async (context) => {
 
   members.push(await start("infra3", "10.0.1.12"));
   await allReady(members);
+  await caughtUp(lab, members, place);
   expect(await examine([url])).toEqual({});
   expect(await examine(["http://10.0.1.10:2379/d1f3"])).toEqual({
     token_foreign: containing("is not a discovery service"),
@@ -225,6 +226,7 @@ test("DNS", async (context) => {
     }),
   );
   await allReady(members);
+  await caughtUp(lab, members, place);
   expect(await examine(["example.com"])).toEqual({});
   expect(
     await examine([...own("10.0.1.10", "example.com"), `--data-dir=${join(lab.dir, "infra1")}`]),

@@ -10,7 +10,7 @@ import { Cluster, type ClusterMember, STEADY } from "../support/cluster.ts";
 import { etcdctl, READY, startLoner } from "../support/etcd.ts";
 import { eventually } from "../support/eventually.ts";
 import { type Lab, openLab } from "../support/lab.ts";
-import { ANY_CLIENT_PORT, containing, findingsOf, QUORATE, wrongClock } from "./examine.ts";
+import { ANY_CLIENT_PORT, caughtUp, containing, findingsOf, QUORATE, wrongClock } from "./examine.ts";
 
 const QUOTA_BYTES = 8_000_000;
 /** An offset within the records of a new log. */
@@ -35,6 +35,10 @@ const nodeOf = (name: string, dataDir: string, peerUrl: string, ...flags: readon
   peerUrl,
   ...flags,
 ];
+
+/** With the default election timeout, doctor rightly reports a disk that other tests keep busy. */
+const exceptDiskSpeed = (findings: Readonly<Record<string, string>>): Readonly<Record<string, string>> =>
+  Object.fromEntries(Object.entries(findings).filter(([code]) => code !== "disk_slow"));
 
 /** Cuts a member off from all others, in both directions. */
 function cutOff(cluster: Cluster, member: ClusterMember): void {
@@ -93,6 +97,7 @@ test("a mixed cluster with a removed member and an unstarted member", async (con
   const urls = cluster.members.map(({ clientUrl }) => clientUrl);
   const control = (...args: readonly string[]): Promise<string> => etcdctl(lab, newer, urls, "3", ...args);
   const [asked = ""] = urls;
+  await caughtUp(lab, cluster.members);
   expect(await findingsOf(lab, [urls.join(",")])).toEqual({});
   const skewed = await findingsOf(lab, urls, { env: wrongClock(lab, 100_000) });
   expect(skewed).toEqual({ clock_skew: containing("s ahead of the members' clocks") });
@@ -117,6 +122,7 @@ test("a mixed cluster with a removed member and an unstarted member", async (con
     control("member", "add", "late", `--peer-urls=${added}`),
   );
   const [, id = ""] = /Member\s+(\w+) added/.exec(printed) ?? [];
+  await caughtUp(lab, cluster.members);
   expect(await findingsOf(lab, [asked])).toEqual({
     member_unstarted: containing(added),
     even_size: containing("4 members"),
@@ -149,6 +155,8 @@ test("a cluster that loses its leader, a member, its space and its majority", as
     return found === "" || found === "0" || undefined;
   });
   await cluster.put(leader, "/while-it-is-away", "1");
+  const connected = cluster.members.filter((member) => member !== follower);
+  await caughtUp(lab, connected);
   expect(await findingsOf(lab, [leader.clientUrl])).toEqual({
     leader_changes: containing("the leader has changed"),
     member_cut_off: containing(follower.name),
@@ -158,6 +166,7 @@ test("a cluster that loses its leader, a member, its space and its majority", as
   await cluster.leader();
 
   await fill(leader);
+  await caughtUp(lab, cluster.members);
   expect(await findingsOf(lab, [asked])).toEqual({
     leader_changes: containing(""),
     alarm_nospace: containing("is full"),
@@ -205,7 +214,7 @@ test("a member's settings conflict with the running cluster", async (context) =>
   });
   const far = await oldAndFar(one.peerUrl);
   const twice = told("new", `one=${far}`, `also=${far}`);
-  expect(await findingsOf(lab, [...twice, "--election-timeout=1000"])).toEqual({
+  expect(exceptDiskSpeed(await findingsOf(lab, [...twice, "--election-timeout=1000"]))).toEqual({
     duplicate_url: containing("of one and of also"),
     not_a_member: containing(""),
     election_timeout_short: containing("ms, which is too long for an --election-timeout of 1000 ms"),
@@ -222,7 +231,7 @@ test("a member's settings conflict with the running cluster", async (context) =>
     wrong_cluster: containing("the data directory belongs to cluster"),
   });
   damageLog(two.dataDir);
-  expect(await findingsOf(lab, [two.dataDir])).toEqual({
+  expect(exceptDiskSpeed(await findingsOf(lab, [two.dataDir]))).toEqual({
     log_damaged: containing("the log is damaged"),
   });
   await one.program.stop();

@@ -2,6 +2,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect } from "vitest";
+import { eventually } from "../support/eventually.ts";
 import type { Lab, Place } from "../support/lab.ts";
 
 export const QUORATE: string = join(import.meta.dirname, "../../../bin/quorate");
@@ -47,6 +48,26 @@ export async function findingsOf(
   const hasError = findings.some(({ severity }) => severity === "error");
   if (well !== isWell || code !== (hasError ? 1 : 0)) throw new Error(failed);
   return Object.fromEntries(findings.map((finding) => [finding.code, finding.what]));
+}
+
+/**
+ * Waits until these members have applied every committed entry. Doctor reads a member's local state, and reports a
+ * member that lags for one second.
+ */
+export async function caughtUp(
+  lab: Lab,
+  members: readonly { readonly clientUrl: string }[],
+  place?: Place,
+): Promise<void> {
+  const askAll = (path: string, ...flags: readonly string[]): Promise<string> =>
+    lab.ok("curl", ["-fsS", ...flags, ...members.map(({ clientUrl }) => clientUrl + path)], { place });
+  await eventually("the members have applied the same entries", async () => {
+    // The leader is still going to write the cluster version.
+    if (/"not_decided"|"3\.0\.0"/.test(await askAll("/version"))) return undefined;
+    const statuses = await askAll("/v3/maintenance/status", "-d{}");
+    const indexes = statuses.match(/(?<="raft(?:Applied)?Index":")\d+/g) ?? [];
+    return (indexes.length === 2 * members.length && new Set(indexes).size === 1) || undefined;
+  });
 }
 
 /** Returns an environment that shifts a Node program's clock. */

@@ -2,6 +2,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { both, type EtcdBinaries, type Found, findProgram, QUORATE } from "../support/binaries.ts";
 import { type Certificate, makeAuthority } from "../support/certificates.ts";
+import { acrossElections } from "../support/etcd.ts";
 import { eventually, SLOW_POLL_MS } from "../support/eventually.ts";
 import type { Finished, Lab, Place } from "../support/lab.ts";
 import { CLIENT_ADDRESS, createBridge, probeMachines } from "../support/machine.ts";
@@ -103,10 +104,8 @@ export class Fleet {
         ? `--discovery-srv=${this.domain}`
         : `--endpoints=${hosts.map((host) => this.urlOf(host)).join(",")}`;
     const patient = ["--dial-timeout=30s", "--command-timeout=30s"];
-    return this.#lab.ok(this.#etcdctl, [endpoints, ...patient, ...args], {
-      place: this.hub,
-      env: this.credentials,
-    });
+    const options = { place: this.hub, env: this.credentials };
+    return acrossElections(() => this.#lab.ok(this.#etcdctl, [endpoints, ...patient, ...args], options));
   }
 
   async enableAuth(host: Host): Promise<void> {

@@ -5,6 +5,7 @@ import { expect, type TestContext, test } from "vitest";
 import { containing, findingsOf } from "../doctor/examine.ts";
 import { both, etcd35, findProgram, quorateNode } from "../support/binaries.ts";
 import { READY } from "../support/etcd.ts";
+import { eventually } from "../support/eventually.ts";
 import { openLab } from "../support/lab.ts";
 import { shared } from "../support/shared.ts";
 import { Fleet, fleetsNeed, PASSWORD } from "./fleet.ts";
@@ -16,6 +17,8 @@ const HASTY = "1s";
 const CAREFUL = "10s";
 const FULL = { code: 3, signal: null };
 const COUNTING_DOWN = /no member hears from it; it is replaced after/;
+/** An election or a slow leader leaves doctor without proof that a member is silent. */
+const UNPROVEN = /the observation has just begun|metrics are unavailable|no quorum/;
 
 const cluster = shared(async (lab) => {
   if (etcd35.type === "missing") throw new Error(etcd35.reason);
@@ -157,7 +160,10 @@ test("doctor follows the token to today's members, and predicts the decision of 
   });
   await victim.crash();
   rmSync(victim.dataDir, { recursive: true });
-  const findings = await diagnose(victim);
+  const findings = await eventually("doctor observes one leader twice", async () => {
+    const found = await diagnose(victim);
+    return "join_blocked" in found && UNPROVEN.test(String(found.join_blocked)) ? undefined : found;
+  });
   expect(findings).toMatchObject({ join_pending: containing(`replace ${victim.name} `) });
   expect(findings).not.toHaveProperty("member_lost_data");
   victim.start();

@@ -14,6 +14,7 @@ import type { SmallDisk } from "./small-disk.ts";
 
 /** A response takes at most 7 s. */
 const ANSWER_TIMEOUT_MS = 10_000;
+const FILL_KEYS = 50;
 /** Long timeouts keep a busy machine from causing elections. */
 export const STEADY: readonly string[] = ["--election-timeout=3000", "--heartbeat-interval=300"];
 
@@ -149,6 +150,12 @@ export class Cluster {
   ): Promise<ClusterMember> {
     const place = await this.#place(kind);
     await announce(place.peerUrl);
+    // The new member fetches the list from any one peer, and exits if that peer has not applied the addition.
+    for (const peer of this.running)
+      await eventually(`${peer.name} lists ${place.name}`, async () => {
+        const listed = await (await ask(`http://127.0.0.1:${peer.listenPeerPort}/members`)).text();
+        return listed.includes(`"${place.peerUrl}"`) || undefined;
+      });
     const all = listOf([...this.#members, place]);
     const member = await this.#start(place, [
       "--initial-cluster",
@@ -172,17 +179,15 @@ export class Cluster {
     await this.#change(() => putValue(`${member.clientUrl}/v2/keys${key}`, value), 200, 201);
   }
 
-  /** Many writes through some members, several at once. */
+  /** Writes many values through these members. Each key has one writer, so the key ends with its highest number. */
   async fill(members: readonly ClusterMember[], count: number, name: string): Promise<void> {
-    let next = 0;
-    const write = async (): Promise<void> => {
-      while (next < count) {
-        const number = next++;
+    const write = async (key: number): Promise<void> => {
+      for (let number = key; number < count; number += FILL_KEYS) {
         const member = members[number % members.length];
-        if (member !== undefined) await this.put(member, `/fill/${number % 50}`, `${name}-${number}`);
+        if (member !== undefined) await this.put(member, `/fill/${key}`, `${name}-${number}`);
       }
     };
-    await Promise.all(Array.from({ length: 48 }, write));
+    await Promise.all(Array.from({ length: FILL_KEYS }, (_, key) => write(key)));
   }
 
   /**

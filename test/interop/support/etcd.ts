@@ -109,7 +109,7 @@ export async function allReady(members: readonly Member[]): Promise<void> {
 
 /** The errors during an election, which a busy machine or a stopped member can cause at any time. */
 const ELECTING =
-  /etcdserver: (request timed out|leader changed|no leader)|Raft Internal Error|context deadline exceeded|exceeded header timeout/;
+  /etcdserver: (request timed out|leader changed|no leader)|member \S+ has no leader|Raft Internal Error|context deadline exceeded|exceeded header timeout/;
 
 /** Runs etcdctl against these members with the v3 or v2 API, and retries during elections. @returns its output. */
 export async function etcdctl(
@@ -119,10 +119,15 @@ export async function etcdctl(
   api: "2" | "3",
   ...args: readonly string[]
 ): Promise<string> {
+  return acrossElections(() => etcdctlOnce(lab, etcd, endpoints, api, ...args));
+}
+
+/** Repeats `act` while it fails with an error that an election causes. */
+export async function acrossElections<T>(act: () => Promise<T>): Promise<T> {
   const deadline = Date.now() + PATIENCE_MS;
   for (;;) {
     try {
-      return await etcdctlOnce(lab, etcd, endpoints, api, ...args);
+      return await act();
     } catch (error) {
       if (!ELECTING.test(String(error)) || Date.now() > deadline) throw error;
     }

@@ -2,7 +2,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { both, type Found, findProgram } from "./binaries.ts";
-import { eventually } from "./eventually.ts";
+import { eventually, SLOW_POLL_MS } from "./eventually.ts";
 import type { Lab, Place } from "./lab.ts";
 
 const SERVER = "https://127.0.0.1:6443";
@@ -72,7 +72,7 @@ export async function startKubernetes(
   lab.start("kube-apiserver", programs.apiServer, [...accounts, ...flags], { place });
   const kubectl = async (...args: readonly string[]): Promise<string> =>
     lab.ok(programs.kubectl, ["--kubeconfig", file("admin.conf"), ...args], { place });
-  await eventually("the API server is ready", () => kubectl("get", "--raw", "/readyz"));
+  await eventually("the API server is ready", () => kubectl("get", "--raw", "/readyz"), SLOW_POLL_MS);
 
   const controllers = [
     "--controllers=statefulset-controller,deployment-controller,replicaset-controller",

@@ -9,6 +9,8 @@ export interface Ask {
   readonly body: string | undefined;
   /** Marks a watch. Its response is read in the background, and compared after a change under the key. */
   readonly watched?: Watched;
+  /** A key may expire just before or after the request arrives, so the store's index is not compared. */
+  readonly racesExpiry?: boolean;
 }
 
 export interface Watched {

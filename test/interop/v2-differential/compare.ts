@@ -13,9 +13,12 @@ export interface Difference {
 
 /** Clocks are the same, but the requests do not leave at the same instant. */
 const TIME_TOLERANCE_SECONDS = 3;
+/** A TTL this short may have run out on one server only. */
+const SHORT_TTL_SECONDS = 1;
 
-const EXPIRATION = /"expiration":"(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:\.\d{0,8}[1-9])?Z)"/g;
-const TTL = /"ttl":(\d+)/g;
+/** A TTL of 0 is omitted, and a server that is late reports a negative TTL. */
+const EXPIRATION =
+  /"expiration":"(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:\.\d{0,8}[1-9])?Z)"(?:,"ttl":(-?[1-9]\d*))?/g;
 
 /** Tracks the offset between the servers' Raft indexes, which is constant while only requests create entries. */
 export class RaftIndexes {
@@ -29,12 +32,15 @@ export class RaftIndexes {
   }
 }
 
+/** @param slowestSeconds The longest round trip so far. It can delay both a key's write and its read. */
 export function compareAnswers(
   ask: Ask,
   [expected, actual]: readonly [Answer, Answer],
   [left, right]: readonly [Identity, Identity],
   raftIndexes: RaftIndexes,
+  slowestSeconds: number,
 ): Difference[] {
+  const tolerance = Math.max(TIME_TOLERANCE_SECONDS, 2 * slowestSeconds + 1);
   const found: Difference[] = [];
   const compare = (field: string, one: string, other: string): void => {
     if (one !== other) found.push({ field, expected: one, actual: other });
@@ -44,7 +50,7 @@ export function compareAnswers(
   compare("body", plain.text, otherPlain.text);
   for (const [at, time] of plain.times.entries()) {
     const apart = Math.abs(time - (otherPlain.times[at] ?? Number.NaN));
-    if (!(apart <= TIME_TOLERANCE_SECONDS)) compare("time", String(time), String(otherPlain.times[at]));
+    if (!(apart <= tolerance)) compare("time", String(time), String(otherPlain.times[at]));
   }
   const [headers, otherHeaders] = [headersOf(expected, left), headersOf(actual, right)];
   const raft = raftIndexes.relative(
@@ -57,7 +63,8 @@ export function compareAnswers(
     const values = [headers.get(name), otherHeaders.get(name)] as const;
     const isSameLength = raftIndexes.isComparable && expected.body.equals(actual.body);
     if (!isSameLength && isNearBuffer(expected.body) && FRAMING.has(name)) continue;
-    if (isOwn(name, isSameLength) && values.every((value) => value !== undefined)) continue;
+    const mayDiffer = isOwn(name, isSameLength) || (name === "x-etcd-index" && ask.racesExpiry === true);
+    if (mayDiffer && values.every((value) => value !== undefined)) continue;
     compare(`header ${name}`, values[0] ?? "absent", values[1] ?? "absent");
   }
   for (const answer of [expected, actual]) {
@@ -110,15 +117,12 @@ function plainBody(ask: Ask, answer: Answer, identity: Identity): Plain {
   if (path === "/v2/stats/self") return { text: withoutFigures(text), times: [] };
   if (path === "/v2/stats/store") return { text: text.replace(/"watchers":\d+/, '"watchers":N'), times: [] };
   const times: number[] = [];
-  const timeless = text
-    .replaceAll(EXPIRATION, (_, moment: string) => {
-      times.push(Date.parse(moment) / 1000);
-      return '"expiration":"TIME"';
-    })
-    .replaceAll(TTL, (_, ttl: string) => {
-      times.push(Number(ttl));
-      return '"ttl":0';
-    });
+  const timeless = text.replaceAll(EXPIRATION, (_, moment: string, ttl: string | undefined) => {
+    const seconds = Number(ttl ?? 0);
+    times.push(Date.parse(moment) / 1000, seconds);
+    // A long TTL must be present even in an unordered listing, whose times are not compared.
+    return seconds > SHORT_TTL_SECONDS ? '"expiration":"TIME","ttl":0' : '"expiration":"TIME"';
+  });
   // If the nodes are unordered then so are their times, and only the number of times is compared.
   const isOrdered =
     /[?&]sorted=(?:1|t|T|true|TRUE|True)(?:&|$)/.test(ask.target) || !text.includes('"nodes"');

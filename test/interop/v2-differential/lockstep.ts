@@ -57,6 +57,7 @@ export class Lockstep {
   readonly #raftIndexes = new RaftIndexes();
   readonly #history: Ask[] = [];
   #watches: OpenWatch[] = [];
+  #slowestSeconds = 0;
   /** The reasons of the known differences that occurred. */
   readonly met: Set<string> = new Set();
   /** Answers that were compared. */
@@ -78,6 +79,7 @@ export class Lockstep {
    * @throws DifferenceError, unless the difference is a known one.
    */
   async ask(ask: Ask): Promise<Answer> {
+    const start = performance.now();
     const [left, right] = await both(this.#servers, async (server, at) => {
       const request = bytesOf(ask, server.identity);
       const isHead = ask.method === "HEAD";
@@ -92,6 +94,7 @@ export class Lockstep {
         this.#renew(at);
       return answer;
     });
+    this.#slowestSeconds = Math.max(this.#slowestSeconds, (performance.now() - start) / 1000);
     const answer = this.#orBroken(left, 0);
     this.#compare(ask, [answer, this.#orBroken(right, 1)]);
     this.#history.push(ask);
@@ -156,7 +159,7 @@ export class Lockstep {
   #compare(ask: Ask, answers: readonly [Answer, Answer]): void {
     this.compared++;
     const identities = [this.#servers[0].identity, this.#servers[1].identity] as const;
-    const differences = compareAnswers(ask, answers, identities, this.#raftIndexes);
+    const differences = compareAnswers(ask, answers, identities, this.#raftIndexes, this.#slowestSeconds);
     const unknown = differences.filter((difference) => {
       const known = this.#known.find((one) => one.matches(ask, difference));
       if (known !== undefined) this.met.add(known.why);

@@ -20,20 +20,28 @@ async function all(
 
 /** A watch waits for each expiry, because the next request depends on it. */
 async function expiry(lockstep: Lockstep): Promise<void> {
-  await all(lockstep, ["DELETE /v2/keys/ttl?recursive=true", "PUT /v2/keys/ttl/other value=stays"]);
+  await all(lockstep, [
+    "DELETE /v2/keys/ttl?recursive=true",
+    "PUT /v2/keys/ttl/other value=stays",
+    // The directory gets its short TTL later, so that it cannot expire before it has the child.
+    "PUT /v2/keys/ttl/dir dir=true&ttl=1000",
+    "PUT /v2/keys/ttl/dir/child value=goes",
+  ]);
   const short: readonly (readonly [put: string, path: string])[] = [
     ["PUT /v2/keys/ttl/one value=1&ttl=1", "/ttl/one"],
     ["PUT /v2/keys/ttl/zero value=1&ttl=0", "/ttl/zero"],
-    ["PUT /v2/keys/ttl/dir dir=true&ttl=1", "/ttl/dir"],
+    ["PUT /v2/keys/ttl/dir dir=true&prevExist=true&ttl=1", "/ttl/dir"],
     ["POST /v2/keys/ttl/queue value=1&ttl=1", "/ttl/queue"],
     ["PUT /v2/keys/ttl/_hidden value=1&ttl=1", "/ttl/_hidden"],
   ];
   for (const [put, path] of short) {
     const { body } = await lockstep.ask(ask(put));
     const created = JSON.parse(body.toString("utf8")) as { node: { modifiedIndex: number } };
-    if (path === "/ttl/dir") await lockstep.ask(ask("PUT /v2/keys/ttl/dir/child value=goes"));
-    const since = created.node.modifiedIndex + (path === "/ttl/dir" ? 2 : 1);
-    await lockstep.ask(ask(`GET /v2/keys${path}?wait=true&recursive=true&waitIndex=${since}`));
+    const since = created.node.modifiedIndex + 1;
+    const watch = ask(`GET /v2/keys${path}?wait=true&recursive=true&waitIndex=${since}`);
+    await lockstep.ask({ ...watch, racesExpiry: true });
+    // Now both servers answer from their history, with the same index.
+    await lockstep.ask(watch);
     await all(lockstep, [`GET /v2/keys${path}`, "GET /v2/keys/ttl?recursive=true&sorted=true"]);
   }
   // A TTL is refreshed, removed and set again without expiring.

@@ -14,6 +14,8 @@ import type { Answer, Server } from "../v3-differential/server.ts";
 /** These errors prove that the request will never be applied. Other errors leave the outcome unknown. */
 const NEVER_SENT = /No connection established|ECONNREFUSED/;
 const REFUSALS: ReadonlySet<number> = new Set([3, 5, 7, 9, 11, 12, 13, 15, 16]);
+/** grpc-js reports some broken connections with the code Internal, although the request may have been applied. */
+const BROKEN = /Received RST_STREAM|Write error/;
 /** The member does not recognise the user, or permissions have just changed. */
 const WHO_ARE_YOU = /user name is empty|invalid auth token|revision of auth store is old/;
 
@@ -33,7 +35,7 @@ export async function askAs(server: Server, user: string, request: Ask): Promise
     await server.logIn(user, user);
     return { type: "notDone" };
   }
-  if (REFUSALS.has(answer.code)) return answer;
+  if (REFUSALS.has(answer.code) && !BROKEN.test(answer.text)) return answer;
   return { type: NEVER_SENT.test(answer.text) ? "notDone" : "unknown" };
 }
 

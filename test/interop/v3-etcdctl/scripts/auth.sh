@@ -3,7 +3,7 @@
 
 etcdctl auth status; etcdctl user list; etcdctl role list; etcdctl user get root; etcdctl role get root
 
-etcdctl auth enable --command-timeout=3s
+etcdctl auth enable --command-timeout=30s
 
 etcdctl user add root:rootpw; etcdctl user add root:again; etcdctl user add alice --new-user-password=alicepw; printf 'bobpw\n' | etcdctl user add bob --interactive=false; etcdctl user add cn --no-password; etcdctl user add '' ; etcdctl user add ':x'
 

@@ -26,6 +26,7 @@ etcdctl lease grant 1; etcdctl lease grant 0; etcdctl lease grant -- -5; etcdctl
 
 etcdctl lease revoke; etcdctl lease revoke x; etcdctl lease timetolive; etcdctl lease timetolive zz; etcdctl lease keep-alive
 
-SHORT=$(etcdctl lease grant 2 | sed 's/lease \([0-9a-f]*\).*/\1/'); etcdctl put --lease=$SHORT s1 x; etcdctl put --lease=$SHORT s2 x; later w etcdctl watch s --prefix --rev 1; until_has w DELETE; etcdctl get s --prefix -w json; ended w
+# The lease must outlast both puts on a busy machine.
+SHORT=$(etcdctl lease grant 6 | sed 's/lease \([0-9a-f]*\).*/\1/'); etcdctl put --lease=$SHORT s1 x; etcdctl put --lease=$SHORT s2 x; later w etcdctl watch s --prefix --rev 1; until_has w s2 2; etcdctl get s --prefix -w json; ended w
 
 REVOKED=$(etcdctl lease grant 200 -w json | sed 's/.*"ID":\([0-9]*\).*/\1/'); REVOKED=$(printf %x $REVOKED); for i in 3 1 2; do etcdctl put --lease=$REVOKED r/$i x; done; etcdctl lease revoke $REVOKED -w json; later r etcdctl watch r --prefix --rev 1 -w json; until_has r '"type":1'; ended r

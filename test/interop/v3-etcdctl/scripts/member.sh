@@ -1,7 +1,8 @@
 # members: 3
 # Adding, updating and removing members. Adding is refused until all have been connected for 5 s.
 
-export ETCDCTL_ENDPOINTS=$E1; for w in simple json fields table; do etcdctl member list -w $w; done; etcdctl member list --hex
+# The read makes the first member apply the others' names, because etcd 3.4 lists members without a quorum.
+export ETCDCTL_ENDPOINTS=$E1; etcdctl get none; for w in simple json fields table; do etcdctl member list -w $w; done; etcdctl member list --hex
 
 etcdctl member update $ID1 --peer-urls=http://127.0.0.1:1; etcdctl member update $ID2 --peer-urls=http://127.0.0.1:1; etcdctl member update 1234 --peer-urls=http://127.0.0.1:9; etcdctl member update $ID1 --peer-urls=nonsense; etcdctl member update $ID1; etcdctl member update xyz --peer-urls=http://127.0.0.1:9; etcdctl member list
 

@@ -1,6 +1,6 @@
 # Watches: live, of history, interactive, with commands to run.
 
-later w etcdctl watch foo; later p etcdctl watch foo --prefix --prev-kv; later r etcdctl watch foo fop; later f etcdctl watch foo0 -w fields; later j etcdctl watch foo -w json; until_watched 5; etcdctl put foo 1; etcdctl put foo0 2; etcdctl put fop 3; etcdctl put foo 4; etcdctl del foo --prefix; etcdctl put foo end; etcdctl put foo0 end; etcdctl put foo1 end; for n in w r j; do until_has $n $( [ $n = j ] && echo ZW5k || echo end); done; until_has f '"Value" : "end"'; until_has p foo1
+later w etcdctl watch foo; later p etcdctl watch foo --prefix --prev-kv; later r etcdctl watch foo fop; later f etcdctl watch foo0 -w fields; later j etcdctl watch foo -w json; until_watched 5; etcdctl put foo 1; etcdctl put foo0 2; etcdctl put fop 3; etcdctl put foo 4; etcdctl del foo --prefix; etcdctl put foo end; etcdctl put foo0 end; etcdctl put foo1 end; until_has w end; until_has r end 3; until_has j ZW5k; until_has f '"Lease"' 3; until_has p end 3
 
 ended w
 
@@ -12,7 +12,7 @@ ended f
 
 ended j | sed 's/"Created":true//'
 
-later h etcdctl watch foo --prefix --rev 2; until_has h foo1; ended h
+later h etcdctl watch foo --prefix --rev 2; until_has h end 3; ended h
 
 later h etcdctl watch foo --prefix --rev 2 --prev-kv -w json; until_has h Zm9vMQ; ended h
 
