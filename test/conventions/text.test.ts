@@ -28,6 +28,13 @@ test("no test is left out by hand: a skip is conditional and says why, .only is 
   expect(linesMatching(code, /\b(?:test|it|describe)\.(?:only|todo|skip)\(/)).toEqual([]);
 });
 
+test("concurrent tests avoid the globals that guess the current test: use those of the test's context", () => {
+  const concurrent = code.filter((file) => read(file).includes(".concurrent"));
+  const guessing =
+    /(?<!context\.)\b(?:expect\.(?:poll|soft)|onTest(?:Finished|Failed))\(|^\s*\.(?:poll|soft)\(/;
+  expect(linesMatching(concurrent, guessing)).toEqual([]);
+});
+
 test("the lock file names no registry: npm asks the one that the machine is set up for", () => {
   expect(linesMatching(["package-lock.json"], /"resolved":/)).toEqual([]);
 });

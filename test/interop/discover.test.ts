@@ -122,7 +122,8 @@ describe.concurrent.each(ETCDS)("%s", (_name, found) => {
     const first = await startByDiscover(lab, etcd, "env", "first", token);
     await first.program.says(/1 of 2 members registered/);
     await service.program.stop("SIGKILL");
-    await expect.poll(() => first.program.output).toMatch(/quorate: cannot reach .*trying again in/);
+    const [notice] = await first.program.says(/^.*trying again in.*$/m);
+    expect(notice).toMatch(/quorate: cannot reach .*trying again in/);
     await service.restart("SIGKILL");
     const second = await startByDiscover(lab, etcd, "env", "second", token);
     await allReady([first, second]);
