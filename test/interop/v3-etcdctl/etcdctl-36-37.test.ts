@@ -24,9 +24,15 @@ const LISTED = [
   /rpc error: code = \w+ desc = (?=.*\n\(exit 5\))/g,
 ];
 
+/** Go's protobuf library doubles this space in some builds of etcdctl, to keep its text format unstable on purpose. */
+const RANDOM_SPACE = /(?<=^memberID:\S+ ) (?=alarm:)/gm;
+
 function withoutListed(typed: Typed): Typed {
   const { command, printed } = common(typed);
-  return { command, printed: LISTED.reduce((rest, listed) => rest.replaceAll(listed, ""), printed) };
+  return {
+    command,
+    printed: [...LISTED, RANDOM_SPACE].reduce((rest, text) => rest.replaceAll(text, ""), printed),
+  };
 }
 
 describe.for([
