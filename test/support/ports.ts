@@ -31,6 +31,16 @@ export async function freePort(): Promise<number> {
   throw new Error(`all ports of ${first}..${first + BLOCK_PORTS - 1} are taken`);
 }
 
+/** Returns the first of `count` consecutive free ports. The port after a `freePort()` may belong to another process. */
+export async function freePorts(count: number): Promise<number> {
+  let first = await freePort();
+  for (let found = 1; found < count; found++) {
+    const next = await freePort();
+    if (next !== first + found) [first, found] = [next, 0];
+  }
+  return first;
+}
+
 /** @returns The first port of a block, which this process listens on until it ends. */
 async function claimBlock(): Promise<number> {
   const start = Math.floor(Math.random() * BLOCKS);

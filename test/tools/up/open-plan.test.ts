@@ -1,3 +1,4 @@
+import { once } from "node:events";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { tmpdir } from "node:os";
@@ -5,9 +6,11 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { ClusterFolder } from "../../../src/tools/up/folder.ts";
 import { openPlan, type PlanOptions } from "../../../src/tools/up/open-plan.ts";
-import { freePort } from "../../support/ports.ts";
+import { freePorts } from "../../support/ports.ts";
 
 const OPTIONS: PlanOptions = { size: 2, extra: 0, dns: false, etcd: "", port: 2379 };
+/** Two members use two ports each, ten ports apart. */
+const PLAN_PORTS = 12;
 
 function newFolder(): ClusterFolder {
   const path = mkdtempSync(join(tmpdir(), "quorate-plan-"));
@@ -16,15 +19,13 @@ function newFolder(): ClusterFolder {
 }
 
 async function occupy(port: number): Promise<void> {
-  const server = createServer();
-  await new Promise<void>((resolve) => {
-    server.listen(port, "127.0.0.1", resolve);
-  });
+  const server = createServer().listen(port, "127.0.0.1");
+  await once(server, "listening");
   onTestFinished(() => void server.close());
 }
 
 test("a taken port is passed over, unless it was asked for", async () => {
-  const port = await freePort();
+  const port = await freePorts(PLAN_PORTS);
   await occupy(port + 1);
   const { members } = await openPlan(newFolder(), { ...OPTIONS, size: 1, port }, new Set());
   expect(members[0]?.clientPort).toBeGreaterThan(port);
@@ -38,7 +39,7 @@ test("a taken port is passed over, unless it was asked for", async () => {
 
 test("a folder goes on with its cluster, and with no other", async () => {
   const folder = newFolder();
-  const plan = await openPlan(folder, { ...OPTIONS, port: await freePort() }, new Set());
+  const plan = await openPlan(folder, { ...OPTIONS, port: await freePorts(PLAN_PORTS) }, new Set());
   expect(await openPlan(folder, { ...OPTIONS, size: 3 }, new Set())).toEqual(plan);
   await expect(openPlan(folder, { ...OPTIONS, size: 3 }, new Set(["size"]))).rejects.toThrow(
     `the cluster in ${folder.path} was created with --size=2; to use --size=3, delete that directory or choose another --data-dir`,
@@ -61,5 +62,5 @@ test("a folder of something else is left alone", async () => {
 test("a folder is taken whose first plan was only half written", async () => {
   const folder = newFolder();
   writeFileSync(join(folder.path, "up.json.new"), "{");
-  expect((await openPlan(folder, { ...OPTIONS, port: await freePort() }, new Set())).size).toBe(2);
+  expect((await openPlan(folder, { ...OPTIONS, port: await freePorts(PLAN_PORTS) }, new Set())).size).toBe(2);
 });
