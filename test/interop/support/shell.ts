@@ -10,6 +10,7 @@ export const PIPES = "exec > >(exec cat) 2>&1";
 export class Shell {
   readonly #child: ReturnType<typeof spawn>;
   #output = "";
+  #running: string | undefined;
   #heard: () => void = () => {};
 
   /** @param environment Added to this process's variables. */
@@ -27,6 +28,8 @@ export class Shell {
     this.#child.stdout?.on("data", hear);
     this.#child.stderr?.on("data", hear);
     lab.onClose(async () => {
+      // A test that times out would not name the command otherwise.
+      if (this.#running !== undefined) console.error(`still running: ${this.#running}\n${this.#output}`);
       const { pid, exitCode, signalCode } = this.#child;
       if (pid === undefined || exitCode !== null || signalCode !== null) return;
       const ended = once(this.#child, "exit");
@@ -42,12 +45,14 @@ export class Shell {
   /** Runs a command, of one line or several. @returns all it printed, without the last newline. */
   async run(command: string): Promise<string> {
     this.#output = "";
+    this.#running = command;
     this.#child.stdin?.write(`${command}\n{ echo; echo ${DONE}; } 2>&1\n`);
     while (!this.#output.includes(`\n${DONE}\n`)) {
       await new Promise<void>((resolve) => {
         this.#heard = resolve;
       });
     }
+    this.#running = undefined;
     return this.#output.slice(0, this.#output.indexOf(`\n${DONE}\n`)).replace(/\n$/, "");
   }
 }
