@@ -28,7 +28,7 @@ test("no test is left out by hand: a skip is conditional and says why, .only is 
   expect(linesMatching(code, /\b(?:test|it|describe)\.(?:only|todo|skip)\(/)).toEqual([]);
 });
 
-test("concurrent tests avoid the globals that guess the current test: use those of the test's context", () => {
+test("concurrent tests use context.expect and context.onTestFinished, because the globals guess the test", () => {
   const concurrent = code.filter((file) => read(file).includes(".concurrent"));
   const guessing =
     /(?<!context\.)\b(?:expect\.(?:poll|soft)|onTest(?:Finished|Failed))\(|^\s*\.(?:poll|soft)\(/;

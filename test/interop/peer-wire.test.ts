@@ -8,9 +8,8 @@ import { RaftMember } from "../node/peer/support/raft-member.ts";
 import { freePort } from "../support/ports.ts";
 import { ETCDS, type EtcdBinaries } from "./support/binaries.ts";
 import { etcdctl, type Member, READY, startAgain, startMember } from "./support/etcd.ts";
-import { eventually } from "./support/eventually.ts";
+import { doneOnce, eventually } from "./support/eventually.ts";
 import { type Lab, openLab } from "./support/lab.ts";
-import { doneOnce } from "./v3-faults/shared-life.ts";
 
 interface Mixed {
   readonly founders: readonly { readonly name: string; readonly peerUrl: string }[];

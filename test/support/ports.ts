@@ -34,9 +34,11 @@ export async function freePort(): Promise<number> {
 /** Returns the first of `count` consecutive free ports. The port after a `freePort()` may belong to another process. */
 export async function freePorts(count: number): Promise<number> {
   let first = await freePort();
-  for (let found = 1; found < count; found++) {
+  let last = first;
+  while (last - first + 1 < count) {
     const next = await freePort();
-    if (next !== first + found) [first, found] = [next, 0];
+    if (next !== last + 1) first = next;
+    last = next;
   }
   return first;
 }

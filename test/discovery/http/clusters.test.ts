@@ -5,9 +5,9 @@ import { discover, type EtcdMember, type EtcdOutcome, etcdMemberId } from "./etc
 import { form } from "./harness.ts";
 import { openServer, type ServerHarness } from "./socket.ts";
 
-/** Clients and service share one thread here, so etcd's own 5 s limit on a request says nothing about the service. */
 function member(discoveryUrl: string, n: number, more: Partial<EtcdMember> = {}): EtcdMember {
   const peerUrls = [`http://10.0.${n >> 8}.${n & 255}:2380`];
+  // Clients and service share one thread here, so etcd's own 5 s limit on a request says nothing about the service.
   return { discoveryUrl, name: `m${n}`, peerUrls, requestTimeoutMs: 60_000, ...more };
 }
 

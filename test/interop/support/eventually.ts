@@ -30,3 +30,15 @@ export async function eventually<T>(
     await pause(Math.min(attempt / PAUSE_STEPS, 1) * pauseMaxMs);
   }
 }
+
+/** @param isDone The error which shows that an earlier attempt succeeded and its response was lost. */
+export async function doneOnce(what: string, isDone: RegExp, act: () => Promise<unknown>): Promise<void> {
+  await eventually(what, async () => {
+    try {
+      await act();
+    } catch (error) {
+      if (!isDone.test(String(error))) throw error;
+    }
+    return true;
+  });
+}

@@ -27,7 +27,7 @@ const LISTED = [
 /** Go's protobuf library doubles this space in some builds of etcdctl, to keep its text format unstable on purpose. */
 const RANDOM_SPACE = /(?<=^memberID:\S+ ) (?=alarm:)/gm;
 
-function withoutListed(typed: Typed): Typed {
+function comparable(typed: Typed): Typed {
   const { command, printed } = common(typed);
   return {
     command,
@@ -59,12 +59,7 @@ describe.for([
         referenceTranscript(lab, etcd, withTools(script, etcd)),
         typeScript(lab, "ctl", { ...etcd, version: `${etcd.version}-ctl` }, await sharedCtl(lab), pinned),
       ]);
-      const { expected, actual } = transcripts(
-        script,
-        theirs.map(withoutListed),
-        own.map(withoutListed),
-        CTL_36,
-      );
+      const { expected, actual } = transcripts(script, theirs.map(comparable), own.map(comparable), CTL_36);
       expect(actual).toBe(expected);
     });
   });

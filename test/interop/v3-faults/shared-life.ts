@@ -6,7 +6,7 @@ import { ROOT } from "../../linearizability/v3/grants.ts";
 import type { EtcdBinaries } from "../support/binaries.ts";
 import type { Cluster, ClusterMember } from "../support/cluster.ts";
 import { etcdctl, etcdctlOnce } from "../support/etcd.ts";
-import { eventually } from "../support/eventually.ts";
+import { doneOnce, eventually } from "../support/eventually.ts";
 import type { Lab } from "../support/lab.ts";
 import { catchUpEntries, SNAPSHOT_COUNT } from "./flags.ts";
 
@@ -53,18 +53,6 @@ export async function replace(
     doneOnce("a member is removed", /member not found/i, () => change("remove", leaving.id)),
   );
   if (code !== 0) throw new Error(`${leaving.name} was removed, and ended with ${code}`);
-}
-
-/** @param isDone The error which shows that an earlier attempt succeeded and its response was lost. */
-export async function doneOnce(what: string, isDone: RegExp, act: () => Promise<unknown>): Promise<void> {
-  await eventually(what, async () => {
-    try {
-      await act();
-    } catch (error) {
-      if (!isDone.test(String(error))) throw error;
-    }
-    return true;
-  });
 }
 
 /**

@@ -6,10 +6,10 @@ import { ROOT } from "../../linearizability/v3/grants.ts";
 import { freePort } from "../../support/ports.ts";
 import type { EtcdBinaries } from "../support/binaries.ts";
 import { allReady, type Member, READY, startMember } from "../support/etcd.ts";
-import { eventually } from "../support/eventually.ts";
+import { doneOnce, eventually } from "../support/eventually.ts";
 import type { Lab } from "../support/lab.ts";
 import { catchUpEntries, flagsOf, SNAPSHOT_COUNT } from "../v3-faults/flags.ts";
-import { APPLIED_SNAPSHOT, doneOnce } from "../v3-faults/shared-life.ts";
+import { APPLIED_SNAPSHOT } from "../v3-faults/shared-life.ts";
 
 const CALL_TIMEOUT_MS = 10_000;
 const WRITERS = 25;
