@@ -29,7 +29,7 @@ const GROUPS = {
     "data-dir": text("data directory; defaults to NAME.etcd", "", "DIR"),
     "wal-dir": text("write-ahead log directory, if separate from the data directory", "", "DIR"),
     "snapshot-count": goInteger(
-      "maximum number of entries between snapshots; as 3.6 or later, the default is 10000",
+      "maximum number of entries between snapshots; the default is 10000 from --cluster-version 3.6 on",
       100_000,
       "uint64",
     ),
