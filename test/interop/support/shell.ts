@@ -1,7 +1,8 @@
 /** One bash, in the lab's folder, that runs commands as a person types them, so that variables, functions and jobs stay. */
-import { spawn } from "node:child_process";
+import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import type { Lab, Place } from "./lab.ts";
+import { PATIENCE_MS } from "./program.ts";
 
 const DONE = "the-command-has-ended";
 /** Run this first if a command opens its outputs by path. Node provides sockets, which cannot be opened that way. */
@@ -10,7 +11,6 @@ export const PIPES = "exec > >(exec cat) 2>&1";
 export class Shell {
   readonly #child: ReturnType<typeof spawn>;
   #output = "";
-  #running: string | undefined;
   #heard: () => void = () => {};
 
   /** @param environment Added to this process's variables. */
@@ -27,32 +27,48 @@ export class Shell {
     };
     this.#child.stdout?.on("data", hear);
     this.#child.stderr?.on("data", hear);
+    const ended = once(this.#child, "exit").then(() => this.#heard());
     lab.onClose(async () => {
-      // A test that times out would not name the command otherwise.
-      if (this.#running !== undefined) console.error(`still running: ${this.#running}\n${this.#output}`);
-      const { pid, exitCode, signalCode } = this.#child;
-      if (pid === undefined || exitCode !== null || signalCode !== null) return;
-      const ended = once(this.#child, "exit");
+      const { pid } = this.#child;
+      if (pid === undefined) return;
       try {
         process.kill(-pid, "SIGKILL");
       } catch {
-        // The shell has just ended with its server, and its exit event is still to come.
+        // The shell and its jobs have already ended, for example with their server.
       }
       await ended;
     });
   }
 
-  /** Runs a command, of one line or several. @returns all it printed, without the last newline. */
+  /**
+   * Runs a command, of one line or several.
+   * @returns all it printed, without the last newline.
+   * @throws Error if the shell ends.
+   */
   async run(command: string): Promise<string> {
     this.#output = "";
-    this.#running = command;
     this.#child.stdin?.write(`${command}\n{ echo; echo ${DONE}; } 2>&1\n`);
-    while (!this.#output.includes(`\n${DONE}\n`)) {
-      await new Promise<void>((resolve) => {
-        this.#heard = resolve;
-      });
+    const slow = setTimeout(() => this.#reportSlow(command), PATIENCE_MS);
+    try {
+      while (!this.#output.includes(`\n${DONE}\n`)) {
+        const end = this.#child.signalCode ?? this.#child.exitCode;
+        if (end !== null) throw new Error(`the shell ended with ${end} during: ${command}\n${this.#output}`);
+        await new Promise<void>((resolve) => {
+          this.#heard = resolve;
+        });
+      }
+    } finally {
+      clearTimeout(slow);
     }
-    this.#running = undefined;
     return this.#output.slice(0, this.#output.indexOf(`\n${DONE}\n`)).replace(/\n$/, "");
+  }
+
+  /** A test's timeout names neither the command nor the process that blocks it. */
+  #reportSlow(command: string): void {
+    const columns = "--format=pid,stat,wchan:24,etime,args";
+    const { stdout } = spawnSync("ps", ["--forest", `--sid=${this.#child.pid}`, columns], {
+      encoding: "utf8",
+    });
+    console.error(`still running after ${PATIENCE_MS} ms: ${command}\n${this.#output}\n${stdout ?? ""}`);
   }
 }
