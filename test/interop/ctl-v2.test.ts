@@ -7,10 +7,8 @@ import { expect, test } from "vitest";
 import { hostedCtl } from "./ctl/host.ts";
 import { etcd34 } from "./support/binaries.ts";
 import { READY, startAgain, startLoner } from "./support/etcd.ts";
-import { type Lab, openLab, type Place } from "./support/lab.ts";
+import { HERE, type Lab, openLab } from "./support/lab.ts";
 import { PIPES, Shell } from "./support/shell.ts";
-
-const HERE: Place = { wrap: (command, args) => [command, args] };
 
 const KEYS = `
 set /$D/a one

@@ -3,7 +3,7 @@ import { symlinkSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { expect, test } from "vitest";
 import { both, findProgram } from "../support/binaries.ts";
-import { openLab } from "../support/lab.ts";
+import { HERE, openLab } from "../support/lab.ts";
 import { Shell } from "../support/shell.ts";
 import { findSessions } from "../support/typed.ts";
 import { typeStrictly } from "../support/typist.ts";
@@ -20,7 +20,7 @@ for (const { name, text } of findSessions("workstation")) {
       npm_config_audit: "false",
       PACKAGE_COMPRESSION: "0",
     };
-    const shell = new Shell(lab, { wrap: (command, args) => [command, args] }, environment);
+    const shell = new Shell(lab, HERE, environment);
     expect(await typeStrictly(shell, text)).toBeUndefined();
   });
 }

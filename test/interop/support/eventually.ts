@@ -31,7 +31,10 @@ export async function eventually<T>(
   }
 }
 
-/** @param isDone The error which shows that an earlier attempt succeeded and its response was lost. */
+/**
+ * Retries `act` until it has taken effect.
+ * @param isDone The error which shows that an earlier attempt succeeded and its response was lost.
+ */
 export async function doneOnce(what: string, isDone: RegExp, act: () => Promise<unknown>): Promise<void> {
   await eventually(what, async () => {
     try {

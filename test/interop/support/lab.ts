@@ -14,6 +14,9 @@ export interface Place {
   wrap(command: string, args: readonly string[]): [command: string, args: readonly string[]];
 }
 
+/** Starts commands on this machine, outside any namespace. */
+export const HERE: Place = { wrap: (command, args) => [command, args] };
+
 export interface StartOptions {
   readonly env?: Readonly<Record<string, string>>;
   readonly place?: Place | undefined;

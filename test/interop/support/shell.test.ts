@@ -1,11 +1,11 @@
 import { expect, test } from "vitest";
 import { findProgram } from "./binaries.ts";
-import { openLab } from "./lab.ts";
+import { HERE, openLab } from "./lab.ts";
 import { Shell } from "./shell.ts";
 
 test("a command that ends the shell fails, and so does the next one", async (context) => {
   const [lab] = openLab(context, findProgram("bash"));
-  const shell = new Shell(lab, { wrap: (command, args) => [command, args] }, {});
+  const shell = new Shell(lab, HERE, {});
   // The job keeps the shell's output open.
   await shell.run("sleep 600 &");
   await expect(shell.run("kill -9 $$")).rejects.toThrow("the shell ended with SIGKILL during: kill -9 $$");

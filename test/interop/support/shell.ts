@@ -63,7 +63,7 @@ export class Shell {
     return this.#output.slice(0, this.#output.indexOf(`\n${DONE}\n`)).replace(/\n$/, "");
   }
 
-  /** A test's timeout names neither the command nor the process that blocks it. */
+  /** Prints the command and the shell's processes, because a test's timeout names neither. */
   #reportSlow(command: string): void {
     const columns = "--format=pid,stat,wchan:24,etime,args";
     const { stdout } = spawnSync("ps", ["--forest", `--sid=${this.#child.pid}`, columns], {

@@ -18,11 +18,9 @@ import { basename, join } from "node:path";
 import type { EtcdBinaries } from "../support/binaries.ts";
 import { Cluster, STEADY } from "../support/cluster.ts";
 import { agreedVersion } from "../support/etcd.ts";
-import type { Lab, Place } from "../support/lab.ts";
+import { HERE, type Lab } from "../support/lab.ts";
 import { PIPES, Shell } from "../support/shell.ts";
 import { Masks } from "./mask.ts";
-
-const HERE: Place = { wrap: (command, args) => [command, args] };
 
 const WORDS = `
 etcdctl() { if [ -p /dev/stdin ]; then ./etcdctl-binary "$@"; else ./etcdctl-binary "$@" </dev/null; fi 2>&1; local code=$?; [ $code -eq 0 ] || echo "(exit $code)"; return $code; }
