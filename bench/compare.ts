@@ -1,5 +1,5 @@
 /** Builds a comparison between kinds of nodes. */
-import { must } from "../src/lib/assert.ts";
+import { must } from "#lib/assert.ts";
 import type { Better, Comparison } from "./report.ts";
 import { type Measured, sampleOf } from "./rounds.ts";
 import type { NodeKind } from "./servers/nodes.ts";

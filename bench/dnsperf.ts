@@ -1,5 +1,5 @@
 /** Generates DNS load over UDP with one dnsperf thread. */
-import { EnvironmentError } from "../src/lib/errors.ts";
+import { EnvironmentError } from "#lib/errors.ts";
 import { cpuSeconds, type Processes } from "./processes.ts";
 import type { Measured } from "./rounds.ts";
 

@@ -1,7 +1,7 @@
 /** Generates load with one h2load thread. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { EnvironmentError } from "../src/lib/errors.ts";
+import { EnvironmentError } from "#lib/errors.ts";
 import { cpuSeconds, type Processes } from "./processes.ts";
 import type { Measured } from "./rounds.ts";
 

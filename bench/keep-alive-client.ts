@@ -1,6 +1,6 @@
 /** A client of the discovery protocol that costs less CPU than `fetch`. */
 import { Agent, request } from "node:http";
-import { EnvironmentError } from "../src/lib/errors.ts";
+import { EnvironmentError } from "#lib/errors.ts";
 import { MEMBERS, memberId } from "./zone.ts";
 
 export interface V2Response {

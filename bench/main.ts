@@ -3,9 +3,9 @@
  */
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { EnvironmentError, UsageError } from "../src/lib/errors.ts";
-import { boolean, describeFlags, integer, list, text } from "../src/lib/flags/flags.ts";
-import { parseFlags } from "../src/lib/flags/parse.ts";
+import { EnvironmentError, UsageError } from "#lib/errors.ts";
+import { boolean, describeFlags, integer, list, text } from "#lib/flags/flags.ts";
+import { parseFlags } from "#lib/flags/parse.ts";
 import { describeMachine, formatMachine } from "./machine.ts";
 import { findProgram, outputOf, Processes } from "./processes.ts";
 import { formatComparison, formatTable, type Report } from "./report.ts";
@@ -101,7 +101,7 @@ async function main(argv: readonly string[]): Promise<number> {
   for (const signal of ["SIGINT", "SIGTERM"] as const) process.on(signal, () => process.exit(130));
 
   // Measure the built code, which is what gets published.
-  await import("../scripts/build.ts");
+  await import("#scripts/build.ts");
   const machine = describeMachine(run.folder);
   const reports: Report[] = [];
   let failed = false;

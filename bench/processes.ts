@@ -6,7 +6,7 @@ import { accessSync, constants, readFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { delimiter, join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
-import { EnvironmentError } from "../src/lib/errors.ts";
+import { EnvironmentError } from "#lib/errors.ts";
 
 /** How long a server may take from its start to its first answer. */
 const READY_TIMEOUT_MS = 20_000;

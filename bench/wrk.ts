@@ -1,6 +1,6 @@
 /** Generates HTTP load with one wrk thread. */
 import { join } from "node:path";
-import { EnvironmentError } from "../src/lib/errors.ts";
+import { EnvironmentError } from "#lib/errors.ts";
 import { cpuSeconds, type Processes } from "./processes.ts";
 import type { Measured } from "./rounds.ts";
 

@@ -1,7 +1,7 @@
 /** Registers clusters with quorate and copies their records, so that all DNS servers serve the same zone. */
 import { createHash } from "node:crypto";
 import type { Resolver } from "node:dns/promises";
-import { EnvironmentError } from "../src/lib/errors.ts";
+import { EnvironmentError } from "#lib/errors.ts";
 import { resolverOf } from "./resolver.ts";
 import type { Quorate } from "./servers/quorate.ts";
 

@@ -54,7 +54,9 @@ async function bundle(entry: string, separate: readonly string[]): Promise<void>
   const otherBundles: Plugin = {
     name: "other-bundles",
     resolveId: (source, importer = "") =>
-      separate.some((file) => join(root, file) === join(importer, "..", source))
+      separate.some(
+        (file) => join(root, file) === join(importer, "..", source) || file === source.replace("#", "src/"),
+      )
         ? { id: `./${parse(source).name}.js`, external: true }
         : undefined,
   };

@@ -4,27 +4,27 @@
  * (test/interop/v2-differential) and etcd 3.5 for v3 (test/interop/v3-differential).
  */
 
-import { UsageError } from "../src/lib/errors.ts";
-import { describeFlags, integer, text } from "../src/lib/flags/flags.ts";
-import { parseFlags } from "../src/lib/flags/parse.ts";
+import { UsageError } from "#lib/errors.ts";
+import { describeFlags, integer, text } from "#lib/flags/flags.ts";
+import { parseFlags } from "#lib/flags/parse.ts";
 import {
   type EtcdBinaries,
   etcd34,
   etcd35,
   type Found,
   quorateNode,
-} from "../test/interop/support/binaries.ts";
-import { Lab } from "../test/interop/support/lab.ts";
-import { ETCD_35, QUORATE } from "../test/interop/v2-differential/known.ts";
-import { DifferenceError, type Known } from "../test/interop/v2-differential/lockstep.ts";
-import { type RunOptions, runDifferential } from "../test/interop/v2-differential/run.ts";
-import { startServer } from "../test/interop/v2-differential/servers.ts";
+} from "#test/interop/support/binaries.ts";
+import { Lab } from "#test/interop/support/lab.ts";
+import { ETCD_35, QUORATE } from "#test/interop/v2-differential/known.ts";
+import { DifferenceError, type Known } from "#test/interop/v2-differential/lockstep.ts";
+import { type RunOptions, runDifferential } from "#test/interop/v2-differential/run.ts";
+import { startServer } from "#test/interop/v2-differential/servers.ts";
 import {
   runGenerated,
   shrink,
   DifferenceError as V3DifferenceError,
-} from "../test/interop/v3-differential/run.ts";
-import { openPair } from "../test/interop/v3-differential/servers.ts";
+} from "#test/interop/v3-differential/run.ts";
+import { openPair } from "#test/interop/v3-differential/servers.ts";
 import { runMain } from "./run-main.ts";
 
 const SUBJECTS: Readonly<Record<string, readonly [binaries: Found<EtcdBinaries>, known: readonly Known[]]>> =

@@ -3,9 +3,9 @@
  * ends the run with exit code 1 and the command that repeats it.
  */
 import { randomInt } from "node:crypto";
-import { choice, describeFlags, integer } from "../src/lib/flags/flags.ts";
-import { parseFlags, refuseArguments } from "../src/lib/flags/parse.ts";
-import { FUZZERS } from "../test/fuzz/fuzzers.ts";
+import { choice, describeFlags, integer } from "#lib/flags/flags.ts";
+import { parseFlags, refuseArguments } from "#lib/flags/parse.ts";
+import { FUZZERS } from "#test/fuzz/fuzzers.ts";
 import { runMain } from "./run-main.ts";
 
 const PREFIX = "QUORATE_FUZZ_";

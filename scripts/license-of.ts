@@ -1,7 +1,7 @@
 /** The licence notice that must accompany a copy of a package. */
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { assert } from "../src/lib/assert.ts";
+import { assert } from "#lib/assert.ts";
 
 export function licenseOf(folder: string): string {
   const read = (file: string): string => readFileSync(join(folder, file), "utf8");

@@ -1,10 +1,10 @@
 /** `npm run package`: writes the archive, the .deb and the container image for this machine's processor. */
 import { existsSync, mkdirSync, mkdtempSync, rmSync, statSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { UsageError } from "../src/lib/errors.ts";
-import { choice, describeFlags, integer, text } from "../src/lib/flags/flags.ts";
-import { parseFlags, refuseArguments } from "../src/lib/flags/parse.ts";
-import { VERSION } from "../src/lib/version.ts";
+import { UsageError } from "#lib/errors.ts";
+import { choice, describeFlags, integer, text } from "#lib/flags/flags.ts";
+import { parseFlags, refuseArguments } from "#lib/flags/parse.ts";
+import { VERSION } from "#lib/version.ts";
 import { writeArchive } from "./package/archive.ts";
 import { writeDeb } from "./package/deb.ts";
 import { ARCHITECTURE } from "./package/files.ts";

@@ -1,5 +1,5 @@
 /** Runs a script's `main` and sets the exit code. A usage error prints one line and exits with 2. */
-import { UsageError } from "../src/lib/errors.ts";
+import { UsageError } from "#lib/errors.ts";
 
 /** @param name The prefix of error messages. */
 export async function runMain(

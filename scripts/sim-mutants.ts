@@ -6,7 +6,7 @@ import { spawnSync } from "node:child_process";
 import { cpSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { JOIN_MUTANTS, MUTANTS, type Mutant, NODE_MUTANTS, REGISTRY_MUTANTS } from "../test/sim/mutants.ts";
+import { JOIN_MUTANTS, MUTANTS, type Mutant, NODE_MUTANTS, REGISTRY_MUTANTS } from "#test/sim/mutants.ts";
 import { root } from "./tools.ts";
 
 /** The files that the simulators need. */

@@ -3,18 +3,18 @@
  * `--seed N --trace` replays one seed. A failing seed prints its last events and makes the exit code 1.
  */
 import { spawnSync } from "node:child_process";
-import { UsageError } from "../src/lib/errors.ts";
-import { boolean, describeFlags, integer, list } from "../src/lib/flags/flags.ts";
-import { parseFlags } from "../src/lib/flags/parse.ts";
-import { STATES } from "../test/sim/coverage.ts";
-import { runJoinSeed } from "../test/sim/join/run.ts";
-import { JOIN_FAULTS, JOIN_STATES } from "../test/sim/join/world.ts";
-import { NODE_STATES } from "../test/sim/node/coverage.ts";
-import { runNodeSeed } from "../test/sim/node/run.ts";
-import { runRegistrySeed } from "../test/sim/registry/run.ts";
-import { REGISTRY_FAULTS, REGISTRY_STATES } from "../test/sim/registry/world.ts";
-import { Report } from "../test/sim/report.ts";
-import { type Outcome, runSeed } from "../test/sim/run.ts";
+import { UsageError } from "#lib/errors.ts";
+import { boolean, describeFlags, integer, list } from "#lib/flags/flags.ts";
+import { parseFlags } from "#lib/flags/parse.ts";
+import { STATES } from "#test/sim/coverage.ts";
+import { runJoinSeed } from "#test/sim/join/run.ts";
+import { JOIN_FAULTS, JOIN_STATES } from "#test/sim/join/world.ts";
+import { NODE_STATES } from "#test/sim/node/coverage.ts";
+import { runNodeSeed } from "#test/sim/node/run.ts";
+import { runRegistrySeed } from "#test/sim/registry/run.ts";
+import { REGISTRY_FAULTS, REGISTRY_STATES } from "#test/sim/registry/world.ts";
+import { Report } from "#test/sim/report.ts";
+import { type Outcome, runSeed } from "#test/sim/run.ts";
 import { runMain } from "./run-main.ts";
 
 const KINDS = ["core", "nodes", "registry", "join"] as const;

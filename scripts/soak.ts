@@ -5,26 +5,26 @@
  * (test/interop/replacement).
  */
 import { join } from "node:path";
-import { UsageError } from "../src/lib/errors.ts";
-import { choice, describeFlags, integer, list, text } from "../src/lib/flags/flags.ts";
-import { parseFlags } from "../src/lib/flags/parse.ts";
-import { seededRandom } from "../test/discovery/torture/random.ts";
-import { Faults } from "../test/interop/node-faults/faults.ts";
-import { type FaultReport, runFaults } from "../test/interop/node-faults/run.ts";
-import { launchRegistryFaults, registryFaultsNeed } from "../test/interop/registry-faults/launch.ts";
-import { soakReplacement } from "../test/interop/replacement/soak.ts";
+import { UsageError } from "#lib/errors.ts";
+import { choice, describeFlags, integer, list, text } from "#lib/flags/flags.ts";
+import { parseFlags } from "#lib/flags/parse.ts";
+import { seededRandom } from "#test/discovery/torture/random.ts";
+import { Faults } from "#test/interop/node-faults/faults.ts";
+import { type FaultReport, runFaults } from "#test/interop/node-faults/run.ts";
+import { launchRegistryFaults, registryFaultsNeed } from "#test/interop/registry-faults/launch.ts";
+import { soakReplacement } from "#test/interop/replacement/soak.ts";
 import {
   type EtcdBinaries,
   etcd34,
   etcd35,
   type Found,
   quorateNode,
-} from "../test/interop/support/binaries.ts";
-import { Cluster } from "../test/interop/support/cluster.ts";
-import { Lab } from "../test/interop/support/lab.ts";
-import { flagsOf } from "../test/interop/v3-faults/flags.ts";
-import { runV3Faults } from "../test/interop/v3-faults/run.ts";
-import { replace, shareLife } from "../test/interop/v3-faults/shared-life.ts";
+} from "#test/interop/support/binaries.ts";
+import { Cluster } from "#test/interop/support/cluster.ts";
+import { Lab } from "#test/interop/support/lab.ts";
+import { flagsOf } from "#test/interop/v3-faults/flags.ts";
+import { runV3Faults } from "#test/interop/v3-faults/run.ts";
+import { replace, shareLife } from "#test/interop/v3-faults/shared-life.ts";
 import { runMain } from "./run-main.ts";
 
 const KINDS: Readonly<Record<string, Found<EtcdBinaries>>> = {

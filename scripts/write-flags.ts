@@ -1,7 +1,7 @@
 /** Generates one page per command in docs/reference, from the definitions that `--help` prints. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { COMMANDS } from "../src/cli/run.ts";
+import { COMMANDS } from "#cli/run.ts";
 import { commandPage } from "./reference/command-page.ts";
 import { ctlPage, ctlV2Page } from "./reference/ctl-page.ts";
 import { nodePage } from "./reference/node-page.ts";

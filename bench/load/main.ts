@@ -1,7 +1,7 @@
 /**
  * The v3 load generator: `node bench/load/main.ts JSON`. Prints its result as JSON, or exits with 1 if a call fails.
  */
-import { EnvironmentError } from "../../src/lib/errors.ts";
+import { EnvironmentError } from "#lib/errors.ts";
 import { compact, fill, keepAlive, type Load, type Method, type Result, unary, watch } from "./work.ts";
 
 export type Work = Method | "watch" | "keepAlive" | "fill" | "compact";

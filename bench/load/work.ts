@@ -1,6 +1,6 @@
 /** The workloads of the v3 load generator. */
 import { setTimeout as delay } from "node:timers/promises";
-import { EnvironmentError } from "../../src/lib/errors.ts";
+import { EnvironmentError } from "#lib/errors.ts";
 import {
   CompareResult,
   CompareTarget,
@@ -23,7 +23,7 @@ import {
   newTxnRequest,
   newWatchCreateRequest,
   newWatchRequest,
-} from "../../src/wire/proto/gen/rpc.ts";
+} from "#wire/proto/gen/rpc.ts";
 import { quantileOf } from "../rounds.ts";
 import { callOnce, GrpcConnection, type LoadStream } from "./grpc-connection.ts";
 

@@ -1,7 +1,7 @@
 /** Starts clusters of `quorate node` or etcd with identical flags. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { EnvironmentError } from "../../src/lib/errors.ts";
+import { EnvironmentError } from "#lib/errors.ts";
 import { freePort, outputOf, type Running } from "../processes.ts";
 import { folderFor, type Run } from "../run.ts";
 

@@ -1,7 +1,7 @@
 /** SRV and A answers over UDP, for one cluster and for hundreds. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { must } from "../../src/lib/assert.ts";
+import { must } from "#lib/assert.ts";
 import { dnsperf } from "../dnsperf.ts";
 import { findProgram } from "../processes.ts";
 import type { Comparison, Report } from "../report.ts";

@@ -2,8 +2,8 @@
  * Measures one, two and three front ends with `--store etcd`, and etcd-discovery, all over the same etcd. The CPU time
  * of front ends and etcd is reported separately, so that a machine with few cores still shows which one is the limit.
  */
-import { must } from "../../src/lib/assert.ts";
-import { plural } from "../../src/lib/plural.ts";
+import { must } from "#lib/assert.ts";
+import { plural } from "#lib/plural.ts";
 import { inParallel } from "../keep-alive-client.ts";
 import { cpuSeconds } from "../processes.ts";
 import { formatNumber, type Report, type Table, verdict } from "../report.ts";

@@ -1,5 +1,5 @@
 /** Measures durable token creation with `GET /new`. */
-import { must } from "../../src/lib/assert.ts";
+import { must } from "#lib/assert.ts";
 import type { Comparison, Report } from "../report.ts";
 import { alternate, sampleOf } from "../rounds.ts";
 import { progress, type Run } from "../run.ts";

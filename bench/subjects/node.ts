@@ -1,5 +1,5 @@
 /** Compares nodes with etcd: v2 reads and writes. */
-import { plural } from "../../src/lib/plural.ts";
+import { plural } from "#lib/plural.ts";
 import { compare } from "../compare.ts";
 import type { Comparison, Report } from "../report.ts";
 import { alternate, type Measured } from "../rounds.ts";

@@ -1,7 +1,7 @@
 /** Compares the v3 API with the newest installed etcd, on one node and three. Also measures memory and restart time with many keys. */
 import { join } from "node:path";
-import { must } from "../../src/lib/assert.ts";
-import { plural } from "../../src/lib/plural.ts";
+import { must } from "#lib/assert.ts";
+import { plural } from "#lib/plural.ts";
 import { compare } from "../compare.ts";
 import type { Work } from "../load/main.ts";
 import type { Load, Result } from "../load/work.ts";

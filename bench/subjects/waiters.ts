@@ -2,10 +2,10 @@
 import { once } from "node:events";
 import { get, type IncomingMessage } from "node:http";
 import type { Readable } from "node:stream";
-import { must } from "../../src/lib/assert.ts";
-import { EnvironmentError } from "../../src/lib/errors.ts";
-import { utf8Encode } from "../../src/lib/utf8.ts";
-import * as rpc from "../../src/wire/proto/gen/rpc.ts";
+import { must } from "#lib/assert.ts";
+import { EnvironmentError } from "#lib/errors.ts";
+import { utf8Encode } from "#lib/utf8.ts";
+import * as rpc from "#wire/proto/gen/rpc.ts";
 import { withBothStores } from "../both-stores.ts";
 import { inParallel } from "../keep-alive-client.ts";
 import { GrpcConnection } from "../load/grpc-connection.ts";

@@ -2,7 +2,7 @@
 import { hash } from "node:crypto";
 import { readFileSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
-import { assert, must } from "../../src/lib/assert.ts";
+import { assert, must } from "#lib/assert.ts";
 
 const IMPORTS = /^import (?:(.*) from )?".*";$/gm;
 const EXPORTS = /^export \{(.*)\};$/m;

@@ -1,7 +1,7 @@
 /** The Debian package. Its control file and scripts are in the folder `debian`. */
 import { globSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { must } from "../../src/lib/assert.ts";
+import { must } from "#lib/assert.ts";
 import { ARCHITECTURE, copy, link, run, write } from "./files.ts";
 import { binariesOf, CURRENT, installTree, type Tree } from "./tree.ts";
 

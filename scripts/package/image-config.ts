@@ -1,7 +1,7 @@
 /** Reads the image's settings from the Dockerfile, so that an image built with or without Docker has the same ones. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { must } from "../../src/lib/assert.ts";
+import { must } from "#lib/assert.ts";
 import { root } from "../tools.ts";
 
 const DOCKERFILE = readFileSync(join(root, "deploy/container/Dockerfile"), "utf8").replaceAll("\\\n", "");

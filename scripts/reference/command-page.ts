@@ -1,7 +1,7 @@
 /** Builds the reference page of a command that uses quorate's own flag syntax, as a list of Markdown blocks. */
-import type { Command } from "../../src/cli/command.ts";
-import { must } from "../../src/lib/assert.ts";
-import { flagsOf, QUORATE_PREFIX, variableName } from "../../src/lib/flags/flags.ts";
+import type { Command } from "#cli/command.ts";
+import { must } from "#lib/assert.ts";
+import { flagsOf, QUORATE_PREFIX, variableName } from "#lib/flags/flags.ts";
 import { codeBlock, flagTable, prose, sentence, unindent } from "./markdown.ts";
 
 export function commandPage(command: Command): string[] {

@@ -1,7 +1,7 @@
 /** Builds the reference pages of `quorate ctl`, as lists of Markdown blocks. */
-import type { Commands } from "../../src/tools/ctl/command.ts";
-import { V2_COMMAND_TABLE } from "../../src/tools/ctl/v2/command-table.ts";
-import { V3_COMMAND_TABLE } from "../../src/tools/ctl/v3/command-table.ts";
+import type { Commands } from "#tools/ctl/command.ts";
+import { V2_COMMAND_TABLE } from "#tools/ctl/v2/command-table.ts";
+import { V3_COMMAND_TABLE } from "#tools/ctl/v3/command-table.ts";
 import { code, flagTable, prose, sentence, unindent } from "./markdown.ts";
 
 const GLOBAL_FLAGS = `## Global flags

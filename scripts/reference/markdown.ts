@@ -1,5 +1,5 @@
 /** Converts help texts and flags to Markdown. */
-import type { Flag, FlagTable } from "../../src/lib/flags/flags.ts";
+import type { Flag, FlagTable } from "#lib/flags/flags.ts";
 
 /** Matches existing code spans, quoted commands, flags, URLs, and words that Markdown could read as emphasis. */
 const CODE =

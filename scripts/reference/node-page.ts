@@ -1,8 +1,8 @@
 /** Builds the reference page of `quorate node`, as a list of Markdown blocks. */
-import { FEATURE_GATES } from "../../src/node/config/feature-gates.ts";
-import { FILE_KEYS } from "../../src/node/config/node-file.ts";
-import { withNotesInHelp } from "../../src/node/config/node-flag.ts";
-import { NODE_FLAG_GROUPS, NODE_FLAGS } from "../../src/node/config/node-flags.ts";
+import { FEATURE_GATES } from "#node/config/feature-gates.ts";
+import { FILE_KEYS } from "#node/config/node-file.ts";
+import { withNotesInHelp } from "#node/config/node-flag.ts";
+import { NODE_FLAG_GROUPS, NODE_FLAGS } from "#node/config/node-flags.ts";
 import { code, flagTable, prose, table } from "./markdown.ts";
 
 const INTRODUCTION = `# quorate node

@@ -3,8 +3,8 @@
  * expects the domain, so existing certificates may name nothing else.
  * Source: etcd `server/embed/config.go` (PeerURLsMapAndToken).
  */
-import type { NodeConfig } from "../node/config/node-config.ts";
-import type { ClientTls } from "../wire/pki/tls.ts";
+import type { NodeConfig } from "#node/config/node-config.ts";
+import type { ClientTls } from "#wire/pki/tls.ts";
 
 type PeerOptions = ReturnType<ClientTls["options"]>;
 

@@ -1,14 +1,14 @@
 /** A client of the discovery service's admin API. */
 
-import { PAGE_TOKENS_MAX } from "../discovery/admin-parameters.ts";
-import { isMintedToken } from "../discovery/domain-name.ts";
-import { decodePath } from "../discovery/http/key-path.ts";
-import type { TokenDetails, TokenList, TokenSummary } from "../discovery/http/token-summary.ts";
-import { RefusedError, UsageError } from "../lib/errors.ts";
-import { parseJsonObject } from "../lib/json-object.ts";
-import { ZonedUrl } from "../wire/net/zoned-url.ts";
-import { type TokenView, viewOf } from "../wire/report/read-token.ts";
-import { askToken } from "../wire/report/token-service.ts";
+import { PAGE_TOKENS_MAX } from "#discovery/admin-parameters.ts";
+import { isMintedToken } from "#discovery/domain-name.ts";
+import { decodePath } from "#discovery/http/key-path.ts";
+import type { TokenDetails, TokenList, TokenSummary } from "#discovery/http/token-summary.ts";
+import { RefusedError, UsageError } from "#lib/errors.ts";
+import { parseJsonObject } from "#lib/json-object.ts";
+import { ZonedUrl } from "#wire/net/zoned-url.ts";
+import { type TokenView, viewOf } from "#wire/report/read-token.ts";
+import { askToken } from "#wire/report/token-service.ts";
 import { type ServiceClient, type ServiceValues, serviceClient, serviceRefusal } from "./service-client.ts";
 
 type Method = "GET" | "PATCH" | "DELETE";

@@ -1,8 +1,8 @@
 /** The shared flags of the commands that are clients of a discovery service. */
 
-import { UsageError } from "../lib/errors.ts";
-import { type Flag, formerly, list, text, withAlias } from "../lib/flags/flags.ts";
-import type { TlsFiles } from "../wire/net/http-client.ts";
+import { UsageError } from "#lib/errors.ts";
+import { type Flag, formerly, list, text, withAlias } from "#lib/flags/flags.ts";
+import type { TlsFiles } from "#wire/net/http-client.ts";
 
 type TlsFlagName = "cacert" | "cert" | "key";
 

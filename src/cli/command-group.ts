@@ -1,6 +1,6 @@
 /** A command that only selects a subcommand, such as `quorate pki`. */
-import { UsageError } from "../lib/errors.ts";
-import { flagsOf } from "../lib/flags/flags.ts";
+import { UsageError } from "#lib/errors.ts";
+import { flagsOf } from "#lib/flags/flags.ts";
 import { type Command, expandHelp, needsHelp, printHelp } from "./command.ts";
 
 export function commandGroup(

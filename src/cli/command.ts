@@ -1,6 +1,6 @@
 /** The interface of a command, and the handling of flags, help and warnings that commands share. */
-import { describeFlags, type FlagGroups } from "../lib/flags/flags.ts";
-import { type ParsedFlags, parseFlags, refuseArguments } from "../lib/flags/parse.ts";
+import { describeFlags, type FlagGroups } from "#lib/flags/flags.ts";
+import { type ParsedFlags, parseFlags, refuseArguments } from "#lib/flags/parse.ts";
 
 /** A separate exit code lets a script start a proxy instead of a member. */
 export const EXIT_FULL = 3;

@@ -4,9 +4,9 @@
  */
 import { readdirSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { EnvironmentError, messageOf } from "../lib/errors.ts";
-import type { Logger } from "../lib/logger.ts";
-import { makeDirectory } from "../lib/make-directory.ts";
+import { EnvironmentError, messageOf } from "#lib/errors.ts";
+import type { Logger } from "#lib/logger.ts";
+import { makeDirectory } from "#lib/make-directory.ts";
 
 export type DataDirKind = "empty" | "member" | "proxy";
 

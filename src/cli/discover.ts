@@ -4,8 +4,8 @@
  * members started either way compute the same IDs and can form one cluster.
  */
 
-import { parseMemberValue } from "../discovery/member-value.ts";
-import { EnvironmentError, RefusedError, UsageError } from "../lib/errors.ts";
+import { parseMemberValue } from "#discovery/member-value.ts";
+import { EnvironmentError, RefusedError, UsageError } from "#lib/errors.ts";
 import {
   boolean,
   choice,
@@ -15,14 +15,14 @@ import {
   list,
   type MergedGroups,
   text,
-} from "../lib/flags/flags.ts";
-import { plural } from "../lib/plural.ts";
-import { ProgressLine } from "../lib/progress-line.ts";
-import type { InitialCluster } from "../node/bootstrap/initial-cluster.ts";
-import type { JoinRequest } from "../node/bootstrap/token-join.ts";
-import type { JoinProgress } from "../node/bootstrap/token-rules.ts";
-import { joinByToken, parseTokenUrl } from "../node/bootstrap/token-v2.ts";
-import { HttpClient } from "../wire/net/http-client.ts";
+} from "#lib/flags/flags.ts";
+import { plural } from "#lib/plural.ts";
+import { ProgressLine } from "#lib/progress-line.ts";
+import type { InitialCluster } from "#node/bootstrap/initial-cluster.ts";
+import type { JoinRequest } from "#node/bootstrap/token-join.ts";
+import type { JoinProgress } from "#node/bootstrap/token-rules.ts";
+import { joinByToken, parseTokenUrl } from "#node/bootstrap/token-v2.ts";
+import { HttpClient } from "#wire/net/http-client.ts";
 import { clientTls, ENDPOINTS_FLAG, TLS_FLAGS } from "./client-flags.ts";
 import { type Command, defineCommand, EXIT_FULL, printNote } from "./command.ts";
 import { FORMATS, formatEnvironment } from "./environment-format.ts";

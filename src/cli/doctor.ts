@@ -1,8 +1,8 @@
 /** `quorate doctor`: explains why a cluster does not form or is unhealthy, and how to fix it. */
-import { boolean, duration, text } from "../lib/flags/flags.ts";
-import { diagnose } from "../tools/doctor/diagnose.ts";
-import { countOf, describeReport, isHealthy } from "../tools/doctor/report.ts";
-import { readSubject } from "../tools/doctor/subject.ts";
+import { boolean, duration, text } from "#lib/flags/flags.ts";
+import { diagnose } from "#tools/doctor/diagnose.ts";
+import { countOf, describeReport, isHealthy } from "#tools/doctor/report.ts";
+import { readSubject } from "#tools/doctor/subject.ts";
 import { clientTls } from "./client-flags.ts";
 import { type Command, defineCommand } from "./command.ts";
 

@@ -1,7 +1,7 @@
 /** Writes variables in the forms that shells, systemd, containers and etcd's own flags take. */
 
-import { RefusedError } from "../lib/errors.ts";
-import { truncate } from "../lib/truncate.ts";
+import { RefusedError } from "#lib/errors.ts";
+import { truncate } from "#lib/truncate.ts";
 
 export const FORMATS = ["env", "export", "flags", "json"] as const;
 export type Format = (typeof FORMATS)[number];

@@ -1,5 +1,5 @@
 /** A block of lines at the bottom of a terminal that is redrawn in place, while notes scroll by above it. */
-import { fitLine, type TerminalStream } from "../lib/progress-line.ts";
+import { fitLine, type TerminalStream } from "#lib/progress-line.ts";
 
 const ROWS = 24;
 

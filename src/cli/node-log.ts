@@ -1,10 +1,10 @@
 /** A node's log, which has several outputs and a level that can change at run time. */
 import { openSync, writeSync } from "node:fs";
 import { dirname } from "node:path";
-import { EnvironmentError, messageOf } from "../lib/errors.ts";
-import { consoleLine, createLogger, LOG_THRESHOLDS, type Logger, type LogThreshold } from "../lib/logger.ts";
-import { makeDirectory } from "../lib/make-directory.ts";
-import type { NodeConfig } from "../node/config/node-config.ts";
+import { EnvironmentError, messageOf } from "#lib/errors.ts";
+import { consoleLine, createLogger, LOG_THRESHOLDS, type Logger, type LogThreshold } from "#lib/logger.ts";
+import { makeDirectory } from "#lib/make-directory.ts";
+import type { NodeConfig } from "#node/config/node-config.ts";
 
 export class NodeLog {
   readonly logger: Logger;

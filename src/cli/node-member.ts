@@ -3,39 +3,39 @@
  * Source: etcd `server/embed/etcd.go` (StartEtcd, Close), `serve.go`.
  */
 
-import type { Logger } from "../lib/logger.ts";
-import { Registry } from "../lib/prom-client.ts";
-import { KEYSPACE_LIMITS, SlowClientBudget } from "../lib/slow-client-budget.ts";
-import { VERSION } from "../lib/version.ts";
-import { LazyUi } from "../node/api/ui/lazy-ui.ts";
-import { V2Api } from "../node/api/v2/api.ts";
-import { createV3Api, GRPC_OVERHEAD_BYTES, type V3Api } from "../node/api/v3/api.ts";
-import { Gateway } from "../node/api/v3/gateway/gateway.ts";
-import { type Bootstrap, bootstrap } from "../node/bootstrap/bootstrap.ts";
-import type { ClusterClient } from "../node/bootstrap/cluster-client.ts";
-import type { NodeConfig } from "../node/config/node-config.ts";
-import type { StopReason } from "../node/member/engine.ts";
-import { registerFeatureMetrics } from "../node/member/feature-metrics.ts";
-import { hasMemberData } from "../node/member/has-member-data.ts";
+import type { Logger } from "#lib/logger.ts";
+import { Registry } from "#lib/prom-client.ts";
+import { KEYSPACE_LIMITS, SlowClientBudget } from "#lib/slow-client-budget.ts";
+import { VERSION } from "#lib/version.ts";
+import { LazyUi } from "#node/api/ui/lazy-ui.ts";
+import { V2Api } from "#node/api/v2/api.ts";
+import { createV3Api, GRPC_OVERHEAD_BYTES, type V3Api } from "#node/api/v3/api.ts";
+import { Gateway } from "#node/api/v3/gateway/gateway.ts";
+import { type Bootstrap, bootstrap } from "#node/bootstrap/bootstrap.ts";
+import type { ClusterClient } from "#node/bootstrap/cluster-client.ts";
+import type { NodeConfig } from "#node/config/node-config.ts";
+import type { StopReason } from "#node/member/engine.ts";
+import { registerFeatureMetrics } from "#node/member/feature-metrics.ts";
+import { hasMemberData } from "#node/member/has-member-data.ts";
 import {
   openClientListeners,
   openMetricsListeners,
   openPeerListeners,
   warnOfIgnoredTls,
-} from "../node/member/listeners.ts";
-import { createNodeMetrics } from "../node/member/node-metrics.ts";
-import { isEmpty, openTlsSide } from "../node/member/node-tls.ts";
-import { type RunningNode, startNode } from "../node/member/start.ts";
-import { versionRange } from "../node/membership/presented-version.ts";
-import { getDowngradeEnabled, getMembers, getVersion } from "../node/peer/cluster-http.ts";
-import { type AuthTokens, openAuthTokens } from "../node/state/auth/auth-tokens.ts";
-import { loadSqlite } from "../node/storage/backend/sqlite-file.ts";
-import { GrpcServer } from "../wire/grpc/server.ts";
-import type { ConnectTls } from "../wire/net/dial.ts";
-import type { Listener } from "../wire/net/listener.ts";
-import { systemResolver } from "../wire/net/resolver.ts";
-import type { TlsSide } from "../wire/pki/tls.ts";
-import { formatId } from "../wire/proto/member-id.ts";
+} from "#node/member/listeners.ts";
+import { createNodeMetrics } from "#node/member/node-metrics.ts";
+import { isEmpty, openTlsSide } from "#node/member/node-tls.ts";
+import { type RunningNode, startNode } from "#node/member/start.ts";
+import { versionRange } from "#node/membership/presented-version.ts";
+import { getDowngradeEnabled, getMembers, getVersion } from "#node/peer/cluster-http.ts";
+import { type AuthTokens, openAuthTokens } from "#node/state/auth/auth-tokens.ts";
+import { loadSqlite } from "#node/storage/backend/sqlite-file.ts";
+import { GrpcServer } from "#wire/grpc/server.ts";
+import type { ConnectTls } from "#wire/net/dial.ts";
+import type { Listener } from "#wire/net/listener.ts";
+import { systemResolver } from "#wire/net/resolver.ts";
+import type { TlsSide } from "#wire/pki/tls.ts";
+import { formatId } from "#wire/proto/member-id.ts";
 import { acceptingDomain } from "./accepting-domain.ts";
 import { HeldConnections } from "./held-connections.ts";
 import { HeldRequests } from "./held-requests.ts";
@@ -133,7 +133,7 @@ class MemberLifecycle {
     loadSqlite();
     const tokens = this.#openTokens();
     const isRestart = hasMemberData(config);
-    const join = config.discoveryReplace ? await import("../node/join/native-join.ts") : undefined;
+    const join = config.discoveryReplace ? await import("#node/join/native-join.ts") : undefined;
     const found = isRestart
       ? undefined
       : await this.#bootstrap(join?.bootstrapOrReplace ?? bootstrap, connectTls, signal);

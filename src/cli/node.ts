@@ -3,19 +3,19 @@
  * etcd's. Source: etcd `server/etcdmain/etcd.go`.
  */
 
-import { saveCodeCache } from "../lib/code-cache.ts";
-import { EnvironmentError, RefusedError, UsageError } from "../lib/errors.ts";
-import { loadLate } from "../lib/load-late.ts";
-import { createLogger, type Logger } from "../lib/logger.ts";
-import { VERSION } from "../lib/version.ts";
-import { logClockJumps } from "../lib/wall-clock.ts";
-import { type BootstrapTools, proxyPeerUrls } from "../node/bootstrap/bootstrap.ts";
-import { NAME_SERVER_FLAGS, useNameServers } from "../node/config/name-servers.ts";
-import type { NodeConfig } from "../node/config/node-config.ts";
-import { describeNodeFlags, readNodeConfig } from "../node/config/read-node-config.ts";
-import type { StopReason } from "../node/member/engine.ts";
-import { systemResolver } from "../wire/net/resolver.ts";
-import { ETCD_VERSION } from "../wire/proto/etcd-version.ts";
+import { saveCodeCache } from "#lib/code-cache.ts";
+import { EnvironmentError, RefusedError, UsageError } from "#lib/errors.ts";
+import { loadLate } from "#lib/load-late.ts";
+import { createLogger, type Logger } from "#lib/logger.ts";
+import { VERSION } from "#lib/version.ts";
+import { logClockJumps } from "#lib/wall-clock.ts";
+import { type BootstrapTools, proxyPeerUrls } from "#node/bootstrap/bootstrap.ts";
+import { NAME_SERVER_FLAGS, useNameServers } from "#node/config/name-servers.ts";
+import type { NodeConfig } from "#node/config/node-config.ts";
+import { describeNodeFlags, readNodeConfig } from "#node/config/read-node-config.ts";
+import type { StopReason } from "#node/member/engine.ts";
+import { systemResolver } from "#wire/net/resolver.ts";
+import { ETCD_VERSION } from "#wire/proto/etcd-version.ts";
 import { type Command, EXIT_FULL } from "./command.ts";
 import { forgetProxy, openDataDir } from "./data-dir.ts";
 import { NodeLog } from "./node-log.ts";
@@ -169,7 +169,7 @@ async function asProxy(
   log: NodeLog,
 ): Promise<Serving> {
   // Loaded on demand, so that members do not pay for it in memory.
-  const { startProxy } = await loadLate(() => import("../tools/proxy/start.ts"));
+  const { startProxy } = await loadLate(() => import("#tools/proxy/start.ts"));
   const proxy = await startProxy(config, findPeers, log.logger.named(CALLER));
   surviveExceptions(log.logger.named(CALLER));
   log.logger.named(CALLER).info("ready to proxy client requests", { "client-urls": proxy.clientUrls });

@@ -1,5 +1,5 @@
 /** `quorate pki renew`: reissues certificates with later dates. */
-import { duration } from "../lib/flags/flags.ts";
+import { duration } from "#lib/flags/flags.ts";
 import {
   addDerList,
   certificateFiles,
@@ -7,9 +7,9 @@ import {
   openAuthority,
   readCertificates,
   renewCertificate,
-} from "../wire/pki/authority.ts";
-import { dayOf, EXPIRES_SOON_DAYS } from "../wire/pki/certificate-faults.ts";
-import { isSignedBy } from "../wire/pki/key-pair.ts";
+} from "#wire/pki/authority.ts";
+import { dayOf, EXPIRES_SOON_DAYS } from "#wire/pki/certificate-faults.ts";
+import { isSignedBy } from "#wire/pki/key-pair.ts";
 import { type Command, defineCommand, printNote } from "./command.ts";
 import { DIR } from "./pki-issue.ts";
 

@@ -1,15 +1,15 @@
 /** `quorate pki`: selects a subcommand. The two small ones, `init` and `revoke`, are defined here. */
 
-import { UsageError } from "../lib/errors.ts";
-import { duration, text } from "../lib/flags/flags.ts";
+import { UsageError } from "#lib/errors.ts";
+import { duration, text } from "#lib/flags/flags.ts";
 import {
   createAuthority,
   openAuthority,
   readCertificates,
   revocationFiles,
   revoke,
-} from "../wire/pki/authority.ts";
-import { dayOf } from "../wire/pki/certificate-faults.ts";
+} from "#wire/pki/authority.ts";
+import { dayOf } from "#wire/pki/certificate-faults.ts";
 import { type Command, defineCommand, printNote } from "./command.ts";
 import { commandGroup } from "./command-group.ts";
 import { pkiInspect } from "./pki-inspect.ts";

@@ -2,9 +2,9 @@
  * Selects and runs a command. An expected error is printed in one line, with exit code 2 for bad usage and 1 otherwise.
  */
 
-import { EnvironmentError, RefusedError, UsageError } from "../lib/errors.ts";
-import { unknownVariables, unknownVariableWarning } from "../lib/flags/unknown-variables.ts";
-import { suggestion } from "../lib/suggestion.ts";
+import { EnvironmentError, RefusedError, UsageError } from "#lib/errors.ts";
+import { unknownVariables, unknownVariableWarning } from "#lib/flags/unknown-variables.ts";
+import { suggestion } from "#lib/suggestion.ts";
 import { type Command, expandHelp, needsHelp, printHelp, printNote } from "./command.ts";
 
 /** Commands are loaded on demand, so `quorate new` does not wait for the service's modules. */
@@ -107,7 +107,7 @@ export async function runCli(argv: readonly string[], commands: CommandLoaders =
   try {
     if (needsHelp(name)) return printHelp(help(commands), name);
     if (["version", "--version", "-version"].includes(name)) {
-      const { VERSION } = await import("../lib/version.ts");
+      const { VERSION } = await import("#lib/version.ts");
       process.stdout.write(`quorate ${VERSION}\n`);
       return 0;
     }

@@ -1,33 +1,33 @@
 /** `quorate serve`: starts the discovery service's registry, DNS and HTTP, and stops them in order. */
 
-import { Access } from "../discovery/access.ts";
-import type { Discovery } from "../discovery/discovery-port.ts";
-import { DnsServer } from "../discovery/dns/server.ts";
-import { createAccessLog } from "../discovery/http/access-log.ts";
-import { createApp } from "../discovery/http/app.ts";
-import { ClientAddresses } from "../discovery/http/client-address.ts";
-import { clientLimitReporter, createTokenRateLimiter } from "../discovery/http/limits.ts";
-import { HttpMetrics } from "../discovery/http/metrics.ts";
-import { OpenPolls } from "../discovery/http/open-polls.ts";
-import { PublicUrls } from "../discovery/http/public-url.ts";
-import { HttpServer } from "../discovery/http/server.ts";
+import { Access } from "#discovery/access.ts";
+import type { Discovery } from "#discovery/discovery-port.ts";
+import { DnsServer } from "#discovery/dns/server.ts";
+import { createAccessLog } from "#discovery/http/access-log.ts";
+import { createApp } from "#discovery/http/app.ts";
+import { ClientAddresses } from "#discovery/http/client-address.ts";
+import { clientLimitReporter, createTokenRateLimiter } from "#discovery/http/limits.ts";
+import { HttpMetrics } from "#discovery/http/metrics.ts";
+import { OpenPolls } from "#discovery/http/open-polls.ts";
+import { PublicUrls } from "#discovery/http/public-url.ts";
+import { HttpServer } from "#discovery/http/server.ts";
 import {
   describeServeFlags,
   readServeOptions,
   SERVE_FLAGS,
   type ServeOptions,
-} from "../discovery/serve-flags.ts";
-import { createDiscovery } from "../discovery/service.ts";
-import { type OpenedStore, openStore } from "../discovery/stores/open-store.ts";
-import { createV3Service } from "../discovery/v3/service.ts";
-import { batchedWrite } from "../lib/batched-write.ts";
-import { saveCodeCache } from "../lib/code-cache.ts";
-import { joinHostPort } from "../lib/host-port.ts";
-import { createLogger, type Logger } from "../lib/logger.ts";
-import { DISCOVERY_LIMITS, SlowClientBudget } from "../lib/slow-client-budget.ts";
-import { VERSION } from "../lib/version.ts";
-import { openServerTls } from "../wire/pki/server-tls.ts";
-import type { ServerTls } from "../wire/pki/tls.ts";
+} from "#discovery/serve-flags.ts";
+import { createDiscovery } from "#discovery/service.ts";
+import { type OpenedStore, openStore } from "#discovery/stores/open-store.ts";
+import { createV3Service } from "#discovery/v3/service.ts";
+import { batchedWrite } from "#lib/batched-write.ts";
+import { saveCodeCache } from "#lib/code-cache.ts";
+import { joinHostPort } from "#lib/host-port.ts";
+import { createLogger, type Logger } from "#lib/logger.ts";
+import { DISCOVERY_LIMITS, SlowClientBudget } from "#lib/slow-client-budget.ts";
+import { VERSION } from "#lib/version.ts";
+import { openServerTls } from "#wire/pki/server-tls.ts";
+import type { ServerTls } from "#wire/pki/tls.ts";
 import type { Command } from "./command.ts";
 import { stopSignal } from "./stop-signal.ts";
 import { SystemdNotifier } from "./systemd-notify.ts";

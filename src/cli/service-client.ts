@@ -1,5 +1,5 @@
 /** The flags and the connection that `quorate new` and `quorate token` share. */
-import { RefusedError, UsageError } from "../lib/errors.ts";
+import { RefusedError, UsageError } from "#lib/errors.ts";
 import {
   duration,
   type Flag,
@@ -7,11 +7,11 @@ import {
   type MergedGroups,
   text,
   withAlias,
-} from "../lib/flags/flags.ts";
-import { excerpt } from "../node/bootstrap/token-response.ts";
-import { HttpClient, type HttpRequest, type HttpResponse } from "../wire/net/http-client.ts";
-import { ZonedUrl } from "../wire/net/zoned-url.ts";
-import { readFileOf } from "../wire/pki/reloading.ts";
+} from "#lib/flags/flags.ts";
+import { excerpt } from "#node/bootstrap/token-response.ts";
+import { HttpClient, type HttpRequest, type HttpResponse } from "#wire/net/http-client.ts";
+import { ZonedUrl } from "#wire/net/zoned-url.ts";
+import { readFileOf } from "#wire/pki/reloading.ts";
 import { clientTls, TLS_FLAGS } from "./client-flags.ts";
 
 export const SERVICE_FLAGS: {

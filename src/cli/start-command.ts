@@ -1,8 +1,8 @@
 /** Commands of etcd's form `NAME start [FLAGS]`, which serve until a signal stops them. */
 
-import { UsageError } from "../lib/errors.ts";
-import { describeFlags, type FlagGroups } from "../lib/flags/flags.ts";
-import type { Logger } from "../lib/logger.ts";
+import { UsageError } from "#lib/errors.ts";
+import { describeFlags, type FlagGroups } from "#lib/flags/flags.ts";
+import type { Logger } from "#lib/logger.ts";
 import { type Command, needsHelp, printHelp } from "./command.ts";
 import { endBySignal, logSignal, stopSignal } from "./stop-signal.ts";
 import { surviveExceptions } from "./survive-exceptions.ts";

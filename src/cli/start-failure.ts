@@ -1,8 +1,8 @@
 /** Logs a node's failure to start, with etcd's lines. Source: etcd `server/etcdmain/etcd.go`. */
 
-import { RefusedError } from "../lib/errors.ts";
-import type { Logger } from "../lib/logger.ts";
-import type { NodeConfig } from "../node/config/node-config.ts";
+import { RefusedError } from "#lib/errors.ts";
+import type { Logger } from "#lib/logger.ts";
+import type { NodeConfig } from "#node/config/node-config.ts";
 
 /** The last line is the reason. */
 export function logStartFailure(error: Error, config: NodeConfig, logger: Logger): void {

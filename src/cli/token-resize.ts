@@ -1,9 +1,9 @@
 /** `quorate token resize`. The proof is either a key for the service or a report from the cluster. */
-import { UsageError } from "../lib/errors.ts";
-import { plural } from "../lib/plural.ts";
-import { parseTokenUrl } from "../node/bootstrap/token-v2.ts";
-import { HttpClient } from "../wire/net/http-client.ts";
-import type { TokenView } from "../wire/report/read-token.ts";
+import { UsageError } from "#lib/errors.ts";
+import { plural } from "#lib/plural.ts";
+import { parseTokenUrl } from "#node/bootstrap/token-v2.ts";
+import { HttpClient } from "#wire/net/http-client.ts";
+import type { TokenView } from "#wire/report/read-token.ts";
 import { AdminClient } from "./admin-client.ts";
 import { clientTls, ENDPOINTS_FLAG } from "./client-flags.ts";
 import { type Command, defineCommand } from "./command.ts";

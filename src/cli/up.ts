@@ -2,25 +2,25 @@
 import { existsSync } from "node:fs";
 import { delimiter, join, relative, resolve } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
-import { UsageError } from "../lib/errors.ts";
-import { boolean, formerly, integer, text } from "../lib/flags/flags.ts";
-import type { Environment } from "../lib/flags/parse.ts";
-import { PACKAGE_FOLDER } from "../lib/package-folder.ts";
-import { plural } from "../lib/plural.ts";
-import { describeChanges } from "../tools/up/changes.ts";
+import { UsageError } from "#lib/errors.ts";
+import { boolean, formerly, integer, text } from "#lib/flags/flags.ts";
+import type { Environment } from "#lib/flags/parse.ts";
+import { PACKAGE_FOLDER } from "#lib/package-folder.ts";
+import { plural } from "#lib/plural.ts";
+import { describeChanges } from "#tools/up/changes.ts";
 import {
   CONTROL_ACTIONS,
   refuseIfRunning,
   sendControlRequest,
   serveControlSocket,
-} from "../tools/up/control-socket.ts";
-import { ClusterFolder } from "../tools/up/folder.ts";
-import { hintsFor } from "../tools/up/hints.ts";
-import { LocalCluster } from "../tools/up/local-cluster.ts";
-import { openPlan } from "../tools/up/open-plan.ts";
-import { foundersOf, type Plan } from "../tools/up/plan.ts";
-import type { ProcessStatus } from "../tools/up/process-state.ts";
-import { tableOf } from "../tools/up/table.ts";
+} from "#tools/up/control-socket.ts";
+import { ClusterFolder } from "#tools/up/folder.ts";
+import { hintsFor } from "#tools/up/hints.ts";
+import { LocalCluster } from "#tools/up/local-cluster.ts";
+import { openPlan } from "#tools/up/open-plan.ts";
+import { foundersOf, type Plan } from "#tools/up/plan.ts";
+import type { ProcessStatus } from "#tools/up/process-state.ts";
+import { tableOf } from "#tools/up/table.ts";
 import { type Command, defineCommand } from "./command.ts";
 import { LiveLines } from "./live-lines.ts";
 import { stopSignal } from "./stop-signal.ts";

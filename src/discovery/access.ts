@@ -2,8 +2,8 @@
 
 import { timingSafeEqual } from "node:crypto";
 import { customAlphabet } from "nanoid";
-import type { Logger } from "../lib/logger.ts";
-import { isKey, publicKeyOf, REPORT_KEY_PATH } from "../wire/report/report-key.ts";
+import type { Logger } from "#lib/logger.ts";
+import { isKey, publicKeyOf, REPORT_KEY_PATH } from "#wire/report/report-key.ts";
 import type { Cluster } from "./cluster.ts";
 import { EventLog } from "./event-log.ts";
 import { digestOf, KeyFile } from "./key-file.ts";

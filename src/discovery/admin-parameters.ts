@@ -1,5 +1,5 @@
 /** The parameters of the admin API, which are also the flags of `quorate token`. Pure. */
-import { boolean, choice, duration, type Flag, text } from "../lib/flags/flags.ts";
+import { boolean, choice, duration, type Flag, text } from "#lib/flags/flags.ts";
 import type { ClusterState } from "./cluster.ts";
 import { LIFETIME_MS_MAX } from "./extend-cluster.ts";
 

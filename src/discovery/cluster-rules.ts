@@ -3,9 +3,9 @@
  * next index and the time. It returns the new cluster or throws a RefusedError. The service then stores the result.
  */
 
-import { assert } from "../lib/assert.ts";
-import { RefusedError } from "../lib/errors.ts";
-import { plural } from "../lib/plural.ts";
+import { assert } from "#lib/assert.ts";
+import { RefusedError } from "#lib/errors.ts";
+import { plural } from "#lib/plural.ts";
 import {
   type Cluster,
   hasRegistered,

@@ -1,5 +1,5 @@
 /** The immutable values that describe a cluster. cluster-rules.ts creates them and the store persists them. */
-import type { Report } from "../wire/report/report.ts";
+import type { Report } from "#wire/report/report.ts";
 
 /**
  * The name of a cluster in the registry. A token grants access to its cluster, so log only its `tokenHash`.

@@ -1,5 +1,5 @@
 /** The interface that HTTP, gRPC and DNS use. service.ts implements it. Every result is already durable. */
-import type { Report } from "../wire/report/report.ts";
+import type { Report } from "#wire/report/report.ts";
 import type { Cluster, Member, MemberId, Token } from "./cluster.ts";
 import type { RegistrationPlan } from "./cluster-rules.ts";
 import type { Caller, CreateRequest, Ownership, RegisterRequest, Reporter, TokenQuery } from "./requests.ts";

@@ -1,9 +1,9 @@
 /** Logs the life of each token, one line for each event. The front end that made a change logs it once it is durable. */
 
-import { RefusedError } from "../lib/errors.ts";
-import type { LogFields, Logger } from "../lib/logger.ts";
-import { truncate } from "../lib/truncate.ts";
-import { sameMembers } from "../wire/report/report.ts";
+import { RefusedError } from "#lib/errors.ts";
+import type { LogFields, Logger } from "#lib/logger.ts";
+import { truncate } from "#lib/truncate.ts";
+import { sameMembers } from "#wire/report/report.ts";
 import { type Cluster, hasRegistered, isSealed, type Token } from "./cluster.ts";
 import type { RegistrationPlan } from "./cluster-rules.ts";
 import type { Caller } from "./requests.ts";

@@ -3,9 +3,9 @@
  * check the expiry time themselves.
  */
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { EnvironmentError } from "../lib/errors.ts";
-import { logBug } from "../lib/log-bug.ts";
-import type { Logger } from "../lib/logger.ts";
+import { EnvironmentError } from "#lib/errors.ts";
+import { logBug } from "#lib/log-bug.ts";
+import type { Logger } from "#lib/logger.ts";
 import type { Cluster } from "./cluster.ts";
 import type { ExpiredTokens, Registry } from "./registry.ts";
 import { isOutage } from "./store.ts";

@@ -1,5 +1,5 @@
 /** The rule for postponing a token's expiry. Pure. */
-import { formatDuration } from "../lib/flags/flags.ts";
+import { formatDuration } from "#lib/flags/flags.ts";
 import type { Cluster } from "./cluster.ts";
 import { refuse } from "./refusal.ts";
 

@@ -6,8 +6,8 @@
  */
 
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { assert } from "../lib/assert.ts";
-import { InvariantError } from "../lib/errors.ts";
+import { assert } from "#lib/assert.ts";
+import { InvariantError } from "#lib/errors.ts";
 import type { Token } from "./cluster.ts";
 import { type Change, RejectedChangeError, type Store } from "./store.ts";
 

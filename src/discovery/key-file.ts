@@ -1,8 +1,8 @@
 /** A file of named keys, with `NAME KEY` on each line. Errors never quote a line, because any word could be a key. */
 import { hash, timingSafeEqual } from "node:crypto";
-import { EnvironmentError } from "../lib/errors.ts";
-import type { Logger } from "../lib/logger.ts";
-import { reloading } from "../wire/pki/reloading.ts";
+import { EnvironmentError } from "#lib/errors.ts";
+import type { Logger } from "#lib/logger.ts";
+import { reloading } from "#wire/pki/reloading.ts";
 import { isLabel, LABEL_SYNTAX } from "./label.ts";
 
 /** Every request is compared with every key, so a longer file is rejected. */

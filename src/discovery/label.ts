@@ -1,5 +1,5 @@
 /** The syntax of token labels and key names, which appear unquoted in tables. Pure. */
-import { truncate } from "../lib/truncate.ts";
+import { truncate } from "#lib/truncate.ts";
 import { refuse } from "./refusal.ts";
 
 export const LABEL_SYNTAX = "up to 63 letters, digits and . _ / -, starting with a letter or digit";

@@ -3,9 +3,9 @@
  * including staged changes, while reads see only durable state. All tokens share one sequence of indexes.
  */
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { must } from "../lib/assert.ts";
-import type { Logger } from "../lib/logger.ts";
-import { throttledLog } from "../lib/throttled-log.ts";
+import { must } from "#lib/assert.ts";
+import type { Logger } from "#lib/logger.ts";
+import { throttledLog } from "#lib/throttled-log.ts";
 import { ChangeListeners } from "./change-listeners.ts";
 import { type Cluster, lastIndexOfNew, type Token } from "./cluster.ts";
 import { isCluster, refuseTakenDomain } from "./cluster-rules.ts";

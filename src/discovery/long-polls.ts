@@ -1,5 +1,5 @@
 /** The open long polls. Each ends when a change answers it, it times out, its token expires or its client disconnects. */
-import { timerMs } from "../lib/timer-ms.ts";
+import { timerMs } from "#lib/timer-ms.ts";
 import type { Cluster, Token } from "./cluster.ts";
 import { isExpired, type Rules, tombstoneOf } from "./cluster-rules.ts";
 import type { ClusterChange, TokenLookup, WaitOutcome, WaitRequest } from "./discovery-port.ts";

@@ -1,4 +1,4 @@
-import { formatId, memberId } from "../wire/proto/member-id.ts";
+import { formatId, memberId } from "#wire/proto/member-id.ts";
 import type { Member, MemberId, Protocol, Token } from "./cluster.ts";
 import { v3NameOf } from "./v3-name.ts";
 

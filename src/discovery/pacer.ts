@@ -3,8 +3,8 @@
  * fill a token with long values and then read it from hundreds of connections.
  */
 
-import { EnvironmentError } from "../lib/errors.ts";
-import { clientKey } from "../lib/per-client-limit.ts";
+import { EnvironmentError } from "#lib/errors.ts";
+import { clientKey } from "#lib/per-client-limit.ts";
 import type { Cluster } from "./cluster.ts";
 
 /** The share of time for paced work. */

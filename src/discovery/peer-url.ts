@@ -3,7 +3,7 @@
  * `unixs` and a query. We reject those, because no other machine could use them.
  */
 import ipaddr from "ipaddr.js";
-import { joinHostPort } from "../lib/host-port.ts";
+import { joinHostPort } from "#lib/host-port.ts";
 import type { Scheme } from "./cluster.ts";
 import { normalHostName } from "./domain-name.ts";
 import { refuse } from "./refusal.ts";

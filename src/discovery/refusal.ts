@@ -2,7 +2,7 @@
  * Every reason for which the service refuses a request. http/v2-error.ts and v3/refusals.ts map them to status codes,
  * and do not compile until a new reason has its row.
  */
-import { RefusedError } from "../lib/errors.ts";
+import { RefusedError } from "#lib/errors.ts";
 
 const REFUSAL_CODES = [
   // creating a token

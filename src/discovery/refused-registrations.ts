@@ -1,5 +1,5 @@
 /** The rules for the refused registrations that a token keeps. Pure. */
-import { truncate } from "../lib/truncate.ts";
+import { truncate } from "#lib/truncate.ts";
 import { type Cluster, hasRegistered, type RefusedRegistration, votersOf } from "./cluster.ts";
 import { NAME_LENGTH_MAX } from "./member-value.ts";
 import type { RegisterRequest } from "./requests.ts";

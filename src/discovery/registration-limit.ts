@@ -3,8 +3,8 @@
  * may use its whole quota at once, as it does when a data centre starts. Pure.
  */
 
-import { clientKey } from "../lib/per-client-limit.ts";
-import { plural } from "../lib/plural.ts";
+import { clientKey } from "#lib/per-client-limit.ts";
+import { plural } from "#lib/plural.ts";
 import { RetryLaterError } from "./refusal.ts";
 
 const HOUR_MS = 3_600_000;

@@ -1,7 +1,7 @@
 /** Defines, parses and validates the flags of `quorate serve`. */
 import { isIP } from "node:net";
 import ipaddr from "ipaddr.js";
-import { UsageError } from "../lib/errors.ts";
+import { UsageError } from "#lib/errors.ts";
 import {
   boolean,
   choice,
@@ -14,13 +14,13 @@ import {
   list,
   type MergedGroups,
   text,
-} from "../lib/flags/flags.ts";
-import { parseFlags, refuseArguments } from "../lib/flags/parse.ts";
-import { type HostPort, joinHostPort } from "../lib/host-port.ts";
-import { decodeZone } from "../lib/ipv6-zone.ts";
-import { LOG_LEVELS, type LogLevel } from "../lib/logger.ts";
-import { parseNetwork } from "../lib/networks.ts";
-import { ZonedUrl } from "../wire/net/zoned-url.ts";
+} from "#lib/flags/flags.ts";
+import { parseFlags, refuseArguments } from "#lib/flags/parse.ts";
+import { type HostPort, joinHostPort } from "#lib/host-port.ts";
+import { decodeZone } from "#lib/ipv6-zone.ts";
+import { LOG_LEVELS, type LogLevel } from "#lib/logger.ts";
+import { parseNetwork } from "#lib/networks.ts";
+import { ZonedUrl } from "#wire/net/zoned-url.ts";
 import type { AccessOptions } from "./access.ts";
 import { normalName } from "./domain-name.ts";
 import { LIFETIME_MS_MAX } from "./extend-cluster.ts";

@@ -4,10 +4,10 @@
  */
 
 import { customAlphabet } from "nanoid";
-import { EnvironmentError, RefusedError } from "../lib/errors.ts";
-import { ExpiryClock } from "../lib/expiry-clock.ts";
-import { type Logger, silentLogger } from "../lib/logger.ts";
-import type { Report } from "../wire/report/report.ts";
+import { EnvironmentError, RefusedError } from "#lib/errors.ts";
+import { ExpiryClock } from "#lib/expiry-clock.ts";
+import { type Logger, silentLogger } from "#lib/logger.ts";
+import type { Report } from "#wire/report/report.ts";
 import type { Cluster, MemberId, Token } from "./cluster.ts";
 import {
   createCluster,

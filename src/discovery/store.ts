@@ -1,6 +1,6 @@
 /** The storage behind local-registry.ts, implemented by stores/sqlite.ts. It persists changes that the rules have approved. */
 
-import { EnvironmentError, messageOf } from "../lib/errors.ts";
+import { EnvironmentError, messageOf } from "#lib/errors.ts";
 import type { Cluster, Token } from "./cluster.ts";
 import type { TokenQuery } from "./requests.ts";
 

@@ -1,6 +1,6 @@
 /** Caches the durable and the staged state of tokens. A token with staged changes is never evicted. */
 import { LRUCache } from "lru-cache";
-import { assert } from "../lib/assert.ts";
+import { assert } from "#lib/assert.ts";
 import type { Token } from "./cluster.ts";
 import { isCluster, type TokenState } from "./cluster-rules.ts";
 import type { Store } from "./store.ts";

@@ -1,6 +1,6 @@
 /** Warnings about cluster configurations that can work but are risky. They appear in the status, page and headers. */
 
-import { plural } from "../lib/plural.ts";
+import { plural } from "#lib/plural.ts";
 import { type Cluster, type Member, votersOf } from "./cluster.ts";
 import { isHostLabel, labelOfToken } from "./domain-name.ts";
 import { authorityOf, isLocalOnly, knownPeerUrls, type PeerUrl } from "./peer-url.ts";

@@ -4,7 +4,7 @@
  * once, and regains it gradually.
  */
 import { LRUCache } from "lru-cache";
-import { clientKey } from "../lib/per-client-limit.ts";
+import { clientKey } from "#lib/per-client-limit.ts";
 import type { Cluster } from "./cluster.ts";
 import { RetryLaterError } from "./refusal.ts";
 

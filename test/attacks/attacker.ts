@@ -1,5 +1,5 @@
 /** Runs one attack in its own process, so that it does not delay the measuring client: `NAME VICTIM_JSON SECONDS`. */
-import { must } from "../../src/lib/assert.ts";
+import { must } from "#lib/assert.ts";
 import { ATTACKS, type Victim } from "./attacks.ts";
 
 const [name = "", victim = "", seconds] = process.argv.slice(2);

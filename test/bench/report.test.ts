@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
-import { formatComparison, formatNumber, formatTable, ratioOf } from "../../bench/report.ts";
-import { alternate, medianOf, quantileOf, sampleOf } from "../../bench/rounds.ts";
+import { formatComparison, formatNumber, formatTable, ratioOf } from "#bench/report.ts";
+import { alternate, medianOf, quantileOf, sampleOf } from "#bench/rounds.ts";
 
 describe("rounds", () => {
   test("contenders are measured in turn, so that noise hits them alike", async () => {

@@ -1,8 +1,8 @@
 import type { PeerCertificate } from "node:tls";
 import { expect, test } from "vitest";
-import { acceptingDomain } from "../../src/cli/accepting-domain.ts";
-import { createLogger } from "../../src/lib/logger.ts";
-import { readNodeConfig } from "../../src/node/config/read-node-config.ts";
+import { acceptingDomain } from "#cli/accepting-domain.ts";
+import { createLogger } from "#lib/logger.ts";
+import { readNodeConfig } from "#node/config/read-node-config.ts";
 
 /** A certificate for these names, as far as the check is concerned. */
 const named = (...names: string[]): PeerCertificate =>

@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
-import { clientTls, TLS_FLAGS } from "../../src/cli/client-flags.ts";
-import { UsageError } from "../../src/lib/errors.ts";
-import { parseFlags, refuseArguments } from "../../src/lib/flags/parse.ts";
-import { readFlags } from "../../src/tools/ctl/etcdctl-dialect.ts";
-import { V2_COMMAND_TABLE } from "../../src/tools/ctl/v2/command-table.ts";
-import { readGatewayOptions } from "../../src/tools/proxy/gateway-flags.ts";
+import { clientTls, TLS_FLAGS } from "#cli/client-flags.ts";
+import { UsageError } from "#lib/errors.ts";
+import { parseFlags, refuseArguments } from "#lib/flags/parse.ts";
+import { readFlags } from "#tools/ctl/etcdctl-dialect.ts";
+import { V2_COMMAND_TABLE } from "#tools/ctl/v2/command-table.ts";
+import { readGatewayOptions } from "#tools/proxy/gateway-flags.ts";
 
 test("a certificate and its key go together", () => {
   const both = { cacert: "", cert: "c.pem", key: "k.pem" };

@@ -1,7 +1,7 @@
 import { expect, test, vi } from "vitest";
-import { defineCommand } from "../../src/cli/command.ts";
-import { UsageError } from "../../src/lib/errors.ts";
-import { text } from "../../src/lib/flags/flags.ts";
+import { defineCommand } from "#cli/command.ts";
+import { UsageError } from "#lib/errors.ts";
+import { text } from "#lib/flags/flags.ts";
 
 /** The inputs of the last run. */
 let seen: readonly unknown[] = [];

@@ -2,9 +2,9 @@ import { chmodSync, existsSync, mkdirSync, mkdtempSync, statSync, writeFileSync 
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { openDataDir } from "../../src/cli/data-dir.ts";
-import { EnvironmentError } from "../../src/lib/errors.ts";
-import { createLogger } from "../../src/lib/logger.ts";
+import { openDataDir } from "#cli/data-dir.ts";
+import { EnvironmentError } from "#lib/errors.ts";
+import { createLogger } from "#lib/logger.ts";
 
 function setUp(...folders: readonly string[]) {
   const dataDir = join(mkdtempSync(join(tmpdir(), "data-")), "a/data");

@@ -4,9 +4,9 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { type RunningService, startServing } from "../../src/cli/serve.ts";
-import { readServeOptions } from "../../src/discovery/serve-flags.ts";
-import { silentLogger } from "../../src/lib/logger.ts";
+import { type RunningService, startServing } from "#cli/serve.ts";
+import { readServeOptions } from "#discovery/serve-flags.ts";
+import { silentLogger } from "#lib/logger.ts";
 import { type Outcome, quorate, type RunOptions, serveHttp } from "./support/command.ts";
 
 let folder = "";

@@ -1,6 +1,6 @@
 import { execFileSync } from "node:child_process";
 import { describe, expect, test } from "vitest";
-import { formatEnvironment } from "../../src/cli/environment-format.ts";
+import { formatEnvironment } from "#cli/environment-format.ts";
 
 const plain = {
   ETCD_NAME: "infra0",

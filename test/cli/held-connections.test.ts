@@ -1,6 +1,6 @@
 import { Socket } from "node:net";
 import { expect, test } from "vitest";
-import { HeldConnections } from "../../src/cli/held-connections.ts";
+import { HeldConnections } from "#cli/held-connections.ts";
 
 test("connections wait for what serves them, in order, and later ones go straight to it", () => {
   const held = new HeldConnections();

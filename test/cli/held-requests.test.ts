@@ -1,7 +1,7 @@
 import { IncomingMessage, ServerResponse } from "node:http";
 import { Socket } from "node:net";
 import { expect, test } from "vitest";
-import { HeldRequests } from "../../src/cli/held-requests.ts";
+import { HeldRequests } from "#cli/held-requests.ts";
 
 function exchange(): { readonly incoming: IncomingMessage; readonly outgoing: ServerResponse } {
   const incoming = new IncomingMessage(new Socket());

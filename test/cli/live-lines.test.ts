@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { LiveLines } from "../../src/cli/live-lines.ts";
+import { LiveLines } from "#cli/live-lines.ts";
 import { screenOf } from "../support/screen.ts";
 
 test("notes scroll by above lines that are redrawn", () => {

@@ -1,8 +1,8 @@
 /** One clear line for what went wrong, and the exit code; a stack trace only for a bug of ours. */
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
-import { COMMANDS } from "../../src/cli/run.ts";
-import { VERSION } from "../../src/lib/version.ts";
+import { COMMANDS } from "#cli/run.ts";
+import { VERSION } from "#lib/version.ts";
 import { quorate, ROOT, run } from "./support/command.ts";
 
 describe("the list of commands", () => {

@@ -3,11 +3,11 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { startServing } from "../../src/cli/serve.ts";
-import type { Token } from "../../src/discovery/cluster.ts";
-import { readServeOptions } from "../../src/discovery/serve-flags.ts";
-import { tokenHash } from "../../src/discovery/token-hash.ts";
-import { createLogger } from "../../src/lib/logger.ts";
+import { startServing } from "#cli/serve.ts";
+import type { Token } from "#discovery/cluster.ts";
+import { readServeOptions } from "#discovery/serve-flags.ts";
+import { tokenHash } from "#discovery/token-hash.ts";
+import { createLogger } from "#lib/logger.ts";
 
 test("a token never appears in the log", async () => {
   const folder = mkdtempSync(join(tmpdir(), "quorate-secrets-"));

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import { logStartFailure } from "../../src/cli/start-failure.ts";
-import { EnvironmentError, RefusedError } from "../../src/lib/errors.ts";
-import { createLogger } from "../../src/lib/logger.ts";
-import { readNodeConfig } from "../../src/node/config/read-node-config.ts";
+import { logStartFailure } from "#cli/start-failure.ts";
+import { EnvironmentError, RefusedError } from "#lib/errors.ts";
+import { createLogger } from "#lib/logger.ts";
+import { readNodeConfig } from "#node/config/read-node-config.ts";
 
 function tell(error: Error, ...argv: string[]): readonly string[] {
   const command = readNodeConfig(argv, {}, createLogger("fatal"), () => undefined);

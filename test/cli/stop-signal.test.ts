@@ -1,5 +1,5 @@
 import { afterEach, expect, test } from "vitest";
-import { stopSignal } from "../../src/cli/stop-signal.ts";
+import { stopSignal } from "#cli/stop-signal.ts";
 
 afterEach(() => {
   process.removeAllListeners("SIGTERM");

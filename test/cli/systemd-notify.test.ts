@@ -2,8 +2,8 @@ import { chmodSync, mkdtempSync, readFileSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
-import { SystemdNotifier } from "../../src/cli/systemd-notify.ts";
-import { createLogger } from "../../src/lib/logger.ts";
+import { SystemdNotifier } from "#cli/systemd-notify.ts";
+import { createLogger } from "#lib/logger.ts";
 
 function setUp(script: string) {
   const folder = mkdtempSync(join(tmpdir(), "init-"));

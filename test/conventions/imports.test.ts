@@ -42,8 +42,8 @@ function commonOf(a: string, b: string): string {
 }
 
 function violations(file: string, source: string): string[] {
-  return importsOf(source)
-    .map((specifier) => join(dirname(file), specifier))
+  return importsOf(join("src", file), source)
+    .map((target) => relative("src", target))
     .filter((target) => {
       const folder = commonOf(file, target);
       const rows = ROWS[folder];

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { missingFrom, platformOf, readLock, silentAboutGyp } from "../../scripts/complete-lock.ts";
+import { missingFrom, platformOf, readLock, silentAboutGyp } from "#scripts/complete-lock.ts";
 import { read } from "./support/files.ts";
 
 // Where one of the first two fails, run: node scripts/with-node.cjs scripts/complete-lock.ts

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { generate } from "../../scripts/generate-proto.ts";
+import { generate } from "#scripts/generate-proto.ts";
 import { read, tracked } from "./support/files.ts";
 
 // Where this fails, run: node scripts/with-node.cjs scripts/generate-proto.ts

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { referencePages } from "../../scripts/write-flags.ts";
+import { referencePages } from "#scripts/write-flags.ts";
 import { read } from "./support/files.ts";
 
 test("the command reference is current: run `node scripts/with-node.cjs scripts/write-flags.ts`", async () => {

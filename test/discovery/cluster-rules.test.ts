@@ -6,7 +6,7 @@ import {
   isSealed,
   type MemberId,
   type Token,
-} from "../../src/discovery/cluster.ts";
+} from "#discovery/cluster.ts";
 import {
   createCustomCluster,
   EXTRAS_MAX,
@@ -20,10 +20,10 @@ import {
   stateAt,
   tombstoneOf,
   VALUES_LENGTH_MAX,
-} from "../../src/discovery/cluster-rules.ts";
-import { memberIdOf } from "../../src/discovery/member-id.ts";
-import type { RegisterRequest } from "../../src/discovery/requests.ts";
-import { warningsOf } from "../../src/discovery/warnings.ts";
+} from "#discovery/cluster-rules.ts";
+import { memberIdOf } from "#discovery/member-id.ts";
+import type { RegisterRequest } from "#discovery/requests.ts";
+import { warningsOf } from "#discovery/warnings.ts";
 import {
   addressOf,
   BASE_URL,

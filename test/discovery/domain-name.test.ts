@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
-import type { Token } from "../../src/discovery/cluster.ts";
-import { isWithin, labelOfToken, normalDomain, tokenOfLabel } from "../../src/discovery/domain-name.ts";
+import type { Token } from "#discovery/cluster.ts";
+import { isWithin, labelOfToken, normalDomain, tokenOfLabel } from "#discovery/domain-name.ts";
 
 const minted = "0123456789abcdef0123456789abcdef";
 

@@ -1,7 +1,7 @@
 /** Token expiry under a system clock that jumps, with the real store and collector. */
 import { expect, onTestFinished, test, vi } from "vitest";
-import type { Token } from "../../src/discovery/cluster.ts";
-import { createDiscovery } from "../../src/discovery/service.ts";
+import type { Token } from "#discovery/cluster.ts";
+import { createDiscovery } from "#discovery/service.ts";
 import { openTestStore } from "../support/test-store.ts";
 import { BASE_URL, HOUR_MS, NOW } from "./make.ts";
 import { temporaryFolder } from "./stores/temporary-folder.ts";

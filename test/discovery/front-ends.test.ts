@@ -1,8 +1,8 @@
 /** A client must not notice that its requests reach different front ends, even if the watch of one is behind. */
 import { beforeEach, expect, onTestFinished, test } from "vitest";
-import type { Token } from "../../src/discovery/cluster.ts";
-import { createDiscovery } from "../../src/discovery/service.ts";
-import { createLogger } from "../../src/lib/logger.ts";
+import type { Token } from "#discovery/cluster.ts";
+import { createDiscovery } from "#discovery/service.ts";
+import { createLogger } from "#lib/logger.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 import { type Intercept, openTestStore, STORE } from "../support/test-store.ts";
 import { HOUR_MS, idOf, NOW, rejectionOf, request } from "./make.ts";

@@ -1,8 +1,8 @@
 /** A store whose commits wait until the test lets them go, or fail when it says so. */
 
-import type { Registry } from "../../src/discovery/registry.ts";
-import type { Store } from "../../src/discovery/store.ts";
-import { Layout } from "../../src/discovery/stores/etcd/layout.ts";
+import type { Registry } from "#discovery/registry.ts";
+import type { Store } from "#discovery/store.ts";
+import { Layout } from "#discovery/stores/etcd/layout.ts";
 import { openTestStore } from "../support/test-store.ts";
 
 export class HeldStore {

@@ -1,9 +1,9 @@
 /** A bug fails one request and is logged with its stack. An exception that escapes would fail the test run. */
 import { expect, onTestFinished, test, vi } from "vitest";
-import { DnsServer } from "../../src/discovery/dns/server.ts";
-import { InvariantError } from "../../src/lib/errors.ts";
-import { createLogger } from "../../src/lib/logger.ts";
-import { newWatchCreateRequest } from "../../src/wire/proto/gen/rpc.ts";
+import { DnsServer } from "#discovery/dns/server.ts";
+import { InvariantError } from "#lib/errors.ts";
+import { createLogger } from "#lib/logger.ts";
+import { newWatchCreateRequest } from "#wire/proto/gen/rpc.ts";
 import { queryFor, rcodeOf, TcpClient, UdpClient } from "./dns/support/ask.ts";
 import { MemoryRegistry } from "./dns/support/memory-registry.ts";
 import { openServer } from "./http/socket.ts";

@@ -1,9 +1,9 @@
 /** Values for tests of the discovery service: rules, requests, and clusters made by the rules themselves. */
-import type { Cluster, MemberId, Token } from "../../src/discovery/cluster.ts";
-import { createCluster, type Rules, registerMember } from "../../src/discovery/cluster-rules.ts";
-import { memberIdOf } from "../../src/discovery/member-id.ts";
-import type { CreateRequest, RegisterRequest } from "../../src/discovery/requests.ts";
-import { RefusedError } from "../../src/lib/errors.ts";
+import type { Cluster, MemberId, Token } from "#discovery/cluster.ts";
+import { createCluster, type Rules, registerMember } from "#discovery/cluster-rules.ts";
+import { memberIdOf } from "#discovery/member-id.ts";
+import type { CreateRequest, RegisterRequest } from "#discovery/requests.ts";
+import { RefusedError } from "#lib/errors.ts";
 
 export const HOUR_MS = 3_600_000;
 export const NOW: number = Date.UTC(2030, 0, 1);

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { memberIdOf } from "../../src/discovery/member-id.ts";
+import { memberIdOf } from "#discovery/member-id.ts";
 
 test("the ids that real etcd 3.4.23 and 3.5.16 sent are computed", () => {
   const discoveryUrl = "http://127.0.0.1:31000/v2/keys/discovery/tok1";

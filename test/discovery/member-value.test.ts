@@ -6,9 +6,9 @@ import {
   NAME_LENGTH_MAX,
   parseMemberValue,
   VALUE_LENGTH_MAX,
-} from "../../src/discovery/member-value.ts";
-import { canonicalUrl, parsePeerUrl, type Reach } from "../../src/discovery/peer-url.ts";
-import { RefusedError } from "../../src/lib/errors.ts";
+} from "#discovery/member-value.ts";
+import { canonicalUrl, parsePeerUrl, type Reach } from "#discovery/peer-url.ts";
+import { RefusedError } from "#lib/errors.ts";
 import { refusalOf } from "./make.ts";
 
 test("one name, one URL", () => {

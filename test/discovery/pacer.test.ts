@@ -1,6 +1,6 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { Pacer, pacer } from "../../src/discovery/pacer.ts";
+import { Pacer, pacer } from "#discovery/pacer.ts";
 import { openServer } from "./http/socket.ts";
 import { longValueOf } from "./make.ts";
 import { FaceClient, utf8 } from "./v3/client.ts";

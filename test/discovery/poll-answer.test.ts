@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
-import { removeMember } from "../../src/discovery/cluster-rules.ts";
-import { answerFromHistory } from "../../src/discovery/poll-answer.ts";
+import { removeMember } from "#discovery/cluster-rules.ts";
+import { answerFromHistory } from "#discovery/poll-answer.ts";
 import { idOf, NOW, newCluster, registered, request } from "./make.ts";
 
 // Token 2, members at 3, 4, 5.

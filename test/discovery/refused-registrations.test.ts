@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test } from "vitest";
-import type { TokenStatus } from "../../src/discovery/http/status.ts";
-import { refusedRegistration } from "../../src/discovery/refused-registrations.ts";
-import { createDiscovery } from "../../src/discovery/service.ts";
+import type { TokenStatus } from "#discovery/http/status.ts";
+import { refusedRegistration } from "#discovery/refused-registrations.ts";
+import { createDiscovery } from "#discovery/service.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 import { openTestStore } from "../support/test-store.ts";
 import { connectionFrom, refusal } from "./http/harness.ts";

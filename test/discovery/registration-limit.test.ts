@@ -1,6 +1,6 @@
 /** New members of one client in an hour. */
 import { expect, test } from "vitest";
-import { RegistrationLimit } from "../../src/discovery/registration-limit.ts";
+import { RegistrationLimit } from "#discovery/registration-limit.ts";
 
 const HOUR_MS = 3_600_000;
 

@@ -7,11 +7,11 @@ import {
   isSealed,
   type MemberId,
   votersOf,
-} from "../../src/discovery/cluster.ts";
-import { markResponseLost, registerMember, removeMember } from "../../src/discovery/cluster-rules.ts";
-import { answerFromHistory } from "../../src/discovery/poll-answer.ts";
-import { unreachable } from "../../src/lib/assert.ts";
-import { RefusedError } from "../../src/lib/errors.ts";
+} from "#discovery/cluster.ts";
+import { markResponseLost, registerMember, removeMember } from "#discovery/cluster-rules.ts";
+import { answerFromHistory } from "#discovery/poll-answer.ts";
+import { unreachable } from "#lib/assert.ts";
+import { RefusedError } from "#lib/errors.ts";
 import { NOW, newCluster, request } from "./make.ts";
 
 interface Node {

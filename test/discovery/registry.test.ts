@@ -1,6 +1,6 @@
 /** The contract of `Registry`, which runs once for each store. */
 import { describe, expect, onTestFinished, test } from "vitest";
-import type { Cluster, Token } from "../../src/discovery/cluster.ts";
+import type { Cluster, Token } from "#discovery/cluster.ts";
 import {
   createCluster,
   createCustomCluster,
@@ -8,11 +8,11 @@ import {
   isCluster,
   refuseGone,
   registerMember,
-} from "../../src/discovery/cluster-rules.ts";
-import { LocalRegistry } from "../../src/discovery/local-registry.ts";
-import type { ExpiredTokens, Registry } from "../../src/discovery/registry.ts";
-import type { CreateRequest, RegisterRequest } from "../../src/discovery/requests.ts";
-import { silentLogger } from "../../src/lib/logger.ts";
+} from "#discovery/cluster-rules.ts";
+import { LocalRegistry } from "#discovery/local-registry.ts";
+import type { ExpiredTokens, Registry } from "#discovery/registry.ts";
+import type { CreateRequest, RegisterRequest } from "#discovery/requests.ts";
+import { silentLogger } from "#lib/logger.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 import { openTestStore } from "../support/test-store.ts";
 import {

@@ -1,7 +1,7 @@
 /** The flags of `quorate serve`: defaults, spellings, and what is refused with a sentence. */
 import { expect, test } from "vitest";
-import { describeServeFlags, readServeOptions, type ServeOptions } from "../../src/discovery/serve-flags.ts";
-import { UsageError } from "../../src/lib/errors.ts";
+import { describeServeFlags, readServeOptions, type ServeOptions } from "#discovery/serve-flags.ts";
+import { UsageError } from "#lib/errors.ts";
 
 function read(argv: readonly string[], environment: Record<string, string> = {}): Partial<ServeOptions> {
   return readServeOptions(argv, environment) ?? {};

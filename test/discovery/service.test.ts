@@ -3,16 +3,16 @@ import { join } from "node:path";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import Database from "better-sqlite3";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import type { Cluster, MemberId, Token } from "../../src/discovery/cluster.ts";
+import type { Cluster, MemberId, Token } from "#discovery/cluster.ts";
 import type {
   ClusterChange,
   Discovery,
   WaitOutcome,
   WaitRequest,
-} from "../../src/discovery/discovery-port.ts";
-import { createDiscovery, type DiscoveryOptions } from "../../src/discovery/service.ts";
-import { EnvironmentError } from "../../src/lib/errors.ts";
-import { createLogger } from "../../src/lib/logger.ts";
+} from "#discovery/discovery-port.ts";
+import { createDiscovery, type DiscoveryOptions } from "#discovery/service.ts";
+import { EnvironmentError } from "#lib/errors.ts";
+import { createLogger } from "#lib/logger.ts";
 import { stopClock } from "../support/stop-clock.ts";
 import { byStore, STORE } from "../support/test-store.ts";
 import { HeldStore } from "./held-store.ts";

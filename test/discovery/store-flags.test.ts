@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { readServeOptions } from "../../src/discovery/serve-flags.ts";
+import { readServeOptions } from "#discovery/serve-flags.ts";
 
 const ETCD = "--store=etcd --store-endpoints=http://a:1";
 const read = (line: string, environment = {}) => readServeOptions(line.split(" "), environment)?.etcd;

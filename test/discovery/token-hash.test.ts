@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import type { Token } from "../../src/discovery/cluster.ts";
-import { tokenHash } from "../../src/discovery/token-hash.ts";
+import type { Token } from "#discovery/cluster.ts";
+import { tokenHash } from "#discovery/token-hash.ts";
 import { TOKEN } from "./make.ts";
 
 test("a token's hash is short, always the same, and shows nothing of it", () => {

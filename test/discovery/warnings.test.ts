@@ -1,7 +1,7 @@
 /** Risky configurations produce a warning, and sound ones do not. */
 import { describe, expect, test } from "vitest";
-import type { Cluster, MemberId, Token } from "../../src/discovery/cluster.ts";
-import { warningsOf } from "../../src/discovery/warnings.ts";
+import type { Cluster, MemberId, Token } from "#discovery/cluster.ts";
+import { warningsOf } from "#discovery/warnings.ts";
 import { newCluster, registered, request, sealed } from "./make.ts";
 
 function clusterOf(values: readonly string[], size = 3): Cluster {

@@ -1,8 +1,8 @@
 /** One client repeats each kind of request that writes, and a simulated etcd counts the bytes. */
 import { expect, onTestFinished, test } from "vitest";
-import type { Token } from "../../src/discovery/cluster.ts";
-import type { Discovery } from "../../src/discovery/discovery-port.ts";
-import { codeOf } from "../../src/lib/errors.ts";
+import type { Token } from "#discovery/cluster.ts";
+import type { Discovery } from "#discovery/discovery-port.ts";
+import { codeOf } from "#lib/errors.ts";
 import { Deployment } from "../sim/registry/deployment.ts";
 import { writesOf } from "../sim/registry/memory-etcd.ts";
 import { BASE_URL, HOUR_MS, idOf, longValueOf, request } from "./make.ts";

@@ -2,11 +2,11 @@
 import assert from "node:assert/strict";
 import dnsPacket from "dns-packet";
 import * as fc from "fast-check";
-import type { DnsReply } from "../../src/discovery/dns/reply.ts";
-import { Responder, type Transport } from "../../src/discovery/dns/responder.ts";
-import { ZoneTransfers } from "../../src/discovery/dns/transfer.ts";
-import { silentLogger } from "../../src/lib/logger.ts";
-import { Networks } from "../../src/lib/networks.ts";
+import type { DnsReply } from "#discovery/dns/reply.ts";
+import { Responder, type Transport } from "#discovery/dns/responder.ts";
+import { ZoneTransfers } from "#discovery/dns/transfer.ts";
+import { silentLogger } from "#lib/logger.ts";
+import { Networks } from "#lib/networks.ts";
 import { FakeDiscovery } from "../discovery/dns/fake-discovery.ts";
 import { query } from "../discovery/dns/zone-text.ts";
 import { longValueOf } from "../discovery/make.ts";

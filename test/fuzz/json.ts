@@ -3,13 +3,13 @@
  * splitter must agree with `JSON.parse`, and the gateway must either read it or reject it with an RpcError.
  */
 import { deepStrictEqual, strictEqual } from "node:assert";
-import { JsonError, JsonSplitter } from "../../src/node/api/http/json-splitter.ts";
-import { onlyJsonValue } from "../../src/node/api/v2/json-value.ts";
-import { fieldsOfJson } from "../../src/node/api/v3/gateway/json-message.ts";
-import { messageJson } from "../../src/node/api/v3/gateway/message-json.ts";
-import type { MessageDescriptor } from "../../src/wire/proto/descriptor.ts";
-import { METHODS } from "../../src/wire/proto/gen/methods.ts";
-import { RpcError } from "../../src/wire/proto/rpc-error.ts";
+import { JsonError, JsonSplitter } from "#node/api/http/json-splitter.ts";
+import { onlyJsonValue } from "#node/api/v2/json-value.ts";
+import { fieldsOfJson } from "#node/api/v3/gateway/json-message.ts";
+import { messageJson } from "#node/api/v3/gateway/message-json.ts";
+import type { MessageDescriptor } from "#wire/proto/descriptor.ts";
+import { METHODS } from "#wire/proto/gen/methods.ts";
+import { RpcError } from "#wire/proto/rpc-error.ts";
 import { Random } from "../sim/random.ts";
 import { descriptorOf, randomFields } from "./random-message.ts";
 

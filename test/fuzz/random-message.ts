@@ -1,7 +1,7 @@
 /** Well-formed protobuf messages with random fields. Values come from small sets, so that requests refer to each other. */
-import { must } from "../../src/lib/assert.ts";
-import type { FieldDescriptor, MessageDescriptor } from "../../src/wire/proto/descriptor.ts";
-import { MESSAGES } from "../../src/wire/proto/gen/descriptors.ts";
+import { must } from "#lib/assert.ts";
+import type { FieldDescriptor, MessageDescriptor } from "#wire/proto/descriptor.ts";
+import { MESSAGES } from "#wire/proto/gen/descriptors.ts";
 import type { Random } from "../sim/random.ts";
 
 const DEPTH_MAX = 6;

@@ -1,15 +1,15 @@
 /** Fuzzes reports. A damaged report is refused, or else it yields DNS records and a list that etcd can parse. */
 import { deepStrictEqual, strictEqual } from "node:assert";
-import type { Token } from "../../src/discovery/cluster.ts";
-import { createCluster } from "../../src/discovery/cluster-rules.ts";
-import { clusterRecords } from "../../src/discovery/dns/cluster-records.ts";
-import { parseMemberValue } from "../../src/discovery/member-value.ts";
-import { listingOf } from "../../src/discovery/reports/current-members.ts";
-import { parseReport } from "../../src/discovery/reports/parse-report.ts";
-import { warningsOf } from "../../src/discovery/warnings.ts";
-import { RefusedError } from "../../src/lib/errors.ts";
-import { encodeReport, type Report } from "../../src/wire/report/report.ts";
-import { isSignedBy } from "../../src/wire/report/report-key.ts";
+import type { Token } from "#discovery/cluster.ts";
+import { createCluster } from "#discovery/cluster-rules.ts";
+import { clusterRecords } from "#discovery/dns/cluster-records.ts";
+import { parseMemberValue } from "#discovery/member-value.ts";
+import { listingOf } from "#discovery/reports/current-members.ts";
+import { parseReport } from "#discovery/reports/parse-report.ts";
+import { warningsOf } from "#discovery/warnings.ts";
+import { RefusedError } from "#lib/errors.ts";
+import { encodeReport, type Report } from "#wire/report/report.ts";
+import { isSignedBy } from "#wire/report/report-key.ts";
 import { Random } from "../sim/random.ts";
 import { damage } from "./json.ts";
 

@@ -3,22 +3,22 @@
  * unexpected exception. The member must keep running, and must have the same keys after a restart.
  */
 import { deepStrictEqual } from "node:assert";
-import { must } from "../../src/lib/assert.ts";
-import { createLogger } from "../../src/lib/logger.ts";
-import { Registry } from "../../src/lib/prom-client.ts";
-import { createV3Api } from "../../src/node/api/v3/api.ts";
-import { messageJson } from "../../src/node/api/v3/gateway/message-json.ts";
-import type { RunningNode } from "../../src/node/member/start.ts";
-import { SimpleTokens } from "../../src/node/state/auth/simple-tokens.ts";
-import type { Methods } from "../../src/wire/grpc/service.ts";
-import { METHODS } from "../../src/wire/proto/gen/methods.ts";
+import { must } from "#lib/assert.ts";
+import { createLogger } from "#lib/logger.ts";
+import { Registry } from "#lib/prom-client.ts";
+import { createV3Api } from "#node/api/v3/api.ts";
+import { messageJson } from "#node/api/v3/gateway/message-json.ts";
+import type { RunningNode } from "#node/member/start.ts";
+import { SimpleTokens } from "#node/state/auth/simple-tokens.ts";
+import type { Methods } from "#wire/grpc/service.ts";
+import { METHODS } from "#wire/proto/gen/methods.ts";
 import {
   AlarmAction,
   encodeRangeResponse,
   newAlarmRequest,
   newRangeRequest,
-} from "../../src/wire/proto/gen/rpc.ts";
-import { RpcError } from "../../src/wire/proto/rpc-error.ts";
+} from "#wire/proto/gen/rpc.ts";
+import { RpcError } from "#wire/proto/rpc-error.ts";
 import { TestCall, TestStream } from "../node/api/v3/support/calls.ts";
 import { Lab, neverAsked, newCluster } from "../node/member/running.ts";
 import { Random } from "../sim/random.ts";

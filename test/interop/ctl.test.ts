@@ -4,7 +4,7 @@
  * The scripts also run against a quorate node and through gRPC proxies here, so that each reference is recorded once.
  */
 import { describe, expect, test } from "vitest";
-import { must } from "../../src/lib/assert.ts";
+import { must } from "#lib/assert.ts";
 import { hostedCtl } from "./ctl/host.ts";
 import { both, etcd35, quorateNode } from "./support/binaries.ts";
 import { startGrpcProxy } from "./support/grpc-proxy.ts";

@@ -1,9 +1,9 @@
 /** The etcd client while members of a real cluster are paused, cut off and killed. */
 import { expect, test } from "vitest";
-import { must } from "../../src/lib/assert.ts";
-import { EtcdClient } from "../../src/wire/etcd/etcd-client.ts";
-import { EtcdKeyspace } from "../../src/wire/etcd/etcd-keyspace.ts";
-import type { Txn } from "../../src/wire/etcd/keyspace.ts";
+import { must } from "#lib/assert.ts";
+import { EtcdClient } from "#wire/etcd/etcd-client.ts";
+import { EtcdKeyspace } from "#wire/etcd/etcd-keyspace.ts";
+import type { Txn } from "#wire/etcd/keyspace.ts";
 import { etcd35 } from "./support/binaries.ts";
 import { Cluster, type ClusterMember } from "./support/cluster.ts";
 import { startLoner } from "./support/etcd.ts";

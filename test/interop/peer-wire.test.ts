@@ -1,9 +1,9 @@
 /** Our peer transport and Raft core, without a node around them, as the third member of a cluster of real etcds. */
 import { rmSync } from "node:fs";
 import { describe, expect, test } from "vitest";
-import { getMembers, getVersion } from "../../src/node/peer/cluster-http.ts";
-import { MessageType } from "../../src/node/raft/message.ts";
-import { formatId } from "../../src/wire/proto/member-id.ts";
+import { getMembers, getVersion } from "#node/peer/cluster-http.ts";
+import { MessageType } from "#node/raft/message.ts";
+import { formatId } from "#wire/proto/member-id.ts";
 import { RaftMember } from "../node/peer/support/raft-member.ts";
 import { freePort } from "../support/ports.ts";
 import { ETCDS, type EtcdBinaries } from "./support/binaries.ts";

@@ -2,22 +2,22 @@
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { expect, type TestContext, test } from "vitest";
-import type { Token } from "../../src/discovery/cluster.ts";
+import type { Token } from "#discovery/cluster.ts";
 import {
   type CopiedToken,
   type CopySource,
   type CopyTarget,
   copyRegistry,
-} from "../../src/discovery/stores/copy/copy-registry.ts";
-import { EtcdPlace } from "../../src/discovery/stores/copy/etcd-place.ts";
-import { openEtcdSource } from "../../src/discovery/stores/copy/etcd-source.ts";
-import { EtcdTarget } from "../../src/discovery/stores/copy/etcd-target.ts";
-import { SqliteTarget } from "../../src/discovery/stores/copy/sqlite-target.ts";
-import { EtcdRegistry } from "../../src/discovery/stores/etcd/etcd-registry.ts";
-import { EtcdClient } from "../../src/wire/etcd/etcd-client.ts";
-import { EtcdError } from "../../src/wire/etcd/etcd-error.ts";
-import { EtcdKeyspace } from "../../src/wire/etcd/etcd-keyspace.ts";
-import { RPC_ERRORS } from "../../src/wire/proto/rpc-error.ts";
+} from "#discovery/stores/copy/copy-registry.ts";
+import { EtcdPlace } from "#discovery/stores/copy/etcd-place.ts";
+import { openEtcdSource } from "#discovery/stores/copy/etcd-source.ts";
+import { EtcdTarget } from "#discovery/stores/copy/etcd-target.ts";
+import { SqliteTarget } from "#discovery/stores/copy/sqlite-target.ts";
+import { EtcdRegistry } from "#discovery/stores/etcd/etcd-registry.ts";
+import { EtcdClient } from "#wire/etcd/etcd-client.ts";
+import { EtcdError } from "#wire/etcd/etcd-error.ts";
+import { EtcdKeyspace } from "#wire/etcd/etcd-keyspace.ts";
+import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import { freePort } from "../support/ports.ts";
 import { both, etcd35, findProgram } from "./support/binaries.ts";
 import { allReady, type Member, memberNames, startLoner, startMember, WAITING } from "./support/etcd.ts";

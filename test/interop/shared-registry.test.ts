@@ -2,7 +2,7 @@
 import { Resolver } from "node:dns/promises";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { newWatchCreateRequest } from "../../src/wire/proto/gen/rpc.ts";
+import { newWatchCreateRequest } from "#wire/proto/gen/rpc.ts";
 import { FaceClient, utf8 } from "../discovery/v3/client.ts";
 import { freePort } from "../support/ports.ts";
 import { etcd34, etcd35 } from "./support/binaries.ts";

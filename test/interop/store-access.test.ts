@@ -2,11 +2,11 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { readServeOptions } from "../../src/discovery/serve-flags.ts";
-import { connectStore } from "../../src/discovery/stores/connect-store.ts";
-import { must } from "../../src/lib/assert.ts";
-import { silentLogger } from "../../src/lib/logger.ts";
-import type { Keyspace } from "../../src/wire/etcd/keyspace.ts";
+import { readServeOptions } from "#discovery/serve-flags.ts";
+import { connectStore } from "#discovery/stores/connect-store.ts";
+import { must } from "#lib/assert.ts";
+import { silentLogger } from "#lib/logger.ts";
+import type { Keyspace } from "#wire/etcd/keyspace.ts";
 import {
   both,
   ETCDS,

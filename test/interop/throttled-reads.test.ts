@@ -1,7 +1,7 @@
 /** A client that asks for more than the slow-client budget at once is delayed, but gets every response. */
 import { connect } from "node:http2";
 import { expect, test } from "vitest";
-import * as rpc from "../../src/wire/proto/gen/rpc.ts";
+import * as rpc from "#wire/proto/gen/rpc.ts";
 import { message } from "../wire/grpc/support/frames.ts";
 import { quorateNode } from "./support/binaries.ts";
 import { startLoner } from "./support/etcd.ts";

@@ -2,8 +2,8 @@
 import { globSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { TreeStore } from "../../src/node/state/v2store/tree-store.ts";
-import { decodeSnapFile, encodeSnapFile } from "../../src/node/storage/snap/snap-file.ts";
+import { TreeStore } from "#node/state/v2store/tree-store.ts";
+import { decodeSnapFile, encodeSnapFile } from "#node/storage/snap/snap-file.ts";
 import { freePort } from "../support/ports.ts";
 import { ETCDS } from "./support/binaries.ts";
 import { etcdctl, READY, startAgain, startMember } from "./support/etcd.ts";

@@ -2,11 +2,11 @@
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { silentLogger } from "../../src/lib/logger.ts";
-import { generationPath } from "../../src/node/storage/backend/generations.ts";
-import { importBbolt } from "../../src/node/storage/backend/import-bbolt.ts";
-import { openBackend } from "../../src/node/storage/backend/open-backend.ts";
-import { SqliteBackend } from "../../src/node/storage/backend/sqlite-backend.ts";
+import { silentLogger } from "#lib/logger.ts";
+import { generationPath } from "#node/storage/backend/generations.ts";
+import { importBbolt } from "#node/storage/backend/import-bbolt.ts";
+import { openBackend } from "#node/storage/backend/open-backend.ts";
+import { SqliteBackend } from "#node/storage/backend/sqlite-backend.ts";
 import { freePort } from "../support/ports.ts";
 import { both, ETCDS, type EtcdBinaries, etcd35, etcdutl, quorateNode } from "./support/binaries.ts";
 import { etcdctl, type Member, READY, startAgain, startLoner, startMember } from "./support/etcd.ts";

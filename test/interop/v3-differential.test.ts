@@ -3,7 +3,7 @@
  * watches and the hash of the history. The comparison itself is tested first.
  */
 import { expect, test } from "vitest";
-import { encodePutRequest, newPutRequest } from "../../src/wire/proto/gen/rpc.ts";
+import { encodePutRequest, newPutRequest } from "#wire/proto/gen/rpc.ts";
 import { both, etcd35, etcd36, etcd37, quorateAs, quorateNode } from "./support/binaries.ts";
 import { openLab } from "./support/lab.ts";
 import { ask } from "./v3-differential/rpcs.ts";

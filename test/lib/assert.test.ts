@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { assert, must, unreachable } from "../../src/lib/assert.ts";
-import { InvariantError } from "../../src/lib/errors.ts";
+import { assert, must, unreachable } from "#lib/assert.ts";
+import { InvariantError } from "#lib/errors.ts";
 
 test("an assertion that holds does not build its message", () => {
   let built = 0;

@@ -1,6 +1,6 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { decodeBase64 } from "../../src/lib/base64.ts";
+import { decodeBase64 } from "#lib/base64.ts";
 
 test("against node: what is encoded is read again", () => {
   fc.assert(

@@ -1,6 +1,6 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { BodyBuffer } from "../../src/lib/body-buffer.ts";
+import { BodyBuffer } from "#lib/body-buffer.ts";
 
 test("the content is the concatenation of the chunks, and taking it empties the buffer", () => {
   const body = new BodyBuffer();

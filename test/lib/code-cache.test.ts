@@ -2,7 +2,7 @@ import { execFileSync } from "node:child_process";
 import { globSync, mkdirSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { splitOffScript } from "../../scripts/build/split-off-script.ts";
+import { splitOffScript } from "#scripts/build/split-off-script.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 
 const CODE_CACHE = new URL("../../src/lib/code-cache.ts", import.meta.url).href;

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { deferred } from "../../src/lib/deferred.ts";
+import { deferred } from "#lib/deferred.ts";
 
 test("work runs inside the scheduler's callback, and its exception goes to the promise", async () => {
   const queue: (() => void)[] = [];

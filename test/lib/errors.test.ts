@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { EnvironmentError, InvariantError, RefusedError, UsageError } from "../../src/lib/errors.ts";
+import { EnvironmentError, InvariantError, RefusedError, UsageError } from "#lib/errors.ts";
 
 test("every error has the name of its class, its code and its cause", () => {
   const cause = new Error("ENOSPC");

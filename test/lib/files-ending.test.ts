@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { filesEnding } from "../../src/lib/files-ending.ts";
+import { filesEnding } from "#lib/files-ending.ts";
 
 test("files are found by the end of their names, and none where there is no folder", () => {
   const folder = mkdtempSync(join(tmpdir(), "quorate-files-"));

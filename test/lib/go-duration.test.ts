@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { formatGoDuration } from "../../src/lib/go-duration.ts";
+import { formatGoDuration } from "#lib/go-duration.ts";
 
 test.for([
   [0, "0s"],

@@ -1,6 +1,6 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { goString, goTime, parseGoTime } from "../../src/lib/go-json.ts";
+import { goString, goTime, parseGoTime } from "#lib/go-json.ts";
 import { codePoint } from "../support/code-point.ts";
 
 test.each([

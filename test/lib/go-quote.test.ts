@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { quoted, unquoted } from "../../src/lib/go-quote.ts";
-import { textOfRaw } from "../../src/lib/raw-text.ts";
+import { quoted, unquoted } from "#lib/go-quote.ts";
+import { textOfRaw } from "#lib/raw-text.ts";
 
 test.each([
   ["plain ~", '"plain ~"'],

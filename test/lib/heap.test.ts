@@ -1,6 +1,6 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { Heap, type HeapItem } from "../../src/lib/heap.ts";
+import { Heap, type HeapItem } from "#lib/heap.ts";
 
 interface Item extends HeapItem {
   dueAt: number;

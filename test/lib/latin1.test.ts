@@ -1,6 +1,6 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { bytesOfLatin1, latin1Of } from "../../src/lib/latin1.ts";
+import { bytesOfLatin1, latin1Of } from "#lib/latin1.ts";
 
 test("bytes come back as they were, whatever their number", () => {
   fc.assert(

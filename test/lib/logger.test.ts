@@ -7,7 +7,7 @@ import {
   LOG_THRESHOLDS,
   type LogThreshold,
   silentLogger,
-} from "../../src/lib/logger.ts";
+} from "#lib/logger.ts";
 
 function lines(level: LogThreshold = "debug") {
   const written: string[] = [];

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { makeDirectory } from "../../src/lib/make-directory.ts";
+import { makeDirectory } from "#lib/make-directory.ts";
 import { QUORATE } from "../cli/support/command.ts";
 import { read, tracked } from "../conventions/support/files.ts";
 

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
-import { UsageError } from "../../src/lib/errors.ts";
-import { Networks, plainAddress } from "../../src/lib/networks.ts";
+import { UsageError } from "#lib/errors.ts";
+import { Networks, plainAddress } from "#lib/networks.ts";
 
 describe("networks", () => {
   const networks = new Networks(["10.1.0.0/16", "192.0.2.7", "2001:db8::/32", "fe80::1", "::ffff:192.0.2.9"]);

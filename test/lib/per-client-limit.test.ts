@@ -1,6 +1,6 @@
 /** Each client has a limited number of slots, and an IPv6 client is its /64. */
 import { expect, test } from "vitest";
-import { clientKey, PerClientLimit } from "../../src/lib/per-client-limit.ts";
+import { clientKey, PerClientLimit } from "#lib/per-client-limit.ts";
 
 test("a client takes what it may have, and what it has left can be taken again", () => {
   const slots = new PerClientLimit(2);

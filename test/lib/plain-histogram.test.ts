@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { exponentialBounds, PlainHistogram } from "../../src/lib/plain-histogram.ts";
+import { exponentialBounds, PlainHistogram } from "#lib/plain-histogram.ts";
 
 test("values fall to the first bound that is not below them", () => {
   const tally = new PlainHistogram(exponentialBounds(1, 2, 4));

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
-import { ProgressLine } from "../../src/lib/progress-line.ts";
+import { ProgressLine } from "#lib/progress-line.ts";
 
 const ERASE = "\r\u001b[K";
 let written = "";

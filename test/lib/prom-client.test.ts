@@ -7,7 +7,7 @@ import {
   Gauge,
   Histogram,
   Registry,
-} from "../../src/lib/prom-client.ts";
+} from "#lib/prom-client.ts";
 
 /** The HELP and TYPE lines. */
 const headersIn = (text: string): string[] => (text.match(/^# .*$/gm) ?? []).toSorted();

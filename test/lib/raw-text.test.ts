@@ -1,7 +1,7 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { rawOfText, textOfRaw } from "../../src/lib/raw-text.ts";
-import { utf8Encode } from "../../src/lib/utf8.ts";
+import { rawOfText, textOfRaw } from "#lib/raw-text.ts";
+import { utf8Encode } from "#lib/utf8.ts";
 import { codePoint } from "../support/code-point.ts";
 
 test("any bytes come back as they were", () => {

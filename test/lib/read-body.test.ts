@@ -2,7 +2,7 @@ import { once } from "node:events";
 import { createServer, get, type IncomingMessage } from "node:http";
 import type { AddressInfo } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
-import { readBody } from "../../src/lib/read-body.ts";
+import { readBody } from "#lib/read-body.ts";
 
 async function answerOf(...pieces: readonly string[]): Promise<IncomingMessage> {
   const server = createServer((_request, response) => {

@@ -1,7 +1,7 @@
 import { EventEmitter } from "node:events";
 import { beforeEach, expect, test, vi } from "vitest";
-import { silentLogger } from "../../src/lib/logger.ts";
-import { SlowClientBudget } from "../../src/lib/slow-client-budget.ts";
+import { silentLogger } from "#lib/logger.ts";
+import { SlowClientBudget } from "#lib/slow-client-budget.ts";
 
 const MB = 1_000_000;
 let budget: SlowClientBudget;

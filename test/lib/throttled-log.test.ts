@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { throttledLog } from "../../src/lib/throttled-log.ts";
+import { throttledLog } from "#lib/throttled-log.ts";
 
 test("one line a second, which counts those that were left out before it", () => {
   const lines: unknown[] = [];

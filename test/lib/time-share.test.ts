@@ -2,7 +2,7 @@
 import { connect } from "node:net";
 import { setImmediate } from "node:timers/promises";
 import { expect, onTestFinished, test } from "vitest";
-import { TimeShare } from "../../src/lib/time-share.ts";
+import { TimeShare } from "#lib/time-share.ts";
 import { serveApi } from "../node/api/v2/support/serve.ts";
 
 const FOR_EVER = { expiration: undefined, refresh: false };

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { timerMs } from "../../src/lib/timer-ms.ts";
+import { timerMs } from "#lib/timer-ms.ts";
 
 test.each([
   [-1, 0],

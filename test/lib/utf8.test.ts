@@ -1,6 +1,6 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { utf8Decode, utf8Encode } from "../../src/lib/utf8.ts";
+import { utf8Decode, utf8Encode } from "#lib/utf8.ts";
 
 test("text of any length and any script goes there and back", () => {
   fc.assert(

@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { VERSION } from "../../src/lib/version.ts";
+import { VERSION } from "#lib/version.ts";
 
 test("the version is the package's", () => {
   const manifest = readFileSync(join(import.meta.dirname, "../../package.json"), "utf8");

@@ -1,5 +1,5 @@
 /** Generates random linearizable histories, and mutations of them. */
-import { unreachable } from "../../src/lib/assert.ts";
+import { unreachable } from "#lib/assert.ts";
 import type { Operation } from "./history.ts";
 import type { Call, Outcome, Present } from "./register.ts";
 

@@ -2,7 +2,7 @@
  * A model of one v2 key as a linearizable register. Indexes are etcd's `modifiedIndex`. Pure.
  * Source: `api.md` in the docs of etcd 2.3.
  */
-import { unreachable } from "../../src/lib/assert.ts";
+import { unreachable } from "#lib/assert.ts";
 
 /** A file under the key. */
 export interface Present {

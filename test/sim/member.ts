@@ -2,21 +2,21 @@
  * A simulated member: the Raft core, a disk, a state machine, a clock and the loop that `raw-node.ts` requires. Each
  * step takes time, and the member can crash between any two steps.
  */
-import { must } from "../../src/lib/assert.ts";
-import { RefusedError } from "../../src/lib/errors.ts";
-import { describeConfChange, describeConfig, EMPTY_CONF_STATE } from "../../src/node/raft/conf.ts";
-import { confChangeIn } from "../../src/node/raft/conf-entry.ts";
+import { must } from "#lib/assert.ts";
+import { RefusedError } from "#lib/errors.ts";
+import { describeConfChange, describeConfig, EMPTY_CONF_STATE } from "#node/raft/conf.ts";
+import { confChangeIn } from "#node/raft/conf-entry.ts";
 import {
   APPEND_THREAD,
   type Entry,
   isLocalThread,
   type Message,
   type NodeId,
-} from "../../src/node/raft/message.ts";
-import type { Raft } from "../../src/node/raft/raft.ts";
-import { SILENT } from "../../src/node/raft/raft-logger.ts";
-import { RawNode } from "../../src/node/raft/raw-node.ts";
-import type { Ready } from "../../src/node/raft/ready.ts";
+} from "#node/raft/message.ts";
+import type { Raft } from "#node/raft/raft.ts";
+import { SILENT } from "#node/raft/raft-logger.ts";
+import { RawNode } from "#node/raft/raw-node.ts";
+import type { Ready } from "#node/raft/ready.ts";
 import type { Violation } from "./checkers/checker.ts";
 import { changed, confStateOf, type Membership, membershipOf, sameMembership } from "./config-model.ts";
 import { Disk, type DiskWrite } from "./disk.ts";

@@ -1,5 +1,5 @@
 /** The simulator's only source of randomness. The seed determines the whole run. */
-import { must } from "../../src/lib/assert.ts";
+import { must } from "#lib/assert.ts";
 
 export class Random {
   #state: number;

@@ -1,6 +1,6 @@
 /** Runs one seed of the Raft simulator. */
 
-import { InvariantError } from "../../src/lib/errors.ts";
+import { InvariantError } from "#lib/errors.ts";
 import { Violation } from "./checkers/checker.ts";
 import type { State } from "./coverage.ts";
 import { World } from "./world.ts";

@@ -1,6 +1,6 @@
 /** An in-memory backend for simulations and tests. It never fails. */
-import { assert } from "../../src/lib/assert.ts";
-import type { EnvironmentError } from "../../src/lib/errors.ts";
+import { assert } from "#lib/assert.ts";
+import type { EnvironmentError } from "#lib/errors.ts";
 import {
   type Backend,
   type BackendView,
@@ -10,16 +10,12 @@ import {
   type BucketEntry,
   type RevisionId,
   type StoredRevision,
-} from "../../src/node/storage/backend/backend.ts";
-import { bboltFileOf } from "../../src/node/storage/backend/bbolt-contents.ts";
-import {
-  CONSISTENT_INDEX,
-  readConsistentIndex,
-  TERM,
-} from "../../src/node/storage/backend/consistent-index.ts";
-import type { Contents, RevisionSize } from "../../src/node/storage/backend/contents.ts";
-import { hashKvOf, hashOf } from "../../src/node/storage/backend/hashes.ts";
-import { compareRevisions, uint64Bytes } from "../../src/node/storage/backend/revision-key.ts";
+} from "#node/storage/backend/backend.ts";
+import { bboltFileOf } from "#node/storage/backend/bbolt-contents.ts";
+import { CONSISTENT_INDEX, readConsistentIndex, TERM } from "#node/storage/backend/consistent-index.ts";
+import type { Contents, RevisionSize } from "#node/storage/backend/contents.ts";
+import { hashKvOf, hashOf } from "#node/storage/backend/hashes.ts";
+import { compareRevisions, uint64Bytes } from "#node/storage/backend/revision-key.ts";
 
 /** The assumed overhead of an item in a file, besides its key and value. */
 const ITEM_BYTES = 16;

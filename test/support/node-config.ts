@@ -1,8 +1,8 @@
 /** Builds a node's configuration from command-line flags. */
 
-import { silentLogger } from "../../src/lib/logger.ts";
-import type { NodeConfig } from "../../src/node/config/node-config.ts";
-import { readNodeConfig } from "../../src/node/config/read-node-config.ts";
+import { silentLogger } from "#lib/logger.ts";
+import type { NodeConfig } from "#node/config/node-config.ts";
+import { readNodeConfig } from "#node/config/read-node-config.ts";
 
 /** @param flags `--name=value`. */
 export function nodeConfig(...flags: readonly string[]): NodeConfig {

@@ -2,11 +2,11 @@
  * A one-member cluster without log, disk or peers: a real v2 store behind the API's port. Proposals are applied
  * immediately, and keys expire only when the test calls `expire`.
  */
-import { type NodePort, type RaftStatus } from "../../src/node/api/v2/node-port.ts";
-import type { Member } from "../../src/node/membership/member.ts";
-import { ApiError } from "../../src/node/replica/api-error.ts";
-import { applyRequest } from "../../src/node/state/v2store/apply.ts";
-import { TreeStore } from "../../src/node/state/v2store/tree-store.ts";
+import { type NodePort, type RaftStatus } from "#node/api/v2/node-port.ts";
+import type { Member } from "#node/membership/member.ts";
+import { ApiError } from "#node/replica/api-error.ts";
+import { applyRequest } from "#node/state/v2store/apply.ts";
+import { TreeStore } from "#node/state/v2store/tree-store.ts";
 
 export interface OneMemberNode extends NodePort {
   members: Member[];

@@ -1,7 +1,7 @@
 /** A keyspace on one member. It has no failover, whose probes would fail in a test that moves the clock or blocks its process. */
-import { EtcdKeyspace } from "../../src/wire/etcd/etcd-keyspace.ts";
-import type { Keyspace } from "../../src/wire/etcd/keyspace.ts";
-import { MemberConnection } from "../../src/wire/etcd/member-connection.ts";
+import { EtcdKeyspace } from "#wire/etcd/etcd-keyspace.ts";
+import type { Keyspace } from "#wire/etcd/keyspace.ts";
+import { MemberConnection } from "#wire/etcd/member-connection.ts";
 
 const TIMEOUT_MS = 24 * 3_600_000;
 

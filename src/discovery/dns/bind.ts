@@ -3,8 +3,8 @@ import { createSocket, type Socket } from "node:dgram";
 import { lookup } from "node:dns/promises";
 import { once } from "node:events";
 import { isIPv6, type Server } from "node:net";
-import { codeOf, EnvironmentError, messageOf } from "../../lib/errors.ts";
-import { joinHostPort } from "../../lib/host-port.ts";
+import { codeOf, EnvironmentError, messageOf } from "#lib/errors.ts";
+import { joinHostPort } from "#lib/host-port.ts";
 
 /** The number of connections that the kernel queues while the event loop is busy. */
 const TCP_BACKLOG = 511;

@@ -6,7 +6,7 @@
  */
 
 import ipaddr from "ipaddr.js";
-import type { ReportedMember } from "../../wire/report/report.ts";
+import type { ReportedMember } from "#wire/report/report.ts";
 import { type Cluster, isSealed, type Scheme } from "../cluster.ts";
 import { isHostLabel } from "../domain-name.ts";
 import { isLocalOnly, knownPeerUrls } from "../peer-url.ts";

@@ -1,5 +1,5 @@
 /** Framing for DNS over TCP: each message has a two-byte length prefix (RFC 1035 §4.2.2, RFC 7766 §8). */
-import { assert } from "../../lib/assert.ts";
+import { assert } from "#lib/assert.ts";
 import { MESSAGE_BYTES_MAX } from "./protocol.ts";
 
 /** @param message At most 65,535 bytes. */

@@ -5,7 +5,7 @@
  * etcd 3.4 cannot read, and it corrupts long TXT strings and IPv4-mapped addresses.
  */
 import ipaddr from "ipaddr.js";
-import { assert, unreachable } from "../../lib/assert.ts";
+import { assert, unreachable } from "#lib/assert.ts";
 import { CLASS, HEADER_BYTES, MESSAGE_BYTES_MAX, TYPE } from "./protocol.ts";
 import { questionLabels, UNUSABLE_LABEL, uint16 } from "./query.ts";
 import type { RRset } from "./records.ts";

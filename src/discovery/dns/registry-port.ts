@@ -3,7 +3,7 @@
  * no message, because the main thread increments the shared cache generations (answer-cache.ts).
  */
 import type { MessagePort, Worker } from "node:worker_threads";
-import { EnvironmentError, InvariantError } from "../../lib/errors.ts";
+import { EnvironmentError, InvariantError } from "#lib/errors.ts";
 import type { Cluster } from "../cluster.ts";
 import type { ClusterSource } from "./responder.ts";
 

@@ -1,13 +1,13 @@
 /** The DNS server: UDP and TCP on every listen address, zone transfers and NOTIFY. */
 import { networkInterfaces } from "node:os";
-import { must } from "../../lib/assert.ts";
-import { codeOf, EnvironmentError } from "../../lib/errors.ts";
-import { type HostPort, joinHostPort } from "../../lib/host-port.ts";
-import { logBug } from "../../lib/log-bug.ts";
-import type { Logger } from "../../lib/logger.ts";
-import { Networks } from "../../lib/networks.ts";
-import type { SlowClientBudget } from "../../lib/slow-client-budget.ts";
-import { throttledLog } from "../../lib/throttled-log.ts";
+import { must } from "#lib/assert.ts";
+import { codeOf, EnvironmentError } from "#lib/errors.ts";
+import { type HostPort, joinHostPort } from "#lib/host-port.ts";
+import { logBug } from "#lib/log-bug.ts";
+import type { Logger } from "#lib/logger.ts";
+import { Networks } from "#lib/networks.ts";
+import type { SlowClientBudget } from "#lib/slow-client-budget.ts";
+import { throttledLog } from "#lib/throttled-log.ts";
 import type { Cluster } from "../cluster.ts";
 import { isWithin } from "../domain-name.ts";
 import { isLoopbackAddress } from "../peer-url.ts";

@@ -1,6 +1,6 @@
 /** The error handling and UDP rate limiting that every DNS thread puts around its responder. */
 
-import type { HostPort } from "../../lib/host-port.ts";
+import type { HostPort } from "#lib/host-port.ts";
 import { bindUdp } from "./bind.ts";
 import { FLAG, RCODE } from "./protocol.ts";
 import { readQuery } from "./query.ts";

@@ -2,10 +2,10 @@
  * Zone transfers over TCP (AXFR, RFC 5936; IXFR, RFC 1995). A transfer sends a consistent snapshot with a
  * serial read before it started. A concurrent change has a higher serial, so its NOTIFY triggers another transfer.
  */
-import { assert } from "../../lib/assert.ts";
-import type { Logger } from "../../lib/logger.ts";
-import type { Networks } from "../../lib/networks.ts";
-import { throttledLog } from "../../lib/throttled-log.ts";
+import { assert } from "#lib/assert.ts";
+import type { Logger } from "#lib/logger.ts";
+import type { Networks } from "#lib/networks.ts";
+import { throttledLog } from "#lib/throttled-log.ts";
 import { MessageWriter } from "./message.ts";
 import { CLASS, FLAG, MESSAGE_BYTES_MAX, OPCODE, OPT_BYTES, RCODE, TYPE } from "./protocol.ts";
 import { BROKEN, type Query, questionLabels, readQuery, skipName, uint16 } from "./query.ts";

@@ -3,8 +3,8 @@
  * gets clusters from the main thread. The kernel distributes clients among the threads.
  */
 import { parentPort, workerData } from "node:worker_threads";
-import { must } from "../../lib/assert.ts";
-import { codeOf, EnvironmentError, messageOf } from "../../lib/errors.ts";
+import { must } from "#lib/assert.ts";
+import { codeOf, EnvironmentError, messageOf } from "#lib/errors.ts";
 import { RemoteRegistry } from "./registry-port.ts";
 import { Responder } from "./responder.ts";
 import { respondAlways, STAT, serveUdp, type UdpService } from "./serving.ts";

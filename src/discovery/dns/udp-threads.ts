@@ -5,8 +5,8 @@
  * No thread serves a stale answer: the main thread invalidates all caches before it acknowledges a change (answer-cache.ts).
  */
 import type { Worker } from "node:worker_threads";
-import { EnvironmentError } from "../../lib/errors.ts";
-import { threadStarter } from "../../lib/start-thread.ts";
+import { EnvironmentError } from "#lib/errors.ts";
+import { threadStarter } from "#lib/start-thread.ts";
 import { answerCall, type RegistryCall, type RegistryResult } from "./registry-port.ts";
 import type { ClusterSource, ResponderSettings } from "./responder.ts";
 import { createStats, type UdpService, type UdpSettings } from "./serving.ts";

@@ -1,7 +1,7 @@
 /** The admin API: `/admin/tokens` and `/admin/tokens/TOKEN`. Results are JSON, and errors are plain text. */
-import { messageOf, RefusedError } from "../../lib/errors.ts";
-import { type FlagTable, type FlagValues, integer, text } from "../../lib/flags/flags.ts";
-import { valuesOf } from "../../lib/flags/parse.ts";
+import { messageOf, RefusedError } from "#lib/errors.ts";
+import { type FlagTable, type FlagValues, integer, text } from "#lib/flags/flags.ts";
+import { valuesOf } from "#lib/flags/parse.ts";
 import { EXTENSION, optional, PAGE_TOKENS_MAX, TOKEN_FILTERS } from "../admin-parameters.ts";
 import type { Cluster, Token } from "../cluster.ts";
 import { refuseGone } from "../cluster-rules.ts";

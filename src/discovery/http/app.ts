@@ -1,6 +1,6 @@
 /** The route table. It does not depend on sockets, so tests can call `app.request("/new")`. */
 import { Hono } from "hono";
-import { wantedBy } from "../../wire/web/accept.ts";
+import { wantedBy } from "#wire/web/accept.ts";
 import type { AccessLog } from "./access-log.ts";
 import { createAdminRoutes } from "./admin.ts";
 import { type HandlersByMethod, methods, refuseMethod } from "./allowed-methods.ts";

@@ -2,8 +2,8 @@
 import type { Socket } from "node:net";
 import { networkInterfaces } from "node:os";
 import ipaddr from "ipaddr.js";
-import { Networks } from "../../lib/networks.ts";
-import type { Call } from "../../wire/grpc/service.ts";
+import { Networks } from "#lib/networks.ts";
+import type { Call } from "#wire/grpc/service.ts";
 import { bindingsOf, type HttpContext, type NodeBindings } from "./context.ts";
 
 /** The most X-Forwarded-For entries examined, counting from the right. */

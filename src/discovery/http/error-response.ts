@@ -1,5 +1,5 @@
 /** Turns handler errors into responses: etcd's JSON for token paths, and plain text elsewhere. */
-import { codeOf, RefusedError } from "../../lib/errors.ts";
+import { codeOf, RefusedError } from "#lib/errors.ts";
 import { logFailure } from "../log-failure.ts";
 import { RetryLaterError, TokenGoneError } from "../refusal.ts";
 import { clientMessageOf } from "../store.ts";

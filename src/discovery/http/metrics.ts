@@ -3,7 +3,7 @@
  * dashboards keep working. Our own metrics begin with `quorate_`.
  */
 
-import { Counter, collectDefaultMetrics, Gauge, Histogram, Registry } from "../../lib/prom-client.ts";
+import { Counter, collectDefaultMetrics, Gauge, Histogram, Registry } from "#lib/prom-client.ts";
 import type { MemberRole } from "../cluster.ts";
 import type { Discovery } from "../discovery-port.ts";
 import type { DnsStats } from "../dns/server.ts";

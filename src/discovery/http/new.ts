@@ -4,8 +4,8 @@
  * the rules.
  */
 
-import { RefusedError } from "../../lib/errors.ts";
-import { wantedBy } from "../../wire/web/accept.ts";
+import { RefusedError } from "#lib/errors.ts";
+import { wantedBy } from "#wire/web/accept.ts";
 import { SEND_KEY } from "../access.ts";
 import type { Caller, CreateRequest, Declaration } from "../requests.ts";
 import { warningsOf } from "../warnings.ts";

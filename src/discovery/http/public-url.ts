@@ -2,7 +2,7 @@
  * Determines the base of discovery URLs. etcd hashes the URL's text into its IDs, so members that were started with
  * different spellings reject each other.
  */
-import type { Call } from "../../wire/grpc/service.ts";
+import type { Call } from "#wire/grpc/service.ts";
 import type { ClientAddresses } from "./client-address.ts";
 import { bindingsOf, type HttpContext } from "./context.ts";
 

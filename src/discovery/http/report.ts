@@ -1,6 +1,6 @@
 /** Serves `POST /TOKEN?report` and `POST /TOKEN?resize=N`. */
-import { SIGNATURE_HEADER } from "../../wire/report/report.ts";
-import { isSignedBy } from "../../wire/report/report-key.ts";
+import { SIGNATURE_HEADER } from "#wire/report/report.ts";
+import { isSignedBy } from "#wire/report/report-key.ts";
 import type { Token } from "../cluster.ts";
 import type { Changed } from "../discovery-port.ts";
 import { refuse } from "../refusal.ts";

@@ -1,6 +1,6 @@
 /** A token's status for people and tools: `GET /TOKEN?status` or `Accept: application/vnd.quorate+json`. */
 
-import { plural } from "../../lib/plural.ts";
+import { plural } from "#lib/plural.ts";
 import {
   type Cluster,
   type ClusterState,

@@ -1,6 +1,6 @@
 /** A token as the admin API describes it. */
 
-import { plural } from "../../lib/plural.ts";
+import { plural } from "#lib/plural.ts";
 import { type Cluster, hasRegistered, isSealed, stateOf, votersOf } from "../cluster.ts";
 import { openRefusals } from "../refused-registrations.ts";
 import { isFollowed, vacanciesOf, wantedSizeOf } from "../reports/current-members.ts";

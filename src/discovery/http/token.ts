@@ -4,10 +4,10 @@
  */
 
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { RefusedError } from "../../lib/errors.ts";
-import { FOUNDER_HEADER } from "../../wire/report/report.ts";
-import { asKey } from "../../wire/report/report-key.ts";
-import { wantedBy } from "../../wire/web/accept.ts";
+import { RefusedError } from "#lib/errors.ts";
+import { FOUNDER_HEADER } from "#wire/report/report.ts";
+import { asKey } from "#wire/report/report-key.ts";
+import { wantedBy } from "#wire/web/accept.ts";
 import type { Cluster } from "../cluster.ts";
 import { refuseGone } from "../cluster-rules.ts";
 import { CONNECTION_HEADER, connectionNameOf } from "../connection-name.ts";

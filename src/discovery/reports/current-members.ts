@@ -1,6 +1,6 @@
 /** A cluster as it is today: its last report, or else its founders. Pure. */
-import { clusterId, formatId } from "../../wire/proto/member-id.ts";
-import type { ReportedMember } from "../../wire/report/report.ts";
+import { clusterId, formatId } from "#wire/proto/member-id.ts";
+import type { ReportedMember } from "#wire/report/report.ts";
 import { type Cluster, hasRegistered, isSealed, type Member, type MemberId, votersOf } from "../cluster.ts";
 import { idIn } from "../member-id.ts";
 

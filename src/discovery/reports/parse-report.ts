@@ -1,8 +1,8 @@
 /** Reads the body of a report. Unknown fields are ignored, so that reporters can be upgraded before the service. */
-import { isJsonObject, parseJsonObject } from "../../lib/json-object.ts";
-import { truncate } from "../../lib/truncate.ts";
-import type { Report, ReportedMember } from "../../wire/report/report.ts";
-import { isKey } from "../../wire/report/report-key.ts";
+import { isJsonObject, parseJsonObject } from "#lib/json-object.ts";
+import { truncate } from "#lib/truncate.ts";
+import type { Report, ReportedMember } from "#wire/report/report.ts";
+import { isKey } from "#wire/report/report-key.ts";
 import { isMemberId } from "../cluster.ts";
 import { MEMBER_URLS_MAX, NAME_LENGTH_MAX } from "../member-value.ts";
 import { parsePeerUrl } from "../peer-url.ts";

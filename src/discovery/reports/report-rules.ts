@@ -1,9 +1,9 @@
 /** Decides on reports and on new sizes. Like cluster-rules.ts, a rule returns the new cluster or throws a RefusedError. */
 
 import { hash } from "node:crypto";
-import { plural } from "../../lib/plural.ts";
-import { type Report, sameMembers } from "../../wire/report/report.ts";
-import { REPORT_KEY_PATH } from "../../wire/report/report-key.ts";
+import { plural } from "#lib/plural.ts";
+import { type Report, sameMembers } from "#wire/report/report.ts";
+import { REPORT_KEY_PATH } from "#wire/report/report-key.ts";
 import { type Cluster, isSealed, type Member, votersOf } from "../cluster.ts";
 import { checkSize, type Rules } from "../cluster-rules.ts";
 import { VALUE_LENGTH_MAX } from "../member-value.ts";

@@ -2,9 +2,9 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import type Database from "better-sqlite3";
-import { assert } from "../../lib/assert.ts";
-import { EnvironmentError } from "../../lib/errors.ts";
-import { PACKAGE_FOLDER } from "../../lib/package-folder.ts";
+import { assert } from "#lib/assert.ts";
+import { EnvironmentError } from "#lib/errors.ts";
+import { PACKAGE_FOLDER } from "#lib/package-folder.ts";
 
 const MIGRATIONS = join(PACKAGE_FOLDER, "migrations");
 

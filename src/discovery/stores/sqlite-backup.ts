@@ -4,7 +4,7 @@ import { copyFile } from "node:fs/promises";
 import { connect, type Socket } from "node:net";
 import { createInterface } from "node:readline";
 import Database from "better-sqlite3";
-import { EnvironmentError, RefusedError, UsageError } from "../../lib/errors.ts";
+import { EnvironmentError, RefusedError, UsageError } from "#lib/errors.ts";
 import { backupSocketOf } from "./backup-socket.ts";
 import { refuseForeign } from "./migrations.ts";
 import { PartialFile } from "./partial-file.ts";

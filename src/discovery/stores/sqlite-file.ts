@@ -12,10 +12,10 @@ import {
 } from "node:fs";
 import { dirname } from "node:path";
 import Database from "better-sqlite3";
-import { EnvironmentError } from "../../lib/errors.ts";
-import type { Logger } from "../../lib/logger.ts";
-import { makeDirectory } from "../../lib/make-directory.ts";
-import { syncPath } from "../../lib/sync-directory.ts";
+import { EnvironmentError } from "#lib/errors.ts";
+import type { Logger } from "#lib/logger.ts";
+import { makeDirectory } from "#lib/make-directory.ts";
+import { syncPath } from "#lib/sync-directory.ts";
 import { migrate, refuseForeign } from "./migrations.ts";
 
 /** How long to wait for a previous process to release the lock. */

@@ -4,11 +4,11 @@
  * Source: etcd `server/etcdserver/api/v3discovery/discovery.go@release-3.6`.
  */
 
-import { bytesOfLatin1, latin1Of } from "../../lib/latin1.ts";
-import { utf8Decode, utf8Encode } from "../../lib/utf8.ts";
-import type { KeyValue } from "../../wire/proto/gen/kv.ts";
-import type { ResponseHeader } from "../../wire/proto/gen/rpc.ts";
-import { type KeyRange, keyRangeOf } from "../../wire/proto/key-range.ts";
+import { bytesOfLatin1, latin1Of } from "#lib/latin1.ts";
+import { utf8Decode, utf8Encode } from "#lib/utf8.ts";
+import type { KeyValue } from "#wire/proto/gen/kv.ts";
+import type { ResponseHeader } from "#wire/proto/gen/rpc.ts";
+import { type KeyRange, keyRangeOf } from "#wire/proto/key-range.ts";
 import { type Cluster, isMemberId, type MemberId, type Token } from "../cluster.ts";
 import { idIn } from "../member-id.ts";
 import { tokenOfV3Name } from "../v3-name.ts";

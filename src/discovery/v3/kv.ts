@@ -1,13 +1,13 @@
 /** Implements Range and Put of etcd's KV service on the registry. */
 
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { latin1Of } from "../../lib/latin1.ts";
-import { utf8Decode } from "../../lib/utf8.ts";
-import type { Call } from "../../wire/grpc/service.ts";
-import type { PutRequest, PutResponse, RangeRequest, RangeResponse } from "../../wire/proto/gen/rpc.ts";
-import { Code, RPC_ERRORS, RpcError } from "../../wire/proto/rpc-error.ts";
-import { FOUNDER_HEADER } from "../../wire/report/report.ts";
-import { asKey } from "../../wire/report/report-key.ts";
+import { latin1Of } from "#lib/latin1.ts";
+import { utf8Decode } from "#lib/utf8.ts";
+import type { Call } from "#wire/grpc/service.ts";
+import type { PutRequest, PutResponse, RangeRequest, RangeResponse } from "#wire/proto/gen/rpc.ts";
+import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
+import { FOUNDER_HEADER } from "#wire/report/report.ts";
+import { asKey } from "#wire/report/report-key.ts";
 import type { MemberId, Token } from "../cluster.ts";
 import { refuseGone } from "../cluster-rules.ts";
 import { CONNECTION_HEADER, connectionNameOf } from "../connection-name.ts";

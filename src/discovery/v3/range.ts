@@ -6,8 +6,8 @@ import {
   type ResponseHeader,
   SortOrder,
   SortTarget,
-} from "../../wire/proto/gen/rpc.ts";
-import { RPC_ERRORS } from "../../wire/proto/rpc-error.ts";
+} from "#wire/proto/gen/rpc.ts";
+import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import { keyValueOf, type Pair } from "./keys.ts";
 
 /**

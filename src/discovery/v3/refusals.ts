@@ -1,6 +1,6 @@
 /** Maps errors to gRPC statuses. etcd logs a failed Put and keeps retrying, so messages must name the fix. Pure. */
-import { EnvironmentError, RefusedError } from "../../lib/errors.ts";
-import { Code, RpcError } from "../../wire/proto/rpc-error.ts";
+import { EnvironmentError, RefusedError } from "#lib/errors.ts";
+import { Code, RpcError } from "#wire/proto/rpc-error.ts";
 import { isRefusalCode, type RefusalCode } from "../refusal.ts";
 import { clientMessageOf } from "../store.ts";
 

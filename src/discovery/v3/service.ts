@@ -1,9 +1,9 @@
 /** The gRPC methods that etcd 3.6 and later call for `--discovery-token`. They apply the same rules as the v2 API. */
 
-import { bidiStream, type Method, type Methods, type ServerStream, unary } from "../../wire/grpc/service.ts";
-import { Health, newHealthCheckResponse, ServingStatus } from "../../wire/proto/gen/health.ts";
-import { Auth, KV, Watch, type WatchRequest, type WatchResponse } from "../../wire/proto/gen/rpc.ts";
-import { Code, RPC_ERRORS, RpcError } from "../../wire/proto/rpc-error.ts";
+import { bidiStream, type Method, type Methods, type ServerStream, unary } from "#wire/grpc/service.ts";
+import { Health, newHealthCheckResponse, ServingStatus } from "#wire/proto/gen/health.ts";
+import { Auth, KV, Watch, type WatchRequest, type WatchResponse } from "#wire/proto/gen/rpc.ts";
+import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import { TOO_MANY_WAIT } from "../http/limits.ts";
 import { isKey } from "../key-file.ts";
 import { logFailure } from "../log-failure.ts";

@@ -3,17 +3,17 @@
  * list is the complete history, so a watch is never cancelled as compacted, which would send etcd into a busy loop.
  */
 
-import { bytesOfLatin1 } from "../../lib/latin1.ts";
-import type { ServerStream } from "../../wire/grpc/service.ts";
-import { type Event, EventType, newKeyValue } from "../../wire/proto/gen/kv.ts";
+import { bytesOfLatin1 } from "#lib/latin1.ts";
+import type { ServerStream } from "#wire/grpc/service.ts";
+import { type Event, EventType, newKeyValue } from "#wire/proto/gen/kv.ts";
 import {
   FilterType,
   newWatchResponse,
   type WatchCreateRequest,
   type WatchRequest,
   type WatchResponse,
-} from "../../wire/proto/gen/rpc.ts";
-import { RPC_ERRORS, type RpcError } from "../../wire/proto/rpc-error.ts";
+} from "#wire/proto/gen/rpc.ts";
+import { RPC_ERRORS, type RpcError } from "#wire/proto/rpc-error.ts";
 import type { Cluster, Token } from "../cluster.ts";
 import type { ClusterChange, Discovery, TokenLookup } from "../discovery-port.ts";
 import { LARGE_ANSWER_BYTES, pacer } from "../pacer.ts";

@@ -1,7 +1,7 @@
 /** Metrics whose values are read at scrape time, so that hot paths only update plain numbers. */
 import type { MetricObjectWithValues, MetricValueWithName } from "prom-client";
-import type { PlainHistogram } from "../../lib/plain-histogram.ts";
-import { Counter, Gauge, Histogram, type Registry } from "../../lib/prom-client.ts";
+import type { PlainHistogram } from "#lib/plain-histogram.ts";
+import { Counter, Gauge, Histogram, type Registry } from "#lib/prom-client.ts";
 
 type Register = (name: string, help: string, value: () => number) => void;
 

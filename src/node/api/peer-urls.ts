@@ -1,5 +1,5 @@
 /** The peer URLs in a client's request to add or update a member. */
-import { parseUrl } from "../../lib/flags/go-url.ts";
+import { parseUrl } from "#lib/flags/go-url.ts";
 
 /** Every member stores, logs and probes each URL, so longer lists and longer URLs are rejected. */
 const URLS_MAX = 64;

@@ -1,5 +1,5 @@
 /** The initial member list, which every bootstrap method produces. Pure. */
-import { RefusedError } from "../../lib/errors.ts";
+import { RefusedError } from "#lib/errors.ts";
 
 export interface InitialCluster {
   /** `--initial-cluster`: the members' values, joined with commas in registration order. */

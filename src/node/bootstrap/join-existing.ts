@@ -2,11 +2,11 @@
  * Joins a running cluster to which this member has been added (`--initial-cluster-state existing`). Source: etcd
  * `server/etcdserver/cluster_util.go`, `membership/cluster.go` (ValidateClusterAndAssignIDs).
  */
-import { RefusedError } from "../../lib/errors.ts";
-import type { Logger } from "../../lib/logger.ts";
-import type { AddressResolver } from "../../wire/net/resolver.ts";
-import { ETCD_VERSION, MIN_CLUSTER_VERSION } from "../../wire/proto/etcd-version.ts";
-import { formatId } from "../../wire/proto/member-id.ts";
+import { RefusedError } from "#lib/errors.ts";
+import type { Logger } from "#lib/logger.ts";
+import type { AddressResolver } from "#wire/net/resolver.ts";
+import { ETCD_VERSION, MIN_CLUSTER_VERSION } from "#wire/proto/etcd-version.ts";
+import { formatId } from "#wire/proto/member-id.ts";
 import type { Member } from "../membership/member.ts";
 import { checkUnique, ownUrls } from "./cluster-checks.ts";
 import type { ClusterClient } from "./cluster-client.ts";

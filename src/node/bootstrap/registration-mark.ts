@@ -5,9 +5,9 @@
  */
 import { closeSync, fsyncSync, openSync, readFileSync, rmSync, writeSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { EnvironmentError, messageOf } from "../../lib/errors.ts";
-import { makeDirectory } from "../../lib/make-directory.ts";
-import { formatId } from "../../wire/proto/member-id.ts";
+import { EnvironmentError, messageOf } from "#lib/errors.ts";
+import { makeDirectory } from "#lib/make-directory.ts";
+import { formatId } from "#wire/proto/member-id.ts";
 
 const FILE = "discovery-registration";
 

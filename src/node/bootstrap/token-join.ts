@@ -4,9 +4,9 @@
  * watch peers. etcd exits after a lost response, but we retry. That is safe because the member list shows whether the
  * registration succeeded.
  */
-import { unreachable } from "../../lib/assert.ts";
-import { RefusedError } from "../../lib/errors.ts";
-import { formatId, memberId } from "../../wire/proto/member-id.ts";
+import { unreachable } from "#lib/assert.ts";
+import { RefusedError } from "#lib/errors.ts";
+import { formatId, memberId } from "#wire/proto/member-id.ts";
 import { type InitialCluster, initialCluster, memberValue } from "./initial-cluster.ts";
 import type { TokenNode, TokenResponse } from "./token-response.ts";
 import {

@@ -2,7 +2,7 @@
  * Parses the responses of a discovery service, which have the format of etcd's v2 API. Pure. Source: etcd
  * `client/v2/keys.go` (unmarshalHTTPResponse), `etcdserver/api/v2error/error.go`.
  */
-import { parseJsonObject } from "../../lib/json-object.ts";
+import { parseJsonObject } from "#lib/json-object.ts";
 
 /** A registered member as the service lists it. */
 export interface TokenNode {

@@ -1,6 +1,6 @@
 /** The checks and errors that the v2 and v3 discovery clients share. Pure. */
-import { RefusedError } from "../../lib/errors.ts";
-import { plural } from "../../lib/plural.ts";
+import { RefusedError } from "#lib/errors.ts";
+import { plural } from "#lib/plural.ts";
 import { duplicateName, duplicateUrl, readMemberValue } from "./initial-cluster.ts";
 
 export interface Registrant {

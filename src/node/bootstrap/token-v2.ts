@@ -1,10 +1,10 @@
 /** The v2 discovery client: performs the requests and pauses that `TokenJoin` decides on. */
 
-import { unreachable } from "../../lib/assert.ts";
-import { RefusedError } from "../../lib/errors.ts";
-import { HttpClient, type TlsFiles, UnreachableError } from "../../wire/net/http-client.ts";
-import { ZonedUrl } from "../../wire/net/zoned-url.ts";
-import { founderHeader } from "../../wire/report/founder-key.ts";
+import { unreachable } from "#lib/assert.ts";
+import { RefusedError } from "#lib/errors.ts";
+import { HttpClient, type TlsFiles, UnreachableError } from "#wire/net/http-client.ts";
+import { ZonedUrl } from "#wire/net/zoned-url.ts";
+import { founderHeader } from "#wire/report/founder-key.ts";
 import type { InitialCluster } from "./initial-cluster.ts";
 import { type JoinRequest, TokenJoin, type TokenRequest } from "./token-join.ts";
 import { pause, type TokenProtocol } from "./token-protocol.ts";

@@ -6,14 +6,14 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path/posix";
 import { createSecureContext } from "node:tls";
-import { EnvironmentError, messageOf, RefusedError } from "../../lib/errors.ts";
-import { utf8Decode, utf8Encode } from "../../lib/utf8.ts";
-import { KEEPALIVE_MS_MIN } from "../../wire/net/grpc-channel.ts";
-import { type CallOptions, GrpcClient, type GrpcClientOptions } from "../../wire/net/grpc-client.ts";
-import { grpcTarget } from "../../wire/net/grpc-target.ts";
-import { discoveryAuthorities } from "../../wire/pki/secure-context.ts";
-import { ETCD_VERSION } from "../../wire/proto/etcd-version.ts";
-import { EventType, type KeyValue } from "../../wire/proto/gen/kv.ts";
+import { EnvironmentError, messageOf, RefusedError } from "#lib/errors.ts";
+import { utf8Decode, utf8Encode } from "#lib/utf8.ts";
+import { KEEPALIVE_MS_MIN } from "#wire/net/grpc-channel.ts";
+import { type CallOptions, GrpcClient, type GrpcClientOptions } from "#wire/net/grpc-client.ts";
+import { grpcTarget } from "#wire/net/grpc-target.ts";
+import { discoveryAuthorities } from "#wire/pki/secure-context.ts";
+import { ETCD_VERSION } from "#wire/proto/etcd-version.ts";
+import { EventType, type KeyValue } from "#wire/proto/gen/kv.ts";
 import {
   KV,
   newPutRequest,
@@ -21,10 +21,10 @@ import {
   newWatchCreateRequest,
   newWatchRequest,
   Watch,
-} from "../../wire/proto/gen/rpc.ts";
-import { Code, RPC_ERRORS, RpcError } from "../../wire/proto/rpc-error.ts";
-import type { Encoded } from "../../wire/proto/wire.ts";
-import { founderHeader } from "../../wire/report/founder-key.ts";
+} from "#wire/proto/gen/rpc.ts";
+import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
+import type { Encoded } from "#wire/proto/wire.ts";
+import { founderHeader } from "#wire/report/founder-key.ts";
 import type { DiscoveryV3Config } from "../config/discovery-v3.ts";
 
 export interface RegistryPair {

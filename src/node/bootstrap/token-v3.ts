@@ -3,10 +3,10 @@
  * unlimited retries are etcd's. Unlike etcd, it reloads the list after a canceled watch or a deleted member. Source:
  * etcd `server/etcdserver/api/v3discovery/discovery.go@release-3.6`.
  */
-import { RefusedError } from "../../lib/errors.ts";
-import { formatGoDuration } from "../../lib/go-duration.ts";
-import { formatId, memberId } from "../../wire/proto/member-id.ts";
-import { Code, RpcError } from "../../wire/proto/rpc-error.ts";
+import { RefusedError } from "#lib/errors.ts";
+import { formatGoDuration } from "#lib/go-duration.ts";
+import { formatId, memberId } from "#wire/proto/member-id.ts";
+import { Code, RpcError } from "#wire/proto/rpc-error.ts";
 import { type DiscoveryV3Config } from "../config/discovery-v3.ts";
 import { type InitialCluster, initialCluster, memberValue } from "./initial-cluster.ts";
 import type { RegistrationMark } from "./registration-mark.ts";

@@ -2,9 +2,9 @@
  * etcd's flag syntax and error texts, and its extra rules for positional arguments and variables. Pure.
  * Source: Go's `flag` package, etcd `pkg/flags`.
  */
-import { unreachable } from "../../lib/assert.ts";
-import { messageOf, RefusedError, UsageError } from "../../lib/errors.ts";
-import { type FlagTable, variableName } from "../../lib/flags/flags.ts";
+import { unreachable } from "#lib/assert.ts";
+import { messageOf, RefusedError, UsageError } from "#lib/errors.ts";
+import { type FlagTable, variableName } from "#lib/flags/flags.ts";
 import {
   type BadValue,
   type Dialect,
@@ -13,8 +13,8 @@ import {
   type GivenFlags,
   readCommandLine,
   withVariables,
-} from "../../lib/flags/parse.ts";
-import { suggestion } from "../../lib/suggestion.ts";
+} from "#lib/flags/parse.ts";
+import { suggestion } from "#lib/suggestion.ts";
 
 export const ETCD_PREFIX = "ETCD_";
 

@@ -1,8 +1,8 @@
 /** The `experimental-` flags that etcd 3.6 renamed or turned into feature gates, and 3.7 removed. Pure. */
-import { must } from "../../lib/assert.ts";
-import { RefusedError } from "../../lib/errors.ts";
-import { boolean } from "../../lib/flags/flags.ts";
-import type { GivenFlags } from "../../lib/flags/parse.ts";
+import { must } from "#lib/assert.ts";
+import { RefusedError } from "#lib/errors.ts";
+import { boolean } from "#lib/flags/flags.ts";
+import type { GivenFlags } from "#lib/flags/parse.ts";
 import { FEATURE_GATES, FEATURES, type Features } from "./feature-gates.ts";
 import { type NodeFlag, noEffect } from "./node-flag.ts";
 

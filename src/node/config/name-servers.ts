@@ -3,8 +3,8 @@
  * is not delegated yet. Host names still go to the system's resolver.
  */
 import { Resolver, setServers } from "node:dns/promises";
-import { type Flag, list } from "../../lib/flags/flags.ts";
-import { type Environment, parseFlags } from "../../lib/flags/parse.ts";
+import { type Flag, list } from "#lib/flags/flags.ts";
+import { type Environment, parseFlags } from "#lib/flags/parse.ts";
 
 export const NAME_SERVER_FLAGS: { readonly DNS: { readonly "name-server": Flag<readonly string[]> } } = {
   DNS: {

@@ -1,9 +1,9 @@
 /** Validates a node's settings against each other, in etcd's order and with etcd's messages. */
 import { isIP } from "node:net";
-import { messageOf, RefusedError } from "../../lib/errors.ts";
-import type { ListenUrl } from "../../lib/flags/go-url.ts";
-import type { GivenFlags } from "../../lib/flags/parse.ts";
-import { formatGoDuration, parseGoDuration } from "../../lib/go-duration.ts";
+import { messageOf, RefusedError } from "#lib/errors.ts";
+import type { ListenUrl } from "#lib/flags/go-url.ts";
+import type { GivenFlags } from "#lib/flags/parse.ts";
+import { formatGoDuration, parseGoDuration } from "#lib/go-duration.ts";
 import { refuseBothNames } from "./former-flags.ts";
 import { DEFAULT_LOG_OUTPUT } from "./node-flags.ts";
 import type { NodeSettings } from "./node-settings.ts";

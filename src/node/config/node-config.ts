@@ -1,7 +1,7 @@
 /** A node's validated configuration, with all defaults applied. `readNodeConfig` builds it once. */
 
-import type { ListenUrl } from "../../lib/flags/go-url.ts";
-import type { MinorVersion } from "../../wire/proto/etcd-version.ts";
+import type { ListenUrl } from "#lib/flags/go-url.ts";
+import type { MinorVersion } from "#wire/proto/etcd-version.ts";
 import type { DiscoveryV3Config } from "./discovery-v3.ts";
 import type { V3Config } from "./v3-config.ts";
 

@@ -5,12 +5,12 @@
  */
 
 import { createRequire } from "node:module";
-import { must, unreachable } from "../../lib/assert.ts";
-import { messageOf, RefusedError } from "../../lib/errors.ts";
-import { type Flag, type FlagTable, text, type ValueType } from "../../lib/flags/flags.ts";
-import { goList } from "../../lib/flags/go-values.ts";
-import { type GivenFlags, valuesOf } from "../../lib/flags/parse.ts";
-import { suggestion } from "../../lib/suggestion.ts";
+import { must, unreachable } from "#lib/assert.ts";
+import { messageOf, RefusedError } from "#lib/errors.ts";
+import { type Flag, type FlagTable, text, type ValueType } from "#lib/flags/flags.ts";
+import { goList } from "#lib/flags/go-values.ts";
+import { type GivenFlags, valuesOf } from "#lib/flags/parse.ts";
+import { suggestion } from "#lib/suggestion.ts";
 import type { LogNote } from "./etcd-dialect.ts";
 import { NODE_FLAGS } from "./node-flags.ts";
 

@@ -1,5 +1,5 @@
 /** Marks the flags of `quorate node` that do not work exactly as in etcd. Pure. */
-import { type Flag, type FlagGroups, text } from "../../lib/flags/flags.ts";
+import { type Flag, type FlagGroups, text } from "#lib/flags/flags.ts";
 
 export interface NodeFlag<T> extends Flag<T> {
   /**

@@ -4,10 +4,10 @@
  * Source: etcd `server/etcdmain/{config,help}.go`, `server/embed/config.go`.
  */
 
-import { boolean, type FlagGroups, flagsOf, text, withAlias } from "../../lib/flags/flags.ts";
-import { goChoice, goDuration, goInteger, goList, goOrigins, goUrls } from "../../lib/flags/go-values.ts";
-import { type GivenFlags, valuesOf } from "../../lib/flags/parse.ts";
-import { isAtLeast } from "../../wire/proto/etcd-version.ts";
+import { boolean, type FlagGroups, flagsOf, text, withAlias } from "#lib/flags/flags.ts";
+import { goChoice, goDuration, goInteger, goList, goOrigins, goUrls } from "#lib/flags/go-values.ts";
+import { type GivenFlags, valuesOf } from "#lib/flags/parse.ts";
+import { isAtLeast } from "#wire/proto/etcd-version.ts";
 import { FEATURE_GATES_FLAG, resolveFeatures } from "./feature-gates.ts";
 import { formerFlags, withCurrentNames } from "./former-flags.ts";
 import { extension, type NodeFlag, noEffect, OBSOLETE, refused, withNote } from "./node-flag.ts";

@@ -1,6 +1,6 @@
 /** The values of the flags that the node uses. Durations are in milliseconds unless noted. Pure. */
-import type { ListenUrl } from "../../lib/flags/go-url.ts";
-import type { MinorVersion } from "../../wire/proto/etcd-version.ts";
+import type { ListenUrl } from "#lib/flags/go-url.ts";
+import type { MinorVersion } from "#wire/proto/etcd-version.ts";
 import type { Features } from "./feature-gates.ts";
 
 export interface NodeSettings {

@@ -1,5 +1,5 @@
 /** The flags that `quorate join` shares with `quorate node --discovery-replace`. Pure. */
-import { duration, type Flag, text } from "../../lib/flags/flags.ts";
+import { duration, type Flag, text } from "#lib/flags/flags.ts";
 
 const WEEK_MS = 7 * 86_400_000;
 

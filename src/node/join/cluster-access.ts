@@ -2,13 +2,13 @@
  * The credentials for the member API, and the rules for where they may go. Member URLs come from the discovery
  * service, which is not trusted with the cluster.
  */
-import { UsageError } from "../../lib/errors.ts";
-import { boolean, type Flag, type FlagValues, text } from "../../lib/flags/flags.ts";
-import { type Environment, parseFlags } from "../../lib/flags/parse.ts";
-import { silentLogger } from "../../lib/logger.ts";
-import type { ConnectionOptions } from "../../wire/etcd/member-connection.ts";
-import { openClientTls } from "../../wire/pki/client-tls.ts";
-import type { ClientTls } from "../../wire/pki/tls.ts";
+import { UsageError } from "#lib/errors.ts";
+import { boolean, type Flag, type FlagValues, text } from "#lib/flags/flags.ts";
+import { type Environment, parseFlags } from "#lib/flags/parse.ts";
+import { silentLogger } from "#lib/logger.ts";
+import type { ConnectionOptions } from "#wire/etcd/member-connection.ts";
+import { openClientTls } from "#wire/pki/client-tls.ts";
+import type { ClientTls } from "#wire/pki/tls.ts";
 import type { NodeConfig, TlsFlags } from "../config/node-config.ts";
 
 type AccessFlags = Readonly<

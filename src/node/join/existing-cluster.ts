@@ -1,5 +1,5 @@
 /** Builds `--initial-cluster` for a running cluster. Pure. */
-import { formatId } from "../../wire/proto/member-id.ts";
+import { formatId } from "#wire/proto/member-id.ts";
 import { type InitialCluster, initialCluster, memberValue } from "../bootstrap/initial-cluster.ts";
 import type { Member } from "../membership/member.ts";
 

@@ -1,5 +1,5 @@
 /** The keys that joining machines keep in the cluster itself. Pure. */
-import { parseJsonObject } from "../../lib/json-object.ts";
+import { parseJsonObject } from "#lib/json-object.ts";
 
 export const JOIN_LOCK_KEY = "/_quorate/join/lock";
 export const JOIN_RECORD_KEY = "/_quorate/join/record";

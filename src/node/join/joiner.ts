@@ -1,11 +1,11 @@
 /** Takes a machine from an empty disk to a voting member, for both `quorate join` and `quorate node --discovery-replace`. */
 import { setMaxListeners } from "node:events";
-import { EnvironmentError, RefusedError } from "../../lib/errors.ts";
-import { formatDuration } from "../../lib/flags/flags.ts";
-import { logBug } from "../../lib/log-bug.ts";
-import type { Logger } from "../../lib/logger.ts";
-import type { TlsFiles } from "../../wire/net/http-client.ts";
-import { memberId } from "../../wire/proto/member-id.ts";
+import { EnvironmentError, RefusedError } from "#lib/errors.ts";
+import { formatDuration } from "#lib/flags/flags.ts";
+import { logBug } from "#lib/log-bug.ts";
+import type { Logger } from "#lib/logger.ts";
+import type { TlsFiles } from "#wire/net/http-client.ts";
+import { memberId } from "#wire/proto/member-id.ts";
 import { type InitialCluster, initialCluster, memberValue } from "../bootstrap/initial-cluster.ts";
 import {
   type RegistrationMark,

@@ -1,9 +1,9 @@
 /** Reads a token of either protocol without registering. */
-import { EnvironmentError, RefusedError } from "../../lib/errors.ts";
-import { HttpClient, type TlsFiles } from "../../wire/net/http-client.ts";
-import { RpcError } from "../../wire/proto/rpc-error.ts";
-import { readToken, type TokenView } from "../../wire/report/read-token.ts";
-import { type TokenService, urlOfV3Token } from "../../wire/report/token-service.ts";
+import { EnvironmentError, RefusedError } from "#lib/errors.ts";
+import { HttpClient, type TlsFiles } from "#wire/net/http-client.ts";
+import { RpcError } from "#wire/proto/rpc-error.ts";
+import { readToken, type TokenView } from "#wire/report/read-token.ts";
+import { type TokenService, urlOfV3Token } from "#wire/report/token-service.ts";
 import type { TokenProtocol } from "../bootstrap/token-protocol.ts";
 import type { TokenResponse } from "../bootstrap/token-response.ts";
 import { parseProxy, parseTokenUrl, sendTokenRequest, v2Protocol } from "../bootstrap/token-v2.ts";

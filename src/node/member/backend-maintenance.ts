@@ -1,7 +1,7 @@
 /** Background work on the v3 database: commits, compaction, watch delivery, hashes, snapshots and defragmentation. */
 
-import type { Logger } from "../../lib/logger.ts";
-import { RPC_ERRORS } from "../../wire/proto/rpc-error.ts";
+import type { Logger } from "#lib/logger.ts";
+import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import { asRpc } from "../api/v3/as-rpc.ts";
 import type { DatabaseCopy, DatabasePort, KvHash } from "../api/v3/node-port.ts";
 import type { V3Config } from "../config/v3-config.ts";

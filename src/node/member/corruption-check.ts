@@ -3,11 +3,11 @@
  * `server/etcdserver/corrupt.go`.
  */
 
-import { EnvironmentError } from "../../lib/errors.ts";
-import type { Logger } from "../../lib/logger.ts";
-import { plural } from "../../lib/plural.ts";
-import { failureText } from "../../wire/net/failure-text.ts";
-import { formatId } from "../../wire/proto/member-id.ts";
+import { EnvironmentError } from "#lib/errors.ts";
+import type { Logger } from "#lib/logger.ts";
+import { plural } from "#lib/plural.ts";
+import { failureText } from "#wire/net/failure-text.ts";
+import { formatId } from "#wire/proto/member-id.ts";
 import type { Member } from "../membership/member.ts";
 import type { KeyspaceHash } from "../peer/ports.ts";
 import type { CompactionHash, KeyspaceHashes } from "./keyspace-hashes.ts";

@@ -1,9 +1,9 @@
 /** Read-only checks of a data directory. They run before the start repairs the log or imports an etcd database. */
 import { existsSync, statSync } from "node:fs";
 import { basename, join } from "node:path";
-import { EnvironmentError, RefusedError } from "../../lib/errors.ts";
-import { filesEnding } from "../../lib/files-ending.ts";
-import { decodePayload } from "../../wire/proto/payload.ts";
+import { EnvironmentError, RefusedError } from "#lib/errors.ts";
+import { filesEnding } from "#lib/files-ending.ts";
+import { decodePayload } from "#wire/proto/payload.ts";
 import { Cluster } from "../membership/cluster.ts";
 import { VERSION_KEY } from "../membership/store-keys.ts";
 import { isBelowCluster } from "../membership/version.ts";

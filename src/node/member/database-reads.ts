@@ -3,7 +3,7 @@
  * for peer snapshots and compaction hashes bypass the queue.
  */
 
-import { RPC_ERRORS } from "../../wire/proto/rpc-error.ts";
+import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import type { V3Machine } from "../state/v3-machine.ts";
 import type { BackendView } from "../storage/backend/backend.ts";
 

@@ -3,7 +3,7 @@
  * `server/etcdserver/backend.go` (openBackend, recoverSnapshotBackend).
  */
 import { setImmediate } from "node:timers/promises";
-import { must } from "../../lib/assert.ts";
+import { must } from "#lib/assert.ts";
 import type { NodeConfig } from "../config/node-config.ts";
 import { requestTimeoutMs } from "../replica/requests.ts";
 import type { AuthTokens } from "../state/auth/auth-tokens.ts";

@@ -4,10 +4,10 @@
  * (monitorDowngrade); etcd 3.6 `server/etcdserver/version`.
  */
 
-import type { Logger } from "../../lib/logger.ts";
-import { isAtLeast } from "../../wire/proto/etcd-version.ts";
-import { DowngradeAction } from "../../wire/proto/gen/rpc.ts";
-import { Code, RPC_ERRORS, RpcError } from "../../wire/proto/rpc-error.ts";
+import type { Logger } from "#lib/logger.ts";
+import { isAtLeast } from "#wire/proto/etcd-version.ts";
+import { DowngradeAction } from "#wire/proto/gen/rpc.ts";
+import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import type { DowngradePort } from "../api/v3/node-port.ts";
 import { compareVersions, formatVersion, parseVersion, type Version } from "../membership/version.ts";
 import { mayHaveOldMembers } from "../state/old-members.ts";

@@ -3,14 +3,14 @@
  * disk, the transport and the pending requests. The rules are in the replica.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import { EnvironmentError, toError } from "../../lib/errors.ts";
-import type { Logger } from "../../lib/logger.ts";
-import { throttledLog } from "../../lib/throttled-log.ts";
-import { wallClock } from "../../lib/wall-clock.ts";
-import { formatId } from "../../wire/proto/member-id.ts";
-import type { Request } from "../../wire/proto/request.ts";
-import { RPC_ERRORS } from "../../wire/proto/rpc-error.ts";
-import type { V3Kind, V3Requests, V3Responses } from "../../wire/proto/v3-requests.ts";
+import { EnvironmentError, toError } from "#lib/errors.ts";
+import type { Logger } from "#lib/logger.ts";
+import { throttledLog } from "#lib/throttled-log.ts";
+import { wallClock } from "#lib/wall-clock.ts";
+import { formatId } from "#wire/proto/member-id.ts";
+import type { Request } from "#wire/proto/request.ts";
+import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
+import type { V3Kind, V3Requests, V3Responses } from "#wire/proto/v3-requests.ts";
 import { asRpc } from "../api/v3/as-rpc.ts";
 import type { V3NodePort } from "../api/v3/node-port.ts";
 import type { V3Config } from "../config/v3-config.ts";

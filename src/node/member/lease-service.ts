@@ -3,8 +3,8 @@
  * `server/etcdserver/v3_server.go` (LeaseRenew, LeaseTimeToLive), `server/lease/leasehttp/http.go`.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import { bytesOfLatin1 } from "../../lib/latin1.ts";
-import { RPC_ERRORS } from "../../wire/proto/rpc-error.ts";
+import { bytesOfLatin1 } from "#lib/latin1.ts";
+import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import type { LeasePort, LeaseTimes } from "../api/v3/node-port.ts";
 import type { Member } from "../membership/member.ts";
 import type { LeaseKeeper, LeaseRefusal, LeaseRenewal, LeaseState } from "../peer/ports.ts";

@@ -3,9 +3,9 @@
  * `server/etcdserver/server.go` (AddMember, RemoveMember, UpdateMember, PromoteMember).
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import { unreachable } from "../../lib/assert.ts";
-import type { Logger } from "../../lib/logger.ts";
-import { Code, RPC_ERRORS, RpcError } from "../../wire/proto/rpc-error.ts";
+import { unreachable } from "#lib/assert.ts";
+import type { Logger } from "#lib/logger.ts";
+import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import type { ClusterPort } from "../api/v3/node-port.ts";
 import { addedMember } from "../membership/founding.ts";
 import type { Member } from "../membership/member.ts";

@@ -3,15 +3,15 @@
  * Source: etcd `server/embed/config.go` (`ClientSelfCert`, `PeerSelfCert`, `updateCipherSuites`).
  */
 import { join } from "node:path";
-import { UsageError } from "../../lib/errors.ts";
-import type { Logger } from "../../lib/logger.ts";
-import { opensslCiphers } from "../../wire/pki/cipher-suites.ts";
-import { openClientTls } from "../../wire/pki/client-tls.ts";
-import type { KeyPairFiles } from "../../wire/pki/key-pair.ts";
-import { type TlsProtocol } from "../../wire/pki/secure-context.ts";
-import { selfSigned } from "../../wire/pki/self-signed.ts";
-import { openServerTls } from "../../wire/pki/server-tls.ts";
-import type { TlsSide } from "../../wire/pki/tls.ts";
+import { UsageError } from "#lib/errors.ts";
+import type { Logger } from "#lib/logger.ts";
+import { opensslCiphers } from "#wire/pki/cipher-suites.ts";
+import { openClientTls } from "#wire/pki/client-tls.ts";
+import type { KeyPairFiles } from "#wire/pki/key-pair.ts";
+import { type TlsProtocol } from "#wire/pki/secure-context.ts";
+import { selfSigned } from "#wire/pki/self-signed.ts";
+import { openServerTls } from "#wire/pki/server-tls.ts";
+import type { TlsSide } from "#wire/pki/tls.ts";
 import type { NodeConfig, TlsFlags } from "../config/node-config.ts";
 
 type SideConfig = Pick<

@@ -1,9 +1,9 @@
 /** Opens or creates a member's data directory. Source: etcd `server/etcdserver/{bootstrap,raft}.go`. */
 
-import { EnvironmentError, messageOf } from "../../lib/errors.ts";
-import type { Logger } from "../../lib/logger.ts";
-import { makeDirectory } from "../../lib/make-directory.ts";
-import { formatId } from "../../wire/proto/member-id.ts";
+import { EnvironmentError, messageOf } from "#lib/errors.ts";
+import type { Logger } from "#lib/logger.ts";
+import { makeDirectory } from "#lib/make-directory.ts";
+import { formatId } from "#wire/proto/member-id.ts";
 import type { Bootstrap } from "../bootstrap/bootstrap.ts";
 import { removeRegistrationMark } from "../bootstrap/registration-mark.ts";
 import type { NodeConfig } from "../config/node-config.ts";

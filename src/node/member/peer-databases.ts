@@ -3,8 +3,8 @@
  * while its snapshot may be sent or is being sent.
  */
 
-import { EnvironmentError, InvariantError } from "../../lib/errors.ts";
-import type { Logger } from "../../lib/logger.ts";
+import { EnvironmentError, InvariantError } from "#lib/errors.ts";
+import type { Logger } from "#lib/logger.ts";
 import type { Backend, BackendView } from "../storage/backend/backend.ts";
 
 interface Held {

@@ -3,9 +3,9 @@
  * metrics off the transport's hot path. Source: etcd `server/etcdserver/api/rafthttp/metrics.go`.
  */
 
-import type { PlainHistogram } from "../../lib/plain-histogram.ts";
-import { Counter, Gauge, type Registry } from "../../lib/prom-client.ts";
-import { formatId } from "../../wire/proto/member-id.ts";
+import type { PlainHistogram } from "#lib/plain-histogram.ts";
+import { Counter, Gauge, type Registry } from "#lib/prom-client.ts";
+import { formatId } from "#wire/proto/member-id.ts";
 import { registerPlainHistograms } from "../api/computed-metrics.ts";
 import type { PeerCounters } from "../peer/counters.ts";
 import { NONE, type NodeId } from "../raft/message.ts";

@@ -1,8 +1,8 @@
 /** Turns the replica's tickets into promises. */
 
-import { must } from "../../lib/assert.ts";
-import { RPC_ERRORS } from "../../wire/proto/rpc-error.ts";
-import type { V3Response } from "../../wire/proto/v3-requests.ts";
+import { must } from "#lib/assert.ts";
+import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
+import type { V3Response } from "#wire/proto/v3-requests.ts";
 import { rpcRefusal } from "../api/v3/as-rpc.ts";
 import { ApiError } from "../replica/api-error.ts";
 import type { Outcome, TicketAnswer } from "../replica/effects.ts";

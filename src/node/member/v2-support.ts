@@ -3,8 +3,8 @@
  * start. Source: etcd `server/etcdserver/apply_v2.go@release-3.6`.
  */
 
-import { isAtLeast } from "../../wire/proto/etcd-version.ts";
-import { formatId } from "../../wire/proto/member-id.ts";
+import { isAtLeast } from "#wire/proto/etcd-version.ts";
+import { formatId } from "#wire/proto/member-id.ts";
 import type { Member } from "../membership/member.ts";
 import { crashesOnV2 } from "../membership/presented-version.ts";
 import { ApiError } from "../replica/api-error.ts";

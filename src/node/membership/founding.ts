@@ -2,8 +2,8 @@
  * The first members and log entries of a new cluster. Pure. Source: etcd
  * `server/etcdserver/{raft,api/membership/cluster}.go` (startNode, NewClusterFromURLsMap), `raft/bootstrap.go`.
  */
-import { RefusedError } from "../../lib/errors.ts";
-import { clusterId, formatId, memberId } from "../../wire/proto/member-id.ts";
+import { RefusedError } from "#lib/errors.ts";
+import { clusterId, formatId, memberId } from "#wire/proto/member-id.ts";
 import { confChangeV1 } from "../raft/conf.ts";
 import { confChangeProposal } from "../raft/conf-entry.ts";
 import type { Entry } from "../raft/message.ts";

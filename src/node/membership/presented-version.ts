@@ -3,7 +3,7 @@
  *
  * A pinned node acts as one release of etcd. Any other node starts as 3.5 and follows its cluster.
  */
-import { ETCD_RELEASES, ETCD_VERSION, isAtLeast, type MinorVersion } from "../../wire/proto/etcd-version.ts";
+import { ETCD_RELEASES, ETCD_VERSION, isAtLeast, type MinorVersion } from "#wire/proto/etcd-version.ts";
 
 export interface VersionRange {
   /** The node's own version, for example `3.5.16`. It goes into Raft's headers, where other nodes follow it. */

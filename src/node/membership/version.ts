@@ -2,7 +2,7 @@
  * Parses etcd versions and decides the cluster version. Pure. Source: coreos/go-semver (parsing and order), etcd
  * `server/etcdserver/{cluster_util,server}.go` (monitorVersions), `api/membership/{cluster,downgrade}.go`.
  */
-import { isAtLeast, MIN_CLUSTER_VERSION } from "../../wire/proto/etcd-version.ts";
+import { isAtLeast, MIN_CLUSTER_VERSION } from "#wire/proto/etcd-version.ts";
 
 export interface Version {
   readonly major: number;

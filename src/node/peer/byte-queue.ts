@@ -1,5 +1,5 @@
 /** A queue of received bytes that keeps them in their original chunks. Pure. */
-import { assert, must } from "../../lib/assert.ts";
+import { assert, must } from "#lib/assert.ts";
 
 const NOTHING = new Uint8Array(0);
 

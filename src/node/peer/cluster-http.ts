@@ -2,10 +2,10 @@
  * Requests to peer URLs outside Raft: the member list, versions, downgrade status and learner promotion. Source: etcd
  * `server/etcdserver/cluster_util.go`.
  */
-import { EnvironmentError } from "../../lib/errors.ts";
-import { parseJsonObject } from "../../lib/json-object.ts";
-import { failureText } from "../../wire/net/failure-text.ts";
-import { type HttpResponse, type MemberRequestOptions, requestMember } from "../../wire/net/http-client.ts";
+import { EnvironmentError } from "#lib/errors.ts";
+import { parseJsonObject } from "#lib/json-object.ts";
+import { failureText } from "#wire/net/failure-text.ts";
+import { type HttpResponse, type MemberRequestOptions, requestMember } from "#wire/net/http-client.ts";
 import type { Member } from "../membership/member.ts";
 import { parseMembers } from "../membership/member-json.ts";
 import type { PromoteResult } from "./ports.ts";

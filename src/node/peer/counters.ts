@@ -1,5 +1,5 @@
 /** Per-peer counters for Prometheus (etcd `rafthttp/metrics.go`: `etcd_network_*`). Pure. */
-import { exponentialBounds, PlainHistogram } from "../../lib/plain-histogram.ts";
+import { exponentialBounds, PlainHistogram } from "#lib/plain-histogram.ts";
 
 const ROUND_TRIP_BUCKETS = exponentialBounds(0.0001, 2, 16);
 const SNAPSHOT_BUCKETS = exponentialBounds(0.1, 2, 10);

@@ -2,15 +2,15 @@
  * The leader's handler for lease requests from followers. Source: etcd `server/lease/leasehttp/http.go` (ServeHTTP).
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
-import { RefusedError } from "../../lib/errors.ts";
-import { decodeLeaseInternalRequest, encodeLeaseInternalResponse } from "../../wire/proto/gen/lease.ts";
+import { RefusedError } from "#lib/errors.ts";
+import { decodeLeaseInternalRequest, encodeLeaseInternalResponse } from "#wire/proto/gen/lease.ts";
 import {
   decodeLeaseKeepAliveRequest,
   encodeLeaseKeepAliveResponse,
   newLeaseKeepAliveResponse,
   newLeaseTimeToLiveResponse,
   RESPONSE_HEADER,
-} from "../../wire/proto/gen/rpc.ts";
+} from "#wire/proto/gen/rpc.ts";
 import { allowMethod, sendBody, sendError } from "./http-responses.ts";
 import { LEASE_REFUSALS, LEASES_PATH, PROTOBUF } from "./lease-http.ts";
 import type { LeaseKeeper, LeaseRefusal } from "./ports.ts";

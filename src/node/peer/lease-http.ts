@@ -2,10 +2,10 @@
  * Forwards lease requests to the leader, which alone tracks expiry times. Source: etcd `server/lease/leasehttp/http.go`
  * (RenewHTTP, TimeToLiveHTTP).
  */
-import { RefusedError } from "../../lib/errors.ts";
-import { type MemberRequestOptions, requestMember } from "../../wire/net/http-client.ts";
-import { decodeLeaseInternalResponse, encodeLeaseInternalRequest } from "../../wire/proto/gen/lease.ts";
-import { decodeLeaseKeepAliveResponse, encodeLeaseKeepAliveRequest } from "../../wire/proto/gen/rpc.ts";
+import { RefusedError } from "#lib/errors.ts";
+import { type MemberRequestOptions, requestMember } from "#wire/net/http-client.ts";
+import { decodeLeaseInternalResponse, encodeLeaseInternalRequest } from "#wire/proto/gen/lease.ts";
+import { decodeLeaseKeepAliveResponse, encodeLeaseKeepAliveRequest } from "#wire/proto/gen/rpc.ts";
 import type { LeaseRefusal, LeaseRenewal, LeaseState } from "./ports.ts";
 
 export const LEASES_PATH = "/leases";

@@ -1,5 +1,5 @@
 /** Whether any connection to a peer works, and since when (etcd `rafthttp/peer_status.go`). */
-import { formatId } from "../../wire/proto/member-id.ts";
+import { formatId } from "#wire/proto/member-id.ts";
 import { type DebouncedLog, debouncedLog } from "./debounced-log.ts";
 import type { TransportContext } from "./transport-context.ts";
 

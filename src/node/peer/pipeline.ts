@@ -4,11 +4,11 @@
  */
 
 import type { ClientRequest } from "node:http";
-import { codeOf } from "../../lib/errors.ts";
-import type { DialTarget } from "../../wire/net/dial-target.ts";
-import { failureText } from "../../wire/net/failure-text.ts";
-import { responseOf } from "../../wire/net/http-request.ts";
-import { formatId } from "../../wire/proto/member-id.ts";
+import { codeOf } from "#lib/errors.ts";
+import type { DialTarget } from "#wire/net/dial-target.ts";
+import { failureText } from "#wire/net/failure-text.ts";
+import { responseOf } from "#wire/net/http-request.ts";
+import { formatId } from "#wire/proto/member-id.ts";
 import { type Message, MessageType } from "../raft/message.ts";
 import { encodeMessage } from "../raft/raftpb.ts";
 import type { FollowerStats } from "./follower-stats.ts";

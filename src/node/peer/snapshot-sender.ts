@@ -6,12 +6,12 @@
 import type { ClientRequest } from "node:http";
 import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
-import { must } from "../../lib/assert.ts";
-import type { DialTarget } from "../../wire/net/dial-target.ts";
-import { failureText } from "../../wire/net/failure-text.ts";
-import { responseOf } from "../../wire/net/http-request.ts";
-import { formatId } from "../../wire/proto/member-id.ts";
-import { Writer } from "../../wire/proto/wire.ts";
+import { must } from "#lib/assert.ts";
+import type { DialTarget } from "#wire/net/dial-target.ts";
+import { failureText } from "#wire/net/failure-text.ts";
+import { responseOf } from "#wire/net/http-request.ts";
+import { formatId } from "#wire/proto/member-id.ts";
+import { Writer } from "#wire/proto/wire.ts";
 import type { Message } from "../raft/message.ts";
 import { messageSize } from "../raft/raftpb.ts";
 import { writeFrame } from "./message-stream.ts";

@@ -1,6 +1,6 @@
 /** The shared parts of the two stream encodings (etcd `rafthttp/{message,msgappv2_codec}.go`). Pure. */
-import { RefusedError } from "../../lib/errors.ts";
-import { Reader, type Writer } from "../../wire/proto/wire.ts";
+import { RefusedError } from "#lib/errors.ts";
+import { Reader, type Writer } from "#wire/proto/wire.ts";
 import { type Message, MessageType, message, NONE } from "../raft/message.ts";
 import { decodeMessage } from "../raft/raftpb.ts";
 

@@ -4,11 +4,11 @@
  */
 
 import type { ClientRequest, IncomingMessage } from "node:http";
-import { RefusedError } from "../../lib/errors.ts";
-import type { DialTarget } from "../../wire/net/dial-target.ts";
-import { failureText } from "../../wire/net/failure-text.ts";
-import { plainBytes, responseOf } from "../../wire/net/http-request.ts";
-import { formatId } from "../../wire/proto/member-id.ts";
+import { RefusedError } from "#lib/errors.ts";
+import type { DialTarget } from "#wire/net/dial-target.ts";
+import { failureText } from "#wire/net/failure-text.ts";
+import { plainBytes, responseOf } from "#wire/net/http-request.ts";
+import { formatId } from "#wire/proto/member-id.ts";
 import type { Message } from "../raft/message.ts";
 import { type DebouncedLog, debouncedLog } from "./debounced-log.ts";
 import { MessageDecoder } from "./message-stream.ts";

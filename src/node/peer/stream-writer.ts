@@ -4,8 +4,8 @@
  */
 
 import type { ServerResponse } from "node:http";
-import { formatId } from "../../wire/proto/member-id.ts";
-import { Writer } from "../../wire/proto/wire.ts";
+import { formatId } from "#wire/proto/member-id.ts";
+import { Writer } from "#wire/proto/wire.ts";
 import type { Message } from "../raft/message.ts";
 import { messageSize } from "../raft/raftpb.ts";
 import { type DebouncedLog, debouncedLog } from "./debounced-log.ts";

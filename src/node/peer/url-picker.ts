@@ -1,5 +1,5 @@
 /** Rotates through a peer's URLs on failure (etcd `rafthttp/urlpick.go`). Pure. */
-import { must } from "../../lib/assert.ts";
+import { must } from "#lib/assert.ts";
 
 export class UrlPicker<T> {
   #urls: readonly T[];

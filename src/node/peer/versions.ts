@@ -1,6 +1,6 @@
 /** Checks the version headers of peer requests (etcd `rafthttp/util.go`). Pure. */
-import { must } from "../../lib/assert.ts";
-import { ETCD_VERSION, MIN_CLUSTER_VERSION } from "../../wire/proto/etcd-version.ts";
+import { must } from "#lib/assert.ts";
+import { ETCD_VERSION, MIN_CLUSTER_VERSION } from "#wire/proto/etcd-version.ts";
 import { parseVersion, type Version } from "../membership/version.ts";
 
 /** The version assumed for members that send no version headers. */

@@ -1,5 +1,5 @@
 /** Message handling for candidates and pre-candidates (paper, 5.2). Pure. */
-import { unreachable } from "../../lib/assert.ts";
+import { unreachable } from "#lib/assert.ts";
 import { hex, messageTypeName, roleName } from "./describe.ts";
 import { campaign } from "./election.ts";
 import { stepFollower } from "./follower.ts";

@@ -1,5 +1,5 @@
 /** Starts elections and grants votes (paper, 5.2 and 5.4.1; thesis 3.10, 6.2, 9.6). Pure. */
-import { assert } from "../../lib/assert.ts";
+import { assert } from "#lib/assert.ts";
 import { hex, messageTypeName } from "./describe.ts";
 import { EntryType, type Message, MessageType, message, NO_BYTES, NONE } from "./message.ts";
 import type { Raft } from "./raft.ts";

@@ -1,5 +1,5 @@
 /** Message handling for followers (paper, 5.2, 5.3 and 7). Pure. */
-import { must } from "../../lib/assert.ts";
+import { must } from "#lib/assert.ts";
 import { hex } from "./describe.ts";
 import { hup } from "./election.ts";
 import { type Message, MessageType, NONE } from "./message.ts";

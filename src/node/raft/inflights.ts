@@ -1,4 +1,4 @@
-import { assert } from "../../lib/assert.ts";
+import { assert } from "#lib/assert.ts";
 
 /**
  * The window of unacknowledged appends to one member, with the last index and size of each. It limits the data in

@@ -1,6 +1,6 @@
 /** Message handling for leaders (paper, 5.3, 5.4 and 8; thesis 3.10, 4, 6). Pure. */
-import { assert } from "../../lib/assert.ts";
-import { RefusedError } from "../../lib/errors.ts";
+import { assert } from "#lib/assert.ts";
+import { RefusedError } from "#lib/errors.ts";
 import { asV2, type ConfChange, describeConfChange, isJoint } from "./conf.ts";
 import { confChangeIn } from "./conf-entry.ts";
 import { hex } from "./describe.ts";

@@ -3,7 +3,7 @@
  *
  * Invariant: applied <= applying <= committed <= lastIndex.
  */
-import { assert } from "../../lib/assert.ts";
+import { assert } from "#lib/assert.ts";
 import { type Entry, entriesSize, NO_ENTRIES, type Snapshot } from "./message.ts";
 import type { RaftLogger } from "./raft-logger.ts";
 import { COMPACTED, type Storage, UNAVAILABLE } from "./storage.ts";

@@ -1,6 +1,6 @@
 /** An in-memory log. Pure. */
-import { assert, must } from "../../lib/assert.ts";
-import { RefusedError } from "../../lib/errors.ts";
+import { assert, must } from "#lib/assert.ts";
+import { RefusedError } from "#lib/errors.ts";
 import { type ConfState, EMPTY_CONF_STATE } from "./conf.ts";
 import {
   countWithin,

@@ -4,7 +4,7 @@
  * Field names and numbers are those of etcd's `raftpb/raft.proto`, so that a codec has nothing to decide. A message
  * always has every field, with zero for absent ones. This single shape keeps the hot path fast.
  */
-import { assert } from "../../lib/assert.ts";
+import { assert } from "#lib/assert.ts";
 import type { ConfState } from "./conf.ts";
 
 /** A member's id: an unsigned 64-bit number. */

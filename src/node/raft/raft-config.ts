@@ -1,5 +1,5 @@
 /** The settings of a Raft core. Pure. */
-import { assert } from "../../lib/assert.ts";
+import { assert } from "#lib/assert.ts";
 import { isLocalThread, NONE, type NodeId } from "./message.ts";
 import type { RaftLogger } from "./raft-logger.ts";
 import type { Storage } from "./storage.ts";

@@ -5,7 +5,7 @@
  * Sources: Ongaro and Ousterhout, "In Search of an Understandable Consensus Algorithm" (the paper), Ongaro, "Consensus:
  * Bridging Theory and Practice" (the thesis), and etcd-io/raft, which defines the messages.
  */
-import { assert, unreachable } from "../../lib/assert.ts";
+import { assert, unreachable } from "#lib/assert.ts";
 import { stepCandidate } from "./candidate.ts";
 import { asV2, type ConfChange, type ConfState } from "./conf.ts";
 import { type ConfChangeResult, changeConfig, restore } from "./confchange.ts";

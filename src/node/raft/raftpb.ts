@@ -4,8 +4,8 @@
  * gogo's proto2 encoding always writes numbers, even 0, but omits empty bytes. Absent fields read as 0. Decoders reject
  * terms and indexes beyond 2^53, and return views of their input, not copies. Source: etcd `raft/raftpb/raft.proto`.
  */
-import { assert } from "../../lib/assert.ts";
-import { Reader, varintSize, varintSize64, Writer } from "../../wire/proto/wire.ts";
+import { assert } from "#lib/assert.ts";
+import { Reader, varintSize, varintSize64, Writer } from "#wire/proto/wire.ts";
 import type { ConfState } from "./conf.ts";
 import {
   type Entry,

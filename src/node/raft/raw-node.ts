@@ -5,7 +5,7 @@
  * With `asyncStorageWrites`: send the messages of `ready()`. Process those for `APPEND_THREAD` and `APPLY_THREAD` in
  * order, then deliver their `responses` to peers or to `step`. The next `ready()` need not wait for a write.
  */
-import { assert } from "../../lib/assert.ts";
+import { assert } from "#lib/assert.ts";
 import type { ConfChange, ConfState } from "./conf.ts";
 import { confChangeProposal } from "./conf-entry.ts";
 import {

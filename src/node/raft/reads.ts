@@ -1,5 +1,5 @@
 /** Linearizable reads, as their leader handles them (thesis 6.4). Pure. */
-import { must } from "../../lib/assert.ts";
+import { must } from "#lib/assert.ts";
 import { hex } from "./describe.ts";
 import { broadcastHeartbeat } from "./heartbeat.ts";
 import { type Message, MessageType, NONE } from "./message.ts";

@@ -1,5 +1,5 @@
 /** Log replication on the leader: appends, snapshots and their responses (paper, 5.3, 7). Pure. */
-import { assert } from "../../lib/assert.ts";
+import { assert } from "#lib/assert.ts";
 import { hex } from "./describe.ts";
 import { type Message, MessageType, NO_ENTRIES, payloadSize } from "./message.ts";
 import type { Progress } from "./progress.ts";

@@ -1,4 +1,4 @@
-import { must } from "../../lib/assert.ts";
+import { must } from "#lib/assert.ts";
 import { type ConfState, compareIds, describeConfig, EMPTY_CONF_STATE } from "./conf.ts";
 import { Inflights } from "./inflights.ts";
 import { Progress } from "./progress.ts";

@@ -4,7 +4,7 @@
  * Once a `Ready` has returned them they are "in progress": not returned again, but readable until storage confirms
  * them. Invariant: offset <= offsetInProgress <= offset + entries.length.
  */
-import { assert, must } from "../../lib/assert.ts";
+import { assert, must } from "#lib/assert.ts";
 import { countWithin, type Entry, NO_ENTRIES, type Snapshot } from "./message.ts";
 import type { RaftLogger } from "./raft-logger.ts";
 

@@ -3,9 +3,9 @@
  * its client. Pure. Source: etcd `server/etcdserver/server.go` (applyEntryNormal, applyConfChange).
  */
 
-import { RefusedError } from "../../lib/errors.ts";
-import { decodePayload, type EntryPayload } from "../../wire/proto/payload.ts";
-import { EMPTY_REQUEST, type Request } from "../../wire/proto/request.ts";
+import { RefusedError } from "#lib/errors.ts";
+import { decodePayload, type EntryPayload } from "#wire/proto/payload.ts";
+import { EMPTY_REQUEST, type Request } from "#wire/proto/request.ts";
 import type { ChangeOutcome } from "../membership/cluster.ts";
 import { renderAttributes } from "../membership/member-json.ts";
 import { storageVersion } from "../membership/presented-version.ts";

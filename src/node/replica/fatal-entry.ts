@@ -3,10 +3,10 @@
  * and etcd 3.7 reads none. Pure. Source: etcd `server/etcdserver/apply_v2.go@v3.6.14`.
  */
 
-import { RefusedError } from "../../lib/errors.ts";
-import { isAtLeast } from "../../wire/proto/etcd-version.ts";
-import { isBareRequest } from "../../wire/proto/payload.ts";
-import { decodeRequest } from "../../wire/proto/request-codec.ts";
+import { RefusedError } from "#lib/errors.ts";
+import { isAtLeast } from "#wire/proto/etcd-version.ts";
+import { isBareRequest } from "#wire/proto/payload.ts";
+import { decodeRequest } from "#wire/proto/request-codec.ts";
 import { crashesOnV2 } from "../membership/presented-version.ts";
 import { attributesOwner, VERSION_KEY } from "../membership/store-keys.ts";
 import { type Entry, EntryType } from "../raft/message.ts";

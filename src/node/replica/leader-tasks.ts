@@ -4,7 +4,7 @@
  * `server/lease/lessor.go` (runLoop).
  */
 
-import { EMPTY_REQUEST } from "../../wire/proto/request.ts";
+import { EMPTY_REQUEST } from "#wire/proto/request.ts";
 import type { Member } from "../membership/member.ts";
 import { VERSION_KEY } from "../membership/store-keys.ts";
 import { decideVersion } from "../membership/version.ts";

@@ -9,8 +9,8 @@
  * snapshot never exceeds the stored commit index, provided that its WAL mark follows the earlier writes.
  */
 
-import { assert } from "../../lib/assert.ts";
-import { RefusedError } from "../../lib/errors.ts";
+import { assert } from "#lib/assert.ts";
+import { RefusedError } from "#lib/errors.ts";
 import type { Cluster } from "../membership/cluster.ts";
 import { hex } from "../raft/describe.ts";
 import {

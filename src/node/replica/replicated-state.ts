@@ -3,10 +3,10 @@
  * appliers and snapshots change it.
  */
 
-import { assert } from "../../lib/assert.ts";
-import { RefusedError } from "../../lib/errors.ts";
-import { isAtLeast } from "../../wire/proto/etcd-version.ts";
-import { EMPTY_REQUEST } from "../../wire/proto/request.ts";
+import { assert } from "#lib/assert.ts";
+import { RefusedError } from "#lib/errors.ts";
+import { isAtLeast } from "#wire/proto/etcd-version.ts";
+import { EMPTY_REQUEST } from "#wire/proto/request.ts";
 import { Cluster } from "../membership/cluster.ts";
 import type { Member } from "../membership/member.ts";
 import { VERSION_KEY } from "../membership/store-keys.ts";

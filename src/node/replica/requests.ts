@@ -4,11 +4,11 @@ import {
   encodeInternalRaftRequest,
   type InternalRaftRequest,
   newInternalRaftRequest,
-} from "../../wire/proto/gen/raft-internal.ts";
-import type { Request } from "../../wire/proto/request.ts";
-import { encodeRequest } from "../../wire/proto/request-codec.ts";
-import { RPC_ERRORS } from "../../wire/proto/rpc-error.ts";
-import type { V3Kind, V3Requests } from "../../wire/proto/v3-requests.ts";
+} from "#wire/proto/gen/raft-internal.ts";
+import type { Request } from "#wire/proto/request.ts";
+import { encodeRequest } from "#wire/proto/request-codec.ts";
+import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
+import type { V3Kind, V3Requests } from "#wire/proto/v3-requests.ts";
 import type { ConfChangeV1 } from "../raft/conf.ts";
 import { NO_BYTES } from "../raft/message.ts";
 import type { Caller } from "../state/auth/caller.ts";

@@ -3,8 +3,8 @@
  * locally, the member has caught up and can serve clients. Pure. Source: etcd `server/etcdserver/server.go` (publish).
  */
 
-import { isAtLeast, MIN_CLUSTER_VERSION } from "../../wire/proto/etcd-version.ts";
-import { EMPTY_REQUEST } from "../../wire/proto/request.ts";
+import { isAtLeast, MIN_CLUSTER_VERSION } from "#wire/proto/etcd-version.ts";
+import { EMPTY_REQUEST } from "#wire/proto/request.ts";
 import { renderAttributes } from "../membership/member-json.ts";
 import { attributesKey } from "../membership/store-keys.ts";
 import { canBeProposed } from "../state/old-members.ts";

@@ -3,14 +3,14 @@
  * Source: etcd `server/etcdserver/api/v3alarm/alarms.go`.
  */
 
-import { bytesOfLatin1, latin1Of } from "../../lib/latin1.ts";
+import { bytesOfLatin1, latin1Of } from "#lib/latin1.ts";
 import {
   type AlarmMember,
   AlarmType,
   decodeAlarmMember,
   encodeAlarmMember,
-} from "../../wire/proto/gen/rpc.ts";
-import { EMPTY_BYTES } from "../../wire/proto/wire.ts";
+} from "#wire/proto/gen/rpc.ts";
+import { EMPTY_BYTES } from "#wire/proto/wire.ts";
 import type { Backend } from "../storage/backend/backend.ts";
 
 export class Alarms {

@@ -7,14 +7,14 @@
  * Both throw RpcError userEmpty, userNotFound, authOldRevision, permissionDenied.
  */
 
-import { unreachable } from "../../lib/assert.ts";
+import { unreachable } from "#lib/assert.ts";
 import {
   AlarmAction,
   type DeleteRangeRequest,
   type PutRequest,
   type RequestOp,
   type TxnRequest,
-} from "../../wire/proto/gen/rpc.ts";
+} from "#wire/proto/gen/rpc.ts";
 import type { AuthStore } from "./auth/auth-store.ts";
 import type { Caller } from "./auth/caller.ts";
 import type { V3Command } from "./command.ts";

@@ -2,8 +2,8 @@
  * Estimates how much of the storage quota a write uses. The estimate depends only on the request, so all members agree.
  * Pure. Source: etcd `server/etcdserver/quota.go`.
  */
-import type { PutRequest, RequestOp, TxnRequest } from "../../wire/proto/gen/rpc.ts";
-import type { V3Kind, V3Requests } from "../../wire/proto/v3-requests.ts";
+import type { PutRequest, RequestOp, TxnRequest } from "#wire/proto/gen/rpc.ts";
+import type { V3Kind, V3Requests } from "#wire/proto/v3-requests.ts";
 
 /** The bytes charged in addition to key and value. */
 const PUT_OVERHEAD = 256;

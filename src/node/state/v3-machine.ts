@@ -7,9 +7,9 @@
  * Source: etcd `server/etcdserver/{server,apply,apply_auth,corrupt}.go`.
  */
 
-import { unreachable } from "../../lib/assert.ts";
-import { isAtLeast } from "../../wire/proto/etcd-version.ts";
-import type { InternalRaftRequest } from "../../wire/proto/gen/raft-internal.ts";
+import { unreachable } from "#lib/assert.ts";
+import { isAtLeast } from "#wire/proto/etcd-version.ts";
+import type { InternalRaftRequest } from "#wire/proto/gen/raft-internal.ts";
 import {
   AlarmAction,
   type AlarmMember,
@@ -19,9 +19,9 @@ import {
   RESPONSE_HEADER,
   type ResponseHeader,
   type TxnRequest,
-} from "../../wire/proto/gen/rpc.ts";
-import { RPC_ERRORS, RpcError } from "../../wire/proto/rpc-error.ts";
-import type { V3Kind, V3Response } from "../../wire/proto/v3-requests.ts";
+} from "#wire/proto/gen/rpc.ts";
+import { RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
+import type { V3Kind, V3Response } from "#wire/proto/v3-requests.ts";
 import type { Backend } from "../storage/backend/backend.ts";
 import { Alarms } from "./alarms.ts";
 import { AuthStore, type AuthStoreOptions } from "./auth/auth-store.ts";

@@ -1,6 +1,6 @@
 /** The types of a command, a tree of commands, and the command table of one API version. */
-import type { FlagTable, FlagValues } from "../../lib/flags/flags.ts";
-import type { Environment } from "../../lib/flags/parse.ts";
+import type { FlagTable, FlagValues } from "#lib/flags/flags.ts";
+import type { Environment } from "#lib/flags/parse.ts";
 
 /** @template S The session, which gives a command its connection and printers. */
 export interface Command<S, F extends FlagTable = FlagTable> {

@@ -1,6 +1,6 @@
 /** Finds the candidates for shell completion. */
 
-import type { FlagTable } from "../../lib/flags/flags.ts";
+import type { FlagTable } from "#lib/flags/flags.ts";
 import type { CommandGroup } from "./command.ts";
 import { findCommand } from "./find-command.ts";
 

@@ -1,15 +1,15 @@
 /** etcdctl's flag syntax and error texts, which come from github.com/spf13/pflag. Pure. */
-import { unreachable } from "../../lib/assert.ts";
-import { messageOf } from "../../lib/errors.ts";
-import type { FlagTable } from "../../lib/flags/flags.ts";
+import { unreachable } from "#lib/assert.ts";
+import { messageOf } from "#lib/errors.ts";
+import type { FlagTable } from "#lib/flags/flags.ts";
 import {
   type BadValue,
   type CommandLine,
   type Dialect,
   type FlagProblem,
   readCommandLine,
-} from "../../lib/flags/parse.ts";
-import { quoted } from "../../lib/go-quote.ts";
+} from "#lib/flags/parse.ts";
+import { quoted } from "#lib/go-quote.ts";
 
 export const ETCDCTL_DIALECT: Dialect = {
   variablePrefix: "ETCDCTL_",

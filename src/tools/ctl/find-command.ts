@@ -1,6 +1,6 @@
 /** Finds the command in a command line. Its words may be abbreviated and mixed with flags. Pure. */
 
-import { type FlagTable, isSwitch } from "../../lib/flags/flags.ts";
+import { type FlagTable, isSwitch } from "#lib/flags/flags.ts";
 import type { CommandEntry, CommandGroup, Commands } from "./command.ts";
 
 export interface CommandMatch<S> {

@@ -1,5 +1,5 @@
 /** Advice for a cluster without a quorum. It names only commands that work without one. */
-import { lacksQuorum } from "../../node/membership/reconfig-check.ts";
+import { lacksQuorum } from "#node/membership/reconfig-check.ts";
 
 export const RESTORE_QUORUM: string =
   "Start the missing members. If they are permanently lost, restart one remaining member once with " +

@@ -1,8 +1,8 @@
 /** Runs a child program that shares this process's standard output and standard error. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { codeOf, messageOf } from "../../lib/errors.ts";
-import type { Environment } from "../../lib/flags/parse.ts";
+import { codeOf, messageOf } from "#lib/errors.ts";
+import type { Environment } from "#lib/flags/parse.ts";
 
 export interface ProgramFailure {
   readonly exitCode: number;

@@ -1,6 +1,6 @@
 /** Builds the TLS configuration for connections to members from flags. */
-import { messageOf } from "../../lib/errors.ts";
-import type { ClientTls } from "../../wire/pki/tls.ts";
+import { messageOf } from "#lib/errors.ts";
+import type { ClientTls } from "#wire/pki/tls.ts";
 import { refuse } from "./exit.ts";
 
 /** The paths name PEM files and are empty if unset. */
@@ -27,8 +27,8 @@ export async function openTls({
       `KeyFile and CertFile must both be present[key: ${key}, cert: ${cert}]`,
       "--cert and --key must be set together",
     );
-  const { acceptingName, openClientTls } = await import("../../wire/pki/client-tls.ts");
-  const { silentLogger } = await import("../../lib/logger.ts");
+  const { acceptingName, openClientTls } = await import("#wire/pki/client-tls.ts");
+  const { silentLogger } = await import("#lib/logger.ts");
   const files = cert === "" ? undefined : { certFile: cert, keyFile: key };
   const allowed = { commonNames: [], hostnames: [] };
   try {

@@ -1,7 +1,7 @@
 /** Reads the certificate files that a member is configured to present. */
 import { X509Certificate } from "node:crypto";
-import type { TlsFlags } from "../../node/config/node-config.ts";
-import { readCertificates } from "../../wire/pki/authority.ts";
+import type { TlsFlags } from "#node/config/node-config.ts";
+import { readCertificates } from "#wire/pki/authority.ts";
 
 export interface OwnCertificate {
   readonly side: "client" | "peer";

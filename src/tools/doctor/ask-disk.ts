@@ -11,17 +11,17 @@ import {
   writeSync,
 } from "node:fs";
 import { dirname, join, resolve } from "node:path";
-import { codeOf, messageOf } from "../../lib/errors.ts";
-import type { NodeConfig } from "../../node/config/node-config.ts";
-import { dataPaths } from "../../node/member/data-paths.ts";
-import { decodeContext } from "../../node/membership/member-json.ts";
-import type { ConfChange } from "../../node/raft/conf.ts";
-import { confChangeIn } from "../../node/raft/conf-entry.ts";
-import { decodeEntry } from "../../node/raft/raftpb.ts";
-import { listSegments, readRecords, selectSegments } from "../../node/storage/wal/log-reader.ts";
-import { RecordType } from "../../node/storage/wal/record.ts";
-import { REPLACE } from "../../node/storage/wal/wal-error.ts";
-import { decodeMetadata, type Metadata } from "../../wire/proto/metadata.ts";
+import { codeOf, messageOf } from "#lib/errors.ts";
+import type { NodeConfig } from "#node/config/node-config.ts";
+import { dataPaths } from "#node/member/data-paths.ts";
+import { decodeContext } from "#node/membership/member-json.ts";
+import type { ConfChange } from "#node/raft/conf.ts";
+import { confChangeIn } from "#node/raft/conf-entry.ts";
+import { decodeEntry } from "#node/raft/raftpb.ts";
+import { listSegments, readRecords, selectSegments } from "#node/storage/wal/log-reader.ts";
+import { RecordType } from "#node/storage/wal/record.ts";
+import { REPLACE } from "#node/storage/wal/wal-error.ts";
+import { decodeMetadata, type Metadata } from "#wire/proto/metadata.ts";
 import type { AdvertisedMember } from "./hosts.ts";
 import { expectedFailure } from "./node-messages.ts";
 

@@ -1,10 +1,10 @@
 /** Looks up a domain's members, both with this machine's resolver and at the domain's name servers. */
 
 import { Resolver } from "node:dns/promises";
-import { codeOf } from "../../lib/errors.ts";
-import type { Environment } from "../../lib/flags/parse.ts";
-import { nameServersIn } from "../../node/config/name-servers.ts";
-import { lookupFailure, systemResolver } from "../../wire/net/resolver.ts";
+import { codeOf } from "#lib/errors.ts";
+import type { Environment } from "#lib/flags/parse.ts";
+import { nameServersIn } from "#node/config/name-servers.ts";
+import { lookupFailure, systemResolver } from "#wire/net/resolver.ts";
 import { askZone } from "./ask-zone.ts";
 import { DNS_TRIES } from "./dns-query.ts";
 import { type DnsFacts, recordsOf, type SrvAnswer, srvName } from "./judge-dns.ts";

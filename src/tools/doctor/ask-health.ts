@@ -1,17 +1,17 @@
 /** Collects the status, members and metrics of a running cluster through its client URLs. */
 
 import { setTimeout as pause } from "node:timers/promises";
-import { EnvironmentError } from "../../lib/errors.ts";
-import { utf8Decode, utf8Encode } from "../../lib/utf8.ts";
-import { JOIN_RECORD_KEY, type JoinRecord, parseJoinRecord } from "../../node/join/join-record.ts";
-import { GrpcClient } from "../../wire/net/grpc-client.ts";
-import type { ClientMethod } from "../../wire/net/grpc-client-stream.ts";
-import { requestMember } from "../../wire/net/http-client.ts";
-import { type ProbeResult, probeConnection } from "../../wire/net/probe-connection.ts";
-import type { ClientTls } from "../../wire/pki/tls.ts";
-import * as rpc from "../../wire/proto/gen/rpc.ts";
-import { RpcError } from "../../wire/proto/rpc-error.ts";
-import { decoded } from "../../wire/proto/wire.ts";
+import { EnvironmentError } from "#lib/errors.ts";
+import { utf8Decode, utf8Encode } from "#lib/utf8.ts";
+import { JOIN_RECORD_KEY, type JoinRecord, parseJoinRecord } from "#node/join/join-record.ts";
+import { GrpcClient } from "#wire/net/grpc-client.ts";
+import type { ClientMethod } from "#wire/net/grpc-client-stream.ts";
+import { requestMember } from "#wire/net/http-client.ts";
+import { type ProbeResult, probeConnection } from "#wire/net/probe-connection.ts";
+import type { ClientTls } from "#wire/pki/tls.ts";
+import * as rpc from "#wire/proto/gen/rpc.ts";
+import { RpcError } from "#wire/proto/rpc-error.ts";
+import { decoded } from "#wire/proto/wire.ts";
 import { hostOf } from "./hosts.ts";
 import type { ClockSample } from "./judge-clocks.ts";
 

@@ -1,11 +1,11 @@
 /** Queries members at their peer URLs for their cluster, version and clock. */
-import { EnvironmentError } from "../../lib/errors.ts";
-import { getMembers, getVersion, type RemoteCluster } from "../../node/peer/cluster-http.ts";
-import { type MemberRequestOptions, requestMember } from "../../wire/net/http-client.ts";
-import { ConnectionPool } from "../../wire/net/http-request.ts";
-import { type ProbeResult, probeConnection } from "../../wire/net/probe-connection.ts";
-import type { ClientTls } from "../../wire/pki/tls.ts";
-import { tlsErrorText } from "../../wire/pki/tls-error.ts";
+import { EnvironmentError } from "#lib/errors.ts";
+import { getMembers, getVersion, type RemoteCluster } from "#node/peer/cluster-http.ts";
+import { type MemberRequestOptions, requestMember } from "#wire/net/http-client.ts";
+import { ConnectionPool } from "#wire/net/http-request.ts";
+import { type ProbeResult, probeConnection } from "#wire/net/probe-connection.ts";
+import type { ClientTls } from "#wire/pki/tls.ts";
+import { tlsErrorText } from "#wire/pki/tls-error.ts";
 
 export interface PeerAddress {
   /** Empty if only the URL is known. */

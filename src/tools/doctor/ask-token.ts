@@ -1,15 +1,15 @@
 /** Reads a token from a discovery service without registering. */
 
-import { tokenOfV3Name } from "../../discovery/v3-name.ts";
-import { EnvironmentError, RefusedError } from "../../lib/errors.ts";
-import { parseTokenResponse, type TokenResponse } from "../../node/bootstrap/token-response.ts";
-import { parseProxy, parseTokenUrl } from "../../node/bootstrap/token-v2.ts";
-import { openDiscoveryRpc, readRegistry } from "../../node/bootstrap/token-v3-rpc.ts";
-import type { DiscoveryV3Config } from "../../node/config/discovery-v3.ts";
-import { HttpClient, type TlsFiles, UnreachableError } from "../../wire/net/http-client.ts";
-import { probeConnection } from "../../wire/net/probe-connection.ts";
-import { ZonedUrl } from "../../wire/net/zoned-url.ts";
-import { Code, RpcError } from "../../wire/proto/rpc-error.ts";
+import { tokenOfV3Name } from "#discovery/v3-name.ts";
+import { EnvironmentError, RefusedError } from "#lib/errors.ts";
+import { parseTokenResponse, type TokenResponse } from "#node/bootstrap/token-response.ts";
+import { parseProxy, parseTokenUrl } from "#node/bootstrap/token-v2.ts";
+import { openDiscoveryRpc, readRegistry } from "#node/bootstrap/token-v3-rpc.ts";
+import type { DiscoveryV3Config } from "#node/config/discovery-v3.ts";
+import { HttpClient, type TlsFiles, UnreachableError } from "#wire/net/http-client.ts";
+import { probeConnection } from "#wire/net/probe-connection.ts";
+import { ZonedUrl } from "#wire/net/zoned-url.ts";
+import { Code, RpcError } from "#wire/proto/rpc-error.ts";
 import { askService } from "./ask-service.ts";
 import { UNKNOWN_AUTHORITY } from "./judge-certificate.ts";
 import type { ServiceFacts } from "./judge-service.ts";

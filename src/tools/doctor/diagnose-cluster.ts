@@ -1,13 +1,13 @@
 /** Follows a token or a domain to the peers that it names, and the peers to the cluster that they form. */
 
-import type { Environment } from "../../lib/flags/parse.ts";
-import { differenceOfUrls } from "../../node/bootstrap/same-urls.ts";
-import type { NodeConfig } from "../../node/config/node-config.ts";
-import type { Member } from "../../node/membership/member.ts";
-import type { TlsFiles } from "../../wire/net/http-client.ts";
-import { systemResolver } from "../../wire/net/resolver.ts";
-import type { ClientTls } from "../../wire/pki/tls.ts";
-import { formatId } from "../../wire/proto/member-id.ts";
+import type { Environment } from "#lib/flags/parse.ts";
+import { differenceOfUrls } from "#node/bootstrap/same-urls.ts";
+import type { NodeConfig } from "#node/config/node-config.ts";
+import type { Member } from "#node/membership/member.ts";
+import type { TlsFiles } from "#wire/net/http-client.ts";
+import { systemResolver } from "#wire/net/resolver.ts";
+import type { ClientTls } from "#wire/pki/tls.ts";
+import { formatId } from "#wire/proto/member-id.ts";
 import type { DiskFacts } from "./ask-disk.ts";
 import { askDns } from "./ask-dns.ts";
 import { askHealth } from "./ask-health.ts";

@@ -1,6 +1,6 @@
 /** Examines one member in the order of its start, so that a cause is reported before its effects. */
-import { registrationOf } from "../../node/bootstrap/bootstrap.ts";
-import type { NodeConfig } from "../../node/config/node-config.ts";
+import { registrationOf } from "#node/bootstrap/bootstrap.ts";
+import type { NodeConfig } from "#node/config/node-config.ts";
 import { askDisk, type DiskFacts } from "./ask-disk.ts";
 import { askTokenV3 } from "./ask-token.ts";
 import { askTokenAsMember } from "./ask-token-as-member.ts";

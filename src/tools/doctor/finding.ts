@@ -1,5 +1,5 @@
 /** The findings and sections of a `quorate doctor` report. Pure. */
-import { plural } from "../../lib/plural.ts";
+import { plural } from "#lib/plural.ts";
 
 export interface Finding {
   /** A stable identifier for scripts, such as `token_incomplete`. */

@@ -1,5 +1,5 @@
 /** Checks whether other machines can reach advertised addresses. Pure. */
-import { parseUrl } from "../../lib/flags/go-url.ts";
+import { parseUrl } from "#lib/flags/go-url.ts";
 import { error, type Finding } from "./finding.ts";
 
 export interface AdvertisedMember {

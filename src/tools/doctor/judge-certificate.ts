@@ -1,7 +1,7 @@
 /** Checks the certificate that a server presents. */
-import type { PresentedCertificate } from "../../wire/net/probe-connection.ts";
-import { certificateFaults } from "../../wire/pki/certificate-faults.ts";
-import { oneLine } from "../../wire/pki/key-pair.ts";
+import type { PresentedCertificate } from "#wire/net/probe-connection.ts";
+import { certificateFaults } from "#wire/pki/certificate-faults.ts";
+import { oneLine } from "#wire/pki/key-pair.ts";
 import { error, type Finding } from "./finding.ts";
 
 /** OpenSSL's codes for a chain that does not lead to a trusted CA. */

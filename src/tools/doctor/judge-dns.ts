@@ -1,7 +1,7 @@
 /** Finds the reasons why `--discovery-srv` cannot form a cluster. Pure. */
 
-import { parseUrl } from "../../lib/flags/go-url.ts";
-import { plural } from "../../lib/plural.ts";
+import { parseUrl } from "#lib/flags/go-url.ts";
+import { plural } from "#lib/plural.ts";
 import { error, type Finding, judgeSize, type ReportSection } from "./finding.ts";
 import type { AdvertisedMember } from "./hosts.ts";
 import { describeZone, judgeZone, type ObservedZone } from "./judge-zone.ts";

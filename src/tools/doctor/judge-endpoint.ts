@@ -1,10 +1,10 @@
 /** Explains why a member does not respond at its client URL. */
 
-import { plural } from "../../lib/plural.ts";
-import { isPeerPortResponse } from "../../wire/net/probe-connection.ts";
-import type { Member } from "../../wire/proto/gen/rpc.ts";
-import { formatId } from "../../wire/proto/member-id.ts";
-import { RPC_ERRORS } from "../../wire/proto/rpc-error.ts";
+import { plural } from "#lib/plural.ts";
+import { isPeerPortResponse } from "#wire/net/probe-connection.ts";
+import type { Member } from "#wire/proto/gen/rpc.ts";
+import { formatId } from "#wire/proto/member-id.ts";
+import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import type { EndpointFacts } from "./ask-health.ts";
 import type { ProbeFailure } from "./ask-peers.ts";
 import { error, type Finding, unchecked } from "./finding.ts";

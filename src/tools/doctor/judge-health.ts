@@ -1,10 +1,10 @@
 /** Finds the problems of a running cluster. */
 
-import { plural } from "../../lib/plural.ts";
-import { isAtLeast } from "../../wire/proto/etcd-version.ts";
-import type { Member, StatusResponse } from "../../wire/proto/gen/rpc.ts";
-import { formatId } from "../../wire/proto/member-id.ts";
-import { RPC_ERRORS } from "../../wire/proto/rpc-error.ts";
+import { plural } from "#lib/plural.ts";
+import { isAtLeast } from "#wire/proto/etcd-version.ts";
+import type { Member, StatusResponse } from "#wire/proto/gen/rpc.ts";
+import { formatId } from "#wire/proto/member-id.ts";
+import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import type { EndpointFacts, HealthFacts } from "./ask-health.ts";
 import { answering, error, type Finding, judgeSize, type ReportSection, unchecked } from "./finding.ts";
 import { judgeClocks } from "./judge-clocks.ts";

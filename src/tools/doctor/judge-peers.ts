@@ -1,9 +1,9 @@
 /** Finds the problems between members: connectivity, cluster IDs, versions, clocks and latency. */
 
-import { plural } from "../../lib/plural.ts";
-import { parseVersion } from "../../node/membership/version.ts";
-import { formatId } from "../../wire/proto/member-id.ts";
-import type { Metadata } from "../../wire/proto/metadata.ts";
+import { plural } from "#lib/plural.ts";
+import { parseVersion } from "#node/membership/version.ts";
+import { formatId } from "#wire/proto/member-id.ts";
+import type { Metadata } from "#wire/proto/metadata.ts";
 import type { PeerAnswer, PeerFacts, ProbeFailure } from "./ask-peers.ts";
 import { answering, error, type Finding, type ReportSection } from "./finding.ts";
 import { hostOf } from "./hosts.ts";

@@ -1,9 +1,9 @@
 /** Creates doctor's own TLS client settings from the files that the user named. */
 
-import { silentLogger } from "../../lib/logger.ts";
-import type { TlsFiles } from "../../wire/net/http-client.ts";
-import { openClientTls } from "../../wire/pki/client-tls.ts";
-import type { ClientTls } from "../../wire/pki/tls.ts";
+import { silentLogger } from "#lib/logger.ts";
+import type { TlsFiles } from "#wire/net/http-client.ts";
+import { openClientTls } from "#wire/pki/client-tls.ts";
+import type { ClientTls } from "#wire/pki/tls.ts";
 
 export const NO_FILES: TlsFiles = { caFile: "", certFile: "", keyFile: "" };
 

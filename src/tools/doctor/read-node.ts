@@ -1,14 +1,14 @@
 /** Reads a member's settings with the node's own parser, and turns the parser's errors and warnings into findings. */
 
-import { RefusedError, UsageError } from "../../lib/errors.ts";
-import { variableName } from "../../lib/flags/flags.ts";
-import { SERVICE_LINK_VARIABLE } from "../../lib/flags/unknown-variables.ts";
-import type { LogFields } from "../../lib/logger.ts";
-import { findDefaultHost } from "../../node/config/default-host.ts";
-import { ETCD_PREFIX } from "../../node/config/etcd-dialect.ts";
-import type { NodeConfig } from "../../node/config/node-config.ts";
-import { NODE_FLAGS } from "../../node/config/node-flags.ts";
-import { readConfigFile, readNodeConfig } from "../../node/config/read-node-config.ts";
+import { RefusedError, UsageError } from "#lib/errors.ts";
+import { variableName } from "#lib/flags/flags.ts";
+import { SERVICE_LINK_VARIABLE } from "#lib/flags/unknown-variables.ts";
+import type { LogFields } from "#lib/logger.ts";
+import { findDefaultHost } from "#node/config/default-host.ts";
+import { ETCD_PREFIX } from "#node/config/etcd-dialect.ts";
+import type { NodeConfig } from "#node/config/node-config.ts";
+import { NODE_FLAGS } from "#node/config/node-flags.ts";
+import { readConfigFile, readNodeConfig } from "#node/config/read-node-config.ts";
 import { joiningConfig } from "../join/join-flags.ts";
 import { type Launch, SAMPLE_ADDRESS } from "./files/launch.ts";
 import { findRelease } from "./find-release.ts";

@@ -1,6 +1,6 @@
 /** Formats the report and its verdict. */
 
-import { plural } from "../../lib/plural.ts";
+import { plural } from "#lib/plural.ts";
 import type { Finding, ReportSection } from "./finding.ts";
 
 const LABELS = { error: "ERROR", warning: "WARNING", unchecked: "NOT CHECKED" } as const;

@@ -4,8 +4,8 @@
 
 import { existsSync, statSync } from "node:fs";
 import { isIP } from "node:net";
-import { UsageError } from "../../lib/errors.ts";
-import type { Environment } from "../../lib/flags/parse.ts";
+import { UsageError } from "#lib/errors.ts";
+import type { Environment } from "#lib/flags/parse.ts";
 import { HERE, invocationOf, type Launch } from "./files/launch.ts";
 import { readLaunches } from "./files/read-launches.ts";
 import { error } from "./finding.ts";

@@ -1,15 +1,15 @@
 /** Runs the checks that the node makes at its first start. None of them registers or writes anything. */
 import { isIP } from "node:net";
-import { parseUrlsMap } from "../../lib/flags/go-url.ts";
-import { checkJoinsWithoutToken } from "../../node/bootstrap/bootstrap.ts";
-import { checkAdvertised, checkUnique, staticCluster } from "../../node/bootstrap/cluster-checks.ts";
-import { matchMembers } from "../../node/bootstrap/join-existing.ts";
-import { differenceOfUrls } from "../../node/bootstrap/same-urls.ts";
-import type { NodeConfig } from "../../node/config/node-config.ts";
-import type { RemoteCluster } from "../../node/peer/cluster-http.ts";
-import type { AddressResolver } from "../../wire/net/resolver.ts";
-import { systemResolver } from "../../wire/net/resolver.ts";
-import { clusterId, formatId, memberId } from "../../wire/proto/member-id.ts";
+import { parseUrlsMap } from "#lib/flags/go-url.ts";
+import { checkJoinsWithoutToken } from "#node/bootstrap/bootstrap.ts";
+import { checkAdvertised, checkUnique, staticCluster } from "#node/bootstrap/cluster-checks.ts";
+import { matchMembers } from "#node/bootstrap/join-existing.ts";
+import { differenceOfUrls } from "#node/bootstrap/same-urls.ts";
+import type { NodeConfig } from "#node/config/node-config.ts";
+import type { RemoteCluster } from "#node/peer/cluster-http.ts";
+import type { AddressResolver } from "#wire/net/resolver.ts";
+import { systemResolver } from "#wire/net/resolver.ts";
+import { clusterId, formatId, memberId } from "#wire/proto/member-id.ts";
 import { type LaunchSite, SAMPLE_ADDRESS } from "./files/launch.ts";
 import { error, type Finding } from "./finding.ts";
 import { type AdvertisedMember, hostOf } from "./hosts.ts";

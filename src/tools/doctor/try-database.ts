@@ -2,17 +2,17 @@
 
 import { existsSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { messageOf } from "../../lib/errors.ts";
-import { filesEnding } from "../../lib/files-ending.ts";
-import type { NodeConfig } from "../../node/config/node-config.ts";
-import { checkEtcdData, refuseTwoLogs } from "../../node/member/data-checks.ts";
-import { type DataPaths, dataPaths } from "../../node/member/data-paths.ts";
-import { newestSupported } from "../../node/membership/presented-version.ts";
-import type { Snapshot } from "../../node/raft/message.ts";
-import { inspectBbolt } from "../../node/storage/backend/open-backend.ts";
-import { decodeSnapFile } from "../../node/storage/snap/snap-file.ts";
-import { readContents } from "../../node/storage/wal/contents.ts";
-import { validMarks } from "../../node/storage/wal/wal.ts";
+import { messageOf } from "#lib/errors.ts";
+import { filesEnding } from "#lib/files-ending.ts";
+import type { NodeConfig } from "#node/config/node-config.ts";
+import { checkEtcdData, refuseTwoLogs } from "#node/member/data-checks.ts";
+import { type DataPaths, dataPaths } from "#node/member/data-paths.ts";
+import { newestSupported } from "#node/membership/presented-version.ts";
+import type { Snapshot } from "#node/raft/message.ts";
+import { inspectBbolt } from "#node/storage/backend/open-backend.ts";
+import { decodeSnapFile } from "#node/storage/snap/snap-file.ts";
+import { readContents } from "#node/storage/wal/contents.ts";
+import { validMarks } from "#node/storage/wal/wal.ts";
 import type { DiskFacts } from "./ask-disk.ts";
 import type { Launch } from "./files/launch.ts";
 import { error, type Finding } from "./finding.ts";

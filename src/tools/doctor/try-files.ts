@@ -1,11 +1,11 @@
 /** Opens a member's certificates and keys with the node's own code. */
 import { existsSync } from "node:fs";
 import { dirname } from "node:path";
-import type { NodeConfig, TlsFlags } from "../../node/config/node-config.ts";
-import { warnOfIgnoredTls } from "../../node/member/listeners.ts";
-import { isEmpty, openTlsSide } from "../../node/member/node-tls.ts";
-import { openAuthTokens } from "../../node/state/auth/auth-tokens.ts";
-import type { ClientTls } from "../../wire/pki/tls.ts";
+import type { NodeConfig, TlsFlags } from "#node/config/node-config.ts";
+import { warnOfIgnoredTls } from "#node/member/listeners.ts";
+import { isEmpty, openTlsSide } from "#node/member/node-tls.ts";
+import { openAuthTokens } from "#node/state/auth/auth-tokens.ts";
+import type { ClientTls } from "#wire/pki/tls.ts";
 import { askCertificate, type OwnCertificate } from "./ask-certificates.ts";
 import type { LaunchSite } from "./files/launch.ts";
 import { error, type Finding, unchecked } from "./finding.ts";

@@ -2,15 +2,15 @@
 import { writeFileSync } from "node:fs";
 import { resolve } from "node:path";
 import { type Document, isMap, parseDocument, stringify } from "yaml";
-import { assert } from "../../lib/assert.ts";
-import { EnvironmentError, messageOf, UsageError } from "../../lib/errors.ts";
-import { isSwitch, variableName } from "../../lib/flags/flags.ts";
-import type { Environment } from "../../lib/flags/parse.ts";
-import { silentLogger } from "../../lib/logger.ts";
-import { ETCD_PREFIX } from "../../node/config/etcd-dialect.ts";
-import type { NodeConfig } from "../../node/config/node-config.ts";
-import { NODE_FLAGS } from "../../node/config/node-flags.ts";
-import { readConfigFile, readNodeConfig } from "../../node/config/read-node-config.ts";
+import { assert } from "#lib/assert.ts";
+import { EnvironmentError, messageOf, UsageError } from "#lib/errors.ts";
+import { isSwitch, variableName } from "#lib/flags/flags.ts";
+import type { Environment } from "#lib/flags/parse.ts";
+import { silentLogger } from "#lib/logger.ts";
+import { ETCD_PREFIX } from "#node/config/etcd-dialect.ts";
+import type { NodeConfig } from "#node/config/node-config.ts";
+import { NODE_FLAGS } from "#node/config/node-flags.ts";
+import { readConfigFile, readNodeConfig } from "#node/config/read-node-config.ts";
 
 export interface Launch {
   /** The program and its arguments. */

@@ -1,5 +1,5 @@
 /** The flags of `quorate join`, which `quorate doctor` also reads. */
-import { UsageError } from "../../lib/errors.ts";
+import { UsageError } from "#lib/errors.ts";
 import {
   boolean,
   choice,
@@ -7,10 +7,10 @@ import {
   type FlagValues,
   type MergedGroups,
   text,
-} from "../../lib/flags/flags.ts";
-import type { NodeConfig } from "../../node/config/node-config.ts";
-import { CLUSTER_ID_FLAG, REPLACE_AFTER_FLAG } from "../../node/config/replace-flags.ts";
-import { ACCESS_FLAGS } from "../../node/join/cluster-access.ts";
+} from "#lib/flags/flags.ts";
+import type { NodeConfig } from "#node/config/node-config.ts";
+import { CLUSTER_ID_FLAG, REPLACE_AFTER_FLAG } from "#node/config/replace-flags.ts";
+import { ACCESS_FLAGS } from "#node/join/cluster-access.ts";
 
 type JoinFlags = {
   Joining: {

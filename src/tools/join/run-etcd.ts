@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { accessSync, constants, existsSync, statSync } from "node:fs";
 import { constants as system } from "node:os";
 import { delimiter, resolve } from "node:path";
-import { EnvironmentError, messageOf } from "../../lib/errors.ts";
+import { EnvironmentError, messageOf } from "#lib/errors.ts";
 import type { Launch } from "./etcd-command.ts";
 
 /** Marks the side process. Its value is etcd's process ID, a space, and a secret for the task. */

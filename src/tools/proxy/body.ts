@@ -3,8 +3,8 @@
  * limits all bodies together.
  */
 import type { IncomingMessage } from "node:http";
-import { BodyBuffer } from "../../lib/body-buffer.ts";
-import { messageOf } from "../../lib/errors.ts";
+import { BodyBuffer } from "#lib/body-buffer.ts";
+import { messageOf } from "#lib/errors.ts";
 
 /** etcd accepts 1.5 MiB by default (`--max-request-bytes`), and a third more through its JSON gateway. */
 export const BODY_BYTES_MAX: number = 32 * 1024 * 1024;

@@ -1,10 +1,10 @@
 /** Flags of `quorate gateway start`, which are etcd's. Source: etcd `server/etcdmain/gateway.go@v3.5.16`. */
-import { UsageError } from "../../lib/errors.ts";
-import { boolean, type FlagGroups, formerly, list, text } from "../../lib/flags/flags.ts";
-import { goDuration } from "../../lib/flags/go-values.ts";
-import { parseFlags, refuseArguments } from "../../lib/flags/parse.ts";
-import { type HostPort } from "../../lib/host-port.ts";
-import { decodeZone } from "../../lib/ipv6-zone.ts";
+import { UsageError } from "#lib/errors.ts";
+import { boolean, type FlagGroups, formerly, list, text } from "#lib/flags/flags.ts";
+import { goDuration } from "#lib/flags/go-values.ts";
+import { parseFlags, refuseArguments } from "#lib/flags/parse.ts";
+import { type HostPort } from "#lib/host-port.ts";
+import { decodeZone } from "#lib/ipv6-zone.ts";
 
 export interface GatewayOptions {
   readonly listen: HostPort;

@@ -3,16 +3,16 @@
  * out when dialing a member and supports half-closed connections. Source: etcd `server/proxy/tcpproxy/userspace.go`.
  */
 import { createServer, type Socket } from "node:net";
-import { EnvironmentError, messageOf, RefusedError } from "../../lib/errors.ts";
-import { formatGoDuration } from "../../lib/go-duration.ts";
-import type { HostPort } from "../../lib/host-port.ts";
-import { joinHostPort } from "../../lib/host-port.ts";
-import type { Logger } from "../../lib/logger.ts";
-import { throttledLog } from "../../lib/throttled-log.ts";
-import { connectionLimit, warnOfLowConnectionLimit } from "../../wire/net/connection-limit.ts";
-import { dial } from "../../wire/net/dial.ts";
-import { boundTo, listen } from "../../wire/net/listen.ts";
-import { systemResolver } from "../../wire/net/resolver.ts";
+import { EnvironmentError, messageOf, RefusedError } from "#lib/errors.ts";
+import { formatGoDuration } from "#lib/go-duration.ts";
+import type { HostPort } from "#lib/host-port.ts";
+import { joinHostPort } from "#lib/host-port.ts";
+import type { Logger } from "#lib/logger.ts";
+import { throttledLog } from "#lib/throttled-log.ts";
+import { connectionLimit, warnOfLowConnectionLimit } from "#wire/net/connection-limit.ts";
+import { dial } from "#wire/net/dial.ts";
+import { boundTo, listen } from "#wire/net/listen.ts";
+import { systemResolver } from "#wire/net/resolver.ts";
 import { join } from "./join.ts";
 import { type Remote, Remotes, type RemoteTarget } from "./remotes.ts";
 

@@ -5,7 +5,7 @@ import {
   exponentialBuckets,
   Histogram,
   Registry,
-} from "../../lib/prom-client.ts";
+} from "#lib/prom-client.ts";
 
 export type DropReason = "zero_endpoints" | "failed_sending_request" | "failed_getting_response";
 

@@ -1,5 +1,5 @@
 /** Describes the changes between two probes of a cluster. Pure. */
-import { plural } from "../../lib/plural.ts";
+import { plural } from "#lib/plural.ts";
 import { leaderAmong, type ProcessState, type ProcessStatus } from "./process-state.ts";
 
 /** @param founders Names of the voting members. */

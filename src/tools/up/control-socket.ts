@@ -5,9 +5,9 @@ import { once } from "node:events";
 import { createServer, type ServerResponse } from "node:http";
 import { connect } from "node:net";
 import { dirname } from "node:path";
-import { EnvironmentError, messageOf, RefusedError } from "../../lib/errors.ts";
-import { requestMember } from "../../wire/net/http-client.ts";
-import { listen } from "../../wire/net/listen.ts";
+import { EnvironmentError, messageOf, RefusedError } from "#lib/errors.ts";
+import { requestMember } from "#wire/net/http-client.ts";
+import { listen } from "#wire/net/listen.ts";
 
 export const CONTROL_ACTIONS = ["kill", "pause", "resume", "start"] as const;
 export type ControlAction = (typeof CONTROL_ACTIONS)[number];

@@ -1,8 +1,8 @@
 /** The folder that holds a cluster's plan, and the data and log of each process. */
 import { existsSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { EnvironmentError, messageOf } from "../../lib/errors.ts";
-import { makeDirectory } from "../../lib/make-directory.ts";
+import { EnvironmentError, messageOf } from "#lib/errors.ts";
+import { makeDirectory } from "#lib/make-directory.ts";
 import type { Plan } from "./plan.ts";
 
 const PLAN = "up.json";

@@ -1,5 +1,5 @@
 /** Loads the plan of the cluster in a folder, or creates one from the options. */
-import { RefusedError } from "../../lib/errors.ts";
+import { RefusedError } from "#lib/errors.ts";
 import type { ClusterFolder } from "./folder.ts";
 import { memberNames, type Plan, SERVICE } from "./plan.ts";
 import { findPorts, requireFree } from "./ports.ts";

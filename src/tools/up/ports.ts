@@ -1,6 +1,6 @@
 /** Finds free ports on 127.0.0.1 for a cluster, preferring etcd's usual ones. */
 import { createServer } from "node:net";
-import { EnvironmentError } from "../../lib/errors.ts";
+import { EnvironmentError } from "#lib/errors.ts";
 
 /** The distance between candidate ports: 2379 and 2380, then 2389 and 2390, and so on. */
 const STEP = 10;

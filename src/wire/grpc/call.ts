@@ -3,8 +3,8 @@
  * `ServerStream`. Source: gRPC `doc/PROTOCOL-HTTP2.md`; grpc-go `server.go`, `rpc_util.go`.
  */
 
-import { logBug } from "../../lib/log-bug.ts";
-import type { Logger } from "../../lib/logger.ts";
+import { logBug } from "#lib/log-bug.ts";
+import type { Logger } from "#lib/logger.ts";
 import { Code, RPC_ERRORS, RpcError } from "../proto/rpc-error.ts";
 import { CallContext } from "./call-context.ts";
 import { CallFlow } from "./call-flow.ts";

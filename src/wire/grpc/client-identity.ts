@@ -1,7 +1,7 @@
 /** The address and certificate name of a connection's client, computed on first use. */
 import type { Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
-import { joinHostPort } from "../../lib/host-port.ts";
+import { joinHostPort } from "#lib/host-port.ts";
 import { commonNameOf } from "../pki/common-name.ts";
 
 export class ClientIdentity {

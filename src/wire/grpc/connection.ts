@@ -3,9 +3,9 @@
  * Everything that a client can make it buffer has a bound.
  */
 import type { Socket } from "node:net";
-import type { ClientSlots } from "../../lib/per-client-limit.ts";
-import { type Account, accountOf, type Meter } from "../../lib/slow-client-budget.ts";
-import { utf8Encode } from "../../lib/utf8.ts";
+import type { ClientSlots } from "#lib/per-client-limit.ts";
+import { type Account, accountOf, type Meter } from "#lib/slow-client-budget.ts";
+import { utf8Encode } from "#lib/utf8.ts";
 import { ClientIdentity } from "./client-identity.ts";
 import { FloodGuard } from "./flood-guard.ts";
 import { type FrameContext, FrameHandler } from "./frame-handler.ts";

@@ -3,7 +3,7 @@
  * stays the same until the HPACK table changes. Pure.
  */
 
-import { FNV_OFFSET_BASIS, fnvFinish, fnvStep } from "../../lib/fnv.ts";
+import { FNV_OFFSET_BASIS, fnvFinish, fnvStep } from "#lib/fnv.ts";
 import { HpackDecoder } from "./hpack-decoder.ts";
 import { type RequestHead, readHead } from "./request-head.ts";
 

@@ -1,5 +1,5 @@
 /** Decodes HPACK header blocks. Pure. Source: RFC 7541 §3, §5, §6. */
-import { latin1Of } from "../../lib/latin1.ts";
+import { latin1Of } from "#lib/latin1.ts";
 import { HeaderTable, headerSize } from "./header-table.ts";
 import { ConnectionError, ErrorCode, HEADER_TABLE_BYTES } from "./http2.ts";
 import { huffmanDecode } from "./huffman.ts";

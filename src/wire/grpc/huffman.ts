@@ -4,7 +4,7 @@
  * The code is canonical, so the code lengths define it completely. The decoder reads four bits per step. No code is
  * shorter than five bits, so a step completes at most one symbol.
  */
-import { latin1Of } from "../../lib/latin1.ts";
+import { latin1Of } from "#lib/latin1.ts";
 
 /** The code length of each byte, as a letter: `a` is 5 bits, `b` is 6, and so on. */
 const LENGTHS =

@@ -1,11 +1,11 @@
 /** Serves gRPC on sockets that a listener has accepted. This file and `connection.ts` set the transport's limits. */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
-import { assert } from "../../lib/assert.ts";
-import { logBug } from "../../lib/log-bug.ts";
-import type { Logger } from "../../lib/logger.ts";
-import type { ClientSlots } from "../../lib/per-client-limit.ts";
-import { throttledLog } from "../../lib/throttled-log.ts";
+import { assert } from "#lib/assert.ts";
+import { logBug } from "#lib/log-bug.ts";
+import type { Logger } from "#lib/logger.ts";
+import type { ClientSlots } from "#lib/per-client-limit.ts";
+import { throttledLog } from "#lib/throttled-log.ts";
 import { Bridge } from "./bridge.ts";
 import { BridgedRequest } from "./bridged-request.ts";
 import { type CallHost, GrpcCall, type ServedMethod } from "./call.ts";

@@ -9,7 +9,7 @@
  * ]);
  * ```
  */
-import { RefusedError } from "../../lib/errors.ts";
+import { RefusedError } from "#lib/errors.ts";
 import { Code, RpcError } from "../proto/rpc-error.ts";
 
 /** The context of a call, as its handler sees it. */

@@ -1,5 +1,5 @@
 /** Tracks the open, recently closed and abandoned streams of one connection, and enforces the stream limits. */
-import type { ClientSlots } from "../../lib/per-client-limit.ts";
+import type { ClientSlots } from "#lib/per-client-limit.ts";
 import { STREAM_ID_MAX } from "./http2.ts";
 import type { Stream } from "./stream.ts";
 

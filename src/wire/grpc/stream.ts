@@ -1,6 +1,6 @@
 /** The base class of HTTP/2 streams: flow-control windows, buffered bytes and state. */
 import type { Socket } from "node:net";
-import type { Account } from "../../lib/slow-client-budget.ts";
+import type { Account } from "#lib/slow-client-budget.ts";
 import type { ClientIdentity } from "./client-identity.ts";
 import { ErrorCode, INITIAL_WINDOW } from "./http2.ts";
 import type { ReceiveBudget } from "./receive-budget.ts";

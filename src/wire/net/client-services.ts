@@ -5,8 +5,8 @@
 
 import { type SrvRecord } from "node:dns";
 import { resolveSrv } from "node:dns/promises";
-import { EnvironmentError } from "../../lib/errors.ts";
-import { joinHostPort } from "../../lib/host-port.ts";
+import { EnvironmentError } from "#lib/errors.ts";
+import { joinHostPort } from "#lib/host-port.ts";
 import { lookupFailure } from "./resolver.ts";
 
 export interface ClientService {

@@ -4,8 +4,8 @@
  */
 import { readFileSync } from "node:fs";
 import type { Socket } from "node:net";
-import type { Logger } from "../../lib/logger.ts";
-import { throttledLog } from "../../lib/throttled-log.ts";
+import type { Logger } from "#lib/logger.ts";
+import { throttledLog } from "#lib/throttled-log.ts";
 
 const RESERVED = 150;
 /** Peers may use this much of the reserve, so that clients cannot cut a member off from its cluster. */

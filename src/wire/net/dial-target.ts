@@ -1,7 +1,7 @@
 /** The address to connect to for a URL. Source: etcd `client/pkg/types/urls.go`. */
 
-import { joinHostPort } from "../../lib/host-port.ts";
-import { decodeZone, withoutZone } from "../../lib/ipv6-zone.ts";
+import { joinHostPort } from "#lib/host-port.ts";
+import { decodeZone, withoutZone } from "#lib/ipv6-zone.ts";
 import { socketHost, ZonedUrl } from "./zoned-url.ts";
 
 /** In etcd's `unix` and `unixs` schemes, host and port name a socket file: `unix://localhost:2380`. */

@@ -3,9 +3,9 @@ import { once } from "node:events";
 import type { IncomingMessage } from "node:http";
 import { connect as connectPlain, isIP, type Socket } from "node:net";
 import type { ConnectionOptions } from "node:tls";
-import { withoutZone } from "../../lib/ipv6-zone.ts";
-import { http } from "../../lib/node-http.ts";
-import { nodeTls } from "../../lib/node-tls.ts";
+import { withoutZone } from "#lib/ipv6-zone.ts";
+import { http } from "#lib/node-http.ts";
+import { nodeTls } from "#lib/node-tls.ts";
 import { type DialTarget, hostHeaderOf, urlTarget } from "./dial-target.ts";
 
 /** Called for each new connection, so that renewed certificates take effect. */

@@ -1,8 +1,8 @@
 /** Ends an HTTP request whose handler threw an unexpected exception. */
 import type { ServerResponse } from "node:http";
 import type { Http2ServerResponse } from "node:http2";
-import { INTERNAL_ERROR, logBug } from "../../lib/log-bug.ts";
-import type { Logger } from "../../lib/logger.ts";
+import { INTERNAL_ERROR, logBug } from "#lib/log-bug.ts";
+import type { Logger } from "#lib/logger.ts";
 
 /** Logs the exception and answers 500. If the response has begun, it is broken off. */
 export function failRequest(

@@ -1,5 +1,5 @@
 /** The log text for a network failure. */
-import { InvariantError, messageOf } from "../../lib/errors.ts";
+import { InvariantError, messageOf } from "#lib/errors.ts";
 import { remoteAlertIn } from "../pki/tls-error.ts";
 
 /** @throws the error itself if it is an InvariantError, which must stop the process. */

@@ -1,8 +1,8 @@
 /** The client's end of one gRPC call. Source: gRPC `doc/PROTOCOL-HTTP2.md`, `doc/http-grpc-status-mapping.md`. */
 import { type ClientHttp2Stream, constants, type Http2Session, type IncomingHttpHeaders } from "node:http2";
 import { unescape as percentDecode } from "node:querystring";
-import { RefusedError } from "../../lib/errors.ts";
-import { timerMs } from "../../lib/timer-ms.ts";
+import { RefusedError } from "#lib/errors.ts";
+import { timerMs } from "#lib/timer-ms.ts";
 import { MessageReader, PREFIX_BYTES } from "../grpc/message-reader.ts";
 import { Code, RpcError } from "../proto/rpc-error.ts";
 import type { RpcMethod } from "../proto/rpc-method.ts";

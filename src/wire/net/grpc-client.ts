@@ -4,8 +4,8 @@
  */
 import { setMaxListeners } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
-import { messageOf } from "../../lib/errors.ts";
-import { timerMs } from "../../lib/timer-ms.ts";
+import { messageOf } from "#lib/errors.ts";
+import { timerMs } from "#lib/timer-ms.ts";
 import { Auth } from "../proto/gen/rpc.ts";
 import { Code, RPC_ERRORS, RpcError } from "../proto/rpc-error.ts";
 import { GrpcChannel, type GrpcChannelOptions } from "./grpc-channel.ts";

@@ -1,5 +1,5 @@
 /** Parses an endpoint of a v3 client. Source: etcd `client/v3/internal/endpoint/endpoint.go`. */
-import { decodeZone } from "../../lib/ipv6-zone.ts";
+import { decodeZone } from "#lib/ipv6-zone.ts";
 import type { DialTarget } from "./dial-target.ts";
 
 /** gRPC's default, with or without TLS. */

@@ -7,7 +7,7 @@ import type {
   OutgoingHttpHeaders,
 } from "node:http";
 import type { Socket } from "node:net";
-import { http } from "../../lib/node-http.ts";
+import { http } from "#lib/node-http.ts";
 import { type DialOptions, openSocket, readyEvent, TCP_KEEP_ALIVE_MS } from "./dial.ts";
 import { type DialTarget, hostHeaderOf } from "./dial-target.ts";
 

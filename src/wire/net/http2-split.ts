@@ -7,7 +7,7 @@
  * acknowledged yet.
  */
 import type { Socket } from "node:net";
-import { accountOf } from "../../lib/slow-client-budget.ts";
+import { accountOf } from "#lib/slow-client-budget.ts";
 import { HeadCache } from "../grpc/head-cache.ts";
 import { HeaderBlock } from "../grpc/header-block.ts";
 import {

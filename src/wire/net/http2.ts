@@ -14,9 +14,9 @@ import {
 } from "node:http2";
 import type { Socket } from "node:net";
 import { LRUCache } from "lru-cache";
-import type { Logger } from "../../lib/logger.ts";
-import { type ClientSlots, clientKey } from "../../lib/per-client-limit.ts";
-import { shareAccount } from "../../lib/slow-client-budget.ts";
+import type { Logger } from "#lib/logger.ts";
+import { type ClientSlots, clientKey } from "#lib/per-client-limit.ts";
+import { shareAccount } from "#lib/slow-client-budget.ts";
 import { INITIAL_WINDOW } from "../grpc/http2.ts";
 import { headerListBytes } from "../grpc/request-head.ts";
 import { TokenBucket } from "../grpc/token-bucket.ts";

@@ -4,8 +4,8 @@ import { lookup } from "node:dns/promises";
 import { once } from "node:events";
 import { lstatSync, unlinkSync } from "node:fs";
 import { type AddressInfo, connect, isIP, type Server } from "node:net";
-import { EnvironmentError } from "../../lib/errors.ts";
-import { type HostPort, joinHostPort } from "../../lib/host-port.ts";
+import { EnvironmentError } from "#lib/errors.ts";
+import { type HostPort, joinHostPort } from "#lib/host-port.ts";
 
 /** A TCP port (0 picks a free one) or a Unix socket. */
 export type ListenAddress = HostPort | { readonly path: string };

@@ -5,12 +5,12 @@
 import type { IncomingMessage, Server, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
-import { assert } from "../../lib/assert.ts";
-import { Http1Meter, MeteredResponse } from "../../lib/http1-meter.ts";
-import type { LogFields, Logger } from "../../lib/logger.ts";
-import { http } from "../../lib/node-http.ts";
-import type { SlowClientBudget } from "../../lib/slow-client-budget.ts";
-import { throttledLog } from "../../lib/throttled-log.ts";
+import { assert } from "#lib/assert.ts";
+import { Http1Meter, MeteredResponse } from "#lib/http1-meter.ts";
+import type { LogFields, Logger } from "#lib/logger.ts";
+import { http } from "#lib/node-http.ts";
+import type { SlowClientBudget } from "#lib/slow-client-budget.ts";
+import { throttledLog } from "#lib/throttled-log.ts";
 import type { ServerTls } from "../pki/tls.ts";
 import { holdToDeadlines } from "./deadlines.ts";
 import { whenProtocolIsKnown } from "./detect-protocol.ts";

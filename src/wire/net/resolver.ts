@@ -1,7 +1,7 @@
 /** The system's DNS resolver, behind an interface that tests can fake. */
 import dns from "node:dns/promises";
 import { isIP } from "node:net";
-import { codeOf, messageOf } from "../../lib/errors.ts";
+import { codeOf, messageOf } from "#lib/errors.ts";
 
 export interface ServiceRecord {
   /** Lower values come first. */

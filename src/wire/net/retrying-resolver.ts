@@ -1,6 +1,6 @@
 /** Resolves the hosts of members with retries, because a DNS name may appear shortly after its node starts. */
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Logger } from "../../lib/logger.ts";
+import type { Logger } from "#lib/logger.ts";
 import { lookupFailure, type NameResolver } from "./resolver.ts";
 
 /** The limit for all names together. Source: etcd `server/config/config.go` (advertiseMatchesCluster). */

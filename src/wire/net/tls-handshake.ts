@@ -4,10 +4,10 @@
  */
 import type { Socket } from "node:net";
 import type { SecureContextOptions, Server, TLSSocket } from "node:tls";
-import { toError } from "../../lib/errors.ts";
-import { joinHostPort } from "../../lib/host-port.ts";
-import type { LogFields } from "../../lib/logger.ts";
-import { nodeTls } from "../../lib/node-tls.ts";
+import { toError } from "#lib/errors.ts";
+import { joinHostPort } from "#lib/host-port.ts";
+import type { LogFields } from "#lib/logger.ts";
+import { nodeTls } from "#lib/node-tls.ts";
 import { alternativeNames } from "../pki/host-name.ts";
 import type { ServerTls } from "../pki/tls.ts";
 import { alertFor, firstAlert, firstSecretIn } from "../pki/tls-alert.ts";

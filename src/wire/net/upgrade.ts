@@ -4,7 +4,7 @@
  */
 import type { IncomingMessage, Server, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
-import { http } from "../../lib/node-http.ts";
+import { http } from "#lib/node-http.ts";
 import { hasUnanswered } from "./pipeline.ts";
 
 export interface Upgrade {

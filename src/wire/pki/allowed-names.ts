@@ -3,7 +3,7 @@
  * both clients and servers. Source: etcd `client/pkg/transport/listener.go` `baseConfig`.
  */
 import type { X509Certificate } from "node:crypto";
-import { UsageError } from "../../lib/errors.ts";
+import { UsageError } from "#lib/errors.ts";
 import { commonNameOf } from "./common-name.ts";
 import { matchesHost } from "./host-name.ts";
 

@@ -6,7 +6,7 @@
 import { generateKeyPairSync, type KeyObject, type X509Certificate } from "node:crypto";
 import { existsSync, readdirSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
-import { EnvironmentError, messageOf, RefusedError } from "../../lib/errors.ts";
+import { EnvironmentError, messageOf, RefusedError } from "#lib/errors.ts";
 import {
   type CertificateRequest,
   issueCertificate,

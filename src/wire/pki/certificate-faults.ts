@@ -1,6 +1,6 @@
 /** Finds the reasons why a certificate is rejected now or will be soon, each with a remedy. */
 import type { X509Certificate } from "node:crypto";
-import { plural } from "../../lib/plural.ts";
+import { plural } from "#lib/plural.ts";
 import { alternativeNames, matchesHost } from "./host-name.ts";
 
 export interface CertificateFault {

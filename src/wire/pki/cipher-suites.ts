@@ -3,8 +3,8 @@
  * enables the three TLS 1.3 suites. Source: Go `crypto/tls/cipher_suites.go`, RFC 5246, RFC 8446 §B.4.
  */
 
-import { UsageError } from "../../lib/errors.ts";
-import { nodeTls } from "../../lib/node-tls.ts";
+import { UsageError } from "#lib/errors.ts";
+import { nodeTls } from "#lib/node-tls.ts";
 
 const TLS13 = ["TLS_AES_128_GCM_SHA256", "TLS_AES_256_GCM_SHA384", "TLS_CHACHA20_POLY1305_SHA256"] as const;
 

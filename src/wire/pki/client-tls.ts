@@ -1,9 +1,9 @@
 /** Client-side TLS options. Source: etcd `client/pkg/transport/listener.go` `ClientConfig`. */
 import { X509Certificate } from "node:crypto";
 import type { SecureContext } from "node:tls";
-import { toError } from "../../lib/errors.ts";
-import type { Logger } from "../../lib/logger.ts";
-import { nodeTls } from "../../lib/node-tls.ts";
+import { toError } from "#lib/errors.ts";
+import type { Logger } from "#lib/logger.ts";
+import { nodeTls } from "#lib/node-tls.ts";
 import { type AllowedNames, nameCheck } from "./allowed-names.ts";
 import { alternativeNames, matchesHost } from "./host-name.ts";
 import { certificateIn, checkKeyPair, type KeyPairFiles } from "./key-pair.ts";

@@ -4,7 +4,7 @@
  */
 import type { X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
-import { withoutZone } from "../../lib/ipv6-zone.ts";
+import { withoutZone } from "#lib/ipv6-zone.ts";
 
 /** @param host A name or an IP address. An IPv6 address may be in brackets. */
 export function matchesHost(certificate: X509Certificate, host: string): boolean {

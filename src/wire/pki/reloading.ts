@@ -4,8 +4,8 @@
  * check costs about 50 µs, against a millisecond for a handshake.
  */
 import { readFileSync } from "node:fs";
-import { EnvironmentError, messageOf } from "../../lib/errors.ts";
-import type { Logger } from "../../lib/logger.ts";
+import { EnvironmentError, messageOf } from "#lib/errors.ts";
+import type { Logger } from "#lib/logger.ts";
 
 /** Returns the same object until the files change. Unusable files are logged once, and the old value stays. */
 export type Reloading<T> = () => T;

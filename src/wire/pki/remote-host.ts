@@ -5,8 +5,8 @@
  */
 import type { X509Certificate } from "node:crypto";
 import { lookup, reverse } from "node:dns/promises";
-import { messageOf } from "../../lib/errors.ts";
-import { withoutZone } from "../../lib/ipv6-zone.ts";
+import { messageOf } from "#lib/errors.ts";
+import { withoutZone } from "#lib/ipv6-zone.ts";
 import { alternativeNames, matchesHost } from "./host-name.ts";
 
 /** DNS lookups, which tests replace. */

@@ -10,7 +10,7 @@ import {
   Time,
   Version,
 } from "@peculiar/asn1-x509";
-import { messageOf } from "../../lib/errors.ts";
+import { messageOf } from "#lib/errors.ts";
 import { unusable } from "./reloading.ts";
 import { serialsUpTo } from "./serial-number.ts";
 import {

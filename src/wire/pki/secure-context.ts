@@ -1,7 +1,7 @@
 /** The parts of a TLS context that servers and clients have in common. */
 import type { SecureContextOptions } from "node:tls";
-import { messageOf } from "../../lib/errors.ts";
-import { nodeTls } from "../../lib/node-tls.ts";
+import { messageOf } from "#lib/errors.ts";
+import { nodeTls } from "#lib/node-tls.ts";
 import { unusable } from "./reloading.ts";
 
 /** TLS versions and cipher suites. Undefined values select Node's defaults. */

@@ -13,7 +13,7 @@ import {
   SubjectKeyIdentifier,
   type SubjectPublicKeyInfo,
 } from "@peculiar/asn1-x509";
-import { RefusedError } from "../../lib/errors.ts";
+import { RefusedError } from "#lib/errors.ts";
 
 export interface Issuer {
   readonly key: KeyObject;

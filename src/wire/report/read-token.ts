@@ -1,5 +1,5 @@
 /** Reads a token's current members from its status. */
-import { isJsonObject, type JsonObject } from "../../lib/json-object.ts";
+import { isJsonObject, type JsonObject } from "#lib/json-object.ts";
 import type { ReportedMember } from "./report.ts";
 import { askToken, noStatus, type TokenService } from "./token-service.ts";
 

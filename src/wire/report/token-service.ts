@@ -1,6 +1,6 @@
 /** Requests to a token's `?status`, `?report` and `?resize`. */
-import { EnvironmentError, RefusedError } from "../../lib/errors.ts";
-import { type JsonObject, parseJsonObject } from "../../lib/json-object.ts";
+import { EnvironmentError, RefusedError } from "#lib/errors.ts";
+import { type JsonObject, parseJsonObject } from "#lib/json-object.ts";
 import type { HttpClient, HttpRequest } from "../net/http-client.ts";
 import { ZonedUrl } from "../net/zoned-url.ts";
 

@@ -2,8 +2,8 @@
 import { createHash } from "node:crypto";
 import { readdirSync, readFileSync } from "node:fs";
 import { extname, join, parse } from "node:path";
-import { must } from "../../lib/assert.ts";
-import { PACKAGE_FOLDER } from "../../lib/package-folder.ts";
+import { must } from "#lib/assert.ts";
+import { PACKAGE_FOLDER } from "#lib/package-folder.ts";
 
 const FOLDER = join(PACKAGE_FOLDER, "public");
 

@@ -1,6 +1,6 @@
 /** The HTML layout and response headers shared by all pages. */
 import { html } from "hono/html";
-import { VERSION } from "../../lib/version.ts";
+import { VERSION } from "#lib/version.ts";
 import { assetName } from "./assets.ts";
 
 /** HTML that is already escaped. */

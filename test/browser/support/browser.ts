@@ -4,7 +4,7 @@
  */
 import { type Browser, type BrowserContextOptions, chromium, type Page } from "playwright-core";
 import { expect, onTestFinished, type TestContext } from "vitest";
-import { type Found, findProgram } from "../../interop/support/binaries.ts";
+import { type Found, findProgram } from "#test/interop/support/binaries.ts";
 
 export const chromiumFound: Found<string> = findProgram("chromium");
 

@@ -2,11 +2,11 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { startServing } from "../../../src/cli/serve.ts";
-import { readServeOptions } from "../../../src/discovery/serve-flags.ts";
-import { must } from "../../../src/lib/assert.ts";
-import { silentLogger } from "../../../src/lib/logger.ts";
-import { storeFlags } from "../../support/test-store.ts";
+import { startServing } from "#cli/serve.ts";
+import { readServeOptions } from "#discovery/serve-flags.ts";
+import { must } from "#lib/assert.ts";
+import { silentLogger } from "#lib/logger.ts";
+import { storeFlags } from "#test/support/test-store.ts";
 
 export interface Service {
   readonly url: string;

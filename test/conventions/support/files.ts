@@ -2,7 +2,7 @@
 import { execFileSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { importsOf } from "../../support/imports-file.ts";
+import { importsOf } from "#test/support/imports-file.ts";
 
 export const ROOT: string = join(import.meta.dirname, "../../..");
 
@@ -29,8 +29,7 @@ export function linesMatching(files: readonly string[], pattern: RegExp): string
 export function reachedFrom(...files: string[]): ReadonlySet<string> {
   const reached = new Set<string>();
   const visit = (from: string): void => {
-    for (const specifier of importsOf(read(from))) {
-      const to = join(from, "..", specifier);
+    for (const to of importsOf(from, read(from))) {
       if (reached.has(to) || !existsSync(join(ROOT, to))) continue;
       reached.add(to);
       visit(to);

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
-import { AnswerCache, createScopes, UNCHANGING } from "../../../src/discovery/dns/answer-cache.ts";
-import type { DnsAnswer } from "../../../src/discovery/dns/reply.ts";
+import { AnswerCache, createScopes, UNCHANGING } from "#discovery/dns/answer-cache.ts";
+import type { DnsAnswer } from "#discovery/dns/reply.ts";
 import { query } from "./zone-text.ts";
 
 const asked = (name: string, type = "A"): Buffer => query({ name, type });

@@ -1,7 +1,7 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { DnsFrameReader, frame } from "../../../src/discovery/dns/framing.ts";
-import { InvariantError } from "../../../src/lib/errors.ts";
+import { DnsFrameReader, frame } from "#discovery/dns/framing.ts";
+import { InvariantError } from "#lib/errors.ts";
 
 /** Everything there is to be read now. */
 function drain(reader: DnsFrameReader): Buffer[] {

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { lookup, type ZonePart } from "../../../src/discovery/dns/lookup.ts";
-import { TYPE } from "../../../src/discovery/dns/protocol.ts";
+import { lookup, type ZonePart } from "#discovery/dns/lookup.ts";
+import { TYPE } from "#discovery/dns/protocol.ts";
 
 const part: ZonePart = {
   records: [

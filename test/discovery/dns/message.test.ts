@@ -2,9 +2,9 @@ import dnsPacket from "dns-packet";
 import { Packet } from "dns2";
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { MessageWriter } from "../../../src/discovery/dns/message.ts";
-import { FLAG, TYPE } from "../../../src/discovery/dns/protocol.ts";
-import type { RRset } from "../../../src/discovery/dns/records.ts";
+import { MessageWriter } from "#discovery/dns/message.ts";
+import { FLAG, TYPE } from "#discovery/dns/protocol.ts";
+import type { RRset } from "#discovery/dns/records.ts";
 import { query, replyText } from "./zone-text.ts";
 
 const header = { id: 7, flags: FLAG.QR | FLAG.AA, opcode: 0, rcode: 0 };

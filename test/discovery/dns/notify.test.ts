@@ -8,9 +8,9 @@ import {
   type NotifyTimes,
   notifyMessage,
   sourceFor,
-} from "../../../src/discovery/dns/notify.ts";
-import { createLogger } from "../../../src/lib/logger.ts";
-import { stopClock } from "../../support/stop-clock.ts";
+} from "#discovery/dns/notify.ts";
+import { createLogger } from "#lib/logger.ts";
+import { stopClock } from "#test/support/stop-clock.ts";
 import { decode } from "./support/ask.ts";
 
 interface Told {

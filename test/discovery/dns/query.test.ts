@@ -2,8 +2,8 @@ import dnsPacket from "dns-packet";
 import { Packet } from "dns2";
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { OPCODE, RCODE } from "../../../src/discovery/dns/protocol.ts";
-import { questionLabels, readQuery, refusalOf } from "../../../src/discovery/dns/query.ts";
+import { OPCODE, RCODE } from "#discovery/dns/protocol.ts";
+import { questionLabels, readQuery, refusalOf } from "#discovery/dns/query.ts";
 import { query } from "./zone-text.ts";
 
 const letters = fc.constantFrom(...Array.from("abcxyzABCXYZ0189-_"));

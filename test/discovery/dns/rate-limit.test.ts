@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { createRateTable, networkOf, ResponseRateLimiter } from "../../../src/discovery/dns/rate-limit.ts";
+import { createRateTable, networkOf, ResponseRateLimiter } from "#discovery/dns/rate-limit.ts";
 
 const limiterOf = (perSecond: number, places?: number): ResponseRateLimiter =>
   new ResponseRateLimiter(perSecond, createRateTable(1, places));

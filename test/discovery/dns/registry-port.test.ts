@@ -6,8 +6,8 @@ import {
   type RegistryCall,
   type RegistryResult,
   RemoteRegistry,
-} from "../../../src/discovery/dns/registry-port.ts";
-import { EnvironmentError, InvariantError } from "../../../src/lib/errors.ts";
+} from "#discovery/dns/registry-port.ts";
+import { EnvironmentError, InvariantError } from "#lib/errors.ts";
 import { MemoryRegistry } from "./support/memory-registry.ts";
 
 interface Link {

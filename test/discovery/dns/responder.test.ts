@@ -1,8 +1,8 @@
 import dnsPacket from "dns-packet";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { AnswerCache } from "../../../src/discovery/dns/answer-cache.ts";
-import type { DnsReply } from "../../../src/discovery/dns/reply.ts";
-import { Responder, type ResponderOptions } from "../../../src/discovery/dns/responder.ts";
+import { AnswerCache } from "#discovery/dns/answer-cache.ts";
+import type { DnsReply } from "#discovery/dns/reply.ts";
+import { Responder, type ResponderOptions } from "#discovery/dns/responder.ts";
 import { longValueOf } from "../make.ts";
 import { FakeDiscovery } from "./fake-discovery.ts";
 import { type QueryShape, query, replyText, setLines } from "./zone-text.ts";

@@ -9,9 +9,9 @@
 import { globSync, readFileSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { expect, test } from "vitest";
-import type { DnsReply } from "../../../src/discovery/dns/reply.ts";
-import { Responder, type Transport } from "../../../src/discovery/dns/responder.ts";
-import { UsageError } from "../../../src/lib/errors.ts";
+import type { DnsReply } from "#discovery/dns/reply.ts";
+import { Responder, type Transport } from "#discovery/dns/responder.ts";
+import { UsageError } from "#lib/errors.ts";
 import { FakeDiscovery } from "./fake-discovery.ts";
 import { query, replyText, setLines } from "./zone-text.ts";
 

@@ -2,10 +2,10 @@
 import { once } from "node:events";
 import { type AddressInfo, connect } from "node:net";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { TCP_LIMITS, type TcpHandler, TcpServer } from "../../../src/discovery/dns/server-tcp.ts";
-import { silentLogger } from "../../../src/lib/logger.ts";
-import { SlowClientBudget } from "../../../src/lib/slow-client-budget.ts";
-import { stopClock } from "../../support/stop-clock.ts";
+import { TCP_LIMITS, type TcpHandler, TcpServer } from "#discovery/dns/server-tcp.ts";
+import { silentLogger } from "#lib/logger.ts";
+import { SlowClientBudget } from "#lib/slow-client-budget.ts";
+import { stopClock } from "#test/support/stop-clock.ts";
 import { TcpClient, withLength } from "./support/ask.ts";
 
 interface Running {

@@ -1,6 +1,6 @@
 import { describe, expect, onTestFinished, test } from "vitest";
-import { bindUdp } from "../../../src/discovery/dns/bind.ts";
-import { type UdpHandler, UdpServer } from "../../../src/discovery/dns/server-udp.ts";
+import { bindUdp } from "#discovery/dns/bind.ts";
+import { type UdpHandler, UdpServer } from "#discovery/dns/server-udp.ts";
 import { UdpClient } from "./support/ask.ts";
 
 async function serve(host: string, answer: UdpHandler): Promise<{ udp: UdpServer; client: UdpClient }> {

@@ -1,10 +1,10 @@
 /** AXFR and IXFR: who gets them, what is in them, and that they are one moment (RFC 5936, RFC 1995). */
 import dnsPacket, { type Answer } from "dns-packet";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { Responder } from "../../../src/discovery/dns/responder.ts";
-import { ZoneTransfers } from "../../../src/discovery/dns/transfer.ts";
-import { createLogger } from "../../../src/lib/logger.ts";
-import { Networks } from "../../../src/lib/networks.ts";
+import { Responder } from "#discovery/dns/responder.ts";
+import { ZoneTransfers } from "#discovery/dns/transfer.ts";
+import { createLogger } from "#lib/logger.ts";
+import { Networks } from "#lib/networks.ts";
 import { decode, queryFor, rcodeOf } from "./support/ask.ts";
 import { MemoryRegistry } from "./support/memory-registry.ts";
 

@@ -1,11 +1,11 @@
 /** Several threads answer UDP as one: nobody can tell, least of all by a stale answer. */
 import { expect, onTestFinished, test } from "vitest";
-import { type DnsOptions, DnsServer } from "../../../src/discovery/dns/server.ts";
-import { EnvironmentError } from "../../../src/lib/errors.ts";
-import type { HostPort } from "../../../src/lib/host-port.ts";
-import { createLogger, silentLogger } from "../../../src/lib/logger.ts";
-import { freePort } from "../../support/ports.ts";
-import { stopClock } from "../../support/stop-clock.ts";
+import { type DnsOptions, DnsServer } from "#discovery/dns/server.ts";
+import { EnvironmentError } from "#lib/errors.ts";
+import type { HostPort } from "#lib/host-port.ts";
+import { createLogger, silentLogger } from "#lib/logger.ts";
+import { freePort } from "#test/support/ports.ts";
+import { stopClock } from "#test/support/stop-clock.ts";
 import { decode, isTruncated, queryFor, rcodeOf, TcpClient, UdpClient } from "./support/ask.ts";
 import { MemoryRegistry } from "./support/memory-registry.ts";
 

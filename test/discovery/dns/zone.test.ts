@@ -7,8 +7,8 @@ import {
   type Zone,
   zoneOf,
   zonesOf,
-} from "../../../src/discovery/dns/zone.ts";
-import { UsageError } from "../../../src/lib/errors.ts";
+} from "#discovery/dns/zone.ts";
+import { UsageError } from "#lib/errors.ts";
 import { setLines } from "./zone-text.ts";
 
 const zones = (options: Partial<Parameters<typeof zonesOf>[0]>): readonly Zone[] =>

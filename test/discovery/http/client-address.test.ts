@@ -2,9 +2,9 @@
 import { once } from "node:events";
 import { request as httpRequest, type IncomingMessage } from "node:http";
 import { expect, test } from "vitest";
-import type { Token } from "../../../src/discovery/cluster.ts";
-import { ClientAddresses } from "../../../src/discovery/http/client-address.ts";
-import type { HttpContext } from "../../../src/discovery/http/context.ts";
+import type { Token } from "#discovery/cluster.ts";
+import { ClientAddresses } from "#discovery/http/client-address.ts";
+import type { HttpContext } from "#discovery/http/context.ts";
 import { connectionFrom } from "./harness.ts";
 import { openServer } from "./socket.ts";
 

@@ -2,7 +2,7 @@
 import { constants } from "node:http2";
 import { connect, type Socket } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
-import { newWatchCreateRequest } from "../../../src/wire/proto/gen/rpc.ts";
+import { newWatchCreateRequest } from "#wire/proto/gen/rpc.ts";
 import { FaceClient, utf8 } from "../v3/client.ts";
 import { connectionFrom, openHarness, refusal } from "./harness.ts";
 import { openClient } from "./http2-client.ts";

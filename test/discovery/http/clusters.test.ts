@@ -1,6 +1,6 @@
 /** Simulated etcd members over real HTTP: all of a cluster agree, and who is too many becomes a proxy. */
 import { expect, test } from "vitest";
-import { byStore } from "../../support/test-store.ts";
+import { byStore } from "#test/support/test-store.ts";
 import { discover, type EtcdMember, type EtcdOutcome, etcdMemberId } from "./etcd-client.ts";
 import { form } from "./harness.ts";
 import { openServer, type ServerHarness } from "./socket.ts";

@@ -1,6 +1,6 @@
 /** Tokens of the caller's own name below `/v2/keys`, as etcd's guides make them. */
 import { expect, test } from "vitest";
-import { stopClock } from "../../support/stop-clock.ts";
+import { stopClock } from "#test/support/stop-clock.ts";
 import { connectionFrom, form, json, openHarness, refusal } from "./harness.ts";
 
 const BASE = "/v2/keys/discovery/my-cluster";

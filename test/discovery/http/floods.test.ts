@@ -1,9 +1,9 @@
 /** Input that is cheap to send and expensive to parse. */
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { expect, onTestFinished, test } from "vitest";
-import { echoMethods } from "../../wire/grpc/support/echo.ts";
-import { data, grpcHeaders, HELLO, headers, httpHeaders } from "../../wire/grpc/support/frames.ts";
-import { RawClient } from "../../wire/grpc/support/raw-client.ts";
+import { echoMethods } from "#test/wire/grpc/support/echo.ts";
+import { data, grpcHeaders, HELLO, headers, httpHeaders } from "#test/wire/grpc/support/frames.ts";
+import { RawClient } from "#test/wire/grpc/support/raw-client.ts";
 import { openServer } from "./socket.ts";
 
 const chunked = (line: string): string => `${line} HTTP/1.1\r\nHost: q\r\nTransfer-Encoding: chunked\r\n\r\n`;

@@ -4,7 +4,7 @@
  */
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { byStore } from "../../support/test-store.ts";
+import { byStore } from "#test/support/test-store.ts";
 import { FLAG, FRAME, fields, frame, get, PREFACE, reset } from "./frames.ts";
 import { connectionFrom, openHarness, type V2Answer } from "./harness.ts";
 import { openServer, openWire } from "./socket.ts";

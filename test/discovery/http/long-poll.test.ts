@@ -1,8 +1,8 @@
 /** `?wait=true`: history first, then early headers and one event; never a 5xx, never a broken promise. */
 import { getEventListeners } from "node:events";
 import { expect, test, vi } from "vitest";
-import type { Discovery, WaitRequest } from "../../../src/discovery/discovery-port.ts";
-import { EnvironmentError } from "../../../src/lib/errors.ts";
+import type { Discovery, WaitRequest } from "#discovery/discovery-port.ts";
+import { EnvironmentError } from "#lib/errors.ts";
 import { type Harness, json, openHarness, refusal, type V2Answer } from "./harness.ts";
 
 const M1 = "m1=http://10.0.0.1:2380";

@@ -1,6 +1,6 @@
 /** `/new`: a token's URL for whoever asks, and a plain sentence for what cannot be. */
 import { expect, test } from "vitest";
-import { stopClock } from "../../support/stop-clock.ts";
+import { stopClock } from "#test/support/stop-clock.ts";
 import { connectionFrom, json, openHarness } from "./harness.ts";
 
 test.each(["GET", "PUT", "POST"])("%s /new answers a URL as text without a newline", async (method) => {

@@ -1,12 +1,12 @@
 /** Health, metrics, version, robots, and what becomes of errors. */
 import { expect, test } from "vitest";
-import type { Token } from "../../../src/discovery/cluster.ts";
-import type { Discovery } from "../../../src/discovery/discovery-port.ts";
-import { createHealthCheck } from "../../../src/discovery/http/health.ts";
-import type { StoreStats } from "../../../src/discovery/store.ts";
-import { tokenHash } from "../../../src/discovery/token-hash.ts";
-import { EnvironmentError } from "../../../src/lib/errors.ts";
-import { byStore } from "../../support/test-store.ts";
+import type { Token } from "#discovery/cluster.ts";
+import type { Discovery } from "#discovery/discovery-port.ts";
+import { createHealthCheck } from "#discovery/http/health.ts";
+import type { StoreStats } from "#discovery/store.ts";
+import { tokenHash } from "#discovery/token-hash.ts";
+import { EnvironmentError } from "#lib/errors.ts";
+import { byStore } from "#test/support/test-store.ts";
 import { json, openHarness, refusal } from "./harness.ts";
 
 /** The service, with some methods replaced. */

@@ -1,18 +1,18 @@
 /** The proof and the order of reports, and what a token shows afterwards. */
 import { expect, test } from "vitest";
-import type { Token } from "../../../src/discovery/cluster.ts";
-import { clusterRecords } from "../../../src/discovery/dns/cluster-records.ts";
-import type { TokenStatus } from "../../../src/discovery/http/status.ts";
-import { tokenSummary } from "../../../src/discovery/http/token-summary.ts";
+import type { Token } from "#discovery/cluster.ts";
+import { clusterRecords } from "#discovery/dns/cluster-records.ts";
+import type { TokenStatus } from "#discovery/http/status.ts";
+import { tokenSummary } from "#discovery/http/token-summary.ts";
 import {
   encodeReport,
   FOUNDER_HEADER,
   type Report,
   type ReportedMember,
   SIGNATURE_HEADER,
-} from "../../../src/wire/report/report.ts";
-import { newKey, publicKeyOf, signatureOf } from "../../../src/wire/report/report-key.ts";
-import { bearer } from "../../../src/wire/report/token-service.ts";
+} from "#wire/report/report.ts";
+import { newKey, publicKeyOf, signatureOf } from "#wire/report/report-key.ts";
+import { bearer } from "#wire/report/token-service.ts";
 import { connectionFrom, form, type HarnessOptions, json, openHarness, refusal } from "./harness.ts";
 
 const [KEY, FOUNDER_KEY, OTHER_KEY] = [newKey(), newKey(), newKey()];

@@ -2,10 +2,10 @@
 import { request as httpRequest } from "node:http";
 import { type AddressInfo, createServer } from "node:net";
 import { expect, test } from "vitest";
-import { HttpServer } from "../../../src/discovery/http/server.ts";
-import { EnvironmentError } from "../../../src/lib/errors.ts";
-import { silentLogger } from "../../../src/lib/logger.ts";
-import { freePort } from "../../support/ports.ts";
+import { HttpServer } from "#discovery/http/server.ts";
+import { EnvironmentError } from "#lib/errors.ts";
+import { silentLogger } from "#lib/logger.ts";
+import { freePort } from "#test/support/ports.ts";
 import { slowRegistrations } from "./slow-registrations.ts";
 import { openServer, openWire, registration, type ServerHarness } from "./socket.ts";
 

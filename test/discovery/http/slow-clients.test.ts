@@ -1,11 +1,11 @@
 /** Every protocol of a listener charges the same slow-client budget. */
 import { once } from "node:events";
 import { expect, test } from "vitest";
-import { silentLogger } from "../../../src/lib/logger.ts";
-import { SlowClientBudget } from "../../../src/lib/slow-client-budget.ts";
-import { Setting } from "../../../src/wire/grpc/http2.ts";
-import { unary } from "../../../src/wire/grpc/service.ts";
-import { ECHO, echoMethods } from "../../wire/grpc/support/echo.ts";
+import { silentLogger } from "#lib/logger.ts";
+import { SlowClientBudget } from "#lib/slow-client-budget.ts";
+import { Setting } from "#wire/grpc/http2.ts";
+import { unary } from "#wire/grpc/service.ts";
+import { ECHO, echoMethods } from "#test/wire/grpc/support/echo.ts";
 import {
   call,
   data,
@@ -16,8 +16,8 @@ import {
   message,
   rstStream,
   settings,
-} from "../../wire/grpc/support/frames.ts";
-import { RawClient } from "../../wire/grpc/support/raw-client.ts";
+} from "#test/wire/grpc/support/frames.ts";
+import { RawClient } from "#test/wire/grpc/support/raw-client.ts";
 import { openServer, type ServerHarness } from "./socket.ts";
 
 /** More than the operating system buffers for a connection. */

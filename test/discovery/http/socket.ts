@@ -2,11 +2,11 @@
 import { connect, type Socket } from "node:net";
 import { type ConnectionOptions, connect as connectTls } from "node:tls";
 import { onTestFinished } from "vitest";
-import type { NodeBindings } from "../../../src/discovery/http/context.ts";
-import { HttpServer } from "../../../src/discovery/http/server.ts";
-import { must } from "../../../src/lib/assert.ts";
-import { createLogger } from "../../../src/lib/logger.ts";
-import type { ServerTls } from "../../../src/wire/pki/tls.ts";
+import type { NodeBindings } from "#discovery/http/context.ts";
+import { HttpServer } from "#discovery/http/server.ts";
+import { must } from "#lib/assert.ts";
+import { createLogger } from "#lib/logger.ts";
+import type { ServerTls } from "#wire/pki/tls.ts";
 import { type Harness, type HarnessOptions, openHarness } from "./harness.ts";
 
 export interface ServerHarness extends Harness {

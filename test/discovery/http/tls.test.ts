@@ -3,11 +3,11 @@ import { copyFileSync, mkdirSync, readFileSync, renameSync, symlinkSync, writeFi
 import { join } from "node:path";
 import type { TLSSocket } from "node:tls";
 import { describe, expect, test } from "vitest";
-import { EnvironmentError } from "../../../src/lib/errors.ts";
-import { createLogger } from "../../../src/lib/logger.ts";
-import { openServerTls } from "../../../src/wire/pki/server-tls.ts";
-import type { ServerTls } from "../../../src/wire/pki/tls.ts";
-import { HAS_OPENSSL, type Issued, makeAuthority, type TestAuthority } from "../../support/certificates.ts";
+import { EnvironmentError } from "#lib/errors.ts";
+import { createLogger } from "#lib/logger.ts";
+import { openServerTls } from "#wire/pki/server-tls.ts";
+import type { ServerTls } from "#wire/pki/tls.ts";
+import { HAS_OPENSSL, type Issued, makeAuthority, type TestAuthority } from "#test/support/certificates.ts";
 import { openServer, type ServerHarness } from "./socket.ts";
 
 async function open(

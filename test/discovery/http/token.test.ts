@@ -1,6 +1,6 @@
 /** `/TOKEN` and what is below it: etcd's v2 keys as its discovery client uses them, errors included. */
 import { expect, test } from "vitest";
-import { byStore } from "../../support/test-store.ts";
+import { byStore } from "#test/support/test-store.ts";
 import { connectionFrom, form, json, openHarness, refusal } from "./harness.ts";
 
 const UNKNOWN = "/0123456789abcdef0123456789abcdef";

@@ -5,10 +5,10 @@ import { createServer } from "node:net";
 import { join } from "node:path";
 import Database from "better-sqlite3";
 import { expect, onTestFinished, test } from "vitest";
-import { backupSocketOf, openBackupSocket } from "../../../src/discovery/stores/backup-socket.ts";
-import { openSqliteStore, type SqliteStore } from "../../../src/discovery/stores/sqlite.ts";
-import { backUpSqlite } from "../../../src/discovery/stores/sqlite-backup.ts";
-import { createLogger, silentLogger } from "../../../src/lib/logger.ts";
+import { backupSocketOf, openBackupSocket } from "#discovery/stores/backup-socket.ts";
+import { openSqliteStore, type SqliteStore } from "#discovery/stores/sqlite.ts";
+import { backUpSqlite } from "#discovery/stores/sqlite-backup.ts";
+import { createLogger, silentLogger } from "#lib/logger.ts";
 import { newCluster } from "../make.ts";
 import { temporaryFolder } from "./temporary-folder.ts";
 

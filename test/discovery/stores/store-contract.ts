@@ -1,16 +1,16 @@
 /** The contract of every store. Each test has its own location, and reopening that location simulates a restart. */
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import type { Cluster, Token } from "../../../src/discovery/cluster.ts";
+import type { Cluster, Token } from "#discovery/cluster.ts";
 import {
   createCluster,
   createCustomCluster,
   markResponseLost,
   removeMember,
   tombstoneOf,
-} from "../../../src/discovery/cluster-rules.ts";
-import { memberIdOf } from "../../../src/discovery/member-id.ts";
-import type { RegisterRequest } from "../../../src/discovery/requests.ts";
-import type { Change, Store } from "../../../src/discovery/store.ts";
+} from "#discovery/cluster-rules.ts";
+import { memberIdOf } from "#discovery/member-id.ts";
+import type { RegisterRequest } from "#discovery/requests.ts";
+import type { Change, Store } from "#discovery/store.ts";
 import { BASE_URL, HOUR_MS, idOf, NOW, newCluster, registered, request, rules, urlOf } from "../make.ts";
 
 /** A place for a registry, empty at first. */

@@ -1,11 +1,11 @@
 /** The service without HTTP: one request a message. Run by direct.ts. */
 
 import { flushCompileCache } from "node:module";
-import type { MemberId, Token } from "../../../src/discovery/cluster.ts";
-import type { Discovery } from "../../../src/discovery/discovery-port.ts";
-import { createDiscovery } from "../../../src/discovery/service.ts";
-import { RefusedError } from "../../../src/lib/errors.ts";
-import { openTestStore } from "../../support/test-store.ts";
+import type { MemberId, Token } from "#discovery/cluster.ts";
+import type { Discovery } from "#discovery/discovery-port.ts";
+import { createDiscovery } from "#discovery/service.ts";
+import { RefusedError } from "#lib/errors.ts";
+import { openTestStore } from "#test/support/test-store.ts";
 import type { Listing } from "./service-under-test.ts";
 
 export type Call =

@@ -1,6 +1,6 @@
 /** Records every response. Later responses must be consistent with them, whatever happens to the service. */
 
-import { byStore } from "../../support/test-store.ts";
+import { byStore } from "#test/support/test-store.ts";
 import type { Listing, ServiceUnderTest } from "./service-under-test.ts";
 
 interface TokenRecord {

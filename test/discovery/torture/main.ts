@@ -1,6 +1,6 @@
 /** `npm run torture -- --rounds N [--seed N] [--over direct|http]` */
-import { choice, integer } from "../../../src/lib/flags/flags.ts";
-import { parseFlags } from "../../../src/lib/flags/parse.ts";
+import { choice, integer } from "#lib/flags/flags.ts";
+import { parseFlags } from "#lib/flags/parse.ts";
 import { startDirect } from "./direct.ts";
 import { startOverHttp } from "./over-http.ts";
 import { torture } from "./torture.ts";

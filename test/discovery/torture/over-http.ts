@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { Agent, request } from "node:http";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
-import { storeFlags } from "../../support/test-store.ts";
+import { storeFlags } from "#test/support/test-store.ts";
 import { Died, type Listing, type ServiceUnderTest, type Start } from "./service-under-test.ts";
 
 const QUORATE = join(import.meta.dirname, "../../../bin/quorate");

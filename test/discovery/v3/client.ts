@@ -1,7 +1,7 @@
 /** A client of the v3 face on a real port: the node's own calls, and what else a test asks. */
 import { Client, credentials, Metadata, type ServiceError } from "@grpc/grpc-js";
 import { onTestFinished } from "vitest";
-import type { DiscoveryV3Config } from "../../../src/node/config/discovery-v3.ts";
+import type { DiscoveryV3Config } from "#node/config/discovery-v3.ts";
 import {
   decodePutResponse,
   decodeRangeResponse,
@@ -18,7 +18,7 @@ import {
   type RangeResponse,
   type WatchRequest,
   type WatchResponse,
-} from "../../../src/wire/proto/gen/rpc.ts";
+} from "#wire/proto/gen/rpc.ts";
 
 export const utf8 = (text: string): Uint8Array => Buffer.from(text);
 

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { FirstRequests } from "../../../src/discovery/v3/first-request.ts";
+import { FirstRequests } from "#discovery/v3/first-request.ts";
 
 test("each client's first of two questions, and no memory without end", () => {
   const missing = new FirstRequests();

@@ -1,9 +1,9 @@
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import type { MemberId, Token } from "../../../src/discovery/cluster.ts";
-import { ClientAddresses } from "../../../src/discovery/http/client-address.ts";
-import { memberIdOf } from "../../../src/discovery/member-id.ts";
-import { trackWatches, type Watches } from "../../../src/discovery/v3/watch-stream.ts";
-import type { KeyValue } from "../../../src/wire/proto/gen/kv.ts";
+import type { MemberId, Token } from "#discovery/cluster.ts";
+import { ClientAddresses } from "#discovery/http/client-address.ts";
+import { memberIdOf } from "#discovery/member-id.ts";
+import { trackWatches, type Watches } from "#discovery/v3/watch-stream.ts";
+import type { KeyValue } from "#wire/proto/gen/kv.ts";
 import {
   newWatchCreateRequest,
   type RangeResponse,
@@ -11,8 +11,8 @@ import {
   SortTarget,
   type WatchCreateRequest,
   type WatchResponse,
-} from "../../../src/wire/proto/gen/rpc.ts";
-import { byStore } from "../../support/test-store.ts";
+} from "#wire/proto/gen/rpc.ts";
+import { byStore } from "#test/support/test-store.ts";
 import { openServer, type ServerHarness } from "../http/socket.ts";
 import { FaceClient, utf8, type Watching } from "./client.ts";
 

@@ -9,7 +9,7 @@ import { type AddressInfo, createServer } from "node:net";
 import { createInterface } from "node:readline";
 import { type Readable, Writable } from "node:stream";
 import { inspect } from "node:util";
-import { runCli } from "../../../src/cli/run.ts";
+import { runCli } from "#cli/run.ts";
 
 /** The parts of `process` that each command sees as its own. */
 interface Line {

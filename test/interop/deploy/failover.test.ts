@@ -4,7 +4,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { expect, test } from "vitest";
-import { encodePutRequest, newPutRequest } from "../../../src/wire/proto/gen/rpc.ts";
+import { encodePutRequest, newPutRequest } from "#wire/proto/gen/rpc.ts";
 import { both, etcd34, findProgram } from "../support/binaries.ts";
 import { makeAuthority } from "../support/certificates.ts";
 import { READY, startMember } from "../support/etcd.ts";

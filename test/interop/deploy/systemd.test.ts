@@ -2,7 +2,7 @@
 import { cpSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { freePort } from "../../support/ports.ts";
+import { freePort } from "#test/support/ports.ts";
 import { both, findProgram, quorateNode } from "../support/binaries.ts";
 import { startLoner } from "../support/etcd.ts";
 import { openLab } from "../support/lab.ts";

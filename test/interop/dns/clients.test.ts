@@ -1,6 +1,6 @@
 /** Tests our DNS responses with real clients, on the standard example and on edge cases. */
 import { afterAll, beforeEach, describe, expect, type TestContext, test } from "vitest";
-import { freePort } from "../../support/ports.ts";
+import { freePort } from "#test/support/ports.ts";
 import { both, type Found, findProgram } from "../support/binaries.ts";
 import { makeAuthority } from "../support/certificates.ts";
 import { Lab, openLab } from "../support/lab.ts";

@@ -2,7 +2,7 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
-import { freePort } from "../../support/ports.ts";
+import { freePort } from "#test/support/ports.ts";
 import { both, type Found, findProgram } from "../support/binaries.ts";
 import { type Lab, openLab } from "../support/lab.ts";
 import type { Program } from "../support/program.ts";

@@ -4,7 +4,7 @@ import { copyFileSync, readdirSync, readFileSync, writeFileSync } from "node:fs"
 import { connect, createServer, type Socket } from "node:net";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { freePort } from "../../support/ports.ts";
+import { freePort } from "#test/support/ports.ts";
 import { both, etcd34, etcd35, quorateNode } from "../support/binaries.ts";
 import { Cluster, type ClusterMember, STEADY } from "../support/cluster.ts";
 import { etcdctl, READY, startLoner } from "../support/etcd.ts";

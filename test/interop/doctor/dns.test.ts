@@ -2,7 +2,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import type { ReportSection } from "../../../src/tools/doctor/finding.ts";
+import type { ReportSection } from "#tools/doctor/finding.ts";
 import { both, findProgram } from "../support/binaries.ts";
 import { eventually } from "../support/eventually.ts";
 import { openLab } from "../support/lab.ts";

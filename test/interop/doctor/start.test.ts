@@ -2,7 +2,7 @@
 import { cpSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test, vi } from "vitest";
-import { codesOf, commandOf, examine, freeUrl } from "../../tools/doctor/support.ts";
+import { codesOf, commandOf, examine, freeUrl } from "#test/tools/doctor/support.ts";
 import { etcd35 } from "../support/binaries.ts";
 import { etcdctl, startLoner } from "../support/etcd.ts";
 import { eventually } from "../support/eventually.ts";

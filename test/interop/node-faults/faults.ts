@@ -1,5 +1,5 @@
 /** Injects a seeded sequence of faults into a cluster. */
-import type { Random } from "../../discovery/torture/random.ts";
+import type { Random } from "#test/discovery/torture/random.ts";
 import type { Cluster, ClusterMember } from "../support/cluster.ts";
 import { pause } from "./pause.ts";
 

@@ -1,7 +1,7 @@
 /** Runs load and faults together, lets the cluster recover, and checks the history. */
-import { seededRandom } from "../../discovery/torture/random.ts";
-import { checkHistory } from "../../linearizability/history.ts";
-import { Recorder } from "../../linearizability/recorder.ts";
+import { seededRandom } from "#test/discovery/torture/random.ts";
+import { checkHistory } from "#test/linearizability/history.ts";
+import { Recorder } from "#test/linearizability/recorder.ts";
 import type { Cluster } from "../support/cluster.ts";
 import { eventually } from "../support/eventually.ts";
 import { type FaultKind, Faults } from "./faults.ts";

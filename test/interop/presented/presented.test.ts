@@ -1,9 +1,9 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
-import { must } from "../../../src/lib/assert.ts";
-import { replay } from "../../node/api/v2/support/transcript.ts";
-import { gatewayPlace } from "../../node/api/v3/gateway/support/place.ts";
+import { must } from "#lib/assert.ts";
+import { replay } from "#test/node/api/v2/support/transcript.ts";
+import { gatewayPlace } from "#test/node/api/v3/gateway/support/place.ts";
 import { hostedCtl } from "../ctl/host.ts";
 import { both, type EtcdBinaries, etcd36, etcd37, quorateAs, quorateNode } from "../support/binaries.ts";
 import { startLoner } from "../support/etcd.ts";

@@ -1,5 +1,5 @@
 /** The faults of a run. They happen one at a time. */
-import type { Random } from "../../sim/random.ts";
+import type { Random } from "#test/sim/random.ts";
 import type { Machine } from "../support/machine.ts";
 import { leaderOf, type Server, type Site } from "./site.ts";
 

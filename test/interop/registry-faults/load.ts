@@ -1,5 +1,5 @@
 /** Starts clusters at a fixed rate, so that slow clusters do not reduce the load during a fault. */
-import type { Random } from "../../sim/random.ts";
+import type { Random } from "#test/sim/random.ts";
 import { pause } from "../node-faults/pause.ts";
 import type { EtcdBinaries } from "../support/binaries.ts";
 import type { Lab } from "../support/lab.ts";

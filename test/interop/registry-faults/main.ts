@@ -1,7 +1,7 @@
 /** One run, as a program that launch.ts starts. Exits with 1 if a check fails. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { Random } from "../../sim/random.ts";
+import { Random } from "#test/sim/random.ts";
 import { pause } from "../node-faults/pause.ts";
 import { etcd34, etcd35, etcd36, etcd37 } from "../support/binaries.ts";
 import { Lab } from "../support/lab.ts";

@@ -1,6 +1,6 @@
 /** Runs one member's discovery, simulated or with a real etcd. */
 import { rmSync } from "node:fs";
-import { discover } from "../../discovery/http/etcd-client.ts";
+import { discover } from "#test/discovery/http/etcd-client.ts";
 import type { EtcdBinaries } from "../support/binaries.ts";
 import { type Member, READY, startMember } from "../support/etcd.ts";
 import type { Lab } from "../support/lab.ts";

@@ -1,6 +1,6 @@
 /** Replaces all three founders under continuous writes, and then grows the cluster to five. */
 import { join } from "node:path";
-import { must } from "../../../src/lib/assert.ts";
+import { must } from "#lib/assert.ts";
 import type { EtcdBinaries } from "../support/binaries.ts";
 import type { Lab } from "../support/lab.ts";
 import type { Program } from "../support/program.ts";

@@ -3,7 +3,7 @@ import { rmSync } from "node:fs";
 import { type IncomingMessage, request } from "node:http";
 import { join } from "node:path";
 import { text as readText } from "node:stream/consumers";
-import { freePort } from "../../support/ports.ts";
+import { freePort } from "#test/support/ports.ts";
 import type { EtcdBinaries } from "./binaries.ts";
 import { READY, startMember } from "./etcd.ts";
 import { eventually } from "./eventually.ts";

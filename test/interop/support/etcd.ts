@@ -1,8 +1,8 @@
 /** Runs etcd and etcdctl as their users do. */
 
 import { join } from "node:path";
-import { isAtLeast } from "../../../src/wire/proto/etcd-version.ts";
-import { freePort } from "../../support/ports.ts";
+import { isAtLeast } from "#wire/proto/etcd-version.ts";
+import { freePort } from "#test/support/ports.ts";
 import type { EtcdBinaries } from "./binaries.ts";
 import { eventually } from "./eventually.ts";
 import type { Lab, Place } from "./lab.ts";

@@ -1,6 +1,6 @@
 /** Starts a forwarding HTTP proxy for `--discovery-proxy`. */
 import { join } from "node:path";
-import { freePort } from "../../support/ports.ts";
+import { freePort } from "#test/support/ports.ts";
 import type { Lab, Place } from "./lab.ts";
 import type { Program } from "./program.ts";
 

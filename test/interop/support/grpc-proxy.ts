@@ -1,5 +1,5 @@
 /** A gRPC proxy, ours or etcd's: they have the same flags. */
-import { freePort } from "../../support/ports.ts";
+import { freePort } from "#test/support/ports.ts";
 import type { EtcdBinaries } from "./binaries.ts";
 import type { Lab } from "./lab.ts";
 import type { Program } from "./program.ts";

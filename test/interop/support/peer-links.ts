@@ -3,7 +3,7 @@
  * listener. The caller is identified by `X-Server-From` in a connection's first request.
  */
 import { connect, createServer, type Socket } from "node:net";
-import { freePort } from "../../support/ports.ts";
+import { freePort } from "#test/support/ports.ts";
 import type { Lab } from "./lab.ts";
 
 /** Longest head of a request between members. */

@@ -1,7 +1,7 @@
 /** `quorate serve` as a process of its own, on a registry that outlives it. */
 import { join } from "node:path";
-import { freePort } from "../../support/ports.ts";
-import { byStore, storeFlags } from "../../support/test-store.ts";
+import { freePort } from "#test/support/ports.ts";
+import { byStore, storeFlags } from "#test/support/test-store.ts";
 import { ETCDS } from "./binaries.ts";
 import type { Certificate } from "./certificates.ts";
 import type { Lab, Place } from "./lab.ts";

@@ -1,6 +1,6 @@
 /** A cluster whose members speak TLS to each other and to clients. */
 import { join } from "node:path";
-import { freePort } from "../../support/ports.ts";
+import { freePort } from "#test/support/ports.ts";
 import type { Lab } from "./lab.ts";
 import type { Program } from "./program.ts";
 

@@ -1,6 +1,6 @@
 /** Compares the responses of two servers to one request. */
 
-import { maskJsonSyntaxErrors } from "../../node/api/support/json-errors.ts";
+import { maskJsonSyntaxErrors } from "#test/node/api/support/json-errors.ts";
 import { type Ask, type Identity, masked } from "./ask.ts";
 import { type Answer, headerOf } from "./raw-http.ts";
 

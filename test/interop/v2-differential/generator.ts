@@ -1,5 +1,5 @@
 /** Generates valid and invalid v2 requests from a seed and the reference server's responses. */
-import { type Random, seededRandom } from "../../discovery/torture/random.ts";
+import { type Random, seededRandom } from "#test/discovery/torture/random.ts";
 import type { Ask } from "./ask.ts";
 import type { Answer } from "./raw-http.ts";
 

@@ -1,5 +1,5 @@
 /** Removes the values that differ between any two clusters: IDs, terms and remaining lease times. */
-import type { WatchResponse } from "../../../src/wire/proto/gen/rpc.ts";
+import type { WatchResponse } from "#wire/proto/gen/rpc.ts";
 import { shown } from "./rpcs.ts";
 import type { Answer } from "./server.ts";
 

@@ -1,5 +1,5 @@
 /** The unary calls of the v3 API: path and codecs. */
-import * as rpc from "../../../src/wire/proto/gen/rpc.ts";
+import * as rpc from "#wire/proto/gen/rpc.ts";
 
 export interface Rpc {
   readonly path: string;

@@ -3,8 +3,8 @@
  * those that reproduce it.
  */
 import { setTimeout as pause } from "node:timers/promises";
-import { unreachable } from "../../../src/lib/assert.ts";
-import { encodeHashKVRequest, newWatchRequest } from "../../../src/wire/proto/gen/rpc.ts";
+import { unreachable } from "#lib/assert.ts";
+import { encodeHashKVRequest, newWatchRequest } from "#wire/proto/gen/rpc.ts";
 import { comparable, revisionOf, told } from "./compare.ts";
 import { Generator, type Step } from "./generator.ts";
 import { ask, shown } from "./rpcs.ts";

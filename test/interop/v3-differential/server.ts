@@ -11,7 +11,7 @@ import {
   newAuthenticateRequest,
   type WatchRequest,
   type WatchResponse,
-} from "../../../src/wire/proto/gen/rpc.ts";
+} from "#wire/proto/gen/rpc.ts";
 import { type Ask, RPCS } from "./rpcs.ts";
 
 /** A response takes at most 7 s, so a later one counts as missing. */

@@ -2,7 +2,7 @@
 
 import { mkdtempSync } from "node:fs";
 import { join } from "node:path";
-import { freePort } from "../../support/ports.ts";
+import { freePort } from "#test/support/ports.ts";
 import type { EtcdBinaries } from "../support/binaries.ts";
 import { agreedVersion, READY, startMember } from "../support/etcd.ts";
 import type { Lab } from "../support/lab.ts";

@@ -9,10 +9,10 @@ import {
   encodeAuthUserRevokeRoleRequest,
   encodeRangeRequest,
   newRangeRequest,
-} from "../../../src/wire/proto/gen/rpc.ts";
-import { type Random, seededRandom } from "../../discovery/torture/random.ts";
-import { administer, type Grant, ROOT, type Step, type StepResult } from "../../linearizability/v3/grants.ts";
-import { bytesOf } from "../../linearizability/v3/requests.ts";
+} from "#wire/proto/gen/rpc.ts";
+import { type Random, seededRandom } from "#test/discovery/torture/random.ts";
+import { administer, type Grant, ROOT, type Step, type StepResult } from "#test/linearizability/v3/grants.ts";
+import { bytesOf } from "#test/linearizability/v3/requests.ts";
 import { pause } from "../node-faults/pause.ts";
 import { type Ask, ask } from "../v3-differential/rpcs.ts";
 import { askAs } from "./calls.ts";

@@ -4,10 +4,10 @@ import {
   encodePutRequest,
   encodeRangeRequest,
   encodeTxnRequest,
-} from "../../../src/wire/proto/gen/rpc.ts";
-import type { Outcome } from "../../linearizability/v3/check.ts";
-import type { Call } from "../../linearizability/v3/keyspace.ts";
-import { type Message, messageOf, outcomeOf } from "../../linearizability/v3/requests.ts";
+} from "#wire/proto/gen/rpc.ts";
+import type { Outcome } from "#test/linearizability/v3/check.ts";
+import type { Call } from "#test/linearizability/v3/keyspace.ts";
+import { type Message, messageOf, outcomeOf } from "#test/linearizability/v3/requests.ts";
 import { type Ask, ask } from "../v3-differential/rpcs.ts";
 import type { Answer, Server } from "../v3-differential/server.ts";
 

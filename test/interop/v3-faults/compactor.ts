@@ -1,7 +1,7 @@
 /** Compacts the history under active watches, but keeps the revisions that the recorder has not received yet. */
-import { encodeCompactionRequest, newCompactionRequest } from "../../../src/wire/proto/gen/rpc.ts";
-import { type Random, seededRandom } from "../../discovery/torture/random.ts";
-import { ROOT } from "../../linearizability/v3/grants.ts";
+import { encodeCompactionRequest, newCompactionRequest } from "#wire/proto/gen/rpc.ts";
+import { type Random, seededRandom } from "#test/discovery/torture/random.ts";
+import { ROOT } from "#test/linearizability/v3/grants.ts";
 import { pause } from "../node-faults/pause.ts";
 import { ask } from "../v3-differential/rpcs.ts";
 import { askAs } from "./calls.ts";

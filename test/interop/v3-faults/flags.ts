@@ -1,5 +1,5 @@
 /** Flags for members under load. Low limits make them take and send snapshots during the test. */
-import { isAtLeast } from "../../../src/wire/proto/etcd-version.ts";
+import { isAtLeast } from "#wire/proto/etcd-version.ts";
 import { type EtcdBinaries, etcd34 } from "../support/binaries.ts";
 
 const isOld = (kind: EtcdBinaries): boolean => etcd34.type === "found" && kind === etcd34.value;

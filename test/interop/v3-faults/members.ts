@@ -1,5 +1,5 @@
 /** Connections to the current members of a changing cluster. */
-import type { Random } from "../../discovery/torture/random.ts";
+import type { Random } from "#test/discovery/torture/random.ts";
 import type { ClusterMember } from "../support/cluster.ts";
 import { Server } from "../v3-differential/server.ts";
 

@@ -7,11 +7,11 @@ import {
   encodeAuthUserGetRequest,
   encodeHashKVRequest,
   encodeLeaseLeasesRequest,
-} from "../../../src/wire/proto/gen/rpc.ts";
-import { FOLDERS } from "../../linearizability/v3/calls.ts";
-import { checkOperations, checkWatch, FIRST_REVISION, type Log } from "../../linearizability/v3/check.ts";
-import { checkGrants, GUEST, ROOT } from "../../linearizability/v3/grants.ts";
-import type { Change } from "../../linearizability/v3/keyspace.ts";
+} from "#wire/proto/gen/rpc.ts";
+import { FOLDERS } from "#test/linearizability/v3/calls.ts";
+import { checkOperations, checkWatch, FIRST_REVISION, type Log } from "#test/linearizability/v3/check.ts";
+import { checkGrants, GUEST, ROOT } from "#test/linearizability/v3/grants.ts";
+import type { Change } from "#test/linearizability/v3/keyspace.ts";
 import { eventually } from "../support/eventually.ts";
 import { type Ask, ask, shown } from "../v3-differential/rpcs.ts";
 import { Administrator } from "./administrator.ts";

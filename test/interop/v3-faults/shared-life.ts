@@ -2,7 +2,7 @@
  * The scenario for a mixed cluster. Each kind leads in turn, while a member of another kind lags until it needs a
  * snapshot. All members restart from disk, and any may be replaced by one of any kind.
  */
-import { ROOT } from "../../linearizability/v3/grants.ts";
+import { ROOT } from "#test/linearizability/v3/grants.ts";
 import type { EtcdBinaries } from "../support/binaries.ts";
 import type { Cluster, ClusterMember } from "../support/cluster.ts";
 import { etcdctl, etcdctlOnce } from "../support/etcd.ts";

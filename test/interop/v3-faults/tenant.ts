@@ -5,9 +5,9 @@ import {
   encodeLeaseGrantRequest,
   type LeaseGrantResponse,
   newLeaseGrantRequest,
-} from "../../../src/wire/proto/gen/rpc.ts";
-import { type Random, seededRandom } from "../../discovery/torture/random.ts";
-import { ROOT } from "../../linearizability/v3/grants.ts";
+} from "#wire/proto/gen/rpc.ts";
+import { type Random, seededRandom } from "#test/discovery/torture/random.ts";
+import { ROOT } from "#test/linearizability/v3/grants.ts";
 import { pause } from "../node-faults/pause.ts";
 import { ask } from "../v3-differential/rpcs.ts";
 import { askAs } from "./calls.ts";

@@ -2,17 +2,17 @@
  * A watch that resumes on another member when its stream breaks, as client libraries do. If its revision has been
  * compacted, it continues after the compaction and records a gap.
  */
-import { EventType } from "../../../src/wire/proto/gen/kv.ts";
+import { EventType } from "#wire/proto/gen/kv.ts";
 import {
   newWatchCreateRequest,
   newWatchRequest,
   type WatchResponse,
-} from "../../../src/wire/proto/gen/rpc.ts";
-import { type Random, seededRandom } from "../../discovery/torture/random.ts";
-import { endOf } from "../../linearizability/v3/calls.ts";
-import type { Watched } from "../../linearizability/v3/check.ts";
-import { WRITER } from "../../linearizability/v3/grants.ts";
-import { bytesOf, textOf } from "../../linearizability/v3/requests.ts";
+} from "#wire/proto/gen/rpc.ts";
+import { type Random, seededRandom } from "#test/discovery/torture/random.ts";
+import { endOf } from "#test/linearizability/v3/calls.ts";
+import type { Watched } from "#test/linearizability/v3/check.ts";
+import { WRITER } from "#test/linearizability/v3/grants.ts";
+import { bytesOf, textOf } from "#test/linearizability/v3/requests.ts";
 import { pause } from "../node-faults/pause.ts";
 import { eventually } from "../support/eventually.ts";
 import type { AnyMember } from "./members.ts";

@@ -1,6 +1,6 @@
 /** The programs for the tests in this folder. The tests take minutes, so all of them need `ETCD_36` or `ETCD_37`. */
 import type { TestContext } from "vitest";
-import type { MinorVersion } from "../../../src/wire/proto/etcd-version.ts";
+import type { MinorVersion } from "#wire/proto/etcd-version.ts";
 import {
   type EtcdBinaries,
   etcd34,

@@ -1,9 +1,9 @@
 /** A cluster of any programs. Unlike `Cluster`, it is controlled without the v2 API, which etcd 3.6 and 3.7 lack. */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { must } from "../../../src/lib/assert.ts";
-import { ROOT } from "../../linearizability/v3/grants.ts";
-import { freePort } from "../../support/ports.ts";
+import { must } from "#lib/assert.ts";
+import { ROOT } from "#test/linearizability/v3/grants.ts";
+import { freePort } from "#test/support/ports.ts";
 import type { EtcdBinaries } from "../support/binaries.ts";
 import { allReady, type Member, READY, startMember } from "../support/etcd.ts";
 import { doneOnce, eventually } from "../support/eventually.ts";

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { UsageError } from "../../../src/lib/errors.ts";
+import { UsageError } from "#lib/errors.ts";
 import {
   boolean,
   choice,
@@ -10,8 +10,8 @@ import {
   list,
   text,
   variableName,
-} from "../../../src/lib/flags/flags.ts";
-import { parseFlags } from "../../../src/lib/flags/parse.ts";
+} from "#lib/flags/flags.ts";
+import { parseFlags } from "#lib/flags/parse.ts";
 
 const GROUPS = {
   Registry: {

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { formatUrlsMap, parseUrl, parseUrls, parseUrlsMap } from "../../../src/lib/flags/go-url.ts";
+import { formatUrlsMap, parseUrl, parseUrls, parseUrlsMap } from "#lib/flags/go-url.ts";
 
 test.each([
   ["http://localhost:2380", { scheme: "http", host: "localhost", port: 2380 }],

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { boolean, text } from "../../../src/lib/flags/flags.ts";
+import { boolean, text } from "#lib/flags/flags.ts";
 import {
   goChoice,
   goDuration,
@@ -7,8 +7,8 @@ import {
   goList,
   goOrigins,
   goUrls,
-} from "../../../src/lib/flags/go-values.ts";
-import { formatGoDuration, parseGoDuration } from "../../../src/lib/go-duration.ts";
+} from "#lib/flags/go-values.ts";
+import { formatGoDuration, parseGoDuration } from "#lib/go-duration.ts";
 
 describe("whole numbers are Go's, with its prefixes", () => {
   test.each([

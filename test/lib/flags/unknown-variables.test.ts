@@ -1,7 +1,7 @@
 /** A misspelt variable is noticed; what is another command's, or an orchestrator's, is not. */
 import { describe, expect, test } from "vitest";
-import { integer, text } from "../../../src/lib/flags/flags.ts";
-import { unknownVariables, unknownVariableWarning } from "../../../src/lib/flags/unknown-variables.ts";
+import { integer, text } from "#lib/flags/flags.ts";
+import { unknownVariables, unknownVariableWarning } from "#lib/flags/unknown-variables.ts";
 
 const SERVE = { Registry: { data: text("folder"), "max-size": integer("largest size", 100, 1, 1000) } };
 const NEW = { Token: { size: integer("members", 3, 1, 1000) } };

@@ -4,9 +4,9 @@
  *
  * Each grant has its own role, so a delayed request cannot restore a revoked permission.
  */
-import { type Permission, PermissionType } from "../../../src/wire/proto/gen/auth.ts";
-import { newAuthUserAddRequest } from "../../../src/wire/proto/gen/rpc.ts";
-import type { V3Requests } from "../../../src/wire/proto/v3-requests.ts";
+import { type Permission, PermissionType } from "#wire/proto/gen/auth.ts";
+import { newAuthUserAddRequest } from "#wire/proto/gen/rpc.ts";
+import type { V3Requests } from "#wire/proto/v3-requests.ts";
 import { FIRST_REVISION, type Log } from "./check.ts";
 import { bytesOf } from "./requests.ts";
 

@@ -1,6 +1,6 @@
 /** Converts model calls to v3 requests, and v3 responses to outcomes. Pure. */
-import { must } from "../../../src/lib/assert.ts";
-import { decodeKeyValue } from "../../../src/wire/proto/gen/kv.ts";
+import { must } from "#lib/assert.ts";
+import { decodeKeyValue } from "#wire/proto/gen/kv.ts";
 import {
   CompareTarget,
   type DeleteRangeRequest,
@@ -18,7 +18,7 @@ import {
   type ResponseHeader,
   type TxnRequest,
   type TxnResponse,
-} from "../../../src/wire/proto/gen/rpc.ts";
+} from "#wire/proto/gen/rpc.ts";
 import type { Outcome } from "./check.ts";
 import type { Call, Result, Stored, TxnOp } from "./keyspace.ts";
 

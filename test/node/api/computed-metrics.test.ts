@@ -1,7 +1,7 @@
 import { Registry } from "prom-client";
 import { expect, test } from "vitest";
-import { PlainHistogram } from "../../../src/lib/plain-histogram.ts";
-import { registerPlainHistograms } from "../../../src/node/api/computed-metrics.ts";
+import { PlainHistogram } from "#lib/plain-histogram.ts";
+import { registerPlainHistograms } from "#node/api/computed-metrics.ts";
 
 test("buckets hold what is below them, too, and every set of labels has its own", async () => {
   const registry = new Registry();

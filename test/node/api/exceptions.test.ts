@@ -2,22 +2,22 @@
 
 import { ServerResponse } from "node:http";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { InvariantError } from "../../../src/lib/errors.ts";
-import { createLogger } from "../../../src/lib/logger.ts";
+import { InvariantError } from "#lib/errors.ts";
+import { createLogger } from "#lib/logger.ts";
 import {
   encodePutRequest,
   encodeWatchRequest,
   newPutRequest,
   newWatchCreateRequest,
   newWatchRequest,
-} from "../../../src/wire/proto/gen/rpc.ts";
-import { Code } from "../../../src/wire/proto/rpc-error.ts";
-import { grpcCalls } from "../../attacks/traffic.ts";
-import { connectWebSocket } from "../../support/web-socket.ts";
-import { openProxy } from "../../tools/proxy/support.ts";
-import { data, message } from "../../wire/grpc/support/frames.ts";
-import { RawClient } from "../../wire/grpc/support/raw-client.ts";
-import { serve } from "../../wire/grpc/support/serving.ts";
+} from "#wire/proto/gen/rpc.ts";
+import { Code } from "#wire/proto/rpc-error.ts";
+import { grpcCalls } from "#test/attacks/traffic.ts";
+import { connectWebSocket } from "#test/support/web-socket.ts";
+import { openProxy } from "#test/tools/proxy/support.ts";
+import { data, message } from "#test/wire/grpc/support/frames.ts";
+import { RawClient } from "#test/wire/grpc/support/raw-client.ts";
+import { serve } from "#test/wire/grpc/support/serving.ts";
 import { servePeers } from "../peer/support/handler.ts";
 import { serveApi } from "./v2/support/serve.ts";
 import { serveGateway } from "./v3/gateway/support/serve.ts";

@@ -1,7 +1,7 @@
 /** Hashes: those of a real etcd, our own, and how many are computed. */
 import { expect, test } from "vitest";
-import { Passwords } from "../../../src/node/api/passwords.ts";
-import { DEFAULT_COST } from "../../../src/node/state/auth/bcrypt.ts";
+import { Passwords } from "#node/api/passwords.ts";
+import { DEFAULT_COST } from "#node/state/auth/bcrypt.ts";
 import { openPasswords, REFUSALS } from "./support/passwords.ts";
 
 /** The hash of `b`, made by etcd 3.4.23. */

@@ -3,10 +3,10 @@
 import { once } from "node:events";
 import { request } from "node:http";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { rawOfText } from "../../../src/lib/raw-text.ts";
-import { parseMediaType } from "../../../src/node/api/http/go-query.ts";
-import { mergeRole, ROOT_ROLE } from "../../../src/node/api/v2/auth/permissions.ts";
-import type { Method } from "../../../src/wire/grpc/service.ts";
+import { rawOfText } from "#lib/raw-text.ts";
+import { parseMediaType } from "#node/api/http/go-query.ts";
+import { mergeRole, ROOT_ROLE } from "#node/api/v2/auth/permissions.ts";
+import type { Method } from "#wire/grpc/service.ts";
 import {
   newCompare,
   newPutRequest,
@@ -14,7 +14,7 @@ import {
   newRequestOp,
   newTxnRequest,
   type RequestOp,
-} from "../../../src/wire/proto/gen/rpc.ts";
+} from "#wire/proto/gen/rpc.ts";
 import { serveApi } from "./v2/support/serve.ts";
 import { serveGateway } from "./v3/gateway/support/serve.ts";
 import { ask, refusalOf, turns } from "./v3/support/calls.ts";

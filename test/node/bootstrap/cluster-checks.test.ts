@@ -4,8 +4,8 @@ import {
   checkUnique,
   ownUrls,
   staticCluster,
-} from "../../../src/node/bootstrap/cluster-checks.ts";
-import { RetryingResolver } from "../../../src/wire/net/retrying-resolver.ts";
+} from "#node/bootstrap/cluster-checks.ts";
+import { RetryingResolver } from "#wire/net/retrying-resolver.ts";
 import { recordingLogger, zone } from "./support.ts";
 
 const cluster = (text: string) => staticCluster(text, "t");

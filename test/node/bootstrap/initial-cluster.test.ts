@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { initialCluster, memberValue, readMemberValue } from "../../../src/node/bootstrap/initial-cluster.ts";
+import { initialCluster, memberValue, readMemberValue } from "#node/bootstrap/initial-cluster.ts";
 
 test("a member's value has its URLs sorted, whatever order they were given in", () => {
   expect(memberValue("m", ["http://b:1", "http://a:1"])).toBe("m=http://a:1,m=http://b:1");

@@ -2,8 +2,8 @@ import { mkdtempSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { EnvironmentError } from "../../../src/lib/errors.ts";
-import { registrationMark, removeRegistrationMark } from "../../../src/node/bootstrap/registration-mark.ts";
+import { EnvironmentError } from "#lib/errors.ts";
+import { registrationMark, removeRegistrationMark } from "#node/bootstrap/registration-mark.ts";
 
 const fresh = (): string => join(mkdtempSync(join(tmpdir(), "mark-")), "data");
 

@@ -1,15 +1,15 @@
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { unreachable } from "../../../src/lib/assert.ts";
+import { unreachable } from "#lib/assert.ts";
 import {
   type JoinRequest,
   type Step,
   TokenJoin,
   type TokenRequest,
-} from "../../../src/node/bootstrap/token-join.ts";
-import { parseTokenResponse, type TokenResponse } from "../../../src/node/bootstrap/token-response.ts";
-import { ClusterFullError } from "../../../src/node/bootstrap/token-rules.ts";
-import { formatId, memberId } from "../../../src/wire/proto/member-id.ts";
+} from "#node/bootstrap/token-join.ts";
+import { parseTokenResponse, type TokenResponse } from "#node/bootstrap/token-response.ts";
+import { ClusterFullError } from "#node/bootstrap/token-rules.ts";
+import { formatId, memberId } from "#wire/proto/member-id.ts";
 
 const tokenUrl = "http://d/t";
 const request = (name: string): JoinRequest => ({ tokenUrl, name, peerUrls: [`http://${name}:2380`] });

@@ -2,9 +2,9 @@ import { once } from "node:events";
 import { request as ask, createServer } from "node:http";
 import { connect } from "node:net";
 import { describe, expect, onTestFinished, test } from "vitest";
-import type { RegistrationMark } from "../../../src/node/bootstrap/registration-mark.ts";
-import { clusterByToken } from "../../../src/node/bootstrap/token-protocol.ts";
-import { v2Protocol } from "../../../src/node/bootstrap/token-v2.ts";
+import type { RegistrationMark } from "#node/bootstrap/registration-mark.ts";
+import { clusterByToken } from "#node/bootstrap/token-protocol.ts";
+import { v2Protocol } from "#node/bootstrap/token-v2.ts";
 import { recordingLogger } from "./support.ts";
 import { startTokenService } from "./token-service.ts";
 

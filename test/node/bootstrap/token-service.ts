@@ -2,7 +2,7 @@
 import { once } from "node:events";
 import { createServer, type ServerResponse } from "node:http";
 import { onTestFinished } from "vitest";
-import { formatId, memberId } from "../../../src/wire/proto/member-id.ts";
+import { formatId, memberId } from "#wire/proto/member-id.ts";
 
 interface Entry {
   readonly id: string;

@@ -2,17 +2,17 @@
 
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { describe, expect, test } from "vitest";
-import { RefusedError } from "../../../src/lib/errors.ts";
-import type { InitialCluster } from "../../../src/node/bootstrap/initial-cluster.ts";
-import { ClusterFullError } from "../../../src/node/bootstrap/token-rules.ts";
-import { joinByTokenV3 } from "../../../src/node/bootstrap/token-v3.ts";
+import { RefusedError } from "#lib/errors.ts";
+import type { InitialCluster } from "#node/bootstrap/initial-cluster.ts";
+import { ClusterFullError } from "#node/bootstrap/token-rules.ts";
+import { joinByTokenV3 } from "#node/bootstrap/token-v3.ts";
 import {
   type DiscoveryRpc,
   type RegistryEvent,
   type RegistryPair,
-} from "../../../src/node/bootstrap/token-v3-rpc.ts";
-import { formatId, memberId } from "../../../src/wire/proto/member-id.ts";
-import { type Code, RpcError } from "../../../src/wire/proto/rpc-error.ts";
+} from "#node/bootstrap/token-v3-rpc.ts";
+import { formatId, memberId } from "#wire/proto/member-id.ts";
+import { type Code, RpcError } from "#wire/proto/rpc-error.ts";
 
 const TOKEN = "UPPER/TOKEN";
 const FOLDER = "/_etcd/registry/UPPER/TOKEN";

@@ -1,6 +1,6 @@
 import type { NetworkInterfaceInfo } from "node:os";
 import { expect, test } from "vitest";
-import { defaultHost, findDefaultHost } from "../../../src/node/config/default-host.ts";
+import { defaultHost, findDefaultHost } from "#node/config/default-host.ts";
 
 const address = (family: "IPv4" | "IPv6", text: string): NetworkInterfaceInfo =>
   ({ family, address: text }) as NetworkInterfaceInfo;

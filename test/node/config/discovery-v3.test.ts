@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import { silentLogger } from "../../../src/lib/logger.ts";
-import type { DiscoveryV3Config } from "../../../src/node/config/discovery-v3.ts";
-import { readNodeFile } from "../../../src/node/config/node-file.ts";
-import { readNodeConfig } from "../../../src/node/config/read-node-config.ts";
+import { silentLogger } from "#lib/logger.ts";
+import type { DiscoveryV3Config } from "#node/config/discovery-v3.ts";
+import { readNodeFile } from "#node/config/node-file.ts";
+import { readNodeConfig } from "#node/config/read-node-config.ts";
 
 function read(
   text: string,

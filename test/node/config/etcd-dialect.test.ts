@@ -1,9 +1,9 @@
 import { describe, expect, test } from "vitest";
-import { RefusedError, UsageError } from "../../../src/lib/errors.ts";
-import { boolean, text } from "../../../src/lib/flags/flags.ts";
-import { goDuration, goInteger, goList } from "../../../src/lib/flags/go-values.ts";
-import { valuesOf } from "../../../src/lib/flags/parse.ts";
-import { readEtcdFlags, withEtcdVariables } from "../../../src/node/config/etcd-dialect.ts";
+import { RefusedError, UsageError } from "#lib/errors.ts";
+import { boolean, text } from "#lib/flags/flags.ts";
+import { goDuration, goInteger, goList } from "#lib/flags/go-values.ts";
+import { valuesOf } from "#lib/flags/parse.ts";
+import { readEtcdFlags, withEtcdVariables } from "#node/config/etcd-dialect.ts";
 
 const FLAGS = {
   name: text("", "default"),

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { readEtcdFlags } from "../../../src/node/config/etcd-dialect.ts";
-import { checkNodeSettings } from "../../../src/node/config/node-checks.ts";
-import { NODE_FLAGS, nodeSettings } from "../../../src/node/config/node-flags.ts";
+import { readEtcdFlags } from "#node/config/etcd-dialect.ts";
+import { checkNodeSettings } from "#node/config/node-checks.ts";
+import { NODE_FLAGS, nodeSettings } from "#node/config/node-flags.ts";
 
 function check(argv: readonly string[]): void {
   const found = readEtcdFlags(NODE_FLAGS, argv);

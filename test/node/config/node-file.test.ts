@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { FILE_KEYS, readNodeFile } from "../../../src/node/config/node-file.ts";
+import { FILE_KEYS, readNodeFile } from "#node/config/node-file.ts";
 
 const given = (text: string): Record<string, unknown> => Object.fromEntries(readNodeFile(text).given);
 

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { NODE_FLAG_GROUPS, NODE_FLAGS } from "../../../src/node/config/node-flags.ts";
+import { NODE_FLAG_GROUPS, NODE_FLAGS } from "#node/config/node-flags.ts";
 
 test("all of etcd's flags are there", () => {
   const names = Object.values(NODE_FLAG_GROUPS).flatMap((table) => Object.keys(table));

@@ -2,10 +2,10 @@ import { mkdtempSync, readFileSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
-import { createLogger } from "../../../src/lib/logger.ts";
-import type { NodeConfig } from "../../../src/node/config/node-config.ts";
-import { NODE_FLAGS } from "../../../src/node/config/node-flags.ts";
-import { describeNodeFlags, readNodeConfig } from "../../../src/node/config/read-node-config.ts";
+import { createLogger } from "#lib/logger.ts";
+import type { NodeConfig } from "#node/config/node-config.ts";
+import { NODE_FLAGS } from "#node/config/node-flags.ts";
+import { describeNodeFlags, readNodeConfig } from "#node/config/read-node-config.ts";
 
 interface Line {
   readonly level: string;

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { readEtcdFlags } from "../../../src/node/config/etcd-dialect.ts";
-import { NODE_FLAGS, nodeSettings } from "../../../src/node/config/node-flags.ts";
-import { type V3Config, v3Config } from "../../../src/node/config/v3-config.ts";
+import { readEtcdFlags } from "#node/config/etcd-dialect.ts";
+import { NODE_FLAGS, nodeSettings } from "#node/config/node-flags.ts";
+import { type V3Config, v3Config } from "#node/config/v3-config.ts";
 
 function read(...argv: string[]): V3Config {
   const found = readEtcdFlags(NODE_FLAGS, argv);

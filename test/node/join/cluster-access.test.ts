@@ -2,9 +2,9 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { rootCertificates } from "node:tls";
 import { expect, test } from "vitest";
-import { type ClusterAccess, clusterAccess, credentialsIn } from "../../../src/node/join/cluster-access.ts";
-import { nodeConfig } from "../../support/node-config.ts";
-import { temporaryFolder } from "../../support/temporary-folder.ts";
+import { type ClusterAccess, clusterAccess, credentialsIn } from "#node/join/cluster-access.ts";
+import { nodeConfig } from "#test/support/node-config.ts";
+import { temporaryFolder } from "#test/support/temporary-folder.ts";
 
 const HTTPS = "--initial-advertise-peer-urls=https://10.0.0.1:2380";
 

@@ -1,14 +1,14 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { decideJoin, type Newcomer, sharesUrl, votersOf } from "../../../src/node/join/decide-join.ts";
+import { decideJoin, type Newcomer, sharesUrl, votersOf } from "#node/join/decide-join.ts";
 import {
   type Liveness,
   type Observation,
   observe,
   type TimedSurvey,
-} from "../../../src/node/join/liveness.ts";
-import type { PeerTraffic } from "../../../src/node/join/peer-traffic.ts";
-import type { Member } from "../../../src/node/membership/member.ts";
+} from "#node/join/liveness.ts";
+import type { PeerTraffic } from "#node/join/peer-traffic.ts";
+import type { Member } from "#node/membership/member.ts";
 
 const AFTER_MS = 2000;
 const ALIVE: Liveness = { type: "alive", reason: "answers" };

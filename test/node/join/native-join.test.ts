@@ -1,10 +1,10 @@
 import { afterEach, expect, test, vi } from "vitest";
-import { silentLogger } from "../../../src/lib/logger.ts";
-import { NO_TLS } from "../../../src/node/bootstrap/token-v2.ts";
-import { credentialsIn } from "../../../src/node/join/cluster-access.ts";
-import { finishJoin, Joiner } from "../../../src/node/join/joiner.ts";
-import { finishNativeJoin } from "../../../src/node/join/native-join.ts";
-import { nodeConfig } from "../../support/node-config.ts";
+import { silentLogger } from "#lib/logger.ts";
+import { NO_TLS } from "#node/bootstrap/token-v2.ts";
+import { credentialsIn } from "#node/join/cluster-access.ts";
+import { finishJoin, Joiner } from "#node/join/joiner.ts";
+import { finishNativeJoin } from "#node/join/native-join.ts";
+import { nodeConfig } from "#test/support/node-config.ts";
 
 const config = nodeConfig("--discovery=http://127.0.0.1:1/token");
 const { signal } = new AbortController();

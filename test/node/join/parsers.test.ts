@@ -1,7 +1,7 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { parseJoinRecord } from "../../../src/node/join/join-record.ts";
-import { parsePeerTraffic } from "../../../src/node/join/peer-traffic.ts";
+import { parseJoinRecord } from "#node/join/join-record.ts";
+import { parsePeerTraffic } from "#node/join/peer-traffic.ts";
 
 const METRICS = `etcd_network_peer_received_bytes_total{From="b"} 1.234567e+06
 etcd_network_peer_sent_failures_total{To="c"} 7

@@ -1,11 +1,11 @@
 /** Comparisons of keyspaces, with members that say what a test lets them. */
 import { expect, test } from "vitest";
-import { EnvironmentError } from "../../../src/lib/errors.ts";
-import { silentLogger } from "../../../src/lib/logger.ts";
-import { CorruptionCheck } from "../../../src/node/member/corruption-check.ts";
-import type { CompactionHash } from "../../../src/node/member/keyspace-hashes.ts";
-import type { Member } from "../../../src/node/membership/member.ts";
-import type { KeyspaceHash } from "../../../src/node/peer/ports.ts";
+import { EnvironmentError } from "#lib/errors.ts";
+import { silentLogger } from "#lib/logger.ts";
+import { CorruptionCheck } from "#node/member/corruption-check.ts";
+import type { CompactionHash } from "#node/member/keyspace-hashes.ts";
+import type { Member } from "#node/membership/member.ts";
+import type { KeyspaceHash } from "#node/peer/ports.ts";
 
 const member = (id: bigint): Member => ({
   id,

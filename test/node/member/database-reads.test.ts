@@ -1,9 +1,9 @@
 /** A few read the whole database at a time, and the others wait: a backend refuses a ninth view. */
 import { expect, type Mock, test, vi } from "vitest";
-import { DatabaseReads } from "../../../src/node/member/database-reads.ts";
-import type { V3Machine } from "../../../src/node/state/v3-machine.ts";
-import type { BackendView } from "../../../src/node/storage/backend/backend.ts";
-import { RPC_ERRORS } from "../../../src/wire/proto/rpc-error.ts";
+import { DatabaseReads } from "#node/member/database-reads.ts";
+import type { V3Machine } from "#node/state/v3-machine.ts";
+import type { BackendView } from "#node/storage/backend/backend.ts";
+import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 
 const AT_ONCE = 3;
 const WAITING_MAX = 200;

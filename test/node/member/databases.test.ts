@@ -3,10 +3,10 @@ import { readdirSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { silentLogger } from "../../../src/lib/logger.ts";
-import { Databases } from "../../../src/node/member/databases.ts";
-import { newPutRequest } from "../../../src/wire/proto/gen/rpc.ts";
-import { V3_OPTIONS } from "../../support/v3-state.ts";
+import { silentLogger } from "#lib/logger.ts";
+import { Databases } from "#node/member/databases.ts";
+import { newPutRequest } from "#wire/proto/gen/rpc.ts";
+import { V3_OPTIONS } from "#test/support/v3-state.ts";
 import { temporaryFolder } from "../storage/wal/support/logs.ts";
 
 test("one that was put in place while the member stopped, and that nobody took over, is closed with it", async () => {

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { type FirstElectionOptions, hastenFirstElection } from "../../../src/node/member/first-election.ts";
+import { type FirstElectionOptions, hastenFirstElection } from "#node/member/first-election.ts";
 
 interface Situation {
   readonly memberId: bigint;

@@ -2,24 +2,24 @@
  * Replicas in one process. The test controls message delivery, write completion and time, and can inspect all effects.
  */
 
-import { must } from "../../../src/lib/assert.ts";
-import { foundCluster, foundingEntries } from "../../../src/node/membership/founding.ts";
-import type { Member } from "../../../src/node/membership/member.ts";
+import { must } from "#lib/assert.ts";
+import { foundCluster, foundingEntries } from "#node/membership/founding.ts";
+import type { Member } from "#node/membership/member.ts";
 import {
   EMPTY_HARD_STATE,
   type Entry,
   type HardState,
   type Message,
   type Snapshot,
-} from "../../../src/node/raft/message.ts";
-import { SILENT } from "../../../src/node/raft/raft-logger.ts";
-import type { DiskWrite, Effect, Outcome, TicketAnswer } from "../../../src/node/replica/effects.ts";
-import { Replica } from "../../../src/node/replica/replica.ts";
-import type { ReplicaOptions, StoredState } from "../../../src/node/replica/replica-options.ts";
-import type { V3Machine } from "../../../src/node/state/v3-machine.ts";
-import { EMPTY_REQUEST, type Request } from "../../../src/wire/proto/request.ts";
-import type { MemoryBackend } from "../../support/memory-backend.ts";
-import { copyOf, openV3 } from "../../support/v3-state.ts";
+} from "#node/raft/message.ts";
+import { SILENT } from "#node/raft/raft-logger.ts";
+import type { DiskWrite, Effect, Outcome, TicketAnswer } from "#node/replica/effects.ts";
+import { Replica } from "#node/replica/replica.ts";
+import type { ReplicaOptions, StoredState } from "#node/replica/replica-options.ts";
+import type { V3Machine } from "#node/state/v3-machine.ts";
+import { EMPTY_REQUEST, type Request } from "#wire/proto/request.ts";
+import type { MemoryBackend } from "#test/support/memory-backend.ts";
+import { copyOf, openV3 } from "#test/support/v3-state.ts";
 
 /** Milliseconds of a tick. */
 export const TICK_MS = 100;

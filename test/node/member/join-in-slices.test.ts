@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { joinInSlices } from "../../../src/node/member/join-in-slices.ts";
+import { joinInSlices } from "#node/member/join-in-slices.ts";
 
 test("puts pieces together, and lets others have their turn meanwhile", async () => {
   let turns = 0;

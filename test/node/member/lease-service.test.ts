@@ -1,8 +1,8 @@
 /** Forwarding of lease requests. v3-port.test.ts tests leases with whole members. */
 import { createServer } from "node:http";
 import { expect, test } from "vitest";
-import { LeaseService, type LeaseServiceOptions } from "../../../src/node/member/lease-service.ts";
-import { renewLease } from "../../../src/node/peer/lease-http.ts";
+import { LeaseService, type LeaseServiceOptions } from "#node/member/lease-service.ts";
+import { renewLease } from "#node/peer/lease-http.ts";
 import { servePeers } from "../peer/support/handler.ts";
 import { NO_LEASES } from "../peer/support/leases.ts";
 import { listen } from "../peer/support/serve.ts";

@@ -5,8 +5,8 @@ import { connect } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { createLogger, silentLogger } from "../../../src/lib/logger.ts";
-import type { NodeConfig } from "../../../src/node/config/node-config.ts";
+import { createLogger, silentLogger } from "#lib/logger.ts";
+import type { NodeConfig } from "#node/config/node-config.ts";
 import {
   openClientListeners,
   openMetricsListeners,
@@ -14,11 +14,11 @@ import {
   planClientListeners,
   type Serving,
   warnOfIgnoredTls,
-} from "../../../src/node/member/listeners.ts";
-import { openTlsSide } from "../../../src/node/member/node-tls.ts";
-import type { Listener } from "../../../src/wire/net/listener.ts";
-import type { TlsSide } from "../../../src/wire/pki/tls.ts";
-import { nodeConfig } from "../../support/node-config.ts";
+} from "#node/member/listeners.ts";
+import { openTlsSide } from "#node/member/node-tls.ts";
+import type { Listener } from "#wire/net/listener.ts";
+import type { TlsSide } from "#wire/pki/tls.ts";
+import { nodeConfig } from "#test/support/node-config.ts";
 
 /** Named, but not read here. */
 const CERTIFICATES = ["--cert-file=c", "--key-file=k", "--peer-cert-file=c", "--peer-key-file=k"];

@@ -5,13 +5,13 @@ import { type AddressInfo, createServer } from "node:net";
 import { join } from "node:path";
 import { connect, type TLSSocket } from "node:tls";
 import { beforeEach, describe, expect, onTestFinished, test } from "vitest";
-import { createLogger } from "../../../src/lib/logger.ts";
-import { openTlsSide, type SideOptions } from "../../../src/node/member/node-tls.ts";
-import { TlsAcceptor } from "../../../src/wire/net/tls-handshake.ts";
-import type { ServerTls, TlsSide } from "../../../src/wire/pki/tls.ts";
-import { tlsErrorText } from "../../../src/wire/pki/tls-error.ts";
-import { HAS_OPENSSL, type Issued, makeAuthority, type TestAuthority } from "../../support/certificates.ts";
-import { nodeConfig } from "../../support/node-config.ts";
+import { createLogger } from "#lib/logger.ts";
+import { openTlsSide, type SideOptions } from "#node/member/node-tls.ts";
+import { TlsAcceptor } from "#wire/net/tls-handshake.ts";
+import type { ServerTls, TlsSide } from "#wire/pki/tls.ts";
+import { tlsErrorText } from "#wire/pki/tls-error.ts";
+import { HAS_OPENSSL, type Issued, makeAuthority, type TestAuthority } from "#test/support/certificates.ts";
+import { nodeConfig } from "#test/support/node-config.ts";
 
 let lines: string[] = [];
 beforeEach(() => {

@@ -3,22 +3,22 @@ import { closeSync, openSync, readdirSync, readSync, renameSync, rmSync, symlink
 import { join } from "node:path";
 import { crc32 } from "node:zlib";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { silentLogger } from "../../../src/lib/logger.ts";
-import { Cluster } from "../../../src/node/membership/cluster.ts";
-import { VERSION_KEY } from "../../../src/node/membership/store-keys.ts";
-import { EMPTY_CONF_STATE } from "../../../src/node/raft/conf.ts";
-import { EntryType } from "../../../src/node/raft/message.ts";
-import { readMembers } from "../../../src/node/replica/member-buckets.ts";
-import { TreeStore } from "../../../src/node/state/v2store/tree-store.ts";
-import { exportSnapshot } from "../../../src/node/storage/backend/export-backend.ts";
-import { SnapshotFolder } from "../../../src/node/storage/snap/snapshot-folder.ts";
-import { createWal } from "../../../src/node/storage/wal/wal.ts";
+import { silentLogger } from "#lib/logger.ts";
+import { Cluster } from "#node/membership/cluster.ts";
+import { VERSION_KEY } from "#node/membership/store-keys.ts";
+import { EMPTY_CONF_STATE } from "#node/raft/conf.ts";
+import { EntryType } from "#node/raft/message.ts";
+import { readMembers } from "#node/replica/member-buckets.ts";
+import { TreeStore } from "#node/state/v2store/tree-store.ts";
+import { exportSnapshot } from "#node/storage/backend/export-backend.ts";
+import { SnapshotFolder } from "#node/storage/snap/snapshot-folder.ts";
+import { createWal } from "#node/storage/wal/wal.ts";
 import {
   encodeInternalRaftRequest,
   newInternalRaftRequest,
-} from "../../../src/wire/proto/gen/raft-internal.ts";
-import { encodeRequest } from "../../../src/wire/proto/request-codec.ts";
-import { quorate } from "../../cli/support/command.ts";
+} from "#wire/proto/gen/raft-internal.ts";
+import { encodeRequest } from "#wire/proto/request-codec.ts";
+import { quorate } from "#test/cli/support/command.ts";
 import { writeBbolt } from "../storage/backend/support/files.ts";
 import { write } from "../storage/backend/support/key-values.ts";
 import { put } from "./group.ts";

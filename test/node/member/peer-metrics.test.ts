@@ -1,7 +1,7 @@
 import { Registry } from "prom-client";
 import { expect, test } from "vitest";
-import { registerPeerMetrics } from "../../../src/node/member/peer-metrics.ts";
-import { PeerStats } from "../../../src/node/peer/stats.ts";
+import { registerPeerMetrics } from "#node/member/peer-metrics.ts";
+import { PeerStats } from "#node/peer/stats.ts";
 
 test("what is counted for each peer is shown by etcd's names, as of when it is asked for", async () => {
   const registry = new Registry();

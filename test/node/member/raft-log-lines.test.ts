@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { createLogger } from "../../../src/lib/logger.ts";
-import { raftLogLines } from "../../../src/node/member/raft-log-lines.ts";
+import { createLogger } from "#lib/logger.ts";
+import { raftLogLines } from "#node/member/raft-log-lines.ts";
 
 test("the core's lines have etcd's levels; what is said at every overlapping write is for those who debug", () => {
   const lines: string[] = [];

@@ -5,16 +5,16 @@ import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Registry } from "prom-client";
-import { createLogger, silentLogger } from "../../../src/lib/logger.ts";
-import type { NodeConfig } from "../../../src/node/config/node-config.ts";
-import { readNodeConfig } from "../../../src/node/config/read-node-config.ts";
-import { createNodeMetrics } from "../../../src/node/member/node-metrics.ts";
-import { type RunningNode, startNode } from "../../../src/node/member/start.ts";
-import { foundCluster } from "../../../src/node/membership/founding.ts";
-import type { Member } from "../../../src/node/membership/member.ts";
-import { SimpleTokens } from "../../../src/node/state/auth/simple-tokens.ts";
-import { V2Error } from "../../../src/node/state/v2store/v2-error.ts";
-import { formatId } from "../../../src/wire/proto/member-id.ts";
+import { createLogger, silentLogger } from "#lib/logger.ts";
+import type { NodeConfig } from "#node/config/node-config.ts";
+import { readNodeConfig } from "#node/config/read-node-config.ts";
+import { createNodeMetrics } from "#node/member/node-metrics.ts";
+import { type RunningNode, startNode } from "#node/member/start.ts";
+import { foundCluster } from "#node/membership/founding.ts";
+import type { Member } from "#node/membership/member.ts";
+import { SimpleTokens } from "#node/state/auth/simple-tokens.ts";
+import { V2Error } from "#node/state/v2store/v2-error.ts";
+import { formatId } from "#wire/proto/member-id.ts";
 import { put } from "./group.ts";
 
 /** A leadership transfer is abandoned after one election timeout. This one outlasts a stall of the process or disk. */

@@ -2,10 +2,10 @@
 import { cpSync, readdirSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
-import { codeOf, EnvironmentError } from "../../../src/lib/errors.ts";
-import { hasMemberData } from "../../../src/node/member/has-member-data.ts";
-import type { RunningNode } from "../../../src/node/member/start.ts";
-import { readMembers } from "../../../src/node/replica/member-buckets.ts";
+import { codeOf, EnvironmentError } from "#lib/errors.ts";
+import { hasMemberData } from "#node/member/has-member-data.ts";
+import type { RunningNode } from "#node/member/start.ts";
+import { readMembers } from "#node/replica/member-buckets.ts";
 import {
   joining,
   Lab,

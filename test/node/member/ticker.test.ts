@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { Ticker } from "../../../src/node/member/ticker.ts";
+import { Ticker } from "#node/member/ticker.ts";
 
 beforeEach(() => {
   vi.useFakeTimers();

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { V2Support } from "../../../src/node/member/v2-support.ts";
-import { parseMembers } from "../../../src/node/membership/member-json.ts";
+import { V2Support } from "#node/member/v2-support.ts";
+import { parseMembers } from "#node/membership/member-json.ts";
 
 test("nothing of the v2 API is proposed while a member runs etcd 3.6 or later", async () => {
   const others = parseMembers('[{"id":10,"peerURLs":[]},{"id":11,"peerURLs":[]}]') ?? [];

@@ -1,21 +1,21 @@
 /** The v3 ports of whole members, with real files and sockets. */
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
-import { must } from "../../../src/lib/assert.ts";
-import { bytesOfLatin1 } from "../../../src/lib/latin1.ts";
-import { asRpc } from "../../../src/node/api/v3/as-rpc.ts";
-import type { Engine } from "../../../src/node/member/engine.ts";
-import type { RunningNode } from "../../../src/node/member/start.ts";
-import { BboltDatabase } from "../../../src/node/storage/bbolt/database.ts";
-import { SegmentFile } from "../../../src/node/storage/wal/segment-file.ts";
+import { must } from "#lib/assert.ts";
+import { bytesOfLatin1 } from "#lib/latin1.ts";
+import { asRpc } from "#node/api/v3/as-rpc.ts";
+import type { Engine } from "#node/member/engine.ts";
+import type { RunningNode } from "#node/member/start.ts";
+import { BboltDatabase } from "#node/storage/bbolt/database.ts";
+import { SegmentFile } from "#node/storage/wal/segment-file.ts";
 import {
   DowngradeAction,
   newAuthUserAddRequest,
   newPutRequest,
   newRangeRequest,
   type RangeResponse,
-} from "../../../src/wire/proto/gen/rpc.ts";
-import { RPC_ERRORS, RpcError } from "../../../src/wire/proto/rpc-error.ts";
-import { stopClock } from "../../support/stop-clock.ts";
+} from "#wire/proto/gen/rpc.ts";
+import { RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
+import { stopClock } from "#test/support/stop-clock.ts";
 import { joining, Lab, LONG_ELECTION_TIMEOUT, neverAsked, newCluster, type Place, until } from "./running.ts";
 
 let lab: Lab;

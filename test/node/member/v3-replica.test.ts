@@ -1,16 +1,16 @@
 /** Requests of the v3 API through whole replicas: applied once, by all alike, and answered where they were asked. */
 import { expect, test } from "vitest";
-import { must } from "../../../src/lib/assert.ts";
-import { bytesOfLatin1 } from "../../../src/lib/latin1.ts";
-import { addedMember } from "../../../src/node/membership/founding.ts";
-import { encodeMemberContext, encodePromoteContext } from "../../../src/node/membership/member-json.ts";
-import type { Outcome } from "../../../src/node/replica/effects.ts";
-import { readMembers } from "../../../src/node/replica/member-buckets.ts";
-import type { Backend } from "../../../src/node/storage/backend/backend.ts";
-import { newDeleteRangeRequest, newPutRequest, newRangeRequest } from "../../../src/wire/proto/gen/rpc.ts";
-import { RPC_ERRORS } from "../../../src/wire/proto/rpc-error.ts";
-import type { V3Kind, V3Requests } from "../../../src/wire/proto/v3-requests.ts";
-import { copyOf, openV3 } from "../../support/v3-state.ts";
+import { must } from "#lib/assert.ts";
+import { bytesOfLatin1 } from "#lib/latin1.ts";
+import { addedMember } from "#node/membership/founding.ts";
+import { encodeMemberContext, encodePromoteContext } from "#node/membership/member-json.ts";
+import type { Outcome } from "#node/replica/effects.ts";
+import { readMembers } from "#node/replica/member-buckets.ts";
+import type { Backend } from "#node/storage/backend/backend.ts";
+import { newDeleteRangeRequest, newPutRequest, newRangeRequest } from "#wire/proto/gen/rpc.ts";
+import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
+import type { V3Kind, V3Requests } from "#wire/proto/v3-requests.ts";
+import { copyOf, openV3 } from "#test/support/v3-state.ts";
 import { EMPTY, Group, type Node, put as v2Put } from "./group.ts";
 
 const put = (key: string, value: string, lease = 0n): V3Requests["put"] =>

@@ -1,11 +1,11 @@
 /** The order of writes, with a WAL and a snapshot folder whose completion the test controls. */
 import { describe, expect, test } from "vitest";
-import { WriteQueue } from "../../../src/node/member/write-queue.ts";
-import { EMPTY_CONF_STATE } from "../../../src/node/raft/conf.ts";
-import { NO_BYTES, type Snapshot } from "../../../src/node/raft/message.ts";
-import type { DiskWrite } from "../../../src/node/replica/effects.ts";
-import type { V3Machine } from "../../../src/node/state/v3-machine.ts";
-import { openV3 } from "../../support/v3-state.ts";
+import { WriteQueue } from "#node/member/write-queue.ts";
+import { EMPTY_CONF_STATE } from "#node/raft/conf.ts";
+import { NO_BYTES, type Snapshot } from "#node/raft/message.ts";
+import type { DiskWrite } from "#node/replica/effects.ts";
+import type { V3Machine } from "#node/state/v3-machine.ts";
+import { openV3 } from "#test/support/v3-state.ts";
 
 const snapshotAt = (index: number): Snapshot => ({
   index,

@@ -1,22 +1,22 @@
 import { describe, expect, test } from "vitest";
-import { RefusedError } from "../../../src/lib/errors.ts";
-import { utf8Decode, utf8Encode } from "../../../src/lib/utf8.ts";
-import { Cluster } from "../../../src/node/membership/cluster.ts";
-import type { Member } from "../../../src/node/membership/member.ts";
+import { RefusedError } from "#lib/errors.ts";
+import { utf8Decode, utf8Encode } from "#lib/utf8.ts";
+import { Cluster } from "#node/membership/cluster.ts";
+import type { Member } from "#node/membership/member.ts";
 import {
   encodeMemberContext,
   encodePromoteContext,
   renderAttributes,
-} from "../../../src/node/membership/member-json.ts";
-import { CHANGE_REFUSALS } from "../../../src/node/membership/refusal.ts";
+} from "#node/membership/member-json.ts";
+import { CHANGE_REFUSALS } from "#node/membership/refusal.ts";
 import {
   attributesKey,
   attributesOwner,
   parseId,
   VERSION_KEY,
-} from "../../../src/node/membership/store-keys.ts";
-import { type ConfChangeType, type ConfChangeV1, confChangeV1 } from "../../../src/node/raft/conf.ts";
-import { TreeStore } from "../../../src/node/state/v2store/tree-store.ts";
+} from "#node/membership/store-keys.ts";
+import { type ConfChangeType, type ConfChangeV1, confChangeV1 } from "#node/raft/conf.ts";
+import { TreeStore } from "#node/state/v2store/tree-store.ts";
 import { request } from "../state/v2store/support/transcript.ts";
 
 const NOW = 1_700_000_000_000_000_000n;

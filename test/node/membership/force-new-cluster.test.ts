@@ -1,10 +1,10 @@
 import { describe, expect, test } from "vitest";
-import { utf8Decode } from "../../../src/lib/utf8.ts";
-import { standaloneLog } from "../../../src/node/membership/force-new-cluster.ts";
-import { type ConfChangeV1, confChangeV1, EMPTY_CONF_STATE } from "../../../src/node/raft/conf.ts";
-import { confChangeIn, confChangeProposal } from "../../../src/node/raft/conf-entry.ts";
-import { type Entry, EntryType, NO_BYTES } from "../../../src/node/raft/message.ts";
-import { decodeEntry, encodeEntry } from "../../../src/node/raft/raftpb.ts";
+import { utf8Decode } from "#lib/utf8.ts";
+import { standaloneLog } from "#node/membership/force-new-cluster.ts";
+import { type ConfChangeV1, confChangeV1, EMPTY_CONF_STATE } from "#node/raft/conf.ts";
+import { confChangeIn, confChangeProposal } from "#node/raft/conf-entry.ts";
+import { type Entry, EntryType, NO_BYTES } from "#node/raft/message.ts";
+import { decodeEntry, encodeEntry } from "#node/raft/raftpb.ts";
 
 const bytesOf = (hex: string): Uint8Array => Buffer.from(hex, "hex");
 

@@ -1,14 +1,14 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { utf8Decode, utf8Encode } from "../../../src/lib/utf8.ts";
-import type { Member } from "../../../src/node/membership/member.ts";
+import { utf8Decode, utf8Encode } from "#lib/utf8.ts";
+import type { Member } from "#node/membership/member.ts";
 import {
   decodeContext,
   encodeMemberContext,
   encodePromoteContext,
   parseMembers,
   renderMembers,
-} from "../../../src/node/membership/member-json.ts";
+} from "#node/membership/member-json.ts";
 
 const member: fc.Arbitrary<Member> = fc.record({
   id: fc.bigInt(0n, 0xffff_ffff_ffff_ffffn),

@@ -6,7 +6,7 @@ import {
   isBelowCluster,
   parseVersion,
   type Version,
-} from "../../../src/node/membership/version.ts";
+} from "#node/membership/version.ts";
 
 function version(text: string): Version {
   const parsed = parseVersion(text);

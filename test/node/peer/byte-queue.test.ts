@@ -1,6 +1,6 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { ByteQueue } from "../../../src/node/peer/byte-queue.ts";
+import { ByteQueue } from "#node/peer/byte-queue.ts";
 
 test("what is taken is what was pushed, however it was cut", () => {
   fc.assert(

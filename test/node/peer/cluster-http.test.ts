@@ -8,7 +8,7 @@ import {
   LEARNER_NOT_READY,
   NOT_LEARNER,
   promoteMember,
-} from "../../../src/node/peer/cluster-http.ts";
+} from "#node/peer/cluster-http.ts";
 
 import { listen } from "./support/serve.ts";
 

@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test, vi } from "vitest";
-import { createLogger } from "../../../src/lib/logger.ts";
-import { debouncedLog } from "../../../src/node/peer/debounced-log.ts";
+import { createLogger } from "#lib/logger.ts";
+import { debouncedLog } from "#node/peer/debounced-log.ts";
 
 test("the first line at once, then the last of each second", () => {
   vi.useFakeTimers();

@@ -1,9 +1,9 @@
 /** Hashes of keyspaces between members, both sides, and what stands between them. */
 import { createServer } from "node:http";
 import { expect, test } from "vitest";
-import { EnvironmentError } from "../../../src/lib/errors.ts";
-import { getHashKv } from "../../../src/node/peer/hash-http.ts";
-import type { KeyspaceHash } from "../../../src/node/peer/ports.ts";
+import { EnvironmentError } from "#lib/errors.ts";
+import { getHashKv } from "#node/peer/hash-http.ts";
+import type { KeyspaceHash } from "#node/peer/ports.ts";
 import { CLUSTER_ID, servePeers } from "./support/handler.ts";
 import { ask } from "./support/request.ts";
 import { listen } from "./support/serve.ts";

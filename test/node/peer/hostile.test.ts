@@ -1,7 +1,7 @@
 /** Peers that do not follow the rules, or not today: they never stop a member, and never fill its memory. */
 import { createServer, type RequestListener } from "node:http";
 import { describe, expect, test, vi } from "vitest";
-import type { PeerTransportOptions } from "../../../src/node/peer/ports.ts";
+import type { PeerTransportOptions } from "#node/peer/ports.ts";
 import { listen, listenTcp } from "./support/serve.ts";
 import { openWire, type Wire } from "./support/wire.ts";
 

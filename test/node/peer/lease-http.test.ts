@@ -1,8 +1,8 @@
 /** Leases between members, both sides, and what stands between them. */
 import { createServer } from "node:http";
 import { expect, test } from "vitest";
-import { leaseState, renewLease } from "../../../src/node/peer/lease-http.ts";
-import type { LeaseKeeper, LeaseRefusal } from "../../../src/node/peer/ports.ts";
+import { leaseState, renewLease } from "#node/peer/lease-http.ts";
+import type { LeaseKeeper, LeaseRefusal } from "#node/peer/ports.ts";
 import { servePeers } from "./support/handler.ts";
 import { NO_LEASES } from "./support/leases.ts";
 import { listen } from "./support/serve.ts";

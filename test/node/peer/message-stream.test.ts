@@ -1,7 +1,7 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { MessageDecoder, MessageEncoder } from "../../../src/node/peer/message-stream.ts";
-import { type Message, MessageType, message } from "../../../src/node/raft/message.ts";
+import { MessageDecoder, MessageEncoder } from "#node/peer/message-stream.ts";
+import { type Message, MessageType, message } from "#node/raft/message.ts";
 import { anyMessage, cut, frameOf, heartbeatOf, isRefusal, refusalOf, take } from "./support/codec.ts";
 
 const MIB = 1024 * 1024;

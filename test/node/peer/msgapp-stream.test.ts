@@ -1,8 +1,8 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { MsgAppDecoder, MsgAppEncoder } from "../../../src/node/peer/msgapp-stream.ts";
-import { type Entry, type Message, MessageType, message, NO_BYTES } from "../../../src/node/raft/message.ts";
-import { encodeMessage } from "../../../src/node/raft/raftpb.ts";
+import { MsgAppDecoder, MsgAppEncoder } from "#node/peer/msgapp-stream.ts";
+import { type Entry, type Message, MessageType, message, NO_BYTES } from "#node/raft/message.ts";
+import { encodeMessage } from "#node/raft/raftpb.ts";
 import { cut, frameOf, heartbeatOf, isRefusal, refusalOf, take } from "./support/codec.ts";
 
 const MIB = 1024 * 1024;

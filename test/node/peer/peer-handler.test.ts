@@ -1,9 +1,9 @@
 import { createServer } from "node:http";
 import { expect, test } from "vitest";
-import { silentLogger } from "../../../src/lib/logger.ts";
-import type { Member } from "../../../src/node/membership/member.ts";
-import { createPeerHandler } from "../../../src/node/peer/peer-handler.ts";
-import type { PeerHandlerOptions, PromoteResult } from "../../../src/node/peer/ports.ts";
+import { silentLogger } from "#lib/logger.ts";
+import type { Member } from "#node/membership/member.ts";
+import { createPeerHandler } from "#node/peer/peer-handler.ts";
+import type { PeerHandlerOptions, PromoteResult } from "#node/peer/ports.ts";
 import { NO_LEASES } from "./support/leases.ts";
 import { ask } from "./support/request.ts";
 import { listen } from "./support/serve.ts";

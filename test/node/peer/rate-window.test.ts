@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { RateWindow } from "../../../src/node/peer/stats.ts";
+import { RateWindow } from "#node/peer/stats.ts";
 
 test("rates are over the last 200 messages", () => {
   const window = new RateWindow();

@@ -1,13 +1,13 @@
 /** The bounds of what comes in; the rest is tested with its sender. */
 import { createServer, request } from "node:http";
 import { expect, test } from "vitest";
-import { silentLogger } from "../../../src/lib/logger.ts";
-import { MessageEncoder } from "../../../src/node/peer/message-stream.ts";
-import { SnapshotReceiver } from "../../../src/node/peer/snapshot-receiver.ts";
-import { PeerStats } from "../../../src/node/peer/stats.ts";
-import { TransportContext } from "../../../src/node/peer/transport-context.ts";
-import { EMPTY_CONF_STATE } from "../../../src/node/raft/conf.ts";
-import { MessageType, message, NO_BYTES } from "../../../src/node/raft/message.ts";
+import { silentLogger } from "#lib/logger.ts";
+import { MessageEncoder } from "#node/peer/message-stream.ts";
+import { SnapshotReceiver } from "#node/peer/snapshot-receiver.ts";
+import { PeerStats } from "#node/peer/stats.ts";
+import { TransportContext } from "#node/peer/transport-context.ts";
+import { EMPTY_CONF_STATE } from "#node/raft/conf.ts";
+import { MessageType, message, NO_BYTES } from "#node/raft/message.ts";
 import { frameOf } from "./support/codec.ts";
 import { ask, GOOD } from "./support/request.ts";
 import { listen } from "./support/serve.ts";

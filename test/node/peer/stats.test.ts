@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { PeerStats } from "../../../src/node/peer/stats.ts";
+import { PeerStats } from "#node/peer/stats.ts";
 
 const START = Date.UTC(2026, 0, 2, 3, 4, 5, 60);
 const START_TEXT = "2026-01-02T03:04:05.06Z";

@@ -4,9 +4,9 @@ import {
   ENTRIES_MAX,
   isLinkHeartbeat,
   LINK_HEARTBEAT,
-} from "../../../src/node/peer/stream-codec.ts";
-import { type Entry, MessageType, message, NO_BYTES } from "../../../src/node/raft/message.ts";
-import { encodeMessage } from "../../../src/node/raft/raftpb.ts";
+} from "#node/peer/stream-codec.ts";
+import { type Entry, MessageType, message, NO_BYTES } from "#node/raft/message.ts";
+import { encodeMessage } from "#node/raft/raftpb.ts";
 
 const entry: Entry = { type: 0, term: 0, index: 0, data: NO_BYTES };
 const appendOf = (count: number): Uint8Array =>

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { UrlPicker } from "../../../src/node/peer/url-picker.ts";
+import { UrlPicker } from "#node/peer/url-picker.ts";
 
 test("the next URL comes into use when the one in use fails, and after the last the first", () => {
   const picker = new UrlPicker(["a", "b", "c"]);

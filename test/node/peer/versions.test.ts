@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { hasStreams, isCompatible } from "../../../src/node/peer/versions.ts";
+import { hasStreams, isCompatible } from "#node/peer/versions.ts";
 
 test.for([
   ["3.5.16", "3.0.0", true],

@@ -1,18 +1,18 @@
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { RefusedError } from "../../../src/lib/errors.ts";
+import { RefusedError } from "#lib/errors.ts";
 import {
   type ConfChangeTransition,
   type ConfChangeType,
   confChangeV1,
   confChangeV2,
   LEAVE_JOINT,
-} from "../../../src/node/raft/conf.ts";
+} from "#node/raft/conf.ts";
 import {
   decodeConfChangeV1,
   decodeConfChangeV2,
   encodeConfChange,
-} from "../../../src/node/raft/conf-codec.ts";
+} from "#node/raft/conf-codec.ts";
 
 const hex = (data: Uint8Array): string => Buffer.from(data).toString("hex");
 const bytes = (text: string): Uint8Array => new Uint8Array(Buffer.from(text.replaceAll(" ", ""), "hex"));

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { RefusedError } from "../../../src/lib/errors.ts";
+import { RefusedError } from "#lib/errors.ts";
 import {
   asV2,
   type ConfChangeTransition,
@@ -12,7 +12,7 @@ import {
   equivalent,
   kindOf,
   LEAVE_JOINT,
-} from "../../../src/node/raft/conf.ts";
+} from "#node/raft/conf.ts";
 import { describeChanges, describeConfState, parseChanges } from "./support/script-text.ts";
 
 const JOINT: ConfState = {

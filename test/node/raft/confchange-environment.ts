@@ -1,7 +1,7 @@
-import { RefusedError } from "../../../src/lib/errors.ts";
-import { type ConfChangeSingle, EMPTY_CONF_STATE } from "../../../src/node/raft/conf.ts";
-import { type ConfChangeResult, enterJoint, leaveJoint, simple } from "../../../src/node/raft/confchange.ts";
-import { Tracker } from "../../../src/node/raft/tracker.ts";
+import { RefusedError } from "#lib/errors.ts";
+import { type ConfChangeSingle, EMPTY_CONF_STATE } from "#node/raft/conf.ts";
+import { type ConfChangeResult, enterJoint, leaveJoint, simple } from "#node/raft/confchange.ts";
+import { Tracker } from "#node/raft/tracker.ts";
 import { type Directive, type Environment, valueOf } from "./datadriven.ts";
 import { parseChanges } from "./support/script-text.ts";
 

@@ -1,6 +1,6 @@
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { InvariantError, RefusedError } from "../../../src/lib/errors.ts";
+import { InvariantError, RefusedError } from "#lib/errors.ts";
 import {
   type ConfChangeSingle,
   type ConfChangeType,
@@ -9,7 +9,7 @@ import {
   EMPTY_CONF_STATE,
   equivalent,
   LEAVE_JOINT,
-} from "../../../src/node/raft/conf.ts";
+} from "#node/raft/conf.ts";
 import {
   type ConfChangeResult,
   changeConfig,
@@ -17,8 +17,8 @@ import {
   leaveJoint,
   restore,
   simple,
-} from "../../../src/node/raft/confchange.ts";
-import { jointVote } from "../../../src/node/raft/quorum.ts";
+} from "#node/raft/confchange.ts";
+import { jointVote } from "#node/raft/quorum.ts";
 import { confchangeEnvironment } from "./confchange-environment.ts";
 import { testScripts } from "./script-tests.ts";
 import { parseChanges } from "./support/script-text.ts";

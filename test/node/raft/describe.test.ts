@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
-import { confChangeV1, confChangeV2 } from "../../../src/node/raft/conf.ts";
-import { confChangeProposal } from "../../../src/node/raft/conf-entry.ts";
-import { hex } from "../../../src/node/raft/describe.ts";
+import { confChangeV1, confChangeV2 } from "#node/raft/conf.ts";
+import { confChangeProposal } from "#node/raft/conf-entry.ts";
+import { hex } from "#node/raft/describe.ts";
 import {
   APPEND_THREAD,
   APPLY_THREAD,
@@ -9,7 +9,7 @@ import {
   MessageType,
   message,
   proposal,
-} from "../../../src/node/raft/message.ts";
+} from "#node/raft/message.ts";
 import { bytes, Member } from "./support/members.ts";
 import { describeEntry, describeHardState, describeMessage, describeReady } from "./support/script-text.ts";
 

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { MessageType, NONE } from "../../../src/node/raft/message.ts";
+import { MessageType, NONE } from "#node/raft/message.ts";
 import { FIVE, Group, Member, THREE } from "./support/members.ts";
 
 const { app, heartbeat, preVote, preVoteResp, vote, voteResp, timeoutNow } = MessageType;

@@ -1,7 +1,7 @@
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { InvariantError } from "../../../src/lib/errors.ts";
-import { Inflights } from "../../../src/node/raft/inflights.ts";
+import { InvariantError } from "#lib/errors.ts";
+import { Inflights } from "#node/raft/inflights.ts";
 
 describe("a window of messages", () => {
   test("is full with as many as it may hold, and one acknowledgement frees all that came before it", () => {

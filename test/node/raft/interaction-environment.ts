@@ -1,20 +1,20 @@
-import { RefusedError } from "../../../src/lib/errors.ts";
+import { RefusedError } from "#lib/errors.ts";
 import {
   type ConfChange,
   type ConfChangeTransition,
   confChangeV1,
   confChangeV2,
   EMPTY_CONF_STATE,
-} from "../../../src/node/raft/conf.ts";
-import { messageTypeName, roleName } from "../../../src/node/raft/describe.ts";
+} from "#node/raft/conf.ts";
+import { messageTypeName, roleName } from "#node/raft/describe.ts";
 import {
   MessageType,
   message,
   NO_BYTES,
   type NodeId,
   type Snapshot,
-} from "../../../src/node/raft/message.ts";
-import type { RaftConfig } from "../../../src/node/raft/raft-config.ts";
+} from "#node/raft/message.ts";
+import type { RaftConfig } from "#node/raft/raft-config.ts";
 import { type Directive, type Environment, type Execute, valueOf } from "./datadriven.ts";
 import { Group, type Member, REFUSALS } from "./interaction/group.ts";
 import { Output } from "./interaction/output.ts";

@@ -4,8 +4,8 @@ import {
   type ConfChangeTransition,
   confChangeV1,
   confChangeV2,
-} from "../../../src/node/raft/conf.ts";
-import { EntryType, MessageType, NO_BYTES, proposal } from "../../../src/node/raft/message.ts";
+} from "#node/raft/conf.ts";
+import { EntryType, MessageType, NO_BYTES, proposal } from "#node/raft/message.ts";
 import { bytes, FIVE, Group, Member, THREE } from "./support/members.ts";
 
 const { app, appResp, prop, timeoutNow, vote } = MessageType;

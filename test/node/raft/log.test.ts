@@ -1,10 +1,10 @@
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { RaftLog } from "../../../src/node/raft/log.ts";
-import { MemoryStorage } from "../../../src/node/raft/memory-storage.ts";
-import { entrySize, NO_BYTES } from "../../../src/node/raft/message.ts";
-import { SILENT } from "../../../src/node/raft/raft-logger.ts";
-import { COMPACTED, UNAVAILABLE } from "../../../src/node/raft/storage.ts";
+import { RaftLog } from "#node/raft/log.ts";
+import { MemoryStorage } from "#node/raft/memory-storage.ts";
+import { entrySize, NO_BYTES } from "#node/raft/message.ts";
+import { SILENT } from "#node/raft/raft-logger.ts";
+import { COMPACTED, UNAVAILABLE } from "#node/raft/storage.ts";
 import { entriesOf } from "./support/members.ts";
 
 /** Entries with these terms from index 1 on: the first `stored` of them are stored, the first `compacted` gone. */

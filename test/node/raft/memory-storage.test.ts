@@ -1,9 +1,9 @@
 import { beforeEach, describe, expect, test } from "vitest";
-import { RefusedError } from "../../../src/lib/errors.ts";
-import { EMPTY_CONF_STATE } from "../../../src/node/raft/conf.ts";
-import { MemoryStorage } from "../../../src/node/raft/memory-storage.ts";
-import { NO_BYTES } from "../../../src/node/raft/message.ts";
-import { COMPACTED, UNAVAILABLE } from "../../../src/node/raft/storage.ts";
+import { RefusedError } from "#lib/errors.ts";
+import { EMPTY_CONF_STATE } from "#node/raft/conf.ts";
+import { MemoryStorage } from "#node/raft/memory-storage.ts";
+import { NO_BYTES } from "#node/raft/message.ts";
+import { COMPACTED, UNAVAILABLE } from "#node/raft/storage.ts";
 import { entriesOf } from "./support/members.ts";
 
 let storage: MemoryStorage;

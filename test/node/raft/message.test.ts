@@ -7,7 +7,7 @@ import {
   isResponseType,
   MessageType,
   payloadSize,
-} from "../../../src/node/raft/message.ts";
+} from "#node/raft/message.ts";
 
 describe("sizes are those of etcd's encoding (raftpb.Entry.Size)", () => {
   // Type, term and index are always written, one byte of tag each; data where there is any.

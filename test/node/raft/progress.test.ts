@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
-import { InvariantError } from "../../../src/lib/errors.ts";
-import { Inflights } from "../../../src/node/raft/inflights.ts";
-import { Progress } from "../../../src/node/raft/progress.ts";
+import { InvariantError } from "#lib/errors.ts";
+import { Inflights } from "#node/raft/inflights.ts";
+import { Progress } from "#node/raft/progress.ts";
 
 /** A member with `match` and `next`, heard of recently. */
 function member(match: number, next: number, window = 256): Progress {

@@ -4,7 +4,7 @@ import {
   majorityCommitted,
   majorityVote,
   type VoteResult,
-} from "../../../src/node/raft/quorum.ts";
+} from "#node/raft/quorum.ts";
 import type { Directive, Environment } from "./datadriven.ts";
 
 /**

@@ -6,7 +6,7 @@ import {
   majorityCommitted,
   majorityVote,
   type VoteResult,
-} from "../../../src/node/raft/quorum.ts";
+} from "#node/raft/quorum.ts";
 import { quorumEnvironment } from "./quorum-environment.ts";
 import { testScripts } from "./script-tests.ts";
 

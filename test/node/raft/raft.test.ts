@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
-import { MessageType, NONE } from "../../../src/node/raft/message.ts";
-import { Raft } from "../../../src/node/raft/raft.ts";
+import { MessageType, NONE } from "#node/raft/message.ts";
+import { Raft } from "#node/raft/raft.ts";
 import { configOf, FIVE, Member, storageOf, THREE } from "./support/members.ts";
 
 const { app, appResp, heartbeat, heartbeatResp, vote, voteResp } = MessageType;

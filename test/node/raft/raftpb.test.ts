@@ -1,7 +1,7 @@
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { InvariantError, RefusedError } from "../../../src/lib/errors.ts";
-import type { ConfState } from "../../../src/node/raft/conf.ts";
+import { InvariantError, RefusedError } from "#lib/errors.ts";
+import type { ConfState } from "#node/raft/conf.ts";
 import {
   EMPTY_HARD_STATE,
   type Entry,
@@ -11,7 +11,7 @@ import {
   MessageType,
   message,
   type Snapshot,
-} from "../../../src/node/raft/message.ts";
+} from "#node/raft/message.ts";
 import {
   decodeConfState,
   decodeEntry,
@@ -24,7 +24,7 @@ import {
   encodeMessage,
   encodeSnapshot,
   messageSize,
-} from "../../../src/node/raft/raftpb.ts";
+} from "#node/raft/raftpb.ts";
 
 const hex = (data: Uint8Array): string => Buffer.from(data).toString("hex");
 /** Hex with blanks between its parts. */

@@ -9,8 +9,8 @@ import {
   NO_BYTES,
   NONE,
   TERM_MAX,
-} from "../../../src/node/raft/message.ts";
-import { RawNode } from "../../../src/node/raft/raw-node.ts";
+} from "#node/raft/message.ts";
+import { RawNode } from "#node/raft/raw-node.ts";
 import { bytes, configOf, entriesOf, Member, storageOf, THREE } from "./support/members.ts";
 
 const { app, appResp, heartbeat, storageAppend, storageAppendResp, storageApply, vote, voteResp } =

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { EMPTY_CONF_STATE } from "../../../src/node/raft/conf.ts";
-import { MessageType, message, proposal } from "../../../src/node/raft/message.ts";
-import { ReadOnly } from "../../../src/node/raft/read-only.ts";
+import { EMPTY_CONF_STATE } from "#node/raft/conf.ts";
+import { MessageType, message, proposal } from "#node/raft/message.ts";
+import { ReadOnly } from "#node/raft/read-only.ts";
 import { bytes, FIVE, text } from "./support/members.ts";
 
 const config = { ...EMPTY_CONF_STATE, voters: FIVE };

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
-import { confChangeV1 } from "../../../src/node/raft/conf.ts";
-import { MessageType, NO_BYTES, proposal } from "../../../src/node/raft/message.ts";
-import { READS_WAITING_MAX } from "../../../src/node/raft/reads.ts";
+import { confChangeV1 } from "#node/raft/conf.ts";
+import { MessageType, NO_BYTES, proposal } from "#node/raft/message.ts";
+import { READS_WAITING_MAX } from "#node/raft/reads.ts";
 import { bytes, FIVE, Group, Member, THREE, text } from "./support/members.ts";
 
 const { appResp, heartbeat, heartbeatResp, readIndex, readIndexResp } = MessageType;

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
-import { RefusedError } from "../../../src/lib/errors.ts";
-import { MessageType, NO_BYTES, NONE, type Snapshot } from "../../../src/node/raft/message.ts";
+import { RefusedError } from "#lib/errors.ts";
+import { MessageType, NO_BYTES, NONE, type Snapshot } from "#node/raft/message.ts";
 import { bytes, entriesOf, FIVE, Group, Member, THREE, text } from "./support/members.ts";
 
 const { app, appResp, heartbeat, heartbeatResp, snap } = MessageType;

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
-import { type ConfState, EMPTY_CONF_STATE } from "../../../src/node/raft/conf.ts";
-import { restore, simple } from "../../../src/node/raft/confchange.ts";
-import { Tracker } from "../../../src/node/raft/tracker.ts";
+import { type ConfState, EMPTY_CONF_STATE } from "#node/raft/conf.ts";
+import { restore, simple } from "#node/raft/confchange.ts";
+import { Tracker } from "#node/raft/tracker.ts";
 import { parseChanges } from "./support/script-text.ts";
 
 function tracking(config: Partial<ConfState>, lastIndex = 10): Tracker {

@@ -1,8 +1,8 @@
 import { beforeEach, describe, expect, test } from "vitest";
-import { EMPTY_CONF_STATE } from "../../../src/node/raft/conf.ts";
-import { type Entry, NO_BYTES } from "../../../src/node/raft/message.ts";
-import { SILENT } from "../../../src/node/raft/raft-logger.ts";
-import { Unstable } from "../../../src/node/raft/unstable.ts";
+import { EMPTY_CONF_STATE } from "#node/raft/conf.ts";
+import { type Entry, NO_BYTES } from "#node/raft/message.ts";
+import { SILENT } from "#node/raft/raft-logger.ts";
+import { Unstable } from "#node/raft/unstable.ts";
 import { entriesOf } from "./support/members.ts";
 
 const snapshot = { index: 4, term: 2, confState: EMPTY_CONF_STATE, data: NO_BYTES };

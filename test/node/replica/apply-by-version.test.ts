@@ -1,9 +1,9 @@
 /** Entries whose effect depends on the cluster version, and must not depend on one member's flags. */
 import { expect, test } from "vitest";
-import { addedMember } from "../../../src/node/membership/founding.ts";
-import { encodeMemberContext } from "../../../src/node/membership/member-json.ts";
-import { newLeaseGrantRequest } from "../../../src/wire/proto/gen/rpc.ts";
-import { copyOf } from "../../support/v3-state.ts";
+import { addedMember } from "#node/membership/founding.ts";
+import { encodeMemberContext } from "#node/membership/member-json.ts";
+import { newLeaseGrantRequest } from "#wire/proto/gen/rpc.ts";
+import { copyOf } from "#test/support/v3-state.ts";
 import { Group } from "../member/group.ts";
 
 test.for([

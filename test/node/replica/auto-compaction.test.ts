@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { compactionPlan } from "../../../src/node/replica/auto-compaction.ts";
+import { compactionPlan } from "#node/replica/auto-compaction.ts";
 
 const MINUTE = 60_000;
 const HOUR = 3_600_000;

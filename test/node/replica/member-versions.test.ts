@@ -1,12 +1,12 @@
 /** Replicas that follow the versions of their neighbours. A pinned replica stands in for an etcd. */
 import { expect, test } from "vitest";
-import { latin1Of } from "../../../src/lib/latin1.ts";
-import { addedMember } from "../../../src/node/membership/founding.ts";
-import { encodeMemberContext } from "../../../src/node/membership/member-json.ts";
-import { presentedVersion, versionRange } from "../../../src/node/membership/presented-version.ts";
-import { decideVersion } from "../../../src/node/membership/version.ts";
-import { EntryType } from "../../../src/node/raft/message.ts";
-import { decodePayload } from "../../../src/wire/proto/payload.ts";
+import { latin1Of } from "#lib/latin1.ts";
+import { addedMember } from "#node/membership/founding.ts";
+import { encodeMemberContext } from "#node/membership/member-json.ts";
+import { presentedVersion, versionRange } from "#node/membership/presented-version.ts";
+import { decideVersion } from "#node/membership/version.ts";
+import { EntryType } from "#node/raft/message.ts";
+import { decodePayload } from "#wire/proto/payload.ts";
 import { EMPTY, Group, NO_REQUEST, type Node } from "../member/group.ts";
 
 /** More than the time between the leader's version checks. */

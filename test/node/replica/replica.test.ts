@@ -1,11 +1,11 @@
 import { describe, expect, test } from "vitest";
-import { must } from "../../../src/lib/assert.ts";
-import { addedMember } from "../../../src/node/membership/founding.ts";
-import { encodeMemberContext } from "../../../src/node/membership/member-json.ts";
-import { EntryType, MessageType, message, NO_BYTES, proposal } from "../../../src/node/raft/message.ts";
-import type { Outcome } from "../../../src/node/replica/effects.ts";
-import type { Event } from "../../../src/node/state/v2store/event.ts";
-import { V2Error } from "../../../src/node/state/v2store/v2-error.ts";
+import { must } from "#lib/assert.ts";
+import { addedMember } from "#node/membership/founding.ts";
+import { encodeMemberContext } from "#node/membership/member-json.ts";
+import { EntryType, MessageType, message, NO_BYTES, proposal } from "#node/raft/message.ts";
+import type { Outcome } from "#node/replica/effects.ts";
+import type { Event } from "#node/state/v2store/event.ts";
+import { V2Error } from "#node/state/v2store/v2-error.ts";
 import { EMPTY, Group, NO_REQUEST, type Node, put } from "../member/group.ts";
 
 function eventOf(outcome: Outcome): Event {

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { RequestIds } from "../../../src/node/replica/request-ids.ts";
+import { RequestIds } from "#node/replica/request-ids.ts";
 
 test("an id is 16 bits of the member and 48 that count on from the time", () => {
   // etcd `pkg/idutil/id_test.go`: member 0x12, 0x3456 ms.

@@ -1,8 +1,8 @@
 /** Snapshots of a whole replica: when they are made, what goes after them, and how members get by with them. */
 import { expect, test } from "vitest";
-import { addedMember } from "../../../src/node/membership/founding.ts";
-import { encodeMemberContext } from "../../../src/node/membership/member-json.ts";
-import { MessageType } from "../../../src/node/raft/message.ts";
+import { addedMember } from "#node/membership/founding.ts";
+import { encodeMemberContext } from "#node/membership/member-json.ts";
+import { MessageType } from "#node/raft/message.ts";
 import { EMPTY, Group, type Node, put } from "../member/group.ts";
 
 const SMALL = { snapshotCount: 10, snapshotCatchUpEntries: 5 };

@@ -1,7 +1,7 @@
 /** etcd `server/etcdserver/server.go`, parseProposeCtxErr: which words a time-out has. */
 import { expect, test } from "vitest";
-import type { Member } from "../../../src/node/membership/member.ts";
-import { type TimeoutContext, timeoutOutcome } from "../../../src/node/replica/timeout-outcome.ts";
+import type { Member } from "#node/membership/member.ts";
+import { type TimeoutContext, timeoutOutcome } from "#node/replica/timeout-outcome.ts";
 
 const member = (id: bigint): Member => ({ id, peerUrls: [], isLearner: false, name: "", clientUrls: [] });
 const STARTED = 10_000;

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { refuseV2Content } from "../../../src/node/replica/v2-content.ts";
+import { refuseV2Content } from "#node/replica/v2-content.ts";
 
 const file = { Path: "/x", Value: "1", Children: null };
 const saved = (children: object): Uint8Array =>

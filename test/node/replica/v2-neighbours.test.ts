@@ -1,9 +1,9 @@
 /** A cluster with v2 clients gets a member that has no v2 API. */
 import { expect, test } from "vitest";
-import { addedMember } from "../../../src/node/membership/founding.ts";
-import { encodeMemberContext } from "../../../src/node/membership/member-json.ts";
-import { versionRange } from "../../../src/node/membership/presented-version.ts";
-import { SILENT } from "../../../src/node/raft/raft-logger.ts";
+import { addedMember } from "#node/membership/founding.ts";
+import { encodeMemberContext } from "#node/membership/member-json.ts";
+import { versionRange } from "#node/membership/presented-version.ts";
+import { SILENT } from "#node/raft/raft-logger.ts";
 import { EMPTY, Group, put } from "../member/group.ts";
 
 /** More than the time between the leader's version checks. */

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import { bytesOfLatin1 } from "../../../src/lib/latin1.ts";
-import { Alarms } from "../../../src/node/state/alarms.ts";
-import { AlarmType } from "../../../src/wire/proto/gen/rpc.ts";
-import { MemoryBackend } from "../../support/memory-backend.ts";
+import { bytesOfLatin1 } from "#lib/latin1.ts";
+import { Alarms } from "#node/state/alarms.ts";
+import { AlarmType } from "#wire/proto/gen/rpc.ts";
+import { MemoryBackend } from "#test/support/memory-backend.ts";
 
 const { none, nospace, corrupt } = AlarmType;
 

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { canBeProposed, mayHaveOldMembers, passwordFields } from "../../../src/node/state/old-members.ts";
+import { canBeProposed, mayHaveOldMembers, passwordFields } from "#node/state/old-members.ts";
 
 test("a cluster below 3.5, or of no version yet, may have members of 3.4", () => {
   expect(["3.4.0", "3.0.0", "2.3.0", undefined].map(mayHaveOldMembers)).toEqual([true, true, true, true]);

@@ -1,13 +1,13 @@
 import { expect, test } from "vitest";
-import { type Caller, NOBODY } from "../../../src/node/state/auth/caller.ts";
-import type { V3Command } from "../../../src/node/state/command.ts";
+import { type Caller, NOBODY } from "#node/state/auth/caller.ts";
+import type { V3Command } from "#node/state/command.ts";
 import {
   checkApplied,
   checkProposal,
   checkReads,
   isBeyondApplied,
-} from "../../../src/node/state/permissions.ts";
-import { newInternalRaftRequest } from "../../../src/wire/proto/gen/raft-internal.ts";
+} from "#node/state/permissions.ts";
+import { newInternalRaftRequest } from "#wire/proto/gen/raft-internal.ts";
 import {
   AlarmAction,
   newAlarmRequest,
@@ -24,8 +24,8 @@ import {
   newTxnRequest,
   type PutRequest,
   type RequestOp,
-} from "../../../src/wire/proto/gen/rpc.ts";
-import { RPC_ERRORS } from "../../../src/wire/proto/rpc-error.ts";
+} from "#wire/proto/gen/rpc.ts";
+import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import { bytes, Member } from "./support/member.ts";
 
 /** Alice reads [a, b), writes [a, c), and holds lease 1 with key `a`; lease 2 has key `z`, which is not hers. */

@@ -1,12 +1,12 @@
 import { expect, test } from "vitest";
-import { quotaCostOf } from "../../../src/node/state/quota.ts";
+import { quotaCostOf } from "#node/state/quota.ts";
 import {
   newDeleteRangeRequest,
   newLeaseGrantRequest,
   newPutRequest,
   newRequestOp,
   newTxnRequest,
-} from "../../../src/wire/proto/gen/rpc.ts";
+} from "#wire/proto/gen/rpc.ts";
 
 const put = newPutRequest({ key: new Uint8Array(3), value: new Uint8Array(10) });
 const op = newRequestOp({ requestPut: put });

@@ -4,8 +4,8 @@
  */
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import type { Caller } from "../../../src/node/state/auth/caller.ts";
-import type { InternalRaftRequest } from "../../../src/wire/proto/gen/raft-internal.ts";
+import type { Caller } from "#node/state/auth/caller.ts";
+import type { InternalRaftRequest } from "#wire/proto/gen/raft-internal.ts";
 import {
   newCompare,
   newDeleteRangeRequest,
@@ -15,8 +15,8 @@ import {
   newTxnRequest,
   type RequestOp,
   type TxnRequest,
-} from "../../../src/wire/proto/gen/rpc.ts";
-import { RPC_ERRORS } from "../../../src/wire/proto/rpc-error.ts";
+} from "#wire/proto/gen/rpc.ts";
+import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import { bytes, Member, requestOf } from "./support/member.ts";
 
 const key = fc.constantFrom("a", "b", "c", "d").map(bytes);

@@ -6,7 +6,7 @@ import {
   newRangeRequest,
   newRequestOp,
   newTxnRequest,
-} from "../../../src/wire/proto/gen/rpc.ts";
+} from "#wire/proto/gen/rpc.ts";
 import { bytes, Member, requestOf } from "./support/member.ts";
 
 const put = newRequestOp({ requestPut: newPutRequest({ key: bytes("a") }) });

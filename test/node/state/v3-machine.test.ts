@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { newInternalRaftRequest } from "../../../src/wire/proto/gen/raft-internal.ts";
+import { newInternalRaftRequest } from "#wire/proto/gen/raft-internal.ts";
 import {
   AlarmAction,
   AlarmType,
@@ -15,8 +15,8 @@ import {
   newRequestOp,
   newTxnRequest,
   type TxnRequest,
-} from "../../../src/wire/proto/gen/rpc.ts";
-import { RPC_ERRORS } from "../../../src/wire/proto/rpc-error.ts";
+} from "#wire/proto/gen/rpc.ts";
+import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import { bytes, Member, requestOf } from "./support/member.ts";
 
 const put = (key: string, more: Partial<ReturnType<typeof newPutRequest>> = {}) =>

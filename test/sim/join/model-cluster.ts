@@ -1,9 +1,9 @@
 /** A model of an etcd cluster as joining machines see it, and the truth that they cannot see. */
-import { EnvironmentError } from "../../../src/lib/errors.ts";
-import type { JoinRecord } from "../../../src/node/join/join-record.ts";
-import type { PeerTraffic } from "../../../src/node/join/peer-traffic.ts";
-import type { Survey } from "../../../src/node/join/survey.ts";
-import type { Member } from "../../../src/node/membership/member.ts";
+import { EnvironmentError } from "#lib/errors.ts";
+import type { JoinRecord } from "#node/join/join-record.ts";
+import type { PeerTraffic } from "#node/join/peer-traffic.ts";
+import type { Survey } from "#node/join/survey.ts";
+import type { Member } from "#node/membership/member.ts";
 
 export const REPLACE_AFTER_MS = 20_000;
 

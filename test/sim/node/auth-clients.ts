@@ -1,7 +1,7 @@
 /** The auth workload: an administrator enables auth, then grants and revokes a permission that a guest tries to use. */
-import type { Outcome } from "../../../src/node/replica/effects.ts";
-import { RPC_ERRORS, type RpcError } from "../../../src/wire/proto/rpc-error.ts";
-import type { Log } from "../../linearizability/v3/check.ts";
+import type { Outcome } from "#node/replica/effects.ts";
+import { RPC_ERRORS, type RpcError } from "#wire/proto/rpc-error.ts";
+import type { Log } from "#test/linearizability/v3/check.ts";
 import {
   administer,
   checkGrants,
@@ -10,7 +10,7 @@ import {
   ROOT,
   type Step,
   type StepResult,
-} from "../../linearizability/v3/grants.ts";
+} from "#test/linearizability/v3/grants.ts";
 import { Violation } from "../checkers/checker.ts";
 import type { NodeEnvironment } from "./environment.ts";
 import type { SimNode } from "./node.ts";

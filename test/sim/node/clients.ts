@@ -1,16 +1,16 @@
 /** The v2 workload: reads, writes, swaps, other tree operations, membership changes and leadership transfers. */
 
-import { unreachable } from "../../../src/lib/assert.ts";
-import { addedMember } from "../../../src/node/membership/founding.ts";
-import type { Member } from "../../../src/node/membership/member.ts";
-import { encodeMemberContext } from "../../../src/node/membership/member-json.ts";
-import { NO_BYTES } from "../../../src/node/raft/message.ts";
-import type { Outcome } from "../../../src/node/replica/effects.ts";
-import type { Event } from "../../../src/node/state/v2store/event.ts";
-import { V2Error } from "../../../src/node/state/v2store/v2-error.ts";
-import { EMPTY_REQUEST, type Request } from "../../../src/wire/proto/request.ts";
-import type { Operation } from "../../linearizability/history.ts";
-import type { Call, Outcome as Heard } from "../../linearizability/register.ts";
+import { unreachable } from "#lib/assert.ts";
+import { addedMember } from "#node/membership/founding.ts";
+import type { Member } from "#node/membership/member.ts";
+import { encodeMemberContext } from "#node/membership/member-json.ts";
+import { NO_BYTES } from "#node/raft/message.ts";
+import type { Outcome } from "#node/replica/effects.ts";
+import type { Event } from "#node/state/v2store/event.ts";
+import { V2Error } from "#node/state/v2store/v2-error.ts";
+import { EMPTY_REQUEST, type Request } from "#wire/proto/request.ts";
+import type { Operation } from "#test/linearizability/history.ts";
+import type { Call, Outcome as Heard } from "#test/linearizability/register.ts";
 import { Violation } from "../checkers/checker.ts";
 import type { NodeEnvironment } from "./environment.ts";
 import { type SimNode, UNIT_MS } from "./node.ts";

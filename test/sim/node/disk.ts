@@ -5,21 +5,21 @@
 
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { must } from "../../../src/lib/assert.ts";
+import { must } from "#lib/assert.ts";
 import {
   EMPTY_HARD_STATE,
   type HardState,
   isEmptyHardState,
   type Snapshot,
-} from "../../../src/node/raft/message.ts";
-import type { StoredState } from "../../../src/node/replica/replica-options.ts";
-import { readContents } from "../../../src/node/storage/wal/contents.ts";
-import { RecordEncoder } from "../../../src/node/storage/wal/encoder.ts";
-import type { SnapshotMark, WalWrite } from "../../../src/node/storage/wal/ports.ts";
-import { formatSegmentName, type SegmentName } from "../../../src/node/storage/wal/segment-name.ts";
-import { validMarks } from "../../../src/node/storage/wal/wal.ts";
-import { encodeMetadata, type Metadata } from "../../../src/wire/proto/metadata.ts";
-import { MemoryBackend } from "../../support/memory-backend.ts";
+} from "#node/raft/message.ts";
+import type { StoredState } from "#node/replica/replica-options.ts";
+import { readContents } from "#node/storage/wal/contents.ts";
+import { RecordEncoder } from "#node/storage/wal/encoder.ts";
+import type { SnapshotMark, WalWrite } from "#node/storage/wal/ports.ts";
+import { formatSegmentName, type SegmentName } from "#node/storage/wal/segment-name.ts";
+import { validMarks } from "#node/storage/wal/wal.ts";
+import { encodeMetadata, type Metadata } from "#wire/proto/metadata.ts";
+import { MemoryBackend } from "#test/support/memory-backend.ts";
 import type { Random } from "../random.ts";
 
 /** The unit of atomic writes. */

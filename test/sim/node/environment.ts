@@ -1,7 +1,7 @@
 /** The services that the simulated world provides to a node. */
 
-import type { Message, NodeId } from "../../../src/node/raft/message.ts";
-import type { MemoryBackend } from "../../support/memory-backend.ts";
+import type { Message, NodeId } from "#node/raft/message.ts";
+import type { MemoryBackend } from "#test/support/memory-backend.ts";
 import type { Random } from "../random.ts";
 import type { Trace } from "../trace.ts";
 import type { NodeState } from "./coverage.ts";

@@ -2,7 +2,7 @@
  * The lease workload: clients grant, renew and abandon leases. Each lease must expire, but not before its promised
  * time. Renewals mirror `src/node/member/lease-service.ts`.
  */
-import { newLeaseGrantRequest } from "../../../src/wire/proto/gen/rpc.ts";
+import { newLeaseGrantRequest } from "#wire/proto/gen/rpc.ts";
 import { Violation } from "../checkers/checker.ts";
 import type { NodeEnvironment } from "./environment.ts";
 import { type SimNode, UNIT_MS } from "./node.ts";

@@ -3,22 +3,22 @@
  * `src/node/member/write-queue.ts`. Each step takes time, and the node can crash between any two steps.
  */
 
-import { must } from "../../../src/lib/assert.ts";
-import { foundingEntries } from "../../../src/node/membership/founding.ts";
-import type { Member } from "../../../src/node/membership/member.ts";
+import { must } from "#lib/assert.ts";
+import { foundingEntries } from "#node/membership/founding.ts";
+import type { Member } from "#node/membership/member.ts";
 import {
   EMPTY_HARD_STATE,
   type Message,
   type NodeId,
   type Snapshot,
-} from "../../../src/node/raft/message.ts";
-import { SILENT } from "../../../src/node/raft/raft-logger.ts";
-import type { DiskWrite, Effect, Outcome, TicketAnswer } from "../../../src/node/replica/effects.ts";
-import { Replica } from "../../../src/node/replica/replica.ts";
-import type { Now, PeerConnections, StoredState } from "../../../src/node/replica/replica-options.ts";
-import type { V3Machine } from "../../../src/node/state/v3-machine.ts";
-import { describeMessage } from "../../node/raft/support/script-text.ts";
-import { copyOf, openV3 } from "../../support/v3-state.ts";
+} from "#node/raft/message.ts";
+import { SILENT } from "#node/raft/raft-logger.ts";
+import type { DiskWrite, Effect, Outcome, TicketAnswer } from "#node/replica/effects.ts";
+import { Replica } from "#node/replica/replica.ts";
+import type { Now, PeerConnections, StoredState } from "#node/replica/replica-options.ts";
+import type { V3Machine } from "#node/state/v3-machine.ts";
+import { describeMessage } from "#test/node/raft/support/script-text.ts";
+import { copyOf, openV3 } from "#test/support/v3-state.ts";
 import { Violation } from "../checkers/checker.ts";
 import type { Crash, FaultTarget } from "../faults.ts";
 import { TICK } from "../scenario.ts";

@@ -1,11 +1,11 @@
 /** Mirrors the permission checks of `src/node/api/v3/proposer.ts` with the simulator's callbacks. */
 
-import type { Outcome } from "../../../src/node/replica/effects.ts";
-import { type Caller, NOBODY } from "../../../src/node/state/auth/caller.ts";
-import type { V3Command } from "../../../src/node/state/command.ts";
-import { checkProposal, isBeyondApplied } from "../../../src/node/state/permissions.ts";
-import { RpcError } from "../../../src/wire/proto/rpc-error.ts";
-import type { V3Kind, V3Requests } from "../../../src/wire/proto/v3-requests.ts";
+import type { Outcome } from "#node/replica/effects.ts";
+import { type Caller, NOBODY } from "#node/state/auth/caller.ts";
+import type { V3Command } from "#node/state/command.ts";
+import { checkProposal, isBeyondApplied } from "#node/state/permissions.ts";
+import { RpcError } from "#wire/proto/rpc-error.ts";
+import type { V3Kind, V3Requests } from "#wire/proto/v3-requests.ts";
 import type { SimNode } from "./node.ts";
 
 export function proposeAs<K extends V3Kind>(

@@ -1,9 +1,9 @@
 /** Checks that members at the same index have equal trees, histories, memberships, leases and permissions. */
 
-import { renderMembers } from "../../../src/node/membership/member-json.ts";
-import type { Replica } from "../../../src/node/replica/replica.ts";
-import type { V3Machine } from "../../../src/node/state/v3-machine.ts";
-import { formatId } from "../../../src/wire/proto/member-id.ts";
+import { renderMembers } from "#node/membership/member-json.ts";
+import type { Replica } from "#node/replica/replica.ts";
+import type { V3Machine } from "#node/state/v3-machine.ts";
+import { formatId } from "#wire/proto/member-id.ts";
 import { Violation } from "../checkers/checker.ts";
 
 /** Entries between comparisons, because serializing a tree is slow. */

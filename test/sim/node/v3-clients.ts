@@ -3,14 +3,14 @@
  * first node to apply a change records it, and all others must agree.
  */
 
-import type { Outcome as NodeOutcome } from "../../../src/node/replica/effects.ts";
-import type { Replica } from "../../../src/node/replica/replica.ts";
-import { type Watch, type WatchBatch, WatchHub } from "../../../src/node/state/mvcc/watch-hub.ts";
-import { hashKvOf } from "../../../src/node/storage/backend/hashes.ts";
-import { decodeKeyValue, EventType } from "../../../src/wire/proto/gen/kv.ts";
-import { decodeWatchResponse, newCompactionRequest } from "../../../src/wire/proto/gen/rpc.ts";
-import { RPC_ERRORS } from "../../../src/wire/proto/rpc-error.ts";
-import { anyCall, endOf, FOLDERS, isRead } from "../../linearizability/v3/calls.ts";
+import type { Outcome as NodeOutcome } from "#node/replica/effects.ts";
+import type { Replica } from "#node/replica/replica.ts";
+import { type Watch, type WatchBatch, WatchHub } from "#node/state/mvcc/watch-hub.ts";
+import { hashKvOf } from "#node/storage/backend/hashes.ts";
+import { decodeKeyValue, EventType } from "#wire/proto/gen/kv.ts";
+import { decodeWatchResponse, newCompactionRequest } from "#wire/proto/gen/rpc.ts";
+import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
+import { anyCall, endOf, FOLDERS, isRead } from "#test/linearizability/v3/calls.ts";
 import {
   checkOperations,
   checkWatch,
@@ -18,10 +18,10 @@ import {
   type Operation,
   type Outcome,
   type Watched,
-} from "../../linearizability/v3/check.ts";
-import { GUARDED, GUEST, WRITER } from "../../linearizability/v3/grants.ts";
-import type { Call, Change } from "../../linearizability/v3/keyspace.ts";
-import { messageOf, outcomeOf, textOf } from "../../linearizability/v3/requests.ts";
+} from "#test/linearizability/v3/check.ts";
+import { GUARDED, GUEST, WRITER } from "#test/linearizability/v3/grants.ts";
+import type { Call, Change } from "#test/linearizability/v3/keyspace.ts";
+import { messageOf, outcomeOf, textOf } from "#test/linearizability/v3/requests.ts";
 import { Violation } from "../checkers/checker.ts";
 import { AuthClients, RETRYABLE } from "./auth-clients.ts";
 import type { NodeEnvironment } from "./environment.ts";

@@ -4,13 +4,13 @@
  */
 
 import { join } from "node:path";
-import { must } from "../../../src/lib/assert.ts";
-import { foundCluster } from "../../../src/node/membership/founding.ts";
-import type { Member } from "../../../src/node/membership/member.ts";
-import { type Message, MessageType, type NodeId } from "../../../src/node/raft/message.ts";
-import { checkHistory } from "../../linearizability/history.ts";
-import { describeMessage } from "../../node/raft/support/script-text.ts";
-import type { MemoryBackend } from "../../support/memory-backend.ts";
+import { must } from "#lib/assert.ts";
+import { foundCluster } from "#node/membership/founding.ts";
+import type { Member } from "#node/membership/member.ts";
+import { type Message, MessageType, type NodeId } from "#node/raft/message.ts";
+import { checkHistory } from "#test/linearizability/history.ts";
+import { describeMessage } from "#test/node/raft/support/script-text.ts";
+import type { MemoryBackend } from "#test/support/memory-backend.ts";
 import { Violation } from "../checkers/checker.ts";
 import { EventCounts } from "../coverage.ts";
 import { Faults } from "../faults.ts";

@@ -1,10 +1,10 @@
 /** Front ends with the real service and the real etcd registry, over a simulated etcd. */
-import type { Token } from "../../../src/discovery/cluster.ts";
-import type { Discovery } from "../../../src/discovery/discovery-port.ts";
-import { createDiscovery, type DiscoveryOptions } from "../../../src/discovery/service.ts";
-import { EtcdRegistry } from "../../../src/discovery/stores/etcd/etcd-registry.ts";
-import { Layout } from "../../../src/discovery/stores/etcd/layout.ts";
-import { createLogger } from "../../../src/lib/logger.ts";
+import type { Token } from "#discovery/cluster.ts";
+import type { Discovery } from "#discovery/discovery-port.ts";
+import { createDiscovery, type DiscoveryOptions } from "#discovery/service.ts";
+import { EtcdRegistry } from "#discovery/stores/etcd/etcd-registry.ts";
+import { Layout } from "#discovery/stores/etcd/layout.ts";
+import { createLogger } from "#lib/logger.ts";
 import { Machine } from "./machine.ts";
 import { MemoryEtcd } from "./memory-etcd.ts";
 import { VirtualTime } from "./virtual-time.ts";

@@ -1,8 +1,8 @@
 /** Checks every commit in the simulated etcd, and every response, against what clients have been told before. */
-import { type Cluster, isSealed, type Token } from "../../../src/discovery/cluster.ts";
-import type { Registration, TokenLookup } from "../../../src/discovery/discovery-port.ts";
-import { clusterIn, parseRecord } from "../../../src/discovery/stores/etcd/token-record.ts";
-import type { KeyEvent } from "../../../src/wire/etcd/keyspace.ts";
+import { type Cluster, isSealed, type Token } from "#discovery/cluster.ts";
+import type { Registration, TokenLookup } from "#discovery/discovery-port.ts";
+import { clusterIn, parseRecord } from "#discovery/stores/etcd/token-record.ts";
+import type { KeyEvent } from "#wire/etcd/keyspace.ts";
 import { Violation } from "../checkers/checker.ts";
 import { LAYOUT } from "./deployment.ts";
 

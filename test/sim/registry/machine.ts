@@ -1,6 +1,6 @@
 /** The process and the network of one front end. It can be paused, killed or cut off, and any call can be delayed or lost. */
-import type { Timers } from "../../../src/discovery/stores/etcd/timers.ts";
-import { EtcdError, unavailable } from "../../../src/wire/etcd/etcd-error.ts";
+import type { Timers } from "#discovery/stores/etcd/timers.ts";
+import { EtcdError, unavailable } from "#wire/etcd/etcd-error.ts";
 import type {
   HeldLock,
   KeyEvent,
@@ -10,8 +10,8 @@ import type {
   RangeResult,
   Txn,
   TxnResult,
-} from "../../../src/wire/etcd/keyspace.ts";
-import { RPC_ERRORS } from "../../../src/wire/proto/rpc-error.ts";
+} from "#wire/etcd/keyspace.ts";
+import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import { type MemoryEtcd, writesOf } from "./memory-etcd.ts";
 import type { VirtualTime } from "./virtual-time.ts";
 

@@ -1,6 +1,6 @@
 /** Two to five front ends and the faults that a seed chooses for them. */
 import { setMaxListeners } from "node:events";
-import { codeOf, RefusedError } from "../../../src/lib/errors.ts";
+import { codeOf, RefusedError } from "#lib/errors.ts";
 import { EventCounts } from "../coverage.ts";
 import { Random } from "../random.ts";
 import { Trace } from "../trace.ts";

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import { boolean, text, withShort } from "../../../src/lib/flags/flags.ts";
-import { goDecimal, goDuration, goList } from "../../../src/lib/flags/go-values.ts";
-import { valuesOf } from "../../../src/lib/flags/parse.ts";
-import { readFlags } from "../../../src/tools/ctl/etcdctl-dialect.ts";
+import { boolean, text, withShort } from "#lib/flags/flags.ts";
+import { goDecimal, goDuration, goList } from "#lib/flags/go-values.ts";
+import { valuesOf } from "#lib/flags/parse.ts";
+import { readFlags } from "#tools/ctl/etcdctl-dialect.ts";
 
 const FLAGS = {
   prefix: boolean(""),

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { boolean, text, withShort } from "../../../src/lib/flags/flags.ts";
-import type { CommandGroup } from "../../../src/tools/ctl/command.ts";
-import { findCommand } from "../../../src/tools/ctl/find-command.ts";
+import { boolean, text, withShort } from "#lib/flags/flags.ts";
+import type { CommandGroup } from "#tools/ctl/command.ts";
+import { findCommand } from "#tools/ctl/find-command.ts";
 
 const leaf = { summary: "", load: (): never => expect.unreachable() };
 const ROOT: CommandGroup<undefined> = {

@@ -1,6 +1,6 @@
 /** Attributing clock skew when several clocks are compared. */
 import { expect, test } from "vitest";
-import { judgeClocks } from "../../../src/tools/doctor/judge-clocks.ts";
+import { judgeClocks } from "#tools/doctor/judge-clocks.ts";
 
 const said = (uncertainMs: number, ...aheadMs: readonly number[]): string[] =>
   judgeClocks(aheadMs.map((ahead, at) => ({ label: `m${at}`, aheadMs: ahead, uncertainMs }))).map(

@@ -1,6 +1,6 @@
 /** States of DNS that `quorate serve` never publishes. */
 import { expect, test } from "vitest";
-import { type DnsFacts, judgeDns, type SrvAnswer } from "../../../src/tools/doctor/judge-dns.ts";
+import { type DnsFacts, judgeDns, type SrvAnswer } from "#tools/doctor/judge-dns.ts";
 
 const NONE: SrvAnswer = { type: "none" };
 const RECORDS: SrvAnswer = {

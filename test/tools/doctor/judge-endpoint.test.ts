@@ -1,8 +1,8 @@
 /** Findings for members that do not respond name the symptom and a command to run. */
 import { expect, test } from "vitest";
-import { judgeEndpoint } from "../../../src/tools/doctor/judge-endpoint.ts";
-import type { ProbeResult } from "../../../src/wire/net/probe-connection.ts";
-import { newMember } from "../../../src/wire/proto/gen/rpc.ts";
+import { judgeEndpoint } from "#tools/doctor/judge-endpoint.ts";
+import type { ProbeResult } from "#wire/net/probe-connection.ts";
+import { newMember } from "#wire/proto/gen/rpc.ts";
 
 const URL = "http://10.0.0.1:2379";
 const MEMBER = newMember({ id: 0xabcn, name: "infra1", clientUrls: [URL] });

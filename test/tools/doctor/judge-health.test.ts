@@ -1,13 +1,13 @@
 /** Findings for a running cluster, including alarms and missing information. */
 import { expect, test } from "vitest";
-import type { EndpointFacts } from "../../../src/tools/doctor/ask-health.ts";
-import { judgeHealth } from "../../../src/tools/doctor/judge-health.ts";
+import type { EndpointFacts } from "#tools/doctor/ask-health.ts";
+import { judgeHealth } from "#tools/doctor/judge-health.ts";
 import {
   newMember,
   newResponseHeader,
   newStatusResponse,
   type StatusResponse,
-} from "../../../src/wire/proto/gen/rpc.ts";
+} from "#wire/proto/gen/rpc.ts";
 
 const NOW = new Date("2026-03-01T12:00:00Z");
 

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import type { JoinRecord } from "../../../src/node/join/join-record.ts";
-import { judgeJoin } from "../../../src/tools/doctor/judge-join.ts";
-import { newMember } from "../../../src/wire/proto/gen/rpc.ts";
+import type { JoinRecord } from "#node/join/join-record.ts";
+import { judgeJoin } from "#tools/doctor/judge-join.ts";
+import { newMember } from "#wire/proto/gen/rpc.ts";
 
 const peerUrls = ["http://d:2380"];
 const MEMBERS = {

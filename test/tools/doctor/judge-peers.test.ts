@@ -1,7 +1,7 @@
 /** Latencies and version skews that cannot be reproduced on one machine. */
 import { expect, test } from "vitest";
-import type { PeerAnswer, PeerFacts } from "../../../src/tools/doctor/ask-peers.ts";
-import { judgePeers } from "../../../src/tools/doctor/judge-peers.ts";
+import type { PeerAnswer, PeerFacts } from "#tools/doctor/ask-peers.ts";
+import { judgePeers } from "#tools/doctor/judge-peers.ts";
 
 function peer(name: string, answer: Partial<PeerAnswer>): PeerFacts {
   return {

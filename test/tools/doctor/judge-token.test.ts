@@ -1,6 +1,6 @@
 /** Token states that are hard to produce with real processes. */
 import { expect, test } from "vitest";
-import { judgeToken, type TokenFacts } from "../../../src/tools/doctor/judge-token.ts";
+import { judgeToken, type TokenFacts } from "#tools/doctor/judge-token.ts";
 
 const codes = (size: string, ...values: readonly string[]): string[] => {
   const facts: TokenFacts = { type: "found", size, values };

@@ -1,7 +1,7 @@
 /** Doctor finds the member behind `quorate join`. */
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { readSubject } from "../../../src/tools/doctor/subject.ts";
+import { readSubject } from "#tools/doctor/subject.ts";
 
 const URL = "https://discovery.example.com/TOKEN";
 const JOINING = { discovery: URL, discoveryReplace: true };

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { error, type Finding, unchecked, warning } from "../../../src/tools/doctor/finding.ts";
-import { describeReport } from "../../../src/tools/doctor/report.ts";
+import { error, type Finding, unchecked, warning } from "#tools/doctor/finding.ts";
+import { describeReport } from "#tools/doctor/report.ts";
 
 const verdict = (...findings: readonly Finding[]): string | undefined =>
   describeReport([{ name: "flags", seen: "", findings }])

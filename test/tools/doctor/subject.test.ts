@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { readSubject, type Subject } from "../../../src/tools/doctor/subject.ts";
+import { readSubject, type Subject } from "#tools/doctor/subject.ts";
 
 const NOTHING: Subject = { tokenUrls: [], domains: [], endpoints: [], dataDirs: [], nodes: [] };
 

@@ -3,7 +3,7 @@ import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, wri
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { ClusterFile } from "../../../src/tools/proxy/cluster-file.ts";
+import { ClusterFile } from "#tools/proxy/cluster-file.ts";
 
 function newFolder(): string {
   const folder = mkdtempSync(join(tmpdir(), "quorate-proxy-"));

@@ -1,7 +1,7 @@
 /** The order of members, and those that are passed over. */
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { createLogger, silentLogger } from "../../../src/lib/logger.ts";
-import { Endpoints, type EndpointsOptions } from "../../../src/tools/proxy/endpoints.ts";
+import { createLogger, silentLogger } from "#lib/logger.ts";
+import { Endpoints, type EndpointsOptions } from "#tools/proxy/endpoints.ts";
 
 beforeEach(() => {
   vi.useFakeTimers();

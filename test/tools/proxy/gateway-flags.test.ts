@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { UsageError } from "../../../src/lib/errors.ts";
-import { readGatewayOptions } from "../../../src/tools/proxy/gateway-flags.ts";
+import { UsageError } from "#lib/errors.ts";
+import { readGatewayOptions } from "#tools/proxy/gateway-flags.ts";
 
 test("without flags it is etcd's gateway on its usual addresses", () => {
   expect(readGatewayOptions([], {})).toEqual({

@@ -1,9 +1,9 @@
 import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Server, type Socket } from "node:net";
 import { afterEach, expect, test } from "vitest";
-import { createLogger, silentLogger } from "../../../src/lib/logger.ts";
-import { type GatewayConfig, TcpGateway } from "../../../src/tools/proxy/gateway.ts";
-import { freePort } from "../../support/ports.ts";
+import { createLogger, silentLogger } from "#lib/logger.ts";
+import { type GatewayConfig, TcpGateway } from "#tools/proxy/gateway.ts";
+import { freePort } from "#test/support/ports.ts";
 
 const closers: (() => unknown)[] = [];
 afterEach(async () => {

@@ -1,8 +1,8 @@
 /** The proxy's own responses, and those that it relays. */
 import { type AddressInfo, connect, createServer } from "node:net";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { BODY_BYTES_MAX } from "../../../src/tools/proxy/body.ts";
-import { stopClock } from "../../support/stop-clock.ts";
+import { BODY_BYTES_MAX } from "#tools/proxy/body.ts";
+import { stopClock } from "#test/support/stop-clock.ts";
 import { deadUrl, exchange, openMember, openProxy, type TestProxy } from "./support.ts";
 
 const CORS = {

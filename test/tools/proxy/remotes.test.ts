@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { Remotes, type RemoteTarget } from "../../../src/tools/proxy/remotes.ts";
+import { Remotes, type RemoteTarget } from "#tools/proxy/remotes.ts";
 
 const target = (host: string, priority = 0, weight = 0): RemoteTarget => ({
   host,

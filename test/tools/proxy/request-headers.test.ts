@@ -1,6 +1,6 @@
 /** Which headers pass a proxy. */
 import { expect, test } from "vitest";
-import { requestHeaders, responseHeaders } from "../../../src/tools/proxy/request-headers.ts";
+import { requestHeaders, responseHeaders } from "#tools/proxy/request-headers.ts";
 
 const pass = (rawHeaders: string[], more = {}): string[] =>
   requestHeaders({

@@ -5,10 +5,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import * as fc from "fast-check";
 import { expect, onTestFinished, test } from "vitest";
-import { createLogger } from "../../../src/lib/logger.ts";
-import { type Proxy, startProxy } from "../../../src/tools/proxy/start.ts";
-import { HAS_OPENSSL, makeAuthority } from "../../support/certificates.ts";
-import { nodeConfig } from "../../support/node-config.ts";
+import { createLogger } from "#lib/logger.ts";
+import { type Proxy, startProxy } from "#tools/proxy/start.ts";
+import { HAS_OPENSSL, makeAuthority } from "#test/support/certificates.ts";
+import { nodeConfig } from "#test/support/node-config.ts";
 import { deadUrl, exchange, type FakeMember, openMember } from "./support.ts";
 
 interface Started extends Proxy {

@@ -2,17 +2,17 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import { type AddressInfo, connect, type Socket } from "node:net";
 import { onTestFinished } from "vitest";
-import { silentLogger } from "../../../src/lib/logger.ts";
-import { HostAndOriginPolicy } from "../../../src/node/api/http/host-and-origin.ts";
-import type { Endpoint } from "../../../src/tools/proxy/endpoints.ts";
-import { createHandler } from "../../../src/tools/proxy/handler.ts";
-import { createProxyMetrics, type ProxyMetrics } from "../../../src/tools/proxy/metrics.ts";
-import { createForward } from "../../../src/tools/proxy/reverse.ts";
-import { Tunnels } from "../../../src/tools/proxy/tunnel.ts";
-import { Upstream, type UpstreamOptions } from "../../../src/tools/proxy/upstream.ts";
-import { dialTarget } from "../../../src/wire/net/dial-target.ts";
-import { Listener } from "../../../src/wire/net/listener.ts";
-import { freePort } from "../../support/ports.ts";
+import { silentLogger } from "#lib/logger.ts";
+import { HostAndOriginPolicy } from "#node/api/http/host-and-origin.ts";
+import type { Endpoint } from "#tools/proxy/endpoints.ts";
+import { createHandler } from "#tools/proxy/handler.ts";
+import { createProxyMetrics, type ProxyMetrics } from "#tools/proxy/metrics.ts";
+import { createForward } from "#tools/proxy/reverse.ts";
+import { Tunnels } from "#tools/proxy/tunnel.ts";
+import { Upstream, type UpstreamOptions } from "#tools/proxy/upstream.ts";
+import { dialTarget } from "#wire/net/dial-target.ts";
+import { Listener } from "#wire/net/listener.ts";
+import { freePort } from "#test/support/ports.ts";
 
 export interface FakeMember {
   readonly url: string;

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { describeChanges } from "../../../src/tools/up/changes.ts";
-import type { ProcessState, ProcessStatus } from "../../../src/tools/up/process-state.ts";
-import { tableOf } from "../../../src/tools/up/table.ts";
+import { describeChanges } from "#tools/up/changes.ts";
+import type { ProcessState, ProcessStatus } from "#tools/up/process-state.ts";
+import { tableOf } from "#tools/up/table.ts";
 
 const FOUNDERS = new Set(["a", "b", "c"]);
 const killed: ProcessState = { type: "ended", reason: "killed by SIGKILL", errorLines: [] };

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { exitReason } from "../../../src/tools/up/exit-reason.ts";
+import { exitReason } from "#tools/up/exit-reason.ts";
 
 const line = (level: string, msg: string, error?: string): string => JSON.stringify({ level, msg, error });
 

@@ -1,12 +1,12 @@
 import { expect, test } from "vitest";
-import { hintsFor } from "../../../src/tools/up/hints.ts";
+import { hintsFor } from "#tools/up/hints.ts";
 import {
   memberFlags,
   memberNames,
   memberVariables,
   newTokenPath,
   type Plan,
-} from "../../../src/tools/up/plan.ts";
+} from "#tools/up/plan.ts";
 
 const plan: Plan = {
   size: 2,

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { toEtcdError } from "../../../src/wire/etcd/etcd-error.ts";
-import { DEADLINE_EXCEEDED, UnprocessedError } from "../../../src/wire/net/grpc-client-stream.ts";
-import { RPC_ERRORS } from "../../../src/wire/proto/rpc-error.ts";
+import { toEtcdError } from "#wire/etcd/etcd-error.ts";
+import { DEADLINE_EXCEEDED, UnprocessedError } from "#wire/net/grpc-client-stream.ts";
+import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 
 test.each([
   [new UnprocessedError("connection refused"), "unavailable"],

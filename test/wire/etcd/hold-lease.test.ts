@@ -1,7 +1,7 @@
 import { once } from "node:events";
 import { expect, test, vi } from "vitest";
-import { holdLease } from "../../../src/wire/etcd/hold-lease.ts";
-import { RPC_ERRORS, RpcError } from "../../../src/wire/proto/rpc-error.ts";
+import { holdLease } from "#wire/etcd/hold-lease.ts";
+import { RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 
 /** Answers each call with the next TTL or error, and repeats the last one. */
 function fakeClient(...answers: readonly (number | RpcError)[]) {

@@ -1,6 +1,6 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { decodeBinary } from "../../../src/wire/grpc/binary-metadata.ts";
+import { decodeBinary } from "#wire/grpc/binary-metadata.ts";
 
 test("base64 comes back as bytes, padded or not", () => {
   fc.assert(

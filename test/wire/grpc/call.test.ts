@@ -1,9 +1,9 @@
 /** The requests and responses of one call, frame by frame. */
 import { gunzipSync, gzipSync } from "node:zlib";
 import { expect, test } from "vitest";
-import { FrameType } from "../../../src/wire/grpc/http2.ts";
-import { bidiStream, type Methods, serverStream, unary } from "../../../src/wire/grpc/service.ts";
-import { Code, RpcError } from "../../../src/wire/proto/rpc-error.ts";
+import { FrameType } from "#wire/grpc/http2.ts";
+import { bidiStream, type Methods, serverStream, unary } from "#wire/grpc/service.ts";
+import { Code, RpcError } from "#wire/proto/rpc-error.ts";
 import { ECHO } from "./support/echo.ts";
 import { call, data, frame, grpcHeaders, headers, message } from "./support/frames.ts";
 import { RawClient } from "./support/raw-client.ts";

@@ -1,6 +1,6 @@
 import type { Socket } from "node:net";
 import { expect, test } from "vitest";
-import { ClientIdentity } from "../../../src/wire/grpc/client-identity.ts";
+import { ClientIdentity } from "#wire/grpc/client-identity.ts";
 
 test.each([
   ["one common name", "bob", true, "bob"],

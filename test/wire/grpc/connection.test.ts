@@ -1,10 +1,10 @@
 /** A connection on its own: how it writes, waits, drains and ends. */
 import { gzipSync } from "node:zlib";
 import { beforeEach, expect, test, vi } from "vitest";
-import { silentLogger } from "../../../src/lib/logger.ts";
-import { SlowClientBudget } from "../../../src/lib/slow-client-budget.ts";
-import { FrameFlag, FrameType, Setting } from "../../../src/wire/grpc/http2.ts";
-import { stopClock } from "../../support/stop-clock.ts";
+import { silentLogger } from "#lib/logger.ts";
+import { SlowClientBudget } from "#lib/slow-client-budget.ts";
+import { FrameFlag, FrameType, Setting } from "#wire/grpc/http2.ts";
+import { stopClock } from "#test/support/stop-clock.ts";
 import {
   block,
   call,

@@ -1,6 +1,6 @@
 /** The frame rules of RFC 9113. Each violation ends the stream or the connection with the specified code. */
 import { expect, test } from "vitest";
-import { FrameFlag, FrameType, PREFACE, Setting } from "../../../src/wire/grpc/http2.ts";
+import { FrameFlag, FrameType, PREFACE, Setting } from "#wire/grpc/http2.ts";
 import {
   block,
   call,

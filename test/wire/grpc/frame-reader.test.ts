@@ -1,7 +1,7 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { FrameReader } from "../../../src/wire/grpc/frame-reader.ts";
-import { ConnectionError, PREFACE } from "../../../src/wire/grpc/http2.ts";
+import { FrameReader } from "#wire/grpc/frame-reader.ts";
+import { ConnectionError, PREFACE } from "#wire/grpc/http2.ts";
 import { frame } from "./support/frames.ts";
 
 /** Records frames as text, and joins the pieces of each DATA frame. */

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { HeadCache } from "../../../src/wire/grpc/head-cache.ts";
-import { HpackEncoder } from "../../../src/wire/grpc/hpack-encoder.ts";
+import { HeadCache } from "#wire/grpc/head-cache.ts";
+import { HpackEncoder } from "#wire/grpc/hpack-encoder.ts";
 
 const base = [":method", "POST", ":scheme", "http", ":path", "/a.B/C", ":authority", "x"];
 const encoder = new HpackEncoder();

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { HeaderTable } from "../../../src/wire/grpc/header-table.ts";
+import { HeaderTable } from "#wire/grpc/header-table.ts";
 
 test("the fixed table (RFC 7541 Appendix A)", () => {
   const table = new HeaderTable(4096);

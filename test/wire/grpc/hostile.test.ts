@@ -5,10 +5,10 @@ import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { gzipSync } from "node:zlib";
 import { expect, test, vi } from "vitest";
-import { http } from "../../../src/lib/node-http.ts";
-import { ErrorCode, FrameFlag, FrameType, Setting } from "../../../src/wire/grpc/http2.ts";
-import { bidiStream, type Call, type Methods, serverStream, unary } from "../../../src/wire/grpc/service.ts";
-import { stopClock } from "../../support/stop-clock.ts";
+import { http } from "#lib/node-http.ts";
+import { ErrorCode, FrameFlag, FrameType, Setting } from "#wire/grpc/http2.ts";
+import { bidiStream, type Call, type Methods, serverStream, unary } from "#wire/grpc/service.ts";
+import { stopClock } from "#test/support/stop-clock.ts";
 import { ECHO, echoMethods } from "./support/echo.ts";
 import {
   block,

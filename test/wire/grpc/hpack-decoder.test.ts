@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { HpackDecoder } from "../../../src/wire/grpc/hpack-decoder.ts";
-import { ConnectionError } from "../../../src/wire/grpc/http2.ts";
+import { HpackDecoder } from "#wire/grpc/hpack-decoder.ts";
+import { ConnectionError } from "#wire/grpc/http2.ts";
 
 const hex = (text: string): Buffer => Buffer.from(text.replaceAll(" ", ""), "hex");
 const decoder = (listBytesMax = 65_536): HpackDecoder => new HpackDecoder(listBytesMax);

@@ -1,7 +1,7 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { HpackDecoder } from "../../../src/wire/grpc/hpack-decoder.ts";
-import { HpackEncoder } from "../../../src/wire/grpc/hpack-encoder.ts";
+import { HpackDecoder } from "#wire/grpc/hpack-decoder.ts";
+import { HpackEncoder } from "#wire/grpc/hpack-encoder.ts";
 
 const hex = (block: Uint8Array): string => Buffer.from(block).toString("hex");
 

@@ -1,7 +1,7 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { bytesOfLatin1 } from "../../../src/lib/latin1.ts";
-import { huffmanDecode, huffmanEncode, huffmanLength } from "../../../src/wire/grpc/huffman.ts";
+import { bytesOfLatin1 } from "#lib/latin1.ts";
+import { huffmanDecode, huffmanEncode, huffmanLength } from "#wire/grpc/huffman.ts";
 
 const encode = (text: string): Uint8Array => {
   const out = new Uint8Array(huffmanLength(text));

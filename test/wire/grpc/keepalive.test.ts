@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { Keepalive } from "../../../src/wire/grpc/keepalive.ts";
+import { Keepalive } from "#wire/grpc/keepalive.ts";
 
 const times = { minTimeMs: 5000, intervalMs: 60_000, timeoutMs: 20_000 };
 

@@ -1,6 +1,6 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { MessageReader } from "../../../src/wire/grpc/message-reader.ts";
+import { MessageReader } from "#wire/grpc/message-reader.ts";
 
 function message(flag: number, length: number): Buffer {
   const prefix = Buffer.alloc(5);

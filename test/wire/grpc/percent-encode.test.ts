@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { percentEncode } from "../../../src/wire/grpc/percent-encode.ts";
+import { percentEncode } from "#wire/grpc/percent-encode.ts";
 
 test("printable ASCII stays, all else is encoded byte by byte", () => {
   expect(percentEncode("etcdserver: key is not provided ~!")).toBe("etcdserver: key is not provided ~!");

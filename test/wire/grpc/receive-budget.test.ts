@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { type LongMessage, ReceiveBudget } from "../../../src/wire/grpc/receive-budget.ts";
+import { type LongMessage, ReceiveBudget } from "#wire/grpc/receive-budget.ts";
 
 const MEBIBYTE = 1024 * 1024;
 

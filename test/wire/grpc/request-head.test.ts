@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { readHead, valuesOf } from "../../../src/wire/grpc/request-head.ts";
+import { readHead, valuesOf } from "#wire/grpc/request-head.ts";
 
 const base = [":method", "POST", ":scheme", "http", ":path", "/a.B/C", ":authority", "host:1"];
 const grpc = (...fields: string[]): ReturnType<typeof readHead> =>

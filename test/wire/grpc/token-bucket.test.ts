@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { TokenBucket } from "../../../src/wire/grpc/token-bucket.ts";
+import { TokenBucket } from "#wire/grpc/token-bucket.ts";
 
 test("allows a burst and then a steady rate", () => {
   const bucket = new TokenBucket(3, 2, 1000);

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { connectionLimit } from "../../../src/wire/net/connection-limit.ts";
+import { connectionLimit } from "#wire/net/connection-limit.ts";
 
 const limits = (soft: string): string =>
   `Limit                     Soft Limit           Hard Limit           Units\nMax open files            ${soft}                 1048576              files\n`;

@@ -1,7 +1,7 @@
 /** Deadlines on single reads and writes. */
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
-import { holdToDeadlines } from "../../../src/wire/net/deadlines.ts";
+import { holdToDeadlines } from "#wire/net/deadlines.ts";
 
 /** Both ends of one connection. */
 async function pair(): Promise<{ readonly here: Socket; readonly there: Socket }> {

@@ -1,7 +1,7 @@
 /** Which protocol a connection speaks. */
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
-import { type DetectedProtocol, whenProtocolIsKnown } from "../../../src/wire/net/detect-protocol.ts";
+import { type DetectedProtocol, whenProtocolIsKnown } from "#wire/net/detect-protocol.ts";
 
 interface Known {
   readonly protocol: DetectedProtocol;

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { dialTarget } from "../../../src/wire/net/dial-target.ts";
+import { dialTarget } from "#wire/net/dial-target.ts";
 
 test.for([
   ["http://10.0.1.10:2380", { secure: false, host: "10.0.1.10", port: 2380, socketPath: undefined }],

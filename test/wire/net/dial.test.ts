@@ -6,12 +6,12 @@ import { createServer as createTlsServer } from "node:https";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { createLogger, silentLogger } from "../../../src/lib/logger.ts";
-import { getVersion } from "../../../src/node/peer/cluster-http.ts";
-import { MessageType, message, proposal } from "../../../src/node/raft/message.ts";
-import { selfSigned } from "../../../src/wire/pki/self-signed.ts";
-import { listen, listenTcp } from "../../node/peer/support/serve.ts";
-import { heartbeat, openWire } from "../../node/peer/support/wire.ts";
+import { createLogger, silentLogger } from "#lib/logger.ts";
+import { getVersion } from "#node/peer/cluster-http.ts";
+import { MessageType, message, proposal } from "#node/raft/message.ts";
+import { selfSigned } from "#wire/pki/self-signed.ts";
+import { listen, listenTcp } from "#test/node/peer/support/serve.ts";
+import { heartbeat, openWire } from "#test/node/peer/support/wire.ts";
 
 const VERSION = '{"etcdserver":"3.5.16","etcdcluster":"3.5.0"}';
 const answers: RequestListener = (_request, response) => response.end(VERSION);

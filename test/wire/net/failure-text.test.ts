@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { InvariantError } from "../../../src/lib/errors.ts";
-import { failureText } from "../../../src/wire/net/failure-text.ts";
+import { InvariantError } from "#lib/errors.ts";
+import { failureText } from "#wire/net/failure-text.ts";
 
 test("the message of what failed, whatever was thrown", () => {
   expect(failureText(new Error("connection refused"))).toBe("connection refused");

@@ -4,11 +4,11 @@ import { once } from "node:events";
 import { createServer, type IncomingHttpHeaders, type ServerHttp2Stream } from "node:http2";
 import { type AddressInfo, createServer as createTcpServer } from "node:net";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { utf8Decode, utf8Encode } from "../../../src/lib/utf8.ts";
-import { GrpcClient, type GrpcClientOptions } from "../../../src/wire/net/grpc-client.ts";
-import type { ClientMethod } from "../../../src/wire/net/grpc-client-stream.ts";
-import { freePort } from "../../support/ports.ts";
-import { stopClock } from "../../support/stop-clock.ts";
+import { utf8Decode, utf8Encode } from "#lib/utf8.ts";
+import { GrpcClient, type GrpcClientOptions } from "#wire/net/grpc-client.ts";
+import type { ClientMethod } from "#wire/net/grpc-client-stream.ts";
+import { freePort } from "#test/support/ports.ts";
+import { stopClock } from "#test/support/stop-clock.ts";
 
 const ECHO: ClientMethod<string, string> = {
   path: "/test/Echo",

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { grpcTarget } from "../../../src/wire/net/grpc-target.ts";
+import { grpcTarget } from "#wire/net/grpc-target.ts";
 
 test.for([
   ["etcd:2379", false, { text: "http://etcd:2379", host: "etcd", port: 2379, secure: false }],

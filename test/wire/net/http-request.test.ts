@@ -6,9 +6,9 @@ import { type AddressInfo, connect } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, describe, expect, onTestFinished, test } from "vitest";
-import { silentLogger } from "../../../src/lib/logger.ts";
-import { HttpClient } from "../../../src/wire/net/http-client.ts";
-import { selfSigned } from "../../../src/wire/pki/self-signed.ts";
+import { silentLogger } from "#lib/logger.ts";
+import { HttpClient } from "#wire/net/http-client.ts";
+import { selfSigned } from "#wire/pki/self-signed.ts";
 
 const servers: Server[] = [];
 

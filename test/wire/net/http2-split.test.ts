@@ -1,8 +1,8 @@
 import { connect as connectHttp2 } from "node:http2";
 import { connect, createServer, type Socket } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
-import { must } from "../../../src/lib/assert.ts";
-import { Http2Splitter } from "../../../src/wire/net/http2-split.ts";
+import { must } from "#lib/assert.ts";
+import { Http2Splitter } from "#wire/net/http2-split.ts";
 import { data, grpcHeaders, HELLO, headers, settings } from "../grpc/support/frames.ts";
 
 const SETTINGS_ACK = Buffer.from([0, 0, 0, 4, 1, 0, 0, 0, 0]);

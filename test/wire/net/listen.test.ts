@@ -4,8 +4,8 @@ import { createServer, type Server } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { joinHostPort } from "../../../src/lib/host-port.ts";
-import { boundTo, type ListenAddress, listen } from "../../../src/wire/net/listen.ts";
+import { joinHostPort } from "#lib/host-port.ts";
+import { boundTo, type ListenAddress, listen } from "#wire/net/listen.ts";
 
 async function open(address: ListenAddress, reusePort = false): Promise<Server> {
   const server = createServer();

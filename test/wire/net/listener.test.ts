@@ -6,13 +6,13 @@ import { connect, type Socket } from "node:net";
 import { join } from "node:path";
 import { type ConnectionOptions, connect as connectTls, type TLSSocket } from "node:tls";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import type { LogFields } from "../../../src/lib/logger.ts";
-import { createLogger, silentLogger } from "../../../src/lib/logger.ts";
-import { Http2Server } from "../../../src/wire/net/http2.ts";
-import { Listener, type ListenerLimits, type ListenerOptions } from "../../../src/wire/net/listener.ts";
-import { openServerTls, type ServerTlsOptions } from "../../../src/wire/pki/server-tls.ts";
-import { HAS_OPENSSL, makeAuthority } from "../../support/certificates.ts";
-import { stopClock } from "../../support/stop-clock.ts";
+import type { LogFields } from "#lib/logger.ts";
+import { createLogger, silentLogger } from "#lib/logger.ts";
+import { Http2Server } from "#wire/net/http2.ts";
+import { Listener, type ListenerLimits, type ListenerOptions } from "#wire/net/listener.ts";
+import { openServerTls, type ServerTlsOptions } from "#wire/pki/server-tls.ts";
+import { HAS_OPENSSL, makeAuthority } from "#test/support/certificates.ts";
+import { stopClock } from "#test/support/stop-clock.ts";
 
 const LIMITS: ListenerLimits = {
   headerBytesMax: 4096,

@@ -1,9 +1,9 @@
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
-import { dial } from "../../../src/wire/net/dial.ts";
-import { grpcTarget } from "../../../src/wire/net/grpc-target.ts";
-import { proxyFor } from "../../../src/wire/net/proxy-for.ts";
+import { dial } from "#wire/net/dial.ts";
+import { grpcTarget } from "#wire/net/grpc-target.ts";
+import { proxyFor } from "#wire/net/proxy-for.ts";
 
 const PROXY = { HTTPS_PROXY: "http://proxy.example:3128" };
 

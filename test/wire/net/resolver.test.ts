@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { lookupFailure, systemResolver } from "../../../src/wire/net/resolver.ts";
+import { lookupFailure, systemResolver } from "#wire/net/resolver.ts";
 
 test("an address is its own", async () => {
   expect(await systemResolver.addresses("192.0.2.1")).toEqual(["192.0.2.1"]);

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import type { NameResolver } from "../../../src/wire/net/resolver.ts";
-import { RetryingResolver } from "../../../src/wire/net/retrying-resolver.ts";
-import { recordingLogger, zone } from "../../node/bootstrap/support.ts";
+import type { NameResolver } from "#wire/net/resolver.ts";
+import { RetryingResolver } from "#wire/net/retrying-resolver.ts";
+import { recordingLogger, zone } from "#test/node/bootstrap/support.ts";
 
 const NEVER = new AbortController().signal;
 

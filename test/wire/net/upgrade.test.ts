@@ -1,8 +1,8 @@
 import { connect } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
-import { silentLogger } from "../../../src/lib/logger.ts";
-import { Listener } from "../../../src/wire/net/listener.ts";
-import { takeUpgrade } from "../../../src/wire/net/upgrade.ts";
+import { silentLogger } from "#lib/logger.ts";
+import { Listener } from "#wire/net/listener.ts";
+import { takeUpgrade } from "#wire/net/upgrade.ts";
 
 const LIMITS = {
   headerBytesMax: 4096,

@@ -25,10 +25,10 @@ import {
   readCertificates,
   renewCertificate,
   revoke,
-} from "../../../src/wire/pki/authority.ts";
-import type { KeyPairFiles } from "../../../src/wire/pki/key-pair.ts";
-import { revokedSerials } from "../../../src/wire/pki/revocation-list.ts";
-import { HAS_OPENSSL } from "../../support/certificates.ts";
+} from "#wire/pki/authority.ts";
+import type { KeyPairFiles } from "#wire/pki/key-pair.ts";
+import { revokedSerials } from "#wire/pki/revocation-list.ts";
+import { HAS_OPENSSL } from "#test/support/certificates.ts";
 
 const DAY_MS = 24 * 3_600_000;
 const NOW = new Date("2026-03-01T12:00:00Z");

@@ -1,8 +1,8 @@
 /** `--cipher-suites`, from Go's names to OpenSSL's. */
 import { createSecureContext } from "node:tls";
 import { expect, test } from "vitest";
-import { UsageError } from "../../../src/lib/errors.ts";
-import { opensslCiphers } from "../../../src/wire/pki/cipher-suites.ts";
+import { UsageError } from "#lib/errors.ts";
+import { opensslCiphers } from "#wire/pki/cipher-suites.ts";
 
 const TLS13 = "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256";
 

@@ -10,9 +10,9 @@ import {
   issuePair,
   readCertificates,
   revoke,
-} from "../../../src/wire/pki/authority.ts";
-import { certificateFaults } from "../../../src/wire/pki/certificate-faults.ts";
-import { inspectFile } from "../../../src/wire/pki/inspect.ts";
+} from "#wire/pki/authority.ts";
+import { certificateFaults } from "#wire/pki/certificate-faults.ts";
+import { inspectFile } from "#wire/pki/inspect.ts";
 
 const DAY_MS = 24 * 3_600_000;
 const NOW = new Date("2026-03-01T12:00:00Z");

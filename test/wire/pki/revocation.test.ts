@@ -3,9 +3,9 @@ import { X509Certificate } from "node:crypto";
 import { copyFileSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
-import { silentLogger } from "../../../src/lib/logger.ts";
-import { openRevocations, refuseRevoked } from "../../../src/wire/pki/revocation.ts";
-import { HAS_OPENSSL, type Issued, makeAuthority } from "../../support/certificates.ts";
+import { silentLogger } from "#lib/logger.ts";
+import { openRevocations, refuseRevoked } from "#wire/pki/revocation.ts";
+import { HAS_OPENSSL, type Issued, makeAuthority } from "#test/support/certificates.ts";
 
 const read = ({ certFile }: Issued): X509Certificate => new X509Certificate(readFileSync(certFile));
 

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { newSerial, nextSerial, serialsUpTo } from "../../../src/wire/pki/serial-number.ts";
+import { newSerial, nextSerial, serialsUpTo } from "#wire/pki/serial-number.ts";
 
 test("a serial number is positive, as long as any other, and tells those before it", () => {
   const first = newSerial().toString("hex").toUpperCase();

@@ -1,6 +1,6 @@
 /** The wording of TLS errors. */
 import { expect, test } from "vitest";
-import { tlsErrorText } from "../../../src/wire/pki/tls-error.ts";
+import { tlsErrorText } from "#wire/pki/tls-error.ts";
 
 const failed = (code: string, message: string): Error => Object.assign(new Error(message), { code });
 

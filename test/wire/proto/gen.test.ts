@@ -4,15 +4,15 @@ import { join } from "node:path";
 import * as fc from "fast-check";
 import protobuf from "protobufjs";
 import { expect, test } from "vitest";
-import { camel, PROTO_FILES } from "../../../scripts/proto/files.ts";
-import { RefusedError } from "../../../src/lib/errors.ts";
+import { camel, PROTO_FILES } from "#scripts/proto/files.ts";
+import { RefusedError } from "#lib/errors.ts";
 import {
   decodeEvent,
   encodeKeyValue,
   type KeyValue,
   newEvent,
   newKeyValue,
-} from "../../../src/wire/proto/gen/kv.ts";
+} from "#wire/proto/gen/kv.ts";
 import {
   decodeCompare,
   decodePutRequest,
@@ -35,8 +35,8 @@ import {
   newTxnRequest,
   newWatchResponse,
   type TxnRequest,
-} from "../../../src/wire/proto/gen/rpc.ts";
-import { type Encoded, Writer } from "../../../src/wire/proto/wire.ts";
+} from "#wire/proto/gen/rpc.ts";
+import { type Encoded, Writer } from "#wire/proto/wire.ts";
 
 const PROTO = join(import.meta.dirname, "../../../src/wire/proto");
 

@@ -2,11 +2,11 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { decodeRole, decodeUser, encodeRole, encodeUser } from "../../../src/wire/proto/gen/auth.ts";
-import { decodeKeyValue, encodeKeyValue } from "../../../src/wire/proto/gen/kv.ts";
-import { encodeInternalRaftRequest } from "../../../src/wire/proto/gen/raft-internal.ts";
-import { decodePayload } from "../../../src/wire/proto/payload.ts";
-import { encodeRequest } from "../../../src/wire/proto/request-codec.ts";
+import { decodeRole, decodeUser, encodeRole, encodeUser } from "#wire/proto/gen/auth.ts";
+import { decodeKeyValue, encodeKeyValue } from "#wire/proto/gen/kv.ts";
+import { encodeInternalRaftRequest } from "#wire/proto/gen/raft-internal.ts";
+import { decodePayload } from "#wire/proto/payload.ts";
+import { encodeRequest } from "#wire/proto/request-codec.ts";
 
 const again: Readonly<Record<string, (bytes: Uint8Array) => Uint8Array>> = {
   log(bytes) {

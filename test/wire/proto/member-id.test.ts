@@ -2,7 +2,7 @@
 import { createHash } from "node:crypto";
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { clusterId, formatId, memberId } from "../../../src/wire/proto/member-id.ts";
+import { clusterId, formatId, memberId } from "#wire/proto/member-id.ts";
 
 const token = "http://127.0.0.1:31000/v2/keys/discovery/tok1";
 

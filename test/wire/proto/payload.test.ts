@@ -1,15 +1,15 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { RefusedError } from "../../../src/lib/errors.ts";
+import { RefusedError } from "#lib/errors.ts";
 import {
   encodeInternalRaftRequest,
   newInternalRaftRequest,
   newRequestHeader,
-} from "../../../src/wire/proto/gen/raft-internal.ts";
-import { newPutRequest } from "../../../src/wire/proto/gen/rpc.ts";
-import { decodePayload } from "../../../src/wire/proto/payload.ts";
-import { encodeRequest } from "../../../src/wire/proto/request-codec.ts";
-import { Writer } from "../../../src/wire/proto/wire.ts";
+} from "#wire/proto/gen/raft-internal.ts";
+import { newPutRequest } from "#wire/proto/gen/rpc.ts";
+import { decodePayload } from "#wire/proto/payload.ts";
+import { encodeRequest } from "#wire/proto/request-codec.ts";
+import { Writer } from "#wire/proto/wire.ts";
 import { anyRequest, request } from "./support/requests.ts";
 
 const bytes = (text: string): Uint8Array => new Uint8Array(Buffer.from(text.replaceAll(" ", ""), "hex"));

@@ -1,8 +1,8 @@
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { RefusedError } from "../../../src/lib/errors.ts";
-import { decodeMetadata, encodeMetadata } from "../../../src/wire/proto/metadata.ts";
-import { decodeRequest, encodeRequest } from "../../../src/wire/proto/request-codec.ts";
+import { RefusedError } from "#lib/errors.ts";
+import { decodeMetadata, encodeMetadata } from "#wire/proto/metadata.ts";
+import { decodeRequest, encodeRequest } from "#wire/proto/request-codec.ts";
 import { anyRequest, request } from "./support/requests.ts";
 
 const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString("hex");

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { Code, RPC_ERRORS, RpcError } from "../../../src/wire/proto/rpc-error.ts";
+import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 
 const all = Object.values(RPC_ERRORS);
 

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { METHODS } from "../../../src/wire/proto/gen/methods.ts";
-import type { RpcMethodInfo } from "../../../src/wire/proto/rpc-method.ts";
+import { METHODS } from "#wire/proto/gen/methods.ts";
+import type { RpcMethodInfo } from "#wire/proto/rpc-method.ts";
 
 const names = (matches: (method: RpcMethodInfo) => boolean): string =>
   METHODS.filter(matches)

@@ -1,6 +1,6 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { Slab } from "../../../src/wire/proto/slab.ts";
+import { Slab } from "#wire/proto/slab.ts";
 
 test("copies are what was copied, whatever comes after", () => {
   fc.assert(

@@ -1,7 +1,7 @@
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { RefusedError } from "../../../src/lib/errors.ts";
-import { Reader, varintSize, varintSize64, Writer } from "../../../src/wire/proto/wire.ts";
+import { RefusedError } from "#lib/errors.ts";
+import { Reader, varintSize, varintSize64, Writer } from "#wire/proto/wire.ts";
 
 const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString("hex");
 /** Hex with blanks between its parts. */

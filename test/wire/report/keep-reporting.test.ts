@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { EnvironmentError, RefusedError } from "../../../src/lib/errors.ts";
-import { createLogger } from "../../../src/lib/logger.ts";
-import { keepReporting } from "../../../src/wire/report/keep-reporting.ts";
+import { EnvironmentError, RefusedError } from "#lib/errors.ts";
+import { createLogger } from "#lib/logger.ts";
+import { keepReporting } from "#wire/report/keep-reporting.ts";
 
 test("reports continue through an outage, which is logged once, and end at a foreign service", async () => {
   const down = new EnvironmentError("unreachable", "down");

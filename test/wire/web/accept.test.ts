@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { wantedBy } from "../../../src/wire/web/accept.ts";
+import { wantedBy } from "#wire/web/accept.ts";
 
 test.for([
   ["text/html,application/xhtml+xml,application/xml;q=0.9,image/webp,*/*;q=0.8", "page"],

@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { assetName, findAsset } from "../../../src/wire/web/assets.ts";
+import { assetName, findAsset } from "#wire/web/assets.ts";
 
 test("a file is cacheable indefinitely, under a name with its content hash", () => {
   const name = assetName("page.css");

@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test, vi } from "vitest";
-import { Documentation } from "../../../src/wire/web/documentation.ts";
-import { DOCUMENTS } from "../../../src/wire/web/documents.ts";
+import { Documentation } from "#wire/web/documentation.ts";
+import { DOCUMENTS } from "#wire/web/documents.ts";
 
 const documentation = new Documentation([], "/ui/");
 

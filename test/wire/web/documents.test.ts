@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { DOCUMENTS } from "../../../src/wire/web/documents.ts";
+import { DOCUMENTS } from "#wire/web/documents.ts";
 
 test("pages are found by name, and no other files are", () => {
   for (const name of ["", "reference/protocol"]) expect(String(DOCUMENTS.get(name))).toMatch(/^# /);

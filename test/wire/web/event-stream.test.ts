@@ -1,7 +1,7 @@
 /** Streams of server-sent events as a browser reads them. The views are the test's. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, test } from "vitest";
-import { type EventStreamOptions, EventStreams, type View } from "../../../src/wire/web/event-stream.ts";
+import { type EventStreamOptions, EventStreams, type View } from "#wire/web/event-stream.ts";
 
 const options: EventStreamOptions = {
   streamsMax: 100,

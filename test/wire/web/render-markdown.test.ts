@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { renderMarkdown } from "../../../src/wire/web/render-markdown.ts";
+import { renderMarkdown } from "#wire/web/render-markdown.ts";
 
 const OPTIONS = { idPrefix: "", urlOf: (target: string) => (target === "a.md" ? "a" : undefined) };
 

@@ -1,13 +1,13 @@
 /** The page of a cluster: registered and missing members, warnings and the next commands to run. */
 
 import { html } from "hono/html";
-import { plural } from "../../../lib/plural.ts";
-import { truncate } from "../../../lib/truncate.ts";
-import type { ReportedMember } from "../../../wire/report/report.ts";
-import { copyable } from "../../../wire/web/copyable.ts";
-import type { Markup, PageContent } from "../../../wire/web/page.ts";
-import { badge, banner, sentence, type Tone, verdict } from "../../../wire/web/status.ts";
-import { tabs } from "../../../wire/web/tabs.ts";
+import { plural } from "#lib/plural.ts";
+import { truncate } from "#lib/truncate.ts";
+import type { ReportedMember } from "#wire/report/report.ts";
+import { copyable } from "#wire/web/copyable.ts";
+import type { Markup, PageContent } from "#wire/web/page.ts";
+import { badge, banner, sentence, type Tone, verdict } from "#wire/web/status.ts";
+import { tabs } from "#wire/web/tabs.ts";
 import {
   type Cluster,
   hasRegistered,
@@ -16,17 +16,17 @@ import {
   type Member,
   type RefusedRegistration,
   votersOf,
-} from "../../cluster.ts";
-import type { RRset } from "../../dns/records.ts";
-import { openRefusals } from "../../refused-registrations.ts";
+} from "#discovery/cluster.ts";
+import type { RRset } from "#discovery/dns/records.ts";
+import { openRefusals } from "#discovery/refused-registrations.ts";
 import {
   currentMembers,
   currentVoters,
   isFollowed,
   vacanciesOf,
   wantedSizeOf,
-} from "../../reports/current-members.ts";
-import { warningsOf } from "../../warnings.ts";
+} from "#discovery/reports/current-members.ts";
+import { warningsOf } from "#discovery/warnings.ts";
 import { type CommandContext, type StartCommand, shellQuoted, startCommands } from "./start-commands.ts";
 import { agoText, dateText } from "./time-text.ts";
 

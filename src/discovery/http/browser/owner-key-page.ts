@@ -1,8 +1,8 @@
 /** The page that shows a new token's owner key. The service keeps only a hash, so it cannot show the key again. */
 import { html } from "hono/html";
-import { copyable } from "../../../wire/web/copyable.ts";
-import type { PageContent } from "../../../wire/web/page.ts";
-import { verdict } from "../../../wire/web/status.ts";
+import { copyable } from "#wire/web/copyable.ts";
+import type { PageContent } from "#wire/web/page.ts";
+import { verdict } from "#wire/web/status.ts";
 
 export function ownerKeyPage(tokenLink: string, ownerKey: string): PageContent {
   const title = "Token created";

@@ -1,15 +1,15 @@
 /** Serves browsers: the home page, live cluster pages and error pages. */
 import { html } from "hono/html";
-import { RefusedError } from "../../../lib/errors.ts";
-import { wantedBy } from "../../../wire/web/accept.ts";
-import { Documentation } from "../../../wire/web/documentation.ts";
-import { errorPage, notFoundPage } from "../../../wire/web/error-page.ts";
-import { EventStreams, type View } from "../../../wire/web/event-stream.ts";
-import { type Link, type PageContent, pageResponse, rootOf } from "../../../wire/web/page.ts";
-import { banner, sentence } from "../../../wire/web/status.ts";
-import type { TokenLookup } from "../../discovery-port.ts";
-import { logFailure } from "../../log-failure.ts";
-import { pacer } from "../../pacer.ts";
+import { RefusedError } from "#lib/errors.ts";
+import { wantedBy } from "#wire/web/accept.ts";
+import { Documentation } from "#wire/web/documentation.ts";
+import { errorPage, notFoundPage } from "#wire/web/error-page.ts";
+import { EventStreams, type View } from "#wire/web/event-stream.ts";
+import { type Link, type PageContent, pageResponse, rootOf } from "#wire/web/page.ts";
+import { banner, sentence } from "#wire/web/status.ts";
+import type { TokenLookup } from "#discovery/discovery-port.ts";
+import { logFailure } from "#discovery/log-failure.ts";
+import { pacer } from "#discovery/pacer.ts";
 import type { HttpContext, HttpHandler } from "../context.ts";
 import { OWNER_KEY_HEADER } from "../credentials.ts";
 import type { HealthCheck } from "../health.ts";

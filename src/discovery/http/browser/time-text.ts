@@ -1,7 +1,7 @@
 /** Dates and durations on pages. */
 import { html } from "hono/html";
-import { plural } from "../../../lib/plural.ts";
-import type { Markup } from "../../../wire/web/page.ts";
+import { plural } from "#lib/plural.ts";
+import type { Markup } from "#wire/web/page.ts";
 
 const UNITS = [
   ["day", 86_400_000],

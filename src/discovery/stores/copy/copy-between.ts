@@ -1,8 +1,8 @@
 /** Opens the two ends of a copy, and closes them afterwards. */
-import { EnvironmentError } from "../../../lib/errors.ts";
-import { silentLogger } from "../../../lib/logger.ts";
-import type { Keyspace } from "../../../wire/etcd/keyspace.ts";
-import { type EtcdStoreOptions, storeLocation } from "../../store-flags.ts";
+import { EnvironmentError } from "#lib/errors.ts";
+import { silentLogger } from "#lib/logger.ts";
+import type { Keyspace } from "#wire/etcd/keyspace.ts";
+import { type EtcdStoreOptions, storeLocation } from "#discovery/store-flags.ts";
 import { connectStore, type StoreUse } from "../connect-store.ts";
 import { type CopyOptions, copyRegistry } from "./copy-registry.ts";
 import { EtcdPlace } from "./etcd-place.ts";

@@ -1,7 +1,7 @@
 /** Streams a registry from one store to another, and verifies the result. */
-import { EnvironmentError, RefusedError } from "../../../lib/errors.ts";
-import type { Cluster } from "../../cluster.ts";
-import type { Tombstone } from "../../store.ts";
+import { EnvironmentError, RefusedError } from "#lib/errors.ts";
+import type { Cluster } from "#discovery/cluster.ts";
+import type { Tombstone } from "#discovery/store.ts";
 import { INDEX_JUMP } from "../sqlite-backup.ts";
 import { Inventory } from "./inventory.ts";
 

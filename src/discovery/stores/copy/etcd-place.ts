@@ -1,8 +1,8 @@
 /** The calls of a copy to a registry in etcd. They wait longer than a front end's, and their errors name the registry. */
-import { EtcdError } from "../../../wire/etcd/etcd-error.ts";
-import type { Keyspace, RangeQuery, RangeResult, Txn, TxnResult } from "../../../wire/etcd/keyspace.ts";
-import { StoreError } from "../../store.ts";
-import { tokenHash } from "../../token-hash.ts";
+import { EtcdError } from "#wire/etcd/etcd-error.ts";
+import type { Keyspace, RangeQuery, RangeResult, Txn, TxnResult } from "#wire/etcd/keyspace.ts";
+import { StoreError } from "#discovery/store.ts";
+import { tokenHash } from "#discovery/token-hash.ts";
 import { Layout } from "../etcd/layout.ts";
 import { scanTokens } from "../etcd/scan.ts";
 import type { CopiedToken } from "./copy-registry.ts";

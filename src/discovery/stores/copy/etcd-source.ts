@@ -1,5 +1,5 @@
 /** Reads a registry in etcd at one revision. */
-import { RefusedError } from "../../../lib/errors.ts";
+import { RefusedError } from "#lib/errors.ts";
 import { parseMeta } from "../etcd/meta.ts";
 import type { CopySource } from "./copy-registry.ts";
 import type { EtcdPlace } from "./etcd-place.ts";

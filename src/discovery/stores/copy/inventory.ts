@@ -1,10 +1,10 @@
 /** Counts and hashes tokens in constant memory. The order of tokens and fields does not matter. */
 import { hash } from "node:crypto";
-import { isJsonObject } from "../../../lib/json-object.ts";
-import { plural } from "../../../lib/plural.ts";
-import type { Cluster } from "../../cluster.ts";
-import { isCluster } from "../../cluster-rules.ts";
-import type { Tombstone } from "../../store.ts";
+import { isJsonObject } from "#lib/json-object.ts";
+import { plural } from "#lib/plural.ts";
+import type { Cluster } from "#discovery/cluster.ts";
+import { isCluster } from "#discovery/cluster-rules.ts";
+import type { Tombstone } from "#discovery/store.ts";
 
 export class Inventory {
   /** Clusters and tombstones. */

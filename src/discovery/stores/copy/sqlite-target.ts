@@ -1,11 +1,11 @@
 /** Writes a new SQLite registry. */
 import { existsSync } from "node:fs";
 import { dirname } from "node:path";
-import { RefusedError } from "../../../lib/errors.ts";
-import { makeDirectory } from "../../../lib/make-directory.ts";
-import type { Cluster } from "../../cluster.ts";
-import { isCluster } from "../../cluster-rules.ts";
-import type { Change, Tombstone } from "../../store.ts";
+import { RefusedError } from "#lib/errors.ts";
+import { makeDirectory } from "#lib/make-directory.ts";
+import type { Cluster } from "#discovery/cluster.ts";
+import { isCluster } from "#discovery/cluster-rules.ts";
+import type { Change, Tombstone } from "#discovery/store.ts";
 import { PartialFile } from "../partial-file.ts";
 import { openSqliteStore, type SqliteStore } from "../sqlite.ts";
 import { finishBackup } from "../sqlite-backup.ts";

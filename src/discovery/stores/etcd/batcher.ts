@@ -1,5 +1,5 @@
 /** Sends many requests as one transaction: those of one turn of the event loop, or those that arrive while others are in flight. */
-import { must } from "../../../lib/assert.ts";
+import { must } from "#lib/assert.ts";
 import type { StoreLink } from "./store-link.ts";
 
 /** etcd's `--max-txn-ops` is 128 by default. It covers the items of a batch plus the operations of the largest item. */

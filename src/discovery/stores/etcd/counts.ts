@@ -2,9 +2,9 @@
  * The size of the registry, for metrics. Counting keys would take time in proportion to the tokens, so each front end adds
  * its own changes to one shared key. A crash loses the last second of them, which a daily recount corrects.
  */
-import { parseJsonObject } from "../../../lib/json-object.ts";
-import type { Pair } from "../../../wire/etcd/keyspace.ts";
-import type { StoreStats } from "../../store.ts";
+import { parseJsonObject } from "#lib/json-object.ts";
+import type { Pair } from "#wire/etcd/keyspace.ts";
+import type { StoreStats } from "#discovery/store.ts";
 import { scanTokens } from "./scan.ts";
 import { isUncertain, type StoreLink } from "./store-link.ts";
 import { clusterIn, type TokenRecord } from "./token-record.ts";

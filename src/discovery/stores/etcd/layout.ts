@@ -1,7 +1,7 @@
 /** The keys of a registry below its prefix. docs/internals/registry.md describes them. */
-import { type KeySpan, type Operation, prefixSpan } from "../../../wire/etcd/keyspace.ts";
-import type { Token } from "../../cluster.ts";
-import { isCluster, type TokenState } from "../../cluster-rules.ts";
+import { type KeySpan, type Operation, prefixSpan } from "#wire/etcd/keyspace.ts";
+import type { Token } from "#discovery/cluster.ts";
+import { isCluster, type TokenState } from "#discovery/cluster-rules.ts";
 import { reverseLabels } from "../sqlite-rows.ts";
 import type { TokenRecord } from "./token-record.ts";
 

@@ -1,7 +1,7 @@
 /** The values that concern a whole registry. They rarely change, and a new registry has no such key. */
-import { parseJsonObject } from "../../../lib/json-object.ts";
-import type { Pair } from "../../../wire/etcd/keyspace.ts";
-import { StoreError } from "../../store.ts";
+import { parseJsonObject } from "#lib/json-object.ts";
+import type { Pair } from "#wire/etcd/keyspace.ts";
+import { StoreError } from "#discovery/store.ts";
 import { BASE_INDEX, FORMAT } from "./token-record.ts";
 
 export interface Meta {

@@ -1,5 +1,5 @@
 /** The times that the front ends announce. Deletion cannot be undone, so housekeeping follows the slowest clock. */
-import { parseJsonObject } from "../../../lib/json-object.ts";
+import { parseJsonObject } from "#lib/json-object.ts";
 import type { StoreLink } from "./store-link.ts";
 
 /** Front ends announce their time every 30 s. One that is silent for this long no longer counts. */

@@ -1,8 +1,8 @@
 /** Reads all tokens of a registry a page at a time. */
-import type { Pair, RangeQuery, RangeResult } from "../../../wire/etcd/keyspace.ts";
-import type { Token } from "../../cluster.ts";
-import type { ClusterPage } from "../../discovery-port.ts";
-import { refuseCursor } from "../../refusal.ts";
+import type { Pair, RangeQuery, RangeResult } from "#wire/etcd/keyspace.ts";
+import type { Token } from "#discovery/cluster.ts";
+import type { ClusterPage } from "#discovery/discovery-port.ts";
+import { refuseCursor } from "#discovery/refusal.ts";
 import type { Layout } from "./layout.ts";
 import { clusterIn, parseRecord, type TokenRecord } from "./token-record.ts";
 

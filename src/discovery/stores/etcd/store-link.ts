@@ -1,7 +1,7 @@
 /** A front end's calls to its etcd cluster. It measures them, translates their errors and knows whether the cluster is down. */
-import { codeOf, messageOf } from "../../../lib/errors.ts";
-import type { Logger } from "../../../lib/logger.ts";
-import { EtcdError, OTHER_CLUSTER_ADVICE } from "../../../wire/etcd/etcd-error.ts";
+import { codeOf, messageOf } from "#lib/errors.ts";
+import type { Logger } from "#lib/logger.ts";
+import { EtcdError, OTHER_CLUSTER_ADVICE } from "#wire/etcd/etcd-error.ts";
 import type {
   HeldLock,
   Keyspace,
@@ -10,8 +10,8 @@ import type {
   RangeResult,
   Txn,
   TxnResult,
-} from "../../../wire/etcd/keyspace.ts";
-import { StoreError, UNREACHABLE } from "../../store.ts";
+} from "#wire/etcd/keyspace.ts";
+import { StoreError, UNREACHABLE } from "#discovery/store.ts";
 import type { Layout } from "./layout.ts";
 import { StoreMetrics } from "./store-metrics.ts";
 import type { Timers } from "./timers.ts";

@@ -1,10 +1,10 @@
 /** Replaces a token's record with compare-and-swap, and finds out whether that happened even if the response is lost. */
-import { codeOf, toError } from "../../../lib/errors.ts";
-import type { Condition, Operation, Txn, TxnResult } from "../../../wire/etcd/keyspace.ts";
-import type { Token } from "../../cluster.ts";
-import { refuseTakenDomain } from "../../cluster-rules.ts";
-import { refuse } from "../../refusal.ts";
-import { type StoreError, UNREACHABLE } from "../../store.ts";
+import { codeOf, toError } from "#lib/errors.ts";
+import type { Condition, Operation, Txn, TxnResult } from "#wire/etcd/keyspace.ts";
+import type { Token } from "#discovery/cluster.ts";
+import { refuseTakenDomain } from "#discovery/cluster-rules.ts";
+import { refuse } from "#discovery/refusal.ts";
+import { type StoreError, UNREACHABLE } from "#discovery/store.ts";
 import { BATCH_BYTES_MAX, Batcher } from "./batcher.ts";
 import type { ChangeFeed } from "./change-feed.ts";
 import type { Counts } from "./counts.ts";

@@ -2,13 +2,13 @@
  * Runs decisions on tokens: read, decide, swap, and decide again after a conflict. A token has one round in flight, and
  * the decisions that arrive meanwhile share the next one. A front end therefore never conflicts with itself.
  */
-import { codeOf } from "../../../lib/errors.ts";
-import type { Condition } from "../../../wire/etcd/keyspace.ts";
-import type { Token } from "../../cluster.ts";
-import type { TokenState } from "../../cluster-rules.ts";
-import { isMintedToken } from "../../domain-name.ts";
-import type { Decide, Updated } from "../../registry.ts";
-import { UNREACHABLE } from "../../store.ts";
+import { codeOf } from "#lib/errors.ts";
+import type { Condition } from "#wire/etcd/keyspace.ts";
+import type { Token } from "#discovery/cluster.ts";
+import type { TokenState } from "#discovery/cluster-rules.ts";
+import { isMintedToken } from "#discovery/domain-name.ts";
+import type { Decide, Updated } from "#discovery/registry.ts";
+import { UNREACHABLE } from "#discovery/store.ts";
 import { parseMeta } from "./meta.ts";
 import type { StoreLink } from "./store-link.ts";
 import { backOff } from "./timers.ts";

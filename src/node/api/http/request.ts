@@ -3,8 +3,8 @@ import type { IncomingMessage } from "node:http";
 import type { Http2ServerRequest } from "node:http2";
 import type { Socket } from "node:net";
 import type { DetailedPeerCertificate, TLSSocket } from "node:tls";
-import { BodyBuffer } from "../../../lib/body-buffer.ts";
-import { commonNameOf } from "../../../wire/pki/common-name.ts";
+import { BodyBuffer } from "#lib/body-buffer.ts";
+import { commonNameOf } from "#wire/pki/common-name.ts";
 import type { ApiResponse } from "./response.ts";
 
 export type Incoming = IncomingMessage | Http2ServerRequest;

@@ -1,6 +1,6 @@
 /** Loads the web UI at its first request, so that a node does not pay for it at start-up. */
-import { loadLate } from "../../../lib/load-late.ts";
-import { failRequest } from "../../../wire/net/fail-request.ts";
+import { loadLate } from "#lib/load-late.ts";
+import { failRequest } from "#wire/net/fail-request.ts";
 import type { Incoming } from "../http/request.ts";
 import { type HeaderList, plainError } from "../http/response.ts";
 import { type Outgoing, sendResponse } from "../http/send.ts";
@@ -8,8 +8,8 @@ import { History, SAMPLE_INTERVAL_MS } from "./history.ts";
 import type { Ui, UiOptions } from "./ui.ts";
 import type { V2Access } from "./v2-keys.ts";
 // oxlint-disable import/no-unassigned-import -- These read the pages' files now, before an upgrade can replace them.
-import "../../../wire/web/assets.ts";
-import "../../../wire/web/documents.ts";
+import "#wire/web/assets.ts";
+import "#wire/web/documents.ts";
 
 /** A longer URL is rejected before it is parsed. */
 const URL_LENGTH_MAX = 40_000;

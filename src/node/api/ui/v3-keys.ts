@@ -1,9 +1,9 @@
 /** The key browser's access to v3 keys. */
-import { bytesOfLatin1, latin1Of } from "../../../lib/latin1.ts";
-import { rawOfText } from "../../../lib/raw-text.ts";
-import * as rpc from "../../../wire/proto/gen/rpc.ts";
-import { Code, RPC_ERRORS, RpcError } from "../../../wire/proto/rpc-error.ts";
-import type { RpcMethod } from "../../../wire/proto/rpc-method.ts";
+import { bytesOfLatin1, latin1Of } from "#lib/latin1.ts";
+import { rawOfText } from "#lib/raw-text.ts";
+import * as rpc from "#wire/proto/gen/rpc.ts";
+import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
+import type { RpcMethod } from "#wire/proto/rpc-method.ts";
 import type { InProcessClient } from "../v3/in-process-client.ts";
 import { decodedKeyValue } from "../v3/lock-queue.ts";
 import { keyOfText, textOfKey, textOfValue } from "./key-text.ts";

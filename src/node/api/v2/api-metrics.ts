@@ -4,9 +4,9 @@
  */
 
 import { existsSync, readdirSync, readFileSync } from "node:fs";
-import { exponentialBounds, PlainHistogram } from "../../../lib/plain-histogram.ts";
-import { Counter, collectDefaultMetrics, Gauge, type Registry } from "../../../lib/prom-client.ts";
-import type { OperationCount, StoreMetrics } from "../../state/v2store/statistics.ts";
+import { exponentialBounds, PlainHistogram } from "#lib/plain-histogram.ts";
+import { Counter, collectDefaultMetrics, Gauge, type Registry } from "#lib/prom-client.ts";
+import type { OperationCount, StoreMetrics } from "#node/state/v2store/statistics.ts";
 import { computedCounters, computedGauges, registerPlainHistograms } from "../computed-metrics.ts";
 import { isLearner, type NodePort } from "./node-port.ts";
 

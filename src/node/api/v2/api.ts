@@ -4,15 +4,15 @@
  */
 
 import { RegExpRouter } from "hono/router/reg-exp-router";
-import type { Logger, LogLevel } from "../../../lib/logger.ts";
-import type { Registry } from "../../../lib/prom-client.ts";
-import { throttledLog } from "../../../lib/throttled-log.ts";
-import { TimeShare } from "../../../lib/time-share.ts";
-import { failRequest } from "../../../wire/net/fail-request.ts";
-import { isAtLeast } from "../../../wire/proto/etcd-version.ts";
-import { storageVersion } from "../../membership/presented-version.ts";
-import { ApiError } from "../../replica/api-error.ts";
-import { DEFAULT_COST } from "../../state/auth/bcrypt.ts";
+import type { Logger, LogLevel } from "#lib/logger.ts";
+import type { Registry } from "#lib/prom-client.ts";
+import { throttledLog } from "#lib/throttled-log.ts";
+import { TimeShare } from "#lib/time-share.ts";
+import { failRequest } from "#wire/net/fail-request.ts";
+import { isAtLeast } from "#wire/proto/etcd-version.ts";
+import { storageVersion } from "#node/membership/presented-version.ts";
+import { ApiError } from "#node/replica/api-error.ts";
+import { DEFAULT_COST } from "#node/state/auth/bcrypt.ts";
 import { muxPath, parseTarget, type RequestTarget } from "../http/go-path.ts";
 import { HostAndOriginPolicy } from "../http/host-and-origin.ts";
 import {

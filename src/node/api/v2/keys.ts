@@ -2,14 +2,14 @@
  * `/v2/keys`. This is the hot path of the v2 API, so plain reads and writes skip all optional work. Source: etcd
  * `server/etcdserver/api/v2http/client.go` keysHandler.
  */
-import type { Logger } from "../../../lib/logger.ts";
-import { throttledLog } from "../../../lib/throttled-log.ts";
-import type { TimeShare } from "../../../lib/time-share.ts";
-import { ApiError } from "../../replica/api-error.ts";
-import { type Event, isCreated } from "../../state/v2store/event.ts";
-import { cleanPath } from "../../state/v2store/path.ts";
-import { PIECE_CHARACTERS, renderEvent, renderPieces, valueLengthOf } from "../../state/v2store/render.ts";
-import { V2Error } from "../../state/v2store/v2-error.ts";
+import type { Logger } from "#lib/logger.ts";
+import { throttledLog } from "#lib/throttled-log.ts";
+import type { TimeShare } from "#lib/time-share.ts";
+import { ApiError } from "#node/replica/api-error.ts";
+import { type Event, isCreated } from "#node/state/v2store/event.ts";
+import { cleanPath } from "#node/state/v2store/path.ts";
+import { PIECE_CHARACTERS, renderEvent, renderPieces, valueLengthOf } from "#node/state/v2store/render.ts";
+import { V2Error } from "#node/state/v2store/v2-error.ts";
 import { joinParameters, type Parameters, parseMediaType, parseParameters } from "../http/go-query.ts";
 import type { ApiRequest } from "../http/request.ts";
 import {

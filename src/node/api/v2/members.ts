@@ -1,9 +1,9 @@
 /** `/v2/members`. Source: etcd `server/etcdserver/api/v2http/client.go` membersHandler, `httptypes/member.go`. */
 
-import { goString } from "../../../lib/go-json.ts";
-import type { Logger } from "../../../lib/logger.ts";
-import type { Member } from "../../membership/member.ts";
-import { ApiError } from "../../replica/api-error.ts";
+import { goString } from "#lib/go-json.ts";
+import type { Logger } from "#lib/logger.ts";
+import type { Member } from "#node/membership/member.ts";
+import { ApiError } from "#node/replica/api-error.ts";
 import { type Json, JsonError } from "../http/json-splitter.ts";
 import { type ApiRequest, readJsonBody } from "../http/request.ts";
 import {

@@ -3,11 +3,11 @@
  * `server/etcdserver/api/v3rpc/grpc.go`, `server/embed/serve.go`.
  */
 
-import type { Logger } from "../../../lib/logger.ts";
-import type { Registry } from "../../../lib/prom-client.ts";
-import type { Methods } from "../../../wire/grpc/service.ts";
-import { RPC_ERRORS } from "../../../wire/proto/rpc-error.ts";
-import type { AuthTokens } from "../../state/auth/auth-tokens.ts";
+import type { Logger } from "#lib/logger.ts";
+import type { Registry } from "#lib/prom-client.ts";
+import type { Methods } from "#wire/grpc/service.ts";
+import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
+import type { AuthTokens } from "#node/state/auth/auth-tokens.ts";
 import { Passwords } from "../passwords.ts";
 import { Auth } from "./auth.ts";
 import { Authenticator } from "./authenticator.ts";

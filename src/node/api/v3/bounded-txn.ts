@@ -2,9 +2,9 @@
  * Decodes a client's transaction after counting its parts. `--max-txn-ops` limits each level only, and is checked after
  * decoding: by then two megabytes have become a million objects.
  */
-import { decodeTxnRequest, type TxnRequest } from "../../../wire/proto/gen/rpc.ts";
-import { RPC_ERRORS } from "../../../wire/proto/rpc-error.ts";
-import { Reader } from "../../../wire/proto/wire.ts";
+import { decodeTxnRequest, type TxnRequest } from "#wire/proto/gen/rpc.ts";
+import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
+import { Reader } from "#wire/proto/wire.ts";
 
 /** All levels together may have this many times `--max-txn-ops` conditions and operations. */
 const NESTING_FACTOR = 128;

@@ -3,10 +3,10 @@
  * `client/v3/concurrency/election.go`.
  */
 
-import { bytesOfLatin1, latin1Of } from "../../../lib/latin1.ts";
-import type { Logger } from "../../../lib/logger.ts";
-import type { Call, ServerStream } from "../../../wire/grpc/service.ts";
-import { statusOfError } from "../../../wire/grpc/status-of-error.ts";
+import { bytesOfLatin1, latin1Of } from "#lib/latin1.ts";
+import type { Logger } from "#lib/logger.ts";
+import type { Call, ServerStream } from "#wire/grpc/service.ts";
+import { statusOfError } from "#wire/grpc/status-of-error.ts";
 import type {
   CampaignRequest,
   CampaignResponse,
@@ -17,15 +17,15 @@ import type {
   ProclaimResponse,
   ResignRequest,
   ResignResponse,
-} from "../../../wire/proto/gen/election.ts";
-import type { KeyValue } from "../../../wire/proto/gen/kv.ts";
+} from "#wire/proto/gen/election.ts";
+import type { KeyValue } from "#wire/proto/gen/kv.ts";
 import {
   newDeleteRangeRequest,
   newPutRequest,
   newRequestOp,
   type ResponseHeader,
-} from "../../../wire/proto/gen/rpc.ts";
-import { RPC_ERRORS, RpcError } from "../../../wire/proto/rpc-error.ts";
+} from "#wire/proto/gen/rpc.ts";
+import { RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import { LeaderObserver } from "./leader-observer.ts";
 import {
   createRevisionOf,

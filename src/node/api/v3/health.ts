@@ -2,14 +2,14 @@
  * `grpc.health.v1.Health`. The only known service name is "", which means the whole member. Source: etcd
  * `server/etcdserver/api/v3rpc/health.go`; grpc-go `health/server.go`.
  */
-import type { ServerStream } from "../../../wire/grpc/service.ts";
+import type { ServerStream } from "#wire/grpc/service.ts";
 import {
   type HealthCheckRequest,
   type HealthCheckResponse,
   newHealthCheckResponse,
   ServingStatus,
-} from "../../../wire/proto/gen/health.ts";
-import { Code, RpcError } from "../../../wire/proto/rpc-error.ts";
+} from "#wire/proto/gen/health.ts";
+import { Code, RpcError } from "#wire/proto/rpc-error.ts";
 import type { DatabasePort } from "./node-port.ts";
 import type { OpenStreams } from "./open-streams.ts";
 

@@ -2,11 +2,11 @@
  * Calls the v3 API without a connection, on behalf of a user. It runs the same methods as the gRPC server, so
  * permissions, quota and metrics apply as usual.
  */
-import { must } from "../../../lib/assert.ts";
-import type { MethodMetrics } from "../../../wire/grpc/metrics.ts";
-import type { Methods, MethodType } from "../../../wire/grpc/service.ts";
-import { Code, RpcError } from "../../../wire/proto/rpc-error.ts";
-import type { RpcMethod } from "../../../wire/proto/rpc-method.ts";
+import { must } from "#lib/assert.ts";
+import type { MethodMetrics } from "#wire/grpc/metrics.ts";
+import type { Methods, MethodType } from "#wire/grpc/service.ts";
+import { Code, RpcError } from "#wire/proto/rpc-error.ts";
+import type { RpcMethod } from "#wire/proto/rpc-method.ts";
 import { CallLimiter } from "./gateway/call-limiter.ts";
 import { GatewayCall } from "./gateway/gateway-call.ts";
 

@@ -3,11 +3,11 @@
  * leadership check covers many of them. Source: etcd `server/etcdserver/api/v3rpc/lease.go`.
  */
 
-import type { Logger } from "../../../lib/logger.ts";
-import type { ServerStream } from "../../../wire/grpc/service.ts";
-import { statusOfError } from "../../../wire/grpc/status-of-error.ts";
-import type { LeaseKeepAliveRequest, LeaseKeepAliveResponse } from "../../../wire/proto/gen/rpc.ts";
-import { RPC_ERRORS, RpcError } from "../../../wire/proto/rpc-error.ts";
+import type { Logger } from "#lib/logger.ts";
+import type { ServerStream } from "#wire/grpc/service.ts";
+import { statusOfError } from "#wire/grpc/status-of-error.ts";
+import type { LeaseKeepAliveRequest, LeaseKeepAliveResponse } from "#wire/proto/gen/rpc.ts";
+import { RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import type { OpenStream } from "./open-streams.ts";
 import type { ResponseHeaders } from "./response-headers.ts";
 

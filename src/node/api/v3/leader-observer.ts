@@ -1,10 +1,10 @@
 /** Streams the current leader of an election and each change. Source: etcd `client/v3/concurrency/election.go`. */
 
-import { latin1Of } from "../../../lib/latin1.ts";
-import type { ServerStream } from "../../../wire/grpc/service.ts";
-import type { LeaderResponse } from "../../../wire/proto/gen/election.ts";
-import type { KeyValue } from "../../../wire/proto/gen/kv.ts";
-import { RpcError } from "../../../wire/proto/rpc-error.ts";
+import { latin1Of } from "#lib/latin1.ts";
+import type { ServerStream } from "#wire/grpc/service.ts";
+import type { LeaderResponse } from "#wire/proto/gen/election.ts";
+import type { KeyValue } from "#wire/proto/gen/kv.ts";
+import { RpcError } from "#wire/proto/rpc-error.ts";
 import { needsLeader } from "./call-checks.ts";
 import { decodedKeyValue, endOf, firstCreated, isPut, type LockQueue } from "./lock-queue.ts";
 import type { OpenStream, OpenStreams } from "./open-streams.ts";

@@ -1,7 +1,7 @@
 /** `etcdserverpb.Lease`. Source: etcd `server/etcdserver/api/v3rpc/lease.go`, `server/etcdserver/v3_server.go`. */
 
-import type { Logger } from "../../../lib/logger.ts";
-import type { Call, ServerStream } from "../../../wire/grpc/service.ts";
+import type { Logger } from "#lib/logger.ts";
+import type { Call, ServerStream } from "#wire/grpc/service.ts";
 import type {
   LeaseGrantRequest,
   LeaseGrantResponse,
@@ -12,10 +12,10 @@ import type {
   LeaseRevokeResponse,
   LeaseTimeToLiveRequest,
   LeaseTimeToLiveResponse,
-} from "../../../wire/proto/gen/rpc.ts";
-import { RPC_ERRORS } from "../../../wire/proto/rpc-error.ts";
-import type { Caller } from "../../state/auth/caller.ts";
-import { checkRenewal } from "../../state/permissions.ts";
+} from "#wire/proto/gen/rpc.ts";
+import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
+import type { Caller } from "#node/state/auth/caller.ts";
+import { checkRenewal } from "#node/state/permissions.ts";
 import type { Authenticator } from "./authenticator.ts";
 import { needsLeader } from "./call-checks.ts";
 import { KeepAliveStream } from "./keep-alive-stream.ts";

@@ -3,11 +3,11 @@
  * operations run with the permissions of the waiter's call. Source: etcd
  * `client/v3/concurrency/{session,key,mutex,election}.go`, `server/etcdserver/api/v3client/v3client.go`.
  */
-import { bytesOfLatin1, latin1Of } from "../../../lib/latin1.ts";
-import { logBug } from "../../../lib/log-bug.ts";
-import type { Logger } from "../../../lib/logger.ts";
-import type { Call } from "../../../wire/grpc/service.ts";
-import { decodeKeyValue, EventType, type KeyValue } from "../../../wire/proto/gen/kv.ts";
+import { bytesOfLatin1, latin1Of } from "#lib/latin1.ts";
+import { logBug } from "#lib/log-bug.ts";
+import type { Logger } from "#lib/logger.ts";
+import type { Call } from "#wire/grpc/service.ts";
+import { decodeKeyValue, EventType, type KeyValue } from "#wire/proto/gen/kv.ts";
 import {
   CompareResult,
   CompareTarget,
@@ -23,9 +23,9 @@ import {
   SortTarget,
   type TxnRequest,
   type TxnResponse,
-} from "../../../wire/proto/gen/rpc.ts";
-import { Code, RPC_ERRORS, RpcError } from "../../../wire/proto/rpc-error.ts";
-import type { Encoded } from "../../../wire/proto/wire.ts";
+} from "#wire/proto/gen/rpc.ts";
+import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
+import type { Encoded } from "#wire/proto/wire.ts";
 import type { Kv } from "./kv.ts";
 import type { Leases } from "./lease.ts";
 import type { LeasePort, V3NodePort } from "./node-port.ts";

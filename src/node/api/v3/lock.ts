@@ -1,16 +1,16 @@
 /** `v3lockpb.Lock`. Source: etcd `server/etcdserver/api/v3lock/lock.go`, `client/v3/concurrency/mutex.go`. */
 
-import { bytesOfLatin1, latin1Of } from "../../../lib/latin1.ts";
-import type { Call } from "../../../wire/grpc/service.ts";
+import { bytesOfLatin1, latin1Of } from "#lib/latin1.ts";
+import type { Call } from "#wire/grpc/service.ts";
 import type {
   LockRequest,
   LockResponse,
   UnlockRequest,
   UnlockResponse,
-} from "../../../wire/proto/gen/lock.ts";
-import { newRangeRequest } from "../../../wire/proto/gen/rpc.ts";
-import { RPC_ERRORS, RpcError } from "../../../wire/proto/rpc-error.ts";
-import { EMPTY_BYTES } from "../../../wire/proto/wire.ts";
+} from "#wire/proto/gen/lock.ts";
+import { newRangeRequest } from "#wire/proto/gen/rpc.ts";
+import { RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
+import { EMPTY_BYTES } from "#wire/proto/wire.ts";
 import { createRevisionOf, decodedKeyValue, enqueueTxn, firstCreated, type LockQueue } from "./lock-queue.ts";
 
 export class Lock {

@@ -1,8 +1,8 @@
 /** `etcdserverpb.Maintenance`. Source: etcd `server/etcdserver/api/v3rpc/maintenance.go`. */
 
-import type { Logger } from "../../../lib/logger.ts";
-import type { Call, ServerStream } from "../../../wire/grpc/service.ts";
-import { isAtLeast } from "../../../wire/proto/etcd-version.ts";
+import type { Logger } from "#lib/logger.ts";
+import type { Call, ServerStream } from "#wire/grpc/service.ts";
+import { isAtLeast } from "#wire/proto/etcd-version.ts";
 import {
   AlarmAction,
   type AlarmMember,
@@ -20,9 +20,9 @@ import {
   newStatusResponse,
   type SnapshotResponse,
   type StatusResponse,
-} from "../../../wire/proto/gen/rpc.ts";
-import { RPC_ERRORS } from "../../../wire/proto/rpc-error.ts";
-import { storageVersion } from "../../membership/presented-version.ts";
+} from "#wire/proto/gen/rpc.ts";
+import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
+import { storageVersion } from "#node/membership/presented-version.ts";
 import type { V3Ports } from "./node-port.ts";
 import type { OpenStreams } from "./open-streams.ts";
 import type { Proposer } from "./proposer.ts";

@@ -6,8 +6,8 @@ import {
   type ServerStream,
   serverStream,
   unary,
-} from "../../../wire/grpc/service.ts";
-import type { RpcMethod, RpcType } from "../../../wire/proto/rpc-method.ts";
+} from "#wire/grpc/service.ts";
+import type { RpcMethod, RpcType } from "#wire/proto/rpc-method.ts";
 import type { CallChecks } from "./call-checks.ts";
 
 /** The part of a generated method that a server needs. */

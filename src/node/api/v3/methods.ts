@@ -1,9 +1,9 @@
 /** Maps each method of the v3 API to its handler. Source: etcd `api/etcdserverpb/rpc.proto`, `server/embed/serve.go`. */
-import * as election from "../../../wire/proto/gen/election.ts";
-import * as healthpb from "../../../wire/proto/gen/health.ts";
-import * as lock from "../../../wire/proto/gen/lock.ts";
-import * as rpc from "../../../wire/proto/gen/rpc.ts";
-import type { V3Kind, V3Requests, V3Responses } from "../../../wire/proto/v3-requests.ts";
+import * as election from "#wire/proto/gen/election.ts";
+import * as healthpb from "#wire/proto/gen/health.ts";
+import * as lock from "#wire/proto/gen/lock.ts";
+import * as rpc from "#wire/proto/gen/rpc.ts";
+import type { V3Kind, V3Requests, V3Responses } from "#wire/proto/v3-requests.ts";
 import type { Auth } from "./auth.ts";
 import type { ClusterApi } from "./cluster.ts";
 import type { Election } from "./election.ts";

@@ -1,6 +1,6 @@
 /** Writes to a stream only as fast as the client reads. */
-import type { ServerStream } from "../../../wire/grpc/service.ts";
-import type { RpcError } from "../../../wire/proto/rpc-error.ts";
+import type { ServerStream } from "#wire/grpc/service.ts";
+import type { RpcError } from "#wire/proto/rpc-error.ts";
 import type { OpenStream } from "./open-streams.ts";
 
 export class PacedWriter<Response> implements OpenStream {

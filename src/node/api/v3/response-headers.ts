@@ -1,5 +1,5 @@
 /** Builds response headers. Source: etcd `server/etcdserver/api/v3rpc/header.go`. */
-import type { ResponseHeader } from "../../../wire/proto/gen/rpc.ts";
+import type { ResponseHeader } from "#wire/proto/gen/rpc.ts";
 import type { V3NodePort } from "./node-port.ts";
 
 export class ResponseHeaders {

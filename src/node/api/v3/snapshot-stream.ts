@@ -3,10 +3,10 @@
  * `server/etcdserver/api/v3rpc/maintenance.go` (Snapshot).
  */
 import { createHash } from "node:crypto";
-import type { Logger } from "../../../lib/logger.ts";
-import type { ServerStream } from "../../../wire/grpc/service.ts";
-import type { SnapshotResponse } from "../../../wire/proto/gen/rpc.ts";
-import { Code, RpcError } from "../../../wire/proto/rpc-error.ts";
+import type { Logger } from "#lib/logger.ts";
+import type { ServerStream } from "#wire/grpc/service.ts";
+import type { SnapshotResponse } from "#wire/proto/gen/rpc.ts";
+import { Code, RpcError } from "#wire/proto/rpc-error.ts";
 import { needsLeader } from "./call-checks.ts";
 import type { DatabasePort } from "./node-port.ts";
 import type { OpenStreams } from "./open-streams.ts";

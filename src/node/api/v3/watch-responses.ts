@@ -5,9 +5,9 @@ import {
   type ResponseHeader,
   WATCH_RESPONSE,
   writeWatchResponse,
-} from "../../../wire/proto/gen/rpc.ts";
-import { emptyWriter } from "../../../wire/proto/wire.ts";
-import type { WatchBatch } from "../../state/mvcc/watch-hub.ts";
+} from "#wire/proto/gen/rpc.ts";
+import { emptyWriter } from "#wire/proto/wire.ts";
+import type { WatchBatch } from "#node/state/mvcc/watch-hub.ts";
 
 /** The id in a response for all watches of a stream, or for a watch that was not created. */
 export const NO_WATCH_ID = -1;

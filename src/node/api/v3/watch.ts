@@ -1,6 +1,6 @@
 /** `etcdserverpb.Watch`. Source: etcd `server/etcdserver/api/v3rpc/watch.go`. */
-import type { ServerStream } from "../../../wire/grpc/service.ts";
-import type { WatchRequest, WatchResponse } from "../../../wire/proto/gen/rpc.ts";
+import type { ServerStream } from "#wire/grpc/service.ts";
+import type { WatchRequest, WatchResponse } from "#wire/proto/gen/rpc.ts";
 import { needsLeader } from "./call-checks.ts";
 import type { OpenStreams } from "./open-streams.ts";
 import { WatchStream, type WatchStreamOptions } from "./watch-stream.ts";

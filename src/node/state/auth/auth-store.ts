@@ -6,10 +6,10 @@
  * changes nothing.
  */
 
-import { decodeBase64 } from "../../../lib/base64.ts";
-import { bytesOfLatin1, latin1Of } from "../../../lib/latin1.ts";
-import { rawOfText, textOfRaw } from "../../../lib/raw-text.ts";
-import { utf8Decode, utf8Encode } from "../../../lib/utf8.ts";
+import { decodeBase64 } from "#lib/base64.ts";
+import { bytesOfLatin1, latin1Of } from "#lib/latin1.ts";
+import { rawOfText, textOfRaw } from "#lib/raw-text.ts";
+import { utf8Decode, utf8Encode } from "#lib/utf8.ts";
 import {
   decodeRole,
   decodeUser,
@@ -19,17 +19,17 @@ import {
   PermissionType,
   type Role,
   type User,
-} from "../../../wire/proto/gen/auth.ts";
+} from "#wire/proto/gen/auth.ts";
 import type {
   AuthRoleGrantPermissionRequest,
   AuthRoleRevokePermissionRequest,
   AuthUserAddRequest,
   AuthUserChangePasswordRequest,
-} from "../../../wire/proto/gen/rpc.ts";
-import { RPC_ERRORS } from "../../../wire/proto/rpc-error.ts";
-import { EMPTY_BYTES } from "../../../wire/proto/wire.ts";
-import type { Backend } from "../../storage/backend/backend.ts";
-import { uint64Bytes, uint64Of } from "../../storage/backend/revision-key.ts";
+} from "#wire/proto/gen/rpc.ts";
+import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
+import { EMPTY_BYTES } from "#wire/proto/wire.ts";
+import type { Backend } from "#node/storage/backend/backend.ts";
+import { uint64Bytes, uint64Of } from "#node/storage/backend/revision-key.ts";
 import { type Caller, ROOT } from "./caller.ts";
 import { goSortedWith } from "./go-sort.ts";
 import { isKeyRange, KeyRanges } from "./key-ranges.ts";

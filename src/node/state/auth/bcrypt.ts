@@ -3,7 +3,7 @@
  * of CPU time, so callers must limit how often clients can trigger one.
  */
 import { hash as hashAsync, hashSync, verify } from "@node-rs/bcrypt";
-import { rawOfText } from "../../../lib/raw-text.ts";
+import { rawOfText } from "#lib/raw-text.ts";
 
 /** Go's `bcrypt.DefaultCost`. */
 export const DEFAULT_COST = 10;

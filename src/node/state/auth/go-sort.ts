@@ -5,7 +5,7 @@
  * A stable sort is not a safe substitute. A grant replaces only the first permission with its key, so the order decides
  * whether a role loses its write access. With another order, we would apply puts that etcd members deny.
  */
-import { must } from "../../../lib/assert.ts";
+import { must } from "#lib/assert.ts";
 
 type IsLess<T> = (a: T, b: T) => boolean;
 

@@ -7,9 +7,9 @@ import { createPrivateKey, createPublicKey, type KeyObject } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { LRUCache } from "lru-cache";
-import { EnvironmentError, messageOf, UsageError } from "../../../lib/errors.ts";
-import { wallClock } from "../../../lib/wall-clock.ts";
-import { RPC_ERRORS } from "../../../wire/proto/rpc-error.ts";
+import { EnvironmentError, messageOf, UsageError } from "#lib/errors.ts";
+import { wallClock } from "#lib/wall-clock.ts";
+import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import type { Caller } from "./caller.ts";
 import type { JwtOptions } from "./token-flag.ts";
 

@@ -3,8 +3,8 @@
  * Source: etcd `server/auth/store.go` (decomposeOpts, NewTokenProvider), `server/auth/options.go`.
  */
 
-import { messageOf, UsageError } from "../../../lib/errors.ts";
-import { parseGoDuration } from "../../../lib/go-duration.ts";
+import { messageOf, UsageError } from "#lib/errors.ts";
+import { parseGoDuration } from "#lib/go-duration.ts";
 
 const TTL_DEFAULT_MS = 300_000;
 const OPTIONS = ["sign-method", "pub-key", "priv-key", "ttl"];

@@ -1,5 +1,5 @@
 /** A member's state of one lease. Pure. Source: etcd `server/lease/lessor.go` (Lease). */
-import type { HeapItem } from "../../../lib/heap.ts";
+import type { HeapItem } from "#lib/heap.ts";
 
 /** A reading of a monotonic clock. */
 export type Milliseconds = number;

@@ -3,8 +3,8 @@
  * After a crash, the work resumes from the state in the backend. Pure.
  * Source: etcd `server/mvcc/kvstore_compaction.go`.
  */
-import type { Backend, RevisionId } from "../../storage/backend/backend.ts";
-import { decodeRevisionKey, encodeRevisionKey } from "../../storage/backend/revision-key.ts";
+import type { Backend, RevisionId } from "#node/storage/backend/backend.ts";
+import { decodeRevisionKey, encodeRevisionKey } from "#node/storage/backend/revision-key.ts";
 import { type DroppedRevisions, subOf } from "./key-history.ts";
 import { type KeyStore, NEVER_COMPACTED } from "./key-store.ts";
 

@@ -4,7 +4,7 @@
  * Source: etcd `server/mvcc/key_index.go@v3.5.16`.
  */
 
-import { assert } from "../../../lib/assert.ts";
+import { assert } from "#lib/assert.ts";
 
 /** A run of adjacent keys in the index. */
 export interface Chunk {

@@ -4,7 +4,7 @@
  *
  * There is no hash table for single keys. An insert needs the search anyway, and a Map would add memory for every key.
  */
-import { must } from "../../../lib/assert.ts";
+import { must } from "#lib/assert.ts";
 import { type Chunk, KeyHistory } from "./key-history.ts";
 
 /** A chunk with more keys is split. */

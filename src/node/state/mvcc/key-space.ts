@@ -4,8 +4,8 @@
  * Source: etcd `server/mvcc`, `server/etcdserver/apply.go`.
  */
 
-import { latin1Of } from "../../../lib/latin1.ts";
-import { decodeKeyValue } from "../../../wire/proto/gen/kv.ts";
+import { latin1Of } from "#lib/latin1.ts";
+import { decodeKeyValue } from "#wire/proto/gen/kv.ts";
 import {
   type CompactionResponse,
   type DeleteRangeRequest,
@@ -17,10 +17,10 @@ import {
   type RangeResponse,
   type TxnRequest,
   type TxnResponse,
-} from "../../../wire/proto/gen/rpc.ts";
-import type { KeyRange } from "../../../wire/proto/key-range.ts";
-import { RPC_ERRORS } from "../../../wire/proto/rpc-error.ts";
-import type { Backend } from "../../storage/backend/backend.ts";
+} from "#wire/proto/gen/rpc.ts";
+import type { KeyRange } from "#wire/proto/key-range.ts";
+import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
+import type { Backend } from "#node/storage/backend/backend.ts";
 import { Compaction, readFinished, readScheduled, SLICE_DELETES } from "./compaction.ts";
 import { type KeyChange, type KeyLeases, KeyStore, type OpCounts } from "./key-store.ts";
 import { indexedFields } from "./key-value.ts";

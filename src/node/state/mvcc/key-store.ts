@@ -3,13 +3,13 @@
  * being applied. Pure. Source: etcd `server/mvcc/kvstore.go`, `kvstore_txn.go`.
  */
 
-import { must } from "../../../lib/assert.ts";
-import { bytesOfLatin1 } from "../../../lib/latin1.ts";
-import { decodeKeyValue, encodeKeyValue, type KeyValue } from "../../../wire/proto/gen/kv.ts";
-import type { KeyRange } from "../../../wire/proto/key-range.ts";
-import { RPC_ERRORS } from "../../../wire/proto/rpc-error.ts";
-import { EMPTY_BYTES } from "../../../wire/proto/wire.ts";
-import type { Backend } from "../../storage/backend/backend.ts";
+import { must } from "#lib/assert.ts";
+import { bytesOfLatin1 } from "#lib/latin1.ts";
+import { decodeKeyValue, encodeKeyValue, type KeyValue } from "#wire/proto/gen/kv.ts";
+import type { KeyRange } from "#wire/proto/key-range.ts";
+import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
+import { EMPTY_BYTES } from "#wire/proto/wire.ts";
+import type { Backend } from "#node/storage/backend/backend.ts";
 import type { KeyHistory } from "./key-history.ts";
 import { KeyIndex } from "./key-index.ts";
 

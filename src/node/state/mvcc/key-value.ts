@@ -1,8 +1,8 @@
 /** Reads parts of an encoded mvccpb.KeyValue without decoding all of it. Pure. Source: etcd `api/mvccpb/kv.proto`. */
-import { must } from "../../../lib/assert.ts";
-import { latin1Of } from "../../../lib/latin1.ts";
-import { decodeKeyValue, type KeyValue } from "../../../wire/proto/gen/kv.ts";
-import { Reader } from "../../../wire/proto/wire.ts";
+import { must } from "#lib/assert.ts";
+import { latin1Of } from "#lib/latin1.ts";
+import { decodeKeyValue, type KeyValue } from "#wire/proto/gen/kv.ts";
+import { Reader } from "#wire/proto/wire.ts";
 
 /** The tag of field 5, value, of wire type 2. */
 const VALUE_TAG = (5 << 3) | 2;

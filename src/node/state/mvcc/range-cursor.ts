@@ -2,9 +2,9 @@
  * Reads a range in key order, one bounded part at a time. Between parts it holds only its position, so a slow reader
  * delays no compaction. Pure.
  */
-import { newResponseHeader, type RangeRequest, type RangeResponse } from "../../../wire/proto/gen/rpc.ts";
-import { keyRangeOf } from "../../../wire/proto/key-range.ts";
-import type { Encoded } from "../../../wire/proto/wire.ts";
+import { newResponseHeader, type RangeRequest, type RangeResponse } from "#wire/proto/gen/rpc.ts";
+import { keyRangeOf } from "#wire/proto/key-range.ts";
+import type { Encoded } from "#wire/proto/wire.ts";
 import type { KeyStore } from "./key-store.ts";
 import { responseKv, SLICE_BYTES, SLICE_KEYS, SLICE_VALUES } from "./range.ts";
 

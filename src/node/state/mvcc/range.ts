@@ -2,18 +2,18 @@
  * Executes a RangeRequest. Pure.
  * Source: etcd `server/etcdserver/apply.go` (Range), `server/mvcc/kvstore_txn.go` (rangeKeys).
  */
-import { compareBytes } from "../../../lib/bytes.ts";
-import { decodeKeyValue, type KeyValue } from "../../../wire/proto/gen/kv.ts";
+import { compareBytes } from "#lib/bytes.ts";
+import { decodeKeyValue, type KeyValue } from "#wire/proto/gen/kv.ts";
 import {
   newResponseHeader,
   type RangeRequest,
   type RangeResponse,
   SortOrder,
   SortTarget,
-} from "../../../wire/proto/gen/rpc.ts";
-import { type KeyRange, keyRangeOf } from "../../../wire/proto/key-range.ts";
-import { RPC_ERRORS } from "../../../wire/proto/rpc-error.ts";
-import type { Encoded } from "../../../wire/proto/wire.ts";
+} from "#wire/proto/gen/rpc.ts";
+import { type KeyRange, keyRangeOf } from "#wire/proto/key-range.ts";
+import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
+import type { Encoded } from "#wire/proto/wire.ts";
 import type { KeyHistory } from "./key-history.ts";
 import type { KeyStore } from "./key-store.ts";
 import { withoutValue } from "./key-value.ts";

@@ -2,8 +2,8 @@
  * Stateless validation of requests, which keeps invalid ones out of the log. Pure.
  * Source: etcd `server/etcdserver/api/v3rpc/key.go` (checkTxnRequest, checkIntervals), `apply.go`.
  */
-import { fnvStep } from "../../../lib/fnv.ts";
-import { latin1Of } from "../../../lib/latin1.ts";
+import { fnvStep } from "#lib/fnv.ts";
+import { latin1Of } from "#lib/latin1.ts";
 import {
   type DeleteRangeRequest,
   type PutRequest,
@@ -11,9 +11,9 @@ import {
   type RequestOp,
   SortOrder,
   type TxnRequest,
-} from "../../../wire/proto/gen/rpc.ts";
-import { keyRangeOf } from "../../../wire/proto/key-range.ts";
-import { RPC_ERRORS } from "../../../wire/proto/rpc-error.ts";
+} from "#wire/proto/gen/rpc.ts";
+import { keyRangeOf } from "#wire/proto/key-range.ts";
+import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import { IntervalTree } from "./interval-tree.ts";
 import { checkSort } from "./range.ts";
 

@@ -11,8 +11,8 @@ import {
   type ResponseOp,
   type TxnRequest,
   type TxnResponse,
-} from "../../../wire/proto/gen/rpc.ts";
-import { Code, RPC_ERRORS, RpcError } from "../../../wire/proto/rpc-error.ts";
+} from "#wire/proto/gen/rpc.ts";
+import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import { compareHolds } from "./compare.ts";
 import type { KeyStore } from "./key-store.ts";
 import { checkRange, readRange } from "./range.ts";

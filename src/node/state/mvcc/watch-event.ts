@@ -1,7 +1,7 @@
 /** Watch events, encoded once for all watches. Pure. Source: etcd `api/etcdserverpb/rpc.proto`, `mvccpb/kv.proto`. */
-import { must } from "../../../lib/assert.ts";
-import { EventType, newKeyValue, writeEvent } from "../../../wire/proto/gen/kv.ts";
-import { emptyWriter } from "../../../wire/proto/wire.ts";
+import { must } from "#lib/assert.ts";
+import { EventType, newKeyValue, writeEvent } from "#wire/proto/gen/kv.ts";
+import { emptyWriter } from "#wire/proto/wire.ts";
 import type { KeyChange } from "./key-store.ts";
 import { keyOf } from "./key-value.ts";
 

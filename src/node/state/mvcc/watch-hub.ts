@@ -5,7 +5,7 @@
  *
  * Source: etcd `server/mvcc/watchable_store.go`, `watcher_group.go`.
  */
-import { assert } from "../../../lib/assert.ts";
+import { assert } from "#lib/assert.ts";
 import type { KeySpace } from "./key-space.ts";
 import type { KeyChange } from "./key-store.ts";
 import {

@@ -3,17 +3,17 @@
  * Source: etcd `server/etcdserver/apply.go` (Put, DeleteRange, checkRequestPut).
  */
 
-import { latin1Of } from "../../../lib/latin1.ts";
+import { latin1Of } from "#lib/latin1.ts";
 import {
   type DeleteRangeRequest,
   type DeleteRangeResponse,
   newResponseHeader,
   type PutRequest,
   type PutResponse,
-} from "../../../wire/proto/gen/rpc.ts";
-import { keyRangeOf } from "../../../wire/proto/key-range.ts";
-import { RPC_ERRORS } from "../../../wire/proto/rpc-error.ts";
-import { EMPTY_BYTES } from "../../../wire/proto/wire.ts";
+} from "#wire/proto/gen/rpc.ts";
+import { keyRangeOf } from "#wire/proto/key-range.ts";
+import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
+import { EMPTY_BYTES } from "#wire/proto/wire.ts";
 import type { KeyStore } from "./key-store.ts";
 
 /** @throws RpcError leaseNotFound */

@@ -2,7 +2,7 @@
  * The last 1000 events of the whole store, for watches that begin in the past. Pure.
  * Source: etcd `server/etcdserver/api/v2store/{event_history,event_queue}.go`.
  */
-import { must } from "../../../lib/assert.ts";
+import { must } from "#lib/assert.ts";
 import type { Event } from "./event.ts";
 
 /** A watch that starts before the oldest kept event fails with code 401. */

@@ -2,9 +2,9 @@
  * Parses a v2 store snapshot from etcd 3.4, 3.5 or quorate. Fields may come in any order, and unknown ones are skipped.
  * The history and the statistics are optional, because storage tools omit them. Pure.
  */
-import { RefusedError } from "../../../lib/errors.ts";
-import { parseGoTime } from "../../../lib/go-json.ts";
-import { JsonReader } from "../../../lib/json-reader.ts";
+import { RefusedError } from "#lib/errors.ts";
+import { parseGoTime } from "#lib/go-json.ts";
+import { JsonReader } from "#lib/json-reader.ts";
 import { ACTIONS, type Action, type Event, type NodeView } from "./event.ts";
 import { EventHistory, HISTORY_CAPACITY, type SavedHistory } from "./event-history.ts";
 import { PERMANENT, STORE_VERSION, type StoreState } from "./snapshot-writer.ts";

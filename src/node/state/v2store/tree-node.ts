@@ -1,5 +1,5 @@
 /** The nodes of the v2 tree. Pure. */
-import type { HeapItem } from "../../../lib/heap.ts";
+import type { HeapItem } from "#lib/heap.ts";
 
 /** The children of a directory, with the old entries that a running snapshot needs (`snapshot-writer.ts`). */
 export class Children {

@@ -4,8 +4,8 @@
  * directory.
  */
 
-import { must } from "../../../lib/assert.ts";
-import { concatBytes } from "../../../lib/bytes.ts";
+import { must } from "#lib/assert.ts";
+import { concatBytes } from "#lib/bytes.ts";
 import type { Action, Event, NodeView } from "./event.ts";
 import { EventHistory } from "./event-history.ts";
 import { cleanPath, compareAsBytes, nameOf } from "./path.ts";

@@ -2,7 +2,7 @@
  * The nodes that have a TTL, soonest first. Ties are ordered by path, so that all members expire nodes in the same
  * order. etcd's order depends on the history of its heap. Pure.
  */
-import { Heap } from "../../../lib/heap.ts";
+import { Heap } from "#lib/heap.ts";
 import { compareAsBytes } from "./path.ts";
 import type { TreeNode } from "./tree-node.ts";
 

@@ -7,7 +7,7 @@
  *
  * Source: etcd `server/mvcc/backend`, `server/mvcc/buckets/bucket.go`, `server/etcdserver/cindex/cindex.go`.
  */
-import type { EnvironmentError } from "../../../lib/errors.ts";
+import type { EnvironmentError } from "#lib/errors.ts";
 
 export const KEY_BUCKET = "key";
 /** All buckets except `key`. */

@@ -2,7 +2,7 @@
  * Serializes changes for the writer. A buffer is transferred to its thread without copying, whereas objects would be cloned
  * one by one. Pure.
  */
-import { assert } from "../../../lib/assert.ts";
+import { assert } from "#lib/assert.ts";
 import { BUCKETS, type Bucket } from "./backend.ts";
 
 const PUT_REVISION = 1;

@@ -1,7 +1,7 @@
 /** Converts a bbolt file (etcd's database, a leader's snapshot or a backup) to a backend file. */
 import { rm } from "node:fs/promises";
-import { RefusedError } from "../../../lib/errors.ts";
-import { threadStarter } from "../../../lib/start-thread.ts";
+import { RefusedError } from "#lib/errors.ts";
+import { threadStarter } from "#lib/start-thread.ts";
 import type { ImportData, ImportResult } from "./import-thread.ts";
 import { fromFailure } from "./sqlite-failure.ts";
 

@@ -1,8 +1,8 @@
 /** The thread that converts a bbolt file to a backend file, which takes seconds for a million keys. */
 import { parentPort, workerData } from "node:worker_threads";
-import { must } from "../../../lib/assert.ts";
-import { RefusedError } from "../../../lib/errors.ts";
-import { syncPath } from "../../../lib/sync-directory.ts";
+import { must } from "#lib/assert.ts";
+import { RefusedError } from "#lib/errors.ts";
+import { syncPath } from "#lib/sync-directory.ts";
 import { BboltReader } from "../bbolt/reader.ts";
 import { BUCKETS, type RevisionId } from "./backend.ts";
 import { compareRevisions, decodeRevisionKey } from "./revision-key.ts";

@@ -2,7 +2,7 @@
  * Keys of etcd's bucket `key`: main and sub as eight big-endian bytes each, `_` between them, and `t` after a tombstone's.
  * Their bytes are in the order of the revisions. Pure. Source: etcd `server/mvcc/revision.go`.
  */
-import { RefusedError } from "../../../lib/errors.ts";
+import { RefusedError } from "#lib/errors.ts";
 import type { RevisionId, StoredRevision } from "./backend.ts";
 
 const SEPARATOR = 0x5f;

@@ -1,5 +1,5 @@
 /** Matches the replies of a worker thread to the calls that wait for them. */
-import type { EnvironmentError } from "../../../lib/errors.ts";
+import type { EnvironmentError } from "#lib/errors.ts";
 import { fromFailure, type SqliteFailure } from "./sqlite-failure.ts";
 
 export type ThreadReply<T> =

@@ -4,8 +4,8 @@ import { closeSync, openSync, rmSync, statfsSync, writeFileSync } from "node:fs"
 import { dirname } from "node:path";
 import { parentPort, workerData } from "node:worker_threads";
 import type Database from "better-sqlite3";
-import { must, unreachable } from "../../../lib/assert.ts";
-import { EnvironmentError } from "../../../lib/errors.ts";
+import { must, unreachable } from "#lib/assert.ts";
+import { EnvironmentError } from "#lib/errors.ts";
 import { bboltFileOf } from "./bbolt-contents.ts";
 import { generationPath } from "./generations.ts";
 import { hashKvOf, hashOf } from "./hashes.ts";

@@ -5,8 +5,8 @@
  * A thread that cannot start, for example for lack of file descriptors, leaves its work to the main thread.
  */
 import type { Worker } from "node:worker_threads";
-import { messageOf } from "../../../lib/errors.ts";
-import { canStartThreadsLate, threadStarter } from "../../../lib/start-thread.ts";
+import { messageOf } from "#lib/errors.ts";
+import { canStartThreadsLate, threadStarter } from "#lib/start-thread.ts";
 import { BackendWriter } from "./backend-writer.ts";
 import type { WriterCommand, WriterData, WriterMessage } from "./writer-protocol.ts";
 

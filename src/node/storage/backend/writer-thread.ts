@@ -1,7 +1,7 @@
 /** The entry point of the thread that writes a backend's file, started by writer-host.ts. */
 import { flushCompileCache } from "node:module";
 import { parentPort, workerData } from "node:worker_threads";
-import { must } from "../../../lib/assert.ts";
+import { must } from "#lib/assert.ts";
 import { BackendWriter } from "./backend-writer.ts";
 import type { WriterCommand, WriterData, WriterMessage } from "./writer-protocol.ts";
 

@@ -3,8 +3,8 @@
  * first, then the branches level by level. The last page is the root. Pure.
  */
 
-import { assert } from "../../../lib/assert.ts";
-import { compareBytes } from "../../../lib/bytes.ts";
+import { assert } from "#lib/assert.ts";
+import { compareBytes } from "#lib/bytes.ts";
 import { ELEMENT_BYTES, KEY_BYTES_MAX, PAGE_HEAD_BYTES, VALUE_BYTES_MAX } from "./format.ts";
 
 export const PAGE_SIZE = 4096;

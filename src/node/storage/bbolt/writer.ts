@@ -3,9 +3,9 @@
  * second writes the pages. Pure.
  */
 
-import { assert } from "../../../lib/assert.ts";
-import { compareBytes, concatBytes } from "../../../lib/bytes.ts";
-import { utf8Encode } from "../../../lib/utf8.ts";
+import { assert } from "#lib/assert.ts";
+import { compareBytes, concatBytes } from "#lib/bytes.ts";
+import { utf8Encode } from "#lib/utf8.ts";
 import {
   BUCKET_ELEMENT,
   BUCKET_HEAD_BYTES,

@@ -2,8 +2,8 @@
 import { type FileHandle, open, rename, rm } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { nanoid } from "nanoid";
-import { EnvironmentError, messageOf } from "../../../lib/errors.ts";
-import { syncDirectory } from "../../../lib/sync-directory.ts";
+import { EnvironmentError, messageOf } from "#lib/errors.ts";
+import { syncDirectory } from "#lib/sync-directory.ts";
 
 /** The prefix of unfinished files, as in etcd. Start-up removes them. */
 export const TEMPORARY_PREFIX = "tmp";

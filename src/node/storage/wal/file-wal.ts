@@ -5,11 +5,11 @@
  */
 import { rename, unlink } from "node:fs/promises";
 import { join } from "node:path";
-import { assert } from "../../../lib/assert.ts";
-import { EnvironmentError } from "../../../lib/errors.ts";
-import type { Logger } from "../../../lib/logger.ts";
-import { syncDirectory } from "../../../lib/sync-directory.ts";
-import { type HardState, isEmptyHardState } from "../../raft/message.ts";
+import { assert } from "#lib/assert.ts";
+import { EnvironmentError } from "#lib/errors.ts";
+import type { Logger } from "#lib/logger.ts";
+import { syncDirectory } from "#lib/sync-directory.ts";
+import { type HardState, isEmptyHardState } from "#node/raft/message.ts";
 import { RecordEncoder } from "./encoder.ts";
 import { LoneWrites } from "./lone-writes.ts";
 import type { SnapshotMark, Wal, WalWrite } from "./ports.ts";

@@ -5,7 +5,7 @@
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { crc32c } from "@node-rs/crc32";
-import { codeOf, RefusedError } from "../../../lib/errors.ts";
+import { codeOf, RefusedError } from "#lib/errors.ts";
 import { decodeRecord, RecordType, type WalRecord } from "./record.ts";
 import { formatSegmentName, parseSegmentName, type SegmentName, segmentsFrom } from "./segment-name.ts";
 import { type Frame, SegmentReader } from "./segment-reader.ts";

@@ -3,7 +3,7 @@
 import { close, constants, fdatasync, fdatasyncSync, ftruncate, open, writev, writevSync } from "node:fs";
 import { promisify } from "node:util";
 import Database from "better-sqlite3";
-import { codeOf } from "../../../lib/errors.ts";
+import { codeOf } from "#lib/errors.ts";
 
 const openFile = promisify(open);
 const closeFile = promisify(close);

@@ -1,5 +1,5 @@
 /** WAL errors, each with advice for the operator. */
-import { codeOf, EnvironmentError, messageOf } from "../../../lib/errors.ts";
+import { codeOf, EnvironmentError, messageOf } from "#lib/errors.ts";
 
 /** The advice for a member that has lost its log. */
 export const REPLACE =

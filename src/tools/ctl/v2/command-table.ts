@@ -1,8 +1,8 @@
 /** The command table of the v2 API. Flag names and defaults are those of etcdctl 3.4. */
 
-import { boolean, text, withAlias, withShort } from "../../../lib/flags/flags.ts";
-import { goDuration, goList } from "../../../lib/flags/go-values.ts";
-import { valuesOf } from "../../../lib/flags/parse.ts";
+import { boolean, text, withAlias, withShort } from "#lib/flags/flags.ts";
+import { goDuration, goList } from "#lib/flags/go-values.ts";
+import { valuesOf } from "#lib/flags/parse.ts";
 import type { CommandTable } from "../command.ts";
 import { COMMANDS } from "./commands.ts";
 import { V2Session } from "./session.ts";

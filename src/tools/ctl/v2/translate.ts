@@ -4,18 +4,18 @@
  * `etcdutl/etcdutl/backup_command.go@v3.5.16` (translateWAL, mustTranslateV2store).
  */
 
-import { utf8Encode } from "../../../lib/utf8.ts";
-import { Cluster } from "../../../node/membership/cluster.ts";
-import type { Member } from "../../../node/membership/member.ts";
-import { encodeMemberContext } from "../../../node/membership/member-json.ts";
-import { attributesOwner, MEMBERS_KEY, REMOVED_KEY } from "../../../node/membership/store-keys.ts";
-import { confChangeV1 } from "../../../node/raft/conf.ts";
-import { type Entry, EntryType, NO_BYTES } from "../../../node/raft/message.ts";
-import { TreeStore } from "../../../node/state/v2store/tree-store.ts";
-import type { BboltDatabase } from "../../../node/storage/bbolt/database.ts";
-import type { BboltBucket, BboltItem } from "../../../node/storage/bbolt/writer.ts";
-import { formatId } from "../../../wire/proto/member-id.ts";
-import { decodePayload } from "../../../wire/proto/payload.ts";
+import { utf8Encode } from "#lib/utf8.ts";
+import { Cluster } from "#node/membership/cluster.ts";
+import type { Member } from "#node/membership/member.ts";
+import { encodeMemberContext } from "#node/membership/member-json.ts";
+import { attributesOwner, MEMBERS_KEY, REMOVED_KEY } from "#node/membership/store-keys.ts";
+import { confChangeV1 } from "#node/raft/conf.ts";
+import { type Entry, EntryType, NO_BYTES } from "#node/raft/message.ts";
+import { TreeStore } from "#node/state/v2store/tree-store.ts";
+import type { BboltDatabase } from "#node/storage/bbolt/database.ts";
+import type { BboltBucket, BboltItem } from "#node/storage/bbolt/writer.ts";
+import { formatId } from "#wire/proto/member-id.ts";
+import { decodePayload } from "#wire/proto/payload.ts";
 
 /** @param hasV3 Whether to keep changes to v3 keys. */
 export function translateEntry(entry: Entry, hasV3: boolean): Entry {

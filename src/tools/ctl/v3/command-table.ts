@@ -1,8 +1,8 @@
 /** The command table of the v3 API. Flag names and defaults are etcdctl's. */
 
-import { boolean, choice, text, withShort } from "../../../lib/flags/flags.ts";
-import { goDecimal, goDuration, goList } from "../../../lib/flags/go-values.ts";
-import { valuesOf } from "../../../lib/flags/parse.ts";
+import { boolean, choice, text, withShort } from "#lib/flags/flags.ts";
+import { goDecimal, goDuration, goList } from "#lib/flags/go-values.ts";
+import { valuesOf } from "#lib/flags/parse.ts";
 import type { CommandTable } from "../command.ts";
 import { ExitCode } from "../exit.ts";
 import { COMMANDS } from "./commands.ts";
@@ -48,7 +48,7 @@ export const V3_COMMAND_TABLE: CommandTable<V3Session> = {
   prefix: "Error: ",
   unknownCommandCode: ExitCode.error,
   async explain(session, error) {
-    const { RpcError } = await import("../../../wire/proto/rpc-error.ts");
+    const { RpcError } = await import("#wire/proto/rpc-error.ts");
     if (!(error instanceof RpcError)) return undefined;
     const { hintFor, textOf } = await import("./explain.ts");
     const message = textOf(error);

@@ -1,5 +1,5 @@
 /** The `--consistency` flag. */
-import { type Flag, text } from "../../../lib/flags/flags.ts";
+import { type Flag, text } from "#lib/flags/flags.ts";
 import { ExitCode, Failure } from "../exit.ts";
 
 export const CONSISTENCY: Flag<string> = text("l (linearizable), or s (serializable, may be stale)", "l");

@@ -1,10 +1,10 @@
 /** Finds endpoints through SRV records (`--discovery-srv`) or the cluster's discovery token (`--discovery-url`). */
 
-import { EnvironmentError, messageOf, RefusedError } from "../../../lib/errors.ts";
-import { parseTokenResponse } from "../../../node/bootstrap/token-response.ts";
-import { parseTokenUrl } from "../../../node/bootstrap/token-v2.ts";
-import { HttpClient } from "../../../wire/net/http-client.ts";
-import { ZonedUrl } from "../../../wire/net/zoned-url.ts";
+import { EnvironmentError, messageOf, RefusedError } from "#lib/errors.ts";
+import { parseTokenResponse } from "#node/bootstrap/token-response.ts";
+import { parseTokenUrl } from "#node/bootstrap/token-v2.ts";
+import { HttpClient } from "#wire/net/http-client.ts";
+import { ZonedUrl } from "#wire/net/zoned-url.ts";
 import { ExitCode, Failure } from "../exit.ts";
 import { srvEndpoints } from "../srv-endpoints.ts";
 import type { GlobalValues } from "./global-values.ts";

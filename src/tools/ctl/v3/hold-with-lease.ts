@@ -1,8 +1,8 @@
 /** Holds a lock or a leadership with a lease, and releases it at the end. */
 
 import { once } from "node:events";
-import { holdLease } from "../../../wire/etcd/hold-lease.ts";
-import { KV, newRangeRequest } from "../../../wire/proto/gen/rpc.ts";
+import { holdLease } from "#wire/etcd/hold-lease.ts";
+import { KV, newRangeRequest } from "#wire/proto/gen/rpc.ts";
 import { ExitCode, Failure } from "../exit.ts";
 import { onInterrupt } from "../interruption.ts";
 import { type Connected, NO_TIMEOUT } from "./session.ts";

@@ -1,7 +1,7 @@
 /** Builds a key range from a command's arguments. Source: etcd `client/v3/op.go`. Pure. */
 
-import { rawOfText } from "../../../lib/raw-text.ts";
-import { prefixEnd } from "../../../wire/proto/prefix-end.ts";
+import { rawOfText } from "#lib/raw-text.ts";
+import { prefixEnd } from "#wire/proto/prefix-end.ts";
 import { refuse } from "../exit.ts";
 
 export interface RequestedKeyRange {

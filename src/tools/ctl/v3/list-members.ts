@@ -1,8 +1,8 @@
 /** The member list, also from a cluster that has lost its quorum. */
 
-import type { CallOptions, GrpcClient } from "../../../wire/net/grpc-client.ts";
-import { Cluster, type MemberListResponse } from "../../../wire/proto/gen/rpc.ts";
-import { Code, RpcError } from "../../../wire/proto/rpc-error.ts";
+import type { CallOptions, GrpcClient } from "#wire/net/grpc-client.ts";
+import { Cluster, type MemberListResponse } from "#wire/proto/gen/rpc.ts";
+import { Code, RpcError } from "#wire/proto/rpc-error.ts";
 
 /** Falls back to the member's local list, with a warning, if no quorum confirms it in time. @throws RpcError */
 export async function listMembers(client: GrpcClient, options: CallOptions): Promise<MemberListResponse> {

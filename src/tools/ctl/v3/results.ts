@@ -1,5 +1,5 @@
 /** The results that commands print, and the types of printers. */
-import type * as m from "../../../wire/proto/gen/rpc.ts";
+import type * as m from "#wire/proto/gen/rpc.ts";
 
 /** The result of each command: the response, plus any context that the output mentions. */
 export interface CommandResults {

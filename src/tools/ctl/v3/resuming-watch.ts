@@ -1,8 +1,8 @@
 /** A watch that resumes at the next revision after a lost connection. Source: etcd `client/v3/watch.go`. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { canReopen, type GrpcClient } from "../../../wire/net/grpc-client.ts";
-import type { GrpcClientStream } from "../../../wire/net/grpc-client-stream.ts";
+import { canReopen, type GrpcClient } from "#wire/net/grpc-client.ts";
+import type { GrpcClientStream } from "#wire/net/grpc-client-stream.ts";
 import {
   newWatchCreateRequest,
   newWatchRequest,
@@ -11,9 +11,9 @@ import {
   type WatchCreateRequest,
   type WatchRequest,
   type WatchResponse,
-} from "../../../wire/proto/gen/rpc.ts";
-import { RPC_ERRORS, RpcError } from "../../../wire/proto/rpc-error.ts";
-import { decoded } from "../../../wire/proto/wire.ts";
+} from "#wire/proto/gen/rpc.ts";
+import { RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
+import { decoded } from "#wire/proto/wire.ts";
 
 const RETRY_MS = 250;
 

@@ -1,6 +1,6 @@
 /** List results as rows, for the table and simple formats. Source: etcd `etcdctl/ctlv3/command/printer.go`. Pure. */
-import { humanBytes } from "../../../lib/human-bytes.ts";
-import type { StatusResponse } from "../../../wire/proto/gen/rpc.ts";
+import { humanBytes } from "#lib/human-bytes.ts";
+import type { StatusResponse } from "#wire/proto/gen/rpc.ts";
 import type { CommandResults, Formatters } from "./results.ts";
 
 interface Rows<T> {

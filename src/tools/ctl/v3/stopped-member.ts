@@ -1,8 +1,8 @@
 /** Locks the data directory of a stopped member for commands that work on its files. */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { RefusedError } from "../../../lib/errors.ts";
-import { lockDataDir } from "../../../node/storage/snap/data-dir-lock.ts";
+import { RefusedError } from "#lib/errors.ts";
+import { lockDataDir } from "#node/storage/snap/data-dir-lock.ts";
 
 export interface Directories {
   readonly dataDir: string;

@@ -3,7 +3,7 @@
 import { homedir } from "node:os";
 import { dirname, join, resolve } from "node:path";
 import { parseEnv } from "node:util";
-import type { Environment } from "../../../lib/flags/parse.ts";
+import type { Environment } from "#lib/flags/parse.ts";
 import { error, type Finding, unchecked } from "../finding.ts";
 import { localFiles } from "./file-tree.ts";
 import {

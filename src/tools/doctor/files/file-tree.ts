@@ -1,7 +1,7 @@
 /** The files that a configuration refers to: those of this machine, or those that a cloud-config will write. */
 import { globSync, readFileSync, statSync } from "node:fs";
 import { matchesGlob } from "node:path";
-import { EnvironmentError, messageOf } from "../../../lib/errors.ts";
+import { EnvironmentError, messageOf } from "#lib/errors.ts";
 
 export interface FileTree {
   /** @returns undefined if the file does not exist. @throws EnvironmentError file_unreadable */

@@ -1,7 +1,7 @@
 /** Recognises a file's format, and returns the members that it starts. */
 
 import { basename, resolve } from "node:path";
-import type { Environment } from "../../../lib/flags/parse.ts";
+import type { Environment } from "#lib/flags/parse.ts";
 import { readCloudConfig } from "./cloud-config.ts";
 import { readCompose } from "./compose.ts";
 import { localFiles } from "./file-tree.ts";

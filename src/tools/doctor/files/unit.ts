@@ -2,7 +2,7 @@
 
 import { existsSync } from "node:fs";
 import { isAbsolute, join, resolve } from "node:path";
-import type { Environment } from "../../../lib/flags/parse.ts";
+import type { Environment } from "#lib/flags/parse.ts";
 import { error, type Finding, unchecked, warning } from "../finding.ts";
 import { readEnvironmentFile } from "./environment-file.ts";
 import { type FileTree, localFiles } from "./file-tree.ts";

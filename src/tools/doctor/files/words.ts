@@ -1,7 +1,7 @@
 /** Splits command lines into words. systemd and the shell quote alike, but differ in escapes and variables. */
 
-import { RefusedError } from "../../../lib/errors.ts";
-import type { Environment } from "../../../lib/flags/parse.ts";
+import { RefusedError } from "#lib/errors.ts";
+import type { Environment } from "#lib/flags/parse.ts";
 
 const SYSTEMD_PART = /"((?:[^"\\]|\\.)*)"|'((?:[^'\\]|\\.)*)'|((?:[^\s"'\\]|\\.)+)|(\s+)|./gs;
 const SHELL_PART = /"((?:[^"\\]|\\.)*)"|'([^']*)'|((?:[^\s"'\\]|\\.)+)|(\s+)|./gs;

@@ -1,6 +1,6 @@
 /** Access to YAML documents whose shape is not known. */
 import { parseAllDocuments } from "yaml";
-import { messageOf } from "../../../lib/errors.ts";
+import { messageOf } from "#lib/errors.ts";
 import { notUnderstood } from "./launch.ts";
 
 /** @throws RefusedError for invalid YAML. */

@@ -1,5 +1,5 @@
 /** Flags of `quorate grpc-proxy start`, which are etcd's. Source: etcd `server/etcdmain/grpc_proxy.go@v3.5.16`. */
-import { UsageError } from "../../../lib/errors.ts";
+import { UsageError } from "#lib/errors.ts";
 import {
   boolean,
   type FlagGroups,
@@ -8,10 +8,10 @@ import {
   list,
   type MergedGroups,
   text,
-} from "../../../lib/flags/flags.ts";
-import { goDuration } from "../../../lib/flags/go-values.ts";
-import { parseFlags, refuseArguments } from "../../../lib/flags/parse.ts";
-import { type HostPort } from "../../../lib/host-port.ts";
+} from "#lib/flags/flags.ts";
+import { goDuration } from "#lib/flags/go-values.ts";
+import { parseFlags, refuseArguments } from "#lib/flags/parse.ts";
+import { type HostPort } from "#lib/host-port.ts";
 import { parseHostPort, type SrvOptions } from "../gateway-flags.ts";
 
 /** The paths of a certificate, its key and a CA. Each is empty if unset. */

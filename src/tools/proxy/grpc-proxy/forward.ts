@@ -1,9 +1,9 @@
 /** Forwards calls to a member without decoding their messages. */
-import type { Call, Method, ServerStream } from "../../../wire/grpc/service.ts";
-import type { CallOptions, GrpcClient } from "../../../wire/net/grpc-client.ts";
-import type { ClientMethod, GrpcClientStream } from "../../../wire/net/grpc-client-stream.ts";
-import { RpcError } from "../../../wire/proto/rpc-error.ts";
-import type { RpcMethodInfo } from "../../../wire/proto/rpc-method.ts";
+import type { Call, Method, ServerStream } from "#wire/grpc/service.ts";
+import type { CallOptions, GrpcClient } from "#wire/net/grpc-client.ts";
+import type { ClientMethod, GrpcClientStream } from "#wire/net/grpc-client-stream.ts";
+import { RpcError } from "#wire/proto/rpc-error.ts";
+import type { RpcMethodInfo } from "#wire/proto/rpc-method.ts";
 
 export type RawMethod = ClientMethod<Uint8Array, Uint8Array> & Pick<RpcMethodInfo, "changesData">;
 

@@ -1,5 +1,5 @@
 /** The metrics of a gRPC proxy, with etcd's names. Source: etcd `server/proxy/grpcproxy/metrics.go`. */
-import { Counter, Gauge, type Registry } from "../../../lib/prom-client.ts";
+import { Counter, Gauge, type Registry } from "#lib/prom-client.ts";
 
 export interface GrpcProxyMetrics {
   cacheHits: number;

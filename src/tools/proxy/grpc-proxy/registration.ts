@@ -6,13 +6,13 @@
 import { once } from "node:events";
 import { hostname } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Logger } from "../../../lib/logger.ts";
-import { utf8Decode, utf8Encode } from "../../../lib/utf8.ts";
-import { holdLease } from "../../../wire/etcd/hold-lease.ts";
-import type { GrpcClient } from "../../../wire/net/grpc-client.ts";
-import * as rpc from "../../../wire/proto/gen/rpc.ts";
-import { prefixEnd } from "../../../wire/proto/prefix-end.ts";
-import { RpcError } from "../../../wire/proto/rpc-error.ts";
+import type { Logger } from "#lib/logger.ts";
+import { utf8Decode, utf8Encode } from "#lib/utf8.ts";
+import { holdLease } from "#wire/etcd/hold-lease.ts";
+import type { GrpcClient } from "#wire/net/grpc-client.ts";
+import * as rpc from "#wire/proto/gen/rpc.ts";
+import { prefixEnd } from "#wire/proto/prefix-end.ts";
+import { RpcError } from "#wire/proto/rpc-error.ts";
 import type { GrpcProxyOptions } from "./flags.ts";
 
 /** The value of a key: etcd's `Update`, in which `Op` 0 adds an endpoint. */

@@ -5,11 +5,11 @@
  * this code never treats a watch that is behind as caught up.
  */
 
-import { latin1Of } from "../../../lib/latin1.ts";
-import type { Logger } from "../../../lib/logger.ts";
-import type { CallOptions, GrpcClient } from "../../../wire/net/grpc-client.ts";
-import type { GrpcClientStream } from "../../../wire/net/grpc-client-stream.ts";
-import { type Event, EventType } from "../../../wire/proto/gen/kv.ts";
+import { latin1Of } from "#lib/latin1.ts";
+import type { Logger } from "#lib/logger.ts";
+import type { CallOptions, GrpcClient } from "#wire/net/grpc-client.ts";
+import type { GrpcClientStream } from "#wire/net/grpc-client-stream.ts";
+import { type Event, EventType } from "#wire/proto/gen/kv.ts";
 import {
   FilterType,
   newWatchCancelRequest,
@@ -21,8 +21,8 @@ import {
   type WatchCreateRequest,
   type WatchRequest,
   type WatchResponse,
-} from "../../../wire/proto/gen/rpc.ts";
-import { Code, RPC_ERRORS, RpcError } from "../../../wire/proto/rpc-error.ts";
+} from "#wire/proto/gen/rpc.ts";
+import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import type { GrpcProxyMetrics } from "./metrics.ts";
 
 export interface LaneClient {

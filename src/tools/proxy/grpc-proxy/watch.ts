@@ -1,14 +1,14 @@
 /** The streams of clients that watch through a gRPC proxy. Source: etcd `server/proxy/grpcproxy/watch.go`. */
 
-import type { Call, ServerStream } from "../../../wire/grpc/service.ts";
+import type { Call, ServerStream } from "#wire/grpc/service.ts";
 import {
   newResponseHeader,
   newWatchResponse,
   type WatchCreateRequest,
   type WatchRequest,
   type WatchResponse,
-} from "../../../wire/proto/gen/rpc.ts";
-import { RPC_ERRORS, RpcError } from "../../../wire/proto/rpc-error.ts";
+} from "#wire/proto/gen/rpc.ts";
+import { RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import { callerMetadata } from "./forward.ts";
 import { type LaneClient, type LaneOptions, type Watcher, WatchLane } from "./watch-lane.ts";
 

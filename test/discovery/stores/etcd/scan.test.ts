@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import { Layout } from "../../../../src/discovery/stores/etcd/layout.ts";
-import { readPage, scanTokens } from "../../../../src/discovery/stores/etcd/scan.ts";
-import { MemoryEtcd } from "../../../sim/registry/memory-etcd.ts";
-import { listOf, newCluster } from "../../make.ts";
+import { Layout } from "#discovery/stores/etcd/layout.ts";
+import { readPage, scanTokens } from "#discovery/stores/etcd/scan.ts";
+import { MemoryEtcd } from "#test/sim/registry/memory-etcd.ts";
+import { listOf, newCluster } from "#test/discovery/make.ts";
 
 test("the spans of a large registry cover every token once", async () => {
   const [etcd, layout] = [new MemoryEtcd(), new Layout("/")];

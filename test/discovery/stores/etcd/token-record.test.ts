@@ -1,9 +1,9 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import type { Token } from "../../../../src/discovery/cluster.ts";
-import { Layout } from "../../../../src/discovery/stores/etcd/layout.ts";
-import { clusterIn, parseRecord } from "../../../../src/discovery/stores/etcd/token-record.ts";
-import { sealed, TOKEN } from "../../make.ts";
+import type { Token } from "#discovery/cluster.ts";
+import { Layout } from "#discovery/stores/etcd/layout.ts";
+import { clusterIn, parseRecord } from "#discovery/stores/etcd/token-record.ts";
+import { sealed, TOKEN } from "#test/discovery/make.ts";
 
 const record = { format: 1, index: 5, writes: ["a.1"], state: sealed(3) };
 const text = JSON.stringify(record);

@@ -1,7 +1,7 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { utf8Encode } from "../../../../src/lib/utf8.ts";
-import { JsonError, JsonSplitter } from "../../../../src/node/api/http/json-splitter.ts";
+import { utf8Encode } from "#lib/utf8.ts";
+import { JsonError, JsonSplitter } from "#node/api/http/json-splitter.ts";
 
 /** Ends of the values of a text that comes in pieces of these lengths, or what is wrong. */
 function ends(text: string, pieces: readonly number[] = []): readonly number[] | string {

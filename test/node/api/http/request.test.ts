@@ -3,8 +3,8 @@ import { createServer as createPlainServer } from "node:http";
 import { createServer, request } from "node:https";
 import { type AddressInfo, connect } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
-import { BodyLostError, IncomingRequest } from "../../../../src/node/api/http/request.ts";
-import { HAS_OPENSSL, type Issued, makeAuthority } from "../../../support/certificates.ts";
+import { BodyLostError, IncomingRequest } from "#node/api/http/request.ts";
+import { HAS_OPENSSL, type Issued, makeAuthority } from "#test/support/certificates.ts";
 
 const filesOf = ({ certFile, keyFile }: Issued): { cert: Buffer; key: Buffer } => ({
   cert: readFileSync(certFile),

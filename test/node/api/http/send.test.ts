@@ -2,7 +2,7 @@ import { once } from "node:events";
 import { createServer } from "node:http";
 import { type AddressInfo, connect } from "node:net";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { sendResponse } from "../../../../src/node/api/http/send.ts";
+import { sendResponse } from "#node/api/http/send.ts";
 
 test("Node's private `_header` still bypasses writeHead and sends the same bytes", async () => {
   const writeHeadCalls: number[] = [];

@@ -1,7 +1,7 @@
 /** The thread that computes hashes, for the time of one test. */
 import { onTestFinished } from "vitest";
-import { type PasswordRefusals, Passwords } from "../../../../src/node/api/passwords.ts";
-import { DEFAULT_COST } from "../../../../src/node/state/auth/bcrypt.ts";
+import { type PasswordRefusals, Passwords } from "#node/api/passwords.ts";
+import { DEFAULT_COST } from "#node/state/auth/bcrypt.ts";
 
 export const REFUSALS: PasswordRefusals = {
   tooMany: () => new Error("etcdserver: too many requests"),

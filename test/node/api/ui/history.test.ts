@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { History, SAMPLES_MAX } from "../../../../src/node/api/ui/history.ts";
+import { History, SAMPLES_MAX } from "#node/api/ui/history.ts";
 
 test("rates are of the time between two looks", () => {
   const history = new History();

@@ -1,6 +1,6 @@
 import { assert, property, string, uint8Array } from "fast-check";
 import { expect, test } from "vitest";
-import { keyOfText, textOfKey, textOfValue } from "../../../../src/node/api/ui/key-text.ts";
+import { keyOfText, textOfKey, textOfValue } from "#node/api/ui/key-text.ts";
 
 test("any key comes back from its text", () => {
   assert(

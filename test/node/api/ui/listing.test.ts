@@ -1,10 +1,10 @@
 /** Levels of keys, against a slow and obvious way to find them. */
 import { array, assert, asyncProperty, constantFrom } from "fast-check";
 import { expect, test } from "vitest";
-import { bytesOfLatin1, latin1Of } from "../../../../src/lib/latin1.ts";
-import { type ListEntry, listLevel } from "../../../../src/node/api/ui/listing.ts";
-import { newKeyValue } from "../../../../src/wire/proto/gen/kv.ts";
-import { newRangeResponse } from "../../../../src/wire/proto/gen/rpc.ts";
+import { bytesOfLatin1, latin1Of } from "#lib/latin1.ts";
+import { type ListEntry, listLevel } from "#node/api/ui/listing.ts";
+import { newKeyValue } from "#wire/proto/gen/kv.ts";
+import { newRangeResponse } from "#wire/proto/gen/rpc.ts";
 
 /** Answers as etcd does, and counts. */
 function keyspace(keys: readonly string[]): { ask: Parameters<typeof listLevel>[0]; asked: () => number } {

@@ -1,8 +1,8 @@
 /** `/metrics`: names, labels and numbers that dashboards for etcd read. */
 import { Registry } from "prom-client";
 import { expect, test } from "vitest";
-import { createNodeMetrics } from "../../../../src/node/member/node-metrics.ts";
-import { stopClock } from "../../../support/stop-clock.ts";
+import { createNodeMetrics } from "#node/member/node-metrics.ts";
+import { stopClock } from "#test/support/stop-clock.ts";
 import { serveApi } from "./support/serve.ts";
 
 test("what was asked and what the node is like, by etcd's names", async () => {

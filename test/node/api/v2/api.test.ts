@@ -4,7 +4,7 @@ import { connect as connectHttp2, createServer as createHttp2Server } from "node
 import { type AddressInfo, connect } from "node:net";
 import { array, assert, asyncProperty, constantFrom, json, oneof, record, string, tuple } from "fast-check";
 import { expect, onTestFinished, test } from "vitest";
-import { codePoint } from "../../../support/code-point.ts";
+import { codePoint } from "#test/support/code-point.ts";
 import { type Served, serveApi } from "./support/serve.ts";
 
 /** Sends bytes, and reads until the other end closes. */

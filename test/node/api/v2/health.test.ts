@@ -1,6 +1,6 @@
 /** `/health`, `/livez` and `/readyz`: what each says of each trouble. */
 import { expect, test } from "vitest";
-import { ApiError } from "../../../../src/node/replica/api-error.ts";
+import { ApiError } from "#node/replica/api-error.ts";
 import { type Served, serveApi } from "./support/serve.ts";
 
 async function ask({ url }: Served, path: string): Promise<[number, string, string | null]> {

@@ -2,8 +2,8 @@
 import { isDeepStrictEqual } from "node:util";
 import { assert, constantFrom, json, nat, property, tuple } from "fast-check";
 import { expect, test } from "vitest";
-import { JsonError } from "../../../../src/node/api/http/json-splitter.ts";
-import { fieldOf, firstJsonValue, onlyJsonValue } from "../../../../src/node/api/v2/json-value.ts";
+import { JsonError } from "#node/api/http/json-splitter.ts";
+import { fieldOf, firstJsonValue, onlyJsonValue } from "#node/api/v2/json-value.ts";
 
 const parse = (text: string): { value: unknown } | undefined => {
   try {

@@ -1,6 +1,6 @@
 /** The responses of `/v2/keys` to a node's errors. The transcripts cover the rest. */
 import { expect, onTestFinished, test, vi } from "vitest";
-import { ApiError } from "../../../../src/node/replica/api-error.ts";
+import { ApiError } from "#node/replica/api-error.ts";
 import { serveApi } from "./support/serve.ts";
 
 test.each([

@@ -2,7 +2,7 @@
 import { once } from "node:events";
 import { connect } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
-import { ApiError, type ApiErrorReason } from "../../../../src/node/replica/api-error.ts";
+import { ApiError, type ApiErrorReason } from "#node/replica/api-error.ts";
 import { serveApi } from "./support/serve.ts";
 
 type Row = readonly [reason: ApiErrorReason, method: string, path: string, status: number, message: string];

@@ -2,7 +2,7 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { createOneMemberNode } from "../../../support/one-member-node.ts";
+import { createOneMemberNode } from "#test/support/one-member-node.ts";
 import { serveApi } from "./support/serve.ts";
 import { replay } from "./support/transcript.ts";
 

@@ -1,7 +1,7 @@
 /** Users, passwords and tokens, and who a caller is taken for. */
 import { expect, test } from "vitest";
-import { newPutRequest, newRangeRequest } from "../../../../src/wire/proto/gen/rpc.ts";
-import { RPC_ERRORS, type RpcError } from "../../../../src/wire/proto/rpc-error.ts";
+import { newPutRequest, newRangeRequest } from "#wire/proto/gen/rpc.ts";
+import { RPC_ERRORS, type RpcError } from "#wire/proto/rpc-error.ts";
 import { ask, refusalOf, TestCall } from "./support/calls.ts";
 import {
   AUTH_STATUS,

@@ -1,7 +1,7 @@
 /** The checks that run before every call. */
 import { expect, test } from "vitest";
-import { newPutRequest, newRangeRequest } from "../../../../src/wire/proto/gen/rpc.ts";
-import { RPC_ERRORS } from "../../../../src/wire/proto/rpc-error.ts";
+import { newPutRequest, newRangeRequest } from "#wire/proto/gen/rpc.ts";
+import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import { ask, openServerStream, openStream, refusalOf, TestCall, turns } from "./support/calls.ts";
 import { KEEP_ALIVE, MEMBER_LIST, PUT, RANGE, SNAPSHOT, STATUS, WATCH } from "./support/methods.ts";
 import { bytes, openApi } from "./support/open.ts";

@@ -1,6 +1,6 @@
 /** Members as clients add, change and list them. */
 import { expect, test } from "vitest";
-import { RPC_ERRORS } from "../../../../src/wire/proto/rpc-error.ts";
+import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import { ask, refusalOf } from "./support/calls.ts";
 import { MEMBER_ADD, MEMBER_LIST, MEMBER_PROMOTE, MEMBER_REMOVE, MEMBER_UPDATE } from "./support/methods.ts";
 import { callOf, enableAuth, openApi, ROOT_PASSWORD } from "./support/open.ts";

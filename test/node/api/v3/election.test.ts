@@ -4,9 +4,9 @@ import {
   decodeLeaderResponse,
   encodeLeaderRequest,
   type LeaderKey,
-} from "../../../../src/wire/proto/gen/election.ts";
-import { newDeleteRangeRequest } from "../../../../src/wire/proto/gen/rpc.ts";
-import { RPC_ERRORS } from "../../../../src/wire/proto/rpc-error.ts";
+} from "#wire/proto/gen/election.ts";
+import { newDeleteRangeRequest } from "#wire/proto/gen/rpc.ts";
+import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import { ask, openServerStream, refusalOf, TestCall, type TestStream, turns } from "./support/calls.ts";
 import { CAMPAIGN, DELETE, GRANT, LEADER, OBSERVE, PROCLAIM, RESIGN } from "./support/methods.ts";
 import { bytes, callOf, enableAuth, type Opened, openApi, text, valueOf } from "./support/open.ts";

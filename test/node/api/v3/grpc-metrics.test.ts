@@ -1,9 +1,9 @@
 /** The metrics of calls and client versions. */
 import { Registry } from "prom-client";
 import { expect, test } from "vitest";
-import { createLogger } from "../../../../src/lib/logger.ts";
-import { createGrpcMetrics } from "../../../../src/node/api/v3/grpc-metrics.ts";
-import { Code } from "../../../../src/wire/proto/rpc-error.ts";
+import { createLogger } from "#lib/logger.ts";
+import { createGrpcMetrics } from "#node/api/v3/grpc-metrics.ts";
+import { Code } from "#wire/proto/rpc-error.ts";
 
 function open(
   isExtensive = false,

@@ -4,8 +4,8 @@ import {
   encodeHealthCheckRequest,
   newHealthCheckRequest,
   ServingStatus,
-} from "../../../../src/wire/proto/gen/health.ts";
-import { Code } from "../../../../src/wire/proto/rpc-error.ts";
+} from "#wire/proto/gen/health.ts";
+import { Code } from "#wire/proto/rpc-error.ts";
 import { TestCall, TestStream } from "./support/calls.ts";
 import { type Opened, openApi } from "./support/open.ts";
 

@@ -10,8 +10,8 @@ import {
   newRequestOp,
   newTxnRequest,
   type RequestOp,
-} from "../../../../src/wire/proto/gen/rpc.ts";
-import { RPC_ERRORS } from "../../../../src/wire/proto/rpc-error.ts";
+} from "#wire/proto/gen/rpc.ts";
+import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import { ask, refusalOf, TestCall, turns } from "./support/calls.ts";
 import { COMPACT, DELETE, PUT, RANGE, TXN } from "./support/methods.ts";
 import { bytes, callOf, enableAuth, openApi, ROOT_PASSWORD, valueOf } from "./support/open.ts";

@@ -1,9 +1,9 @@
 /** Many large reads on one connection: all are answered, and no faster than the client reads. */
 import { connect } from "node:http2";
 import { expect, onTestFinished, test } from "vitest";
-import { Setting } from "../../../../src/wire/grpc/http2.ts";
-import * as rpc from "../../../../src/wire/proto/gen/rpc.ts";
-import { grpcCalls } from "../../../attacks/traffic.ts";
+import { Setting } from "#wire/grpc/http2.ts";
+import * as rpc from "#wire/proto/gen/rpc.ts";
+import { grpcCalls } from "#test/attacks/traffic.ts";
 import {
   data,
   headers,
@@ -11,9 +11,9 @@ import {
   message,
   settings,
   windowUpdate,
-} from "../../../wire/grpc/support/frames.ts";
-import { RawClient } from "../../../wire/grpc/support/raw-client.ts";
-import { type Serving, serve } from "../../../wire/grpc/support/serving.ts";
+} from "#test/wire/grpc/support/frames.ts";
+import { RawClient } from "#test/wire/grpc/support/raw-client.ts";
+import { type Serving, serve } from "#test/wire/grpc/support/serving.ts";
 import { turns } from "./support/calls.ts";
 import { RANGE } from "./support/methods.ts";
 import { bytes, openApi } from "./support/open.ts";

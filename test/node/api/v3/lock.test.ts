@@ -1,7 +1,7 @@
 /** Locks, as the server takes them for clients. */
 import { expect, onTestFinished, test, vi } from "vitest";
-import { newPutRequest } from "../../../../src/wire/proto/gen/rpc.ts";
-import { RPC_ERRORS } from "../../../../src/wire/proto/rpc-error.ts";
+import { newPutRequest } from "#wire/proto/gen/rpc.ts";
+import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import { ask, refusalOf, TestCall, turns } from "./support/calls.ts";
 import { GRANT, LOCK, PUT, REVOKE, UNLOCK } from "./support/methods.ts";
 import { bytes, callOf, enableAuth, type Opened, openApi, text, valueOf } from "./support/open.ts";

@@ -6,8 +6,8 @@ import {
   AlarmType,
   decodeSnapshotResponse,
   newPutRequest,
-} from "../../../../src/wire/proto/gen/rpc.ts";
-import { RPC_ERRORS, RpcError } from "../../../../src/wire/proto/rpc-error.ts";
+} from "#wire/proto/gen/rpc.ts";
+import { RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import { ask, openServerStream, refusalOf, TestCall, type TestStream, turns } from "./support/calls.ts";
 import {
   ALARM,

@@ -8,8 +8,8 @@ import {
   type RangeRequest,
   type RangeResponse,
   SortTarget,
-} from "../../../../src/wire/proto/gen/rpc.ts";
-import { Code, RPC_ERRORS } from "../../../../src/wire/proto/rpc-error.ts";
+} from "#wire/proto/gen/rpc.ts";
+import { Code, RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import { ask, openServerStream, TestCall, type TestStream, turns } from "./support/calls.ts";
 import { bytes, callOf, enableAuth, openApi, ROOT_PASSWORD } from "./support/open.ts";
 

@@ -10,7 +10,7 @@ import {
   newTxnRequest,
   newWatchCreateRequest,
   newWatchRequest,
-} from "../../../../src/wire/proto/gen/rpc.ts";
+} from "#wire/proto/gen/rpc.ts";
 import { ask, openServerStream, openStream, turns } from "./support/calls.ts";
 import {
   COMPACT,

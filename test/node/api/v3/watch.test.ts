@@ -9,8 +9,8 @@ import {
   newWatchRequest,
   type WatchCreateRequest,
   type WatchResponse,
-} from "../../../../src/wire/proto/gen/rpc.ts";
-import { RPC_ERRORS } from "../../../../src/wire/proto/rpc-error.ts";
+} from "#wire/proto/gen/rpc.ts";
+import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import { openStream, TestCall, type TestStream, turns } from "./support/calls.ts";
 import { WATCH } from "./support/methods.ts";
 import type { TestNode } from "./support/node.ts";

@@ -1,29 +1,29 @@
 /** The least that can be a member: the core, a log in memory, and the transport on a port of 127.0.0.1. */
 import { once } from "node:events";
 import { createServer } from "node:http";
-import { must } from "../../../../src/lib/assert.ts";
-import { silentLogger } from "../../../../src/lib/logger.ts";
+import { must } from "#lib/assert.ts";
+import { silentLogger } from "#lib/logger.ts";
 import {
   type FoundedCluster,
   foundCluster,
   foundingEntries,
-} from "../../../../src/node/membership/founding.ts";
-import type { Member } from "../../../../src/node/membership/member.ts";
-import { createPeerHandler } from "../../../../src/node/peer/peer-handler.ts";
-import type { PeerSink, PeerTransport } from "../../../../src/node/peer/ports.ts";
-import { PeerStats } from "../../../../src/node/peer/stats.ts";
-import { HttpTransport } from "../../../../src/node/peer/transport.ts";
-import { confChangeIn } from "../../../../src/node/raft/conf-entry.ts";
-import { MemoryStorage } from "../../../../src/node/raft/memory-storage.ts";
+} from "#node/membership/founding.ts";
+import type { Member } from "#node/membership/member.ts";
+import { createPeerHandler } from "#node/peer/peer-handler.ts";
+import type { PeerSink, PeerTransport } from "#node/peer/ports.ts";
+import { PeerStats } from "#node/peer/stats.ts";
+import { HttpTransport } from "#node/peer/transport.ts";
+import { confChangeIn } from "#node/raft/conf-entry.ts";
+import { MemoryStorage } from "#node/raft/memory-storage.ts";
 import {
   type Entry,
   type Message,
   MessageType,
   NO_BYTES,
   type Snapshot,
-} from "../../../../src/node/raft/message.ts";
-import { SILENT } from "../../../../src/node/raft/raft-logger.ts";
-import { RawNode } from "../../../../src/node/raft/raw-node.ts";
+} from "#node/raft/message.ts";
+import { SILENT } from "#node/raft/raft-logger.ts";
+import { RawNode } from "#node/raft/raw-node.ts";
 import { NO_LEASES } from "./leases.ts";
 
 const TICK_MS = 100;

@@ -3,11 +3,11 @@ import { once } from "node:events";
 import { createServer, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import { onTestFinished } from "vitest";
-import { silentLogger } from "../../../../src/lib/logger.ts";
-import type { PeerSink, PeerTransport, PeerTransportOptions } from "../../../../src/node/peer/ports.ts";
-import { PeerStats } from "../../../../src/node/peer/stats.ts";
-import { HttpTransport } from "../../../../src/node/peer/transport.ts";
-import { type Message, MessageType, message, NO_BYTES } from "../../../../src/node/raft/message.ts";
+import { silentLogger } from "#lib/logger.ts";
+import type { PeerSink, PeerTransport, PeerTransportOptions } from "#node/peer/ports.ts";
+import { PeerStats } from "#node/peer/stats.ts";
+import { HttpTransport } from "#node/peer/transport.ts";
+import { type Message, MessageType, message, NO_BYTES } from "#node/raft/message.ts";
 
 export const CLUSTER = 0xc1a5n;
 const PATIENCE_MS = 20_000;

@@ -1,8 +1,8 @@
 /** Members of a group with their storage and the messages between them, moved step by step. */
-import { must } from "../../../../src/lib/assert.ts";
-import type { ConfState } from "../../../../src/node/raft/conf.ts";
-import { confChangeIn } from "../../../../src/node/raft/conf-entry.ts";
-import { MemoryStorage } from "../../../../src/node/raft/memory-storage.ts";
+import { must } from "#lib/assert.ts";
+import type { ConfState } from "#node/raft/conf.ts";
+import { confChangeIn } from "#node/raft/conf-entry.ts";
+import { MemoryStorage } from "#node/raft/memory-storage.ts";
 import {
   EMPTY_HARD_STATE,
   type Entry,
@@ -14,9 +14,9 @@ import {
   NO_MESSAGES,
   type NodeId,
   type Snapshot,
-} from "../../../../src/node/raft/message.ts";
-import type { RaftConfig } from "../../../../src/node/raft/raft-config.ts";
-import { type DeliveryResult, RawNode } from "../../../../src/node/raft/raw-node.ts";
+} from "#node/raft/message.ts";
+import type { RaftConfig } from "#node/raft/raft-config.ts";
+import { type DeliveryResult, RawNode } from "#node/raft/raw-node.ts";
 import { describeMessage, describeReady } from "../support/script-text.ts";
 import type { Output } from "./output.ts";
 

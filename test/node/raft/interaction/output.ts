@@ -1,5 +1,5 @@
 /** Collects a command's output and the cores' log lines at or above a level. */
-import type { RaftLogger } from "../../../../src/node/raft/raft-logger.ts";
+import type { RaftLogger } from "#node/raft/raft-logger.ts";
 
 const LEVELS = ["DEBUG", "INFO", "WARN", "ERROR", "FATAL", "NONE"] as const;
 type Level = (typeof LEVELS)[number];

@@ -1,8 +1,8 @@
 /** Members for tests: made from what is stored, and groups of them whose messages travel at once. */
-import { must } from "../../../../src/lib/assert.ts";
-import { type ConfChange, EMPTY_CONF_STATE } from "../../../../src/node/raft/conf.ts";
-import { confChangeIn } from "../../../../src/node/raft/conf-entry.ts";
-import { MemoryStorage } from "../../../../src/node/raft/memory-storage.ts";
+import { must } from "#lib/assert.ts";
+import { type ConfChange, EMPTY_CONF_STATE } from "#node/raft/conf.ts";
+import { confChangeIn } from "#node/raft/conf-entry.ts";
+import { MemoryStorage } from "#node/raft/memory-storage.ts";
 import {
   type Entry,
   EntryType,
@@ -13,12 +13,12 @@ import {
   message,
   NO_BYTES,
   type NodeId,
-} from "../../../../src/node/raft/message.ts";
-import type { ReadState } from "../../../../src/node/raft/raft.ts";
-import type { RaftConfig } from "../../../../src/node/raft/raft-config.ts";
-import { SILENT } from "../../../../src/node/raft/raft-logger.ts";
-import { RawNode } from "../../../../src/node/raft/raw-node.ts";
-import type { Ready } from "../../../../src/node/raft/ready.ts";
+} from "#node/raft/message.ts";
+import type { ReadState } from "#node/raft/raft.ts";
+import type { RaftConfig } from "#node/raft/raft-config.ts";
+import { SILENT } from "#node/raft/raft-logger.ts";
+import { RawNode } from "#node/raft/raw-node.ts";
+import type { Ready } from "#node/raft/ready.ts";
 
 export const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
 export const text = (data: Uint8Array): string => new TextDecoder().decode(data);

@@ -1,13 +1,13 @@
 /** The text formats of etcd-io/raft's test scripts. */
-import { RefusedError } from "../../../../src/lib/errors.ts";
+import { RefusedError } from "#lib/errors.ts";
 import {
   asV2,
   type ConfChangeSingle,
   type ConfChangeType,
   type ConfState,
-} from "../../../../src/node/raft/conf.ts";
-import { confChangeIn } from "../../../../src/node/raft/conf-entry.ts";
-import { hex, messageTypeName, roleName } from "../../../../src/node/raft/describe.ts";
+} from "#node/raft/conf.ts";
+import { confChangeIn } from "#node/raft/conf-entry.ts";
+import { hex, messageTypeName, roleName } from "#node/raft/describe.ts";
 import {
   APPEND_THREAD,
   APPLY_THREAD,
@@ -18,8 +18,8 @@ import {
   NONE,
   type NodeId,
   type Snapshot,
-} from "../../../../src/node/raft/message.ts";
-import type { Ready } from "../../../../src/node/raft/ready.ts";
+} from "#node/raft/message.ts";
+import type { Ready } from "#node/raft/ready.ts";
 
 const ENTRY_TYPE_NAMES: Readonly<Record<EntryType, string>> = {
   0: "EntryNormal",

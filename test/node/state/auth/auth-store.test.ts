@@ -1,17 +1,17 @@
 import { expect, test } from "vitest";
-import { bytesOfLatin1 } from "../../../../src/lib/latin1.ts";
-import { AuthStore } from "../../../../src/node/state/auth/auth-store.ts";
-import { NOBODY } from "../../../../src/node/state/auth/caller.ts";
-import { SimpleTokens } from "../../../../src/node/state/auth/simple-tokens.ts";
-import { PermissionType } from "../../../../src/wire/proto/gen/auth.ts";
+import { bytesOfLatin1 } from "#lib/latin1.ts";
+import { AuthStore } from "#node/state/auth/auth-store.ts";
+import { NOBODY } from "#node/state/auth/caller.ts";
+import { SimpleTokens } from "#node/state/auth/simple-tokens.ts";
+import { PermissionType } from "#wire/proto/gen/auth.ts";
 import {
   newAuthRoleGrantPermissionRequest,
   newAuthRoleRevokePermissionRequest,
   newAuthUserAddRequest,
   newAuthUserChangePasswordRequest,
-} from "../../../../src/wire/proto/gen/rpc.ts";
-import { RPC_ERRORS } from "../../../../src/wire/proto/rpc-error.ts";
-import { MemoryBackend } from "../../../support/memory-backend.ts";
+} from "#wire/proto/gen/rpc.ts";
+import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
+import { MemoryBackend } from "#test/support/memory-backend.ts";
 
 const { read, write, readwrite } = PermissionType;
 const HASH = Buffer.from("$2a$10$hash").toString("base64");

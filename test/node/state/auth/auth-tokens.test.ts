@@ -2,7 +2,7 @@ import { mkdtempSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { openAuthTokens } from "../../../../src/node/state/auth/auth-tokens.ts";
+import { openAuthTokens } from "#node/state/auth/auth-tokens.ts";
 
 function opened(flag: string): { readonly kinds: readonly string[]; readonly warnings: readonly string[] } {
   const warnings: string[] = [];

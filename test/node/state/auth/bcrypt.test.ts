@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { textOfRaw } from "../../../../src/lib/raw-text.ts";
-import { hashPassword, isCost, isPassword } from "../../../../src/node/state/auth/bcrypt.ts";
+import { textOfRaw } from "#lib/raw-text.ts";
+import { hashPassword, isCost, isPassword } from "#node/state/auth/bcrypt.ts";
 
 test("hashes have the prefix that Go writes, their cost and a salt of their own", async () => {
   const [one, other] = [hashPassword("päss", 4), hashPassword("päss", 4)];

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { goSortedWith } from "../../../../src/node/state/auth/go-sort.ts";
+import { goSortedWith } from "#node/state/auth/go-sort.ts";
 
 /** @param keys Each a character; the last one is added to the others. @returns the places where they were. */
 function sorted(keys: string): string {

@@ -1,6 +1,6 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { isKeyRange, KeyRanges } from "../../../../src/node/state/auth/key-ranges.ts";
+import { isKeyRange, KeyRanges } from "#node/state/auth/key-ranges.ts";
 
 test("what ranges hold, by example", () => {
   const ranges = new KeyRanges([

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { indexOfToken, SimpleTokens } from "../../../../src/node/state/auth/simple-tokens.ts";
+import { indexOfToken, SimpleTokens } from "#node/state/auth/simple-tokens.ts";
 
 test("a token lives for a while after its last use", () => {
   const tokens = new SimpleTokens(1000);

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { parseTokenFlag } from "../../../../src/node/state/auth/token-flag.ts";
+import { parseTokenFlag } from "#node/state/auth/token-flag.ts";
 
 test("simple tokens take no options; an empty flag is for none", () => {
   expect(parseTokenFlag("simple")).toEqual({ type: "simple" });

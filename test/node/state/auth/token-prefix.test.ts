@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { newTokenPrefix } from "../../../../src/node/state/auth/token-prefix.ts";
+import { newTokenPrefix } from "#node/state/auth/token-prefix.ts";
 
 test("a prefix is 16 letters, never the same", () => {
   const prefixes = new Set(Array.from({ length: 100 }, () => newTokenPrefix()));

@@ -1,9 +1,9 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { bytesOfLatin1 } from "../../../../src/lib/latin1.ts";
-import { Lessor, type LessorOptions } from "../../../../src/node/state/lease/lessor.ts";
-import { RPC_ERRORS } from "../../../../src/wire/proto/rpc-error.ts";
-import { MemoryBackend } from "../../../support/memory-backend.ts";
+import { bytesOfLatin1 } from "#lib/latin1.ts";
+import { Lessor, type LessorOptions } from "#node/state/lease/lessor.ts";
+import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
+import { MemoryBackend } from "#test/support/memory-backend.ts";
 
 const OPTIONS: LessorOptions = { minTtl: 2, retryMs: 7000, checkpointMs: undefined, isCheckpointKept: false };
 const CHECKPOINTS: LessorOptions = { ...OPTIONS, checkpointMs: 300_000, isCheckpointKept: true };

@@ -1,6 +1,6 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { type End, IntervalTree } from "../../../../src/node/state/mvcc/interval-tree.ts";
+import { type End, IntervalTree } from "#node/state/mvcc/interval-tree.ts";
 
 const key = fc.string({ minLength: 1, maxLength: 2, unit: fc.constantFrom("a", "b", "c", "d") });
 const range = fc.record({ start: key, end: fc.option(key, { nil: undefined }), isDeleted: fc.boolean() });

@@ -1,8 +1,8 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { must } from "../../../../src/lib/assert.ts";
-import type { KeyHistory } from "../../../../src/node/state/mvcc/key-history.ts";
-import { KeyIndex } from "../../../../src/node/state/mvcc/key-index.ts";
+import { must } from "#lib/assert.ts";
+import type { KeyHistory } from "#node/state/mvcc/key-history.ts";
+import { KeyIndex } from "#node/state/mvcc/key-index.ts";
 
 const keyOf = (number: number): string => String(number).padStart(6, "0");
 

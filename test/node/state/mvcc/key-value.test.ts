@@ -1,8 +1,8 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { compareBytes } from "../../../../src/lib/bytes.ts";
-import { indexedFields, keyOf, withoutValue } from "../../../../src/node/state/mvcc/key-value.ts";
-import { decodeKeyValue, encodeKeyValue, newKeyValue } from "../../../../src/wire/proto/gen/kv.ts";
+import { compareBytes } from "#lib/bytes.ts";
+import { indexedFields, keyOf, withoutValue } from "#node/state/mvcc/key-value.ts";
+import { decodeKeyValue, encodeKeyValue, newKeyValue } from "#wire/proto/gen/kv.ts";
 
 const bytes = fc.uint8Array({ maxLength: 300, size: "max" });
 const number = fc.nat(Number.MAX_SAFE_INTEGER);

@@ -1,13 +1,13 @@
 /** One test for each rule of a range; what they make together is held to a model in against-model.test.ts. */
 
 import { describe, expect, test } from "vitest";
-import { latin1Of } from "../../../../src/lib/latin1.ts";
-import { KeySpace } from "../../../../src/node/state/mvcc/key-space.ts";
-import { decodeKeyValue } from "../../../../src/wire/proto/gen/kv.ts";
-import type { RangeRequest, RangeResponse } from "../../../../src/wire/proto/gen/rpc.ts";
-import { RPC_ERRORS } from "../../../../src/wire/proto/rpc-error.ts";
-import { MemoryBackend } from "../../../support/memory-backend.ts";
-import { runToEnd } from "../../../support/run-to-end.ts";
+import { latin1Of } from "#lib/latin1.ts";
+import { KeySpace } from "#node/state/mvcc/key-space.ts";
+import { decodeKeyValue } from "#wire/proto/gen/kv.ts";
+import type { RangeRequest, RangeResponse } from "#wire/proto/gen/rpc.ts";
+import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
+import { MemoryBackend } from "#test/support/memory-backend.ts";
+import { runToEnd } from "#test/support/run-to-end.ts";
 import { PlainLeases } from "./support/leases.ts";
 import { deleteOf, putOf, rangeOf } from "./support/requests.ts";
 

@@ -1,9 +1,9 @@
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { latin1Of } from "../../../../src/lib/latin1.ts";
-import { checkTxn, isReadOnlyTxn } from "../../../../src/node/state/mvcc/txn-check.ts";
-import { newRequestOp, type RequestOp, type TxnRequest } from "../../../../src/wire/proto/gen/rpc.ts";
-import { RPC_ERRORS, RpcError } from "../../../../src/wire/proto/rpc-error.ts";
+import { latin1Of } from "#lib/latin1.ts";
+import { checkTxn, isReadOnlyTxn } from "#node/state/mvcc/txn-check.ts";
+import { newRequestOp, type RequestOp, type TxnRequest } from "#wire/proto/gen/rpc.ts";
+import { RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import * as arbitrary from "./support/arbitrary.ts";
 import { compareOf, deleteOp, putOp, rangeOp, txnOf, txnOp } from "./support/requests.ts";
 

@@ -1,8 +1,8 @@
 /** One test for each rule of transactions; what they make together is held to a model in against-model.test.ts. */
 
 import { describe, expect, test } from "vitest";
-import { latin1Of } from "../../../../src/lib/latin1.ts";
-import { KeySpace } from "../../../../src/node/state/mvcc/key-space.ts";
+import { latin1Of } from "#lib/latin1.ts";
+import { KeySpace } from "#node/state/mvcc/key-space.ts";
 import {
   type Compare,
   CompareResult,
@@ -13,11 +13,11 @@ import {
   type ResponseOp,
   type TxnRequest,
   type TxnResponse,
-} from "../../../../src/wire/proto/gen/rpc.ts";
-import { RPC_ERRORS } from "../../../../src/wire/proto/rpc-error.ts";
-import { decoded } from "../../../../src/wire/proto/wire.ts";
-import { MemoryBackend } from "../../../support/memory-backend.ts";
-import { runToEnd } from "../../../support/run-to-end.ts";
+} from "#wire/proto/gen/rpc.ts";
+import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
+import { decoded } from "#wire/proto/wire.ts";
+import { MemoryBackend } from "#test/support/memory-backend.ts";
+import { runToEnd } from "#test/support/run-to-end.ts";
 import { PlainLeases } from "./support/leases.ts";
 import { compareOf, deleteOp, putOf, putOp, rangeOp, txnOf, txnOp } from "./support/requests.ts";
 

@@ -5,7 +5,7 @@ import {
   batchesOf,
   WatchBatch,
   type WatchEvent,
-} from "../../../../src/node/state/mvcc/watch-event.ts";
+} from "#node/state/mvcc/watch-event.ts";
 
 const event = (modRevision: number, bytes = 4): WatchEvent => ({
   modRevision,

@@ -1,22 +1,22 @@
 /** One member's state machines, and what they leave in their backend. */
 
-import { bytesOfLatin1 } from "../../../../src/lib/latin1.ts";
-import type { Caller } from "../../../../src/node/state/auth/caller.ts";
-import { SimpleTokens } from "../../../../src/node/state/auth/simple-tokens.ts";
+import { bytesOfLatin1 } from "#lib/latin1.ts";
+import type { Caller } from "#node/state/auth/caller.ts";
+import { SimpleTokens } from "#node/state/auth/simple-tokens.ts";
 import {
   type AppliedEntry,
   V3Machine,
   type V3Options,
   type V3Outcome,
-} from "../../../../src/node/state/v3-machine.ts";
-import { type Backend, BUCKETS } from "../../../../src/node/storage/backend/backend.ts";
+} from "#node/state/v3-machine.ts";
+import { type Backend, BUCKETS } from "#node/storage/backend/backend.ts";
 import {
   type InternalRaftRequest,
   newInternalRaftRequest,
-} from "../../../../src/wire/proto/gen/raft-internal.ts";
-import type { V3Kind, V3Requests, V3Response } from "../../../../src/wire/proto/v3-requests.ts";
-import { MemoryBackend } from "../../../support/memory-backend.ts";
-import { runToEnd } from "../../../support/run-to-end.ts";
+} from "#wire/proto/gen/raft-internal.ts";
+import type { V3Kind, V3Requests, V3Response } from "#wire/proto/v3-requests.ts";
+import { MemoryBackend } from "#test/support/memory-backend.ts";
+import { runToEnd } from "#test/support/run-to-end.ts";
 
 export const OPTIONS: V3Options = {
   leases: { minTtl: 2, retryMs: 7000, checkpointMs: undefined, isCheckpointKept: true },

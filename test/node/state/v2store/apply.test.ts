@@ -1,10 +1,10 @@
 /** Which request does what to the store (etcd `apply_v2.go`); what comes of it is in the transcripts. */
 import { expect, test } from "vitest";
-import { applyRequest } from "../../../../src/node/state/v2store/apply.ts";
-import type { Event } from "../../../../src/node/state/v2store/event.ts";
-import { TreeStore } from "../../../../src/node/state/v2store/tree-store.ts";
-import { V2Error } from "../../../../src/node/state/v2store/v2-error.ts";
-import type { Request } from "../../../../src/wire/proto/request.ts";
+import { applyRequest } from "#node/state/v2store/apply.ts";
+import type { Event } from "#node/state/v2store/event.ts";
+import { TreeStore } from "#node/state/v2store/tree-store.ts";
+import { V2Error } from "#node/state/v2store/v2-error.ts";
+import type { Request } from "#wire/proto/request.ts";
 import { request } from "./support/transcript.ts";
 
 const NOW = 1_700_000_000_000_000_000n;

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import type { Action, Event } from "../../../../src/node/state/v2store/event.ts";
-import { EventHistory, HISTORY_CAPACITY } from "../../../../src/node/state/v2store/event-history.ts";
+import type { Action, Event } from "#node/state/v2store/event.ts";
+import { EventHistory, HISTORY_CAPACITY } from "#node/state/v2store/event-history.ts";
 
 function event(index: number, key: string, action: Action = "set", more: Partial<Event> = {}): Event {
   const node = {

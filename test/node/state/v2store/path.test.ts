@@ -1,6 +1,6 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { cleanPath, compareAsBytes, nameOf } from "../../../../src/node/state/v2store/path.ts";
+import { cleanPath, compareAsBytes, nameOf } from "#node/state/v2store/path.ts";
 
 test.each([
   ["/1/foo", "/1/foo"],

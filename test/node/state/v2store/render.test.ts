@@ -1,15 +1,15 @@
 /** Beyond the transcripts, which have answers of etcd to the byte. */
 import { expect, test } from "vitest";
-import type { Event } from "../../../../src/node/state/v2store/event.ts";
+import type { Event } from "#node/state/v2store/event.ts";
 import {
   PIECE_CHARACTERS,
   renderError,
   renderEvent,
   renderPieces,
   renderSavedEvent,
-} from "../../../../src/node/state/v2store/render.ts";
-import { TreeStore } from "../../../../src/node/state/v2store/tree-store.ts";
-import { V2Error } from "../../../../src/node/state/v2store/v2-error.ts";
+} from "#node/state/v2store/render.ts";
+import { TreeStore } from "#node/state/v2store/tree-store.ts";
+import { V2Error } from "#node/state/v2store/v2-error.ts";
 
 const store = new TreeStore();
 const NOW = 1_700_000_000_500_000_000n;

@@ -1,10 +1,10 @@
 /** The tree against a slow and obvious model, on random requests. What etcd itself answers is in the transcripts. */
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import type { Event } from "../../../../src/node/state/v2store/event.ts";
-import { renderError, renderEvent } from "../../../../src/node/state/v2store/render.ts";
-import { TreeStore } from "../../../../src/node/state/v2store/tree-store.ts";
-import { V2Error } from "../../../../src/node/state/v2store/v2-error.ts";
+import type { Event } from "#node/state/v2store/event.ts";
+import { renderError, renderEvent } from "#node/state/v2store/render.ts";
+import { TreeStore } from "#node/state/v2store/tree-store.ts";
+import { V2Error } from "#node/state/v2store/v2-error.ts";
 import { Model } from "./support/model.ts";
 
 const START = 1_700_000_000_000_000_000n;

@@ -1,7 +1,7 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { TreeNode } from "../../../../src/node/state/v2store/tree-node.ts";
-import { TtlHeap } from "../../../../src/node/state/v2store/ttl-heap.ts";
+import { TreeNode } from "#node/state/v2store/tree-node.ts";
+import { TtlHeap } from "#node/state/v2store/ttl-heap.ts";
 
 const nodeOf = (path: string, expiration: bigint | undefined): TreeNode =>
   new TreeNode(path, "", undefined, 1, 1, expiration);

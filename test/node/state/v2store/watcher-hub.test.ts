@@ -1,9 +1,9 @@
 /** Cases that the transcripts lack: how a watch ends, and what a reader may do inside its callback. */
 
 import { describe, expect, test } from "vitest";
-import { TreeStore } from "../../../../src/node/state/v2store/tree-store.ts";
-import { V2Error } from "../../../../src/node/state/v2store/v2-error.ts";
-import type { V2Watch, WatchRequest } from "../../../../src/node/state/v2store/watcher-hub.ts";
+import { TreeStore } from "#node/state/v2store/tree-store.ts";
+import { V2Error } from "#node/state/v2store/v2-error.ts";
+import type { V2Watch, WatchRequest } from "#node/state/v2store/watcher-hub.ts";
 
 const FOR_EVER = { expiration: undefined, refresh: false };
 

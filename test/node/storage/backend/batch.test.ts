@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { type BatchTarget, BatchWriter, readBatch } from "../../../../src/node/storage/backend/batch.ts";
+import { type BatchTarget, BatchWriter, readBatch } from "#node/storage/backend/batch.ts";
 
 const text = (bytes: Uint8Array): string => Buffer.from(bytes).toString("latin1");
 

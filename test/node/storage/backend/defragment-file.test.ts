@@ -1,9 +1,9 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { silentLogger } from "../../../../src/lib/logger.ts";
-import { defragmentFile } from "../../../../src/node/storage/backend/defragment-file.ts";
-import { type OpenBackendOptions, openBackend } from "../../../../src/node/storage/backend/open-backend.ts";
+import { silentLogger } from "#lib/logger.ts";
+import { defragmentFile } from "#node/storage/backend/defragment-file.ts";
+import { type OpenBackendOptions, openBackend } from "#node/storage/backend/open-backend.ts";
 import { bboltOf, fill, snapFolder } from "./support/files.ts";
 import { write } from "./support/key-values.ts";
 

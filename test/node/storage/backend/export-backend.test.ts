@@ -2,14 +2,14 @@ import { createHash } from "node:crypto";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { silentLogger } from "../../../../src/lib/logger.ts";
-import type { Backend } from "../../../../src/node/storage/backend/backend.ts";
+import { silentLogger } from "#lib/logger.ts";
+import type { Backend } from "#node/storage/backend/backend.ts";
 import {
   exportDatabase,
   exportForEtcd,
   exportSnapshot,
-} from "../../../../src/node/storage/backend/export-backend.ts";
-import { openBackend } from "../../../../src/node/storage/backend/open-backend.ts";
+} from "#node/storage/backend/export-backend.ts";
+import { openBackend } from "#node/storage/backend/open-backend.ts";
 import { bboltOf, fill, snapFolder, writeBbolt } from "./support/files.ts";
 
 async function folderWith(filling: (backend: Backend) => void): Promise<string> {

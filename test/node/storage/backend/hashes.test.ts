@@ -1,7 +1,7 @@
 import { crc32c } from "@node-rs/crc32";
 import { expect, test } from "vitest";
-import { encodeRevisionKey } from "../../../../src/node/storage/backend/revision-key.ts";
-import { MemoryBackend } from "../../../support/memory-backend.ts";
+import { encodeRevisionKey } from "#node/storage/backend/revision-key.ts";
+import { MemoryBackend } from "#test/support/memory-backend.ts";
 import { keyValue } from "./support/key-values.ts";
 
 type Change = readonly [main: number, key: string, value?: string];

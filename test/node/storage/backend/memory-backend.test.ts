@@ -1,4 +1,4 @@
-import { MemoryBackend } from "../../../support/memory-backend.ts";
+import { MemoryBackend } from "#test/support/memory-backend.ts";
 import { backendContract } from "./support/contract.ts";
 
 backendContract("memory", () => Promise.resolve({ backend: new MemoryBackend() }));

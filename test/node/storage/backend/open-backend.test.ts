@@ -9,14 +9,14 @@ import {
 } from "node:fs";
 import { dirname, join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { EnvironmentError, RefusedError } from "../../../../src/lib/errors.ts";
-import { silentLogger } from "../../../../src/lib/logger.ts";
+import { EnvironmentError, RefusedError } from "#lib/errors.ts";
+import { silentLogger } from "#lib/logger.ts";
 import {
   installReceived,
   openBackend,
   prepareReceived,
-} from "../../../../src/node/storage/backend/open-backend.ts";
-import type { SqliteBackend } from "../../../../src/node/storage/backend/sqlite-backend.ts";
+} from "#node/storage/backend/open-backend.ts";
+import type { SqliteBackend } from "#node/storage/backend/sqlite-backend.ts";
 import { fill, snapFolder, writeBbolt } from "./support/files.ts";
 import { write } from "./support/key-values.ts";
 
@@ -182,9 +182,9 @@ describe("the database of an etcd", () => {
       write(backend, 2, 0);
       backend.setConsistentIndex(9, 1);
     });
-    const { BboltReader } = await import("../../../../src/node/storage/bbolt/reader.ts");
-    const { layOutFile } = await import("../../../../src/node/storage/bbolt/writer.ts");
-    const { encodeRevisionKey } = await import("../../../../src/node/storage/backend/revision-key.ts");
+    const { BboltReader } = await import("#node/storage/bbolt/reader.ts");
+    const { layOutFile } = await import("#node/storage/bbolt/writer.ts");
+    const { encodeRevisionKey } = await import("#node/storage/backend/revision-key.ts");
     const reader = BboltReader.open(join(folder, "db"));
     const [item] = [...reader.items("key")];
     reader.close();

@@ -1,12 +1,12 @@
 import { expect, test } from "vitest";
-import { bboltStatus } from "../../../../src/node/storage/backend/bbolt-status.ts";
+import { bboltStatus } from "#node/storage/backend/bbolt-status.ts";
 import {
   latestRevision,
   type RestoreOptions,
   restoredBuckets,
-} from "../../../../src/node/storage/backend/restored-database.ts";
-import { BboltDatabase, type BboltSource } from "../../../../src/node/storage/bbolt/database.ts";
-import { layOutFile } from "../../../../src/node/storage/bbolt/writer.ts";
+} from "#node/storage/backend/restored-database.ts";
+import { BboltDatabase, type BboltSource } from "#node/storage/bbolt/database.ts";
+import { layOutFile } from "#node/storage/bbolt/writer.ts";
 import { bboltOf, fill } from "./support/files.ts";
 
 const RESTORING: RestoreOptions = {

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { RevisionCache } from "../../../../src/node/storage/backend/revision-cache.ts";
+import { RevisionCache } from "#node/storage/backend/revision-cache.ts";
 
 const bytes = (length: number): Uint8Array => new Uint8Array(length);
 const ids = (recent: RevisionCache, main: number, sub: number, most = 100): string[] =>

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { decodeRevisionKey, encodeRevisionKey } from "../../../../src/node/storage/backend/revision-key.ts";
+import { decodeRevisionKey, encodeRevisionKey } from "#node/storage/backend/revision-key.ts";
 
 const hex = (key: Uint8Array): string => Buffer.from(key).toString("hex");
 

@@ -1,7 +1,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { checkSnapshotHash, withHash } from "../../../../src/node/storage/backend/snapshot-file.ts";
+import { checkSnapshotHash, withHash } from "#node/storage/backend/snapshot-file.ts";
 import { snapFolder } from "./support/files.ts";
 
 /** The file of these chunks with their hash, after `change`. */

@@ -3,9 +3,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setImmediate } from "node:timers/promises";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { generationPath } from "../../../../src/node/storage/backend/generations.ts";
-import { SqliteBackend } from "../../../../src/node/storage/backend/sqlite-backend.ts";
-import { createFile } from "../../../../src/node/storage/backend/sqlite-file.ts";
+import { generationPath } from "#node/storage/backend/generations.ts";
+import { SqliteBackend } from "#node/storage/backend/sqlite-backend.ts";
+import { createFile } from "#node/storage/backend/sqlite-file.ts";
 import { backendContract } from "./support/contract.ts";
 
 function newFolder(): string {

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { sqliteFailure } from "../../../../src/node/storage/backend/sqlite-failure.ts";
+import { sqliteFailure } from "#node/storage/backend/sqlite-failure.ts";
 
 const failed = (code: string): Error => Object.assign(new Error("failed"), { code });
 

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { ValueCache } from "../../../../src/node/storage/backend/value-cache.ts";
+import { ValueCache } from "#node/storage/backend/value-cache.ts";
 
 const value = (length: number): Uint8Array => new Uint8Array(length);
 

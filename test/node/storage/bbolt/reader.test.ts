@@ -1,9 +1,9 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
-import { RefusedError } from "../../../../src/lib/errors.ts";
-import { metaPage } from "../../../../src/node/storage/bbolt/format.ts";
-import { BboltReader } from "../../../../src/node/storage/bbolt/reader.ts";
+import { RefusedError } from "#lib/errors.ts";
+import { metaPage } from "#node/storage/bbolt/format.ts";
+import { BboltReader } from "#node/storage/bbolt/reader.ts";
 import { bucket, contentsOf, fileOf, reading, written } from "./support/databases.ts";
 
 const golden = (version: string): Buffer =>

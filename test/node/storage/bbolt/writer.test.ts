@@ -1,9 +1,9 @@
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { compareBytes } from "../../../../src/lib/bytes.ts";
-import { InvariantError } from "../../../../src/lib/errors.ts";
-import { layOutTree } from "../../../../src/node/storage/bbolt/layout.ts";
-import type { BboltItem } from "../../../../src/node/storage/bbolt/writer.ts";
+import { compareBytes } from "#lib/bytes.ts";
+import { InvariantError } from "#lib/errors.ts";
+import { layOutTree } from "#node/storage/bbolt/layout.ts";
+import type { BboltItem } from "#node/storage/bbolt/writer.ts";
 import { bucket, contentsOf, reading, written } from "./support/databases.ts";
 
 /** `count` items whose keys have `keyBytes`. */

@@ -4,7 +4,7 @@ import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
-import { lockDataDir } from "../../../../src/node/storage/snap/data-dir-lock.ts";
+import { lockDataDir } from "#node/storage/snap/data-dir-lock.ts";
 
 const all = mkdtempSync(join(tmpdir(), "quorate-lock-"));
 afterAll(() => rmSync(all, { recursive: true, force: true }));

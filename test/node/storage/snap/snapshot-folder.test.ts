@@ -11,10 +11,10 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, describe, expect, test } from "vitest";
-import { silentLogger } from "../../../../src/lib/logger.ts";
-import type { Snapshot } from "../../../../src/node/raft/message.ts";
-import { decodeSnapFile, encodeSnapFile } from "../../../../src/node/storage/snap/snap-file.ts";
-import { SnapshotFolder } from "../../../../src/node/storage/snap/snapshot-folder.ts";
+import { silentLogger } from "#lib/logger.ts";
+import type { Snapshot } from "#node/raft/message.ts";
+import { decodeSnapFile, encodeSnapFile } from "#node/storage/snap/snap-file.ts";
+import { SnapshotFolder } from "#node/storage/snap/snapshot-folder.ts";
 
 const all = mkdtempSync(join(tmpdir(), "quorate-snap-"));
 afterAll(() => rmSync(all, { recursive: true, force: true }));

@@ -1,12 +1,12 @@
 import { writeFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
-import { EnvironmentError } from "../../../../src/lib/errors.ts";
-import type { Entry } from "../../../../src/node/raft/message.ts";
-import { EntryType } from "../../../../src/node/raft/message.ts";
-import { readContents, readMarks } from "../../../../src/node/storage/wal/contents.ts";
-import { RecordEncoder } from "../../../../src/node/storage/wal/encoder.ts";
-import type { SnapshotMark, WalWrite } from "../../../../src/node/storage/wal/ports.ts";
-import { encodeMetadata } from "../../../../src/wire/proto/metadata.ts";
+import { EnvironmentError } from "#lib/errors.ts";
+import type { Entry } from "#node/raft/message.ts";
+import { EntryType } from "#node/raft/message.ts";
+import { readContents, readMarks } from "#node/storage/wal/contents.ts";
+import { RecordEncoder } from "#node/storage/wal/encoder.ts";
+import type { SnapshotMark, WalWrite } from "#node/storage/wal/ports.ts";
+import { encodeMetadata } from "#wire/proto/metadata.ts";
 import { entriesFrom, entryAt, golden, METADATA, oneSegment, segmentPath } from "./support/logs.ts";
 
 const START = { index: 0, term: 0 };

@@ -1,12 +1,12 @@
 import { describe, expect, test } from "vitest";
-import { confChangeV1, confChangeV2 } from "../../../../src/node/raft/conf.ts";
-import { confChangeProposal } from "../../../../src/node/raft/conf-entry.ts";
-import { type Entry, EntryType } from "../../../../src/node/raft/message.ts";
-import { encodeEntry, encodeHardState } from "../../../../src/node/raft/raftpb.ts";
-import { describeEntry, describeRecord } from "../../../../src/node/storage/wal/describe.ts";
-import { encodeMark, RecordType } from "../../../../src/node/storage/wal/record.ts";
-import { encodeRequest } from "../../../../src/wire/proto/request-codec.ts";
-import { request } from "../../../wire/proto/support/requests.ts";
+import { confChangeV1, confChangeV2 } from "#node/raft/conf.ts";
+import { confChangeProposal } from "#node/raft/conf-entry.ts";
+import { type Entry, EntryType } from "#node/raft/message.ts";
+import { encodeEntry, encodeHardState } from "#node/raft/raftpb.ts";
+import { describeEntry, describeRecord } from "#node/storage/wal/describe.ts";
+import { encodeMark, RecordType } from "#node/storage/wal/record.ts";
+import { encodeRequest } from "#wire/proto/request-codec.ts";
+import { request } from "#test/wire/proto/support/requests.ts";
 
 const bytes = (text: string): Uint8Array => new Uint8Array(Buffer.from(text, "hex"));
 const normal = (data: Uint8Array): Entry => ({ type: EntryType.normal, term: 2, index: 9, data });

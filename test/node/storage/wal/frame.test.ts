@@ -6,7 +6,7 @@ import {
   paddingOf,
   readFrameHead,
   writeFrameHead,
-} from "../../../../src/node/storage/wal/frame.ts";
+} from "#node/storage/wal/frame.ts";
 
 /** Hex with blanks between its parts. */
 const plain = (text: string): string => text.replaceAll(" ", "");

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { LoneWrites } from "../../../../src/node/storage/wal/lone-writes.ts";
+import { LoneWrites } from "#node/storage/wal/lone-writes.ts";
 
 class Disk {
   readonly writes = new LoneWrites();

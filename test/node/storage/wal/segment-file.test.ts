@@ -5,7 +5,7 @@ import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
-import { lockSegment } from "../../../../src/node/storage/wal/segment-file.ts";
+import { lockSegment } from "#node/storage/wal/segment-file.ts";
 
 const all = mkdtempSync(join(tmpdir(), "quorate-segment-"));
 afterAll(() => rmSync(all, { recursive: true, force: true }));

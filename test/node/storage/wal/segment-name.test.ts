@@ -3,7 +3,7 @@ import {
   formatSegmentName,
   parseSegmentName,
   segmentsFrom,
-} from "../../../../src/node/storage/wal/segment-name.ts";
+} from "#node/storage/wal/segment-name.ts";
 
 test("names are two numbers of 16 hex digits", () => {
   expect(formatSegmentName({ sequence: 10, index: 0x2a })).toBe("000000000000000a-000000000000002a.wal");

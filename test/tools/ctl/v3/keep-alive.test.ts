@@ -1,8 +1,8 @@
 import { Duplex } from "node:stream";
 import { expect, test } from "vitest";
-import { keepAlive } from "../../../../src/tools/ctl/v3/keep-alive.ts";
-import type { GrpcClient } from "../../../../src/wire/net/grpc-client.ts";
-import { RPC_ERRORS, type RpcError } from "../../../../src/wire/proto/rpc-error.ts";
+import { keepAlive } from "#tools/ctl/v3/keep-alive.ts";
+import type { GrpcClient } from "#wire/net/grpc-client.ts";
+import { RPC_ERRORS, type RpcError } from "#wire/proto/rpc-error.ts";
 
 /** Renews every lease for an hour. */
 class FakeClient {

@@ -1,8 +1,8 @@
 import { Duplex } from "node:stream";
 import { expect, test } from "vitest";
-import { cancelReasonOf, ResumingWatch } from "../../../../src/tools/ctl/v3/resuming-watch.ts";
-import type { GrpcClient } from "../../../../src/wire/net/grpc-client.ts";
-import { RPC_ERRORS } from "../../../../src/wire/proto/rpc-error.ts";
+import { cancelReasonOf, ResumingWatch } from "#tools/ctl/v3/resuming-watch.ts";
+import type { GrpcClient } from "#wire/net/grpc-client.ts";
+import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 
 test("a watch that needs a leader ends without a retry when the member has no leader", async () => {
   const calls: unknown[] = [];

@@ -1,6 +1,6 @@
 /** The expected values are those of systemd 252. */
 import { expect, test } from "vitest";
-import { readEnvironmentFile } from "../../../../src/tools/doctor/files/environment-file.ts";
+import { readEnvironmentFile } from "#tools/doctor/files/environment-file.ts";
 
 test.each([
   ["A  =  b c  \r\n", "b c"],

@@ -1,8 +1,8 @@
 /** Each format yields the arguments and variables that the member would get. */
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import type { Launch } from "../../../../src/tools/doctor/files/launch.ts";
-import { readLaunches } from "../../../../src/tools/doctor/files/read-launches.ts";
+import type { Launch } from "#tools/doctor/files/launch.ts";
+import { readLaunches } from "#tools/doctor/files/read-launches.ts";
 import { folderWith } from "../support.ts";
 
 /** Reads the first file. The folders `etc` and `lib` hold the installed units. */

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { UsageError } from "../../../../src/lib/errors.ts";
-import { type GrpcProxyOptions, readGrpcProxyOptions } from "../../../../src/tools/proxy/grpc-proxy/flags.ts";
+import { UsageError } from "#lib/errors.ts";
+import { type GrpcProxyOptions, readGrpcProxyOptions } from "#tools/proxy/grpc-proxy/flags.ts";
 
 function read(...flags: string[]): GrpcProxyOptions {
   const options = readGrpcProxyOptions(flags, {});

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import { bytesOfLatin1 } from "../../../../src/lib/latin1.ts";
-import { RangeCache } from "../../../../src/tools/proxy/grpc-proxy/range-cache.ts";
-import { newRangeRequest, type RangeRequest } from "../../../../src/wire/proto/gen/rpc.ts";
-import { RPC_ERRORS } from "../../../../src/wire/proto/rpc-error.ts";
+import { bytesOfLatin1 } from "#lib/latin1.ts";
+import { RangeCache } from "#tools/proxy/grpc-proxy/range-cache.ts";
+import { newRangeRequest, type RangeRequest } from "#wire/proto/gen/rpc.ts";
+import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 
 const bytes = bytesOfLatin1;
 const range = (key: string, end = "", revision = 0): RangeRequest =>

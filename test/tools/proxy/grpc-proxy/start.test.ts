@@ -4,11 +4,11 @@ import { createSecureServer } from "node:http2";
 import type { AddressInfo } from "node:net";
 import type { TLSSocket } from "node:tls";
 import { expect, onTestFinished, test } from "vitest";
-import { silentLogger } from "../../../../src/lib/logger.ts";
-import { readGrpcProxyOptions } from "../../../../src/tools/proxy/grpc-proxy/flags.ts";
-import { startGrpcProxy } from "../../../../src/tools/proxy/grpc-proxy/start.ts";
-import { HAS_OPENSSL, makeAuthority } from "../../../support/certificates.ts";
-import { freePort } from "../../../support/ports.ts";
+import { silentLogger } from "#lib/logger.ts";
+import { readGrpcProxyOptions } from "#tools/proxy/grpc-proxy/flags.ts";
+import { startGrpcProxy } from "#tools/proxy/grpc-proxy/start.ts";
+import { HAS_OPENSSL, makeAuthority } from "#test/support/certificates.ts";
+import { freePort } from "#test/support/ports.ts";
 
 test.skipIf(!HAS_OPENSSL)("/metrics uses a renewed certificate, and gRPC keeps the checked one", async () => {
   const { issue, caFile } = makeAuthority();

@@ -1,18 +1,18 @@
 import { EventEmitter, on, once } from "node:events";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { expect, test } from "vitest";
-import { bytesOfLatin1, latin1Of } from "../../../../src/lib/latin1.ts";
-import { silentLogger } from "../../../../src/lib/logger.ts";
-import { type Watcher, WatchLane } from "../../../../src/tools/proxy/grpc-proxy/watch-lane.ts";
-import { type Event, newEvent, newKeyValue } from "../../../../src/wire/proto/gen/kv.ts";
+import { bytesOfLatin1, latin1Of } from "#lib/latin1.ts";
+import { silentLogger } from "#lib/logger.ts";
+import { type Watcher, WatchLane } from "#tools/proxy/grpc-proxy/watch-lane.ts";
+import { type Event, newEvent, newKeyValue } from "#wire/proto/gen/kv.ts";
 import {
   newResponseHeader,
   newWatchCreateRequest,
   newWatchResponse,
   type WatchRequest,
   type WatchResponse,
-} from "../../../../src/wire/proto/gen/rpc.ts";
-import { Code, RPC_ERRORS, RpcError } from "../../../../src/wire/proto/rpc-error.ts";
+} from "#wire/proto/gen/rpc.ts";
+import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 
 /** A member's end of a watch stream. */
 class Member extends EventEmitter {

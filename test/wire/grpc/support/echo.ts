@@ -1,6 +1,6 @@
 /** An echo service with methods of every type. */
 
-import { bytesOfLatin1 } from "../../../../src/lib/latin1.ts";
+import { bytesOfLatin1 } from "#lib/latin1.ts";
 import {
   bidiStream,
   type Call,
@@ -8,8 +8,8 @@ import {
   type Methods,
   serverStream,
   unary,
-} from "../../../../src/wire/grpc/service.ts";
-import { Code, RpcError } from "../../../../src/wire/proto/rpc-error.ts";
+} from "#wire/grpc/service.ts";
+import { Code, RpcError } from "#wire/proto/rpc-error.ts";
 
 export const ECHO = "/test.Echo";
 /** The number of messages that `Many` sends. */

@@ -1,11 +1,11 @@
 /** A connection without a network, whose input and output the test controls. */
 import { Duplex } from "node:stream";
-import { createLogger } from "../../../../src/lib/logger.ts";
-import type { SlowClientBudget } from "../../../../src/lib/slow-client-budget.ts";
-import { type CallHost, GrpcCall } from "../../../../src/wire/grpc/call.ts";
-import { type ConnectionHost, Http2Connection } from "../../../../src/wire/grpc/connection.ts";
-import { CallDeadlines } from "../../../../src/wire/grpc/deadlines.ts";
-import { RefusedRequest } from "../../../../src/wire/grpc/refused-request.ts";
+import { createLogger } from "#lib/logger.ts";
+import type { SlowClientBudget } from "#lib/slow-client-budget.ts";
+import { type CallHost, GrpcCall } from "#wire/grpc/call.ts";
+import { type ConnectionHost, Http2Connection } from "#wire/grpc/connection.ts";
+import { CallDeadlines } from "#wire/grpc/deadlines.ts";
+import { RefusedRequest } from "#wire/grpc/refused-request.ts";
 import { echoMethods } from "./echo.ts";
 import { FrameLog, type Seen } from "./raw-client.ts";
 

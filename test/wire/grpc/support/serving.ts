@@ -3,8 +3,8 @@
 import type { AddressInfo } from "node:net";
 import { createServer } from "node:net";
 import { onTestFinished } from "vitest";
-import { silentLogger } from "../../../../src/lib/logger.ts";
-import { GrpcServer, type GrpcServerOptions } from "../../../../src/wire/grpc/server.ts";
+import { silentLogger } from "#lib/logger.ts";
+import { GrpcServer, type GrpcServerOptions } from "#wire/grpc/server.ts";
 import { echoMethods } from "./echo.ts";
 
 export const RECEIVE_BYTES_MAX = 2_097_152;

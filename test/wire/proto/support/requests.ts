@@ -1,6 +1,6 @@
 /** Requests to the v2 store, for tests. */
 import * as fc from "fast-check";
-import { EMPTY_REQUEST, type Request } from "../../../../src/wire/proto/request.ts";
+import { EMPTY_REQUEST, type Request } from "#wire/proto/request.ts";
 
 /** A GET of nothing, with what is given. */
 export function request(fields: Partial<Request>): Request {

@@ -2,14 +2,14 @@
  * Stores v2 users and roles under `/2` in the v2 store. It proposes the same requests as etcd, so that every member of
  * a mixed cluster can serve them. Source: etcd `server/etcdserver/api/v2auth/{auth,auth_requests}.go`.
  */
-import { RefusedError } from "../../../../lib/errors.ts";
-import type { Logger } from "../../../../lib/logger.ts";
-import type { Request } from "../../../../wire/proto/request.ts";
-import { EMPTY_REQUEST } from "../../../../wire/proto/request.ts";
-import type { Event } from "../../../state/v2store/event.ts";
-import { compareAsBytes, nameOf } from "../../../state/v2store/path.ts";
-import { V2Error } from "../../../state/v2store/v2-error.ts";
-import type { Passwords } from "../../passwords.ts";
+import { RefusedError } from "#lib/errors.ts";
+import type { Logger } from "#lib/logger.ts";
+import type { Request } from "#wire/proto/request.ts";
+import { EMPTY_REQUEST } from "#wire/proto/request.ts";
+import type { Event } from "#node/state/v2store/event.ts";
+import { compareAsBytes, nameOf } from "#node/state/v2store/path.ts";
+import { V2Error } from "#node/state/v2store/v2-error.ts";
+import type { Passwords } from "#node/api/passwords.ts";
 import { firstJsonValue } from "../json-value.ts";
 import type { NodePort } from "../node-port.ts";
 import { nowNanoseconds } from "../wall-clock.ts";

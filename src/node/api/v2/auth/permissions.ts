@@ -3,9 +3,9 @@
  * from an empty list, because etcd treats that difference as a change. Source: etcd
  * `server/etcdserver/api/v2auth/auth.go`.
  */
-import { goString } from "../../../../lib/go-json.ts";
-import { compareAsBytes } from "../../../state/v2store/path.ts";
-import type { Json } from "../../http/json-splitter.ts";
+import { goString } from "#lib/go-json.ts";
+import { compareAsBytes } from "#node/state/v2store/path.ts";
+import type { Json } from "#node/api/http/json-splitter.ts";
 import { fieldOf, isObject } from "../json-value.ts";
 
 export type Names = readonly string[] | null;

@@ -1,12 +1,12 @@
 /** `/v2/auth/users`, `/v2/auth/roles`, `/v2/auth/enable`. Source: etcd `server/etcdserver/api/v2http/client_auth.go`. */
-import { RefusedError } from "../../../../lib/errors.ts";
-import { goString } from "../../../../lib/go-json.ts";
-import type { Logger } from "../../../../lib/logger.ts";
-import { ApiError } from "../../../replica/api-error.ts";
-import { cleanPath } from "../../../state/v2store/path.ts";
-import { parseParameters } from "../../http/go-query.ts";
-import type { Json } from "../../http/json-splitter.ts";
-import { type ApiRequest, readJsonBody } from "../../http/request.ts";
+import { RefusedError } from "#lib/errors.ts";
+import { goString } from "#lib/go-json.ts";
+import type { Logger } from "#lib/logger.ts";
+import { ApiError } from "#node/replica/api-error.ts";
+import { cleanPath } from "#node/state/v2store/path.ts";
+import { parseParameters } from "#node/api/http/go-query.ts";
+import type { Json } from "#node/api/http/json-splitter.ts";
+import { type ApiRequest, readJsonBody } from "#node/api/http/request.ts";
 import {
   type ApiResponse,
   emptyResponse,
@@ -16,7 +16,7 @@ import {
   messageError,
   methodNotAllowed,
   v2ErrorResponse,
-} from "../../http/response.ts";
+} from "#node/api/http/response.ts";
 import { firstJsonValue } from "../json-value.ts";
 import { StoreRefusal, type V2AuthStore } from "./auth-store.ts";
 import type { Authorizer } from "./authorizer.ts";

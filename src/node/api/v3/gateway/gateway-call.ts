@@ -1,10 +1,10 @@
 /** The `Call` that handlers see for a unary or streaming request from the JSON gateway or the web UI. */
 
-import type { Account } from "../../../../lib/slow-client-budget.ts";
-import { timerMs } from "../../../../lib/timer-ms.ts";
-import type { MethodMetrics } from "../../../../wire/grpc/metrics.ts";
-import type { Call } from "../../../../wire/grpc/service.ts";
-import { Code, RPC_ERRORS, RpcError } from "../../../../wire/proto/rpc-error.ts";
+import type { Account } from "#lib/slow-client-budget.ts";
+import { timerMs } from "#lib/timer-ms.ts";
+import type { MethodMetrics } from "#wire/grpc/metrics.ts";
+import type { Call } from "#wire/grpc/service.ts";
+import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import type { CallLimiter } from "./call-limiter.ts";
 import { GatewayFlow } from "./gateway-flow.ts";
 import type { GatewayMetadata } from "./gateway-metadata.ts";

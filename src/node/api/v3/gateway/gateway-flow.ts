@@ -1,7 +1,7 @@
 /** Delays the responses of a gateway call while its client has too many unread responses on other connections. */
-import { type Account, type Meter, SMALL_DEBT_BYTES } from "../../../../lib/slow-client-budget.ts";
-import { afterThrottle } from "../../../../wire/grpc/after-throttle.ts";
-import type { Call, ResponseFlow } from "../../../../wire/grpc/service.ts";
+import { type Account, type Meter, SMALL_DEBT_BYTES } from "#lib/slow-client-budget.ts";
+import { afterThrottle } from "#wire/grpc/after-throttle.ts";
+import type { Call, ResponseFlow } from "#wire/grpc/service.ts";
 
 export class GatewayFlow implements ResponseFlow {
   /** A stream sets this before its handler runs. */

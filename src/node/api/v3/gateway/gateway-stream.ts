@@ -3,14 +3,14 @@
  * grpc-gateway `runtime/handler.go` (ForwardResponseStream).
  */
 import type { Readable, Writable } from "node:stream";
-import { BodyBuffer } from "../../../../lib/body-buffer.ts";
-import type { Logger } from "../../../../lib/logger.ts";
-import type { ServerStream } from "../../../../wire/grpc/service.ts";
-import { statusOfError } from "../../../../wire/grpc/status-of-error.ts";
-import type { MessageDescriptor } from "../../../../wire/proto/descriptor.ts";
-import { Code, RpcError } from "../../../../wire/proto/rpc-error.ts";
-import { JsonError, type JsonSplitter } from "../../http/json-splitter.ts";
-import type { HeaderList } from "../../http/response.ts";
+import { BodyBuffer } from "#lib/body-buffer.ts";
+import type { Logger } from "#lib/logger.ts";
+import type { ServerStream } from "#wire/grpc/service.ts";
+import { statusOfError } from "#wire/grpc/status-of-error.ts";
+import type { MessageDescriptor } from "#wire/proto/descriptor.ts";
+import { Code, RpcError } from "#wire/proto/rpc-error.ts";
+import { JsonError, type JsonSplitter } from "#node/api/http/json-splitter.ts";
+import type { HeaderList } from "#node/api/http/response.ts";
 import { GatewayCall, type GatewayCallOptions } from "./gateway-call.ts";
 import type { GatewayDialect } from "./gateway-dialect.ts";
 import { httpStatusOf } from "./http-status.ts";

@@ -3,12 +3,12 @@
  * numbers are strings, and bytes are base64. Source: protobuf.dev/programming-guides/json; github.com/golang/protobuf
  * `jsonpb/encode.go`; grpc-gateway 1.16 `runtime/errors.go`, `runtime/handler.go`, `internal/errors.proto`.
  */
-import { must } from "../../../../lib/assert.ts";
-import { goString } from "../../../../lib/go-json.ts";
-import { http } from "../../../../lib/node-http.ts";
-import type { FieldDescriptor, MessageDescriptor } from "../../../../wire/proto/descriptor.ts";
-import { ENUMS, MESSAGES } from "../../../../wire/proto/gen/descriptors.ts";
-import type { RpcError } from "../../../../wire/proto/rpc-error.ts";
+import { must } from "#lib/assert.ts";
+import { goString } from "#lib/go-json.ts";
+import { http } from "#lib/node-http.ts";
+import type { FieldDescriptor, MessageDescriptor } from "#wire/proto/descriptor.ts";
+import { ENUMS, MESSAGES } from "#wire/proto/gen/descriptors.ts";
+import type { RpcError } from "#wire/proto/rpc-error.ts";
 import { httpStatusOf } from "./http-status.ts";
 
 /** The response body of a failed unary call. */

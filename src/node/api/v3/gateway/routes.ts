@@ -1,8 +1,8 @@
 /** Maps the URL paths of the JSON gateway to methods. Source: etcd `api/etcdserverpb/rpc.proto` (google.api.http). */
-import { Election } from "../../../../wire/proto/gen/election.ts";
-import { Lock } from "../../../../wire/proto/gen/lock.ts";
-import { Auth, Cluster, KV, Lease, Maintenance, Watch } from "../../../../wire/proto/gen/rpc.ts";
-import type { RpcMethodInfo } from "../../../../wire/proto/rpc-method.ts";
+import { Election } from "#wire/proto/gen/election.ts";
+import { Lock } from "#wire/proto/gen/lock.ts";
+import { Auth, Cluster, KV, Lease, Maintenance, Watch } from "#wire/proto/gen/rpc.ts";
+import type { RpcMethodInfo } from "#wire/proto/rpc-method.ts";
 
 export const GATEWAY_ROUTES: Readonly<Record<string, RpcMethodInfo>> = {
   "/v3/kv/range": KV.Range,

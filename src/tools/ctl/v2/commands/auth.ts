@@ -1,6 +1,6 @@
 /** `auth …`: enables or disables authentication. Source: etcd `etcdctl/ctlv2/command/auth_commands.go@v3.4.23`. */
-import { type Command, command } from "../../command.ts";
-import { write } from "../../output.ts";
+import { type Command, command } from "#tools/ctl/command.ts";
+import { write } from "#tools/ctl/output.ts";
 import { requestAuth } from "../auth.ts";
 import { refusePlainly } from "../failures.ts";
 import type { V2Session } from "../session.ts";

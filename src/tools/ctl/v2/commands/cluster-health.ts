@@ -1,10 +1,10 @@
 /** `cluster-health`. Source: etcd `etcdctl/ctlv2/command/cluster_health.go@v3.4.23`. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { boolean, withShort } from "../../../../lib/flags/flags.ts";
-import { type Command, command } from "../../command.ts";
-import { Failure, failingWith } from "../../exit.ts";
-import { onInterrupt } from "../../interruption.ts";
-import { write } from "../../output.ts";
+import { boolean, withShort } from "#lib/flags/flags.ts";
+import { type Command, command } from "#tools/ctl/command.ts";
+import { Failure, failingWith } from "#tools/ctl/exit.ts";
+import { onInterrupt } from "#tools/ctl/interruption.ts";
+import { write } from "#tools/ctl/output.ts";
 import type { V2Client } from "../client.ts";
 import { parseBody, RequestError, SERVER_ERROR, V2ExitCode } from "../failures.ts";
 import { listMembers, type V2Member } from "../members.ts";

@@ -1,12 +1,12 @@
 /** `member …`: manages the cluster's members. Source: etcd `etcdctl/ctlv2/command/member_commands.go@v3.4.23`. */
 
-import { messageOf } from "../../../../lib/errors.ts";
-import { parseUrls } from "../../../../lib/flags/go-url.ts";
-import { quoted } from "../../../../lib/go-quote.ts";
-import { type Command, command } from "../../command.ts";
-import { write } from "../../output.ts";
-import { warnOfLostQuorum } from "../../quorum-advice.ts";
-import { refuseTakenName } from "../../taken-name.ts";
+import { messageOf } from "#lib/errors.ts";
+import { parseUrls } from "#lib/flags/go-url.ts";
+import { quoted } from "#lib/go-quote.ts";
+import { type Command, command } from "#tools/ctl/command.ts";
+import { write } from "#tools/ctl/output.ts";
+import { warnOfLostQuorum } from "#tools/ctl/quorum-advice.ts";
+import { refuseTakenName } from "#tools/ctl/taken-name.ts";
 import { RequestError, refusePlainly } from "../failures.ts";
 import { addMember, leaderOf, listMembers, removeMember, updateMember } from "../members.ts";
 import type { V2Session } from "../session.ts";

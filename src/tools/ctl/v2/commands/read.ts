@@ -1,8 +1,8 @@
 /** `get` and `ls`. Source: etcd `etcdctl/ctlv2/command/{get,ls}_command.go@v3.4.23`. */
 
-import { boolean, withShort } from "../../../../lib/flags/flags.ts";
-import { type Command, command } from "../../command.ts";
-import { write } from "../../output.ts";
+import { boolean, withShort } from "#lib/flags/flags.ts";
+import { type Command, command } from "#tools/ctl/command.ts";
+import { write } from "#tools/ctl/output.ts";
 import { refuse, refusePlainly } from "../failures.ts";
 import { type Node, requestKeys } from "../keys.ts";
 import { printResponse } from "../print.ts";

@@ -1,8 +1,8 @@
 /** `rm` and `rmdir`. Source: etcd `etcdctl/ctlv2/command/{rm,rmdir}_command.go@v3.4.23`. */
 
-import { boolean, text, withShort } from "../../../../lib/flags/flags.ts";
-import { goDecimal } from "../../../../lib/flags/go-values.ts";
-import { type Command, command } from "../../command.ts";
+import { boolean, text, withShort } from "#lib/flags/flags.ts";
+import { goDecimal } from "#lib/flags/go-values.ts";
+import { type Command, command } from "#tools/ctl/command.ts";
 import type { QueryParameters } from "../client.ts";
 import { refuse } from "../failures.ts";
 import { requestKeys } from "../keys.ts";

@@ -1,8 +1,8 @@
 /** `role …`: manages roles and their permissions. Source: etcd `etcdctl/ctlv2/command/role_commands.go@v3.4.23`. */
 import { posix } from "node:path";
-import { boolean, text } from "../../../../lib/flags/flags.ts";
-import { type Command, command } from "../../command.ts";
-import { write } from "../../output.ts";
+import { boolean, text } from "#lib/flags/flags.ts";
+import { type Command, command } from "#tools/ctl/command.ts";
+import { write } from "#tools/ctl/output.ts";
 import { type RoleJson, requestAuth } from "../auth.ts";
 import { RequestError, refusePlainly } from "../failures.ts";
 import type { V2Session } from "../session.ts";

@@ -1,10 +1,10 @@
 /** `user …`: manages users. Source: etcd `etcdctl/ctlv2/command/user_commands.go@v3.4.23`. */
 
-import { goList } from "../../../../lib/flags/go-values.ts";
-import { type Command, command } from "../../command.ts";
-import { readCredentials } from "../../credentials.ts";
-import { promptPassword } from "../../input.ts";
-import { write } from "../../output.ts";
+import { goList } from "#lib/flags/go-values.ts";
+import { type Command, command } from "#tools/ctl/command.ts";
+import { readCredentials } from "#tools/ctl/credentials.ts";
+import { promptPassword } from "#tools/ctl/input.ts";
+import { write } from "#tools/ctl/output.ts";
 import { requestAuth, type UserJson } from "../auth.ts";
 import { refusePlainly } from "../failures.ts";
 import type { V2Session } from "../session.ts";

@@ -1,11 +1,11 @@
 /** `watch` and `exec-watch`. Source: etcd `etcdctl/ctlv2/command/{watch,exec_watch}_command.go@v3.4.23`. */
 
-import { boolean, withShort } from "../../../../lib/flags/flags.ts";
-import { goDecimal } from "../../../../lib/flags/go-values.ts";
-import { type Command, command } from "../../command.ts";
-import { onInterrupt } from "../../interruption.ts";
-import { write } from "../../output.ts";
-import { runProgram } from "../../run-program.ts";
+import { boolean, withShort } from "#lib/flags/flags.ts";
+import { goDecimal } from "#lib/flags/go-values.ts";
+import { type Command, command } from "#tools/ctl/command.ts";
+import { onInterrupt } from "#tools/ctl/interruption.ts";
+import { write } from "#tools/ctl/output.ts";
+import { runProgram } from "#tools/ctl/run-program.ts";
 import { refuse, refusePlainly } from "../failures.ts";
 import { type KeysResponse, watchKey } from "../keys.ts";
 import { printResponse } from "../print.ts";

@@ -1,9 +1,9 @@
 /** `set`, `mk`, `update`, and the same for directories. Source: etcd `etcdctl/ctlv2/command/*_command.go@v3.4.23`. */
 
-import { boolean, text } from "../../../../lib/flags/flags.ts";
-import { goDecimal } from "../../../../lib/flags/go-values.ts";
-import { type Command, command } from "../../command.ts";
-import { readStdin } from "../../input.ts";
+import { boolean, text } from "#lib/flags/flags.ts";
+import { goDecimal } from "#lib/flags/go-values.ts";
+import { type Command, command } from "#tools/ctl/command.ts";
+import { readStdin } from "#tools/ctl/input.ts";
 import { refuse } from "../failures.ts";
 import { requestKeys } from "../keys.ts";
 import { printResponse } from "../print.ts";

@@ -4,9 +4,9 @@ import {
   type AlarmMember,
   Maintenance,
   newAlarmRequest,
-} from "../../../../wire/proto/gen/rpc.ts";
-import { type Command, command } from "../../command.ts";
-import { refuse } from "../../exit.ts";
+} from "#wire/proto/gen/rpc.ts";
+import { type Command, command } from "#tools/ctl/command.ts";
+import { refuse } from "#tools/ctl/exit.ts";
 import type { V3Session } from "../session.ts";
 
 export const alarmList: Command<V3Session> = command({

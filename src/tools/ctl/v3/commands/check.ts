@@ -2,11 +2,11 @@
 
 import { randomBytes } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
-import { boolean, text } from "../../../../lib/flags/flags.ts";
-import { quoted } from "../../../../lib/go-quote.ts";
-import { progressBar } from "../../../../lib/progress-bar.ts";
-import { rawOfText } from "../../../../lib/raw-text.ts";
-import type { GrpcClient } from "../../../../wire/net/grpc-client.ts";
+import { boolean, text } from "#lib/flags/flags.ts";
+import { quoted } from "#lib/go-quote.ts";
+import { progressBar } from "#lib/progress-bar.ts";
+import { rawOfText } from "#lib/raw-text.ts";
+import type { GrpcClient } from "#wire/net/grpc-client.ts";
 import {
   KV,
   Maintenance,
@@ -14,13 +14,13 @@ import {
   newDeleteRangeRequest,
   newPutRequest,
   newRangeRequest,
-} from "../../../../wire/proto/gen/rpc.ts";
-import { prefixEnd } from "../../../../wire/proto/prefix-end.ts";
-import { type Command, command } from "../../command.ts";
-import { ExitCode, Failure } from "../../exit.ts";
-import { onInterrupt } from "../../interruption.ts";
-import { write } from "../../output.ts";
-import { progress } from "../../progress.ts";
+} from "#wire/proto/gen/rpc.ts";
+import { prefixEnd } from "#wire/proto/prefix-end.ts";
+import { type Command, command } from "#tools/ctl/command.ts";
+import { ExitCode, Failure } from "#tools/ctl/exit.ts";
+import { onInterrupt } from "#tools/ctl/interruption.ts";
+import { write } from "#tools/ctl/output.ts";
+import { progress } from "#tools/ctl/progress.ts";
 import { textOf } from "../explain.ts";
 import { residentMemory } from "../resident-memory.ts";
 import { NO_TIMEOUT, type V3Session } from "../session.ts";

@@ -1,13 +1,13 @@
 /** `defrag`: returns free database space to the file system. Source: etcd `etcdctl/ctlv3/command/defrag_command.go`. */
 
-import { boolean, text } from "../../../../lib/flags/flags.ts";
-import { formatGoDuration } from "../../../../lib/go-duration.ts";
-import { humanBytes } from "../../../../lib/human-bytes.ts";
-import { Maintenance } from "../../../../wire/proto/gen/rpc.ts";
-import { type Command, command } from "../../command.ts";
-import { ExitCode, Failure } from "../../exit.ts";
-import { write } from "../../output.ts";
-import { withProgress } from "../../progress.ts";
+import { boolean, text } from "#lib/flags/flags.ts";
+import { formatGoDuration } from "#lib/go-duration.ts";
+import { humanBytes } from "#lib/human-bytes.ts";
+import { Maintenance } from "#wire/proto/gen/rpc.ts";
+import { type Command, command } from "#tools/ctl/command.ts";
+import { ExitCode, Failure } from "#tools/ctl/exit.ts";
+import { write } from "#tools/ctl/output.ts";
+import { withProgress } from "#tools/ctl/progress.ts";
 import { endpointsOf } from "../endpoints.ts";
 import { textOf } from "../explain.ts";
 import { printsAs36 } from "../output-style.ts";
@@ -44,7 +44,7 @@ export const defrag: Command<V3Session> = command({
 });
 
 async function defragmentStopped(dataDir: string): Promise<void> {
-  const { defragmentFile } = await import("../../../../node/storage/backend/defragment-file.ts");
+  const { defragmentFile } = await import("#node/storage/backend/defragment-file.ts");
   const { withStoppedMember } = await import("../stopped-member.ts");
   const work = withStoppedMember({ dataDir, walDir: "" }, defragmentFile);
   const { bytesBefore, bytes } = await withProgress(`defragmenting ${dataDir}`, work);

@@ -1,11 +1,11 @@
 /** `del`: removes a key, or a range of keys. Source: etcd `etcdctl/ctlv3/command/del_command.go`. */
 
-import { boolean, type FlagValues } from "../../../../lib/flags/flags.ts";
-import { valuesOf } from "../../../../lib/flags/parse.ts";
-import { type DeleteRangeRequest, KV, newDeleteRangeRequest } from "../../../../wire/proto/gen/rpc.ts";
-import { type Command, command } from "../../command.ts";
-import { readFlags } from "../../etcdctl-dialect.ts";
-import { refuse } from "../../exit.ts";
+import { boolean, type FlagValues } from "#lib/flags/flags.ts";
+import { valuesOf } from "#lib/flags/parse.ts";
+import { type DeleteRangeRequest, KV, newDeleteRangeRequest } from "#wire/proto/gen/rpc.ts";
+import { type Command, command } from "#tools/ctl/command.ts";
+import { readFlags } from "#tools/ctl/etcdctl-dialect.ts";
+import { refuse } from "#tools/ctl/exit.ts";
 import { parseKeyRange } from "../key-range.ts";
 import type { V3Session } from "../session.ts";
 

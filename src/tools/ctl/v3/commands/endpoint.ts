@@ -1,10 +1,10 @@
 /** `endpoint …`: reports on individual members. Source: etcd `etcdctl/ctlv3/command/ep_command.go`. */
 
-import { boolean } from "../../../../lib/flags/flags.ts";
-import { goDecimal } from "../../../../lib/flags/go-values.ts";
-import { formatGoDuration } from "../../../../lib/go-duration.ts";
-import { utf8Encode } from "../../../../lib/utf8.ts";
-import type { CallOptions, GrpcClient } from "../../../../wire/net/grpc-client.ts";
+import { boolean } from "#lib/flags/flags.ts";
+import { goDecimal } from "#lib/flags/go-values.ts";
+import { formatGoDuration } from "#lib/go-duration.ts";
+import { utf8Encode } from "#lib/utf8.ts";
+import type { CallOptions, GrpcClient } from "#wire/net/grpc-client.ts";
 import {
   AlarmAction,
   AlarmType,
@@ -12,11 +12,11 @@ import {
   Maintenance,
   newAlarmRequest,
   newRangeRequest,
-} from "../../../../wire/proto/gen/rpc.ts";
-import { RPC_ERRORS, RpcError } from "../../../../wire/proto/rpc-error.ts";
-import { type Command, command } from "../../command.ts";
-import { ExitCode, Failure } from "../../exit.ts";
-import { write } from "../../output.ts";
+} from "#wire/proto/gen/rpc.ts";
+import { RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
+import { type Command, command } from "#tools/ctl/command.ts";
+import { ExitCode, Failure } from "#tools/ctl/exit.ts";
+import { write } from "#tools/ctl/output.ts";
 import { endpointsOf } from "../endpoints.ts";
 import { hintFor, textOf } from "../explain.ts";
 import { printsAs36 } from "../output-style.ts";

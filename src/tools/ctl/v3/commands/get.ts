@@ -1,8 +1,8 @@
 /** `get`: prints a key or a range of keys. Source: etcd `etcdctl/ctlv3/command/get_command.go`. */
 
-import { boolean, type FlagValues, text } from "../../../../lib/flags/flags.ts";
-import { goDecimal } from "../../../../lib/flags/go-values.ts";
-import { valuesOf } from "../../../../lib/flags/parse.ts";
+import { boolean, type FlagValues, text } from "#lib/flags/flags.ts";
+import { goDecimal } from "#lib/flags/go-values.ts";
+import { valuesOf } from "#lib/flags/parse.ts";
 import {
   KV,
   newRangeRequest,
@@ -11,10 +11,10 @@ import {
   type RangeResponse,
   SortOrder,
   SortTarget,
-} from "../../../../wire/proto/gen/rpc.ts";
-import { type Command, command } from "../../command.ts";
-import { readFlags } from "../../etcdctl-dialect.ts";
-import { ExitCode, Failure, refuse } from "../../exit.ts";
+} from "#wire/proto/gen/rpc.ts";
+import { type Command, command } from "#tools/ctl/command.ts";
+import { readFlags } from "#tools/ctl/etcdctl-dialect.ts";
+import { ExitCode, Failure, refuse } from "#tools/ctl/exit.ts";
 import { CONSISTENCY, isSerializable } from "../consistency.ts";
 import { parseKeyRange } from "../key-range.ts";
 import type { Connected, V3Session } from "../session.ts";

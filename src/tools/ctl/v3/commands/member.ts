@@ -1,14 +1,14 @@
 /** `member …`: manages the cluster's members. Source: etcd `etcdctl/ctlv3/command/member_command.go`. */
 
-import { messageOf } from "../../../../lib/errors.ts";
-import { boolean, text } from "../../../../lib/flags/flags.ts";
-import { parseUrls } from "../../../../lib/flags/go-url.ts";
-import { Cluster } from "../../../../wire/proto/gen/rpc.ts";
-import { formatId } from "../../../../wire/proto/member-id.ts";
-import { type Command, command } from "../../command.ts";
-import { ExitCode, Failure, refuse, singleArgument } from "../../exit.ts";
-import { warnOfLostQuorum } from "../../quorum-advice.ts";
-import { refuseTakenName } from "../../taken-name.ts";
+import { messageOf } from "#lib/errors.ts";
+import { boolean, text } from "#lib/flags/flags.ts";
+import { parseUrls } from "#lib/flags/go-url.ts";
+import { Cluster } from "#wire/proto/gen/rpc.ts";
+import { formatId } from "#wire/proto/member-id.ts";
+import { type Command, command } from "#tools/ctl/command.ts";
+import { ExitCode, Failure, refuse, singleArgument } from "#tools/ctl/exit.ts";
+import { warnOfLostQuorum } from "#tools/ctl/quorum-advice.ts";
+import { refuseTakenName } from "#tools/ctl/taken-name.ts";
 import { CONSISTENCY, isSerializable } from "../consistency.ts";
 import { parseMemberId } from "../hex-ids.ts";
 import { listMembers } from "../list-members.ts";

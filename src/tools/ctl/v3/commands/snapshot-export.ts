@@ -3,11 +3,11 @@
  * `member/snap/db`, from which etcd continues where the member stopped.
  */
 
-import { text } from "../../../../lib/flags/flags.ts";
-import { exportForEtcd, exportSnapshot } from "../../../../node/storage/backend/export-backend.ts";
-import { type Command, command } from "../../command.ts";
-import { refuse } from "../../exit.ts";
-import { write } from "../../output.ts";
+import { text } from "#lib/flags/flags.ts";
+import { exportForEtcd, exportSnapshot } from "#node/storage/backend/export-backend.ts";
+import { type Command, command } from "#tools/ctl/command.ts";
+import { refuse } from "#tools/ctl/exit.ts";
+import { write } from "#tools/ctl/output.ts";
 import type { V3Session } from "../session.ts";
 import { withStoppedMember } from "../stopped-member.ts";
 

@@ -4,41 +4,41 @@
  */
 import { existsSync, readdirSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { EnvironmentError, messageOf, RefusedError, UsageError } from "../../../../lib/errors.ts";
-import { boolean, integer, text } from "../../../../lib/flags/flags.ts";
-import { goDecimal, goUrls } from "../../../../lib/flags/go-values.ts";
-import { silentLogger } from "../../../../lib/logger.ts";
-import { makeDirectory } from "../../../../lib/make-directory.ts";
+import { EnvironmentError, messageOf, RefusedError, UsageError } from "#lib/errors.ts";
+import { boolean, integer, text } from "#lib/flags/flags.ts";
+import { goDecimal, goUrls } from "#lib/flags/go-values.ts";
+import { silentLogger } from "#lib/logger.ts";
+import { makeDirectory } from "#lib/make-directory.ts";
 import {
   checkAdvertised,
   checkUnique,
   ownUrls,
   staticCluster,
-} from "../../../../node/bootstrap/cluster-checks.ts";
-import { Cluster } from "../../../../node/membership/cluster.ts";
-import { type FoundedCluster, foundCluster, foundingEntries } from "../../../../node/membership/founding.ts";
-import { encodeMemberContext } from "../../../../node/membership/member-json.ts";
-import { type ConfState, EMPTY_CONF_STATE } from "../../../../node/raft/conf.ts";
-import { confChangeIn } from "../../../../node/raft/conf-entry.ts";
-import type { Snapshot } from "../../../../node/raft/message.ts";
-import { TreeStore } from "../../../../node/state/v2store/tree-store.ts";
+} from "#node/bootstrap/cluster-checks.ts";
+import { Cluster } from "#node/membership/cluster.ts";
+import { type FoundedCluster, foundCluster, foundingEntries } from "#node/membership/founding.ts";
+import { encodeMemberContext } from "#node/membership/member-json.ts";
+import { type ConfState, EMPTY_CONF_STATE } from "#node/raft/conf.ts";
+import { confChangeIn } from "#node/raft/conf-entry.ts";
+import type { Snapshot } from "#node/raft/message.ts";
+import { TreeStore } from "#node/state/v2store/tree-store.ts";
 import {
   latestRevision,
   type RestoreOptions,
   restoredBuckets,
-} from "../../../../node/storage/backend/restored-database.ts";
-import { checkSnapshotHash } from "../../../../node/storage/backend/snapshot-file.ts";
-import { BboltReader } from "../../../../node/storage/bbolt/reader.ts";
-import { layOutFile } from "../../../../node/storage/bbolt/writer.ts";
-import { SnapshotFolder } from "../../../../node/storage/snap/snapshot-folder.ts";
-import { writeFileDurably } from "../../../../node/storage/snap/write-file.ts";
-import { createWal } from "../../../../node/storage/wal/wal.ts";
-import { systemResolver } from "../../../../wire/net/resolver.ts";
-import { RetryingResolver } from "../../../../wire/net/retrying-resolver.ts";
-import { formatId } from "../../../../wire/proto/member-id.ts";
-import { type Command, command } from "../../command.ts";
-import { refuse, singleArgument } from "../../exit.ts";
-import { write } from "../../output.ts";
+} from "#node/storage/backend/restored-database.ts";
+import { checkSnapshotHash } from "#node/storage/backend/snapshot-file.ts";
+import { BboltReader } from "#node/storage/bbolt/reader.ts";
+import { layOutFile } from "#node/storage/bbolt/writer.ts";
+import { SnapshotFolder } from "#node/storage/snap/snapshot-folder.ts";
+import { writeFileDurably } from "#node/storage/snap/write-file.ts";
+import { createWal } from "#node/storage/wal/wal.ts";
+import { systemResolver } from "#wire/net/resolver.ts";
+import { RetryingResolver } from "#wire/net/retrying-resolver.ts";
+import { formatId } from "#wire/proto/member-id.ts";
+import { type Command, command } from "#tools/ctl/command.ts";
+import { refuse, singleArgument } from "#tools/ctl/exit.ts";
+import { write } from "#tools/ctl/output.ts";
 import type { V3Session } from "../session.ts";
 
 const DEFAULT_URL = "http://localhost:2380";

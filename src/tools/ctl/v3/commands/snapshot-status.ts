@@ -1,9 +1,9 @@
 /** `snapshot status`: summarizes a snapshot or an etcd database. Source: etcd `etcdutl/snapshot/v3_snapshot.go` (Status). */
-import { bboltStatus } from "../../../../node/storage/backend/bbolt-status.ts";
-import { BboltReader } from "../../../../node/storage/bbolt/reader.ts";
-import { type Command, command } from "../../command.ts";
-import { singleArgument } from "../../exit.ts";
-import { write } from "../../output.ts";
+import { bboltStatus } from "#node/storage/backend/bbolt-status.ts";
+import { BboltReader } from "#node/storage/bbolt/reader.ts";
+import { type Command, command } from "#tools/ctl/command.ts";
+import { singleArgument } from "#tools/ctl/exit.ts";
+import { write } from "#tools/ctl/output.ts";
 import type { V3Session } from "../session.ts";
 
 export const snapshotStatus: Command<V3Session> = command({

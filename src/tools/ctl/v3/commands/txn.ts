@@ -1,13 +1,13 @@
 /** `txn`: reads a transaction from standard input. Source: etcd `etcdctl/ctlv3/command/txn_command.go`. */
 
-import { boolean, withShort } from "../../../../lib/flags/flags.ts";
-import { quoted } from "../../../../lib/go-quote.ts";
-import { type Compare, KV, newRequestOp, type RequestOp } from "../../../../wire/proto/gen/rpc.ts";
-import { type Command, command } from "../../command.ts";
-import { FlagError } from "../../etcdctl-dialect.ts";
-import { ExitCode, Failure, refuse } from "../../exit.ts";
-import { inputLines } from "../../input.ts";
-import { write } from "../../output.ts";
+import { boolean, withShort } from "#lib/flags/flags.ts";
+import { quoted } from "#lib/go-quote.ts";
+import { type Compare, KV, newRequestOp, type RequestOp } from "#wire/proto/gen/rpc.ts";
+import { type Command, command } from "#tools/ctl/command.ts";
+import { FlagError } from "#tools/ctl/etcdctl-dialect.ts";
+import { ExitCode, Failure, refuse } from "#tools/ctl/exit.ts";
+import { inputLines } from "#tools/ctl/input.ts";
+import { write } from "#tools/ctl/output.ts";
 import { readCompare } from "../compare.ts";
 import { NO_TIMEOUT, type V3Session } from "../session.ts";
 import { splitWords } from "../split-words.ts";

@@ -1,15 +1,15 @@
 /** One field per line: `"Name" : value`. Source: etcd `etcdctl/ctlv3/command/printer_fields.go`. Pure. */
-import { quoted } from "../../../../lib/go-quote.ts";
-import { textOfRaw } from "../../../../lib/raw-text.ts";
-import { EventType, type KeyValue } from "../../../../wire/proto/gen/kv.ts";
+import { quoted } from "#lib/go-quote.ts";
+import { textOfRaw } from "#lib/raw-text.ts";
+import { EventType, type KeyValue } from "#wire/proto/gen/kv.ts";
 import type {
   DeleteRangeResponse,
   PutResponse,
   RangeResponse,
   ResponseHeader,
   StatusResponse,
-} from "../../../../wire/proto/gen/rpc.ts";
-import { decoded, type Encoded } from "../../../../wire/proto/wire.ts";
+} from "#wire/proto/gen/rpc.ts";
+import { decoded, type Encoded } from "#wire/proto/wire.ts";
 import { type OutputStyle, printsAs36 } from "../output-style.ts";
 import type { CommandResults, EndpointResult, Formatters } from "../results.ts";
 

@@ -3,11 +3,11 @@
  * `etcdctl/ctlv3/command/printer_json.go`, `api/etcdserverpb/rpc.pb.go` (json tags).
  */
 
-import { goString } from "../../../../lib/go-json.ts";
-import type { FieldDescriptor } from "../../../../wire/proto/descriptor.ts";
-import { MESSAGES } from "../../../../wire/proto/gen/descriptors.ts";
-import type { MemberListResponse, ResponseHeader, WatchResponse } from "../../../../wire/proto/gen/rpc.ts";
-import { decoded, type Encoded } from "../../../../wire/proto/wire.ts";
+import { goString } from "#lib/go-json.ts";
+import type { FieldDescriptor } from "#wire/proto/descriptor.ts";
+import { MESSAGES } from "#wire/proto/gen/descriptors.ts";
+import type { MemberListResponse, ResponseHeader, WatchResponse } from "#wire/proto/gen/rpc.ts";
+import { decoded, type Encoded } from "#wire/proto/wire.ts";
 import { type OutputStyle, printsAs36 } from "../output-style.ts";
 import type { EndpointResult, Formatters } from "../results.ts";
 

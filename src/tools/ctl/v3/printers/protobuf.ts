@@ -1,5 +1,5 @@
 /** The response in its wire encoding. Source: etcd `etcdctl/ctlv3/command/printer_protobuf.go`. Pure. */
-import * as m from "../../../../wire/proto/gen/rpc.ts";
+import * as m from "#wire/proto/gen/rpc.ts";
 import type { Formatters } from "../results.ts";
 
 const as =

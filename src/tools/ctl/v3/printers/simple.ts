@@ -1,18 +1,18 @@
 /** The default, line-oriented format. Source: etcd `etcdctl/ctlv3/command/printer_simple.go`. Pure. */
-import { quoted } from "../../../../lib/go-quote.ts";
-import { latin1Of } from "../../../../lib/latin1.ts";
-import { textOfRaw } from "../../../../lib/raw-text.ts";
-import { type Permission, PermissionType } from "../../../../wire/proto/gen/auth.ts";
-import { EventType, type KeyValue } from "../../../../wire/proto/gen/kv.ts";
+import { quoted } from "#lib/go-quote.ts";
+import { latin1Of } from "#lib/latin1.ts";
+import { textOfRaw } from "#lib/raw-text.ts";
+import { type Permission, PermissionType } from "#wire/proto/gen/auth.ts";
+import { EventType, type KeyValue } from "#wire/proto/gen/kv.ts";
 import {
   AlarmType,
   type DeleteRangeResponse,
   type PutResponse,
   type RangeResponse,
   type ResponseHeader,
-} from "../../../../wire/proto/gen/rpc.ts";
-import { prefixEnd } from "../../../../wire/proto/prefix-end.ts";
-import { decoded, type Encoded } from "../../../../wire/proto/wire.ts";
+} from "#wire/proto/gen/rpc.ts";
+import { prefixEnd } from "#wire/proto/prefix-end.ts";
+import { decoded, type Encoded } from "#wire/proto/wire.ts";
 import { type OutputStyle, printsAs36 } from "../output-style.ts";
 import type { CommandResults, Formatters } from "../results.ts";
 import { lineOf } from "../rows.ts";

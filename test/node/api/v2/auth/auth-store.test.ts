@@ -1,9 +1,9 @@
 /** The stored form of users and roles, and the handling of failed proposals. */
 import { expect, test } from "vitest";
-import { ApiError } from "../../../../../src/node/replica/api-error.ts";
-import { V2Error } from "../../../../../src/node/state/v2store/v2-error.ts";
-import { createOneMemberNode, type OneMemberNode } from "../../../../support/one-member-node.ts";
-import { openPasswords } from "../../support/passwords.ts";
+import { ApiError } from "#node/replica/api-error.ts";
+import { V2Error } from "#node/state/v2store/v2-error.ts";
+import { createOneMemberNode, type OneMemberNode } from "#test/support/one-member-node.ts";
+import { openPasswords } from "#test/node/api/support/passwords.ts";
 import { serveApi } from "../support/serve.ts";
 
 const put = (url: string, path: string, body?: unknown): Promise<Response> =>

@@ -1,11 +1,11 @@
 /** Authorization by certificate, by password and as a guest. Passwords on their own are in the transcripts. */
 import { expect, test } from "vitest";
-import { createLogger } from "../../../../../src/lib/logger.ts";
-import type { ApiRequest } from "../../../../../src/node/api/http/request.ts";
-import { V2AuthStore } from "../../../../../src/node/api/v2/auth/auth-store.ts";
-import { Authorizer } from "../../../../../src/node/api/v2/auth/authorizer.ts";
-import { createOneMemberNode } from "../../../../support/one-member-node.ts";
-import { openPasswords } from "../../support/passwords.ts";
+import { createLogger } from "#lib/logger.ts";
+import type { ApiRequest } from "#node/api/http/request.ts";
+import { V2AuthStore } from "#node/api/v2/auth/auth-store.ts";
+import { Authorizer } from "#node/api/v2/auth/authorizer.ts";
+import { createOneMemberNode } from "#test/support/one-member-node.ts";
+import { openPasswords } from "#test/node/api/support/passwords.ts";
 
 const logged: string[] = [];
 const logger = createLogger("debug", (line) => logged.push(line));

@@ -3,10 +3,10 @@ import { createServer, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import { Registry } from "prom-client";
 import { onTestFinished } from "vitest";
-import { createLogger } from "../../../../../src/lib/logger.ts";
-import { V2Api, type V2ApiOptions } from "../../../../../src/node/api/v2/api.ts";
-import { CHOOSES_UPGRADES, serveUpgrades } from "../../../../../src/wire/net/upgrade.ts";
-import { createOneMemberNode, type OneMemberNode } from "../../../../support/one-member-node.ts";
+import { createLogger } from "#lib/logger.ts";
+import { V2Api, type V2ApiOptions } from "#node/api/v2/api.ts";
+import { CHOOSES_UPGRADES, serveUpgrades } from "#wire/net/upgrade.ts";
+import { createOneMemberNode, type OneMemberNode } from "#test/support/one-member-node.ts";
 
 export interface Served {
   readonly node: OneMemberNode;

@@ -14,7 +14,7 @@
  * leaves when it has as many lines as `| Lines: N` says. `$TOKEN` is the last token that was handed out.
  */
 import { request } from "node:http";
-import { maskJsonSyntaxErrors } from "../../support/json-errors.ts";
+import { maskJsonSyntaxErrors } from "#test/node/api/support/json-errors.ts";
 
 export interface Place {
   readonly port: number;

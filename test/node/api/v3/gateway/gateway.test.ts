@@ -1,15 +1,15 @@
 import { once } from "node:events";
 import { type ClientRequest, type IncomingMessage, request } from "node:http";
 import { expect, test } from "vitest";
-import { silentLogger } from "../../../../../src/lib/logger.ts";
-import { Gateway } from "../../../../../src/node/api/v3/gateway/gateway.ts";
+import { silentLogger } from "#lib/logger.ts";
+import { Gateway } from "#node/api/v3/gateway/gateway.ts";
 import {
   bidiStream,
   type Call,
   type ServerStream,
   serverStream,
   unary,
-} from "../../../../../src/wire/grpc/service.ts";
+} from "#wire/grpc/service.ts";
 import {
   decodeRangeRequest,
   decodeSnapshotRequest,
@@ -24,8 +24,8 @@ import {
   type SnapshotResponse,
   type WatchRequest,
   type WatchResponse,
-} from "../../../../../src/wire/proto/gen/rpc.ts";
-import { Code, RpcError } from "../../../../../src/wire/proto/rpc-error.ts";
+} from "#wire/proto/gen/rpc.ts";
+import { Code, RpcError } from "#wire/proto/rpc-error.ts";
 import { openApi } from "../support/open.ts";
 import { serveGateway } from "./support/serve.ts";
 

@@ -1,21 +1,21 @@
 /** Every message of every service as JSON, and back. */
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { utf8Encode } from "../../../../../src/lib/utf8.ts";
-import { fieldsOfJson } from "../../../../../src/node/api/v3/gateway/json-message.ts";
+import { utf8Encode } from "#lib/utf8.ts";
+import { fieldsOfJson } from "#node/api/v3/gateway/json-message.ts";
 import {
   errorChunk,
   errorJson,
   messageJson,
   resultLine,
-} from "../../../../../src/node/api/v3/gateway/message-json.ts";
-import { GATEWAY_ROUTES } from "../../../../../src/node/api/v3/gateway/routes.ts";
-import type { FieldDescriptor, MessageDescriptor } from "../../../../../src/wire/proto/descriptor.ts";
-import { ENUMS, MESSAGES } from "../../../../../src/wire/proto/gen/descriptors.ts";
-import { METHODS } from "../../../../../src/wire/proto/gen/methods.ts";
-import { newWatchResponse } from "../../../../../src/wire/proto/gen/rpc.ts";
-import { Code, RpcError } from "../../../../../src/wire/proto/rpc-error.ts";
-import { codePoint } from "../../../../support/code-point.ts";
+} from "#node/api/v3/gateway/message-json.ts";
+import { GATEWAY_ROUTES } from "#node/api/v3/gateway/routes.ts";
+import type { FieldDescriptor, MessageDescriptor } from "#wire/proto/descriptor.ts";
+import { ENUMS, MESSAGES } from "#wire/proto/gen/descriptors.ts";
+import { METHODS } from "#wire/proto/gen/methods.ts";
+import { newWatchResponse } from "#wire/proto/gen/rpc.ts";
+import { Code, RpcError } from "#wire/proto/rpc-error.ts";
+import { codePoint } from "#test/support/code-point.ts";
 
 const of = (name: string): MessageDescriptor => {
   const descriptor = MESSAGES[name];

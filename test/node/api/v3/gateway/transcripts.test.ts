@@ -2,7 +2,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { replay } from "../../v2/support/transcript.ts";
+import { replay } from "#test/node/api/v2/support/transcript.ts";
 import { gatewayPlace } from "./support/place.ts";
 import { serveGateway } from "./support/serve.ts";
 

@@ -4,7 +4,7 @@ import {
   type Call,
   type ServerStream,
   serverStream,
-} from "../../../../../src/wire/grpc/service.ts";
+} from "#wire/grpc/service.ts";
 import {
   decodeSnapshotRequest,
   decodeWatchRequest,
@@ -14,12 +14,12 @@ import {
   type SnapshotResponse,
   type WatchRequest,
   type WatchResponse,
-} from "../../../../../src/wire/proto/gen/rpc.ts";
+} from "#wire/proto/gen/rpc.ts";
 import {
   type ConnectOptions,
   connectWebSocket,
   type WebSocketClient,
-} from "../../../../support/web-socket.ts";
+} from "#test/support/web-socket.ts";
 import { type ServedGateway, serveGateway } from "./support/serve.ts";
 
 async function connect(

@@ -1,8 +1,8 @@
 /** Calls and streams without a transport: what a client sends and sees. */
 import { getEventListeners } from "node:events";
-import type { V3Api } from "../../../../../src/node/api/v3/api.ts";
-import type { Call, Decode, Encode, ServerStream } from "../../../../../src/wire/grpc/service.ts";
-import { Code, RpcError } from "../../../../../src/wire/proto/rpc-error.ts";
+import type { V3Api } from "#node/api/v3/api.ts";
+import type { Call, Decode, Encode, ServerStream } from "#wire/grpc/service.ts";
+import { Code, RpcError } from "#wire/proto/rpc-error.ts";
 
 export class TestCall implements Call {
   readonly path: string;

@@ -1,7 +1,7 @@
 /** Short names for the methods that tests call. */
-import * as election from "../../../../../src/wire/proto/gen/election.ts";
-import * as lock from "../../../../../src/wire/proto/gen/lock.ts";
-import * as rpc from "../../../../../src/wire/proto/gen/rpc.ts";
+import * as election from "#wire/proto/gen/election.ts";
+import * as lock from "#wire/proto/gen/lock.ts";
+import * as rpc from "#wire/proto/gen/rpc.ts";
 
 export const RANGE: typeof rpc.KV.Range = rpc.KV.Range;
 export const PUT: typeof rpc.KV.Put = rpc.KV.Put;

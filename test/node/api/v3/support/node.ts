@@ -1,18 +1,18 @@
 /** A cluster of one member in memory: what is proposed is applied at once, in the next turn of the event loop. */
 
-import type { DatabaseCopy, LeaseTimes, V3NodePort } from "../../../../../src/node/api/v3/node-port.ts";
-import type { Member } from "../../../../../src/node/membership/member.ts";
-import type { AuthTokens } from "../../../../../src/node/state/auth/auth-tokens.ts";
-import { hashPassword } from "../../../../../src/node/state/auth/bcrypt.ts";
-import { type Caller, NOBODY } from "../../../../../src/node/state/auth/caller.ts";
-import { SimpleTokens } from "../../../../../src/node/state/auth/simple-tokens.ts";
-import { WatchHub } from "../../../../../src/node/state/mvcc/watch-hub.ts";
-import { V3Machine } from "../../../../../src/node/state/v3-machine.ts";
-import { newInternalRaftRequest } from "../../../../../src/wire/proto/gen/raft-internal.ts";
-import { RPC_ERRORS, type RpcError } from "../../../../../src/wire/proto/rpc-error.ts";
-import type { V3Kind, V3Requests, V3Responses } from "../../../../../src/wire/proto/v3-requests.ts";
-import { MemoryBackend } from "../../../../support/memory-backend.ts";
-import { runToEnd } from "../../../../support/run-to-end.ts";
+import type { DatabaseCopy, LeaseTimes, V3NodePort } from "#node/api/v3/node-port.ts";
+import type { Member } from "#node/membership/member.ts";
+import type { AuthTokens } from "#node/state/auth/auth-tokens.ts";
+import { hashPassword } from "#node/state/auth/bcrypt.ts";
+import { type Caller, NOBODY } from "#node/state/auth/caller.ts";
+import { SimpleTokens } from "#node/state/auth/simple-tokens.ts";
+import { WatchHub } from "#node/state/mvcc/watch-hub.ts";
+import { V3Machine } from "#node/state/v3-machine.ts";
+import { newInternalRaftRequest } from "#wire/proto/gen/raft-internal.ts";
+import { RPC_ERRORS, type RpcError } from "#wire/proto/rpc-error.ts";
+import type { V3Kind, V3Requests, V3Responses } from "#wire/proto/v3-requests.ts";
+import { MemoryBackend } from "#test/support/memory-backend.ts";
+import { runToEnd } from "#test/support/run-to-end.ts";
 
 const MEMBER_ID = 0x8e9e05c52164694dn;
 const BCRYPT_COST = 4;

@@ -1,9 +1,9 @@
 /** The v3 API over a cluster of one member in memory, called without a transport. */
 import { Registry } from "prom-client";
 import { onTestFinished } from "vitest";
-import { createLogger } from "../../../../../src/lib/logger.ts";
-import { createV3Api, type V3Api, type V3ApiOptions } from "../../../../../src/node/api/v3/api.ts";
-import { newRangeRequest } from "../../../../../src/wire/proto/gen/rpc.ts";
+import { createLogger } from "#lib/logger.ts";
+import { createV3Api, type V3Api, type V3ApiOptions } from "#node/api/v3/api.ts";
+import { newRangeRequest } from "#wire/proto/gen/rpc.ts";
 import { ask, TestCall } from "./calls.ts";
 import {
   AUTH_ENABLE,

@@ -1,14 +1,14 @@
 /** The v3 API over a cluster of one member, in memory, on a real port. */
 import { type AddressInfo, createServer } from "node:net";
 import { Registry } from "prom-client";
-import { createLogger } from "../../../../../src/lib/logger.ts";
+import { createLogger } from "#lib/logger.ts";
 import {
   createV3Api,
   GRPC_OVERHEAD_BYTES,
   type V3Api,
   type V3ApiOptions,
-} from "../../../../../src/node/api/v3/api.ts";
-import { GrpcServer } from "../../../../../src/wire/grpc/server.ts";
+} from "#node/api/v3/api.ts";
+import { GrpcServer } from "#wire/grpc/server.ts";
 import { TestNode } from "./node.ts";
 
 export interface Served {

@@ -1,6 +1,6 @@
 /** Requests of all kinds on few keys, so that they meet. */
 import * as fc from "fast-check";
-import { bytesOfLatin1 } from "../../../../../src/lib/latin1.ts";
+import { bytesOfLatin1 } from "#lib/latin1.ts";
 import {
   type Compare,
   type DeleteRangeRequest,
@@ -14,7 +14,7 @@ import {
   type RangeRequest,
   type RequestOp,
   type TxnRequest,
-} from "../../../../../src/wire/proto/gen/rpc.ts";
+} from "#wire/proto/gen/rpc.ts";
 
 export const KEYS: readonly string[] = ["\0", "a", "a\0", "ab", "b", "c", "\xff", "\xff\xff"];
 /** The last one is granted to nobody. */

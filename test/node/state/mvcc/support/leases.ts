@@ -1,5 +1,5 @@
 /** Leases that are there or not, and which keys they have. */
-import type { KeyLeases } from "../../../../../src/node/state/mvcc/key-store.ts";
+import type { KeyLeases } from "#node/state/mvcc/key-store.ts";
 
 export class PlainLeases implements KeyLeases {
   readonly ids: ReadonlySet<bigint>;

@@ -3,8 +3,8 @@
  * removed, and every question answered by going through it.
  */
 
-import { latin1Of } from "../../../../../src/lib/latin1.ts";
-import type { KeyValue } from "../../../../../src/wire/proto/gen/kv.ts";
+import { latin1Of } from "#lib/latin1.ts";
+import type { KeyValue } from "#wire/proto/gen/kv.ts";
 import {
   type CompactionResponse,
   type Compare,
@@ -20,8 +20,8 @@ import {
   type ResponseOp,
   type TxnRequest,
   type TxnResponse,
-} from "../../../../../src/wire/proto/gen/rpc.ts";
-import { RPC_ERRORS } from "../../../../../src/wire/proto/rpc-error.ts";
+} from "#wire/proto/gen/rpc.ts";
+import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 
 export interface ModelChange {
   readonly key: string;

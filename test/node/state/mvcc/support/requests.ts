@@ -1,5 +1,5 @@
 /** Requests, as few words as they need. Keys and values are latin1 strings. */
-import { bytesOfLatin1 } from "../../../../../src/lib/latin1.ts";
+import { bytesOfLatin1 } from "#lib/latin1.ts";
 import {
   type Compare,
   type DeleteRangeRequest,
@@ -13,7 +13,7 @@ import {
   type RangeRequest,
   type RequestOp,
   type TxnRequest,
-} from "../../../../../src/wire/proto/gen/rpc.ts";
+} from "#wire/proto/gen/rpc.ts";
 
 export const rangeOf = (key: string, rangeEnd = "", more: Partial<RangeRequest> = {}): RangeRequest =>
   newRangeRequest({ ...more, key: bytesOfLatin1(key), rangeEnd: bytesOfLatin1(rangeEnd) });

@@ -2,16 +2,16 @@
 
 import assert from "node:assert/strict";
 import * as fc from "fast-check";
-import { bytesOfLatin1 } from "../../../../../src/lib/latin1.ts";
-import { KeySpace } from "../../../../../src/node/state/mvcc/key-space.ts";
-import { checkTxn } from "../../../../../src/node/state/mvcc/txn-check.ts";
-import type { WatchOptions } from "../../../../../src/node/state/mvcc/watch-group.ts";
-import { type Watch, WatchHub } from "../../../../../src/node/state/mvcc/watch-hub.ts";
-import { newKeyValue } from "../../../../../src/wire/proto/gen/kv.ts";
-import type { DeleteRangeRequest, PutRequest, TxnRequest } from "../../../../../src/wire/proto/gen/rpc.ts";
-import { RpcError } from "../../../../../src/wire/proto/rpc-error.ts";
-import { MemoryBackend } from "../../../../support/memory-backend.ts";
-import { runToEnd } from "../../../../support/run-to-end.ts";
+import { bytesOfLatin1 } from "#lib/latin1.ts";
+import { KeySpace } from "#node/state/mvcc/key-space.ts";
+import { checkTxn } from "#node/state/mvcc/txn-check.ts";
+import type { WatchOptions } from "#node/state/mvcc/watch-group.ts";
+import { type Watch, WatchHub } from "#node/state/mvcc/watch-hub.ts";
+import { newKeyValue } from "#wire/proto/gen/kv.ts";
+import type { DeleteRangeRequest, PutRequest, TxnRequest } from "#wire/proto/gen/rpc.ts";
+import { RpcError } from "#wire/proto/rpc-error.ts";
+import { MemoryBackend } from "#test/support/memory-backend.ts";
+import { runToEnd } from "#test/support/run-to-end.ts";
 import * as arbitrary from "./arbitrary.ts";
 import { PlainLeases } from "./leases.ts";
 import { Model } from "./model.ts";

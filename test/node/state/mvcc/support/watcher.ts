@@ -1,9 +1,9 @@
 /** A client stream that records the events of its watches as short lines. */
-import { latin1Of } from "../../../../../src/lib/latin1.ts";
-import type { Watch, WatchBatch, WatchReceiver } from "../../../../../src/node/state/mvcc/watch-hub.ts";
-import type { Event, KeyValue } from "../../../../../src/wire/proto/gen/kv.ts";
-import { decodeWatchResponse } from "../../../../../src/wire/proto/gen/rpc.ts";
-import { decoded } from "../../../../../src/wire/proto/wire.ts";
+import { latin1Of } from "#lib/latin1.ts";
+import type { Watch, WatchBatch, WatchReceiver } from "#node/state/mvcc/watch-hub.ts";
+import type { Event, KeyValue } from "#wire/proto/gen/kv.ts";
+import { decodeWatchResponse } from "#wire/proto/gen/rpc.ts";
+import { decoded } from "#wire/proto/wire.ts";
 
 export interface Told {
   readonly watch: Watch;

@@ -1,6 +1,6 @@
 /** The v2 keyspace as one would keep it on paper: a list of paths. Slow and obvious; it answers in etcd's JSON. */
-import type { TtlOptions } from "../../../../../src/node/state/v2store/tree-store.ts";
-import { V2_ERRORS, type V2ErrorName } from "../../../../../src/node/state/v2store/v2-error.ts";
+import type { TtlOptions } from "#node/state/v2store/tree-store.ts";
+import { V2_ERRORS, type V2ErrorName } from "#node/state/v2store/v2-error.ts";
 
 interface Entry {
   /** Undefined: a directory. */

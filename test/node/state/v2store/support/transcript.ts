@@ -8,17 +8,17 @@
  * - `stats`: the store's statistics, without those of reads: etcd looks for its users' rights there.
  */
 
-import { Cluster } from "../../../../../src/node/membership/cluster.ts";
-import { encodeMemberContext, renderAttributes } from "../../../../../src/node/membership/member-json.ts";
-import { attributesKey, VERSION_KEY } from "../../../../../src/node/membership/store-keys.ts";
-import { confChangeV1 } from "../../../../../src/node/raft/conf.ts";
-import { applyRequest } from "../../../../../src/node/state/v2store/apply.ts";
-import { isCreated } from "../../../../../src/node/state/v2store/event.ts";
-import { renderError, renderEvent } from "../../../../../src/node/state/v2store/render.ts";
-import { TreeStore } from "../../../../../src/node/state/v2store/tree-store.ts";
-import { V2_ERRORS, V2Error } from "../../../../../src/node/state/v2store/v2-error.ts";
-import { EMPTY_REQUEST, type Request, type RequestMethod } from "../../../../../src/wire/proto/request.ts";
-import type { Environment, Execute } from "../../../raft/datadriven.ts";
+import { Cluster } from "#node/membership/cluster.ts";
+import { encodeMemberContext, renderAttributes } from "#node/membership/member-json.ts";
+import { attributesKey, VERSION_KEY } from "#node/membership/store-keys.ts";
+import { confChangeV1 } from "#node/raft/conf.ts";
+import { applyRequest } from "#node/state/v2store/apply.ts";
+import { isCreated } from "#node/state/v2store/event.ts";
+import { renderError, renderEvent } from "#node/state/v2store/render.ts";
+import { TreeStore } from "#node/state/v2store/tree-store.ts";
+import { V2_ERRORS, V2Error } from "#node/state/v2store/v2-error.ts";
+import { EMPTY_REQUEST, type Request, type RequestMethod } from "#wire/proto/request.ts";
+import type { Environment, Execute } from "#test/node/raft/datadriven.ts";
 
 const SECOND = 1_000_000_000n;
 /** Any time will do: expirations are not compared. */

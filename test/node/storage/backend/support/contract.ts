@@ -4,7 +4,7 @@ import {
   type Backend,
   BUCKETS,
   type StoredRevision,
-} from "../../../../../src/node/storage/backend/backend.ts";
+} from "#node/storage/backend/backend.ts";
 import { keyValue, write } from "./key-values.ts";
 
 export interface Opened {

@@ -3,8 +3,8 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { onTestFinished } from "vitest";
-import type { Backend } from "../../../../../src/node/storage/backend/backend.ts";
-import { MemoryBackend } from "../../../../support/memory-backend.ts";
+import type { Backend } from "#node/storage/backend/backend.ts";
+import { MemoryBackend } from "#test/support/memory-backend.ts";
 import { write } from "./key-values.ts";
 
 /** A `member/snap` that is gone when the test has finished. */

@@ -1,6 +1,6 @@
 /** Values as the keyspace keeps them. */
-import type { Backend } from "../../../../../src/node/storage/backend/backend.ts";
-import { Writer } from "../../../../../src/wire/proto/wire.ts";
+import type { Backend } from "#node/storage/backend/backend.ts";
+import { Writer } from "#wire/proto/wire.ts";
 
 /** A mvccpb.KeyValue with this key and value; without a value: that of a tombstone. */
 export function keyValue(key: string, value = ""): Uint8Array {

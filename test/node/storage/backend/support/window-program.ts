@@ -10,9 +10,9 @@
 import { mkdirSync } from "node:fs";
 import { flushCompileCache } from "node:module";
 import { setImmediate } from "node:timers/promises";
-import { silentLogger } from "../../../../../src/lib/logger.ts";
-import type { Backend } from "../../../../../src/node/storage/backend/backend.ts";
-import { openBackend } from "../../../../../src/node/storage/backend/open-backend.ts";
+import { silentLogger } from "#lib/logger.ts";
+import type { Backend } from "#node/storage/backend/backend.ts";
+import { openBackend } from "#node/storage/backend/open-backend.ts";
 import { write } from "./key-values.ts";
 import { objectionToWindow, WINDOW } from "./window.ts";
 

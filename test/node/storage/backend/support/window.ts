@@ -1,5 +1,5 @@
 /** The data that `window-program` writes. */
-import type { Backend } from "../../../../../src/node/storage/backend/backend.ts";
+import type { Backend } from "#node/storage/backend/backend.ts";
 
 export const WINDOW = 50;
 

@@ -1,13 +1,13 @@
 /** bbolt files, for tests. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { BboltReader } from "../../../../../src/node/storage/bbolt/reader.ts";
+import { BboltReader } from "#node/storage/bbolt/reader.ts";
 import {
   type BboltBucket,
   type BboltItem,
   layOutFile,
-} from "../../../../../src/node/storage/bbolt/writer.ts";
-import { temporaryFolder } from "../../../../support/temporary-folder.ts";
+} from "#node/storage/bbolt/writer.ts";
+import { temporaryFolder } from "#test/support/temporary-folder.ts";
 
 /** @returns the path of a file that holds `bytes`. */
 export function fileOf(bytes: Uint8Array): string {

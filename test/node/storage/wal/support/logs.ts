@@ -1,12 +1,12 @@
 /** Logs on disk, for tests. */
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import type { LogFields, Logger } from "../../../../../src/lib/logger.ts";
-import { silentLogger } from "../../../../../src/lib/logger.ts";
-import { type Entry, EntryType } from "../../../../../src/node/raft/message.ts";
-import type { WalOptions } from "../../../../../src/node/storage/wal/file-wal.ts";
-import { formatSegmentName, type SegmentName } from "../../../../../src/node/storage/wal/segment-name.ts";
-import { temporaryFolder } from "../../../../support/temporary-folder.ts";
+import type { LogFields, Logger } from "#lib/logger.ts";
+import { silentLogger } from "#lib/logger.ts";
+import { type Entry, EntryType } from "#node/raft/message.ts";
+import type { WalOptions } from "#node/storage/wal/file-wal.ts";
+import { formatSegmentName, type SegmentName } from "#node/storage/wal/segment-name.ts";
+import { temporaryFolder } from "#test/support/temporary-folder.ts";
 
 export const METADATA = { nodeId: 0x8e9e05c52164694dn, clusterId: 0xcdf818194e3a8c32n };
 

@@ -1,15 +1,15 @@
 import { Duplex } from "node:stream";
 import { expect, test } from "vitest";
-import { valuesOf } from "../../../../../src/lib/flags/parse.ts";
-import { utf8Encode } from "../../../../../src/lib/utf8.ts";
-import { makeMirror } from "../../../../../src/tools/ctl/v3/commands/make-mirror.ts";
-import type { V3Session } from "../../../../../src/tools/ctl/v3/session.ts";
-import { EventType, newEvent, newKeyValue } from "../../../../../src/wire/proto/gen/kv.ts";
+import { valuesOf } from "#lib/flags/parse.ts";
+import { utf8Encode } from "#lib/utf8.ts";
+import { makeMirror } from "#tools/ctl/v3/commands/make-mirror.ts";
+import type { V3Session } from "#tools/ctl/v3/session.ts";
+import { EventType, newEvent, newKeyValue } from "#wire/proto/gen/kv.ts";
 import {
   newRangeResponse,
   newWatchResponse,
   type TxnRequest,
-} from "../../../../../src/wire/proto/gen/rpc.ts";
+} from "#wire/proto/gen/rpc.ts";
 
 test("a range that was deleted at once may have more keys than a transaction takes", async () => {
   const events = Array.from({ length: 200 }, (_, at) =>

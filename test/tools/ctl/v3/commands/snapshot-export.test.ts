@@ -2,12 +2,12 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node:
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { silentLogger } from "../../../../../src/lib/logger.ts";
-import type { Backend } from "../../../../../src/node/storage/backend/backend.ts";
-import { openBackend } from "../../../../../src/node/storage/backend/open-backend.ts";
-import { lockDataDir } from "../../../../../src/node/storage/snap/data-dir-lock.ts";
-import { quorate } from "../../../../cli/support/command.ts";
-import { bboltOf, fill, writeBbolt } from "../../../../node/storage/backend/support/files.ts";
+import { silentLogger } from "#lib/logger.ts";
+import type { Backend } from "#node/storage/backend/backend.ts";
+import { openBackend } from "#node/storage/backend/open-backend.ts";
+import { lockDataDir } from "#node/storage/snap/data-dir-lock.ts";
+import { quorate } from "#test/cli/support/command.ts";
+import { bboltOf, fill, writeBbolt } from "#test/node/storage/backend/support/files.ts";
 
 /** A data directory with a database. */
 async function dataDirWith(filling: (backend: Backend) => void): Promise<string> {

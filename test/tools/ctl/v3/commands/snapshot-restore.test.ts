@@ -11,10 +11,10 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { BboltReader } from "../../../../../src/node/storage/bbolt/reader.ts";
-import { decodeSnapFile } from "../../../../../src/node/storage/snap/snap-file.ts";
-import { quorate } from "../../../../cli/support/command.ts";
-import { bboltOf, fill } from "../../../../node/storage/backend/support/files.ts";
+import { BboltReader } from "#node/storage/bbolt/reader.ts";
+import { decodeSnapFile } from "#node/storage/snap/snap-file.ts";
+import { quorate } from "#test/cli/support/command.ts";
+import { bboltOf, fill } from "#test/node/storage/backend/support/files.ts";
 
 const all = mkdtempSync(join(tmpdir(), "quorate-restore-"));
 afterAll(() => rmSync(all, { recursive: true, force: true }));

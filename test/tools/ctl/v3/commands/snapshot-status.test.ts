@@ -2,8 +2,8 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, describe, expect, test } from "vitest";
-import { humanBytes } from "../../../../../src/lib/human-bytes.ts";
-import { quorate } from "../../../../cli/support/command.ts";
+import { humanBytes } from "#lib/human-bytes.ts";
+import { quorate } from "#test/cli/support/command.ts";
 
 const all = mkdtempSync(join(tmpdir(), "quorate-status-"));
 afterAll(() => rmSync(all, { recursive: true, force: true }));

@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "nod
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, describe, expect, test } from "vitest";
-import { quorate } from "../../../../cli/support/command.ts";
+import { quorate } from "#test/cli/support/command.ts";
 
 const all = mkdtempSync(join(tmpdir(), "quorate-dump-"));
 afterAll(() => rmSync(all, { recursive: true, force: true }));

@@ -1,4 +1,4 @@
-import type { Place } from "../../../v2/support/transcript.ts";
+import type { Place } from "#test/node/api/v2/support/transcript.ts";
 
 /** Where the gateway is, with what differs from one server to the next in what it says. */
 export function gatewayPlace(place: Place): Place {

@@ -1,12 +1,12 @@
 /** The gateway in front of the v3 API of a cluster of one member in memory, on a real port. */
 
-import { silentLogger } from "../../../../../../src/lib/logger.ts";
-import { Gateway, type JsonGatewayOptions } from "../../../../../../src/node/api/v3/gateway/gateway.ts";
-import type { Methods, MethodType } from "../../../../../../src/wire/grpc/service.ts";
-import type { Code } from "../../../../../../src/wire/proto/rpc-error.ts";
-import { serveApi } from "../../../v2/support/serve.ts";
-import type { TestNode } from "../../support/node.ts";
-import { openApi } from "../../support/open.ts";
+import { silentLogger } from "#lib/logger.ts";
+import { Gateway, type JsonGatewayOptions } from "#node/api/v3/gateway/gateway.ts";
+import type { Methods, MethodType } from "#wire/grpc/service.ts";
+import type { Code } from "#wire/proto/rpc-error.ts";
+import { serveApi } from "#test/node/api/v2/support/serve.ts";
+import type { TestNode } from "#test/node/api/v3/support/node.ts";
+import { openApi } from "#test/node/api/v3/support/open.ts";
 
 /** The counters of one method. */
 export interface Counted {
