@@ -33,7 +33,7 @@ const ONE_STORE = [
   // These choose their own store.
   "test/interop/{metrics-reference,shared-registry,store-access,registry-*}.test.ts",
   // This guards the files of SQLite.
-  "test/discovery/stores/file-guard.test.ts",
+  "test/discovery/registry/sqlite/file-guard.test.ts",
   // These test other programs.
   "test/interop/{deploy,doctor,documents,replacement,versions}/**",
   "test/interop/{node-*,differences,discover,join-command,link-local,page-commands}.test.ts",

@@ -1,10 +1,10 @@
 /** `quorate backup`: copies the discovery service's registry, even while the service runs. */
 
 import { join } from "node:path";
-import { REGISTRY_FILE } from "#discovery/serve-flags.ts";
-import { readStoreOptions, STORE_FLAGS } from "#discovery/store-flags.ts";
-import { copyBetween } from "#discovery/stores/copy/copy-between.ts";
-import { backUpSqlite } from "#discovery/stores/sqlite-backup.ts";
+import { REGISTRY_FILE } from "#discovery/config/serve-flags.ts";
+import { readStoreOptions, STORE_FLAGS } from "#discovery/config/store-flags.ts";
+import { copyBetween } from "#discovery/registry/copy/copy-between.ts";
+import { backUpSqlite } from "#discovery/registry/sqlite/sqlite-backup.ts";
 import { UsageError } from "#lib/errors.ts";
 import { formerly, text } from "#lib/flags/flags.ts";
 import { plural } from "#lib/plural.ts";

@@ -4,7 +4,7 @@
  * members started either way compute the same IDs and can form one cluster.
  */
 
-import { parseMemberValue } from "#discovery/member-value.ts";
+import { parseMemberValue } from "#discovery/rules/member-value.ts";
 import { EnvironmentError, RefusedError, UsageError } from "#lib/errors.ts";
 import {
   boolean,

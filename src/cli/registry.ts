@@ -1,14 +1,14 @@
 /** `quorate registry`: moves the discovery service's registry between stores, and restores backups. */
 import { existsSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { REGISTRY_FILE } from "#discovery/serve-flags.ts";
+import { REGISTRY_FILE } from "#discovery/config/serve-flags.ts";
 import {
   etcdStoreOptions,
   parsePrefix,
   STORE_ACCESS_FLAGS,
   type StoreAccess,
-} from "#discovery/store-flags.ts";
-import { copyBetween, type RegistryAddress } from "#discovery/stores/copy/copy-between.ts";
+} from "#discovery/config/store-flags.ts";
+import { copyBetween, type RegistryAddress } from "#discovery/registry/copy/copy-between.ts";
 import { RefusedError, UsageError } from "#lib/errors.ts";
 import { boolean, text } from "#lib/flags/flags.ts";
 import { progressBar } from "#lib/progress-bar.ts";

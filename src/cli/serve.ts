@@ -1,7 +1,7 @@
 /** `quorate serve`: starts the discovery service's registry, DNS and HTTP, and stops them in order. */
 
-import { Access } from "#discovery/access.ts";
-import type { Discovery } from "#discovery/discovery-port.ts";
+import { Access } from "#discovery/access/access.ts";
+import type { Discovery } from "#discovery/service/discovery-port.ts";
 import { DnsServer } from "#discovery/dns/server.ts";
 import { createAccessLog } from "#discovery/http/access-log.ts";
 import { createApp } from "#discovery/http/app.ts";
@@ -16,9 +16,9 @@ import {
   readServeOptions,
   SERVE_FLAGS,
   type ServeOptions,
-} from "#discovery/serve-flags.ts";
-import { createDiscovery } from "#discovery/service.ts";
-import { type OpenedStore, openStore } from "#discovery/stores/open-store.ts";
+} from "#discovery/config/serve-flags.ts";
+import { createDiscovery } from "#discovery/service/service.ts";
+import { type OpenedStore, openStore } from "#discovery/registry/open-store.ts";
 import { createV3Service } from "#discovery/v3/service.ts";
 import { batchedWrite } from "#lib/batched-write.ts";
 import { saveCodeCache } from "#lib/code-cache.ts";

@@ -1,6 +1,6 @@
 /** `quorate token`: the operator's commands for the tokens of a discovery service. */
 
-import { EXTENSION, TOKEN_FILTERS } from "#discovery/admin-parameters.ts";
+import { EXTENSION, TOKEN_FILTERS } from "#discovery/rules/admin-parameters.ts";
 import type { TokenSummary } from "#discovery/http/token-summary.ts";
 import { boolean, formatDuration, integer } from "#lib/flags/flags.ts";
 import { AdminClient } from "./admin-client.ts";

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { type RunningService, startServing } from "#cli/serve.ts";
-import { readServeOptions } from "#discovery/serve-flags.ts";
+import { readServeOptions } from "#discovery/config/serve-flags.ts";
 import { silentLogger } from "#lib/logger.ts";
 import { type Outcome, quorate, type RunOptions, serveHttp } from "./support/command.ts";
 

@@ -4,9 +4,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { startServing } from "#cli/serve.ts";
-import type { Token } from "#discovery/cluster.ts";
-import { readServeOptions } from "#discovery/serve-flags.ts";
-import { tokenHash } from "#discovery/token-hash.ts";
+import type { Token } from "#discovery/rules/cluster.ts";
+import { readServeOptions } from "#discovery/config/serve-flags.ts";
+import { tokenHash } from "#discovery/rules/token-hash.ts";
 import { createLogger } from "#lib/logger.ts";
 
 test("a token never appears in the log", async () => {

@@ -9,7 +9,7 @@ import { silentLogger } from "#lib/logger.ts";
 import { Networks } from "#lib/networks.ts";
 import { FakeDiscovery } from "../discovery/dns/fake-discovery.ts";
 import { query } from "../discovery/dns/zone-text.ts";
-import { longValueOf } from "../discovery/make.ts";
+import { longValueOf } from "../discovery/support/make.ts";
 
 const TOKEN = "11112222333344445555666677778888";
 const LARGE_TOKEN = "a".repeat(32);

@@ -2,18 +2,18 @@
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { expect, type TestContext, test } from "vitest";
-import type { Token } from "#discovery/cluster.ts";
+import type { Token } from "#discovery/rules/cluster.ts";
 import {
   type CopiedToken,
   type CopySource,
   type CopyTarget,
   copyRegistry,
-} from "#discovery/stores/copy/copy-registry.ts";
-import { EtcdPlace } from "#discovery/stores/copy/etcd-place.ts";
-import { openEtcdSource } from "#discovery/stores/copy/etcd-source.ts";
-import { EtcdTarget } from "#discovery/stores/copy/etcd-target.ts";
-import { SqliteTarget } from "#discovery/stores/copy/sqlite-target.ts";
-import { EtcdRegistry } from "#discovery/stores/etcd/etcd-registry.ts";
+} from "#discovery/registry/copy/copy-registry.ts";
+import { EtcdPlace } from "#discovery/registry/copy/etcd-place.ts";
+import { openEtcdSource } from "#discovery/registry/copy/etcd-source.ts";
+import { EtcdTarget } from "#discovery/registry/copy/etcd-target.ts";
+import { SqliteTarget } from "#discovery/registry/copy/sqlite-target.ts";
+import { EtcdRegistry } from "#discovery/registry/etcd/etcd-registry.ts";
 import { EtcdClient } from "#wire/etcd/etcd-client.ts";
 import { EtcdError } from "#wire/etcd/etcd-error.ts";
 import { EtcdKeyspace } from "#wire/etcd/etcd-keyspace.ts";

@@ -2,8 +2,8 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { readServeOptions } from "#discovery/serve-flags.ts";
-import { connectStore } from "#discovery/stores/connect-store.ts";
+import { readServeOptions } from "#discovery/config/serve-flags.ts";
+import { connectStore } from "#discovery/registry/etcd/connect-store.ts";
 import { must } from "#lib/assert.ts";
 import { silentLogger } from "#lib/logger.ts";
 import type { Keyspace } from "#wire/etcd/keyspace.ts";

@@ -4,9 +4,9 @@
  */
 import { join } from "node:path";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import type { Registry } from "#discovery/registry.ts";
-import type { Store } from "#discovery/store.ts";
-import { RETRY_MS, type Timers } from "#discovery/stores/etcd/timers.ts";
+import type { Registry } from "#discovery/registry/registry.ts";
+import type { Store } from "#discovery/registry/store.ts";
+import { RETRY_MS, type Timers } from "#discovery/registry/etcd/timers.ts";
 import type { Keyspace } from "#wire/etcd/keyspace.ts";
 
 const ENDPOINT = process.env["TEST_STORE_ENDPOINT"] ?? "";
@@ -35,12 +35,12 @@ export interface Intercept {
 /** Opens the `store` for `createDiscovery`. Only the code of that store is loaded. */
 export async function openTestStore(folder: string, intercept: Intercept = {}): Promise<Store | Registry> {
   if (STORE === "sqlite") {
-    const { openSqliteStore } = await import("#discovery/stores/sqlite.ts");
+    const { openSqliteStore } = await import("#discovery/registry/sqlite/sqlite.ts");
     const store = await openSqliteStore(join(folder, "registry.db"));
     intercept.sqlite?.(store);
     return store;
   }
-  const { EtcdRegistry } = await import("#discovery/stores/etcd/etcd-registry.ts");
+  const { EtcdRegistry } = await import("#discovery/registry/etcd/etcd-registry.ts");
   const { patientKeyspace } = await import("./patient-keyspace.ts");
   const keyspace = patientKeyspace(ENDPOINT);
   intercept.etcd?.(keyspace);

@@ -2,7 +2,7 @@
  * Domain names as text, without the trailing dot. The root is `""`. Published names contain only letters, digits, `-`
  * and `_`, so they need no escaping.
  */
-import { DOMAIN_LENGTH_MAX } from "../domain-name.ts";
+import { DOMAIN_LENGTH_MAX } from "../rules/domain-name.ts";
 
 const NAME = /^[A-Za-z0-9_-]{1,63}(?:\.[A-Za-z0-9_-]{1,63})*$/;
 

@@ -4,7 +4,7 @@
  */
 import type { MessagePort, Worker } from "node:worker_threads";
 import { EnvironmentError, InvariantError } from "#lib/errors.ts";
-import type { Cluster } from "../cluster.ts";
+import type { Cluster } from "../rules/cluster.ts";
 import type { ClusterSource } from "./responder.ts";
 
 type Method = "findByLabel" | "findByDomain" | "domainBelow";

@@ -7,7 +7,7 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { plainAddress } from "#lib/networks.ts";
 import { PerClientLimit } from "#lib/per-client-limit.ts";
 import type { Meter, SlowClientBudget } from "#lib/slow-client-budget.ts";
-import { LARGE_ANSWER_BYTES, Pacer } from "../pacer.ts";
+import { LARGE_ANSWER_BYTES, Pacer } from "../access/pacer.ts";
 import { DnsFrameReader, frame } from "./framing.ts";
 import { HEADER_BYTES } from "./protocol.ts";
 import type { DnsReply } from "./reply.ts";

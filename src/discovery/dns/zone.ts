@@ -1,7 +1,7 @@
 /** Our authoritative zones and their fixed records: SOA, NS and name server addresses. */
 import ipaddr from "ipaddr.js";
 import { UsageError } from "#lib/errors.ts";
-import { DOMAIN_LENGTH_MAX, isWithin } from "../domain-name.ts";
+import { DOMAIN_LENGTH_MAX, isWithin } from "../rules/domain-name.ts";
 import { isBelow, isName } from "./name.ts";
 import type { RRset } from "./records.ts";
 

@@ -2,10 +2,10 @@
 import { messageOf, RefusedError } from "#lib/errors.ts";
 import { type FlagTable, type FlagValues, integer, text } from "#lib/flags/flags.ts";
 import { valuesOf } from "#lib/flags/parse.ts";
-import { EXTENSION, optional, PAGE_TOKENS_MAX, TOKEN_FILTERS } from "../admin-parameters.ts";
-import type { Cluster, Token } from "../cluster.ts";
-import { refuseGone } from "../cluster-rules.ts";
-import type { Caller } from "../requests.ts";
+import { EXTENSION, optional, PAGE_TOKENS_MAX, TOKEN_FILTERS } from "../rules/admin-parameters.ts";
+import type { Cluster, Token } from "../rules/cluster.ts";
+import { refuseGone } from "../rules/cluster-rules.ts";
+import type { Caller } from "../rules/requests.ts";
 import { methods, refuseMethod } from "./allowed-methods.ts";
 import type { HttpContext, HttpHandler } from "./context.ts";
 import { credentialsOf } from "./credentials.ts";

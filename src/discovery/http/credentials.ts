@@ -1,5 +1,5 @@
 /** Keys in HTTP headers. A key in a query is never accepted, because proxies log URLs. */
-import type { Credentials } from "../access.ts";
+import type { Credentials } from "../access/access.ts";
 import type { HttpContext } from "./context.ts";
 import type { HttpServices } from "./services.ts";
 

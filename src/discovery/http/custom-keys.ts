@@ -3,7 +3,7 @@
  * token.ts handles all other requests below `/v2/keys`.
  */
 
-import { SEND_KEY } from "../access.ts";
+import { SEND_KEY } from "../access/access.ts";
 import type { HttpContext } from "./context.ts";
 import { credentialsOf, OWNER_KEY_HEADER } from "./credentials.ts";
 import type { KeyName } from "./key-path.ts";

@@ -1,8 +1,8 @@
 /**
  * Checks for `/health` whether a registration could be stored. The check creates no token, and its result is cached.
  */
-import type { Discovery } from "../discovery-port.ts";
-import { clientMessageOf } from "../store.ts";
+import type { Discovery } from "../service/discovery-port.ts";
+import { clientMessageOf } from "../registry/store.ts";
 
 const CACHE_MS = 1000;
 

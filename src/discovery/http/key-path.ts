@@ -1,6 +1,6 @@
 /** Parses request paths: `/TOKEN/…` for minted tokens and `/v2/keys/ANY/PATH/…` for custom tokens. Pure. */
-import { type Cluster, isMemberId, type MemberId, type Token } from "../cluster.ts";
-import { isMintedToken } from "../domain-name.ts";
+import { type Cluster, isMemberId, type MemberId, type Token } from "../rules/cluster.ts";
+import { isMintedToken } from "../rules/domain-name.ts";
 
 /** The longest custom token, including slashes. */
 const CUSTOM_TOKEN_LENGTH_MAX = 255;

@@ -3,8 +3,8 @@
  * is alive. A poll that times out ends with an empty body, and the client polls again immediately.
  */
 import { setTimeout as delay, setImmediate as nextTurn } from "node:timers/promises";
-import type { WaitOutcome, WaitRequest } from "../discovery-port.ts";
-import { logFailure } from "../log-failure.ts";
+import type { WaitOutcome, WaitRequest } from "../service/discovery-port.ts";
+import { logFailure } from "../service/log-failure.ts";
 import { abortResponse } from "./connection-loss.ts";
 import { bindingsOf, type HttpContext } from "./context.ts";
 import type { KeyName } from "./key-path.ts";

@@ -6,9 +6,9 @@
 
 import { RefusedError } from "#lib/errors.ts";
 import { wantedBy } from "#wire/web/accept.ts";
-import { SEND_KEY } from "../access.ts";
-import type { Caller, CreateRequest, Declaration } from "../requests.ts";
-import { warningsOf } from "../warnings.ts";
+import { SEND_KEY } from "../access/access.ts";
+import type { Caller, CreateRequest, Declaration } from "../rules/requests.ts";
+import { warningsOf } from "../rules/warnings.ts";
 import type { HttpContext, HttpHandler } from "./context.ts";
 import { credentialsOf, OWNER_KEY_HEADER } from "./credentials.ts";
 import { formOf, queryOf, queryText, quote } from "./parameters.ts";

@@ -18,7 +18,7 @@ import { Http2Splitter } from "#wire/net/http2-split.ts";
 import { Listener, type ListenerLimits } from "#wire/net/listener.ts";
 import { type HttpRefusal, type RefusalReason, statusOf } from "#wire/net/refusal.ts";
 import type { ServerTls } from "#wire/pki/tls.ts";
-import type { HttpAddress } from "../serve-flags.ts";
+import type { HttpAddress } from "../config/serve-flags.ts";
 import type { V3Service } from "../v3/service.ts";
 import type { App } from "./app.ts";
 import type { ClientAddresses } from "./client-address.ts";

@@ -1,9 +1,9 @@
 /** The dependencies and settings that all routes share. */
 
 import type { Logger } from "#lib/logger.ts";
-import type { Access } from "../access.ts";
-import type { Cluster } from "../cluster.ts";
-import type { Discovery } from "../discovery-port.ts";
+import type { Access } from "../access/access.ts";
+import type { Cluster } from "../rules/cluster.ts";
+import type { Discovery } from "../service/discovery-port.ts";
 import type { RRset } from "../dns/records.ts";
 import type { TokenLimits } from "./browser/home-page.ts";
 import type { ClientAddresses } from "./client-address.ts";

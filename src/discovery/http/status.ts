@@ -10,7 +10,7 @@ import {
   roleOf,
   stateOf,
   votersOf,
-} from "../cluster.ts";
+} from "../rules/cluster.ts";
 import {
   clusterIdOf,
   currentVoters,
@@ -18,9 +18,9 @@ import {
   listingOf,
   vacanciesOf,
   wantedSizeOf,
-} from "../reports/current-members.ts";
-import { challengeOf } from "../reports/report-rules.ts";
-import { warningsOf } from "../warnings.ts";
+} from "../rules/reports/current-members.ts";
+import { challengeOf } from "../rules/reports/report-rules.ts";
+import { warningsOf } from "../rules/warnings.ts";
 import type { HttpContext } from "./context.ts";
 import type { HttpServices } from "./services.ts";
 import { v2Response } from "./v2-error.ts";

@@ -1,10 +1,10 @@
 /** A token as the admin API describes it. */
 
 import { plural } from "#lib/plural.ts";
-import { type Cluster, hasRegistered, isSealed, stateOf, votersOf } from "../cluster.ts";
-import { openRefusals } from "../refused-registrations.ts";
-import { isFollowed, vacanciesOf, wantedSizeOf } from "../reports/current-members.ts";
-import { tokenHash } from "../token-hash.ts";
+import { type Cluster, hasRegistered, isSealed, stateOf, votersOf } from "../rules/cluster.ts";
+import { openRefusals } from "../rules/refused-registrations.ts";
+import { isFollowed, vacanciesOf, wantedSizeOf } from "../rules/reports/current-members.ts";
+import { tokenHash } from "../rules/token-hash.ts";
 import { registeredCount, type TokenStatus } from "./status.ts";
 
 export interface TokenSummary

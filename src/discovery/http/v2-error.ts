@@ -3,7 +3,7 @@
  * explanation.
  * Source of codes and messages: etcd server/etcdserver/api/v2error/error.go.
  */
-import { isRefusalCode, type RefusalCode } from "../refusal.ts";
+import { isRefusalCode, type RefusalCode } from "../rules/refusal.ts";
 
 export type V2RefusalName =
   | "keyNotFound"

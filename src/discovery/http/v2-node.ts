@@ -3,7 +3,7 @@
  * `node.nodes[]`, `createdIndex` and `modifiedIndex`, and panics on a 200 without a `node`.
  * Source: etcd server/etcdserver/api/v2store/{event,node_extern}.go.
  */
-import type { Cluster, Member } from "../cluster.ts";
+import type { Cluster, Member } from "../rules/cluster.ts";
 import type { KeyName } from "./key-path.ts";
 
 export interface V2Node {

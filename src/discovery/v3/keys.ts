@@ -9,9 +9,9 @@ import { utf8Decode, utf8Encode } from "#lib/utf8.ts";
 import type { KeyValue } from "#wire/proto/gen/kv.ts";
 import type { ResponseHeader } from "#wire/proto/gen/rpc.ts";
 import { type KeyRange, keyRangeOf } from "#wire/proto/key-range.ts";
-import { type Cluster, isMemberId, type MemberId, type Token } from "../cluster.ts";
-import { idIn } from "../member-id.ts";
-import { tokenOfV3Name } from "../v3-name.ts";
+import { type Cluster, isMemberId, type MemberId, type Token } from "../rules/cluster.ts";
+import { idIn } from "../rules/member-id.ts";
+import { tokenOfV3Name } from "../rules/v3-name.ts";
 
 const ROOT = "/_etcd/registry/";
 const SIZE = "_config/size";

@@ -5,8 +5,8 @@ import { Health, newHealthCheckResponse, ServingStatus } from "#wire/proto/gen/h
 import { Auth, KV, Watch, type WatchRequest, type WatchResponse } from "#wire/proto/gen/rpc.ts";
 import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import { TOO_MANY_WAIT } from "../http/limits.ts";
-import { isKey } from "../key-file.ts";
-import { logFailure } from "../log-failure.ts";
+import { isKey } from "../access/key-file.ts";
+import { logFailure } from "../service/log-failure.ts";
 import { headerAt } from "./keys.ts";
 import { RegistryKv, type V3Services } from "./kv.ts";
 import { ONLY_DISCOVERY } from "./refusals.ts";

@@ -1,6 +1,6 @@
 /** Reads a token from a discovery service without registering. */
 
-import { tokenOfV3Name } from "#discovery/v3-name.ts";
+import { tokenOfV3Name } from "#discovery/rules/v3-name.ts";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { parseTokenResponse, type TokenResponse } from "#node/bootstrap/token-response.ts";
 import { parseProxy, parseTokenUrl } from "#node/bootstrap/token-v2.ts";

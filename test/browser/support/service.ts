@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { startServing } from "#cli/serve.ts";
-import { readServeOptions } from "#discovery/serve-flags.ts";
+import { readServeOptions } from "#discovery/config/serve-flags.ts";
 import { must } from "#lib/assert.ts";
 import { silentLogger } from "#lib/logger.ts";
 import { storeFlags } from "#test/support/test-store.ts";

@@ -1,6 +1,6 @@
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import type { Cluster } from "#discovery/cluster.ts";
+import type { Cluster } from "#discovery/rules/cluster.ts";
 import { clusterNames, clusterRecords, type Site } from "#discovery/dns/cluster-records.ts";
 import { isName } from "#discovery/dns/name.ts";
 import { FakeDiscovery } from "./fake-discovery.ts";

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { childLabel, isBelow, isName, parentOf } from "#discovery/dns/name.ts";
-import { isHostLabel } from "#discovery/domain-name.ts";
+import { isHostLabel } from "#discovery/rules/domain-name.ts";
 
 describe("names that can be published", () => {
   const of63 = "a".repeat(63);

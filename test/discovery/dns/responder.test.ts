@@ -3,7 +3,7 @@ import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { AnswerCache } from "#discovery/dns/answer-cache.ts";
 import type { DnsReply } from "#discovery/dns/reply.ts";
 import { Responder, type ResponderOptions } from "#discovery/dns/responder.ts";
-import { longValueOf } from "../make.ts";
+import { longValueOf } from "../support/make.ts";
 import { FakeDiscovery } from "./fake-discovery.ts";
 import { type QueryShape, query, replyText, setLines } from "./zone-text.ts";
 

@@ -2,7 +2,7 @@
 import { once } from "node:events";
 import { request as httpRequest, type IncomingMessage } from "node:http";
 import { expect, test } from "vitest";
-import type { Token } from "#discovery/cluster.ts";
+import type { Token } from "#discovery/rules/cluster.ts";
 import { ClientAddresses } from "#discovery/http/client-address.ts";
 import type { HttpContext } from "#discovery/http/context.ts";
 import { connectionFrom } from "./harness.ts";

@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { constants } from "node:http2";
 import { type AddressInfo, createServer, type Socket } from "node:net";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import type { Token } from "#discovery/cluster.ts";
+import type { Token } from "#discovery/rules/cluster.ts";
 import { createLogger } from "#lib/logger.ts";
 import { type Http2Options, Http2Server } from "#wire/net/http2.ts";
 import { openServerTls } from "#wire/pki/server-tls.ts";

@@ -1,7 +1,7 @@
 /** `?wait=true`: history first, then early headers and one event; never a 5xx, never a broken promise. */
 import { getEventListeners } from "node:events";
 import { expect, test, vi } from "vitest";
-import type { Discovery, WaitRequest } from "#discovery/discovery-port.ts";
+import type { Discovery, WaitRequest } from "#discovery/service/discovery-port.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { type Harness, json, openHarness, refusal, type V2Answer } from "./harness.ts";
 

@@ -1,9 +1,9 @@
 /** The service without HTTP: one request a message. Run by direct.ts. */
 
 import { flushCompileCache } from "node:module";
-import type { MemberId, Token } from "#discovery/cluster.ts";
-import type { Discovery } from "#discovery/discovery-port.ts";
-import { createDiscovery } from "#discovery/service.ts";
+import type { MemberId, Token } from "#discovery/rules/cluster.ts";
+import type { Discovery } from "#discovery/service/discovery-port.ts";
+import { createDiscovery } from "#discovery/service/service.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { openTestStore } from "#test/support/test-store.ts";
 import type { Listing } from "./service-under-test.ts";

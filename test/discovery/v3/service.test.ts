@@ -1,7 +1,7 @@
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import type { MemberId, Token } from "#discovery/cluster.ts";
+import type { MemberId, Token } from "#discovery/rules/cluster.ts";
 import { ClientAddresses } from "#discovery/http/client-address.ts";
-import { memberIdOf } from "#discovery/member-id.ts";
+import { memberIdOf } from "#discovery/rules/member-id.ts";
 import { trackWatches, type Watches } from "#discovery/v3/watch-stream.ts";
 import type { KeyValue } from "#wire/proto/gen/kv.ts";
 import {

@@ -1,6 +1,6 @@
 /** Members that behave like etcd's discovery client, and operators. Every request goes to any front end. */
-import { type Member, type MemberId, type Token, votersOf } from "#discovery/cluster.ts";
-import type { Registration, TokenLookup } from "#discovery/discovery-port.ts";
+import { type Member, type MemberId, type Token, votersOf } from "#discovery/rules/cluster.ts";
+import type { Registration, TokenLookup } from "#discovery/service/discovery-port.ts";
 import { check } from "./ledger.ts";
 import type { RegistryWorld } from "./world.ts";
 

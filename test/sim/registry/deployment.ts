@@ -1,9 +1,9 @@
 /** Front ends with the real service and the real etcd registry, over a simulated etcd. */
-import type { Token } from "#discovery/cluster.ts";
-import type { Discovery } from "#discovery/discovery-port.ts";
-import { createDiscovery, type DiscoveryOptions } from "#discovery/service.ts";
-import { EtcdRegistry } from "#discovery/stores/etcd/etcd-registry.ts";
-import { Layout } from "#discovery/stores/etcd/layout.ts";
+import type { Token } from "#discovery/rules/cluster.ts";
+import type { Discovery } from "#discovery/service/discovery-port.ts";
+import { createDiscovery, type DiscoveryOptions } from "#discovery/service/service.ts";
+import { EtcdRegistry } from "#discovery/registry/etcd/etcd-registry.ts";
+import { Layout } from "#discovery/registry/etcd/layout.ts";
 import { createLogger } from "#lib/logger.ts";
 import { Machine } from "./machine.ts";
 import { MemoryEtcd } from "./memory-etcd.ts";

@@ -1,5 +1,5 @@
 /** The process and the network of one front end. It can be paused, killed or cut off, and any call can be delayed or lost. */
-import type { Timers } from "#discovery/stores/etcd/timers.ts";
+import type { Timers } from "#discovery/registry/etcd/timers.ts";
 import { EtcdError, unavailable } from "#wire/etcd/etcd-error.ts";
 import type {
   HeldLock,

@@ -1,5 +1,5 @@
 /** Runs one seed of the registry simulator: clients under faults, then a calm period, and then all front ends must agree. */
-import { isMintedToken } from "#discovery/domain-name.ts";
+import { isMintedToken } from "#discovery/rules/domain-name.ts";
 import { type Failure, failureOf, type Outcome } from "../run.ts";
 import { Clients, DOMAIN } from "./clients.ts";
 import { check } from "./ledger.ts";

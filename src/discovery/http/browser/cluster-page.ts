@@ -16,17 +16,17 @@ import {
   type Member,
   type RefusedRegistration,
   votersOf,
-} from "#discovery/cluster.ts";
+} from "#discovery/rules/cluster.ts";
 import type { RRset } from "#discovery/dns/records.ts";
-import { openRefusals } from "#discovery/refused-registrations.ts";
+import { openRefusals } from "#discovery/rules/refused-registrations.ts";
 import {
   currentMembers,
   currentVoters,
   isFollowed,
   vacanciesOf,
   wantedSizeOf,
-} from "#discovery/reports/current-members.ts";
-import { warningsOf } from "#discovery/warnings.ts";
+} from "#discovery/rules/reports/current-members.ts";
+import { warningsOf } from "#discovery/rules/warnings.ts";
 import { type CommandContext, type StartCommand, shellQuoted, startCommands } from "./start-commands.ts";
 import { agoText, dateText } from "./time-text.ts";
 

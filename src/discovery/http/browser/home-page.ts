@@ -3,7 +3,7 @@ import { html } from "hono/html";
 import { copyable } from "#wire/web/copyable.ts";
 import type { Markup, PageContent } from "#wire/web/page.ts";
 import { banner, sentence, verdict } from "#wire/web/status.ts";
-import type { Tombstone } from "#discovery/store.ts";
+import type { Tombstone } from "#discovery/registry/store.ts";
 import { dateText } from "./time-text.ts";
 
 /** The operator's limits and defaults for new tokens, which determine the choices in the form. */

@@ -3,9 +3,9 @@
  * undeclared machine fills in its own name and address.
  */
 
-import { type Cluster, hasRegistered, isSealed, type Member, type Scheme, votersOf } from "#discovery/cluster.ts";
+import { type Cluster, hasRegistered, isSealed, type Member, type Scheme, votersOf } from "#discovery/rules/cluster.ts";
 import type { RRset } from "#discovery/dns/records.ts";
-import { v3NameOf } from "#discovery/v3-name.ts";
+import { v3NameOf } from "#discovery/rules/v3-name.ts";
 
 export interface StartCommand {
   /** A label such as `etcd 3.6 and newer`. */

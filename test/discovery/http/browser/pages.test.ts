@@ -1,8 +1,8 @@
 /** Browsers get pages, and other clients are unaffected. test/browser covers appearance and live updates. */
 import { expect, test } from "vitest";
-import { memberIdOf } from "#discovery/member-id.ts";
+import { memberIdOf } from "#discovery/rules/member-id.ts";
 import { EnvironmentError } from "#lib/errors.ts";
-import { longValueOf } from "#test/discovery/make.ts";
+import { longValueOf } from "#test/discovery/support/make.ts";
 import { connectionFrom, type Harness, openHarness } from "../harness.ts";
 
 const BROWSER = { Accept: "text/html,application/xhtml+xml,application/xml;q=0.9,*/*;q=0.8" };

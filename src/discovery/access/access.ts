@@ -1,0 +1,139 @@
+/** Decides which clients may create, delete and administer tokens. Members need no key, because etcd cannot send one. */
+
+import { timingSafeEqual } from "node:crypto";
+import { customAlphabet } from "nanoid";
+import type { Logger } from "#lib/logger.ts";
+import { isKey, publicKeyOf, REPORT_KEY_PATH } from "#wire/report/report-key.ts";
+import type { Cluster } from "../rules/cluster.ts";
+import { EventLog } from "../service/event-log.ts";
+import { digestOf, KeyFile } from "./key-file.ts";
+import { refuse } from "../rules/refusal.ts";
+import type { Caller, Reporter } from "../rules/requests.ts";
+
+export interface AccessOptions {
+  /** Without this file, anybody may create tokens. */
+  readonly newKeyFile?: string | undefined;
+  /** Without this file, the admin API is off. */
+  readonly adminKeyFile?: string | undefined;
+  readonly requireOwnerKey?: boolean;
+}
+
+export interface Credentials {
+  readonly from: string;
+  readonly key: string | undefined;
+}
+
+export const SEND_KEY = "send it as `Authorization: Bearer KEY`";
+
+/** 192 random bits need no slow hash. The length also tells an owner key from a token. */
+const mintKey = customAlphabet("0123456789abcdef", 48);
+
+export class Access {
+  readonly newKeys: KeyFile | undefined;
+  readonly requiresOwnerKey: boolean;
+  readonly #adminKeys: KeyFile | undefined;
+  readonly #events: EventLog;
+
+  /** @throws EnvironmentError if a key file is unreadable or invalid. */
+  constructor({ newKeyFile, adminKeyFile, requireOwnerKey = false }: AccessOptions, logger: Logger) {
+    this.newKeys = newKeyFile === undefined ? undefined : new KeyFile(newKeyFile, logger);
+    this.#adminKeys = adminKeyFile === undefined ? undefined : new KeyFile(adminKeyFile, logger);
+    this.requiresOwnerKey = requireOwnerKey;
+    this.#events = new EventLog(logger);
+  }
+
+  /** @param advice How this kind of client sends a key. @throws RefusedError key_required. */
+  creator(credentials: Credentials, advice: string): Caller {
+    if (this.newKeys === undefined) return { from: credentials.from };
+    return this.#authenticate(this.newKeys, credentials, "creating a token needs a key", advice);
+  }
+
+  /** @throws RefusedError key_required, admin_disabled. */
+  admin(credentials: Credentials): Caller {
+    if (this.#adminKeys === undefined)
+      refuse("admin_disabled", "the admin API is disabled; start the service with --admin-key FILE");
+    return this.#authenticate(this.#adminKeys, credentials, "this request needs an admin key", SEND_KEY);
+  }
+
+  /** A token with an owner key stays protected even at a front end that runs without `--require-owner-key`. */
+  owner({ from, key }: Credentials): Caller {
+    const keyName = this.#adminKeys?.nameOf(key);
+    if (keyName !== undefined) return { from, keyName };
+    const authorize = (cluster: Cluster): void => {
+      this.#checkOwnerKey(cluster.ownerKeyHash, key);
+      // A stranger who could delete a reported token could then claim its domain or its custom name.
+      if (cluster.report !== undefined) checkClusterKey(cluster, key);
+    };
+    return { from, authorize };
+  }
+
+  /** Unlike a deletion, a resize always needs a key. */
+  resizer({ from, key }: Credentials): Caller {
+    const keyName = this.#adminKeys?.nameOf(key);
+    return keyName === undefined
+      ? { from, authorize: (cluster) => checkClusterKey(cluster, key) }
+      : { from, keyName };
+  }
+
+  reporter({ from, key }: Credentials): Reporter {
+    const keyName = this.#adminKeys?.nameOf(key);
+    if (keyName !== undefined) return { from, keyName, founderKey: undefined, owns: () => true };
+    return {
+      from,
+      founderKey: isKey(key) ? publicKeyOf(key) : undefined,
+      owns: (cluster) => isClusterKey(cluster, key),
+    };
+  }
+
+  /** Returns the owner key for a new token, if the service issues them. Only the hash may be stored. */
+  mintOwnerKey(): { readonly key: string; readonly hash: string } | undefined {
+    if (!this.requiresOwnerKey) return undefined;
+    const key = mintKey();
+    return { key, hash: digestOf(key).toString("hex") };
+  }
+
+  #checkOwnerKey(hash: string | undefined, key: string | undefined): void {
+    if (hash === undefined) {
+      if (this.requiresOwnerKey)
+        refuse(
+          "key_required",
+          "this token has no owner key, so this request needs an admin key; ask the operator",
+        );
+    } else if (!isOwnerKey(hash, key))
+      refuse(
+        "key_required",
+        `this request needs the owner key that came with the token${wrongKeyNote(key)}; ${SEND_KEY}, or ask the operator`,
+      );
+  }
+
+  #authenticate(keys: KeyFile, { from, key }: Credentials, need: string, advice: string): Caller {
+    const keyName = keys.nameOf(key);
+    if (keyName !== undefined) return { from, keyName };
+    const reason = need + wrongKeyNote(key);
+    this.#events.refused("key refused", undefined, { from }, { reason });
+    return refuse(
+      "key_required",
+      `${reason}; ask the operator for one${key === undefined ? `, and ${advice}` : ""}`,
+    );
+  }
+}
+
+function isOwnerKey(hash: string | undefined, key: string | undefined): boolean {
+  return hash !== undefined && key !== undefined && timingSafeEqual(digestOf(key), Buffer.from(hash, "hex"));
+}
+
+function isClusterKey({ ownerKeyHash, report }: Cluster, key: string | undefined): boolean {
+  return isOwnerKey(ownerKeyHash, key) || (isKey(key) && publicKeyOf(key) === report?.publicKey);
+}
+
+function checkClusterKey(cluster: Cluster, key: string | undefined): void {
+  if (isClusterKey(cluster, key)) return;
+  refuse(
+    "key_required",
+    `this request needs the owner key, an admin key or the value of ${REPORT_KEY_PATH} in the cluster${wrongKeyNote(key)}; ${SEND_KEY}`,
+  );
+}
+
+function wrongKeyNote(key: string | undefined): string {
+  return key === undefined ? "" : ", and the given key is not valid";
+}

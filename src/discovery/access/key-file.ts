@@ -1,0 +1,69 @@
+/** A file of named keys, with `NAME KEY` on each line. Errors never quote a line, because any word could be a key. */
+import { hash, timingSafeEqual } from "node:crypto";
+import { EnvironmentError } from "#lib/errors.ts";
+import type { Logger } from "#lib/logger.ts";
+import { reloading } from "#wire/pki/reloading.ts";
+import { isLabel, LABEL_SYNTAX } from "../rules/label.ts";
+
+/** Every request is compared with every key, so a longer file is rejected. */
+const KEYS_MAX = 1000;
+
+interface NamedKey {
+  readonly name: string;
+  readonly digest: Buffer;
+}
+
+export class KeyFile {
+  readonly #read: () => readonly NamedKey[];
+  /** The requests of one turn of the event loop share one check for changes. */
+  #keys: readonly NamedKey[] | undefined;
+
+  /** @throws EnvironmentError if the file is unreadable or invalid. */
+  constructor(path: string, logger: Logger) {
+    this.#read = reloading([path], ([content]) => parseKeys(path, String(content)), logger, "key");
+  }
+
+  /** Returns undefined for an unknown key. The time taken does not depend on how much of a key is right. */
+  nameOf(key: string | undefined): string | undefined {
+    if (key === undefined) return undefined;
+    if (this.#keys === undefined) {
+      this.#keys = this.#read();
+      setImmediate(() => {
+        this.#keys = undefined;
+      });
+    }
+    const given = digestOf(key);
+    const matches = this.#keys.filter(({ digest }) => timingSafeEqual(digest, given));
+    return matches[0]?.name;
+  }
+}
+
+export function isKey(text: string): boolean {
+  return /^(?!#)[!-~]{16,256}$/.test(text);
+}
+
+export function digestOf(key: string): Buffer {
+  return hash("sha256", key, "buffer");
+}
+
+/** A name may have several keys, so that a key can be replaced without downtime. */
+export function parseKeys(path: string, content: string): readonly NamedKey[] {
+  const keys = new Map<string, NamedKey>();
+  for (const [at, line] of content.split("\n").entries()) {
+    const [name = "", key, comment = "#"] = line.trim().split(/\s+/);
+    if (name === "" || name.startsWith("#")) continue;
+    const invalid = (problem: string): Error =>
+      new EnvironmentError("key_unusable", `key file ${path}, line ${at + 1}: ${problem}`);
+    if (key === undefined || !comment.startsWith("#"))
+      throw invalid("expected NAME KEY, separated by a space");
+    if (!isLabel(name)) throw invalid(`expected a name of ${LABEL_SYNTAX}`);
+    if (!isKey(key))
+      throw invalid(
+        "expected a key of 16 to 256 ASCII characters; create one with `head -c 24 /dev/urandom | base64`",
+      );
+    if (keys.has(key)) throw invalid("an earlier line has the same key; give each name its own");
+    if (keys.size === KEYS_MAX) throw invalid(`there are more than ${KEYS_MAX} keys; remove the unused ones`);
+    keys.set(key, { name, digest: digestOf(key) });
+  }
+  return [...keys.values()];
+}

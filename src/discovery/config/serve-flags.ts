@@ -1,0 +1,386 @@
+/** Defines, parses and validates the flags of `quorate serve`. */
+import { isIP } from "node:net";
+import ipaddr from "ipaddr.js";
+import { UsageError } from "#lib/errors.ts";
+import {
+  boolean,
+  choice,
+  describeFlags,
+  duration,
+  type FlagGroups,
+  type FlagValues,
+  formerly,
+  integer,
+  list,
+  type MergedGroups,
+  text,
+} from "#lib/flags/flags.ts";
+import { parseFlags, refuseArguments } from "#lib/flags/parse.ts";
+import { type HostPort, joinHostPort } from "#lib/host-port.ts";
+import { decodeZone } from "#lib/ipv6-zone.ts";
+import { LOG_LEVELS, type LogLevel } from "#lib/logger.ts";
+import { parseNetwork } from "#lib/networks.ts";
+import { ZonedUrl } from "#wire/net/zoned-url.ts";
+import type { AccessOptions } from "../access/access.ts";
+import { normalName } from "../rules/domain-name.ts";
+import { LIFETIME_MS_MAX } from "../rules/extend-cluster.ts";
+import { type EtcdStoreOptions, readStoreOptions, STORE_FLAGS } from "./store-flags.ts";
+
+const HOUR_MS = 3_600_000;
+
+/** The registry's file name inside `--data-dir`. */
+export const REGISTRY_FILE = "registry.db";
+
+export interface HttpAddress extends HostPort {
+  readonly scheme: "http" | "https";
+}
+
+const FLAGS = {
+  HTTP: {
+    "listen-http": list("URLs to listen on; https:// needs --cert-file and --key-file", {
+      fallback: ["http://127.0.0.1:8087"],
+      placeholder: "URL",
+      each: parseHttpAddress,
+    }),
+    "public-url": {
+      ...text(
+        "base of the discovery URLs that /new returns; defaults to the request's Host header",
+        "",
+        "URL",
+      ),
+      parse: parsePublicUrl,
+    },
+    "trust-proxy": list("reverse proxies whose X-Forwarded-For, -Host and -Proto headers are trusted", {
+      placeholder: "CIDR",
+      each: parseNetworkText,
+    }),
+    "rate-limit": integer(
+      "maximum new tokens per second per client address (IPv6: per /64); 0 is unlimited",
+      1000,
+      0,
+      1_000_000,
+    ),
+    "registration-limit": integer(
+      "maximum registrations and reports per hour per client address; 0 is unlimited",
+      10_000,
+      0,
+      1_000_000_000,
+    ),
+    "client-limit": integer(
+      "maximum open connections and long polls per client address (IPv6: per /64); 0 is unlimited",
+      5000,
+      0,
+      1_000_000,
+    ),
+    "wait-timeout": duration(
+      "how long an idle long poll stays open; keep it below your load balancer's timeout",
+      "50s",
+      1000,
+      HOUR_MS,
+    ),
+  },
+  TLS: {
+    "cert-file": text("server certificate chain (PEM); reloaded when it changes", "", "FILE"),
+    "key-file": text("private key for --cert-file (PEM)", "", "FILE"),
+    "client-cert-auth": boolean(
+      "require client certificates signed by --trusted-ca-file; etcd's v2 --discovery cannot send one",
+    ),
+    "trusted-ca-file": text("CA bundle to verify client certificates with (PEM)", "", "FILE"),
+    "client-crl-file": text(
+      "revocation list for client certificates (DER or PEM); reloaded when it changes",
+      "",
+      "FILE",
+    ),
+  },
+  Access: {
+    "new-key": text(
+      "keys that may create tokens, one NAME KEY per line; reloaded when it changes. Without it, anybody may",
+      "",
+      "FILE",
+    ),
+    "admin-key": text("keys for `quorate token` and the admin API, in the format of --new-key", "", "FILE"),
+    "require-owner-key": boolean(
+      "return an owner key with each new token, and require it to delete the token or a member",
+    ),
+  },
+  Registry: {
+    "data-dir": formerly("data", text("directory for the registry", "./quorate-data", "DIR")),
+    "max-size": integer("maximum cluster size", 100, 1, 1000),
+    "token-ttl": duration("lifetime of a token, from its creation", "168h", 1000, LIFETIME_MS_MAX),
+    "report-ttl": duration(
+      "lifetime of a token, from its last report; 0s is unlimited",
+      "0s",
+      0,
+      LIFETIME_MS_MAX,
+    ),
+    "gc-interval": duration("how often to delete expired tokens", "5m", 100, 24 * HOUR_MS),
+    "allow-custom-tokens": boolean("let clients create tokens with custom names under /v2/keys", true),
+  },
+  Store: {
+    ...STORE_FLAGS,
+    "store-write-limit": integer(
+      "maximum MiB written to etcd per day per client address; 0 is unlimited, and implied by --rate-limit 0",
+      64,
+      0,
+      1_000_000,
+    ),
+  },
+  DNS: {
+    "listen-dns": list("addresses to serve DNS on, over UDP and TCP; an empty value disables DNS", {
+      acceptsEmptyVariable: true,
+      fallback: ["127.0.0.1:8053"],
+      placeholder: "HOST:PORT",
+      each: parseHostPort,
+    }),
+    "dns-zone": list("zones to publish every token's records in", {
+      fallback: ["discovery.internal"],
+      placeholder: "ZONE",
+      each: parseDomain,
+    }),
+    "dns-allow-domain": list("domains that /new?domain= may claim, including their subdomains", {
+      placeholder: "DOMAIN",
+      each: parseDomain,
+    }),
+    "dns-client-port": integer(
+      "client port in SRV records and start commands, unless a token sets one",
+      2379,
+      1,
+      65_535,
+    ),
+    "dns-rate-limit": integer(
+      "maximum UDP responses per second per client network (IPv4 /24, IPv6 /56); 0 is unlimited. Use " +
+        "about 200 on a public server",
+      0,
+      0,
+      10_000_000,
+    ),
+    "dns-threads": integer("worker threads for DNS over UDP; 0 uses the main thread", 1, 0, 64),
+    "dns-name-server": list("host names for the NS records; defaults to ns.ZONE", {
+      placeholder: "NAME",
+      each: parseDomain,
+    }),
+    "dns-name-server-address": list("IP addresses of the name servers inside a zone", {
+      placeholder: "ADDRESS",
+      each: parseAddress,
+    }),
+    "dns-secondary": list("secondary servers, which receive NOTIFY messages and may transfer the zones", {
+      placeholder: "ADDRESS[:PORT]",
+      each: parseSecondary,
+    }),
+    "dns-allow-transfer": list("additional addresses or networks that may transfer the zones", {
+      placeholder: "CIDR",
+      each: parseNetworkText,
+    }),
+  },
+  Logging: {
+    "log-level": choice("minimum log level", LOG_LEVELS, "info"),
+  },
+};
+
+export const SERVE_FLAGS: FlagGroups = FLAGS;
+
+/** The validated flags. The help texts above describe each field. */
+export interface ServeOptions {
+  readonly listenHttp: readonly HttpAddress[];
+  /** Canonical, without a trailing slash. */
+  readonly publicUrl: string | undefined;
+  readonly trustProxy: readonly string[];
+  readonly rateLimit: number;
+  readonly clientLimit: number;
+  readonly registrationLimit: number;
+  readonly storeWriteLimit: number;
+  readonly waitTimeoutMs: number;
+  readonly tls:
+    | {
+        readonly certFile: string;
+        readonly keyFile: string;
+        readonly trustedCaFile: string | undefined;
+        readonly crlFile: string | undefined;
+      }
+    | undefined;
+  readonly access: AccessOptions;
+  readonly data: string;
+  /** Undefined for `--store sqlite`. */
+  readonly etcd: EtcdStoreOptions | undefined;
+  readonly maxSize: number;
+  readonly tokenTtlMs: number;
+  readonly reportTtlMs: number | undefined;
+  readonly gcIntervalMs: number;
+  readonly allowCustomTokens: boolean;
+  readonly listenDns: readonly HostPort[];
+  readonly dnsZones: readonly string[];
+  readonly dnsAllowedDomains: readonly string[];
+  readonly dnsClientPort: number;
+  readonly dnsRateLimit: number;
+  readonly dnsThreads: number;
+  readonly dnsNameServers: readonly string[];
+  readonly dnsNameServerAddresses: readonly string[];
+  readonly dnsSecondaries: readonly HostPort[];
+  readonly dnsAllowTransfer: readonly string[];
+  readonly logLevel: LogLevel;
+}
+
+/** The flags by group, for `--help`. */
+export function describeServeFlags(): string {
+  return describeFlags(FLAGS);
+}
+
+/**
+ * @returns undefined for `--help`.
+ * @throws UsageError for an invalid flag or combination of flags.
+ */
+export function readServeOptions(
+  argv: readonly string[],
+  environment: Readonly<Record<string, string | undefined>>,
+): ServeOptions | undefined {
+  const { values, given, rest, help } = parseFlags(FLAGS, argv, environment);
+  if (help) return undefined;
+  check(values, rest);
+  return {
+    listenHttp: values.listenHttp,
+    publicUrl: values.publicUrl === "" ? undefined : values.publicUrl,
+    trustProxy: values.trustProxy,
+    rateLimit: values.rateLimit,
+    clientLimit: values.clientLimit,
+    registrationLimit: values.registrationLimit,
+    storeWriteLimit: values.rateLimit === 0 && !given.has("store-write-limit") ? 0 : values.storeWriteLimit,
+    waitTimeoutMs: values.waitTimeout,
+    tls:
+      values.certFile === ""
+        ? undefined
+        : {
+            certFile: values.certFile,
+            keyFile: values.keyFile,
+            trustedCaFile: values.clientCertAuth ? values.trustedCaFile : undefined,
+            crlFile: values.clientCrlFile === "" ? undefined : values.clientCrlFile,
+          },
+    access: {
+      newKeyFile: values.newKey || undefined,
+      adminKeyFile: values.adminKey || undefined,
+      requireOwnerKey: values.requireOwnerKey,
+    },
+    data: values.dataDir,
+    etcd: readStoreOptions(values, given),
+    maxSize: values.maxSize,
+    tokenTtlMs: values.tokenTtl,
+    reportTtlMs: values.reportTtl === 0 ? undefined : values.reportTtl,
+    gcIntervalMs: values.gcInterval,
+    allowCustomTokens: values.allowCustomTokens,
+    listenDns: values.listenDns,
+    // A repeated zone would be served twice and cause duplicate NOTIFY messages.
+    dnsZones: [...new Set(values.dnsZone)],
+    dnsAllowedDomains: values.dnsAllowDomain,
+    dnsClientPort: values.dnsClientPort,
+    dnsThreads: values.dnsThreads,
+    dnsRateLimit: values.dnsRateLimit,
+    dnsNameServers: values.dnsNameServer,
+    dnsNameServerAddresses: values.dnsNameServerAddress,
+    dnsSecondaries: values.dnsSecondary,
+    dnsAllowTransfer: values.dnsAllowTransfer,
+    logLevel: values.logLevel,
+  };
+}
+
+function check(options: FlagValues<MergedGroups<typeof FLAGS>>, rest: readonly string[]): void {
+  const [extra] = rest;
+  if (extra === "true" || extra === "false")
+    throw new UsageError(`unexpected argument "${extra}"; write a boolean flag as --NAME=${extra}`);
+  refuseArguments(rest);
+  if (options.listenHttp.length === 0) throw new UsageError("--listen-http needs at least one address");
+  refuseRepeated("--listen-http", options.listenHttp);
+  refuseRepeated("--listen-dns", options.listenDns);
+  if (options.dataDir === "") throw new UsageError("--data-dir must not be empty");
+  const https = options.listenHttp.find(({ scheme }) => scheme === "https");
+  if (https !== undefined && (options.certFile === "" || options.keyFile === "")) {
+    throw new UsageError(
+      `--listen-http https://${https.host}:${https.port} needs --cert-file and --key-file`,
+    );
+  }
+  if (https === undefined && (options.certFile !== "" || options.keyFile !== "")) {
+    throw new UsageError("--cert-file and --key-file need an https:// address in --listen-http");
+  }
+  if (options.clientCertAuth !== (options.trustedCaFile !== "")) {
+    throw new UsageError("--client-cert-auth and --trusted-ca-file must be set together");
+  }
+  if (options.clientCrlFile !== "" && !options.clientCertAuth) {
+    throw new UsageError("--client-crl-file needs --client-cert-auth");
+  }
+  if (options.clientCertAuth && https === undefined) {
+    throw new UsageError("--client-cert-auth needs an https:// address in --listen-http");
+  }
+  if (options.listenDns.length > 0 && options.dnsZone.length === 0) {
+    throw new UsageError("--dns-zone must not be empty; to disable DNS, use --listen-dns=");
+  }
+}
+
+/** A repeated address would fail with "the port is in use", which wrongly suggests another program. */
+function refuseRepeated(flag: string, addresses: readonly HostPort[]): void {
+  const seen = new Set<string>();
+  for (const { host, port } of addresses) {
+    // Port 0 picks a different free port each time.
+    if (port === 0) continue;
+    const canonical = isIP(host) === 0 ? host.toLowerCase() : ipaddr.parse(host).toString();
+    const address = joinHostPort(canonical, port);
+    if (seen.has(address)) throw new UsageError(`${flag} lists ${address} twice; remove one`);
+    seen.add(address);
+  }
+}
+
+// ---- value parsers
+
+function parseHttpAddress(given: string): HttpAddress {
+  const match = /^(https?):\/\/(.+?)\/?$/i.exec(given);
+  if (match === null) throw new Error("expected http://HOST:PORT or https://HOST:PORT");
+  const { host, port } = parseHostPort(decodeZone(match[2] ?? ""));
+  return { scheme: match[1]?.toLowerCase() === "https" ? "https" : "http", host, port };
+}
+
+/** Parses `HOST:PORT`, with IPv6 addresses in brackets. An empty host means all addresses. */
+function parseHostPort(given: string): HostPort {
+  const match = /^(?:\[([^\]]+)\]|([^:[\]/]*)):(\d{1,5})$/.exec(given);
+  const port = Number(match?.[3]);
+  if (match === null || port > 65_535) throw new Error("expected HOST:PORT, or [ADDRESS]:PORT for IPv6");
+  const [, ipv6, name] = match;
+  if (ipv6 !== undefined && isIP(ipv6) !== 6) throw new Error("expected an IPv6 address in the brackets");
+  if (name !== undefined && !/^[A-Za-z0-9._-]*$/.test(name))
+    throw new Error("expected a host name or address");
+  return { host: ipv6 ?? (name === "" ? "::" : (name ?? "")), port };
+}
+
+/** The port defaults to 53. The host must be an IP address, because it also authorises zone transfers. */
+function parseSecondary(given: string): HostPort {
+  if (isIP(given) !== 0) return { host: given, port: 53 };
+  const { host, port } = parseHostPort(/:\d+$/.test(given) ? given : `${given}:53`);
+  if (isIP(host) === 0 || port === 0) throw new Error("expected ADDRESS or ADDRESS:PORT");
+  return { host, port };
+}
+
+function parseAddress(given: string): string {
+  if (isIP(given) === 0) throw new Error("expected an IP address");
+  return given;
+}
+
+function parseNetworkText(given: string): string {
+  parseNetwork(given);
+  return given;
+}
+
+function parseDomain(given: string): string {
+  const domain = normalName(given);
+  if (domain === undefined || isIP(domain) !== 0) {
+    throw new Error("expected a domain name such as discovery.example.com");
+  }
+  return domain;
+}
+
+/** Returns the canonical URL: lower-case host, no default port and no trailing slash. */
+function parsePublicUrl(given: string): string {
+  if (given === "") return "";
+  const url = ZonedUrl.canParse(given) ? new ZonedUrl(given) : undefined;
+  const isBase =
+    url !== undefined && ["http:", "https:"].includes(url.protocol) && url.search === "" && url.hash === "";
+  if (!isBase || url.username !== "" || url.password !== "") {
+    throw new Error("expected a URL such as https://discovery.example.com");
+  }
+  return `${url.addZone(url.origin)}${url.pathname.replaceAll(/\/{2,}/g, "/").replace(/\/$/, "")}`;
+}

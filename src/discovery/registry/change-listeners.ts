@@ -1,0 +1,47 @@
+/** The subscribers to a registry's changes. An exception in one of them does not affect the others. */
+import { logBug } from "#lib/log-bug.ts";
+import type { Logger } from "#lib/logger.ts";
+import type { ChangeListener, ClusterChange, SyncListeners } from "../service/discovery-port.ts";
+
+interface Subscriber extends SyncListeners {
+  readonly onChange: ChangeListener;
+}
+
+export class ChangeListeners {
+  readonly #subscribers = new Set<Subscriber>();
+  readonly #logger: Logger;
+
+  constructor(logger: Logger) {
+    this.#logger = logger;
+  }
+
+  /** @returns a function that unsubscribes. */
+  add(onChange: ChangeListener, sync?: SyncListeners): () => void {
+    const subscriber = { onChange, ...sync };
+    this.#subscribers.add(subscriber);
+    return () => this.#subscribers.delete(subscriber);
+  }
+
+  changed(change: ClusterChange, index: number): void {
+    this.#notify(({ onChange }) => onChange(change, index));
+  }
+
+  advanced(): void {
+    this.#notify(({ onAdvance }) => onAdvance?.());
+  }
+
+  reset(): void {
+    this.#notify(({ onReset }) => onReset?.());
+    this.advanced();
+  }
+
+  #notify(call: (subscriber: Subscriber) => void): void {
+    for (const subscriber of this.#subscribers) {
+      try {
+        call(subscriber);
+      } catch (error) {
+        logBug(this.#logger, "notification of a change", error);
+      }
+    }
+  }
+}

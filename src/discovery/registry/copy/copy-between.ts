@@ -1,0 +1,45 @@
+/** Opens the two ends of a copy, and closes them afterwards. */
+import { EnvironmentError } from "#lib/errors.ts";
+import { silentLogger } from "#lib/logger.ts";
+import type { Keyspace } from "#wire/etcd/keyspace.ts";
+import { type EtcdStoreOptions, storeLocation } from "#discovery/config/store-flags.ts";
+import { connectStore, type StoreUse } from "../etcd/connect-store.ts";
+import { type CopyOptions, copyRegistry } from "./copy-registry.ts";
+import { EtcdPlace } from "./etcd-place.ts";
+import { openEtcdSource } from "./etcd-source.ts";
+import { EtcdTarget } from "./etcd-target.ts";
+import type { Inventory } from "./inventory.ts";
+import { openSqliteSource } from "./sqlite-source.ts";
+import { SqliteTarget } from "./sqlite-target.ts";
+
+export type RegistryAddress =
+  | EtcdStoreOptions
+  | { readonly file: string; readonly purpose: "backup" | "registry" };
+
+/** @throws RefusedError or EnvironmentError */
+export async function copyBetween(
+  from: RegistryAddress,
+  to: RegistryAddress,
+  options: Pick<CopyOptions, "isLive" | "onProgress">,
+): Promise<Inventory> {
+  const keyspaces: Keyspace[] = [];
+  const connect = async (etcd: EtcdStoreOptions, use: StoreUse): Promise<EtcdPlace> => {
+    const keyspace = await connectStore(etcd, silentLogger, use);
+    keyspaces.push(keyspace);
+    return new EtcdPlace(keyspace, etcd.prefix, storeLocation(etcd));
+  };
+  try {
+    return await copyRegistry({
+      ...options,
+      openSource: async () =>
+        "file" in from ? openSqliteSource(from.file) : openEtcdSource(await connect(from, "read")),
+      openTarget: async () =>
+        "file" in to ? SqliteTarget.open(to.file, to.purpose) : EtcdTarget.open(await connect(to, "write")),
+    });
+  } catch (cause) {
+    if (!(cause instanceof Error && "syscall" in cause)) throw cause;
+    throw new EnvironmentError("copy_failed", `cannot copy the registry: ${cause.message}`, { cause });
+  } finally {
+    for (const keyspace of keyspaces) keyspace.close();
+  }
+}

@@ -1,0 +1,95 @@
+/** Streams a registry from one store to another, and verifies the result. */
+import { EnvironmentError, RefusedError } from "#lib/errors.ts";
+import type { Cluster } from "#discovery/rules/cluster.ts";
+import type { Tombstone } from "../store.ts";
+import { INDEX_JUMP } from "../sqlite/sqlite-backup.ts";
+import { Inventory } from "./inventory.ts";
+
+export interface CopiedToken {
+  readonly state: Cluster | Tombstone;
+  /** No client has seen a higher index for this token. */
+  readonly index: number;
+}
+
+export interface RegistryPosition {
+  readonly serial: number;
+  /** A token without a record starts above this index. */
+  readonly indexFloor: number;
+}
+
+/** A registry as it was when it was opened. */
+export interface CopySource extends RegistryPosition {
+  readonly location: string;
+  /** The expected number of tokens, including tombstones. */
+  readonly count: number;
+  tokens(): AsyncIterable<CopiedToken> | Iterable<CopiedToken>;
+  /** Whether the registry may have changes that `tokens` lacks. */
+  isChanging(): Promise<boolean>;
+  close?(): Promise<void>;
+}
+
+export interface CopyTarget {
+  readonly location: string;
+  /** May only buffer the token. */
+  add(token: CopiedToken): Promise<void>;
+  /** Stores the buffered tokens, and then reads all tokens from the store. */
+  readBack(): AsyncIterable<CopiedToken>;
+  /** Makes the registry usable, with a serial above the given one. */
+  publish(position: RegistryPosition): Promise<void>;
+  close?(): Promise<void>;
+}
+
+export interface CopyOptions {
+  readonly openSource: () => Promise<CopySource>;
+  readonly openTarget: () => Promise<CopyTarget>;
+  /** Accepts a source that keeps changing. The copy skips the indexes and serials that the source may still use. */
+  readonly isLive: boolean;
+  readonly onProgress?: (step: "copying" | "verifying", done: number, count: number) => void;
+}
+
+/** @throws RefusedError or EnvironmentError */
+export async function copyRegistry(options: CopyOptions): Promise<Inventory> {
+  const source = await options.openSource();
+  let target: CopyTarget | undefined;
+  try {
+    if (!options.isLive) await refuseChanging(source);
+    target = await options.openTarget();
+    return await transfer(source, target, options);
+  } finally {
+    await Promise.all([source.close?.(), target?.close?.()]);
+  }
+}
+
+async function transfer(
+  source: CopySource,
+  target: CopyTarget,
+  { isLive, onProgress }: CopyOptions,
+): Promise<Inventory> {
+  const jump = isLive ? INDEX_JUMP : 0;
+  const [sent, stored] = [new Inventory(), new Inventory()];
+  for await (const { state, index } of source.tokens()) {
+    await target.add({ state, index: index + jump });
+    sent.add(state);
+    onProgress?.("copying", sent.count, source.count);
+  }
+  for await (const { state } of target.readBack()) {
+    stored.add(state);
+    onProgress?.("verifying", stored.count, sent.count);
+  }
+  if (!stored.equals(sent))
+    throw new EnvironmentError(
+      "copy_differs",
+      `the copy in ${target.location} (${stored.summary}) differs from its source (${sent.summary}); copy again with the version of quorate that wrote the source`,
+    );
+  if (!isLive) await refuseChanging(source);
+  await target.publish({ serial: source.serial + jump, indexFloor: source.indexFloor + jump });
+  return stored;
+}
+
+async function refuseChanging(source: CopySource): Promise<void> {
+  if (await source.isChanging())
+    throw new RefusedError(
+      "source_in_use",
+      `the source ${source.location} is still in use; stop every \`quorate serve\` that uses it, or add --live to copy it without its later changes`,
+    );
+}

@@ -1,0 +1,136 @@
+/**
+ * Writes a registry to an empty prefix. Until the copy is published, `meta` marks it as unfinished and front ends refuse it.
+ * Each write depends on that mark, so neither a delayed write nor a superseded copy can change the result.
+ */
+import { randomUUID } from "node:crypto";
+import { RefusedError } from "#lib/errors.ts";
+import { parseJsonObject } from "#lib/json-object.ts";
+import { plural } from "#lib/plural.ts";
+import { type Condition, type Operation, prefixSpan } from "#wire/etcd/keyspace.ts";
+import { isCluster } from "#discovery/rules/cluster-rules.ts";
+import { type Meta, parseMeta } from "../etcd/meta.ts";
+import { FORMAT, type TokenRecord } from "../etcd/token-record.ts";
+import type { CopiedToken, CopyTarget, RegistryPosition } from "./copy-registry.ts";
+import type { EtcdPlace } from "./etcd-place.ts";
+
+// A batch stays within etcd's defaults for --max-txn-ops and --max-request-bytes.
+const BATCH_OPERATIONS_MAX = 128;
+const BATCH_BYTES_MAX = 512 * 1024;
+
+export class EtcdTarget implements CopyTarget {
+  readonly location: string;
+  readonly #place: EtcdPlace;
+  readonly #batch: Operation[] = [];
+  readonly #counts = { clusters: 0, complete: 0, members: 0, bytes: 0 };
+  #batchBytes = 0;
+  /** The last known revisions of the keys `meta` and `updated`. */
+  #revisions = { meta: 0, updated: 0 };
+
+  /** Deletes the remains of an unfinished copy. @throws RefusedError target_not_empty */
+  static async open(place: EtcdPlace): Promise<EtcdTarget> {
+    const target = new EtcdTarget(place);
+    await target.#claim();
+    return target;
+  }
+
+  private constructor(place: EtcdPlace) {
+    this.#place = place;
+    this.location = place.location;
+  }
+
+  async add({ state, index }: CopiedToken): Promise<void> {
+    const record: TokenRecord = { format: FORMAT, index, writes: [], state };
+    const operations = this.#place.layout.operations(state.token, undefined, record);
+    const bytes = Buffer.byteLength(JSON.stringify(record));
+    if (
+      this.#batch.length + operations.length > BATCH_OPERATIONS_MAX ||
+      this.#batchBytes + bytes > BATCH_BYTES_MAX
+    )
+      await this.#flush();
+    this.#batch.push(...operations);
+    this.#batchBytes += bytes;
+    this.#counts.bytes += bytes;
+    if (!isCluster(state)) return;
+    this.#counts.clusters++;
+    if (state.sealedIndex !== undefined) this.#counts.complete++;
+    this.#counts.members += state.members.length;
+  }
+
+  async *readBack(): AsyncGenerator<CopiedToken> {
+    await this.#flush();
+    yield* this.#place.tokens(0);
+  }
+
+  async publish({ serial, indexFloor }: RegistryPosition): Promise<void> {
+    const { counts, updated } = this.#place.layout;
+    // The revision of an old cluster can exceed 2^31, and secondaries would take such a jump for a decrease.
+    const serialBase = serial - this.#revisions.meta;
+    await this.#replaceMeta({ format: FORMAT, indexFloor, serialBase }, [
+      { type: "put", key: counts, value: JSON.stringify({ ...this.#counts, countedAt: Date.now() }) },
+      { type: "put", key: updated, value: "" },
+    ]);
+  }
+
+  async #claim(): Promise<void> {
+    const { layout } = this.#place;
+    const [updated] = (await this.#place.range({ key: layout.updated })).pairs;
+    const [meta] = (await this.#place.range({ key: layout.meta })).pairs;
+    this.#revisions = { meta: meta?.modRevision ?? 0, updated: updated?.modRevision ?? 0 };
+    if (parseJsonObject(meta?.value ?? "{}")?.["unfinishedCopy"] === undefined) {
+      // This rejects the key of another program or a newer quorate.
+      parseMeta(meta);
+      await this.#refuseOccupied();
+    }
+    const deletions = layout.folders.map((span): Operation => ({ type: "delete", ...span }));
+    await this.#replaceMeta({ unfinishedCopy: randomUUID() }, deletions);
+  }
+
+  /** Ignores the keys that a front end writes even without tokens. */
+  async #refuseOccupied(): Promise<void> {
+    const { prefix, counts, lock, meta, probe, updated, wallClock } = this.#place.layout;
+    const ignored = [counts, lock, meta, probe, updated, wallClock];
+    const { pairs, count } = await this.#place.range({
+      ...prefixSpan(prefix),
+      limit: ignored.length + 1,
+      keysOnly: true,
+    });
+    if (pairs.every(({ key }) => ignored.includes(key))) return;
+    throw new RefusedError(
+      "target_not_empty",
+      `the target is not empty: ${this.location} has ${plural(count, "key")}; choose another prefix, or run \`etcdctl del --prefix ${prefix}\``,
+    );
+  }
+
+  async #flush(): Promise<void> {
+    this.#batchBytes = 0;
+    const { succeeded } = await this.#place.txn({ compare: this.#fence(), success: this.#batch.splice(0) });
+    if (!succeeded) throw this.#inUse();
+  }
+
+  async #replaceMeta(
+    meta: Meta | { readonly unfinishedCopy: string },
+    others: readonly Operation[],
+  ): Promise<void> {
+    const [key, value] = [this.#place.layout.meta, JSON.stringify(meta)];
+    await this.#place.txn({ compare: this.#fence(), success: [{ type: "put", key, value }, ...others] });
+    // The value decides, because a repeated transaction fails if its first attempt was applied.
+    const [stored] = (await this.#place.range({ key })).pairs;
+    if (stored?.value !== value) throw this.#inUse();
+    this.#revisions.meta = stored.modRevision;
+  }
+
+  #fence(): Condition[] {
+    const { layout } = this.#place;
+    return [
+      { key: layout.meta, modRevision: this.#revisions.meta },
+      { key: layout.updated, modRevision: this.#revisions.updated },
+    ];
+  }
+
+  #inUse(): RefusedError {
+    return new RefusedError(
+      "target_in_use",
+      `a front end or another copy wrote to the target ${this.location}; stop it, and repeat the command`,
+    );
+  }
+}

@@ -1,0 +1,32 @@
+/** Reads an SQLite registry through a temporary backup, so that the original keeps its format and allows a rollback. */
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { openSqliteStore } from "../sqlite/sqlite.ts";
+import { backUpSqlite, isServed } from "../sqlite/sqlite-backup.ts";
+import type { CopySource } from "./copy-registry.ts";
+
+export async function openSqliteSource(file: string): Promise<CopySource> {
+  const folder = mkdtempSync(join(tmpdir(), "quorate-copy-"));
+  try {
+    const snapshot = join(folder, "snapshot.db");
+    await backUpSqlite(file, snapshot, 0);
+    const wasServed = await isServed(file);
+    const store = await openSqliteStore(snapshot);
+    const index = await store.lastIndex();
+    return {
+      location: file,
+      count: store.rowCount(),
+      serial: index,
+      indexFloor: index,
+      *tokens() {
+        for (const state of store.states()) yield { state, index };
+      },
+      isChanging: async () => wasServed || (await isServed(file)),
+      close: () => store.close(),
+    };
+  } finally {
+    // The open file stays readable, and a copy that is killed later leaves no tokens here.
+    rmSync(folder, { recursive: true, force: true });
+  }
+}

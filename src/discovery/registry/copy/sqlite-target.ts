@@ -1,0 +1,105 @@
+/** Writes a new SQLite registry. */
+import { existsSync } from "node:fs";
+import { dirname } from "node:path";
+import { RefusedError } from "#lib/errors.ts";
+import { makeDirectory } from "#lib/make-directory.ts";
+import type { Cluster } from "#discovery/rules/cluster.ts";
+import { isCluster } from "#discovery/rules/cluster-rules.ts";
+import type { Change, Tombstone } from "../store.ts";
+import { PartialFile } from "../sqlite/partial-file.ts";
+import { openSqliteStore, type SqliteStore } from "../sqlite/sqlite.ts";
+import { finishBackup } from "../sqlite/sqlite-backup.ts";
+import type { CopiedToken, CopyTarget, RegistryPosition } from "./copy-registry.ts";
+
+/** A transaction ends once it has this many tokens and members. */
+const BATCH_ROWS = 10_000;
+
+/** A backup replaces an older one, but nothing replaces a registry. */
+type Purpose = "backup" | "registry";
+
+export class SqliteTarget implements CopyTarget {
+  readonly location: string;
+  readonly #purpose: Purpose;
+  readonly #part: PartialFile;
+  readonly #store: SqliteStore;
+  readonly #batch: Change[] = [];
+  #batchRows = 0;
+  #createdIndex = 1;
+  #lastIndex = 1;
+
+  /** @throws RefusedError target_not_empty */
+  static async open(file: string, purpose: Purpose): Promise<SqliteTarget> {
+    refuseOccupied(file, purpose);
+    if (purpose === "registry") makeDirectory(dirname(file), 0o700);
+    const part = new PartialFile(file);
+    return new SqliteTarget(file, purpose, part, await openSqliteStore(part.path));
+  }
+
+  private constructor(file: string, purpose: Purpose, part: PartialFile, store: SqliteStore) {
+    this.location = file;
+    this.#purpose = purpose;
+    this.#part = part;
+    this.#store = store;
+  }
+
+  async add({ state, index }: CopiedToken): Promise<void> {
+    const { token } = state;
+    const cluster = isCluster(state) ? state : placeholderFor(state);
+    // This index is the key of the row, but in etcd every minted token is created at the same index.
+    this.#createdIndex = Math.max(this.#createdIndex + 1, cluster.createdIndex);
+    this.#lastIndex = Math.max(this.#lastIndex, this.#createdIndex, index);
+    const created = { ...cluster, createdIndex: this.#createdIndex };
+    this.#batch.push({ token, before: undefined, after: created });
+    if (!isCluster(state)) this.#batch.push({ token, before: created, after: undefined, tombstone: state });
+    this.#batchRows += 1 + cluster.members.length;
+    if (this.#batchRows >= BATCH_ROWS) await this.#flush();
+  }
+
+  async *readBack(): AsyncGenerator<CopiedToken> {
+    await this.#flush();
+    for (const state of this.#store.states()) yield { state, index: this.#lastIndex };
+  }
+
+  async publish({ serial, indexFloor }: RegistryPosition): Promise<void> {
+    await this.#store.commit([], Math.max(this.#lastIndex, indexFloor, serial + 1));
+    await this.#store.close();
+    finishBackup(this.#part.path, 0);
+    refuseOccupied(this.location, this.#purpose);
+    this.#part.publish();
+  }
+
+  async close(): Promise<void> {
+    await this.#store.close();
+    this.#part.discard();
+  }
+
+  #flush(): Promise<void> {
+    this.#batchRows = 0;
+    return this.#store.commit(this.#batch.splice(0), this.#lastIndex);
+  }
+}
+
+/** SQLite would apply a leftover WAL to the new file. */
+function refuseOccupied(file: string, purpose: Purpose): void {
+  const found = [...(purpose === "registry" ? [file] : []), `${file}-wal`].find((path) => existsSync(path));
+  if (found !== undefined)
+    throw new RefusedError(
+      "target_not_empty",
+      `the target is not empty: ${found} exists; move it away, or choose another target`,
+    );
+}
+
+/** SQLite keeps a tombstone in the row of its former cluster. */
+function placeholderFor({ token, at }: Tombstone): Cluster {
+  const absent = { expiresAt: undefined, domain: undefined, sealedIndex: undefined };
+  return {
+    token,
+    kind: "custom",
+    size: 1,
+    createdIndex: 0,
+    createdAt: at,
+    members: [],
+    removed: [],
+    ...absent,
+  };
+}

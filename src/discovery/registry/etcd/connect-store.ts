@@ -1,0 +1,131 @@
+/** Connects to the etcd cluster that holds the registry, and explains a wrong configuration before the first request. */
+import { readFileSync } from "node:fs";
+import { setTimeout as sleep } from "node:timers/promises";
+import { EnvironmentError, messageOf } from "#lib/errors.ts";
+import type { Logger } from "#lib/logger.ts";
+import { EtcdClient } from "#wire/etcd/etcd-client.ts";
+import { EtcdError } from "#wire/etcd/etcd-error.ts";
+import { EtcdKeyspace } from "#wire/etcd/etcd-keyspace.ts";
+import { type Keyspace, type Operation, prefixSpan } from "#wire/etcd/keyspace.ts";
+import { clientServices } from "#wire/net/client-services.ts";
+import { openClientTls } from "#wire/pki/client-tls.ts";
+import { StoreError } from "../store.ts";
+import { type EtcdStoreOptions, storeLocation } from "#discovery/config/store-flags.ts";
+
+/** `serve` also accepts a cluster that is down, so that machines can start in any order. */
+export type StoreUse = "read" | "write" | "serve";
+
+type Permission = "read" | "readwrite";
+
+const ATTEMPT_MS = 2000;
+const RETRY_MS = 100;
+/** Enough for an etcd cluster that starts at the same time to elect a leader. */
+const CONNECT_MS = 15_000;
+
+/** Advice for the connection failures that waiting does not fix. The first match applies. */
+const TLS_ADVICE: readonly (readonly [RegExp, string])[] = [
+  [/remote error: tls/, "set --store-cert and --store-key to a client certificate that etcd trusts"],
+  [/x509: certificate is/, "use a host name or address that is in etcd's certificate"],
+  [/certificate (?:has expired|is not yet valid)/, "check the clock, or renew etcd's certificate"],
+  [/certificate/, "set --store-cacert to the CA that signed etcd's certificate"],
+];
+
+/** @throws StoreError store_denied or store_unreachable; EnvironmentError for an unusable file. */
+export async function connectStore(
+  options: EtcdStoreOptions,
+  logger: Logger,
+  use: StoreUse = "serve",
+): Promise<Keyspace> {
+  const keyspace = new EtcdKeyspace(createClient(options, logger));
+  const permission = use === "read" ? "read" : "readwrite";
+  const deadline = performance.now() + CONNECT_MS;
+  for (let attempt = 1; ; attempt++) {
+    try {
+      await checkPermission(keyspace, options.prefix, permission);
+      return keyspace;
+    } catch (error) {
+      const isLate = performance.now() > deadline;
+      if (!(error instanceof EtcdError) || isPermanent(error) || (isLate && use !== "serve")) {
+        keyspace.close();
+        throw error instanceof EtcdError ? explain(error, options, permission) : error;
+      }
+      if (attempt === 1)
+        logger.warn("waiting for the store", { error: explain(error, options, permission).message });
+      if (isLate) return keyspace;
+      await sleep(RETRY_MS);
+    }
+  }
+}
+
+function createClient(options: EtcdStoreOptions, logger: Logger): EtcdClient {
+  const { endpoints, srvDomain, prefix, caFile, keyPair, user } = options;
+  const allowed = { commonNames: [], hostnames: [] };
+  const needsTls = caFile !== undefined || keyPair !== undefined;
+  return new EtcdClient({
+    endpoints: srvDomain === undefined ? endpoints : () => lookUpEndpoints(srvDomain, needsTls),
+    probeKey: prefix,
+    tls: openClientTls({ files: keyPair, trustedCaFile: caFile, skipVerification: false, allowed }, logger),
+    user: user && { name: user.name, password: user.password || readPassword(user.passwordFile) },
+  });
+}
+
+/** @param needsTls Ignores plain endpoints, so that a forged DNS answer cannot turn TLS off. */
+async function lookUpEndpoints(domain: string, needsTls: boolean): Promise<readonly string[]> {
+  const urls = (await clientServices(domain, "")).map(({ url }) => url);
+  const usable = urls.filter((url) => !needsTls || url.startsWith("https:"));
+  if (usable.length > 0) return usable;
+  throw new EnvironmentError("srv_lookup", `_etcd-client-ssl._tcp.${domain} has no SRV records`);
+}
+
+function readPassword(file: string): string {
+  try {
+    return readFileSync(file, "utf8").replace(/\r?\n$/, "");
+  } catch (cause) {
+    throw new EnvironmentError(
+      "file_unreadable",
+      `cannot read --store-password-file ${file}: ${messageOf(cause)}`,
+      { cause },
+    );
+  }
+}
+
+/** Changes nothing: etcd checks the permissions for both branches, but without a condition `failure` never runs. */
+async function checkPermission(keyspace: Keyspace, prefix: string, permission: Permission): Promise<void> {
+  const span = prefixSpan(prefix);
+  const failure: Operation[] = [{ type: "range", ...span }];
+  if (permission === "readwrite") failure.push({ type: "delete", ...span });
+  await keyspace.txn({ compare: [], success: [], failure }, ATTEMPT_MS);
+}
+
+/** The message of a failed connection has one part for each endpoint. */
+function isPermanent({ outcome, message }: EtcdError): boolean {
+  return outcome === "rejected" || message.split("; ").every((part) => tlsAdvice(part) !== undefined);
+}
+
+function tlsAdvice(message: string): string | undefined {
+  return TLS_ADVICE.find(([pattern]) => pattern.test(message))?.[1];
+}
+
+function explain(cause: EtcdError, options: EtcdStoreOptions, permission: Permission): StoreError {
+  const code = cause.outcome === "rejected" ? "store_denied" : "store_unreachable";
+  return new StoreError(
+    code,
+    storeLocation(options),
+    `${cause.message}; ${adviceFor(cause, options, permission)}`,
+    { cause },
+  );
+}
+
+function adviceFor(error: EtcdError, { user, prefix }: EtcdStoreOptions, permission: Permission): string {
+  if (error.is("authFailed") || error.is("noPasswordUser"))
+    return `check --store-user ${user?.name} and its password`;
+  if (error.is("userEmpty")) return "set --store-user and --store-password-file";
+  if (error.is("permissionDenied")) {
+    const who = user?.name ?? "the certificate's user";
+    return `run \`etcdctl role grant-permission ROLE --prefix ${permission} ${prefix}\` for a role of ${who}`;
+  }
+  return (
+    tlsAdvice(error.message) ??
+    "check that etcd runs and has a leader, and that the scheme, port and TLS flags match its client URLs"
+  );
+}

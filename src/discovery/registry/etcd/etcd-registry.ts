@@ -1,0 +1,401 @@
+/** A registry in an etcd cluster, shared by any number of front ends. See docs/internals/registry.md. */
+import { LRUCache } from "lru-cache";
+import { nanoid } from "nanoid";
+import { codeOf } from "#lib/errors.ts";
+import { logBug } from "#lib/log-bug.ts";
+import { type Logger, silentLogger } from "#lib/logger.ts";
+import type { Registry as MetricRegistry } from "#lib/prom-client.ts";
+import { type KeyEvent, type Keyspace, prefixSpan, type RangeQuery } from "#wire/etcd/keyspace.ts";
+import { ChangeListeners } from "../change-listeners.ts";
+import { type Cluster, isSealed, lastIndexOfNew, type Token } from "#discovery/rules/cluster.ts";
+import type { ClusterPage } from "#discovery/service/discovery-port.ts";
+import type { Decide, ExpiredTokens, Freshness, Registry, TokenRead, Updated } from "../registry.ts";
+import type { TokenQuery } from "#discovery/rules/requests.ts";
+import { StoreError, type StoreStats, type Tombstone, UNREACHABLE } from "../store.ts";
+import { tokenHash } from "#discovery/rules/token-hash.ts";
+import { ChangeFeed } from "./change-feed.ts";
+import { Counts } from "./counts.ts";
+import { Layout } from "./layout.ts";
+import { parseMeta } from "./meta.ts";
+import { PeerClocks } from "./peer-clocks.ts";
+import { cursorAfter, readPage, scanTokens } from "./scan.ts";
+import { StoreLink } from "./store-link.ts";
+import { Sweep } from "./sweep.ts";
+import { RETRY_MS, SYSTEM_TIMERS, type Timers } from "./timers.ts";
+import { isUnreadable, TokenReader, type TokenVersion } from "./token-reader.ts";
+import { BASE_INDEX, clusterIn } from "./token-record.ts";
+import { TokenSwapper } from "./token-swapper.ts";
+import { TokenWriter } from "./token-writer.ts";
+
+const PROBE_INTERVAL_MS = 1000;
+/** How long the caches answer after they were last known to be current. They are then dropped. */
+export const STALE_MS_MAX: number = 15 * 60_000;
+/** Domain lookups kept for an outage. Beyond this number, the least recently used one is dropped. */
+const CACHED_DOMAINS_MAX = 10_000;
+/** How long the tombstone of an abandoned token keeps a delayed write from creating it. */
+const ABANDONED_MS = 24 * 3_600_000;
+
+export interface EtcdRegistryOptions {
+  /** The registry closes it. */
+  readonly keyspace: Keyspace;
+  /** Ends with a slash. */
+  readonly prefix: string;
+  readonly logger?: Logger;
+  readonly timers?: Timers;
+}
+
+export class EtcdRegistry implements Registry {
+  readonly isShared = true;
+  readonly baseIndex: number = BASE_INDEX;
+  readonly listeners: ChangeListeners;
+  readonly #link: StoreLink;
+  readonly #reader: TokenReader;
+  readonly #writer: TokenWriter;
+  readonly #feed: ChangeFeed;
+  readonly #counts: Counts;
+  readonly #clocks: PeerClocks;
+  readonly #domains = new LRUCache<string, { readonly owner: Token | undefined }>({
+    max: CACHED_DOMAINS_MAX,
+  });
+  /** Tokens that may hold a domain although `/new` failed. No client knows them, and they would never expire. */
+  readonly #abandoned: Cluster[] = [];
+  #serialBase = 0;
+  /** The revision of the last delivered batch of changes. */
+  #updated = 0;
+  /** The serial that was published before the cluster was restored from a backup, until a higher one is stored. */
+  #lostSerial: number | undefined;
+  /** When the caches were last known to be current. */
+  #currentAt = Number.NEGATIVE_INFINITY;
+  #cancelProbe: (() => void) | undefined;
+  #isClosed = false;
+
+  /**
+   * Also succeeds if the cluster is unreachable, so that machines can start in any order.
+   * @throws StoreError registry_rejected, registry_newer, registry_foreign.
+   */
+  static async open(options: EtcdRegistryOptions): Promise<EtcdRegistry> {
+    const registry = new EtcdRegistry(options);
+    try {
+      await registry.#probe();
+      registry.#probeAfter(PROBE_INTERVAL_MS);
+    } catch (error) {
+      if (codeOf(error) !== UNREACHABLE) {
+        await registry.close();
+        throw error;
+      }
+      registry.#probeFailed(error);
+    }
+    return registry;
+  }
+
+  private constructor({
+    keyspace,
+    prefix,
+    logger = silentLogger,
+    timers = SYSTEM_TIMERS,
+  }: EtcdRegistryOptions) {
+    const id = nanoid(10);
+    const link = new StoreLink({
+      keyspace,
+      layout: new Layout(prefix),
+      timers,
+      logger: logger.named("discovery/store"),
+      onRewind: () => this.#rewound(),
+    });
+    this.listeners = new ChangeListeners(link.logger);
+    this.#link = link;
+    this.#reader = new TokenReader(link);
+    this.#feed = new ChangeFeed(link, (events) => this.#deliver(events));
+    this.#counts = new Counts(link);
+    this.#clocks = new PeerClocks(id, link);
+    this.#writer = new TokenWriter(
+      link,
+      this.#reader,
+      new TokenSwapper(id, link, this.#reader, this.#feed, this.#counts),
+    );
+  }
+
+  get index(): number {
+    return this.#serialBase + this.#updated;
+  }
+
+  get metrics(): MetricRegistry {
+    return this.#link.metrics.registry;
+  }
+
+  // ---- reading
+
+  async read(token: Token, freshness: Freshness): Promise<TokenRead> {
+    const version = await this.#version(token, freshness);
+    const record = this.#reader.recordOf(version);
+    return { state: record?.state, index: record?.index ?? BASE_INDEX };
+  }
+
+  async #version(token: Token, freshness: Freshness): Promise<TokenVersion> {
+    const cached = this.#cachedCluster(token);
+    if (freshness === "watched" && cached !== undefined) return cached;
+    try {
+      // Even a complete token is read, because it still gains proxies and can be deleted.
+      return await this.#reader.read(token, freshness === "watched" ? "dns" : "members");
+    } catch (error) {
+      const last = this.#cachedCluster(token);
+      const cluster = clusterIn(last?.record);
+      if (last === undefined || cluster === undefined || !isSealed(cluster)) throw error;
+      return last;
+    }
+  }
+
+  #cachedCluster(token: Token): TokenVersion | undefined {
+    const version = this.#isTooStale ? undefined : this.#reader.cached(token);
+    return clusterIn(version?.record) === undefined ? undefined : version;
+  }
+
+  get #isTooStale(): boolean {
+    return this.#link.timers.now() - this.#currentAt > STALE_MS_MAX;
+  }
+
+  ownerOf(domain: string): Promise<Token | undefined> {
+    return this.#firstOwner({ key: this.#link.layout.domain(domain) });
+  }
+
+  async domainBelow(domain: string): Promise<boolean> {
+    return (
+      (await this.#firstOwner({ ...prefixSpan(`${this.#link.layout.domain(domain)}.`), limit: 1 })) !==
+      undefined
+    );
+  }
+
+  async #firstOwner(query: RangeQuery): Promise<Token | undefined> {
+    try {
+      const owner = (await this.#reader.range(query, "dns")).pairs[0]?.value as Token | undefined;
+      this.#domains.set(query.key, { owner });
+      return owner;
+    } catch (error) {
+      const last = this.#domains.get(query.key);
+      if (last === undefined || this.#isTooStale) throw error;
+      return last.owner;
+    }
+  }
+
+  async *all(): AsyncIterable<Cluster> {
+    const { range, layout, logger } = this.#link;
+    for await (const { token, record } of scanTokens(range, layout)) {
+      const cluster = clusterIn(record);
+      if (cluster !== undefined) yield cluster;
+      if (record === undefined)
+        logger.warn("skipped a token whose value is unreadable", { token: tokenHash(token) });
+    }
+  }
+
+  page({ cursor }: TokenQuery): Promise<ClusterPage> {
+    return readPage(this.#link.range, this.#link.layout, this.#counts.current.bytes, cursor);
+  }
+
+  cursorAfter({ token }: Cluster): string {
+    return cursorAfter(token);
+  }
+
+  // ---- writing
+
+  async insert(build: (nextIndex: number) => Cluster): Promise<Cluster> {
+    const cluster = build(BASE_INDEX + 1);
+    this.#link.checkUp();
+    const create: Decide<Cluster> = (state) => {
+      if (state !== undefined)
+        throw this.#link.error("registry_corrupt", "a new token already exists; try again");
+      return { result: cluster, states: [cluster], events: lastIndexOfNew(cluster) - BASE_INDEX };
+    };
+    try {
+      return (await this.#writer.update(cluster.token, create, true)).result;
+    } catch (error) {
+      if (cluster.domain !== undefined && codeOf(error) === "registry_uncertain")
+        this.#abandoned.push(cluster);
+      throw error;
+    }
+  }
+
+  update<T>(token: Token, decide: Decide<T>): Promise<Updated<T>> {
+    return this.#writer.update(token, decide);
+  }
+
+  #deleteAbandoned(): void {
+    for (const cluster of this.#abandoned.splice(0)) {
+      const { token, createdAt: at } = cluster;
+      const tombstone: Tombstone = { token, reason: "deleted", at, forgetAt: at + ABANDONED_MS };
+      this.update(token, () => ({ result: undefined, states: [tombstone], events: 1 })).catch(() =>
+        this.#abandoned.push(cluster),
+      );
+    }
+  }
+
+  // ---- following the cluster
+
+  #deliver(events: readonly KeyEvent[]): void {
+    const { layout } = this.#link;
+    this.#updated = events.findLast(({ key }) => key === layout.updated)?.modRevision ?? this.#updated;
+    for (const event of events) {
+      const token = layout.tokenOf(event.key);
+      if (token !== undefined) this.#tokenChanged(token, event);
+      else if (event.key === layout.wallClock) this.#clocks.heard(event.value);
+    }
+    this.listeners.advanced();
+  }
+
+  #tokenChanged(token: Token, event: KeyEvent): void {
+    const reader = this.#reader;
+    const old = reader.decode(token, event.previous, event.modRevision - 1);
+    const current = reader.decode(token, event.type === "put" ? event : undefined, event.modRevision);
+    const [before, after] = [clusterIn(old.record), clusterIn(current.record)];
+    const isUnused =
+      after?.kind === "minted" && current.record?.index === after.createdIndex && event.isCreation;
+    if (!isUnused) reader.remember(token, current);
+    // A compaction can remove the previous value before etcd sends the event. The next probe then resynchronises.
+    if (isUnreadable(current) || (old.record === undefined && !event.isCreation)) return this.#feed.stop();
+    if (before?.domain !== after?.domain) this.#domains.clear();
+    const index = current.record?.index ?? (old.record?.index ?? BASE_INDEX) + 1;
+    const isSameLife = before?.createdIndex === after?.createdIndex;
+    if (before !== undefined && !isSameLife)
+      this.listeners.changed({ token, before, after: undefined }, index);
+    if (after !== undefined)
+      this.listeners.changed({ token, before: isSameLife ? before : undefined, after }, index);
+  }
+
+  /** Checks that the cluster answers and that the watch has delivered its last change. */
+  async #probe(): Promise<void> {
+    const { layout, timers } = this.#link;
+    const [startedAt, published] = [timers.now(), this.index];
+    const { ranges, revision } = await this.#link.probe(
+      [layout.meta, layout.updated, layout.counts].map((key) => ({ key })),
+    );
+    // Like the feed, this lets the requests that have just read a token subscribe first.
+    await timers.nextTurn();
+    if (this.#isClosed) return;
+    const [meta, updated, counts] = ranges.map(({ pairs }) => pairs[0]);
+    const [{ serialBase }, position] = [parseMeta(meta), updated?.modRevision ?? 0];
+    // The cluster's revision can hide a restore, after `--bump-revision` or the writes of its other users.
+    if (serialBase + position < published && this.#lostSerial === undefined) this.#rewound();
+    this.#link.probeSucceeded();
+    this.#counts.probed(counts);
+    this.#feed.check(position);
+    if (!this.#feed.isRunning || serialBase !== this.#serialBase) {
+      [this.#serialBase, this.#updated] = [serialBase, position];
+      this.#feed.start(revision);
+      this.#dropCaches(revision);
+    }
+    this.#currentAt = startedAt;
+    void this.#counts.save();
+    void this.#raiseSerial();
+    this.#deleteAbandoned();
+  }
+
+  #probeAfter(ms: number): void {
+    if (this.#isClosed) return;
+    if (this.#isTooStale && this.#feed.isRunning) {
+      this.#feed.stop();
+      this.#dropCaches(0);
+    }
+    this.#cancelProbe = this.#link.timers.after(ms, () => {
+      this.#probe().then(
+        () => this.#probeAfter(PROBE_INTERVAL_MS),
+        (error: unknown) => this.#probeFailed(error),
+      );
+    });
+  }
+
+  #probeFailed(error: unknown): void {
+    if (this.#isClosed) return;
+    if (error instanceof StoreError) this.#link.probeFailed(error);
+    else logBug(this.#link.logger, "probe of the registry", error);
+    this.#probeAfter(codeOf(error) === UNREACHABLE ? RETRY_MS : PROBE_INTERVAL_MS);
+  }
+
+  #dropCaches(revision: number): void {
+    if (Number.isFinite(this.#currentAt)) this.#link.metrics.resyncs.inc();
+    this.#reader.clear(revision);
+    this.#domains.clear();
+    this.listeners.reset();
+  }
+
+  #rewound(): void {
+    this.#link.logger.warn(
+      "the registry's revision has decreased, as after a restore; restart the members that are still waiting",
+    );
+    this.#lostSerial ??= this.index;
+    this.#feed.stop();
+    this.#reader.clear(0);
+  }
+
+  /** Secondaries ignore a lower serial. The new base also makes front ends resynchronise that did not notice the restore. */
+  async #raiseSerial(): Promise<void> {
+    const lost = this.#lostSerial;
+    if (lost === undefined) return;
+    try {
+      await this.#link.modify(this.#link.layout.meta, (pair) => {
+        const meta = parseMeta(pair);
+        return { ...meta, serialBase: Math.max(meta.serialBase, lost + 1) };
+      });
+      this.#lostSerial = undefined;
+    } catch {
+      // The next probe tries again.
+    }
+  }
+
+  // ---- upkeep
+
+  async housekeep(
+    work: (tokens: ExpiredTokens) => Promise<void>,
+    now: number,
+    stopped: AbortSignal,
+  ): Promise<void> {
+    const lock = await this.#link.tryLock();
+    if (lock === undefined) return;
+    try {
+      await work(
+        new Sweep({
+          link: this.#link,
+          reader: this.#reader,
+          counts: this.#counts,
+          clocks: this.#clocks,
+          lock,
+        }),
+      );
+      await this.#counts.recount(this.#clocks.slowest(now), AbortSignal.any([lock.lost, stopped]));
+    } finally {
+      await lock.release();
+    }
+  }
+
+  savedTime(): Promise<number | undefined> {
+    return this.#clocks.last().catch(() => undefined);
+  }
+
+  saveTime(time: number): Promise<void> {
+    return this.#clocks.announce(time);
+  }
+
+  checkReady(): void {
+    this.#link.checkUp();
+  }
+
+  checkWritable(): Promise<void> {
+    return this.#link.put(this.#link.layout.probe, "");
+  }
+
+  stats(): Promise<StoreStats> {
+    return Promise.resolve(this.#counts.current);
+  }
+
+  settled(): Promise<void> {
+    return this.#writer.settled();
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    this.#cancelProbe?.();
+    this.#feed.stop();
+    // The first call may only join a save that began before the last changes.
+    await this.#counts.save();
+    await this.#counts.save();
+    this.#link.keyspace.close();
+  }
+}

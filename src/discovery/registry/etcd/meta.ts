@@ -1,0 +1,38 @@
+/** The values that concern a whole registry. They rarely change, and a new registry has no such key. */
+import { parseJsonObject } from "#lib/json-object.ts";
+import type { Pair } from "#wire/etcd/keyspace.ts";
+import { StoreError } from "../store.ts";
+import { BASE_INDEX, FORMAT } from "./token-record.ts";
+
+export interface Meta {
+  readonly format: typeof FORMAT;
+  /** No forgotten custom token had a higher index. A custom token without a record starts above it. */
+  readonly indexFloor: number;
+  /** Added to the SOA serial, so that the serial still grows after a copy or a restore. */
+  readonly serialBase: number;
+}
+
+/** @throws StoreError registry_newer, registry_foreign, registry_unfinished. */
+export function parseMeta(pair: Pair | undefined): Meta {
+  if (pair === undefined) return { format: FORMAT, indexFloor: BASE_INDEX, serialBase: 1 };
+  const { format, indexFloor, serialBase, ...unknown } = parseJsonObject(pair.value) ?? {};
+  if ("unfinishedCopy" in unknown)
+    throw new StoreError(
+      "registry_unfinished",
+      pair.key,
+      "a copy to this prefix has not finished; wait for `quorate registry copy`, or repeat it",
+    );
+  if (typeof format === "number" && format > FORMAT)
+    throw new StoreError(
+      "registry_newer",
+      pair.key,
+      `it has format ${format}, but this version reads format ${FORMAT}; upgrade quorate`,
+    );
+  if (format !== FORMAT || !Number.isSafeInteger(indexFloor) || !Number.isSafeInteger(serialBase))
+    throw new StoreError(
+      "registry_foreign",
+      pair.key,
+      "the prefix holds another program's data; choose another --store-prefix",
+    );
+  return { ...unknown, format, indexFloor: Number(indexFloor), serialBase: Number(serialBase) };
+}

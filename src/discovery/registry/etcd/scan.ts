@@ -1,0 +1,68 @@
+/** Reads all tokens of a registry a page at a time. */
+import type { Pair, RangeQuery, RangeResult } from "#wire/etcd/keyspace.ts";
+import type { Token } from "#discovery/rules/cluster.ts";
+import type { ClusterPage } from "#discovery/service/discovery-port.ts";
+import { refuseCursor } from "#discovery/rules/refusal.ts";
+import type { Layout } from "./layout.ts";
+import { clusterIn, parseRecord, type TokenRecord } from "./token-record.ts";
+
+const PAGE_TOKENS = 200;
+/** etcd counts all keys of a span for each page. A larger registry is read in 256 spans, to avoid quadratic work. */
+const SINGLE_SPAN_TOKENS_MAX = 10_000;
+/** The same limit for a caller that knows only the size of the registry. */
+const SINGLE_SPAN_BYTES_MAX = 4 * 1024 * 1024;
+const SPAN_ENDS = Array.from({ length: 255 }, (_, byte) => (byte + 1).toString(16).padStart(2, "0"));
+
+export interface ScannedToken {
+  readonly token: Token;
+  readonly pair: Pair;
+  /** Undefined if the value is unreadable. */
+  readonly record: TokenRecord | undefined;
+}
+
+/** @param at The revision to read, or 0 for the current one. The scan fails if that revision is compacted meanwhile. */
+export async function* scanTokens(
+  range: (query: RangeQuery) => Promise<RangeResult>,
+  { tokens }: Layout,
+  at = 0,
+): AsyncGenerator<ScannedToken> {
+  const all = await range({ ...tokens, countOnly: true, revision: at });
+  const revision = at === 0 ? all.revision : at;
+  const ends = all.count > SINGLE_SPAN_TOKENS_MAX ? SPAN_ENDS.map((end) => tokens.key + end) : [];
+  let { key } = tokens;
+  for (const end of [...ends, tokens.end]) {
+    while (key !== end) {
+      const { pairs, more } = await range({ key, end, revision, limit: PAGE_TOKENS });
+      for (const pair of pairs) {
+        const token = pair.key.slice(tokens.key.length) as Token;
+        yield { token, pair, record: parseRecord(token, pair.value) };
+      }
+      key = more ? `${pairs.at(-1)?.key}\0` : end;
+    }
+  }
+}
+
+/** Reads at the current revision, so that a cursor works at every front end and after a compaction. */
+export async function readPage(
+  range: (query: RangeQuery) => Promise<RangeResult>,
+  { tokens }: Layout,
+  registryBytes: number,
+  cursor = "/",
+): Promise<ClusterPage> {
+  if (!cursor.startsWith("/")) refuseCursor();
+  const first = cursor.slice(1);
+  const spanEnd = registryBytes > SINGLE_SPAN_BYTES_MAX ? SPAN_ENDS.find((end) => end > first) : undefined;
+  const end = spanEnd === undefined ? tokens.end : tokens.key + spanEnd;
+  const { pairs, more } = await range({ key: tokens.key + first, end, limit: PAGE_TOKENS });
+  const tokenOf = ({ key }: Pair): Token => key.slice(tokens.key.length) as Token;
+  const last = more ? pairs.at(-1) : undefined;
+  return {
+    clusters: pairs.flatMap((pair) => clusterIn(parseRecord(tokenOf(pair), pair.value)) ?? []),
+    next: last === undefined ? spanEnd && `/${spanEnd}` : cursorAfter(tokenOf(last)),
+  };
+}
+
+/** A cursor is a slash and the lowest token that is still to be read. */
+export function cursorAfter(token: Token): string {
+  return `/${token}\0`;
+}

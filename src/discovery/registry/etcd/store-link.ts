@@ -1,0 +1,187 @@
+/** A front end's calls to its etcd cluster. It measures them, translates their errors and knows whether the cluster is down. */
+import { codeOf, messageOf } from "#lib/errors.ts";
+import type { Logger } from "#lib/logger.ts";
+import { EtcdError, OTHER_CLUSTER_ADVICE } from "#wire/etcd/etcd-error.ts";
+import type {
+  HeldLock,
+  Keyspace,
+  Pair,
+  RangeQuery,
+  RangeResult,
+  Txn,
+  TxnResult,
+} from "#wire/etcd/keyspace.ts";
+import { StoreError, UNREACHABLE } from "../store.ts";
+import type { Layout } from "./layout.ts";
+import { StoreMetrics } from "./store-metrics.ts";
+import type { Timers } from "./timers.ts";
+
+/** Long enough for an election. The client leaves a silent member much sooner. */
+const CALL_TIMEOUT_MS = 3500;
+const PROBE_TIMEOUT_MS = 2000;
+/** One failed probe proves nothing, because this process may have been paused. */
+const FAILED_PROBES_MAX = 2;
+/** Housekeeping moves to another front end this long after the lock's holder has died. */
+const LOCK_TTL_SECONDS = 15;
+/** After this many conflicts, `modify` fails. */
+const MODIFY_ATTEMPTS_MAX = 20;
+
+export interface LinkOptions {
+  readonly keyspace: Keyspace;
+  readonly layout: Layout;
+  readonly timers: Timers;
+  readonly logger: Logger;
+  /** Called when the cluster's revision has decreased, which means that it was restored from a backup. */
+  readonly onRewind: () => void;
+}
+
+export class StoreLink {
+  readonly keyspace: Keyspace;
+  readonly layout: Layout;
+  readonly timers: Timers;
+  readonly logger: Logger;
+  readonly metrics: StoreMetrics = new StoreMetrics();
+  readonly #onRewind: () => void;
+  #revision = 0;
+  /** A cluster that has never answered gets only one probe before it counts as down. */
+  #failedProbes = FAILED_PROBES_MAX - 1;
+  #outage: { readonly since: number; readonly error: unknown } | undefined;
+  /** The kinds of failure logged in this outage. A cluster can come back in a state that needs the operator. */
+  readonly #logged = new Set<string>();
+
+  constructor(options: LinkOptions) {
+    this.keyspace = options.keyspace;
+    this.layout = options.layout;
+    this.timers = options.timers;
+    this.logger = options.logger;
+    this.#onRewind = options.onRewind;
+  }
+
+  /** During an outage, all calls except probes fail here, so that requests do not pile up. @throws StoreError */
+  checkUp(): void {
+    if (this.#outage !== undefined) throw this.#outage.error;
+  }
+
+  error(code: string, reason: string, cause?: unknown): StoreError {
+    return new StoreError(code, this.layout.prefix, reason, { cause });
+  }
+
+  unreachable(cause?: unknown): StoreError {
+    return this.error(UNREACHABLE, "its etcd cluster does not respond; try again", cause);
+  }
+
+  readonly range = async (query: RangeQuery): Promise<RangeResult> => {
+    this.checkUp();
+    return this.#measure("read", this.keyspace.range(query, CALL_TIMEOUT_MS));
+  };
+
+  async get(key: string): Promise<Pair | undefined> {
+    return (await this.range({ key })).pairs[0];
+  }
+
+  /** Reads several spans at one revision. */
+  async readAll(queries: readonly RangeQuery[]): Promise<TxnResult> {
+    this.checkUp();
+    return this.#measure("read", this.keyspace.txn(reading(queries), CALL_TIMEOUT_MS));
+  }
+
+  async write(txn: Txn): Promise<TxnResult> {
+    this.checkUp();
+    return this.#measure("write", this.keyspace.txn(txn, CALL_TIMEOUT_MS));
+  }
+
+  async put(key: string, value: string): Promise<void> {
+    await this.write({ compare: [], success: [{ type: "put", key, value }] });
+  }
+
+  /** Replaces a JSON value with compare-and-swap. */
+  async modify(key: string, change: (pair: Pair | undefined) => object): Promise<void> {
+    for (let attempt = 0; attempt < MODIFY_ATTEMPTS_MAX; attempt++) {
+      const pair = await this.get(key);
+      const value = JSON.stringify(change(pair));
+      if (value === pair?.value) return;
+      const compare = [{ key, modRevision: pair?.modRevision ?? 0 }];
+      if ((await this.write({ compare, success: [{ type: "put", key, value }] })).succeeded) return;
+    }
+    throw this.error("registry_busy", `other front ends keep changing ${key}; try again`);
+  }
+
+  async tryLock(): Promise<HeldLock | undefined> {
+    this.checkUp();
+    try {
+      return await this.keyspace.tryLock(this.layout.lock, LOCK_TTL_SECONDS, CALL_TIMEOUT_MS);
+    } catch (error) {
+      throw this.#translate(error);
+    }
+  }
+
+  /** Reads even during an outage. Report the outcome with `probeSucceeded` or `probeFailed`. */
+  probe(queries: readonly RangeQuery[]): Promise<TxnResult> {
+    return this.#measure("probe", this.keyspace.txn(reading(queries), PROBE_TIMEOUT_MS));
+  }
+
+  probeSucceeded(): void {
+    this.metrics.up.set(1);
+    if (this.#outage === undefined) return;
+    const outageMs = Math.round(this.timers.now() - this.#outage.since);
+    this.#outage = undefined;
+    this.#logged.clear();
+    this.logger.info("the registry's etcd cluster is reachable again", { "outage-ms": outageMs });
+  }
+
+  probeFailed(error: StoreError): void {
+    if (codeOf(error) === UNREACHABLE && ++this.#failedProbes < FAILED_PROBES_MAX) return;
+    const reason = messageOf(error.cause ?? error);
+    const kind = reason.includes(OTHER_CLUSTER_ADVICE) ? OTHER_CLUSTER_ADVICE : error.code;
+    if (!this.#logged.has(kind))
+      this.logger.error("the registry's etcd cluster is unreachable", { error: reason });
+    this.#logged.add(kind);
+    this.#outage = { since: this.#outage?.since ?? this.timers.now(), error };
+    this.metrics.up.set(0);
+  }
+
+  /** Records a revision that the cluster has reached. */
+  saw(revision: number): void {
+    this.#revision = Math.max(this.#revision, revision);
+  }
+
+  async #measure<T extends { readonly revision: number }>(kind: string, call: Promise<T>): Promise<T> {
+    const [startedAt, known] = [this.timers.now(), this.#revision];
+    try {
+      const result = await call;
+      this.#failedProbes = 0;
+      if (result.revision < known && known <= this.#revision) {
+        this.#revision = 0;
+        this.#onRewind();
+      }
+      this.saw(result.revision);
+      return result;
+    } catch (error) {
+      this.metrics.failures.inc();
+      throw this.#translate(error);
+    } finally {
+      this.metrics.latency.observe({ kind }, (this.timers.now() - startedAt) / 1000);
+    }
+  }
+
+  #translate(error: unknown): unknown {
+    if (!(error instanceof EtcdError)) return error;
+    if (error.is("noSpace"))
+      return this.error(
+        "registry_full",
+        "its etcd cluster is out of space; compact and defragment it, then run `etcdctl alarm disarm`",
+        error,
+      );
+    if (error.outcome !== "rejected") return this.unreachable(error);
+    return this.error("registry_rejected", `its etcd cluster rejected a request: ${error.message}`, error);
+  }
+}
+
+/** Whether the write that failed with this error may have been applied, or may still be. */
+export function isUncertain(error: unknown): boolean {
+  return error instanceof StoreError && error.cause instanceof EtcdError && error.cause.outcome === "unknown";
+}
+
+function reading(queries: readonly RangeQuery[]): Txn {
+  return { compare: [], success: queries.map((query) => ({ type: "range", ...query })) };
+}

@@ -1,0 +1,102 @@
+/** One run of housekeeping. The lock only avoids duplicate work: every write is a compare-and-swap on its token. */
+import type { HeldLock, Operation, Pair } from "#wire/etcd/keyspace.ts";
+import type { Cluster, Token } from "#discovery/rules/cluster.ts";
+import { isMintedToken } from "#discovery/rules/domain-name.ts";
+import type { ExpiredTokens } from "../registry.ts";
+import type { Counts } from "./counts.ts";
+import type { Schedule } from "./layout.ts";
+import { parseMeta } from "./meta.ts";
+import type { PeerClocks } from "./peer-clocks.ts";
+import type { StoreLink } from "./store-link.ts";
+import { isUnreadable, type TokenReader, type TokenVersion } from "./token-reader.ts";
+import { clusterIn } from "./token-record.ts";
+
+/** etcd counts all due keys for each page, so pages are much larger than the collector's batches. */
+const PAGE_KEYS = 5000;
+
+interface DueToken extends TokenVersion {
+  readonly token: Token;
+}
+
+export interface SweepOptions {
+  readonly link: StoreLink;
+  readonly reader: TokenReader;
+  readonly counts: Counts;
+  readonly clocks: PeerClocks;
+  readonly lock: HeldLock;
+}
+
+export class Sweep implements ExpiredTokens {
+  readonly #options: SweepOptions;
+  /** Each key is visited once, so a token that cannot be deleted does not block the later ones. */
+  readonly #cursors: Record<Schedule, { from?: string; page: Pair[] }> = {
+    expire: { page: [] },
+    forget: { page: [] },
+  };
+
+  constructor(options: SweepOptions) {
+    this.#options = options;
+  }
+
+  async expired(now: number, limit: number): Promise<readonly Cluster[]> {
+    return (await this.#due("expire", now, limit)).flatMap(({ record }) => clusterIn(record) ?? []);
+  }
+
+  async forget(now: number, limit: number): Promise<number> {
+    const { link, lock, counts } = this.#options;
+    const due = await this.#due("forget", now, limit);
+    if (due.length === 0) return 0;
+    await this.#raiseFloor(
+      due.flatMap(({ token, record }) => (isMintedToken(token) ? [] : (record?.index ?? []))),
+    );
+    const success = due.map(
+      ({ token, record, modRevision }): Operation => ({
+        type: "txn",
+        compare: [{ key: link.layout.token(token), modRevision }],
+        success: link.layout.operations(token, record, undefined),
+      }),
+    );
+    const { nested } = await link.write({ compare: [lock.fence], success });
+    const forgotten = due.filter((_, at) => nested[at]?.succeeded);
+    for (const version of forgotten) counts.replaced(version, undefined);
+    return forgotten.length;
+  }
+
+  async #raiseFloor(indexes: readonly number[]): Promise<void> {
+    const { link } = this.#options;
+    if (indexes.length === 0) return;
+    await link.modify(link.layout.meta, (pair) => {
+      const meta = parseMeta(pair);
+      return { ...meta, indexFloor: Math.max(meta.indexFloor, ...indexes) };
+    });
+  }
+
+  async #due(schedule: Schedule, now: number, limit: number): Promise<DueToken[]> {
+    const { link, lock, clocks } = this.#options;
+    const cursor = this.#cursors[schedule];
+    const due: DueToken[] = [];
+    while (due.length < limit && !lock.lost.aborted) {
+      if (cursor.page.length === 0) {
+        const key = cursor.from ?? link.layout.due(schedule, 0);
+        const end = link.layout.due(schedule, Math.floor(clocks.slowest(now)) + 1);
+        cursor.page = key < end ? [...(await link.range({ key, end, limit: PAGE_KEYS })).pairs] : [];
+        if (cursor.page.length === 0) break;
+        cursor.from = `${cursor.page.at(-1)?.key}\0`;
+      }
+      const pointers = cursor.page.splice(0, limit - due.length);
+      due.push(...(await Promise.all(pointers.map((pointer) => this.#follow(pointer)))).flat());
+    }
+    return due;
+  }
+
+  /** Returns the token that a key points to. Deletes the key if an operator has deleted that token by hand. */
+  async #follow({ key, value, modRevision }: Pair): Promise<DueToken[]> {
+    const { link, reader } = this.#options;
+    const token = value as Token;
+    const version = await reader.read(token);
+    if (link.layout.pointers(version.record?.state).includes(key)) return [{ ...version, token }];
+    if (!isUnreadable(version))
+      await link.write({ compare: [{ key, modRevision }], success: [{ type: "delete", key }] });
+    return [];
+  }
+}

@@ -1,0 +1,135 @@
+/** Reads tokens in batches, and remembers the newest version that a read, a write or the watch has shown. */
+import { LRUCache } from "lru-cache";
+import type { Pair, RangeQuery, RangeResult } from "#wire/etcd/keyspace.ts";
+import type { Token } from "#discovery/rules/cluster.ts";
+import { Batcher } from "./batcher.ts";
+import type { StoreLink } from "./store-link.ts";
+import { parseRecord, type TokenRecord } from "./token-record.ts";
+
+/** Beyond this estimated size, the least recently used token is evicted. */
+const CACHED_BYTES_MAX = 64 * 1024 * 1024;
+const ENTRY_BYTES = 400;
+
+/** A token's key as it was at `revision`. */
+export interface TokenVersion {
+  readonly revision: number;
+  /** 0 if the key does not exist. */
+  readonly modRevision: number;
+  /** Undefined if the key does not exist or its value is unreadable. */
+  readonly record: TokenRecord | undefined;
+  /** The length of the value. */
+  readonly bytes: number;
+}
+
+/** DNS has its own lane with one request in flight, so that a flood of random names delays only DNS. */
+export type Lane = "members" | "dns";
+
+export class TokenReader {
+  readonly #link: StoreLink;
+  readonly #lanes: Readonly<Record<Lane, Batcher<RangeQuery, RangeResult>>>;
+  /** Reads that have not been sent. A request must not share a read that was sent before the request arrived. */
+  readonly #unsent = new Map<string, Promise<RangeResult>>();
+  readonly #cache = new LRUCache<Token, TokenVersion>({
+    maxSize: CACHED_BYTES_MAX,
+    sizeCalculation: ({ bytes }) => ENTRY_BYTES + 2 * bytes,
+  });
+  /** The cache holds every change after this revision. An older response may lack a change that is no longer known. */
+  #completeSince = 0;
+  /** Tokens with a call in flight. The watch can overtake the response, and its version must survive until then. */
+  readonly #pinned = new Map<Token, { calls: number; newest: TokenVersion | undefined }>();
+
+  constructor(link: StoreLink) {
+    this.#link = link;
+    const lane = (name: Lane, inFlightMax: number): Batcher<RangeQuery, RangeResult> =>
+      new Batcher(link, {
+        inFlightMax,
+        send: async (queries) => {
+          for (const { key } of queries) this.#unsent.delete(name + key);
+          return (await link.readAll(queries)).ranges;
+        },
+      });
+    this.#lanes = { members: lane("members", 4), dns: lane("dns", 1) };
+  }
+
+  /** Returns a version that includes every change that the watch has delivered. */
+  cached(token: Token): TokenVersion | undefined {
+    return this.#pinned.get(token)?.newest ?? this.#cache.get(token);
+  }
+
+  /** A linearizable read, which also includes every change that the watch has delivered. @throws StoreError */
+  read(token: Token, lane: Lane = "members"): Promise<TokenVersion> {
+    return this.pinning(token, async () => {
+      for (;;) {
+        const { pairs, revision } = await this.range({ key: this.#link.layout.token(token) }, lane);
+        if (revision >= this.#completeSince)
+          return this.remember(token, this.decode(token, pairs[0], revision));
+      }
+    });
+  }
+
+  /** A linearizable read. Queries with the same `key` must be equal. @throws StoreError */
+  async range(query: RangeQuery, lane: Lane): Promise<RangeResult> {
+    this.#link.checkUp();
+    const name = lane + query.key;
+    const result = this.#unsent.get(name) ?? this.#lanes[lane].add(query, Buffer.byteLength(query.key));
+    this.#unsent.set(name, result);
+    try {
+      return await result;
+    } finally {
+      if (this.#unsent.get(name) === result) this.#unsent.delete(name);
+    }
+  }
+
+  /** Runs calls whose responses are passed to `remember`. */
+  async pinning<T>(token: Token, calls: () => Promise<T>): Promise<T> {
+    const pin = this.#pinned.get(token) ?? { calls: 0, newest: undefined };
+    this.#pinned.set(token, pin);
+    pin.calls++;
+    try {
+      return await calls();
+    } finally {
+      if (--pin.calls === 0) this.#pinned.delete(token);
+    }
+  }
+
+  decode(token: Token, pair: Pair | undefined, revision: number): TokenVersion {
+    if (pair === undefined) return { revision, modRevision: 0, record: undefined, bytes: 0 };
+    const { modRevision, value } = pair;
+    const known = this.cached(token);
+    const record = known?.modRevision === modRevision ? known.record : parseRecord(token, value);
+    return { revision, modRevision, record, bytes: value.length };
+  }
+
+  /** @returns the newest known version, which may be newer than the given one. */
+  remember(token: Token, version: TokenVersion): TokenVersion {
+    const known = this.cached(token);
+    if (known !== undefined && known.revision >= version.revision) return known;
+    if (version.revision < this.#completeSince) return version;
+    const pin = this.#pinned.get(token);
+    if (pin !== undefined) pin.newest = version;
+    // Unknown tokens are not cached, or random requests could evict real clusters.
+    if (version.record === undefined) this.#cache.delete(token);
+    else this.#cache.set(version.record.state.token, version);
+    return version;
+  }
+
+  /** Forgets all versions. @param revision The watch will deliver the changes after this revision. */
+  clear(revision: number): void {
+    this.#completeSince = revision;
+    this.#cache.clear();
+    for (const pin of this.#pinned.values()) pin.newest = undefined;
+  }
+
+  /** @throws StoreError registry_corrupt. */
+  recordOf(version: TokenVersion): TokenRecord | undefined {
+    if (!isUnreadable(version)) return version.record;
+    throw this.#link.error(
+      "registry_corrupt",
+      `the token's value at revision ${version.modRevision} is damaged or from a newer version; upgrade quorate or use a new token`,
+    );
+  }
+}
+
+export function isUnreadable({ modRevision, record }: TokenVersion): boolean {
+  return modRevision !== 0 && record === undefined;
+}

@@ -1,0 +1,177 @@
+/** Replaces a token's record with compare-and-swap, and finds out whether that happened even if the response is lost. */
+import { codeOf, toError } from "#lib/errors.ts";
+import type { Condition, Operation, Txn, TxnResult } from "#wire/etcd/keyspace.ts";
+import type { Token } from "#discovery/rules/cluster.ts";
+import { refuseTakenDomain } from "#discovery/rules/cluster-rules.ts";
+import { refuse } from "#discovery/rules/refusal.ts";
+import { type StoreError, UNREACHABLE } from "../store.ts";
+import { BATCH_BYTES_MAX, Batcher } from "./batcher.ts";
+import type { ChangeFeed } from "./change-feed.ts";
+import type { Counts } from "./counts.ts";
+import { isUncertain, type StoreLink } from "./store-link.ts";
+import { backOff } from "./timers.ts";
+import type { TokenReader, TokenVersion } from "./token-reader.ts";
+import { clusterIn, FORMAT, type TokenRecord } from "./token-record.ts";
+
+/** The number of front ends whose last write a record names. A further one replaces the oldest. */
+const WRITERS_MAX = 32;
+/** Two batches keep etcd's disk busy while responses are sent. More would only make the batches smaller. */
+const BATCHES_IN_FLIGHT_MAX = 2;
+/** No member is added to a larger record. The rest of etcd's request limit is left for changes to the existing members. */
+const RECORD_BYTES_MAX = 1024 * 1024;
+
+export interface Swap {
+  readonly token: Token;
+  readonly base: TokenVersion;
+  readonly next: Pick<TokenRecord, "state" | "index">;
+  /** Further conditions on which `next` was decided. */
+  readonly guards: readonly Condition[];
+  /** Whether a request still waits for the outcome. */
+  readonly isWanted: () => boolean;
+}
+
+export class TokenSwapper {
+  readonly #link: StoreLink;
+  readonly #reader: TokenReader;
+  readonly #counts: Counts;
+  readonly #batcher: Batcher<Txn, TxnResult>;
+  readonly #writer: string;
+  #writes = 0;
+
+  /** @param id Identifies this run of this front end. */
+  constructor(id: string, link: StoreLink, reader: TokenReader, feed: ChangeFeed, counts: Counts) {
+    this.#writer = `${id}.`;
+    this.#link = link;
+    this.#reader = reader;
+    this.#counts = counts;
+    this.#batcher = new Batcher(link, {
+      inFlightMax: BATCHES_IN_FLIGHT_MAX,
+      send: async (txns) => {
+        // Each swap is a nested transaction, so that one conflict does not fail the others.
+        const success = txns.map((txn): Operation => ({ type: "txn", ...txn }));
+        success.push({ type: "put", key: link.layout.updated, value: "" });
+        const { nested, revision } = await link.write({ compare: [], success });
+        await feed.reached(revision);
+        return nested;
+      },
+    });
+  }
+
+  /**
+   * Swaps of one token must not overlap.
+   * @returns undefined if the record was stored. Otherwise it never will be, and the result is the current version.
+   * @throws StoreError registry_uncertain if the outcome is unknown. After any other error, nothing was stored.
+   * @throws RefusedError domain_taken, too_many_members.
+   */
+  async swap(swap: Swap): Promise<TokenVersion | undefined> {
+    const { token, base, next } = swap;
+    const write = this.#writer + ++this.#writes;
+    const others = base.record?.writes.filter((other) => !other.startsWith(this.#writer)) ?? [];
+    const record: TokenRecord = {
+      ...base.record,
+      format: FORMAT,
+      ...next,
+      writes: [...others, write].slice(-WRITERS_MAX),
+    };
+    const { txn, bytes, weight, claim } = this.#prepare(swap, record);
+    const { result, wasRepeated } = await this.#send(swap, txn, weight);
+    const { succeeded, revision, ranges } = result;
+    const current = succeeded
+      ? { revision, modRevision: revision, record, bytes }
+      : this.#reader.decode(token, ranges[0]?.pairs[0], revision);
+    // The watch has usually done this. It skips new tokens, so that a flood of them does not evict the clusters in use.
+    if (base.record !== undefined) this.#reader.remember(token, current);
+    if (current.record?.writes.includes(write) === true) {
+      this.#counts.replaced(base, { record, bytes });
+      return undefined;
+    }
+    if (wasRepeated && !provesAbsence(base, current)) throw this.uncertain();
+    if (result.error !== undefined) throw result.error;
+    if (claim !== undefined && current.modRevision === base.modRevision && ranges[1]?.count === 1)
+      refuseTakenDomain(claim);
+    this.#link.metrics.conflicts.inc();
+    return current;
+  }
+
+  uncertain(): StoreError {
+    return this.#link.error(
+      "registry_uncertain",
+      "its etcd cluster did not confirm the change, which may still take effect; try again",
+    );
+  }
+
+  #prepare(
+    { token, base, guards }: Swap,
+    record: TokenRecord,
+  ): { txn: Txn; bytes: number; weight: number; claim: string | undefined } {
+    const { layout } = this.#link;
+    const [before, after] = [clusterIn(base.record), clusterIn(record)];
+    const success = layout.operations(token, base.record, record);
+    const value = success[0]?.type === "put" ? success[0].value : "";
+    const valueBytes = Buffer.byteLength(value);
+    if (valueBytes > RECORD_BYTES_MAX && (after?.members.length ?? 0) > (before?.members.length ?? 0))
+      refuse(
+        "too_many_members",
+        `this token would take ${valueBytes} bytes, more than ${RECORD_BYTES_MAX}: use shorter peer URLs and a shorter discovery URL`,
+      );
+    const movesDomain = before?.domain !== after?.domain;
+    const claim = movesDomain ? after?.domain : undefined;
+    const compare = [{ key: layout.token(token), modRevision: base.modRevision }];
+    if (claim !== undefined) compare.push({ key: layout.domain(claim), modRevision: 0 });
+    const failure = compare.map(({ key }): Operation => ({ type: "range", key }));
+    // etcd rejects a transaction that writes one key twice, so a change to a domain gets a batch of its own.
+    const weight = movesDomain ? BATCH_BYTES_MAX : valueBytes;
+    return {
+      txn: { compare: [...compare, ...guards], success, failure },
+      bytes: value.length,
+      weight,
+      claim,
+    };
+  }
+
+  /**
+   * Repeats an unanswered transaction unchanged. At most one copy can pass the comparison, so a copy that arrives after
+   * the token has changed does nothing.
+   */
+  async #send(
+    { token, isWanted }: Swap,
+    txn: Txn,
+    weight: number,
+  ): Promise<{ result: TxnResult & { error?: Error }; wasRepeated: boolean }> {
+    const link = this.#link;
+    for (let wasRepeated = false; ; wasRepeated = true) {
+      try {
+        return { result: await this.#batcher.add(txn, weight), wasRepeated };
+      } catch (error) {
+        if (!wasRepeated && !isUncertain(error)) throw error;
+        if (!wasRepeated && codeOf(error) === "registry_full")
+          return { result: { ...(await this.#lookUp(token)), error: toError(error) }, wasRepeated };
+        if (codeOf(error) !== UNREACHABLE) throw this.uncertain();
+      }
+      await backOff(link.timers);
+      if (!isWanted()) throw this.uncertain();
+      link.metrics.retries.inc();
+    }
+  }
+
+  /** etcd applies the write that exceeds its quota and still reports an error. After that, only reads work. */
+  async #lookUp(token: Token): Promise<TxnResult> {
+    try {
+      return { ...(await this.#link.readAll([{ key: this.#link.layout.token(token) }])), succeeded: false };
+    } catch {
+      throw this.uncertain();
+    }
+  }
+}
+
+/** Whether a write on `base` that `current` does not name was never applied, and never can be. */
+function provesAbsence(base: TokenVersion, current: TokenVersion): boolean {
+  // Only another key failed the comparison. A delayed copy could still succeed once the domain is free.
+  if (current.modRevision === base.modRevision) return false;
+  // A deleted token may have been forgotten since, together with its list of writes.
+  const before = clusterIn(base.record);
+  if (before !== undefined && before.createdIndex !== clusterIn(current.record)?.createdIndex) return false;
+  // Entries leave oldest first. While an older one remains, the write cannot have been pushed out.
+  const writes = current.record?.writes ?? [];
+  return writes.length < WRITERS_MAX || writes.some((write) => base.record?.writes.includes(write));
+}

@@ -1,0 +1,168 @@
+/**
+ * Runs decisions on tokens: read, decide, swap, and decide again after a conflict. A token has one round in flight, and
+ * the decisions that arrive meanwhile share the next one. A front end therefore never conflicts with itself.
+ */
+import { codeOf } from "#lib/errors.ts";
+import type { Condition } from "#wire/etcd/keyspace.ts";
+import type { Token } from "#discovery/rules/cluster.ts";
+import type { TokenState } from "#discovery/rules/cluster-rules.ts";
+import { isMintedToken } from "#discovery/rules/domain-name.ts";
+import type { Decide, Updated } from "../registry.ts";
+import { UNREACHABLE } from "../store.ts";
+import { parseMeta } from "./meta.ts";
+import type { StoreLink } from "./store-link.ts";
+import { backOff } from "./timers.ts";
+import type { TokenReader, TokenVersion } from "./token-reader.ts";
+import { BASE_INDEX } from "./token-record.ts";
+import type { TokenSwapper } from "./token-swapper.ts";
+
+/** An etcd waits 5 s for the response to its registration, and must get the reason for a failure before then. */
+const UPDATE_TIMEOUT_MS = 4500;
+const ABSENT: TokenVersion = { revision: 0, modRevision: 0, record: undefined, bytes: 0 };
+
+interface PendingUpdate {
+  /** Runs the decision. Its result answers the request. */
+  readonly decide: Decide<(index: number) => void>;
+  readonly reject: (error: unknown) => void;
+  /** `swapping` while a write that includes the decision may take effect. */
+  phase: "waiting" | "swapping" | "timedOut";
+}
+
+export class TokenWriter {
+  readonly #link: StoreLink;
+  readonly #reader: TokenReader;
+  readonly #swapper: TokenSwapper;
+  readonly #queues = new Map<Token, { readonly updates: PendingUpdate[]; readonly drained: Promise<void> }>();
+
+  constructor(link: StoreLink, reader: TokenReader, swapper: TokenSwapper) {
+    this.#link = link;
+    this.#reader = reader;
+    this.#swapper = swapper;
+  }
+
+  /** @param isNew Whether the token was just minted, which saves the read. */
+  update<T>(token: Token, decide: Decide<T>, isNew = false): Promise<Updated<T>> {
+    const { promise, resolve, reject } = Promise.withResolvers<Updated<T>>();
+    const update: PendingUpdate = {
+      phase: "waiting",
+      reject,
+      decide: (state, nextIndex) => {
+        const decision = decide(state, nextIndex);
+        return { ...decision, result: (index) => resolve({ result: decision.result, index }) };
+      },
+    };
+    const cancel = this.#link.timers.after(UPDATE_TIMEOUT_MS, () => {
+      reject(update.phase === "swapping" ? this.#swapper.uncertain() : this.#link.unreachable());
+      update.phase = "timedOut";
+    });
+    const queue = this.#queues.get(token);
+    if (queue !== undefined) queue.updates.push(update);
+    else {
+      const updates = [update];
+      const drained = this.#reader.pinning(token, () => this.#drain(token, updates, isNew));
+      this.#queues.set(token, { updates, drained });
+    }
+    return promise.finally(cancel);
+  }
+
+  /** Resolves when no update is left. */
+  async settled(): Promise<void> {
+    for (const { drained } of this.#queues.values()) await drained;
+  }
+
+  async #drain(token: Token, queue: PendingUpdate[], isNew: boolean): Promise<void> {
+    if (isNew) await this.#round(token, queue.splice(0), ABSENT);
+    while (queue.length > 0) {
+      // This gathers the updates of one turn. It also lets a response leave before the write that records its delivery.
+      await this.#link.timers.nextTurn();
+      await this.#round(token, queue.splice(0), this.#reader.cached(token));
+    }
+    this.#queues.delete(token);
+  }
+
+  /** Answers every update that does not time out. @param guess A version that may be out of date. */
+  async #round(
+    token: Token,
+    updates: readonly PendingUpdate[],
+    guess: TokenVersion | undefined,
+  ): Promise<void> {
+    let base = guess?.record !== undefined || guess === ABSENT ? guess : undefined;
+    let isCurrent = base === undefined || base === ABSENT;
+    while (updates.some(isWanted)) {
+      try {
+        this.#link.checkUp();
+        base = await this.#attempt(token, updates, base ?? (await this.#reader.read(token)), isCurrent);
+        if (base === undefined) return;
+        isCurrent = true;
+      } catch (error) {
+        if (codeOf(error) !== UNREACHABLE) {
+          for (const { reject } of updates) reject(error);
+          return;
+        }
+        await backOff(this.#link.timers);
+        this.#link.metrics.retries.inc();
+      }
+    }
+  }
+
+  /** @returns the version on which to decide again, or undefined once the updates are answered. */
+  async #attempt(
+    token: Token,
+    updates: readonly PendingUpdate[],
+    base: TokenVersion,
+    isCurrent: boolean,
+  ): Promise<TokenVersion | undefined> {
+    const record = this.#reader.recordOf(base);
+    const floor = record === undefined && !isMintedToken(token) ? await this.#readFloor() : undefined;
+    const lastIndex = record?.index ?? floor?.index ?? BASE_INDEX;
+    const { state, index, answers } = decideAll(updates.filter(isWanted), record?.state, lastIndex);
+    if (state !== undefined && state !== record?.state) {
+      const guards = floor === undefined ? [] : [floor.guard];
+      enter(updates, "swapping");
+      const conflict = await this.#swapper
+        .swap({ token, base, next: { index, state }, guards, isWanted: () => updates.some(isWanted) })
+        .finally(() => enter(updates, "waiting"));
+      if (conflict !== undefined) return conflict;
+    } else if (!isCurrent) {
+      // Without a swap, nothing has shown that a refusal or a repeated success is still correct.
+      return this.#reader.read(token);
+    }
+    for (const answer of answers) answer(index);
+    return undefined;
+  }
+
+  /** The guard fails if the token is created and forgotten before the swap, which its missing key would not reveal. */
+  async #readFloor(): Promise<{ readonly index: number; readonly guard: Condition }> {
+    const key = this.#link.layout.meta;
+    const [pair] = (await this.#reader.range({ key }, "members")).pairs;
+    return { index: parseMeta(pair).indexFloor, guard: { key, modRevision: pair?.modRevision ?? 0 } };
+  }
+}
+
+function isWanted({ phase }: PendingUpdate): boolean {
+  return phase !== "timedOut";
+}
+
+function enter(updates: readonly PendingUpdate[], phase: PendingUpdate["phase"]): void {
+  for (const update of updates) if (isWanted(update)) update.phase = phase;
+}
+
+/** Runs each decision on the outcome of the previous one. The answers are valid once the last state is stored. */
+function decideAll(
+  updates: readonly PendingUpdate[],
+  stored: TokenState,
+  lastIndex: number,
+): { state: TokenState; index: number; answers: ((index: number) => void)[] } {
+  let [state, index] = [stored, lastIndex];
+  const answers = updates.map(({ decide, reject }) => {
+    try {
+      const { result, states = [], events = 0 } = decide(state, index + 1);
+      state = states.at(-1) ?? state;
+      index += events;
+      return result;
+    } catch (error) {
+      return () => reject(error);
+    }
+  });
+  return { state, index, answers };
+}

@@ -1,0 +1,186 @@
+/**
+ * The registry of a single process, over a store that only this process uses. Writes are decided on the newest state,
+ * including staged changes, while reads see only durable state. All tokens share one sequence of indexes.
+ */
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { must } from "#lib/assert.ts";
+import type { Logger } from "#lib/logger.ts";
+import { throttledLog } from "#lib/throttled-log.ts";
+import { ChangeListeners } from "./change-listeners.ts";
+import { type Cluster, lastIndexOfNew, type Token } from "../rules/cluster.ts";
+import { isCluster, refuseTakenDomain } from "../rules/cluster-rules.ts";
+import type { ClusterPage } from "../service/discovery-port.ts";
+import { GroupCommit } from "./group-commit.ts";
+import { refuseCursor } from "../rules/refusal.ts";
+import type { Decide, ExpiredTokens, Registry, TokenRead, Updated } from "./registry.ts";
+import type { TokenQuery } from "../rules/requests.ts";
+import { snapshotOf } from "./snapshot.ts";
+import type { Change, Store, StoreStats, Tombstone } from "./store.ts";
+import { TokenCache, type TokenEntry } from "./token-cache.ts";
+
+/** The number of clusters that `all` reads at a time. */
+const PAGE_CLUSTERS = 200;
+
+export class LocalRegistry implements Registry {
+  readonly isShared = false;
+  readonly listeners: ChangeListeners;
+  readonly #store: Store;
+  readonly #commits: GroupCommit;
+  readonly #tokens: TokenCache;
+  /** The domains of new clusters that are not durable yet. */
+  readonly #claimedDomains = new Set<string>();
+
+  constructor(store: Store, lastIndex: number, logger: Logger) {
+    const logFailedBatch = throttledLog((msg, fields) => logger.error(msg, fields));
+    this.listeners = new ChangeListeners(logger);
+    this.#store = store;
+    this.#tokens = new TokenCache((token) => store.load(token));
+    this.#commits = new GroupCommit(store, lastIndex, {
+      committed: (changes) => {
+        // The whole batch must be visible before any listener runs, because a listener may read any token.
+        for (const { token, after, tombstone } of changes) this.#tokens.commit(token, after ?? tombstone);
+        for (const change of changes) this.listeners.changed(change, this.index);
+      },
+      failed: (changes, error) => {
+        logFailedBatch("a batch of changes could not be stored", { changes: changes.length, error });
+        for (const change of changes) this.#tokens.drop(change.token);
+      },
+    });
+  }
+
+  get index(): number {
+    return this.#commits.durable;
+  }
+
+  get baseIndex(): number {
+    return this.#commits.durable;
+  }
+
+  async read(token: Token): Promise<TokenRead> {
+    const entry = this.#tokens.resident(token) ?? this.#tokens.adopt(await this.#tokens.load(token));
+    return { state: entry.durable, index: this.index };
+  }
+
+  insert(build: (nextIndex: number) => Cluster): Promise<Cluster> {
+    const cluster = build(this.#commits.nextIndex);
+    return cluster.domain === undefined ? this.#stageNew(cluster) : this.#insertOwner(cluster.domain, build);
+  }
+
+  async #insertOwner(domain: string, build: (nextIndex: number) => Cluster): Promise<Cluster> {
+    if (this.#claimedDomains.has(domain)) refuseTakenDomain(domain);
+    this.#claimedDomains.add(domain);
+    try {
+      if ((await this.#store.loadByDomain(domain)) !== undefined) refuseTakenDomain(domain);
+      return await this.#stageNew(build(this.#commits.nextIndex));
+    } finally {
+      this.#claimedDomains.delete(domain);
+    }
+  }
+
+  /** A minted token needs no cache entry, because no client knows it before it is acknowledged. */
+  async #stageNew(cluster: Cluster): Promise<Cluster> {
+    await this.#commits.stage(
+      { token: cluster.token, before: undefined, after: cluster },
+      lastIndexOfNew(cluster),
+    );
+    return cluster;
+  }
+
+  async update<T>(token: Token, decide: Decide<T>): Promise<Updated<T>> {
+    const entry = this.#tokens.resident(token) ?? this.#tokens.adopt(await this.#tokens.load(token));
+    const { nextIndex } = this.#commits;
+    let result: T;
+    try {
+      const decision = decide(entry.newest, nextIndex);
+      for (const state of decision.states ?? [])
+        this.#stage(entry, state, nextIndex - 1 + (decision.events ?? 0));
+      result = decision.result;
+    } finally {
+      await this.#tokens.pendingCommit(token);
+    }
+    return { result, index: this.index };
+  }
+
+  #stage(entry: TokenEntry, state: Cluster | Tombstone, lastIndex: number): void {
+    const { token, newest } = entry;
+    const before = isCluster(newest) ? newest : undefined;
+    const change: Change = isCluster(state)
+      ? { token, before, after: state }
+      : {
+          token,
+          before: must(before, () => "a tombstone must replace a cluster"),
+          after: undefined,
+          tombstone: state,
+        };
+    this.#tokens.stage(entry, state, this.#commits.stage(change, lastIndex));
+  }
+
+  async ownerOf(domain: string): Promise<Token | undefined> {
+    return (await this.#store.loadByDomain(domain))?.token;
+  }
+
+  domainBelow(domain: string): Promise<boolean> {
+    return this.#store.domainBelow(domain);
+  }
+
+  all(): AsyncIterable<Cluster> {
+    return snapshotOf({ walk: () => this.#walk(), onChange: (listener) => this.listeners.add(listener) });
+  }
+
+  async *#walk(): AsyncIterable<Cluster> {
+    let after = 0;
+    for (;;) {
+      const page = await this.#store.page(after, PAGE_CLUSTERS);
+      yield* page;
+      const last = page.at(-1);
+      if (last === undefined) return;
+      after = last.createdIndex;
+      // The store may be synchronous. Without this, a zone transfer would block all other requests.
+      await nextTurn();
+    }
+  }
+
+  async page(query: TokenQuery): Promise<ClusterPage> {
+    const { cursor = "0" } = query;
+    if (!/^\d{1,15}$/.test(cursor)) refuseCursor();
+    const { clusters, until } = await this.#store.search(Number(cursor), query);
+    return { clusters, next: until?.toString() };
+  }
+
+  cursorAfter({ createdIndex }: Cluster): string {
+    return String(createdIndex);
+  }
+
+  housekeep(work: (tokens: ExpiredTokens) => Promise<void>): Promise<void> {
+    return work(this.#store);
+  }
+
+  savedTime(): Promise<number | undefined> {
+    return this.#store.savedTime();
+  }
+
+  saveTime(time: number): Promise<void> {
+    return this.#store.saveTime(time);
+  }
+
+  /** An open store can always be read, and no other front end could take its traffic. */
+  checkReady(): void {}
+
+  checkWritable(): Promise<void> {
+    return this.#store.checkWritable();
+  }
+
+  stats(): Promise<StoreStats> {
+    return this.#store.stats();
+  }
+
+  async settled(): Promise<void> {
+    // An update that is still loading its token has staged nothing yet.
+    await nextTurn();
+    await this.#commits.settled();
+  }
+
+  close(): Promise<void> {
+    return this.#store.close();
+  }
+}

@@ -1,0 +1,71 @@
+/**
+ * The place where the service keeps its tokens. local-registry.ts implements it for one process over a `Store`, and
+ * stores/etcd for several front ends. Every method that reaches the store can throw an EnvironmentError.
+ */
+import type { ChangeListeners } from "./change-listeners.ts";
+import type { Cluster, Token } from "../rules/cluster.ts";
+import type { TokenState } from "../rules/cluster-rules.ts";
+import type { ClusterPage } from "../service/discovery-port.ts";
+import type { TokenQuery } from "../rules/requests.ts";
+import type { Store, Tombstone } from "./store.ts";
+
+export interface TokenRead {
+  readonly state: TokenState;
+  /** `state` includes the token's events up to this index, and every later event gets a higher one. */
+  readonly index: number;
+}
+
+/** A `current` read includes every acknowledged change. A `watched` read may lack changes that the listeners will still get. */
+export type Freshness = "current" | "watched";
+
+export interface Decision<T> {
+  readonly result: T;
+  /** The states that the token passes through. Without any, nothing is stored. */
+  readonly states?: readonly (Cluster | Tombstone)[];
+  /** The number of indexes used. Default: 0. */
+  readonly events?: number;
+}
+
+/** Decides on a token's stored state, or throws a refusal. It runs again after a conflict, and only its last run counts. */
+export type Decide<T> = (state: TokenState, nextIndex: number) => Decision<T>;
+
+export interface Updated<T> {
+  readonly result: T;
+  /** The token's index once the decision is durable. */
+  readonly index: number;
+}
+
+export type ExpiredTokens = Pick<Store, "expired" | "forget">;
+
+export interface Registry
+  extends Pick<Store, "domainBelow" | "savedTime" | "saveTime" | "checkWritable" | "stats" | "close"> {
+  /** Whether other front ends use the same registry. */
+  readonly isShared: boolean;
+  /** See `Discovery.index`. */
+  readonly index: number;
+  /** See `Discovery.baseIndex`. */
+  readonly baseIndex: number;
+  readonly listeners: ChangeListeners;
+  /** A caller that subscribes in the same turn of the event loop misses no later change. */
+  read(token: Token, freshness: Freshness): Promise<TokenRead>;
+  /** Stores a cluster with a newly minted token. `build` may run again. @throws RefusedError domain_taken. */
+  insert(build: (nextIndex: number) => Cluster): Promise<Cluster>;
+  /** Returns or refuses only when the state behind the decision is durable. Updates of one token keep their order. */
+  update<T>(token: Token, decide: Decide<T>): Promise<Updated<T>>;
+  /** Returns the token that owns exactly this domain. */
+  ownerOf(domain: string): Promise<Token | undefined>;
+  /** Yields the stored clusters as they were at one moment, including expired ones. */
+  all(): AsyncIterable<Cluster>;
+  /**
+   * Reads the next few clusters in the store's own order, including expired ones. It may omit those that do not match.
+   * @throws RefusedError bad_cursor.
+   */
+  page(query: TokenQuery): Promise<ClusterPage>;
+  cursorAfter(cluster: Cluster): string;
+  /** Runs `work` and the registry's own upkeep, unless another front end is doing so. */
+  housekeep(work: (tokens: ExpiredTokens) => Promise<void>, now: number, stopped: AbortSignal): Promise<void>;
+  /** See `Discovery.checkReady`. */
+  checkReady(): void;
+  /** Resolves when every update has been stored or has failed. */
+  settled(): Promise<void>;
+}

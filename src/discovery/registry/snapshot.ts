@@ -1,0 +1,35 @@
+/**
+ * Reads a consistent snapshot of all clusters without blocking writes. If a cluster changes before its page is read,
+ * its old value is saved. Memory use grows with the concurrent changes, not with the size of the registry.
+ */
+import type { Cluster, Token } from "../rules/cluster.ts";
+import type { ClusterChange } from "../service/discovery-port.ts";
+
+export interface ChangingClusters {
+  /** Yields each cluster in its state at that moment, by `createdIndex`. */
+  walk(): AsyncIterable<Cluster>;
+  onChange(listener: (change: ClusterChange) => void): () => void;
+}
+
+/** The snapshot starts at the first `next()`. Clusters come by `createdIndex`, then those deleted in the meantime. */
+export async function* snapshotOf(clusters: ChangingClusters): AsyncGenerator<Cluster> {
+  /** The old values of changed clusters. Undefined marks a cluster created after the snapshot started. */
+  const saved = new Map<Token, Cluster | undefined>();
+  let passedIndex = 0;
+  const unsubscribe = clusters.onChange(({ before, after }) => {
+    const changed = before ?? after;
+    if (changed === undefined || changed.createdIndex <= passedIndex || saved.has(changed.token)) return;
+    saved.set(changed.token, before);
+  });
+  try {
+    for await (const current of clusters.walk()) {
+      const cluster = saved.has(current.token) ? saved.get(current.token) : current;
+      saved.delete(current.token);
+      passedIndex = current.createdIndex;
+      if (cluster !== undefined) yield cluster;
+    }
+    for (const retired of saved.values()) if (retired !== undefined) yield retired;
+  } finally {
+    unsubscribe();
+  }
+}

@@ -1,0 +1,113 @@
+/** The registry's row types and their conversion to domain values. */
+import type {
+  AcceptedReport,
+  Cluster,
+  Member,
+  MemberId,
+  Protocol,
+  RefusedRegistration,
+  RemovedMember,
+  Token,
+} from "#discovery/rules/cluster.ts";
+import type { Tombstone } from "../store.ts";
+
+export interface ClusterRow {
+  readonly created_index: number;
+  readonly token: string;
+  readonly kind: "minted" | "custom";
+  readonly size: number;
+  readonly created_at: number;
+  readonly expires_at: number | null;
+  readonly domain_path: string | null;
+  readonly sealed_index: number | null;
+  readonly gone_reason: "expired" | "deleted" | null;
+  readonly gone_at: number | null;
+  readonly forget_at: number | null;
+  readonly client_port: number | null;
+  readonly label: string | null;
+  readonly created_by: string | null;
+  readonly owner_key_hash: string | null;
+  readonly refusals: string | null;
+  readonly report: string | null;
+  readonly wanted_size: number | null;
+}
+
+export interface MemberRow {
+  readonly created_index: number;
+  readonly member_id: string;
+  readonly value: string;
+  readonly name: string;
+  readonly peer_urls: string;
+  readonly registered_at: number;
+  readonly client: string;
+  readonly discovery_url: string | null;
+  readonly answered: 0 | 1;
+  readonly protocol: Protocol;
+  readonly connection: string | null;
+  readonly founder_key: string | null;
+}
+
+export interface RemovedRow {
+  readonly removed_index: number;
+  readonly member_id: string;
+  readonly created_index: number;
+}
+
+export function toCluster(
+  row: ClusterRow,
+  members: readonly Member[],
+  removed: readonly RemovedMember[],
+): Cluster {
+  return {
+    token: row.token as Token,
+    kind: row.kind,
+    size: row.size,
+    createdIndex: row.created_index,
+    createdAt: row.created_at,
+    expiresAt: row.expires_at ?? undefined,
+    domain: row.domain_path === null ? undefined : reverseLabels(row.domain_path),
+    clientPort: row.client_port ?? undefined,
+    label: row.label ?? undefined,
+    createdBy: row.created_by ?? undefined,
+    ownerKeyHash: row.owner_key_hash ?? undefined,
+    refusals: row.refusals === null ? undefined : (JSON.parse(row.refusals) as RefusedRegistration[]),
+    members,
+    removed,
+    sealedIndex: row.sealed_index ?? undefined,
+    report: row.report === null ? undefined : (JSON.parse(row.report) as AcceptedReport),
+    wantedSize: row.wanted_size ?? undefined,
+  };
+}
+
+export function toMember(row: MemberRow): Member {
+  return {
+    id: row.member_id as MemberId,
+    protocol: row.protocol,
+    value: row.value,
+    name: row.name,
+    peerUrls: JSON.parse(row.peer_urls) as string[],
+    createdIndex: row.created_index,
+    registeredAt: row.registered_at,
+    from: row.client,
+    discoveryUrl: row.discovery_url ?? undefined,
+    answered: row.answered === 1,
+    connection: row.connection ?? undefined,
+    founderKey: row.founder_key ?? undefined,
+  };
+}
+
+export function toRemoved(row: RemovedRow): RemovedMember {
+  return { id: row.member_id as MemberId, createdIndex: row.created_index, removedIndex: row.removed_index };
+}
+
+/** @returns undefined for the row of a live cluster. */
+export function toTombstone(row: ClusterRow): Tombstone | undefined {
+  const { gone_reason: reason, gone_at: at, forget_at: forgetAt } = row;
+  if (reason === null || at === null || forgetAt === null) return undefined;
+  return { token: row.token as Token, reason, at, forgetAt };
+}
+
+/** Turns `infra.example.com` into `com.example.infra` and back. Reversed subdomains form one index range. */
+export function reverseLabels(domain: string): string {
+  return domain.split(".").toReversed().join(".");
+}

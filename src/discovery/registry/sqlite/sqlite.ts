@@ -1,0 +1,375 @@
+/**
+ * The embedded store: one SQLite file, locked by one process. In WAL mode with full sync, a batch costs one fsync and
+ * survives a power cut. All work is synchronous. Methods return promises only because `Store` requires them.
+ */
+import { statSync } from "node:fs";
+import type Database from "better-sqlite3";
+import { assert } from "#lib/assert.ts";
+import { EnvironmentError } from "#lib/errors.ts";
+import { type Logger, silentLogger } from "#lib/logger.ts";
+import type { Cluster, Member, Token } from "#discovery/rules/cluster.ts";
+import type { TokenQuery } from "#discovery/rules/requests.ts";
+import { type Change, RejectedChangeError, type Store, type StoreStats, type Tombstone } from "../store.ts";
+import { FileGuard } from "./file-guard.ts";
+import { toEnvironmentError } from "./sqlite-errors.ts";
+import { openRegistryFile, preallocateWal, suspendCheckpoints } from "./sqlite-file.ts";
+import {
+  type ClusterRow,
+  reverseLabels,
+  toCluster,
+  toMember,
+  toRemoved,
+  toTombstone,
+} from "./sqlite-rows.ts";
+import { prepareSearch, type SqliteSearch } from "./sqlite-search.ts";
+import { prepareStatements, type Statements } from "./sqlite-statements.ts";
+import { TokenIndex } from "./token-index.ts";
+
+/** A probe writes more than any registration, so the health check fails before registrations do. */
+const PROBE_BYTES = 64 * 1024;
+/** A page of clusters ends once it has this many members. */
+const PAGE_MEMBERS = 2000;
+
+/**
+ * Opens or creates the registry file and migrates it to the newest schema.
+ * @throws EnvironmentError registry_in_use, registry_newer, registry_foreign, registry_not_a_database,
+ *   registry_corrupt, registry_read_only, registry_unwritable, disk_full, disk_error.
+ */
+export function openSqliteStore(path: string, logger: Logger = silentLogger): Promise<SqliteStore> {
+  return settle<SqliteStore>(path, () => {
+    const db = openRegistryFile(path, logger);
+    try {
+      const store = new SqliteStore(db, path);
+      store.probe();
+      preallocateWal(`${path}-wal`);
+      return store;
+    } catch (error) {
+      db.close();
+      throw error;
+    }
+  });
+}
+
+/** Wraps synchronous work in a promise and translates its errors. */
+function settle<T>(path: string, work: () => T): Promise<T> {
+  try {
+    return Promise.resolve(work());
+  } catch (error) {
+    return Promise.reject(toEnvironmentError(error, path));
+  }
+}
+
+export class SqliteStore implements Store {
+  readonly #db: Database.Database;
+  readonly #path: string;
+  readonly #sql: Statements;
+  readonly #tokens: TokenIndex;
+  readonly #files: FileGuard;
+  #search: SqliteSearch | undefined;
+  #clusters: number;
+  #complete: number;
+  #members: number;
+  #lastIndex: number;
+
+  constructor(db: Database.Database, path: string) {
+    this.#db = db;
+    this.#path = path;
+    this.#sql = prepareStatements(db);
+    this.#tokens = new TokenIndex(db);
+    const counts = db
+      .prepare<[], { clusters: number; complete: number; members: number; last_index: number }>(
+        "SELECT count(*) AS clusters, count(sealed_index) AS complete, (SELECT count(*) FROM members) AS members, (SELECT last_index FROM registry) AS last_index FROM clusters WHERE gone_at IS NULL",
+      )
+      .get();
+    this.#files = new FileGuard(path);
+    this.#clusters = counts?.clusters ?? 0;
+    this.#complete = counts?.complete ?? 0;
+    this.#members = counts?.members ?? 0;
+    this.#lastIndex = counts?.last_index ?? 1;
+  }
+
+  lastIndex(): Promise<number> {
+    return Promise.resolve(this.#lastIndex);
+  }
+
+  savedTime(): Promise<number | undefined> {
+    return settle(this.#path, () => this.#sql.savedTime.get()?.saved_time ?? undefined);
+  }
+
+  saveTime(time: number): Promise<void> {
+    return settle(this.#path, () => this.#transact(() => this.#sql.saveTime.run(time)));
+  }
+
+  load(token: Token): Promise<Cluster | Tombstone | undefined> {
+    return settle(this.#path, () => {
+      const createdIndex = this.#tokens.find(token);
+      const row = createdIndex === undefined ? undefined : this.#sql.cluster.get(createdIndex);
+      return row && (toTombstone(row) ?? this.#loadCluster(row));
+    });
+  }
+
+  loadByDomain(domain: string): Promise<Cluster | undefined> {
+    return settle(this.#path, () => {
+      const row = this.#sql.clusterByDomain.get(reverseLabels(domain));
+      return row && this.#loadCluster(row);
+    });
+  }
+
+  domainBelow(domain: string): Promise<boolean> {
+    const above = reverseLabels(domain);
+    // "/" is the character after ".", so this range covers all subdomains.
+    return settle(this.#path, () => this.#sql.domainBetween.get(`${above}.`, `${above}/`) !== undefined);
+  }
+
+  commit(changes: readonly Change[], index: number): Promise<void> {
+    return settle(this.#path, () => {
+      assert(
+        index >= this.#lastIndex,
+        () => `batch up to index ${index} after ${this.#lastIndex}: the index decreased`,
+      );
+      let [clusters, complete, members] = [0, 0, 0];
+      this.#transact(() => {
+        for (const change of changes) {
+          if (change.before?.sealedIndex !== undefined) complete--;
+          if (change.after?.sealedIndex !== undefined) complete++;
+          try {
+            if (change.after !== undefined) {
+              members += this.#save(change.before, change.after);
+              if (change.before === undefined) clusters++;
+            } else {
+              this.#retire(change.before, change.tombstone);
+              members -= change.before.members.length;
+              clusters--;
+            }
+          } catch (error) {
+            const failure = toEnvironmentError(error, this.#path);
+            throw failure instanceof EnvironmentError ? failure : new RejectedChangeError(change, error);
+          }
+        }
+        this.#tokens.advance();
+        this.#sql.setLastIndex.run(index);
+      });
+      this.#lastIndex = index;
+      this.#clusters += clusters;
+      this.#complete += complete;
+      this.#members += members;
+    });
+  }
+
+  expired(now: number, limit: number): Promise<readonly Cluster[]> {
+    return settle(this.#path, () => this.#loadPage(this.#sql.expired.all(now, limit)));
+  }
+
+  forget(now: number, limit: number): Promise<number> {
+    return settle(this.#path, () => {
+      const rows = this.#sql.expiredTombstones.all(now, limit);
+      this.#transact(() => {
+        for (const { token, created_index } of rows) {
+          this.#sql.deleteCluster.run(created_index);
+          this.#tokens.drop(token, created_index);
+        }
+      });
+      return rows.length;
+    });
+  }
+
+  page(afterCreatedIndex: number, limit: number): Promise<readonly Cluster[]> {
+    return settle(this.#path, () => this.#loadPage(this.#sql.page.all(afterCreatedIndex, limit)));
+  }
+
+  search(afterCreatedIndex: number, query: TokenQuery): ReturnType<Store["search"]> {
+    return settle(this.#path, () => {
+      this.#search ??= prepareSearch(this.#db);
+      const { rows, until } = this.#search(afterCreatedIndex, query);
+      const clusters = this.#loadPage(rows);
+      return { clusters, until: clusters.length < rows.length ? clusters.at(-1)?.createdIndex : until };
+    });
+  }
+
+  /** Yields every cluster and tombstone. The store cannot be written until the iteration ends. */
+  *states(): Generator<Cluster | Tombstone> {
+    for (const row of this.#db
+      .prepare<[], ClusterRow>("SELECT * FROM clusters ORDER BY created_index")
+      .iterate()) {
+      // A custom token that was created again still has the tombstone of its earlier life.
+      if (this.#tokens.find(row.token) === row.created_index)
+        yield toTombstone(row) ?? this.#loadCluster(row);
+    }
+  }
+
+  /** An upper bound on the number of `states`. */
+  rowCount(): number {
+    return Number(this.#db.prepare("SELECT count(*) FROM clusters").pluck().get());
+  }
+
+  checkWritable(): Promise<void> {
+    return settle(this.#path, () => this.probe());
+  }
+
+  /** Commits a real write. A rollback or a free-space check could succeed on a full or failing disk. */
+  probe(): void {
+    this.#transact(() => this.#sql.probe.run(PROBE_BYTES));
+  }
+
+  stats(): Promise<StoreStats> {
+    return settle(this.#path, () => ({
+      clusters: this.#clusters,
+      complete: this.#complete,
+      members: this.#members,
+      bytes: [this.#path, `${this.#path}-wal`]
+        .map((file) => statSync(file, { throwIfNoEntry: false })?.size ?? 0)
+        .reduce((sum, size) => sum + size, 0),
+    }));
+  }
+
+  /**
+   * Runs a checkpoint, then leaves the main file unchanged until the returned function is called, so that another
+   * process can copy it. New writes stay in the WAL. Calls must not overlap.
+   */
+  holdFile(): () => void {
+    const [moved] = this.#files.write(() => this.#db.pragma("wal_checkpoint(FULL)")) as {
+      busy: number;
+      log: number;
+      checkpointed: number;
+    }[];
+    assert(
+      moved?.busy === 0 && moved.log === moved.checkpointed,
+      () =>
+        `the WAL checkpoint is incomplete: ${JSON.stringify(moved)}; another connection may be reading the registry`,
+    );
+    suspendCheckpoints(this.#db, true);
+    return () => suspendCheckpoints(this.#db, false);
+  }
+
+  close(): Promise<void> {
+    return settle(this.#path, () => {
+      this.#db.close();
+    });
+  }
+
+  /** Runs `work` in a transaction, which is durable on return. */
+  #transact(work: () => void): void {
+    this.#files.write(() => {
+      this.#sql.begin.run();
+      try {
+        work();
+        this.#sql.commit.run();
+        this.#tokens.committed();
+      } catch (error) {
+        // Some errors (full disk, failed I/O) have rolled back already.
+        this.#tokens.rolledBack();
+        if (this.#db.inTransaction) this.#sql.rollback.run();
+        throw error;
+      }
+    });
+  }
+
+  /** @returns the change in the number of members. */
+  #save(before: Cluster | undefined, after: Cluster): number {
+    const sql = this.#sql;
+    if (before === undefined) {
+      sql.insertCluster.run(
+        after.createdIndex,
+        after.token,
+        after.kind,
+        after.size,
+        after.createdAt,
+        after.expiresAt ?? null,
+        after.domain === undefined ? null : reverseLabels(after.domain),
+        after.sealedIndex ?? null,
+        after.clientPort ?? null,
+        after.label ?? null,
+        after.createdBy ?? null,
+        after.ownerKeyHash ?? null,
+      );
+      if (after.kind === "minted") this.#tokens.addMinted(after.token, after.createdIndex);
+      else this.#tokens.addCustom(after.token, after.createdIndex);
+    } else if (before.sealedIndex !== after.sealedIndex) {
+      sql.seal.run(after.sealedIndex ?? null, after.createdIndex);
+    }
+    if (before !== undefined && before.expiresAt !== after.expiresAt)
+      sql.setExpiry.run(after.expiresAt ?? null, after.createdIndex);
+    if (before?.refusals !== after.refusals)
+      sql.setRefusals.run(JSON.stringify(after.refusals ?? []), after.createdIndex);
+    if (before?.report !== after.report || before?.wantedSize !== after.wantedSize)
+      sql.setReport.run(
+        after.report ? JSON.stringify(after.report) : null,
+        after.wantedSize ?? null,
+        after.createdIndex,
+      );
+    this.#saveMembers(after.createdIndex, before?.members ?? [], after.members);
+    for (const removed of after.removed.slice(before?.removed.length ?? 0))
+      sql.insertRemoved.run(removed.removedIndex, after.createdIndex, removed.id, removed.createdIndex);
+    return after.members.length - (before?.members.length ?? 0);
+  }
+
+  /** Writes only the differences. Members are immutable, so an unchanged member is the same object. */
+  #saveMembers(cluster: number, before: readonly Member[], after: readonly Member[]): void {
+    if (before === after || before.length + after.length === 0) return;
+    const sql = this.#sql;
+    const kept = new Set(after.map((member) => member.createdIndex));
+    const old = new Map(before.map((member) => [member.createdIndex, member]));
+    for (const member of before)
+      if (!kept.has(member.createdIndex)) sql.deleteMember.run(cluster, member.createdIndex);
+    for (const member of after) {
+      const previous = old.get(member.createdIndex);
+      if (previous === member) continue;
+      if (previous !== undefined) {
+        sql.updateMember.run(
+          member.id,
+          member.protocol,
+          member.discoveryUrl ?? null,
+          member.from,
+          member.answered ? 1 : 0,
+          member.connection ?? null,
+          cluster,
+          member.createdIndex,
+        );
+        continue;
+      }
+      sql.insertMember.run(
+        member.createdIndex,
+        cluster,
+        member.id,
+        member.value,
+        member.name,
+        JSON.stringify(member.peerUrls),
+        member.registeredAt,
+        member.from,
+        member.discoveryUrl ?? null,
+        member.answered ? 1 : 0,
+        member.protocol,
+        member.connection ?? null,
+        member.founderKey ?? null,
+      );
+    }
+  }
+
+  /** Turns the row into a tombstone in place. Adjacent rows expire together, so this touches few pages. */
+  #retire(cluster: Cluster, { reason, at, forgetAt }: Tombstone): void {
+    if (cluster.members.length > 0) this.#sql.deleteMembers.run(cluster.createdIndex);
+    if (cluster.removed.length > 0) this.#sql.deleteRemoved.run(cluster.createdIndex);
+    this.#sql.setTombstone.run(reason, at, forgetAt, cluster.createdIndex);
+  }
+
+  /** Loads clusters until the page has PAGE_MEMBERS members. */
+  #loadPage(rows: readonly ClusterRow[]): readonly Cluster[] {
+    const clusters: Cluster[] = [];
+    let members = 0;
+    for (const row of rows) {
+      if (members >= PAGE_MEMBERS) break;
+      const cluster = this.#loadCluster(row);
+      members += cluster.members.length + (cluster.report?.members.length ?? 0);
+      clusters.push(cluster);
+    }
+    return clusters;
+  }
+
+  #loadCluster(row: ClusterRow): Cluster {
+    return toCluster(
+      row,
+      this.#sql.members.all(row.created_index).map(toMember),
+      this.#sql.removed.all(row.created_index).map(toRemoved),
+    );
+  }
+}

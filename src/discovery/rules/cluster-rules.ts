@@ -1,0 +1,488 @@
+/**
+ * The rules of the discovery service, as described in docs/reference/protocol.md. Pure. A rule takes a cluster, a request, the
+ * next index and the time. It returns the new cluster or throws a RefusedError. The service then stores the result.
+ */
+
+import { assert } from "#lib/assert.ts";
+import { RefusedError } from "#lib/errors.ts";
+import { plural } from "#lib/plural.ts";
+import {
+  type Cluster,
+  hasRegistered,
+  isSealed,
+  type Member,
+  type MemberId,
+  type MemberRole,
+  roleOf,
+  type Token,
+  votersOf,
+} from "./cluster.ts";
+import {
+  describeMember,
+  type NewMember,
+  refuseConflicts,
+  refuseOtherProtocol,
+  sameMachine,
+} from "./conflicts.ts";
+import { isHostLabel, isWithin, normalDomain } from "./domain-name.ts";
+import { checkLabel } from "./label.ts";
+import { idIn, memberIdOf } from "./member-id.ts";
+import { type MemberValue, parseMemberValue } from "./member-value.ts";
+import { isLocalOnly } from "./peer-url.ts";
+import { refuse, TokenGoneError } from "./refusal.ts";
+import { refuseRefounding } from "./reports/refuse-refounding.ts";
+import type { CreateRequest, Declaration, Ownership, RegisterRequest } from "./requests.ts";
+import type { Tombstone } from "../registry/store.ts";
+
+/** The most registrations that a token records beyond its size. Further ones fail with too_many_members. */
+export const EXTRAS_MAX = 1000;
+/**
+ * The most characters in all member values of one token, enough for 1,000 members with two long host names each. Every
+ * parsed returns all values, so without this limit a short request could produce megabytes.
+ */
+export const VALUES_LENGTH_MAX = 262_144;
+/** The most member deletions that a token records. Further deletions fail with too_many_removals. */
+export const REMOVALS_MAX = 1000;
+
+export interface Rules {
+  readonly maxSize: number;
+  /** The time from creation to expiry. A tombstone is stored for the same time. */
+  readonly tokenTtlMs: number;
+  /** The time from a report to expiry. Without it, a reported token never expires. */
+  readonly reportTtlMs?: number | undefined;
+  /** Domains that clusters may own, including subdomains. Lower case, no trailing dot. */
+  readonly allowedDomains: readonly string[];
+}
+
+/** The current time and the first unused index. A rule uses one index for each event that it creates. */
+export interface Moment {
+  /** Milliseconds since 1970. */
+  readonly now: number;
+  readonly nextIndex: number;
+}
+
+// ---- creating
+
+/**
+ * Creates a cluster for a minted token. Uses one index, plus one for each declared member.
+ * @throws RefusedError size_out_of_range, bad_declaration, bad_domain, domain_not_allowed, or a conflict between two
+ *   declared members.
+ */
+export function createCluster(rules: Rules, token: Token, request: CreateRequest, moment: Moment): Cluster {
+  checkSize(rules, request.size);
+  const domain = request.domain === undefined ? undefined : checkDomain(rules, request.domain);
+  const declared = request.declared ?? [];
+  const cluster: Cluster = {
+    token,
+    kind: "minted",
+    size: request.size,
+    createdIndex: moment.nextIndex,
+    createdAt: moment.now,
+    expiresAt: domain === undefined ? moment.now + rules.tokenTtlMs : undefined,
+    domain,
+    clientPort: request.clientPort,
+    label: checkLabel(request.label),
+    createdBy: request.caller?.keyName,
+    ownerKeyHash: request.ownerKeyHash,
+    refusals: undefined,
+    report: undefined,
+    wantedSize: undefined,
+    members: [],
+    removed: [],
+    sealedIndex: undefined,
+  };
+  if (declared.length === 0) return cluster;
+  const members = declareMembers(cluster, declared, discoveryUrlOf(request.baseUrl, token), moment.now);
+  const sealedIndex = members.length === request.size ? members.at(-1)?.createdIndex : undefined;
+  return { ...cluster, members, sealedIndex };
+}
+
+function discoveryUrlOf(baseUrl: string, token: Token): string {
+  return `${baseUrl.replace(/\/+$/, "")}/${token}`;
+}
+
+/**
+ * Creates a cluster for a token that the client named (`PUT …/TOKEN/_config/size`). Uses one index.
+ * @param existing The token's live cluster, which is returned unchanged if it has the same size.
+ * @throws RefusedError size_out_of_range, size_fixed.
+ */
+export function createCustomCluster(
+  rules: Rules,
+  token: Token,
+  size: number,
+  existing: Cluster | undefined,
+  moment: Moment,
+  { label, caller, ownerKeyHash }: Ownership = {},
+): Cluster {
+  if (existing !== undefined) {
+    if (existing.size === size) return existing;
+    refuse(
+      "size_fixed",
+      `this token was created for ${plural(existing.size, "member")}: its size cannot be changed to ${size}; use another token`,
+    );
+  }
+  checkSize(rules, size);
+  return {
+    token,
+    kind: "custom",
+    size,
+    createdIndex: moment.nextIndex,
+    createdAt: moment.now,
+    expiresAt: moment.now + rules.tokenTtlMs,
+    domain: undefined,
+    clientPort: undefined,
+    label: checkLabel(label),
+    createdBy: caller?.keyName,
+    ownerKeyHash,
+    refusals: undefined,
+    report: undefined,
+    wantedSize: undefined,
+    members: [],
+    removed: [],
+    sealedIndex: undefined,
+  };
+}
+
+export function checkSize({ maxSize }: Rules, size: number): void {
+  if (Number.isInteger(size) && size >= 1 && size <= maxSize) return;
+  refuse(
+    "size_out_of_range",
+    `a cluster cannot have size ${size}: expected a whole number from 1 to ${maxSize}`,
+  );
+}
+
+function checkDomain({ allowedDomains }: Rules, text: string): string {
+  const domain = normalDomain(text);
+  if (domain === undefined)
+    return refuse(
+      "bad_domain",
+      `${JSON.stringify(text)} is not a domain: expected a name such as "example.com"`,
+    );
+  if (allowedDomains.some((allowed) => isWithin(domain, allowed))) return domain;
+  const allowed = allowedDomains.length === 0 ? "none" : allowedDomains.join(", ");
+  return refuse(
+    "domain_not_allowed",
+    `the domain ${domain} is not allowed (allowed: ${allowed}); the operator can allow it with --dns-allow-domain`,
+  );
+}
+
+export function refuseTakenDomain(domain: string): never {
+  return refuse(
+    "domain_taken",
+    `another cluster owns the domain ${domain}: delete its token or choose another domain; the operator finds a lost token with \`quorate token list --domain ${domain}\``,
+  );
+}
+
+/** Builds the members declared at creation, with the IDs that etcd will compute when they start. */
+function declareMembers(
+  cluster: Cluster,
+  declared: readonly Declaration[],
+  discoveryUrl: string,
+  now: number,
+): readonly Member[] {
+  if (declared.length > cluster.size)
+    refuse(
+      "bad_declaration",
+      `${declared.length} members were declared for a cluster of ${cluster.size}: declare at most ${cluster.size}`,
+    );
+  const members: Member[] = [];
+  for (const { name, peerUrl } of declared) {
+    const value = `${name}=${peerUrl}`;
+    const parsed = readDeclaration(value);
+    if (cluster.domain !== undefined && !isHostLabel(name.toLowerCase()))
+      refuse(
+        "bad_declaration",
+        `the declared name ${JSON.stringify(name)} cannot be a host name below ${cluster.domain}: use letters, digits and hyphens`,
+      );
+    refuseConflicts({ ...parsed, protocol: "v2", from: "", discoveryUrl }, members);
+    members.push({
+      id: memberIdOf([peerUrl], discoveryUrl),
+      protocol: "v2",
+      value,
+      name,
+      peerUrls: [peerUrl],
+      createdIndex: cluster.createdIndex + 1 + members.length,
+      registeredAt: now,
+      from: "",
+      discoveryUrl,
+      answered: false,
+      connection: undefined,
+    });
+  }
+  return members;
+}
+
+function readDeclaration(value: string): MemberValue {
+  try {
+    const parsed = parseMemberValue(value);
+    if (parsed.peerUrls.length === 1) return parsed;
+  } catch (error) {
+    if (!(error instanceof RefusedError)) throw error;
+    return refuse(
+      "bad_declaration",
+      `the declared member ${JSON.stringify(value)} cannot be used: ${error.message}`,
+      {
+        cause: error,
+      },
+    );
+  }
+  return refuse(
+    "bad_declaration",
+    `the declared member ${JSON.stringify(value)} has more than one peer URL; declare only one`,
+  );
+}
+
+// ---- registering
+
+export interface RegistrationPlan {
+  /** False if the request repeats an existing registration, which creates no event. */
+  readonly created: boolean;
+  /** The resulting cluster. It is the input object itself if nothing needs to be stored. */
+  readonly cluster: Cluster;
+  readonly member: Member;
+  readonly rank: number;
+  readonly role: MemberRole;
+}
+
+/**
+ * Registers a member. Uses one index if the member is new.
+ * @throws RefusedError value_malformed, member_exists, defaulted_url, too_many_members, or an error of conflicts.ts.
+ */
+export function registerMember(cluster: Cluster, request: RegisterRequest, moment: Moment): RegistrationPlan {
+  const parsed = parseMemberValue(request.value);
+  const rank = cluster.members.findIndex(
+    (member) => idIn(request.protocol, cluster.token, member) === request.id,
+  );
+  const existing = cluster.members[rank];
+  // A v2 member has another id in v3, so the search above can miss the member that is stored under this id.
+  const holder = cluster.members.find((member) => member.id === request.id && member !== existing);
+  if (holder !== undefined) refuseTakenId(request.id, holder);
+  refuseRefounding(cluster, existing);
+  return existing === undefined
+    ? addMember(cluster, request, parsed, moment)
+    : repeatMember(cluster, request, parsed, existing, rank);
+}
+
+function addMember(
+  cluster: Cluster,
+  request: RegisterRequest,
+  parsed: MemberValue,
+  { now, nextIndex }: Moment,
+): RegistrationPlan {
+  assert(
+    nextIndex > (cluster.members.at(-1)?.createdIndex ?? cluster.createdIndex),
+    () => `index ${nextIndex} is not above the cluster's last index: the registry's index decreased`,
+  );
+  const rank = cluster.members.length;
+  const role = roleOf(cluster, rank);
+  if (rank >= cluster.size + EXTRAS_MAX)
+    refuse(
+      "too_many_members",
+      `${rank} members have registered for this cluster of ${cluster.size}, which is the limit; get a new token for a new cluster`,
+    );
+  const length = cluster.members.reduce((sum, { value }) => sum + value.length, request.value.length);
+  if (length > VALUES_LENGTH_MAX)
+    refuse(
+      "too_many_members",
+      `the values of all members would be ${length} characters long, more than ${VALUES_LENGTH_MAX} for one token: give each member one short peer URL`,
+    );
+  const discoveryUrl = matchDiscoveryUrl(request, parsed, cluster);
+  if (role === "member") {
+    const newMember: NewMember = { ...parsed, protocol: request.protocol, from: request.from, discoveryUrl };
+    refuseConflicts(newMember, votersOf(cluster));
+  }
+  // The page shows a recorded URL and later members must match it, so a Host header must not override --public-url.
+  const isTrusted =
+    request.publicUrl === undefined || discoveryUrl?.startsWith(`${request.publicUrl}/`) === true;
+  const member: Member = {
+    id: request.id,
+    protocol: request.protocol,
+    value: request.value,
+    name: parsed.name,
+    peerUrls: parsed.peerUrls.map((url) => url.text),
+    createdIndex: nextIndex,
+    registeredAt: now,
+    from: request.from,
+    discoveryUrl: isTrusted ? discoveryUrl : undefined,
+    answered: true,
+    connection: request.connection,
+    founderKey: request.founderKey,
+  };
+  const after: Cluster = {
+    ...cluster,
+    members: [...cluster.members, member],
+    sealedIndex: rank + 1 === cluster.size ? nextIndex : cluster.sealedIndex,
+  };
+  return { created: true, cluster: after, member, rank, role };
+}
+
+/** Finds the spelling of the discovery URL that hashes to the request's member ID. */
+function matchDiscoveryUrl(
+  request: RegisterRequest,
+  parsed: MemberValue,
+  cluster: Cluster,
+): string | undefined {
+  if (request.protocol === "v3") return undefined;
+  const urls = parsed.peerUrls.map((url) => url.text);
+  const known = votersOf(cluster).flatMap((member) => member.discoveryUrl ?? []);
+  const candidates = new Set([...request.discoveryUrls, ...known]);
+  return [...candidates].find((candidate) => memberIdOf(urls, candidate) === request.id);
+}
+
+function repeatMember(
+  cluster: Cluster,
+  request: RegisterRequest,
+  parsed: MemberValue,
+  existing: Member,
+  rank: number,
+): RegistrationPlan {
+  const role = roleOf(cluster, rank);
+  if (existing.value !== request.value) refuseTakenId(request.id, existing);
+  if (role === "member") refuseOtherProtocol({ ...request, name: parsed.name }, votersOf(cluster));
+  const elsewhere = existing.from !== "" && !sameMachine(existing.from, request.from);
+  if (elsewhere && role === "member" && parsed.peerUrls.every(isLocalOnly))
+    refuse(
+      "defaulted_url",
+      `${JSON.stringify(parsed.name)} (from ${request.from}) and ${describeMember(existing)} both advertise ${existing.peerUrls.join(" and ")}, so etcd treats them as one member; set --initial-advertise-peer-urls and --name on each`,
+    );
+  const plan = { created: false, rank, role } as const;
+  if (existing.answered) {
+    // A front end that dies after its commit cannot record that the response was lost.
+    const isRetry = request.connection !== undefined && request.connection === existing.connection;
+    if (isSealed(cluster) && role === "member" && !isRetry)
+      refuse(
+        "member_exists",
+        `${describeMember(existing)} has already joined this complete cluster; if it lost its data, remove it with \`etcdctl member remove\`, then add it again with --initial-cluster-state existing`,
+      );
+    return { ...plan, cluster, member: existing };
+  }
+  // The response counts as delivered until `markResponseLost` says otherwise.
+  const member: Member = {
+    ...existing,
+    ...(!hasRegistered(existing) && request.protocol === "v3"
+      ? { id: request.id, protocol: "v3", discoveryUrl: undefined }
+      : {}),
+    answered: true,
+    connection: request.connection,
+    from: existing.from === "" ? request.from : existing.from,
+  };
+  return { ...plan, cluster: replaceMember(cluster, existing, member), member };
+}
+
+function refuseTakenId(id: MemberId, holder: Member): never {
+  return refuse(
+    "member_exists",
+    `the id ${id} belongs to ${describeMember(holder)} with the value ${JSON.stringify(holder.value)}; etcd computes ids from the peer URLs, so check --initial-advertise-peer-urls`,
+  );
+}
+
+function replaceMember(cluster: Cluster, before: Member, after: Member): Cluster {
+  return { ...cluster, members: cluster.members.map((old) => (old === before ? after : old)) };
+}
+
+/**
+ * Records that the response to a registration was lost, so the member may register again even after the seal.
+ * A proxy always may, so nothing is recorded for it.
+ * @param createdIndex Identifies the registration. A later registration with the same ID is not affected.
+ * @returns undefined if nothing changes.
+ */
+export function markResponseLost(cluster: Cluster, id: MemberId, createdIndex: number): Cluster | undefined {
+  const member = votersOf(cluster).find(
+    (candidate) => candidate.id === id && candidate.createdIndex === createdIndex && candidate.answered,
+  );
+  return member && replaceMember(cluster, member, { ...member, answered: false });
+}
+
+/** The inverse of `markResponseLost`. */
+export function markResponseSent(cluster: Cluster, id: MemberId, createdIndex: number): Cluster | undefined {
+  const member = cluster.members.find((each) => each.id === id && each.createdIndex === createdIndex);
+  return member?.answered === false
+    ? replaceMember(cluster, member, { ...member, answered: true })
+    : undefined;
+}
+
+// ---- deleting and expiring
+
+/**
+ * Deletes a member of an incomplete cluster. Uses one index.
+ * @throws RefusedError member_unknown, sealed, waited_for, too_many_removals.
+ */
+export function removeMember(
+  cluster: Cluster,
+  id: MemberId,
+  { nextIndex }: Moment,
+): { readonly cluster: Cluster; readonly member: Member } {
+  const member = cluster.members.find((candidate) => candidate.id === id);
+  if (member === undefined)
+    return refuse(
+      "member_unknown",
+      `this cluster has no member ${id}: it has ${cluster.members.length} registered`,
+    );
+  if (isSealed(cluster))
+    refuse(
+      "sealed",
+      `cannot delete ${describeMember(member)} because the cluster is complete (${cluster.size} of ${cluster.size}); use \`etcdctl member remove\``,
+    );
+  // A waiting v2 client can be forced to reread the token. A v3 client would keep counting the deleted member.
+  const waiting = cluster.members.find(({ protocol }) => protocol === "v3");
+  if (waiting !== undefined)
+    refuse(
+      "waited_for",
+      `${describeMember(member)} cannot be deleted: ${describeMember(waiting)} uses v3 discovery, which ignores deletions; delete the token and restart all members with a new one`,
+    );
+  if (cluster.removed.length >= REMOVALS_MAX)
+    refuse(
+      "too_many_removals",
+      `${REMOVALS_MAX} members were deleted from this token, which is the limit; get a new token`,
+    );
+  const removed = { id, createdIndex: member.createdIndex, removedIndex: nextIndex };
+  return {
+    member,
+    cluster: {
+      ...cluster,
+      members: cluster.members.filter((candidate) => candidate !== member),
+      removed: [...cluster.removed, removed],
+    },
+  };
+}
+
+export function isExpired(cluster: Cluster, now: number): boolean {
+  return cluster.expiresAt !== undefined && now >= cluster.expiresAt;
+}
+
+/** The stored state of a token. Undefined means that the token is unknown. */
+export type TokenState = Cluster | Tombstone | undefined;
+
+export function isCluster(stored: TokenState): stored is Cluster {
+  return stored !== undefined && "members" in stored;
+}
+
+/** Applies expiry to a stored state: an expired cluster becomes a tombstone, and an expired tombstone disappears. */
+export function stateAt(rules: Rules, stored: TokenState, now: number): TokenState {
+  const state = isCluster(stored) && isExpired(stored, now) ? tombstoneOf(rules, stored, now) : stored;
+  return state !== undefined && !isCluster(state) && now >= state.forgetAt ? undefined : state;
+}
+
+/** Returns the tombstone of a cluster that has expired or is deleted now. */
+export function tombstoneOf(rules: Rules, { token, expiresAt }: Cluster, now: number): Tombstone {
+  if (expiresAt === undefined || now < expiresAt) return deletionOf(rules, token, now);
+  return { token, reason: "expired", at: expiresAt, forgetAt: expiresAt + rules.tokenTtlMs };
+}
+
+/** Returns the tombstone of a token that is deleted now. */
+export function deletionOf(rules: Rules, token: Token, now: number): Tombstone {
+  return { token, reason: "deleted", at: now, forgetAt: now + rules.tokenTtlMs };
+}
+
+/** @throws TokenGoneError token_expired, token_retired or token_unknown. */
+export function refuseGone(tombstone: Tombstone | undefined): never {
+  if (tombstone === undefined)
+    throw new TokenGoneError(
+      "token_unknown",
+      "no such token: it was never created here, or expired long ago",
+    );
+  const when = new Date(tombstone.at).toISOString();
+  throw tombstone.reason === "expired"
+    ? new TokenGoneError("token_expired", `this token expired at ${when}`)
+    : new TokenGoneError("token_retired", `this token was deleted at ${when}`);
+}

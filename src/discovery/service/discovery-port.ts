@@ -1,0 +1,126 @@
+/** The interface that HTTP, gRPC and DNS use. service.ts implements it. Every result is already durable. */
+import type { Report } from "#wire/report/report.ts";
+import type { Cluster, Member, MemberId, Token } from "../rules/cluster.ts";
+import type { RegistrationPlan } from "../rules/cluster-rules.ts";
+import type { Caller, CreateRequest, Ownership, RegisterRequest, Reporter, TokenQuery } from "../rules/requests.ts";
+import type { StoreStats, Tombstone } from "../registry/store.ts";
+
+export interface Registration extends RegistrationPlan {
+  readonly index: number;
+  readonly warnings: readonly string[];
+}
+
+export type TokenLookup =
+  | { readonly type: "live"; readonly cluster: Cluster; readonly index: number }
+  | { readonly type: "gone"; readonly tombstone: Tombstone; readonly index: number }
+  | { readonly type: "unknown"; readonly tombstone?: never; readonly index: number };
+
+export interface ClusterPage {
+  readonly clusters: readonly Cluster[];
+  /** Undefined at the end of the registry. An empty page does not mark the end. */
+  readonly next: string | undefined;
+}
+
+export interface WaitRequest {
+  readonly token: Token;
+  /** The member to wait for. Undefined waits for any member. */
+  readonly id: MemberId | undefined;
+  /** The index of the first wanted event. 0 waits for the next event. */
+  readonly waitIndex: number;
+  readonly timeoutMs: number;
+  /** Aborted when the client disconnects. */
+  readonly signal: AbortSignal;
+}
+
+export type WaitOutcome =
+  | { readonly type: "event"; readonly member: Member; readonly cluster: Cluster; readonly index: number }
+  /** The poll timed out or the service is stopping. The client gets an empty 200 and polls again. */
+  | { readonly type: "quiet"; readonly index: number }
+  /** The client has seen a member that is now deleted. Breaking its connection makes it reread the token. */
+  | { readonly type: "stale" }
+  | { readonly type: "gone"; readonly tombstone: Tombstone | undefined; readonly index: number };
+
+/** A durable change. `before` is undefined for a new cluster, and `after` for a deleted or expired one. */
+export interface ClusterChange {
+  readonly token: Token;
+  readonly before: Cluster | undefined;
+  readonly after: Cluster | undefined;
+}
+
+/** @param index The token's index after the change. A read may already have returned a higher one. */
+export type ChangeListener = (change: ClusterChange, index: number) => void;
+
+/** The events that only a registry with several front ends has. */
+export interface SyncListeners {
+  /** `Discovery.index` may have changed without a change to a cluster. */
+  readonly onAdvance?: () => void;
+  /** Changes may have been missed, so everything that was read earlier must be read again. */
+  readonly onReset?: () => void;
+}
+
+/** The `index` in a result belongs to that result's token. Indexes of different tokens cannot be compared. */
+export interface Discovery {
+  /** The position of the whole registry, and its SOA serial. It grows with every change. Clients must not wait from it. */
+  readonly index: number;
+  /** The index for responses that have read no token. Every future event of every token has a higher one. */
+  readonly baseIndex: number;
+  /** @throws RefusedError size_out_of_range, domain_not_allowed, domain_taken, bad_declaration … */
+  create(request: CreateRequest): Promise<Cluster>;
+  /** Creates a custom token. Repeating the call succeeds only with the same size. */
+  createCustom(
+    token: Token,
+    size: number,
+    ownership?: Ownership,
+  ): Promise<{ readonly cluster: Cluster; readonly created: boolean; readonly index: number }>;
+  find(token: Token): Promise<TokenLookup>;
+  /** @throws RefusedError token_unknown, member_exists, value_malformed, name_taken, url_taken … */
+  register(request: RegisterRequest): Promise<Registration>;
+  /** Records that the connection broke before the response to a registration was delivered. */
+  responseLost(token: Token, id: MemberId, createdIndex: number): void;
+  /** Deletes a member of an incomplete cluster. @throws RefusedError token_unknown, member_unknown, sealed. */
+  remove(
+    token: Token,
+    id: MemberId,
+    caller?: Caller,
+  ): Promise<{ readonly member: Member; readonly index: number }>;
+  /** Deletes a token before it expires. @throws RefusedError token_unknown. */
+  retire(token: Token, caller?: Caller): Promise<{ readonly cluster: Cluster; readonly index: number }>;
+  /** Postpones a token's expiry. @throws RefusedError token_unknown, bad_extension. */
+  extend(token: Token, byMs: number, caller?: Caller): Promise<Cluster>;
+  /** @param report Its signature must have been verified. @throws RefusedError, see `acceptReport`. */
+  report(token: Token, report: Report, reporter: Reporter): Promise<Changed>;
+  /** Sets the size up to which machines may join the running cluster. @throws RefusedError, see `resizeCluster`. */
+  resize(token: Token, size: number, caller: Caller): Promise<Changed>;
+  /** Whether the cluster should report even if nothing has changed. */
+  isReportDue(cluster: Cluster): boolean;
+  /** Returns live clusters that match, from a bounded part of the registry. */
+  list(query: TokenQuery): Promise<ClusterPage>;
+  wait(request: WaitRequest): Promise<WaitOutcome>;
+  /** The number of open long polls. */
+  readonly waiting: number;
+  /** Finds the live cluster for a DNS label (see `labelOfToken`). */
+  findByLabel(label: string): Promise<Cluster | undefined>;
+  findByDomain(domain: string): Promise<Cluster | undefined>;
+  /** Returns whether a live cluster owns a subdomain of `domain` (lower case, no trailing dot). */
+  domainBelow(domain: string): Promise<boolean>;
+  /** Iterates over the live clusters as they were at one moment. */
+  all(): AsyncIterable<Cluster>;
+  /**
+   * Calls the listener after a change has become visible to reads and before this front end acknowledges it.
+   * @returns a function that unsubscribes.
+   */
+  onChange(listener: ChangeListener, sync?: SyncListeners): () => void;
+  /** @throws EnvironmentError if this front end cannot give current answers, so that traffic should go to another. */
+  checkReady(): void;
+  /** @throws EnvironmentError if a registration could not be stored now. */
+  checkWritable(): Promise<void>;
+  stats(): Promise<StoreStats>;
+  /** Finishes pending writes, ends the long polls and closes the store. */
+  close(): Promise<void>;
+}
+
+/** A cluster after a change, and the index at which that change is durable. */
+export interface Changed {
+  readonly cluster: Cluster;
+  readonly index: number;
+}

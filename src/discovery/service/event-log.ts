@@ -1,0 +1,130 @@
+/** Logs the life of each token, one line for each event. The front end that made a change logs it once it is durable. */
+
+import { RefusedError } from "#lib/errors.ts";
+import type { LogFields, Logger } from "#lib/logger.ts";
+import { truncate } from "#lib/truncate.ts";
+import { sameMembers } from "#wire/report/report.ts";
+import { type Cluster, hasRegistered, isSealed, type Token } from "../rules/cluster.ts";
+import type { RegistrationPlan } from "../rules/cluster-rules.ts";
+import type { Caller } from "../rules/requests.ts";
+import { tokenHash } from "../rules/token-hash.ts";
+
+type TokenEvent =
+  | "token created"
+  | "member registered"
+  | "token complete"
+  | "token extended"
+  | "report key accepted"
+  | "members reported"
+  | "token resized"
+  | "member deleted"
+  | "token deleted"
+  | "token expired";
+type RefusalEvent =
+  | "token refused"
+  | "registration refused"
+  | "deletion refused"
+  | "key refused"
+  | "report refused"
+  | "resize refused";
+type Subject = Pick<Cluster, "token" | "label">;
+
+/** Lines for each kind of refusal. Anybody can cause refusals, so further ones only count as `skipped` in the next line. */
+const REFUSALS_PER_SECOND_MAX = 100;
+/** Longer text is cut, because a reason can quote a whole request. */
+const TEXT_LENGTH_MAX = 1000;
+
+export class EventLog {
+  readonly #logger: Logger;
+  readonly #seconds = new Map<RefusalEvent, { readonly beganAt: number; refusals: number }>();
+
+  constructor(logger: Logger) {
+    this.#logger = logger.named("discovery/events");
+  }
+
+  write(
+    event: TokenEvent | RefusalEvent,
+    subject: Subject | undefined,
+    caller?: Caller,
+    fields?: LogFields,
+  ): void {
+    this.#logger.info(event, {
+      token: subject && tokenHash(subject.token),
+      label: subject?.label,
+      "key-name": caller?.keyName,
+      "remote-addr": caller?.from,
+      ...fields,
+    });
+  }
+
+  created(cluster: Cluster, caller: Caller | undefined): void {
+    this.write("token created", cluster, caller, { size: cluster.size, domain: cluster.domain });
+    if (isSealed(cluster)) this.write("token complete", cluster, undefined, progressOf(cluster));
+  }
+
+  /** A repeated registration is no event, but the first contact of a declared member is. */
+  registered(before: Cluster | undefined, { cluster, member, rank, role, created }: RegistrationPlan): void {
+    const earlier = before?.members[rank];
+    if (earlier !== undefined && hasRegistered(earlier)) return;
+    const { name, id, protocol, from } = member;
+    this.write(
+      "member registered",
+      cluster,
+      { from },
+      { name: withoutTokens(name, cluster), id, protocol, role, ...progressOf(cluster) },
+    );
+    if (created && cluster.sealedIndex === member.createdIndex)
+      this.write("token complete", cluster, undefined, progressOf(cluster));
+  }
+
+  /** Logs the changes that a report or a resize made. */
+  followed(before: Cluster, after: Cluster, caller: Caller): void {
+    const { report, wantedSize } = after;
+    const fields = { "cluster-id": report?.clusterId };
+    if (report?.publicKey !== before.report?.publicKey || report?.clusterId !== before.report?.clusterId)
+      this.write("report key accepted", after, caller, fields);
+    if (report !== undefined && !sameMembers(report.members, before.report?.members ?? []))
+      this.write("members reported", after, caller, { ...fields, ids: report.members.map(({ id }) => id) });
+    if (wantedSize !== before.wantedSize) this.write("token resized", after, caller, { size: wantedSize });
+  }
+
+  /** Logs the error if it is a refusal, and throws it. */
+  rethrow(event: RefusalEvent, token: Token | undefined, caller: Caller | undefined, error: unknown): never {
+    if (error instanceof RefusedError)
+      this.refused(event, token && { token }, caller, { code: error.code, reason: error.message });
+    throw error;
+  }
+
+  refused(
+    event: RefusalEvent,
+    subject: Subject | undefined,
+    caller: Caller | undefined,
+    fields: Readonly<Record<string, string>>,
+  ): void {
+    const [now, last] = [performance.now(), this.#seconds.get(event)];
+    const second = last !== undefined && now - last.beganAt < 1000 ? last : { beganAt: now, refusals: 0 };
+    this.#seconds.set(event, second);
+    if (++second.refusals > REFUSALS_PER_SECOND_MAX) return;
+    const skipped = (last?.refusals ?? 0) - REFUSALS_PER_SECOND_MAX;
+    const texts = Object.entries(fields).map(([name, value]) => [
+      name,
+      truncate(withoutTokens(value, subject), TEXT_LENGTH_MAX),
+    ]);
+    this.write(event, subject, caller, {
+      ...Object.fromEntries(texts),
+      skipped: skipped > 0 ? skipped : undefined,
+    });
+  }
+}
+
+export function progressOf({ members, size }: Cluster): LogFields {
+  return { registered: members.length, size };
+}
+
+/** A reason can quote discovery URLs in any spelling, and peer URLs that contain the token's DNS name. */
+export function withoutTokens(text: string, subject: Subject | undefined): string {
+  const hidden = text.replaceAll(/(:\/\/[^\s/"]*\/)[^\s",;]+/g, "$1…").replaceAll(/[0-9a-f]{32,}/gi, "TOKEN");
+  const name = subject?.token.slice(subject.token.lastIndexOf("/") + 1) ?? "";
+  // A short name is no secret, and replacing it would garble ordinary words.
+  return name.length < 8 ? hidden : hidden.replaceAll(name, "TOKEN");
+}

@@ -1,0 +1,21 @@
+/** Logs why a request failed through no fault of its client. No such failure stops the service. */
+import { EnvironmentError } from "#lib/errors.ts";
+import { logBug } from "#lib/log-bug.ts";
+import type { Logger } from "#lib/logger.ts";
+import { throttledLog } from "#lib/throttled-log.ts";
+import { isOutage } from "../registry/store.ts";
+
+/** A full disk fails every request, and the log may be on that disk, so each logger writes one line a second. */
+const logs = new WeakMap<Logger, ReturnType<typeof throttledLog>>();
+
+/** @param request A description of the request. It must not contain a token. */
+export function logFailure(logger: Logger, request: string, error: unknown): void {
+  if (isOutage(error)) return;
+  if (!(error instanceof EnvironmentError)) {
+    logBug(logger, request, error);
+    return;
+  }
+  const log = logs.get(logger) ?? throttledLog((msg, fields) => logger.error(msg, fields));
+  logs.set(logger, log);
+  log("a request failed", { request, error, code: error.code });
+}

@@ -1,0 +1,98 @@
+/**
+ * Stores refused registrations in their tokens. Anybody with a token can cause them, and etcd rewrites the whole token for
+ * each, so the writes have a budget. Beyond it, tokens take turns, and the refusals of one token share a write.
+ */
+import type { Cluster, RefusedRegistration, Token } from "../rules/cluster.ts";
+import { isCluster } from "../rules/cluster-rules.ts";
+import { withRefusal } from "../rules/refused-registrations.ts";
+import type { Registry } from "../registry/registry.ts";
+import { estimateBytes } from "../registry/token-cache.ts";
+import type { WriteLimit } from "../access/write-limit.ts";
+
+const BYTES_PER_SECOND = 32 * 1024;
+const BURST_BYTES = 1024 * 1024;
+/** The cost of the smallest write, which is one page on disk. */
+const WRITE_BYTES_MIN = 4096;
+/** Tokens that wait for the budget, about 10 MB at most. The refusals of further tokens are only logged. */
+const WAITING_MAX = 400;
+const RETRY_MS = 1000;
+
+interface Unwritten {
+  /** Identifies one life of a custom token. */
+  readonly createdIndex: number;
+  readonly refusals: readonly RefusedRegistration[];
+  readonly bytes: number;
+}
+
+export class RefusalWriter {
+  readonly #registry: Pick<Registry, "update">;
+  readonly #limit: WriteLimit;
+  readonly #monotonicNow: () => number;
+  readonly #waiting = new Map<Token, Unwritten>();
+  /** When the budget will have paid for all writes so far. */
+  #paidAt = Number.NEGATIVE_INFINITY;
+  #timer: NodeJS.Timeout | undefined;
+
+  constructor(registry: Pick<Registry, "update">, limit: WriteLimit, monotonicNow: () => number) {
+    this.#registry = registry;
+    this.#limit = limit;
+    this.#monotonicNow = monotonicNow;
+  }
+
+  /** Resolves when the refusal is stored or has to wait. Never rejects. */
+  async add(cluster: Cluster, refusal: RefusedRegistration): Promise<void> {
+    const { token, createdIndex, refusals: stored = [] } = cluster;
+    const earlier = this.#waiting.get(token);
+    if (
+      earlier === undefined &&
+      (this.#waiting.size >= WAITING_MAX || withRefusal(stored, refusal) === stored)
+    )
+      return;
+    // A substring keeps the whole request in memory. Its clone does not.
+    const refusals = withRefusal(
+      earlier?.createdIndex === createdIndex ? earlier.refusals : [],
+      structuredClone(refusal),
+    );
+    const after = { ...cluster, refusals: [...stored, ...refusals] };
+    if (!this.#limit.chargeIfSpare(refusal.address, after)) return;
+    const bytes = Math.max(WRITE_BYTES_MIN, estimateBytes(after));
+    this.#waiting.set(token, { createdIndex, refusals, bytes });
+    await this.#drain();
+  }
+
+  /** Writes the waiting refusals, regardless of the budget. */
+  async close(): Promise<void> {
+    clearTimeout(this.#timer);
+    await Promise.all([...this.#waiting].map(([token, unwritten]) => this.#write(token, unwritten)));
+  }
+
+  async #drain(): Promise<void> {
+    const now = this.#monotonicNow();
+    const writes: Promise<void>[] = [];
+    for (const [token, unwritten] of this.#waiting) {
+      if (this.#paidAt - now > costMs(BURST_BYTES)) break;
+      this.#paidAt = Math.max(this.#paidAt, now) + costMs(unwritten.bytes);
+      writes.push(this.#write(token, unwritten));
+    }
+    clearTimeout(this.#timer);
+    if (this.#waiting.size > 0) this.#timer = setTimeout(() => void this.#drain(), RETRY_MS).unref();
+    await Promise.all(writes);
+  }
+
+  async #write(token: Token, { createdIndex, refusals }: Unwritten): Promise<void> {
+    this.#waiting.delete(token);
+    try {
+      await this.#registry.update(token, (stored) => {
+        if (!isCluster(stored) || stored.createdIndex !== createdIndex) return { result: undefined };
+        const all = refusals.reduce(withRefusal, stored.refusals ?? []);
+        return { result: undefined, states: all === stored.refusals ? [] : [{ ...stored, refusals: all }] };
+      });
+    } catch {
+      // The member must get its own reason, not the store's. The log has the refusal.
+    }
+  }
+}
+
+function costMs(bytes: number): number {
+  return (1000 * bytes) / BYTES_PER_SECOND;
+}

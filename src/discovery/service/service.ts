@@ -1,0 +1,485 @@
+/**
+ * The discovery service, which connects the rules (cluster-rules.ts) to a registry (registry.ts). It is the same for
+ * every store. Every result, even a refusal, waits until the state it was based on is durable.
+ */
+
+import { customAlphabet } from "nanoid";
+import { EnvironmentError, RefusedError } from "#lib/errors.ts";
+import { ExpiryClock } from "#lib/expiry-clock.ts";
+import { type Logger, silentLogger } from "#lib/logger.ts";
+import type { Report } from "#wire/report/report.ts";
+import type { Cluster, MemberId, Token } from "../rules/cluster.ts";
+import {
+  createCluster,
+  createCustomCluster,
+  deletionOf,
+  isCluster,
+  isExpired,
+  type Moment,
+  markResponseLost,
+  markResponseSent,
+  type Rules,
+  refuseGone,
+  registerMember,
+  removeMember,
+  stateAt,
+  type TokenState,
+  tombstoneOf,
+} from "../rules/cluster-rules.ts";
+import type {
+  Changed,
+  ChangeListener,
+  ClusterPage,
+  Discovery,
+  Registration,
+  SyncListeners,
+  TokenLookup,
+  WaitOutcome,
+  WaitRequest,
+} from "./discovery-port.ts";
+import { labelOfToken, tokenOfLabel } from "../rules/domain-name.ts";
+import { EventLog, progressOf, withoutTokens } from "./event-log.ts";
+import { ExpiryCollector } from "./expiry.ts";
+import { extendCluster } from "../rules/extend-cluster.ts";
+import { listTokens } from "./list-tokens.ts";
+import { LocalRegistry } from "../registry/local-registry.ts";
+import { LongPolls } from "./long-polls.ts";
+import { RefusalWriter } from "./refusal-writer.ts";
+import { refusedRegistration } from "../rules/refused-registrations.ts";
+import { RegistrationLimit } from "../access/registration-limit.ts";
+import type { Decision, Freshness, Registry, Updated } from "../registry/registry.ts";
+import { acceptReport, isReportDue, registrationsFor, resizeCluster } from "../rules/reports/report-rules.ts";
+import type { Caller, CreateRequest, Ownership, RegisterRequest, Reporter, TokenQuery } from "../rules/requests.ts";
+import { isOutage, type Store, type StoreStats } from "../registry/store.ts";
+import { tokenHash } from "../rules/token-hash.ts";
+import { warningsOf } from "../rules/warnings.ts";
+import { WriteLimit } from "../access/write-limit.ts";
+
+export interface DiscoveryOptions {
+  /** A store that only this process uses, or a registry that it shares with other front ends. */
+  readonly store: Store | Registry;
+  /** Milliseconds since 1970. Default: the system's clock. */
+  readonly now?: () => number;
+  /** Milliseconds on a clock that never jumps. Default: `performance.now`. */
+  readonly monotonicNow?: () => number;
+  /** Returns a unique token. Default: 128 cryptographically random bits. */
+  readonly mintToken?: () => Token;
+  /** Default: a week. */
+  readonly tokenTtlMs?: number;
+  readonly reportTtlMs?: Rules["reportTtlMs"];
+  /** Default: 100. */
+  readonly maxSize?: number;
+  /** Domains that clusters may own, including subdomains. Default: none. */
+  readonly allowedDomains?: readonly string[];
+  /** New members per client and hour. Default: 0, which means no limit. */
+  readonly registrationLimit?: number;
+  /** MiB per client and day, if the registry is shared. Default: 0, which means no limit. */
+  readonly storeWriteLimit?: number;
+  /** The most open long polls. Beyond this number, the oldest ends without an event. Default: 100,000. */
+  readonly maxWaits?: number;
+  /** How often to delete expired tokens. 0 disables it. Default: 5 minutes. */
+  readonly gcIntervalMs?: number;
+  readonly logger?: Logger;
+}
+
+const WEEK_MS = 7 * 24 * 3_600_000;
+/** How often the trusted time is stored. After a crash, the next start continues from the stored time. */
+const SAVE_TIME_INTERVAL_MS = 30_000;
+const CLOCK_TOLERANCE_MS = 60_000;
+/** Tokens live for days, so a clock jump must last an hour before it can expire any. */
+const CLOCK_JUMP_SETTLES_MS = 3_600_000;
+/** A new token also pays for its tombstone, so that deleting it is never refused. */
+const CREATION_WRITES = 2;
+/** A voting member also pays for recording that its response was sent, and then that it was lost. */
+const REGISTRATION_WRITES = { member: 3, proxy: 1 } as const;
+
+const mintHex = customAlphabet("0123456789abcdef", 32);
+
+/** @throws EnvironmentError when the store cannot be read. */
+export async function createDiscovery(options: DiscoveryOptions): Promise<Discovery> {
+  const { store } = options;
+  const logger = (options.logger ?? silentLogger).named("discovery/service");
+  const registry = "update" in store ? store : new LocalRegistry(store, await store.lastIndex(), logger);
+  const service = new DiscoveryService(options, registry, await registry.savedTime(), logger);
+  await service.saveTime();
+  return service;
+}
+
+class DiscoveryService implements Discovery {
+  readonly #registry: Registry;
+  readonly #rules: Rules;
+  readonly #clock: ExpiryClock;
+  readonly #saveTimer: NodeJS.Timeout;
+  readonly #mintToken: () => Token;
+  readonly #logger: Logger;
+  readonly #polls: LongPolls;
+  readonly #registrations: RegistrationLimit;
+  readonly #writes: WriteLimit;
+  readonly #collector: ExpiryCollector;
+  readonly #events: EventLog;
+  readonly #refusals: RefusalWriter;
+  #closing = false;
+
+  constructor(options: DiscoveryOptions, registry: Registry, savedTime: number | undefined, logger: Logger) {
+    this.#registry = registry;
+    this.#rules = {
+      maxSize: options.maxSize ?? 100,
+      tokenTtlMs: options.tokenTtlMs ?? WEEK_MS,
+      reportTtlMs: options.reportTtlMs,
+      allowedDomains: options.allowedDomains ?? [],
+    };
+    this.#mintToken = options.mintToken ?? (() => mintHex() as Token);
+    this.#logger = logger;
+    const { monotonicNow = () => performance.now() } = options;
+    this.#events = new EventLog(logger);
+    this.#writes = new WriteLimit(registry.isShared ? (options.storeWriteLimit ?? 0) : 0, monotonicNow);
+    this.#refusals = new RefusalWriter(registry, this.#writes, monotonicNow);
+    this.#clock = new ExpiryClock({
+      systemNow: options.now ?? Date.now,
+      monotonicNow,
+      savedTime,
+      toleranceMs: CLOCK_TOLERANCE_MS,
+      settlesMs: CLOCK_JUMP_SETTLES_MS,
+      onJump: (differenceMs) =>
+        this.#logger.warn(
+          "the system clock jumped or the service was down; token expiry ignores the jump until the new time proves stable",
+          { "difference-ms": differenceMs, "wait-ms": CLOCK_JUMP_SETTLES_MS },
+        ),
+    });
+    this.#saveTimer = setInterval(() => void this.saveTime(), SAVE_TIME_INTERVAL_MS).unref();
+    this.#registrations = new RegistrationLimit(options.registrationLimit ?? 0);
+    this.#polls = new LongPolls({
+      registry,
+      rules: this.#rules,
+      find: (token, freshness) => this.#find(token, freshness),
+      now: () => this.#now(),
+      maxWaits: options.maxWaits,
+    });
+    this.#collector = new ExpiryCollector({
+      registry,
+      now: () => this.#now(),
+      intervalMs: options.gcIntervalMs ?? 5 * 60_000,
+      logger: options.logger ?? silentLogger,
+      retire: (cluster) => this.#retireExpired(cluster),
+    });
+  }
+
+  get index(): number {
+    return this.#registry.index;
+  }
+
+  get baseIndex(): number {
+    return this.#registry.baseIndex;
+  }
+
+  get waiting(): number {
+    return this.#polls.size;
+  }
+
+  // ---- time
+
+  /** Returns the time by which expiry is judged. */
+  #now(): number {
+    return this.#clock.read().earliest;
+  }
+
+  /** Returns the time and index of the next event. */
+  #moment(nextIndex: number): Moment {
+    return { now: this.#clock.read().latest, nextIndex };
+  }
+
+  async saveTime(): Promise<void> {
+    try {
+      await this.#registry.saveTime(this.#clock.read().trusted);
+    } catch (error) {
+      if (!isOutage(error)) this.#logger.warn("could not store the time in the registry", { error });
+    }
+  }
+
+  // ---- creating
+
+  async create(request: CreateRequest): Promise<Cluster> {
+    const charge = this.#writes.chargeFor(request.caller?.from);
+    try {
+      const cluster = await this.#registry.insert((nextIndex) => {
+        this.#refuseWhenClosing();
+        const built = createCluster(this.#rules, this.#mintToken(), request, this.#moment(nextIndex));
+        charge(built, CREATION_WRITES);
+        return built;
+      });
+      this.#events.created(cluster, request.caller);
+      return cluster;
+    } catch (error) {
+      return this.#events.rethrow("token refused", undefined, request.caller, error);
+    }
+  }
+
+  async createCustom(
+    token: Token,
+    size: number,
+    ownership?: Ownership,
+  ): ReturnType<Discovery["createCustom"]> {
+    const charge = this.#writes.chargeFor(ownership?.caller?.from);
+    let expired: Cluster | undefined;
+    const { result, index } = await this.#update(token, (stored, moment) => {
+      const now = this.#now();
+      const state = stateAt(this.#rules, stored, now);
+      const existing = isCluster(state) ? state : undefined;
+      expired = existing === undefined && isCluster(stored) ? stored : undefined;
+      const cluster = createCustomCluster(this.#rules, token, size, existing, moment, ownership);
+      if (cluster === existing) return { result: { cluster, created: false } };
+      charge(cluster, CREATION_WRITES);
+      const ended = expired === undefined ? [] : [tombstoneOf(this.#rules, expired, now)];
+      return { result: { cluster, created: true }, states: [...ended, cluster], events: 1 };
+    }).catch((error: unknown) => this.#events.rethrow("token refused", token, ownership?.caller, error));
+    if (expired !== undefined) this.#events.write("token expired", expired, undefined, progressOf(expired));
+    if (result.created) this.#events.created(result.cluster, ownership?.caller);
+    return { ...result, index };
+  }
+
+  // ---- members
+
+  /**
+   * A shared registry first stores the response as lost, and corrects that once the response has left. If this front end
+   * dies in between, or cannot learn the outcome, the member may therefore register again at another one.
+   */
+  async register(request: RegisterRequest): Promise<Registration> {
+    const { isShared } = this.#registry;
+    const charge = this.#writes.chargeFor(request.from);
+    let cluster: Cluster | undefined;
+    let isCounted = false;
+    try {
+      const { result, index } = await this.#update(request.token, (stored, moment) => {
+        cluster = this.#mustBeLive(stored);
+        const plan = registerMember(cluster, request, moment);
+        if (plan.created && !isCounted) this.#registrations.add(request.from, moment.now);
+        isCounted ||= plan.created;
+        if (plan.cluster === cluster) return { result: plan };
+        charge(plan.cluster, REGISTRATION_WRITES[plan.role]);
+        const unsent = isShared
+          ? markResponseLost(plan.cluster, plan.member.id, plan.member.createdIndex)
+          : undefined;
+        return { result: plan, states: [unsent ?? plan.cluster], events: plan.created ? 1 : 0 };
+      });
+      if (isShared && result.role === "member" && result.cluster !== cluster)
+        this.#recordResponse(markResponseSent, request.token, result.member.id, result.member.createdIndex);
+      this.#events.registered(cluster, result);
+      return { ...result, index, warnings: warningsOf(result.cluster) };
+    } catch (error) {
+      if (error instanceof RefusedError) await this.#recordRefusal(cluster, request, error);
+      throw error;
+    }
+  }
+
+  async #recordRefusal(
+    cluster: Cluster | undefined,
+    request: RegisterRequest,
+    { code, message }: RefusedError,
+  ): Promise<void> {
+    const refusal = refusedRegistration(request, message, this.#clock.read().latest);
+    const { name, reason } = refusal;
+    this.#events.refused("registration refused", cluster ?? request, request, { name, code, reason });
+    if (cluster !== undefined && !this.#closing) await this.#refusals.add(cluster, refusal);
+  }
+
+  responseLost(token: Token, id: MemberId, createdIndex: number): void {
+    this.#recordResponse(markResponseLost, token, id, createdIndex);
+  }
+
+  #recordResponse(mark: typeof markResponseLost, token: Token, id: MemberId, createdIndex: number): void {
+    if (this.#closing) return;
+    this.#update(token, (stored) => {
+      const after = isCluster(stored) ? mark(stored, id, createdIndex) : undefined;
+      return { result: undefined, states: after === undefined ? [] : [after] };
+    }).catch((error: unknown) => {
+      if (!isOutage(error))
+        this.#logger.warn("could not record whether a response was delivered", {
+          token: tokenHash(token),
+          id,
+          error,
+        });
+    });
+  }
+
+  async remove(token: Token, id: MemberId, caller?: Caller): ReturnType<Discovery["remove"]> {
+    const charge = this.#writes.chargeFor(caller?.from);
+    const { result } = await this.#update(token, (stored, moment) => {
+      const removal = removeMember(this.#mustBeLive(stored, caller), id, moment);
+      charge(removal.cluster);
+      return { result: { ...removal, index: moment.nextIndex }, states: [removal.cluster], events: 1 };
+    }).catch((error: unknown) => this.#events.rethrow("deletion refused", token, caller, error));
+    const { cluster, member, index } = result;
+    this.#events.write("member deleted", cluster, caller, {
+      name: withoutTokens(member.name, cluster),
+      id,
+      ...progressOf(cluster),
+    });
+    return { member, index };
+  }
+
+  // ---- following the running cluster
+
+  report(token: Token, report: Report, reporter: Reporter): Promise<Changed> {
+    return this.#follow(token, reporter, (cluster, now) =>
+      acceptReport(this.#rules, cluster, report, reporter, now),
+    ).catch((error: unknown) => this.#events.rethrow("report refused", token, reporter, error));
+  }
+
+  resize(token: Token, size: number, caller: Caller): Promise<Changed> {
+    return this.#follow(token, caller, (cluster) => resizeCluster(this.#rules, cluster, size)).catch(
+      (error: unknown) => this.#events.rethrow("resize refused", token, caller, error),
+    );
+  }
+
+  isReportDue(cluster: Cluster): boolean {
+    return isReportDue(cluster, this.#clock.read().latest);
+  }
+
+  /** Uses one index, which raises the DNS serial. */
+  async #follow(
+    token: Token,
+    caller: Caller,
+    rule: (cluster: Cluster, now: number) => Cluster,
+  ): Promise<Changed> {
+    const charge = this.#writes.chargeFor(caller.from);
+    let isCounted = false;
+    const { result, index } = await this.#update(token, (stored, { now }) => {
+      const before = this.#mustBeLive(stored, caller);
+      const after = rule(before, now);
+      if (!isCounted) this.#registrations.add(caller.from, now, registrationsFor(before, after, now));
+      isCounted = true;
+      charge(after);
+      return { result: { before, after }, states: [after], events: 1 };
+    });
+    this.#events.followed(result.before, result.after, caller);
+    return { cluster: result.after, index };
+  }
+
+  // ---- lifetime
+
+  async extend(token: Token, byMs: number, caller?: Caller): Promise<Cluster> {
+    const { result } = await this.#update(token, (stored, { now }) => {
+      const cluster = extendCluster(this.#mustBeLive(stored, caller), byMs, now);
+      return { result: cluster, states: [cluster] };
+    });
+    this.#events.write("token extended", result, caller, { "expires-at": new Date(result.expiresAt) });
+    return result;
+  }
+
+  async retire(token: Token, caller?: Caller): ReturnType<Discovery["retire"]> {
+    const { result } = await this.#update(token, (stored, { now, nextIndex }) => ({
+      result: { cluster: this.#mustBeLive(stored, caller), index: nextIndex },
+      states: [deletionOf(this.#rules, token, now)],
+      events: 1,
+    })).catch((error: unknown) => this.#events.rethrow("deletion refused", token, caller, error));
+    this.#events.write("token deleted", result.cluster, caller, progressOf(result.cluster));
+    return result;
+  }
+
+  async #retireExpired({ token, createdIndex }: Cluster): Promise<void> {
+    const { result } = await this.#update<Cluster | undefined>(token, (stored) => {
+      const now = this.#now();
+      // Since the store was read, the token may have been extended, deleted or even created again.
+      if (!isCluster(stored) || stored.createdIndex !== createdIndex || !isExpired(stored, now))
+        return { result: undefined };
+      return { result: stored, states: [tombstoneOf(this.#rules, stored, now)], events: 1 };
+    });
+    if (result !== undefined) this.#events.write("token expired", result, undefined, progressOf(result));
+  }
+
+  // ---- reading
+
+  find(token: Token): Promise<TokenLookup> {
+    return this.#find(token, "current");
+  }
+
+  async #find(token: Token, freshness: Freshness): Promise<TokenLookup> {
+    const { state: stored, index } = await this.#registry.read(token, freshness);
+    const state = stateAt(this.#rules, stored, this.#now());
+    if (state === undefined) return { type: "unknown", index };
+    return isCluster(state)
+      ? { type: "live", cluster: state, index }
+      : { type: "gone", tombstone: state, index };
+  }
+
+  async findByLabel(label: string): Promise<Cluster | undefined> {
+    const token = tokenOfLabel(label);
+    if (token === undefined || labelOfToken(token) === undefined) return undefined;
+    const found = await this.#find(token, "watched");
+    return found.type === "live" ? found.cluster : undefined;
+  }
+
+  async findByDomain(domain: string): Promise<Cluster | undefined> {
+    const owner = await this.#registry.ownerOf(domain);
+    if (owner === undefined) return undefined;
+    const found = await this.#find(owner, "watched");
+    return found.type === "live" ? found.cluster : undefined;
+  }
+
+  domainBelow(domain: string): Promise<boolean> {
+    // A cluster with a domain never expires, so no expiry check is needed.
+    return this.#registry.domainBelow(domain);
+  }
+
+  async *all(): AsyncIterable<Cluster> {
+    const now = this.#now();
+    for await (const cluster of this.#registry.all()) if (!isExpired(cluster, now)) yield cluster;
+  }
+
+  list(query: TokenQuery): Promise<ClusterPage> {
+    return listTokens(this.#registry, query, this.#clock.read());
+  }
+
+  wait(request: WaitRequest): Promise<WaitOutcome> {
+    return this.#polls.wait(request);
+  }
+
+  onChange(listener: ChangeListener, sync?: SyncListeners): () => void {
+    return this.#registry.listeners.add(listener, sync);
+  }
+
+  checkReady(): void {
+    this.#refuseWhenClosing();
+    this.#registry.checkReady();
+  }
+
+  checkWritable(): Promise<void> {
+    return this.#registry.checkWritable();
+  }
+
+  stats(): Promise<StoreStats> {
+    return this.#registry.stats();
+  }
+
+  async close(): Promise<void> {
+    if (this.#closing) return;
+    this.#closing = true;
+    clearInterval(this.#saveTimer);
+    await this.#collector.stop();
+    await this.#refusals.close();
+    await this.#registry.settled();
+    this.#polls.close();
+    await this.#registry.close();
+  }
+
+  // ---- deciding
+
+  /** Every change to an existing token goes through here. `decide` may run several times (see `Decide`). */
+  #update<T>(token: Token, decide: (stored: TokenState, moment: Moment) => Decision<T>): Promise<Updated<T>> {
+    this.#refuseWhenClosing();
+    return this.#registry.update(token, (stored, nextIndex) => decide(stored, this.#moment(nextIndex)));
+  }
+
+  /** @throws RefusedError token_expired, token_retired, token_unknown, key_required. */
+  #mustBeLive(stored: TokenState, caller?: Caller): Cluster {
+    const state = stateAt(this.#rules, stored, this.#now());
+    if (!isCluster(state)) return refuseGone(state);
+    caller?.authorize?.(state);
+    return state;
+  }
+
+  #refuseWhenClosing(): void {
+    if (this.#closing)
+      throw new EnvironmentError("stopping", "the service is stopping; try again in a moment");
+  }
+}

@@ -1,0 +1,337 @@
+/** Two front ends over a simulated etcd, in the situations that the seeded simulation does not reach or judge. */
+import { decode, encode } from "dns-packet";
+import { describe, expect, onTestFinished, test } from "vitest";
+import type { Token } from "#discovery/rules/cluster.ts";
+import { Responder } from "#discovery/dns/responder.ts";
+import { STALE_MS_MAX } from "#discovery/registry/etcd/etcd-registry.ts";
+import { codeOf } from "#lib/errors.ts";
+import { EtcdError } from "#wire/etcd/etcd-error.ts";
+import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
+import { Deployment, type FrontEnd, LAYOUT } from "#test/sim/registry/deployment.ts";
+import type { CallPlan } from "#test/sim/registry/machine.ts";
+import { writesOf } from "#test/sim/registry/memory-etcd.ts";
+import { BASE_URL, HOUR_MS, listOf, longValueOf, request } from "#test/discovery/support/make.ts";
+
+const YEAR_MS = 365 * 24 * HOUR_MS;
+const OUTAGE_LINES = [
+  "the registry's etcd cluster is unreachable",
+  "the registry's etcd cluster is reachable again",
+];
+
+/** Returns a test body that runs in simulated time. */
+function simulated(body: (a: FrontEnd, b: FrontEnd, site: Deployment) => Promise<void>): () => Promise<void> {
+  return async () => {
+    const site = new Deployment();
+    onTestFinished(() => site.stop());
+    const [a, b] = [await site.time.run(site.start()), await site.time.run(site.start())];
+    await site.time.run(body(a, b, site), HOUR_MS);
+  };
+}
+
+async function create({ discovery }: FrontEnd, size = 3): Promise<Token> {
+  return (await discovery.create({ size, baseUrl: BASE_URL })).token;
+}
+
+function join({ discovery }: FrontEnd, token: Token, n: number) {
+  return discovery.register(request(n, { token, discoveryUrls: [] }));
+}
+
+function poll({ discovery, machine }: FrontEnd, token: Token) {
+  return discovery.wait({
+    token,
+    id: undefined,
+    waitIndex: 0,
+    timeoutMs: HOUR_MS,
+    signal: machine.life.signal,
+  });
+}
+
+function outcomeOf(work: Promise<unknown>): Promise<string> {
+  return work.then(() => "ok", codeOf);
+}
+
+function times<T>(length: number, work: (n: number) => Promise<T>): Promise<T[]> {
+  return Promise.all(Array.from({ length }, (_, n) => work(n)));
+}
+
+function planWrites({ machine }: FrontEnd, plan: CallPlan): void {
+  machine.plan = (txn) => (writesOf(txn).length > 0 ? plan : {});
+}
+
+/** Returns a function that counts the SRV records at a domain. */
+function resolverOf({ discovery }: FrontEnd): (domain: string) => Promise<number | undefined> {
+  const zones = {
+    zones: ["d.test"],
+    allowedDomains: ["example.com"],
+    nameServers: [],
+    nameServerAddresses: [],
+  };
+  const responder = new Responder({ discovery, clientPort: 2379, ...zones });
+  return async (domain) => {
+    const query = encode({
+      type: "query",
+      questions: [{ type: "SRV", name: `_etcd-server._tcp.${domain}` }],
+    });
+    return decode(Buffer.from((await responder.respond(query, "tcp")) ?? [])).answers?.length;
+  };
+}
+
+async function expiredAt({ registry, machine }: FrontEnd, now: number): Promise<Token[] | "locked"> {
+  let found: Token[] | "locked" = "locked";
+  await registry.housekeep(
+    async (tokens) => {
+      found = (await tokens.expired(now, 1)).map(({ token }) => token);
+    },
+    now,
+    machine.life.signal,
+  );
+  return found;
+}
+
+describe("batches", () => {
+  test(
+    "250 new tokens take three transactions",
+    simulated(async (a, _b, { etcd }) => {
+      const before = etcd.revision;
+      await times(250, () => create(a));
+      expect(etcd.revision - before).toBe(3);
+    }),
+  );
+
+  test(
+    "large tokens stay within etcd's request limit",
+    simulated(async (a) => {
+      const tokens = await times(8, () => create(a, 1));
+      const fill = (token: Token) =>
+        times(30, (n) => outcomeOf(a.discovery.register(request(n + 1, { token, value: longValueOf(n) }))));
+      expect(new Set((await Promise.all(tokens.map(fill))).flat())).toEqual(new Set(["ok"]));
+    }),
+  );
+
+  test(
+    "two claims of one domain do not share a transaction",
+    simulated(async ({ discovery }) => {
+      const claim = () => outcomeOf(discovery.create({ size: 1, baseUrl: BASE_URL, domain: "example.com" }));
+      expect(await times(2, claim)).toEqual(["ok", "domain_taken"]);
+    }),
+  );
+
+  test(
+    "a flood of DNS names does not delay a member's read",
+    simulated(async (a) => {
+      const token = await create(a);
+      let answered = 0;
+      void times(1000, (n) => a.discovery.findByLabel(`random${n}`).then(() => answered++));
+      await a.discovery.find(token);
+      expect(answered).toBeLessThanOrEqual(100);
+    }),
+  );
+
+  test(
+    "a registry is listed as it was at one moment",
+    simulated(async (a, b) => {
+      const tokens = await times(450, () => create(a));
+      const custom = (await a.discovery.createCustom("zone/last" as Token, 1)).cluster.token;
+      const listed = listOf(b.discovery.all());
+      await a.discovery.retire(custom);
+      expect((await listed).map(({ token }) => token)).toEqual([...tokens, custom]);
+    }),
+  );
+});
+
+describe("an outage", () => {
+  test(
+    "complete tokens and DNS come from the cache for a bounded time",
+    simulated(async (a, b, { time }) => {
+      const { token } = await a.discovery.create({ size: 1, baseUrl: BASE_URL, domain: "example.com" });
+      const incomplete = await create(a);
+      await Promise.all([join(a, token, 1), join(a, incomplete, 1), time.sleep(100)]);
+      await resolverOf(b)("example.com");
+      const resolve = resolverOf(b);
+      const reads = () =>
+        Promise.all(
+          [b.discovery.find(token), resolve(`${token}.d.test`), resolve("example.com")].map(outcomeOf),
+        );
+      b.machine.cutUntil = Infinity;
+      await time.sleep(STALE_MS_MAX - 10_000);
+      expect(await reads()).toEqual(["ok", "ok", "ok"]);
+      expect(await outcomeOf(b.discovery.find(incomplete))).toBe("registry_unreachable");
+      expect(await outcomeOf(create(b))).toBe("registry_unreachable");
+      expect(() => b.discovery.checkReady()).toThrow("does not respond");
+      await time.sleep(20_000);
+      expect(await reads()).toEqual(Array(3).fill("registry_unreachable"));
+      b.machine.cutUntil = 0;
+      await time.sleep(3000);
+      expect(await resolve("example.com")).toBe(1);
+      expect(b.logged).toEqual(OUTAGE_LINES);
+    }),
+  );
+
+  test(
+    "a front end starts without its store, and a registration waits for it",
+    simulated(async (a, _b, site) => {
+      const token = await create(a);
+      const late = await site.start((machine) => (machine.cutUntil = site.time.now + 3000));
+      expect(await join(late, token, 1)).toMatchObject({ created: true });
+      expect(late.logged).toEqual(OUTAGE_LINES);
+    }),
+  );
+
+  test(
+    "an unknown outcome is reported within etcd's 5 s, and the member may try again once",
+    simulated(async (a, b, { time }) => {
+      const token = await create(a, 1);
+      planWrites(a, { failsMs: 3000 });
+      expect(await Promise.race([outcomeOf(join(a, token, 1)), time.sleep(4900)])).toBe("registry_uncertain");
+      expect(await join(b, token, 1)).toMatchObject({ created: false, rank: 0 });
+      expect(await outcomeOf(join(b, token, 1))).toBe("member_exists");
+    }),
+  );
+
+  test(
+    "the write that fills the store is acknowledged, and reads continue",
+    simulated(async (a) => {
+      const token = await create(a);
+      const full = { failsMs: 5, error: new EtcdError("unknown", RPC_ERRORS.noSpace) };
+      planWrites(a, full);
+      expect(await join(a, token, 1)).toMatchObject({ created: true });
+      planWrites(a, { ...full, arrivesMs: "never" });
+      expect(await outcomeOf(join(a, token, 2))).toBe("registry_full");
+      expect(await outcomeOf(a.discovery.checkWritable())).toBe("registry_full");
+      expect(() => a.discovery.checkReady()).not.toThrow();
+    }),
+  );
+
+  test(
+    "polls are answered even if no watch delivers anything",
+    simulated(async (a, b, { time }) => {
+      const token = await create(a);
+      const watch = b.machine.watch.bind(b.machine);
+      b.machine.watch = (_span, revision, signal) => watch({ key: "other" }, revision, signal);
+      b.machine.failWatch("silent");
+      const waiting = poll(b, token);
+      await time.sleep(100);
+      await join(a, token, 1);
+      expect(await waiting).toMatchObject({ type: "event" });
+    }),
+  );
+
+  test(
+    "a restore drops the caches, cuts off polls and raises the serial",
+    simulated(async (a, b, { time, etcd }) => {
+      const [complete, incomplete] = [await create(a, 1), await create(a)];
+      const backup = etcd.revision;
+      await Promise.all([join(a, complete, 1), join(a, incomplete, 1), time.sleep(100)]);
+      const [resolve, waiting, serial] = [resolverOf(b), poll(b, incomplete), b.discovery.index];
+      expect(await resolve(`${complete}.d.test`)).toBe(1);
+      await time.sleep(100);
+      // This front end sleeps until the revision has passed the old one, so only the other one notices the restore.
+      b.machine.pausedUntil = time.now + 3000;
+      etcd.restore(backup);
+      for (let n = 0; n < 10; n++) await create(a);
+      expect(await waiting).toEqual({ type: "stale" });
+      await time.sleep(3000);
+      expect(await resolve(`${complete}.d.test`)).toBe(0);
+      expect(b.discovery.index).toBeGreaterThan(serial + 10);
+      expect(a.discovery.index).toBe(b.discovery.index);
+    }),
+  );
+
+  test(
+    "a restore is noticed although other users have raised the revision again",
+    simulated(async (a, _b, { time, etcd }) => {
+      const [token, backup, resolve] = [await create(a, 1), etcd.revision, resolverOf(a)];
+      await Promise.all([join(a, token, 1), time.sleep(100)]);
+      expect(await resolve(`${token}.d.test`)).toBe(1);
+      const serial = a.discovery.index;
+      etcd.restore(backup);
+      for (let n = 0; n < 20; n++) etcd.write({ type: "put", key: "/other", value: "" });
+      await time.sleep(4000);
+      expect(await resolve(`${token}.d.test`)).toBe(0);
+      expect(a.discovery.index).toBeGreaterThan(serial);
+    }),
+  );
+
+  test(
+    "a store that returns unusable is logged once more",
+    simulated(async (_a, _b, site) => {
+      site.etcd.write({ type: "put", key: LAYOUT.meta, value: "foreign" });
+      const late = await site.start((machine) => (machine.cutUntil = site.time.now + 3000));
+      await site.time.sleep(10_000);
+      expect(late.logged).toEqual([OUTAGE_LINES[0], OUTAGE_LINES[0]]);
+    }),
+  );
+});
+
+describe("stored values", () => {
+  test(
+    "fields of a newer version survive a change",
+    simulated(async (a, b, { etcd, time }) => {
+      const token = await create(a);
+      await Promise.all([join(a, token, 1), time.sleep(100)]);
+      const key = LAYOUT.token(token);
+      const stored = () => etcd.range({ key }).pairs[0]?.value ?? "";
+      etcd.write({ type: "put", key, value: stored().replaceAll("{", '{"future":1,') });
+      await join(b, token, 2);
+      expect(stored().match(/future/g)).toHaveLength(3);
+    }),
+  );
+
+  test(
+    "a damaged or deleted value affects only its token",
+    simulated(async (a, _b, { etcd, time }) => {
+      const [damaged, deleted, intact] = [await create(a), await create(a), await create(a)];
+      etcd.write(
+        { type: "put", key: LAYOUT.token(damaged), value: "{" },
+        { type: "delete", key: LAYOUT.token(deleted) },
+      );
+      expect(await outcomeOf(join(a, damaged, 1))).toBe("registry_corrupt");
+      expect(await listOf(a.discovery.all())).toMatchObject([{ token: intact }]);
+      await time.sleep(200_000);
+      expect(await expiredAt(a, YEAR_MS)).toEqual([intact]);
+      await time.sleep(2000);
+      expect(await a.discovery.stats()).toMatchObject({ clusters: 1 });
+    }),
+  );
+
+  test(
+    "a newer format stops new and running front ends",
+    simulated(async (a, _b, site) => {
+      site.etcd.write({ type: "put", key: LAYOUT.meta, value: '{"format":2}' });
+      expect(await outcomeOf(site.start())).toBe("registry_newer");
+      await site.time.sleep(2000);
+      expect(await outcomeOf(create(a))).toBe("registry_newer");
+    }),
+  );
+});
+
+describe("housekeeping", () => {
+  test(
+    "one front end works at a time",
+    simulated(async (a, b) => {
+      expect(await Promise.all([expiredAt(a, 0), expiredAt(b, 0)])).toEqual([[], "locked"]);
+      expect(await expiredAt(b, 0)).toEqual([]);
+    }),
+  );
+
+  test(
+    "a front end whose clock is ahead deletes nothing and warns",
+    simulated(async (a) => {
+      await create(a);
+      expect(await expiredAt(a, YEAR_MS)).toEqual([]);
+      await a.registry.saveTime(YEAR_MS);
+      expect(a.logged).toEqual([expect.stringContaining("this clock is ahead")]);
+    }),
+  );
+
+  test(
+    "all front ends report the same size",
+    simulated(async (a, b, { time }) => {
+      await join(b, await create(a), 1);
+      await a.discovery.retire(await create(b));
+      await time.sleep(3000);
+      expect(await a.discovery.stats()).toMatchObject({ clusters: 1, members: 1 });
+      expect(await b.discovery.stats()).toEqual(await a.discovery.stats());
+    }),
+  );
+});

@@ -1,0 +1,32 @@
+import * as fc from "fast-check";
+import { expect, test } from "vitest";
+import type { Token } from "#discovery/rules/cluster.ts";
+import { Layout } from "#discovery/registry/etcd/layout.ts";
+import { clusterIn, parseRecord } from "#discovery/registry/etcd/token-record.ts";
+import { sealed, TOKEN } from "#test/discovery/support/make.ts";
+
+const record = { format: 1, index: 5, writes: ["a.1"], state: sealed(3) };
+const text = JSON.stringify(record);
+
+test("a record is read only under its own token and in a known format", () => {
+  expect(parseRecord(TOKEN, text)).toEqual(record);
+  expect(parseRecord("discovery/other" as Token, text)).toBeUndefined();
+  expect(parseRecord(TOKEN, JSON.stringify({ ...record, format: 2 }))).toBeUndefined();
+});
+
+test("a record with any value in any field is rejected or usable", () => {
+  const fields = fc.constantFrom("", ...(text.match(/\w+(?=":)/g) ?? []));
+  const property = fc.property(fields, fc.jsonValue({ maxDepth: 2 }), (field, replacement) => {
+    let isReplaced = false;
+    const damaged = JSON.stringify(record, (key, value: unknown) => {
+      if (isReplaced || key !== field) return value;
+      isReplaced = true;
+      return replacement;
+    });
+    const parsed = parseRecord(TOKEN, damaged);
+    expect(new Layout("/").pointers(parsed?.state).join()).not.toContain("NaN");
+    for (const { name, peerUrls } of clusterIn(parsed)?.members ?? [])
+      for (const each of [name, ...peerUrls]) expect(each).toBeTypeOf("string");
+  });
+  fc.assert(property, { numRuns: 1000 });
+});

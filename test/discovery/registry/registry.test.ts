@@ -1,0 +1,317 @@
+/** The contract of `Registry`, which runs once for each store. */
+import { describe, expect, onTestFinished, test } from "vitest";
+import type { Cluster, Token } from "#discovery/rules/cluster.ts";
+import {
+  createCluster,
+  createCustomCluster,
+  deletionOf,
+  isCluster,
+  refuseGone,
+  registerMember,
+} from "#discovery/rules/cluster-rules.ts";
+import { LocalRegistry } from "#discovery/registry/local-registry.ts";
+import type { ExpiredTokens, Registry } from "#discovery/registry/registry.ts";
+import type { CreateRequest, RegisterRequest } from "#discovery/rules/requests.ts";
+import { silentLogger } from "#lib/logger.ts";
+import { temporaryFolder } from "#test/support/temporary-folder.ts";
+import { openTestStore } from "#test/support/test-store.ts";
+import {
+  BASE_URL,
+  HOUR_MS,
+  listOf,
+  longValueOf,
+  NOW,
+  rejectionOf,
+  request,
+  rules,
+  TOKEN,
+  urlOf,
+} from "../support/make.ts";
+
+const CUSTOM = "discovery/a" as Token;
+let minted = 0;
+
+/** `peer` is a second front end. A registry that cannot be shared is its own peer. */
+async function open(folder = temporaryFolder()) {
+  const connect = async (): Promise<Registry> => {
+    const store = await openTestStore(folder);
+    return "update" in store ? store : new LocalRegistry(store, await store.lastIndex(), silentLogger);
+  };
+  const registry = await connect();
+  const peer = registry.isShared ? await connect() : registry;
+  const opened = [...new Set([registry, peer])];
+  const close = async (): Promise<void> => {
+    for (const each of opened.splice(0)) await each.close();
+  };
+  onTestFinished(close);
+  const restart = async (): Promise<Registry> => {
+    await close();
+    return (await open(folder)).registry;
+  };
+  return { registry, peer, restart };
+}
+
+function mint(registry: Registry, wanted: Partial<CreateRequest> = {}, now = NOW): Promise<Cluster> {
+  const token = String(++minted).padStart(32, "0") as Token;
+  return registry.insert((nextIndex) =>
+    createCluster(rules(), token, { size: 3, baseUrl: BASE_URL, ...wanted }, { now, nextIndex }),
+  );
+}
+
+function createCustom(registry: Registry, token = CUSTOM) {
+  return registry.update(token, (_state, nextIndex) => {
+    const cluster = createCustomCluster(rules(), token, 3, undefined, { now: NOW, nextIndex });
+    return { result: cluster, states: [cluster], events: 1 };
+  });
+}
+
+function register(registry: Registry, token: Token, n: number, changes: Partial<RegisterRequest> = {}) {
+  return registry.update(token, (state, nextIndex) => {
+    const plan = registerMember(isCluster(state) ? state : refuseGone(state), request(n, changes), {
+      now: NOW,
+      nextIndex,
+    });
+    return plan.created ? { result: plan, states: [plan.cluster], events: 1 } : { result: plan };
+  });
+}
+
+function retire(registry: Registry, token: Token) {
+  const tombstone = deletionOf(rules(), token, NOW);
+  return registry.update(token, () => ({ result: tombstone, states: [tombstone], events: 1 }));
+}
+
+async function sweep<T>(
+  registry: Registry,
+  work: (tokens: ExpiredTokens) => Promise<T>,
+): Promise<T | undefined> {
+  let result: T | undefined;
+  await registry.housekeep(
+    async (tokens) => void (result = await work(tokens)),
+    NOW,
+    new AbortController().signal,
+  );
+  return result;
+}
+
+async function stateOf(registry: Registry, token: Token): Promise<unknown> {
+  return (await registry.read(token, "current")).state;
+}
+
+function upTo(length: number): number[] {
+  return Array.from({ length }, (_, n) => n);
+}
+
+describe("reading", () => {
+  test("a new registry is ready and empty, even after a health check", async () => {
+    const { registry } = await open();
+    const { index } = registry;
+    registry.checkReady();
+    await registry.checkWritable();
+    expect(await registry.read(TOKEN, "current")).toEqual({ state: undefined, index: 1 });
+    expect([registry.index, registry.baseIndex, await registry.savedTime()]).toEqual([index, 1, undefined]);
+    expect(await listOf(registry.all())).toEqual([]);
+  });
+
+  test("a current read includes every acknowledged change, and the next event has a higher index", async () => {
+    const { registry, peer } = await open();
+    const { token } = await mint(registry, { declared: [{ name: "first", peerUrl: urlOf(99) }], size: 1 });
+    for (const n of upTo(3)) {
+      const before = await peer.read(token, "current");
+      const { result, index } = await register(registry, token, n);
+      expect(result.member.createdIndex).toBeGreaterThan(before.index);
+      expect(await peer.read(token, "current")).toEqual({ state: result.cluster, index });
+    }
+  });
+
+  test("tokens, counts, the time and the serial survive a restart", async () => {
+    const { registry, restart } = await open();
+    const { token } = await mint(registry, { domain: "example.com", clientPort: 4001 });
+    await createCustom(registry);
+    const tombstone = (await retire(registry, CUSTOM)).result;
+    const { result, index } = await register(registry, token, 1, {
+      value: `é😀'"\\=${urlOf(1)}`,
+      connection: "c",
+    });
+    await registry.saveTime(NOW);
+    const again = await restart();
+    expect(await again.read(token, "watched")).toEqual({ state: result.cluster, index });
+    expect(await stateOf(again, CUSTOM)).toEqual(tombstone);
+    expect(await again.stats()).toMatchObject({ clusters: 1, members: 1 });
+    expect([again.index, await again.savedTime(), await again.ownerOf("example.com")]).toEqual([
+      registry.index,
+      NOW,
+      token,
+    ]);
+  });
+
+  test("similar and odd names are separate tokens, which all expire", async () => {
+    const { registry, peer } = await open();
+    const tokens = ["a", "A", "a/b", "a0", "../meta", "é", "\uFEFFa", "😀", "%_", "a\0b"] as Token[];
+    await Promise.all(tokens.map((token) => createCustom(registry, token)));
+    for (const listed of [
+      await listOf(peer.all()),
+      await sweep(peer, (due) => due.expired(NOW + HOUR_MS, 50)),
+    ])
+      expect(listed?.map(({ token }) => token).toSorted()).toEqual(tokens.toSorted());
+  });
+
+  test("all clusters are listed as they were at one moment, without tombstones", async () => {
+    const { registry, peer } = await open();
+    await retire(registry, (await mint(registry)).token);
+    const many = await Promise.all(upTo(210).map(() => mint(registry)));
+    const [changed, deleted] = [await mint(registry), await mint(registry)];
+    const seen: Cluster[] = [];
+    for await (const cluster of peer.all())
+      if (seen.push(cluster) === 1)
+        await Promise.all([
+          register(registry, changed.token, 1),
+          retire(registry, deleted.token),
+          mint(registry),
+        ]);
+    expect(seen).toEqual([...many, changed, deleted]);
+  });
+});
+
+describe("updating", () => {
+  test("concurrent updates keep each caller's order, and never share a rank or an index", async () => {
+    const { registry, peer } = await open();
+    const { token, createdIndex } = await mint(registry);
+    const ranks = await Promise.all(
+      [registry, peer].map((each, side) =>
+        Promise.all(upTo(10).map(async (n) => (await register(each, token, 10 * side + n)).result.rank)),
+      ),
+    );
+    for (const own of ranks) expect(own).toEqual(own.toSorted((a, b) => a - b));
+    expect(new Set(ranks.flat())).toEqual(new Set(upTo(20)));
+    expect(await stateOf(peer, token)).toMatchObject({
+      members: upTo(20).map((n) => ({ createdIndex: createdIndex + 1 + n })),
+    });
+  });
+
+  test("a refusal and a repetition use no index and do not affect their neighbours", async () => {
+    const { registry } = await open();
+    const { token, createdIndex } = await mint(registry);
+    expect(
+      await Promise.all([
+        register(registry, token, 1),
+        rejectionOf(register(registry, token, 2, { value: `m1=${urlOf(2)}` })),
+        register(registry, token, 1),
+        register(registry, token, 3),
+      ]),
+    ).toMatchObject([
+      { result: { rank: 0 } },
+      { code: "name_taken" },
+      { result: { created: false } },
+      { result: { rank: 1 }, index: createdIndex + 2 },
+    ]);
+  });
+
+  test("megabytes of concurrent changes are all stored when the registry has settled", async () => {
+    const { registry, peer } = await open();
+    const clusters = await Promise.all(upTo(6).map(() => mint(registry, { size: 1 })));
+    const updates = clusters.flatMap(({ token }) =>
+      upTo(25).map((n) => register(registry, token, n, { value: longValueOf(n) })),
+    );
+    await registry.settled();
+    expect((await listOf(peer.all())).map(({ members }) => members.length)).toEqual(clusters.map(() => 25));
+    await Promise.all(updates);
+  });
+
+  test("listeners get each change once and in order, with a growing serial that all front ends share", async () => {
+    const { registry, peer } = await open();
+    const [heard, serials]: [unknown[], number[]] = [[], [peer.index]];
+    peer.listeners.add(({ before, after }, index) => heard.push([before, after, index]));
+    registry.listeners.add(() => serials.push(registry.index));
+    const empty = await mint(registry);
+    const { cluster } = (await register(registry, empty.token, 1)).result;
+    await register(registry, empty.token, 1);
+    await retire(registry, empty.token);
+    await expect
+      .poll(() => heard)
+      .toEqual([
+        [undefined, empty, 2],
+        [empty, cluster, 3],
+        [cluster, undefined, 4],
+      ]);
+    expect(serials).toEqual([...new Set(serials)].toSorted((a, b) => a - b));
+    expect(peer.index).toBe(serials[3]);
+  });
+});
+
+describe("domains", () => {
+  test("one of several concurrent claims wins, and deleting its token frees the domain", async () => {
+    const { registry, peer } = await open();
+    const domain = "example.com";
+    const outcomes = await Promise.allSettled(
+      [registry, peer, registry].map((each) => mint(each, { domain })),
+    );
+    expect(outcomes.filter(({ status }) => status === "rejected")).toMatchObject(
+      upTo(2).map(() => ({ reason: { code: "domain_taken" } })),
+    );
+    const owner = (await peer.ownerOf(domain)) ?? TOKEN;
+    expect(await listOf(peer.all())).toMatchObject([{ token: owner }]);
+    await retire(registry, owner);
+    expect(await peer.ownerOf(domain)).toBeUndefined();
+    expect((await mint(peer, { domain })).token).toBe(await registry.ownerOf(domain));
+  });
+
+  test("a domain is below another only by whole labels", async () => {
+    const { registry, peer } = await open();
+    await mint(registry, { domain: "a.b-c.example.com" });
+    for (const above of ["com", "b-c.example.com"])
+      expect([await peer.domainBelow(above), await peer.ownerOf(above)]).toEqual([true, undefined]);
+    for (const other of ["a.b-c.example.com", "b.example.com", "c.example.com"])
+      expect(await peer.domainBelow(other)).toBe(false);
+  });
+});
+
+describe("housekeeping", () => {
+  test("clusters are due from the millisecond of their expiry, oldest first, unless they own a domain", async () => {
+    const { registry } = await open();
+    const [young, old] = [await mint(registry, {}, NOW + 1), await mint(registry)];
+    await mint(registry, { domain: "example.com" });
+    const expired = (ms: number, limit: number) =>
+      sweep(registry, (due) => due.expired(NOW + HOUR_MS + ms, limit));
+    expect([await expired(-1, 9), await expired(0, 9), await expired(1, 1), await expired(1, 9)]).toEqual([
+      [],
+      [old],
+      [old],
+      [old, young],
+    ]);
+  });
+
+  test("due tombstones are forgotten up to the limit, but a token that was created again stays", async () => {
+    const { registry, restart } = await open();
+    const tokens = [CUSTOM, "b", "c", "d"] as Token[];
+    for (const step of [createCustom, retire])
+      await Promise.all(tokens.map((token) => step(registry, token)));
+    const { result } = await createCustom(registry);
+    const forget = (ms: number) => sweep(registry, (due) => due.forget(NOW + HOUR_MS + ms, 2));
+    expect([await forget(-1), await forget(0)]).toEqual([0, 2]);
+    // A store may keep the replaced tombstone until now.
+    expect(await forget(0)).toBeOneOf([1, 2]);
+    const again = await restart();
+    expect(await Promise.all(tokens.map((token) => stateOf(again, token)))).toEqual([
+      result,
+      undefined,
+      undefined,
+      undefined,
+    ]);
+  });
+
+  test("a forgotten custom token continues above its earlier indexes", async () => {
+    const { registry, restart } = await open();
+    await createCustom(registry);
+    const { index } = await retire(registry, CUSTOM);
+    expect(await sweep(registry, (due) => due.forget(NOW + HOUR_MS, 1))).toBe(1);
+    expect((await createCustom(await restart())).result.createdIndex).toBeGreaterThan(index);
+  });
+
+  test("only one front end works at a time, and a failure does not block the next run", async () => {
+    const { registry, peer } = await open();
+    const other = () => sweep(peer, () => Promise.resolve("ran"));
+    expect(await sweep(registry, other)).toBe(registry.isShared ? undefined : "ran");
+    await expect(sweep(registry, () => Promise.reject(new Error("broken")))).rejects.toThrow("broken");
+    expect(await other()).toBe("ran");
+  });
+});

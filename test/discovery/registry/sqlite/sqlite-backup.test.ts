@@ -1,0 +1,181 @@
+/** The registry is copied while a service has it, and when none has: whole, or not at all. */
+import { createHash } from "node:crypto";
+import { existsSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { createServer } from "node:net";
+import { join } from "node:path";
+import Database from "better-sqlite3";
+import { expect, onTestFinished, test } from "vitest";
+import { backupSocketOf, openBackupSocket } from "#discovery/registry/sqlite/backup-socket.ts";
+import { openSqliteStore, type SqliteStore } from "#discovery/registry/sqlite/sqlite.ts";
+import { backUpSqlite } from "#discovery/registry/sqlite/sqlite-backup.ts";
+import { createLogger, silentLogger } from "#lib/logger.ts";
+import { newCluster } from "#test/discovery/support/make.ts";
+import { temporaryFolder } from "#test/discovery/support/temporary-folder.ts";
+
+interface Place {
+  readonly registry: string;
+  readonly target: string;
+  readonly store: SqliteStore;
+}
+
+async function openPlace(): Promise<Place> {
+  const folder = temporaryFolder();
+  const registry = join(folder, "registry.db");
+  const store = await openSqliteStore(registry);
+  onTestFinished(() => store.close().catch(() => {}));
+  const after = newCluster(3);
+  await store.commit([{ token: after.token, before: undefined, after }], after.createdIndex);
+  return { registry, target: join(folder, "copy.db"), store };
+}
+
+const digestOf = (path: string): string => createHash("sha256").update(readFileSync(path)).digest("hex");
+
+test("a file that is held stands still, whatever is written, and moves on when it is let go", async () => {
+  const { registry, store } = await openPlace();
+  const release = store.holdFile();
+  const before = digestOf(registry);
+  // Far more than what is moved into the file at once.
+  for (let i = 0; i < 100; i++) await store.checkWritable();
+  expect(digestOf(registry)).toBe(before);
+  release();
+  await store.checkWritable();
+  expect(digestOf(registry)).not.toBe(before);
+});
+
+test("a service that runs is copied through its backup socket, and goes on", async () => {
+  const { registry, target, store } = await openPlace();
+  const listener = await openBackupSocket(store, registry, silentLogger);
+  onTestFinished(() => listener.close());
+  expect(await backUpSqlite(registry, target)).toEqual({ clusters: 1, members: 0 });
+  await store.checkWritable();
+  // The new copy replaces the older one.
+  expect(await backUpSqlite(registry, target)).toEqual({ clusters: 1, members: 0 });
+  expect(statSync(target).mode & 0o777).toBe(0o600);
+  // A plain file, that any program for SQLite can read beside others.
+  const copy = new Database(target, { readonly: true });
+  expect(copy.pragma("journal_mode", { simple: true })).toBe("delete");
+  copy.close();
+
+  const restored = await openSqliteStore(target);
+  expect(await restored.load(newCluster(3).token)).toEqual(newCluster(3));
+  await restored.close();
+  await listener.close();
+  expect(existsSync(backupSocketOf(registry))).toBe(false);
+});
+
+test("what an earlier copy left, that was killed as it changed its file, is not taken for this one's", async () => {
+  const { registry, target, store } = await openPlace();
+  const [part, journal] = [`${target}.part`, `${target}.part-journal`];
+  const killed = new Database(part);
+  killed.pragma("cache_size = 1");
+  killed.exec(
+    "CREATE TABLE t (v); INSERT INTO t VALUES (randomblob(100000)); BEGIN; UPDATE t SET v = randomblob(99999)",
+  );
+  const left = readFileSync(journal);
+  killed.close();
+  writeFileSync(journal, left);
+
+  const listener = await openBackupSocket(store, registry, silentLogger);
+  onTestFinished(() => listener.close());
+  expect(await backUpSqlite(registry, target)).toEqual({ clusters: 1, members: 0 });
+  expect(readdirSync(join(registry, "..")).filter((name) => name.includes("part"))).toEqual([]);
+});
+
+test("the registry is not replaced by its copy", async () => {
+  const { registry, store } = await openPlace();
+  const listener = await openBackupSocket(store, registry, silentLogger);
+  onTestFinished(() => listener.close());
+  const { ino } = statSync(registry);
+  const copied = backUpSqlite(registry, registry);
+  await expect(copied).rejects.toThrow(
+    `${registry} is the registry itself; choose another file for the backup`,
+  );
+  expect(statSync(registry).ino).toBe(ino);
+});
+
+test("what begins with a copy gives no index that was given since it was made", async () => {
+  const { registry, target, store } = await openPlace();
+  const copiedAt = await store.lastIndex();
+  await store.close();
+  await backUpSqlite(registry, target);
+  const restored = await openSqliteStore(target);
+  onTestFinished(() => restored.close());
+  const leap = (await restored.lastIndex()) - copiedAt;
+  expect(leap).toBe(1_000_000_000);
+  // Secondaries take a serial for a later one up to here (RFC 1982 §3.2).
+  expect(leap).toBeLessThan(2 ** 31);
+});
+
+test("so is the registry of one that does not run", async () => {
+  const { registry, target, store } = await openPlace();
+  await store.close();
+  expect(await backUpSqlite(registry, target)).toEqual({ clusters: 1, members: 0 });
+  expect(readdirSync(join(registry, ".."))).toEqual(["copy.db", "registry.db"]);
+});
+
+test.each([
+  ["a service that stops meanwhile", "still\n", "the service stopped or canceled the backup; try again"],
+  ["one that is being copied already", "another backup is under way\n", "another backup is under way"],
+])("%s leaves the last copy as it was", async (_what, says, reason) => {
+  const { registry, target } = await openPlace();
+  writeFileSync(target, "the last one");
+  const listener = createServer((socket) => {
+    socket.write(says);
+    socket.on("data", () => socket.end());
+  });
+  await new Promise<void>((resolve) => {
+    listener.listen(backupSocketOf(registry), resolve);
+  });
+  onTestFinished(() => {
+    listener.close();
+  });
+  await expect(backUpSqlite(registry, target)).rejects.toThrow(
+    `registry ${registry}: no backup was made: ${reason}`,
+  );
+  expect(readFileSync(target, "utf8")).toBe("the last one");
+  expect(existsSync(`${target}.part`)).toBe(false);
+});
+
+test("the backup socket admits one at a time", async () => {
+  const { registry, target, store } = await openPlace();
+  const release = store.holdFile();
+  let held = 0;
+  const listener = await openBackupSocket(
+    {
+      holdFile: () => {
+        held++;
+        return release;
+      },
+    },
+    registry,
+    silentLogger,
+  );
+  onTestFinished(() => listener.close());
+  const results = await Promise.allSettled([
+    backUpSqlite(registry, target),
+    backUpSqlite(registry, `${target}2`),
+  ]);
+  expect(results.map(({ status }) => status).toSorted()).toEqual(["fulfilled", "rejected"]);
+  expect(held).toBe(1);
+});
+
+test("a failed copy is reported", async () => {
+  const { registry, target, store } = await openPlace();
+  await store.close();
+  await expect(backUpSqlite(`${registry}x`, target)).rejects.toThrow(
+    `there is no registry ${registry}x; set --data-dir to the service's data directory`,
+  );
+  for (const nowhere of [`${registry}/x`, `${registry}.d/x`]) {
+    const error = `cannot copy ${registry} to ${nowhere}: E`;
+    await expect(backUpSqlite(registry, nowhere)).rejects.toThrow(error);
+  }
+});
+
+test("a path that is too long for a socket costs the backup, not the service", async () => {
+  const { store } = await openPlace();
+  const lines: string[] = [];
+  const logger = createLogger("info", (line) => lines.push(line));
+  const listener = await openBackupSocket(store, `/${"long/".repeat(40)}registry.db`, logger);
+  await listener.close();
+  expect(lines.join("")).toContain("the registry can only be backed up while the service is stopped");
+});

@@ -1,0 +1,76 @@
+/** Token expiry under a system clock that jumps, with the real store and collector. */
+import { expect, onTestFinished, test, vi } from "vitest";
+import type { Token } from "#discovery/rules/cluster.ts";
+import { createDiscovery } from "#discovery/service/service.ts";
+import { openTestStore } from "#test/support/test-store.ts";
+import { BASE_URL, HOUR_MS, NOW } from "../support/make.ts";
+import { temporaryFolder } from "../support/temporary-folder.ts";
+
+const DAY_MS = 24 * HOUR_MS;
+
+async function start(jump = 0, folder = temporaryFolder()) {
+  const clock = { elapsed: 0, jump };
+  const store = await openTestStore(folder);
+  const collect = "forget" in store ? vi.spyOn(store, "forget") : vi.spyOn(store, "housekeep");
+  const discovery = await createDiscovery({
+    store,
+    now: () => NOW + clock.elapsed + clock.jump,
+    monotonicNow: () => clock.elapsed,
+    tokenTtlMs: DAY_MS,
+    gcIntervalMs: 1,
+  });
+  onTestFinished(() => discovery.close());
+  return {
+    clock,
+    discovery,
+    create: async () => (await discovery.create({ size: 3, baseUrl: BASE_URL })).token,
+    survivesCollection: async (token: Token) => {
+      collect.mockClear();
+      await vi.waitUntil(() => collect.mock.calls.length >= 2, { interval: 1, timeout: 30_000 });
+      return (await discovery.find(token)).type === "live";
+    },
+  };
+}
+
+test("a jump forward expires a token only after it has lasted an hour", async () => {
+  const { clock, create, survivesCollection } = await start();
+  const old = await create();
+  clock.jump = 10 * DAY_MS;
+  const young = await create();
+  clock.elapsed = HOUR_MS - 1;
+  expect(await survivesCollection(old)).toBe(true);
+  clock.elapsed = HOUR_MS;
+  expect([await survivesCollection(old), await survivesCollection(young)]).toEqual([false, true]);
+});
+
+test("short jumps do not add up", async () => {
+  const { clock, create, survivesCollection } = await start();
+  const token = await create();
+  for (const days of [10, 0, 10, 20, -10, 10]) {
+    clock.jump = days * DAY_MS;
+    clock.elapsed += 0.6 * HOUR_MS;
+    expect(await survivesCollection(token)).toBe(true);
+  }
+});
+
+test("a token created during a jump backward gets its full lifetime", async () => {
+  const { clock, create, survivesCollection } = await start();
+  clock.jump = -10 * DAY_MS;
+  const token = await create();
+  clock.jump = 0;
+  clock.elapsed = DAY_MS - 1;
+  expect(await survivesCollection(token)).toBe(true);
+  clock.elapsed = DAY_MS;
+  expect(await survivesCollection(token)).toBe(false);
+});
+
+test("restarts with a wrong clock expire nothing", async () => {
+  const folder = temporaryFolder();
+  const tokens: Token[] = [];
+  for (const days of [0, 10, 10, -10, 0]) {
+    const { discovery, create, survivesCollection } = await start(days * DAY_MS, folder);
+    tokens.push(await create());
+    for (const token of tokens) expect(await survivesCollection(token)).toBe(true);
+    await discovery.close();
+  }
+});

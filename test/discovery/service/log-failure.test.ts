@@ -1,0 +1,73 @@
+/** A bug fails one request and is logged with its stack. An exception that escapes would fail the test run. */
+import { expect, onTestFinished, test, vi } from "vitest";
+import { DnsServer } from "#discovery/dns/server.ts";
+import { InvariantError } from "#lib/errors.ts";
+import { createLogger } from "#lib/logger.ts";
+import { newWatchCreateRequest } from "#wire/proto/gen/rpc.ts";
+import { queryFor, rcodeOf, TcpClient, UdpClient } from "../dns/support/ask.ts";
+import { MemoryRegistry } from "../dns/support/memory-registry.ts";
+import { openServer } from "../http/socket.ts";
+import { TOKEN } from "../support/make.ts";
+import { FaceClient, utf8 } from "../v3/client.ts";
+
+const BUG = new InvariantError("planted");
+const STACK = /Error: planted.{1,10} at /;
+
+test("a failed assertion is the error of one HTTP or gRPC request", async () => {
+  const { app, url, discovery, newToken, logged } = await openServer();
+  const [path, client] = [await newToken(), new FaceClient(url)];
+  const key = utf8(`/_etcd/registry${path}/_config/size`);
+  const find = vi.spyOn(discovery, "find").mockRejectedValue(BUG);
+  expect((await app.request(path)).status).toBe(503);
+  expect(logged.join("")).toMatch(STACK);
+  expect(await client.refusal(client.range({ key }))).toBe("13 internal error");
+  const watch = client.watch();
+  watch.send({ createRequest: newWatchCreateRequest({ key }) });
+  expect(await watch.ended).toBe("13 internal error");
+  expect(logged.join("")).not.toContain(path);
+  find.mockRestore();
+  expect((await client.range({ key })).count).toBe(1);
+});
+
+test.each([0, 1])(
+  "a failed assertion is SERVFAIL for one DNS query, with %i UDP threads",
+  async (udpThreads) => {
+    const discovery = new MemoryRegistry();
+    const logged: string[] = [];
+    const dns = await DnsServer.start({
+      listen: [{ host: "127.0.0.1", port: 0 }],
+      zones: ["z"],
+      allowedDomains: [],
+      clientPort: 2379,
+      rateLimit: 0,
+      udpThreads,
+      secondaries: [],
+      allowTransfer: ["127.0.0.1"],
+      nameServers: [],
+      nameServerAddresses: [],
+      discovery,
+      logger: createLogger("error", (line) => logged.push(line)),
+    });
+    onTestFinished(() => dns.close());
+    const address = { host: "127.0.0.1", port: dns.addresses[0]?.port ?? 0 };
+    const [udp, tcp] = [new UdpClient(address), await TcpClient.open(address)];
+    onTestFinished(() => {
+      udp.close();
+      tcp.close();
+    });
+    // Reading the serial fails synchronously, and reading a cluster fails asynchronously.
+    const index = vi.spyOn(discovery, "index", "get").mockImplementation(() => {
+      throw BUG;
+    });
+    discovery.broken = BUG;
+    const replies = [
+      await tcp.ask(queryFor("z", "SOA")),
+      await udp.ask(queryFor(`${TOKEN}.z`, "TXT")),
+      await tcp.ask(queryFor("z", "IXFR")),
+    ];
+    expect(replies.map((reply) => reply && rcodeOf(reply))).toEqual([2, 2, 2]);
+    expect(logged.join("")).toMatch(STACK);
+    index.mockRestore();
+    expect(rcodeOf(await udp.ask(queryFor("z", "SOA")))).toBe(0);
+  },
+);

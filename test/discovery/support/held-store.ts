@@ -1,0 +1,84 @@
+/** A store whose commits wait until the test lets them go, or fail when it says so. */
+
+import type { Registry } from "#discovery/registry/registry.ts";
+import type { Store } from "#discovery/registry/store.ts";
+import { Layout } from "#discovery/registry/etcd/layout.ts";
+import { openTestStore } from "#test/support/test-store.ts";
+
+export class HeldStore {
+  readonly #arrivals: (() => void)[] = [];
+  /** Batches that the service has handed over, in order. Only SQLite has an index for a batch. */
+  readonly batches: { readonly changes: readonly unknown[]; readonly index: number | undefined }[] = [];
+  /** Commits wait for `release` while this is true. */
+  holding = false;
+  /** The next commits fail with this. */
+  failure: Error | undefined;
+  /** How often each token was read. */
+  readonly loads: string[] = [];
+  /** Commits that are under way at this moment, and the most there ever were. */
+  open = 0;
+  mostOpen = 0;
+  #gates: (() => void)[] = [];
+
+  /** Opens the store under test. */
+  openIn(folder: string): Promise<Store | Registry> {
+    return openTestStore(folder, {
+      sqlite: (store) => {
+        const [commit, load] = [store.commit.bind(store), store.load.bind(store)];
+        store.commit = (changes, index) => this.#commit(changes, index, () => commit(changes, index));
+        store.load = (token) => {
+          this.loads.push(token);
+          return load(token);
+        };
+      },
+      etcd: (keyspace) => {
+        const [send, layout] = [keyspace.txn.bind(keyspace), new Layout(`${folder}/`)];
+        keyspace.txn = (txn, timeoutMs) => {
+          this.loads.push(
+            ...txn.success.flatMap((each) => (each.type === "range" ? (layout.tokenOf(each.key) ?? []) : [])),
+          );
+          const swaps = txn.success.filter(({ type }) => type === "txn");
+          return swaps.length === 0
+            ? send(txn, timeoutMs)
+            : this.#commit(swaps, undefined, () => send(txn, timeoutMs));
+        };
+      },
+    });
+  }
+
+  /** Lets all held commits go. */
+  release(): void {
+    const gates = this.#gates;
+    this.#gates = [];
+    for (const gate of gates) gate();
+  }
+
+  /** Resolves when the `count`th batch (from 1) has been handed over. */
+  async arrived(count: number): Promise<void> {
+    while (this.batches.length < count)
+      await new Promise<void>((resolve) => {
+        this.#arrivals.push(resolve);
+      });
+  }
+
+  async #commit<T>(
+    changes: readonly unknown[],
+    index: number | undefined,
+    commit: () => Promise<T>,
+  ): Promise<T> {
+    this.batches.push({ changes, index });
+    for (const arrival of this.#arrivals.splice(0)) arrival();
+    this.open++;
+    this.mostOpen = Math.max(this.mostOpen, this.open);
+    try {
+      if (this.holding)
+        await new Promise<void>((resolve) => {
+          this.#gates.push(resolve);
+        });
+      if (this.failure !== undefined) throw this.failure;
+      return await commit();
+    } finally {
+      this.open--;
+    }
+  }
+}
