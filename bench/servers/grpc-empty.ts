@@ -1,7 +1,7 @@
 /** Serves `/bench.Empty/Call` with an empty response. Usage: `node grpc-empty.ts quorate|grpc-js PORT`. */
 import { createServer } from "node:net";
 import { Server, ServerCredentials } from "@grpc/grpc-js";
-import { silentLogger } from "#lib/logger.ts";
+import { silentLogger } from "#lib/log/logger.ts";
 import { GrpcServer } from "#wire/grpc/server.ts";
 import { unary } from "#wire/grpc/service.ts";
 

@@ -4,7 +4,7 @@ import { get, type IncomingMessage } from "node:http";
 import type { Readable } from "node:stream";
 import { must } from "#lib/assert.ts";
 import { EnvironmentError } from "#lib/errors.ts";
-import { utf8Encode } from "#lib/utf8.ts";
+import { utf8Encode } from "#lib/bytes/utf8.ts";
 import * as rpc from "#wire/proto/gen/rpc.ts";
 import { withBothStores } from "../both-stores.ts";
 import { inParallel } from "../keep-alive-client.ts";

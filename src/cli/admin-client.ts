@@ -6,7 +6,7 @@ import { decodePath } from "#discovery/http/key-path.ts";
 import type { TokenDetails, TokenList, TokenSummary } from "#discovery/http/token-summary.ts";
 import { RefusedError, UsageError } from "#lib/errors.ts";
 import { parseJsonObject } from "#lib/json-object.ts";
-import { ZonedUrl } from "#wire/net/zoned-url.ts";
+import { ZonedUrl } from "#wire/client/zoned-url.ts";
 import { type TokenView, viewOf } from "#wire/report/read-token.ts";
 import { askToken } from "#wire/report/token-service.ts";
 import { type ServiceClient, type ServiceValues, serviceClient, serviceRefusal } from "./service-client.ts";

@@ -2,7 +2,7 @@
 
 import { UsageError } from "#lib/errors.ts";
 import { type Flag, formerly, list, text, withAlias } from "#lib/flags/flags.ts";
-import type { TlsFiles } from "#wire/net/http-client.ts";
+import type { TlsFiles } from "#wire/client/http-client.ts";
 
 type TlsFlagName = "cacert" | "cert" | "key";
 

@@ -17,12 +17,12 @@ import {
   text,
 } from "#lib/flags/flags.ts";
 import { plural } from "#lib/plural.ts";
-import { ProgressLine } from "#lib/progress-line.ts";
+import { ProgressLine } from "#lib/terminal/progress-line.ts";
 import type { InitialCluster } from "#node/bootstrap/initial-cluster.ts";
 import type { JoinRequest } from "#node/bootstrap/token-join.ts";
 import type { JoinProgress } from "#node/bootstrap/token-rules.ts";
 import { joinByToken, parseTokenUrl } from "#node/bootstrap/token-v2.ts";
-import { HttpClient } from "#wire/net/http-client.ts";
+import { HttpClient } from "#wire/client/http-client.ts";
 import { clientTls, ENDPOINTS_FLAG, TLS_FLAGS } from "./client-flags.ts";
 import { type Command, defineCommand, EXIT_FULL, printNote } from "./command.ts";
 import { FORMATS, formatEnvironment } from "./environment-format.ts";

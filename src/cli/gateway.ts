@@ -1,6 +1,6 @@
 /** `quorate gateway start`: etcd's L4 gateway. Source: etcd `server/etcdmain/gateway.go`. */
 
-import { createLogger } from "#lib/logger.ts";
+import { createLogger } from "#lib/log/logger.ts";
 import { TcpGateway } from "#tools/proxy/gateway.ts";
 import { GATEWAY_FLAGS, readGatewayOptions } from "#tools/proxy/gateway-flags.ts";
 import { srvEndpoints } from "#tools/proxy/srv-endpoints.ts";

@@ -1,6 +1,6 @@
 /** `quorate grpc-proxy start`: etcd's gRPC proxy. Source: etcd `server/etcdmain/grpc_proxy.go`. */
 
-import { createLogger } from "#lib/logger.ts";
+import { createLogger } from "#lib/log/logger.ts";
 import { GRPC_PROXY_FLAGS, readGrpcProxyOptions } from "#tools/proxy/grpc-proxy/flags.ts";
 import { startGrpcProxy } from "#tools/proxy/grpc-proxy/start.ts";
 import type { Command } from "./command.ts";

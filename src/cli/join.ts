@@ -2,9 +2,9 @@
 import { accessSync, constants, readdirSync, rmdirSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { UsageError } from "#lib/errors.ts";
-import { filesEnding } from "#lib/files-ending.ts";
-import { createLogger } from "#lib/logger.ts";
-import { makeDirectory } from "#lib/make-directory.ts";
+import { filesEnding } from "#lib/files/files-ending.ts";
+import { createLogger } from "#lib/log/logger.ts";
+import { makeDirectory } from "#lib/files/make-directory.ts";
 import { removeRegistrationMark } from "#node/bootstrap/registration-mark.ts";
 import type { NodeConfig } from "#node/config/node-config.ts";
 import { finishJoin, Joiner, type JoinerOptions } from "#node/join/joiner.ts";

@@ -4,8 +4,8 @@ import { existsSync, writeFileSync } from "node:fs";
 import { messageOf, RefusedError, UsageError } from "#lib/errors.ts";
 import { integer, list, text } from "#lib/flags/flags.ts";
 import { excerpt } from "#node/bootstrap/token-response.ts";
-import type { HttpResponse } from "#wire/net/http-client.ts";
-import { ZonedUrl } from "#wire/net/zoned-url.ts";
+import type { HttpResponse } from "#wire/client/http-client.ts";
+import { ZonedUrl } from "#wire/client/zoned-url.ts";
 import { type Command, defineCommand, printNote } from "./command.ts";
 import { SERVICE_FLAGS, serviceClient, serviceRefusal } from "./service-client.ts";
 

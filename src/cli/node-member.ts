@@ -3,9 +3,9 @@
  * Source: etcd `server/embed/etcd.go` (StartEtcd, Close), `serve.go`.
  */
 
-import type { Logger } from "#lib/logger.ts";
+import type { Logger } from "#lib/log/logger.ts";
 import { Registry } from "#lib/prom-client.ts";
-import { KEYSPACE_LIMITS, SlowClientBudget } from "#lib/slow-client-budget.ts";
+import { KEYSPACE_LIMITS, SlowClientBudget } from "#lib/limits/slow-client-budget.ts";
 import { VERSION } from "#lib/version.ts";
 import { LazyUi } from "#node/api/ui/lazy-ui.ts";
 import { V2Api } from "#node/api/v2/api.ts";
@@ -31,9 +31,9 @@ import { getDowngradeEnabled, getMembers, getVersion } from "#node/peer/cluster-
 import { type AuthTokens, openAuthTokens } from "#node/state/auth/auth-tokens.ts";
 import { loadSqlite } from "#node/storage/backend/sqlite-file.ts";
 import { GrpcServer } from "#wire/grpc/server.ts";
-import type { ConnectTls } from "#wire/net/dial.ts";
-import type { Listener } from "#wire/net/listener.ts";
-import { systemResolver } from "#wire/net/resolver.ts";
+import type { ConnectTls } from "#wire/client/dial.ts";
+import type { Listener } from "#wire/server/listener.ts";
+import { systemResolver } from "#wire/client/resolver.ts";
 import type { TlsSide } from "#wire/pki/tls.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import { acceptingDomain } from "./accepting-domain.ts";

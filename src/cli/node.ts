@@ -6,7 +6,7 @@
 import { saveCodeCache } from "#lib/code-cache.ts";
 import { EnvironmentError, RefusedError, UsageError } from "#lib/errors.ts";
 import { loadLate } from "#lib/load-late.ts";
-import { createLogger, type Logger } from "#lib/logger.ts";
+import { createLogger, type Logger } from "#lib/log/logger.ts";
 import { VERSION } from "#lib/version.ts";
 import { logClockJumps } from "#lib/wall-clock.ts";
 import { type BootstrapTools, proxyPeerUrls } from "#node/bootstrap/bootstrap.ts";
@@ -14,7 +14,7 @@ import { NAME_SERVER_FLAGS, useNameServers } from "#node/config/name-servers.ts"
 import type { NodeConfig } from "#node/config/node-config.ts";
 import { describeNodeFlags, readNodeConfig } from "#node/config/read-node-config.ts";
 import type { StopReason } from "#node/member/engine.ts";
-import { systemResolver } from "#wire/net/resolver.ts";
+import { systemResolver } from "#wire/client/resolver.ts";
 import { ETCD_VERSION } from "#wire/proto/etcd-version.ts";
 import { type Command, EXIT_FULL } from "./command.ts";
 import { forgetProxy, openDataDir } from "./data-dir.ts";

@@ -11,8 +11,8 @@ import {
 import { copyBetween, type RegistryAddress } from "#discovery/registry/copy/copy-between.ts";
 import { RefusedError, UsageError } from "#lib/errors.ts";
 import { boolean, text } from "#lib/flags/flags.ts";
-import { progressBar } from "#lib/progress-bar.ts";
-import { ProgressLine } from "#lib/progress-line.ts";
+import { progressBar } from "#lib/terminal/progress-bar.ts";
+import { ProgressLine } from "#lib/terminal/progress-line.ts";
 import { type Command, defineCommand, printNote } from "./command.ts";
 import { commandGroup } from "./command-group.ts";
 

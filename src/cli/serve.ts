@@ -20,11 +20,11 @@ import {
 import { createDiscovery } from "#discovery/service/service.ts";
 import { type OpenedStore, openStore } from "#discovery/registry/open-store.ts";
 import { createV3Service } from "#discovery/v3/service.ts";
-import { batchedWrite } from "#lib/batched-write.ts";
+import { batchedWrite } from "#lib/log/batched-write.ts";
 import { saveCodeCache } from "#lib/code-cache.ts";
 import { joinHostPort } from "#lib/host-port.ts";
-import { createLogger, type Logger } from "#lib/logger.ts";
-import { DISCOVERY_LIMITS, SlowClientBudget } from "#lib/slow-client-budget.ts";
+import { createLogger, type Logger } from "#lib/log/logger.ts";
+import { DISCOVERY_LIMITS, SlowClientBudget } from "#lib/limits/slow-client-budget.ts";
 import { VERSION } from "#lib/version.ts";
 import { openServerTls } from "#wire/pki/server-tls.ts";
 import type { ServerTls } from "#wire/pki/tls.ts";

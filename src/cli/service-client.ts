@@ -9,8 +9,8 @@ import {
   withAlias,
 } from "#lib/flags/flags.ts";
 import { excerpt } from "#node/bootstrap/token-response.ts";
-import { HttpClient, type HttpRequest, type HttpResponse } from "#wire/net/http-client.ts";
-import { ZonedUrl } from "#wire/net/zoned-url.ts";
+import { HttpClient, type HttpRequest, type HttpResponse } from "#wire/client/http-client.ts";
+import { ZonedUrl } from "#wire/client/zoned-url.ts";
 import { readFileOf } from "#wire/pki/reloading.ts";
 import { clientTls, TLS_FLAGS } from "./client-flags.ts";
 

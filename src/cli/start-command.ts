@@ -2,7 +2,7 @@
 
 import { UsageError } from "#lib/errors.ts";
 import { describeFlags, type FlagGroups } from "#lib/flags/flags.ts";
-import type { Logger } from "#lib/logger.ts";
+import type { Logger } from "#lib/log/logger.ts";
 import { type Command, needsHelp, printHelp } from "./command.ts";
 import { endBySignal, logSignal, stopSignal } from "./stop-signal.ts";
 import { surviveExceptions } from "./survive-exceptions.ts";

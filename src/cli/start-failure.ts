@@ -1,7 +1,7 @@
 /** Logs a node's failure to start, with etcd's lines. Source: etcd `server/etcdmain/etcd.go`. */
 
 import { RefusedError } from "#lib/errors.ts";
-import type { Logger } from "#lib/logger.ts";
+import type { Logger } from "#lib/log/logger.ts";
 import type { NodeConfig } from "#node/config/node-config.ts";
 
 /** The last line is the reason. */

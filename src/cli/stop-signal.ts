@@ -1,5 +1,5 @@
 /** Handles the signals that stop a server. */
-import type { Logger } from "#lib/logger.ts";
+import type { Logger } from "#lib/log/logger.ts";
 
 const SIGNALS = ["SIGTERM", "SIGINT"] as const;
 

@@ -5,7 +5,7 @@
 import { execFile } from "node:child_process";
 import { setTimeout as pause } from "node:timers/promises";
 import type { Environment } from "#lib/flags/parse.ts";
-import type { Logger } from "#lib/logger.ts";
+import type { Logger } from "#lib/log/logger.ts";
 
 const TIMEOUT_MS = 5000;
 /** With three pings per watchdog period, one may be lost or late. */

@@ -2,7 +2,7 @@
 import { UsageError } from "#lib/errors.ts";
 import { plural } from "#lib/plural.ts";
 import { parseTokenUrl } from "#node/bootstrap/token-v2.ts";
-import { HttpClient } from "#wire/net/http-client.ts";
+import { HttpClient } from "#wire/client/http-client.ts";
 import type { TokenView } from "#wire/report/read-token.ts";
 import { AdminClient } from "./admin-client.ts";
 import { clientTls, ENDPOINTS_FLAG } from "./client-flags.ts";

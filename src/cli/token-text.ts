@@ -1,6 +1,6 @@
 /** Formats the output of `quorate token` for people. */
 import type { TokenDetails, TokenSummary } from "#discovery/http/token-summary.ts";
-import { alignColumns } from "#lib/align-columns.ts";
+import { alignColumns } from "#lib/terminal/align-columns.ts";
 
 const UNITS = [
   ["d", 86_400_000],

@@ -5,7 +5,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { UsageError } from "#lib/errors.ts";
 import { boolean, formerly, integer, text } from "#lib/flags/flags.ts";
 import type { Environment } from "#lib/flags/parse.ts";
-import { PACKAGE_FOLDER } from "#lib/package-folder.ts";
+import { PACKAGE_FOLDER } from "#lib/files/package-folder.ts";
 import { plural } from "#lib/plural.ts";
 import { describeChanges } from "#tools/up/changes.ts";
 import {
@@ -22,7 +22,7 @@ import { foundersOf, type Plan } from "#tools/up/plan.ts";
 import type { ProcessStatus } from "#tools/up/process-state.ts";
 import { tableOf } from "#tools/up/table.ts";
 import { type Command, defineCommand } from "./command.ts";
-import { LiveLines } from "./live-lines.ts";
+import { LiveLines } from "#lib/terminal/live-lines.ts";
 import { stopSignal } from "./stop-signal.ts";
 
 const DEFAULT_FOLDER = "./quorate-up";

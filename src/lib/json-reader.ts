@@ -3,7 +3,7 @@
  * integers beyond 2^53. Pure.
  */
 import { RefusedError } from "./errors.ts";
-import { utf8Decode } from "./utf8.ts";
+import { utf8Decode } from "./bytes/utf8.ts";
 
 const ESCAPES: Readonly<Record<string, string>> = {
   '"': '"',

@@ -1,7 +1,7 @@
 /** The version of this package, from its package.json. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { PACKAGE_FOLDER } from "./package-folder.ts";
+import { PACKAGE_FOLDER } from "./files/package-folder.ts";
 
 const manifest = JSON.parse(readFileSync(join(PACKAGE_FOLDER, "package.json"), "utf8")) as {
   readonly version: string;

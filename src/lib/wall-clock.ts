@@ -3,7 +3,7 @@
  * compaction use the monotonic clock instead. The engine reads this clock on every tick, so it notices each jump.
  */
 import { ExpiryClock } from "./expiry-clock.ts";
-import { type Logger, silentLogger } from "./logger.ts";
+import { type Logger, silentLogger } from "./log/logger.ts";
 
 const TOLERANCE_MS = 1000;
 /** Short, because v2 locks and JWTs outlive their time by this much after a real correction of the clock. */

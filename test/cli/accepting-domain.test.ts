@@ -1,7 +1,7 @@
 import type { PeerCertificate } from "node:tls";
 import { expect, test } from "vitest";
 import { acceptingDomain } from "#cli/accepting-domain.ts";
-import { createLogger } from "#lib/logger.ts";
+import { createLogger } from "#lib/log/logger.ts";
 import { readNodeConfig } from "#node/config/read-node-config.ts";
 
 /** A certificate for these names, as far as the check is concerned. */

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { openDataDir } from "#cli/data-dir.ts";
 import { EnvironmentError } from "#lib/errors.ts";
-import { createLogger } from "#lib/logger.ts";
+import { createLogger } from "#lib/log/logger.ts";
 
 function setUp(...folders: readonly string[]) {
   const dataDir = join(mkdtempSync(join(tmpdir(), "data-")), "a/data");

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { type RunningService, startServing } from "#cli/serve.ts";
 import { readServeOptions } from "#discovery/config/serve-flags.ts";
-import { silentLogger } from "#lib/logger.ts";
+import { silentLogger } from "#lib/log/logger.ts";
 import { type Outcome, quorate, type RunOptions, serveHttp } from "./support/command.ts";
 
 let folder = "";

@@ -7,7 +7,7 @@ import { startServing } from "#cli/serve.ts";
 import type { Token } from "#discovery/rules/cluster.ts";
 import { readServeOptions } from "#discovery/config/serve-flags.ts";
 import { tokenHash } from "#discovery/rules/token-hash.ts";
-import { createLogger } from "#lib/logger.ts";
+import { createLogger } from "#lib/log/logger.ts";
 
 test("a token never appears in the log", async () => {
   const folder = mkdtempSync(join(tmpdir(), "quorate-secrets-"));

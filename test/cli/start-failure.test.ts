@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { logStartFailure } from "#cli/start-failure.ts";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
-import { createLogger } from "#lib/logger.ts";
+import { createLogger } from "#lib/log/logger.ts";
 import { readNodeConfig } from "#node/config/read-node-config.ts";
 
 function tell(error: Error, ...argv: string[]): readonly string[] {

@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { SystemdNotifier } from "#cli/systemd-notify.ts";
-import { createLogger } from "#lib/logger.ts";
+import { createLogger } from "#lib/log/logger.ts";
 
 function setUp(script: string) {
   const folder = mkdtempSync(join(tmpdir(), "init-"));

@@ -5,7 +5,7 @@ import * as fc from "fast-check";
 import type { DnsReply } from "#discovery/dns/reply.ts";
 import { Responder, type Transport } from "#discovery/dns/responder.ts";
 import { ZoneTransfers } from "#discovery/dns/transfer.ts";
-import { silentLogger } from "#lib/logger.ts";
+import { silentLogger } from "#lib/log/logger.ts";
 import { Networks } from "#lib/networks.ts";
 import { FakeDiscovery } from "../discovery/dns/fake-discovery.ts";
 import { query } from "../discovery/dns/zone-text.ts";

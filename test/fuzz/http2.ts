@@ -4,11 +4,11 @@
  */
 import assert from "node:assert/strict";
 import * as fc from "fast-check";
-import { silentLogger } from "#lib/logger.ts";
-import { SlowClientBudget } from "#lib/slow-client-budget.ts";
+import { silentLogger } from "#lib/log/logger.ts";
+import { SlowClientBudget } from "#lib/limits/slow-client-budget.ts";
 import { Bridge } from "#wire/grpc/bridge.ts";
 import { BridgedRequest } from "#wire/grpc/bridged-request.ts";
-import { FrameType, Setting } from "#wire/grpc/http2.ts";
+import { FrameType, Setting } from "#wire/grpc/http2/http2.ts";
 import {
   data,
   frame,

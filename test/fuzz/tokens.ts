@@ -18,7 +18,7 @@ import { memberIdOf } from "#discovery/rules/member-id.ts";
 import { createDiscovery } from "#discovery/service/service.ts";
 import { RegistryKv } from "#discovery/v3/kv.ts";
 import { tokenOfV3Name } from "#discovery/rules/v3-name.ts";
-import { createLogger, type Logger } from "#lib/logger.ts";
+import { createLogger, type Logger } from "#lib/log/logger.ts";
 import type { Call } from "#wire/grpc/service.ts";
 import { newPutRequest, newRangeRequest } from "#wire/proto/gen/rpc.ts";
 import { RpcError } from "#wire/proto/rpc-error.ts";

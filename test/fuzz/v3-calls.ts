@@ -4,7 +4,7 @@
  */
 import { deepStrictEqual } from "node:assert";
 import { must } from "#lib/assert.ts";
-import { createLogger } from "#lib/logger.ts";
+import { createLogger } from "#lib/log/logger.ts";
 import { Registry } from "#lib/prom-client.ts";
 import { createV3Api } from "#node/api/v3/api.ts";
 import { messageJson } from "#node/api/v3/gateway/message-json.ts";

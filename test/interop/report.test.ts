@@ -7,7 +7,7 @@ import { dirname, join } from "node:path";
 import { expect, test } from "vitest";
 import { joinByToken, NO_TLS } from "#node/bootstrap/token-v2.ts";
 import { EtcdClient } from "#wire/etcd/etcd-client.ts";
-import { HttpClient } from "#wire/net/http-client.ts";
+import { HttpClient } from "#wire/client/http-client.ts";
 import { founderKey } from "#wire/report/founder-key.ts";
 import { reportCluster } from "#wire/report/report-cluster.ts";
 import { freePort } from "../support/ports.ts";

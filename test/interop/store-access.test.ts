@@ -5,7 +5,7 @@ import { expect, test } from "vitest";
 import { readServeOptions } from "#discovery/config/serve-flags.ts";
 import { connectStore } from "#discovery/registry/etcd/connect-store.ts";
 import { must } from "#lib/assert.ts";
-import { silentLogger } from "#lib/logger.ts";
+import { silentLogger } from "#lib/log/logger.ts";
 import type { Keyspace } from "#wire/etcd/keyspace.ts";
 import {
   both,

@@ -2,7 +2,7 @@
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { silentLogger } from "#lib/logger.ts";
+import { silentLogger } from "#lib/log/logger.ts";
 import { generationPath } from "#node/storage/backend/generations.ts";
 import { importBbolt } from "#node/storage/backend/import-bbolt.ts";
 import { openBackend } from "#node/storage/backend/open-backend.ts";

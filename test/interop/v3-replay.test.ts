@@ -6,7 +6,7 @@
 import { join } from "node:path";
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { latin1Of } from "#lib/latin1.ts";
+import { latin1Of } from "#lib/bytes/latin1.ts";
 import { EntryType } from "#node/raft/message.ts";
 import { isKeyRange } from "#node/state/auth/key-ranges.ts";
 import { V3Machine } from "#node/state/v3-machine.ts";

@@ -4,7 +4,7 @@ import { globSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { must } from "#lib/assert.ts";
-import { silentLogger } from "#lib/logger.ts";
+import { silentLogger } from "#lib/log/logger.ts";
 import type { Entry } from "#node/raft/message.ts";
 import { BboltReader } from "#node/storage/bbolt/reader.ts";
 import { layOutFile } from "#node/storage/bbolt/writer.ts";

@@ -1,6 +1,6 @@
 /** Builds a node's configuration from command-line flags. */
 
-import { silentLogger } from "#lib/logger.ts";
+import { silentLogger } from "#lib/log/logger.ts";
 import type { NodeConfig } from "#node/config/node-config.ts";
 import { readNodeConfig } from "#node/config/read-node-config.ts";
 

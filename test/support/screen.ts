@@ -1,4 +1,4 @@
-/** Reconstructs a terminal's contents from the output of `src/cli/live-lines.ts`. */
+/** Reconstructs a terminal's contents from the output of `src/lib/terminal/live-lines.ts`. */
 
 const ERASE = "\u001b[J";
 

@@ -2,7 +2,7 @@
 
 import { timingSafeEqual } from "node:crypto";
 import { customAlphabet } from "nanoid";
-import type { Logger } from "#lib/logger.ts";
+import type { Logger } from "#lib/log/logger.ts";
 import { isKey, publicKeyOf, REPORT_KEY_PATH } from "#wire/report/report-key.ts";
 import type { Cluster } from "../rules/cluster.ts";
 import { EventLog } from "../service/event-log.ts";

@@ -1,7 +1,7 @@
 /** A file of named keys, with `NAME KEY` on each line. Errors never quote a line, because any word could be a key. */
 import { hash, timingSafeEqual } from "node:crypto";
 import { EnvironmentError } from "#lib/errors.ts";
-import type { Logger } from "#lib/logger.ts";
+import type { Logger } from "#lib/log/logger.ts";
 import { reloading } from "#wire/pki/reloading.ts";
 import { isLabel, LABEL_SYNTAX } from "../rules/label.ts";
 

@@ -4,7 +4,7 @@
  */
 
 import { EnvironmentError } from "#lib/errors.ts";
-import { clientKey } from "#lib/per-client-limit.ts";
+import { clientKey } from "#lib/limits/per-client-limit.ts";
 import type { Cluster } from "../rules/cluster.ts";
 
 /** The share of time for paced work. */

@@ -3,7 +3,7 @@
  * may use its whole quota at once, as it does when a data centre starts. Pure.
  */
 
-import { clientKey } from "#lib/per-client-limit.ts";
+import { clientKey } from "#lib/limits/per-client-limit.ts";
 import { plural } from "#lib/plural.ts";
 import { RetryLaterError } from "../rules/refusal.ts";
 

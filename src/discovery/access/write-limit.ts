@@ -4,7 +4,7 @@
  * once, and regains it gradually.
  */
 import { LRUCache } from "lru-cache";
-import { clientKey } from "#lib/per-client-limit.ts";
+import { clientKey } from "#lib/limits/per-client-limit.ts";
 import type { Cluster } from "../rules/cluster.ts";
 import { RetryLaterError } from "../rules/refusal.ts";
 

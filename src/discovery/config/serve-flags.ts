@@ -18,9 +18,9 @@ import {
 import { parseFlags, refuseArguments } from "#lib/flags/parse.ts";
 import { type HostPort, joinHostPort } from "#lib/host-port.ts";
 import { decodeZone } from "#lib/ipv6-zone.ts";
-import { LOG_LEVELS, type LogLevel } from "#lib/logger.ts";
+import { LOG_LEVELS, type LogLevel } from "#lib/log/logger.ts";
 import { parseNetwork } from "#lib/networks.ts";
-import { ZonedUrl } from "#wire/net/zoned-url.ts";
+import { ZonedUrl } from "#wire/client/zoned-url.ts";
 import type { AccessOptions } from "../access/access.ts";
 import { normalName } from "../rules/domain-name.ts";
 import { LIFETIME_MS_MAX } from "../rules/extend-cluster.ts";

@@ -1,7 +1,7 @@
 /** The flags that locate a registry in an etcd cluster. `serve`, `backup` and `registry copy` share them. */
 import { UsageError } from "#lib/errors.ts";
 import { choice, type Flag, type FlagValues, list, text } from "#lib/flags/flags.ts";
-import { dialTarget } from "#wire/net/dial-target.ts";
+import { dialTarget } from "#wire/client/dial-target.ts";
 import { normalName } from "../rules/domain-name.ts";
 
 export interface EtcdStoreOptions {

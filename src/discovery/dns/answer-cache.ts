@@ -9,7 +9,7 @@
  * need a string key for every query, and its hits measured 10 to 35 % slower.
  */
 
-import { fnvFinish, fnvOfText, fnvStep } from "#lib/fnv.ts";
+import { fnvFinish, fnvOfText, fnvStep } from "#lib/bytes/fnv.ts";
 import type { DnsAnswer } from "./reply.ts";
 
 /** The most entries. A 60-byte question and its answer take about 300 bytes. */

@@ -6,7 +6,7 @@ import { randomInt } from "node:crypto";
 import { createSocket, type Socket } from "node:dgram";
 import { isIPv6 } from "node:net";
 import { type HostPort, joinHostPort } from "#lib/host-port.ts";
-import type { Logger } from "#lib/logger.ts";
+import type { Logger } from "#lib/log/logger.ts";
 import { isLoopbackAddress } from "../rules/peer-url.ts";
 import { MessageWriter } from "./message.ts";
 import { FLAG, HEADER_BYTES, OPCODE, RCODE, TYPE, UDP_BYTES_CLASSIC } from "./protocol.ts";

@@ -7,7 +7,7 @@
  * Each network has a token bucket, stored as the time at which it is full again. Threads share the table without locks,
  * so a race may allow one extra reply.
  */
-import { fnvOfText } from "#lib/fnv.ts";
+import { fnvOfText } from "#lib/bytes/fnv.ts";
 
 /** The most networks tracked. A full bucket needs no slot. When slots collide, one network's bucket is reset. */
 const SLOTS = 65_536;

@@ -1,5 +1,5 @@
 /** Logs one line per request at debug level. Tokens are secrets, so only their hashes appear. */
-import type { Logger } from "#lib/logger.ts";
+import type { Logger } from "#lib/log/logger.ts";
 import { tokenHash } from "../rules/token-hash.ts";
 import type { ClientAddresses } from "./client-address.ts";
 import type { HttpContext } from "./context.ts";

@@ -5,9 +5,9 @@
  * creation, reports and an address that has registered thousands of members (`../registration-limit.ts`, `../write-limit.ts`).
  */
 import { RateLimiterMemory, type RateLimiterRes } from "rate-limiter-flexible";
-import type { Logger } from "#lib/logger.ts";
-import { clientKey } from "#lib/per-client-limit.ts";
-import { throttledLog } from "#lib/throttled-log.ts";
+import type { Logger } from "#lib/log/logger.ts";
+import { clientKey } from "#lib/limits/per-client-limit.ts";
+import { throttledLog } from "#lib/log/throttled-log.ts";
 import type { HttpMetrics } from "./metrics.ts";
 
 /** The largest request body. A registration has a few hundred bytes, and 100 declared members a few thousand. */

@@ -1,5 +1,5 @@
 /** Applies `--client-limit` to long polls, watches and live pages, and ends all of them at shutdown. */
-import { PerClientLimit } from "#lib/per-client-limit.ts";
+import { PerClientLimit } from "#lib/limits/per-client-limit.ts";
 
 export class OpenPolls {
   readonly #open = new Set<() => void>();

@@ -1,6 +1,6 @@
 /** Reads request parameters from the query string and from a URL-encoded body of limited size. */
 
-import { parseGoBool } from "#lib/go-bool.ts";
+import { parseGoBool } from "#lib/go/bool.ts";
 import { truncate } from "#lib/truncate.ts";
 import { closeAfterResponse } from "./connection-loss.ts";
 import { bindingsOf, type HttpContext } from "./context.ts";

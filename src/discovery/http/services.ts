@@ -1,6 +1,6 @@
 /** The dependencies and settings that all routes share. */
 
-import type { Logger } from "#lib/logger.ts";
+import type { Logger } from "#lib/log/logger.ts";
 import type { Access } from "../access/access.ts";
 import type { Cluster } from "../rules/cluster.ts";
 import type { Discovery } from "../service/discovery-port.ts";

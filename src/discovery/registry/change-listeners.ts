@@ -1,6 +1,6 @@
 /** The subscribers to a registry's changes. An exception in one of them does not affect the others. */
-import { logBug } from "#lib/log-bug.ts";
-import type { Logger } from "#lib/logger.ts";
+import { logBug } from "#lib/log/log-bug.ts";
+import type { Logger } from "#lib/log/logger.ts";
 import type { ChangeListener, ClusterChange, SyncListeners } from "../service/discovery-port.ts";
 
 interface Subscriber extends SyncListeners {

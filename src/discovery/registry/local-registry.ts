@@ -4,8 +4,8 @@
  */
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { must } from "#lib/assert.ts";
-import type { Logger } from "#lib/logger.ts";
-import { throttledLog } from "#lib/throttled-log.ts";
+import type { Logger } from "#lib/log/logger.ts";
+import { throttledLog } from "#lib/log/throttled-log.ts";
 import { ChangeListeners } from "./change-listeners.ts";
 import { type Cluster, lastIndexOfNew, type Token } from "../rules/cluster.ts";
 import { isCluster, refuseTakenDomain } from "../rules/cluster-rules.ts";

@@ -1,6 +1,6 @@
 /** Opens the store that `--store` names. Only `--store etcd` loads the etcd client. */
 import { join } from "node:path";
-import type { Logger } from "#lib/logger.ts";
+import type { Logger } from "#lib/log/logger.ts";
 import type { Registry as MetricRegistry } from "#lib/prom-client.ts";
 import type { Registry } from "./registry.ts";
 import { REGISTRY_FILE, type ServeOptions } from "../config/serve-flags.ts";

@@ -1,7 +1,7 @@
 /** Logs the life of each token, one line for each event. The front end that made a change logs it once it is durable. */
 
 import { RefusedError } from "#lib/errors.ts";
-import type { LogFields, Logger } from "#lib/logger.ts";
+import type { LogFields, Logger } from "#lib/log/logger.ts";
 import { truncate } from "#lib/truncate.ts";
 import { sameMembers } from "#wire/report/report.ts";
 import { type Cluster, hasRegistered, isSealed, type Token } from "../rules/cluster.ts";

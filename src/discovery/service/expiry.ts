@@ -4,8 +4,8 @@
  */
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { EnvironmentError } from "#lib/errors.ts";
-import { logBug } from "#lib/log-bug.ts";
-import type { Logger } from "#lib/logger.ts";
+import { logBug } from "#lib/log/log-bug.ts";
+import type { Logger } from "#lib/log/logger.ts";
 import type { Cluster } from "../rules/cluster.ts";
 import type { ExpiredTokens, Registry } from "../registry/registry.ts";
 import { isOutage } from "../registry/store.ts";

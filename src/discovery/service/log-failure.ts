@@ -1,8 +1,8 @@
 /** Logs why a request failed through no fault of its client. No such failure stops the service. */
 import { EnvironmentError } from "#lib/errors.ts";
-import { logBug } from "#lib/log-bug.ts";
-import type { Logger } from "#lib/logger.ts";
-import { throttledLog } from "#lib/throttled-log.ts";
+import { logBug } from "#lib/log/log-bug.ts";
+import type { Logger } from "#lib/log/logger.ts";
+import { throttledLog } from "#lib/log/throttled-log.ts";
 import { isOutage } from "../registry/store.ts";
 
 /** A full disk fails every request, and the log may be on that disk, so each logger writes one line a second. */

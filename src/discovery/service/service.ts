@@ -6,7 +6,7 @@
 import { customAlphabet } from "nanoid";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { ExpiryClock } from "#lib/expiry-clock.ts";
-import { type Logger, silentLogger } from "#lib/logger.ts";
+import { type Logger, silentLogger } from "#lib/log/logger.ts";
 import type { Report } from "#wire/report/report.ts";
 import type { Cluster, MemberId, Token } from "../rules/cluster.ts";
 import {

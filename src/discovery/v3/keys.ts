@@ -4,8 +4,8 @@
  * Source: etcd `server/etcdserver/api/v3discovery/discovery.go@release-3.6`.
  */
 
-import { bytesOfLatin1, latin1Of } from "#lib/latin1.ts";
-import { utf8Decode, utf8Encode } from "#lib/utf8.ts";
+import { bytesOfLatin1, latin1Of } from "#lib/bytes/latin1.ts";
+import { utf8Decode, utf8Encode } from "#lib/bytes/utf8.ts";
 import type { KeyValue } from "#wire/proto/gen/kv.ts";
 import type { ResponseHeader } from "#wire/proto/gen/rpc.ts";
 import { type KeyRange, keyRangeOf } from "#wire/proto/key-range.ts";

@@ -1,8 +1,8 @@
 /** Implements Range and Put of etcd's KV service on the registry. */
 
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { latin1Of } from "#lib/latin1.ts";
-import { utf8Decode } from "#lib/utf8.ts";
+import { latin1Of } from "#lib/bytes/latin1.ts";
+import { utf8Decode } from "#lib/bytes/utf8.ts";
 import type { Call } from "#wire/grpc/service.ts";
 import type { PutRequest, PutResponse, RangeRequest, RangeResponse } from "#wire/proto/gen/rpc.ts";
 import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";

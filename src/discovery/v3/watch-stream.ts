@@ -3,7 +3,7 @@
  * list is the complete history, so a watch is never cancelled as compacted, which would send etcd into a busy loop.
  */
 
-import { bytesOfLatin1 } from "#lib/latin1.ts";
+import { bytesOfLatin1 } from "#lib/bytes/latin1.ts";
 import type { ServerStream } from "#wire/grpc/service.ts";
 import { type Event, EventType, newKeyValue } from "#wire/proto/gen/kv.ts";
 import {

@@ -4,7 +4,7 @@
  * Every command lists its flags in a table of `name: kind(help, default, …)`, which `parse.ts` reads. The kinds that
  * follow Go's rules for values are in `go-values.ts`.
  */
-import { parseGoBool } from "../go-bool.ts";
+import { parseGoBool } from "../go/bool.ts";
 
 export const QUORATE_PREFIX = "QUORATE_";
 

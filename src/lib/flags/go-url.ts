@@ -4,7 +4,7 @@
  */
 
 import { decodeZone } from "../ipv6-zone.ts";
-import { rawOfText } from "../raw-text.ts";
+import { rawOfText } from "../bytes/raw-text.ts";
 
 /** A URL to listen on or to advertise, as etcd reads it. */
 export interface ListenUrl {

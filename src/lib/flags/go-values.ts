@@ -1,6 +1,6 @@
 /** Kinds of flags that accept the same values, and fail with the same texts, as those of etcd and etcdctl. Pure. */
-import { parseGoDuration } from "../go-duration.ts";
-import { quoted } from "../go-quote.ts";
+import { parseGoDuration } from "../go/duration.ts";
+import { quoted } from "../go/quote.ts";
 import { choice, type Flag, type IntegerType, text } from "./flags.ts";
 import { type ListenUrl, parseUrls } from "./go-url.ts";
 

@@ -4,7 +4,7 @@
  */
 import { createHmac, randomBytes } from "node:crypto";
 import { LRUCache } from "lru-cache";
-import { rawOfText } from "#lib/raw-text.ts";
+import { rawOfText } from "#lib/bytes/raw-text.ts";
 import { hashPasswordAsync, isPassword } from "../state/auth/bcrypt.ts";
 
 /** The limit on queued hash operations. Further ones are rejected. */

@@ -5,9 +5,9 @@
  */
 
 import { RefusedError } from "#lib/errors.ts";
-import type { Logger } from "#lib/logger.ts";
-import type { NameResolver } from "#wire/net/resolver.ts";
-import { RetryingResolver } from "#wire/net/retrying-resolver.ts";
+import type { Logger } from "#lib/log/logger.ts";
+import type { NameResolver } from "#wire/client/resolver.ts";
+import { RetryingResolver } from "#wire/client/retrying-resolver.ts";
 import { formatId, memberId } from "#wire/proto/member-id.ts";
 import type { NodeConfig } from "../config/node-config.ts";
 import { foundCluster } from "../membership/founding.ts";

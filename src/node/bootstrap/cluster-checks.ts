@@ -5,7 +5,7 @@
 
 import { messageOf, RefusedError } from "#lib/errors.ts";
 import { formatUrlsMap, parseUrlsMap } from "#lib/flags/go-url.ts";
-import type { AddressResolver } from "#wire/net/resolver.ts";
+import type { AddressResolver } from "#wire/client/resolver.ts";
 import type { InitialCluster } from "./initial-cluster.ts";
 import { differenceOfUrls } from "./same-urls.ts";
 

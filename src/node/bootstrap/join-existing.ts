@@ -3,8 +3,8 @@
  * `server/etcdserver/cluster_util.go`, `membership/cluster.go` (ValidateClusterAndAssignIDs).
  */
 import { RefusedError } from "#lib/errors.ts";
-import type { Logger } from "#lib/logger.ts";
-import type { AddressResolver } from "#wire/net/resolver.ts";
+import type { Logger } from "#lib/log/logger.ts";
+import type { AddressResolver } from "#wire/client/resolver.ts";
 import { ETCD_VERSION, MIN_CLUSTER_VERSION } from "#wire/proto/etcd-version.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import type { Member } from "../membership/member.ts";

@@ -6,7 +6,7 @@
 import { closeSync, fsyncSync, openSync, readFileSync, rmSync, writeSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { EnvironmentError, messageOf } from "#lib/errors.ts";
-import { makeDirectory } from "#lib/make-directory.ts";
+import { makeDirectory } from "#lib/files/make-directory.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 
 const FILE = "discovery-registration";

@@ -10,9 +10,9 @@
 import { messageOf, RefusedError } from "#lib/errors.ts";
 import { formatUrlsMap, parseUrl } from "#lib/flags/go-url.ts";
 import { joinHostPort } from "#lib/host-port.ts";
-import type { Logger } from "#lib/logger.ts";
-import type { AddressResolver } from "#wire/net/resolver.ts";
-import { lookupFailure, type NameResolver, type ServiceRecord } from "#wire/net/resolver.ts";
+import type { Logger } from "#lib/log/logger.ts";
+import type { AddressResolver } from "#wire/client/resolver.ts";
+import { lookupFailure, type NameResolver, type ServiceRecord } from "#wire/client/resolver.ts";
 import type { InitialCluster } from "./initial-cluster.ts";
 
 export interface SrvRequest {

@@ -1,6 +1,6 @@
 /** Bootstraps with a discovery token over the v2 or the v3 protocol, and logs the progress in etcd's wording. */
 import { setTimeout as sleep } from "node:timers/promises";
-import type { LogFields, Logger } from "#lib/logger.ts";
+import type { LogFields, Logger } from "#lib/log/logger.ts";
 import { formatId, memberId } from "#wire/proto/member-id.ts";
 import type { InitialCluster } from "./initial-cluster.ts";
 import type { RegistrationMark } from "./registration-mark.ts";

@@ -2,8 +2,8 @@
 
 import { unreachable } from "#lib/assert.ts";
 import { RefusedError } from "#lib/errors.ts";
-import { HttpClient, type TlsFiles, UnreachableError } from "#wire/net/http-client.ts";
-import { ZonedUrl } from "#wire/net/zoned-url.ts";
+import { HttpClient, type TlsFiles, UnreachableError } from "#wire/client/http-client.ts";
+import { ZonedUrl } from "#wire/client/zoned-url.ts";
 import { founderHeader } from "#wire/report/founder-key.ts";
 import type { InitialCluster } from "./initial-cluster.ts";
 import { type JoinRequest, TokenJoin, type TokenRequest } from "./token-join.ts";

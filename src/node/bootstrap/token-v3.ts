@@ -4,7 +4,7 @@
  * etcd `server/etcdserver/api/v3discovery/discovery.go@release-3.6`.
  */
 import { RefusedError } from "#lib/errors.ts";
-import { formatGoDuration } from "#lib/go-duration.ts";
+import { formatGoDuration } from "#lib/go/duration.ts";
 import { formatId, memberId } from "#wire/proto/member-id.ts";
 import { Code, RpcError } from "#wire/proto/rpc-error.ts";
 import { type DiscoveryV3Config } from "../config/discovery-v3.ts";

@@ -1,7 +1,7 @@
 /** `--feature-gates`, which replaces several boolean flags since etcd 3.6. Pure. Source: etcd `server/features`. */
 import { type Flag, text } from "#lib/flags/flags.ts";
 import type { GivenFlags } from "#lib/flags/parse.ts";
-import { parseGoBool } from "#lib/go-bool.ts";
+import { parseGoBool } from "#lib/go/bool.ts";
 
 export type Feature =
   | "InitialCorruptCheck"

@@ -3,7 +3,7 @@ import { isIP } from "node:net";
 import { messageOf, RefusedError } from "#lib/errors.ts";
 import type { ListenUrl } from "#lib/flags/go-url.ts";
 import type { GivenFlags } from "#lib/flags/parse.ts";
-import { formatGoDuration, parseGoDuration } from "#lib/go-duration.ts";
+import { formatGoDuration, parseGoDuration } from "#lib/go/duration.ts";
 import { refuseBothNames } from "./former-flags.ts";
 import { DEFAULT_LOG_OUTPUT } from "./node-flags.ts";
 import type { NodeSettings } from "./node-settings.ts";

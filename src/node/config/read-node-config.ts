@@ -9,7 +9,7 @@ import { describeFlags } from "#lib/flags/flags.ts";
 import type { ListenUrl } from "#lib/flags/go-url.ts";
 import type { Environment, GivenFlags } from "#lib/flags/parse.ts";
 import { joinHostPort } from "#lib/host-port.ts";
-import { LOG_THRESHOLDS, type Logger } from "#lib/logger.ts";
+import { LOG_THRESHOLDS, type Logger } from "#lib/log/logger.ts";
 import { findDefaultHost } from "./default-host.ts";
 import { discoveryV3Config } from "./discovery-v3.ts";
 import { ETCD_PREFIX, type LogNote, readEtcdFlags, withEtcdVariables } from "./etcd-dialect.ts";

@@ -1,6 +1,6 @@
 /** The part of `NodeConfig` for the v3 API and its keyspace. Pure. */
 
-import { parseGoDuration } from "#lib/go-duration.ts";
+import { parseGoDuration } from "#lib/go/duration.ts";
 import { timerMs } from "#lib/timer-ms.ts";
 import type { Features } from "./feature-gates.ts";
 import type { NodeSettings } from "./node-settings.ts";

@@ -2,9 +2,9 @@
 import { setMaxListeners } from "node:events";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { formatDuration } from "#lib/flags/flags.ts";
-import { logBug } from "#lib/log-bug.ts";
-import type { Logger } from "#lib/logger.ts";
-import type { TlsFiles } from "#wire/net/http-client.ts";
+import { logBug } from "#lib/log/log-bug.ts";
+import type { Logger } from "#lib/log/logger.ts";
+import type { TlsFiles } from "#wire/client/http-client.ts";
 import { memberId } from "#wire/proto/member-id.ts";
 import { type InitialCluster, initialCluster, memberValue } from "../bootstrap/initial-cluster.ts";
 import {

@@ -1,7 +1,7 @@
 /** Connects `quorate node --discovery-replace` to the Joiner. */
 
 import { RefusedError } from "#lib/errors.ts";
-import type { Logger } from "#lib/logger.ts";
+import type { Logger } from "#lib/log/logger.ts";
 import { founderKey } from "#wire/report/founder-key.ts";
 import { keepReporting } from "#wire/report/keep-reporting.ts";
 import {

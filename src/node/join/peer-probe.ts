@@ -2,9 +2,9 @@
 import { once } from "node:events";
 import { messageOf } from "#lib/errors.ts";
 import { joinHostPort } from "#lib/host-port.ts";
-import { dial } from "#wire/net/dial.ts";
-import { dialTarget } from "#wire/net/dial-target.ts";
-import { type MemberRequestOptions, requestMember } from "#wire/net/http-client.ts";
+import { dial } from "#wire/client/dial.ts";
+import { dialTarget } from "#wire/client/dial-target.ts";
+import { type MemberRequestOptions, requestMember } from "#wire/client/http-client.ts";
 import type { NodeConfig } from "../config/node-config.ts";
 import type { Member } from "../membership/member.ts";
 import { getMembers, getVersion, type RemoteCluster } from "../peer/cluster-http.ts";

@@ -1,6 +1,6 @@
 /** Reads a token of either protocol without registering. */
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
-import { HttpClient, type TlsFiles } from "#wire/net/http-client.ts";
+import { HttpClient, type TlsFiles } from "#wire/client/http-client.ts";
 import { RpcError } from "#wire/proto/rpc-error.ts";
 import { readToken, type TokenView } from "#wire/report/read-token.ts";
 import { type TokenService, urlOfV3Token } from "#wire/report/token-service.ts";

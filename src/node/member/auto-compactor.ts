@@ -1,6 +1,6 @@
 /** Proposes compactions on a schedule while this member is the leader. */
 
-import type { Logger } from "#lib/logger.ts";
+import type { Logger } from "#lib/log/logger.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import type { AutoCompaction } from "../config/v3-config.ts";
 import { type CompactionPlan, compactionPlan } from "../replica/auto-compaction.ts";

@@ -1,6 +1,6 @@
 /** Background work on the v3 database: commits, compaction, watch delivery, hashes, snapshots and defragmentation. */
 
-import type { Logger } from "#lib/logger.ts";
+import type { Logger } from "#lib/log/logger.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import { asRpc } from "../api/v3/as-rpc.ts";
 import type { DatabaseCopy, DatabasePort, KvHash } from "../api/v3/node-port.ts";

@@ -1,5 +1,5 @@
 /** Starts and stops a member's timers. Most of the tasks run only on the leader. */
-import type { Logger } from "#lib/logger.ts";
+import type { Logger } from "#lib/log/logger.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import type { NodeConfig } from "../config/node-config.ts";
 import { AutoCompactor } from "./auto-compactor.ts";

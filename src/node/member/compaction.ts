@@ -2,7 +2,7 @@
  * Removes compacted revisions in batches. Requests are served in the pauses between batches
  * (`--compaction-sleep-interval`).
  */
-import type { Logger } from "#lib/logger.ts";
+import type { Logger } from "#lib/log/logger.ts";
 import type { KeySpace } from "../state/mvcc/key-space.ts";
 
 export interface CompactionMetrics {

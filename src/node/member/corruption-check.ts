@@ -4,9 +4,9 @@
  */
 
 import { EnvironmentError } from "#lib/errors.ts";
-import type { Logger } from "#lib/logger.ts";
+import type { Logger } from "#lib/log/logger.ts";
 import { plural } from "#lib/plural.ts";
-import { failureText } from "#wire/net/failure-text.ts";
+import { failureText } from "#wire/client/failure-text.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import type { Member } from "../membership/member.ts";
 import type { KeyspaceHash } from "../peer/ports.ts";

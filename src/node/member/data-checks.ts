@@ -2,7 +2,7 @@
 import { existsSync, statSync } from "node:fs";
 import { basename, join } from "node:path";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
-import { filesEnding } from "#lib/files-ending.ts";
+import { filesEnding } from "#lib/files/files-ending.ts";
 import { decodePayload } from "#wire/proto/payload.ts";
 import { Cluster } from "../membership/cluster.ts";
 import { VERSION_KEY } from "../membership/store-keys.ts";

@@ -4,7 +4,7 @@
  * (monitorDowngrade); etcd 3.6 `server/etcdserver/version`.
  */
 
-import type { Logger } from "#lib/logger.ts";
+import type { Logger } from "#lib/log/logger.ts";
 import { isAtLeast } from "#wire/proto/etcd-version.ts";
 import { DowngradeAction } from "#wire/proto/gen/rpc.ts";
 import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";

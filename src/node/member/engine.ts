@@ -4,8 +4,8 @@
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { EnvironmentError, toError } from "#lib/errors.ts";
-import type { Logger } from "#lib/logger.ts";
-import { throttledLog } from "#lib/throttled-log.ts";
+import type { Logger } from "#lib/log/logger.ts";
+import { throttledLog } from "#lib/log/throttled-log.ts";
 import { wallClock } from "#lib/wall-clock.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import type { Request } from "#wire/proto/request.ts";

@@ -1,6 +1,6 @@
 /** Fetches the versions of other members. Source: etcd `server/etcdserver/cluster_util.go` (getVersions). */
-import type { Logger } from "#lib/logger.ts";
-import type { ConnectTls } from "#wire/net/dial.ts";
+import type { Logger } from "#lib/log/logger.ts";
+import type { ConnectTls } from "#wire/client/dial.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import type { Member } from "../membership/member.ts";
 import { getVersion, type RemoteVersion, VERSION_TIMEOUT_MS } from "../peer/cluster-http.ts";

@@ -1,5 +1,5 @@
 import { EnvironmentError } from "#lib/errors.ts";
-import { filesEnding } from "#lib/files-ending.ts";
+import { filesEnding } from "#lib/files/files-ending.ts";
 import type { NodeConfig } from "../config/node-config.ts";
 import { walExists } from "../storage/wal/wal.ts";
 import { dataPaths } from "./data-paths.ts";

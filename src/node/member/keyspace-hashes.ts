@@ -4,7 +4,7 @@
  * `server/mvcc/kvstore_compaction.go`.
  */
 
-import type { Logger } from "#lib/logger.ts";
+import type { Logger } from "#lib/log/logger.ts";
 import type { KeyspaceHash } from "../peer/ports.ts";
 import type { V3Machine } from "../state/v3-machine.ts";
 import type { BackendView } from "../storage/backend/backend.ts";

@@ -3,7 +3,7 @@
  * `server/etcdserver/v3_server.go` (LeaseRenew, LeaseTimeToLive), `server/lease/leasehttp/http.go`.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import { bytesOfLatin1 } from "#lib/latin1.ts";
+import { bytesOfLatin1 } from "#lib/bytes/latin1.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import type { LeasePort, LeaseTimes } from "../api/v3/node-port.ts";
 import type { Member } from "../membership/member.ts";

@@ -7,17 +7,17 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import { UsageError } from "#lib/errors.ts";
 import type { ListenUrl } from "#lib/flags/go-url.ts";
-import type { Logger } from "#lib/logger.ts";
-import type { SlowClientBudget } from "#lib/slow-client-budget.ts";
-import { throttledLog } from "#lib/throttled-log.ts";
+import type { Logger } from "#lib/log/logger.ts";
+import type { SlowClientBudget } from "#lib/limits/slow-client-budget.ts";
+import { throttledLog } from "#lib/log/throttled-log.ts";
 import {
   admitConnections,
   connectionLimit,
   warnOfLowConnectionLimit,
-} from "#wire/net/connection-limit.ts";
-import type { ListenAddress } from "#wire/net/listen.ts";
-import { Listener, type ListenerLimits, type ListenerOptions } from "#wire/net/listener.ts";
-import type { HttpRefusal, RefusalReason } from "#wire/net/refusal.ts";
+} from "#wire/server/connection-limit.ts";
+import type { ListenAddress } from "#wire/server/listen.ts";
+import { Listener, type ListenerLimits, type ListenerOptions } from "#wire/server/listener.ts";
+import type { HttpRefusal, RefusalReason } from "#wire/server/refusal.ts";
 import type { TlsSide } from "#wire/pki/tls.ts";
 import type { NodeConfig } from "../config/node-config.ts";
 

@@ -4,7 +4,7 @@
  */
 import { join } from "node:path";
 import { UsageError } from "#lib/errors.ts";
-import type { Logger } from "#lib/logger.ts";
+import type { Logger } from "#lib/log/logger.ts";
 import { opensslCiphers } from "#wire/pki/cipher-suites.ts";
 import { openClientTls } from "#wire/pki/client-tls.ts";
 import type { KeyPairFiles } from "#wire/pki/key-pair.ts";

@@ -1,8 +1,8 @@
 /** Opens or creates a member's data directory. Source: etcd `server/etcdserver/{bootstrap,raft}.go`. */
 
 import { EnvironmentError, messageOf } from "#lib/errors.ts";
-import type { Logger } from "#lib/logger.ts";
-import { makeDirectory } from "#lib/make-directory.ts";
+import type { Logger } from "#lib/log/logger.ts";
+import { makeDirectory } from "#lib/files/make-directory.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import type { Bootstrap } from "../bootstrap/bootstrap.ts";
 import { removeRegistrationMark } from "../bootstrap/registration-mark.ts";

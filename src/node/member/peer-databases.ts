@@ -4,7 +4,7 @@
  */
 
 import { EnvironmentError, InvariantError } from "#lib/errors.ts";
-import type { Logger } from "#lib/logger.ts";
+import type { Logger } from "#lib/log/logger.ts";
 import type { Backend, BackendView } from "../storage/backend/backend.ts";
 
 interface Held {

@@ -1,5 +1,5 @@
 /** Adapts the node's logger to the Raft core. */
-import type { Logger } from "#lib/logger.ts";
+import type { Logger } from "#lib/log/logger.ts";
 import type { RaftLogger } from "../raft/raft-logger.ts";
 
 /**

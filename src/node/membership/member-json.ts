@@ -3,9 +3,9 @@
  * unquoted 64-bit numbers. Pure. Source: etcd `server/etcdserver/api/membership/{member,cluster}.go`.
  */
 import { RefusedError } from "#lib/errors.ts";
-import { goString } from "#lib/go-json.ts";
+import { goString } from "#lib/go/json.ts";
 import { JsonReader } from "#lib/json-reader.ts";
-import { utf8Encode } from "#lib/utf8.ts";
+import { utf8Encode } from "#lib/bytes/utf8.ts";
 import { compareIds } from "../raft/conf.ts";
 import type { Attributes, Member } from "./member.ts";
 

@@ -4,8 +4,8 @@
  */
 import { EnvironmentError } from "#lib/errors.ts";
 import { parseJsonObject } from "#lib/json-object.ts";
-import { failureText } from "#wire/net/failure-text.ts";
-import { type HttpResponse, type MemberRequestOptions, requestMember } from "#wire/net/http-client.ts";
+import { failureText } from "#wire/client/failure-text.ts";
+import { type HttpResponse, type MemberRequestOptions, requestMember } from "#wire/client/http-client.ts";
 import type { Member } from "../membership/member.ts";
 import { parseMembers } from "../membership/member-json.ts";
 import type { PromoteResult } from "./ports.ts";

@@ -2,7 +2,7 @@
  * Logs a state that a peer can change at any rate. The first line is written at once, and then only the latest line of
  * each second. The log therefore always ends with the current state.
  */
-import type { LogFields, Logger } from "#lib/logger.ts";
+import type { LogFields, Logger } from "#lib/log/logger.ts";
 
 const INTERVAL_MS = 1_000;
 

@@ -5,9 +5,9 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { EnvironmentError } from "#lib/errors.ts";
 import { isJsonObject, parseJsonObject } from "#lib/json-object.ts";
-import { utf8Decode, utf8Encode } from "#lib/utf8.ts";
-import { failureText } from "#wire/net/failure-text.ts";
-import { type MemberRequestOptions, requestMember } from "#wire/net/http-client.ts";
+import { utf8Decode, utf8Encode } from "#lib/bytes/utf8.ts";
+import { failureText } from "#wire/client/failure-text.ts";
+import { type MemberRequestOptions, requestMember } from "#wire/client/http-client.ts";
 import { allowMethod, headerOf, JSON_TYPE, sendBody, sendError } from "./http-responses.ts";
 import type { KeyspaceHash } from "./ports.ts";
 import { BodyError, type ByteBudget, readRequest } from "./request-body.ts";

@@ -3,7 +3,7 @@
  * (RenewHTTP, TimeToLiveHTTP).
  */
 import { RefusedError } from "#lib/errors.ts";
-import { type MemberRequestOptions, requestMember } from "#wire/net/http-client.ts";
+import { type MemberRequestOptions, requestMember } from "#wire/client/http-client.ts";
 import { decodeLeaseInternalResponse, encodeLeaseInternalRequest } from "#wire/proto/gen/lease.ts";
 import { decodeLeaseKeepAliveResponse, encodeLeaseKeepAliveRequest } from "#wire/proto/gen/rpc.ts";
 import type { LeaseRefusal, LeaseRenewal, LeaseState } from "./ports.ts";

@@ -1,7 +1,7 @@
 /** Routes the requests on peer listeners, including Raft's (etcd `api/etcdhttp/peer.go`). */
 
 import type { IncomingMessage, RequestListener, ServerResponse } from "node:http";
-import { failRequest } from "#wire/net/fail-request.ts";
+import { failRequest } from "#wire/server/fail-request.ts";
 import { ETCD_VERSION, isAtLeast } from "#wire/proto/etcd-version.ts";
 import { renderMembers } from "../membership/member-json.ts";
 import { storageVersion } from "../membership/presented-version.ts";

@@ -5,9 +5,9 @@
 
 import type { ClientRequest } from "node:http";
 import { codeOf } from "#lib/errors.ts";
-import type { DialTarget } from "#wire/net/dial-target.ts";
-import { failureText } from "#wire/net/failure-text.ts";
-import { responseOf } from "#wire/net/http-request.ts";
+import type { DialTarget } from "#wire/client/dial-target.ts";
+import { failureText } from "#wire/client/failure-text.ts";
+import { responseOf } from "#wire/client/http-request.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import { type Message, MessageType } from "../raft/message.ts";
 import { encodeMessage } from "../raft/raftpb.ts";

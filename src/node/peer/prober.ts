@@ -2,9 +2,9 @@
  * Measures a peer's round-trip time and clock drift, only for logs and metrics (etcd `rafthttp/probing_status.go`,
  * `github.com/xiang90/probing`).
  */
-import type { DialTarget } from "#wire/net/dial-target.ts";
-import { failureText } from "#wire/net/failure-text.ts";
-import { requestMember } from "#wire/net/http-client.ts";
+import type { DialTarget } from "#wire/client/dial-target.ts";
+import { failureText } from "#wire/client/failure-text.ts";
+import { requestMember } from "#wire/client/http-client.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import type { TransportContext } from "./transport-context.ts";
 import type { UrlPicker } from "./url-picker.ts";

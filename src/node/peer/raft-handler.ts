@@ -6,8 +6,8 @@
 
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { RefusedError } from "#lib/errors.ts";
-import { throttledLog } from "#lib/throttled-log.ts";
-import { failRequest } from "#wire/net/fail-request.ts";
+import { throttledLog } from "#lib/log/throttled-log.ts";
+import { failRequest } from "#wire/server/fail-request.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import type { Message } from "../raft/message.ts";
 import { allowMethod, headerOf, pathOf, sendBody, sendError, sendNotFound, TEXT } from "./http-responses.ts";

@@ -1,7 +1,7 @@
 /** Reads request bodies from peers, with limits on pauses and memory. */
 import type { IncomingMessage } from "node:http";
-import { BodyBuffer } from "#lib/body-buffer.ts";
-import { plainBytes } from "#wire/net/http-request.ts";
+import { BodyBuffer } from "#lib/bytes/body-buffer.ts";
+import { plainBytes } from "#wire/client/http-request.ts";
 
 /** The other side stopped sending, or sends more than is allowed. */
 export class BodyError extends Error {

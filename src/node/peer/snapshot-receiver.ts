@@ -5,7 +5,7 @@
 
 import type { IncomingMessage } from "node:http";
 import { RefusedError } from "#lib/errors.ts";
-import { failureText } from "#wire/net/failure-text.ts";
+import { failureText } from "#wire/client/failure-text.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import { type Message, MessageType, type Snapshot } from "../raft/message.ts";
 import { messageSize } from "../raft/raftpb.ts";

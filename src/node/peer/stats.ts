@@ -3,8 +3,8 @@
  * and the counters for metrics. Pure: callers pass the time in milliseconds since 1970.
  */
 
-import { formatGoDuration } from "#lib/go-duration.ts";
-import { goString, goTime } from "#lib/go-json.ts";
+import { formatGoDuration } from "#lib/go/duration.ts";
+import { goString, goTime } from "#lib/go/json.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import { PeerCounters } from "./counters.ts";
 import { FollowerStats } from "./follower-stats.ts";

@@ -5,9 +5,9 @@
 
 import type { ClientRequest, IncomingMessage } from "node:http";
 import { RefusedError } from "#lib/errors.ts";
-import type { DialTarget } from "#wire/net/dial-target.ts";
-import { failureText } from "#wire/net/failure-text.ts";
-import { plainBytes, responseOf } from "#wire/net/http-request.ts";
+import type { DialTarget } from "#wire/client/dial-target.ts";
+import { failureText } from "#wire/client/failure-text.ts";
+import { plainBytes, responseOf } from "#wire/client/http-request.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import type { Message } from "../raft/message.ts";
 import { type DebouncedLog, debouncedLog } from "./debounced-log.ts";

@@ -1,7 +1,7 @@
 /** One member's Raft transport to all its peers (etcd `rafthttp/transport.go`). */
 
 import type { IncomingMessage, ServerResponse } from "node:http";
-import { type DialTarget, dialTarget } from "#wire/net/dial-target.ts";
+import { type DialTarget, dialTarget } from "#wire/client/dial-target.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import type { Message } from "../raft/message.ts";
 import { MessageType } from "../raft/message.ts";

@@ -4,8 +4,8 @@
  * `server/etcdserver/api/membership/store.go`, `server/mvcc/buckets`, `server/etcdserver/backend.go`.
  */
 
-import { goString } from "#lib/go-json.ts";
-import { utf8Decode, utf8Encode } from "#lib/utf8.ts";
+import { goString } from "#lib/go/json.ts";
+import { utf8Decode, utf8Encode } from "#lib/bytes/utf8.ts";
 import { isAtLeast } from "#wire/proto/etcd-version.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import type { Cluster } from "../membership/cluster.ts";

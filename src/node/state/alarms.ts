@@ -3,7 +3,7 @@
  * Source: etcd `server/etcdserver/api/v3alarm/alarms.go`.
  */
 
-import { bytesOfLatin1, latin1Of } from "#lib/latin1.ts";
+import { bytesOfLatin1, latin1Of } from "#lib/bytes/latin1.ts";
 import {
   type AlarmMember,
   AlarmType,

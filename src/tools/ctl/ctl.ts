@@ -1,7 +1,7 @@
 /** `quorate ctl`: selects the API version and runs one of its commands. */
 
 import type { Environment } from "#lib/flags/parse.ts";
-import { quoted } from "#lib/go-quote.ts";
+import { quoted } from "#lib/go/quote.ts";
 import { dispatch } from "./dispatch.ts";
 import { ExitCode } from "./exit.ts";
 

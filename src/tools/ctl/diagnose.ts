@@ -1,8 +1,8 @@
 /** Probes an unreachable endpoint for up to a second and suggests a fix. */
 
 import type { Environment } from "#lib/flags/parse.ts";
-import { isPeerPortResponse, probeConnection } from "#wire/net/probe-connection.ts";
-import { proxyFor } from "#wire/net/proxy-for.ts";
+import { isPeerPortResponse, probeConnection } from "#wire/client/probe-connection.ts";
+import { proxyFor } from "#wire/client/proxy-for.ts";
 import type { ClientTls } from "#wire/pki/tls.ts";
 
 const PROBE_TIMEOUT_MS = 1000;

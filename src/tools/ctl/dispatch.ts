@@ -3,7 +3,7 @@
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { type Environment, valuesOf, withVariables } from "#lib/flags/parse.ts";
 import { unknownVariables, unknownVariableWarning } from "#lib/flags/unknown-variables.ts";
-import { quoted } from "#lib/go-quote.ts";
+import { quoted } from "#lib/go/quote.ts";
 import { suggestion } from "#lib/suggestion.ts";
 import type { CommandGroup, CommandTable, Explanation } from "./command.ts";
 import { ETCDCTL_DIALECT, FlagError, readFlags } from "./etcdctl-dialect.ts";

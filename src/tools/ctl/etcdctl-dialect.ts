@@ -9,7 +9,7 @@ import {
   type FlagProblem,
   readCommandLine,
 } from "#lib/flags/parse.ts";
-import { quoted } from "#lib/go-quote.ts";
+import { quoted } from "#lib/go/quote.ts";
 
 export const ETCDCTL_DIALECT: Dialect = {
   variablePrefix: "ETCDCTL_",

@@ -1,7 +1,7 @@
 /** Help in etcdctl's layout: name, usage, options with their defaults, and global options. Pure. */
 
 import type { FlagTable } from "#lib/flags/flags.ts";
-import { quoted } from "#lib/go-quote.ts";
+import { quoted } from "#lib/go/quote.ts";
 import type { Command, CommandGroup, Commands } from "./command.ts";
 
 const GAP = 3;

@@ -1,5 +1,5 @@
 /** Writes to standard output and preserves bytes that are not UTF-8 (see `raw-text.ts`). */
-import { rawOfText } from "#lib/raw-text.ts";
+import { rawOfText } from "#lib/bytes/raw-text.ts";
 import { ExitCode } from "./exit.ts";
 
 /** The exit code that a shell reports for a program killed by SIGPIPE. */

@@ -1,5 +1,5 @@
 /** A progress line for long operations, shown only on a terminal. */
-import { ProgressLine } from "#lib/progress-line.ts";
+import { ProgressLine } from "#lib/terminal/progress-line.ts";
 
 const SILENT = new ProgressLine({ write: () => {} }, () => 0);
 

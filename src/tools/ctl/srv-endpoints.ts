@@ -1,7 +1,7 @@
 /** Finds endpoints in a domain's SRV records (`--discovery-srv`). */
 
-import { quoted } from "#lib/go-quote.ts";
-import { clientServices } from "#wire/net/client-services.ts";
+import { quoted } from "#lib/go/quote.ts";
+import { clientServices } from "#wire/client/client-services.ts";
 
 export interface SrvFlags {
   readonly discoverySrv: string;

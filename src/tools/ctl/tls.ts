@@ -28,7 +28,7 @@ export async function openTls({
       "--cert and --key must be set together",
     );
   const { acceptingName, openClientTls } = await import("#wire/pki/client-tls.ts");
-  const { silentLogger } = await import("#lib/logger.ts");
+  const { silentLogger } = await import("#lib/log/logger.ts");
   const files = cert === "" ? undefined : { certFile: cert, keyFile: key };
   const allowed = { commonNames: [], hostnames: [] };
   try {

@@ -4,7 +4,7 @@ import { Resolver } from "node:dns/promises";
 import { codeOf } from "#lib/errors.ts";
 import type { Environment } from "#lib/flags/parse.ts";
 import { nameServersIn } from "#node/config/name-servers.ts";
-import { lookupFailure, systemResolver } from "#wire/net/resolver.ts";
+import { lookupFailure, systemResolver } from "#wire/client/resolver.ts";
 import { askZone } from "./ask-zone.ts";
 import { DNS_TRIES } from "./dns-query.ts";
 import { type DnsFacts, recordsOf, type SrvAnswer, srvName } from "./judge-dns.ts";

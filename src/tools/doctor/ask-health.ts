@@ -2,12 +2,12 @@
 
 import { setTimeout as pause } from "node:timers/promises";
 import { EnvironmentError } from "#lib/errors.ts";
-import { utf8Decode, utf8Encode } from "#lib/utf8.ts";
+import { utf8Decode, utf8Encode } from "#lib/bytes/utf8.ts";
 import { JOIN_RECORD_KEY, type JoinRecord, parseJoinRecord } from "#node/join/join-record.ts";
-import { GrpcClient } from "#wire/net/grpc-client.ts";
-import type { ClientMethod } from "#wire/net/grpc-client-stream.ts";
-import { requestMember } from "#wire/net/http-client.ts";
-import { type ProbeResult, probeConnection } from "#wire/net/probe-connection.ts";
+import { GrpcClient } from "#wire/client/grpc-client.ts";
+import type { ClientMethod } from "#wire/client/grpc-client-stream.ts";
+import { requestMember } from "#wire/client/http-client.ts";
+import { type ProbeResult, probeConnection } from "#wire/client/probe-connection.ts";
 import type { ClientTls } from "#wire/pki/tls.ts";
 import * as rpc from "#wire/proto/gen/rpc.ts";
 import { RpcError } from "#wire/proto/rpc-error.ts";

@@ -1,9 +1,9 @@
 /** Queries members at their peer URLs for their cluster, version and clock. */
 import { EnvironmentError } from "#lib/errors.ts";
 import { getMembers, getVersion, type RemoteCluster } from "#node/peer/cluster-http.ts";
-import { type MemberRequestOptions, requestMember } from "#wire/net/http-client.ts";
-import { ConnectionPool } from "#wire/net/http-request.ts";
-import { type ProbeResult, probeConnection } from "#wire/net/probe-connection.ts";
+import { type MemberRequestOptions, requestMember } from "#wire/client/http-client.ts";
+import { ConnectionPool } from "#wire/client/http-request.ts";
+import { type ProbeResult, probeConnection } from "#wire/client/probe-connection.ts";
 import type { ClientTls } from "#wire/pki/tls.ts";
 import { tlsErrorText } from "#wire/pki/tls-error.ts";
 

@@ -1,7 +1,7 @@
 /** Asks a discovery service for its health and a token's refused registrations. Other services may offer neither. */
 
-import { type HttpClient, UnreachableError } from "#wire/net/http-client.ts";
-import { ZonedUrl } from "#wire/net/zoned-url.ts";
+import { type HttpClient, UnreachableError } from "#wire/client/http-client.ts";
+import { ZonedUrl } from "#wire/client/zoned-url.ts";
 import { formatId, memberId } from "#wire/proto/member-id.ts";
 import { listAt, textAt, textsAt } from "./files/yaml-values.ts";
 import type { ReportedRefusal, ServiceFacts } from "./judge-service.ts";

@@ -1,7 +1,7 @@
 /** Reads a `--discovery` token with the CAs that the member trusts, because doctor's own TLS flags would hide a missing CA. */
 import { existsSync } from "node:fs";
 import type { NodeConfig } from "#node/config/node-config.ts";
-import type { TlsFiles } from "#wire/net/http-client.ts";
+import type { TlsFiles } from "#wire/client/http-client.ts";
 import { askToken } from "./ask-token.ts";
 import type { DiagnoseOptions } from "./diagnose-cluster.ts";
 import type { Launch } from "./files/launch.ts";

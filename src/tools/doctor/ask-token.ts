@@ -6,9 +6,9 @@ import { parseTokenResponse, type TokenResponse } from "#node/bootstrap/token-re
 import { parseProxy, parseTokenUrl } from "#node/bootstrap/token-v2.ts";
 import { openDiscoveryRpc, readRegistry } from "#node/bootstrap/token-v3-rpc.ts";
 import type { DiscoveryV3Config } from "#node/config/discovery-v3.ts";
-import { HttpClient, type TlsFiles, UnreachableError } from "#wire/net/http-client.ts";
-import { probeConnection } from "#wire/net/probe-connection.ts";
-import { ZonedUrl } from "#wire/net/zoned-url.ts";
+import { HttpClient, type TlsFiles, UnreachableError } from "#wire/client/http-client.ts";
+import { probeConnection } from "#wire/client/probe-connection.ts";
+import { ZonedUrl } from "#wire/client/zoned-url.ts";
 import { Code, RpcError } from "#wire/proto/rpc-error.ts";
 import { askService } from "./ask-service.ts";
 import { UNKNOWN_AUTHORITY } from "./judge-certificate.ts";

@@ -1,5 +1,5 @@
 /** Checks the certificate that a server presents. */
-import type { PresentedCertificate } from "#wire/net/probe-connection.ts";
+import type { PresentedCertificate } from "#wire/client/probe-connection.ts";
 import { certificateFaults } from "#wire/pki/certificate-faults.ts";
 import { oneLine } from "#wire/pki/key-pair.ts";
 import { error, type Finding } from "./finding.ts";

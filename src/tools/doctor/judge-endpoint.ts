@@ -1,7 +1,7 @@
 /** Explains why a member does not respond at its client URL. */
 
 import { plural } from "#lib/plural.ts";
-import { isPeerPortResponse } from "#wire/net/probe-connection.ts";
+import { isPeerPortResponse } from "#wire/client/probe-connection.ts";
 import type { Member } from "#wire/proto/gen/rpc.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";

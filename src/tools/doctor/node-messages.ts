@@ -1,6 +1,6 @@
 /** Catches the warnings and errors of the node's own code, so that doctor can report them. */
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
-import { type LogFields, type Logger, silentLogger } from "#lib/logger.ts";
+import { type LogFields, type Logger, silentLogger } from "#lib/log/logger.ts";
 import { type Finding, warning } from "./finding.ts";
 
 export function warningsTo(warn: (message: string, fields: LogFields) => void): Logger {

@@ -1,7 +1,7 @@
 /** Creates doctor's own TLS client settings from the files that the user named. */
 
-import { silentLogger } from "#lib/logger.ts";
-import type { TlsFiles } from "#wire/net/http-client.ts";
+import { silentLogger } from "#lib/log/logger.ts";
+import type { TlsFiles } from "#wire/client/http-client.ts";
 import { openClientTls } from "#wire/pki/client-tls.ts";
 import type { ClientTls } from "#wire/pki/tls.ts";
 

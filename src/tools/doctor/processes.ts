@@ -1,7 +1,7 @@
 /** Finds the processes that hold a port or a data directory, using Linux's /proc. Only root sees other users' processes. */
 import { readdirSync, readFileSync, readlinkSync, statSync } from "node:fs";
 import { basename, join } from "node:path";
-import type { ListenAddress } from "#wire/net/listen.ts";
+import type { ListenAddress } from "#wire/server/listen.ts";
 
 export interface Process {
   readonly pid: number;

@@ -3,7 +3,7 @@
 import { RefusedError, UsageError } from "#lib/errors.ts";
 import { variableName } from "#lib/flags/flags.ts";
 import { SERVICE_LINK_VARIABLE } from "#lib/flags/unknown-variables.ts";
-import type { LogFields } from "#lib/logger.ts";
+import type { LogFields } from "#lib/log/logger.ts";
 import { findDefaultHost } from "#node/config/default-host.ts";
 import { ETCD_PREFIX } from "#node/config/etcd-dialect.ts";
 import type { NodeConfig } from "#node/config/node-config.ts";

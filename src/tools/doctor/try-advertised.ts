@@ -3,7 +3,7 @@ import { isIP } from "node:net";
 import { networkInterfaces } from "node:os";
 import { type ListenUrl, parseUrl } from "#lib/flags/go-url.ts";
 import type { NodeConfig } from "#node/config/node-config.ts";
-import { probeConnection } from "#wire/net/probe-connection.ts";
+import { probeConnection } from "#wire/client/probe-connection.ts";
 import { addressesOf } from "./ask-dns.ts";
 import type { LaunchSite } from "./files/launch.ts";
 import { error, type Finding, unchecked, warning } from "./finding.ts";

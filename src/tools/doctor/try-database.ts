@@ -3,7 +3,7 @@
 import { existsSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { messageOf } from "#lib/errors.ts";
-import { filesEnding } from "#lib/files-ending.ts";
+import { filesEnding } from "#lib/files/files-ending.ts";
 import type { NodeConfig } from "#node/config/node-config.ts";
 import { checkEtcdData, refuseTwoLogs } from "#node/member/data-checks.ts";
 import { type DataPaths, dataPaths } from "#node/member/data-paths.ts";

@@ -1,5 +1,5 @@
 /** Makes the dry run of `quorate join` or `--discovery-replace`, with the member's own credentials. */
-import { silentLogger } from "#lib/logger.ts";
+import { silentLogger } from "#lib/log/logger.ts";
 import type { NodeConfig } from "#node/config/node-config.ts";
 import { credentialsIn } from "#node/join/cluster-access.ts";
 import { type Explanation, Joiner } from "#node/join/joiner.ts";

@@ -3,7 +3,7 @@ import { existsSync, lstatSync } from "node:fs";
 import { createServer, type Server } from "node:net";
 import type { NodeConfig } from "#node/config/node-config.ts";
 import { addressOf, type ListenerPlan, planClientListeners } from "#node/member/listeners.ts";
-import { listen } from "#wire/net/listen.ts";
+import { listen } from "#wire/server/listen.ts";
 import type { DiskFacts } from "./ask-disk.ts";
 import { error, type Finding, unchecked } from "./finding.ts";
 import { expectedFailure } from "./node-messages.ts";

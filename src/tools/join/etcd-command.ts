@@ -6,7 +6,7 @@ import { assert } from "#lib/assert.ts";
 import { EnvironmentError, messageOf, UsageError } from "#lib/errors.ts";
 import { isSwitch, variableName } from "#lib/flags/flags.ts";
 import type { Environment } from "#lib/flags/parse.ts";
-import { silentLogger } from "#lib/logger.ts";
+import { silentLogger } from "#lib/log/logger.ts";
 import { ETCD_PREFIX } from "#node/config/etcd-dialect.ts";
 import type { NodeConfig } from "#node/config/node-config.ts";
 import { NODE_FLAGS } from "#node/config/node-flags.ts";

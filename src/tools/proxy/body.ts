@@ -3,7 +3,7 @@
  * limits all bodies together.
  */
 import type { IncomingMessage } from "node:http";
-import { BodyBuffer } from "#lib/body-buffer.ts";
+import { BodyBuffer } from "#lib/bytes/body-buffer.ts";
 import { messageOf } from "#lib/errors.ts";
 
 /** etcd accepts 1.5 MiB by default (`--max-request-bytes`), and a third more through its JSON gateway. */

@@ -6,8 +6,8 @@ import { readFileSync } from "node:fs";
 import { open, rename } from "node:fs/promises";
 import { join } from "node:path";
 import { codeOf, EnvironmentError, messageOf } from "#lib/errors.ts";
-import { makeDirectory } from "#lib/make-directory.ts";
-import { syncDirectory } from "#lib/sync-directory.ts";
+import { makeDirectory } from "#lib/files/make-directory.ts";
+import { syncDirectory } from "#lib/files/sync-directory.ts";
 
 const FOLDER_MODE = 0o700;
 const FILE_MODE = 0o600;

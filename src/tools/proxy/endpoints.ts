@@ -1,6 +1,6 @@
 /** The order and availability of the members' client URLs. Source: etcd `server/proxy/httpproxy/director.go`. */
-import type { Logger } from "#lib/logger.ts";
-import { type DialTarget, dialTarget } from "#wire/net/dial-target.ts";
+import type { Logger } from "#lib/log/logger.ts";
+import { type DialTarget, dialTarget } from "#wire/client/dial-target.ts";
 
 /** With a refresh interval of this or more, a proxy without endpoints asks again every second. */
 const DEFAULT_REFRESH_MS = 30_000;

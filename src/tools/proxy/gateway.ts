@@ -4,15 +4,15 @@
  */
 import { createServer, type Socket } from "node:net";
 import { EnvironmentError, messageOf, RefusedError } from "#lib/errors.ts";
-import { formatGoDuration } from "#lib/go-duration.ts";
+import { formatGoDuration } from "#lib/go/duration.ts";
 import type { HostPort } from "#lib/host-port.ts";
 import { joinHostPort } from "#lib/host-port.ts";
-import type { Logger } from "#lib/logger.ts";
-import { throttledLog } from "#lib/throttled-log.ts";
-import { connectionLimit, warnOfLowConnectionLimit } from "#wire/net/connection-limit.ts";
-import { dial } from "#wire/net/dial.ts";
-import { boundTo, listen } from "#wire/net/listen.ts";
-import { systemResolver } from "#wire/net/resolver.ts";
+import type { Logger } from "#lib/log/logger.ts";
+import { throttledLog } from "#lib/log/throttled-log.ts";
+import { connectionLimit, warnOfLowConnectionLimit } from "#wire/server/connection-limit.ts";
+import { dial } from "#wire/client/dial.ts";
+import { boundTo, listen } from "#wire/server/listen.ts";
+import { systemResolver } from "#wire/client/resolver.ts";
 import { join } from "./join.ts";
 import { type Remote, Remotes, type RemoteTarget } from "./remotes.ts";
 

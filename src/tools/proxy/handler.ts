@@ -3,8 +3,8 @@
  * `server/etcdmain/etcd.go` `startProxy`, `server/proxy/httpproxy/proxy.go`.
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
-import { goString } from "#lib/go-json.ts";
-import type { Logger } from "#lib/logger.ts";
+import { goString } from "#lib/go/json.ts";
+import type { Logger } from "#lib/log/logger.ts";
 import { muxPath, parseTarget } from "#node/api/http/go-path.ts";
 import type { HostAndOriginPolicy } from "#node/api/http/host-and-origin.ts";
 import {
@@ -15,7 +15,7 @@ import {
   textResponse,
 } from "#node/api/http/response.ts";
 import { sendBadRequest, sendResponse } from "#node/api/http/send.ts";
-import { failRequest } from "#wire/net/fail-request.ts";
+import { failRequest } from "#wire/server/fail-request.ts";
 import type { Endpoints } from "./endpoints.ts";
 import type { ProxyMetrics } from "./metrics.ts";
 import type { Forward } from "./reverse.ts";

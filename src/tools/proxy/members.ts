@@ -2,7 +2,7 @@
  * Fetches the member list from the first peer that responds, and saves the peer URLs for the next start. Source: etcd
  * `server/etcdmain/etcd.go` `startProxy`, `server/etcdserver/cluster_util.go` `GetClusterFromRemotePeers`.
  */
-import type { Logger } from "#lib/logger.ts";
+import type { Logger } from "#lib/log/logger.ts";
 import { getMembers, JOIN_TIMEOUT_MS } from "#node/peer/cluster-http.ts";
 import type { ClientTls } from "#wire/pki/tls.ts";
 import type { ClusterFile } from "./cluster-file.ts";

@@ -6,12 +6,12 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { unreachable } from "#lib/assert.ts";
 import { joinHostPort } from "#lib/host-port.ts";
-import type { Logger } from "#lib/logger.ts";
-import { throttledLog } from "#lib/throttled-log.ts";
+import type { Logger } from "#lib/log/logger.ts";
+import { throttledLog } from "#lib/log/throttled-log.ts";
 import { parseTarget } from "#node/api/http/go-path.ts";
 import { type ApiResponse, messageError } from "#node/api/http/response.ts";
 import { sendResponse } from "#node/api/http/send.ts";
-import { hostHeaderOf } from "#wire/net/dial-target.ts";
+import { hostHeaderOf } from "#wire/client/dial-target.ts";
 import { BODY_BYTES_MAX, type Body, readRequestBody } from "./body.ts";
 import type { Endpoint, Endpoints } from "./endpoints.ts";
 import type { ProxyMetrics } from "./metrics.ts";

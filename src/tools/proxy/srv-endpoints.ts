@@ -5,10 +5,10 @@
 
 import { type SrvRecord } from "node:dns";
 import { toError } from "#lib/errors.ts";
-import type { Logger } from "#lib/logger.ts";
-import { type ClientService, clientServices } from "#wire/net/client-services.ts";
-import { dial } from "#wire/net/dial.ts";
-import type { DialTarget } from "#wire/net/dial-target.ts";
+import type { Logger } from "#lib/log/logger.ts";
+import { type ClientService, clientServices } from "#wire/client/client-services.ts";
+import { dial } from "#wire/client/dial.ts";
+import type { DialTarget } from "#wire/client/dial-target.ts";
 import { acceptingName, openClientTls } from "#wire/pki/client-tls.ts";
 import type { ClientTls } from "#wire/pki/tls.ts";
 import { tlsErrorText } from "#wire/pki/tls-error.ts";

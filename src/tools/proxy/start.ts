@@ -3,13 +3,13 @@
  * `server/etcdmain/etcd.go` `startProxy`.
  */
 import { join } from "node:path";
-import type { Logger } from "#lib/logger.ts";
-import { KEYSPACE_LIMITS, SlowClientBudget } from "#lib/slow-client-budget.ts";
+import type { Logger } from "#lib/log/logger.ts";
+import { KEYSPACE_LIMITS, SlowClientBudget } from "#lib/limits/slow-client-budget.ts";
 import { HostAndOriginPolicy } from "#node/api/http/host-and-origin.ts";
 import type { NodeConfig } from "#node/config/node-config.ts";
 import { openClientListeners } from "#node/member/listeners.ts";
 import { isEmpty, openTlsSide } from "#node/member/node-tls.ts";
-import { type HttpRefusal, plainRefusal, type RefusalReason } from "#wire/net/refusal.ts";
+import { type HttpRefusal, plainRefusal, type RefusalReason } from "#wire/server/refusal.ts";
 import type { ClientTls } from "#wire/pki/tls.ts";
 import { ClusterFile } from "./cluster-file.ts";
 import { Endpoints } from "./endpoints.ts";

@@ -5,8 +5,8 @@
  * server and reconnects without backoff (3,000 times a second, measured).
  */
 import type { Socket } from "node:net";
-import type { Logger } from "#lib/logger.ts";
-import { throttledLog } from "#lib/throttled-log.ts";
+import type { Logger } from "#lib/log/logger.ts";
+import { throttledLog } from "#lib/log/throttled-log.ts";
 import type { Endpoints } from "./endpoints.ts";
 import { join } from "./join.ts";
 import { type Upstream } from "./upstream.ts";

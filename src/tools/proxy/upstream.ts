@@ -5,15 +5,15 @@
 import type { IncomingMessage } from "node:http";
 import type { Socket } from "node:net";
 import { codeOf } from "#lib/errors.ts";
-import { holdToDeadlines } from "#wire/net/deadlines.ts";
-import { type DialOptions, dial } from "#wire/net/dial.ts";
-import type { DialTarget } from "#wire/net/dial-target.ts";
+import { holdToDeadlines } from "#wire/server/deadlines.ts";
+import { type DialOptions, dial } from "#wire/client/dial.ts";
+import type { DialTarget } from "#wire/client/dial-target.ts";
 import {
   ConnectionPool,
   finishRequest,
   type RequestOptions,
   startRequest,
-} from "#wire/net/http-request.ts";
+} from "#wire/client/http-request.ts";
 import type { ClientTls } from "#wire/pki/tls.ts";
 
 /** Per member. */

@@ -6,8 +6,8 @@ import { createServer, type ServerResponse } from "node:http";
 import { connect } from "node:net";
 import { dirname } from "node:path";
 import { EnvironmentError, messageOf, RefusedError } from "#lib/errors.ts";
-import { requestMember } from "#wire/net/http-client.ts";
-import { listen } from "#wire/net/listen.ts";
+import { requestMember } from "#wire/client/http-client.ts";
+import { listen } from "#wire/server/listen.ts";
 
 export const CONTROL_ACTIONS = ["kill", "pause", "resume", "start"] as const;
 export type ControlAction = (typeof CONTROL_ACTIONS)[number];

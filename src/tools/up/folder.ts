@@ -2,7 +2,7 @@
 import { existsSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { EnvironmentError, messageOf } from "#lib/errors.ts";
-import { makeDirectory } from "#lib/make-directory.ts";
+import { makeDirectory } from "#lib/files/make-directory.ts";
 import type { Plan } from "./plan.ts";
 
 const PLAN = "up.json";

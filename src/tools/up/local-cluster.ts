@@ -5,7 +5,7 @@
 
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { plural } from "#lib/plural.ts";
-import { requestMember } from "#wire/net/http-client.ts";
+import { requestMember } from "#wire/client/http-client.ts";
 import { Child } from "./child.ts";
 import type { ControlAction } from "./control-socket.ts";
 import type { ClusterFolder } from "./folder.ts";

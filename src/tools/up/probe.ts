@@ -2,7 +2,7 @@
  * Probes a process of the cluster through its public API. Each probe returns undefined if the process does not respond.
  */
 import { EnvironmentError } from "#lib/errors.ts";
-import { type HttpResponse, type MemberRequest, requestMember } from "#wire/net/http-client.ts";
+import { type HttpResponse, type MemberRequest, requestMember } from "#wire/client/http-client.ts";
 import type { ProcessState } from "./process-state.ts";
 
 const TIMEOUT_MS = 1000;

@@ -1,6 +1,6 @@
 /** Formats the cluster as a table with one row per process. Pure. */
 
-import { alignColumns } from "#lib/align-columns.ts";
+import { alignColumns } from "#lib/terminal/align-columns.ts";
 import type { ProcessState, ProcessStatus } from "./process-state.ts";
 
 const HEADINGS = ["NAME", "ROLE", "TERM", "INDEX", "LAG", "ADDRESS"] as const;

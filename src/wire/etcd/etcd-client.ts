@@ -1,6 +1,6 @@
 /** A client for programs that must keep working while members of an etcd cluster fail. */
 import { setTimeout as sleep } from "node:timers/promises";
-import type { ClientMethod } from "../net/grpc-client-stream.ts";
+import type { ClientMethod } from "../client/grpc-client-stream.ts";
 import { type EtcdError, toEtcdError, unavailable } from "./etcd-error.ts";
 import { Failover, type FailoverOptions } from "./failover.ts";
 import type { MemberConnection } from "./member-connection.ts";

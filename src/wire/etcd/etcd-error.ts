@@ -1,5 +1,5 @@
 /** The failure of a call to an etcd cluster, and whether the call may have changed anything. */
-import { UnprocessedError } from "../net/grpc-client-stream.ts";
+import { UnprocessedError } from "../client/grpc-client-stream.ts";
 import { Code, RPC_ERRORS, RpcError } from "../proto/rpc-error.ts";
 
 /**

@@ -1,5 +1,5 @@
 /** Implements Keyspace with etcd's v3 API. */
-import { utf8Decode } from "#lib/utf8.ts";
+import { utf8Decode } from "#lib/bytes/utf8.ts";
 import { EventType, type KeyValue } from "../proto/gen/kv.ts";
 import * as rpc from "../proto/gen/rpc.ts";
 import { Code, RPC_ERRORS } from "../proto/rpc-error.ts";

@@ -5,7 +5,7 @@
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { messageOf } from "#lib/errors.ts";
-import { utf8Encode } from "#lib/utf8.ts";
+import { utf8Encode } from "#lib/bytes/utf8.ts";
 import { KV, newRangeRequest, type ResponseHeader } from "../proto/gen/rpc.ts";
 import { OTHER_CLUSTER_ADVICE, toEtcdError, unavailable } from "./etcd-error.ts";
 import { type ConnectionOptions, MemberConnection } from "./member-connection.ts";

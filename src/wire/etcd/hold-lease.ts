@@ -1,7 +1,7 @@
 /** Grants a lease and renews it in the background. Source: etcd `client/v3/lease.go`. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { timerMs } from "#lib/timer-ms.ts";
-import type { ClientMethod } from "../net/grpc-client-stream.ts";
+import type { ClientMethod } from "../client/grpc-client-stream.ts";
 import { Lease } from "../proto/gen/rpc.ts";
 import { RpcError } from "../proto/rpc-error.ts";
 

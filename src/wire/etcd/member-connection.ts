@@ -1,12 +1,12 @@
 /** The connection and the authentication token for one member of an etcd cluster. */
 import { setMaxListeners } from "node:events";
-import { GrpcClient, type GrpcClientOptions, NEEDS_LOGIN } from "../net/grpc-client.ts";
+import { GrpcClient, type GrpcClientOptions, NEEDS_LOGIN } from "../client/grpc-client.ts";
 import {
   CANCELED,
   type ClientMethod,
   DEADLINE_EXCEEDED,
   type GrpcClientStream,
-} from "../net/grpc-client-stream.ts";
+} from "../client/grpc-client-stream.ts";
 import { Auth } from "../proto/gen/rpc.ts";
 import { Code, RpcError } from "../proto/rpc-error.ts";
 import { EtcdError, toEtcdError } from "./etcd-error.ts";

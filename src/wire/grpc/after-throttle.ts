@@ -1,6 +1,6 @@
 /** Queues a unary response of a client that the slow-client budget throttles. */
 import { deferred } from "#lib/deferred.ts";
-import type { Account } from "#lib/slow-client-budget.ts";
+import type { Account } from "#lib/limits/slow-client-budget.ts";
 import type { RpcError } from "../proto/rpc-error.ts";
 import type { Call } from "./service.ts";
 

@@ -1,7 +1,7 @@
 /**
  * Decodes metadata whose name ends in `-bin`: base64 with optional padding. Pure. Source: gRPC `doc/PROTOCOL-HTTP2.md`.
  */
-import { decodeBase64 } from "#lib/base64.ts";
+import { decodeBase64 } from "#lib/bytes/base64.ts";
 
 /** @returns undefined if the text is not valid base64. */
 export function decodeBinary(text: string): Uint8Array | undefined {

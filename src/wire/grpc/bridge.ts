@@ -1,7 +1,7 @@
 /** Admits the HTTP/2 requests that are not gRPC to an HTTP/1.1 server in this process, in fair order. */
 import type { RequestListener, Server } from "node:http";
 import type { Duplex } from "node:stream";
-import { MeteredResponse } from "#lib/http1-meter.ts";
+import { MeteredResponse } from "#lib/limits/http1-meter.ts";
 import { http } from "#lib/node-http.ts";
 
 /** Open requests of one connection; more get 503. Each costs an HTTP/1.1 client and server, about 30 KB. */

@@ -1,10 +1,10 @@
 /** The metadata, client identity, deadline and cancellation state of a call. */
 import type { RpcError } from "../proto/rpc-error.ts";
 
-import type { Http2Connection } from "./connection.ts";
+import type { Http2Connection } from "./http2/connection.ts";
 import { type GrpcHead, type RequestHead, valuesOf } from "./request-head.ts";
 import type { Call } from "./service.ts";
-import { Stream } from "./stream.ts";
+import { Stream } from "./http2/stream.ts";
 
 type CancelListener = (reason: RpcError) => void;
 

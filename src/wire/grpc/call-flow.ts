@@ -1,6 +1,6 @@
 /** Delays the responses of one call while its connection is overfull or its client is throttled. */
 import { deferred } from "#lib/deferred.ts";
-import { SMALL_DEBT_BYTES } from "#lib/slow-client-budget.ts";
+import { SMALL_DEBT_BYTES } from "#lib/limits/slow-client-budget.ts";
 import { afterThrottle } from "./after-throttle.ts";
 import type { CallContext } from "./call-context.ts";
 import type { ResponseFlow } from "./service.ts";

@@ -3,20 +3,20 @@
  * `ServerStream`. Source: gRPC `doc/PROTOCOL-HTTP2.md`; grpc-go `server.go`, `rpc_util.go`.
  */
 
-import { logBug } from "#lib/log-bug.ts";
-import type { Logger } from "#lib/logger.ts";
+import { logBug } from "#lib/log/log-bug.ts";
+import type { Logger } from "#lib/log/logger.ts";
 import { Code, RPC_ERRORS, RpcError } from "../proto/rpc-error.ts";
 import { CallContext } from "./call-context.ts";
 import { CallFlow } from "./call-flow.ts";
 import { COMPRESSED_BYTES_MIN, compress, decompressed } from "./compression.ts";
-import type { Http2Connection } from "./connection.ts";
+import type { Http2Connection } from "./http2/connection.ts";
 import type { CallDeadlines, Expiring } from "./deadlines.ts";
-import { ErrorCode, INITIAL_WINDOW } from "./http2.ts";
+import { ErrorCode, INITIAL_WINDOW } from "./http2/http2.ts";
 import { MessageQueue } from "./message-queue.ts";
 import { MessageReader, type MessageSink, PREFIX_BYTES } from "./message-reader.ts";
 import type { MethodMetrics } from "./metrics.ts";
 import { percentEncode } from "./percent-encode.ts";
-import type { LongMessage } from "./receive-budget.ts";
+import type { LongMessage } from "./http2/receive-budget.ts";
 import type { GrpcHead, RequestHead } from "./request-head.ts";
 import type { Call, Method, ServerStream } from "./service.ts";
 import { statusOfError } from "./status-of-error.ts";

@@ -1,5 +1,5 @@
 /** Percent-encodes a status text for the `grpc-message` header. Pure. Source: gRPC `doc/PROTOCOL-HTTP2.md`. */
-import { utf8Encode } from "#lib/utf8.ts";
+import { utf8Encode } from "#lib/bytes/utf8.ts";
 
 const PLAIN = /^[ -$&-~]*$/;
 

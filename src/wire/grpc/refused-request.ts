@@ -1,6 +1,6 @@
 /** A request that gets a response without a body. The request body is ignored. */
-import type { Http2Connection } from "./connection.ts";
-import { Stream } from "./stream.ts";
+import type { Http2Connection } from "./http2/connection.ts";
+import { Stream } from "./http2/stream.ts";
 
 export class RefusedRequest extends Stream {
   readonly #headers: readonly string[];

@@ -2,7 +2,7 @@
 import { X509Certificate } from "node:crypto";
 import type { SecureContext } from "node:tls";
 import { toError } from "#lib/errors.ts";
-import type { Logger } from "#lib/logger.ts";
+import type { Logger } from "#lib/log/logger.ts";
 import { nodeTls } from "#lib/node-tls.ts";
 import { type AllowedNames, nameCheck } from "./allowed-names.ts";
 import { alternativeNames, matchesHost } from "./host-name.ts";

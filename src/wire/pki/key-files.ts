@@ -2,8 +2,8 @@
 import { chmodSync, chownSync, existsSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { codeOf, EnvironmentError, messageOf, RefusedError } from "#lib/errors.ts";
-import { makeDirectory } from "#lib/make-directory.ts";
-import { syncPath } from "#lib/sync-directory.ts";
+import { makeDirectory } from "#lib/files/make-directory.ts";
+import { syncPath } from "#lib/files/sync-directory.ts";
 
 export const FOLDER_MODE = 0o700;
 export const KEY_MODE = 0o600;

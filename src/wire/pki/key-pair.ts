@@ -1,7 +1,7 @@
 /** Parses PEM certificates and keys, and checks that they match. */
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { messageOf } from "#lib/errors.ts";
-import type { Logger } from "#lib/logger.ts";
+import type { Logger } from "#lib/log/logger.ts";
 import { unusable } from "./reloading.ts";
 
 export interface KeyPair {

@@ -5,7 +5,7 @@
  */
 import { readFileSync } from "node:fs";
 import { EnvironmentError, messageOf } from "#lib/errors.ts";
-import type { Logger } from "#lib/logger.ts";
+import type { Logger } from "#lib/log/logger.ts";
 
 /** Returns the same object until the files change. Unusable files are logged once, and the old value stays. */
 export type Reloading<T> = () => T;

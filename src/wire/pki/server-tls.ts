@@ -1,7 +1,7 @@
 /** Server-side TLS options and client certificate checks. Source: etcd `client/pkg/transport/listener.go`. */
 import type { X509Certificate } from "node:crypto";
 import type { SecureContextOptions } from "node:tls";
-import type { Logger } from "#lib/logger.ts";
+import type { Logger } from "#lib/log/logger.ts";
 import { type AllowedNames, nameCheck } from "./allowed-names.ts";
 import { certificateIn, certificatesIn, checkKeyPair, type KeyPairFiles, missingIssuer } from "./key-pair.ts";
 import { reloading } from "./reloading.ts";

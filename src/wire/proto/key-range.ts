@@ -1,5 +1,5 @@
 /** Interprets the `key` and `range_end` of a request. Pure. Source: etcd `api/etcdserverpb/rpc.proto`. */
-import { latin1Of } from "#lib/latin1.ts";
+import { latin1Of } from "#lib/bytes/latin1.ts";
 
 /** The `range_end` of a range without an upper bound. */
 const OPEN_END = "\0";

@@ -5,8 +5,8 @@
  * from two 32-bit halves. Source: protobuf.dev/programming-guides/encoding.
  */
 import { RefusedError } from "#lib/errors.ts";
-import { rawOfText, textOfRaw } from "#lib/raw-text.ts";
-import { utf8Decode } from "#lib/utf8.ts";
+import { rawOfText, textOfRaw } from "#lib/bytes/raw-text.ts";
+import { utf8Decode } from "#lib/bytes/utf8.ts";
 
 const WIRE_VARINT = 0;
 const WIRE_FIXED64 = 1;
@@ -169,7 +169,7 @@ export class Reader {
     return this.#bytes.subarray(this.#at - length, this.#at);
   }
 
-  /** Reads a string and preserves bytes that are not valid UTF-8 (`src/lib/raw-text.ts`). */
+  /** Reads a string and preserves bytes that are not valid UTF-8 (`src/lib/bytes/raw-text.ts`). */
   string(): string {
     const length = this.#length();
     return textOfRaw(this.#bytes, this.#at - length, this.#at);

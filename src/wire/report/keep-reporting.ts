@@ -1,6 +1,6 @@
 /** Repeats a report, so that the token also follows changes that an operator makes by hand. */
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
-import type { Logger } from "#lib/logger.ts";
+import type { Logger } from "#lib/log/logger.ts";
 
 /** A round in which nothing has changed only reads. */
 const INTERVAL_MS = 60_000;

@@ -3,7 +3,7 @@ import { createHash } from "node:crypto";
 import { readdirSync, readFileSync } from "node:fs";
 import { extname, join, parse } from "node:path";
 import { must } from "#lib/assert.ts";
-import { PACKAGE_FOLDER } from "#lib/package-folder.ts";
+import { PACKAGE_FOLDER } from "#lib/files/package-folder.ts";
 
 const FOLDER = join(PACKAGE_FOLDER, "public");
 

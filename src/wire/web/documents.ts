@@ -3,7 +3,7 @@ import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { join } from "node:path";
 import type * as Marked from "marked";
-import { PACKAGE_FOLDER } from "#lib/package-folder.ts";
+import { PACKAGE_FOLDER } from "#lib/files/package-folder.ts";
 
 const FOLDER = join(PACKAGE_FOLDER, "docs");
 const FILES = (existsSync(FOLDER) ? readdirSync(FOLDER, { recursive: true, encoding: "utf8" }) : []).map(

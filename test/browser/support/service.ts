@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { startServing } from "#cli/serve.ts";
 import { readServeOptions } from "#discovery/config/serve-flags.ts";
 import { must } from "#lib/assert.ts";
-import { silentLogger } from "#lib/logger.ts";
+import { silentLogger } from "#lib/log/logger.ts";
 import { storeFlags } from "#test/support/test-store.ts";
 
 export interface Service {

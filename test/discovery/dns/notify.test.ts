@@ -9,7 +9,7 @@ import {
   notifyMessage,
   sourceFor,
 } from "#discovery/dns/notify.ts";
-import { createLogger } from "#lib/logger.ts";
+import { createLogger } from "#lib/log/logger.ts";
 import { stopClock } from "#test/support/stop-clock.ts";
 import { decode } from "./support/ask.ts";
 

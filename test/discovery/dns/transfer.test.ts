@@ -3,7 +3,7 @@ import dnsPacket, { type Answer } from "dns-packet";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { Responder } from "#discovery/dns/responder.ts";
 import { ZoneTransfers } from "#discovery/dns/transfer.ts";
-import { createLogger } from "#lib/logger.ts";
+import { createLogger } from "#lib/log/logger.ts";
 import { Networks } from "#lib/networks.ts";
 import { decode, queryFor, rcodeOf } from "./support/ask.ts";
 import { MemoryRegistry } from "./support/memory-registry.ts";

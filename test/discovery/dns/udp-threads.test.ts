@@ -3,7 +3,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { type DnsOptions, DnsServer } from "#discovery/dns/server.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import type { HostPort } from "#lib/host-port.ts";
-import { createLogger, silentLogger } from "#lib/logger.ts";
+import { createLogger, silentLogger } from "#lib/log/logger.ts";
 import { freePort } from "#test/support/ports.ts";
 import { stopClock } from "#test/support/stop-clock.ts";
 import { decode, isTruncated, queryFor, rcodeOf, TcpClient, UdpClient } from "./support/ask.ts";

@@ -15,7 +15,7 @@ import { OpenPolls } from "#discovery/http/open-polls.ts";
 import { PublicUrls } from "#discovery/http/public-url.ts";
 import { createDiscovery } from "#discovery/service/service.ts";
 import { createV3Service, type V3Service } from "#discovery/v3/service.ts";
-import { createLogger } from "#lib/logger.ts";
+import { createLogger } from "#lib/log/logger.ts";
 import { openTestStore } from "#test/support/test-store.ts";
 
 export interface HarnessOptions {

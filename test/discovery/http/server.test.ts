@@ -4,7 +4,7 @@ import { type AddressInfo, createServer } from "node:net";
 import { expect, test } from "vitest";
 import { HttpServer } from "#discovery/http/server.ts";
 import { EnvironmentError } from "#lib/errors.ts";
-import { silentLogger } from "#lib/logger.ts";
+import { silentLogger } from "#lib/log/logger.ts";
 import { freePort } from "#test/support/ports.ts";
 import { slowRegistrations } from "./slow-registrations.ts";
 import { openServer, openWire, registration, type ServerHarness } from "./socket.ts";

@@ -1,9 +1,9 @@
 /** Every protocol of a listener charges the same slow-client budget. */
 import { once } from "node:events";
 import { expect, test } from "vitest";
-import { silentLogger } from "#lib/logger.ts";
-import { SlowClientBudget } from "#lib/slow-client-budget.ts";
-import { Setting } from "#wire/grpc/http2.ts";
+import { silentLogger } from "#lib/log/logger.ts";
+import { SlowClientBudget } from "#lib/limits/slow-client-budget.ts";
+import { Setting } from "#wire/grpc/http2/http2.ts";
 import { unary } from "#wire/grpc/service.ts";
 import { ECHO, echoMethods } from "#test/wire/grpc/support/echo.ts";
 import {

@@ -5,7 +5,7 @@ import { onTestFinished } from "vitest";
 import type { NodeBindings } from "#discovery/http/context.ts";
 import { HttpServer } from "#discovery/http/server.ts";
 import { must } from "#lib/assert.ts";
-import { createLogger } from "#lib/logger.ts";
+import { createLogger } from "#lib/log/logger.ts";
 import type { ServerTls } from "#wire/pki/tls.ts";
 import { type Harness, type HarnessOptions, openHarness } from "./harness.ts";
 

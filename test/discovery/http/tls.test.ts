@@ -4,7 +4,7 @@ import { join } from "node:path";
 import type { TLSSocket } from "node:tls";
 import { describe, expect, test } from "vitest";
 import { EnvironmentError } from "#lib/errors.ts";
-import { createLogger } from "#lib/logger.ts";
+import { createLogger } from "#lib/log/logger.ts";
 import { openServerTls } from "#wire/pki/server-tls.ts";
 import type { ServerTls } from "#wire/pki/tls.ts";
 import { HAS_OPENSSL, type Issued, makeAuthority, type TestAuthority } from "#test/support/certificates.ts";

@@ -12,7 +12,7 @@ import {
 import { LocalRegistry } from "#discovery/registry/local-registry.ts";
 import type { ExpiredTokens, Registry } from "#discovery/registry/registry.ts";
 import type { CreateRequest, RegisterRequest } from "#discovery/rules/requests.ts";
-import { silentLogger } from "#lib/logger.ts";
+import { silentLogger } from "#lib/log/logger.ts";
 import { temporaryFolder } from "#test/support/temporary-folder.ts";
 import { openTestStore } from "#test/support/test-store.ts";
 import {

@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import { EventLog } from "#discovery/service/event-log.ts";
-import { createLogger } from "#lib/logger.ts";
+import { createLogger } from "#lib/log/logger.ts";
 
 test("a flood of one kind of refusal is counted, and does not hide other kinds", () => {
   const now = vi.spyOn(performance, "now").mockReturnValue(0);

@@ -6,7 +6,7 @@ import { ExpiryCollector } from "#discovery/service/expiry.ts";
 import type { ExpiredTokens, Registry } from "#discovery/registry/registry.ts";
 import { createDiscovery } from "#discovery/service/service.ts";
 import { EnvironmentError } from "#lib/errors.ts";
-import { createLogger, silentLogger } from "#lib/logger.ts";
+import { createLogger, silentLogger } from "#lib/log/logger.ts";
 import { byStore } from "#test/support/test-store.ts";
 import { HeldStore } from "../support/held-store.ts";
 import { BASE_URL, HOUR_MS, listOf, NOW, newCluster } from "../support/make.ts";

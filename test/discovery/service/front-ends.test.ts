@@ -2,7 +2,7 @@
 import { beforeEach, expect, onTestFinished, test } from "vitest";
 import type { Token } from "#discovery/rules/cluster.ts";
 import { createDiscovery } from "#discovery/service/service.ts";
-import { createLogger } from "#lib/logger.ts";
+import { createLogger } from "#lib/log/logger.ts";
 import { temporaryFolder } from "#test/support/temporary-folder.ts";
 import { type Intercept, openTestStore, STORE } from "#test/support/test-store.ts";
 import { HOUR_MS, idOf, NOW, rejectionOf, request } from "../support/make.ts";

@@ -2,7 +2,7 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import { DnsServer } from "#discovery/dns/server.ts";
 import { InvariantError } from "#lib/errors.ts";
-import { createLogger } from "#lib/logger.ts";
+import { createLogger } from "#lib/log/logger.ts";
 import { newWatchCreateRequest } from "#wire/proto/gen/rpc.ts";
 import { queryFor, rcodeOf, TcpClient, UdpClient } from "../dns/support/ask.ts";
 import { MemoryRegistry } from "../dns/support/memory-registry.ts";

@@ -12,7 +12,7 @@ import type {
 } from "#discovery/service/discovery-port.ts";
 import { createDiscovery, type DiscoveryOptions } from "#discovery/service/service.ts";
 import { EnvironmentError } from "#lib/errors.ts";
-import { createLogger } from "#lib/logger.ts";
+import { createLogger } from "#lib/log/logger.ts";
 import { stopClock } from "#test/support/stop-clock.ts";
 import { byStore, STORE } from "#test/support/test-store.ts";
 import { HeldStore } from "../support/held-store.ts";

@@ -2,7 +2,7 @@
 import { mkdirSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { EnvironmentError } from "#lib/errors.ts";
-import { silentLogger } from "#lib/logger.ts";
+import { silentLogger } from "#lib/log/logger.ts";
 import { SnapshotFolder } from "#node/storage/snap/snapshot-folder.ts";
 import { readContents } from "#node/storage/wal/contents.ts";
 import { createWal } from "#node/storage/wal/wal.ts";

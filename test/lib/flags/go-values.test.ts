@@ -8,7 +8,7 @@ import {
   goOrigins,
   goUrls,
 } from "#lib/flags/go-values.ts";
-import { formatGoDuration, parseGoDuration } from "#lib/go-duration.ts";
+import { formatGoDuration, parseGoDuration } from "#lib/go/duration.ts";
 
 describe("whole numbers are Go's, with its prefixes", () => {
   test.each([

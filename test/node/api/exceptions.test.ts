@@ -3,7 +3,7 @@
 import { ServerResponse } from "node:http";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { InvariantError } from "#lib/errors.ts";
-import { createLogger } from "#lib/logger.ts";
+import { createLogger } from "#lib/log/logger.ts";
 import {
   encodePutRequest,
   encodeWatchRequest,

@@ -3,7 +3,7 @@
 import { once } from "node:events";
 import { request } from "node:http";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { rawOfText } from "#lib/raw-text.ts";
+import { rawOfText } from "#lib/bytes/raw-text.ts";
 import { parseMediaType } from "#node/api/http/go-query.ts";
 import { mergeRole, ROOT_ROLE } from "#node/api/v2/auth/permissions.ts";
 import type { Method } from "#wire/grpc/service.ts";

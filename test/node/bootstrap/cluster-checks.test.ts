@@ -5,7 +5,7 @@ import {
   ownUrls,
   staticCluster,
 } from "#node/bootstrap/cluster-checks.ts";
-import { RetryingResolver } from "#wire/net/retrying-resolver.ts";
+import { RetryingResolver } from "#wire/client/retrying-resolver.ts";
 import { recordingLogger, zone } from "./support.ts";
 
 const cluster = (text: string) => staticCluster(text, "t");

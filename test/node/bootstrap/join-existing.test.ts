@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { staticCluster } from "#node/bootstrap/cluster-checks.ts";
 import { joinExisting } from "#node/bootstrap/join-existing.ts";
-import { RetryingResolver } from "#wire/net/retrying-resolver.ts";
+import { RetryingResolver } from "#wire/client/retrying-resolver.ts";
 import { member, type Running, recordingLogger, running, zone } from "./support.ts";
 
 const A = "http://a:2380";

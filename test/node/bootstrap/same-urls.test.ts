@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { differenceOfUrls } from "#node/bootstrap/same-urls.ts";
-import { RetryingResolver } from "#wire/net/retrying-resolver.ts";
+import { RetryingResolver } from "#wire/client/retrying-resolver.ts";
 import { recordingLogger, zone } from "./support.ts";
 
 const HOSTS = zone(

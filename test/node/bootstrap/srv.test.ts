@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { RefusedError } from "#lib/errors.ts";
 import { type SrvRequest, srvCluster } from "#node/bootstrap/srv.ts";
-import { RetryingResolver } from "#wire/net/retrying-resolver.ts";
+import { RetryingResolver } from "#wire/client/retrying-resolver.ts";
 import { recordingLogger, zone } from "./support.ts";
 
 const HTTP = "_etcd-server._tcp.d.test";

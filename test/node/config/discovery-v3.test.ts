@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { silentLogger } from "#lib/logger.ts";
+import { silentLogger } from "#lib/log/logger.ts";
 import type { DiscoveryV3Config } from "#node/config/discovery-v3.ts";
 import { readNodeFile } from "#node/config/node-file.ts";
 import { readNodeConfig } from "#node/config/read-node-config.ts";

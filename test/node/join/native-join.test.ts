@@ -1,5 +1,5 @@
 import { afterEach, expect, test, vi } from "vitest";
-import { silentLogger } from "#lib/logger.ts";
+import { silentLogger } from "#lib/log/logger.ts";
 import { NO_TLS } from "#node/bootstrap/token-v2.ts";
 import { credentialsIn } from "#node/join/cluster-access.ts";
 import { finishJoin, Joiner } from "#node/join/joiner.ts";

@@ -1,7 +1,7 @@
 /** Comparisons of keyspaces, with members that say what a test lets them. */
 import { expect, test } from "vitest";
 import { EnvironmentError } from "#lib/errors.ts";
-import { silentLogger } from "#lib/logger.ts";
+import { silentLogger } from "#lib/log/logger.ts";
 import { CorruptionCheck } from "#node/member/corruption-check.ts";
 import type { CompactionHash } from "#node/member/keyspace-hashes.ts";
 import type { Member } from "#node/membership/member.ts";

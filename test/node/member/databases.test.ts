@@ -3,7 +3,7 @@ import { readdirSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { silentLogger } from "#lib/logger.ts";
+import { silentLogger } from "#lib/log/logger.ts";
 import { Databases } from "#node/member/databases.ts";
 import { newPutRequest } from "#wire/proto/gen/rpc.ts";
 import { V3_OPTIONS } from "#test/support/v3-state.ts";

@@ -5,7 +5,7 @@ import { connect } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { createLogger, silentLogger } from "#lib/logger.ts";
+import { createLogger, silentLogger } from "#lib/log/logger.ts";
 import type { NodeConfig } from "#node/config/node-config.ts";
 import {
   openClientListeners,
@@ -16,7 +16,7 @@ import {
   warnOfIgnoredTls,
 } from "#node/member/listeners.ts";
 import { openTlsSide } from "#node/member/node-tls.ts";
-import type { Listener } from "#wire/net/listener.ts";
+import type { Listener } from "#wire/server/listener.ts";
 import type { TlsSide } from "#wire/pki/tls.ts";
 import { nodeConfig } from "#test/support/node-config.ts";
 

@@ -3,7 +3,7 @@ import { closeSync, openSync, readdirSync, readSync, renameSync, rmSync, symlink
 import { join } from "node:path";
 import { crc32 } from "node:zlib";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { silentLogger } from "#lib/logger.ts";
+import { silentLogger } from "#lib/log/logger.ts";
 import { Cluster } from "#node/membership/cluster.ts";
 import { VERSION_KEY } from "#node/membership/store-keys.ts";
 import { EMPTY_CONF_STATE } from "#node/raft/conf.ts";

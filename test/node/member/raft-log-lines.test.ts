@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { createLogger } from "#lib/logger.ts";
+import { createLogger } from "#lib/log/logger.ts";
 import { raftLogLines } from "#node/member/raft-log-lines.ts";
 
 test("the core's lines have etcd's levels; what is said at every overlapping write is for those who debug", () => {

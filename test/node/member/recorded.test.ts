@@ -4,7 +4,7 @@ import { dirname, join } from "node:path";
 import { gunzipSync } from "node:zlib";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { must } from "#lib/assert.ts";
-import { latin1Of } from "#lib/latin1.ts";
+import { latin1Of } from "#lib/bytes/latin1.ts";
 import type { RunningNode } from "#node/member/start.ts";
 import { parseMembers } from "#node/membership/member-json.ts";
 import { getHashKv } from "#node/peer/hash-http.ts";

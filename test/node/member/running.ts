@@ -5,7 +5,7 @@ import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Registry } from "prom-client";
-import { createLogger, silentLogger } from "#lib/logger.ts";
+import { createLogger, silentLogger } from "#lib/log/logger.ts";
 import type { NodeConfig } from "#node/config/node-config.ts";
 import { readNodeConfig } from "#node/config/read-node-config.ts";
 import { createNodeMetrics } from "#node/member/node-metrics.ts";

@@ -1,7 +1,7 @@
 /** The v3 ports of whole members, with real files and sockets. */
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { must } from "#lib/assert.ts";
-import { bytesOfLatin1 } from "#lib/latin1.ts";
+import { bytesOfLatin1 } from "#lib/bytes/latin1.ts";
 import { asRpc } from "#node/api/v3/as-rpc.ts";
 import type { Engine } from "#node/member/engine.ts";
 import type { RunningNode } from "#node/member/start.ts";

@@ -1,7 +1,7 @@
 /** Requests of the v3 API through whole replicas: applied once, by all alike, and answered where they were asked. */
 import { expect, test } from "vitest";
 import { must } from "#lib/assert.ts";
-import { bytesOfLatin1 } from "#lib/latin1.ts";
+import { bytesOfLatin1 } from "#lib/bytes/latin1.ts";
 import { addedMember } from "#node/membership/founding.ts";
 import { encodeMemberContext, encodePromoteContext } from "#node/membership/member-json.ts";
 import type { Outcome } from "#node/replica/effects.ts";

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { RefusedError } from "#lib/errors.ts";
-import { utf8Decode, utf8Encode } from "#lib/utf8.ts";
+import { utf8Decode, utf8Encode } from "#lib/bytes/utf8.ts";
 import { Cluster } from "#node/membership/cluster.ts";
 import type { Member } from "#node/membership/member.ts";
 import {

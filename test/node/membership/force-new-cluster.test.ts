@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { utf8Decode } from "#lib/utf8.ts";
+import { utf8Decode } from "#lib/bytes/utf8.ts";
 import { standaloneLog } from "#node/membership/force-new-cluster.ts";
 import { type ConfChangeV1, confChangeV1, EMPTY_CONF_STATE } from "#node/raft/conf.ts";
 import { confChangeIn, confChangeProposal } from "#node/raft/conf-entry.ts";

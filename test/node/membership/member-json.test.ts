@@ -1,6 +1,6 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { utf8Decode, utf8Encode } from "#lib/utf8.ts";
+import { utf8Decode, utf8Encode } from "#lib/bytes/utf8.ts";
 import type { Member } from "#node/membership/member.ts";
 import {
   decodeContext,

@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test, vi } from "vitest";
-import { createLogger } from "#lib/logger.ts";
+import { createLogger } from "#lib/log/logger.ts";
 import { debouncedLog } from "#node/peer/debounced-log.ts";
 
 test("the first line at once, then the last of each second", () => {

@@ -1,6 +1,6 @@
 import { createServer } from "node:http";
 import { expect, test } from "vitest";
-import { silentLogger } from "#lib/logger.ts";
+import { silentLogger } from "#lib/log/logger.ts";
 import type { Member } from "#node/membership/member.ts";
 import { createPeerHandler } from "#node/peer/peer-handler.ts";
 import type { PeerHandlerOptions, PromoteResult } from "#node/peer/ports.ts";

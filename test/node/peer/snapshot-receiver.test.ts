@@ -1,7 +1,7 @@
 /** The bounds of what comes in; the rest is tested with its sender. */
 import { createServer, request } from "node:http";
 import { expect, test } from "vitest";
-import { silentLogger } from "#lib/logger.ts";
+import { silentLogger } from "#lib/log/logger.ts";
 import { MessageEncoder } from "#node/peer/message-stream.ts";
 import { SnapshotReceiver } from "#node/peer/snapshot-receiver.ts";
 import { PeerStats } from "#node/peer/stats.ts";

@@ -1,6 +1,6 @@
 /** Replicas that follow the versions of their neighbours. A pinned replica stands in for an etcd. */
 import { expect, test } from "vitest";
-import { latin1Of } from "#lib/latin1.ts";
+import { latin1Of } from "#lib/bytes/latin1.ts";
 import { addedMember } from "#node/membership/founding.ts";
 import { encodeMemberContext } from "#node/membership/member-json.ts";
 import { presentedVersion, versionRange } from "#node/membership/presented-version.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { bytesOfLatin1 } from "#lib/latin1.ts";
+import { bytesOfLatin1 } from "#lib/bytes/latin1.ts";
 import { Alarms } from "#node/state/alarms.ts";
 import { AlarmType } from "#wire/proto/gen/rpc.ts";
 import { MemoryBackend } from "#test/support/memory-backend.ts";

@@ -4,7 +4,7 @@ import type { Discovery } from "#discovery/service/discovery-port.ts";
 import { createDiscovery, type DiscoveryOptions } from "#discovery/service/service.ts";
 import { EtcdRegistry } from "#discovery/registry/etcd/etcd-registry.ts";
 import { Layout } from "#discovery/registry/etcd/layout.ts";
-import { createLogger } from "#lib/logger.ts";
+import { createLogger } from "#lib/log/logger.ts";
 import { Machine } from "./machine.ts";
 import { MemoryEtcd } from "./memory-etcd.ts";
 import { VirtualTime } from "./virtual-time.ts";

@@ -1,7 +1,7 @@
 /** Findings for members that do not respond name the symptom and a command to run. */
 import { expect, test } from "vitest";
 import { judgeEndpoint } from "#tools/doctor/judge-endpoint.ts";
-import type { ProbeResult } from "#wire/net/probe-connection.ts";
+import type { ProbeResult } from "#wire/client/probe-connection.ts";
 import { newMember } from "#wire/proto/gen/rpc.ts";
 
 const URL = "http://10.0.0.1:2379";

@@ -1,6 +1,6 @@
 /** The order of members, and those that are passed over. */
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { createLogger, silentLogger } from "#lib/logger.ts";
+import { createLogger, silentLogger } from "#lib/log/logger.ts";
 import { Endpoints, type EndpointsOptions } from "#tools/proxy/endpoints.ts";
 
 beforeEach(() => {

@@ -1,7 +1,7 @@
 import { once } from "node:events";
 import { type AddressInfo, createServer } from "node:net";
 import { afterEach, expect, test } from "vitest";
-import { createLogger, silentLogger } from "#lib/logger.ts";
+import { createLogger, silentLogger } from "#lib/log/logger.ts";
 import type { SrvOptions } from "#tools/proxy/gateway-flags.ts";
 import { srvEndpoints } from "#tools/proxy/srv-endpoints.ts";
 import { freePort } from "#test/support/ports.ts";

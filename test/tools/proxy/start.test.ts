@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import * as fc from "fast-check";
 import { expect, onTestFinished, test } from "vitest";
-import { createLogger } from "#lib/logger.ts";
+import { createLogger } from "#lib/log/logger.ts";
 import { type Proxy, startProxy } from "#tools/proxy/start.ts";
 import { HAS_OPENSSL, makeAuthority } from "#test/support/certificates.ts";
 import { nodeConfig } from "#test/support/node-config.ts";

@@ -2,7 +2,7 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import { type AddressInfo, connect, type Socket } from "node:net";
 import { onTestFinished } from "vitest";
-import { silentLogger } from "#lib/logger.ts";
+import { silentLogger } from "#lib/log/logger.ts";
 import { HostAndOriginPolicy } from "#node/api/http/host-and-origin.ts";
 import type { Endpoint } from "#tools/proxy/endpoints.ts";
 import { createHandler } from "#tools/proxy/handler.ts";
@@ -10,8 +10,8 @@ import { createProxyMetrics, type ProxyMetrics } from "#tools/proxy/metrics.ts";
 import { createForward } from "#tools/proxy/reverse.ts";
 import { Tunnels } from "#tools/proxy/tunnel.ts";
 import { Upstream, type UpstreamOptions } from "#tools/proxy/upstream.ts";
-import { dialTarget } from "#wire/net/dial-target.ts";
-import { Listener } from "#wire/net/listener.ts";
+import { dialTarget } from "#wire/client/dial-target.ts";
+import { Listener } from "#wire/server/listener.ts";
 import { freePort } from "#test/support/ports.ts";
 
 export interface FakeMember {

@@ -1,7 +1,7 @@
 /** The requests and responses of one call, frame by frame. */
 import { gunzipSync, gzipSync } from "node:zlib";
 import { expect, test } from "vitest";
-import { FrameType } from "#wire/grpc/http2.ts";
+import { FrameType } from "#wire/grpc/http2/http2.ts";
 import { bidiStream, type Methods, serverStream, unary } from "#wire/grpc/service.ts";
 import { Code, RpcError } from "#wire/proto/rpc-error.ts";
 import { ECHO } from "./support/echo.ts";

@@ -3,7 +3,7 @@ import { X509Certificate } from "node:crypto";
 import { copyFileSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
-import { silentLogger } from "#lib/logger.ts";
+import { silentLogger } from "#lib/log/logger.ts";
 import { openRevocations, refuseRevoked } from "#wire/pki/revocation.ts";
 import { HAS_OPENSSL, type Issued, makeAuthority } from "#test/support/certificates.ts";
 

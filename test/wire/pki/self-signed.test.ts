@@ -4,8 +4,8 @@ import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { createLogger, silentLogger } from "#lib/logger.ts";
-import { syncPath } from "#lib/sync-directory.ts";
+import { createLogger, silentLogger } from "#lib/log/logger.ts";
+import { syncPath } from "#lib/files/sync-directory.ts";
 import { alternativeNames } from "#wire/pki/host-name.ts";
 import { selfSigned } from "#wire/pki/self-signed.ts";
 
@@ -13,7 +13,7 @@ vi.mock(import("node:fs"), async (original) => {
   const fs = await original();
   return { ...fs, writeFileSync: vi.fn<typeof writeFileSync>(fs.writeFileSync) };
 });
-vi.mock(import("#lib/sync-directory.ts"), { spy: true });
+vi.mock(import("#lib/files/sync-directory.ts"), { spy: true });
 
 function emptyFolder(): string {
   const folder = mkdtempSync(join(tmpdir(), "quorate-auto-tls-"));

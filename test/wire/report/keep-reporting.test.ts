@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
-import { createLogger } from "#lib/logger.ts";
+import { createLogger } from "#lib/log/logger.ts";
 import { keepReporting } from "#wire/report/keep-reporting.ts";
 
 test("reports continue through an outage, which is logged once, and end at a foreign service", async () => {

@@ -1,6 +1,6 @@
 /** Opens the two ends of a copy, and closes them afterwards. */
 import { EnvironmentError } from "#lib/errors.ts";
-import { silentLogger } from "#lib/logger.ts";
+import { silentLogger } from "#lib/log/logger.ts";
 import type { Keyspace } from "#wire/etcd/keyspace.ts";
 import { type EtcdStoreOptions, storeLocation } from "#discovery/config/store-flags.ts";
 import { connectStore, type StoreUse } from "../etcd/connect-store.ts";

@@ -2,7 +2,7 @@
 import { existsSync } from "node:fs";
 import { dirname } from "node:path";
 import { RefusedError } from "#lib/errors.ts";
-import { makeDirectory } from "#lib/make-directory.ts";
+import { makeDirectory } from "#lib/files/make-directory.ts";
 import type { Cluster } from "#discovery/rules/cluster.ts";
 import { isCluster } from "#discovery/rules/cluster-rules.ts";
 import type { Change, Tombstone } from "../store.ts";

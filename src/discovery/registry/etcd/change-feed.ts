@@ -1,5 +1,5 @@
 /** A front end's one watch. It delivers every change once and in order, including the front end's own. */
-import { logBug } from "#lib/log-bug.ts";
+import { logBug } from "#lib/log/log-bug.ts";
 import { EtcdError } from "#wire/etcd/etcd-error.ts";
 import type { KeyEvent } from "#wire/etcd/keyspace.ts";
 import type { StoreLink } from "./store-link.ts";

@@ -2,8 +2,8 @@
 import { LRUCache } from "lru-cache";
 import { nanoid } from "nanoid";
 import { codeOf } from "#lib/errors.ts";
-import { logBug } from "#lib/log-bug.ts";
-import { type Logger, silentLogger } from "#lib/logger.ts";
+import { logBug } from "#lib/log/log-bug.ts";
+import { type Logger, silentLogger } from "#lib/log/logger.ts";
 import type { Registry as MetricRegistry } from "#lib/prom-client.ts";
 import { type KeyEvent, type Keyspace, prefixSpan, type RangeQuery } from "#wire/etcd/keyspace.ts";
 import { ChangeListeners } from "../change-listeners.ts";

@@ -1,6 +1,6 @@
 /** A front end's calls to its etcd cluster. It measures them, translates their errors and knows whether the cluster is down. */
 import { codeOf, messageOf } from "#lib/errors.ts";
-import type { Logger } from "#lib/logger.ts";
+import type { Logger } from "#lib/log/logger.ts";
 import { EtcdError, OTHER_CLUSTER_ADVICE } from "#wire/etcd/etcd-error.ts";
 import type {
   HeldLock,

@@ -9,7 +9,7 @@ import { chmodSync, rmSync } from "node:fs";
 import { createServer, type Server, type Socket } from "node:net";
 import { dirname, join } from "node:path";
 import { messageOf } from "#lib/errors.ts";
-import type { Logger } from "#lib/logger.ts";
+import type { Logger } from "#lib/log/logger.ts";
 import type { SqliteStore } from "./sqlite.ts";
 
 /** A slower backup is aborted, because the WAL grows while checkpoints are suspended. */

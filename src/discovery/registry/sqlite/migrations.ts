@@ -4,7 +4,7 @@ import { join } from "node:path";
 import type Database from "better-sqlite3";
 import { assert } from "#lib/assert.ts";
 import { EnvironmentError } from "#lib/errors.ts";
-import { PACKAGE_FOLDER } from "#lib/package-folder.ts";
+import { PACKAGE_FOLDER } from "#lib/files/package-folder.ts";
 
 const MIGRATIONS = join(PACKAGE_FOLDER, "migrations");
 

@@ -1,7 +1,7 @@
 /** An SQLite file that is written under a temporary name, so that an interruption leaves its target unchanged. */
 import { closeSync, openSync, renameSync, rmSync } from "node:fs";
 import { dirname } from "node:path";
-import { syncPath } from "#lib/sync-directory.ts";
+import { syncPath } from "#lib/files/sync-directory.ts";
 
 export class PartialFile {
   readonly path: string;

@@ -1,5 +1,5 @@
 /** Error codes and advice for failures of the registry file. */
-import { explainSqliteError, type SqliteAdvice } from "#lib/sqlite-errors.ts";
+import { explainSqliteError, type SqliteAdvice } from "#lib/files/sqlite-errors.ts";
 import { StoreError } from "../store.ts";
 
 const ADVICE: SqliteAdvice = {

@@ -3,8 +3,8 @@
  * see them. Pure. Source: Go `net/url/url.go` parseQuery, `net/http/request.go` parsePostForm.
  */
 
-import { decodeLikeGo } from "#lib/raw-text.ts";
-import { utf8Decode, utf8Encode } from "#lib/utf8.ts";
+import { decodeLikeGo } from "#lib/bytes/raw-text.ts";
+import { utf8Decode, utf8Encode } from "#lib/bytes/utf8.ts";
 
 /** The first value of each parameter, and the parse error if there was one. */
 export interface Parameters {

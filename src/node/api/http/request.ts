@@ -3,7 +3,7 @@ import type { IncomingMessage } from "node:http";
 import type { Http2ServerRequest } from "node:http2";
 import type { Socket } from "node:net";
 import type { DetailedPeerCertificate, TLSSocket } from "node:tls";
-import { BodyBuffer } from "#lib/body-buffer.ts";
+import { BodyBuffer } from "#lib/bytes/body-buffer.ts";
 import { commonNameOf } from "#wire/pki/common-name.ts";
 import type { ApiResponse } from "./response.ts";
 

@@ -2,7 +2,7 @@
  * HTTP responses as values, in the formats that etcd uses. Header names have Go's capitalization. Pure. Source: etcd
  * `server/etcdserver/api/v2http/httptypes/errors.go`, Go `net/http`.
  */
-import { goString } from "#lib/go-json.ts";
+import { goString } from "#lib/go/json.ts";
 import { renderError } from "#node/state/v2store/render.ts";
 import { V2_ERRORS, type V2Error } from "#node/state/v2store/v2-error.ts";
 import { locationOf, movedPage } from "./go-path.ts";

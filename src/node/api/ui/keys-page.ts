@@ -1,6 +1,6 @@
 /** The pages of the key browser for both APIs: a folder listing and a single key. */
 import { html } from "hono/html";
-import { humanBytes } from "#lib/human-bytes.ts";
+import { humanBytes } from "#lib/go/human-bytes.ts";
 import { truncate } from "#lib/truncate.ts";
 import type { Markup } from "#wire/web/page.ts";
 import { banner, verdict } from "#wire/web/status.ts";

@@ -1,6 +1,6 @@
 /** Loads the web UI at its first request, so that a node does not pay for it at start-up. */
 import { loadLate } from "#lib/load-late.ts";
-import { failRequest } from "#wire/net/fail-request.ts";
+import { failRequest } from "#wire/server/fail-request.ts";
 import type { Incoming } from "../http/request.ts";
 import { type HeaderList, plainError } from "../http/response.ts";
 import { type Outgoing, sendResponse } from "../http/send.ts";

@@ -2,7 +2,7 @@
  * Lists v3 keys one level at a time, with `/` as the separator. A folder costs one range request regardless of its
  * size, because the next request starts after the folder's last key.
  */
-import { bytesOfLatin1, latin1Of } from "#lib/latin1.ts";
+import { bytesOfLatin1, latin1Of } from "#lib/bytes/latin1.ts";
 import type { RangeRequest, RangeResponse } from "#wire/proto/gen/rpc.ts";
 import { prefixEnd } from "#wire/proto/prefix-end.ts";
 import { decodedKeyValue } from "../v3/lock-queue.ts";

@@ -1,6 +1,6 @@
 /** The status page: leader, lagging members, alarms and load, as this member sees them. */
 import { html } from "hono/html";
-import { humanBytes } from "#lib/human-bytes.ts";
+import { humanBytes } from "#lib/go/human-bytes.ts";
 import { plural } from "#lib/plural.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import { copyable } from "#wire/web/copyable.ts";

@@ -2,8 +2,8 @@
 import { getRequestListener, type HttpBindings } from "@hono/node-server";
 import { type Context, Hono } from "hono";
 import { html } from "hono/html";
-import { logBug } from "#lib/log-bug.ts";
-import type { Logger } from "#lib/logger.ts";
+import { logBug } from "#lib/log/log-bug.ts";
+import type { Logger } from "#lib/log/logger.ts";
 import type { Permission } from "#wire/proto/gen/auth.ts";
 import { Auth } from "#wire/proto/gen/rpc.ts";
 import { RpcError } from "#wire/proto/rpc-error.ts";

@@ -1,7 +1,7 @@
 /** The key browser's access to v2 keys, with the same authorization as the v2 API. */
 
 import { deferred } from "#lib/deferred.ts";
-import type { TimeShare } from "#lib/time-share.ts";
+import type { TimeShare } from "#lib/limits/time-share.ts";
 import type { Event } from "#node/state/v2store/event.ts";
 import { V2_ERRORS, V2Error } from "#node/state/v2store/v2-error.ts";
 import { muxPath } from "../http/go-path.ts";

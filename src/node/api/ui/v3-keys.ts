@@ -1,6 +1,6 @@
 /** The key browser's access to v3 keys. */
-import { bytesOfLatin1, latin1Of } from "#lib/latin1.ts";
-import { rawOfText } from "#lib/raw-text.ts";
+import { bytesOfLatin1, latin1Of } from "#lib/bytes/latin1.ts";
+import { rawOfText } from "#lib/bytes/raw-text.ts";
 import * as rpc from "#wire/proto/gen/rpc.ts";
 import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import type { RpcMethod } from "#wire/proto/rpc-method.ts";

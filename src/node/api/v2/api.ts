@@ -4,11 +4,11 @@
  */
 
 import { RegExpRouter } from "hono/router/reg-exp-router";
-import type { Logger, LogLevel } from "#lib/logger.ts";
+import type { Logger, LogLevel } from "#lib/log/logger.ts";
 import type { Registry } from "#lib/prom-client.ts";
-import { throttledLog } from "#lib/throttled-log.ts";
-import { TimeShare } from "#lib/time-share.ts";
-import { failRequest } from "#wire/net/fail-request.ts";
+import { throttledLog } from "#lib/log/throttled-log.ts";
+import { TimeShare } from "#lib/limits/time-share.ts";
+import { failRequest } from "#wire/server/fail-request.ts";
 import { isAtLeast } from "#wire/proto/etcd-version.ts";
 import { storageVersion } from "#node/membership/presented-version.ts";
 import { ApiError } from "#node/replica/api-error.ts";

@@ -2,8 +2,8 @@
  * `/health`, `/livez` and `/readyz` in the format of etcd 3.5. Like etcd, a node serves the last two on its client port
  * only if the v2 API is disabled. Source: etcd `server/etcdserver/api/etcdhttp/health.go`.
  */
-import { goString } from "#lib/go-json.ts";
-import type { Logger } from "#lib/logger.ts";
+import { goString } from "#lib/go/json.ts";
+import type { Logger } from "#lib/log/logger.ts";
 import { EMPTY_REQUEST } from "#wire/proto/request.ts";
 import { ApiError } from "#node/replica/api-error.ts";
 import { parameterValues } from "../http/go-query.ts";

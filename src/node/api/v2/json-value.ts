@@ -1,5 +1,5 @@
 /** Reads the JSON of v2 requests and auth records, accepting the same input as Go's `encoding/json`. Pure. */
-import { utf8Decode, utf8Encode } from "#lib/utf8.ts";
+import { utf8Decode, utf8Encode } from "#lib/bytes/utf8.ts";
 import { type Json, JsonError, JsonSplitter, parseJson } from "../http/json-splitter.ts";
 
 /** Parses the first value and ignores the rest, like Go's `json.Decoder`. Returns undefined for invalid JSON. */

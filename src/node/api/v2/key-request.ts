@@ -3,7 +3,7 @@
  * `server/etcdserver/api/v2http/client.go` parseKeyRequest.
  */
 
-import { parseGoBool } from "#lib/go-bool.ts";
+import { parseGoBool } from "#lib/go/bool.ts";
 import type { Request, RequestMethod } from "#wire/proto/request.ts";
 import { EMPTY_REQUEST } from "#wire/proto/request.ts";
 import { V2Error, type V2ErrorName } from "#node/state/v2store/v2-error.ts";

@@ -1,5 +1,5 @@
 /** `PUT /config/local/log`, as in etcd 3.4. Source: etcd `etcdserver/api/etcdhttp/base.go` logHandleFunc. */
-import type { Logger, LogLevel } from "#lib/logger.ts";
+import type { Logger, LogLevel } from "#lib/log/logger.ts";
 import { type Handler, readJsonBody } from "../http/request.ts";
 import { emptyResponse, messageError, methodNotAllowed } from "../http/response.ts";
 import { fieldOf, firstJsonValue, isObject } from "./json-value.ts";

@@ -1,7 +1,7 @@
 /** `/v2/members`. Source: etcd `server/etcdserver/api/v2http/client.go` membersHandler, `httptypes/member.go`. */
 
-import { goString } from "#lib/go-json.ts";
-import type { Logger } from "#lib/logger.ts";
+import { goString } from "#lib/go/json.ts";
+import type { Logger } from "#lib/log/logger.ts";
 import type { Member } from "#node/membership/member.ts";
 import { ApiError } from "#node/replica/api-error.ts";
 import { type Json, JsonError } from "../http/json-splitter.ts";

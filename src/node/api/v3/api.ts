@@ -3,7 +3,7 @@
  * `server/etcdserver/api/v3rpc/grpc.go`, `server/embed/serve.go`.
  */
 
-import type { Logger } from "#lib/logger.ts";
+import type { Logger } from "#lib/log/logger.ts";
 import type { Registry } from "#lib/prom-client.ts";
 import type { Methods } from "#wire/grpc/service.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";

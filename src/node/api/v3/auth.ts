@@ -4,8 +4,8 @@
  * `server/etcdserver/v3_server.go`.
  */
 
-import type { Logger } from "#lib/logger.ts";
-import { rawOfText } from "#lib/raw-text.ts";
+import type { Logger } from "#lib/log/logger.ts";
+import { rawOfText } from "#lib/bytes/raw-text.ts";
 import type { Call } from "#wire/grpc/service.ts";
 import { isAtLeast } from "#wire/proto/etcd-version.ts";
 import { newPermission, PermissionType } from "#wire/proto/gen/auth.ts";

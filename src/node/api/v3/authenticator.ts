@@ -3,7 +3,7 @@
  * `server/auth/store.go` (AuthInfoFromCtx, AuthInfoFromTLS), `server/auth/simple_token.go`.
  */
 
-import type { Logger } from "#lib/logger.ts";
+import type { Logger } from "#lib/log/logger.ts";
 import type { Call } from "#wire/grpc/service.ts";
 import { isAtLeast } from "#wire/proto/etcd-version.ts";
 import { RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";

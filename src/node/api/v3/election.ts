@@ -3,8 +3,8 @@
  * `client/v3/concurrency/election.go`.
  */
 
-import { bytesOfLatin1, latin1Of } from "#lib/latin1.ts";
-import type { Logger } from "#lib/logger.ts";
+import { bytesOfLatin1, latin1Of } from "#lib/bytes/latin1.ts";
+import type { Logger } from "#lib/log/logger.ts";
 import type { Call, ServerStream } from "#wire/grpc/service.ts";
 import { statusOfError } from "#wire/grpc/status-of-error.ts";
 import type {

@@ -4,9 +4,9 @@
  * `interceptor.go`.
  */
 
-import type { Logger } from "#lib/logger.ts";
+import type { Logger } from "#lib/log/logger.ts";
 import { Counter, Histogram, type Registry } from "#lib/prom-client.ts";
-import { throttledLog } from "#lib/throttled-log.ts";
+import { throttledLog } from "#lib/log/throttled-log.ts";
 import type { MethodMetrics } from "#wire/grpc/metrics.ts";
 import type { MethodType } from "#wire/grpc/service.ts";
 import { Code } from "#wire/proto/rpc-error.ts";

@@ -3,7 +3,7 @@
  * leadership check covers many of them. Source: etcd `server/etcdserver/api/v3rpc/lease.go`.
  */
 
-import type { Logger } from "#lib/logger.ts";
+import type { Logger } from "#lib/log/logger.ts";
 import type { ServerStream } from "#wire/grpc/service.ts";
 import { statusOfError } from "#wire/grpc/status-of-error.ts";
 import type { LeaseKeepAliveRequest, LeaseKeepAliveResponse } from "#wire/proto/gen/rpc.ts";

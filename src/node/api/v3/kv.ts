@@ -2,8 +2,8 @@
 
 import { deferred } from "#lib/deferred.ts";
 import { andThen } from "#lib/maybe-async.ts";
-import { SMALL_DEBT_BYTES } from "#lib/slow-client-budget.ts";
-import { TimeShare } from "#lib/time-share.ts";
+import { SMALL_DEBT_BYTES } from "#lib/limits/slow-client-budget.ts";
+import { TimeShare } from "#lib/limits/time-share.ts";
 import type { Call } from "#wire/grpc/service.ts";
 import { isAtLeast } from "#wire/proto/etcd-version.ts";
 import type {

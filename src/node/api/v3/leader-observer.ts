@@ -1,6 +1,6 @@
 /** Streams the current leader of an election and each change. Source: etcd `client/v3/concurrency/election.go`. */
 
-import { latin1Of } from "#lib/latin1.ts";
+import { latin1Of } from "#lib/bytes/latin1.ts";
 import type { ServerStream } from "#wire/grpc/service.ts";
 import type { LeaderResponse } from "#wire/proto/gen/election.ts";
 import type { KeyValue } from "#wire/proto/gen/kv.ts";

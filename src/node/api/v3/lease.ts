@@ -1,6 +1,6 @@
 /** `etcdserverpb.Lease`. Source: etcd `server/etcdserver/api/v3rpc/lease.go`, `server/etcdserver/v3_server.go`. */
 
-import type { Logger } from "#lib/logger.ts";
+import type { Logger } from "#lib/log/logger.ts";
 import type { Call, ServerStream } from "#wire/grpc/service.ts";
 import type {
   LeaseGrantRequest,

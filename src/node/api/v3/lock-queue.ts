@@ -3,9 +3,9 @@
  * operations run with the permissions of the waiter's call. Source: etcd
  * `client/v3/concurrency/{session,key,mutex,election}.go`, `server/etcdserver/api/v3client/v3client.go`.
  */
-import { bytesOfLatin1, latin1Of } from "#lib/latin1.ts";
-import { logBug } from "#lib/log-bug.ts";
-import type { Logger } from "#lib/logger.ts";
+import { bytesOfLatin1, latin1Of } from "#lib/bytes/latin1.ts";
+import { logBug } from "#lib/log/log-bug.ts";
+import type { Logger } from "#lib/log/logger.ts";
 import type { Call } from "#wire/grpc/service.ts";
 import { decodeKeyValue, EventType, type KeyValue } from "#wire/proto/gen/kv.ts";
 import {

@@ -1,6 +1,6 @@
 /** `v3lockpb.Lock`. Source: etcd `server/etcdserver/api/v3lock/lock.go`, `client/v3/concurrency/mutex.go`. */
 
-import { bytesOfLatin1, latin1Of } from "#lib/latin1.ts";
+import { bytesOfLatin1, latin1Of } from "#lib/bytes/latin1.ts";
 import type { Call } from "#wire/grpc/service.ts";
 import type {
   LockRequest,

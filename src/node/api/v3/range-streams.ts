@@ -3,8 +3,8 @@
  * when its client has room. Source: etcd 3.7 `server/etcdserver/v3_server.go`, `server/etcdserver/api/v3rpc/key.go`.
  */
 import { deferred } from "#lib/deferred.ts";
-import type { Logger } from "#lib/logger.ts";
-import { TimeShare } from "#lib/time-share.ts";
+import type { Logger } from "#lib/log/logger.ts";
+import { TimeShare } from "#lib/limits/time-share.ts";
 import type { ServerStream } from "#wire/grpc/service.ts";
 import { statusOfError } from "#wire/grpc/status-of-error.ts";
 import {

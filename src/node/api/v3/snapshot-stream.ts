@@ -3,7 +3,7 @@
  * `server/etcdserver/api/v3rpc/maintenance.go` (Snapshot).
  */
 import { createHash } from "node:crypto";
-import type { Logger } from "#lib/logger.ts";
+import type { Logger } from "#lib/log/logger.ts";
 import type { ServerStream } from "#wire/grpc/service.ts";
 import type { SnapshotResponse } from "#wire/proto/gen/rpc.ts";
 import { Code, RpcError } from "#wire/proto/rpc-error.ts";

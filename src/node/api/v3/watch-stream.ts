@@ -4,8 +4,8 @@
  * (serverWatchStream), `server/mvcc/watcher.go`.
  */
 
-import { latin1Of } from "#lib/latin1.ts";
-import type { Logger } from "#lib/logger.ts";
+import { latin1Of } from "#lib/bytes/latin1.ts";
+import type { Logger } from "#lib/log/logger.ts";
 import { timerMs } from "#lib/timer-ms.ts";
 import type { ServerStream } from "#wire/grpc/service.ts";
 import { statusOfError } from "#wire/grpc/status-of-error.ts";

@@ -6,10 +6,10 @@
  * changes nothing.
  */
 
-import { decodeBase64 } from "#lib/base64.ts";
-import { bytesOfLatin1, latin1Of } from "#lib/latin1.ts";
-import { rawOfText, textOfRaw } from "#lib/raw-text.ts";
-import { utf8Decode, utf8Encode } from "#lib/utf8.ts";
+import { decodeBase64 } from "#lib/bytes/base64.ts";
+import { bytesOfLatin1, latin1Of } from "#lib/bytes/latin1.ts";
+import { rawOfText, textOfRaw } from "#lib/bytes/raw-text.ts";
+import { utf8Decode, utf8Encode } from "#lib/bytes/utf8.ts";
 import {
   decodeRole,
   decodeUser,

@@ -1,9 +1,9 @@
 /**
- * Password hashes in Go's bcrypt format. A password may contain any bytes (`lib/raw-text.ts`). A hash costs about 50 ms
+ * Password hashes in Go's bcrypt format. A password may contain any bytes (`lib/bytes/raw-text.ts`). A hash costs about 50 ms
  * of CPU time, so callers must limit how often clients can trigger one.
  */
 import { hash as hashAsync, hashSync, verify } from "@node-rs/bcrypt";
-import { rawOfText } from "#lib/raw-text.ts";
+import { rawOfText } from "#lib/bytes/raw-text.ts";
 
 /** Go's `bcrypt.DefaultCost`. */
 export const DEFAULT_COST = 10;

@@ -4,7 +4,7 @@
  */
 
 import { messageOf, UsageError } from "#lib/errors.ts";
-import { parseGoDuration } from "#lib/go-duration.ts";
+import { parseGoDuration } from "#lib/go/duration.ts";
 
 const TTL_DEFAULT_MS = 300_000;
 const OPTIONS = ["sign-method", "pub-key", "priv-key", "ttl"];

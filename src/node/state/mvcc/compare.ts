@@ -2,7 +2,7 @@
  * Evaluates transaction conditions against the current state. Pure.
  * Source: etcd `server/etcdserver/apply.go` (applyCompare, compareKV).
  */
-import { compareBytes } from "#lib/bytes.ts";
+import { compareBytes } from "#lib/bytes/bytes.ts";
 import { KEY_VALUE, type KeyValue } from "#wire/proto/gen/kv.ts";
 import { type Compare, CompareResult, CompareTarget } from "#wire/proto/gen/rpc.ts";
 import { keyRangeOf } from "#wire/proto/key-range.ts";

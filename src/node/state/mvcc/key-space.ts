@@ -4,7 +4,7 @@
  * Source: etcd `server/mvcc`, `server/etcdserver/apply.go`.
  */
 
-import { latin1Of } from "#lib/latin1.ts";
+import { latin1Of } from "#lib/bytes/latin1.ts";
 import { decodeKeyValue } from "#wire/proto/gen/kv.ts";
 import {
   type CompactionResponse,

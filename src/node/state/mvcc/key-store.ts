@@ -4,7 +4,7 @@
  */
 
 import { must } from "#lib/assert.ts";
-import { bytesOfLatin1 } from "#lib/latin1.ts";
+import { bytesOfLatin1 } from "#lib/bytes/latin1.ts";
 import { decodeKeyValue, encodeKeyValue, type KeyValue } from "#wire/proto/gen/kv.ts";
 import type { KeyRange } from "#wire/proto/key-range.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";

@@ -1,6 +1,6 @@
 /** Reads parts of an encoded mvccpb.KeyValue without decoding all of it. Pure. Source: etcd `api/mvccpb/kv.proto`. */
 import { must } from "#lib/assert.ts";
-import { latin1Of } from "#lib/latin1.ts";
+import { latin1Of } from "#lib/bytes/latin1.ts";
 import { decodeKeyValue, type KeyValue } from "#wire/proto/gen/kv.ts";
 import { Reader } from "#wire/proto/wire.ts";
 

@@ -2,7 +2,7 @@
  * Executes a RangeRequest. Pure.
  * Source: etcd `server/etcdserver/apply.go` (Range), `server/mvcc/kvstore_txn.go` (rangeKeys).
  */
-import { compareBytes } from "#lib/bytes.ts";
+import { compareBytes } from "#lib/bytes/bytes.ts";
 import { decodeKeyValue, type KeyValue } from "#wire/proto/gen/kv.ts";
 import {
   newResponseHeader,

@@ -2,8 +2,8 @@
  * Stateless validation of requests, which keeps invalid ones out of the log. Pure.
  * Source: etcd `server/etcdserver/api/v3rpc/key.go` (checkTxnRequest, checkIntervals), `apply.go`.
  */
-import { fnvStep } from "#lib/fnv.ts";
-import { latin1Of } from "#lib/latin1.ts";
+import { fnvStep } from "#lib/bytes/fnv.ts";
+import { latin1Of } from "#lib/bytes/latin1.ts";
 import {
   type DeleteRangeRequest,
   type PutRequest,

@@ -3,7 +3,7 @@
  * Source: etcd `server/etcdserver/apply.go` (Put, DeleteRange, checkRequestPut).
  */
 
-import { latin1Of } from "#lib/latin1.ts";
+import { latin1Of } from "#lib/bytes/latin1.ts";
 import {
   type DeleteRangeRequest,
   type DeleteRangeResponse,

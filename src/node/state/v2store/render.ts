@@ -2,7 +2,7 @@
  * Renders events and errors as etcd's JSON, with the same field order and omissions. Pure.
  * Source: etcd `server/etcdserver/api/v2store/{event,node_extern}.go`, `api/v2http/http.go` (trimEventPrefix).
  */
-import { goString, goStringPieces, goTime } from "#lib/go-json.ts";
+import { goString, goStringPieces, goTime } from "#lib/go/json.ts";
 import type { Event, NodeView } from "./event.ts";
 import { V2_ERRORS, type V2Error } from "./v2-error.ts";
 

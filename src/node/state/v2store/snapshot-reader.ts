@@ -3,7 +3,7 @@
  * The history and the statistics are optional, because storage tools omit them. Pure.
  */
 import { RefusedError } from "#lib/errors.ts";
-import { parseGoTime } from "#lib/go-json.ts";
+import { parseGoTime } from "#lib/go/json.ts";
 import { JsonReader } from "#lib/json-reader.ts";
 import { ACTIONS, type Action, type Event, type NodeView } from "./event.ts";
 import { EventHistory, HISTORY_CAPACITY, type SavedHistory } from "./event-history.ts";

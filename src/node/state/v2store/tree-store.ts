@@ -5,7 +5,7 @@
  */
 
 import { must } from "#lib/assert.ts";
-import { concatBytes } from "#lib/bytes.ts";
+import { concatBytes } from "#lib/bytes/bytes.ts";
 import type { Action, Event, NodeView } from "./event.ts";
 import { EventHistory } from "./event-history.ts";
 import { cleanPath, compareAsBytes, nameOf } from "./path.ts";

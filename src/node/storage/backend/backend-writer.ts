@@ -2,7 +2,7 @@
 import { closeSync, fsyncSync, openSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import type Database from "better-sqlite3";
-import { syncPath } from "#lib/sync-directory.ts";
+import { syncPath } from "#lib/files/sync-directory.ts";
 import { readBatch } from "./batch.ts";
 import { generationPath, promote, removeGeneration } from "./generations.ts";
 import { type SqliteFailure, toFailure } from "./sqlite-failure.ts";

@@ -1,6 +1,6 @@
 /** Converts a backend's contents to etcd's bbolt format. Pure. Source: etcd `server/mvcc/buckets/bucket.go`. */
 
-import { bytesOfLatin1 } from "#lib/latin1.ts";
+import { bytesOfLatin1 } from "#lib/bytes/latin1.ts";
 import { type BboltBucket, type BboltFile, layOutFile } from "../bbolt/writer.ts";
 import { BUCKETS, KEY_BUCKET } from "./backend.ts";
 import type { Contents } from "./contents.ts";

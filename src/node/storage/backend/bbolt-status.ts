@@ -1,6 +1,6 @@
 /** The `snapshot status` summary of a bbolt file. Pure. Source: etcd `etcdutl/snapshot/v3_snapshot.go` (Status). */
 import { crc32c } from "@node-rs/crc32";
-import { utf8Encode } from "#lib/utf8.ts";
+import { utf8Encode } from "#lib/bytes/utf8.ts";
 import type { BboltDatabase } from "../bbolt/database.ts";
 import { latestRevision } from "./restored-database.ts";
 

@@ -2,7 +2,7 @@
 import { existsSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { RefusedError } from "#lib/errors.ts";
-import { bytesOfLatin1 } from "#lib/latin1.ts";
+import { bytesOfLatin1 } from "#lib/bytes/latin1.ts";
 import { BboltReader } from "../bbolt/reader.ts";
 import { writeFileDurably } from "../snap/write-file.ts";
 import { bboltFileOf } from "./bbolt-contents.ts";

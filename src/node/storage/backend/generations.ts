@@ -7,7 +7,7 @@
  */
 import { readdirSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { syncPath } from "#lib/sync-directory.ts";
+import { syncPath } from "#lib/files/sync-directory.ts";
 
 const NAME = /^v3-([0-9a-f]{16})\.sqlite$/;
 const LEFTOVER = /^v3-([0-9a-f]{16})\.sqlite(?:-wal|-shm)?$/;

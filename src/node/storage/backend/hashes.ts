@@ -4,8 +4,8 @@
  */
 
 import { crc32c } from "@node-rs/crc32";
-import { bytesOfLatin1, latin1Of } from "#lib/latin1.ts";
-import { utf8Encode } from "#lib/utf8.ts";
+import { bytesOfLatin1, latin1Of } from "#lib/bytes/latin1.ts";
+import { utf8Encode } from "#lib/bytes/utf8.ts";
 import { Reader } from "#wire/proto/wire.ts";
 import { BUCKETS, type Bucket, KEY_BUCKET, type StoredRevision } from "./backend.ts";
 import type { Contents } from "./contents.ts";

@@ -2,7 +2,7 @@
 import { parentPort, workerData } from "node:worker_threads";
 import { must } from "#lib/assert.ts";
 import { RefusedError } from "#lib/errors.ts";
-import { syncPath } from "#lib/sync-directory.ts";
+import { syncPath } from "#lib/files/sync-directory.ts";
 import { BboltReader } from "../bbolt/reader.ts";
 import { BUCKETS, type RevisionId } from "./backend.ts";
 import { compareRevisions, decodeRevisionKey } from "./revision-key.ts";

@@ -4,9 +4,9 @@
  * `server/etcdserver/api/membership/store.go` (TrimMembershipFromBackend).
  */
 
-import { compareBytes } from "#lib/bytes.ts";
-import { bytesOfLatin1, latin1Of } from "#lib/latin1.ts";
-import { utf8Encode } from "#lib/utf8.ts";
+import { compareBytes } from "#lib/bytes/bytes.ts";
+import { bytesOfLatin1, latin1Of } from "#lib/bytes/latin1.ts";
+import { utf8Encode } from "#lib/bytes/utf8.ts";
 import type { BboltDatabase } from "../bbolt/database.ts";
 import type { BboltBucket, BboltItem } from "../bbolt/writer.ts";
 import { BUCKETS } from "./backend.ts";

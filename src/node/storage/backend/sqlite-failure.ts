@@ -1,6 +1,6 @@
 /** Error codes and advice for failures of the v3 database file. */
 import { EnvironmentError } from "#lib/errors.ts";
-import { explainSqliteError, type SqliteAdvice } from "#lib/sqlite-errors.ts";
+import { explainSqliteError, type SqliteAdvice } from "#lib/files/sqlite-errors.ts";
 
 /** A member cannot rebuild a damaged file from its log, because the log starts after a snapshot. */
 const REPLACE =

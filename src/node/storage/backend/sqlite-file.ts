@@ -8,7 +8,7 @@
 import { closeSync, openSync } from "node:fs";
 import Database from "better-sqlite3";
 import { assert, must } from "#lib/assert.ts";
-import { latin1Of } from "#lib/latin1.ts";
+import { latin1Of } from "#lib/bytes/latin1.ts";
 import type { Bucket, BucketEntry, RevisionId, StoredRevision } from "./backend.ts";
 import type { Contents, RevisionSize } from "./contents.ts";
 import { damaged, sqliteFailure } from "./sqlite-failure.ts";

@@ -2,9 +2,9 @@
  * Reads the buckets of a bbolt file that is not being written. Files may come from other members, so every offset and
  * length is validated, and an error names the damaged page. Pure.
  */
-import { compareBytes } from "#lib/bytes.ts";
+import { compareBytes } from "#lib/bytes/bytes.ts";
 import { RefusedError } from "#lib/errors.ts";
-import { utf8Decode, utf8Encode } from "#lib/utf8.ts";
+import { utf8Decode, utf8Encode } from "#lib/bytes/utf8.ts";
 import {
   BUCKET_ELEMENT,
   BUCKET_HEAD_BYTES,

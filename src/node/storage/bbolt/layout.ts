@@ -4,7 +4,7 @@
  */
 
 import { assert } from "#lib/assert.ts";
-import { compareBytes } from "#lib/bytes.ts";
+import { compareBytes } from "#lib/bytes/bytes.ts";
 import { ELEMENT_BYTES, KEY_BYTES_MAX, PAGE_HEAD_BYTES, VALUE_BYTES_MAX } from "./format.ts";
 
 export const PAGE_SIZE = 4096;

@@ -4,8 +4,8 @@
  */
 
 import { assert } from "#lib/assert.ts";
-import { compareBytes, concatBytes } from "#lib/bytes.ts";
-import { utf8Encode } from "#lib/utf8.ts";
+import { compareBytes, concatBytes } from "#lib/bytes/bytes.ts";
+import { utf8Encode } from "#lib/bytes/utf8.ts";
 import {
   BUCKET_ELEMENT,
   BUCKET_HEAD_BYTES,

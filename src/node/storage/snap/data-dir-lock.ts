@@ -9,8 +9,8 @@ import { type BigIntStats, readFileSync, statSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import Database from "better-sqlite3";
 import { EnvironmentError, messageOf } from "#lib/errors.ts";
-import { filesEnding } from "#lib/files-ending.ts";
-import { makeDirectory } from "#lib/make-directory.ts";
+import { filesEnding } from "#lib/files/files-ending.ts";
+import { makeDirectory } from "#lib/files/make-directory.ts";
 
 export interface DataDirLock {
   release(): void;

@@ -3,7 +3,7 @@ import { type FileHandle, open, rename, rm } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { nanoid } from "nanoid";
 import { EnvironmentError, messageOf } from "#lib/errors.ts";
-import { syncDirectory } from "#lib/sync-directory.ts";
+import { syncDirectory } from "#lib/files/sync-directory.ts";
 
 /** The prefix of unfinished files, as in etcd. Start-up removes them. */
 export const TEMPORARY_PREFIX = "tmp";

@@ -1,6 +1,6 @@
 /** Formats WAL records for `quorate ctl wal dump`. Pure. */
 import { RefusedError } from "#lib/errors.ts";
-import { utf8Decode } from "#lib/utf8.ts";
+import { utf8Decode } from "#lib/bytes/utf8.ts";
 import { decodeMetadata } from "#wire/proto/metadata.ts";
 import { decodePayload } from "#wire/proto/payload.ts";
 import type { Request } from "#wire/proto/request.ts";

@@ -3,8 +3,8 @@
 import { constants } from "node:fs";
 import { copyFile, readdir, rename, rm } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
-import { makeDirectory } from "#lib/make-directory.ts";
-import { syncDirectory, syncPath } from "#lib/sync-directory.ts";
+import { makeDirectory } from "#lib/files/make-directory.ts";
+import { syncDirectory, syncPath } from "#lib/files/sync-directory.ts";
 import { encodeMetadata, type Metadata } from "#wire/proto/metadata.ts";
 import { EMPTY_HARD_STATE } from "#node/raft/message.ts";
 import { readContents, readMarks, type WalStart } from "./contents.ts";

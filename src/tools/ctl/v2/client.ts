@@ -3,9 +3,9 @@
  * Source: etcd `client/client.go@v3.4.23`.
  */
 
-import { quoted } from "#lib/go-quote.ts";
-import { type HttpClient, UnreachableError } from "#wire/net/http-client.ts";
-import { ZonedUrl } from "#wire/net/zoned-url.ts";
+import { quoted } from "#lib/go/quote.ts";
+import { type HttpClient, UnreachableError } from "#wire/client/http-client.ts";
+import { ZonedUrl } from "#wire/client/zoned-url.ts";
 import type { Credentials } from "../credentials.ts";
 import { ClusterError, DeadlineError, NetworkError } from "./failures.ts";
 import { networkErrorOf } from "./network-error.ts";

@@ -1,10 +1,10 @@
 /** Creates a client from flags. Source: etcd `etcdctl/ctlv2/command/util.go@v3.4.23`, `client/client.go` (Sync). */
 
 import type { Environment } from "#lib/flags/parse.ts";
-import { HttpClient } from "#wire/net/http-client.ts";
-import { ConnectionPool } from "#wire/net/http-request.ts";
-import { proxyFor } from "#wire/net/proxy-for.ts";
-import { ZonedUrl } from "#wire/net/zoned-url.ts";
+import { HttpClient } from "#wire/client/http-client.ts";
+import { ConnectionPool } from "#wire/client/http-request.ts";
+import { proxyFor } from "#wire/client/proxy-for.ts";
+import { ZonedUrl } from "#wire/client/zoned-url.ts";
 import type { ClientTls } from "#wire/pki/tls.ts";
 import { readCredentials } from "../credentials.ts";
 import { CallFailure, ExitCode, Failure } from "../exit.ts";

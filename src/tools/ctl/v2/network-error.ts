@@ -1,7 +1,7 @@
 /** Describes a network error in the wording of Go's HTTP client. Source: Go `net/http/transport.go`, `net/net.go`. */
 import { messageOf } from "#lib/errors.ts";
 import { joinHostPort } from "#lib/host-port.ts";
-import { DialTimeoutError } from "#wire/net/dial.ts";
+import { DialTimeoutError } from "#wire/client/dial.ts";
 import { NetworkError } from "./failures.ts";
 
 const CONNECTING: Readonly<Record<string, string>> = {

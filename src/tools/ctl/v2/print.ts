@@ -1,5 +1,5 @@
 /** Prints a response in the `--output` format. Source: etcd `etcdctl/ctlv2/command/format.go@v3.4.23`. */
-import { goString } from "#lib/go-json.ts";
+import { goString } from "#lib/go/json.ts";
 import { write } from "../output.ts";
 import type { KeysResponse, Node } from "./keys.ts";
 

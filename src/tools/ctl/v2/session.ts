@@ -1,7 +1,7 @@
 /** The context of a v2 command: global flags and a client. Source: etcd `etcdctl/ctlv2/command/util.go@v3.4.23`. */
 
 import type { Environment } from "#lib/flags/parse.ts";
-import type { ConnectionPool } from "#wire/net/http-request.ts";
+import type { ConnectionPool } from "#wire/client/http-request.ts";
 import type { RequestLimits, V2Client } from "./client.ts";
 import type { GlobalValues } from "./global-values.ts";
 

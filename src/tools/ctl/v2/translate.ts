@@ -4,7 +4,7 @@
  * `etcdutl/etcdutl/backup_command.go@v3.5.16` (translateWAL, mustTranslateV2store).
  */
 
-import { utf8Encode } from "#lib/utf8.ts";
+import { utf8Encode } from "#lib/bytes/utf8.ts";
 import { Cluster } from "#node/membership/cluster.ts";
 import type { Member } from "#node/membership/member.ts";
 import { encodeMemberContext } from "#node/membership/member-json.ts";

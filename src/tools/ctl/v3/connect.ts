@@ -1,7 +1,7 @@
 /** Opens a client from flags. Source: etcd `etcdctl/ctlv3/command/global.go`, `client/pkg/srv/srv.go`. */
 
-import { GrpcClient } from "#wire/net/grpc-client.ts";
-import { grpcTarget } from "#wire/net/grpc-target.ts";
+import { GrpcClient } from "#wire/client/grpc-client.ts";
+import { grpcTarget } from "#wire/client/grpc-target.ts";
 import { type Credentials, readCredentials } from "../credentials.ts";
 import { CallFailure, ExitCode, Failure, refuse } from "../exit.ts";
 import { promptPasswordOnce } from "../input.ts";

@@ -3,8 +3,8 @@
 import { EnvironmentError, messageOf, RefusedError } from "#lib/errors.ts";
 import { parseTokenResponse } from "#node/bootstrap/token-response.ts";
 import { parseTokenUrl } from "#node/bootstrap/token-v2.ts";
-import { HttpClient } from "#wire/net/http-client.ts";
-import { ZonedUrl } from "#wire/net/zoned-url.ts";
+import { HttpClient } from "#wire/client/http-client.ts";
+import { ZonedUrl } from "#wire/client/zoned-url.ts";
 import { ExitCode, Failure } from "../exit.ts";
 import { srvEndpoints } from "../srv-endpoints.ts";
 import type { GlobalValues } from "./global-values.ts";

@@ -1,5 +1,5 @@
 /** Describes a failed call in etcdctl's wording and suggests a fix. */
-import { grpcTarget } from "#wire/net/grpc-target.ts";
+import { grpcTarget } from "#wire/client/grpc-target.ts";
 import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import { CallFailure } from "../exit.ts";
 import { RESTORE_QUORUM } from "../quorum-advice.ts";

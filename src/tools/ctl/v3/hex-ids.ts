@@ -1,5 +1,5 @@
 /** Parses 64-bit hexadecimal ids from the command line. Pure. */
-import { quoted } from "#lib/go-quote.ts";
+import { quoted } from "#lib/go/quote.ts";
 import { refuse } from "../exit.ts";
 
 const SIGNED_MAX = 2n ** 63n - 1n;

@@ -1,7 +1,7 @@
 /** Keeps a lease alive. Source: etcd `client/v3/lease.go`. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { canReopen, type GrpcClient } from "#wire/net/grpc-client.ts";
+import { canReopen, type GrpcClient } from "#wire/client/grpc-client.ts";
 import { Lease, type LeaseKeepAliveResponse } from "#wire/proto/gen/rpc.ts";
 
 const RETRY_MS = 500;

@@ -1,6 +1,6 @@
 /** Builds a key range from a command's arguments. Source: etcd `client/v3/op.go`. Pure. */
 
-import { rawOfText } from "#lib/raw-text.ts";
+import { rawOfText } from "#lib/bytes/raw-text.ts";
 import { prefixEnd } from "#wire/proto/prefix-end.ts";
 import { refuse } from "../exit.ts";
 

@@ -1,6 +1,6 @@
 /** The member list, also from a cluster that has lost its quorum. */
 
-import type { CallOptions, GrpcClient } from "#wire/net/grpc-client.ts";
+import type { CallOptions, GrpcClient } from "#wire/client/grpc-client.ts";
 import { Cluster, type MemberListResponse } from "#wire/proto/gen/rpc.ts";
 import { Code, RpcError } from "#wire/proto/rpc-error.ts";
 

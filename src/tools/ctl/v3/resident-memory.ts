@@ -1,8 +1,8 @@
 /** Reads a member's memory use from its metrics. */
 
 import { EnvironmentError } from "#lib/errors.ts";
-import { HttpClient } from "#wire/net/http-client.ts";
-import { ZonedUrl } from "#wire/net/zoned-url.ts";
+import { HttpClient } from "#wire/client/http-client.ts";
+import { ZonedUrl } from "#wire/client/zoned-url.ts";
 import { ExitCode, Failure } from "../exit.ts";
 import type { ClusterFlags } from "./connect.ts";
 

@@ -1,5 +1,5 @@
 /** List results as rows, for the table and simple formats. Source: etcd `etcdctl/ctlv3/command/printer.go`. Pure. */
-import { humanBytes } from "#lib/human-bytes.ts";
+import { humanBytes } from "#lib/go/human-bytes.ts";
 import type { StatusResponse } from "#wire/proto/gen/rpc.ts";
 import type { CommandResults, Formatters } from "./results.ts";
 

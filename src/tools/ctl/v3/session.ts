@@ -1,8 +1,8 @@
 /** The context of a v3 command: global flags, the printer, and clients that connect on demand. */
 
 import type { Environment } from "#lib/flags/parse.ts";
-import { quoted } from "#lib/go-quote.ts";
-import type { CallOptions, GrpcClient } from "#wire/net/grpc-client.ts";
+import { quoted } from "#lib/go/quote.ts";
+import type { CallOptions, GrpcClient } from "#wire/client/grpc-client.ts";
 import { ExitCode, Failure } from "../exit.ts";
 import { write } from "../output.ts";
 import type { ClusterFlags } from "./connect.ts";

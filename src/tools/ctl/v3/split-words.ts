@@ -1,5 +1,5 @@
 /** Splits an input line into words, honoring quotes. Source: etcd `etcdctl/ctlv3/command/util.go`. Pure. */
-import { unquoted } from "#lib/go-quote.ts";
+import { unquoted } from "#lib/go/quote.ts";
 import { ExitCode, Failure } from "../exit.ts";
 
 const WORD = /"(?:[^"\\]|\\.)*"|'[^']*'|[^'"\s]\S*[^'"\s]?/g;

@@ -1,8 +1,8 @@
 /** The member list for clients, and the endpoint list of the proxy. Source: etcd `server/proxy/grpcproxy/cluster.go`. */
 
 import { hostname } from "node:os";
-import type { Logger } from "#lib/logger.ts";
-import type { GrpcClient } from "#wire/net/grpc-client.ts";
+import type { Logger } from "#lib/log/logger.ts";
+import type { GrpcClient } from "#wire/client/grpc-client.ts";
 import * as rpc from "#wire/proto/gen/rpc.ts";
 import { RpcError } from "#wire/proto/rpc-error.ts";
 import type { GrpcProxyOptions } from "./flags.ts";

@@ -5,13 +5,13 @@
 
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { pipeline } from "node:stream/promises";
-import type { Logger } from "#lib/logger.ts";
+import type { Logger } from "#lib/log/logger.ts";
 import type { Registry } from "#lib/prom-client.ts";
-import { utf8Encode } from "#lib/utf8.ts";
-import { failRequest } from "#wire/net/fail-request.ts";
-import type { GrpcClient } from "#wire/net/grpc-client.ts";
-import { grpcTarget } from "#wire/net/grpc-target.ts";
-import { finishRequest, startRequest } from "#wire/net/http-request.ts";
+import { utf8Encode } from "#lib/bytes/utf8.ts";
+import { failRequest } from "#wire/server/fail-request.ts";
+import type { GrpcClient } from "#wire/client/grpc-client.ts";
+import { grpcTarget } from "#wire/client/grpc-target.ts";
+import { finishRequest, startRequest } from "#wire/client/http-request.ts";
 import type { ClientTls } from "#wire/pki/tls.ts";
 import * as rpc from "#wire/proto/gen/rpc.ts";
 import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";

@@ -3,7 +3,7 @@
  * ranges it touches, and other writes show when an entry expires. Pure: the time is an argument. Source: etcd
  * `server/proxy/grpcproxy/cache/store.go`, whose entries never expire and are shared between users.
  */
-import { latin1Of } from "#lib/latin1.ts";
+import { latin1Of } from "#lib/bytes/latin1.ts";
 import type { RangeRequest } from "#wire/proto/gen/rpc.ts";
 import { encodeRangeRequest } from "#wire/proto/gen/rpc.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";

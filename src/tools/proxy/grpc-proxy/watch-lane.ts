@@ -5,10 +5,10 @@
  * this code never treats a watch that is behind as caught up.
  */
 
-import { latin1Of } from "#lib/latin1.ts";
-import type { Logger } from "#lib/logger.ts";
-import type { CallOptions, GrpcClient } from "#wire/net/grpc-client.ts";
-import type { GrpcClientStream } from "#wire/net/grpc-client-stream.ts";
+import { latin1Of } from "#lib/bytes/latin1.ts";
+import type { Logger } from "#lib/log/logger.ts";
+import type { CallOptions, GrpcClient } from "#wire/client/grpc-client.ts";
+import type { GrpcClientStream } from "#wire/client/grpc-client-stream.ts";
 import { type Event, EventType } from "#wire/proto/gen/kv.ts";
 import {
   FilterType,

@@ -8,7 +8,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { backupSocketOf, openBackupSocket } from "#discovery/registry/sqlite/backup-socket.ts";
 import { openSqliteStore, type SqliteStore } from "#discovery/registry/sqlite/sqlite.ts";
 import { backUpSqlite } from "#discovery/registry/sqlite/sqlite-backup.ts";
-import { createLogger, silentLogger } from "#lib/logger.ts";
+import { createLogger, silentLogger } from "#lib/log/logger.ts";
 import { newCluster } from "#test/discovery/support/make.ts";
 import { temporaryFolder } from "#test/discovery/support/temporary-folder.ts";
 

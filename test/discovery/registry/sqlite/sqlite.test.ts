@@ -23,7 +23,7 @@ import { migrate, readMigrations } from "#discovery/registry/sqlite/migrations.t
 import { openSqliteStore } from "#discovery/registry/sqlite/sqlite.ts";
 import { openRegistryFile } from "#discovery/registry/sqlite/sqlite-file.ts";
 import { EnvironmentError } from "#lib/errors.ts";
-import { createLogger, silentLogger } from "#lib/logger.ts";
+import { createLogger, silentLogger } from "#lib/log/logger.ts";
 import { BASE_URL, NOW, newCluster, registered, request, rules } from "#test/discovery/support/make.ts";
 import { storeContract } from "#test/discovery/support/store-contract.ts";
 import { temporaryFolder } from "#test/discovery/support/temporary-folder.ts";

@@ -1,6 +1,6 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { utf8Encode } from "#lib/utf8.ts";
+import { utf8Encode } from "#lib/bytes/utf8.ts";
 import { JsonError, JsonSplitter } from "#node/api/http/json-splitter.ts";
 
 /** Ends of the values of a text that comes in pieces of these lengths, or what is wrong. */

@@ -1,7 +1,7 @@
 /** Levels of keys, against a slow and obvious way to find them. */
 import { array, assert, asyncProperty, constantFrom } from "fast-check";
 import { expect, test } from "vitest";
-import { bytesOfLatin1, latin1Of } from "#lib/latin1.ts";
+import { bytesOfLatin1, latin1Of } from "#lib/bytes/latin1.ts";
 import { type ListEntry, listLevel } from "#node/api/ui/listing.ts";
 import { newKeyValue } from "#wire/proto/gen/kv.ts";
 import { newRangeResponse } from "#wire/proto/gen/rpc.ts";

@@ -4,7 +4,7 @@ import { connect as connectHttp2, createServer as createHttp2Server } from "node
 import type { AddressInfo } from "node:net";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { must } from "#lib/assert.ts";
-import { createLogger } from "#lib/logger.ts";
+import { createLogger } from "#lib/log/logger.ts";
 import { LazyUi } from "#node/api/ui/lazy-ui.ts";
 import type { UiOptions } from "#node/api/ui/ui.ts";
 import type { V2Api } from "#node/api/v2/api.ts";

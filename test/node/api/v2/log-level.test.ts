@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { LogLevel } from "#lib/logger.ts";
+import type { LogLevel } from "#lib/log/logger.ts";
 import { serveApi } from "./support/serve.ts";
 
 test("the log level is set to what stands nearest", async () => {

@@ -1,7 +1,7 @@
 /** The metrics of calls and client versions. */
 import { Registry } from "prom-client";
 import { expect, test } from "vitest";
-import { createLogger } from "#lib/logger.ts";
+import { createLogger } from "#lib/log/logger.ts";
 import { createGrpcMetrics } from "#node/api/v3/grpc-metrics.ts";
 import { Code } from "#wire/proto/rpc-error.ts";
 

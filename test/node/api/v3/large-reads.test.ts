@@ -1,7 +1,7 @@
 /** Many large reads on one connection: all are answered, and no faster than the client reads. */
 import { connect } from "node:http2";
 import { expect, onTestFinished, test } from "vitest";
-import { Setting } from "#wire/grpc/http2.ts";
+import { Setting } from "#wire/grpc/http2/http2.ts";
 import * as rpc from "#wire/proto/gen/rpc.ts";
 import { grpcCalls } from "#test/attacks/traffic.ts";
 import {

@@ -1,6 +1,6 @@
 /** The peer handler of a fake member. */
 import { createServer } from "node:http";
-import { silentLogger } from "#lib/logger.ts";
+import { silentLogger } from "#lib/log/logger.ts";
 import { createPeerHandler } from "#node/peer/peer-handler.ts";
 import type { PeerHandlerOptions } from "#node/peer/ports.ts";
 import { NO_LEASES } from "./leases.ts";

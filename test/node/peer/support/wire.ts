@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { createServer, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import { onTestFinished } from "vitest";
-import { silentLogger } from "#lib/logger.ts";
+import { silentLogger } from "#lib/log/logger.ts";
 import type { PeerSink, PeerTransport, PeerTransportOptions } from "#node/peer/ports.ts";
 import { PeerStats } from "#node/peer/stats.ts";
 import { HttpTransport } from "#node/peer/transport.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { bytesOfLatin1 } from "#lib/latin1.ts";
+import { bytesOfLatin1 } from "#lib/bytes/latin1.ts";
 import { AuthStore } from "#node/state/auth/auth-store.ts";
 import { NOBODY } from "#node/state/auth/caller.ts";
 import { SimpleTokens } from "#node/state/auth/simple-tokens.ts";

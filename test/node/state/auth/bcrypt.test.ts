@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { textOfRaw } from "#lib/raw-text.ts";
+import { textOfRaw } from "#lib/bytes/raw-text.ts";
 import { hashPassword, isCost, isPassword } from "#node/state/auth/bcrypt.ts";
 
 test("hashes have the prefix that Go writes, their cost and a salt of their own", async () => {

@@ -1,6 +1,6 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { bytesOfLatin1 } from "#lib/latin1.ts";
+import { bytesOfLatin1 } from "#lib/bytes/latin1.ts";
 import { Lessor, type LessorOptions } from "#node/state/lease/lessor.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import { MemoryBackend } from "#test/support/memory-backend.ts";

@@ -1,6 +1,6 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { compareBytes } from "#lib/bytes.ts";
+import { compareBytes } from "#lib/bytes/bytes.ts";
 import { indexedFields, keyOf, withoutValue } from "#node/state/mvcc/key-value.ts";
 import { decodeKeyValue, encodeKeyValue, newKeyValue } from "#wire/proto/gen/kv.ts";
 

@@ -1,7 +1,7 @@
 /** One test for each rule of a range; what they make together is held to a model in against-model.test.ts. */
 
 import { describe, expect, test } from "vitest";
-import { latin1Of } from "#lib/latin1.ts";
+import { latin1Of } from "#lib/bytes/latin1.ts";
 import { KeySpace } from "#node/state/mvcc/key-space.ts";
 import { decodeKeyValue } from "#wire/proto/gen/kv.ts";
 import type { RangeRequest, RangeResponse } from "#wire/proto/gen/rpc.ts";

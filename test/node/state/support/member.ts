@@ -1,6 +1,6 @@
 /** One member's state machines, and what they leave in their backend. */
 
-import { bytesOfLatin1 } from "#lib/latin1.ts";
+import { bytesOfLatin1 } from "#lib/bytes/latin1.ts";
 import type { Caller } from "#node/state/auth/caller.ts";
 import { SimpleTokens } from "#node/state/auth/simple-tokens.ts";
 import {

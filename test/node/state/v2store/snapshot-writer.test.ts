@@ -1,7 +1,7 @@
 /** A save is of the moment at which it began, whatever happens to the store while it is made. */
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { utf8Decode } from "#lib/utf8.ts";
+import { utf8Decode } from "#lib/bytes/utf8.ts";
 import { TreeStore } from "#node/state/v2store/tree-store.ts";
 
 const FOR_EVER = { expiration: undefined, refresh: false };

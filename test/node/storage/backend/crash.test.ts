@@ -5,7 +5,7 @@ import { globSync, openSync, readFileSync, truncateSync, writeSync } from "node:
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { EnvironmentError } from "#lib/errors.ts";
-import { silentLogger } from "#lib/logger.ts";
+import { silentLogger } from "#lib/log/logger.ts";
 import { openBackend } from "#node/storage/backend/open-backend.ts";
 import type { SqliteBackend } from "#node/storage/backend/sqlite-backend.ts";
 import { fill, snapFolder } from "./support/files.ts";

@@ -1,7 +1,7 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { silentLogger } from "#lib/logger.ts";
+import { silentLogger } from "#lib/log/logger.ts";
 import { defragmentFile } from "#node/storage/backend/defragment-file.ts";
 import { type OpenBackendOptions, openBackend } from "#node/storage/backend/open-backend.ts";
 import { bboltOf, fill, snapFolder } from "./support/files.ts";

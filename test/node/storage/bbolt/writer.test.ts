@@ -1,6 +1,6 @@
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { compareBytes } from "#lib/bytes.ts";
+import { compareBytes } from "#lib/bytes/bytes.ts";
 import { InvariantError } from "#lib/errors.ts";
 import { layOutTree } from "#node/storage/bbolt/layout.ts";
 import type { BboltItem } from "#node/storage/bbolt/writer.ts";

@@ -1,7 +1,7 @@
 import { Duplex } from "node:stream";
 import { expect, test } from "vitest";
 import { keepAlive } from "#tools/ctl/v3/keep-alive.ts";
-import type { GrpcClient } from "#wire/net/grpc-client.ts";
+import type { GrpcClient } from "#wire/client/grpc-client.ts";
 import { RPC_ERRORS, type RpcError } from "#wire/proto/rpc-error.ts";
 
 /** Renews every lease for an hour. */

@@ -1,7 +1,7 @@
 import { Duplex } from "node:stream";
 import { expect, test } from "vitest";
 import { cancelReasonOf, ResumingWatch } from "#tools/ctl/v3/resuming-watch.ts";
-import type { GrpcClient } from "#wire/net/grpc-client.ts";
+import type { GrpcClient } from "#wire/client/grpc-client.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 
 test("a watch that needs a leader ends without a retry when the member has no leader", async () => {

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { bytesOfLatin1 } from "#lib/latin1.ts";
+import { bytesOfLatin1 } from "#lib/bytes/latin1.ts";
 import { RangeCache } from "#tools/proxy/grpc-proxy/range-cache.ts";
 import { newRangeRequest, type RangeRequest } from "#wire/proto/gen/rpc.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";

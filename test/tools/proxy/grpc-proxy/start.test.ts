@@ -4,7 +4,7 @@ import { createSecureServer } from "node:http2";
 import type { AddressInfo } from "node:net";
 import type { TLSSocket } from "node:tls";
 import { expect, onTestFinished, test } from "vitest";
-import { silentLogger } from "#lib/logger.ts";
+import { silentLogger } from "#lib/log/logger.ts";
 import { readGrpcProxyOptions } from "#tools/proxy/grpc-proxy/flags.ts";
 import { startGrpcProxy } from "#tools/proxy/grpc-proxy/start.ts";
 import { HAS_OPENSSL, makeAuthority } from "#test/support/certificates.ts";

@@ -1,8 +1,8 @@
 import { EventEmitter, on, once } from "node:events";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { expect, test } from "vitest";
-import { bytesOfLatin1, latin1Of } from "#lib/latin1.ts";
-import { silentLogger } from "#lib/logger.ts";
+import { bytesOfLatin1, latin1Of } from "#lib/bytes/latin1.ts";
+import { silentLogger } from "#lib/log/logger.ts";
 import { type Watcher, WatchLane } from "#tools/proxy/grpc-proxy/watch-lane.ts";
 import { type Event, newEvent, newKeyValue } from "#wire/proto/gen/kv.ts";
 import {

@@ -1,6 +1,6 @@
 /** An echo service with methods of every type. */
 
-import { bytesOfLatin1 } from "#lib/latin1.ts";
+import { bytesOfLatin1 } from "#lib/bytes/latin1.ts";
 import {
   bidiStream,
   type Call,

@@ -1,6 +1,6 @@
 /** Builders for raw HTTP/2 frames. */
-import { HpackEncoder } from "#wire/grpc/hpack-encoder.ts";
-import { ErrorCode, FrameFlag, FrameType, PREFACE } from "#wire/grpc/http2.ts";
+import { HpackEncoder } from "#wire/grpc/http2/hpack-encoder.ts";
+import { ErrorCode, FrameFlag, FrameType, PREFACE } from "#wire/grpc/http2/http2.ts";
 import { ECHO } from "./echo.ts";
 
 /** @param payload In hexadecimal, spaces allowed, or bytes. */

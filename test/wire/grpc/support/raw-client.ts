@@ -2,9 +2,9 @@
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import { onTestFinished } from "vitest";
-import { FrameReader, type FrameSink } from "#wire/grpc/frame-reader.ts";
-import { HpackDecoder } from "#wire/grpc/hpack-decoder.ts";
-import { ErrorCode, FrameFlag, FrameType, PREFACE } from "#wire/grpc/http2.ts";
+import { FrameReader, type FrameSink } from "#wire/grpc/http2/frame-reader.ts";
+import { HpackDecoder } from "#wire/grpc/http2/hpack-decoder.ts";
+import { ErrorCode, FrameFlag, FrameType, PREFACE } from "#wire/grpc/http2/http2.ts";
 import { HELLO, settings } from "./frames.ts";
 
 export interface Seen {

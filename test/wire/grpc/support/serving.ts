@@ -3,7 +3,7 @@
 import type { AddressInfo } from "node:net";
 import { createServer } from "node:net";
 import { onTestFinished } from "vitest";
-import { silentLogger } from "#lib/logger.ts";
+import { silentLogger } from "#lib/log/logger.ts";
 import { GrpcServer, type GrpcServerOptions } from "#wire/grpc/server.ts";
 import { echoMethods } from "./echo.ts";
 

@@ -3,7 +3,7 @@
  * a mixed cluster can serve them. Source: etcd `server/etcdserver/api/v2auth/{auth,auth_requests}.go`.
  */
 import { RefusedError } from "#lib/errors.ts";
-import type { Logger } from "#lib/logger.ts";
+import type { Logger } from "#lib/log/logger.ts";
 import type { Request } from "#wire/proto/request.ts";
 import { EMPTY_REQUEST } from "#wire/proto/request.ts";
 import type { Event } from "#node/state/v2store/event.ts";

@@ -3,7 +3,7 @@
  * from an empty list, because etcd treats that difference as a change. Source: etcd
  * `server/etcdserver/api/v2auth/auth.go`.
  */
-import { goString } from "#lib/go-json.ts";
+import { goString } from "#lib/go/json.ts";
 import { compareAsBytes } from "#node/state/v2store/path.ts";
 import type { Json } from "#node/api/http/json-splitter.ts";
 import { fieldOf, isObject } from "../json-value.ts";

@@ -1,7 +1,7 @@
 /** `/v2/auth/users`, `/v2/auth/roles`, `/v2/auth/enable`. Source: etcd `server/etcdserver/api/v2http/client_auth.go`. */
 import { RefusedError } from "#lib/errors.ts";
-import { goString } from "#lib/go-json.ts";
-import type { Logger } from "#lib/logger.ts";
+import { goString } from "#lib/go/json.ts";
+import type { Logger } from "#lib/log/logger.ts";
 import { ApiError } from "#node/replica/api-error.ts";
 import { cleanPath } from "#node/state/v2store/path.ts";
 import { parseParameters } from "#node/api/http/go-query.ts";

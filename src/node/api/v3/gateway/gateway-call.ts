@@ -1,6 +1,6 @@
 /** The `Call` that handlers see for a unary or streaming request from the JSON gateway or the web UI. */
 
-import type { Account } from "#lib/slow-client-budget.ts";
+import type { Account } from "#lib/limits/slow-client-budget.ts";
 import { timerMs } from "#lib/timer-ms.ts";
 import type { MethodMetrics } from "#wire/grpc/metrics.ts";
 import type { Call } from "#wire/grpc/service.ts";

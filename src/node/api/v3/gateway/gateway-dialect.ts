@@ -1,5 +1,5 @@
 /** The differences between grpc-gateway 1, which etcd uses up to 3.5, and grpc-gateway 2. */
-import { goString } from "#lib/go-json.ts";
+import { goString } from "#lib/go/json.ts";
 import { isAtLeast } from "#wire/proto/etcd-version.ts";
 import { Code, RpcError } from "#wire/proto/rpc-error.ts";
 import { type ApiResponse, jsonResponse, plainError } from "#node/api/http/response.ts";

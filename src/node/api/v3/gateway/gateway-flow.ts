@@ -1,5 +1,5 @@
 /** Delays the responses of a gateway call while its client has too many unread responses on other connections. */
-import { type Account, type Meter, SMALL_DEBT_BYTES } from "#lib/slow-client-budget.ts";
+import { type Account, type Meter, SMALL_DEBT_BYTES } from "#lib/limits/slow-client-budget.ts";
 import { afterThrottle } from "#wire/grpc/after-throttle.ts";
 import type { Call, ResponseFlow } from "#wire/grpc/service.ts";
 

@@ -3,8 +3,8 @@
  * grpc-gateway `runtime/handler.go` (ForwardResponseStream).
  */
 import type { Readable, Writable } from "node:stream";
-import { BodyBuffer } from "#lib/body-buffer.ts";
-import type { Logger } from "#lib/logger.ts";
+import { BodyBuffer } from "#lib/bytes/body-buffer.ts";
+import type { Logger } from "#lib/log/logger.ts";
 import type { ServerStream } from "#wire/grpc/service.ts";
 import { statusOfError } from "#wire/grpc/status-of-error.ts";
 import type { MessageDescriptor } from "#wire/proto/descriptor.ts";

@@ -4,7 +4,7 @@
  * `jsonpb/encode.go`; grpc-gateway 1.16 `runtime/errors.go`, `runtime/handler.go`, `internal/errors.proto`.
  */
 import { must } from "#lib/assert.ts";
-import { goString } from "#lib/go-json.ts";
+import { goString } from "#lib/go/json.ts";
 import { http } from "#lib/node-http.ts";
 import type { FieldDescriptor, MessageDescriptor } from "#wire/proto/descriptor.ts";
 import { ENUMS, MESSAGES } from "#wire/proto/gen/descriptors.ts";

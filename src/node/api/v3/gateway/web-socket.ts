@@ -7,8 +7,8 @@ import type { IncomingHttpHeaders } from "node:http";
 import { Readable, Writable } from "node:stream";
 import type { WebSocket, WebSocketServer } from "ws";
 import { loadLate } from "#lib/load-late.ts";
-import { accountOf } from "#lib/slow-client-budget.ts";
-import type { Upgrade } from "#wire/net/upgrade.ts";
+import { accountOf } from "#lib/limits/slow-client-budget.ts";
+import type { Upgrade } from "#wire/server/upgrade.ts";
 
 export interface WebSocketStream {
   /** The client's messages, each followed by a newline. */

@@ -2,7 +2,7 @@
 
 import { messageOf } from "#lib/errors.ts";
 import { parseUrls } from "#lib/flags/go-url.ts";
-import { quoted } from "#lib/go-quote.ts";
+import { quoted } from "#lib/go/quote.ts";
 import { type Command, command } from "#tools/ctl/command.ts";
 import { write } from "#tools/ctl/output.ts";
 import { warnOfLostQuorum } from "#tools/ctl/quorum-advice.ts";

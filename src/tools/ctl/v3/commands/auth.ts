@@ -1,6 +1,6 @@
 /** `auth …`: enables or disables authentication. Source: etcd `etcdctl/ctlv3/command/auth_command.go`. */
 
-import type { GrpcClient } from "#wire/net/grpc-client.ts";
+import type { GrpcClient } from "#wire/client/grpc-client.ts";
 import { Auth } from "#wire/proto/gen/rpc.ts";
 import { RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import { type Command, command } from "#tools/ctl/command.ts";

@@ -3,10 +3,10 @@
 import { randomBytes } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import { boolean, text } from "#lib/flags/flags.ts";
-import { quoted } from "#lib/go-quote.ts";
-import { progressBar } from "#lib/progress-bar.ts";
-import { rawOfText } from "#lib/raw-text.ts";
-import type { GrpcClient } from "#wire/net/grpc-client.ts";
+import { quoted } from "#lib/go/quote.ts";
+import { progressBar } from "#lib/terminal/progress-bar.ts";
+import { rawOfText } from "#lib/bytes/raw-text.ts";
+import type { GrpcClient } from "#wire/client/grpc-client.ts";
 import {
   KV,
   Maintenance,

@@ -1,8 +1,8 @@
 /** `defrag`: returns free database space to the file system. Source: etcd `etcdctl/ctlv3/command/defrag_command.go`. */
 
 import { boolean, text } from "#lib/flags/flags.ts";
-import { formatGoDuration } from "#lib/go-duration.ts";
-import { humanBytes } from "#lib/human-bytes.ts";
+import { formatGoDuration } from "#lib/go/duration.ts";
+import { humanBytes } from "#lib/go/human-bytes.ts";
 import { Maintenance } from "#wire/proto/gen/rpc.ts";
 import { type Command, command } from "#tools/ctl/command.ts";
 import { ExitCode, Failure } from "#tools/ctl/exit.ts";

@@ -1,7 +1,7 @@
 /** `elect`: campaigns in an election or observes it. Source: etcd `etcdctl/ctlv3/command/elect_command.go`. */
 
 import { boolean, withShort } from "#lib/flags/flags.ts";
-import { rawOfText } from "#lib/raw-text.ts";
+import { rawOfText } from "#lib/bytes/raw-text.ts";
 import { Election } from "#wire/proto/gen/election.ts";
 import { newRangeResponse } from "#wire/proto/gen/rpc.ts";
 import { type Command, command } from "#tools/ctl/command.ts";

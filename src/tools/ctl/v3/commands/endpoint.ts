@@ -2,9 +2,9 @@
 
 import { boolean } from "#lib/flags/flags.ts";
 import { goDecimal } from "#lib/flags/go-values.ts";
-import { formatGoDuration } from "#lib/go-duration.ts";
-import { utf8Encode } from "#lib/utf8.ts";
-import type { CallOptions, GrpcClient } from "#wire/net/grpc-client.ts";
+import { formatGoDuration } from "#lib/go/duration.ts";
+import { utf8Encode } from "#lib/bytes/utf8.ts";
+import type { CallOptions, GrpcClient } from "#wire/client/grpc-client.ts";
 import {
   AlarmAction,
   AlarmType,

@@ -6,8 +6,8 @@
 import { boolean, type FlagValues, text } from "#lib/flags/flags.ts";
 import { goDecimal } from "#lib/flags/go-values.ts";
 import { plural } from "#lib/plural.ts";
-import { rawOfText } from "#lib/raw-text.ts";
-import type { GrpcClient } from "#wire/net/grpc-client.ts";
+import { rawOfText } from "#lib/bytes/raw-text.ts";
+import type { GrpcClient } from "#wire/client/grpc-client.ts";
 import { EventType, type KeyValue } from "#wire/proto/gen/kv.ts";
 import {
   KV,

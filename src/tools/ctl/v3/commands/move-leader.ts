@@ -1,6 +1,6 @@
 /** `move-leader`: transfers leadership. Source: etcd `etcdctl/ctlv3/command/move_leader_command.go`. */
 
-import { quoted } from "#lib/go-quote.ts";
+import { quoted } from "#lib/go/quote.ts";
 import { Maintenance } from "#wire/proto/gen/rpc.ts";
 import { type Command, command } from "#tools/ctl/command.ts";
 import { refuse, singleArgument } from "#tools/ctl/exit.ts";

@@ -2,8 +2,8 @@
 
 import { boolean, type FlagValues, text } from "#lib/flags/flags.ts";
 import { valuesOf } from "#lib/flags/parse.ts";
-import { quoted } from "#lib/go-quote.ts";
-import { rawOfText } from "#lib/raw-text.ts";
+import { quoted } from "#lib/go/quote.ts";
+import { rawOfText } from "#lib/bytes/raw-text.ts";
 import { KV, newPutRequest, type PutRequest } from "#wire/proto/gen/rpc.ts";
 import { type Command, command } from "#tools/ctl/command.ts";
 import { readFlags } from "#tools/ctl/etcdctl-dialect.ts";

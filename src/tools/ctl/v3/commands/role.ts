@@ -1,7 +1,7 @@
 /** `role …`: manages roles and their permissions. Source: etcd `etcdctl/ctlv3/command/role_command.go`. */
 
 import { boolean } from "#lib/flags/flags.ts";
-import { rawOfText, textOfRaw } from "#lib/raw-text.ts";
+import { rawOfText, textOfRaw } from "#lib/bytes/raw-text.ts";
 import { PermissionType } from "#wire/proto/gen/auth.ts";
 import { Auth } from "#wire/proto/gen/rpc.ts";
 import { prefixEnd } from "#wire/proto/prefix-end.ts";

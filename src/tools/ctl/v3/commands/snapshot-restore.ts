@@ -7,8 +7,8 @@ import { dirname, join } from "node:path";
 import { EnvironmentError, messageOf, RefusedError, UsageError } from "#lib/errors.ts";
 import { boolean, integer, text } from "#lib/flags/flags.ts";
 import { goDecimal, goUrls } from "#lib/flags/go-values.ts";
-import { silentLogger } from "#lib/logger.ts";
-import { makeDirectory } from "#lib/make-directory.ts";
+import { silentLogger } from "#lib/log/logger.ts";
+import { makeDirectory } from "#lib/files/make-directory.ts";
 import {
   checkAdvertised,
   checkUnique,
@@ -33,8 +33,8 @@ import { layOutFile } from "#node/storage/bbolt/writer.ts";
 import { SnapshotFolder } from "#node/storage/snap/snapshot-folder.ts";
 import { writeFileDurably } from "#node/storage/snap/write-file.ts";
 import { createWal } from "#node/storage/wal/wal.ts";
-import { systemResolver } from "#wire/net/resolver.ts";
-import { RetryingResolver } from "#wire/net/retrying-resolver.ts";
+import { systemResolver } from "#wire/client/resolver.ts";
+import { RetryingResolver } from "#wire/client/retrying-resolver.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import { type Command, command } from "#tools/ctl/command.ts";
 import { refuse, singleArgument } from "#tools/ctl/exit.ts";

@@ -2,10 +2,10 @@
 
 import { type FileHandle, open, rename, rm } from "node:fs/promises";
 import { dirname } from "node:path";
-import { humanBytes } from "#lib/human-bytes.ts";
-import { progressBar } from "#lib/progress-bar.ts";
-import { syncDirectory } from "#lib/sync-directory.ts";
-import type { CallOptions, GrpcClient } from "#wire/net/grpc-client.ts";
+import { humanBytes } from "#lib/go/human-bytes.ts";
+import { progressBar } from "#lib/terminal/progress-bar.ts";
+import { syncDirectory } from "#lib/files/sync-directory.ts";
+import type { CallOptions, GrpcClient } from "#wire/client/grpc-client.ts";
 import { Maintenance } from "#wire/proto/gen/rpc.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import { type Command, command } from "#tools/ctl/command.ts";

@@ -1,7 +1,7 @@
 /** `txn`: reads a transaction from standard input. Source: etcd `etcdctl/ctlv3/command/txn_command.go`. */
 
 import { boolean, withShort } from "#lib/flags/flags.ts";
-import { quoted } from "#lib/go-quote.ts";
+import { quoted } from "#lib/go/quote.ts";
 import { type Compare, KV, newRequestOp, type RequestOp } from "#wire/proto/gen/rpc.ts";
 import { type Command, command } from "#tools/ctl/command.ts";
 import { FlagError } from "#tools/ctl/etcdctl-dialect.ts";

@@ -3,7 +3,7 @@
  * `etcdctl/ctlv3/command/printer_json.go`, `api/etcdserverpb/rpc.pb.go` (json tags).
  */
 
-import { goString } from "#lib/go-json.ts";
+import { goString } from "#lib/go/json.ts";
 import type { FieldDescriptor } from "#wire/proto/descriptor.ts";
 import { MESSAGES } from "#wire/proto/gen/descriptors.ts";
 import type { MemberListResponse, ResponseHeader, WatchResponse } from "#wire/proto/gen/rpc.ts";

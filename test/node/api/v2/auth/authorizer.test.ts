@@ -1,6 +1,6 @@
 /** Authorization by certificate, by password and as a guest. Passwords on their own are in the transcripts. */
 import { expect, test } from "vitest";
-import { createLogger } from "#lib/logger.ts";
+import { createLogger } from "#lib/log/logger.ts";
 import type { ApiRequest } from "#node/api/http/request.ts";
 import { V2AuthStore } from "#node/api/v2/auth/auth-store.ts";
 import { Authorizer } from "#node/api/v2/auth/authorizer.ts";

@@ -3,9 +3,9 @@ import { createServer, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import { Registry } from "prom-client";
 import { onTestFinished } from "vitest";
-import { createLogger } from "#lib/logger.ts";
+import { createLogger } from "#lib/log/logger.ts";
 import { V2Api, type V2ApiOptions } from "#node/api/v2/api.ts";
-import { CHOOSES_UPGRADES, serveUpgrades } from "#wire/net/upgrade.ts";
+import { CHOOSES_UPGRADES, serveUpgrades } from "#wire/server/upgrade.ts";
 import { createOneMemberNode, type OneMemberNode } from "#test/support/one-member-node.ts";
 
 export interface Served {

@@ -1,7 +1,7 @@
 /** Every message of every service as JSON, and back. */
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { utf8Encode } from "#lib/utf8.ts";
+import { utf8Encode } from "#lib/bytes/utf8.ts";
 import { fieldsOfJson } from "#node/api/v3/gateway/json-message.ts";
 import {
   errorChunk,

@@ -1,7 +1,7 @@
 /** The v3 API over a cluster of one member in memory, called without a transport. */
 import { Registry } from "prom-client";
 import { onTestFinished } from "vitest";
-import { createLogger } from "#lib/logger.ts";
+import { createLogger } from "#lib/log/logger.ts";
 import { createV3Api, type V3Api, type V3ApiOptions } from "#node/api/v3/api.ts";
 import { newRangeRequest } from "#wire/proto/gen/rpc.ts";
 import { ask, TestCall } from "./calls.ts";

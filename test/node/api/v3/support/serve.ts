@@ -1,7 +1,7 @@
 /** The v3 API over a cluster of one member, in memory, on a real port. */
 import { type AddressInfo, createServer } from "node:net";
 import { Registry } from "prom-client";
-import { createLogger } from "#lib/logger.ts";
+import { createLogger } from "#lib/log/logger.ts";
 import {
   createV3Api,
   GRPC_OVERHEAD_BYTES,

@@ -1,6 +1,6 @@
 /** Requests of all kinds on few keys, so that they meet. */
 import * as fc from "fast-check";
-import { bytesOfLatin1 } from "#lib/latin1.ts";
+import { bytesOfLatin1 } from "#lib/bytes/latin1.ts";
 import {
   type Compare,
   type DeleteRangeRequest,

@@ -3,7 +3,7 @@
  * removed, and every question answered by going through it.
  */
 
-import { latin1Of } from "#lib/latin1.ts";
+import { latin1Of } from "#lib/bytes/latin1.ts";
 import type { KeyValue } from "#wire/proto/gen/kv.ts";
 import {
   type CompactionResponse,

@@ -1,5 +1,5 @@
 /** Requests, as few words as they need. Keys and values are latin1 strings. */
-import { bytesOfLatin1 } from "#lib/latin1.ts";
+import { bytesOfLatin1 } from "#lib/bytes/latin1.ts";
 import {
   type Compare,
   type DeleteRangeRequest,

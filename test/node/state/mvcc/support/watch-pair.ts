@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import * as fc from "fast-check";
-import { bytesOfLatin1 } from "#lib/latin1.ts";
+import { bytesOfLatin1 } from "#lib/bytes/latin1.ts";
 import { KeySpace } from "#node/state/mvcc/key-space.ts";
 import { checkTxn } from "#node/state/mvcc/txn-check.ts";
 import type { WatchOptions } from "#node/state/mvcc/watch-group.ts";

@@ -1,5 +1,5 @@
 /** A client stream that records the events of its watches as short lines. */
-import { latin1Of } from "#lib/latin1.ts";
+import { latin1Of } from "#lib/bytes/latin1.ts";
 import type { Watch, WatchBatch, WatchReceiver } from "#node/state/mvcc/watch-hub.ts";
 import type { Event, KeyValue } from "#wire/proto/gen/kv.ts";
 import { decodeWatchResponse } from "#wire/proto/gen/rpc.ts";

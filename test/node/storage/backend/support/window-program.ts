@@ -10,7 +10,7 @@
 import { mkdirSync } from "node:fs";
 import { flushCompileCache } from "node:module";
 import { setImmediate } from "node:timers/promises";
-import { silentLogger } from "#lib/logger.ts";
+import { silentLogger } from "#lib/log/logger.ts";
 import type { Backend } from "#node/storage/backend/backend.ts";
 import { openBackend } from "#node/storage/backend/open-backend.ts";
 import { write } from "./key-values.ts";

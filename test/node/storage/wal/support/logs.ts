@@ -1,8 +1,8 @@
 /** Logs on disk, for tests. */
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import type { LogFields, Logger } from "#lib/logger.ts";
-import { silentLogger } from "#lib/logger.ts";
+import type { LogFields, Logger } from "#lib/log/logger.ts";
+import { silentLogger } from "#lib/log/logger.ts";
 import { type Entry, EntryType } from "#node/raft/message.ts";
 import type { WalOptions } from "#node/storage/wal/file-wal.ts";
 import { formatSegmentName, type SegmentName } from "#node/storage/wal/segment-name.ts";

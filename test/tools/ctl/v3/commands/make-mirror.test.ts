@@ -1,7 +1,7 @@
 import { Duplex } from "node:stream";
 import { expect, test } from "vitest";
 import { valuesOf } from "#lib/flags/parse.ts";
-import { utf8Encode } from "#lib/utf8.ts";
+import { utf8Encode } from "#lib/bytes/utf8.ts";
 import { makeMirror } from "#tools/ctl/v3/commands/make-mirror.ts";
 import type { V3Session } from "#tools/ctl/v3/session.ts";
 import { EventType, newEvent, newKeyValue } from "#wire/proto/gen/kv.ts";

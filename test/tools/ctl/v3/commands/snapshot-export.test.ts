@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node:
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { silentLogger } from "#lib/logger.ts";
+import { silentLogger } from "#lib/log/logger.ts";
 import type { Backend } from "#node/storage/backend/backend.ts";
 import { openBackend } from "#node/storage/backend/open-backend.ts";
 import { lockDataDir } from "#node/storage/snap/data-dir-lock.ts";

@@ -2,7 +2,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, describe, expect, test } from "vitest";
-import { humanBytes } from "#lib/human-bytes.ts";
+import { humanBytes } from "#lib/go/human-bytes.ts";
 import { quorate } from "#test/cli/support/command.ts";
 
 const all = mkdtempSync(join(tmpdir(), "quorate-status-"));

@@ -1,6 +1,6 @@
 /** The gateway in front of the v3 API of a cluster of one member in memory, on a real port. */
 
-import { silentLogger } from "#lib/logger.ts";
+import { silentLogger } from "#lib/log/logger.ts";
 import { Gateway, type JsonGatewayOptions } from "#node/api/v3/gateway/gateway.ts";
 import type { Methods, MethodType } from "#wire/grpc/service.ts";
 import type { Code } from "#wire/proto/rpc-error.ts";

@@ -1,0 +1,82 @@
+/**
+ * Charges an HTTP/1.1 connection to the slow-client budget. Its debt is its unsent output plus everything it has received
+ * since its last response ended. That covers partial headers, partial bodies and the requests of long polls.
+ */
+import type { IncomingMessage, ServerResponse } from "node:http";
+import { http } from "../node-http.ts";
+import type { Account, Meter } from "./slow-client-budget.ts";
+
+/** Less unsent output is left for the next sweep to find. */
+const URGENT_BYTES_MIN = 16_384;
+
+interface Counters {
+  readonly bytesRead: number;
+  readonly writableLength: number;
+}
+
+const meters = new WeakMap<object, Http1Meter>();
+
+export class Http1Meter {
+  readonly account: Account;
+  readonly #meter: Meter;
+  readonly #socket: Counters;
+  #consumedBytes = 0;
+  /** Measures what the current response keeps in memory but has not written yet. */
+  heldBytes: (() => number) | undefined;
+
+  /** @returns undefined for a connection outside any budget. */
+  static of(socket: object): Http1Meter | undefined {
+    return meters.get(socket);
+  }
+
+  /** @returns the meter to close if `socket` ends before the connection that `account` belongs to. */
+  static attach(socket: Counters, account: Account): Meter {
+    const attached = new Http1Meter(socket, account);
+    meters.set(socket, attached);
+    return attached.#meter;
+  }
+
+  constructor(socket: Counters, account: Account) {
+    this.account = account;
+    this.#socket = socket;
+    this.#meter = account.meter(
+      () => socket.writableLength + socket.bytesRead - this.#consumedBytes + (this.heldBytes?.() ?? 0),
+    );
+  }
+
+  /** Stops charging for what has been received so far. Handlers of endless request bodies call this as they read. */
+  consumed(): void {
+    this.#consumedBytes = this.#socket.bytesRead;
+  }
+
+  /** Measures at once if a lot of output waits, because one turn of the event loop can write gigabytes. */
+  wrote(): void {
+    if (this.#socket.writableLength >= URGENT_BYTES_MIN) this.#meter.update();
+  }
+}
+
+const BaseResponse: typeof ServerResponse = http.ServerResponse;
+
+/** The `ServerResponse` option for servers whose connections have an `Http1Meter`. */
+export class MeteredResponse<Request extends IncomingMessage> extends BaseResponse<Request> {
+  override write(
+    chunk: unknown,
+    encoding?: unknown,
+    done?: (error: Error | null | undefined) => void,
+  ): boolean {
+    const hasRoom = super.write(chunk, encoding as BufferEncoding, done);
+    if (this.socket !== null) meters.get(this.socket)?.wrote();
+    return hasRoom;
+  }
+
+  override end(chunk?: unknown, encoding?: unknown, done?: () => void): this {
+    const meter = this.socket === null ? undefined : meters.get(this.socket);
+    super.end(chunk, encoding as BufferEncoding, done);
+    if (meter !== undefined) {
+      meter.heldBytes = undefined;
+      meter.consumed();
+      meter.wrote();
+    }
+    return this;
+  }
+}

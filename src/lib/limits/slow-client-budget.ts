@@ -1,0 +1,247 @@
+/**
+ * One memory budget for all bytes that wait for clients, over all protocols: responses that a client has not read, and
+ * requests that it has not finished. These bytes are the debt of a connection. When the total is too high, the client
+ * with the largest debt loses its connections first, so a client cannot use the budget to lock others out.
+ */
+import type { Socket } from "node:net";
+import { ClientThrottle } from "./client-throttle.ts";
+import type { Logger } from "../log/logger.ts";
+import { clientKey } from "./per-client-limit.ts";
+import { throttledLog } from "../log/throttled-log.ts";
+import { transferredBytes } from "./transferred-bytes.ts";
+
+export interface BudgetLimits {
+  /**
+   * Above this total, stalled connections are closed, and gRPC connections in debt get no further responses. A client
+   * that exceeds it alone is throttled on all its connections.
+   */
+  readonly softBytes: number;
+  /** Above this total, connections are closed at once, stalled or not. */
+  readonly hardBytes: number;
+}
+
+const MEBIBYTE = 1024 * 1024;
+/** Limits for the discovery service, whose responses are small. */
+export const DISCOVERY_LIMITS: BudgetLimits = { softBytes: 32 * MEBIBYTE, hardBytes: 96 * MEBIBYTE };
+/** Limits for nodes and proxies, where a single read may return hundreds of megabytes. */
+export const KEYSPACE_LIMITS: BudgetLimits = { softBytes: 64 * MEBIBYTE, hardBytes: 1024 * MEBIBYTE };
+
+const SWEEP_MS = 250;
+/**
+ * A connection in debt is stalled when it transfers less than `PROGRESS_BYTES` in this many sweeps. Sweeps are counted
+ * instead of time, because a blocked event loop is not the client's fault.
+ */
+const STALLED_SWEEPS = 12;
+const PROGRESS_BYTES = 65_536;
+/**
+ * A slow reader looks stalled, because the operating system takes its bytes in bursts of megabytes. Stalled connections
+ * therefore get this many sweeps (five minutes), unless they exceed the soft limit among themselves.
+ */
+const PATIENT_SWEEPS = 1200;
+/** In that sum a connection counts as at most this share of the limit, so that a few large downloads fit. */
+const STALLED_SHARE_MAX = 0.25;
+/** Every waiting request has a small debt. Such a connection is not stalled, and closing it would free little. */
+export const SMALL_DEBT_BYTES = 16_384;
+/** Closing continues down to this share of a limit, so that the next byte does not start another search. */
+const LOW_WATER = 0.75;
+/** A client that has lost a connection stays restricted this long, so that reconnecting does not refill the budget. */
+const RESTRICTED_MS = 60_000;
+/** Beyond this many restricted clients, all restrictions are forgotten. */
+const RESTRICTED_CLIENTS_MAX = 10_000;
+
+const accounts = new WeakMap<object, Account>();
+
+/** @returns undefined for a connection outside any budget, such as one between members. */
+export function accountOf(socket: object): Account | undefined {
+  return accounts.get(socket);
+}
+
+/** Makes `accountOf` also accept a stream of a connection, because node:http2 hides the socket from handlers. */
+export function shareAccount(socket: object, stream: object): Account | undefined {
+  const account = accounts.get(socket);
+  if (account !== undefined) accounts.set(stream, account);
+  return account;
+}
+
+export class SlowClientBudget {
+  readonly throttle: ClientThrottle;
+  readonly #limits: BudgetLimits;
+  readonly #warn: ReturnType<typeof throttledLog>;
+  readonly #accounts = new Set<Account>();
+  readonly #restrictedUntil = new Map<string, number>();
+  #bytes = 0;
+  #timer: NodeJS.Timeout | undefined;
+
+  constructor(limits: BudgetLimits, logger: Logger) {
+    this.#limits = limits;
+    this.throttle = new ClientThrottle(limits.softBytes);
+    this.#warn = throttledLog((msg, fields) => logger.warn(msg, fields));
+  }
+
+  /** The total debt, as last measured. */
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  /** Whether a connection should be kept from running up more debt. */
+  restricts(account: Account): boolean {
+    return (
+      this.#bytes > this.#limits.softBytes ||
+      (this.#restrictedUntil.get(account.client) ?? 0) > performance.now()
+    );
+  }
+
+  /** Opens the account of a connection. It closes with the socket. */
+  open(socket: Socket): Account {
+    const account = new Account(this, socket);
+    accounts.set(socket, account);
+    this.#accounts.add(account);
+    this.#timer ??= setInterval(() => this.#sweep(), SWEEP_MS).unref();
+    if (socket.destroyed) this.#close(account);
+    else socket.once("close", () => this.#close(account));
+    return account;
+  }
+
+  /** Records a change in the debt of an account. Only meters call this. */
+  record(account: Account, change: number): void {
+    if (!this.#accounts.has(account)) return;
+    this.throttle.record(account, this.#weightOf(account.bytes + change) - this.#weightOf(account.bytes));
+    account.bytes += change;
+    this.#bytes += change;
+  }
+
+  /** Applies the hard limit. */
+  enforce(): void {
+    const { hardBytes } = this.#limits;
+    if (this.#bytes <= hardBytes) return;
+    // Some of the recorded bytes may have left since they were measured.
+    for (const account of this.#accounts) account.measure();
+    this.#dropLargest([...this.#accounts], hardBytes);
+  }
+
+  /** Throttling and closing use the same weights, so stalled connections that throttle their client are soon closed. */
+  #weightOf(debtBytes: number): number {
+    return debtBytes < SMALL_DEBT_BYTES ? 0 : Math.min(debtBytes, this.#limits.softBytes * STALLED_SHARE_MAX);
+  }
+
+  #sweep(): void {
+    const { softBytes } = this.#limits;
+    const stalled: Account[] = [];
+    const overdue: Account[] = [];
+    for (const account of this.#accounts) {
+      account.measure();
+      const sweeps = account.countIdleSweep();
+      if (sweeps >= STALLED_SWEEPS) stalled.push(account);
+      if (sweeps >= PATIENT_SWEEPS) overdue.push(account);
+    }
+    const stalledBytes = stalled.reduce((sum, { bytes }) => sum + this.#weightOf(bytes), 0);
+    if (this.#bytes > softBytes) this.#dropLargest(stalledBytes > softBytes ? stalled : overdue, softBytes);
+    this.enforce();
+  }
+
+  #dropLargest(candidates: readonly Account[], limitBytes: number): void {
+    for (const account of largestFirst(candidates)) {
+      if (this.#bytes <= limitBytes * LOW_WATER) return;
+      this.#warn("closed the connection of a slow client to free memory", {
+        "remote-addr": account.socket.remoteAddress,
+        "waiting-bytes": account.bytes,
+        "budget-bytes": limitBytes,
+      });
+      if (this.#restrictedUntil.size >= RESTRICTED_CLIENTS_MAX) this.#restrictedUntil.clear();
+      this.#restrictedUntil.set(account.client, performance.now() + RESTRICTED_MS);
+      this.#close(account);
+      account.socket.destroy();
+    }
+  }
+
+  #close(account: Account): void {
+    this.record(account, -account.bytes);
+    this.#accounts.delete(account);
+    if (this.#accounts.size > 0) return;
+    clearInterval(this.#timer);
+    this.#timer = undefined;
+  }
+}
+
+/** Orders connections so that the next one is always the largest of the client with the largest remaining debt. */
+function largestFirst(candidates: readonly Account[]): Account[] {
+  const debts = new Map<string, number>();
+  return candidates
+    .filter(({ bytes }) => bytes > 0)
+    .toSorted((a, b) => a.bytes - b.bytes)
+    .map((account) => {
+      const { client } = account;
+      const remaining = (debts.get(client) ?? 0) + account.bytes;
+      debts.set(client, remaining);
+      return { account, remaining };
+    })
+    .toSorted((a, b) => b.remaining - a.remaining)
+    .map(({ account }) => account);
+}
+
+/** Measures one part of a connection's debt. Every sweep reads it. */
+export interface Meter {
+  /** Reads it now, which may close any connection. Call this where the debt can grow quickly. */
+  update(): void;
+  /** Needed only for a part that ends before its connection. */
+  close(): void;
+}
+
+/** The debt of one connection. */
+export class Account {
+  readonly budget: SlowClientBudget;
+  readonly socket: Socket;
+  bytes = 0;
+  /** Each meter's function and its last reading. */
+  readonly #readings = new Map<() => number, number>();
+  #transferredBytes = 0;
+  #idleSweeps = 0;
+  #client: string | undefined;
+
+  constructor(budget: SlowClientBudget, socket: Socket) {
+    this.budget = budget;
+    this.socket = socket;
+  }
+
+  get client(): string {
+    this.#client ??= clientKey(this.socket.remoteAddress ?? "");
+    return this.#client;
+  }
+
+  /** @param read Returns the bytes that wait now. */
+  meter(read: () => number): Meter {
+    this.#readings.set(read, 0);
+    return {
+      update: () => {
+        this.#set(read, read());
+        this.budget.enforce();
+      },
+      close: () => {
+        this.#set(read, 0);
+        this.#readings.delete(read);
+      },
+    };
+  }
+
+  measure(): void {
+    for (const read of this.#readings.keys()) this.#set(read, read());
+  }
+
+  /** @returns the number of sweeps in a row that found the connection in debt and without progress. */
+  countIdleSweep(): number {
+    if (this.bytes >= SMALL_DEBT_BYTES) {
+      const transferred = transferredBytes(this.socket);
+      if (transferred - this.#transferredBytes < PROGRESS_BYTES) return ++this.#idleSweeps;
+      this.#transferredBytes = transferred;
+    }
+    this.#idleSweeps = 0;
+    return 0;
+  }
+
+  #set(read: () => number, bytes: number): void {
+    const last = this.#readings.get(read);
+    if (last === undefined || last === bytes) return;
+    this.#readings.set(read, bytes);
+    this.budget.record(this, bytes - last);
+  }
+}

@@ -1,0 +1,22 @@
+/** Logs an unexpected exception that ends one request but not the process. See "Failures" in docs/internals/architecture.md. */
+import type { Logger } from "./logger.ts";
+import { throttledLog } from "./throttled-log.ts";
+import { VERSION } from "../version.ts";
+
+/** The client gets no details, because they may contain paths or other clients' data. */
+export const INTERNAL_ERROR = "internal error; see the server's log";
+
+const logs = new WeakMap<Logger, ReturnType<typeof throttledLog>>();
+
+/** Writes at most one line a second. @param request The method and path, without values or credentials. */
+export function logBug(logger: Logger, request: string, error: unknown): void {
+  const log = logs.get(logger) ?? throttledLog((msg, fields) => logger.error(msg, fields));
+  logs.set(logger, log);
+  log("a request failed unexpectedly; please report it", {
+    request,
+    error,
+    stacktrace: error instanceof Error ? error.stack : undefined,
+    "quorate-version": VERSION,
+    "node-version": process.version,
+  });
+}

@@ -1,0 +1,137 @@
+/**
+ * Logs JSON lines with etcd's field names (`level`, `ts`, `caller`, `msg`), so that pipelines and probes written for
+ * etcd keep working. Source: etcd `server/embed/config_logging.go`.
+ */
+
+import { truncate } from "../truncate.ts";
+
+export const LOG_LEVELS = ["debug", "info", "warn", "error"] as const;
+export type LogLevel = (typeof LOG_LEVELS)[number];
+
+/** The possible minimum levels. With `panic` or `fatal`, only the reason for an exit is logged. */
+export const LOG_THRESHOLDS = ["debug", "info", "warn", "error", "panic", "fatal"] as const;
+export type LogThreshold = (typeof LOG_THRESHOLDS)[number];
+
+/** Longer text is truncated: many fields quote a client, which may send megabytes. A stack trace fits. */
+const FIELD_LENGTH_MAX = 8192;
+
+export type LogFields = Readonly<Record<string, unknown>>;
+
+export interface Logger {
+  debug(msg: string, fields?: LogFields): void;
+  info(msg: string, fields?: LogFields): void;
+  warn(msg: string, fields?: LogFields): void;
+  error(msg: string, fields?: LogFields): void;
+  /** Logs why the process is about to exit. Exiting is left to `src/cli`. */
+  fatal(msg: string, fields?: LogFields): void;
+  /** Returns the same log with another `caller` field, which is `folder/file` as in etcd. */
+  named(caller: string): Logger;
+}
+
+/** A larger difference means that the clock was set. A smaller one comes from the resolution of `Date.now()`. */
+const DRIFT_MAX_US = 2000;
+
+let offsetUs = 0;
+
+/**
+ * Returns the system time in microseconds since 1970. It combines two clocks, because `Date.now()` is too coarse to
+ * order lines and `performance.now()` ignores changes to the system clock.
+ */
+export function clockMicroseconds(): number {
+  const wall = Date.now() * 1000;
+  const fine = Math.floor((performance.timeOrigin + performance.now()) * 1000) + offsetUs;
+  if (Math.abs(fine - wall) <= DRIFT_MAX_US) return fine;
+  offsetUs += wall - fine;
+  return wall;
+}
+
+/**
+ * Go's layout `2006-01-02T15:04:05.000000Z0700` in local time, `Z` for UTC.
+ * Source: etcd `client/pkg/logutil/zap.go` (DefaultZapLoggerConfig).
+ * @param offsetMinutes The offset east of UTC. The default is the machine's time zone.
+ */
+export function formatTimestamp(microseconds: number, offsetMinutes?: number): string {
+  const at = new Date(Math.floor(microseconds / 1000));
+  const offset = offsetMinutes ?? -at.getTimezoneOffset();
+  const local = new Date(at.getTime() + offset * 60_000).toISOString().slice(0, 19);
+  const digits = String(microseconds % 1_000_000).padStart(6, "0");
+  const zone = `${offset < 0 ? "-" : "+"}${twoDigits(Math.floor(Math.abs(offset) / 60))}${twoDigits(Math.abs(offset) % 60)}`;
+  return `${local}.${digits}${offset === 0 ? "Z" : zone}`;
+}
+
+function twoDigits(number: number): string {
+  return String(number).padStart(2, "0");
+}
+
+/** The text around the fraction in the last timestamp. Formatting a date costs more than the rest of a line. */
+let stamp = { second: Number.NaN, head: "", zone: "" };
+
+function timestamp(): string {
+  const microseconds = clockMicroseconds();
+  const second = Math.floor(microseconds / 1_000_000);
+  if (second !== stamp.second) {
+    const [head = "", zone = ""] = formatTimestamp(microseconds).split(/\.\d+/);
+    stamp = { second, head, zone };
+  }
+  return `${stamp.head}.${String(microseconds % 1_000_000).padStart(6, "0")}${stamp.zone}`;
+}
+
+type LineFormat = (level: LogThreshold, caller: string, msg: string, fields: LogFields | undefined) => string;
+
+/** zap's console format: columns separated by tabs. The message is escaped, so that it cannot forge a line. */
+export const consoleLine: LineFormat = (level, caller, msg, fields = {}) => {
+  const text = truncate(msg, FIELD_LENGTH_MAX).replaceAll(/\p{Cc}/gu, (control) =>
+    JSON.stringify(control).slice(1, -1),
+  );
+  const json = JSON.stringify(fields, jsonSafe);
+  return `${timestamp()}\t${level}\t${caller}\t${text}${json === "{}" ? "" : `\t${json}`}\n`;
+};
+
+function jsonLine(level: LogThreshold, caller: string, msg: string, fields: LogFields | undefined): string {
+  const record = { level, ts: timestamp(), caller, msg, ...fields };
+  // A replacer disables V8's fast path, and the service logs a line for every token.
+  return `${Object.values(record).every(isPlain) ? JSON.stringify(record) : JSON.stringify(record, jsonSafe)}\n`;
+}
+
+function isPlain(value: unknown): boolean {
+  return typeof value !== "object" && jsonSafe("", value) === value;
+}
+
+/** Converts errors and bigints to text. JSON.stringify would drop an error's message and throw on a bigint. */
+function jsonSafe(_key: string, value: unknown): unknown {
+  if (typeof value === "bigint") return value.toString();
+  const shown = value instanceof Error ? value.message : value;
+  return typeof shown === "string" ? truncate(shown, FIELD_LENGTH_MAX) : shown;
+}
+
+/**
+ * @param minimum Pass a function if the level can change at run time.
+ * @param write Receives whole lines, including the newline.
+ */
+export function createLogger(
+  minimum: LogThreshold | (() => LogThreshold) = "info",
+  write: (line: string) => void = (text) => process.stderr.write(text),
+  line: LineFormat = jsonLine,
+): Logger {
+  const threshold = typeof minimum === "function" ? minimum : (): LogThreshold => minimum;
+  const named = (caller: string): Logger => {
+    const at =
+      (level: LogThreshold) =>
+      (msg: string, fields?: LogFields): void => {
+        if (LOG_THRESHOLDS.indexOf(level) >= LOG_THRESHOLDS.indexOf(threshold()))
+          write(line(level, caller, msg, fields));
+      };
+    return {
+      debug: at("debug"),
+      info: at("info"),
+      warn: at("warn"),
+      error: at("error"),
+      fatal: at("fatal"),
+      named,
+    };
+  };
+  return named("quorate");
+}
+
+/** A logger that discards everything. */
+export const silentLogger: Logger = createLogger("fatal", () => {});

@@ -1,0 +1,288 @@
+/**
+ * The buffering layer of the HTTP/1.1 client: whole responses, limited in time and size. `requestMember` goes directly to
+ * a member. `HttpClient` is for URLs that a user gives, and adds redirects, proxies and errors with advice.
+ */
+import { readFileSync } from "node:fs";
+import type { IncomingMessage, OutgoingHttpHeaders } from "node:http";
+import { EnvironmentError, messageOf } from "#lib/errors.ts";
+import { readBody } from "#lib/bytes/read-body.ts";
+import { discoveryAuthorities } from "../pki/secure-context.ts";
+import { basicAuth, type DialOptions, dial } from "./dial.ts";
+import { type DialTarget, dialTarget, urlTarget } from "./dial-target.ts";
+import { failureText } from "./failure-text.ts";
+import { type ConnectionPool, finishRequest, plainBytes, startRequest } from "./http-request.ts";
+import { ZonedUrl } from "./zoned-url.ts";
+
+/** Paths of PEM files; empty for none. */
+export interface TlsFiles {
+  /** Replaces the system's certificate authorities. */
+  readonly caFile: string;
+  readonly certFile: string;
+  readonly keyFile: string;
+}
+
+interface RequestContent {
+  readonly method: "GET" | "PUT" | "POST" | "PATCH" | "DELETE";
+  readonly headers?: OutgoingHttpHeaders;
+  readonly body?: Uint8Array | string | undefined;
+  readonly responseBytesMax?: number;
+}
+
+export interface MemberRequest extends RequestContent {
+  readonly path: string;
+}
+
+export interface MemberRequestOptions extends DialOptions {
+  /** The limit for the whole request, including the response body. */
+  readonly timeoutMs: number;
+  readonly signal?: AbortSignal;
+  readonly pool?: ConnectionPool;
+}
+
+export interface HttpRequest extends RequestContent {
+  /** The limit for the whole request, including redirects. Without it, only `signal` ends the wait. */
+  readonly timeoutMs?: number | undefined;
+  /** Exempts the response body from `timeoutMs`. */
+  readonly allowsSlowBody?: boolean;
+  readonly signal?: AbortSignal;
+}
+
+export interface HttpClientOptions extends DialOptions {
+  readonly proxyFor?: (target: DialTarget) => URL | undefined;
+  readonly pool?: ConnectionPool;
+}
+
+export interface HttpResponse {
+  readonly status: number;
+  /** Names are in lower case. */
+  readonly headers: Readonly<Record<string, string | undefined>>;
+  readonly bytes: Uint8Array;
+  /** `bytes` decoded as UTF-8. */
+  readonly body: string;
+}
+
+/** No complete response arrived. `reason` is the message without the URL, such as "connection refused". */
+export class UnreachableError extends EnvironmentError {
+  readonly reason: string;
+  /** The time limit was reached. The connection itself may have been healthy. */
+  readonly timedOut: boolean;
+
+  constructor(url: URL, reason: string, timedOut: boolean, options?: ErrorOptions) {
+    super("unreachable", `cannot reach ${url.origin}: ${reason}`, options);
+    this.reason = reason;
+    this.timedOut = timedOut;
+  }
+}
+
+/** A longer response fails. This is enough for a list of thousands of members. */
+const RESPONSE_BYTES_MAX = 4 * 1024 * 1024;
+const DIAL_TIMEOUT_MS = 5000;
+const REDIRECTS_MAX = 10;
+const REDIRECTS: ReadonlySet<number | undefined> = new Set([301, 302, 303, 307, 308]);
+
+/**
+ * @param url A peer or client URL. Redirects are not followed.
+ * @throws EnvironmentError peer_unreachable
+ */
+export async function requestMember(
+  url: string,
+  request: MemberRequest,
+  options: MemberRequestOptions,
+): Promise<HttpResponse> {
+  const { method, path } = request;
+  const { tls, timeoutMs, dialTimeoutMs, pool, signal } = options;
+  const unreachable = (reason: string, cause?: unknown): EnvironmentError =>
+    new EnvironmentError("peer_unreachable", `cannot request ${url}${path}: ${reason}`, { cause });
+  const target = dialTarget(url);
+  if (target === undefined) throw unreachable("expected a peer URL such as http://10.0.1.10:2380");
+  if (signal?.aborted === true) throw unreachable(CANCELED);
+  const outgoing = startRequest({
+    target,
+    path,
+    method,
+    headers: headersOf(request),
+    tls,
+    dialTimeoutMs,
+    pool,
+  });
+  let timeout: Error | undefined;
+  const timer = setTimeout(() => {
+    timeout = new Error(`no answer within ${timeoutMs / 1000} s`);
+    outgoing.destroy(timeout);
+  }, timeoutMs);
+  const cancel = (): void => void outgoing.destroy(new Error(CANCELED));
+  signal?.addEventListener("abort", cancel);
+  try {
+    const response = await finishRequest(outgoing, request.body);
+    return bufferedResponse(
+      response,
+      await readBody(response, request.responseBytesMax ?? RESPONSE_BYTES_MAX),
+    );
+  } catch (error) {
+    outgoing.destroy();
+    throw unreachable(failureText(timeout ?? error), error);
+  } finally {
+    clearTimeout(timer);
+    signal?.removeEventListener("abort", cancel);
+  }
+}
+
+export class HttpClient {
+  readonly #options: HttpClientOptions;
+
+  constructor(options: HttpClientOptions) {
+    this.#options = options;
+  }
+
+  /**
+   * Creates a client without a pool: an idle connection could close just as a registration is sent over it.
+   * @throws EnvironmentError file_unreadable
+   */
+  static fromFiles({ caFile, certFile, keyFile }: TlsFiles, proxy?: URL): HttpClient {
+    const tls = { ca: readPem(caFile), cert: readPem(certFile), key: readPem(keyFile) };
+    return new HttpClient({
+      tls: () => ({ ...tls, ca: tls.ca ?? discoveryAuthorities() }),
+      proxyFor: () => proxy,
+      dialTimeoutMs: DIAL_TIMEOUT_MS,
+    });
+  }
+
+  /** @throws UnreachableError, or the abort reason of `signal`. */
+  async request(url: URL, request: HttpRequest): Promise<HttpResponse> {
+    const { timeoutMs, signal, responseBytesMax = RESPONSE_BYTES_MAX } = request;
+    const timeout = new AbortController();
+    const timer =
+      timeoutMs === undefined
+        ? undefined
+        : setTimeout(() => timeout.abort(`no answer within ${timeoutMs / 1000}s`), timeoutMs);
+    const either = signal === undefined ? timeout.signal : AbortSignal.any([timeout.signal, signal]);
+    try {
+      const response = await this.#followRedirects(url, request, either);
+      if (request.allowsSlowBody === true) clearTimeout(timer);
+      return bufferedResponse(response, await readBody(response, responseBytesMax));
+    } catch (cause) {
+      signal?.throwIfAborted();
+      const timedOut = timeout.signal.aborted;
+      let reason = timedOut ? String(timeout.signal.reason) : explain(cause);
+      // With TLS 1.3, a server rejects a client after the handshake, often without an alert.
+      if (reason === CLOSED && url.protocol === "https:" && this.#options.tls?.().cert === undefined)
+        reason += MAYBE_CERTIFICATE;
+      throw new UnreachableError(url, reason, timedOut, { cause });
+    } finally {
+      clearTimeout(timer);
+    }
+  }
+
+  /** @returns the first response that is not a redirect, or the redirect that exceeds the limit. */
+  async #followRedirects(
+    first: URL,
+    original: RequestContent,
+    signal: AbortSignal,
+  ): Promise<IncomingMessage> {
+    const seen = new Set([first.href]);
+    let [url, request] = [first, original];
+    for (;;) {
+      const response = await this.#send(url, request, signal);
+      const { statusCode } = response;
+      const { location } = response.headers;
+      if (!REDIRECTS.has(statusCode) || location === undefined || seen.size > REDIRECTS_MAX) return response;
+      response.destroy();
+      const next = ZonedUrl.canParse(location, url.href) ? new ZonedUrl(location, url) : null;
+      if (next === null || !/^https?:$/.test(next.protocol) || seen.has(next.href))
+        throw new Error(BAD_REDIRECT);
+      // RFC 9110 §15.4: credentials stay with their origin, and only 307 and 308 repeat a POST.
+      if (next.origin !== url.origin) request = withoutHeader(request, "authorization");
+      if (statusCode === 303 || (request.method === "POST" && (statusCode === 301 || statusCode === 302)))
+        request = { ...withoutHeader(request, "content-type"), method: "GET", body: undefined };
+      url = next;
+      seen.add(url.href);
+    }
+  }
+
+  async #send(url: URL, request: RequestContent, signal: AbortSignal): Promise<IncomingMessage> {
+    const target = urlTarget(url);
+    const proxy = this.#options.proxyFor?.(target);
+    const path = url.pathname + url.search;
+    const headers = { Host: url.host, ...basicAuth("Authorization", url), ...headersOf(request) };
+    const options = { ...this.#options, target, method: request.method, path, headers, signal };
+    if (proxy === undefined || target.secure) {
+      const socket = proxy && (await dial(target, { ...options, proxy }));
+      return finishRequest(startRequest({ ...options, socket }), request.body);
+    }
+    // Like Go, we tunnel only TLS, because few proxies allow other tunnels.
+    const proxied = startRequest({
+      ...options,
+      target: urlTarget(proxy),
+      tls: undefined,
+      path: url.origin + path,
+      headers: { ...headers, ...basicAuth("Proxy-Authorization", proxy) },
+    });
+    return finishRequest(proxied, request.body);
+  }
+}
+
+/** Node omits Content-Length from a GET, but etcd's hash request is a GET with a body. */
+function headersOf({ headers = {}, body }: RequestContent): OutgoingHttpHeaders {
+  return body === undefined ? headers : { ...headers, "Content-Length": Buffer.byteLength(body) };
+}
+
+function withoutHeader(request: RequestContent, name: string): RequestContent {
+  const kept = Object.entries(request.headers ?? {}).filter(([key]) => key.toLowerCase() !== name);
+  return { ...request, headers: Object.fromEntries(kept) };
+}
+
+function bufferedResponse({ statusCode = 0, headers }: IncomingMessage, bytes: Buffer): HttpResponse {
+  // Only Set-Cookie is an array, and no caller reads it.
+  return {
+    status: statusCode,
+    headers: headers as HttpResponse["headers"],
+    bytes: plainBytes(bytes),
+    body: bytes.toString(),
+  };
+}
+
+function readPem(file: string): Buffer | undefined {
+  try {
+    return file === "" ? undefined : readFileSync(file);
+  } catch (error) {
+    const reason = messageOf(error);
+    throw new EnvironmentError("file_unreadable", `cannot read ${file}: ${reason}`, { cause: error });
+  }
+}
+
+const CLOSED = "the connection closed before the response was complete";
+const CANCELED = "the request was canceled";
+const BAD_REDIRECT = "it redirects in a loop or to a non-HTTP URL";
+const MAYBE_CERTIFICATE = "; it may require a client certificate (--cert, --key)";
+
+const REASONS: Readonly<Record<string, string>> = {
+  ECONNREFUSED: "connection refused; is the service running there?",
+  ECONNRESET: "the connection was reset",
+  EPIPE: "the connection was closed",
+  EHOSTUNREACH: "no route to the host",
+  ENETUNREACH: "the network is unreachable",
+  ETIMEDOUT: "the connection timed out",
+  ENOTFOUND: "no such host",
+  EAI_AGAIN: "the name server does not answer",
+  DEPTH_ZERO_SELF_SIGNED_CERT: "its certificate is self-signed; pass its CA certificate with --cacert",
+  SELF_SIGNED_CERT_IN_CHAIN:
+    "its certificate is signed by an unknown authority; pass the CA certificate with --cacert",
+  UNABLE_TO_VERIFY_LEAF_SIGNATURE:
+    "its certificate is signed by an unknown authority; pass the CA certificate with --cacert",
+  UNABLE_TO_GET_ISSUER_CERT_LOCALLY:
+    "its certificate is signed by an unknown authority; pass the CA certificate with --cacert",
+  CERT_HAS_EXPIRED: "its certificate has expired",
+  ERR_TLS_CERT_ALTNAME_INVALID: "its certificate is for another name",
+  ERR_SSL_WRONG_VERSION_NUMBER: "it does not use TLS on that port; try http://",
+  ERR_SSL_TLSV13_ALERT_CERTIFICATE_REQUIRED: `${CLOSED}${MAYBE_CERTIFICATE}`,
+};
+
+function explain(error: unknown): string {
+  // A name with several addresses fails once for each.
+  const found: unknown = error instanceof AggregateError ? error.errors.at(-1) : error;
+  const code = found instanceof Error && "code" in found ? found.code : undefined;
+  if (typeof code !== "string") return messageOf(found);
+  // Node also uses this code, without a system call, for a connection that closed early.
+  if (code === "ECONNRESET" && !(found instanceof Error && "syscall" in found)) return CLOSED;
+  return REASONS[code] ?? messageOf(found);
+}

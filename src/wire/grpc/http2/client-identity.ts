@@ -1,0 +1,38 @@
+/** The address and certificate name of a connection's client, computed on first use. */
+import type { Socket } from "node:net";
+import type { TLSSocket } from "node:tls";
+import { joinHostPort } from "#lib/host-port.ts";
+import { commonNameOf } from "#wire/pki/common-name.ts";
+
+export class ClientIdentity {
+  readonly #socket: Socket;
+  #address: string | undefined;
+  /** `null` if the client has no verified certificate. */
+  #commonName: string | null | undefined;
+
+  constructor(socket: Socket) {
+    this.#socket = socket;
+  }
+
+  /** For example `127.0.0.1:51234`. Empty for a Unix socket, or if the socket closed before the first use. */
+  get address(): string {
+    this.#address ??= addressOf(this.#socket);
+    return this.#address;
+  }
+
+  /** The certificate's common name, or the last one if it has several. */
+  get commonName(): string | undefined {
+    if (this.#commonName === undefined) this.#commonName = verifiedNameOf(this.#socket) ?? null;
+    return this.#commonName ?? undefined;
+  }
+}
+
+function addressOf({ remoteAddress: host, remotePort: port }: Socket): string {
+  if (host === undefined) return "";
+  return joinHostPort(host, port ?? 0);
+}
+
+function verifiedNameOf(socket: Socket | TLSSocket): string | undefined {
+  if (!("getPeerX509Certificate" in socket) || !socket.authorized) return undefined;
+  return commonNameOf(socket.getPeerCertificate());
+}

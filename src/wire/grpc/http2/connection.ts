@@ -1,0 +1,345 @@
+/**
+ * One HTTP/2 server connection with its streams and lifecycle. All frames of one event loop turn leave in one write.
+ * Everything that a client can make it buffer has a bound.
+ */
+import type { Socket } from "node:net";
+import type { ClientSlots } from "#lib/limits/per-client-limit.ts";
+import { type Account, accountOf, type Meter } from "#lib/limits/slow-client-budget.ts";
+import { utf8Encode } from "#lib/bytes/utf8.ts";
+import { ClientIdentity } from "./client-identity.ts";
+import { FloodGuard } from "./flood-guard.ts";
+import { type FrameContext, FrameHandler } from "./frame-handler.ts";
+import { FrameReader } from "./frame-reader.ts";
+import { ConnectionError, ErrorCode, Setting, STREAM_ID_MAX } from "./http2.ts";
+import { Keepalive, type KeepaliveTimes } from "./keepalive.ts";
+import { ReceiveBudget } from "./receive-budget.ts";
+import type { RequestHead } from "../request-head.ts";
+import { Sender } from "./sender.ts";
+import type { Stream, StreamHost } from "./stream.ts";
+import { type StreamCount, StreamTable } from "./stream-table.ts";
+
+/** A client must send its SETTINGS within this time after connecting. */
+const SETTINGS_MS = 10_000;
+/** After the final GOAWAY, the client has this long to close the connection. */
+const LINGER_MS = 1000;
+
+/** While more response bytes than this wait, the connection produces no further responses. */
+const UNSENT_BYTES_MAX = 16 * 1024 * 1024;
+/** The same limit while the slow-client budget restricts it. Clients that keep up with their responses stay below it. */
+const UNSENT_BYTES_FAIR = 65_536;
+/** Headers up to this size are part of a stream's fixed cost. */
+const ORDINARY_HEAD_BYTES = 2048;
+/** A connection whose input has taken this long is not read again before the next turn of the event loop. */
+const READ_SLICE_MS = 5;
+/** Compressed input can expand a thousandfold, so the time is checked after each piece of this size. */
+const COMPRESSED_PIECE_BYTES = 2048;
+
+const KEEPALIVE_PING: Uint8Array = new Uint8Array(8);
+/** The acknowledgement of this ping proves that the client has read the preceding GOAWAY. */
+const GOAWAY_PING: Uint8Array = Uint8Array.of(0x71, 0x75, 0x6f, 0x72, 0x61, 0x74, 0x65, 0x21);
+const NOTHING: Uint8Array = new Uint8Array(0);
+
+/** State shared by all connections of a server. */
+export interface ConnectionHost {
+  readonly streamsMax: number;
+  readonly headerListBytesMax: number;
+  readonly keepalive: KeepaliveTimes;
+  /** The connections update this count. */
+  readonly open: StreamCount;
+  /** Returns the client's limit on open streams, if it has one. */
+  readonly slotsOf: ((socket: Socket) => ClientSlots | undefined) | undefined;
+  /** Creates the stream for a request. @param head undefined if the headers were too large. */
+  accept(connection: Http2Connection, id: number, head: RequestHead | undefined): Stream;
+  closed(connection: Http2Connection): void;
+  /** @param error A ConnectionError if the client violated the protocol. */
+  failed(connection: Http2Connection, error: Error): void;
+  /** Called with an unexpected exception, which ends its connection only. */
+  onBug(error: unknown): void;
+}
+
+export class Http2Connection implements FrameContext, StreamHost {
+  readonly socket: Socket;
+  readonly sender: Sender;
+  readonly streams: StreamTable;
+  readonly guard: FloodGuard;
+  readonly keepalive: Keepalive;
+  readonly budget: ReceiveBudget;
+  readonly client: ClientIdentity;
+  readonly headerListBytesMax: number;
+  readonly account: Account | undefined;
+  /** The size of responses that have been built but have not reached the sender yet. */
+  reservedBytes = 0;
+  now: number;
+  readonly #meter: Meter | undefined;
+  readonly #host: ConnectionHost;
+  readonly #handler: FrameHandler;
+  readonly #reader: FrameReader;
+  readonly #startedAt: number;
+  /** Work that waits until the connection is no longer overfull. */
+  readonly #parked = new Map<Stream, () => void>();
+  #isFlushScheduled = false;
+  #isPaused = false;
+  #isYielding = false;
+  #readMs = 0;
+  #headBytes = 0;
+  /** While draining, open streams may finish but new ones are not served. */
+  #state: "open" | "draining" | "closed" = "open";
+  /** The final GOAWAY, which names the last stream to be served, has been sent. */
+  #isLastIdKnown = false;
+
+  /** @param now A `performance.now()` value, like all times in this module. */
+  constructor(socket: Socket, host: ConnectionHost, now: number) {
+    this.socket = socket;
+    this.#host = host;
+    this.now = now;
+    this.#startedAt = now;
+    this.headerListBytesMax = host.headerListBytesMax;
+    this.sender = new Sender(socket);
+    this.streams = new StreamTable(host.streamsMax, host.open, host.slotsOf?.(socket));
+    this.guard = new FloodGuard(now);
+    this.keepalive = new Keepalive(host.keepalive, now);
+    this.budget = new ReceiveBudget();
+    this.account = accountOf(socket);
+    this.#meter = this.account?.meter(
+      () => this.#unsentBytes + socket.writableLength + this.budget.heldBytes + this.#headBytes,
+    );
+    this.client = new ClientIdentity(socket);
+    this.#handler = new FrameHandler(this);
+    this.#reader = new FrameReader(this.#handler);
+    this.sender.settings([
+      [Setting.maxConcurrentStreams, host.streamsMax],
+      [Setting.maxHeaderListSize, host.headerListBytesMax],
+    ]);
+    this.#handler.restoreWindow();
+    // HTTP/2 has no use for a half-open connection.
+    socket.allowHalfOpen = false;
+    socket.on("data", (chunk) => this.#read(chunk));
+    socket.on("drain", () => this.#drained());
+    socket.on("error", (error) => host.failed(this, error));
+    socket.on("close", () => {
+      this.#markClosed();
+      host.closed(this);
+    });
+    this.scheduleFlush();
+    socket.resume();
+  }
+
+  /**
+   * Whether further responses should wait until the client has read earlier ones. The largest stream does not count,
+   * because one large read or one unread watch must not block the other calls of its connection.
+   */
+  get isOverfull(): boolean {
+    if (this.#unsentBytes <= UNSENT_BYTES_FAIR) return false;
+    this.#meter?.update();
+    const limit =
+      this.account?.budget.restricts(this.account) === true ? UNSENT_BYTES_FAIR : UNSENT_BYTES_MAX;
+    return this.#unsentBytes - this.sender.largestQueueBytes > limit || this.socket.destroyed;
+  }
+
+  get #unsentBytes(): number {
+    return this.sender.queuedBytes + this.reservedBytes;
+  }
+
+  /** Defers `work` until the connection is no longer overfull. The work is dropped if the stream closes first. */
+  park(stream: Stream, work: () => void): void {
+    this.#parked.set(stream, work);
+  }
+
+  /** Schedules a flush for the end of this tick. */
+  scheduleFlush(): void {
+    if (this.#isFlushScheduled) return;
+    this.#isFlushScheduled = true;
+    process.nextTick(() => this.#flush());
+  }
+
+  accept(id: number, head: RequestHead | undefined): Stream {
+    if (head?.grpc?.encoding === "gzip") this.#reader.pieceBytesMax = COMPRESSED_PIECE_BYTES;
+    const stream = this.#host.accept(this, id, head);
+    if (head !== undefined && head.bytes > ORDINARY_HEAD_BYTES) {
+      stream.headBytes = head.bytes;
+      this.#headBytes += head.bytes;
+    }
+    return stream;
+  }
+
+  remove(stream: Stream, mayStillReceive: boolean): void {
+    if (stream.isClosed) return;
+    stream.isClosed = true;
+    this.streams.delete(stream);
+    this.#parked.delete(stream);
+    this.#headBytes -= stream.headBytes;
+    this.sender.forget(stream);
+    if (stream.heldBytes > 0) stream.release(stream.heldBytes);
+    if (mayStillReceive) this.streams.remember(stream.id);
+    stream.closed();
+    this.#finishIfDrained();
+  }
+
+  pingAnswered(data: Uint8Array): boolean {
+    if (data.every((byte) => byte === 0)) return true;
+    if (this.#state !== "draining" || !GOAWAY_PING.every((byte, at) => byte === data[at])) return false;
+    if (this.#isLastIdKnown) return true;
+    this.#isLastIdKnown = true;
+    this.streams.lastServedId = this.streams.lastId;
+    this.sender.goAway(this.streams.lastId, ErrorCode.noError, NOTHING);
+    this.#finishIfDrained();
+    return true;
+  }
+
+  /** Begins a graceful shutdown, in which calls in flight may finish. */
+  drain(): void {
+    if (this.#state !== "open") return;
+    this.#state = "draining";
+    // Requests may still be in transit. They arrive before the ping's acknowledgement (RFC 9113 §6.8).
+    this.sender.goAway(STREAM_ID_MAX, ErrorCode.noError, utf8Encode("graceful_stop"));
+    this.sender.ping(GOAWAY_PING, false);
+    this.scheduleFlush();
+  }
+
+  /** Checks the SETTINGS timeout and keepalive. The server calls this periodically. */
+  tick(now: number): void {
+    if (this.#state === "closed") return;
+    this.now = now;
+    if (!this.#handler.hasSettings && now - this.#startedAt >= SETTINGS_MS) {
+      this.#fail(new ConnectionError(ErrorCode.settingsTimeout, "no SETTINGS frame received"));
+      return;
+    }
+    // Other connections may have freed the budget.
+    if (this.#parked.size > 0) this.scheduleFlush();
+    const due = this.keepalive.due(now);
+    if (due === "close") this.destroy();
+    else if (due === "ping") {
+      this.sender.ping(KEEPALIVE_PING, false);
+      this.scheduleFlush();
+    }
+  }
+
+  destroy(): void {
+    this.socket.destroy();
+    this.#markClosed();
+  }
+
+  #read(chunk: Uint8Array): void {
+    if (this.#state === "closed") return;
+    this.now = performance.now();
+    this.keepalive.received(this.now);
+    // Responses produced during this read are flushed together at its end.
+    const wasScheduled = this.#isFlushScheduled;
+    this.#isFlushScheduled = true;
+    let at: number;
+    try {
+      at = this.#reader.read(chunk);
+      while (at < chunk.length && performance.now() - this.now < READ_SLICE_MS)
+        at += this.#reader.read(chunk.subarray(at));
+      this.#handler.settle();
+    } catch (error) {
+      if (error instanceof ConnectionError) this.#fail(error);
+      else this.#abort(error);
+      return;
+    }
+    this.#isFlushScheduled = wasScheduled;
+    if (!wasScheduled) this.#flush();
+    this.#readMs += performance.now() - this.now;
+    if (this.#readMs >= READ_SLICE_MS) this.#yield();
+    if (at < chunk.length) this.socket.unshift(chunk.subarray(at));
+  }
+
+  /** Lets other connections run. libuv would otherwise deliver up to 2 MiB from this one in a single turn. */
+  #yield(): void {
+    this.#readMs = 0;
+    this.#isYielding = true;
+    this.socket.pause();
+    setImmediate(() => {
+      this.#isYielding = false;
+      if (!this.#isPaused) this.socket.resume();
+    });
+  }
+
+  #flush(): void {
+    if (this.#state === "closed") return;
+    const { sender, socket, guard } = this;
+    // The loop also flushes anything written while it runs.
+    this.#isFlushScheduled = true;
+    try {
+      do {
+        sender.pump();
+        sender.output.flush(socket);
+        this.#unpark();
+      } while (sender.canPump || sender.output.pendingBytes > 0);
+    } catch (error) {
+      this.#abort(error);
+      return;
+    }
+    this.#isFlushScheduled = false;
+    this.#meter?.update();
+    if (socket.writableLength === 0) guard.drained();
+    // TLS reports completed writes late, and only a socket that was full emits `drain`, which ends the pause.
+    else if (guard.isBacklogged && socket.writableNeedDrain && !this.#isPaused) {
+      this.#isPaused = true;
+      socket.pause();
+    }
+  }
+
+  #drained(): void {
+    this.guard.drained();
+    if (this.#isPaused && this.#state !== "closed") {
+      this.#isPaused = false;
+      if (!this.#isYielding) this.socket.resume();
+    }
+    this.#flush();
+  }
+
+  #unpark(): void {
+    for (const [stream, work] of this.#parked) {
+      if (this.isOverfull) return;
+      this.#parked.delete(stream);
+      work();
+    }
+  }
+
+  #finishIfDrained(): void {
+    if (this.#state !== "draining" || !this.#isLastIdKnown || this.streams.size > 0) return;
+    // This is deferred because the last response is still being written.
+    process.nextTick(() => this.#end());
+  }
+
+  /** Sends no GOAWAY, because the exception may have left half a frame in the output. */
+  #abort(error: unknown): void {
+    this.#host.onBug(error);
+    this.destroy();
+  }
+
+  #fail(error: ConnectionError): void {
+    if (this.#state === "closed") return;
+    this.sender.goAway(this.streams.lastId, error.code, utf8Encode(error.message));
+    this.#host.failed(this, error);
+    this.#end();
+    this.#linger();
+  }
+
+  /** Flushes and closes. Further input is discarded, because closing with unread input would drop our last frames. */
+  #end(): void {
+    if (this.#state === "closed") return;
+    const { socket } = this;
+    this.sender.output.flush(socket);
+    this.#markClosed();
+    socket.resume();
+    socket.end(() => this.#linger());
+  }
+
+  #linger(): void {
+    const { socket } = this;
+    if (socket.destroyed) return;
+    const linger = setTimeout(() => socket.destroy(), LINGER_MS);
+    socket.once("close", () => clearTimeout(linger));
+  }
+
+  #markClosed(): void {
+    if (this.#state === "closed") return;
+    this.#state = "closed";
+    for (const stream of this.streams.values()) {
+      this.remove(stream, false);
+      stream.lost();
+    }
+  }
+}

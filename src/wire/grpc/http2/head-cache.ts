@@ -1,0 +1,59 @@
+/**
+ * Decodes header blocks into request heads, with a cache. A client sends the same blocks repeatedly, and their meaning
+ * stays the same until the HPACK table changes. Pure.
+ */
+
+import { FNV_OFFSET_BASIS, fnvFinish, fnvStep } from "#lib/bytes/fnv.ts";
+import { HpackDecoder } from "./hpack-decoder.ts";
+import { type RequestHead, readHead } from "../request-head.ts";
+
+/** A power of two. */
+const SLOTS = 64;
+/** Longer blocks rarely repeat and are not cached. */
+const BLOCK_BYTES_MAX = 128;
+
+interface CacheEntry {
+  readonly block: Uint8Array;
+  readonly generation: number;
+  readonly head: RequestHead;
+}
+
+export class HeadCache {
+  readonly #decoder: HpackDecoder;
+  readonly #slots: (CacheEntry | undefined)[] = [];
+
+  constructor(listBytesMax: number) {
+    this.#decoder = new HpackDecoder(listBytesMax);
+  }
+
+  /** Must be called for every block of a connection, in order. @throws ConnectionError for invalid HPACK. */
+  read(block: Uint8Array): RequestHead | "malformed" | "tooLarge" {
+    const isShort = block.length <= BLOCK_BYTES_MAX;
+    const slot = isShort ? slotOf(block) : 0;
+    if (isShort) {
+      const cached = this.#slots[slot];
+      if (cached?.generation === this.#decoder.generation && isSame(cached.block, block)) return cached.head;
+    }
+    const { generation } = this.#decoder;
+    const headers = this.#decoder.decode(block);
+    if (headers === undefined) return "tooLarge";
+    const head = readHead(headers);
+    if (head === undefined) return "malformed";
+    if (isShort && generation === this.#decoder.generation) {
+      this.#slots[slot] = { block: new Uint8Array(block), generation, head };
+    }
+    return head;
+  }
+}
+
+function slotOf(block: Uint8Array): number {
+  let hash = FNV_OFFSET_BASIS;
+  for (let at = 0; at < block.length; at++) hash = fnvStep(hash, block[at] ?? 0);
+  return fnvFinish(hash) & (SLOTS - 1);
+}
+
+function isSame(one: Uint8Array, other: Uint8Array): boolean {
+  if (one.length !== other.length) return false;
+  for (let at = 0; at < one.length; at++) if (one[at] !== other[at]) return false;
+  return true;
+}

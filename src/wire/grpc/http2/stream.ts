@@ -1,0 +1,108 @@
+/** The base class of HTTP/2 streams: flow-control windows, buffered bytes and state. */
+import type { Socket } from "node:net";
+import type { Account } from "#lib/limits/slow-client-budget.ts";
+import type { ClientIdentity } from "./client-identity.ts";
+import { ErrorCode, INITIAL_WINDOW } from "./http2.ts";
+import type { ReceiveBudget } from "./receive-budget.ts";
+import { OutState, type OutStream, type Sender } from "./sender.ts";
+
+/** The parts of `Http2Connection` that its streams use. */
+export interface StreamHost {
+  readonly socket: Socket;
+  readonly sender: Sender;
+  readonly streams: { abandon(calls: number): void };
+  readonly budget: ReceiveBudget;
+  readonly client: ClientIdentity;
+  readonly account: Account | undefined;
+  readonly isOverfull: boolean;
+  reservedBytes: number;
+  park(stream: Stream, work: () => void): void;
+  remove(stream: Stream, mayStillReceive: boolean): void;
+  scheduleFlush(): void;
+}
+
+export abstract class Stream implements OutStream {
+  readonly id: number;
+  readonly connection: StreamHost;
+  readonly out: OutState = new OutState();
+  /** END_STREAM has been received. */
+  isRemoteEnded = false;
+  /** No more frames are expected or sent. */
+  isClosed = false;
+  /** The bytes that the client may still send. */
+  receiveWindow: number = INITIAL_WINDOW;
+  /** Received but unconsumed bytes, which count against the connection's budget. */
+  heldBytes = 0;
+  /** The body bytes received so far, for comparison with `content-length`. */
+  bodyBytes = 0;
+  /** The size of unusually large headers, which count as the connection's debt while the stream is open. */
+  headBytes = 0;
+  readonly contentLength: number | undefined;
+
+  constructor(connection: StreamHost, id: number, contentLength: number | undefined) {
+    this.connection = connection;
+    this.id = id;
+    this.contentLength = contentLength;
+  }
+
+  /** The work that a reset wastes, in gRPC calls. */
+  get resetCost(): number {
+    return 1;
+  }
+
+  /** Called when the stream has been registered and may respond. */
+  abstract begun(): void;
+  /** Called with a part of the body. The bytes never change afterwards. */
+  abstract received(bytes: Uint8Array, from: number, to: number): void;
+  /** Called once when the body is complete, even if it is empty. */
+  abstract receivedAll(): void;
+  /** Called after a batch of `received` calls when more of the body will follow. */
+  abstract settle(): void;
+  /** Called when the client no longer waits for a response. Not called once END_STREAM has been sent. */
+  abstract lost(): void;
+  abstract drained(): void;
+  /** Called when the stream has been removed from its connection, for any reason. */
+  abstract closed(): void;
+
+  sentAll(): void {
+    // This tells the client to stop sending the request (RFC 9113 §8.1).
+    if (!this.isRemoteEnded) this.connection.sender.resetStream(this.id, ErrorCode.noError);
+    this.connection.remove(this, !this.isRemoteEnded);
+  }
+
+  /** Sends RST_STREAM and closes the stream, without calling `lost`. */
+  reset(code: ErrorCode): void {
+    if (this.isClosed) return;
+    this.connection.sender.resetStream(this.id, code);
+    this.connection.remove(this, true);
+    this.connection.scheduleFlush();
+  }
+
+  /** Counts buffered body bytes. @returns false if they exceed the budget, in which case the stream has been reset. */
+  hold(bytes: number): boolean {
+    this.heldBytes += bytes;
+    if (this.connection.budget.hold(bytes)) return true;
+    this.reset(ErrorCode.refusedStream);
+    this.lost();
+    return false;
+  }
+
+  release(bytes: number): void {
+    this.heldBytes -= bytes;
+    this.connection.budget.release(bytes);
+  }
+
+  /** Refills the receive window, less the buffered bytes, once half of it can be returned. */
+  restoreWindow(): void {
+    if (this.isClosed || this.isRemoteEnded) return;
+    const missing = INITIAL_WINDOW - this.receiveWindow - this.heldBytes;
+    if (missing >= INITIAL_WINDOW / 2) this.widen(missing);
+  }
+
+  /** Lets the client send more. */
+  widen(bytes: number): void {
+    this.receiveWindow += bytes;
+    this.connection.sender.windowUpdate(this.id, bytes);
+    this.connection.scheduleFlush();
+  }
+}

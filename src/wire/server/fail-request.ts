@@ -1,0 +1,22 @@
+/** Ends an HTTP request whose handler threw an unexpected exception. */
+import type { ServerResponse } from "node:http";
+import type { Http2ServerResponse } from "node:http2";
+import { INTERNAL_ERROR, logBug } from "#lib/log/log-bug.ts";
+import type { Logger } from "#lib/log/logger.ts";
+
+/** Logs the exception and answers 500. If the response has begun, it is broken off. */
+export function failRequest(
+  logger: Logger,
+  outgoing: ServerResponse | Http2ServerResponse,
+  error: unknown,
+): void {
+  const { method = "", url = "" } = outgoing.req;
+  logBug(logger, `${method} ${url.split("?", 1)[0]}`, error);
+  if (outgoing.headersSent) {
+    outgoing.destroy();
+    return;
+  }
+  outgoing.statusCode = 500;
+  outgoing.setHeader("Content-Type", "text/plain; charset=utf-8");
+  outgoing.end(`${INTERNAL_ERROR}\n`);
+}

@@ -1,0 +1,197 @@
+/**
+ * An HTTP/2 server with the same per-connection limits as HTTP/1.1. node:http2 does framing, header compression and
+ * flow control. It also closes connections on CONTINUATION floods, unread acknowledgements and invalid frames.
+ */
+import {
+  constants,
+  createServer,
+  type Http2ServerRequest,
+  type Http2ServerResponse,
+  type Http2Session,
+  type Http2Server as NodeServer,
+  type ServerHttp2Session,
+  type ServerHttp2Stream,
+} from "node:http2";
+import type { Socket } from "node:net";
+import { LRUCache } from "lru-cache";
+import type { Logger } from "#lib/log/logger.ts";
+import { type ClientSlots, clientKey } from "#lib/limits/per-client-limit.ts";
+import { shareAccount } from "#lib/limits/slow-client-budget.ts";
+import { INITIAL_WINDOW } from "../grpc/http2/http2.ts";
+import { headerListBytes } from "../grpc/request-head.ts";
+import { TokenBucket } from "#lib/limits/token-bucket.ts";
+import { limitFragments, SMALL_BODIES } from "./limit-fragments.ts";
+
+/** Concurrent requests per connection, including long polls. RFC 9113 §6.5.2 recommends at least 100. */
+const STREAMS_MAX = 100;
+/** One connection's memory for streams, compression tables and unsent responses. Above it, new requests are refused. */
+const SESSION_MEGABYTES_MAX = 4;
+/**
+ * Requests that one client may abandon, on all its connections: at once, and per second. node:http2 builds a stream for
+ * each, and its own limit starts again with every connection.
+ */
+const ABANDONED = { burst: 500, perSecond: 50 } as const;
+/** The clients whose abandoned requests are counted, and how long one over the limit is remembered. */
+const CLIENTS = { max: 10_000, ttl: 60_000 } as const;
+/** How long a client has to close its connection after GOAWAY. */
+const LINGER_MS = 2000;
+
+export interface Http2Options {
+  /** May return a promise, which resolves when the response has been written. */
+  readonly onRequest: (incoming: Http2ServerRequest, outgoing: Http2ServerResponse) => unknown;
+  /** Takes the new connections of a client that has abandoned too many requests. It must handle resets cheaply. */
+  readonly onFlood?: (socket: Socket) => void;
+  /** Concurrent requests on all connections. More get REFUSED_STREAM, which is safe to retry (RFC 9113 §8.7). */
+  readonly requestsMax: number;
+  /** The client's share of `requestsMax` across its connections; undefined means no limit. */
+  readonly slotsOf?: (socket: Socket) => ClientSlots | undefined;
+  /** The uncompressed size of a request's headers, plus 32 bytes for each. */
+  readonly headerBytesMax: number;
+  readonly headerCountMax: number;
+  /** The time from the connection to its first request. */
+  readonly headersMs: number;
+  /** The time from a request's headers to the end of its body. */
+  readonly requestMs: number;
+  /** How long an idle connection stays open. PING and SETTINGS do not extend it. */
+  readonly keepAliveMs: number;
+  /** A request without any traffic for this long is canceled. */
+  readonly stalledMs: number;
+  readonly logger: Logger;
+}
+
+export class Http2Server {
+  readonly #options: Http2Options;
+  /** This server never listens. Connections are passed to it. */
+  readonly #server: NodeServer;
+  readonly #connections = new WeakMap<Http2Session, { socket: Socket; slots: ClientSlots | undefined }>();
+  readonly #abandoned = new LRUCache<string, TokenBucket>(CLIENTS);
+  readonly #flooders = new LRUCache<string, true>(CLIENTS);
+  readonly #closers = new Set<() => void>();
+  #requests = 0;
+  #isClosing = false;
+
+  constructor(options: Http2Options) {
+    this.#options = options;
+    this.#server = createServer({
+      maxSessionMemory: SESSION_MEGABYTES_MAX,
+      maxHeaderListPairs: options.headerCountMax,
+      settings: { maxConcurrentStreams: STREAMS_MAX, maxHeaderListSize: options.headerBytesMax },
+    });
+    this.#server.on("request", (incoming, outgoing) => this.#onRequest(incoming, outgoing));
+    this.#server.on("sessionError", (error) =>
+      options.logger.debug("an HTTP/2 connection failed", { error }),
+    );
+  }
+
+  /** Takes over an unread connection. */
+  serve(socket: Socket): void {
+    const client = clientKey(socket.remoteAddress ?? "");
+    if (this.#options.onFlood !== undefined && this.#flooders.has(client)) {
+      this.#options.onFlood(socket);
+      return;
+    }
+    // HTTP/2 cannot work over a half-closed connection.
+    socket.allowHalfOpen = false;
+    const onSession = (session: ServerHttp2Session): void => this.#onSession(session, socket, client);
+    this.#server.once("session", onSession);
+    this.#server.emit("connection", socket);
+    // Node creates no session for a TLS client that did not choose h2, and the next session belongs to another socket.
+    this.#server.off("session", onSession);
+  }
+
+  /** Refuses new requests, and closes each connection after its last response. */
+  close(): void {
+    this.#isClosing = true;
+    for (const close of this.#closers) close();
+  }
+
+  #onSession(session: ServerHttp2Session, socket: Socket, client: string): void {
+    this.#connections.set(session, { socket, slots: this.#options.slotsOf?.(socket) });
+    const close = closeWhenIdle(session, socket, this.#options);
+    session.on("stream", (stream) =>
+      stream.once("close", () => {
+        const isAbandoned = stream.aborted || stream.rstCode !== constants.NGHTTP2_NO_ERROR;
+        if (isAbandoned && !this.#countAbandoned(client)) close();
+      }),
+    );
+    this.#closers.add(close);
+    socket.once("close", () => this.#closers.delete(close));
+    if (this.#isClosing) close();
+  }
+
+  #onRequest(incoming: Http2ServerRequest, outgoing: Http2ServerResponse): void {
+    const { stream } = outgoing;
+    // Node enforces the announced size only after the client has acknowledged it.
+    if (headerListBytes(incoming.rawHeaders) > this.#options.headerBytesMax) {
+      stream.close(constants.NGHTTP2_ENHANCE_YOUR_CALM);
+      return;
+    }
+    const { socket, slots } = (stream.session && this.#connections.get(stream.session)) ?? {};
+    if (this.#requests >= this.#options.requestsMax || slots?.take() === false) {
+      stream.close(constants.NGHTTP2_REFUSED_STREAM);
+      return;
+    }
+    this.#requests++;
+    const meter = socket && shareAccount(socket, stream)?.meter(() => debtOf(stream));
+    stream.once("close", () => {
+      this.#requests--;
+      slots?.release();
+      meter?.close();
+    });
+    void Promise.resolve(this.#options.onRequest(incoming, outgoing)).then(() => meter?.update());
+  }
+
+  /** @returns false if the client has abandoned too many requests. */
+  #countAbandoned(client: string): boolean {
+    const now = performance.now();
+    const bucket = this.#abandoned.get(client) ?? new TokenBucket(ABANDONED.burst, ABANDONED.perSecond, now);
+    this.#abandoned.set(client, bucket);
+    if (bucket.take(now)) return true;
+    this.#flooders.set(client, true);
+    return false;
+  }
+}
+
+/** node:http2 does not count the bytes that a stream has received, so an unfinished body counts as a full window. */
+function debtOf(stream: ServerHttp2Stream): number {
+  return stream.writableLength + (stream.endAfterHeaders || stream.readableEnded ? 0 : INITIAL_WINDOW);
+}
+
+/** Closes the connection when it is idle. @returns a function that starts a graceful close. */
+function closeWhenIdle(session: ServerHttp2Session, socket: Socket, options: Http2Options): () => void {
+  let streams = 0;
+  let idle: NodeJS.Timeout | undefined;
+  const setIdleTimer = (ms: number, then: () => void): void => {
+    clearTimeout(idle);
+    // Streams may briefly outlive their socket, and must not leave a timer behind.
+    if (!socket.destroyed) idle = setTimeout(then, ms);
+  };
+  function close(): void {
+    session.close();
+    if (streams === 0) setIdleTimer(LINGER_MS, () => socket.destroy());
+  }
+  session.on("stream", (stream) => {
+    streams++;
+    clearTimeout(idle);
+    limitStreamTime(stream, options);
+    if (!stream.endAfterHeaders) limitFragments(stream, socket, SMALL_BODIES);
+    stream.once("close", () => {
+      streams--;
+      if (session.closed) close();
+      else if (streams === 0) setIdleTimer(options.keepAliveMs, close);
+    });
+  });
+  setIdleTimer(options.headersMs, close);
+  socket.once("close", () => clearTimeout(idle));
+  return close;
+}
+
+function limitStreamTime(stream: ServerHttp2Stream, { requestMs, stalledMs }: Http2Options): void {
+  const cancel = (): void => stream.close(constants.NGHTTP2_CANCEL);
+  stream.setTimeout(stalledMs, cancel);
+  if (stream.endAfterHeaders) return;
+  const late = setTimeout(cancel, requestMs);
+  const inTime = (): void => clearTimeout(late);
+  stream.once("end", inTime);
+  stream.once("close", inTime);
+}

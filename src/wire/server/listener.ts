@@ -1,0 +1,323 @@
+/**
+ * A listening address that serves HTTP/1.1 and HTTP/2, with or without TLS, and detects each from a connection's first
+ * bytes. It applies the limits that a public server needs, and closes without interrupting responses.
+ */
+import type { IncomingMessage, Server, ServerResponse } from "node:http";
+import type { Socket } from "node:net";
+import type { TLSSocket } from "node:tls";
+import { assert } from "#lib/assert.ts";
+import { Http1Meter, MeteredResponse } from "#lib/limits/http1-meter.ts";
+import type { LogFields, Logger } from "#lib/log/logger.ts";
+import { http } from "#lib/node-http.ts";
+import type { SlowClientBudget } from "#lib/limits/slow-client-budget.ts";
+import { throttledLog } from "#lib/log/throttled-log.ts";
+import type { ServerTls } from "../pki/tls.ts";
+import { holdToDeadlines } from "./deadlines.ts";
+import { whenProtocolIsKnown } from "./detect-protocol.ts";
+import { failRequest } from "./fail-request.ts";
+import { limitFragments, SMALL_BODIES, STREAMED_BODIES } from "./limit-fragments.ts";
+import { boundTo, type ListenOptions, listen } from "./listen.ts";
+import { admit, inTurn } from "./pipeline.ts";
+import { type HttpRefusal, plainRefusal, type RefusalReason, reasonOf, refuse } from "./refusal.ts";
+import { rawOf, TlsAcceptor } from "./tls-handshake.ts";
+import { CHOOSES_UPGRADES, serveUpgrades } from "./upgrade.ts";
+
+export interface ListenerLimits {
+  /** The size of the request line and headers together. */
+  readonly headerBytesMax: number;
+  readonly headerCountMax: number;
+  /** Further connections are closed on arrival. */
+  readonly connectionsMax: number;
+  /**
+   * The time to receive the headers, from the connection or a later request's first byte. Also limits TLS handshakes.
+   */
+  readonly headersMs: number;
+  /** The time from a request's first byte to the end of its body. */
+  readonly requestMs: number;
+  /** How often `headersMs` and `requestMs` are checked. */
+  readonly checkMs: number;
+  /** How long an idle connection stays open. */
+  readonly keepAliveMs: number;
+  /** A connection without any traffic for this long is closed; 0 means never. */
+  readonly stalledMs: number;
+  /** The longest pause in a request body. With 0, only `requestMs` applies. */
+  readonly readMs: number;
+  /** The longest time that a write may stall; 0 means no limit. */
+  readonly writeMs: number;
+}
+
+export interface ListenerOptions extends ListenOptions {
+  /** Serves without TLS. */
+  readonly plain: boolean;
+  /** Serves with TLS; with `plain`, the first byte of each connection decides. */
+  readonly tls: ServerTls | undefined;
+  /** Called for each new connection. If it returns false, the connection is closed. */
+  readonly admits?: (socket: Socket) => boolean;
+  readonly limits: ListenerLimits;
+  /** Charged with the bytes that wait for these connections. Connections between members have their own limits. */
+  readonly budget?: SlowClientBudget | undefined;
+  /** The HTTP/1.1 handler. Without it, HTTP/1.1 connections are closed. */
+  readonly onRequest: ((incoming: IncomingMessage, outgoing: ServerResponse) => void) | undefined;
+  /**
+   * Takes over an unread connection that starts with the HTTP/2 preface or chose h2 by ALPN. Without it, such
+   * connections are closed and ALPN does not offer h2.
+   */
+  readonly onHttp2: ((socket: Socket) => void) | undefined;
+  /** Chooses HTTP/1.1 if a TLS client offers both protocols. */
+  readonly preferHttp1?: boolean;
+  /** Lets handlers accept WebSocket requests with `takeUpgrade`. Otherwise the Upgrade header is ignored. */
+  readonly webSockets?: boolean;
+  /** Accepts HTTP/1.1 requests without a Host header. HTTP/1.0 never needs one. */
+  readonly hostOptional?: boolean;
+  /** Saves time on requests without a body: their stream has already ended and emits no events. */
+  readonly endsEmptyBodies?: boolean;
+  /** No request body is large or endless, so the stricter limit on fragments applies. */
+  readonly hasSmallBodies?: boolean;
+  /** The response to a request that never reaches the handler. The default is Go's. */
+  readonly refusal?: (reason: RefusalReason) => HttpRefusal;
+  /** Called with etcd's log fields for each client that fails the TLS handshake. */
+  readonly onRejected: (fields: LogFields) => void;
+  readonly logger: Logger;
+}
+
+/** How often a closing listener looks for connections that have become idle. */
+const DRAIN_CHECK_MS = 20;
+/** A documented option since Node 24, which the types of Node 22 lack. */
+const OPTIMIZE_EMPTY_REQUESTS: object = { optimizeEmptyRequests: true };
+/** etcd's TCP keep-alive interval. Probes find connections whose client has vanished. */
+const PROBE_MS = 30_000;
+
+export class Listener {
+  readonly #options: ListenerOptions;
+  readonly #server: Server;
+  readonly #parseHttp1: (socket: Socket) => void;
+  readonly #tls: TlsAcceptor | undefined;
+  readonly #refusal: (reason: RefusalReason) => HttpRefusal;
+  readonly #sockets = new Set<Socket>();
+  /** The sockets whose protocol is not known yet. */
+  readonly #undetected = new Set<Socket>();
+  readonly #latestRequests = new WeakMap<Socket, IncomingMessage>();
+  #isClosing = false;
+  /** The bound address with each scheme that is served, such as `http://127.0.0.1:2379`. */
+  urls: readonly string[] = [];
+
+  /** @throws EnvironmentError if the address cannot be bound. */
+  static async open(options: ListenerOptions): Promise<Listener> {
+    const listener = new Listener(options);
+    const server = listener.#server;
+    await listen(server, options);
+    server.on("error", (error) =>
+      options.logger.error("a listener failed", { address: options.namedBy, error }),
+    );
+    listener.urls = schemesOf(options).map((scheme) => `${scheme}://${boundTo(server)}`);
+    return listener;
+  }
+
+  /** Does not bind the address; use `open`. */
+  constructor(options: ListenerOptions) {
+    const { tls, limits, onRejected, logger } = options;
+    const server = createHttp1Server(options);
+    this.#options = options;
+    this.#server = server;
+    this.#refusal = options.refusal ?? plainRefusal;
+    this.#parseHttp1 = takeConnectionHandler(server);
+    this.#tls =
+      tls &&
+      new TlsAcceptor({
+        tls,
+        protocols: protocolsOf(options),
+        handshakeMs: limits.headersMs,
+        onRejected,
+        onSecure: (socket) => this.#serveSecure(socket),
+      });
+
+    server.on("connection", (socket: Socket) => this.#accept(socket));
+    server.on("request", (incoming, outgoing) => this.#onRequest(incoming, outgoing));
+    if (options.webSockets === true) serveUpgrades(server, this.#handle.bind(this));
+    server.on("clientError", (error: NodeJS.ErrnoException, socket) => {
+      if (!socket.writable || error.code === "ECONNRESET") socket.destroy();
+      else refuse(socket as Socket, this.#refusal(reasonOf(error)));
+    });
+    // Without a handler, Node sends this response itself, and the request escapes the limits.
+    server.on("checkExpectation", (incoming, outgoing) => {
+      if (this.#admit(incoming, outgoing)) outgoing.writeHead(417).end();
+    });
+    server.on("connect", (_incoming, socket) => refuse(socket as Socket, this.#refusal("connect")));
+    const warn = throttledLog((msg, fields) => logger.warn(msg, fields));
+    const limit = { address: options.namedBy, "connections-max": limits.connectionsMax };
+    server.on("drop", () => warn("too many open connections; rejecting new connections", limit));
+  }
+
+  /**
+   * Stops accepting, finishes the requests in flight, and resolves when all connections are closed. The `onHttp2`
+   * handler must end the connections that it took over.
+   * @param deadlineMs Connections that are still open after this time are destroyed.
+   */
+  async close(deadlineMs: number): Promise<void> {
+    this.#isClosing = true;
+    const closed = new Promise((resolve) => this.#server.close(resolve));
+    const closeIdle = setInterval(() => {
+      this.#server.closeIdleConnections();
+      for (const socket of this.#undetected) socket.destroy();
+    }, DRAIN_CHECK_MS);
+    const deadline = setTimeout(() => {
+      this.#options.logger.warn("connections were still open at the end of the shutdown; closing them");
+      for (const socket of this.#sockets) socket.destroy();
+    }, deadlineMs);
+    await closed;
+    clearInterval(closeIdle);
+    clearTimeout(deadline);
+  }
+
+  #accept(socket: Socket): void {
+    if (this.#options.admits?.(socket) === false) {
+      socket.on("error", () => undefined).destroy();
+      return;
+    }
+    this.#sockets.add(socket);
+    this.#undetected.add(socket);
+    socket.once("close", () => {
+      this.#sockets.delete(socket);
+      this.#undetected.delete(socket);
+    });
+    if (this.#options.plain || this.#tls === undefined) this.#detect(socket);
+    else this.#tls.accept(socket);
+  }
+
+  /** @param socket A new connection, or the decrypted side of a TLS connection. */
+  #detect(socket: Socket): void {
+    const raw = rawOf(socket);
+    this.#undetected.add(raw);
+    whenProtocolIsKnown(socket, this.#options.limits.headersMs, (protocol) => {
+      this.#undetected.delete(raw);
+      if (protocol === "http2") this.#serveHttp2(socket);
+      // The HTTP parser rejects TLS inside TLS as a malformed request.
+      else if (protocol === "http1" || socket !== raw || this.#tls === undefined) this.#serveHttp1(socket);
+      else this.#tls.accept(socket);
+    });
+  }
+
+  #serveSecure(socket: TLSSocket): void {
+    this.#undetected.delete(rawOf(socket));
+    if (socket.alpnProtocol === "h2") this.#serveHttp2(socket);
+    else this.#detect(socket);
+  }
+
+  #serveHttp2(socket: Socket): void {
+    const { budget, onHttp2 } = this.#options;
+    budget?.open(socket);
+    if (onHttp2 === undefined) socket.destroy();
+    else onHttp2(socket);
+  }
+
+  #serveHttp1(socket: Socket): void {
+    const { budget, limits, onRequest } = this.#options;
+    if (onRequest === undefined) {
+      socket.destroy();
+      return;
+    }
+    holdToDeadlines(socket, { ...limits, reading: () => awaitsBody(this.#latestRequests.get(socket)) });
+    if (budget !== undefined) Http1Meter.attach(socket, budget.open(socket));
+    this.#parseHttp1(socket);
+    // Protocol detection paused the socket. Unlike TLS and HTTP/2, the HTTP/1.1 server does not drain it by itself.
+    socket.resume();
+  }
+
+  #onRequest(incoming: IncomingMessage, outgoing: ServerResponse): void {
+    if (!this.#admit(incoming, outgoing)) return;
+    if (this.#isClosing) outgoing.shouldKeepAlive = false;
+    if (this.#options.limits.readMs > 0) this.#latestRequests.set(incoming.socket, incoming);
+    inTurn(outgoing, () => this.#handle(incoming, outgoing));
+  }
+
+  #admit(incoming: IncomingMessage, outgoing: ServerResponse): boolean {
+    const { limits, hasSmallBodies = false } = this.#options;
+    if (mayBeChunked(incoming, limits) || (hasSmallBodies && "content-length" in incoming.headers))
+      limitFragments(incoming, incoming.socket, hasSmallBodies ? SMALL_BODIES : STREAMED_BODIES);
+    return admit(incoming.socket, outgoing);
+  }
+
+  #handle(incoming: IncomingMessage, outgoing: ServerResponse): void {
+    const { hostOptional, onRequest, logger } = this.#options;
+    try {
+      if (hostOptional !== true && lacksHost(incoming)) writeRefusal(outgoing, this.#refusal("noHost"));
+      else onRequest?.(incoming, outgoing);
+    } catch (error) {
+      failRequest(logger, outgoing, error);
+    }
+  }
+}
+
+function createHttp1Server({ limits, webSockets, endsEmptyBodies }: ListenerOptions): Server {
+  const server = http.createServer({
+    ...(webSockets === true && CHOOSES_UPGRADES),
+    ...(endsEmptyBodies === true && OPTIMIZE_EMPTY_REQUESTS),
+    ServerResponse: MeteredResponse,
+    maxHeaderSize: limits.headerBytesMax,
+    headersTimeout: limits.headersMs,
+    requestTimeout: limits.requestMs,
+    connectionsCheckingInterval: limits.checkMs,
+    keepAliveTimeout: limits.keepAliveMs,
+    // The listener checks this itself, so that each API can word the error.
+    requireHostHeader: false,
+    noDelay: true,
+    keepAlive: true,
+    keepAliveInitialDelay: PROBE_MS,
+  });
+  server.maxHeadersCount = limits.headerCountMax;
+  server.maxConnections = limits.connectionsMax;
+  server.timeout = limits.stalledMs;
+  return server;
+}
+
+function protocolsOf({ onHttp2, preferHttp1 }: ListenerOptions): string[] {
+  if (onHttp2 === undefined) return ["http/1.1"];
+  return preferHttp1 === true ? ["http/1.1", "h2"] : ["h2", "http/1.1"];
+}
+
+function schemesOf({ address, plain, tls }: ListenerOptions): string[] {
+  const [open, secure] = "path" in address ? ["unix", "unixs"] : ["http", "https"];
+  return [...(plain ? [open] : []), ...(tls === undefined ? [] : [secure])];
+}
+
+/**
+ * Node internal: removes the server's own connection handler, so that protocol detection can run first. A separate TCP
+ * server would not do, because an HTTP server enforces its timeouts only while it listens. The assertion fails every
+ * listener test if Node changes this.
+ */
+function takeConnectionHandler(server: Server): (socket: Socket) => void {
+  const [listener, ...others] = server.listeners("connection");
+  assert(
+    listener !== undefined && others.length === 0,
+    () => "this Node version's HTTP server has unexpected connection listeners",
+  );
+  server.removeAllListeners("connection");
+  return listener.bind(server) as (socket: Socket) => void;
+}
+
+/** Node drops the headers beyond the limit, but its parser still obeys them. */
+function mayBeChunked({ headers, rawHeaders }: IncomingMessage, { headerCountMax }: ListenerLimits): boolean {
+  return "transfer-encoding" in headers || rawHeaders.length >= headerCountMax * 2;
+}
+
+/** RFC 9112 §3.2. */
+function lacksHost({ headers, httpVersion }: IncomingMessage): boolean {
+  return headers.host === undefined && httpVersion !== "1.0";
+}
+
+/** Responds in pipeline order, and then closes the connection. */
+function writeRefusal(outgoing: ServerResponse, { status, contentType, body }: HttpRefusal): void {
+  outgoing.shouldKeepAlive = false;
+  outgoing.writeHead(Number.parseInt(status, 10), {
+    "Content-Type": contentType,
+    "Content-Length": Buffer.byteLength(body),
+  });
+  outgoing.end(body);
+}
+
+/** True if the body is incomplete and the handler is not applying backpressure. */
+function awaitsBody(incoming: IncomingMessage | undefined): boolean {
+  return (
+    incoming !== undefined && !incoming.complete && incoming.readableLength < incoming.readableHighWaterMark
+  );
+}

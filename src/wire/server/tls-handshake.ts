@@ -1,0 +1,123 @@
+/**
+ * The server side of TLS for accepted connections: handshake, client certificate check and logging of rejections. Each
+ * connection uses the certificate files as they are when it arrives.
+ */
+import type { Socket } from "node:net";
+import type { SecureContextOptions, Server, TLSSocket } from "node:tls";
+import { toError } from "#lib/errors.ts";
+import { joinHostPort } from "#lib/host-port.ts";
+import type { LogFields } from "#lib/log/logger.ts";
+import { nodeTls } from "#lib/node-tls.ts";
+import { alternativeNames } from "../pki/host-name.ts";
+import type { ServerTls } from "../pki/tls.ts";
+import { alertFor, firstAlert, firstSecretIn } from "../pki/tls-alert.ts";
+import { tlsErrorText } from "../pki/tls-error.ts";
+
+export interface TlsAcceptorOptions {
+  readonly tls: ServerTls;
+  /** The ALPN protocols, in order of preference. */
+  readonly protocols: readonly string[];
+  readonly handshakeMs: number;
+  /** Called with etcd's log fields for each rejected client. */
+  readonly onRejected: (fields: LogFields) => void;
+  readonly onSecure: (socket: TLSSocket) => void;
+}
+
+export class TlsAcceptor {
+  readonly #options: TlsAcceptorOptions;
+  /** This server never listens. Connections are passed to it. */
+  readonly #server: Server;
+  /** The TLS 1.3 traffic secrets needed to encrypt an alert. They are kept only if client certificates are checked. */
+  readonly #secrets = new WeakMap<TLSSocket, Buffer>();
+  #material: SecureContextOptions;
+
+  constructor(options: TlsAcceptorOptions) {
+    const { tls } = options;
+    this.#options = options;
+    this.#material = tls.material();
+    this.#server = nodeTls().createServer({
+      ...this.#material,
+      requestCert: tls.clientCertAuth,
+      rejectUnauthorized: tls.clientCertAuth,
+      handshakeTimeout: options.handshakeMs,
+      ALPNProtocols: [...options.protocols],
+    });
+    if (tls.clientCertAuth) this.#server.on("keylog", (line, socket) => this.#keepSecret(line, socket));
+    this.#server.on("secureConnection", (socket) => this.#authorize(socket));
+    this.#server.on("tlsClientError", (error, socket) => this.#reject(socket, error));
+  }
+
+  /** Takes over an unread connection. */
+  accept(raw: Socket): void {
+    const material = this.#options.tls.material();
+    if (material !== this.#material) this.#server.setSecureContext(material);
+    this.#material = material;
+    // Node caches the address, so it can still be logged after the connection closes.
+    remoteOf(raw);
+    // A client that half-closes during the handshake can never finish it.
+    raw.allowHalfOpen = false;
+    this.#server.emit("connection", raw);
+  }
+
+  #keepSecret(line: Buffer, socket: TLSSocket): void {
+    const secret = firstSecretIn(line);
+    if (secret === undefined) return;
+    this.#secrets.set(socket, secret);
+    // Node internal: without this, Node closes the connection before we can send the alert that tells the client why.
+    // `#authorize` rejects the client instead. `test/node/member/node-tls.test.ts` expects the alert.
+    Object.assign(socket, { _rejectUnauthorized: false });
+  }
+
+  #authorize(socket: TLSSocket): void {
+    const { tls, onSecure } = this.#options;
+    // The socket has no other error handler yet.
+    socket.on("error", ignore);
+    let admission: Promise<void> | undefined;
+    try {
+      if (tls.clientCertAuth && !socket.authorized)
+        throw new Error("tls: client didn't provide a certificate");
+      admission = tls.admit(socket);
+    } catch (error) {
+      this.#reject(socket, toError(error), this.#secrets.get(socket));
+      return;
+    }
+    const serve = (): void => {
+      socket.off("error", ignore);
+      if (!socket.destroyed) onSecure(socket);
+    };
+    if (admission === undefined) serve();
+    else admission.then(serve, (error: unknown) => this.#reject(socket, toError(error)));
+  }
+
+  /** @param secret Encrypts an alert, which works only if nothing has been sent since the handshake. */
+  #reject(socket: TLSSocket, error: Error, secret?: Buffer): void {
+    const certificate = socket.getPeerX509Certificate();
+    const names = certificate === undefined ? undefined : alternativeNames(certificate);
+    // This code is the only trace of an unverified certificate, because Node just closes the connection.
+    const code = socket.authorizationError as unknown as string | undefined;
+    const reason = tlsErrorText(code ? Object.assign(new Error(code), { code }) : error);
+    this.#options.onRejected({
+      "remote-addr": remoteOf(rawOf(socket)),
+      "server-name": typeof socket.servername === "string" ? socket.servername : "",
+      ...(names === undefined ? {} : { "ip-addresses": names.ip, "dns-names": names.dns }),
+      error: reason,
+    });
+    const alert = secret && firstAlert(socket.getCipher().standardName, secret, alertFor(reason));
+    if (alert === undefined) socket.destroy();
+    else rawOf(socket).write(alert, () => socket.destroy());
+  }
+}
+
+const ignore = (): void => undefined;
+/**
+ * The TCP socket under a TLS socket. Node internal: a TLS server has no public link between the two, and alerts and
+ * shutdown need it. `test/wire/server/listener.test.ts` fails if `_parent` changes.
+ */
+export function rawOf(socket: Socket): Socket {
+  return (socket as Socket & { readonly _parent?: Socket | null })._parent ?? socket;
+}
+
+function remoteOf({ remoteAddress, remotePort }: Socket): string {
+  if (remoteAddress === undefined) return "";
+  return joinHostPort(remoteAddress, remotePort ?? 0);
+}

@@ -1,0 +1,18 @@
+import * as fc from "fast-check";
+import { expect, test } from "vitest";
+import { decodeBase64 } from "#lib/bytes/base64.ts";
+
+test("against node: what is encoded is read again", () => {
+  fc.assert(
+    fc.property(fc.uint8Array({ maxLength: 40 }), (bytes) => {
+      expect(decodeBase64(Buffer.from(bytes).toString("base64"))).toEqual(bytes);
+    }),
+  );
+});
+
+test("line breaks are passed over, anything else that is no base64 is refused", () => {
+  expect(decodeBase64("AQ\r\nID\n")).toEqual(new Uint8Array([1, 2, 3]));
+  for (const none of ["A", "AQ", "AQI", "AQ=", "=AQI", "A===", "AQ==AQ==", "AQI*", "AQ_-", "AQ I"]) {
+    expect(decodeBase64(none)).toBeUndefined();
+  }
+});

@@ -1,0 +1,30 @@
+import * as fc from "fast-check";
+import { expect, test } from "vitest";
+import { bytesOfLatin1, latin1Of } from "#lib/bytes/latin1.ts";
+
+test("bytes come back as they were, whatever their number", () => {
+  fc.assert(
+    fc.property(fc.uint8Array({ maxLength: 80 }), (bytes) => {
+      const text = latin1Of(bytes);
+      expect(text).toBe(Buffer.from(bytes).toString("latin1"));
+      expect(bytesOfLatin1(text)).toEqual(bytes);
+    }),
+  );
+  fc.assert(
+    fc.property(fc.uint8Array({ maxLength: 200, size: "max" }), fc.nat(200), fc.nat(200), (bytes, a, b) => {
+      const [from, to] = [Math.min(a, b), Math.max(a, b)].map((at) => Math.min(at, bytes.length));
+      expect(latin1Of(bytes, from, to)).toBe(Buffer.from(bytes).toString("latin1", from, to));
+    }),
+  );
+  const many = Uint8Array.from({ length: 100_000 }, (_, at) => at);
+  expect(bytesOfLatin1(latin1Of(many))).toEqual(many);
+});
+
+test("texts compare as their bytes do", () => {
+  fc.assert(
+    fc.property(fc.uint8Array({ maxLength: 6 }), fc.uint8Array({ maxLength: 6 }), (a, b) => {
+      const [left, right] = [latin1Of(a), latin1Of(b)];
+      expect(Math.sign(Buffer.compare(a, b))).toBe(left === right ? 0 : left < right ? -1 : 1);
+    }),
+  );
+});

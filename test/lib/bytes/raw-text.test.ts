@@ -1,0 +1,50 @@
+import * as fc from "fast-check";
+import { expect, test } from "vitest";
+import { rawOfText, textOfRaw } from "#lib/bytes/raw-text.ts";
+import { utf8Encode } from "#lib/bytes/utf8.ts";
+import { codePoint } from "#test/support/code-point.ts";
+
+test("any bytes come back as they were", () => {
+  const pieces = fc.array(
+    fc.oneof(fc.uint8Array({ maxLength: 6 }), fc.string({ unit: codePoint, maxLength: 4 }).map(utf8Encode)),
+  );
+  fc.assert(
+    fc.property(pieces, (some) => {
+      const bytes = new Uint8Array(Buffer.concat(some));
+      expect([...rawOfText(textOfRaw(bytes))]).toEqual([...bytes]);
+    }),
+    { numRuns: 1000 },
+  );
+});
+
+test("what is UTF-8 is the text that it says, also U+FFFD", () => {
+  for (const text of ["", "root", "a\ufffdb", "é€😀", "\ufeffa", "\udbff\udcff"])
+    expect(textOfRaw(utf8Encode(text))).toBe(text);
+});
+
+test("what is not stands for its bytes, one by one", () => {
+  expect(textOfRaw(Uint8Array.of(0x75, 0xff))).toBe("u\udcff");
+  // A half of a surrogate pair in UTF-8, and a character that is cut off.
+  expect(textOfRaw(Uint8Array.of(0xed, 0xb2, 0x80))).toBe("\udced\udcb2\udc80");
+  expect(textOfRaw(Uint8Array.of(0x61, 0xe2, 0x82))).toBe("a\udce2\udc82");
+  expect(textOfRaw(Uint8Array.of(0x61, 0xff, 0x62), 1, 2)).toBe("\udcff");
+});
+
+test("one that is too long, or beyond Unicode, is no character", () => {
+  for (const hex of ["c080", "c1bf", "e08080", "f0808080", "f4908080", "f8888080", "80"]) {
+    const bytes = new Uint8Array(Buffer.from(hex, "hex"));
+    expect(textOfRaw(bytes)).toBe([...bytes].map((byte) => String.fromCharCode(0xdc00 + byte)).join(""));
+  }
+});
+
+test("text and invalid bytes may stand side by side", () => {
+  const bytes = new Uint8Array(
+    Buffer.concat([Buffer.from("é😀\ufffd"), Uint8Array.of(0xff), Buffer.from("€a")]),
+  );
+  expect(textOfRaw(bytes)).toBe("é😀\ufffd\udcff€a");
+});
+
+test("other halves of surrogate pairs become U+FFFD", () => {
+  expect([...rawOfText("\ud800\udc00\udcff")]).toEqual([0xf0, 0x90, 0x80, 0x80, 0xff]);
+  expect([...rawOfText("\udc7f\udcff")]).toEqual([0xef, 0xbf, 0xbd, 0xff]);
+});

@@ -1,0 +1,13 @@
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+import { filesEnding } from "#lib/files/files-ending.ts";
+
+test("files are found by the end of their names, and none where there is no folder", () => {
+  const folder = mkdtempSync(join(tmpdir(), "quorate-files-"));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  for (const name of ["1.snap", "1.snap.db", "2.snap"]) writeFileSync(join(folder, name), "");
+  expect(filesEnding(".snap", folder).toSorted()).toEqual([join(folder, "1.snap"), join(folder, "2.snap")]);
+  expect(filesEnding(".snap", join(folder, "none"))).toEqual([]);
+});

@@ -1,0 +1,120 @@
+import { EventEmitter } from "node:events";
+import { beforeEach, expect, test, vi } from "vitest";
+import { silentLogger } from "#lib/log/logger.ts";
+import { SlowClientBudget } from "#lib/limits/slow-client-budget.ts";
+
+const MB = 1_000_000;
+let budget: SlowClientBudget;
+
+beforeEach(() => {
+  vi.useFakeTimers();
+  budget = new SlowClientBudget({ softBytes: 10 * MB, hardBytes: 100 * MB }, silentLogger);
+  return () => vi.useRealTimers();
+});
+
+class Debtor extends EventEmitter {
+  readonly remoteAddress: string;
+  megabytes: number;
+  bytesRead = 0;
+  destroyed = false;
+
+  constructor(remoteAddress: string, megabytes: number) {
+    super();
+    this.remoteAddress = remoteAddress;
+    this.megabytes = megabytes;
+    budget
+      .open(this as never)
+      .meter(() => this.megabytes * MB)
+      .update();
+  }
+
+  destroy(): void {
+    this.destroyed = true;
+    this.emit("close");
+  }
+}
+
+const closed = (debtors: readonly Debtor[]): number[] =>
+  debtors.filter(({ destroyed }) => destroyed).map(({ megabytes }) => megabytes);
+
+test("above the hard limit, the largest debtor is closed at once", () => {
+  expect(closed([20, 60, 10, 30].map((size, at) => new Debtor(`192.0.2.${at}`, size)))).toEqual([60]);
+  expect(budget.bytes).toBe(60 * MB);
+});
+
+test("a client cannot hide its debt in many connections, or in many addresses of its IPv6 network", () => {
+  const honest = new Debtor("192.0.2.1", 30);
+  const many = Array.from({ length: 15 }, (_, at) => new Debtor(`2001:db8::${at + 1}`, 5));
+  expect(closed([honest, ...many])).toEqual([5, 5, 5, 5, 5, 5]);
+});
+
+test("bytes that have left since they were measured close no connection", () => {
+  const first = new Debtor("192.0.2.1", 90);
+  first.megabytes = 0;
+  expect(closed([first, new Debtor("192.0.2.2", 70)])).toEqual([]);
+});
+
+test("above the soft limit, only stalled connections with a real debt are closed", () => {
+  const busy = new Debtor("192.0.2.1", 50);
+  const trickling = new Debtor("192.0.2.1", 3);
+  const all = [busy, trickling, ...[2, 2, 2, 2, 0.001].map((size) => new Debtor("192.0.2.1", size))];
+  setInterval(() => {
+    busy.bytesRead += 100_000;
+    trickling.bytesRead += 100;
+  }, 1000);
+  vi.advanceTimersByTime(2000);
+  expect(closed(all)).toEqual([]);
+  vi.advanceTimersByTime(10_000);
+  expect(closed(all)).toEqual([3, 2, 2, 2, 2]);
+});
+
+test("below the soft limit a connection may stall, and its debt ends with it", () => {
+  const debtor = new Debtor("192.0.2.1", 9);
+  vi.advanceTimersByTime(60_000);
+  expect(debtor.destroyed).toBe(false);
+  debtor.destroy();
+  expect([budget.bytes, vi.getTimerCount()]).toEqual([0, 0]);
+});
+
+test("a client that has lost a connection is restricted for a minute, and no other client is", () => {
+  expect(new Debtor("192.0.2.1", 200).destroyed).toBe(true);
+  const accounts = ["192.0.2.1", "192.0.2.2"].map((address) => budget.open(new Debtor(address, 0) as never));
+  expect(accounts.map((account) => budget.restricts(account))).toEqual([true, false]);
+  vi.advanceTimersByTime(61_000);
+  expect(accounts.map((account) => budget.restricts(account))).toEqual([false, false]);
+});
+
+test("a few large downloads may pause for five minutes", () => {
+  const all = [30, 20, 0.1].map((size) => new Debtor("192.0.2.1", size));
+  vi.advanceTimersByTime(290_000);
+  expect(closed(all)).toEqual([]);
+  vi.advanceTimersByTime(20_000);
+  expect(closed(all)).toEqual([30, 20]);
+});
+
+test("a client with many unread responses waits until it reads them, except for small responses", () => {
+  const [own, other] = [{ client: "192.0.2.1" }, { client: "192.0.2.2" }];
+  const { throttle } = budget;
+  const download = new Debtor(own.client, 50);
+  expect(throttle.delays(own)).toBe(false);
+  const rest = [2, 2, 2, 2].map((size) => new Debtor(own.client, size));
+  expect([throttle.delays(own), throttle.delays(other)]).toEqual([true, false]);
+  expect([true, false].map((isSmall) => throttle.delaysResponse(own, () => isSmall))).toEqual([false, true]);
+
+  const ran: string[] = [];
+  const canceled = (): void => void ran.push("canceled");
+  throttle.wait(own, canceled);
+  for (const name of ["first", "second"]) throttle.wait(own, () => ran.push(name));
+  throttle.cancel(own, canceled);
+  vi.advanceTimersByTime(500);
+  expect(ran).toEqual([]);
+  download.megabytes = 0;
+  vi.advanceTimersByTime(500);
+  expect([ran, closed(rest)]).toEqual([["first", "second"], []]);
+});
+
+test("while many addresses hold unread responses, only a client without any gets another", () => {
+  const debtors = Array.from({ length: 11 }, (_, at) => new Debtor(`192.0.2.${at}`, 2));
+  expect(debtors.every(({ remoteAddress }) => budget.throttle.delays({ client: remoteAddress }))).toBe(true);
+  expect(budget.throttle.delays({ client: "192.0.2.99" })).toBe(false);
+});

@@ -1,0 +1,119 @@
+import { afterEach, expect, test, vi } from "vitest";
+import {
+  clockMicroseconds,
+  createLogger,
+  formatTimestamp,
+  LOG_LEVELS,
+  LOG_THRESHOLDS,
+  type LogThreshold,
+  silentLogger,
+} from "#lib/log/logger.ts";
+
+function lines(level: LogThreshold = "debug") {
+  const written: string[] = [];
+  return { log: createLogger(level, (line) => written.push(line)), written };
+}
+
+test("one line a message, with etcd's fields first and the message's own after them", () => {
+  const { log, written } = lines();
+  log.named("http/server").info("ready", { "listen-http": ["http://127.0.0.1:1"], size: 3 });
+  const [line = ""] = written;
+  expect(line).toMatch(
+    /^\{"level":"info","ts":"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{6}(?:Z|[+-]\d{4})","caller":"http\/server","msg":"ready",/,
+  );
+  expect(line.endsWith('"listen-http":["http://127.0.0.1:1"],"size":3}\n')).toBe(true);
+});
+
+test("what JSON cannot say is written all the same", () => {
+  const { log, written } = lines();
+  log.error("failed", {
+    id: 2n ** 64n - 1n,
+    error: new Error("disk full"),
+    nested: { at: [1n] },
+    none: undefined,
+  });
+  expect(JSON.parse(written[0] ?? "")).toMatchObject({
+    id: "18446744073709551615",
+    error: "disk full",
+    nested: { at: ["1"] },
+  });
+});
+
+test("a message with newlines stays one line", () => {
+  const { log, written } = lines();
+  log.warn("a\nb", { text: "c\r\nd" });
+  expect(written[0]?.split("\n")).toHaveLength(2);
+});
+
+test.each(LOG_LEVELS)("from level %s on", (level) => {
+  const { log, written } = lines(level);
+  for (const each of LOG_LEVELS) log[each]("x");
+  const logged = written.map((line) => (JSON.parse(line) as { level: string }).level);
+  expect(logged).toEqual(LOG_LEVELS.slice(LOG_LEVELS.indexOf(level)));
+});
+
+test.each(["panic", "fatal"] as const)("at level %s only the last words are written", (level) => {
+  const { log, written } = lines(level);
+  for (const each of LOG_LEVELS) log[each]("x");
+  log.fatal("the end");
+  expect(written.map((line) => (JSON.parse(line) as { msg: string }).msg)).toEqual(["the end"]);
+});
+
+test("the level can change while the log is in use", () => {
+  const written: string[] = [];
+  let level: LogThreshold = "error";
+  const log = createLogger(
+    () => level,
+    (line) => written.push(line),
+  ).named("x");
+  log.info("unheard");
+  level = "debug";
+  log.debug("heard");
+  expect(written).toHaveLength(1);
+  expect(LOG_THRESHOLDS).toContain(level);
+});
+
+test("the silent one takes everything", () => {
+  expect(() => silentLogger.named("x").error("x")).not.toThrow();
+});
+
+test("long text is cut, in fields and in errors", () => {
+  const { log, written } = lines();
+  const long = "x".repeat(100_000);
+  log.warn("rejected", { host: long, error: new Error(long) });
+  expect(written[0]?.length).toBeLessThan(20_000);
+});
+
+afterEach(() => vi.useRealTimers());
+
+const AT = Date.UTC(2026, 10, 21, 4, 5, 6) * 1000;
+
+test.each([
+  [AT + 123_456, 0, "2026-11-21T04:05:06.123456Z"],
+  [AT + 120_000, 0, "2026-11-21T04:05:06.120000Z"],
+  [AT + 7, 0, "2026-11-21T04:05:06.000007Z"],
+  [AT, 0, "2026-11-21T04:05:06.000000Z"],
+  [AT + 500_000, 60, "2026-11-21T05:05:06.500000+0100"],
+  [AT + 500_000, -570, "2026-11-20T18:35:06.500000-0930"],
+])("%d with %d minutes is %s", (microseconds, offset, text) => {
+  expect(formatTimestamp(microseconds, offset)).toBe(text);
+});
+
+test("the zone is the machine's", () => {
+  const offset = -new Date(AT / 1000).getTimezoneOffset();
+  expect(formatTimestamp(AT)).toBe(formatTimestamp(AT, offset));
+});
+
+/** How far the clock is outside two readings of the system clock. The process may be paused between the readings. */
+function errorMicroseconds(): number {
+  const [before, now, after] = [Date.now() * 1000, clockMicroseconds(), Date.now() * 1000];
+  return Math.max(before - now, now - after);
+}
+
+test("the clock follows one that is set, to and fro", () => {
+  expect(errorMicroseconds()).toBeLessThanOrEqual(3000);
+  vi.useFakeTimers({ toFake: ["Date"], now: Date.UTC(2031, 0, 1) });
+  expect(formatTimestamp(clockMicroseconds(), 0)).toMatch(/^2031-01-01T00:00:00/);
+  vi.useRealTimers();
+  expect(errorMicroseconds()).toBeLessThanOrEqual(3000);
+});

@@ -1,0 +1,25 @@
+import { expect, test } from "vitest";
+import { LiveLines } from "#lib/terminal/live-lines.ts";
+import { screenOf } from "#test/support/screen.ts";
+
+test("notes scroll by above lines that are redrawn", () => {
+  let written = "";
+  const screen = new LiveLines({ isTTY: true, columns: 8, rows: 3, write: (text) => (written += text) });
+  screen.show(["a 1", "b 1"]);
+  screen.note("news");
+  screen.show(["a 2", "b 2 and more", "beyond the screen"]);
+  expect(screenOf(written)).toEqual(["news", "a 2", "b 2 and"]);
+  const before = written;
+  screen.show(["a 2", "b 2 and more", "beyond the screen"]);
+  expect(written).toBe(before);
+  screen.show([]);
+  expect(screenOf(written)).toEqual(["news"]);
+});
+
+test("where nothing can be rewritten there are only notes", () => {
+  let written = "";
+  const screen = new LiveLines({ write: (text) => (written += text) });
+  screen.show(["a 1"]);
+  screen.note("news");
+  expect([screen.isLive, written]).toEqual([false, "news\n"]);
+});

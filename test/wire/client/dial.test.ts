@@ -1,0 +1,135 @@
+/** The ways to a peer: TLS, socket files, connections that are used again. */
+
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { createServer, type RequestListener } from "node:http";
+import { createServer as createTlsServer } from "node:https";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+import { createLogger, silentLogger } from "#lib/log/logger.ts";
+import { getVersion } from "#node/peer/cluster-http.ts";
+import { MessageType, message, proposal } from "#node/raft/message.ts";
+import { selfSigned } from "#wire/pki/self-signed.ts";
+import { listen, listenTcp } from "#test/node/peer/support/serve.ts";
+import { heartbeat, openWire } from "#test/node/peer/support/wire.ts";
+
+const VERSION = '{"etcdserver":"3.5.16","etcdcluster":"3.5.0"}';
+const answers: RequestListener = (_request, response) => response.end(VERSION);
+
+function folder(): string {
+  const path = mkdtempSync(join(tmpdir(), "quorate-peer-"));
+  onTestFinished(() => rmSync(path, { recursive: true }));
+  return path;
+}
+
+test("by TLS, with the certificates of the moment", async () => {
+  const files = await selfSigned(folder(), ["127.0.0.1"], 1, silentLogger);
+  const cert = readFileSync(files.certFile);
+  const key = readFileSync(files.keyFile);
+  const port = await listen(createTlsServer({ cert, key }, answers));
+  const url = `https://127.0.0.1:${port}`;
+  let asked = 0;
+  const tls = (): { readonly ca: Buffer } => {
+    asked += 1;
+    return { ca: cert };
+  };
+  for (let i = 1; i <= 2; i += 1) {
+    expect(await getVersion(url, { tls, timeoutMs: 5_000 })).toMatchObject({ server: "3.5.16" });
+    expect(asked).toBe(i);
+  }
+  await expect(getVersion(url, { tls: undefined, timeoutMs: 5_000 })).rejects.toThrow(/certificate/);
+  await expect(getVersion(url.replace("https", "http"), { tls, timeoutMs: 5_000 })).rejects.toThrow(
+    "hang up",
+  );
+});
+
+test.for(["unix", "unixs"] as const)("by a socket file, %s", async (scheme) => {
+  const dir = folder();
+  const path = join(dir, "localhost:2380");
+  const files = await selfSigned(dir, ["localhost"], 1, silentLogger);
+  const ca = readFileSync(files.certFile);
+  const server =
+    scheme === "unix"
+      ? createServer(answers)
+      : createTlsServer({ cert: ca, key: readFileSync(files.keyFile) }, answers);
+  await new Promise<void>((resolve) => {
+    server.listen(path, resolve);
+  });
+  onTestFinished(() => void server.close());
+  const tls = (): { readonly ca: Buffer; readonly servername: string } => ({ ca, servername: "localhost" });
+  expect(await getVersion(`${scheme}://${path}`, { tls, timeoutMs: 5_000 })).toMatchObject({
+    server: "3.5.16",
+  });
+});
+
+test("a handshake that does not go on is given up on in time", async () => {
+  const lines: string[] = [];
+  const logger = createLogger("debug", (line) => lines.push(line));
+  const one = await openWire(1n, { dialTimeoutMs: 150, logger });
+  const { port } = await listenTcp((socket) => socket.resume());
+  one.transport.addPeer(2n, [`https://127.0.0.1:${port}`]);
+  one.transport.send([heartbeat(one, { id: 2n })]);
+  await one.sink.until("the loss", () => one.sink.unreachable.length > 0);
+  expect(lines.join("")).toContain(`no connection to https://127.0.0.1:${port} within 150 ms`);
+});
+
+test("a kept connection that the other side has closed meanwhile costs no message", async () => {
+  const one = await openWire(1n);
+  const seen: string[] = [];
+  const port = await listen(
+    createServer((request, response) => {
+      if (request.url !== "/raft") {
+        response.writeHead(404).end();
+        return;
+      }
+      const connection = String(request.socket.remotePort);
+      const isSecond = seen.includes(connection);
+      seen.push(connection);
+      if (isSecond) request.socket.destroy();
+      else response.writeHead(204).end();
+      one.sink.changed();
+    }),
+  );
+  one.transport.addPeer(2n, [`http://127.0.0.1:${port}`]);
+  const { sentBytes } = one.stats.counters(2n);
+  one.transport.send([heartbeat(one, { id: 2n })]);
+  await one.sink.until("the first", () => one.stats.counters(2n).sentBytes > sentBytes || later());
+  const first = one.stats.counters(2n).sentBytes;
+  one.transport.send([heartbeat(one, { id: 2n })]);
+  await one.sink.until("the second", () => one.stats.counters(2n).sentBytes > first || later());
+  expect(seen).toEqual([seen[0], seen[0], expect.any(String)]);
+  expect(one.sink.unreachable).toEqual([]);
+
+  /** Looks again a little later: nothing tells a sink that a message was taken. */
+  function later(): boolean {
+    setTimeout(() => one.sink.changed(), 5);
+    return false;
+  }
+});
+
+test("a proposal is not sent again: who broke off may have taken it, and it would be applied twice", async () => {
+  const one = await openWire(1n);
+  let taken = 0;
+  const port = await listen(
+    createServer((request, response) => {
+      if (request.url !== "/raft") response.writeHead(404).end();
+      else if (taken === 0) {
+        taken += 1;
+        response.writeHead(204).end();
+      } else {
+        request.resume();
+        request.on("end", () => {
+          taken += 1;
+          request.socket.destroy();
+        });
+      }
+    }),
+  );
+  one.transport.addPeer(2n, [`http://127.0.0.1:${port}`]);
+  one.transport.send([heartbeat(one, { id: 2n })]);
+  await expect.poll(() => one.stats.counters(2n).sentBytes).toBeGreaterThan(0);
+  const entries = [proposal(new Uint8Array(1))];
+  one.transport.send([message(MessageType.prop, one.id, 2n, 0, { entries })]);
+  await one.sink.until("the loss", () => one.sink.unreachable.length > 0);
+  expect(taken).toBe(2);
+});

@@ -1,0 +1,280 @@
+/** The gRPC client against servers that misbehave in ways that etcd cannot be made to. */
+
+import { once } from "node:events";
+import { createServer, type IncomingHttpHeaders, type ServerHttp2Stream } from "node:http2";
+import { type AddressInfo, createServer as createTcpServer } from "node:net";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { utf8Decode, utf8Encode } from "#lib/bytes/utf8.ts";
+import { GrpcClient, type GrpcClientOptions } from "#wire/client/grpc-client.ts";
+import type { ClientMethod } from "#wire/client/grpc-client-stream.ts";
+import { freePort } from "#test/support/ports.ts";
+import { stopClock } from "#test/support/stop-clock.ts";
+
+const ECHO: ClientMethod<string, string> = {
+  path: "/test/Echo",
+  type: "unary",
+  encodeRequest: utf8Encode,
+  decodeResponse: utf8Decode,
+  isRepeatable: false,
+};
+const BIDI = { ...ECHO, type: "bidi_stream" } as const;
+const HEAD = { ":status": 200, "content-type": "application/grpc" };
+
+/** @param turn The number of earlier calls to this server. */
+type Handler = (stream: ServerHttp2Stream, turn: number, headers: IncomingHttpHeaders) => void;
+
+/** @returns the server's endpoint. */
+async function serve(handler: Handler, port = 0): Promise<string> {
+  let turn = 0;
+  const server = createServer().on("stream", (stream, headers) => {
+    stream.on("error", () => undefined);
+    handler(stream, turn++, headers);
+  });
+  await once(server.listen(port, "127.0.0.1"), "listening");
+  onTestFinished(() => void server.close());
+  return `127.0.0.1:${(server.address() as AddressInfo).port}`;
+}
+
+function connect(endpoints: readonly string[], options?: Partial<GrpcClientOptions>): GrpcClient {
+  const client = new GrpcClient({ endpoints, isSecure: false, ...options });
+  onTestFinished(() => client.close());
+  return client;
+}
+
+const clientOf = async (handler: Handler, options?: Partial<GrpcClientOptions>): Promise<GrpcClient> =>
+  connect([await serve(handler)], options);
+
+const call = async (client: GrpcClient, timeoutMs = 30_000): Promise<string> =>
+  client.call(ECHO, "hi", { timeoutMs });
+
+function reply(stream: ServerHttp2Stream, body: Buffer, status = 0): void {
+  stream.respond(HEAD, { waitForTrailers: true });
+  stream.on("wantTrailers", () => stream.sendTrailers({ "grpc-status": status }));
+  stream.resume().end(body);
+}
+
+function framed(text: string): Buffer {
+  return Buffer.concat([Buffer.of(0, 0, 0, 0, text.length), Buffer.from(text)]);
+}
+
+test("an answer that comes byte by byte", async () => {
+  const client = await clientOf((stream) => {
+    stream.respond(HEAD, { waitForTrailers: true });
+    stream.on("wantTrailers", () => stream.sendTrailers({ "grpc-status": "0" }));
+    for (const byte of framed("hello")) stream.write(Buffer.of(byte));
+    stream.end();
+  });
+  expect(await call(client)).toBe("hello");
+});
+
+test.for<[string, (stream: ServerHttp2Stream) => void, string, number]>([
+  [
+    "a refusal without a message",
+    (stream) =>
+      stream.respond({ ...HEAD, "grpc-status": "5", "grpc-message": "n%C3%B6 %25" }, { endStream: true }),
+    "nö %",
+    5,
+  ],
+  [
+    "a server without gRPC",
+    (stream) => stream.respond({ ":status": 404 }, { endStream: true }),
+    "unexpected HTTP status code received from server: 404",
+    12,
+  ],
+  [
+    "a call that is reset",
+    (stream) => stream.close(2),
+    "stream terminated by RST_STREAM with error code: 2",
+    13,
+  ],
+  ["a truncated response", (stream) => reply(stream, framed("hello").subarray(0, 7)), "unexpected EOF", 13],
+  [
+    "two responses",
+    (stream) => reply(stream, Buffer.alloc(10)),
+    "the server sent an unexpected second response",
+    13,
+  ],
+  ["a connection that breaks", (stream) => stream.session?.destroy(), "error reading from server: EOF", 14],
+])("%s", async ([, answer, message, code]) => {
+  await expect(call(await clientOf(answer))).rejects.toMatchObject({ message, code });
+});
+
+test("a call without a response is reset at its deadline", async () => {
+  stopClock("setTimeout", "clearTimeout");
+  const arrived = Promise.withResolvers<ServerHttp2Stream>();
+  const failure = call(await clientOf(arrived.resolve), 50).catch((error: unknown) => error);
+  const stream = await arrived.promise;
+  const resetCode = new Promise((resolve) => stream.once("aborted", () => resolve(stream.rstCode)));
+  vi.advanceTimersByTime(50);
+  expect(await failure).toMatchObject({ message: "context deadline exceeded", code: 4 });
+  expect(await resetCode).toBe(8);
+});
+
+test("a refused stream is retried even if the method is not repeatable", async () => {
+  const client = await clientOf((stream, turn) => {
+    if (turn === 0) stream.close(7);
+    else reply(stream, framed("hello"));
+  });
+  expect(await call(client)).toBe("hello");
+});
+
+test("a client that is closed ends its streams, and begins none", async () => {
+  const client = await clientOf((stream) => {
+    stream.respond(HEAD);
+    stream.on("data", (bytes: Buffer) => stream.write(bytes));
+  });
+  const open = await client.stream(BIDI);
+  open.write("hello");
+  const answers = open[Symbol.asyncIterator]();
+  expect(await answers.next()).toEqual({ done: false, value: "hello" });
+  const next = answers.next();
+  const late = client.stream(BIDI);
+  client.close();
+  await expect(next).rejects.toThrow("context canceled");
+  await expect(late).rejects.toThrow("context canceled");
+});
+
+test("a stream that is cancelled fails for its reader", async () => {
+  const client = await clientOf((stream) => stream.respond(HEAD));
+  const open = await client.stream(BIDI);
+  const next = open[Symbol.asyncIterator]().next();
+  open.cancel();
+  await expect(next).rejects.toThrow("context canceled");
+});
+
+test("each bidirectional stream gets a new token", async () => {
+  const tokens: unknown[] = [];
+  const client = await clientOf(
+    (stream, turn, headers) => {
+      stream.respond(HEAD, { waitForTrailers: true });
+      stream.on("wantTrailers", () => stream.sendTrailers({ "grpc-status": "0" }));
+      if (headers[":path"] === ECHO.path) tokens.push(headers["token"]);
+      // An AuthenticateResponse with a token of two letters.
+      else stream.end(framed(`\x12\x02t${turn}`));
+    },
+    { user: { name: "root", password: "secret" } },
+  );
+  await client.logIn({});
+  for (let i = 0; i < 2; i++) {
+    (await client.stream(BIDI)).write("hello");
+    await expect.poll(() => tokens.length).toBe(i + 1);
+  }
+  expect(tokens).toEqual(["t1", "t3"]);
+});
+
+test("only a repeatable call is retried after a lost connection", async () => {
+  const client = await clientOf((stream, turn) =>
+    turn < 2 ? stream.session?.destroy() : reply(stream, framed("ok")),
+  );
+  await expect(call(client)).rejects.toMatchObject({ code: 14 });
+  expect(await client.call({ ...ECHO, isRepeatable: true }, "hi", {})).toBe("ok");
+});
+
+test("a call waits for an endpoint, unless its attempts are limited or its signal aborts", async () => {
+  const port = await freePort();
+  const endpoints = [`127.0.0.1:${port}`];
+  const client = connect(endpoints);
+  const waiting = call(client);
+  await expect(call(connect(endpoints, { attemptsMax: 2 }))).rejects.toThrow("ECONNREFUSED");
+  await expect(client.call(ECHO, "hi", { signal: AbortSignal.timeout(1) })).rejects.toThrow(
+    "context canceled",
+  );
+  await serve((stream) => reply(stream, framed("up")), port);
+  expect(await waiting).toBe("up");
+});
+
+test("round robin uses every reachable endpoint, and the default stays with one", async () => {
+  const servers = ["a", "b"].map((name) => serve((stream) => reply(stream, framed(name))));
+  const endpoints = [`127.0.0.1:${await freePort()}`, ...(await Promise.all(servers))];
+  const serversUsed = async (client: GrpcClient): Promise<number> =>
+    new Set([await call(client), await call(client), await call(client)]).size;
+  const balanced = connect(endpoints, { isRoundRobin: true, attemptsMax: 1 });
+  await expect.poll(() => serversUsed(balanced)).toBe(2);
+  expect(await serversUsed(connect(endpoints))).toBe(1);
+});
+
+test.for(["GOAWAY", "a new endpoint list"])("an open stream survives %s", async (event) => {
+  const echo: Handler = (stream, turn) => {
+    if (event === "GOAWAY" && turn === 0) stream.session?.goaway();
+    stream.respond(HEAD, { waitForTrailers: true });
+    stream.on("wantTrailers", () => stream.sendTrailers({ "grpc-status": "0" })).pipe(stream);
+  };
+  const client = await clientOf(echo);
+  const stream = await client.stream(BIDI);
+  const responses = stream[Symbol.asyncIterator]();
+  stream.write("before");
+  await responses.next();
+  if (event !== "GOAWAY") client.setEndpoints([await serve(echo)]);
+  expect(await call(client)).toBe("hi");
+  stream.write("after");
+  expect(await responses.next()).toMatchObject({ value: "after" });
+  client.close();
+  await expect(responses.next()).rejects.toThrow("context canceled");
+});
+
+test("an expired token is replaced once per call", async () => {
+  const tokens: unknown[] = [];
+  const expired = { ...HEAD, "grpc-status": 16, "grpc-message": "etcdserver: invalid auth token" };
+  const handler: Handler = (stream, turn, headers) => {
+    tokens.push(headers["token"]);
+    if (headers[":path"] === ECHO.path) stream.respond(expired, { endStream: true });
+    else reply(stream, framed(`\x12\x02t${turn}`));
+  };
+  const client = await clientOf(handler, { user: { name: "root", password: "secret" } });
+  await client.logIn({});
+  await expect(call(client)).rejects.toThrow("invalid auth token");
+  expect(tokens).toEqual([undefined, "t0", undefined, "t2"]);
+});
+
+test("messages over the limits fail the call", async () => {
+  const client = await clientOf((stream) => reply(stream, framed("hello")), {
+    sendBytesMax: 2,
+    receiveBytesMax: 4,
+  });
+  await expect(client.call(ECHO, "hi!", {})).rejects.toThrow("send message larger than max (3 vs. 2)");
+  await expect(call(client)).rejects.toThrow("received message larger than max (5 vs. 4)");
+});
+
+test("an unread stream holds up only itself, and its error follows its messages", async () => {
+  const message = Buffer.alloc(65_536);
+  message.writeUInt32BE(message.length - 5, 1);
+  let isSent = false;
+  const client = await clientOf((stream, turn) => {
+    if (turn > 0) return reply(stream, framed("ok"));
+    stream.on("wantTrailers", () => {
+      isSent = true;
+    });
+    return reply(stream, Buffer.alloc(100 * message.length, message), 14);
+  });
+  const stream = await client.stream(BIDI);
+  // These round trips would be enough to transfer everything.
+  for (let i = 0; i < 20; i++) expect(await call(client)).toBe("ok");
+  expect(isSent).toBe(false);
+  let count = 0;
+  await expect(async () => {
+    for await (const _response of stream) count++;
+  }).rejects.toMatchObject({ code: 14 });
+  expect(count).toBe(100);
+});
+
+test("an unanswered keepalive ping fails the calls of its connection", async () => {
+  const emptySettings = Buffer.of(0, 0, 0, 4, 0, 0, 0, 0, 0);
+  const server = createTcpServer((socket) =>
+    socket
+      .on("error", () => undefined)
+      .resume()
+      .write(emptySettings),
+  );
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  vi.useFakeTimers({ toFake: ["setInterval", "clearInterval"] });
+  onTestFinished(() => {
+    vi.useRealTimers();
+    server.close();
+  });
+  const keepalive = { intervalMs: 10_000, timeoutMs: 1 };
+  const stream = await connect([`127.0.0.1:${(server.address() as AddressInfo).port}`], { keepalive }).stream(
+    BIDI,
+  );
+  vi.advanceTimersByTime(keepalive.intervalMs);
+  await expect(stream[Symbol.asyncIterator]().next()).rejects.toMatchObject({ code: 14 });
+});

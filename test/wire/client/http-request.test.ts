@@ -1,0 +1,68 @@
+import { once } from "node:events";
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { createServer, type Server } from "node:http";
+import { createServer as createSecureServer } from "node:https";
+import { type AddressInfo, connect } from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterEach, describe, expect, onTestFinished, test } from "vitest";
+import { silentLogger } from "#lib/log/logger.ts";
+import { HttpClient } from "#wire/client/http-client.ts";
+import { selfSigned } from "#wire/pki/self-signed.ts";
+
+const servers: Server[] = [];
+
+afterEach(() => {
+  for (const server of servers.splice(0)) {
+    server.closeAllConnections();
+    server.close();
+  }
+});
+
+async function listen(server: Server): Promise<number> {
+  servers.push(server.listen(0, "127.0.0.1"));
+  await once(server, "listening");
+  return (server.address() as AddressInfo).port;
+}
+
+async function bodyOf(url: string, route: { tls?: { ca: Buffer }; proxyUrl: URL }): Promise<string> {
+  const client = new HttpClient({ tls: () => route.tls ?? {}, proxyFor: () => route.proxyUrl });
+  return (await client.request(new URL(url), { method: "PUT", body: "value=x", timeoutMs: 5000 })).body;
+}
+
+describe("through a proxy", () => {
+  test("it gets the whole URL, whose host it is for, and who asks", async () => {
+    const proxy = createServer((request, response) => {
+      const { host, authorization = "", "proxy-authorization": user } = request.headers;
+      response.end([request.method, request.url, host, user, authorization].join(" "));
+    });
+    const proxyUrl = new URL(`http://me:p%40ss@127.0.0.1:${await listen(proxy)}`);
+    expect(await bodyOf("http://discovery.internal:8087/t/1?a=b#c", { proxyUrl })).toBe(
+      `PUT http://discovery.internal:8087/t/1?a=b discovery.internal:8087 Basic ${btoa("me:p@ss")} `,
+    );
+  });
+
+  test("it gets a name and a port only where the service speaks TLS", async () => {
+    const folder = mkdtempSync(join(tmpdir(), "quorate-proxy-"));
+    onTestFinished(() => rmSync(folder, { recursive: true }));
+    const files = await selfSigned(folder, ["discovery.internal"], 1, silentLogger);
+    const [cert, key] = [readFileSync(files.certFile), readFileSync(files.keyFile)];
+    const service = await listen(
+      createSecureServer({ cert, key }, (request, response) => request.pipe(response)),
+    );
+    const asked: string[] = [];
+    const proxy = createServer().on("connect", (request, socket) => {
+      asked.push(request.url ?? "");
+      if (request.url === "discovery.internal:443") {
+        const there = connect(service, "127.0.0.1", () => socket.write("HTTP/1.1 200 OK\r\n\r\n"));
+        there.pipe(socket).pipe(there);
+      } else socket.end("HTTP/1.1 403 Forbidden\r\n\r\n");
+    });
+    const route = { tls: { ca: cert }, proxyUrl: new URL(`http://127.0.0.1:${await listen(proxy)}`) };
+    expect(await bodyOf("https://discovery.internal/t", route)).toBe("value=x");
+    expect(asked).toEqual(["discovery.internal:443"]);
+    await expect(bodyOf("https://elsewhere.internal:1/t", route)).rejects.toThrow(
+      "the proxy refused to connect to elsewhere.internal:1: 403 Forbidden",
+    );
+  });
+});

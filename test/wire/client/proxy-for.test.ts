@@ -1,0 +1,51 @@
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { expect, onTestFinished, test } from "vitest";
+import { dial } from "#wire/client/dial.ts";
+import { grpcTarget } from "#wire/client/grpc-target.ts";
+import { proxyFor } from "#wire/client/proxy-for.ts";
+
+const PROXY = { HTTPS_PROXY: "http://proxy.example:3128" };
+
+test.for([
+  ["10.0.0.1", {}, undefined],
+  ["10.0.0.1", { HTTP_PROXY: "http://proxy.example:3128" }, undefined],
+  ["10.0.0.1", PROXY, "proxy.example:3128"],
+  ["10.0.0.1", { https_proxy: "proxy.example:3128" }, "proxy.example:3128"],
+  ["localhost", PROXY, undefined],
+  ["127.0.0.9", PROXY, undefined],
+  ["::1", PROXY, undefined],
+  ["etcd.example", { ...PROXY, NO_PROXY: "*" }, undefined],
+  ["etcd.example", { ...PROXY, NO_PROXY: "other, Example" }, undefined],
+  ["etcd.example", { ...PROXY, no_proxy: ".example" }, undefined],
+  ["example", { ...PROXY, NO_PROXY: ".example" }, "proxy.example:3128"],
+  ["badexample", { ...PROXY, NO_PROXY: "example" }, "proxy.example:3128"],
+  ["etcd.example", { ...PROXY, NO_PROXY: "example:2379" }, undefined],
+  ["etcd.example", { ...PROXY, NO_PROXY: "example:1" }, "proxy.example:3128"],
+  ["10.0.0.1", { ...PROXY, NO_PROXY: "10.0.0.0/8" }, undefined],
+  ["11.0.0.1", { ...PROXY, NO_PROXY: "10.0.0.0/8" }, "proxy.example:3128"],
+  ["fd00::1", { ...PROXY, NO_PROXY: "fd00::/8,10.0.0.0/8" }, undefined],
+  ["fd00::1", { ...PROXY, NO_PROXY: "fd00::1" }, undefined],
+] as const)("to %s, where the environment is %j", ([host, environment, proxy]) => {
+  expect(proxyFor(host, 2379, environment)?.host).toBe(proxy);
+});
+
+test("a tunnel goes to the member, and sends the credentials to the proxy", async () => {
+  const asked: unknown[] = [];
+  const proxy = createServer().on("connect", ({ url, headers }, socket) => {
+    asked.push(url, headers["proxy-authorization"]);
+    if (url === "10.0.0.1:2379") socket.end("HTTP/1.1 200 OK\r\n\r\nhello");
+    else socket.end("HTTP/1.1 403 Forbidden\r\n\r\n");
+  });
+  await new Promise<void>((resolve) => proxy.listen(0, "127.0.0.1", resolve));
+  onTestFinished(() => void proxy.close());
+  const { port } = proxy.address() as AddressInfo;
+  const url = new URL(`http://user:p%40ss@127.0.0.1:${port}`);
+  const socket = await dial(grpcTarget("10.0.0.1:2379", false), { proxy: url });
+  const [greeting] = await socket.toArray();
+  expect(String(greeting)).toBe("hello");
+  expect(asked).toEqual(["10.0.0.1:2379", `Basic ${btoa("user:p@ss")}`]);
+  await expect(dial(grpcTarget("[fd00::1]:1", false), { proxy: url })).rejects.toThrow(
+    "the proxy refused to connect to [fd00::1]:1: 403",
+  );
+});

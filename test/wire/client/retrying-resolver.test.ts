@@ -1,0 +1,59 @@
+import { expect, test } from "vitest";
+import type { NameResolver } from "#wire/client/resolver.ts";
+import { RetryingResolver } from "#wire/client/retrying-resolver.ts";
+import { recordingLogger, zone } from "#test/node/bootstrap/support.ts";
+
+const NEVER = new AbortController().signal;
+
+function failing(times: number, code = "ENOTFOUND"): NameResolver & { asked: number } {
+  const resolver = {
+    asked: 0,
+    services: () => Promise.resolve([]),
+    addresses: () => {
+      resolver.asked++;
+      return resolver.asked <= times
+        ? Promise.reject(Object.assign(new Error("x"), { code }))
+        : Promise.resolve(["192.0.2.1"]);
+    },
+  };
+  return resolver;
+}
+
+test("a host is asked for once", async () => {
+  const names = failing(0);
+  const resolver = new RetryingResolver(names, recordingLogger().logger, NEVER);
+  expect(await resolver.addresses("a")).toEqual(["192.0.2.1"]);
+  expect(await resolver.addresses("a")).toEqual(["192.0.2.1"]);
+  expect(names.asked).toBe(1);
+});
+
+test("one that has no address yet is asked for again, and the log says so", async () => {
+  const { logger, lines } = recordingLogger();
+  const resolver = new RetryingResolver(failing(1), logger, NEVER);
+  expect(await resolver.addresses("a")).toEqual(["192.0.2.1"]);
+  expect(lines.map(({ msg, error }) => [msg, error])).toEqual([
+    ["failed to resolve URL Host", "lookup a: no such host"],
+    ["resolved URL Host", undefined],
+  ]);
+});
+
+test.each([
+  ["ENOTFOUND", "lookup a: no such host"],
+  ["ENODATA", "lookup a: no such host"],
+  ["ESERVFAIL", "lookup a: server misbehaving"],
+  ["EAI_AGAIN", "lookup a: i/o timeout"],
+  ["EOTHER", "lookup a: x"],
+])("when the time is up it says why, as Go does: %s", async (code, message) => {
+  const { logger, lines } = recordingLogger();
+  const resolver = new RetryingResolver(failing(Number.POSITIVE_INFINITY, code), logger, NEVER, 0);
+  await expect(resolver.addresses("a")).rejects.toThrow(message);
+  expect(lines.map(({ msg }) => msg)).toEqual(["failed to resolve URL Host; returning"]);
+});
+
+test("waiting ends with the signal", async () => {
+  const controller = new AbortController();
+  const resolver = new RetryingResolver(zone({}, {}), recordingLogger().logger, controller.signal);
+  const asked = resolver.addresses("a");
+  controller.abort();
+  await expect(asked).rejects.toThrow(/abort/i);
+});

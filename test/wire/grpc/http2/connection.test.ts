@@ -1,0 +1,288 @@
+/** A connection on its own: how it writes, waits, drains and ends. */
+import { gzipSync } from "node:zlib";
+import { beforeEach, expect, test, vi } from "vitest";
+import { silentLogger } from "#lib/log/logger.ts";
+import { SlowClientBudget } from "#lib/limits/slow-client-budget.ts";
+import { FrameFlag, FrameType, Setting } from "#wire/grpc/http2/http2.ts";
+import { stopClock } from "#test/support/stop-clock.ts";
+import {
+  block,
+  call,
+  data,
+  frame,
+  grpcHeaders,
+  HELLO,
+  headers,
+  message,
+  settings,
+} from "../support/frames.ts";
+import { accept, Pipe } from "../support/pipe.ts";
+import { codeOf } from "../support/raw-client.ts";
+
+// On a busy machine a connection would yield in the middle of its input.
+beforeEach(() => stopClock());
+
+const budgetOf = (softBytes: number): SlowClientBudget =>
+  new SlowClientBudget({ softBytes, hardBytes: 10_000_000 }, silentLogger);
+const kinds = (pipe: Pipe): string[] => pipe.seen.map(({ type, streamId }) => `${type} ${streamId}`);
+
+test("the answers of one turn leave in one write", async () => {
+  const pipe = new Pipe({ accept });
+  pipe.receive(HELLO);
+  await pipe.settled();
+  const before = pipe.writes;
+  pipe.receive(...Array.from({ length: 50 }, (_, at) => call(at * 2 + 1, at % 2 === 0 ? "Echo" : "Later")));
+  await pipe.settled();
+  // One write carries the synchronous responses, and one the asynchronous ones.
+  expect(pipe.writes - before).toBe(2);
+  expect(pipe.seen.filter(({ type, isLast }) => type === "headers" && isLast)).toHaveLength(50);
+});
+
+test("an answer that comes later is three frames, and two of them a few bytes", async () => {
+  const pipe = new Pipe({ accept });
+  pipe.receive(HELLO, call(1, "Echo"));
+  await pipe.settled();
+  const before = pipe.seen.length;
+  pipe.receive(call(3, "Echo", Buffer.from("hello")));
+  await pipe.settled();
+  const [head, body, trailers] = pipe.seen.slice(before);
+  expect(head).toMatchObject({ headers: [":status", "200", "content-type", "application/grpc"] });
+  expect(head?.payload.toString("hex")).toBe("88bf");
+  expect(body?.payload.toString("latin1")).toBe("\0\0\0\0\u0005hello");
+  expect(trailers).toMatchObject({ headers: ["grpc-status", "0"], isLast: true });
+  expect(trailers?.payload.toString("hex")).toBe("be");
+});
+
+test("a client that does not read what it has us say is read no further, until it does", async () => {
+  const pipe = new Pipe({ accept, streamsMax: 0 });
+  pipe.receive(HELLO);
+  await pipe.settled();
+  pipe.stall();
+  const list = block(["x", "y"]);
+  const refused = (from: number): Buffer[] =>
+    Array.from({ length: 1000 }, (_, at) =>
+      frame(FrameType.headers, FrameFlag.endHeaders, from + at * 2, list),
+    );
+  let from = 1;
+  for (let times = 0; times < 9 && !pipe.isPaused; times++, from += 2000) {
+    pipe.receive(...refused(from));
+    await pipe.settled();
+  }
+  expect(pipe.isPaused).toBe(true);
+  // Each takes 13 bytes, and the bound is 64 KiB.
+  expect(from).toBe(12_001);
+  pipe.read();
+  await pipe.settled();
+  expect(pipe.isPaused).toBe(false);
+  expect(pipe.failures).toEqual([]);
+});
+
+test("a client that reads is read on, though word of what has left always comes late, as with TLS", async () => {
+  const pipe = new Pipe({ accept, streamsMax: 0 });
+  pipe.receive(HELLO);
+  await pipe.settled();
+  const list = block(["x", "y"]);
+  for (let from = 1; from < 14_001; from += 2000) {
+    pipe.stall();
+    pipe.receive(
+      ...Array.from({ length: 1000 }, (_, at) =>
+        frame(FrameType.headers, FrameFlag.endHeaders, from + at * 2, list),
+      ),
+    );
+    await pipe.settled();
+    pipe.read();
+    await pipe.settled();
+    expect(pipe.isPaused).toBe(false);
+  }
+});
+
+test("a message of half a window has room, wherever in the window it begins", async () => {
+  const pipe = new Pipe({ accept });
+  const send = (bytes: Buffer): void => {
+    for (let at = 0; at < bytes.length; at += 16_384) {
+      pipe.receive(data(1, bytes.subarray(at, at + 16_384), false));
+    }
+  };
+  pipe.receive(HELLO, headers(1, grpcHeaders("Chat")));
+  send(message(Buffer.alloc(32_762)));
+  // This fills the window and leaves the message four bytes short.
+  send(message(Buffer.alloc(32_767)).subarray(0, 32_768));
+  await pipe.settled();
+  expect(kinds(pipe)).toContain("windowUpdate 1");
+});
+
+test("one that never says what it allows is given up after ten seconds", () => {
+  const pipe = new Pipe({}, 1000);
+  pipe.connection.tick(10_999);
+  expect(pipe.failures).toEqual([]);
+  pipe.connection.tick(11_000);
+  expect(pipe.failures).toEqual(["no SETTINGS frame received"]);
+});
+
+test("a silent one is pinged, and closed when it does not answer", async () => {
+  const start = performance.now();
+  const pipe = new Pipe({ keepalive: { minTimeMs: 0, intervalMs: 1000, timeoutMs: 500 } }, start);
+  pipe.receive(HELLO);
+  await pipe.settled();
+  pipe.connection.tick(start + 2000);
+  await pipe.settled();
+  const ping = pipe.seen.find(({ type }) => type === "ping");
+  pipe.receive(frame(FrameType.ping, FrameFlag.ack, 0, ping?.payload));
+  await pipe.settled();
+  pipe.connection.tick(start + 2600);
+  await pipe.settled();
+  expect(pipe.isClosed).toBe(false);
+  pipe.connection.tick(start + 4000);
+  pipe.connection.tick(start + 4500);
+  await pipe.settled();
+  expect(pipe.isClosed).toBe(true);
+});
+
+test("a drain: no new calls from when the client has heard of it, and the end with the last answer", async () => {
+  const pipe = new Pipe({ accept });
+  pipe.receive(HELLO, headers(1, grpcHeaders("Chat")));
+  await pipe.settled();
+  pipe.connection.drain();
+  await pipe.settled();
+  const ping = pipe.seen.find(({ type }) => type === "ping");
+  const [first] = pipe.seen.filter(({ type }) => type === "goAway");
+  expect(first?.payload.readUInt32BE()).toBe(2 ** 31 - 1);
+  // The client sent this call before it read the GOAWAY.
+  pipe.receive(call(3, "Echo"), frame(FrameType.ping, FrameFlag.ack, 0, ping?.payload));
+  await pipe.settled();
+  expect(pipe.seen.some(({ streamId, isLast }) => streamId === 3 && isLast)).toBe(true);
+  const [, last] = pipe.seen.filter(({ type }) => type === "goAway");
+  expect(last?.payload.readUInt32BE()).toBe(3);
+  // The client sent this call after it read the GOAWAY.
+  pipe.receive(call(5, "Echo"));
+  await pipe.settled();
+  expect(kinds(pipe)).not.toContain("headers 5");
+  expect(pipe.isClosed).toBe(false);
+  pipe.receive(data(1, Buffer.alloc(0)));
+  await pipe.settled();
+  expect(kinds(pipe).at(-1)).toBe("headers 1");
+  expect(pipe.connection.socket.writableEnded).toBe(true);
+});
+
+test("what comes of streams that a drain has cut off is read past", async () => {
+  const pipe = new Pipe({ accept });
+  pipe.receive(HELLO, headers(1, grpcHeaders("Chat")));
+  await pipe.settled();
+  pipe.connection.drain();
+  await pipe.settled();
+  const ping = pipe.seen.find(({ type }) => type === "ping");
+  pipe.receive(frame(FrameType.ping, FrameFlag.ack, 0, ping?.payload));
+  pipe.receive(
+    headers(3, grpcHeaders("Chat")),
+    data(3, message(Buffer.alloc(5)), false),
+    data(3, Buffer.alloc(0)),
+  );
+  await pipe.settled();
+  expect(pipe.failures).toEqual([]);
+  expect(kinds(pipe).filter((kind) => kind.endsWith(" 3"))).toEqual([]);
+});
+
+test("DATA beyond the connection's window ends it", async () => {
+  const pipe = new Pipe({ accept });
+  // A single chunk keeps the window from being refilled in between. Data of refused streams also counts.
+  const flood = Array.from({ length: 260 }, () => data(1, Buffer.alloc(16_384), false));
+  pipe.receive(HELLO, headers(1, grpcHeaders("Nothing")), ...flood);
+  await pipe.settled();
+  expect(pipe.failures).toEqual(["DATA exceeds the connection's window"]);
+  const end = pipe.seen.at(-1);
+  expect(end?.type).toBe("goAway");
+  expect(end === undefined ? "" : codeOf(end)).toBe("flowControlError");
+});
+
+test("what a lost connection held is given back", async () => {
+  const budget = budgetOf(1_000_000);
+  const open = { streams: 0, streamsMax: 1000 };
+  const pipe = new Pipe({ accept, budget, open });
+  const half = message(Buffer.alloc(50_000)).subarray(0, 16_000);
+  pipe.receive(
+    HELLO,
+    ...[1, 3, 5].map((id) => Buffer.concat([headers(id, grpcHeaders("Echo")), data(id, half, false)])),
+  );
+  await pipe.settled();
+  expect([budget.bytes, open.streams]).toEqual([48_000, 3]);
+  pipe.break();
+  await pipe.settled();
+  expect([budget.bytes, open.streams]).toEqual([0, 0]);
+  expect(pipe.isClosed).toBe(true);
+});
+
+test("when the shared budget is exhausted, clients with much unsent output must wait", async () => {
+  const budget = budgetOf(275_000);
+  const slow = [0, 1, 2].map(() => new Pipe({ accept, budget }));
+  const closed = settings([Setting.initialWindowSize, 0]);
+  const large = [
+    message(Buffer.alloc(16_000)).subarray(0, 16_000),
+    message(Buffer.alloc(16_000)).subarray(16_000),
+  ] as const;
+  const ask = (id: number): Buffer =>
+    Buffer.concat([headers(id, grpcHeaders("Echo")), data(id, large[0], false), data(id, large[1])]);
+  for (const pipe of slow) {
+    pipe.receive(HELLO, closed);
+    for (let at = 0; at < 10; at++) pipe.receive(ask(at * 2 + 1));
+    await pipe.settled();
+  }
+  const begun = slow.map((pipe) => pipe.seen.filter(({ type }) => type === "headers").length);
+  // The first two clients exhaust the shared budget, so the third gets only its fair share.
+  expect(begun).toEqual([10, 6, 5]);
+  const quick = new Pipe({ accept, budget });
+  quick.receive(HELLO, ask(1));
+  await quick.settled();
+  expect(quick.seen.filter(({ type, isLast }) => type === "headers" && isLast)).toHaveLength(1);
+  slow[0]?.break();
+  await slow[0]?.settled();
+  slow[2]?.receive(settings([Setting.initialWindowSize, 65_535]));
+  await slow[2]?.settled();
+  expect(slow[2]?.seen.filter(({ type }) => type === "headers").length).toBeGreaterThan(6);
+  for (const pipe of slow) pipe.break();
+  await quick.settled();
+  expect(budget.bytes).toBe(0);
+});
+
+test("an unexpected exception in the framing is reported and ends only its connection", async () => {
+  const bugs: unknown[] = [];
+  const pipe = new Pipe({
+    accept() {
+      throw new TypeError("a planted bug");
+    },
+    onBug: (error) => void bugs.push(error),
+  });
+  pipe.receive(HELLO, call(1, "Echo"));
+  await pipe.settled();
+  expect([bugs, pipe.isClosed]).toEqual([[new TypeError("a planted bug")], true]);
+});
+
+test("slow compressed input is spread over several turns, and none of it is lost", async () => {
+  const pipe = new Pipe({
+    accept(...args) {
+      vi.advanceTimersByTime(10);
+      return accept(...args);
+    },
+  });
+  const list = grpcHeaders("Count", "grpc-encoding", "gzip");
+  const packed = message(gzipSync(Buffer.alloc(1000)), 1);
+  const ids = Array.from({ length: 10 }, (_, at) => at * 2 + 1);
+  pipe.receive(
+    HELLO,
+    ...ids.flatMap((id) => [headers(id, list), data(id, Buffer.alloc(100 * packed.length, packed))]),
+  );
+  const counts = (): string[] =>
+    pipe.seen.filter(({ type }) => type === "data").map(({ payload }) => payload.toString("latin1", 5));
+  await pipe.settled();
+  expect(counts().length).toBeLessThan(5);
+  await expect.poll(counts).toEqual(ids.map(() => "100000"));
+});
+
+test("a connection with many idle streams leaves streams for other connections", async () => {
+  const open = { streams: 0, streamsMax: 60 };
+  const [greedy, other] = [new Pipe({ accept, open }), new Pipe({ accept, open })];
+  greedy.receive(HELLO, ...Array.from({ length: 60 }, (_, at) => headers(at * 2 + 1, grpcHeaders("Stuck"))));
+  await greedy.settled();
+  other.receive(HELLO, call(1, "Echo"));
+  await other.settled();
+  expect(kinds(other)).toContain("data 1");
+});

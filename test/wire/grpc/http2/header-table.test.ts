@@ -1,0 +1,28 @@
+import { expect, test } from "vitest";
+import { HeaderTable } from "#wire/grpc/http2/header-table.ts";
+
+test("the fixed table (RFC 7541 Appendix A)", () => {
+  const table = new HeaderTable(4096);
+  const at = (index: number): (string | undefined)[] => [table.nameAt(index), table.valueAt(index)];
+  expect(at(1)).toEqual([":authority", ""]);
+  expect(at(8)).toEqual([":status", "200"]);
+  expect(at(16)).toEqual(["accept-encoding", "gzip, deflate"]);
+  expect(at(31)).toEqual(["content-type", ""]);
+  expect(at(61)).toEqual(["www-authenticate", ""]);
+  expect(table.nameAt(0)).toBeUndefined();
+  expect(table.nameAt(62)).toBeUndefined();
+  expect([table.indexOf(":method", "POST"), table.indexOfName(":path"), table.indexOfName("x")]).toEqual([
+    3, 4, 0,
+  ]);
+});
+
+test("the newest has the lowest number, and the oldest goes first", () => {
+  const table = new HeaderTable(100);
+  table.add("a", "1");
+  table.add("b", "2");
+  expect([table.indexOf("b", "2"), table.indexOf("a", "1")]).toEqual([62, 63]);
+  table.add("c", "3");
+  expect([table.indexOf("c", "3"), table.indexOf("b", "2"), table.indexOf("a", "1")]).toEqual([62, 63, 0]);
+  table.add("d", "x".repeat(100));
+  expect(table.nameAt(62)).toBeUndefined();
+});

@@ -1,0 +1,41 @@
+import { expect, test } from "vitest";
+import { type LongMessage, ReceiveBudget } from "#wire/grpc/http2/receive-budget.ts";
+
+const MEBIBYTE = 1024 * 1024;
+
+test("the bytes that one connection holds are limited", () => {
+  const budget = new ReceiveBudget();
+  expect(budget.hold(64 * MEBIBYTE)).toBe(true);
+  expect(budget.hold(1)).toBe(false);
+  budget.release(2);
+  expect(budget.hold(1)).toBe(true);
+});
+
+test("long messages have their turn one after the other, and none is passed over", () => {
+  const budget = new ReceiveBudget();
+  const granted: string[] = [];
+  const begin = (name: string, mebibytes: number): LongMessage =>
+    budget.beginLong(mebibytes * MEBIBYTE, () => void granted.push(name));
+  const [a, b] = [begin("a", 20), begin("b", 12)];
+  begin("c", 30);
+  begin("d", 1);
+  expect(granted).toEqual(["a", "b"]);
+  budget.endLong(a);
+  expect(granted).toEqual(["a", "b"]);
+  budget.endLong(b);
+  expect(granted).toEqual(["a", "b", "c", "d"]);
+});
+
+test("one that is not wanted any more has no turn, and one that is larger than all room is let in alone", () => {
+  const budget = new ReceiveBudget();
+  const granted: string[] = [];
+  const begin = (name: string, mebibytes: number): LongMessage =>
+    budget.beginLong(mebibytes * MEBIBYTE, () => void granted.push(name));
+  const huge = begin("huge", 1000);
+  const gone = begin("gone", 1);
+  begin("last", 32);
+  budget.endLong(gone);
+  expect(granted).toEqual(["huge"]);
+  budget.endLong(huge);
+  expect(granted).toEqual(["huge", "last"]);
+});

@@ -1,0 +1,54 @@
+/** Deadlines on single reads and writes. */
+import { type AddressInfo, connect, createServer, type Socket } from "node:net";
+import { expect, onTestFinished, test } from "vitest";
+import { holdToDeadlines } from "#wire/server/deadlines.ts";
+
+/** Both ends of one connection. */
+async function pair(): Promise<{ readonly here: Socket; readonly there: Socket }> {
+  const server = createServer();
+  const accepted = new Promise<Socket>((resolve) => server.once("connection", resolve));
+  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
+  const there = connect((server.address() as AddressInfo).port, "127.0.0.1");
+  there.on("error", () => undefined);
+  const here = await accepted;
+  onTestFinished(() => {
+    here.destroy();
+    there.destroy();
+    server.close();
+  });
+  return { here, there };
+}
+
+const failure = (socket: Socket): Promise<Error> => new Promise((resolve) => socket.once("error", resolve));
+
+test("what is written and never taken ends the connection, though more is written all the time", async () => {
+  const { here, there } = await pair();
+  there.pause();
+  holdToDeadlines(here, { writeMs: 50, readMs: 0, reading: () => false });
+  const failed = failure(here);
+  const writing = setInterval(() => here.write(Buffer.alloc(1024 * 1024)), 5);
+  expect((await failed).message).toBe("write: i/o timeout");
+  clearInterval(writing);
+});
+
+test("silence ends the connection, but only while somebody waits for bytes", async () => {
+  const { here, there } = await pair();
+  let isReading = false;
+  holdToDeadlines(here, { writeMs: 0, readMs: 30, reading: () => isReading });
+  here.resume();
+  const quiet = new Promise((resolve) => {
+    setTimeout(resolve, 100);
+  });
+  await quiet;
+  expect(here.destroyed).toBe(false);
+  there.write("x");
+  isReading = true;
+  expect((await failure(here)).message).toBe("read: i/o timeout");
+});
+
+test("without deadlines there is no watch", async () => {
+  const { here } = await pair();
+  const before = here.listenerCount("close");
+  holdToDeadlines(here, { writeMs: 0, readMs: 0, reading: () => true });
+  expect(here.listenerCount("close")).toBe(before);
+});

@@ -1,0 +1,77 @@
+/** Binding to addresses, and what is said when that fails. */
+import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { createServer, type Server } from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+import { joinHostPort } from "#lib/host-port.ts";
+import { boundTo, type ListenAddress, listen } from "#wire/server/listen.ts";
+
+async function open(address: ListenAddress, reusePort = false): Promise<Server> {
+  const server = createServer();
+  await listen(server, { address, namedBy: "--flag URL", reusePort });
+  onTestFinished(() => {
+    server.close();
+  });
+  return server;
+}
+
+const portOf = (server: Server): number => Number(boundTo(server).split(":").at(-1));
+
+function emptyFolder(): string {
+  const folder = mkdtempSync(join(tmpdir(), "quorate-listen-"));
+  onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
+  return folder;
+}
+
+test("IPv4, IPv6, and a name, of which the IPv4 address counts", async () => {
+  expect(boundTo(await open({ host: "127.0.0.1", port: 0 }))).toMatch(/^127\.0\.0\.1:\d+$/);
+  expect(boundTo(await open({ host: "::1", port: 0 }))).toMatch(/^\[::1\]:\d+$/);
+  expect(boundTo(await open({ host: "localhost", port: 0 }))).toMatch(/^127\.0\.0\.1:\d+$/);
+  expect([joinHostPort("::", 1), joinHostPort("a.test", 1)]).toEqual(["[::]:1", "a.test:1"]);
+});
+
+test("what is in the way is named, with the way out", async () => {
+  const port = portOf(await open({ host: "127.0.0.1", port: 0 }));
+  await expect(open({ host: "127.0.0.1", port })).rejects.toThrow(
+    "cannot listen on --flag URL: the port is in use; stop the program that uses it, or choose another port",
+  );
+  await expect(open({ host: "192.0.2.1", port: 0 })).rejects.toThrow(
+    "this machine does not have that address",
+  );
+  await expect(open({ host: "nowhere.invalid", port: 0 })).rejects.toThrow(
+    /the name has no address|cannot be looked up now/,
+  );
+});
+
+test("a port can be shared by those who say so", async () => {
+  const port = portOf(await open({ host: "127.0.0.1", port: 0 }, true));
+  await open({ host: "127.0.0.1", port }, true);
+  await expect(open({ host: "127.0.0.1", port })).rejects.toThrow("the port is in use");
+});
+
+test("a socket file is there while it is listened on, and a stale one is replaced", async () => {
+  const path = join(emptyFolder(), "localhost:2379");
+  const first = await open({ path });
+  expect(boundTo(first)).toBe(path);
+  await expect(open({ path })).rejects.toThrow("another program listens on that socket file");
+  await new Promise((resolve) => first.close(resolve));
+  expect(existsSync(path)).toBe(false);
+
+  // What a killed program leaves behind: a bound socket that nobody listens on.
+  const { spawnSync } = await import("node:child_process");
+  const leave = `require("net").createServer().listen(${JSON.stringify(path)}, () => process.kill(process.pid, 9))`;
+  spawnSync(process.execPath, ["-e", leave]);
+  expect(existsSync(path)).toBe(true);
+  await open({ path });
+});
+
+test("a file that is no socket is left alone, and so is a folder that is not there", async () => {
+  const folder = emptyFolder();
+  const path = join(folder, "data");
+  writeFileSync(path, "precious");
+  await expect(open({ path })).rejects.toThrow("the file exists and is not a socket");
+  await expect(open({ path: join(folder, "none", "s") })).rejects.toThrow(
+    /cannot listen on --flag URL: (the socket's directory does not exist|permission denied)/,
+  );
+});

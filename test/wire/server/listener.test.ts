@@ -1,0 +1,463 @@
+/** A listener: what comes in, in which protocol, and what is kept out. */
+import { readFileSync } from "node:fs";
+import { type IncomingMessage, request, type ServerResponse } from "node:http";
+import { connect as connectHttp2 } from "node:http2";
+import { connect, type Socket } from "node:net";
+import { join } from "node:path";
+import { type ConnectionOptions, connect as connectTls, type TLSSocket } from "node:tls";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
+import type { LogFields } from "#lib/log/logger.ts";
+import { createLogger, silentLogger } from "#lib/log/logger.ts";
+import { Http2Server } from "#wire/server/http2.ts";
+import { Listener, type ListenerLimits, type ListenerOptions } from "#wire/server/listener.ts";
+import { openServerTls, type ServerTlsOptions } from "#wire/pki/server-tls.ts";
+import { HAS_OPENSSL, makeAuthority } from "#test/support/certificates.ts";
+import { stopClock } from "#test/support/stop-clock.ts";
+
+const LIMITS: ListenerLimits = {
+  headerBytesMax: 4096,
+  headerCountMax: 100,
+  connectionsMax: 100,
+  headersMs: 10_000,
+  requestMs: 10_000,
+  checkMs: 20,
+  keepAliveMs: 10_000,
+  stalledMs: 0,
+  readMs: 0,
+  writeMs: 0,
+};
+
+interface Opened extends Listener {
+  readonly port: number;
+  readonly rejected: LogFields[];
+}
+
+async function open(options: Partial<ListenerOptions> = {}): Promise<Opened> {
+  const rejected: LogFields[] = [];
+  const listener = await Listener.open({
+    address: { host: "127.0.0.1", port: 0 },
+    namedBy: "--test",
+    plain: options.tls === undefined,
+    tls: undefined,
+    limits: LIMITS,
+    onRequest: (incoming, outgoing) => outgoing.end(`served ${incoming.method} ${incoming.url}`),
+    onHttp2: undefined,
+    onRejected: (fields) => rejected.push(fields),
+    logger: silentLogger,
+    ...options,
+  });
+  onTestFinished(() => listener.close(0));
+  return Object.assign(listener, { rejected, port: Number(listener.urls[0]?.split(":").at(-1)) });
+}
+
+interface Wire {
+  readonly socket: Socket;
+  readonly until: (pattern: RegExp) => Promise<string>;
+  /** Everything that came, when the listener has closed the connection. */
+  readonly closed: Promise<string>;
+}
+
+function wireOf(socket: Socket): Wire {
+  let text = "";
+  const looks = new Set<() => void>();
+  socket.setEncoding("latin1").on("error", () => undefined);
+  socket.on("data", (chunk: string) => {
+    text += chunk;
+    for (const look of looks) look();
+  });
+  onTestFinished(() => {
+    socket.destroy();
+  });
+  const closed = new Promise<string>((resolve) => socket.once("close", () => resolve(text)));
+  return {
+    socket,
+    closed,
+    until: (pattern) =>
+      new Promise((resolve, reject) => {
+        const look = (): void => (pattern.test(text) ? resolve(text) : undefined);
+        looks.add(look);
+        look();
+        void closed.then(() => reject(new Error(`closed before ${String(pattern)}: ${text}`)));
+      }),
+  };
+}
+
+const wire = ({ port }: Opened): Wire => wireOf(connect({ port, host: "127.0.0.1" }));
+const secureWire = ({ port }: Opened, options: ConnectionOptions): Wire =>
+  wireOf(connectTls({ port, host: "127.0.0.1", ...options }));
+
+const GET = "GET /a HTTP/1.1\r\nHost: q\r\n\r\n";
+const PREFACE = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
+
+describe("plain", () => {
+  test("HTTP/1.1 is served, and HTTP/2 is handed over with all its bytes", async () => {
+    const taken = Promise.withResolvers<string>();
+    const listener = await open({
+      onHttp2: (socket) => {
+        socket.once("data", (chunk: Buffer) => taken.resolve(chunk.toString())).resume();
+      },
+    });
+    const one = wire(listener);
+    one.socket.write(GET);
+    expect(await one.until(/served GET \/a$/)).toMatch(/^HTTP\/1\.1 200 OK/);
+    wire(listener).socket.write(`${PREFACE}and more`);
+    expect(await taken.promise).toBe(`${PREFACE}and more`);
+  });
+
+  test("whoever speaks what is not served is closed", async () => {
+    const http1 = wire(await open());
+    http1.socket.write(PREFACE);
+    expect(await http1.closed).toBe("");
+    const http2 = wire(await open({ onRequest: undefined, onHttp2: () => undefined }));
+    http2.socket.write(GET);
+    expect(await http2.closed).toBe("");
+  });
+
+  test.each([
+    ["garbage", "\x00\x01\x02\r\n\r\n", "400 Bad Request"],
+    ["a TLS handshake", "\x16\x03\x01\x00\x05hello", "400 Bad Request"],
+    ["no Host", "GET / HTTP/1.1\r\n\r\n", "400 Bad Request: missing required Host header"],
+    ["long headers", `GET / HTTP/1.1\r\nHost: q\r\nx: ${"y".repeat(5000)}\r\n\r\n`, "431 Request Header"],
+    ["CONNECT", "CONNECT q:1 HTTP/1.1\r\nHost: q\r\n\r\n", "405 Method Not Allowed"],
+    [
+      "a body that breaks off",
+      "PUT / HTTP/1.1\r\nHost: q\r\nContent-Length: 9\r\n\r\nabc",
+      "400 Bad Request",
+    ],
+  ])("%s is answered as Go's server does", async (what, bytes, status) => {
+    const listener = await open({
+      onRequest: what.includes("body") ? (incoming) => incoming.resume() : undefined,
+    });
+    const served = await open();
+    const one = wire(what.includes("body") ? listener : served);
+    one.socket.write(bytes, "latin1");
+    if (what.includes("body")) one.socket.end();
+    const text = await one.closed;
+    expect(text).toContain(`HTTP/1.1 ${status.slice(0, 3)}`);
+    expect(text).toContain(status);
+    expect(text).toContain("Content-Type: text/plain; charset=utf-8\r\n");
+  });
+
+  test("HTTP/1.0 needs no Host", async () => {
+    const one = wire(await open());
+    one.socket.write("GET /old HTTP/1.0\r\n\r\n");
+    expect(await one.closed).toContain("served GET /old");
+  });
+
+  test("who says nothing, or too slowly, is sent away", async () => {
+    // Only the wait for the first bytes stops. node:http times the headers with its own clock.
+    stopClock("setTimeout", "clearTimeout");
+    const listener = await open({ limits: { ...LIMITS, headersMs: 50 } });
+    const [silent, slow] = [wire(listener), wire(listener)];
+    slow.socket.write("GET / HTTP/1.1\r\nHost");
+    expect(await slow.closed).toContain("408 Request Timeout");
+    vi.advanceTimersByTime(50);
+    expect(await silent.closed).toBe("");
+    vi.useRealTimers();
+  });
+
+  test("a body that does not go on ends its connection; one that nobody reads does not", async () => {
+    const limits = { ...LIMITS, readMs: 60 };
+    const waiting = wire(await open({ limits, onRequest: (incoming) => incoming.resume() }));
+    const body = "PUT / HTTP/1.1\r\nHost: q\r\nContent-Length: 1000000\r\n\r\n";
+    waiting.socket.write(`${body}abc`);
+    expect(await waiting.closed).toBe("");
+
+    const arrived = Promise.withResolvers<ServerResponse>();
+    const unread = wire(
+      await open({
+        limits,
+        onRequest: (incoming, outgoing) => {
+          incoming.pause();
+          arrived.resolve(outgoing);
+        },
+      }),
+    );
+    unread.socket.write(body + "x".repeat(500_000));
+    const answer = await arrived.promise;
+    await new Promise((resolve) => {
+      setTimeout(resolve, 200);
+    });
+    answer.end("read at last");
+    expect(await unread.until(/read at last/)).toContain("200 OK");
+  });
+
+  test("an answer that is not taken ends its connection, though more of it comes", async () => {
+    const gone = Promise.withResolvers<boolean>();
+    const listener = await open({
+      limits: { ...LIMITS, writeMs: 60 },
+      onRequest: (_incoming, outgoing) => {
+        const more = setInterval(() => outgoing.write(Buffer.alloc(1024 * 1024)), 5);
+        outgoing.once("close", () => {
+          clearInterval(more);
+          gone.resolve(outgoing.writableFinished);
+        });
+      },
+    });
+    const one = wire(listener);
+    one.socket.pause();
+    one.socket.write(GET);
+    expect(await gone.promise).toBe(false);
+  });
+
+  test("connections above the limit are closed, and the log says so", async () => {
+    const lines: string[] = [];
+    const logger = createLogger("warn", (line) => lines.push(line));
+    const listener = await open({ limits: { ...LIMITS, connectionsMax: 1 }, logger });
+    const one = wire(listener);
+    one.socket.write(GET);
+    await one.until(/served/);
+    expect(await wire(listener).closed).toBe("");
+    expect(lines.join("")).toContain("too many open connections; rejecting new connections");
+  });
+
+  test("a socket file", async () => {
+    const { folder } = HAS_OPENSSL ? makeAuthority() : { folder: process.cwd() };
+    const path = join(folder, "listener.sock");
+    const listener = await open({ address: { path } });
+    expect(listener.urls).toEqual([`unix://${path}`]);
+    const text = await new Promise((resolve, reject) => {
+      const asked = request({ socketPath: path, path: "/a" }, (answer: IncomingMessage) => {
+        answer.setEncoding("utf8").once("data", resolve);
+      });
+      asked.once("error", reject).end();
+    });
+    expect(text).toBe("served GET /a");
+  });
+});
+
+test("what a connection asks for is done in its order, one after the other", async () => {
+  const begun: (string | undefined)[] = [];
+  const answers: (() => void)[] = [];
+  const listener = await open({
+    onRequest: ({ url }, outgoing) => {
+      begun.push(url);
+      answers.push(() => outgoing.end(`answer to ${url}`));
+    },
+  });
+  const { socket, until } = wire(listener);
+  socket.write(["/1", "/2", "/3"].map((path) => `GET ${path} HTTP/1.1\r\nHost: q\r\n\r\n`).join(""));
+  const other = wire(listener);
+  other.socket.write(GET);
+  await expect.poll(() => begun).toEqual(["/1", "/a"]);
+  answers[0]?.();
+  await until(/answer to \/1/);
+  await expect.poll(() => begun).toEqual(["/1", "/a", "/2"]);
+  answers[2]?.();
+  await expect.poll(() => begun).toEqual(["/1", "/a", "/2", "/3"]);
+  // Who has gone gets nothing done.
+  const gone = wire(listener);
+  gone.socket.write(GET + GET.replace("/a", "/never"));
+  await expect.poll(() => begun.length).toBe(5);
+  gone.socket.destroy();
+  await gone.closed;
+  answers[4]?.();
+  answers[3]?.();
+  expect(await until(/answer to \/3/)).toMatch(/answer to \/1[^]*answer to \/2[^]*answer to \/3/);
+  expect(begun).not.toContain("/never");
+});
+
+describe("close", () => {
+  test("answers what is in flight, and ends what is idle or silent at once", async () => {
+    let release: (() => void) | undefined;
+    const arrived = new Promise<void>((resolve) => {
+      release = resolve;
+    });
+    let answer: ServerResponse | undefined;
+    const listener = await open({
+      onRequest: (incoming, outgoing) => {
+        if (incoming.url === "/idle") outgoing.end("done");
+        else {
+          answer = outgoing;
+          release?.();
+        }
+      },
+    });
+    const [idle, silent, busy] = [wire(listener), wire(listener), wire(listener)];
+    idle.socket.write(GET.replace("/a", "/idle"));
+    await idle.until(/done/);
+    busy.socket.write(GET);
+    await arrived;
+    const closed = listener.close(10_000);
+    await Promise.all([idle.closed, silent.closed]);
+    answer?.end("finished");
+    expect(await busy.closed).toMatch(/finished$/);
+    await closed;
+  });
+
+  test("cuts what is open at the deadline", async () => {
+    const arrived = Promise.withResolvers<void>();
+    const listener = await open({ onRequest: () => arrived.resolve() });
+    const one = wire(listener);
+    one.socket.write(GET);
+    await arrived.promise;
+    await listener.close(20);
+    expect(await one.closed).toBe("");
+  });
+});
+
+describe.skipIf(!HAS_OPENSSL)("TLS (needs openssl)", () => {
+  async function secured(
+    options: Partial<ListenerOptions> = {},
+    more: Partial<ServerTlsOptions> & { readonly mutual?: boolean } = {},
+  ): Promise<{
+    readonly listener: Opened;
+    readonly authority: ReturnType<typeof makeAuthority>;
+    readonly ca: Buffer;
+  }> {
+    const authority = makeAuthority();
+    const trustedCaFile = more.mutual === true ? authority.caFile : undefined;
+    const tls = await openServerTls(
+      { files: authority.issue("listener"), trustedCaFile, ...more },
+      silentLogger,
+    );
+    const listener = await open({ tls, plain: false, ...options });
+    return { listener, authority, ca: readFileSync(authority.caFile) };
+  }
+
+  test("http and https on one port", async () => {
+    const { listener, ca } = await secured({ plain: true });
+    expect(listener.urls.map((url) => url.replace(/\d+$/, ""))).toEqual([
+      "http://127.0.0.1:",
+      "https://127.0.0.1:",
+    ]);
+    for (const one of [wire(listener), secureWire(listener, { ca })]) {
+      one.socket.write(GET);
+      expect(await one.until(/served GET \/a$/)).toContain("200 OK");
+    }
+  });
+
+  test("HTTP/2 by ALPN", async () => {
+    const http2 = new Http2Server({
+      onRequest: (incoming, outgoing) => outgoing.end(`second ${incoming.url}`),
+      requestsMax: 10,
+      headerBytesMax: 4096,
+      headerCountMax: 100,
+      headersMs: 10_000,
+      requestMs: 10_000,
+      keepAliveMs: 10_000,
+      stalledMs: 10_000,
+      logger: silentLogger,
+    });
+    const { listener, ca } = await secured({ onHttp2: (socket) => http2.serve(socket) });
+    const session = connectHttp2(`https://127.0.0.1:${listener.port}`, { ca });
+    onTestFinished(() => session.destroy());
+    const stream = session.request({ ":path": "/b" });
+    stream.setEncoding("utf8");
+    const text = await new Promise((resolve, reject) => {
+      stream.once("data", resolve).once("error", reject);
+      session.once("error", reject);
+    });
+    expect(text).toBe("second /b");
+  });
+
+  test("HTTP/2 by its preface, for those that know nothing of ALPN", async () => {
+    const taken = Promise.withResolvers<string>();
+    const onHttp2 = (socket: Socket): void => {
+      socket.once("data", (chunk: Buffer) => taken.resolve(chunk.toString())).resume();
+    };
+    const { listener, ca } = await secured({ onHttp2 });
+    secureWire(listener, { ca }).socket.write(`${PREFACE}and more`);
+    expect(await taken.promise).toBe(`${PREFACE}and more`);
+  });
+
+  test.each([
+    [undefined, "h2"],
+    [true, "http/1.1"],
+  ])("of both, a client without a wish gets one (preferHttp1: %s)", async (preferHttp1, chosen) => {
+    const { listener, ca } = await secured({
+      onHttp2: (socket) => socket.destroy(),
+      ...(preferHttp1 === undefined ? {} : { preferHttp1 }),
+    });
+    const socket = secureWire(listener, { ca, ALPNProtocols: ["http/1.1", "h2"] }).socket as TLSSocket;
+    await new Promise((resolve) => socket.once("secureConnect", resolve));
+    expect(socket.alpnProtocol).toBe(chosen);
+  });
+
+  test("a rejected client is logged with etcd's fields", async () => {
+    const { listener, authority, ca } = await secured(
+      {},
+      { mutual: true, allowed: { commonNames: ["good"], hostnames: [] } },
+    );
+    const shown = (name: string): ConnectionOptions => {
+      const { certFile, keyFile } = authority.issue(name, 1, "IP:127.0.0.1,DNS:x.test");
+      return { ca, cert: readFileSync(certFile), key: readFileSync(keyFile) };
+    };
+    const good = secureWire(listener, shown("good"));
+    good.socket.write(GET);
+    await good.until(/served/);
+    expect(listener.rejected).toEqual([]);
+
+    await secureWire(listener, {
+      ...shown("bad"),
+      servername: "d.test",
+      checkServerIdentity: () => undefined,
+    }).closed;
+    await secureWire(listener, { ca }).closed;
+    const stranger = makeAuthority().issue("good");
+    const strange = { cert: readFileSync(stranger.certFile), key: readFileSync(stranger.keyFile) };
+    await secureWire(listener, { ca, ...strange }).closed;
+    const plain = wire(listener);
+    plain.socket.write(GET);
+    await plain.closed;
+    wire(listener).socket.end();
+    await expect.poll(() => listener.rejected, { interval: 5 }).toHaveLength(5);
+    expect(listener.rejected.map(({ error }) => error)).toEqual([
+      "client certificate authentication failed",
+      "tls: client didn't provide a certificate",
+      "x509: certificate signed by unknown authority",
+      "tls: first record does not look like a TLS handshake",
+      "EOF",
+    ]);
+    expect(listener.rejected[0]).toMatchObject({
+      "remote-addr": expect.stringMatching(/^127\.0\.0\.1:\d+$/) as string,
+      "server-name": "d.test",
+      "ip-addresses": ["127.0.0.1"],
+      "dns-names": ["x.test"],
+    });
+    for (const { "remote-addr": address } of listener.rejected) expect(address).toMatch(/^127\.0\.0\.1:\d+$/);
+  });
+
+  test("half a handshake, and none", async () => {
+    const { listener } = await secured({ limits: { ...LIMITS, headersMs: 50 } });
+    const [half, silent] = [wire(listener), wire(listener)];
+    half.socket.write("\x16\x03\x01\x02\x00\x01", "latin1");
+    await Promise.all([half.closed, silent.closed]);
+    expect(listener.rejected.map(({ error }) => error)).toEqual([
+      "tls: handshake timed out",
+      "tls: handshake timed out",
+    ]);
+  });
+
+  test("a body that does not go on under TLS", async () => {
+    const { listener, ca } = await secured({
+      limits: { ...LIMITS, readMs: 60 },
+      onRequest: (incoming) => incoming.resume(),
+    });
+    const one = secureWire(listener, { ca });
+    one.socket.write("PUT / HTTP/1.1\r\nHost: q\r\nContent-Length: 9\r\n\r\nabc");
+    expect(await one.closed).toBe("");
+  });
+
+  test("close ends what has shaken hands and said no more", async () => {
+    const { listener, ca } = await secured();
+    const quiet = secureWire(listener, { ca });
+    await new Promise((resolve) => quiet.socket.once("secureConnect", resolve));
+    await listener.close(60_000);
+    expect(await quiet.closed).toBe("");
+  });
+});
+
+test("a body may have any number of short messages, but not of single bytes", async () => {
+  const listener = await open({
+    onRequest: (incoming, outgoing) => incoming.resume().on("end", () => outgoing.end("read")),
+  });
+  const post = (chunk: string): Promise<string> => {
+    const { socket, until } = wire(listener);
+    const chunks = `${chunk.length.toString(16)}\r\n${chunk}\r\n`.repeat(50_000);
+    socket.write(`POST / HTTP/1.1\r\nHost: q\r\nTransfer-Encoding: chunked\r\n\r\n${chunks}0\r\n\r\n`);
+    return until(/read$/);
+  };
+  expect(await post('{"create_request":{"key":"YQ=="}}')).toContain("200 OK");
+  await expect(post("x")).rejects.toThrow("closed");
+});

@@ -1,0 +1,60 @@
+import { connect } from "node:net";
+import { expect, onTestFinished, test } from "vitest";
+import { silentLogger } from "#lib/log/logger.ts";
+import { Listener } from "#wire/server/listener.ts";
+import { takeUpgrade } from "#wire/server/upgrade.ts";
+
+const LIMITS = {
+  headerBytesMax: 4096,
+  headerCountMax: 100,
+  connectionsMax: 100,
+  headersMs: 10_000,
+  requestMs: 10_000,
+  checkMs: 20,
+  keepAliveMs: 10_000,
+  stalledMs: 0,
+  readMs: 0,
+  writeMs: 0,
+};
+
+/** Sends this to a listener that gives connections away at `/taken`. @returns all that comes back. */
+async function tell(text: string): Promise<string> {
+  const listener = await Listener.open({
+    address: { host: "127.0.0.1", port: 0 },
+    namedBy: "--test",
+    plain: true,
+    tls: undefined,
+    limits: LIMITS,
+    webSockets: true,
+    onRequest(incoming, outgoing) {
+      const upgrade = incoming.url === "/taken" ? takeUpgrade(incoming, outgoing) : undefined;
+      if (upgrade !== undefined) upgrade.socket.end(`taken with ${upgrade.head.toString()}`);
+      else if (incoming.url !== "/never") outgoing.end(`served ${incoming.url}`);
+    },
+    onHttp2: undefined,
+    onRejected: () => undefined,
+    logger: silentLogger,
+  });
+  onTestFinished(() => listener.close(0));
+  const socket = connect(Number(listener.urls[0]?.split(":").at(-1)), "127.0.0.1");
+  socket.write(text);
+  let heard = "";
+  for await (const chunk of socket) heard += String(chunk);
+  return heard;
+}
+
+const asking = (path: string, protocol: string, more = ""): string =>
+  `GET ${path} HTTP/1.1\r\nHost: q\r\nConnection: Upgrade${more}\r\nUpgrade: ${protocol}\r\n\r\n`;
+
+test("whoever serves the request may take its connection, or just answer", async () => {
+  expect(await tell(`${asking("/taken", "WebSocket")}more`)).toBe("taken with more");
+  expect(await tell(asking("/other", "websocket"))).toMatch(/^HTTP\/1\.1 200 OK[^]*served \/other$/);
+});
+
+test("who asks for something else is served as if it had not", async () => {
+  expect(await tell(asking("/taken", "h2c", ", close"))).toMatch(/^HTTP\/1\.1 200 OK[^]*served \/taken$/);
+});
+
+test("a connection on which answers are due is not given away", async () => {
+  expect(await tell(`GET /never HTTP/1.1\r\nHost: q\r\n\r\n${asking("/taken", "websocket")}`)).toBe("");
+});
