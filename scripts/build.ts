@@ -14,7 +14,7 @@ import { root } from "./tools.ts";
 const OUTPUT = join(root, "dist");
 
 /** These commands get a bundle each. Sharing code with the others would split them into dozens of files, which load slowly. */
-const COMMANDS = ["src/cli/node.ts", "src/cli/serve.ts"];
+const COMMANDS = ["src/cli/commands/node.ts", "src/cli/commands/serve.ts"];
 /** All bundles share the error classes, so that `instanceof` works across them. */
 const ERRORS = "src/lib/errors.ts";
 const CODE_CACHE = "src/lib/code-cache.ts";

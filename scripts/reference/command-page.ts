@@ -1,5 +1,5 @@
 /** Builds the reference page of a command that uses quorate's own flag syntax, as a list of Markdown blocks. */
-import type { Command } from "#cli/command.ts";
+import type { Command } from "#cli/support/command.ts";
 import { must } from "#lib/assert.ts";
 import { flagsOf, QUORATE_PREFIX, variableName } from "#lib/flags/flags.ts";
 import { codeBlock, flagTable, prose, sentence, unindent } from "./markdown.ts";

@@ -5,7 +5,7 @@
 import { EnvironmentError, RefusedError, UsageError } from "#lib/errors.ts";
 import { unknownVariables, unknownVariableWarning } from "#lib/flags/unknown-variables.ts";
 import { suggestion } from "#lib/suggestion.ts";
-import { type Command, expandHelp, needsHelp, printHelp, printNote } from "./command.ts";
+import { type Command, expandHelp, needsHelp, printHelp, printNote } from "./support/command.ts";
 
 /** Commands are loaded on demand, so `quorate new` does not wait for the service's modules. */
 export type CommandLoaders = Readonly<Record<string, CommandEntry>>;
@@ -19,59 +19,59 @@ interface CommandEntry {
 export const COMMANDS: CommandLoaders = {
   up: {
     summary: "run a local cluster for development",
-    load: async () => (await import("./up.ts")).up,
+    load: async () => (await import("./commands/up.ts")).up,
   },
   serve: {
     summary: "run the discovery service",
-    load: async () => (await import("./serve.ts")).serve,
+    load: async () => (await import("./commands/serve.ts")).serve,
   },
   backup: {
     summary: "back up the discovery service's registry",
-    load: async () => (await import("./backup.ts")).backup,
+    load: async () => (await import("./commands/backup.ts")).backup,
   },
   registry: {
     summary: "move the registry between SQLite and etcd, or restore a backup",
-    load: async () => (await import("./registry.ts")).registry,
+    load: async () => (await import("./commands/registry.ts")).registry,
   },
   node: {
     summary: "run an etcd-compatible cluster member or proxy",
-    load: async () => (await import("./node.ts")).node,
+    load: async () => (await import("./commands/node.ts")).node,
   },
   gateway: {
     summary: "forward TCP connections to the members of a cluster",
-    load: async () => (await import("./gateway.ts")).gateway,
+    load: async () => (await import("./commands/gateway.ts")).gateway,
   },
   "grpc-proxy": {
     summary: "proxy the v3 API, caching reads and merging watches",
-    load: async () => (await import("./grpc-proxy.ts")).grpcProxy,
+    load: async () => (await import("./commands/grpc-proxy.ts")).grpcProxy,
   },
   new: {
     summary: "create a discovery token and print its URL",
-    load: async () => (await import("./new.ts")).newToken,
+    load: async () => (await import("./commands/new.ts")).newToken,
   },
   token: {
     summary: "list, inspect, extend and delete discovery tokens",
-    load: async () => (await import("./token.ts")).token,
+    load: async () => (await import("./commands/token/token.ts")).token,
   },
   discover: {
     summary: "register a member, wait for its peers and print etcd's settings",
-    load: async () => (await import("./discover.ts")).discover,
+    load: async () => (await import("./commands/discover.ts")).discover,
   },
   join: {
     summary: "run etcd, and replace a dead member if this machine is new",
-    load: async () => (await import("./join.ts")).join,
+    load: async () => (await import("./commands/join.ts")).join,
   },
   doctor: {
     summary: "diagnose a cluster that does not form or is unhealthy",
-    load: async () => (await import("./doctor.ts")).doctor,
+    load: async () => (await import("./commands/doctor.ts")).doctor,
   },
   pki: {
     summary: "create and manage TLS certificates",
-    load: async () => (await import("./pki.ts")).pki,
+    load: async () => (await import("./commands/pki/pki.ts")).pki,
   },
   ctl: {
     summary: "manage keys and clusters with etcdctl's commands",
-    load: async () => (await import("./ctl.ts")).ctl,
+    load: async () => (await import("./commands/ctl.ts")).ctl,
   },
 };
 

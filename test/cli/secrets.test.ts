@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { startServing } from "#cli/serve.ts";
+import { startServing } from "#cli/commands/serve.ts";
 import type { Token } from "#discovery/rules/cluster.ts";
 import { readServeOptions } from "#discovery/config/serve-flags.ts";
 import { tokenHash } from "#discovery/rules/token-hash.ts";

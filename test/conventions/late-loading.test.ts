@@ -7,12 +7,12 @@ const SHORT_LIVED = /^src\/tools\/(?:ctl|doctor)\//;
 
 /** These files load code or read installed files, but only before the process serves requests. */
 const AT_START = [
-  "src/cli/discover.ts",
-  "src/cli/join.ts",
+  "src/cli/commands/discover.ts",
+  "src/cli/commands/join.ts",
   "src/cli/node-member.ts",
-  "src/cli/node.ts",
+  "src/cli/commands/node.ts",
   "src/cli/run.ts",
-  "src/cli/token-resize.ts",
+  "src/cli/commands/token/resize.ts",
   "src/discovery/registry/sqlite/migrations.ts",
   "src/discovery/registry/open-store.ts",
   "src/lib/version.ts",
@@ -27,7 +27,7 @@ const AT_START = [
 ];
 
 /** `threadStarter` itself, and `up`, which starts whole processes and reports a start that fails. */
-const GUARDED = ["src/cli/up.ts", "src/lib/start-thread.ts"];
+const GUARDED = ["src/cli/commands/up.ts", "src/lib/start-thread.ts"];
 
 const LOADS =
   /(?<!typeof |loadLate\(\(\) => )\bimport\((?!"node:)|createRequire\(|new Worker\(|\(PACKAGE_FOLDER/;

@@ -7,7 +7,7 @@ import { spawnSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, describe, expect, test, vi } from "vitest";
-import { node } from "#cli/node.ts";
+import { node } from "#cli/commands/node.ts";
 import { etcd35 } from "./support/binaries.ts";
 import { openLab } from "./support/lab.ts";
 

@@ -8,17 +8,17 @@ import type { TlsFiles } from "#wire/client/http-client.ts";
 import { systemResolver } from "#wire/client/resolver.ts";
 import type { ClientTls } from "#wire/pki/tls.ts";
 import { formatId } from "#wire/proto/member-id.ts";
-import type { DiskFacts } from "./ask-disk.ts";
-import { askDns } from "./ask-dns.ts";
-import { askHealth } from "./ask-health.ts";
-import { askPeer, type PeerAddress, type PeerFacts } from "./ask-peers.ts";
+import type { DiskFacts } from "./ask/disk.ts";
+import { askDns } from "./ask/dns.ts";
+import { askHealth } from "./ask/health.ts";
+import { askPeer, type PeerAddress, type PeerFacts } from "./ask/peers.ts";
 import { error, type Finding, moveAway, type ReportSection, unchecked } from "./finding.ts";
 import { type AdvertisedMember, hostOf } from "./hosts.ts";
-import { judgeDns, recordsOf } from "./judge-dns.ts";
-import { judgeHealth } from "./judge-health.ts";
-import { judgePeers } from "./judge-peers.ts";
-import { type ExaminedMember, judgeToken, type TokenFacts, type TokenUse } from "./judge-token.ts";
-import { listedMembers, tryJoin } from "./try-bootstrap.ts";
+import { judgeDns, recordsOf } from "./judge/dns.ts";
+import { judgeHealth } from "./judge/health.ts";
+import { judgePeers } from "./judge/peers.ts";
+import { type ExaminedMember, judgeToken, type TokenFacts, type TokenUse } from "./judge/token.ts";
+import { listedMembers, tryJoin } from "./try/bootstrap.ts";
 
 export interface DiagnoseOptions {
   /** The TLS files to use when no member's settings provide any. */

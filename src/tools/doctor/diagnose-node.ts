@@ -1,9 +1,9 @@
 /** Examines one member in the order of its start, so that a cause is reported before its effects. */
 import { registrationOf } from "#node/bootstrap/bootstrap.ts";
 import type { NodeConfig } from "#node/config/node-config.ts";
-import { askDisk, type DiskFacts } from "./ask-disk.ts";
-import { askTokenV3 } from "./ask-token.ts";
-import { askTokenAsMember } from "./ask-token-as-member.ts";
+import { askDisk, type DiskFacts } from "./ask/disk.ts";
+import { askTokenV3 } from "./ask/token.ts";
+import { askTokenAsMember } from "./ask/token-as-member.ts";
 import {
   type DiagnoseOptions,
   diagnoseDns,
@@ -15,18 +15,18 @@ import {
 import { type Launch, type LaunchSite, SAMPLE_ADDRESS } from "./files/launch.ts";
 import { type ReportSection, unchecked, warning } from "./finding.ts";
 import { isLoopback } from "./hosts.ts";
-import { judgeDisk } from "./judge-disk.ts";
-import { judgeFlags } from "./judge-flags.ts";
-import { judgeAgreement, judgeNetwork, judgeOldData, judgeProxy } from "./judge-founders.ts";
-import type { ExaminedMember } from "./judge-token.ts";
+import { judgeDisk } from "./judge/disk.ts";
+import { judgeFlags } from "./judge/flags.ts";
+import { judgeAgreement, judgeNetwork, judgeOldData, judgeProxy } from "./judge/founders.ts";
+import type { ExaminedMember } from "./judge/token.ts";
 import type { InspectedSettings } from "./read-node.ts";
-import { tryAccount } from "./try-account.ts";
-import { tryAdvertised } from "./try-advertised.ts";
-import { listedMembers, tryFirstStart } from "./try-bootstrap.ts";
-import { tryDatabase } from "./try-database.ts";
-import { tryFiles, withLocalPaths } from "./try-files.ts";
-import { tryJoiner } from "./try-joiner.ts";
-import { type MemberState, tryListen } from "./try-listen.ts";
+import { tryAccount } from "./try/account.ts";
+import { tryAdvertised } from "./try/advertised.ts";
+import { listedMembers, tryFirstStart } from "./try/bootstrap.ts";
+import { tryDatabase } from "./try/database.ts";
+import { tryFiles, withLocalPaths } from "./try/files.ts";
+import { tryJoiner } from "./try/joiner.ts";
+import { type MemberState, tryListen } from "./try/listen.ts";
 
 const RUN_THERE =
   "run doctor where the member runs, or run `quorate doctor CLIENT_URL` after the member has started";

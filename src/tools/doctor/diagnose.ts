@@ -1,7 +1,7 @@
 /** Examines everything that the user named, and puts the report together. */
-import { askDisk } from "./ask-disk.ts";
-import { askHealth } from "./ask-health.ts";
-import { askToken } from "./ask-token.ts";
+import { askDisk } from "./ask/disk.ts";
+import { askHealth } from "./ask/health.ts";
+import { askToken } from "./ask/token.ts";
 import {
   type DiagnoseOptions,
   diagnoseDns,
@@ -11,12 +11,12 @@ import {
 } from "./diagnose-cluster.ts";
 import { diagnoseNode } from "./diagnose-node.ts";
 import { likeliestFirst, type ReportSection } from "./finding.ts";
-import { judgeDisk, judgeNamedDirectory } from "./judge-disk.ts";
-import { judgeHealth } from "./judge-health.ts";
+import { judgeDisk, judgeNamedDirectory } from "./judge/disk.ts";
+import { judgeHealth } from "./judge/health.ts";
 import { openTlsFiles } from "./open-tls-files.ts";
 import { listProcesses } from "./processes.ts";
 import type { Subject } from "./subject.ts";
-import { tryDatabase } from "./try-database.ts";
+import { tryDatabase } from "./try/database.ts";
 
 /** etcd's default. */
 const ELECTION_MS = 1000;

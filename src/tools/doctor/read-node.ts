@@ -13,10 +13,10 @@ import { joiningConfig } from "../join/join-flags.ts";
 import { type Launch, SAMPLE_ADDRESS } from "./files/launch.ts";
 import { findRelease } from "./find-release.ts";
 import { error, type Finding, unchecked, warning } from "./finding.ts";
-import { judgeRelease } from "./judge-release.ts";
+import { judgeRelease } from "./judge/release.ts";
 import { expectedFailure, nodeWarning, warningsTo } from "./node-messages.ts";
 import { readWrapper } from "./read-wrapper.ts";
-import { usesDiscovery } from "./try-bootstrap.ts";
+import { usesDiscovery } from "./try/bootstrap.ts";
 
 export interface InspectedSettings {
   readonly launch: Launch;

@@ -1,0 +1,208 @@
+/**
+ * `quorate discover`: registers like etcd's `--discovery` and prints the result as etcd's variables. This lets etcd
+ * 3.7, which lacks that flag, bootstrap from a token. The cluster token is the discovery URL, as with `--discovery`, so
+ * members started either way compute the same IDs and can form one cluster.
+ */
+
+import { parseMemberValue } from "#discovery/rules/member-value.ts";
+import { EnvironmentError, RefusedError, UsageError } from "#lib/errors.ts";
+import {
+  boolean,
+  choice,
+  duration,
+  type FlagValues,
+  formatDuration,
+  list,
+  type MergedGroups,
+  text,
+} from "#lib/flags/flags.ts";
+import { plural } from "#lib/plural.ts";
+import { ProgressLine } from "#lib/terminal/progress-line.ts";
+import type { InitialCluster } from "#node/bootstrap/initial-cluster.ts";
+import type { JoinRequest } from "#node/bootstrap/token-join.ts";
+import type { JoinProgress } from "#node/bootstrap/token-rules.ts";
+import { joinByToken, parseTokenUrl } from "#node/bootstrap/token-v2.ts";
+import { HttpClient } from "#wire/client/http-client.ts";
+import { clientTls, ENDPOINTS_FLAG, TLS_FLAGS } from "../support/client-flags.ts";
+import { type Command, defineCommand, EXIT_FULL, printNote } from "../support/command.ts";
+import { FORMATS, formatEnvironment } from "../support/environment-format.ts";
+import { readKey } from "../support/service-client.ts";
+
+/** Timers hold 31 bits of milliseconds; 500 h is below that. */
+const TIMEOUT_MAX_MS = 500 * 3_600_000;
+
+const FLAGS = {
+  Member: {
+    "token-url": text("discovery URL; must be identical on every member", "", "URL"),
+    name: text("unique name of this member", "", "NAME"),
+    "peer-url": list("peer URLs of this member, such as http://HOST:2380", { placeholder: "URL" }),
+  },
+  Output: {
+    format: choice("output format", FORMATS, "env"),
+    timeout: duration("how long to wait for all members; 0s waits forever", "0s", 0, TIMEOUT_MAX_MS),
+  },
+  Report: {
+    report: boolean("report a running cluster's members to the token, instead of registering"),
+    endpoints: ENDPOINTS_FLAG,
+    "access-key-file": text("file with the owner key or an admin key, if the report needs one", "", "FILE"),
+    "take-over": boolean("make the token follow this cluster after a restore or a change of its report key"),
+  },
+  TLS: TLS_FLAGS,
+};
+
+const EXIT_SIGNAL: Readonly<Record<string, number>> = { SIGINT: 130, SIGTERM: 143 };
+
+/** The advice after a timeout, by how far the registration got. */
+const AFTER_TIMEOUT = {
+  none: "the discovery service was unavailable, so this command did not register the member. Check --token-url and the service",
+  sent: "the discovery service did not confirm the registration. It is safe to run the same command again",
+  listed: "this member stays registered. Run the same command again to keep waiting",
+} as const;
+
+const HELP = `quorate discover: register a member, wait for its peers and print etcd's settings
+
+Usage: quorate discover --token-url URL --name NAME --peer-url URL[,URL] [FLAGS]
+
+Pass the output to etcd as environment variables:
+
+  env $(quorate discover ...) etcd --listen-peer-urls ... --listen-client-urls ... --advertise-client-urls ...
+
+etcd 3.7 ignores ETCD_DISCOVERY and starts a cluster of its own. Use this command, or etcd's --discovery-token.
+
+With \`--report\`, the command needs only \`--token-url\`. It reads the cluster's credentials from etcdctl's variables.
+
+Exit codes: 0 success, 1 failure, 2 bad usage, ${EXIT_FULL} the cluster is full.
+`;
+
+class Interrupted extends RefusedError {
+  readonly exitCode: number;
+
+  constructor(signal: string) {
+    super("interrupted", "interrupted; any registration is kept. Run the same command again to continue");
+    this.exitCode = EXIT_SIGNAL[signal] ?? 1;
+  }
+}
+
+export const discover: Command = defineCommand({
+  flags: FLAGS,
+  help: HELP,
+  async run(values) {
+    if (values.tokenUrl === "")
+      throw new UsageError("--token-url is missing: set it to the URL that `quorate new` printed");
+    if (values.report) return report(values);
+    if (values.takeOver) throw new UsageError("--take-over needs --report");
+    const request: JoinRequest = { tokenUrl: values.tokenUrl, name: values.name, peerUrls: values.peerUrl };
+    checkRequest(request);
+    const tls = clientTls(values);
+    const line = new ProgressLine(process.stderr, () => performance.now());
+    let registration: keyof typeof AFTER_TIMEOUT = "none";
+    const stop = abortOnSignalOrTimeout(values.timeout, () => AFTER_TIMEOUT[registration]);
+    try {
+      const { cluster, before } = await joinByToken(
+        { ...request, tls },
+        {
+          registering: () => {
+            registration = "sent";
+          },
+          progress: (progress) => {
+            if (progress.names.includes(request.name)) registration = "listed";
+            line.show(describeProgress(progress));
+          },
+          retry: (reason, ms) => line.note(`${reason}; trying again in ${(ms / 1000).toFixed(1)}s`),
+        },
+        stop.signal,
+      );
+      line.end();
+      if (before) noteEarlierRegistration(line, request.name);
+      process.stdout.write(formatEnvironment(variablesOf(request, cluster), values.format));
+      return 0;
+    } catch (error) {
+      line.end();
+      if (!(error instanceof RefusedError)) throw error;
+      printNote(error.message);
+      if (error instanceof Interrupted) return error.exitCode;
+      return error.code === "cluster_full" ? EXIT_FULL : 1;
+    } finally {
+      stop.done();
+    }
+  },
+});
+
+async function report(values: FlagValues<MergedGroups<typeof FLAGS>>): Promise<number> {
+  const { tokenUrl, endpoints, accessKeyFile, takeOver } = values;
+  const service = { url: parseTokenUrl(tokenUrl), http: HttpClient.fromFiles(clientTls(values)) };
+  const credential = accessKeyFile === "" ? undefined : readKey(accessKeyFile, "--access-key-file");
+  const { reportThrough } = await import("../support/report-through.ts");
+  const { members } = await reportThrough(service, endpoints, { credential, takeOver });
+  const names = members.map(({ name, id }) => name || id).toSorted();
+  process.stdout.write(`The token lists ${plural(names.length, "member")}: ${names.join(", ")}\n`);
+  return 0;
+}
+
+function variablesOf({ name, peerUrls }: JoinRequest, cluster: InitialCluster): Record<string, string> {
+  return {
+    ETCD_NAME: name,
+    ETCD_INITIAL_ADVERTISE_PEER_URLS: peerUrls.join(","),
+    ETCD_INITIAL_CLUSTER: cluster.text,
+    ETCD_INITIAL_CLUSTER_STATE: "new",
+    ETCD_INITIAL_CLUSTER_TOKEN: cluster.token,
+  };
+}
+
+/** @throws UsageError for a registration that the service or etcd would reject. */
+function checkRequest({ tokenUrl, name, peerUrls }: JoinRequest): void {
+  if (name === "") throw new UsageError("--name is missing: give this member a unique name");
+  // etcd accepts spaces, but a shell would split the output at them. "=" and "," are separators in --initial-cluster.
+  if (/[\s\p{C}=,]/u.test(name))
+    throw new UsageError(`--name ${JSON.stringify(name)} must not contain white space, "=" or ","`);
+  if (peerUrls.length === 0)
+    throw new UsageError("--peer-url is missing: set it to this member's peer URL, such as http://HOST:2380");
+  try {
+    parseTokenUrl(tokenUrl);
+    parseMemberValue(peerUrls.map((url) => `${name}=${url}`).join(","));
+  } catch (error) {
+    if (error instanceof RefusedError) throw new UsageError(error.message, { cause: error });
+    throw error;
+  }
+}
+
+/** Registering again is safe after an interrupted start, but not after the loss of the data directory. */
+function noteEarlierRegistration(line: ProgressLine, name: string): void {
+  line.note(
+    `${JSON.stringify(name)} is already registered. If it has run before and lost its data directory, ` +
+      "do not start it with these settings. Replace it with `etcdctl member remove` and `member add`",
+  );
+}
+
+function describeProgress({ size, names }: JoinProgress): string {
+  const missing = size - names.length;
+  const listed = names.length === 0 ? "" : ` (${names.join(", ")})`;
+  return `${names.length} of ${plural(size, "member")} registered${listed}${missing > 0 ? `, waiting for ${missing} more` : ""}`;
+}
+
+/** A signal that is aborted by Ctrl-C, by SIGTERM, or when the time is up. */
+function abortOnSignalOrTimeout(
+  timeoutMs: number,
+  advice: () => string,
+): { readonly signal: AbortSignal; readonly done: () => void } {
+  const controller = new AbortController();
+  const onSignal = (signal: NodeJS.Signals): void => controller.abort(new Interrupted(signal));
+  const onTimeout = (): void =>
+    controller.abort(
+      new EnvironmentError(
+        "timeout",
+        `the cluster was not complete within ${formatDuration(timeoutMs)}; ${advice()}`,
+      ),
+    );
+  const timer = timeoutMs === 0 ? undefined : setTimeout(onTimeout, timeoutMs);
+  process.once("SIGINT", onSignal);
+  process.once("SIGTERM", onSignal);
+  return {
+    signal: controller.signal,
+    done: () => {
+      clearTimeout(timer);
+      process.off("SIGINT", onSignal);
+      process.off("SIGTERM", onSignal);
+    },
+  };
+}

@@ -1,0 +1,59 @@
+/** `quorate doctor`: explains why a cluster does not form or is unhealthy, and how to fix it. */
+import { boolean, duration, text } from "#lib/flags/flags.ts";
+import { diagnose } from "#tools/doctor/diagnose.ts";
+import { countOf, describeReport, isHealthy } from "#tools/doctor/report.ts";
+import { readSubject } from "#tools/doctor/subject.ts";
+import { clientTls } from "../support/client-flags.ts";
+import { type Command, defineCommand } from "../support/command.ts";
+
+const FLAGS = {
+  Output: {
+    json: boolean("print the report as JSON"),
+    timeout: duration("timeout for each request", "5s", 100, 600_000),
+  },
+  TLS: {
+    cacert: text("CA bundle to verify members with, instead of the system's (PEM)", "", "FILE"),
+    cert: text("client certificate (PEM)", "", "FILE"),
+    key: text("private key for --cert (PEM)", "", "FILE"),
+  },
+};
+
+const HELP = `quorate doctor: diagnose a cluster that does not form or is unhealthy
+
+Usage: quorate doctor [FLAGS] [TARGET…] [-- ETCD COMMAND LINE]
+
+A TARGET is one of:
+
+  http://10.0.1.5:8087/d1f3…          a discovery URL
+  example.com                         a --discovery-srv domain
+  http://10.0.1.11:2379,…             client URLs of members
+  /var/lib/etcd                       a data directory
+  etcd.service                        a systemd unit or drop-in
+  /etc/default/etcd, etcd.conf.yml    a file of ETCD_ variables, or a YAML configuration
+  etcd.yaml, compose.yaml, user-data  a Kubernetes manifest, a compose file or a cloud-config
+
+If a member does not start, run doctor on its machine with its command line:
+
+  quorate doctor -- etcd --name infra1 --discovery http://10.0.1.5:8087/d1f3…
+
+Without a target, doctor checks this shell's ETCD_ variables, or else http://127.0.0.1:2379.
+It changes nothing. Exit codes: 0 no errors found, 1 errors found, 2 bad usage.
+`;
+
+export const doctor: Command = defineCommand({
+  flags: FLAGS,
+  help: HELP,
+  argumentsMax: Number.POSITIVE_INFINITY,
+  wrapsProgram: true,
+  async run(values, args, { afterDashes }) {
+    const { json, timeout: timeoutMs } = values;
+    const tls = clientTls(values);
+    const sections = await diagnose(readSubject(args, afterDashes, process.env), { tls, timeoutMs });
+    process.stdout.write(
+      json
+        ? `${JSON.stringify({ well: isHealthy(sections), sections }, undefined, 2)}\n`
+        : describeReport(sections),
+    );
+    return countOf(sections, "error") === 0 ? 0 : 1;
+  },
+});

@@ -1,0 +1,99 @@
+/** `quorate new`: gets a token and prints its discovery URL, alone on standard output. */
+
+import { existsSync, writeFileSync } from "node:fs";
+import { messageOf, RefusedError, UsageError } from "#lib/errors.ts";
+import { integer, list, text } from "#lib/flags/flags.ts";
+import { excerpt } from "#node/bootstrap/token-response.ts";
+import type { HttpResponse } from "#wire/client/http-client.ts";
+import { ZonedUrl } from "#wire/client/zoned-url.ts";
+import { type Command, defineCommand, printNote } from "../support/command.ts";
+import { SERVICE_FLAGS, serviceClient, serviceRefusal } from "../support/service-client.ts";
+
+const FLAGS = {
+  Token: {
+    size: integer("number of members; usually 3 or 5", 3, 1, 1000),
+    label: text("label that helps the operator find the token, such as team-a", "", "LABEL"),
+    member: list("declare a member for DNS bootstrap; repeat for each member", {
+      placeholder: "NAME=URL",
+    }),
+    domain: text(
+      "domain for the cluster's SRV records; needs --dns-allow-domain on the service",
+      "",
+      "DOMAIN",
+    ),
+    "client-port": integer(
+      "port in the client SRV records; 0 uses the service's --dns-client-port",
+      0,
+      0,
+      65_535,
+    ),
+    "owner-key-file": text(
+      "new file for the owner key, if the service returns one; defaults to standard error",
+      "",
+      "FILE",
+    ),
+  },
+  ...SERVICE_FLAGS,
+};
+
+const HELP = `quorate new: create a discovery token and print its URL
+
+Usage: quorate new [--size N] [--server URL] [FLAGS]
+`;
+
+export const newToken: Command = defineCommand({
+  flags: FLAGS,
+  help: HELP,
+  async run(values) {
+    const request = serviceClient(values);
+    if (existsSync(values.ownerKeyFile))
+      throw new UsageError(
+        `--owner-key-file ${values.ownerKeyFile} exists and may hold another token's key; choose a new file`,
+      );
+    const url = new ZonedUrl(`${values.server}/new`);
+    url.searchParams.set("size", String(values.size));
+    for (const member of values.member) url.searchParams.append("member", member);
+    if (values.label !== "") url.searchParams.set("label", values.label);
+    if (values.domain !== "") url.searchParams.set("domain", values.domain);
+    if (values.clientPort !== 0) url.searchParams.set("client-port", String(values.clientPort));
+    const response = await request("POST", url);
+    const { headers } = response;
+    const warning = headers["x-quorate-warning"];
+    if (warning !== undefined) printNote(`warning: ${warning}`);
+    process.stdout.write(`${url.addZone(readUrl(url, response))}\n`);
+    return saveOwnerKey(headers["x-quorate-owner-key"], values.ownerKeyFile);
+  },
+});
+
+/** Returns the exit code. The service cannot repeat the key, so a key that was not saved is printed. */
+function saveOwnerKey(key: string | undefined, file: string): number {
+  if (key === undefined) {
+    if (file !== "")
+      printNote(`warning: the service runs without --require-owner-key, so ${file} was not written`);
+    return 0;
+  }
+  const shown = `owner key, shown only once: ${key}`;
+  try {
+    if (file === "") printNote(shown);
+    else writeFileSync(file, `${key}\n`, { mode: 0o600, flag: "wx" });
+    return 0;
+  } catch (error) {
+    printNote(`cannot write --owner-key-file: ${messageOf(error)}; ${shown}`);
+    return 1;
+  }
+}
+
+/** @throws RefusedError with the service's message, or with an excerpt if the server is not a discovery service. */
+function readUrl(requested: URL, response: HttpResponse): string {
+  const { status, body } = response;
+  const answer = body.trim();
+  if (status === 200 && /^https?:\/\/\S+$/.test(answer)) return answer;
+  if (status === 200 || status === 404 || (status >= 300 && status < 400)) {
+    throw new RefusedError(
+      "not_a_service",
+      `${requested.origin} is not a discovery service, or the path in --server is wrong: ` +
+        `${requested.pathname} answered ${status}${excerpt(answer)}`,
+    );
+  }
+  throw serviceRefusal(response);
+}

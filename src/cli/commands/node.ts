@@ -1,0 +1,207 @@
+/**
+ * `quorate node`: runs a member of an etcd cluster, or a proxy to one, until a signal stops it. The exit codes are
+ * etcd's. Source: etcd `server/etcdmain/etcd.go`.
+ */
+
+import { saveCodeCache } from "#lib/code-cache.ts";
+import { EnvironmentError, RefusedError, UsageError } from "#lib/errors.ts";
+import { loadLate } from "#lib/load-late.ts";
+import { createLogger, type Logger } from "#lib/log/logger.ts";
+import { VERSION } from "#lib/version.ts";
+import { logClockJumps } from "#lib/wall-clock.ts";
+import { type BootstrapTools, proxyPeerUrls } from "#node/bootstrap/bootstrap.ts";
+import { NAME_SERVER_FLAGS, useNameServers } from "#node/config/name-servers.ts";
+import type { NodeConfig } from "#node/config/node-config.ts";
+import { describeNodeFlags, readNodeConfig } from "#node/config/read-node-config.ts";
+import type { StopReason } from "#node/member/engine.ts";
+import { systemResolver } from "#wire/client/resolver.ts";
+import { ETCD_VERSION } from "#wire/proto/etcd-version.ts";
+import { type Command, EXIT_FULL } from "../support/command.ts";
+import { forgetProxy, openDataDir } from "../data-dir.ts";
+import { NodeLog } from "../node-log.ts";
+import { startMember } from "../node-member.ts";
+import { logStartFailure } from "../start-failure.ts";
+import { endBySignal, logSignal, stopSignal } from "../support/stop-signal.ts";
+import { surviveExceptions } from "../support/survive-exceptions.ts";
+import { SystemdNotifier } from "../support/systemd-notify.ts";
+
+/** The time that a proxy's requests in flight get to finish at shutdown. */
+const PROXY_DEADLINE_MS = 5000;
+const CALLER = "etcdmain/etcd.go";
+
+/** A member or a proxy that serves. */
+interface Serving {
+  readonly stopped: Promise<StopReason>;
+  stop(): Promise<void>;
+}
+
+export const node: Command = {
+  // The other flags have ETCD_ variables, which `readNodeConfig` checks.
+  flags: NAME_SERVER_FLAGS,
+  async run(argv, warnings) {
+    const early = createLogger("info").named("etcdmain/config.go");
+    const [first = "", ...rest] = argv;
+    // etcd has these two subcommands, and `quorate node` is a drop-in replacement for etcd.
+    if (first === "gateway") return (await import("./gateway.ts")).gateway.run(rest, warnings);
+    if (first === "grpc-proxy") return (await import("./grpc-proxy.ts")).grpcProxy.run(rest, warnings);
+    for (const warning of warnings) early.warn(warning);
+    useNameServers(process.env);
+    const config = readConfig(argv, early);
+    if (typeof config === "number") return config;
+    let log: NodeLog;
+    try {
+      log = new NodeLog(config);
+    } catch (error) {
+      return failedFlags(error, early);
+    }
+    const logger = log.logger.named(CALLER);
+    logRuntimeProblems(logger);
+    logClockJumps(logger);
+    logger.info("Running: ", { args: ["quorate", "node", ...argv] });
+    return runNode(config, log);
+  },
+};
+
+/** Returns an exit code if there is nothing to run. */
+function readConfig(argv: readonly string[], early: Logger): NodeConfig | number {
+  try {
+    const command = readNodeConfig(argv, process.env, early);
+    if (command.type === "run") return command.config;
+    process.stdout.write(
+      command.type === "help" ? `${HELP}\n${USAGE}\n${describeNodeFlags()}\n` : versionText(),
+    );
+    return 0;
+  } catch (error) {
+    return failedFlags(error, early);
+  }
+}
+
+/** Prints the usage for a usage error, and logs any other error. Returns the exit code. */
+function failedFlags(error: unknown, early: Logger): number {
+  if (error instanceof UsageError) {
+    process.stderr.write(`${error.message}\n${USAGE}`);
+    return 2;
+  }
+  if (!(error instanceof RefusedError || error instanceof EnvironmentError)) throw error;
+  if (error.code === "variable_shadowed") early.fatal(error.message);
+  else early.warn("failed to verify flags", { error });
+  if (error.code === "advertise_client_urls") early.warn("advertise client URLs are not set", { error });
+  return 1;
+}
+
+export async function runNode(config: NodeConfig, log: NodeLog): Promise<number> {
+  const logger = log.logger.named(CALLER);
+  const starting = new AbortController();
+  const signalled = stopSignal((second) => {
+    logger.warn("received a second signal; exiting immediately", { signal: second });
+    endBySignal(second);
+  });
+  void signalled.then((signal) => starting.abort(new Error(`stopped by ${signal} while starting`)));
+
+  let serving: Serving;
+  try {
+    serving = await start(config, log, starting.signal);
+  } catch (error) {
+    if (starting.signal.aborted) return abandonStart(await signalled, logger);
+    if (!(error instanceof RefusedError || error instanceof EnvironmentError)) throw error;
+    logStartFailure(error, config, logger);
+    return error.code === "not_needed" ? EXIT_FULL : 1;
+  }
+  const systemd = new SystemdNotifier(process.env, logger.named("etcdmain/main.go"));
+  await systemd.notify("READY=1");
+  saveCodeCache();
+
+  const first = await Promise.race([signalled, serving.stopped]);
+  await systemd.notify("STOPPING=1");
+  if (typeof first === "string") {
+    logSignal(first, logger);
+    await serving.stop();
+    endBySignal(first);
+  }
+  return exitCode(first, logger);
+}
+
+function abandonStart(signal: NodeJS.Signals, logger: Logger): never {
+  logSignal(signal, logger);
+  endBySignal(signal);
+}
+
+function exitCode(reason: StopReason, logger: Logger): number {
+  if (reason.type !== "failed") return 0;
+  logger.fatal("the node cannot continue", { error: reason.error });
+  return 1;
+}
+
+/** Chooses between member and proxy: first by the data directory, then by the flags, then by discovery. */
+async function start(config: NodeConfig, log: NodeLog, signal: AbortSignal): Promise<Serving> {
+  const logger = log.logger.named(CALLER);
+  if (config.discoveryReplace && config.proxy === "off") forgetProxy(config.dataDir);
+  const kind = openDataDir(config.dataDir, logger);
+  if (kind === "proxy" || (kind === "empty" && config.proxy !== "off")) {
+    return asProxy(config, () => proxyPeerUrls(config, proxyTools(log, signal)), log);
+  }
+  const member = await startMember(config, log, signal);
+  if (!("peerUrls" in member)) return member;
+  if (kind === "member") {
+    throw new RefusedError(
+      "cluster_full",
+      `discovery: cluster is full, and ${config.dataDir} belongs to a member; to run as a proxy, use an ` +
+        "empty --data-dir",
+    );
+  }
+  return asProxy(config, () => Promise.resolve(member.peerUrls), log);
+}
+
+/** A proxy queries members over its own connections, so it needs no peer client here. */
+function proxyTools({ logger }: NodeLog, signal: AbortSignal): BootstrapTools {
+  const unused = (): Promise<never> => Promise.reject(new Error("a proxy does not use the peer client"));
+  return {
+    names: systemResolver,
+    client: { members: unused, version: unused, downgradeEnabled: unused },
+    logger: logger.named("etcdserver/bootstrap.go"),
+    signal,
+  };
+}
+
+async function asProxy(
+  config: NodeConfig,
+  findPeers: () => Promise<readonly string[]>,
+  log: NodeLog,
+): Promise<Serving> {
+  // Loaded on demand, so that members do not pay for it in memory.
+  const { startProxy } = await loadLate(() => import("#tools/proxy/start.ts"));
+  const proxy = await startProxy(config, findPeers, log.logger.named(CALLER));
+  surviveExceptions(log.logger.named(CALLER));
+  log.logger.named(CALLER).info("ready to proxy client requests", { "client-urls": proxy.clientUrls });
+  return { stopped: new Promise(() => {}), stop: () => proxy.close(PROXY_DEADLINE_MS) };
+}
+
+/** Routes Node's warnings and uncaught exceptions to the log, so that standard error holds only JSON lines. */
+function logRuntimeProblems(logger: Logger): void {
+  process.removeAllListeners("warning");
+  process.on("warning", ({ name, message }) => logger.warn("Node.js warning", { name, error: message }));
+  process.on("uncaughtException", (error) => {
+    logger.fatal("a bug stopped the node; please report it", {
+      error: error.message,
+      stacktrace: error.stack,
+    });
+    process.exit(2);
+  });
+}
+
+function versionText(): string {
+  const { platform, arch, version } = process;
+  return (
+    `etcd Version: ${ETCD_VERSION}\nquorate Version: ${VERSION}\n` +
+    `Node.js Version: ${version}\nNode.js OS/Arch: ${platform}/${arch}\n`
+  );
+}
+
+const HELP = "quorate node: run an etcd-compatible cluster member or proxy\n";
+
+const USAGE = `Usage: quorate node [FLAGS]
+
+  --help                list all flags
+  --version             print the etcd and quorate versions
+  --config-file FILE    read a YAML or JSON file, and ignore other flags and ETCD_ variables
+`;

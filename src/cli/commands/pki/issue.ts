@@ -1,0 +1,160 @@
+/** `quorate pki server`, `peer` and `client`: make a certificate and print the flags that use it. */
+import { existsSync } from "node:fs";
+import { isIP } from "node:net";
+import { UsageError } from "#lib/errors.ts";
+import { duration, type Flag, list, text } from "#lib/flags/flags.ts";
+import { withoutZone } from "#lib/ipv6-zone.ts";
+import {
+  type Authority,
+  filesOf,
+  issuePair,
+  openAuthority,
+  readCertificates,
+} from "#wire/pki/authority.ts";
+import { dayOf } from "#wire/pki/certificate-faults.ts";
+import type { KeyPairFiles } from "#wire/pki/key-pair.ts";
+import { type Command, defineCommand, printNote } from "#cli/support/command.ts";
+
+export const DIR: Flag<string> = text("directory for the CA and its certificates", "pki", "DIR");
+
+interface CertificateKind {
+  readonly name: "server" | "peer" | "client";
+  readonly summary: string;
+  /** The help text below the usage line. */
+  readonly explanation: string;
+  readonly usages: readonly ("server" | "client")[];
+  /** The hosts that are always added to `--hosts`. */
+  readonly hosts: readonly string[];
+  readonly flags: (files: KeyPairFiles, authority: Authority) => readonly string[];
+}
+
+const crlFlag = (name: string, { crlFile }: Authority): readonly string[] =>
+  existsSync(crlFile) ? [`${name}=${crlFile}`] : [];
+
+const SERVER: CertificateKind = {
+  name: "server",
+  summary: "create a member's certificate for client connections",
+  explanation: `--hosts must include every host in --advertise-client-urls. localhost, 127.0.0.1 and ::1 are added.
+The certificate also allows client authentication, which etcd's JSON gateway needs.
+
+\`quorate serve\` takes the same flags, with an https:// address in --listen-http.
+Give it only --cert-file and --key-file if members use --discovery, which sends no client certificate.
+`,
+  usages: ["server", "client"],
+  hosts: ["localhost", "127.0.0.1", "::1"],
+  flags: ({ certFile, keyFile }, authority) => [
+    `--cert-file=${certFile}`,
+    `--key-file=${keyFile}`,
+    "--client-cert-auth",
+    `--trusted-ca-file=${authority.caFile}`,
+    ...crlFlag("--client-crl-file", authority),
+  ],
+};
+
+const PEER: CertificateKind = {
+  name: "peer",
+  summary: "create a member's certificate for peer connections",
+  explanation: `--hosts must include every host in --initial-advertise-peer-urls.
+Also include the source address of the member's connections, which its peers verify.
+`,
+  usages: ["server", "client"],
+  hosts: [],
+  flags: ({ certFile, keyFile }, authority) => [
+    `--peer-cert-file=${certFile}`,
+    `--peer-key-file=${keyFile}`,
+    "--peer-client-cert-auth",
+    `--peer-trusted-ca-file=${authority.caFile}`,
+    ...crlFlag("--peer-crl-file", authority),
+  ],
+};
+
+const CLIENT: CertificateKind = {
+  name: "client",
+  summary: "create a client certificate",
+  explanation: `If authentication is enabled, --name is the user that the client logs in as.
+`,
+  usages: ["client"],
+  hosts: [],
+  flags: ({ certFile, keyFile }, { caFile }) => [
+    `--cacert=${caFile}`,
+    `--cert=${certFile}`,
+    `--key=${keyFile}`,
+  ],
+};
+
+/** RFC 5280 appendix A.1, `ub-common-name`. */
+const NAME_CHARS_MAX = 64;
+
+function issueCommand({
+  name: kind,
+  summary,
+  explanation,
+  usages,
+  hosts: always,
+  flags,
+}: CertificateKind): Command {
+  const needsHosts = kind !== "client";
+  return defineCommand({
+    flags: {
+      Certificate: {
+        hosts: list("host names and IP addresses that the certificate is valid for", {
+          placeholder: "HOST",
+          each: parseHost,
+        }),
+        name: {
+          ...text(
+            `common name${needsHosts ? " (by default the first host)" : ""}; the files are NAME-${kind}.pem ` +
+              `and NAME-${kind}.key`,
+            "",
+            "NAME",
+          ),
+          parse: parseName,
+        },
+        validity: duration("how long the certificate is valid", "365d", 60_000, 100 * 365 * 86_400_000),
+        dir: DIR,
+      },
+    },
+    help: `quorate pki ${kind}: ${summary}
+
+Usage: quorate pki ${kind} ${needsHosts ? "--hosts HOST,… [--name NAME]" : "--name NAME"} [FLAGS]
+
+Prints the flags that make ${kind === "client" ? "etcdctl or quorate ctl" : "etcd or quorate node"} use the certificate.
+
+${explanation}`,
+    run({ hosts, name: given, validity, dir }) {
+      const name = given === "" ? (hosts[0] ?? "") : given;
+      if (needsHosts && hosts.length === 0) {
+        throw new UsageError("--hosts is missing: list this member's host names and IP addresses");
+      }
+      if (name === "") throw new UsageError("--name is missing: set it to the user name");
+      if (name.startsWith("*")) throw new UsageError("--name is required when the first host is a wildcard");
+      const authority = openAuthority(dir);
+      const files = filesOf(dir, `${name}-${kind}`);
+      const all = [...new Set([...hosts, ...always])];
+      issuePair(authority, files, { commonName: name, hosts: all, usages }, validity, new Date());
+      const [made] = readCertificates(files.certFile);
+      const until = made === undefined ? "" : `, valid until ${dayOf(made.validToDate)}`;
+      printNote(`created ${files.certFile} for ${all.length === 0 ? name : all.join(", ")}${until}`);
+      process.stdout.write(`${flags(files, authority).join(" ")}\n`);
+      return 0;
+    },
+  });
+}
+
+export const pkiServer: Command = issueCommand(SERVER);
+export const pkiPeer: Command = issueCommand(PEER);
+export const pkiClient: Command = issueCommand(CLIENT);
+
+function parseHost(given: string): string {
+  const isName =
+    /^(?:\*\.)?[a-z0-9_](?:[a-z0-9_-]*[a-z0-9_])?(?:\.[a-z0-9_](?:[a-z0-9_-]*[a-z0-9_])?)*$/i.test(given);
+  if (isIP(given) === 0 && !isName)
+    throw new Error("expected a host name or IP address without scheme, port or brackets, such as 10.0.1.11");
+  return withoutZone(given);
+}
+
+function parseName(given: string): string {
+  if (!/^[\w.:@+-]+( [\w.:@+-]+)*$/.test(given) || given.length > NAME_CHARS_MAX || given.startsWith("."))
+    throw new Error(`expected up to ${NAME_CHARS_MAX} letters, digits and . : @ + - _`);
+  return given;
+}

@@ -1,0 +1,115 @@
+/** `quorate pki`: selects a subcommand. The two small ones, `init` and `revoke`, are defined here. */
+
+import { UsageError } from "#lib/errors.ts";
+import { duration, text } from "#lib/flags/flags.ts";
+import {
+  createAuthority,
+  openAuthority,
+  readCertificates,
+  revocationFiles,
+  revoke,
+} from "#wire/pki/authority.ts";
+import { dayOf } from "#wire/pki/certificate-faults.ts";
+import { type Command, defineCommand, printNote } from "#cli/support/command.ts";
+import { commandGroup } from "#cli/support/command-group.ts";
+import { pkiInspect } from "./inspect.ts";
+import { DIR, pkiClient, pkiPeer, pkiServer } from "./issue.ts";
+import { pkiRenew } from "./renew.ts";
+
+const INIT_FLAGS = {
+  Authority: {
+    dir: DIR,
+    name: text("common name of the CA", "etcd authority", "NAME"),
+    validity: duration("how long the CA is valid", "3650d", 3_600_000, 100 * 365 * 86_400_000),
+  },
+};
+
+const INIT_HELP = `quorate pki init: create a certificate authority (CA)
+
+Usage: quorate pki init [--dir DIR] [FLAGS]
+
+Writes the certificate ca.pem, the private key ca.key and the revocation list crl.der.
+Anyone with ca.key can create certificates that your cluster accepts. Keep it secret and back it up.
+To use an existing CA instead, copy it into --dir as ca.pem and ca.key.
+`;
+
+const pkiInit: Command = defineCommand({
+  flags: INIT_FLAGS,
+  help: INIT_HELP,
+  run({ dir, name, validity }) {
+    const { caFile, certificate } = createAuthority(dir, name, validity, new Date());
+    printNote(
+      `created CA ${caFile}, valid until ${dayOf(certificate.validToDate)}; keep ${dir}/ca.key secret`,
+    );
+    return 0;
+  },
+});
+
+const REVOKE_HELP = `quorate pki revoke: revoke certificates
+
+Usage: quorate pki revoke [--dir DIR] FILE…
+
+Adds the certificates to crl.der in --dir. Copy that file to every member.
+Members with --client-crl-file or --peer-crl-file check new connections against it.
+Existing connections stay open.
+`;
+
+const pkiRevoke: Command = defineCommand({
+  flags: { Certificates: { dir: DIR } },
+  help: REVOKE_HELP,
+  argumentsMax: Number.POSITIVE_INFINITY,
+  run({ dir }, files) {
+    if (files.length === 0) throw new UsageError("missing FILE; usage: quorate pki revoke FILE…");
+    const authority = openAuthority(dir);
+    // Any further certificates in a file are the issuers of the first.
+    revoke(
+      authority,
+      files.flatMap((file) => readCertificates(file).slice(0, 1)),
+      new Date(),
+    );
+    for (const file of files)
+      printNote(`revoked ${file}; copy ${revocationFiles(authority).join(" and ")} to every member`);
+    return 0;
+  },
+});
+
+interface Tool {
+  readonly summary: string;
+  readonly command: Command;
+}
+
+const TOOLS: Readonly<Record<string, Tool>> = {
+  init: { summary: "create a certificate authority (CA)", command: pkiInit },
+  server: { summary: "create a member's certificate for client connections", command: pkiServer },
+  peer: { summary: "create a member's certificate for peer connections", command: pkiPeer },
+  client: { summary: "create a client certificate", command: pkiClient },
+  renew: { summary: "renew certificates", command: pkiRenew },
+  revoke: { summary: "revoke certificates", command: pkiRevoke },
+  inspect: { summary: "show certificates and check them for problems", command: pkiInspect },
+};
+
+const LIST = Object.entries(TOOLS)
+  .map(([name, { summary }]) => `  ${name.padEnd(7)}  ${summary}\n`)
+  .join("");
+
+const HELP = `quorate pki: create and manage TLS certificates
+
+Usage: quorate pki COMMAND [FLAGS]
+
+Commands:
+
+${LIST}
+Create separate CAs for clients and peers, so that a client cannot act as a member.
+Then create two certificates for each member, and one for each client:
+
+  quorate pki init
+  quorate pki init --dir peers
+  quorate pki server --name infra1 --hosts infra1.example.com,10.0.1.11
+  quorate pki peer --dir peers --name infra1 --hosts infra1.example.com,10.0.1.11
+  quorate pki client --name root
+
+Copy both ca.pem files and each member's own files to that member. Do not copy ca.key.
+Run \`quorate help pki COMMAND\` for a command's flags.
+`;
+
+export const pki: Command = commandGroup("pki", HELP, TOOLS);

@@ -1,0 +1,97 @@
+/** `quorate registry`: moves the discovery service's registry between stores, and restores backups. */
+import { existsSync, statSync } from "node:fs";
+import { join } from "node:path";
+import { REGISTRY_FILE } from "#discovery/config/serve-flags.ts";
+import {
+  etcdStoreOptions,
+  parsePrefix,
+  STORE_ACCESS_FLAGS,
+  type StoreAccess,
+} from "#discovery/config/store-flags.ts";
+import { copyBetween, type RegistryAddress } from "#discovery/registry/copy/copy-between.ts";
+import { RefusedError, UsageError } from "#lib/errors.ts";
+import { boolean, text } from "#lib/flags/flags.ts";
+import { progressBar } from "#lib/terminal/progress-bar.ts";
+import { ProgressLine } from "#lib/terminal/progress-line.ts";
+import { type Command, defineCommand, printNote } from "../support/command.ts";
+import { commandGroup } from "../support/command-group.ts";
+
+const FLAGS = {
+  Copy: {
+    from: text("data directory, backup file or etcd cluster to read", "", "DIR|FILE|URL"),
+    to: text("data directory or etcd cluster to write; it must not contain a registry", "", "DIR|URL"),
+    "to-prefix": {
+      ...text("prefix in the target cluster; defaults to --store-prefix", "", "PREFIX"),
+      parse: parsePrefix,
+    },
+    live: boolean("copy a source that is still in use, without its later changes"),
+  },
+  etcd: STORE_ACCESS_FLAGS,
+};
+
+const USAGE = "quorate registry copy --from DIR|FILE|URL --to DIR|URL [FLAGS]";
+
+const COPY_HELP = `quorate registry copy: copy the registry to another store, or restore a backup
+
+Usage: ${USAGE}
+
+Name an etcd cluster by its client URLs, separated by commas, or as \`srv://DOMAIN\`:
+
+  quorate registry copy --from quorate-data --to https://a:2379,https://b:2379
+  quorate registry copy --from srv://etcd.example.com --to quorate-data
+
+Stop the service first. Waiting members continue when it returns at the same URL.
+The target becomes usable only after it is verified. If a copy is interrupted, repeat it.
+An SQLite source needs its own size in free space in \`TMPDIR\`.
+To copy between etcd clusters with different credentials, go through a directory.
+`;
+
+const HELP = `quorate registry: manage the discovery service's registry
+
+Usage: quorate registry COMMAND [FLAGS]
+
+Commands:
+
+  copy  copy the registry to another store, or restore a backup
+`;
+
+const copy = defineCommand({
+  flags: FLAGS,
+  help: COPY_HELP,
+  async run({ from, to, toPrefix, live, ...access }) {
+    if (from === "" || to === "") throw new UsageError(`missing --from or --to; usage: ${USAGE}`);
+    const source = addressOf(from, access);
+    const target = addressOf(to, { ...access, storePrefix: toPrefix || access.storePrefix });
+    if ("file" in source && !existsSync(source.file))
+      throw new RefusedError(
+        "registry_missing",
+        `there is no registry in ${from}; set --from to a data directory, a backup or a URL`,
+      );
+    const line = new ProgressLine(process.stderr, () => performance.now());
+    const { summary } = await copyBetween(source, target, {
+      isLive: live,
+      onProgress: (step, done, count) => line.show(`${step} ${progressText(done, count)}`),
+    }).finally(() => line.end());
+    process.stdout.write(`Registry copied and verified: ${summary}\n`);
+    // An idle front end leaves no trace in etcd.
+    if (live || !("file" in source))
+      printNote("later changes to the source are not copied; serve only one of the two registries");
+    return 0;
+  },
+});
+
+export const registry: Command = commandGroup("registry", HELP, { copy: { command: copy } });
+
+function addressOf(given: string, access: StoreAccess): RegistryAddress {
+  const [, domain] = /^srv:\/\/([^@]*)$/.exec(given) ?? [];
+  // HOST:PORT is an endpoint that lacks its scheme, not the name of a new directory.
+  if (/:\/\/|^[^/]+:\d+$/.test(given))
+    return etcdStoreOptions(domain ?? given.split(",").map((url) => url.trim()), access);
+  const isFile = existsSync(given) && statSync(given).isFile();
+  return { file: isFile ? given : join(given, REGISTRY_FILE), purpose: "registry" };
+}
+
+/** A log gets a line for each quarter. */
+function progressText(done: number, count: number): string {
+  return process.stderr.isTTY ? progressBar(done, count) : `${25 * Math.floor((4 * done) / count)}%`;
+}

@@ -1,0 +1,51 @@
+/** `quorate token resize`. The proof is either a key for the service or a report from the cluster. */
+import { UsageError } from "#lib/errors.ts";
+import { plural } from "#lib/plural.ts";
+import { parseTokenUrl } from "#node/bootstrap/token-v2.ts";
+import { HttpClient } from "#wire/client/http-client.ts";
+import type { TokenView } from "#wire/report/read-token.ts";
+import { AdminClient } from "#cli/support/admin-client.ts";
+import { clientTls, ENDPOINTS_FLAG } from "#cli/support/client-flags.ts";
+import { type Command, defineCommand } from "#cli/support/command.ts";
+import { SERVICE_FLAGS, type ServiceValues } from "#cli/support/service-client.ts";
+
+const HELP = `quorate token resize: let more machines join a running cluster
+
+Usage: quorate token resize URL SIZE [FLAGS]
+
+The command proves its right by reading a key from the cluster, with the credentials in etcdctl's variables.
+With \`--key-file\`, it instead sends the token's owner key or an admin key to \`--server\`.
+`;
+
+export const resize: Command = defineCommand({
+  flags: { Cluster: { endpoints: ENDPOINTS_FLAG }, ...SERVICE_FLAGS },
+  help: HELP,
+  argumentsMax: 2,
+  async run(values, [url = "", given = ""]) {
+    if (!/^[1-9]\d{0,8}$/.test(given))
+      throw new UsageError(
+        `the size is ${JSON.stringify(given)}; expected a discovery URL and a number of members, such as 5`,
+      );
+    const { size, members } = await (values.accessKeyFile === ""
+      ? resizeByReport(values, url, Number(given))
+      : new AdminClient(values).resize(url, Number(given)));
+    const room = size - members.filter(({ isLearner }) => !isLearner).length;
+    const next = room > 0 ? `; start ${plural(room, "more machine")} with \`quorate join\`` : "";
+    process.stdout.write(`The token is now for ${plural(size, "member")}${next}\n`);
+    return 0;
+  },
+});
+
+async function resizeByReport(
+  values: ServiceValues & { readonly endpoints: readonly string[] },
+  url: string,
+  size: number,
+): Promise<TokenView> {
+  const service = {
+    url: parseTokenUrl(url),
+    http: HttpClient.fromFiles(clientTls(values)),
+    timeoutMs: values.timeout,
+  };
+  const { reportThrough } = await import("#cli/support/report-through.ts");
+  return reportThrough(service, values.endpoints, { size });
+}

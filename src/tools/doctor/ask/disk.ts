@@ -1,0 +1,148 @@
+/** Examines a data directory: its member, its permissions and its disk's fsync latency. */
+
+import {
+  closeSync,
+  existsSync,
+  fdatasyncSync,
+  openSync,
+  readdirSync,
+  rmSync,
+  statSync,
+  writeSync,
+} from "node:fs";
+import { dirname, join, resolve } from "node:path";
+import { codeOf, messageOf } from "#lib/errors.ts";
+import type { NodeConfig } from "#node/config/node-config.ts";
+import { dataPaths } from "#node/member/data-paths.ts";
+import { decodeContext } from "#node/membership/member-json.ts";
+import type { ConfChange } from "#node/raft/conf.ts";
+import { confChangeIn } from "#node/raft/conf-entry.ts";
+import { decodeEntry } from "#node/raft/raftpb.ts";
+import { listSegments, readRecords, selectSegments } from "#node/storage/wal/log-reader.ts";
+import { RecordType } from "#node/storage/wal/record.ts";
+import { REPLACE } from "#node/storage/wal/wal-error.ts";
+import { decodeMetadata, type Metadata } from "#wire/proto/metadata.ts";
+import type { AdvertisedMember } from "../hosts.ts";
+import { expectedFailure } from "../node-messages.ts";
+
+export interface DiskFacts {
+  readonly dataDir: string;
+  readonly kind: "absent" | "empty" | "other" | "member" | "proxy" | "both";
+  /** The error that keeps the current user from using the directory, with a system code such as `EACCES`. */
+  readonly problem?: { readonly code: string; readonly message: string };
+  /** The permission bits, such as `0o700`. Undefined if the directory does not exist. */
+  readonly mode?: number;
+  /** The measured fsync times in ascending order. Empty if nothing could be written. */
+  readonly syncMs: readonly number[];
+  /** The member and cluster IDs in the log. Undefined without a log. */
+  readonly identity?: Metadata | undefined;
+  /** The reason why the log is unreadable, if it is. */
+  readonly damage?: string;
+  /** Undefined unless the log goes back to the cluster's creation. `added` includes members that were removed since. */
+  readonly members?: { readonly current: readonly AdvertisedMember[]; readonly added: number };
+}
+
+type LogFacts = Pick<DiskFacts, "identity" | "damage" | "members">;
+
+/** A data directory without a member may already contain these. */
+const BEFORE_FIRST_START = ["fixtures", "discovery-registration", "lost+found"];
+/** The approximate size of one log entry. */
+const WRITE_BYTES = 4096;
+const WRITES = 60;
+/** On a slow disk the measurement stops after this time. */
+const MEASURE_MS = 3000;
+
+export function askDisk(directories: Pick<NodeConfig, "dataDir" | "walDir">): DiskFacts {
+  const { dataDir, walDir } = directories;
+  const facts: DiskFacts = { dataDir, kind: "absent", syncMs: [] };
+  try {
+    const syncMs = measureFsync(walDir === "" ? dataDir : walDir);
+    if (!existsSync(dataDir)) return { ...facts, syncMs, ...inspectLog(dataPaths(directories).wal) };
+    const kind = kindOf(readdirSync(dataDir));
+    const mode = statSync(dataDir).mode & 0o777;
+    return { ...facts, syncMs, kind, mode, ...inspectLog(dataPaths(directories).wal) };
+  } catch (failure) {
+    const code = codeOf(failure);
+    return { ...facts, problem: { code, message: messageOf(failure) } };
+  }
+}
+
+function kindOf(names: readonly string[]): DiskFacts["kind"] {
+  if (names.includes("member")) return names.includes("proxy") ? "both" : "member";
+  if (names.includes("proxy")) return "proxy";
+  return names.every((name) => BEFORE_FIRST_START.includes(name)) ? "empty" : "other";
+}
+
+/** Reads the whole log, as a starting member does. */
+function inspectLog(directory: string): LogFacts {
+  const first = readLog(directory);
+  // A running member may have been in the middle of writing a record, so read again.
+  return first.damage === undefined ? first : readLog(directory);
+}
+
+function readLog(directory: string): LogFacts {
+  let identity: Metadata | undefined;
+  try {
+    const [oldest] = listSegments(directory);
+    if (oldest === undefined) return {};
+    const changes = new Map<number, ConfChange>();
+    let [last, isWhole] = [0, true];
+    for (const { type, data } of readRecords(directory, selectSegments(directory, oldest.index))) {
+      if (type === RecordType.metadata) identity = decodeMetadata(data);
+      if (type !== RecordType.entry) continue;
+      const entry = decodeEntry(data);
+      isWhole &&= entry.index <= last + 1;
+      last = entry.index;
+      // An entry replaces an earlier one with the same index.
+      changes.delete(last);
+      const change = confChangeIn(entry);
+      if (change !== undefined) changes.set(last, change);
+    }
+    return { identity, ...(isWhole && last > 0 && { members: membersAfter(changes.values()) }) };
+  } catch (failure) {
+    return { identity, damage: expectedFailure(failure).message.replace(`; ${REPLACE}`, "") };
+  }
+}
+
+function membersAfter(changes: Iterable<ConfChange>): NonNullable<DiskFacts["members"]> {
+  const members = new Map<bigint, AdvertisedMember>();
+  const added = new Set<bigint>();
+  for (const change of changes) {
+    if (change.version !== 1) continue;
+    const { nodeId, type, context } = change;
+    const member = decodeContext(context)?.member;
+    added.add(nodeId);
+    if (type === "removeNode") members.delete(nodeId);
+    else if (member !== undefined && member.peerUrls.length > 0)
+      members.set(nodeId, { name: member.name, urls: member.peerUrls });
+  }
+  return { current: [...members.values()], added: added.size };
+}
+
+/** Returns the path itself, or the closest directory above it that exists. */
+export function nearestExisting(path: string): string {
+  let existing = resolve(path);
+  while (!existsSync(existing)) existing = dirname(existing);
+  return existing;
+}
+
+/** If the folder does not exist yet, this measures the disk that would hold it. */
+function measureFsync(folder: string): readonly number[] {
+  const path = join(nearestExisting(folder), `quorate-doctor-${process.pid}`);
+  const file = openSync(path, "wx", 0o600);
+  try {
+    const bytes = new Uint8Array(WRITE_BYTES);
+    const timesMs: number[] = [];
+    const startedAt = performance.now();
+    while (timesMs.length < WRITES && performance.now() - startedAt < MEASURE_MS) {
+      writeSync(file, bytes);
+      const before = performance.now();
+      fdatasyncSync(file);
+      timesMs.push(performance.now() - before);
+    }
+    return timesMs.toSorted((a, b) => a - b);
+  } finally {
+    closeSync(file);
+    rmSync(path);
+  }
+}

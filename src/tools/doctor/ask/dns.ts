@@ -1,0 +1,51 @@
+/** Looks up a domain's members, both with this machine's resolver and at the domain's name servers. */
+
+import { Resolver } from "node:dns/promises";
+import { codeOf } from "#lib/errors.ts";
+import type { Environment } from "#lib/flags/parse.ts";
+import { nameServersIn } from "#node/config/name-servers.ts";
+import { lookupFailure, systemResolver } from "#wire/client/resolver.ts";
+import { askZone } from "./zone.ts";
+import { DNS_TRIES } from "../dns-query.ts";
+import { type DnsFacts, recordsOf, type SrvAnswer, srvName } from "../judge/dns.ts";
+
+/** @param ownHosts The hosts of the URLs that the member advertises. */
+export async function askDns(
+  question: Pick<DnsFacts, "domain" | "suffix">,
+  ownHosts: readonly string[],
+  timeoutMs: number,
+  environment: Environment,
+): Promise<DnsFacts> {
+  const options = { timeout: Math.ceil(timeoutMs / DNS_TRIES), tries: DNS_TRIES };
+  const resolver = new Resolver(options);
+  const servers = nameServersIn(environment);
+  if (servers.length > 0) resolver.setServers(servers);
+  const names = { https: srvName("https", question), http: srvName("http", question) };
+  const [https, http, zone] = await Promise.all([
+    querySrv(resolver, names.https),
+    querySrv(resolver, names.http),
+    askZone(question.domain, { names, resolver, addressesOf, timeoutMs }),
+  ]);
+  const targets = [https, http].flatMap(recordsOf).map(({ target }) => target);
+  const hosts = [...new Set([...targets, ...ownHosts])];
+  const addresses = await Promise.all(hosts.map(async (host) => [host, await addressesOf(host)] as const));
+  return { ...question, answers: { https, http }, zone, addresses: new Map(addresses) };
+}
+
+/** Returns an empty list if the host does not resolve. */
+export const addressesOf = (host: string): Promise<readonly string[]> =>
+  systemResolver.addresses(host).catch(() => []);
+
+async function querySrv(resolver: Resolver, name: string): Promise<SrvAnswer> {
+  try {
+    const records = await resolver.resolveSrv(name);
+    return {
+      type: "records",
+      records: records.map(({ name: target, port }) => ({ target: target.replace(/\.$/, ""), port })),
+    };
+  } catch (failure) {
+    const code = codeOf(failure);
+    if (code === "ENOTFOUND" || code === "ENODATA") return { type: "none" };
+    return { type: "failed", reason: lookupFailure(name, failure) };
+  }
+}

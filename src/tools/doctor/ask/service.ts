@@ -1,0 +1,68 @@
+/** Asks a discovery service for its health and a token's refused registrations. Other services may offer neither. */
+
+import { type HttpClient, UnreachableError } from "#wire/client/http-client.ts";
+import { ZonedUrl } from "#wire/client/zoned-url.ts";
+import { formatId, memberId } from "#wire/proto/member-id.ts";
+import { listAt, textAt, textsAt } from "../files/yaml-values.ts";
+import type { ReportedRefusal, ServiceFacts } from "../judge/service.ts";
+
+/** A longer text, such as a proxy's error page, is cut. */
+const REASON_LENGTH_MAX = 300;
+
+/** @param spelling The token exactly as the member has it, which is hashed into every member ID. */
+export async function askService(
+  token: URL,
+  spelling: string,
+  client: HttpClient,
+  timeoutMs: number,
+): Promise<ServiceFacts> {
+  const healthUrl = token.origin + token.pathname.replace(/\/v2\/keys\/.*|\/[^/]*\/*$/, "/health");
+  const get = (url: string): ReturnType<HttpClient["request"]> =>
+    client.request(new ZonedUrl(url, token), { method: "GET", timeoutMs });
+  try {
+    const [health, status] = await Promise.all([get(healthUrl), get("?status")]);
+    const isOurs = status.headers["content-type"]?.includes("quorate") === true;
+    const reason = `${health.status} ${health.body.trim().slice(0, REASON_LENGTH_MAX)}`;
+    const state = health.status >= 500 ? "failing" : isOurs && health.status !== 200 ? "unknown" : "ok";
+    const parsed: unknown = isOurs ? JSON.parse(status.body) : undefined;
+    // A declared member that has not started yet has no `from`, and its ID is provisional.
+    const otherSpelling = listAt(parsed, "members")
+      .filter(
+        (each) =>
+          textAt(each, "from") !== "" &&
+          textAt(each, "id") !== formatId(memberId(textsAt(each, "peer_urls"), spelling)),
+      )
+      .map((each) => textAt(each, "name"));
+    return {
+      healthUrl,
+      state,
+      reason,
+      label: textAt(parsed, "label"),
+      wantedSize: Number(textAt(parsed, "size")) || 0,
+      refusals: openRefusals(parsed),
+      otherSpelling,
+    };
+  } catch (failure) {
+    if (!(failure instanceof UnreachableError || failure instanceof SyntaxError)) throw failure;
+    return { healthUrl, state: "unknown", reason: failure.message, refusals: [], otherSpelling: [] };
+  }
+}
+
+/** Leaves out a refusal if the same name has registered since, or the cluster has completed or reported since. */
+function openRefusals(status: unknown): readonly ReportedRefusal[] {
+  const members = listAt(status, "members");
+  const lastVoter = members.findLast((member) => textAt(member, "role") === "member");
+  const completedAt = textAt(status, "state") === "complete" ? textAt(lastVoter, "registered_at") : "";
+  return listAt(status, "refusals")
+    .map((each) => ({
+      time: textAt(each, "time"),
+      name: textAt(each, "name"),
+      address: textAt(each, "address"),
+      reason: textAt(each, "reason"),
+    }))
+    .filter(
+      ({ time, name }) =>
+        time >= (textAt(status, "report", "time") || completedAt) &&
+        !members.some((member) => textAt(member, "name") === name && textAt(member, "registered_at") > time),
+    );
+}

@@ -1,0 +1,43 @@
+/** Reads a `--discovery` token with the CAs that the member trusts, because doctor's own TLS flags would hide a missing CA. */
+import { existsSync } from "node:fs";
+import type { NodeConfig } from "#node/config/node-config.ts";
+import type { TlsFiles } from "#wire/client/http-client.ts";
+import { askToken } from "./token.ts";
+import type { DiagnoseOptions } from "../diagnose-cluster.ts";
+import type { Launch } from "../files/launch.ts";
+import type { TokenFacts } from "../judge/token.ts";
+import { NO_FILES } from "../open-tls-files.ts";
+import { readWrapper, serviceTlsOf } from "../read-wrapper.ts";
+
+/** The system's CA bundle on Debian, Red Hat and Alpine. Naming it keeps doctor's own `SSL_CERT_FILE` from applying. */
+const SYSTEM_BUNDLES = [
+  "/etc/ssl/certs/ca-certificates.crt",
+  "/etc/pki/tls/certs/ca-bundle.crt",
+  "/etc/ssl/cert.pem",
+];
+const SYSTEM_FOLDER = "/etc/ssl/certs";
+
+export async function askTokenAsMember(
+  { discovery, discoveryProxy }: NodeConfig,
+  launch: Launch,
+  { tls, timeoutMs }: DiagnoseOptions,
+): Promise<TokenFacts> {
+  const { site, environment, program, origin } = launch;
+  const ask = (files: TlsFiles): Promise<TokenFacts> => askToken(discovery, files, timeoutMs, discoveryProxy);
+  const wrapper = readWrapper(launch);
+  if (wrapper?.discoveryCacert || wrapper?.discoveryCert) return ask(serviceTlsOf(launch));
+  const { SSL_CERT_FILE: file, SSL_CERT_DIR: folders = SYSTEM_FOLDER } = environment;
+  const own = file ? site.localPath(file) : undefined;
+  const system = SYSTEM_BUNDLES.find((path) => existsSync(path)) ?? "";
+  // Go trusts the system's CAs in addition to `SSL_CERT_FILE`, and ignores a file that does not exist.
+  for (const caFile of own !== undefined && existsSync(own) ? [own, system] : [system]) {
+    const facts = await ask({ ...NO_FILES, caFile });
+    if (facts.type !== "unreachable" || facts.obstacle !== "authority") return facts;
+  }
+  // An image has its own CAs, and a file of settings does not show the whole environment.
+  const seesAllAuthorities =
+    site.localPath("/") === "/" && (program !== undefined || origin === "") && folders === SYSTEM_FOLDER;
+  if (seesAllAuthorities) return { type: "unreachable", reason: "untrusted CA", obstacle: "memberAuthority" };
+  const facts = await ask(tls);
+  return facts.type === "found" ? { ...facts, isTrustUnknown: true } : facts;
+}

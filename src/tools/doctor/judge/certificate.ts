@@ -1,0 +1,38 @@
+/** Checks the certificate that a server presents. */
+import type { PresentedCertificate } from "#wire/client/probe-connection.ts";
+import { certificateFaults } from "#wire/pki/certificate-faults.ts";
+import { oneLine } from "#wire/pki/key-pair.ts";
+import { error, type Finding } from "../finding.ts";
+
+/** OpenSSL's codes for a chain that does not lead to a trusted CA. */
+export const UNKNOWN_AUTHORITY: RegExp =
+  /^(?:UNABLE_TO_GET_ISSUER_CERT(?:_LOCALLY)?|UNABLE_TO_VERIFY_LEAF_SIGNATURE|DEPTH_ZERO_SELF_SIGNED_CERT|SELF_SIGNED_CERT_IN_CHAIN|CERT_SIGNATURE_FAILURE)$/;
+
+export interface CertificateInput {
+  readonly shown: PresentedCertificate;
+  /** `infra1 (https://10.0.1.11:2380)` */
+  readonly label: string;
+  /** The host for which the certificate must be valid. */
+  readonly host: string;
+  readonly usages: readonly ("server" | "client")[];
+  /** The flag that names the trusted CAs. */
+  readonly trustFlag: string;
+  readonly now: Date;
+}
+
+export function judgeCertificate(input: CertificateInput): readonly Finding[] {
+  const { shown, label, host, usages, trustFlag, now } = input;
+  const { certificate, refusal } = shown;
+  const faults = certificateFaults(certificate, { now, usages, hosts: [host] }).map(({ code, what, fix }) =>
+    error(`certificate_${code}`, `the certificate of ${label} ${what}`, fix),
+  );
+  if (refusal === undefined || !UNKNOWN_AUTHORITY.test(refusal)) return faults;
+  return [
+    error(
+      "certificate_authority",
+      `the certificate of ${label} is signed by an untrusted CA, ${oneLine(certificate.issuer)}`,
+      `add that CA to the ${trustFlag} file, or issue all certificates from one CA`,
+    ),
+    ...faults,
+  ];
+}

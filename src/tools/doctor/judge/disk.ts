@@ -1,0 +1,98 @@
+/** Checks whether a data directory is usable and its disk is fast enough. */
+import { formatId } from "#wire/proto/member-id.ts";
+import type { DiskFacts } from "../ask/disk.ts";
+import { error, type Finding, type ReportSection, warning } from "../finding.ts";
+
+/** The quantile of fsync times that is judged. Slower ones are attributed to other load on the machine. */
+const SYNC_QUANTILE = 0.9;
+/** The same ratio as for round trips, because a leader that waits for its disk sends its heartbeats late. */
+const SYNCS_PER_ELECTION = 10;
+const STEP_MS = 100;
+
+/** @param electionMs `--election-timeout` */
+export function judgeDisk(facts: DiskFacts, electionMs: number): ReportSection {
+  const { dataDir, kind, syncMs } = facts;
+  const typicalMs = syncMs[Math.floor((syncMs.length - 1) * SYNC_QUANTILE)];
+  const findings = [...judgeDirectory(facts)];
+  const neededMs =
+    typicalMs === undefined ? 0 : Math.ceil((typicalMs * SYNCS_PER_ELECTION) / STEP_MS) * STEP_MS;
+  if (typicalMs !== undefined && neededMs > electionMs) {
+    findings.push(
+      error(
+        "disk_slow",
+        `fsync takes ${typicalMs.toFixed(0)} ms, which is too long for an --election-timeout of ${electionMs} ms`,
+        `move the data directory to a faster, dedicated disk, or set --election-timeout=${neededMs} and --heartbeat-interval=${neededMs / SYNCS_PER_ELECTION} on all members`,
+      ),
+    );
+  }
+  const speed =
+    typicalMs === undefined
+      ? ""
+      : `; fsync takes ${typicalMs.toFixed(1)} ms, so the election timeout should be at least ${neededMs} ms`;
+  return { name: "disk", seen: `${dataDir} (${KIND_LABELS[kind]})${speed}`, findings };
+}
+
+function* judgeDirectory(facts: DiskFacts): Generator<Finding> {
+  const { dataDir, kind, mode, problem, damage } = facts;
+  if (problem !== undefined) yield judgeProblem(dataDir, problem);
+  if (damage !== undefined) {
+    const id = facts.identity === undefined ? "ID" : formatId(facts.identity.nodeId);
+    yield error(
+      "log_damaged",
+      `the member cannot start from ${dataDir}: ${damage}`,
+      `if the cluster has a quorum, run \`etcdctl member remove ${id}\`, move ${dataDir} aside and rejoin with \`etcdctl member add\`; otherwise restore a backup`,
+    );
+  }
+  if (kind === "both") {
+    yield error(
+      "data_dir_both",
+      `${dataDir} contains both member and proxy data, so neither can start`,
+      `to run a member, move ${dataDir}/proxy aside; to run a proxy, move ${dataDir}/member aside`,
+    );
+  }
+  if (mode !== undefined && (mode & 0o077) !== 0) {
+    yield warning(
+      "data_dir_open",
+      `other users have access to ${dataDir} (mode ${mode.toString(8)}), which holds all keys and password hashes`,
+      `run \`chmod 700 ${dataDir}\``,
+    );
+  }
+}
+
+/** A directory that the user names is expected to be a data directory. */
+export function* judgeNamedDirectory({ dataDir, kind }: DiskFacts): Generator<Finding> {
+  if (kind !== "other") return;
+  yield error(
+    "not_a_data_dir",
+    `${dataDir} is not a data directory`,
+    `pass a configuration file, or the directory that contains \`member\` (try \`find ${dataDir} -name member\`)`,
+  );
+}
+
+function judgeProblem(dataDir: string, { code, message }: NonNullable<DiskFacts["problem"]>): Finding {
+  if (code === "ENOSPC" || code === "EDQUOT") {
+    return error(
+      "disk_full",
+      `the disk that holds ${dataDir} is full: ${message}`,
+      `free some space (see \`df -h ${dataDir}\`) and restart the member; no acknowledged writes are lost`,
+    );
+  }
+  return error(
+    "data_dir_unusable",
+    `cannot use ${dataDir}: ${message}`,
+    code === "ENOTDIR"
+      ? "set --data-dir to a directory"
+      : code === "EROFS"
+        ? "check `dmesg` for disk errors, then remount the file system read-write"
+        : `run doctor as the member's user (\`sudo -u etcd quorate doctor …\`); if that also fails, run \`chown -R USER ${dataDir}\``,
+  );
+}
+
+const KIND_LABELS: Readonly<Record<DiskFacts["kind"], string>> = {
+  absent: "does not exist yet",
+  empty: "empty",
+  other: "no member data",
+  member: "member data",
+  proxy: "proxy data",
+  both: "member and proxy data",
+};

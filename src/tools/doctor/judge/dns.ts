@@ -1,0 +1,169 @@
+/** Finds the reasons why `--discovery-srv` cannot form a cluster. Pure. */
+
+import { parseUrl } from "#lib/flags/go-url.ts";
+import { plural } from "#lib/plural.ts";
+import { error, type Finding, judgeSize, type ReportSection } from "../finding.ts";
+import type { AdvertisedMember } from "../hosts.ts";
+import { describeZone, judgeZone, type ObservedZone } from "./zone.ts";
+
+export interface SrvRecord {
+  readonly target: string;
+  readonly port: number;
+}
+
+export type SrvAnswer =
+  | { readonly type: "records"; readonly records: readonly SrvRecord[] }
+  /** The name does not exist, or has no SRV records. */
+  | { readonly type: "none" }
+  | { readonly type: "failed"; readonly reason: string };
+
+type SrvAnswers = Readonly<Record<"https" | "http", SrvAnswer>>;
+
+export interface DnsFacts {
+  readonly domain: string;
+  /** The value of `--discovery-srv-name`, which may be empty. */
+  readonly suffix: string;
+  /** The answers of this machine's resolver, which a member would use. */
+  readonly answers: SrvAnswers;
+  /** Undefined if no name servers are known. */
+  readonly zone: ObservedZone | undefined;
+  /** The addresses of the SRV targets and the member's own hosts. A host that does not resolve has an empty list. */
+  readonly addresses: ReadonlyMap<string, readonly string[]>;
+}
+
+const SCHEMES = ["https", "http"] as const;
+const SERVICES = { https: "etcd-server-ssl", http: "etcd-server" } as const;
+
+export function srvName(
+  scheme: "https" | "http",
+  { domain, suffix }: Pick<DnsFacts, "domain" | "suffix">,
+): string {
+  return `_${SERVICES[scheme]}${suffix === "" ? "" : `-${suffix}`}._tcp.${domain}`;
+}
+
+export const recordsOf = (answer: SrvAnswer): readonly SrvRecord[] =>
+  answer.type === "records" ? answer.records : [];
+
+const urlsOf = (answers: SrvAnswers): readonly string[] =>
+  SCHEMES.flatMap((scheme) =>
+    recordsOf(answers[scheme]).map(({ target, port }) => `${scheme}://${target.toLowerCase()}:${port}`),
+  ).toSorted();
+
+/** @param self The examined member, if any. */
+export function judgeDns(facts: DnsFacts, self: AdvertisedMember | undefined): ReportSection {
+  const { answers, domain, addresses, zone } = facts;
+  const scheme = SCHEMES.find((each) => recordsOf(answers[each]).length > 0);
+  const urls = urlsOf(answers);
+  const isSecure = [...urls, ...(zone?.servers ?? []).flatMap((server) => server.urls)].some((url) =>
+    url.startsWith("https:"),
+  );
+  const failure = Object.values(answers).find((answer) => answer.type === "failed")?.reason;
+  const resolver = { domain, srvName: srvName(isSecure ? "https" : "http", facts), urls, addresses, failure };
+  const zoneFindings = [...judgeZone(zone, resolver)];
+  const source = zone === undefined ? "" : `; ${describeZone(zone)}`;
+  if (scheme === undefined) {
+    const isExplained = zoneFindings.some(({ severity }) => severity === "error");
+    return {
+      name: "dns",
+      seen: domain + source,
+      findings: [...zoneFindings, ...(isExplained ? [] : [judgeAbsence(facts, failure)])],
+    };
+  }
+  const records = recordsOf(answers[scheme]);
+  const mixture = judgeMixture(facts);
+  const forOlder = scheme === "http" ? "; etcd 3.4 needs https records" : "";
+  return {
+    name: "dns",
+    seen: `${srvName(scheme, facts)} has ${plural(records.length, "member")}: ${urls.join(", ")}${forOlder}${source}`,
+    findings: [
+      ...zoneFindings,
+      ...mixture,
+      ...judgeTargets(records, facts),
+      ...(self === undefined || mixture.length > 0 ? [] : judgeSelf(self, scheme, records, facts)),
+      ...judgeSize(records.length),
+    ],
+  };
+}
+
+/** Explains why the resolver returned no records. */
+function judgeAbsence(facts: DnsFacts, failure: string | undefined): Finding {
+  const names = SCHEMES.map((scheme) => srvName(scheme, facts));
+  if (failure !== undefined) {
+    return error(
+      "dns_failing",
+      `the SRV lookup for ${facts.domain} failed: ${failure}`,
+      `check the delegation with \`dig +trace ${names[1]} SRV\`, and check that the resolver in /etc/resolv.conf can reach the name servers`,
+    );
+  }
+  return error(
+    "srv_missing",
+    `there are no SRV records at ${names.join(" or ")}`,
+    `publish one record per member (\`quorate new --domain ${facts.domain} --member NAME=URL\`); if the records exist, check the delegation with \`dig +trace ${names[1]} SRV\``,
+  );
+}
+
+function judgeMixture(facts: DnsFacts): readonly Finding[] {
+  if (!SCHEMES.every((scheme) => recordsOf(facts.answers[scheme]).length > 0)) return [];
+  const [tls, plain] = SCHEMES.map((scheme) => srvName(scheme, facts));
+  return [
+    error(
+      "srv_mixed",
+      `both ${tls} and ${plain} have records, and etcd merges them into one incorrect member list`,
+      "keep the records that match the scheme of the peer URLs, and remove the others",
+    ),
+  ];
+}
+
+function judgeTargets(records: readonly SrvRecord[], { addresses }: DnsFacts): readonly Finding[] {
+  return records
+    .filter(({ target }) => addresses.get(target)?.length === 0)
+    .map(({ target }) =>
+      error(
+        "target_without_address",
+        `the SRV target ${target} does not resolve, so etcd skips it and forms a smaller cluster`,
+        `publish an A or AAAA record for ${target}`,
+      ),
+    );
+}
+
+function judgeSelf(
+  { name, urls }: AdvertisedMember,
+  scheme: "https" | "http",
+  records: readonly SrvRecord[],
+  facts: DnsFacts,
+): readonly Finding[] {
+  const own = urls.map(parseUrl);
+  const given = `--initial-advertise-peer-urls=${urls.join(",")}`;
+  const addressless = own.filter(({ host }) => facts.addresses.get(host)?.length === 0);
+  if (addressless.length > 0) {
+    return [
+      error(
+        "own_host_unknown",
+        `${name} advertises ${addressless.map(({ text }) => text).join(", ")}, whose host does not resolve`,
+        "publish an A or AAAA record for the host, or advertise the target of the member's SRV record",
+      ),
+    ];
+  }
+  const endpointsOf = ({ host, port }: { readonly host: string; readonly port: number }): readonly string[] =>
+    (facts.addresses.get(host) ?? [host]).map((address) => `${address} port ${port}`);
+  const endpoints = records.flatMap(({ target, port }) => endpointsOf({ host: target, port }));
+  const matching = own.filter((url) => endpointsOf(url).some((each) => endpoints.includes(each)));
+  if (matching.length === 0) {
+    return [
+      error(
+        "srv_without_self",
+        `no SRV record matches ${name} ("cannot find local etcd member"): ${given} resolves to ${own.flatMap(endpointsOf).join(", ")}, but the records point to ${endpoints.join(", ")}`,
+        "use the same host and port in the flag and the record; if the host resolves to a loopback address, check /etc/hosts",
+      ),
+    ];
+  }
+  if (matching.some((url) => url.scheme === scheme)) return [];
+  const other = scheme === "https" ? "http" : "https";
+  return [
+    error(
+      "srv_scheme",
+      `the records are for ${scheme} (${srvName(scheme, facts)}), but ${name} advertises ${other}: ${given}`,
+      `advertise ${scheme}:// URLs, or publish the records as ${srvName(other, facts)}`,
+    ),
+  ];
+}

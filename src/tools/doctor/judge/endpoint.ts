@@ -1,0 +1,144 @@
+/** Explains why a member does not respond at its client URL. */
+
+import { plural } from "#lib/plural.ts";
+import { isPeerPortResponse } from "#wire/client/probe-connection.ts";
+import type { Member } from "#wire/proto/gen/rpc.ts";
+import { formatId } from "#wire/proto/member-id.ts";
+import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
+import type { EndpointFacts } from "../ask/health.ts";
+import type { ProbeFailure } from "../ask/peers.ts";
+import { error, type Finding, unchecked } from "../finding.ts";
+import { hostOf } from "../hosts.ts";
+import { judgeCertificate } from "./certificate.ts";
+
+export interface EndpointInput {
+  readonly endpoint: EndpointFacts;
+  /** The member behind the endpoint, if known. */
+  readonly member: Member | undefined;
+  /** The number of voting members, or 0 if unknown. */
+  readonly voters: number;
+  /** Without a quorum, members can be neither removed nor added. */
+  readonly hasQuorum: boolean;
+  /** With `--auto-tls`, certificates are self-signed and are not checked. */
+  readonly isAutoTls: boolean;
+  readonly now: Date;
+}
+
+export const FORCE_NEW_CLUSTER =
+  "if that is impossible, recover with --force-new-cluster as described in docs/cluster/lost-quorum.md";
+
+const TLS_FLAGS = "--cacert, --cert and --key (`quorate pki client` creates a client certificate)";
+
+export function judgeEndpoint(input: EndpointInput): readonly Finding[] {
+  const { endpoint, member, isAutoTls, now } = input;
+  const { url, connection, status, reason } = endpoint;
+  const label = member === undefined || member.name === "" ? url : `${member.name} (${url})`;
+  if (connection.type !== "connected") return [connectionFailure(connection, label, input)];
+  const { shown } = connection;
+  const certificate =
+    shown === undefined || isAutoTls
+      ? []
+      : judgeCertificate({ shown, label, host: hostOf(url), usages: ["server"], trustFlag: "--cacert", now });
+  if (status !== undefined || certificate.length > 0) return certificate;
+  if (reason === RPC_ERRORS.userEmpty.message)
+    return [
+      unchecked(
+        "endpoint_login",
+        `${label} responds, but shows its status only to users`,
+        "pass a user's certificate with --cert and --key, or run `quorate ctl endpoint status --user NAME`",
+      ),
+    ];
+  if (isPeerPortResponse(connection.answer))
+    return [
+      error(
+        "endpoint_peer_port",
+        `${url} is a peer URL, not a client URL`,
+        "pass the member's client URL (--advertise-client-urls), usually on port 2379",
+      ),
+    ];
+  return [
+    reason.startsWith("unknown service")
+      ? error(
+          "endpoint_foreign",
+          `${url} is not an etcd endpoint`,
+          "pass a member's client URL, usually on port 2379, or a full discovery URL including the token",
+        )
+      : error(
+          "endpoint_unwilling",
+          `${label} accepts connections, but the status request failed: ${reason}`,
+          "check the member's log",
+        ),
+  ];
+}
+
+function connectionFailure(connection: ProbeFailure, label: string, input: EndpointInput): Finding {
+  const { member } = input;
+  const { url } = input.endpoint;
+  switch (connection.type) {
+    case "refused":
+      return down(input, member === undefined ? `nothing is listening at ${url}` : `${label} is down`);
+    case "silent":
+      return error(
+        "member_down",
+        `the connection to ${label} timed out${toleranceText(input)}`,
+        "check that the machine is up and that its firewall allows the port",
+      );
+    case "unresponsive":
+      return error(
+        "endpoint_mute",
+        `${label} accepts connections but does not respond${member === undefined ? "; it is stuck or still waiting for other members" : ""}`,
+        member === undefined
+          ? "check the member's log, or run `quorate doctor -- etcd …` with its command line"
+          : "check its machine for a full or failing disk, CPU overload or a suspended process (`kill -CONT PID`), then restart the member",
+      );
+    case "unknownHost":
+      return error(
+        "endpoint_nameless",
+        `the host of ${label} does not resolve`,
+        "correct the URL, or the member's --advertise-client-urls",
+      );
+    case "noTls":
+      return error(
+        "endpoint_scheme",
+        `${label} serves http, not https`,
+        `use ${url.replace("https:", "http:")}, or enable TLS on the member (https client URLs, --cert-file and --key-file)`,
+      );
+    case "tls":
+      return error(
+        "endpoint_scheme",
+        `${label} serves https, not http`,
+        `use ${url.replace("http:", "https:")} with ${TLS_FLAGS}${member === undefined ? "" : ", and correct the member's --advertise-client-urls"}`,
+      );
+    case "wantsCertificate":
+      return error(
+        "endpoint_certificate",
+        `${label} requires a client certificate from a CA that it trusts`,
+        `pass ${TLS_FLAGS}`,
+      );
+    case "failed":
+      return error(
+        "endpoint_failed",
+        `the connection to ${label} failed: ${connection.reason}`,
+        "check the member's log for a rejected connection",
+      );
+    default:
+      return connection satisfies never;
+  }
+}
+
+function down(input: EndpointInput, what: string): Finding {
+  const { member } = input;
+  return error(
+    "member_down",
+    `${what}: connection refused${toleranceText(input)}`,
+    member === undefined
+      ? "start the member; if it exits, run `quorate doctor -- etcd …` with its command line"
+      : !input.hasQuorum
+        ? `start the member; ${FORCE_NEW_CLUSTER}`
+        : `start the member; if its data is lost, run \`etcdctl member remove ${formatId(member.id)}\`, then \`etcdctl member add\``,
+  );
+}
+
+function toleranceText({ voters }: EndpointInput): string {
+  return voters < 2 ? "" : `; ${voters} members tolerate ${plural(Math.floor((voters - 1) / 2), "failure")}`;
+}

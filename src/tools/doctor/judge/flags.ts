@@ -1,0 +1,86 @@
+/** Checks a member's flags and certificates. */
+
+import { plural } from "#lib/plural.ts";
+import type { NodeConfig } from "#node/config/node-config.ts";
+import { certificateFaults } from "#wire/pki/certificate-faults.ts";
+import { isSignedBy, oneLine } from "#wire/pki/key-pair.ts";
+import type { OwnCertificate } from "../ask/certificates.ts";
+import { error, type Finding, judgeSize, type ReportSection, warning } from "../finding.ts";
+import { hostOf, judgeReach } from "../hosts.ts";
+import { listedMembers } from "../try/bootstrap.ts";
+
+export interface FlagsInput {
+  readonly config: NodeConfig;
+  /** A member with a log ignores `--initial-cluster`. */
+  readonly hasLog: boolean;
+  readonly isProxy: boolean;
+  readonly certificates: readonly OwnCertificate[];
+  readonly now: Date;
+}
+
+export function judgeFlags({ config, hasLog, isProxy, certificates, now }: FlagsInput): ReportSection {
+  const members = hasLog ? [] : listedMembers(config.initialCluster);
+  const isJoining = config.initialClusterState === "existing";
+  const firstStart = `${isJoining ? "joins" : "forms"} a cluster ${bootstrapText(config, members.length)}`;
+  return {
+    name: "flags",
+    seen: `${config.name} ${isProxy ? "is a proxy" : hasLog ? "uses its existing data" : firstStart}`,
+    findings: [
+      ...judgeReach(members, members.length, false),
+      ...judgeSize(isJoining ? 0 : members.length),
+      ...certificates.flatMap((own) => judgeOwnCertificate(own, config, now)),
+      ...judgeRisks(config),
+    ],
+  };
+}
+
+function bootstrapText(config: NodeConfig, size: number): string {
+  if (config.discovery !== "") return "using a discovery URL";
+  if (config.discoverySrv !== "") return `using DNS (${config.discoverySrv})`;
+  if (config.discoveryV3 !== undefined) return "using a v3 discovery token";
+  return size === 0 ? "from --initial-cluster" : `of ${plural(size, "member")}`;
+}
+
+function* judgeRisks({ forceNewCluster, unsafeNoFsync }: NodeConfig): Generator<Finding> {
+  if (forceNewCluster)
+    yield warning(
+      "force_new_cluster",
+      "--force-new-cluster removes all other members at every start",
+      "remove the flag after the recovery",
+    );
+  if (unsafeNoFsync)
+    yield warning(
+      "no_fsync",
+      "with --unsafe-no-fsync, a crash of this machine can lose data",
+      "remove the flag",
+    );
+}
+
+function judgeOwnCertificate(
+  { side, file, certificate, authorities }: OwnCertificate,
+  config: NodeConfig,
+  now: Date,
+): readonly Finding[] {
+  const flag = side === "peer" ? "--peer-cert-file" : "--cert-file";
+  const urls = side === "peer" ? config.advertisePeerUrls : config.advertiseClientUrls;
+  const hosts = urls.filter((url) => url.startsWith("https:")).map(hostOf);
+  const needsClientUsage =
+    (side === "peer" || config.clientTls.clientCertAuth) && config[`${side}Tls`].clientCertFile === "";
+  const faults = certificateFaults(certificate, {
+    now,
+    usages: needsClientUsage ? ["server", "client"] : ["server"],
+    hosts,
+  }).map(({ code, what, fix }) => error(`certificate_${code}`, `${file} (${flag}) ${what}`, fix));
+  if (authorities === undefined || authorities.some((authority) => isSignedBy(certificate, authority)))
+    return faults;
+  const trusted = side === "peer" ? "--peer-trusted-ca-file" : "--trusted-ca-file";
+  // Clients may have another authority than the server, but peers verify each other.
+  return [
+    (side === "peer" ? error : warning)(
+      "certificate_authority",
+      `${file} (${flag}) is signed by ${oneLine(certificate.issuer)}, which is not in ${trusted}; members that use this CA file reject the certificate`,
+      `add that CA to the ${trusted} file on all members, or issue all certificates from one CA`,
+    ),
+    ...faults,
+  ];
+}

@@ -1,0 +1,241 @@
+/** Finds the problems of a running cluster. */
+
+import { plural } from "#lib/plural.ts";
+import { isAtLeast } from "#wire/proto/etcd-version.ts";
+import type { Member, StatusResponse } from "#wire/proto/gen/rpc.ts";
+import { formatId } from "#wire/proto/member-id.ts";
+import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
+import type { EndpointFacts, HealthFacts } from "../ask/health.ts";
+import { answering, error, type Finding, judgeSize, type ReportSection, unchecked } from "../finding.ts";
+import { judgeClocks } from "./clocks.ts";
+import { FORCE_NEW_CLUSTER, judgeEndpoint } from "./endpoint.ts";
+import { joiningMember, judgeJoin } from "./join.ts";
+import { judgeVersions } from "./peers.ts";
+import { ETCD_37_HINT } from "./token.ts";
+
+export interface HealthInput extends HealthFacts {
+  readonly now: Date;
+  readonly isAutoTls: boolean;
+  /** The peer URLs of an examined member that is about to start for the first time. */
+  readonly newcomerUrls?: readonly string[];
+}
+
+/** A database above this fraction of its quota is reported, because writes will soon be refused. */
+const QUOTA_PART_MAX = 0.8;
+/** The first election is not counted. etcd's own alert fires at four changes in 15 minutes. */
+const LEADER_CHANGES_MIN = 4;
+const LEADER_CHANGES_PER_HOUR_MAX = 4;
+const HOUR_S = 3600;
+
+type NameOf = (endpoint: EndpointFacts) => string;
+type Answered = EndpointFacts & { readonly status: StatusResponse };
+
+export function judgeHealth(input: HealthInput): ReportSection {
+  const { endpoints, members, now, isAutoTls, newcomerUrls = [] } = input;
+  const answered = endpoints.filter((endpoint): endpoint is Answered => endpoint.status !== undefined);
+  const voters = members.filter(({ isLearner }) => !isLearner);
+  const memberOf = ({ url, status }: EndpointFacts): Member | undefined =>
+    members.find(({ id, clientUrls }) =>
+      status === undefined ? clientUrls.includes(url) : id === status.header?.memberId,
+    );
+  const nameOf = (endpoint: EndpointFacts): string => memberOf(endpoint)?.name || endpoint.url;
+  const leaderId = answered.map(({ status }) => status.leader).find((id) => id !== 0n);
+  // With authentication enabled, etcd may refuse to list its members.
+  const leader = members.find(({ id }) => id === leaderId)?.name || formatId(leaderId ?? 0n);
+  // A leader stays in office for one election timeout after it has lost its quorum.
+  const absent = voters.filter(
+    (voter) =>
+      voter.clientUrls.length === 0 ||
+      endpoints.some((each) => memberOf(each) === voter && each.connection.type === "refused"),
+  );
+  const hasQuorum = leaderId !== undefined && absent.length * 2 < Math.max(voters.length, 1);
+  const neverStarted = members.filter(
+    ({ clientUrls, peerUrls }) =>
+      clientUrls.length === 0 && !peerUrls.some((url) => newcomerUrls.includes(url)),
+  );
+  const needsLogin = endpoints.some(({ reason }) => reason === RPC_ERRORS.userEmpty.message);
+  const cluster = { voters: voters.length, hasQuorum, isAutoTls, now };
+  return {
+    name: "health",
+    seen:
+      answered.length === 0
+        ? `no ${needsLogin ? "status" : "response"} from ${endpoints.map(({ url }) => url).join(", ")}`
+        : `${answering(answered.length, Math.max(members.length, answered.length), "member")}, ` +
+          `${leaderId === undefined ? "no leader" : `${leader} leads`}, etcd ${[...new Set(answered.map(({ status }) => status.version))].join(", ")}`,
+    findings: [
+      ...endpoints.flatMap((endpoint) => judgeEndpoint({ ...cluster, endpoint, member: memberOf(endpoint) })),
+      ...neverStarted
+        .filter((member) => member !== joiningMember(input) || !hasQuorum)
+        .filter((member) => answered.every((each) => memberOf(each) !== member))
+        .map((member) => unstarted(member, hasQuorum)),
+      ...judgeJoin(input),
+      ...judgeLeader(answered, voters.length, nameOf),
+      ...judgeClusters(answered),
+      ...judgeUnseen(input, answered),
+      ...answered.flatMap((endpoint) => [...judgeProgress(endpoint, answered, nameOf(endpoint))]),
+      ...judgeAlarms(answered, members),
+      ...judgeQuota(answered, nameOf),
+      ...judgeLeaderChanges(answered, now),
+      ...judgeVersions(answered.map((each) => ({ label: nameOf(each), version: each.status.version }))),
+      ...judgeClocks(
+        answered.flatMap((each) =>
+          each.clock === undefined ? [] : [{ ...each.clock, label: nameOf(each) }],
+        ),
+      ),
+      ...judgeSize(hasQuorum ? voters.length : 0),
+    ],
+  };
+}
+
+const unstarted = ({ id, name, peerUrls, isLearner }: Member, hasQuorum: boolean): Finding =>
+  error(
+    "member_unstarted",
+    `the member added at ${peerUrls.join(", ")} has never started${isLearner ? "" : ", but already counts toward the quorum"}`,
+    `start the member${name === "" ? " with the settings that `etcdctl member add` printed" : ""}${hasQuorum ? `, or run \`etcdctl member remove ${formatId(id)}\`` : `; ${FORCE_NEW_CLUSTER}`}`,
+  );
+
+function* judgeUnseen(
+  { members, closedPeerUrls = [] }: HealthFacts,
+  answered: readonly Answered[],
+): Generator<Finding> {
+  if (answered.length > 0 && members.length === 0)
+    yield unchecked(
+      "members_unknown",
+      "the cluster did not list its members, so only the given endpoints were checked",
+      "run `etcdctl --user root member list`, and pass every client URL to doctor",
+    );
+  const silent = answered.filter(({ metrics }) => metrics.size === 0).map(({ url }) => url);
+  if (silent.length > 0)
+    yield unchecked(
+      "metrics_unknown",
+      `there are no metrics at ${silent.join(", ")}, so the quota and the leader changes are unknown`,
+      "read /metrics at --listen-metrics-urls or --listen-client-http-urls",
+    );
+  for (const url of closedPeerUrls)
+    yield unchecked(
+      "peer_port_closed",
+      `the peer URL ${url} refuses connections from this machine, although the member is running`,
+      "unless a firewall blocks the port on purpose, run `quorate doctor -- etcd …` on that member's machine",
+    );
+}
+
+function judgeLeader(answered: readonly Answered[], voters: number, nameOf: NameOf): readonly Finding[] {
+  const leaderless = answered.filter(({ status }) => status.leader === 0n);
+  if (leaderless.length === 0) return [];
+  if (leaderless.length < answered.length) {
+    return leaderless.map((endpoint) =>
+      error(
+        "member_cut_off",
+        `${nameOf(endpoint)} is cut off from the leader`,
+        "check that the peer URLs are reachable in both directions: run `quorate doctor -- etcd …` on that member's machine",
+      ),
+    );
+  }
+  const needed = Math.floor(voters / 2) + 1;
+  return [
+    error(
+      "no_leader",
+      `the cluster has no leader and cannot accept writes${voters === 0 ? "" : `: ${answering(answered.length, voters, "member")}, and the quorum is ${needed}`}`,
+      answered.length < needed
+        ? `start the other members; ${FORCE_NEW_CLUSTER}`
+        : "check that the members can reach each other's peer URLs: run `quorate doctor -- etcd …` on one of their machines",
+    ),
+  ];
+}
+
+function* judgeClusters(answered: readonly Answered[]): Generator<Finding> {
+  const [first] = answered;
+  const other = answered.find(({ status }) => status.header?.clusterId !== first?.status.header?.clusterId);
+  if (first === undefined || other === undefined) return;
+  yield error(
+    "clusters_differ",
+    `${first.url} and ${other.url} are members of different clusters`,
+    "pass the endpoints of one cluster; to move a member, stop it, move its data directory aside and run `etcdctl member add`" +
+      (answered.some(({ status }) => isAtLeast(status.version, "3.7")) ? ` (${ETCD_37_HINT})` : ""),
+  );
+}
+
+/** A member lags if it has still not applied the entries that the others had at the first request. */
+function* judgeProgress(
+  { status, laterIndex }: Answered,
+  answered: readonly Answered[],
+  name: string,
+): Generator<Finding> {
+  const cluster = status.header?.clusterId;
+  const newest = Math.max(
+    ...answered
+      .filter((each) => each.status.header?.clusterId === cluster)
+      .map((each) => each.status.raftIndex),
+  );
+  if (laterIndex === undefined || laterIndex >= newest) return;
+  yield error(
+    "member_behind",
+    `${name} is ${plural(newest - laterIndex, "entry", "entries")} behind the other members and is not catching up`,
+    "check the member's network connection, disk latency and CPU load",
+  );
+}
+
+/** Parses status errors such as `memberID:8630161756594109333 alarm:NOSPACE `. A CORRUPT alarm may lack the member. */
+function judgeAlarms(answered: readonly Answered[], members: readonly Member[]): readonly Finding[] {
+  const texts = answered.flatMap(({ status }) => status.errors);
+  const alarms = new Set(texts.flatMap((text) => /(?:memberID:\d+ )?alarm:[A-Z]+/.exec(text) ?? []));
+  return [...alarms].map((text) => {
+    const [, id = "", alarm = ""] = /(?:memberID:(\d+) )?alarm:([A-Z]+)/.exec(text) ?? [];
+    const name = members.find((member) => String(member.id) === id)?.name ?? (id || "a member");
+    const which =
+      id === ""
+        ? "find the member with `etcdctl endpoint hashkv --cluster` and replace it"
+        : "replace that member";
+    return alarm === "NOSPACE"
+      ? error(
+          "alarm_nospace",
+          `the database of ${name} is full (alarm NOSPACE), so the cluster rejects writes`,
+          `${freeSpaceAdvice(answered)}, then \`etcdctl alarm disarm\`; if that frees too little space, raise --quota-backend-bytes on all members`,
+        )
+      : error(
+          "alarm_corrupt",
+          `the data on ${name} differs from the rest of the cluster (alarm ${alarm})`,
+          `${which} (docs/cluster/members.md), then run \`etcdctl alarm disarm\``,
+        );
+  });
+}
+
+/** Compaction frees old revisions, but the files shrink only with defragmentation. */
+function freeSpaceAdvice(answered: readonly Answered[]): string {
+  const revision = Math.max(...answered.map(({ status }) => status.header?.revision ?? 0));
+  return `run \`etcdctl compact ${revision}\` and \`etcdctl defrag --cluster\``;
+}
+
+function* judgeQuota(answered: readonly Answered[], nameOf: NameOf): Generator<Finding> {
+  for (const endpoint of answered) {
+    const quota = endpoint.metrics.get("etcd_server_quota_backend_bytes") ?? 0;
+    const { dbSize } = endpoint.status;
+    if (quota <= 0 || dbSize < quota * QUOTA_PART_MAX) continue;
+    yield error(
+      "quota_near",
+      `the database of ${nameOf(endpoint)} uses ${Math.round((dbSize / quota) * 100)}% of its quota (${dbSize} of ${quota} bytes); at 100% the cluster rejects writes`,
+      `${freeSpaceAdvice(answered)}, or raise --quota-backend-bytes on all members`,
+    );
+  }
+}
+
+function* judgeLeaderChanges(answered: readonly Answered[], now: Date): Generator<Finding> {
+  const rates = answered.flatMap(({ metrics }) => {
+    const seen = metrics.get("etcd_server_leader_changes_seen_total");
+    const start = metrics.get("process_start_time_seconds");
+    if (seen === undefined || start === undefined) return [];
+    return [{ changes: seen - 1, hours: Math.max(now.getTime() / 1000 - start, 1) / HOUR_S }];
+  });
+  const worst = rates
+    .filter(
+      ({ changes, hours }) => changes >= LEADER_CHANGES_MIN && changes / hours > LEADER_CHANGES_PER_HOUR_MAX,
+    )
+    .toSorted((a, b) => b.changes / b.hours - a.changes / a.hours)[0];
+  if (worst === undefined) return;
+  const { changes, hours } = worst;
+  yield error(
+    "leader_changes",
+    `the leader has changed ${changes} times in ${hours < 2 ? plural(Math.ceil(hours * 60), "minute") : `${Math.round(hours)} hours`}; writes pause during each election`,
+    "look for a slow disk, CPU overload or packet loss; `quorate doctor -- etcd …` measures a member's disk and network latency",
+  );
+}

@@ -1,0 +1,55 @@
+/** Reports how far a machine has come in replacing a member or filling a vacancy. */
+import { labelOf, sharesUrl } from "#node/join/decide-join.ts";
+import { JOIN_RECORD_KEY, type JoinRecord } from "#node/join/join-record.ts";
+import type { Member } from "#wire/proto/gen/rpc.ts";
+import type { HealthFacts } from "../ask/health.ts";
+import { error, type Finding, unchecked, warning } from "../finding.ts";
+
+const STEPS = {
+  remove: "1 of 4: removing the dead member",
+  add: "2 of 4: adding itself to the cluster",
+  start: "3 of 4: starting as a new member",
+  promote: "4 of 4: catching up as a learner, before its promotion",
+};
+
+export function* judgeJoin(facts: Pick<HealthFacts, "members" | "joinRecord">): Generator<Finding> {
+  const { members, joinRecord: record } = facts;
+  if (record === "unreadable") yield* members.filter(({ isLearner }) => isLearner).map(unknownLearner);
+  if (typeof record !== "object") return;
+  const step = stepOf(record, joiningMember(facts));
+  if (step === undefined) return;
+  const what = `the joining machine ${record.name} is at step ${STEPS[step]}`;
+  const fix = `wait, or read the log of ${record.name}; if that machine is gone, boot another with the same command`;
+  // The record of an early step remains if the machine turns out not to be needed.
+  yield step === "remove" || step === "add"
+    ? warning(
+        "join_unfinished",
+        what,
+        `${fix}; if no member is missing, run \`etcdctl del ${JOIN_RECORD_KEY}\``,
+      )
+    : error("join_unfinished", what, fix);
+}
+
+/** Returns the member that a joining machine has added. Before that, its URL may still be the dead member's. */
+export function joiningMember({
+  members,
+  joinRecord: record,
+}: Pick<HealthFacts, "members" | "joinRecord">): Member | undefined {
+  if (typeof record !== "object" || record.step === "remove") return undefined;
+  return members.find((member) => sharesUrl(member, record));
+}
+
+/** The record is written before each change, so the member list may be ahead of it. */
+function stepOf({ step }: JoinRecord, member: Member | undefined): keyof typeof STEPS | undefined {
+  if (member === undefined) return step === "remove" || step === "add" ? step : undefined;
+  if (member.name === "") return "start";
+  return member.isLearner ? "promote" : undefined;
+}
+
+function unknownLearner(member: Member): Finding {
+  return unchecked(
+    "join_unknown",
+    `${labelOf(member)} is a learner; if it joins by itself, it is at step ${STEPS[member.name === "" ? "start" : "promote"]}`,
+    `run \`etcdctl --user root get ${JOIN_RECORD_KEY}\`, which doctor could not read; if the key is missing, promote the learner yourself`,
+  );
+}

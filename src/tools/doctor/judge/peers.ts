@@ -1,0 +1,216 @@
+/** Finds the problems between members: connectivity, cluster IDs, versions, clocks and latency. */
+
+import { plural } from "#lib/plural.ts";
+import { parseVersion } from "#node/membership/version.ts";
+import { formatId } from "#wire/proto/member-id.ts";
+import type { Metadata } from "#wire/proto/metadata.ts";
+import type { PeerAnswer, PeerFacts, ProbeFailure } from "../ask/peers.ts";
+import { answering, error, type Finding, type ReportSection } from "../finding.ts";
+import { hostOf } from "../hosts.ts";
+import { judgeCertificate } from "./certificate.ts";
+import { judgeClocks } from "./clocks.ts";
+
+export interface PeersInput {
+  readonly peers: readonly PeerFacts[];
+  /** The IDs in the examined member's log, if it has one. */
+  readonly identity: Metadata | undefined;
+  /** True while founding members are missing. The others wait and do not respond until then. */
+  readonly isIncomplete: boolean;
+  /** With DNS bootstrap and no trusted CA file, etcd requires certificates to be valid for this domain. */
+  readonly srvDomain: string | undefined;
+  /** With `--peer-auto-tls`, certificates are self-signed and are not checked. */
+  readonly isAutoTls: boolean;
+  /** The value of `--election-timeout`, if known. */
+  readonly electionMs: number | undefined;
+  readonly now: Date;
+}
+
+/** etcd's tuning guide recommends an election timeout of ten round trips. */
+const ROUND_TRIPS_PER_ELECTION = 10;
+
+type Answered = PeerFacts & { readonly answer: PeerAnswer };
+
+export function judgePeers(input: PeersInput): ReportSection {
+  const { peers, isIncomplete } = input;
+  const answered = peers.filter((peer): peer is Answered => peer.answer !== undefined);
+  const waiting = isIncomplete ? peers.filter(isWaiting) : [];
+  return {
+    name: "peers",
+    seen:
+      waiting.length > 0
+        ? `${plural(waiting.length, "peer is", "peers are")} waiting for the remaining members`
+        : answering(answered.length, peers.length, "peer URL") +
+          (answered.length === 0 ? "" : `; ${versionsOf(answered)}`),
+    findings: [
+      ...peers.flatMap((peer) => judgePeer(peer, input)),
+      ...judgeClusters(answered, input),
+      ...judgeVersions(
+        answered.map(({ name, url, answer }) => ({ label: name || url, version: answer.version })),
+      ),
+      ...judgeClocks(
+        answered.map((peer) => {
+          const { aheadMs, roundTripMs } = peer.answer;
+          return { label: nameOf(peer), aheadMs, uncertainMs: roundTripMs / 2 };
+        }),
+      ),
+      ...judgeRoundTrip(answered, input.electionMs),
+    ],
+  };
+}
+
+const isWaiting = ({ connection, answer }: PeerFacts): boolean =>
+  connection.type === "connected" && answer === undefined;
+
+/** etcd numbers the members that it finds in DNS until they have published their names. */
+const nameOf = ({ name, url }: PeerFacts): string => (/^\d*$/.test(name) ? url : `${name} (${url})`);
+
+const versionsOf = (answered: readonly Answered[]): string =>
+  `etcd ${[...new Set(answered.map(({ answer }) => answer.version))].toSorted().join(", ")}`;
+
+function judgePeer(peer: PeerFacts, input: PeersInput): readonly Finding[] {
+  const { connection, answer, reason, url } = peer;
+  const label = nameOf(peer);
+  if (connection.type !== "connected") return [connectionFailure(connection, peer)];
+  const { shown } = connection;
+  const certificate =
+    shown === undefined || input.isAutoTls
+      ? []
+      : judgeCertificate({
+          shown,
+          label,
+          host: input.srvDomain ?? hostOf(url),
+          usages: ["server", "client"],
+          trustFlag: "--peer-trusted-ca-file",
+          now: input.now,
+        });
+  if (certificate.length > 0 || answer !== undefined || input.isIncomplete) return certificate;
+  return [
+    error(
+      "peer_unwilling",
+      `${label} accepts connections but does not respond as an etcd peer: ${reason}`,
+      shown === undefined
+        ? "check that the URL is the member's peer URL, and whether the member is still waiting for others"
+        : "check that the peer trusts your certificate (--peer-cert-file), and read its log",
+    ),
+  ];
+}
+
+function connectionFailure(connection: ProbeFailure, peer: PeerFacts): Finding {
+  const { url } = peer;
+  const label = nameOf(peer);
+  switch (connection.type) {
+    case "refused":
+      return error(
+        "peer_refused",
+        `nothing is listening at ${label}: connection refused`,
+        "start that member; if it is running, compare the URL with its --listen-peer-urls (`ss -ltn` on its machine)",
+      );
+    case "silent":
+      return error(
+        "peer_silent",
+        `the connection to ${label} timed out`,
+        `if \`ping ${hostOf(url)}\` works, open the port in the firewall; otherwise check the address and the machine`,
+      );
+    case "unknownHost":
+      return error(
+        "peer_nameless",
+        `the host of ${label} does not resolve`,
+        `correct the URL or add a DNS record, then check with \`getent hosts ${hostOf(url)}\``,
+      );
+    case "noTls":
+      return error(
+        "peer_scheme",
+        `${label} serves http, not https`,
+        "enable TLS on that member (https in --listen-peer-urls, --peer-cert-file and --peer-key-file), or use http on all members",
+      );
+    case "tls":
+      return error(
+        "peer_scheme",
+        `${label} serves https, not http`,
+        "use https in all peer URLs, including --initial-cluster, and set --peer-cert-file and --peer-key-file on every member",
+      );
+    case "wantsCertificate":
+      return error(
+        "peer_certificate",
+        `${label} requires a client certificate from a CA that it trusts`,
+        "use a peer certificate from the cluster's CA (`quorate pki peer`): --peer-cert-file and --peer-key-file for a member, --cert and --key for doctor",
+      );
+    case "unresponsive":
+      return error(
+        "peer_mute",
+        `${label} accepts connections but does not respond; it is stuck or still waiting for other members`,
+        "start any missing members; otherwise check the member's log and disk, then restart it",
+      );
+    case "failed":
+      return error(
+        "peer_failed",
+        `the connection to ${label} failed: ${connection.reason}`,
+        "check the member's log for a rejected connection",
+      );
+    default:
+      return connection satisfies never;
+  }
+}
+
+function judgeClusters(answered: readonly Answered[], { identity }: PeersInput): readonly Finding[] {
+  const [first] = answered;
+  if (first === undefined) return [];
+  const other = answered.find(({ answer }) => answer.clusterId !== first.answer.clusterId);
+  if (other !== undefined) {
+    return [
+      error(
+        "clusters_differ",
+        `${nameOf(first)} is in cluster ${formatId(first.answer.clusterId)}, but ${nameOf(other)} is in ${formatId(other.answer.clusterId)}: they were started with different member lists or tokens`,
+        "stop the members of the wrong cluster, move their data directories aside, and add each with `etcdctl member add`",
+      ),
+    ];
+  }
+  const { clusterId, members } = first.answer;
+  if (identity === undefined) return [];
+  if (identity.clusterId !== clusterId) {
+    return [
+      error(
+        "wrong_cluster",
+        `the data directory belongs to cluster ${formatId(identity.clusterId)}, but the other members are in ${formatId(clusterId)}`,
+        "correct --data-dir, or move the directory aside and join with `etcdctl member add`",
+      ),
+    ];
+  }
+  if (members.some(({ id }) => id === identity.nodeId)) return [];
+  return [
+    error(
+      "member_removed",
+      `the data directory belongs to member ${formatId(identity.nodeId)}, which was permanently removed from the cluster`,
+      "move the directory aside and rejoin with `etcdctl member add`",
+    ),
+  ];
+}
+
+/** etcd supports a difference of one minor version, for upgrades. */
+export function* judgeVersions(members: readonly { label: string; version: string }[]): Generator<Finding> {
+  const minors = members
+    .flatMap(({ label, version: text }) => {
+      const version = parseVersion(text);
+      return version === undefined ? [] : { label, text, minor: version.major * 1000 + version.minor };
+    })
+    .toSorted((a, b) => a.minor - b.minor);
+  const [oldest, newest] = [minors[0], minors.at(-1)];
+  if (oldest === undefined || newest === undefined || newest.minor - oldest.minor <= 1) return;
+  yield error(
+    "version_skew",
+    `${oldest.label} runs etcd ${oldest.text} and ${newest.label} runs ${newest.text}, more than one minor version apart`,
+    `upgrade the older members one minor version at a time, starting with ${oldest.label}`,
+  );
+}
+
+function* judgeRoundTrip(answered: readonly Answered[], electionMs: number | undefined): Generator<Finding> {
+  const farthest = answered.toSorted((a, b) => b.answer.roundTripMs - a.answer.roundTripMs)[0];
+  if (farthest === undefined || electionMs === undefined) return;
+  const needed = Math.ceil((farthest.answer.roundTripMs * ROUND_TRIPS_PER_ELECTION) / 100) * 100;
+  if (needed <= Math.max(electionMs, 100)) return;
+  yield error(
+    "election_timeout_short",
+    `a round trip to ${nameOf(farthest)} takes ${Math.round(farthest.answer.roundTripMs)} ms, which is too long for an --election-timeout of ${electionMs} ms`,
+    `set --election-timeout=${needed} and --heartbeat-interval=${Math.round(needed / ROUND_TRIPS_PER_ELECTION)} on all members to avoid needless elections`,
+  );
+}

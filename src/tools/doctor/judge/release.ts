@@ -1,0 +1,74 @@
+/** Finds settings that the member's release of etcd does not have. `quorate node` accepts those of all releases. */
+import { variableName } from "#lib/flags/flags.ts";
+import { ETCD_PREFIX } from "#node/config/etcd-dialect.ts";
+import { NODE_FLAGS } from "#node/config/node-flags.ts";
+import { isAtLeast } from "#wire/proto/etcd-version.ts";
+import type { Launch } from "../files/launch.ts";
+import { error, type Finding, unchecked, warning } from "../finding.ts";
+
+const ADDED_IN_36 = /^(?:feature-gates|log-format|max-learners)$/;
+const REMOVED_IN_36 = /^(?:enable-v2$|proxy)/;
+const REMOVED_IN_37 = /^(?:discovery-proxy$|experimental-)/;
+
+/** @param findRelease Reads a large file, so it is called only if a setting depends on the release. */
+export function* judgeRelease(
+  launch: Launch,
+  discovery: string,
+  findRelease: () => string | undefined,
+): Generator<Finding> {
+  const settings = settingsOf(launch);
+  const dependent = [...settings].filter(([flag]) => isAdded(flag) || isRemoved(flag, "3.7"));
+  if (discovery === "" && dependent.length === 0) return;
+  const release = findRelease();
+  // A file of settings does not name its program. The installed etcd is only the likely one.
+  const report = launch.program === undefined ? warning : error;
+  if (discovery !== "" && isAtLeast(release, "3.7"))
+    yield report(
+      "discovery_removed",
+      settings.get("discovery") === "--discovery"
+        ? `etcd ${release} has no --discovery flag, so it exits`
+        : `etcd ${release} ignores the discovery URL, so each machine forms its own single-member cluster`,
+      `replace it on all members with ${tokenFlags(discovery)}, or use \`quorate discover\`; move aside the data directory of any member that has started alone`,
+    );
+  for (const [flag, written] of dependent) {
+    const successor = NODE_FLAGS[flag]?.successor;
+    if (isRemoved(flag, release))
+      yield report(
+        "setting_removed",
+        `etcd ${release} no longer has ${written}`,
+        successor === undefined ? "remove the setting" : `use ${successor}`,
+      );
+    else if (isAdded(flag) && !isAtLeast(release, "3.6"))
+      yield (release === undefined ? unchecked : report)(
+        "setting_newer",
+        `${written} needs etcd 3.6 or later`,
+        "check the version with `etcd --version`",
+      );
+  }
+}
+
+const isAdded = (flag: string): boolean =>
+  ADDED_IN_36.test(flag) || NODE_FLAGS[`experimental-${flag}`]?.successor !== undefined;
+
+const isRemoved = (flag: string, release: string | undefined): boolean =>
+  (isAtLeast(release, "3.6") && REMOVED_IN_36.test(flag)) ||
+  (isAtLeast(release, "3.7") && REMOVED_IN_37.test(flag));
+
+/** Maps the name of each given flag to the way it is written, as a flag or as a variable. */
+function settingsOf({ argv, environment }: Launch): ReadonlyMap<string, string> {
+  const onCommandLine = new Set(argv.map((word) => /^--?([^=]+)/.exec(word)?.[1]));
+  const settings = new Map<string, string>();
+  for (const flag of Object.keys(NODE_FLAGS)) {
+    const variable = variableName(flag, ETCD_PREFIX);
+    if (onCommandLine.has(flag)) settings.set(flag, `--${flag}`);
+    else if (environment[variable]) settings.set(flag, variable);
+  }
+  return settings;
+}
+
+function tokenFlags(discoveryUrl: string): string {
+  const [, service = "URL", token = "TOKEN"] =
+    /^(https?:\/\/[^/@]+)\/([\da-f]{32})\/?$/.exec(discoveryUrl) ?? [];
+  const port = service === "URL" || /:\d+$/.test(service) ? "" : service.startsWith("https") ? ":443" : ":80";
+  return `--discovery-token ${token} --discovery-endpoints ${service}${port}`;
+}

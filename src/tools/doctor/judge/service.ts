@@ -1,0 +1,51 @@
+/** Reports a discovery service that cannot store registrations, or that has refused some. Pure. */
+import { error, type Finding, unchecked, warning } from "../finding.ts";
+
+export interface ReportedRefusal {
+  /** RFC 3339, in UTC. */
+  readonly time: string;
+  readonly name: string;
+  readonly address: string;
+  readonly reason: string;
+}
+
+export interface ServiceFacts {
+  readonly healthUrl: string;
+  readonly state: "ok" | "failing" | "unknown";
+  readonly reason: string;
+  readonly label?: string;
+  /** The size after `quorate token resize`. The discovery protocols only show the number of voting members. */
+  readonly wantedSize?: number;
+  readonly refusals: readonly ReportedRefusal[];
+  /** The names of the members that registered with another spelling of the token. */
+  readonly otherSpelling: readonly string[];
+}
+
+/** @param isWaiting True while the token is incomplete. Later refusals affect only the refused machine. */
+export function* judgeService(
+  { healthUrl, state, reason, refusals }: ServiceFacts,
+  isWaiting: boolean,
+): Generator<Finding> {
+  if (state === "failing")
+    yield error(
+      "service_unhealthy",
+      `the discovery service is unhealthy: ${reason}`,
+      `check the service's log and disk space (\`df -h\`); \`curl ${healthUrl}\` prints OK once it has recovered`,
+    );
+  if (state === "unknown")
+    yield unchecked(
+      "service_health_unknown",
+      `the health of the discovery service is unknown: ${reason}`,
+      `run \`curl ${healthUrl}\``,
+    );
+  // A member that is restarted in a loop is refused many times for one reason.
+  const sorted = refusals.toSorted((a, b) => a.time.localeCompare(b.time));
+  const latest = new Map(sorted.map((each) => [`${each.name} ${each.address}`, each]));
+  for (const { time, name, address, reason: why } of [...latest.values()].toReversed()) {
+    yield (isWaiting ? error : warning)(
+      "registration_refused",
+      `the service refused ${name || "a member"} from ${address} at ${time}: ${why}`,
+      "correct that member's settings and restart it; `quorate doctor -- etcd …` on its machine checks them",
+    );
+  }
+}

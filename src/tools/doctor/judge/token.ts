@@ -1,0 +1,296 @@
+/** Finds the reasons why a discovery token cannot form a cluster. Pure. */
+
+import { RefusedError } from "#lib/errors.ts";
+import { plural } from "#lib/plural.ts";
+import { readMemberValue } from "#node/bootstrap/initial-cluster.ts";
+import {
+  error,
+  type Finding,
+  judgeSize,
+  moveAway,
+  type ReportSection,
+  unchecked,
+  warning,
+} from "../finding.ts";
+import { type AdvertisedMember, judgeReach } from "../hosts.ts";
+import { judgeService, type ServiceFacts } from "./service.ts";
+
+export type TokenFacts =
+  | { readonly type: "unreachable"; readonly reason: string; readonly obstacle: Obstacle | undefined }
+  /** The settings do not name a token. */
+  | { readonly type: "invalid"; readonly reason: string }
+  /** The service does not know the token. */
+  | { readonly type: "unknown" }
+  /** The server is not a discovery service. */
+  | { readonly type: "foreign"; readonly reason: string }
+  /** The service denies access to this member. */
+  | { readonly type: "refused"; readonly reason: string }
+  | {
+      readonly type: "found";
+      /** The stored text, which may not be a number. */
+      readonly size: string;
+      /** `NAME=URL[,NAME=URL…]`, in the order of registration. */
+      readonly values: readonly string[];
+      readonly service?: ServiceFacts | undefined;
+      /** Doctor needed its own CA, and cannot see all the CAs of the member. */
+      readonly isTrustUnknown?: boolean;
+    };
+
+/** The reason why a listening service cannot be used: a scheme mismatch, a certificate problem or an HTTP proxy. */
+export type Obstacle = "tls" | "noTls" | "wantsCertificate" | "authority" | "memberAuthority" | "proxy";
+
+const TRUST_CA = "set SSL_CERT_FILE to the CA's file in the member's environment";
+const TRUST_UNKNOWN = unchecked(
+  "token_trust_unknown",
+  "the discovery service uses a private CA, and doctor cannot see whether the member trusts it",
+  TRUST_CA,
+);
+
+const OBSTACLES: Readonly<Record<Obstacle, readonly [what: string, fix: string]>> = {
+  proxy: [
+    "the discovery service answers directly, but not through the proxy in https_proxy",
+    "add the service's host to no_proxy",
+  ],
+  tls: ["the discovery service serves https, not http", "use the https:// discovery URL on all members"],
+  noTls: ["the discovery service serves http, not https", "use the http:// discovery URL on all members"],
+  wantsCertificate: [
+    "the discovery service requires a client certificate from a CA that it trusts",
+    "pass --cert and --key to `quorate doctor URL`, or --discovery-cert and --discovery-key with --discovery-token; `etcd --discovery` needs a service without --client-cert-auth",
+  ],
+  memberAuthority: [
+    "the member does not trust the CA of the discovery service",
+    `${TRUST_CA}; --cacert applies only to doctor`,
+  ],
+  authority: [
+    "the certificate of the discovery service is signed by an untrusted CA",
+    "name the CA's file: SSL_CERT_FILE for `etcd --discovery`, --discovery-cacert with --discovery-token, or --cacert for `quorate doctor URL`",
+  ],
+};
+
+export interface ExaminedMember extends AdvertisedMember {
+  /** True if an existing registration is the member's own: it has a log, or was stopped before it wrote one. */
+  readonly mayReturn: boolean;
+}
+
+/** How the token is going to be used. */
+export interface TokenUse {
+  /** The data directories that already have a log. */
+  readonly usedDataDirs?: readonly string[];
+  /** True for a cloud-config, whose machines all start without data. */
+  readonly isForNewMachines?: boolean;
+  /** True with `quorate join` or `--discovery-replace`, for which a complete token is no obstacle. */
+  readonly replacesMembers?: boolean;
+}
+
+export const ETCD_37_HINT = "etcd 3.7 ignores ETCD_DISCOVERY and needs --discovery-token";
+
+const USE_JOIN = "to replace a dead member, start with `quorate join` (docs/cluster/replace.md)";
+const NEW_TOKEN =
+  "create a new token (`quorate new`) and start all members with it and with empty data directories";
+
+export function judgeToken(
+  url: string,
+  facts: TokenFacts,
+  self: ExaminedMember | undefined,
+  use: TokenUse = {},
+): ReportSection {
+  if (facts.type === "found") return judgeFound(facts, self, use);
+  return section(url, readFailure(facts));
+}
+
+const section = (seen: string, ...findings: Finding[]): ReportSection => ({ name: "token", seen, findings });
+
+function readFailure(facts: Exclude<TokenFacts, { type: "found" }>): Finding {
+  switch (facts.type) {
+    case "unreachable":
+      if (facts.obstacle !== undefined) return error("token_unreachable", ...OBSTACLES[facts.obstacle]);
+      return error(
+        "token_unreachable",
+        `cannot reach the discovery service: ${facts.reason}`,
+        "check that the service is running and reachable from this machine; waiting members retry automatically",
+      );
+    case "invalid":
+      return error("token_url", facts.reason, "use the URL that `quorate new` prints");
+    case "unknown":
+      return error(
+        "token_unknown",
+        "the token does not exist: it has expired, was deleted, or is mistyped",
+        NEW_TOKEN,
+      );
+    case "foreign":
+      return error(
+        "token_foreign",
+        `the server at this URL is not a discovery service: ${facts.reason}`,
+        "use the URL that `quorate new` printed",
+      );
+    case "refused":
+      return error(
+        "token_refused",
+        `the discovery service denied access to the token: ${facts.reason}`,
+        "set --discovery-user and --discovery-password to a user with read and write access to the prefix /_etcd/registry",
+      );
+    default:
+      return facts satisfies never;
+  }
+}
+
+function judgeFound(
+  { size: written, values, service, isTrustUnknown }: Extract<TokenFacts, { readonly type: "found" }>,
+  self: ExaminedMember | undefined,
+  use: TokenUse,
+): ReportSection {
+  const size = /^\d{1,9}$/.test(written) ? Number(written) : 0;
+  if (size === 0) {
+    return section(
+      "",
+      error("token_size", `the token has an invalid cluster size: ${JSON.stringify(written)}`, NEW_TOKEN),
+    );
+  }
+  const malformed: Finding[] = [];
+  const members = values.slice(0, size).flatMap((value): AdvertisedMember[] => {
+    try {
+      const pairs = readMemberValue(value);
+      return [{ name: pairs[0]?.name ?? "", urls: pairs.map(({ url }) => url) }];
+    } catch (failure) {
+      if (!(failure instanceof RefusedError)) throw failure;
+      malformed.push(
+        error(
+          "token_value",
+          `the registration ${JSON.stringify(value)} is not a valid NAME=URL list`,
+          NEW_TOKEN,
+        ),
+      );
+      return [];
+    }
+  });
+  const missing = size - Math.min(size, values.length);
+  const names = members.map(({ name }) => name).toSorted();
+  const newcomer = missing > 0 && self !== undefined && !names.includes(self.name) ? self : undefined;
+  const isUnused = use.isForNewMachines === true && values.length === 0;
+  const late = values.length - size;
+  const seen =
+    `${Math.min(size, values.length)} of ${plural(size, "member")} registered` +
+    `${names.length === 0 ? "" : `: ${names.join(", ")}`}${late > 0 ? `; ${late} more registered after the cluster was full` : ""}`;
+  return section(
+    service?.label ? `${seen} (label ${service.label})` : seen,
+    ...(isTrustUnknown === true ? [TRUST_UNKNOWN] : []),
+    ...judgeUse(use, missing),
+    ...(service === undefined ? [] : judgeService(service, missing > 0)),
+    ...malformed,
+    ...judgeDuplicates(members),
+    ...judgeReach(newcomer === undefined ? members : [...members, newcomer], size, missing > 0),
+    ...(newcomer === undefined ? [] : judgeSpelling(newcomer, service?.otherSpelling ?? [])),
+    ...(missing === 0 && use.replacesMembers === true ? [] : judgeSelf(members, missing, self)),
+    ...(missing === 0 ? judgeVacancies(size, service?.wantedSize ?? size) : []),
+    ...(missing > 0 && !isUnused ? [incomplete(names, missing, self)] : []),
+    ...judgeSize(Math.max(size, service?.wantedSize ?? 0)),
+  );
+}
+
+function* judgeVacancies(voters: number, wanted: number): Generator<Finding> {
+  if (voters >= wanted) return;
+  yield warning(
+    "token_vacancy",
+    `the token lists ${plural(voters, "voting member")}, but its size is ${wanted}`,
+    `boot ${plural(wanted - voters, "more machine")} with \`quorate join\` (docs/cluster/replace.md)`,
+  );
+}
+
+function* judgeSpelling({ name }: ExaminedMember, others: readonly string[]): Generator<Finding> {
+  if (others.length === 0) return;
+  yield error(
+    "token_spelling",
+    `${others.join(", ")} registered with a different form of the discovery URL or the other protocol, so ${name} would compute different member IDs`,
+    "use exactly the same discovery flags on all members, including the host name and any trailing slash",
+  );
+}
+
+function judgeUse(
+  { usedDataDirs = [], isForNewMachines = false, replacesMembers = false }: TokenUse,
+  missing: number,
+): readonly Finding[] {
+  if (missing === 0) {
+    if (!isForNewMachines || replacesMembers) return [];
+    const what = "the cluster is full, so a new machine that boots with this token cannot become a member";
+    return [error("token_full", what, `${USE_JOIN}; for a new cluster, ${NEW_TOKEN}`)];
+  }
+  // A member writes its log only after its token is complete, so these logs come from another token.
+  return usedDataDirs.map((dataDir) =>
+    error(
+      "data_dir_old",
+      `${dataDir} belongs to an earlier cluster, so its member ignores this token and never registers`,
+      moveAway(dataDir),
+    ),
+  );
+}
+
+function incomplete(names: readonly string[], missing: number, self: ExaminedMember | undefined): Finding {
+  const isSelfMissing = self !== undefined && !names.includes(self.name);
+  return error(
+    "token_incomplete",
+    `the cluster is waiting for ${plural(missing, names.length === 0 ? "member" : "more member")}${isSelfMissing ? `; ${self.name} has not registered` : ""}`,
+    isSelfMissing
+      ? `start ${self.name} with these settings; if it is already running, its log says why it cannot register (${ETCD_37_HINT})`
+      : `start each missing member with this token and an empty data directory; if it is already running, run \`quorate doctor -- etcd …\` on its machine (${ETCD_37_HINT})`,
+  );
+}
+
+/** A duplicate name or URL keeps all members from starting. */
+function* judgeDuplicates(members: readonly AdvertisedMember[]): Generator<Finding> {
+  const names = members.map(({ name }) => name);
+  for (const name of new Set(names.filter((each, at) => names.indexOf(each) !== at))) {
+    const urls = members.filter((each) => each.name === name).flatMap((each) => each.urls);
+    yield error(
+      "duplicate_name",
+      `more than one member is named ${name} (${urls.join(", ")}), so the cluster cannot start`,
+      `give each member a unique --name, then ${NEW_TOKEN}`,
+    );
+  }
+  const urls = members.flatMap((member) => member.urls);
+  for (const url of new Set(urls.filter((each, at) => urls.indexOf(each) !== at))) {
+    const owners = members.filter((each) => each.urls.includes(url)).map(({ name }) => name);
+    yield error(
+      "duplicate_url",
+      `${owners.join(" and ")} advertise the same URL, ${url}, so the cluster cannot start`,
+      `give each member its own --initial-advertise-peer-urls, then ${NEW_TOKEN}`,
+    );
+  }
+}
+
+function judgeSelf(
+  members: readonly AdvertisedMember[],
+  missing: number,
+  self: ExaminedMember | undefined,
+): readonly Finding[] {
+  if (self === undefined || self.mayReturn) return [];
+  const isSame = ({ urls }: AdvertisedMember): boolean =>
+    urls.toSorted().join() === self.urls.toSorted().join();
+  const registration = members.find(isSame);
+  if (registration !== undefined && missing === 0) {
+    return [
+      error(
+        "member_lost_data",
+        `${self.name} has already registered but its data directory is empty, so it exits with "duplicate id"`,
+        `${USE_JOIN}; if the cluster never formed, ${NEW_TOKEN}`,
+      ),
+    ];
+  }
+  const namesake = members.find((each) => each.name === self.name && !isSame(each));
+  if (registration === undefined && namesake !== undefined) {
+    return [
+      error(
+        "name_taken",
+        `the name ${self.name} is already registered for ${namesake.urls.join(", ")}`,
+        "give this member a unique --name",
+      ),
+    ];
+  }
+  if (registration !== undefined || missing > 0) return [];
+  return [
+    error(
+      "token_full",
+      `the cluster is full, and ${self.name} is not a member`,
+      `${USE_JOIN}; to add a member, run \`etcdctl member add\`; for a new cluster, create a new token`,
+    ),
+  ];
+}

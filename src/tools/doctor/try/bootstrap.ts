@@ -1,0 +1,138 @@
+/** Runs the checks that the node makes at its first start. None of them registers or writes anything. */
+import { isIP } from "node:net";
+import { parseUrlsMap } from "#lib/flags/go-url.ts";
+import { checkJoinsWithoutToken } from "#node/bootstrap/bootstrap.ts";
+import { checkAdvertised, checkUnique, staticCluster } from "#node/bootstrap/cluster-checks.ts";
+import { matchMembers } from "#node/bootstrap/join-existing.ts";
+import { differenceOfUrls } from "#node/bootstrap/same-urls.ts";
+import type { NodeConfig } from "#node/config/node-config.ts";
+import type { RemoteCluster } from "#node/peer/cluster-http.ts";
+import type { AddressResolver } from "#wire/client/resolver.ts";
+import { systemResolver } from "#wire/client/resolver.ts";
+import { clusterId, formatId, memberId } from "#wire/proto/member-id.ts";
+import { type LaunchSite, SAMPLE_ADDRESS } from "../files/launch.ts";
+import { error, type Finding } from "../finding.ts";
+import { type AdvertisedMember, hostOf } from "../hosts.ts";
+import { expectedFailure } from "../node-messages.ts";
+
+const AS_PRINTED = "start the member with the settings that `etcdctl member add` printed";
+
+/** Doctor's code and advice for each code of the node's errors. */
+const FINDINGS: Readonly<Record<string, readonly [code: string, fix: string]>> = {
+  initial_cluster: [
+    "initial_cluster",
+    "use the form --initial-cluster=infra1=http://10.0.1.11:2380,infra2=http://10.0.1.12:2380,…",
+  ],
+  local_name: [
+    "name_not_in_cluster",
+    "set --name to this member's name in --initial-cluster, and remove any spaces from the list",
+  ],
+  advertise_mismatch: ["own_url_differs", "use the same URL in both flags, including scheme and port"],
+  duplicate_url: ["duplicate_url", "correct --initial-cluster on all members"],
+};
+
+/** Returns no members for an invalid list, which `tryFirstStart` reports. */
+export function listedMembers(text: string): readonly AdvertisedMember[] {
+  try {
+    return Array.from(parseUrlsMap(text), ([name, urls]) => ({ name, urls }));
+  } catch {
+    return [];
+  }
+}
+
+/** Returns the ID of the cluster that `--initial-cluster` and its token would create. */
+export function listedClusterId({ initialCluster, initialClusterToken }: NodeConfig): bigint {
+  return clusterId(listedMembers(initialCluster).map(({ urls }) => memberId(urls, initialClusterToken)));
+}
+
+export const usesDiscovery = ({ discovery, discoverySrv, discoveryV3 }: NodeConfig): boolean =>
+  discovery !== "" || discoverySrv !== "" || discoveryV3 !== undefined;
+
+export function tryFirstStart(
+  config: NodeConfig,
+  site: LaunchSite,
+  isProxy: boolean,
+): Promise<readonly Finding[]> {
+  return attempt(async () => {
+    if (!isProxy) checkJoinsWithoutToken(config);
+    if (usesDiscovery(config)) return;
+    const cluster = staticCluster(config.initialCluster, config.initialClusterToken);
+    checkUnique(cluster);
+    if (isProxy || site.isTemplate === true) return;
+    const urls = [...config.advertisePeerUrls, ...(cluster.members.get(config.name) ?? [])];
+    await checkAdvertised(cluster, config.name, config.advertisePeerUrls, resolverFor(site, urls));
+  });
+}
+
+/** Compares a member that has no data with the running cluster that it would meet. */
+export async function tryJoin(config: NodeConfig, running: RemoteCluster): Promise<readonly Finding[]> {
+  const { name, initialCluster, initialClusterToken, initialClusterState } = config;
+  const urls = usesDiscovery(config)
+    ? config.advertisePeerUrls
+    : listedMembers(initialCluster).find((each) => each.name === name)?.urls;
+  if (urls === undefined) return [];
+  const differences = await Promise.all(
+    running.members.map(({ peerUrls }) => differenceOfUrls(urls, peerUrls, systemResolver)),
+  );
+  const own = running.members[differences.indexOf(undefined)];
+  const add = `\`etcdctl member add ${name} --peer-urls=${urls.join(",")}\`, and start the member with the settings that it prints`;
+  if (own === undefined)
+    return [
+      error(
+        "not_a_member",
+        `the cluster is already running, and ${name} (${urls.join(", ")}) is not one of its members`,
+        `run ${add}`,
+      ),
+    ];
+  if (own.clientUrls.length > 0)
+    return [
+      error(
+        "member_lost_data",
+        `${own.name} has already been bootstrapped at ${urls.join(", ")}, but ${config.dataDir} has no write-ahead log`,
+        `correct --data-dir; if the data is lost, run \`etcdctl member remove ${formatId(own.id)}\`, then ${add}`,
+      ),
+    ];
+  if (initialClusterState === "new" && own.name === "")
+    return [
+      error(
+        "state_not_existing",
+        `${name} was added to a running cluster, but would create a new one ("cluster ID mismatch")`,
+        "set --initial-cluster-state=existing",
+      ),
+    ];
+  if (usesDiscovery(config)) return [];
+  if (initialClusterState === "existing")
+    return attempt(() =>
+      matchMembers(running.members, staticCluster(initialCluster, initialClusterToken), systemResolver),
+    );
+  if (listedClusterId(config) === running.clusterId) return [];
+  const flag =
+    memberId(urls, initialClusterToken) === own.id ? "--initial-cluster" : "--initial-cluster-token";
+  return [
+    error(
+      "clusters_differ",
+      `${name} would create cluster ${formatId(listedClusterId(config))}, but the others are in ${formatId(running.clusterId)} ("cluster ID mismatch")`,
+      `use the same ${flag} as the other members`,
+    ),
+  ];
+}
+
+/** Names of another network cannot be resolved here. Such a name is assumed to match, so that only scheme and port can differ. */
+function resolverFor({ network, hosts }: LaunchSite, urls: readonly string[]): AddressResolver {
+  if (network === "local") return systemResolver;
+  const isKnown = urls
+    .map(hostOf)
+    .every((host) => host !== SAMPLE_ADDRESS && (isIP(host) !== 0 || hosts?.has(host) === true));
+  return { addresses: (host) => Promise.resolve([isKnown ? (hosts?.get(host) ?? host) : "HOST"]) };
+}
+
+async function attempt(check: () => Promise<unknown>): Promise<readonly Finding[]> {
+  try {
+    await check();
+    return [];
+  } catch (failure) {
+    const { code, message } = expectedFailure(failure);
+    const [ownCode, fix] = FINDINGS[code] ?? [code, AS_PRINTED];
+    return [error(ownCode, message, fix)];
+  }
+}

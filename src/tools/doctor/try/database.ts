@@ -1,0 +1,82 @@
+/** Checks that a stopped member's database can be opened and belongs with its log. It only reads. */
+
+import { existsSync, readFileSync, statSync } from "node:fs";
+import { join } from "node:path";
+import { messageOf } from "#lib/errors.ts";
+import { filesEnding } from "#lib/files/files-ending.ts";
+import type { NodeConfig } from "#node/config/node-config.ts";
+import { checkEtcdData, refuseTwoLogs } from "#node/member/data-checks.ts";
+import { type DataPaths, dataPaths } from "#node/member/data-paths.ts";
+import { newestSupported } from "#node/membership/presented-version.ts";
+import type { Snapshot } from "#node/raft/message.ts";
+import { inspectBbolt } from "#node/storage/backend/open-backend.ts";
+import { decodeSnapFile } from "#node/storage/snap/snap-file.ts";
+import { readContents } from "#node/storage/wal/contents.ts";
+import { validMarks } from "#node/storage/wal/wal.ts";
+import type { DiskFacts } from "../ask/disk.ts";
+import type { Launch } from "../files/launch.ts";
+import { error, type Finding } from "../finding.ts";
+import { expectedFailure } from "../node-messages.ts";
+
+const REPLACE = "replace the member (docs/cluster/members.md) or restore a backup (docs/cluster/backup.md)";
+
+export function* tryDatabase(
+  directories: Pick<NodeConfig, "dataDir" | "walDir"> & Partial<Pick<NodeConfig, "pinnedVersion">>,
+  { identity, damage }: DiskFacts,
+  program: Launch["program"],
+): Generator<Finding> {
+  const { snapshots, wal } = dataPaths(directories);
+  if (identity !== undefined && damage === undefined)
+    yield* tryLog(dataPaths(directories), program, newestSupported(directories.pinnedVersion));
+  const path = join(snapshots, "db");
+  const has = (ending: string): boolean => filesEnding(ending, snapshots).length > 0;
+  try {
+    const hasEtcds = existsSync(path) && statSync(path).size > 0;
+    const index = hasEtcds ? inspectBbolt(path).consistentIndex : 0;
+    if (identity === undefined && damage === undefined && (index > 0 || has(".snap") || has(".sqlite")))
+      yield error(
+        "log_gone",
+        `${snapshots} contains a database, but there is no write-ahead log in ${wal}`,
+        `if the log is elsewhere, set --wal-dir; otherwise ${REPLACE}`,
+      );
+    if (hasEtcds || !has(".snap") || has(".snap.db")) return;
+    if (!has(".sqlite")) yield error("database_unusable", `the database in ${snapshots} is missing`, REPLACE);
+    else if (program === "etcd")
+      yield error(
+        "database_unusable",
+        `etcd cannot read the database that quorate keeps in ${snapshots}`,
+        "start `quorate node`, or migrate back to etcd (docs/cluster/migrate.md)",
+      );
+  } catch (failure) {
+    yield error("database_unusable", `cannot use ${path}: ${messageOf(failure)}`, REPLACE);
+  }
+}
+
+function* tryLog(paths: DataPaths, program: Launch["program"], newestVersion: string): Generator<Finding> {
+  try {
+    refuseTwoLogs(paths);
+    const snapshot = newestSnapshot(paths);
+    const { contents } = readContents(paths.wal, snapshot ?? { index: 0, term: 0 });
+    checkEtcdData(paths, snapshot, contents.entries, newestVersion);
+  } catch (failure) {
+    const { code, message } = expectedFailure(failure);
+    // A newer etcd reads its own data.
+    if (code !== "version_too_low" || program === "quorate")
+      yield error(code, message, "back up the data directory, then follow the advice in the message");
+  }
+}
+
+/** Skips damaged files as a start does, but without renaming them. */
+function newestSnapshot({ snapshots, wal }: DataPaths): Snapshot | undefined {
+  const marks = validMarks(wal);
+  for (const path of filesEnding(".snap", snapshots).toSorted().toReversed()) {
+    try {
+      const snapshot = decodeSnapFile(readFileSync(path));
+      if (marks.some(({ index, term }) => index === snapshot.index && term === snapshot.term))
+        return snapshot;
+    } catch {
+      // An older snapshot may do.
+    }
+  }
+  return undefined;
+}

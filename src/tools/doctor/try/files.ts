@@ -1,0 +1,132 @@
+/** Opens a member's certificates and keys with the node's own code. */
+import { existsSync } from "node:fs";
+import { dirname } from "node:path";
+import type { NodeConfig, TlsFlags } from "#node/config/node-config.ts";
+import { warnOfIgnoredTls } from "#node/member/listeners.ts";
+import { isEmpty, openTlsSide } from "#node/member/node-tls.ts";
+import { openAuthTokens } from "#node/state/auth/auth-tokens.ts";
+import type { ClientTls } from "#wire/pki/tls.ts";
+import { askCertificate, type OwnCertificate } from "../ask/certificates.ts";
+import type { LaunchSite } from "../files/launch.ts";
+import { error, type Finding, unchecked } from "../finding.ts";
+import { expectedFailure, nodeWarning, warningsTo } from "../node-messages.ts";
+import { NO_FILES, openTlsFiles } from "../open-tls-files.ts";
+
+export const TLS_FILES = [
+  "certFile",
+  "keyFile",
+  "clientCertFile",
+  "clientKeyFile",
+  "trustedCaFile",
+  "crlFile",
+] as const;
+
+export interface OpenedFiles {
+  /** How the member connects. A side whose files cannot be used connects without them. */
+  readonly tls: Readonly<Record<"client" | "peer", ClientTls>>;
+  readonly certificates: readonly OwnCertificate[];
+  readonly findings: readonly Finding[];
+}
+
+/** Replaces the member's paths with those on this machine. A path that is not visible here stays unchanged. */
+export function withLocalPaths(config: NodeConfig, { localPath }: LaunchSite): NodeConfig {
+  const translate = <K extends string, T extends Readonly<Record<K, string>>>(
+    object: T,
+    keys: readonly K[],
+  ): T => ({
+    ...object,
+    ...Object.fromEntries(keys.map((key) => [key, object[key] && (localPath(object[key]) ?? object[key])])),
+  });
+  return {
+    ...translate(config, ["dataDir", "walDir"]),
+    clientTls: translate(config.clientTls, TLS_FILES),
+    peerTls: translate(config.peerTls, TLS_FILES),
+    discoveryV3: config.discoveryV3 && translate(config.discoveryV3, ["caFile", "certFile", "keyFile"]),
+  };
+}
+
+/** @param given The settings with the member's own paths. */
+export async function tryFiles(given: NodeConfig, site: LaunchSite): Promise<OpenedFiles> {
+  const config = withLocalPaths(given, site);
+  const findings = [...tryOtherFiles(given, site)];
+  const certificates: OwnCertificate[] = [];
+  const logger = warningsTo((message, fields) => findings.push(nodeWarning(message, fields)));
+  const open = async (side: "client" | "peer", urls: NodeConfig["listenPeerUrls"]): Promise<ClientTls> => {
+    const flags: TlsFlags = given[`${side}Tls`];
+    warnOfIgnoredTls(
+      side,
+      urls,
+      { certificate: !isEmpty(flags), clientCertAuth: flags.clientCertAuth },
+      logger,
+    );
+    // Opening this side would write a certificate.
+    if (flags.autoTls && isEmpty(flags)) return openTlsFiles(NO_FILES, true);
+    const hidden = TLS_FILES.map((key) => flags[key]).filter(
+      (path) => path !== "" && site.localPath(path) === undefined,
+    );
+    if (hidden.length > 0) {
+      findings.push(
+        unchecked(
+          "certificate_not_visible",
+          `these files are not visible on this machine: ${hidden.join(", ")}`,
+          "check that the files are mounted, and run `quorate pki inspect FILE` on each certificate",
+        ),
+      );
+      return openTlsFiles(NO_FILES);
+    }
+    try {
+      const { client } = await openTlsSide(side, config, logger);
+      certificates.push(...askCertificate(side, config[`${side}Tls`]));
+      return client;
+    } catch (failure) {
+      findings.push(
+        error(
+          "certificate_unusable",
+          expectedFailure(failure).message,
+          "use a certificate and its matching key, both in PEM format; `quorate pki` creates them",
+        ),
+      );
+      return openTlsFiles(NO_FILES);
+    }
+  };
+  const tls = {
+    client: await open("client", config.listenClientUrls),
+    peer: await open("peer", config.listenPeerUrls),
+  };
+  return { tls, certificates, findings };
+}
+
+function* tryOtherFiles(
+  { logOutputs, enableLogRotation, v3 }: NodeConfig,
+  { localPath }: LaunchSite,
+): Generator<Finding> {
+  for (const output of logOutputs.filter(
+    (name) => enableLogRotation !== true && name !== "systemd/journal",
+  )) {
+    const path = output.includes("/") ? localPath(output) : undefined;
+    if (path !== undefined && !existsSync(dirname(path)))
+      yield error(
+        "log_file",
+        `the directory of --log-outputs ${output} does not exist`,
+        `run \`mkdir -p ${dirname(path)}\``,
+      );
+  }
+  const keyFiles = /(?<=-key=)[^,]+/g;
+  if (v3.authToken.match(keyFiles)?.some((path) => localPath(path) === undefined) === true) {
+    yield unchecked(
+      "certificate_not_visible",
+      "the keys of --auth-token are not visible on this machine",
+      "check that the key files are mounted",
+    );
+    return;
+  }
+  try {
+    openAuthTokens(
+      v3.authToken.replaceAll(keyFiles, (path) => localPath(path) ?? path),
+      v3.authTokenTtlSeconds,
+      () => {},
+    );
+  } catch (failure) {
+    yield error("flags_refused", expectedFailure(failure).message, "correct --auth-token");
+  }
+}

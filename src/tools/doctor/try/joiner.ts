@@ -1,0 +1,59 @@
+/** Makes the dry run of `quorate join` or `--discovery-replace`, with the member's own credentials. */
+import { silentLogger } from "#lib/log/logger.ts";
+import type { NodeConfig } from "#node/config/node-config.ts";
+import { credentialsIn } from "#node/join/cluster-access.ts";
+import { type Explanation, Joiner } from "#node/join/joiner.ts";
+import { dataPaths } from "#node/member/data-paths.ts";
+import type { Launch } from "../files/launch.ts";
+import { error, type Finding, type ReportSection, warning } from "../finding.ts";
+import { expectedFailure } from "../node-messages.ts";
+import { readWrapper, serviceTlsOf } from "../read-wrapper.ts";
+
+const GUIDE = "docs/cluster/replace.md";
+
+/** @param isStopped False if the examined member may already listen on its peer URLs. */
+export async function tryJoiner(
+  config: NodeConfig,
+  launch: Launch,
+  isStopped: boolean,
+): Promise<ReportSection> {
+  const local = (path: string): string => path && (launch.site.localPath(path) ?? path);
+  try {
+    const wrapper = readWrapper(launch);
+    const given = wrapper ?? credentialsIn(launch.environment);
+    const joiner = new Joiner({
+      config,
+      credentials: { ...given, cacert: local(given.cacert), cert: local(given.cert), key: local(given.key) },
+      serviceTls: serviceTlsOf(launch),
+      markDir: wrapper === undefined ? config.dataDir : dataPaths(config).member,
+      listens: !isStopped,
+      logger: silentLogger,
+      signal: new AbortController().signal,
+    });
+    const explanation = await joiner.explain();
+    return {
+      name: "join",
+      seen: explanation.lines.slice(1).join("; "),
+      findings: [findingOf(config.name, explanation)],
+    };
+  } catch (failure) {
+    const what = `${config.name} cannot join now: ${expectedFailure(failure).message}`;
+    return {
+      name: "join",
+      seen: "",
+      findings: [error("join_blocked", what, `see "If it fails" in ${GUIDE}`)],
+    };
+  }
+}
+
+function findingOf(name: string, { type, lines: [decision] }: Explanation): Finding {
+  const what = `${name} has no data, and its decision is: ${decision}`;
+  if (type === "full")
+    return error(
+      "token_full",
+      what,
+      `stop the machine that it should replace, or grow the cluster with \`quorate token resize\` (${GUIDE})`,
+    );
+  if (type === "wait") return error("join_blocked", what, `see "If it fails" in ${GUIDE}`);
+  return warning("join_pending", what, `start ${name}, or leave it running`);
+}

@@ -1,0 +1,118 @@
+import { createServer } from "node:http2";
+import type { AddressInfo } from "node:net";
+import { expect, onTestFinished, test } from "vitest";
+import { QUORATE, quorate, ROOT, run } from "../support/command.ts";
+
+test("lists its commands and tools, also to whoever names none", async () => {
+  const asked = await quorate(["ctl", "--help"]);
+  expect(asked).toMatchObject({ code: 0, stderr: "" });
+  expect(asked.stdout).toMatch(/COMMANDS:[^]* get +print a key[^]* wal dump +print the write-ahead log/);
+  expect(await quorate(["ctl"])).toEqual(asked);
+});
+
+test("a command that there is not ends as etcdctl's, and a near one is named", async () => {
+  expect(await quorate(["ctl", "gte", "x"])).toMatchObject({
+    code: 1,
+    stdout: "",
+    stderr: `Error: unknown command "gte" for "quorate ctl"
+hint: did you mean get? Run 'quorate ctl --help' for usage.
+`,
+  });
+});
+
+test.each(["health", "status"])(
+  "endpoint %s says what is between us and a member that is silent",
+  async (what) => {
+    const line = ["ctl", "--endpoints=127.0.0.1:1", "--command-timeout=200ms", "--dial-timeout=200ms"];
+    const { code, stderr } = await quorate([...line, "endpoint", what]);
+    expect(code).toBe(1);
+    expect(stderr).toMatch(
+      /\nhint: nothing listens on 127\.0\.0\.1:1: check that the member is running.*\n$/,
+    );
+  },
+);
+
+test("a value without quotes gets a note on what was stored", async () => {
+  const server = createServer().on("stream", (stream) => {
+    stream.respond({ ":status": 200, "content-type": "application/grpc" }, { waitForTrailers: true });
+    stream.on("wantTrailers", () => stream.sendTrailers({ "grpc-status": "0" }));
+    stream.end(Buffer.alloc(5));
+  });
+  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
+  onTestFinished(() => void server.close());
+  const endpoint = `--endpoints=127.0.0.1:${(server.address() as AddressInfo).port}`;
+  expect(await quorate(["ctl", endpoint, "put", "greeting", "hello", "to", "all"])).toMatchObject({
+    code: 0,
+    stdout: "OK\n",
+    stderr: 'hint: using the value "hello" and ignoring "to all"; quote a value that contains spaces\n',
+  });
+});
+
+test.each(["4", "constructor"])("API %s, which there is not, is refused", async (api) => {
+  expect(await quorate(["ctl", "get", "x"], { env: { ETCDCTL_API: api } })).toMatchObject({
+    code: 1,
+    stderr: `unsupported API version: ${api}\nhint: ETCDCTL_API must be 2 or 3, not "${api}"\n`,
+  });
+});
+
+test("file commands are also available with the v2 API", async () => {
+  for (const line of [
+    ["snapshot", "status", "absent.db"],
+    ["wal", "dump", "absent.etcd"],
+  ]) {
+    const { code, stderr } = await quorate(["ctl", ...line], { env: { ETCDCTL_API: "2" } });
+    expect(code).toBe(1);
+    expect(stderr).toContain(line.at(-1));
+  }
+});
+
+test("a misspelt variable is reported, a known one is not", async () => {
+  const env = { ETCDCTL_ENDPOINT: "x", ETCDCTL_WATCH_KEY: "x", ETCDCTL_HEX: "true" };
+  expect(await quorate(["ctl", "version"], { env })).toMatchObject({
+    code: 0,
+    stderr: "warning: ignoring unknown variable ETCDCTL_ENDPOINT; did you mean ETCDCTL_ENDPOINTS?\n",
+  });
+});
+
+test("without a terminal, passwords are lines of standard input", async () => {
+  const add = async (typed: string): ReturnType<typeof run> =>
+    run("bash", ["-c", `printf '${typed}' | "$QUORATE" ctl --endpoints= user add x`], { env: { QUORATE } });
+  expect((await add("")).stderr).toBe("Error: empty password\n");
+  for (const typed of ["one", "one\\nother\\n"])
+    expect(await add(typed)).toMatchObject({ code: 128, stderr: "Error: given passwords are different\n" });
+  expect((await add("one\\none")).stderr).toContain("no available endpoints");
+});
+
+test("a password is asked for once, however many connections there are", async () => {
+  const asking = `import { promptPasswordOnce } from "${ROOT}/src/tools/ctl/input.ts";
+    const ask = promptPasswordOnce("");
+    console.log(await ask(), await ask());`;
+  const typed = `printf 'one\\ntwo\\n' | "$NODE" --input-type=module -e "$ASKING"`;
+  const env = { NODE: process.execPath, ASKING: asking };
+  expect(await run("bash", ["-c", typed], { env })).toMatchObject({ code: 0, stdout: "one one\n" });
+});
+
+test("whoever reads may have enough, and a full disk is named", async () => {
+  const piped = await run("bash", ["-c", '"$QUORATE" ctl --help | :'], { env: { QUORATE } });
+  expect(piped).toMatchObject({ code: 0, stderr: "" });
+  const full = await run("bash", ["-c", '"$QUORATE" ctl --help >/dev/full'], { env: { QUORATE } });
+  expect(full).toMatchObject({
+    code: 1,
+    stderr: "Error: cannot write to standard output: ENOSPC: no space left on device, write\n",
+  });
+});
+
+test("a shell completes commands and flags", async () => {
+  const typed = [
+    'source <("$QUORATE" ctl completion bash)',
+    'quorate() { "$QUORATE" "$@"; }',
+    "COMP_WORDS=(quorate ctl member l) COMP_CWORD=3; _quorate_ctl; echo ${COMPREPLY[*]}",
+    "COMP_WORDS=(quorate ctl get --pri) COMP_CWORD=3; _quorate_ctl; echo ${COMPREPLY[*]}",
+    "export ETCDCTL_API=2",
+    "COMP_WORDS=(quorate ctl exec) COMP_CWORD=2; _quorate_ctl; echo ${COMPREPLY[*]}",
+  ];
+  expect(await run("bash", ["-c", typed.join("\n")], { env: { QUORATE } })).toMatchObject({
+    code: 0,
+    stdout: "list\n--print-value-only\nexec-watch\n",
+  });
+});

@@ -1,0 +1,90 @@
+import { chmodSync, mkdtempSync, readFileSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { describe, expect, test } from "vitest";
+import { SystemdNotifier } from "#cli/support/systemd-notify.ts";
+import { createLogger } from "#lib/log/logger.ts";
+
+function setUp(script: string) {
+  const folder = mkdtempSync(join(tmpdir(), "init-"));
+  const program = join(folder, "notify");
+  writeFileSync(program, `#!/bin/sh\n${script}\n`);
+  chmodSync(program, 0o755);
+  const lines: { level: string; msg: string; error?: string }[] = [];
+  const logger = createLogger("debug", (line) => lines.push(JSON.parse(line) as (typeof lines)[number]));
+  return { folder, program, lines, logger };
+}
+
+test("without a socket nobody wants to know", async () => {
+  const { program, lines, logger, folder } = setUp('touch "$(dirname "$0")/called"');
+  await new SystemdNotifier({}, logger, program).notify("READY=1");
+  await new SystemdNotifier({ NOTIFY_SOCKET: "" }, logger, program).notify("READY=1");
+  expect(lines).toEqual([]);
+  expect(() => readFileSync(join(folder, "called"))).toThrow("ENOENT");
+});
+
+test("systemd's program receives the state and our PID", async () => {
+  const { program, lines, logger, folder } = setUp('echo "$NOTIFY_SOCKET $*" >> "$(dirname "$0")/called"');
+  const daemon = new SystemdNotifier({ NOTIFY_SOCKET: "/run/s", PATH: process.env["PATH"] }, logger, program);
+  await daemon.notify("READY=1");
+  await daemon.notify("STOPPING=1");
+  const pid = process.pid;
+  expect(readFileSync(join(folder, "called"), "utf8")).toBe(
+    `/run/s --pid=${pid} READY=1\n/run/s --pid=${pid} STOPPING=1\n`,
+  );
+  expect(lines.map(({ msg }) => msg).slice(0, 2)).toEqual([
+    "notifying init daemon",
+    "successfully notified init daemon",
+  ]);
+});
+
+test.each([
+  ["a program that refuses", 'echo "No notification socket" >&2; exit 1', "No notification socket"],
+  ["one that says nothing", "exit 3", "Command failed"],
+])("%s is logged, and is no reason to stop", async (_what, script, error) => {
+  const { program, lines, logger } = setUp(script);
+  await new SystemdNotifier({ NOTIFY_SOCKET: "/run/s" }, logger, program).notify("READY=1");
+  expect(lines.at(-1)).toMatchObject({ level: "error", msg: "failed to notify systemd for readiness" });
+  expect(lines.at(-1)?.error).toContain(error);
+});
+
+test("so is one that is not there", async () => {
+  const { lines, logger } = setUp("");
+  await new SystemdNotifier({ NOTIFY_SOCKET: "/run/s" }, logger, "/nowhere/systemd-notify").notify("READY=1");
+  expect(lines.at(-1)?.error).toContain("ENOENT");
+});
+
+describe("a unit with WatchdogSec=", () => {
+  const env = { NOTIFY_SOCKET: "/run/s", PATH: process.env["PATH"], WATCHDOG_USEC: "30000" };
+  const toldTo = (folder: string): string[] =>
+    readFileSync(join(folder, "called"), "utf8")
+      .split("\n")
+      .map((line) => line.replace(/^--pid=\d+ /, ""));
+
+  test.each([
+    ["ours", process.pid],
+    ["our launcher's", process.ppid],
+  ])("hears of us from READY=1 on, by the id %s", async (_whose, pid) => {
+    const { program, lines, logger, folder } = setUp('echo "$*" >> "$(dirname "$0")/called"');
+    await new SystemdNotifier({ ...env, WATCHDOG_PID: String(pid) }, logger, program).notify("READY=1");
+    await expect
+      .poll(() => toldTo(folder).slice(0, 4), { timeout: 60_000 })
+      .toEqual(["READY=1", "WATCHDOG=1", "WATCHDOG=1", "WATCHDOG=1"]);
+    // Signs of life are nothing to log.
+    expect(lines).toHaveLength(2);
+  });
+
+  test("hears nothing where it watches another process, and of a ping that failed the log tells", async () => {
+    const { program, lines, logger, folder } = setUp(
+      'echo "$*" >> "$(dirname "$0")/called"; test "$2" = READY=1',
+    );
+    await new SystemdNotifier({ ...env, WATCHDOG_PID: "1999999999" }, logger, program).notify("READY=1");
+    await new SystemdNotifier({ ...env, WATCHDOG_USEC: "0" }, logger, program).notify("READY=1");
+    const before = toldTo(folder);
+    await new SystemdNotifier(env, logger, program).notify("READY=1");
+    await expect
+      .poll(() => lines.find(({ level }) => level === "error"))
+      .toMatchObject({ state: "WATCHDOG=1" });
+    expect(before).toEqual(["READY=1", "READY=1", ""]);
+  });
+});

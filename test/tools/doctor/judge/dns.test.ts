@@ -1,0 +1,57 @@
+/** States of DNS that `quorate serve` never publishes. */
+import { expect, test } from "vitest";
+import { type DnsFacts, judgeDns, type SrvAnswer } from "#tools/doctor/judge/dns.ts";
+
+const NONE: SrvAnswer = { type: "none" };
+const RECORDS: SrvAnswer = {
+  type: "records",
+  records: [1, 2, 3].map((n) => ({ target: `infra${n}.example.com`, port: 2380 })),
+};
+const zoneWith = (urls: readonly string[]): DnsFacts["zone"] => ({
+  name: "example.com",
+  parent: "com",
+  servers: [{ name: "ns.example.com", address: "10.0.0.53", problem: undefined, urls, addresses: new Map() }],
+});
+const urlsOf = (scheme: string): string[] => [1, 2, 3].map((n) => `${scheme}://infra${n}.example.com:2380`);
+const FACTS: DnsFacts = {
+  domain: "example.com",
+  suffix: "",
+  answers: { http: RECORDS, https: NONE },
+  zone: zoneWith(urlsOf("http")),
+  addresses: new Map([1, 2, 3].map((n) => [`infra${n}.example.com`, [`10.0.0.${n}`]])),
+};
+
+const codes = (facts: Partial<DnsFacts>, url = "http://10.0.0.1:2380"): string[] =>
+  judgeDns({ ...FACTS, ...facts }, { name: "infra1", urls: [url] }).findings.map(({ code }) => code);
+
+test("both names have records", () => {
+  expect(codes({})).toEqual([]);
+  expect(
+    codes({
+      answers: { http: RECORDS, https: RECORDS },
+      zone: zoneWith([...urlsOf("http"), ...urlsOf("https")]),
+    }),
+  ).toEqual(["srv_mixed"]);
+});
+
+test("a member whose own name has no address, or a loopback one by /etc/hosts", () => {
+  const own = (addresses: readonly string[]): string[] =>
+    codes({ addresses: new Map([...FACTS.addresses, ["host", addresses]]) }, "http://host:2380");
+  expect(own([])).toEqual(["own_host_unknown"]);
+  expect(own(["127.0.1.1"])).toEqual(["srv_without_self"]);
+  expect(own(["10.0.0.1"])).toEqual([]);
+});
+
+test("a name server that knows nothing of a private zone does not make the resolver wrong", () => {
+  expect(judgeDns({ ...FACTS, zone: zoneWith([]) }, undefined).findings).toMatchObject([
+    { code: "records_private", severity: "unchecked" },
+  ]);
+  expect(codes({ answers: { http: NONE, https: NONE } })).toEqual(["resolver_stale"]);
+});
+
+test("a resolver that fails is not called stale, and unknown name servers are reported", () => {
+  expect(codes({ answers: { http: { type: "failed", reason: "" }, https: NONE } })).toEqual([
+    "resolver_failing",
+  ]);
+  expect(codes({ zone: undefined })).toEqual(["name_servers_unknown"]);
+});

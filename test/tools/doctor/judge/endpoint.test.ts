@@ -1,0 +1,58 @@
+/** Findings for members that do not respond name the symptom and a command to run. */
+import { expect, test } from "vitest";
+import { judgeEndpoint } from "#tools/doctor/judge/endpoint.ts";
+import type { ProbeResult } from "#wire/client/probe-connection.ts";
+import { newMember } from "#wire/proto/gen/rpc.ts";
+
+const URL = "http://10.0.0.1:2379";
+const MEMBER = newMember({ id: 0xabcn, name: "infra1", clientUrls: [URL] });
+
+/** @returns `CODE: what; fix` */
+function findingText(connection: ProbeResult, reason = ""): string | undefined {
+  const endpoint = {
+    url: URL,
+    connection,
+    status: undefined,
+    reason,
+    laterIndex: undefined,
+    metrics: new Map<string, number>(),
+    clock: undefined,
+  };
+  const [found] = judgeEndpoint({
+    endpoint,
+    member: MEMBER,
+    voters: 3,
+    hasQuorum: true,
+    isAutoTls: false,
+    now: new Date(),
+  });
+  return found && `${found.code}: ${found.what}; ${found.fix}`;
+}
+
+const CONNECTED: ProbeResult = { type: "connected", shown: undefined, answer: "" };
+
+test.for<[connection: ProbeResult, ...parts: string[]]>([
+  [{ type: "refused" }, "member_down: infra1 (http://10.0.0.1:2379) is down", "member remove abc`"],
+  [{ type: "silent" }, "member_down: the connection to infra1", "3 members tolerate 1 failure;", "firewall"],
+  [{ type: "unresponsive" }, "endpoint_mute: infra1", "does not respond; check its machine"],
+  [{ type: "unknownHost" }, "endpoint_nameless: the host of infra1", "--advertise-client-urls"],
+  [{ type: "tls" }, "endpoint_scheme: infra1", "use https://10.0.0.1:2379 with --cacert"],
+  [
+    { type: "failed", reason: "broken pipe" },
+    "endpoint_failed: the connection to infra1",
+    "failed: broken pipe",
+  ],
+])("%j", ([connection, ...parts]) => {
+  for (const part of parts) expect(findingText(connection)).toContain(part);
+});
+
+test("a server that is not a member's client endpoint", () => {
+  expect(findingText(CONNECTED, "unknown service etcdserverpb.Maintenance")).toContain(
+    "endpoint_foreign: http://10.0.0.1:2379 is not an etcd endpoint",
+  );
+  expect(findingText(CONNECTED, "too late")).toContain("endpoint_unwilling: ");
+  const members = 'HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\n[{"id":1}]';
+  expect(findingText({ ...CONNECTED, answer: members }, "No connection established.")).toContain(
+    "endpoint_peer_port: http://10.0.0.1:2379 is a peer URL, not a client URL; pass the member's client URL",
+  );
+});

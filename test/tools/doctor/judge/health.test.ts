@@ -1,0 +1,148 @@
+/** Findings for a running cluster, including alarms and missing information. */
+import { expect, test } from "vitest";
+import type { EndpointFacts } from "#tools/doctor/ask/health.ts";
+import { judgeHealth } from "#tools/doctor/judge/health.ts";
+import {
+  newMember,
+  newResponseHeader,
+  newStatusResponse,
+  type StatusResponse,
+} from "#wire/proto/gen/rpc.ts";
+
+const NOW = new Date("2026-03-01T12:00:00Z");
+
+function endpoint(errors: readonly string[], metrics: Readonly<Record<string, number>> = {}): EndpointFacts {
+  const header = newResponseHeader({ clusterId: 1n, memberId: 7n, revision: 42 });
+  return {
+    url: "http://a:2379",
+    connection: { type: "connected", shown: undefined, answer: "" },
+    status: newStatusResponse({
+      header,
+      version: "3.5.16",
+      leader: 7n,
+      raftIndex: 9,
+      raftAppliedIndex: 9,
+      errors,
+    }),
+    reason: "",
+    laterIndex: undefined,
+    metrics: new Map(Object.entries({ etcd_server_has_leader: 1, ...metrics })),
+    clock: undefined,
+  };
+}
+
+const codes = (one: EndpointFacts): string[] =>
+  judgeHealth({
+    endpoints: [one],
+    members: [newMember({ id: 7n, name: "a", clientUrls: ["http://a:2379"] })],
+    now: NOW,
+    isAutoTls: false,
+  }).findings.map(({ code }) => code);
+
+test("a CORRUPT alarm", () => {
+  expect(codes(endpoint([]))).toEqual([]);
+  expect(codes(endpoint(["memberID:7 alarm:CORRUPT "]))).toEqual(["alarm_corrupt"]);
+  // This alarm names no member.
+  expect(codes(endpoint(["alarm:CORRUPT "]))).toEqual(["alarm_corrupt"]);
+});
+
+test("a learner that has never started does not count toward the quorum", () => {
+  const added = (isLearner: boolean): string | undefined =>
+    judgeHealth({
+      endpoints: [endpoint([])],
+      members: [
+        newMember({ id: 7n, name: "a" }),
+        newMember({ id: 8n, peerUrls: ["http://b:2380"], isLearner }),
+      ],
+      now: NOW,
+      isAutoTls: false,
+    }).findings.find(({ code }) => code === "member_unstarted")?.what;
+  expect(added(false)).toContain("counts toward the quorum");
+  expect(added(true)).toMatch(/has never started$/);
+});
+
+test("the leader is reported even without a member list", () => {
+  const seen = (leader: bigint): string => {
+    const one = endpoint([]);
+    const status = newStatusResponse({ ...one.status, leader });
+    return judgeHealth({ endpoints: [{ ...one, status }], members: [], now: NOW, isAutoTls: false }).seen;
+  };
+  expect(seen(0xabcn)).toContain("abc leads");
+  expect(seen(0n)).toContain("no leader");
+});
+
+/** Judges a cluster of three in which only the given members respond. */
+const ofThree = (...statuses: readonly Partial<StatusResponse>[]): string[] =>
+  judgeHealth({
+    endpoints: statuses.map((status, at) => {
+      const one = endpoint([], { etcd_server_quota_backend_bytes: 1000 });
+      const header = newResponseHeader({ clusterId: 1n, memberId: BigInt(at + 1) });
+      return {
+        ...one,
+        url: `http://${at + 1}:2379`,
+        status: newStatusResponse({ ...one.status, header, leader: 1n, ...status }),
+        laterIndex: status.raftAppliedIndex,
+      };
+    }),
+    members: [1, 2, 3].map((n) =>
+      newMember({ id: BigInt(n), name: `${n}`, clientUrls: [`http://${n}:2379`] }),
+    ),
+    now: NOW,
+    isAutoTls: false,
+  }).findings.map(({ code }) => code);
+
+test("members that have no leader or lag", () => {
+  expect(ofThree({}, {}, {})).toEqual([]);
+  expect(ofThree({}, {}, { leader: 0n, raftIndex: 5, raftAppliedIndex: 5 })).toEqual([
+    "member_cut_off",
+    "member_behind",
+  ]);
+  expect(ofThree({ leader: 0n })).toEqual(["no_leader"]);
+});
+
+test("a database that is nearly full, and one that is", () => {
+  const question = { members: [], now: NOW, isAutoTls: false };
+  const { findings } = judgeHealth({ ...question, endpoints: [endpoint(["memberID:7 alarm:NOSPACE "])] });
+  expect(findings.find(({ code }) => code === "alarm_nospace")?.fix).toContain("`etcdctl compact 42`");
+  expect(ofThree({ dbSize: 799 })).toEqual([]);
+  expect(ofThree({ dbSize: 800 })).toEqual(["quota_near"]);
+  expect(
+    ofThree({ errors: ["memberID:1 alarm:NOSPACE "] }, { errors: ["memberID:1 alarm:NOSPACE "] }),
+  ).toEqual(["alarm_nospace"]);
+});
+
+test("only frequent leader changes are reported", () => {
+  const changes = (count: number, hours: number): string[] =>
+    codes(
+      endpoint([], {
+        etcd_server_leader_changes_seen_total: count,
+        process_start_time_seconds: NOW.getTime() / 1000 - hours * 3600,
+      }),
+    );
+  expect(changes(4, 0.1)).toEqual([]);
+  expect(changes(5, 0.1)).toEqual(["leader_changes"]);
+  expect(changes(50, 24)).toEqual([]);
+  expect(changes(200, 24)).toEqual(["leader_changes"]);
+});
+
+test("a member list, metrics or a peer port that cannot be seen are reported", () => {
+  const { findings } = judgeHealth({
+    endpoints: [{ ...endpoint([]), metrics: new Map() }],
+    members: [],
+    closedPeerUrls: ["http://a:2380"],
+    now: NOW,
+    isAutoTls: false,
+  });
+  expect(findings.map(({ code }) => code)).toEqual([
+    "members_unknown",
+    "metrics_unknown",
+    "peer_port_closed",
+  ]);
+});
+
+test("the quorum is not stated if the members are unknown", () => {
+  const one = endpoint([]);
+  const endpoints = [{ ...one, status: newStatusResponse({ ...one.status, leader: 0n }) }];
+  const { findings } = judgeHealth({ endpoints, members: [], now: NOW, isAutoTls: false });
+  expect(findings[0]?.what).toBe("the cluster has no leader and cannot accept writes");
+});

@@ -1,0 +1,58 @@
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { etcd36, etcd37 } from "#test/interop/support/binaries.ts";
+import { codesOf, examine, folderWith, freeUrl } from "../support.ts";
+
+const [SERVICE, TOKEN] = [await freeUrl(), "d1f3f544983cc45239a1d6a6f868a632"];
+const TRAP = { ETCD_DISCOVERY: `${SERVICE}/${TOKEN}` };
+
+const binaryOf = (version: string): string =>
+  join(folderWith({ etcd: `\0dep\tgo.etcd.io/etcd/api/v3\tv${version}\t\n` }), "etcd");
+
+async function findingsOf(command: readonly string[], environment = {}) {
+  const urls = [`--listen-peer-urls=${await freeUrl()}`, `--listen-client-urls=${await freeUrl()}`];
+  const flags = [...urls, `--advertise-client-urls=${SERVICE}`, `--data-dir=${folderWith()}`];
+  const findings = await examine([], [...command, ...flags], environment);
+  return findings.filter(({ code }) => /_removed|_newer|flags_refused|node_warning/.test(code));
+}
+
+test("a discovery URL for etcd 3.7 leads to the flags that replace it", async () => {
+  const fix = expect.stringContaining(`--discovery-token ${TOKEN} --discovery-endpoints ${SERVICE},`);
+  expect(await findingsOf([binaryOf("3.7.1")], TRAP)).toMatchObject([
+    { code: "discovery_removed", severity: "error", fix },
+  ]);
+  expect(await findingsOf([binaryOf("3.6.14")], TRAP)).toEqual([]);
+  expect(await findingsOf(["quorate", "node"], TRAP)).toEqual([]);
+});
+
+test("the URL is also found in a configuration file, and the release in an image's tag", async () => {
+  const folder = folderWith({
+    "etcd.yaml": `discovery: ${TRAP.ETCD_DISCOVERY}\n`,
+    "compose.yaml": JSON.stringify({
+      services: { a: { image: "example.com/etcd:v3.7.1", environment: TRAP } },
+    }),
+  });
+  expect(codesOf(await findingsOf([binaryOf("3.7.1"), `--config-file=${folder}/etcd.yaml`]))).toContain(
+    "discovery_removed",
+  );
+  expect(codesOf(await examine([join(folder, "compose.yaml")]))).toContain("discovery_removed");
+});
+
+test.each([
+  ["3.5.30", "--max-learners=2", ["setting_newer"]],
+  ["3.6.14", "--max-learners=2", []],
+  ["3.6.14", "--enable-v2", ["setting_removed"]],
+  ["3.6.14", "--experimental-corrupt-check-time=1h", []],
+  ["3.7.1", "--experimental-corrupt-check-time=1h", ["setting_removed"]],
+  ["3.7.1", "--feature-gates=A=true", ["flags_refused"]],
+])("etcd %s with %s", async (version, flag, codes) => {
+  expect(codesOf(await findingsOf([binaryOf(version), flag]))).toEqual(codes);
+});
+
+test.for([
+  ["3.6", etcd36, []],
+  ["3.7", etcd37, ["discovery_removed"]],
+] as const)("a real etcd %s is recognized", async ([, found, codes], { skip }) => {
+  const { etcd } = found.type === "found" ? found.value : skip(found.reason);
+  expect(codesOf(await findingsOf([etcd], TRAP))).toEqual(codes);
+});

@@ -1,0 +1,52 @@
+/** Token states that are hard to produce with real processes. */
+import { expect, test } from "vitest";
+import { judgeToken, type TokenFacts } from "#tools/doctor/judge/token.ts";
+
+const codes = (size: string, ...values: readonly string[]): string[] => {
+  const facts: TokenFacts = { type: "found", size, values };
+  return judgeToken("http://d/t", facts, undefined).findings.map(({ code }) => code);
+};
+
+test.each<[why: string, size: string, values: readonly string[], codes: readonly string[]]>([
+  ["one machine", "3", ["a=http://127.0.0.1:1", "b=http://127.0.0.1:2", "c=http://localhost:3"], []],
+  [
+    "one of several is on loopback",
+    "3",
+    ["a=http://10.0.0.1:1", "b=http://127.0.0.1:2", "c=http://10.0.0.3:1"],
+    ["address_unreachable"],
+  ],
+  ["an address to listen on", "1", ["a=http://0.0.0.0:1"], []],
+  [
+    "the same, with others",
+    "3",
+    ["a=http://0.0.0.0:1", "b=http://10.0.0.2:1", "c=http://10.0.0.3:1"],
+    ["address_unreachable"],
+  ],
+  [
+    "etcd's default, and others are missing",
+    "3",
+    ["a=http://localhost:2380"],
+    ["address_unreachable", "token_incomplete"],
+  ],
+  ["one URL of two", "3", ["a=http://h:1", "b=http://h:1", "c=http://h:2"], ["duplicate_url"]],
+  ["no URL", "1", ["a"], ["token_value"]],
+  ["no size", "-1", ["a=http://h:1"], ["token_size"]],
+  ["an even size", "2", ["a=http://h:1", "b=http://h:2"], ["even_size"]],
+  ["some too many", "1", ["a=http://h:1", "a=http://h:1"], []],
+])("%s", (_why, size, values, expected) => {
+  expect(codes(size, ...values)).toEqual(expected);
+});
+
+test("a cloud-config needs a token that is not used up", () => {
+  const forNew = (...values: readonly string[]): unknown =>
+    judgeToken("", { type: "found", size: "1", values }, undefined, { isForNewMachines: true }).findings;
+  expect(forNew()).toEqual([]);
+  expect(forNew("a=http://h:1")).toMatchObject([{ code: "token_full" }]);
+});
+
+test("a member that would register etcd's default URL is warned before it does", () => {
+  const self = { name: "a", urls: ["http://localhost:2380"], mayReturn: false };
+  expect(judgeToken("", { type: "found", size: "3", values: [] }, self).findings[0]?.code).toBe(
+    "address_unreachable",
+  );
+});
