@@ -4,8 +4,8 @@
  */
 import { existsSync } from "node:fs";
 import { relative, resolve } from "node:path";
-import type { Difference } from "#test/node/raft/datadriven.ts";
-import { ENVIRONMENTS } from "#test/node/raft/environments.ts";
+import type { Difference } from "#test/raft/support/datadriven.ts";
+import { ENVIRONMENTS } from "#test/raft/support/environments.ts";
 import {
   hasReference,
   OWN_SCRIPTS,
@@ -13,7 +13,7 @@ import {
   REFERENCE_SCRIPTS,
   runFile,
   scriptsIn,
-} from "#test/node/raft/script-files.ts";
+} from "#test/raft/support/script-files.ts";
 
 const print = (text: string): void => void process.stdout.write(`${text}\n`);
 

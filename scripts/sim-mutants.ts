@@ -15,7 +15,7 @@ const COPIED = [
   "src",
   "test/sim",
   "test/linearizability",
-  "test/node/raft/support",
+  "test/raft/support",
   "test/support",
 ];
 

@@ -83,6 +83,6 @@ test("an import that goes the wrong way is found", () => {
   expect(violations("lib/x.ts", 'import { a } from "../discovery/cluster.ts";')).toHaveLength(1);
   expect(violations("discovery/x.ts", 'import { a } from "../node/raft/raft.ts";')).toHaveLength(1);
   expect(violations("discovery/dns/x.ts", 'const m = await import("../../cli/run.ts");')).toHaveLength(1);
-  expect(violations("node/raft/x.ts", 'import { a } from "../state/quota.ts";')).toHaveLength(1);
+  expect(violations("raft/x.ts", 'import { a } from "../state/quota.ts";')).toHaveLength(1);
   expect(violations("discovery/http/x.ts", 'import { a } from "../../lib/errors.ts";')).toEqual([]);
 });

@@ -9,7 +9,7 @@ const SHORT_LIVED = /^src\/tools\/(?:ctl|doctor)\//;
 const AT_START = [
   "src/cli/commands/discover.ts",
   "src/cli/commands/join.ts",
-  "src/cli/node-member.ts",
+  "src/node/start.ts",
   "src/cli/commands/node.ts",
   "src/cli/run.ts",
   "src/cli/commands/token/resize.ts",

@@ -2,7 +2,7 @@
 import { rmSync } from "node:fs";
 import { describe, expect, test } from "vitest";
 import { getMembers, getVersion } from "#node/peer/cluster-http.ts";
-import { MessageType } from "#node/raft/message.ts";
+import { MessageType } from "#raft/message.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import { RaftMember } from "../node/peer/support/raft-member.ts";
 import { freePort } from "../support/ports.ts";

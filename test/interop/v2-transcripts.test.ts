@@ -5,7 +5,7 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { basename } from "node:path";
 import { expect, test } from "vitest";
-import { parseScript, runScript } from "../node/raft/datadriven.ts";
+import { parseScript, runScript } from "../raft/support/datadriven.ts";
 import { LiveStore } from "../node/state/v2store/support/live.ts";
 import { TRANSCRIPTS } from "../node/state/v2store/support/transcript-files.ts";
 import { etcd34 } from "./support/binaries.ts";

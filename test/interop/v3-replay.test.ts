@@ -7,7 +7,7 @@ import { join } from "node:path";
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { latin1Of } from "#lib/bytes/latin1.ts";
-import { EntryType } from "#node/raft/message.ts";
+import { EntryType } from "#raft/message.ts";
 import { isKeyRange } from "#node/state/auth/key-ranges.ts";
 import { V3Machine } from "#node/state/v3-machine.ts";
 import { BUCKETS } from "#node/storage/backend/backend.ts";

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { must } from "#lib/assert.ts";
 import { silentLogger } from "#lib/log/logger.ts";
-import type { Entry } from "#node/raft/message.ts";
+import type { Entry } from "#raft/message.ts";
 import { BboltReader } from "#node/storage/bbolt/reader.ts";
 import { layOutFile } from "#node/storage/bbolt/writer.ts";
 import { lockDataDir } from "#node/storage/snap/data-dir-lock.ts";

@@ -8,7 +8,7 @@ import {
   confChangeV2,
   describeConfChange,
   LEAVE_JOINT,
-} from "#node/raft/conf.ts";
+} from "#raft/conf.ts";
 import type { Environment, Member } from "./member.ts";
 import { payload } from "./payload.ts";
 

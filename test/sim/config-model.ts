@@ -1,5 +1,5 @@
 /** An independent model of membership changes (thesis 4.1 to 4.3), used to check the core and to count majorities. */
-import { asV2, type ConfChange, type ConfState } from "#node/raft/conf.ts";
+import { asV2, type ConfChange, type ConfState } from "#raft/conf.ts";
 
 export interface Membership {
   readonly incoming: ReadonlySet<bigint>;

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { type Entry, EntryType, type HardState, NO_BYTES } from "#node/raft/message.ts";
+import { type Entry, EntryType, type HardState, NO_BYTES } from "#raft/message.ts";
 import { Disk } from "./disk.ts";
 import { Random } from "./random.ts";
 

@@ -2,9 +2,9 @@
  * A simulated disk. Writes are readable immediately, but only synced ones are sure to survive a power loss. Records
  * have checksums, so the recovered log ends at the first torn or missing record.
  */
-import type { ConfState } from "#node/raft/conf.ts";
-import { MemoryStorage } from "#node/raft/memory-storage.ts";
-import type { Entry, HardState, Snapshot } from "#node/raft/message.ts";
+import type { ConfState } from "#raft/conf.ts";
+import { MemoryStorage } from "#raft/memory-storage.ts";
+import type { Entry, HardState, Snapshot } from "#raft/message.ts";
 import type { Random } from "./random.ts";
 
 /** A record is written atomically. */

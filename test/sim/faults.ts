@@ -1,6 +1,6 @@
 /** Injects faults at the scenario's rates, and heals them. */
 
-import type { NodeId } from "#node/raft/message.ts";
+import type { NodeId } from "#raft/message.ts";
 import { EventCounts } from "./coverage.ts";
 import type { Random } from "./random.ts";
 import { FAULT_KINDS, type FaultKind, TICK } from "./scenario.ts";

@@ -1,5 +1,5 @@
 /** The global record of the group's committed entries and states. */
-import type { Entry } from "#node/raft/message.ts";
+import type { Entry } from "#raft/message.ts";
 import type { Membership } from "./config-model.ts";
 
 /** The index of the founders' initial snapshot. Other members start empty. */

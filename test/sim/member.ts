@@ -4,19 +4,19 @@
  */
 import { must } from "#lib/assert.ts";
 import { RefusedError } from "#lib/errors.ts";
-import { describeConfChange, describeConfig, EMPTY_CONF_STATE } from "#node/raft/conf.ts";
-import { confChangeIn } from "#node/raft/conf-entry.ts";
+import { describeConfChange, describeConfig, EMPTY_CONF_STATE } from "#raft/conf.ts";
+import { confChangeIn } from "#raft/conf-entry.ts";
 import {
   APPEND_THREAD,
   type Entry,
   isLocalThread,
   type Message,
   type NodeId,
-} from "#node/raft/message.ts";
-import type { Raft } from "#node/raft/raft.ts";
-import { SILENT } from "#node/raft/raft-logger.ts";
-import { RawNode } from "#node/raft/raw-node.ts";
-import type { Ready } from "#node/raft/ready.ts";
+} from "#raft/message.ts";
+import type { Raft } from "#raft/raft.ts";
+import { SILENT } from "#raft/raft-logger.ts";
+import { RawNode } from "#raft/raw-node.ts";
+import type { Ready } from "#raft/ready.ts";
 import type { Violation } from "./checkers/checker.ts";
 import { changed, confStateOf, type Membership, membershipOf, sameMembership } from "./config-model.ts";
 import { Disk, type DiskWrite } from "./disk.ts";

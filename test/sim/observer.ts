@@ -1,6 +1,6 @@
 /** Passes events to all checkers, and counts the states that were reached. */
-import type { Entry, HardState, Message, Snapshot } from "#node/raft/message.ts";
-import type { ReadState, Role } from "#node/raft/raft.ts";
+import type { Entry, HardState, Message, Snapshot } from "#raft/message.ts";
+import type { ReadState, Role } from "#raft/raft.ts";
 import { AckedIsDurable } from "./checkers/acked-is-durable.ts";
 import { type Checker, type GroupView, Violation } from "./checkers/checker.ts";
 import { CommitNeverBack } from "./checkers/commit-never-back.ts";

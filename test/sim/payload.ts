@@ -1,5 +1,5 @@
 /** Encodes the numbers of proposals and reads as bytes. */
-import { type Entry, EntryType } from "#node/raft/message.ts";
+import { type Entry, EntryType } from "#raft/message.ts";
 
 /** @param padding Bytes beyond the number: entries have different sizes. */
 export function payload(number: number, padding = 0): Uint8Array {

@@ -2,9 +2,9 @@
  * Simulates a Raft group from one seed. Safety is checked at every step of a phase of faults. Then the faults end, and
  * the group must converge within a bounded time.
  */
-import { LEAVE_JOINT } from "#node/raft/conf.ts";
-import { type Message, MessageType } from "#node/raft/message.ts";
-import { describeMessage } from "../node/raft/support/script-text.ts";
+import { LEAVE_JOINT } from "#raft/conf.ts";
+import { type Message, MessageType } from "#raft/message.ts";
+import { describeMessage } from "../raft/support/script-text.ts";
 import { Violation } from "./checkers/checker.ts";
 import { Clients } from "./clients.ts";
 import { isIn, isMajority, type Membership } from "./config-model.ts";

@@ -7,15 +7,15 @@ import { createLogger } from "#lib/log/logger.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import { removeRegistrationMark } from "#node/bootstrap/registration-mark.ts";
 import type { NodeConfig } from "#node/config/node-config.ts";
-import { finishJoin, Joiner, type JoinerOptions } from "#node/join/joiner.ts";
-import { dataPaths } from "#node/member/data-paths.ts";
-import { hasMemberData } from "#node/member/has-member-data.ts";
+import { finishJoin, Joiner, type JoinerOptions } from "#node/replace/joiner.ts";
+import { dataPaths } from "#node/member/data/data-paths.ts";
+import { hasMemberData } from "#node/member/data/has-member-data.ts";
 import { EtcdCommand } from "#tools/join/etcd-command.ts";
 import { JOIN_FLAGS, type JoinValues, joiningConfig } from "#tools/join/join-flags.ts";
 import { findProgram, runEtcd, runIfSideProcess, type SideTask } from "#tools/join/run-etcd.ts";
 import { founderKey } from "#wire/report/founder-key.ts";
 import { type Command, defineCommand, EXIT_FULL, printNote } from "../support/command.ts";
-import { forgetProxy, inaccessible } from "../data-dir.ts";
+import { forgetProxy, inaccessible } from "#node/data-dir.ts";
 import { endBySignal } from "../support/stop-signal.ts";
 
 const HELP = `quorate join: run etcd, and replace a dead member if this machine is new
@@ -126,7 +126,7 @@ async function dryRun(options: JoinerOptions): Promise<number> {
 
 /** The proxy is quorate's, because etcd has none since 3.6. */
 async function runProxy(config: NodeConfig, initialCluster: string): Promise<number> {
-  const [{ runNode }, { NodeLog }] = await Promise.all([import("./node.ts"), import("../node-log.ts")]);
+  const [{ runNode }, { NodeLog }] = await Promise.all([import("./node.ts"), import("#node/node-log.ts")]);
   const proxy: NodeConfig = { ...config, proxy: "on", discovery: "", discoveryV3: undefined, initialCluster };
   return runNode(proxy, new NodeLog(proxy));
 }

@@ -17,10 +17,10 @@ import type { StopReason } from "#node/member/engine.ts";
 import { systemResolver } from "#wire/client/resolver.ts";
 import { ETCD_VERSION } from "#wire/proto/etcd-version.ts";
 import { type Command, EXIT_FULL } from "../support/command.ts";
-import { forgetProxy, openDataDir } from "../data-dir.ts";
-import { NodeLog } from "../node-log.ts";
-import { startMember } from "../node-member.ts";
-import { logStartFailure } from "../start-failure.ts";
+import { forgetProxy, openDataDir } from "#node/data-dir.ts";
+import { NodeLog } from "#node/node-log.ts";
+import { startMember } from "#node/start.ts";
+import { logStartFailure } from "#node/start-failure.ts";
 import { endBySignal, logSignal, stopSignal } from "../support/stop-signal.ts";
 import { surviveExceptions } from "../support/survive-exceptions.ts";
 import { SystemdNotifier } from "../support/systemd-notify.ts";
@@ -169,7 +169,7 @@ async function asProxy(
   log: NodeLog,
 ): Promise<Serving> {
   // Loaded on demand, so that members do not pay for it in memory.
-  const { startProxy } = await loadLate(() => import("#tools/proxy/start.ts"));
+  const { startProxy } = await loadLate(() => import("#node/proxy/start.ts"));
   const proxy = await startProxy(config, findPeers, log.logger.named(CALLER));
   surviveExceptions(log.logger.named(CALLER));
   log.logger.named(CALLER).info("ready to proxy client requests", { "client-urls": proxy.clientUrls });

@@ -1,6 +1,6 @@
 /** Sends one report for `quorate discover --report` and `quorate token resize`. */
 import { EnvironmentError, UsageError } from "#lib/errors.ts";
-import { clientAccess, credentialsIn } from "#node/join/cluster-access.ts";
+import { clientAccess, credentialsIn } from "#node/replace/cluster-access.ts";
 import { EtcdClient } from "#wire/etcd/etcd-client.ts";
 import { EtcdError } from "#wire/etcd/etcd-error.ts";
 import { readToken, type TokenView } from "#wire/report/read-token.ts";

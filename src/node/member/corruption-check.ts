@@ -10,7 +10,7 @@ import { failureText } from "#wire/client/failure-text.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import type { Member } from "../membership/member.ts";
 import type { KeyspaceHash } from "../peer/ports.ts";
-import type { CompactionHash, KeyspaceHashes } from "./keyspace-hashes.ts";
+import type { CompactionHash, KeyspaceHashes } from "./maintenance/keyspace-hashes.ts";
 
 export interface CorruptionCheckOptions {
   readonly memberId: bigint;

@@ -4,7 +4,7 @@ import type { Logger } from "#lib/log/logger.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import type { LeadershipPort } from "../api/v3/node-port.ts";
-import { NONE, type NodeId } from "../raft/message.ts";
+import { NONE, type NodeId } from "#raft/message.ts";
 import type { Engine } from "./engine.ts";
 
 export class LeadershipTransfer implements LeadershipPort {

@@ -19,8 +19,8 @@ import {
 } from "../membership/reconfig-check.ts";
 import { CHECK_REFUSALS, type CheckRefusal } from "../membership/refusal.ts";
 import type { PromoteResult } from "../peer/ports.ts";
-import { NO_BYTES, type NodeId } from "../raft/message.ts";
-import type { Status } from "../raft/status.ts";
+import { NO_BYTES, type NodeId } from "#raft/message.ts";
+import type { Status } from "#raft/status.ts";
 import { ApiError } from "../replica/api-error.ts";
 import type { Engine } from "./engine.ts";
 import type { NodeMetrics } from "./node-metrics.ts";

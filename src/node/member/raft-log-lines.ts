@@ -1,6 +1,6 @@
 /** Adapts the node's logger to the Raft core. */
 import type { Logger } from "#lib/log/logger.ts";
-import type { RaftLogger } from "../raft/raft-logger.ts";
+import type { RaftLogger } from "#raft/raft-logger.ts";
 
 /**
  * Raft logs this whenever two writes overlap: each covers all unstable entries, and the first has already confirmed

@@ -3,7 +3,7 @@
  * them in groups. Only a received snapshot delays later writes, until its file, WAL mark and hard state are durable.
  */
 
-import type { Snapshot } from "../raft/message.ts";
+import type { Snapshot } from "#raft/message.ts";
 import type { DiskWrite } from "../replica/effects.ts";
 import type { V3Machine } from "../state/v3-machine.ts";
 import type { SnapshotFolder } from "../storage/snap/snapshot-folder.ts";

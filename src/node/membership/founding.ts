@@ -4,9 +4,9 @@
  */
 import { RefusedError } from "#lib/errors.ts";
 import { clusterId, formatId, memberId } from "#wire/proto/member-id.ts";
-import { confChangeV1 } from "../raft/conf.ts";
-import { confChangeProposal } from "../raft/conf-entry.ts";
-import type { Entry } from "../raft/message.ts";
+import { confChangeV1 } from "#raft/conf.ts";
+import { confChangeProposal } from "#raft/conf-entry.ts";
+import type { Entry } from "#raft/message.ts";
 import type { Member } from "./member.ts";
 import { compareMembers, encodeMemberContext } from "./member-json.ts";
 

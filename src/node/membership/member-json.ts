@@ -6,7 +6,7 @@ import { RefusedError } from "#lib/errors.ts";
 import { goString } from "#lib/go/json.ts";
 import { JsonReader } from "#lib/json-reader.ts";
 import { utf8Encode } from "#lib/bytes/utf8.ts";
-import { compareIds } from "../raft/conf.ts";
+import { compareIds } from "#raft/conf.ts";
 import type { Attributes, Member } from "./member.ts";
 
 const ID_MAX = 0xffff_ffff_ffff_ffffn;

@@ -1,5 +1,5 @@
 /** Selects the messages to send and their channel (etcd `rafthttp/peer.go`, `etcdserver/raft.go`). Pure. */
-import { isLocalType, type Message, MessageType, NONE, type NodeId } from "../raft/message.ts";
+import { isLocalType, type Message, MessageType, NONE, type NodeId } from "#raft/message.ts";
 
 /** `msgapp` and `message` are streams. `pipeline` sends one request per message. */
 export type Channel = "msgapp" | "message" | "pipeline";

@@ -6,7 +6,7 @@
  * only in a run of writes, and never for a follower that forwards writes or linearizable reads. Watches and other reads
  * on a follower may see the last write of a run that much later.
  */
-import { type Message, MessageType } from "../raft/message.ts";
+import { type Message, MessageType } from "#raft/message.ts";
 
 /** The longest wait of a notice, and the longest pause within a run of writes. */
 export const NOTICE_WAIT_MS = 3;

@@ -1,16 +1,16 @@
 /** The channels to and from one other member (etcd `rafthttp/{peer,remote}.go`). */
 import type { ServerResponse } from "node:http";
 import type { DialTarget } from "#wire/client/dial-target.ts";
-import type { Message } from "../raft/message.ts";
+import type { Message } from "#raft/message.ts";
 import { channelFor } from "./channel-choice.ts";
 import { CommitNotices, NOTICE_WAIT_MS } from "./commit-notices.ts";
 import { PeerStatus } from "./peer-status.ts";
 import { Pipeline } from "./pipeline.ts";
 import { Prober } from "./prober.ts";
 import type { SnapshotTarget } from "./snapshot-sender.ts";
-import type { StreamType } from "./stream-codec.ts";
-import { StreamReader } from "./stream-reader.ts";
-import { StreamWriter } from "./stream-writer.ts";
+import type { StreamType } from "./streams/stream-codec.ts";
+import { StreamReader } from "./streams/stream-reader.ts";
+import { StreamWriter } from "./streams/stream-writer.ts";
 import type { TransportContext } from "./transport-context.ts";
 import { UrlPicker } from "./url-picker.ts";
 

@@ -9,11 +9,11 @@ import { RefusedError } from "#lib/errors.ts";
 import { throttledLog } from "#lib/log/throttled-log.ts";
 import { failRequest } from "#wire/server/fail-request.ts";
 import { formatId } from "#wire/proto/member-id.ts";
-import type { Message } from "../raft/message.ts";
+import type { Message } from "#raft/message.ts";
 import { allowMethod, headerOf, pathOf, sendBody, sendError, sendNotFound, TEXT } from "./http-responses.ts";
 import { BodyError, ByteBudget, readRequest } from "./request-body.ts";
 import { SnapshotReceiver } from "./snapshot-receiver.ts";
-import { decodeBounded, type StreamType } from "./stream-codec.ts";
+import { decodeBounded, type StreamType } from "./streams/stream-codec.ts";
 import type { TransportContext } from "./transport-context.ts";
 import { isCompatible } from "./versions.ts";
 

@@ -7,11 +7,11 @@ import type { IncomingMessage } from "node:http";
 import { RefusedError } from "#lib/errors.ts";
 import { failureText } from "#wire/client/failure-text.ts";
 import { formatId } from "#wire/proto/member-id.ts";
-import { type Message, MessageType, type Snapshot } from "../raft/message.ts";
-import { messageSize } from "../raft/raftpb.ts";
-import { MessageFrameReader } from "./message-stream.ts";
+import { type Message, MessageType, type Snapshot } from "#raft/message.ts";
+import { messageSize } from "#raft/raftpb.ts";
+import { MessageFrameReader } from "./streams/message-stream.ts";
 import { BodyError, ByteBudget, chunksOf } from "./request-body.ts";
-import { decodeBounded } from "./stream-codec.ts";
+import { decodeBounded } from "./streams/stream-codec.ts";
 import type { TransportContext } from "./transport-context.ts";
 
 /** The message holds the v2 store as JSON, which must fit in a string. Concurrent transfers share this limit. */

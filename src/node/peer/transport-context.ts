@@ -9,8 +9,8 @@ import { type DialTarget } from "#wire/client/dial-target.ts";
 import { ConnectionPool, startRequest } from "#wire/client/http-request.ts";
 import { ETCD_VERSION, MIN_CLUSTER_VERSION } from "#wire/proto/etcd-version.ts";
 import { formatId } from "#wire/proto/member-id.ts";
-import { isLocalThread, type Message, MessageType, NONE } from "../raft/message.ts";
-import { messageSize } from "../raft/raftpb.ts";
+import { isLocalThread, type Message, MessageType, NONE } from "#raft/message.ts";
+import { messageSize } from "#raft/raftpb.ts";
 import type { PeerSink, PeerTransportOptions } from "./ports.ts";
 import type { PeerStats } from "./stats.ts";
 

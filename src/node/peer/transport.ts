@@ -3,15 +3,15 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { type DialTarget, dialTarget } from "#wire/client/dial-target.ts";
 import { formatId } from "#wire/proto/member-id.ts";
-import type { Message } from "../raft/message.ts";
-import { MessageType } from "../raft/message.ts";
-import { messageSize } from "../raft/raftpb.ts";
+import type { Message } from "#raft/message.ts";
+import { MessageType } from "#raft/message.ts";
+import { messageSize } from "#raft/raftpb.ts";
 import { messagesToSend } from "./channel-choice.ts";
 import { Peer, RemotePeer } from "./peer.ts";
 import type { PeerTransport, PeerTransportOptions } from "./ports.ts";
 import { type PeerDirectory, RaftHandler } from "./raft-handler.ts";
 import { SnapshotSender } from "./snapshot-sender.ts";
-import type { StreamType } from "./stream-codec.ts";
+import type { StreamType } from "./streams/stream-codec.ts";
 import { TransportContext } from "./transport-context.ts";
 
 /** Unknown senders can invent IDs, so the oldest remote is evicted at this limit. */

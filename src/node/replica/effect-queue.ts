@@ -1,5 +1,5 @@
 /** Collects the effects of one turn. Pure. */
-import type { Message } from "../raft/message.ts";
+import type { Message } from "#raft/message.ts";
 import type { Effect, Outcome, TicketAnswer } from "./effects.ts";
 
 export class EffectQueue {

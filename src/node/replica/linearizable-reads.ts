@@ -2,9 +2,9 @@
  * Batches linearizable reads (ReadIndex, thesis 6.4). Reads that arrive during one round share the next round. Pure.
  * Source: etcd `server/etcdserver/v3_server.go` (linearizableReadLoop).
  */
-import { NONE } from "../raft/message.ts";
-import type { ReadState } from "../raft/raft.ts";
-import type { RawNode } from "../raft/raw-node.ts";
+import { NONE } from "#raft/message.ts";
+import type { ReadState } from "#raft/raft.ts";
+import type { RawNode } from "#raft/raw-node.ts";
 import type { RequestIds } from "./request-ids.ts";
 
 /** A round is retried after this time, because messages can be lost. */

@@ -11,7 +11,7 @@ import { formatId } from "#wire/proto/member-id.ts";
 import type { Cluster } from "../membership/cluster.ts";
 import type { Member } from "../membership/member.ts";
 import { decodeContext, encodeMemberContext } from "../membership/member-json.ts";
-import type { ConfState } from "../raft/conf.ts";
+import type { ConfState } from "#raft/conf.ts";
 import type { Backend } from "../storage/backend/backend.ts";
 
 const VERSION = "clusterVersion";

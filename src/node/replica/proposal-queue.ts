@@ -2,14 +2,14 @@
  * Queues proposals for the Raft core, in order. They wait here while there is no leader or leadership is being
  * transferred, because the core would drop them. Pure.
  */
-import type { ConfChangeV1 } from "../raft/conf.ts";
-import { NO_BYTES, NONE } from "../raft/message.ts";
-import type { RawNode } from "../raft/raw-node.ts";
+import type { ConfChangeV1 } from "#raft/conf.ts";
+import { NO_BYTES, NONE } from "#raft/message.ts";
+import type { RawNode } from "#raft/raw-node.ts";
 import type { PendingRequests } from "./pending-requests.ts";
 
 /** The core accepts or drops a batch as a whole. A batch holds at least one proposal. */
 const BATCH_BYTES_MAX = 2 ** 20;
-/** Batches per turn. The transport might drop more on the way to the leader (`src/node/peer/stream-writer.ts`). */
+/** Batches per turn. The transport might drop more on the way to the leader (`src/node/peer/streams/stream-writer.ts`). */
 const BATCHES_MAX = 16;
 
 interface Waiting {

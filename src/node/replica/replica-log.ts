@@ -4,10 +4,10 @@
  * A peer gets a fresh snapshot, not the last saved one. The peer then needs fewer entries, and the saved snapshot need
  * not stay in memory (etcd `server/etcdserver/snapshot_merge.go`). The core retries while the snapshot is being built.
  */
-import type { ConfState } from "../raft/conf.ts";
-import { MemoryStorage } from "../raft/memory-storage.ts";
-import { type Entry, type HardState, NO_BYTES, type Snapshot } from "../raft/message.ts";
-import { type COMPACTED, type Storage, UNAVAILABLE } from "../raft/storage.ts";
+import type { ConfState } from "#raft/conf.ts";
+import { MemoryStorage } from "#raft/memory-storage.ts";
+import { type Entry, type HardState, NO_BYTES, type Snapshot } from "#raft/message.ts";
+import { type COMPACTED, type Storage, UNAVAILABLE } from "#raft/storage.ts";
 import type { StoredState } from "./replica-options.ts";
 
 /** An offered snapshot is dropped after this many ticks without a request for it. */

@@ -12,7 +12,7 @@
 import { assert } from "#lib/assert.ts";
 import { RefusedError } from "#lib/errors.ts";
 import type { Cluster } from "../membership/cluster.ts";
-import { hex } from "../raft/describe.ts";
+import { hex } from "#raft/describe.ts";
 import {
   APPEND_THREAD,
   APPLY_THREAD,
@@ -21,10 +21,10 @@ import {
   MessageType,
   NONE,
   type NodeId,
-} from "../raft/message.ts";
-import { RawNode } from "../raft/raw-node.ts";
-import type { Ready, SoftState } from "../raft/ready.ts";
-import type { Status } from "../raft/status.ts";
+} from "#raft/message.ts";
+import { RawNode } from "#raft/raw-node.ts";
+import type { Ready, SoftState } from "#raft/ready.ts";
+import type { Status } from "#raft/status.ts";
 import type { TreeStore } from "../state/v2store/tree-store.ts";
 import type { V3Machine } from "../state/v3-machine.ts";
 import { Applier } from "./applier.ts";

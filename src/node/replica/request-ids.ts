@@ -2,7 +2,7 @@
  * Generates request ids as etcd does: 16 bits of the member id, then a 48-bit counter. The counter is seeded with the
  * start time, so ids do not recur after a restart. Pure. Source: etcd `pkg/idutil/id.go`.
  */
-import type { NodeId } from "../raft/message.ts";
+import type { NodeId } from "#raft/message.ts";
 
 const SUFFIX_BITS = 48n;
 const SUFFIX_LIMIT = 2 ** 48;

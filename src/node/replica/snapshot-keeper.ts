@@ -6,7 +6,7 @@
  */
 import { assert } from "#lib/assert.ts";
 import { isAtLeast } from "#wire/proto/etcd-version.ts";
-import { type Entry, payloadSize, type Snapshot } from "../raft/message.ts";
+import { type Entry, payloadSize, type Snapshot } from "#raft/message.ts";
 import type { ReplicaContext } from "./replica-context.ts";
 
 /**

@@ -3,7 +3,7 @@
  * (parseProposeCtxErr), `errors.go`.
  */
 import type { Member } from "../membership/member.ts";
-import { NONE, type NodeId } from "../raft/message.ts";
+import { NONE, type NodeId } from "#raft/message.ts";
 import type { Outcome } from "./effects.ts";
 import type { PeerConnections } from "./replica-options.ts";
 

@@ -10,7 +10,7 @@ import {
 } from "#lib/flags/flags.ts";
 import type { NodeConfig } from "#node/config/node-config.ts";
 import { CLUSTER_ID_FLAG, REPLACE_AFTER_FLAG } from "#node/config/replace-flags.ts";
-import { ACCESS_FLAGS } from "#node/join/cluster-access.ts";
+import { ACCESS_FLAGS } from "#node/replace/cluster-access.ts";
 
 type JoinFlags = {
   Joining: {

@@ -13,7 +13,7 @@ import { connectionLimit, warnOfLowConnectionLimit } from "#wire/server/connecti
 import { dial } from "#wire/client/dial.ts";
 import { boundTo, listen } from "#wire/server/listen.ts";
 import { systemResolver } from "#wire/client/resolver.ts";
-import { join } from "./join.ts";
+import { join } from "#node/proxy/splice.ts";
 import { type Remote, Remotes, type RemoteTarget } from "./remotes.ts";
 
 export interface GatewayConfig {

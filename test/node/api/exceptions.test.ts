@@ -14,7 +14,7 @@ import {
 import { Code } from "#wire/proto/rpc-error.ts";
 import { grpcCalls } from "#test/attacks/traffic.ts";
 import { connectWebSocket } from "#test/support/web-socket.ts";
-import { openProxy } from "#test/tools/proxy/support.ts";
+import { openProxy } from "../proxy/support.ts";
 import { data, message } from "#test/wire/grpc/support/frames.ts";
 import { RawClient } from "#test/wire/grpc/support/raw-client.ts";
 import { serve } from "#test/wire/grpc/support/serving.ts";

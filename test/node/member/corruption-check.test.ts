@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { EnvironmentError } from "#lib/errors.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { CorruptionCheck } from "#node/member/corruption-check.ts";
-import type { CompactionHash } from "#node/member/keyspace-hashes.ts";
+import type { CompactionHash } from "#node/member/maintenance/keyspace-hashes.ts";
 import type { Member } from "#node/membership/member.ts";
 import type { KeyspaceHash } from "#node/peer/ports.ts";
 

@@ -11,8 +11,8 @@ import {
   type HardState,
   type Message,
   type Snapshot,
-} from "#node/raft/message.ts";
-import { SILENT } from "#node/raft/raft-logger.ts";
+} from "#raft/message.ts";
+import { SILENT } from "#raft/raft-logger.ts";
 import type { DiskWrite, Effect, Outcome, TicketAnswer } from "#node/replica/effects.ts";
 import { Replica } from "#node/replica/replica.ts";
 import type { ReplicaOptions, StoredState } from "#node/replica/replica-options.ts";

@@ -3,7 +3,7 @@ import { cpSync, readdirSync, renameSync, rmSync, statSync, writeFileSync } from
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { codeOf, EnvironmentError } from "#lib/errors.ts";
-import { hasMemberData } from "#node/member/has-member-data.ts";
+import { hasMemberData } from "#node/member/data/has-member-data.ts";
 import type { RunningNode } from "#node/member/start.ts";
 import { readMembers } from "#node/replica/member-buckets.ts";
 import {

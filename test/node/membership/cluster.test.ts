@@ -15,7 +15,7 @@ import {
   parseId,
   VERSION_KEY,
 } from "#node/membership/store-keys.ts";
-import { type ConfChangeType, type ConfChangeV1, confChangeV1 } from "#node/raft/conf.ts";
+import { type ConfChangeType, type ConfChangeV1, confChangeV1 } from "#raft/conf.ts";
 import { TreeStore } from "#node/state/v2store/tree-store.ts";
 import { request } from "../state/v2store/support/transcript.ts";
 

@@ -1,10 +1,10 @@
 import { describe, expect, test } from "vitest";
 import { utf8Decode } from "#lib/bytes/utf8.ts";
 import { standaloneLog } from "#node/membership/force-new-cluster.ts";
-import { type ConfChangeV1, confChangeV1, EMPTY_CONF_STATE } from "#node/raft/conf.ts";
-import { confChangeIn, confChangeProposal } from "#node/raft/conf-entry.ts";
-import { type Entry, EntryType, NO_BYTES } from "#node/raft/message.ts";
-import { decodeEntry, encodeEntry } from "#node/raft/raftpb.ts";
+import { type ConfChangeV1, confChangeV1, EMPTY_CONF_STATE } from "#raft/conf.ts";
+import { confChangeIn, confChangeProposal } from "#raft/conf-entry.ts";
+import { type Entry, EntryType, NO_BYTES } from "#raft/message.ts";
+import { decodeEntry, encodeEntry } from "#raft/raftpb.ts";
 
 const bytesOf = (hex: string): Uint8Array => Buffer.from(hex, "hex");
 

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { RefusedError } from "#lib/errors.ts";
 import { addedMember, foundCluster, foundingEntries } from "#node/membership/founding.ts";
-import { encodeEntry } from "#node/raft/raftpb.ts";
+import { encodeEntry } from "#raft/raftpb.ts";
 import { formatId, memberId } from "#wire/proto/member-id.ts";
 
 /** The start of the log that etcd 3.4.23 wrote for itself and two others, as its first member `b`. */

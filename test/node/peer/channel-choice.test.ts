@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { channelFor, messagesToSend } from "#node/peer/channel-choice.ts";
-import { type Message, MessageType, message } from "#node/raft/message.ts";
+import { type Message, MessageType, message } from "#raft/message.ts";
 
 const of = (type: Message["type"], to: bigint, index = 0): Message => message(type, 1n, to, 1, { index });
 

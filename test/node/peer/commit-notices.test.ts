@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { CommitNotices } from "#node/peer/commit-notices.ts";
-import { type Message, MessageType, message } from "#node/raft/message.ts";
+import { type Message, MessageType, message } from "#raft/message.ts";
 import { append, heartbeat } from "./support/wire.ts";
 
 const [LEADER, FOLLOWER] = [{ id: 1n }, { id: 2n }];

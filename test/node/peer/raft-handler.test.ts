@@ -1,8 +1,8 @@
 import { once } from "node:events";
 import { request } from "node:http";
 import { describe, expect, test } from "vitest";
-import { type Message, MessageType, message, NO_BYTES } from "#node/raft/message.ts";
-import { encodeMessage } from "#node/raft/raftpb.ts";
+import { type Message, MessageType, message, NO_BYTES } from "#raft/message.ts";
+import { encodeMessage } from "#raft/raftpb.ts";
 import { ask, GOOD, open, without } from "./support/request.ts";
 import { openWire } from "./support/wire.ts";
 

@@ -1,9 +1,9 @@
 /** Snapshots, from sender to receiver. */
 import { createServer } from "node:http";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { MessageEncoder } from "#node/peer/message-stream.ts";
-import { EMPTY_CONF_STATE } from "#node/raft/conf.ts";
-import { type Message, MessageType, message } from "#node/raft/message.ts";
+import { MessageEncoder } from "#node/peer/streams/message-stream.ts";
+import { EMPTY_CONF_STATE } from "#raft/conf.ts";
+import { type Message, MessageType, message } from "#raft/message.ts";
 import { frameOf } from "./support/codec.ts";
 import { ask, GOOD } from "./support/request.ts";
 import { listen } from "./support/serve.ts";

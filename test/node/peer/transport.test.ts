@@ -1,8 +1,8 @@
 import { createServer, type ServerResponse } from "node:http";
 import { connect } from "node:net";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { type Message, MessageType, message } from "#node/raft/message.ts";
-import { messageSize } from "#node/raft/raftpb.ts";
+import { type Message, MessageType, message } from "#raft/message.ts";
+import { messageSize } from "#raft/raftpb.ts";
 import { stopClock } from "#test/support/stop-clock.ts";
 import { open } from "./support/request.ts";
 import { listen, listenTcp } from "./support/serve.ts";

@@ -5,7 +5,7 @@ import { addedMember } from "#node/membership/founding.ts";
 import { encodeMemberContext } from "#node/membership/member-json.ts";
 import { presentedVersion, versionRange } from "#node/membership/presented-version.ts";
 import { decideVersion } from "#node/membership/version.ts";
-import { EntryType } from "#node/raft/message.ts";
+import { EntryType } from "#raft/message.ts";
 import { decodePayload } from "#wire/proto/payload.ts";
 import { EMPTY, Group, NO_REQUEST, type Node } from "../member/group.ts";
 

@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { addedMember } from "#node/membership/founding.ts";
 import { encodeMemberContext } from "#node/membership/member-json.ts";
-import { MessageType } from "#node/raft/message.ts";
+import { MessageType } from "#raft/message.ts";
 import { EMPTY, Group, type Node, put } from "../member/group.ts";
 
 const SMALL = { snapshotCount: 10, snapshotCatchUpEntries: 5 };

@@ -1,6 +1,6 @@
 /** The interface of checkers, and the error that they throw. */
-import type { Entry, HardState, Message, Snapshot } from "#node/raft/message.ts";
-import type { ReadState } from "#node/raft/raft.ts";
+import type { Entry, HardState, Message, Snapshot } from "#raft/message.ts";
+import type { ReadState } from "#raft/raft.ts";
 import type { History } from "../history.ts";
 import type { Member } from "../member.ts";
 

@@ -1,5 +1,5 @@
 /** The commit index of a member only grows, and after a restart it is at least what was stored. */
-import type { HardState } from "#node/raft/message.ts";
+import type { HardState } from "#raft/message.ts";
 import type { Member } from "../member.ts";
 import { type Checker, Violation } from "./checker.ts";
 

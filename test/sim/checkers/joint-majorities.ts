@@ -3,9 +3,9 @@
  * 4.3). `config-model.ts` computes the majorities and configurations.
  */
 
-import { describeConfig } from "#node/raft/conf.ts";
-import { type HardState, type Message, MessageType } from "#node/raft/message.ts";
-import { COMPACTED } from "#node/raft/storage.ts";
+import { describeConfig } from "#raft/conf.ts";
+import { type HardState, type Message, MessageType } from "#raft/message.ts";
+import { COMPACTED } from "#raft/storage.ts";
 import { confStateOf, isMajority } from "../config-model.ts";
 import type { Member } from "../member.ts";
 import { type Checker, type GroupView, Violation } from "./checker.ts";

@@ -1,5 +1,5 @@
 /** Leader completeness (paper, figure 3): what is committed is in the log of every leader of a later term. */
-import { COMPACTED } from "#node/raft/storage.ts";
+import { COMPACTED } from "#raft/storage.ts";
 import type { Member } from "../member.ts";
 import { type Checker, type GroupView, Violation } from "./checker.ts";
 

@@ -2,7 +2,7 @@
  * Log matching (paper, figure 3): logs that share an index and term are equal up to that entry. Checked by induction:
  * every write of an (index, term) must agree on the data and on the previous entry's term.
  */
-import { type Entry, EntryType } from "#node/raft/message.ts";
+import { type Entry, EntryType } from "#raft/message.ts";
 import { sameEntry } from "../history.ts";
 import type { Member } from "../member.ts";
 import { type Checker, Violation } from "./checker.ts";

@@ -1,5 +1,5 @@
 /** A vote that was stored is never replaced by another of its term, nor is a term by an earlier one (paper, 5.2). */
-import type { HardState } from "#node/raft/message.ts";
+import type { HardState } from "#raft/message.ts";
 import type { Member } from "../member.ts";
 import { type Checker, Violation } from "./checker.ts";
 

@@ -1,5 +1,5 @@
 /** A linearizable read sees everything that any member committed before the read began (thesis 6.4). */
-import type { ReadState } from "#node/raft/raft.ts";
+import type { ReadState } from "#raft/raft.ts";
 import type { Member } from "../member.ts";
 import { type Checker, type GroupView, Violation } from "./checker.ts";
 

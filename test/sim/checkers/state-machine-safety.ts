@@ -2,7 +2,7 @@
  * State machine safety (paper, figure 3): all members commit and apply the same entries, once and in order, even across
  * snapshots.
  */
-import type { Entry, Snapshot } from "#node/raft/message.ts";
+import type { Entry, Snapshot } from "#raft/message.ts";
 import { sameMembership } from "../config-model.ts";
 import { sameEntry } from "../history.ts";
 import type { Member } from "../member.ts";

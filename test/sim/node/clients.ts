@@ -4,7 +4,7 @@ import { unreachable } from "#lib/assert.ts";
 import { addedMember } from "#node/membership/founding.ts";
 import type { Member } from "#node/membership/member.ts";
 import { encodeMemberContext } from "#node/membership/member-json.ts";
-import { NO_BYTES } from "#node/raft/message.ts";
+import { NO_BYTES } from "#raft/message.ts";
 import type { Outcome } from "#node/replica/effects.ts";
 import type { Event } from "#node/state/v2store/event.ts";
 import { V2Error } from "#node/state/v2store/v2-error.ts";

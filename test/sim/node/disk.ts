@@ -11,7 +11,7 @@ import {
   type HardState,
   isEmptyHardState,
   type Snapshot,
-} from "#node/raft/message.ts";
+} from "#raft/message.ts";
 import type { StoredState } from "#node/replica/replica-options.ts";
 import { readContents } from "#node/storage/wal/contents.ts";
 import { RecordEncoder } from "#node/storage/wal/encoder.ts";

@@ -1,6 +1,6 @@
 /** The services that the simulated world provides to a node. */
 
-import type { Message, NodeId } from "#node/raft/message.ts";
+import type { Message, NodeId } from "#raft/message.ts";
 import type { MemoryBackend } from "#test/support/memory-backend.ts";
 import type { Random } from "../random.ts";
 import type { Trace } from "../trace.ts";

@@ -11,13 +11,13 @@ import {
   type Message,
   type NodeId,
   type Snapshot,
-} from "#node/raft/message.ts";
-import { SILENT } from "#node/raft/raft-logger.ts";
+} from "#raft/message.ts";
+import { SILENT } from "#raft/raft-logger.ts";
 import type { DiskWrite, Effect, Outcome, TicketAnswer } from "#node/replica/effects.ts";
 import { Replica } from "#node/replica/replica.ts";
 import type { Now, PeerConnections, StoredState } from "#node/replica/replica-options.ts";
 import type { V3Machine } from "#node/state/v3-machine.ts";
-import { describeMessage } from "#test/node/raft/support/script-text.ts";
+import { describeMessage } from "#test/raft/support/script-text.ts";
 import { copyOf, openV3 } from "#test/support/v3-state.ts";
 import { Violation } from "../checkers/checker.ts";
 import type { Crash, FaultTarget } from "../faults.ts";

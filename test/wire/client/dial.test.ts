@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { createLogger, silentLogger } from "#lib/log/logger.ts";
 import { getVersion } from "#node/peer/cluster-http.ts";
-import { MessageType, message, proposal } from "#node/raft/message.ts";
+import { MessageType, message, proposal } from "#raft/message.ts";
 import { selfSigned } from "#wire/pki/self-signed.ts";
 import { listen, listenTcp } from "#test/node/peer/support/serve.ts";
 import { heartbeat, openWire } from "#test/node/peer/support/wire.ts";

@@ -5,7 +5,7 @@
 import { bytesOfLatin1, latin1Of } from "#lib/bytes/latin1.ts";
 import type { RangeRequest, RangeResponse } from "#wire/proto/gen/rpc.ts";
 import { prefixEnd } from "#wire/proto/prefix-end.ts";
-import { decodedKeyValue } from "../v3/lock-queue.ts";
+import { decodedKeyValue } from "../v3/concurrency/lock-queue.ts";
 
 export interface ListEntry {
   /** The key as a latin1 string. A folder's key ends with its slash. */

@@ -5,7 +5,7 @@ import * as rpc from "#wire/proto/gen/rpc.ts";
 import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import type { RpcMethod } from "#wire/proto/rpc-method.ts";
 import type { InProcessClient } from "../v3/in-process-client.ts";
-import { decodedKeyValue } from "../v3/lock-queue.ts";
+import { decodedKeyValue } from "../v3/concurrency/lock-queue.ts";
 import { keyOfText, textOfKey, textOfValue } from "./key-text.ts";
 import { KEY_LENGTH_MAX, type Keys, KeysRefusal, type KeyView, LEVEL_MAX, type Level } from "./keys.ts";
 import { listLevel } from "./listing.ts";

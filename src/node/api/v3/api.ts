@@ -13,13 +13,13 @@ import { Auth } from "./auth.ts";
 import { Authenticator } from "./authenticator.ts";
 import { CallChecks } from "./call-checks.ts";
 import { ClusterApi } from "./cluster.ts";
-import { Election } from "./election.ts";
+import { Election } from "./concurrency/election.ts";
 import { createGrpcMetrics, type GrpcMetrics } from "./grpc-metrics.ts";
 import { Health } from "./health.ts";
 import { Kv } from "./kv.ts";
 import { Leases } from "./lease.ts";
-import { Lock } from "./lock.ts";
-import { LockQueue } from "./lock-queue.ts";
+import { Lock } from "./concurrency/lock.ts";
+import { LockQueue } from "./concurrency/lock-queue.ts";
 import { Maintenance } from "./maintenance.ts";
 import { MethodTable } from "./method-table.ts";
 import { addServices } from "./methods.ts";
@@ -31,7 +31,7 @@ import { RequestTimers } from "./request-timers.ts";
 import { ResponseHeaders } from "./response-headers.ts";
 import { RootOnly } from "./root-only.ts";
 import { registerDurations, registerV3Metrics } from "./v3-metrics.ts";
-import { PROGRESS_MS_MIN, WatchService } from "./watch.ts";
+import { PROGRESS_MS_MIN, WatchService } from "./watch/watch.ts";
 
 /** The gRPC message limit exceeds `--max-request-bytes` by this much (etcd `grpcOverheadBytes`). */
 export const GRPC_OVERHEAD_BYTES: number = 512 * 1024;

@@ -6,17 +6,17 @@ import * as rpc from "#wire/proto/gen/rpc.ts";
 import type { V3Kind, V3Requests, V3Responses } from "#wire/proto/v3-requests.ts";
 import type { Auth } from "./auth.ts";
 import type { ClusterApi } from "./cluster.ts";
-import type { Election } from "./election.ts";
+import type { Election } from "./concurrency/election.ts";
 import type { Health } from "./health.ts";
 import type { Kv } from "./kv.ts";
 import type { Leases } from "./lease.ts";
-import type { Lock } from "./lock.ts";
+import type { Lock } from "./concurrency/lock.ts";
 import type { Maintenance } from "./maintenance.ts";
 import type { MethodTable, ServerMethod } from "./method-table.ts";
 import type { Proposer } from "./proposer.ts";
 import type { RangeStreams } from "./range-streams.ts";
 import type { ResponseHeaders } from "./response-headers.ts";
-import type { WatchService } from "./watch.ts";
+import type { WatchService } from "./watch/watch.ts";
 
 export interface V3Services {
   readonly kv: Kv;

@@ -5,8 +5,8 @@
 import { crc32c } from "@node-rs/crc32";
 import { RefusedError } from "#lib/errors.ts";
 import { Reader, Writer } from "#wire/proto/wire.ts";
-import type { Snapshot } from "#node/raft/message.ts";
-import { decodeSnapshot, encodeSnapshot } from "#node/raft/raftpb.ts";
+import type { Snapshot } from "#raft/message.ts";
+import { decodeSnapshot, encodeSnapshot } from "#raft/raftpb.ts";
 
 /** Returns two parts, to avoid another copy of a large snapshot. */
 export function encodeSnapFile(snapshot: Snapshot): readonly [head: Uint8Array, data: Uint8Array] {

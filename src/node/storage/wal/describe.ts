@@ -4,10 +4,10 @@ import { utf8Decode } from "#lib/bytes/utf8.ts";
 import { decodeMetadata } from "#wire/proto/metadata.ts";
 import { decodePayload } from "#wire/proto/payload.ts";
 import type { Request } from "#wire/proto/request.ts";
-import { type ConfChange, describeConfig } from "#node/raft/conf.ts";
-import { confChangeIn } from "#node/raft/conf-entry.ts";
-import { type Entry, EntryType } from "#node/raft/message.ts";
-import { decodeEntry, decodeHardState } from "#node/raft/raftpb.ts";
+import { type ConfChange, describeConfig } from "#raft/conf.ts";
+import { confChangeIn } from "#raft/conf-entry.ts";
+import { type Entry, EntryType } from "#raft/message.ts";
+import { decodeEntry, decodeHardState } from "#raft/raftpb.ts";
 import { decodeMark, RecordType, type WalRecord } from "./record.ts";
 
 export const ENTRY_KINDS = ["conf", "empty", "v2", "v3", "unreadable"] as const;

@@ -9,7 +9,7 @@ import { assert } from "#lib/assert.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { syncDirectory } from "#lib/files/sync-directory.ts";
-import { type HardState, isEmptyHardState } from "#node/raft/message.ts";
+import { type HardState, isEmptyHardState } from "#raft/message.ts";
 import { RecordEncoder } from "./encoder.ts";
 import { LoneWrites } from "./lone-writes.ts";
 import type { SnapshotMark, Wal, WalWrite } from "./ports.ts";

@@ -1,7 +1,7 @@
 /** The interface of the write-ahead log. The file format is etcd's (`server/storage/wal`). */
 import type { Metadata } from "#wire/proto/metadata.ts";
-import type { ConfState } from "#node/raft/conf.ts";
-import type { Entry, HardState } from "#node/raft/message.ts";
+import type { ConfState } from "#raft/conf.ts";
+import type { Entry, HardState } from "#raft/message.ts";
 
 /** The log's reference to a snapshot file. */
 export interface SnapshotMark {

@@ -1,6 +1,6 @@
 /** Codecs for WAL records (walpb.Record) and snapshot marks (walpb.Snapshot). Pure. */
 import { Reader, Writer } from "#wire/proto/wire.ts";
-import { decodeConfState, encodeConfState } from "#node/raft/raftpb.ts";
+import { decodeConfState, encodeConfState } from "#raft/raftpb.ts";
 import type { SnapshotMark } from "./ports.ts";
 
 /** Wire numbers of a record's type (etcd `wal.go`). */

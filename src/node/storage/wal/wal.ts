@@ -6,7 +6,7 @@ import { dirname, join, resolve } from "node:path";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import { syncDirectory, syncPath } from "#lib/files/sync-directory.ts";
 import { encodeMetadata, type Metadata } from "#wire/proto/metadata.ts";
-import { EMPTY_HARD_STATE } from "#node/raft/message.ts";
+import { EMPTY_HARD_STATE } from "#raft/message.ts";
 import { readContents, readMarks, type WalStart } from "./contents.ts";
 import { RecordEncoder } from "./encoder.ts";
 import { FileWal, SEGMENT_BYTES, type WalOptions } from "./file-wal.ts";

@@ -13,11 +13,11 @@ import {
 import { dirname, join, resolve } from "node:path";
 import { codeOf, messageOf } from "#lib/errors.ts";
 import type { NodeConfig } from "#node/config/node-config.ts";
-import { dataPaths } from "#node/member/data-paths.ts";
+import { dataPaths } from "#node/member/data/data-paths.ts";
 import { decodeContext } from "#node/membership/member-json.ts";
-import type { ConfChange } from "#node/raft/conf.ts";
-import { confChangeIn } from "#node/raft/conf-entry.ts";
-import { decodeEntry } from "#node/raft/raftpb.ts";
+import type { ConfChange } from "#raft/conf.ts";
+import { confChangeIn } from "#raft/conf-entry.ts";
+import { decodeEntry } from "#raft/raftpb.ts";
 import { listSegments, readRecords, selectSegments } from "#node/storage/wal/log-reader.ts";
 import { RecordType } from "#node/storage/wal/record.ts";
 import { REPLACE } from "#node/storage/wal/wal-error.ts";

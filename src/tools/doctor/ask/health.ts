@@ -3,7 +3,7 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { EnvironmentError } from "#lib/errors.ts";
 import { utf8Decode, utf8Encode } from "#lib/bytes/utf8.ts";
-import { JOIN_RECORD_KEY, type JoinRecord, parseJoinRecord } from "#node/join/join-record.ts";
+import { JOIN_RECORD_KEY, type JoinRecord, parseJoinRecord } from "#node/replace/join-record.ts";
 import { GrpcClient } from "#wire/client/grpc-client.ts";
 import type { ClientMethod } from "#wire/client/grpc-client-stream.ts";
 import { requestMember } from "#wire/client/http-client.ts";

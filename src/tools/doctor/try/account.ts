@@ -2,7 +2,7 @@
 import { spawnSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import type { NodeConfig } from "#node/config/node-config.ts";
-import { dataPaths } from "#node/member/data-paths.ts";
+import { dataPaths } from "#node/member/data/data-paths.ts";
 import { nearestExisting } from "../ask/disk.ts";
 import { isInside, type SystemAccount } from "../files/launch.ts";
 import { error, type Finding, unchecked } from "../finding.ts";

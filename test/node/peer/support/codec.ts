@@ -1,8 +1,8 @@
 /** Messages of all kinds, and bytes cut in all ways. */
 import * as fc from "fast-check";
 import { RefusedError } from "#lib/errors.ts";
-import type { StreamDecoder, StreamEncoder } from "#node/peer/stream-codec.ts";
-import { type Entry, type Message, MessageType, message } from "#node/raft/message.ts";
+import type { StreamDecoder, StreamEncoder } from "#node/peer/streams/stream-codec.ts";
+import { type Entry, type Message, MessageType, message } from "#raft/message.ts";
 import { Writer } from "#wire/proto/wire.ts";
 
 const anyId = fc.bigInt({ min: 1n, max: 2n ** 64n - 1n });

@@ -13,17 +13,17 @@ import { createPeerHandler } from "#node/peer/peer-handler.ts";
 import type { PeerSink, PeerTransport } from "#node/peer/ports.ts";
 import { PeerStats } from "#node/peer/stats.ts";
 import { HttpTransport } from "#node/peer/transport.ts";
-import { confChangeIn } from "#node/raft/conf-entry.ts";
-import { MemoryStorage } from "#node/raft/memory-storage.ts";
+import { confChangeIn } from "#raft/conf-entry.ts";
+import { MemoryStorage } from "#raft/memory-storage.ts";
 import {
   type Entry,
   type Message,
   MessageType,
   NO_BYTES,
   type Snapshot,
-} from "#node/raft/message.ts";
-import { SILENT } from "#node/raft/raft-logger.ts";
-import { RawNode } from "#node/raft/raw-node.ts";
+} from "#raft/message.ts";
+import { SILENT } from "#raft/raft-logger.ts";
+import { RawNode } from "#raft/raw-node.ts";
 import { NO_LEASES } from "./leases.ts";
 
 const TICK_MS = 100;

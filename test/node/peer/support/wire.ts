@@ -7,7 +7,7 @@ import { silentLogger } from "#lib/log/logger.ts";
 import type { PeerSink, PeerTransport, PeerTransportOptions } from "#node/peer/ports.ts";
 import { PeerStats } from "#node/peer/stats.ts";
 import { HttpTransport } from "#node/peer/transport.ts";
-import { type Message, MessageType, message, NO_BYTES } from "#node/raft/message.ts";
+import { type Message, MessageType, message, NO_BYTES } from "#raft/message.ts";
 
 export const CLUSTER = 0xc1a5n;
 const PATIENCE_MS = 20_000;

@@ -2,7 +2,7 @@
 import { readFileSync } from "node:fs";
 import { basename } from "node:path";
 import { expect, test } from "vitest";
-import { runScript } from "#test/node/raft/datadriven.ts";
+import { runScript } from "#test/raft/support/datadriven.ts";
 import { transcripts } from "./support/transcript.ts";
 import { TRANSCRIPTS } from "./support/transcript-files.ts";
 

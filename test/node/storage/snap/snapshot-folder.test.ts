@@ -12,7 +12,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, describe, expect, test } from "vitest";
 import { silentLogger } from "#lib/log/logger.ts";
-import type { Snapshot } from "#node/raft/message.ts";
+import type { Snapshot } from "#raft/message.ts";
 import { decodeSnapFile, encodeSnapFile } from "#node/storage/snap/snap-file.ts";
 import { SnapshotFolder } from "#node/storage/snap/snapshot-folder.ts";
 

@@ -1,8 +1,8 @@
 import { describe, expect, test } from "vitest";
-import { confChangeV1, confChangeV2 } from "#node/raft/conf.ts";
-import { confChangeProposal } from "#node/raft/conf-entry.ts";
-import { type Entry, EntryType } from "#node/raft/message.ts";
-import { encodeEntry, encodeHardState } from "#node/raft/raftpb.ts";
+import { confChangeV1, confChangeV2 } from "#raft/conf.ts";
+import { confChangeProposal } from "#raft/conf-entry.ts";
+import { type Entry, EntryType } from "#raft/message.ts";
+import { encodeEntry, encodeHardState } from "#raft/raftpb.ts";
 import { describeEntry, describeRecord } from "#node/storage/wal/describe.ts";
 import { encodeMark, RecordType } from "#node/storage/wal/record.ts";
 import { encodeRequest } from "#wire/proto/request-codec.ts";

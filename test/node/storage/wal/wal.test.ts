@@ -10,7 +10,7 @@ import {
 import { join } from "node:path";
 import * as fc from "fast-check";
 import { describe, expect, test, vi } from "vitest";
-import type { Entry } from "#node/raft/message.ts";
+import type { Entry } from "#raft/message.ts";
 import { readContents } from "#node/storage/wal/contents.ts";
 import type { WalOptions } from "#node/storage/wal/file-wal.ts";
 import { listSegments, readRecords } from "#node/storage/wal/log-reader.ts";

@@ -18,9 +18,9 @@ import {
 import { Cluster } from "#node/membership/cluster.ts";
 import { type FoundedCluster, foundCluster, foundingEntries } from "#node/membership/founding.ts";
 import { encodeMemberContext } from "#node/membership/member-json.ts";
-import { type ConfState, EMPTY_CONF_STATE } from "#node/raft/conf.ts";
-import { confChangeIn } from "#node/raft/conf-entry.ts";
-import type { Snapshot } from "#node/raft/message.ts";
+import { type ConfState, EMPTY_CONF_STATE } from "#raft/conf.ts";
+import { confChangeIn } from "#raft/conf-entry.ts";
+import type { Snapshot } from "#raft/message.ts";
 import { TreeStore } from "#node/state/v2store/tree-store.ts";
 import {
   latestRevision,

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { RefusedError } from "#lib/errors.ts";
 import { boolean, type Flag, integer, list } from "#lib/flags/flags.ts";
 import { plural } from "#lib/plural.ts";
-import { decodeEntry } from "#node/raft/raftpb.ts";
+import { decodeEntry } from "#raft/raftpb.ts";
 import { decoded } from "#node/storage/wal/contents.ts";
 import {
   describeEntry,

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { type ClientRequest, get, request as httpRequest, type IncomingMessage } from "node:http";
 import { createInterface } from "node:readline";
 import { setTimeout as pause } from "node:timers/promises";
-import type { Directive } from "#test/node/raft/datadriven.ts";
+import type { Directive } from "#test/raft/support/datadriven.ts";
 import { withoutReads, withoutTimes } from "./transcript.ts";
 
 const POLL_MS = 100;

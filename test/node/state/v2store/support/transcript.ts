@@ -1,5 +1,5 @@
 /**
- * Transcripts: what etcd 3.4.23 answered to v2 requests, asked of our store. In the format of `test/node/raft/datadriven.ts`:
+ * Transcripts: what etcd 3.4.23 answered to v2 requests, asked of our store. In the format of `test/raft/support/datadriven.ts`:
  *
  * - `requests`: one `METHOD /key?query [form]` a line; each gives a line with status and body.
  * - `watch NAME`: the same for a `wait=true`, which is left open. No output, or the refusal.
@@ -11,14 +11,14 @@
 import { Cluster } from "#node/membership/cluster.ts";
 import { encodeMemberContext, renderAttributes } from "#node/membership/member-json.ts";
 import { attributesKey, VERSION_KEY } from "#node/membership/store-keys.ts";
-import { confChangeV1 } from "#node/raft/conf.ts";
+import { confChangeV1 } from "#raft/conf.ts";
 import { applyRequest } from "#node/state/v2store/apply.ts";
 import { isCreated } from "#node/state/v2store/event.ts";
 import { renderError, renderEvent } from "#node/state/v2store/render.ts";
 import { TreeStore } from "#node/state/v2store/tree-store.ts";
 import { V2_ERRORS, V2Error } from "#node/state/v2store/v2-error.ts";
 import { EMPTY_REQUEST, type Request, type RequestMethod } from "#wire/proto/request.ts";
-import type { Environment, Execute } from "#test/node/raft/datadriven.ts";
+import type { Environment, Execute } from "#test/raft/support/datadriven.ts";
 
 const SECOND = 1_000_000_000n;
 /** Any time will do: expirations are not compared. */

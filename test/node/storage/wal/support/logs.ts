@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { LogFields, Logger } from "#lib/log/logger.ts";
 import { silentLogger } from "#lib/log/logger.ts";
-import { type Entry, EntryType } from "#node/raft/message.ts";
+import { type Entry, EntryType } from "#raft/message.ts";
 import type { WalOptions } from "#node/storage/wal/file-wal.ts";
 import { formatSegmentName, type SegmentName } from "#node/storage/wal/segment-name.ts";
 import { temporaryFolder } from "#test/support/temporary-folder.ts";

@@ -1,0 +1,117 @@
+/** Streams the current leader of an election and each change. Source: etcd `client/v3/concurrency/election.go`. */
+
+import { latin1Of } from "#lib/bytes/latin1.ts";
+import type { ServerStream } from "#wire/grpc/service.ts";
+import type { LeaderResponse } from "#wire/proto/gen/election.ts";
+import type { KeyValue } from "#wire/proto/gen/kv.ts";
+import { RpcError } from "#wire/proto/rpc-error.ts";
+import { needsLeader } from "../call-checks.ts";
+import { decodedKeyValue, endOf, firstCreated, isPut, type LockQueue } from "./lock-queue.ts";
+import type { OpenStream, OpenStreams } from "../open-streams.ts";
+import type { ResponseHeaders } from "../response-headers.ts";
+import type { WatchIterator } from "../watch/watch-iterator.ts";
+
+export class LeaderObserver implements OpenStream {
+  readonly #prefix: string;
+  readonly #stream: ServerStream<never, LeaderResponse>;
+  readonly #queue: LockQueue;
+  readonly #headers: ResponseHeaders;
+  readonly #streams: OpenStreams;
+  #drained: (() => void) | undefined = undefined;
+  #iterator: WatchIterator | undefined = undefined;
+  #isClosed = false;
+
+  constructor(
+    prefix: string,
+    stream: ServerStream<never, LeaderResponse>,
+    queue: LockQueue,
+    headers: ResponseHeaders,
+    streams: OpenStreams,
+  ) {
+    this.#prefix = prefix;
+    this.#stream = stream;
+    this.#queue = queue;
+    this.#headers = headers;
+    this.#streams = streams;
+  }
+
+  /** Resolves when the stream has ended. */
+  async run(): Promise<void> {
+    const { call } = this.#stream;
+    this.#streams.add(this, needsLeader(call));
+    this.#stream.onDrain(() => this.#wake());
+    call.onCancel((reason) => this.fail(reason));
+    try {
+      while (!this.#isClosed) await this.#follow();
+    } catch (error) {
+      // Like etcd, end the stream without reporting the error.
+      if (!(error instanceof RpcError)) throw error;
+    } finally {
+      this.#streams.delete(this);
+    }
+    this.#stream.end();
+  }
+
+  fail(error: RpcError): void {
+    this.#isClosed = true;
+    this.#stream.fail(error);
+    this.#wake();
+    // The call may not be cancelled, so the iterator has to be stopped explicitly.
+    this.#iterator?.fail(error);
+  }
+
+  /** Reports one leader and its updates until its key is deleted. */
+  async #follow(): Promise<void> {
+    const { header, found } = await this.#queue.first(firstCreated(this.#prefix), this.#stream.call);
+    if (this.#isClosed) return;
+    const leader = found ?? (await this.#firstPut(header.revision + 1));
+    const from = found === undefined ? leader.modRevision : header.revision;
+    await this.#send(from, leader);
+    const key = latin1Of(leader.key);
+    const options = { key, rangeEnd: "", startRevision: from + 1, noPut: false };
+    const iterator = this.#watch(options);
+    try {
+      while (!this.#isClosed) {
+        const { revision, events } = await iterator.next();
+        for (const event of events) {
+          if (!isPut(event) || event.kv === undefined) return;
+          await this.#send(revision, decodedKeyValue(event.kv));
+        }
+      }
+    } finally {
+      iterator.close();
+    }
+  }
+
+  async #firstPut(startRevision: number): Promise<KeyValue> {
+    const range = { key: this.#prefix, rangeEnd: endOf(this.#prefix), startRevision, noPut: false };
+    const iterator = this.#watch(range);
+    try {
+      for (;;) {
+        const put = (await iterator.next()).events.find(isPut);
+        if (put?.kv !== undefined) return decodedKeyValue(put.kv);
+      }
+    } finally {
+      iterator.close();
+    }
+  }
+
+  /** The caller must close the iterator. */
+  #watch(range: Parameters<LockQueue["watch"]>[0]): WatchIterator {
+    this.#iterator = this.#queue.watch(range, this.#stream.call);
+    return this.#iterator;
+  }
+
+  /** Resolves when the client has room for more. */
+  async #send(revision: number, kv: KeyValue): Promise<void> {
+    if (this.#isClosed || this.#stream.write({ header: this.#headers.at(revision), kv })) return;
+    await new Promise<void>((resolve) => {
+      this.#drained = resolve;
+    });
+  }
+
+  #wake(): void {
+    this.#drained?.();
+    this.#drained = undefined;
+  }
+}

@@ -1,0 +1,206 @@
+/**
+ * The queue behind locks and elections. Each waiter creates a key under a shared prefix, and the oldest key wins. All
+ * operations run with the permissions of the waiter's call. Source: etcd
+ * `client/v3/concurrency/{session,key,mutex,election}.go`, `server/etcdserver/api/v3client/v3client.go`.
+ */
+import { bytesOfLatin1, latin1Of } from "#lib/bytes/latin1.ts";
+import { logBug } from "#lib/log/log-bug.ts";
+import type { Logger } from "#lib/log/logger.ts";
+import type { Call } from "#wire/grpc/service.ts";
+import { decodeKeyValue, EventType, type KeyValue } from "#wire/proto/gen/kv.ts";
+import {
+  CompareResult,
+  CompareTarget,
+  newCompare,
+  newDeleteRangeRequest,
+  newPutRequest,
+  newRangeRequest,
+  newRequestOp,
+  type RangeRequest,
+  type RequestOp,
+  type ResponseHeader,
+  SortOrder,
+  SortTarget,
+  type TxnRequest,
+  type TxnResponse,
+} from "#wire/proto/gen/rpc.ts";
+import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
+import type { Encoded } from "#wire/proto/wire.ts";
+import type { Kv } from "../kv.ts";
+import type { Leases } from "../lease.ts";
+import type { LeasePort, V3NodePort } from "../node-port.ts";
+import type { OpenStreams } from "../open-streams.ts";
+import type { ResponseHeaders } from "../response-headers.ts";
+import { WatchIterator } from "../watch/watch-iterator.ts";
+
+/** The TTL in seconds of the lease that is granted if the caller does not supply one. */
+const SESSION_TTL = 60;
+/** How often such a lease is renewed while its call is running. */
+const RENEW_MS = (SESSION_TTL * 1000) / 3;
+
+export interface LockQueueOptions {
+  readonly node: V3NodePort;
+  readonly leasePort: LeasePort;
+  readonly kv: Kv;
+  readonly leases: Leases;
+  readonly headers: ResponseHeaders;
+  readonly streams: OpenStreams;
+  readonly logger: Logger;
+}
+
+/** A result with its complete response header. */
+export interface WithHeader<T> {
+  readonly header: ResponseHeader;
+  readonly found: T;
+}
+
+export class LockQueue {
+  readonly #options: LockQueueOptions;
+
+  constructor(options: LockQueueOptions) {
+    this.#options = options;
+  }
+
+  /** Returns the first key in a range. */
+  async first(request: RangeRequest, call: Call): Promise<WithHeader<KeyValue | undefined>> {
+    const { kv, headers } = this.#options;
+    const { header, kvs } = await withoutCode(async () => kv.range(request, call, (found) => found));
+    return { header: headers.filled(header), found: kvs[0] && decodedKeyValue(kvs[0]) };
+  }
+
+  async txn(request: TxnRequest, call: Call): Promise<WithHeader<TxnResponse>> {
+    const { kv, headers } = this.#options;
+    const response = await withoutCode(async () => kv.txn(request, call, (done) => done));
+    return { header: headers.filled(response.header), found: response };
+  }
+
+  async delete(key: Uint8Array, call: Call): Promise<ResponseHeader> {
+    const { kv, headers } = this.#options;
+    const { header } = await withoutCode(() => kv.deleteRange(newDeleteRangeRequest({ key }), call));
+    return headers.filled(header);
+  }
+
+  /** Calls `run` with the given lease. If that is 0, grants a lease and renews it until `run` has finished. */
+  async withLease<T>(lease: bigint, call: Call, run: (lease: bigint) => Promise<T>): Promise<T> {
+    if (lease !== 0n) return run(lease);
+    const { leasePort, leases, logger } = this.#options;
+    const { id } = await withoutCode(() => leases.grant({ id: 0n, ttl: SESSION_TTL }, call));
+    const renewing = setInterval(() => {
+      // The next renewal may succeed. Otherwise the lease expires, which deletes its key.
+      leasePort.leaseKeepAlive(id).catch((error: unknown) => {
+        if (!(error instanceof RpcError)) logBug(logger, call.path, error);
+      });
+    }, RENEW_MS);
+    renewing.unref();
+    try {
+      return await run(id);
+    } finally {
+      clearInterval(renewing);
+    }
+  }
+
+  /** Resolves when all keys with the prefix that were created up to `maxCreateRevision` are deleted. */
+  async waitDeletes(prefix: string, maxCreateRevision: number, call: Call): Promise<void> {
+    for (;;) {
+      const { header, found } = await this.first(lastCreated(prefix, maxCreateRevision), call);
+      if (found === undefined) return;
+      const key = latin1Of(found.key);
+      const after = { startRevision: header.revision + 1, noPut: true };
+      const iterator = this.watch({ key, rangeEnd: "", ...after }, call);
+      try {
+        await withoutCode(() => iterator.next());
+      } finally {
+        iterator.close();
+      }
+    }
+  }
+
+  /** The caller must close the iterator. */
+  watch(range: ConstructorParameters<typeof WatchIterator>[3], call: Call): WatchIterator {
+    return new WatchIterator(this.#options.node, this.#options.streams, call, range);
+  }
+}
+
+/** Builds a transaction that creates the key, or reads it if it exists. Both branches then read `also`. */
+export function enqueueTxn(
+  key: Uint8Array,
+  value: Uint8Array,
+  lease: bigint,
+  also?: RangeRequest,
+): TxnRequest {
+  const others = also === undefined ? [] : [newRequestOp({ requestRange: also })];
+  const put = newRequestOp({ requestPut: newPutRequest({ key, value, lease }) });
+  const get = newRequestOp({ requestRange: newRangeRequest({ key }) });
+  return { ...ifCreatedAt(key, 0, put), success: [put, ...others], failure: [get, ...others] };
+}
+
+/** Returns the create revision of the key from the response to `enqueueTxn`. */
+export function createRevisionOf(
+  { succeeded, responses }: TxnResponse,
+  { revision }: ResponseHeader,
+): number {
+  const existing = responses[0]?.responseRange?.kvs[0];
+  return succeeded || existing === undefined ? revision : decodedKeyValue(existing).createRevision;
+}
+
+/** Builds a transaction that runs `op` if the key has this create revision. Revision 0 matches a missing key. */
+export function ifCreatedAt(key: Uint8Array, revision: number, op: RequestOp): TxnRequest {
+  const compare = newCompare({
+    key,
+    target: CompareTarget.create,
+    result: CompareResult.equal,
+    createRevision: revision,
+  });
+  return { compare: [compare], success: [op], failure: [] };
+}
+
+/** Builds a request for the oldest key with a prefix. */
+export function firstCreated(prefix: string): RangeRequest {
+  return newRangeRequest({
+    ...ofPrefix(prefix),
+    sortOrder: SortOrder.ascend,
+    sortTarget: SortTarget.create,
+    limit: 1,
+  });
+}
+
+/** Builds a request for the newest key with a prefix that was created up to `maxCreateRevision`. */
+function lastCreated(prefix: string, maxCreateRevision: number): RangeRequest {
+  const order = { sortOrder: SortOrder.descend, sortTarget: SortTarget.create, limit: 1 };
+  return newRangeRequest({ ...ofPrefix(prefix), ...order, maxCreateRevision });
+}
+
+/** Returns the `range_end` for a prefix that ends with `/`. */
+export function endOf(prefix: string): string {
+  return `${prefix.slice(0, -1)}0`;
+}
+
+function ofPrefix(prefix: string): { readonly key: Uint8Array; readonly rangeEnd: Uint8Array } {
+  return { key: bytesOfLatin1(prefix), rangeEnd: bytesOfLatin1(endOf(prefix)) };
+}
+
+export function decodedKeyValue(kv: KeyValue | Encoded): KeyValue {
+  return "encoded" in kv ? decodeKeyValue(kv.encoded) : kv;
+}
+
+export function isPut({ type }: { readonly type: number }): boolean {
+  return type === EventType.put;
+}
+
+/**
+ * Like etcd, replaces an error's code with Unknown. Cancellations keep their code, and so does "server stopped", which
+ * makes clients try another member.
+ */
+async function withoutCode<T>(run: () => Promise<T>): Promise<T> {
+  try {
+    return await run();
+  } catch (error) {
+    if (!(error instanceof RpcError) || isCancellation(error) || error === RPC_ERRORS.stopped) throw error;
+    throw new RpcError(Code.unknown, error.message);
+  }
+}
+
+/** Whether the call was cancelled or exceeded its deadline. */
+export function isCancellation(error: unknown): boolean {
+  return error instanceof RpcError && (error.code === Code.canceled || error.code === Code.deadlineExceeded);
+}

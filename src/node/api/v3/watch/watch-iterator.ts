@@ -1,0 +1,83 @@
+/** A watch inside the server, whose consumer pulls one batch of events at a time. */
+
+import type { Call } from "#wire/grpc/service.ts";
+import type { Event } from "#wire/proto/gen/kv.ts";
+import { decodeWatchResponse } from "#wire/proto/gen/rpc.ts";
+import { RPC_ERRORS, type RpcError } from "#wire/proto/rpc-error.ts";
+import type { WatchOptions } from "#node/state/mvcc/watch-group.ts";
+import type { Watch, WatchBatch, WatchReceiver } from "#node/state/mvcc/watch-hub.ts";
+import type { V3NodePort } from "../node-port.ts";
+import type { OpenStream, OpenStreams } from "../open-streams.ts";
+
+export interface EventBatch {
+  /** The store's revision when the events were delivered. */
+  readonly revision: number;
+  readonly events: readonly Event[];
+}
+
+export class WatchIterator implements WatchReceiver, OpenStream {
+  readonly #node: V3NodePort;
+  readonly #streams: OpenStreams;
+  readonly #call: Call;
+  readonly #watch: Watch;
+  /** The unread batch. The hub holds back further batches until it is taken. */
+  #batch: WatchBatch | undefined = undefined;
+  #error: RpcError | undefined = undefined;
+  #wake: (() => void) | undefined = undefined;
+  /** Unlike `onCancel`, an abort listener can be removed. That matters because one call may open many watches. */
+  readonly #onAbort = (): void => this.fail(this.#call.signal.reason as RpcError);
+
+  /** @param call Cancelling this call ends the watch. */
+  constructor(
+    node: V3NodePort,
+    streams: OpenStreams,
+    call: Call,
+    range: Pick<WatchOptions, "key" | "rangeEnd" | "startRevision" | "noPut">,
+  ) {
+    this.#node = node;
+    this.#streams = streams;
+    this.#call = call;
+    this.#watch = node.watches.watch({ ...range, noDelete: false, prevKv: false }, this);
+    streams.add(this, false);
+    if (call.signal.aborted) this.#onAbort();
+    else call.signal.addEventListener("abort", this.#onAbort);
+  }
+
+  get isReady(): boolean {
+    return this.#batch === undefined;
+  }
+
+  events(_watch: Watch, batch: WatchBatch): void {
+    this.#batch = batch;
+    this.#wake?.();
+  }
+
+  compacted(): void {
+    this.fail(RPC_ERRORS.compacted);
+  }
+
+  fail(error: RpcError): void {
+    this.#error ??= error;
+    this.#wake?.();
+  }
+
+  /** @throws RpcError if the watch has ended. */
+  async next(): Promise<EventBatch> {
+    while (this.#batch === undefined) {
+      if (this.#error !== undefined) throw this.#error;
+      await new Promise<void>((resolve) => {
+        this.#wake = resolve;
+      });
+    }
+    const { revision, fields } = this.#batch;
+    this.#batch = undefined;
+    this.#node.watches.resume(this);
+    return { revision, events: decodeWatchResponse(fields).events };
+  }
+
+  close(): void {
+    this.#call.signal.removeEventListener("abort", this.#onAbort);
+    this.#streams.delete(this);
+    this.#node.watches.cancel(this.#watch);
+  }
+}

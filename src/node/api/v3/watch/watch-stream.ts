@@ -1,0 +1,340 @@
+/**
+ * A client's watch stream and its watches. Events from the hub are sent immediately. If the client reads slowly, both
+ * the events and the client's requests are paused. Source: etcd `server/etcdserver/api/v3rpc/watch.go`
+ * (serverWatchStream), `server/mvcc/watcher.go`.
+ */
+
+import { latin1Of } from "#lib/bytes/latin1.ts";
+import type { Logger } from "#lib/log/logger.ts";
+import { timerMs } from "#lib/timer-ms.ts";
+import type { ServerStream } from "#wire/grpc/service.ts";
+import { statusOfError } from "#wire/grpc/status-of-error.ts";
+import {
+  FilterType,
+  type WatchCreateRequest,
+  type WatchRequest,
+  type WatchResponse,
+} from "#wire/proto/gen/rpc.ts";
+import { RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
+import type { Caller } from "#node/state/auth/caller.ts";
+import type { Watch, WatchBatch, WatchReceiver } from "#node/state/mvcc/watch-hub.ts";
+import type { Authenticator } from "../authenticator.ts";
+import { goErrorText } from "../go-error-text.ts";
+import type { V3NodePort } from "../node-port.ts";
+import type { OpenStream } from "../open-streams.ts";
+import type { RequestTimers } from "../request-timers.ts";
+import type { ResponseHeaders } from "../response-headers.ts";
+import {
+  canceledResponse,
+  compactedResponse,
+  createdResponse,
+  eventsFragments,
+  eventsResponse,
+  NO_WATCH_ID,
+  progressResponse,
+  refusedResponse,
+} from "./watch-responses.ts";
+
+/** The watch id that asks the server to assign one. */
+const AUTO_ID = 0;
+const SMALLEST_KEY = new Uint8Array(1);
+
+/** A stream may use this much for watches even when the member has reached its limit. */
+const FAIR_BYTES = 4096;
+/** The estimate for one watch, without its keys. */
+const WATCH_BYTES = 1024;
+
+const TOO_MANY = "etcdserver: too many watches on this member; cancel some or use another member";
+const DUPLICATE_ID = "mvcc: duplicate watch ID provided on the WatchStream";
+const EMPTY_RANGE = "mvcc: watcher range is empty";
+/** Any other auth error is reported as "permission denied". */
+const REPORTED_ERRORS: readonly RpcError[] = [
+  RPC_ERRORS.invalidAuthToken,
+  RPC_ERRORS.authOldRevision,
+  RPC_ERRORS.userEmpty,
+];
+
+export interface WatchStreamOptions {
+  readonly node: V3NodePort;
+  readonly authenticator: Authenticator;
+  readonly headers: ResponseHeaders;
+  readonly timers: RequestTimers;
+  readonly logger: Logger;
+  /** The interval between progress notifications, for watches that request them. */
+  readonly progressMs: number;
+  /** Responses of at least this size are fragmented, for watches that request it. */
+  readonly fragmentBytes: number;
+  /** The estimated memory of the watches of all streams. Each stream updates it. */
+  readonly usage: { bytes: number; readonly bytesMax: number };
+  /** Called once when the stream ends, for any reason. */
+  readonly onClose: (stream: WatchStream) => void;
+  /** Called with the number of events in each batch sent. */
+  readonly onEvents: (count: number) => void;
+}
+
+interface OpenWatch {
+  readonly id: number;
+  readonly watch: Watch;
+  readonly bytes: number;
+  readonly isFragmented: boolean;
+  /** Whether no event was sent since the last progress tick. Undefined if the watch did not request progress. */
+  isQuiet: boolean | undefined;
+  /** Whether compaction has cancelled the watch. Its id stays in use. */
+  isCompacted: boolean;
+  /** The requested start revision, or 0 for the next revision. */
+  readonly startRevision: number;
+}
+
+export class WatchStream implements WatchReceiver, OpenStream {
+  readonly #options: WatchStreamOptions;
+  readonly #stream: ServerStream<WatchRequest, WatchResponse>;
+  readonly #byId = new Map<number, OpenWatch>();
+  readonly #byWatch = new Map<Watch, OpenWatch>();
+  #nextId = 0;
+  #bytes = 0;
+  /** False while the client reads too slowly. */
+  #isReading = true;
+  /** True while a request waits for authentication, which also holds back later requests. */
+  #isChecking = false;
+  #isClosed = false;
+  #progressTimer: NodeJS.Timeout | undefined = undefined;
+
+  constructor(stream: ServerStream<WatchRequest, WatchResponse>, options: WatchStreamOptions) {
+    this.#stream = stream;
+    this.#options = options;
+  }
+
+  /** Starts serving. The client may already have disconnected. */
+  start(): void {
+    const stream = this.#stream;
+    stream.onMessage((request) => this.#options.timers.watch("control", () => this.#request(request)));
+    stream.onDrain(() => this.#drained());
+    stream.call.onCancel(() => this.#close());
+  }
+
+  get isReady(): boolean {
+    return this.#isReading && this.#stream.call.flow?.checkRoom() !== false;
+  }
+
+  /** Never throws: the store calls it, and an exception there would stop the node. */
+  events(watch: Watch, batch: WatchBatch): void {
+    try {
+      this.#options.timers.watch("events", () => this.#sendEvents(watch, batch), batch.events.length);
+    } catch (error) {
+      this.#failWith(error);
+    }
+  }
+
+  #failWith(error: unknown): void {
+    this.fail(statusOfError(this.#options.logger, this.#stream.call.path, error));
+  }
+
+  #sendEvents(watch: Watch, batch: WatchBatch): void {
+    const open = this.#byWatch.get(watch);
+    if (open === undefined) return;
+    const header = this.#options.headers.at(batch.revision);
+    if (open.isFragmented) {
+      for (const part of eventsFragments(header, open.id, batch, this.#options.fragmentBytes))
+        this.#send(part);
+    } else this.#send(eventsResponse(header, open.id, batch));
+    if (open.isQuiet !== undefined) open.isQuiet = false;
+    this.#options.onEvents(batch.events.length);
+  }
+
+  compacted(watch: Watch, compactRevision: number): void {
+    const open = this.#byWatch.get(watch);
+    if (open === undefined) return;
+    open.isCompacted = true;
+    this.#send(compactedResponse(this.#options.headers.at(0), open.id, compactRevision));
+  }
+
+  fail(error: RpcError): void {
+    this.#stream.fail(error);
+    this.#close();
+  }
+
+  #request({ createRequest, cancelRequest, progressRequest }: WatchRequest): void {
+    if (createRequest !== undefined) this.#create(createRequest);
+    else if (cancelRequest !== undefined) this.#cancel(cancelRequest.watchId);
+    else if (progressRequest !== undefined) this.#sendStreamProgress();
+  }
+
+  #create(request: WatchCreateRequest): void {
+    if (request.startRevision < 0) {
+      this.#send(refusedResponse(this.#options.headers.filled(), RPC_ERRORS.compacted.message));
+      return;
+    }
+    try {
+      const caller = this.#options.authenticator.callerOf(this.#stream.call);
+      if (caller instanceof Promise) this.#createLater(request, caller);
+      else this.#createAs(request, caller);
+    } catch (error) {
+      this.#refuse(error);
+    }
+  }
+
+  #createLater(request: WatchCreateRequest, pendingCaller: Promise<Caller>): void {
+    this.#isChecking = true;
+    this.#applyBackpressure();
+    const settled = (then: () => void): void => {
+      this.#isChecking = false;
+      if (this.#isClosed) return;
+      then();
+      this.#applyBackpressure();
+    };
+    pendingCaller
+      .then(
+        (caller) => settled(() => this.#createAs(request, caller)),
+        (error: unknown) => settled(() => this.#refuse(error)),
+      )
+      .catch((error: unknown) => this.#failWith(error));
+  }
+
+  #createAs(request: WatchCreateRequest, caller: Caller): void {
+    const { node, headers } = this.#options;
+    const key = request.key.length === 0 ? SMALLEST_KEY : request.key;
+    try {
+      node.machine.auth.checkRead(caller, key, request.rangeEnd);
+    } catch (error) {
+      this.#refuse(error);
+      return;
+    }
+    const range = { key: latin1Of(key), rangeEnd: latin1Of(request.rangeEnd) };
+    if (range.rangeEnd !== "" && range.rangeEnd !== "\0" && range.rangeEnd <= range.key)
+      this.#send(refusedResponse(headers.filled(), EMPTY_RANGE));
+    else if (request.watchId !== AUTO_ID && this.#byId.has(request.watchId))
+      this.#send(refusedResponse(headers.filled(), DUPLICATE_ID));
+    else this.#open(request, range);
+  }
+
+  #open(request: WatchCreateRequest, range: { readonly key: string; readonly rangeEnd: string }): void {
+    const { node, headers, usage } = this.#options;
+    const { startRevision } = request;
+    const bytes = WATCH_BYTES + range.key.length + range.rangeEnd.length;
+    if (usage.bytes + bytes > usage.bytesMax && this.#bytes + bytes > FAIR_BYTES) {
+      this.#send(refusedResponse(headers.filled(), TOO_MANY));
+      return;
+    }
+    this.#count(bytes);
+    const watch = node.watches.watch(
+      {
+        ...range,
+        startRevision,
+        noPut: request.filters.includes(FilterType.noput),
+        noDelete: request.filters.includes(FilterType.nodelete),
+        prevKv: request.prevKv,
+      },
+      this,
+    );
+    const id = request.watchId === AUTO_ID ? this.#freeId() : request.watchId;
+    const isQuiet = request.progressNotify ? true : undefined;
+    const open = {
+      id,
+      watch,
+      bytes,
+      isFragmented: request.fragment,
+      isQuiet,
+      isCompacted: false,
+      startRevision,
+    };
+    this.#byId.set(id, open);
+    this.#byWatch.set(watch, open);
+    if (request.progressNotify) this.#startTimer();
+    this.#send(createdResponse(headers.filled(), id));
+  }
+
+  #count(bytes: number): void {
+    this.#bytes += bytes;
+    this.#options.usage.bytes += bytes;
+  }
+
+  #freeId(): number {
+    while (this.#byId.has(this.#nextId)) this.#nextId += 1;
+    const id = this.#nextId;
+    this.#nextId += 1;
+    return id;
+  }
+
+  /** Reports an RpcError to the client, and rethrows any other error. */
+  #refuse(error: unknown): void {
+    if (!(error instanceof RpcError)) throw error;
+    const reported = REPORTED_ERRORS.includes(error) ? error : RPC_ERRORS.permissionDenied;
+    this.#send(refusedResponse(this.#options.headers.filled(), goErrorText(reported)));
+  }
+
+  /** An unknown id gets no response. */
+  #cancel(id: number): void {
+    const open = this.#byId.get(id);
+    if (open === undefined) return;
+    this.#count(-open.bytes);
+    this.#byId.delete(id);
+    this.#byWatch.delete(open.watch);
+    if (!open.isCompacted) this.#options.node.watches.cancel(open.watch);
+    this.#send(canceledResponse(this.#options.headers.filled(), id));
+  }
+
+  /** Sends nothing if any watch lags, because progress promises that all events up to its revision were sent. */
+  #sendStreamProgress(): void {
+    if (this.#byId.size === 0) return;
+    for (const open of this.#byId.values()) if (!this.#isUpToDate(open)) return;
+    this.#send(progressResponse(this.#options.headers.filled(), NO_WATCH_ID));
+  }
+
+  /** Whether the watch has received all its events. A watch that starts at a future revision does not qualify. */
+  #isUpToDate({ watch, isCompacted, startRevision }: OpenWatch): boolean {
+    return !isCompacted && watch.isSynced && startRevision <= this.#options.node.machine.kv.revision;
+  }
+
+  #startTimer(): void {
+    if (this.#progressTimer !== undefined) return;
+    const { progressMs, timers } = this.#options;
+    // Jitter spreads the notifications of streams that reconnected at the same time.
+    const everyMs = timerMs(progressMs * (1 + Math.random() / 10));
+    this.#progressTimer = setInterval(
+      () => timers.watch("progress", () => this.#sendWatchProgress()),
+      everyMs,
+    );
+    this.#progressTimer.unref();
+  }
+
+  #sendWatchProgress(): void {
+    for (const open of this.#byId.values()) {
+      if (open.isQuiet === undefined) continue;
+      // A slow client still has unread responses and needs no notification.
+      if (open.isQuiet && this.#isReading && this.#isUpToDate(open))
+        this.#send(progressResponse(this.#options.headers.filled(), open.id));
+      open.isQuiet = true;
+    }
+  }
+
+  #send(response: Uint8Array): void {
+    if (this.#isClosed || this.#stream.writeEncoded(response)) return;
+    this.#isReading = false;
+    this.#applyBackpressure();
+  }
+
+  #drained(): void {
+    if (this.#isClosed) return;
+    this.#isReading = true;
+    this.#applyBackpressure();
+    this.#options.node.watches.resume(this);
+  }
+
+  /** Requests produce responses, so the stream is paused while the client is not reading. */
+  #applyBackpressure(): void {
+    if (this.#isReading && !this.#isChecking) this.#stream.resume();
+    else this.#stream.pause();
+  }
+
+  #close(): void {
+    if (this.#isClosed) return;
+    this.#isClosed = true;
+    clearInterval(this.#progressTimer);
+    for (const { watch, isCompacted } of this.#byId.values())
+      if (!isCompacted) this.#options.node.watches.cancel(watch);
+    this.#count(-this.#bytes);
+    this.#byId.clear();
+    this.#byWatch.clear();
+    this.#options.onClose(this);
+  }
+}

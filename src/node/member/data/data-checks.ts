@@ -1,0 +1,92 @@
+/** Read-only checks of a data directory. They run before the start repairs the log or imports an etcd database. */
+import { existsSync, statSync } from "node:fs";
+import { basename, join } from "node:path";
+import { EnvironmentError, RefusedError } from "#lib/errors.ts";
+import { filesEnding } from "#lib/files/files-ending.ts";
+import { decodePayload } from "#wire/proto/payload.ts";
+import { Cluster } from "#node/membership/cluster.ts";
+import { VERSION_KEY } from "#node/membership/store-keys.ts";
+import { isBelowCluster } from "#node/membership/version.ts";
+import { type Entry, EntryType, type Snapshot } from "#raft/message.ts";
+import { TreeStore } from "#node/state/v2store/tree-store.ts";
+import { walExists } from "#node/storage/wal/wal.ts";
+import type { DataPaths } from "./data-paths.ts";
+
+/** A restore writes a snapshot of term 1. The first leader of a cluster already has term 2. */
+const RESTORED_PREFIX = "0000000000000001-";
+
+/** @throws EnvironmentError two_logs if the data directory and `--wal-dir` each hold a log. */
+export function refuseTwoLogs({ member, wal }: DataPaths): void {
+  const inner = join(member, "wal");
+  if (!walExists(inner) || !walExists(wal)) return;
+  const [a, b] = [statSync(inner, { bigint: true }), statSync(wal, { bigint: true })];
+  if (a.dev === b.dev && a.ino === b.ino) return;
+  throw new EnvironmentError(
+    "two_logs",
+    `both ${inner} and ${wal} (--wal-dir) hold a log. After a restore, move ${wal} away and put ${inner} in its ` +
+      `place. If ${wal} is the current log, move ${inner} away`,
+  );
+}
+
+/**
+ * Checks that the member can continue from the data of an etcd or a restore. Data that was already imported passes.
+ * @param snapshot The newest snapshot that the log names. @param entries The log after that snapshot.
+ * @throws EnvironmentError wal_mismatch, version_too_low, snap_open
+ */
+export function checkEtcdData(
+  { snapshots, wal }: DataPaths,
+  snapshot: Snapshot | undefined,
+  entries: readonly Entry[],
+  newestVersion: string,
+): void {
+  if (!existsSync(join(snapshots, "db"))) return;
+  const isRestored = filesEnding(".snap", snapshots).some((path) =>
+    basename(path).startsWith(RESTORED_PREFIX),
+  );
+  if (isRestored && snapshot === undefined) {
+    throw new EnvironmentError(
+      "wal_mismatch",
+      `${snapshots} was restored from a snapshot, but the log in ${wal} is not from that restore. Start with the ` +
+        "--wal-dir that 'snapshot restore' was given",
+    );
+  }
+  const versions = [snapshot && versionOfSnapshot(snapshots, snapshot), ...entries.map(versionSetBy)];
+  const newer = versions.findLast(
+    (version) => version !== undefined && isBelowCluster(newestVersion, version),
+  );
+  if (newer === undefined) return;
+  throw new EnvironmentError(
+    "version_too_low",
+    `invalid downgrade; server version is lower than determined cluster version: ${snapshots} holds data ` +
+      `of etcd ${newer} and was not modified. This member supports up to ${newestVersion} (--cluster-version). ` +
+      "Start that etcd again and run `etcdctl downgrade enable`, one minor version at a time",
+  );
+}
+
+function versionOfSnapshot(folder: string, { data }: Snapshot): string | undefined {
+  const store = new TreeStore();
+  const cluster = new Cluster(0n, store);
+  try {
+    store.recover(data);
+    cluster.recover();
+  } catch (error) {
+    if (!(error instanceof RefusedError)) throw error;
+    throw new EnvironmentError("snap_open", `cannot use the newest snapshot in ${folder}: ${error.message}`, {
+      cause: error,
+    });
+  }
+  return cluster.version;
+}
+
+function versionSetBy({ type, data }: Entry): string | undefined {
+  if (type !== EntryType.normal) return undefined;
+  try {
+    const payload = decodePayload(data);
+    if (payload.type === "v3") return payload.request.clusterVersionSet?.ver;
+    return payload.type === "v2" && payload.request.path === VERSION_KEY ? payload.request.val : undefined;
+  } catch (error) {
+    // The applier skips unreadable entries as well.
+    if (error instanceof RefusedError) return undefined;
+    throw error;
+  }
+}

@@ -1,0 +1,190 @@
+/** Opens or creates a member's data directory. Source: etcd `server/etcdserver/{bootstrap,raft}.go`. */
+
+import { EnvironmentError, messageOf } from "#lib/errors.ts";
+import type { Logger } from "#lib/log/logger.ts";
+import { makeDirectory } from "#lib/files/make-directory.ts";
+import { formatId } from "#wire/proto/member-id.ts";
+import type { Bootstrap } from "#node/bootstrap/bootstrap.ts";
+import { removeRegistrationMark } from "#node/bootstrap/registration-mark.ts";
+import type { NodeConfig } from "#node/config/node-config.ts";
+import { standaloneLog } from "#node/membership/force-new-cluster.ts";
+import { foundingEntries } from "#node/membership/founding.ts";
+import type { Member } from "#node/membership/member.ts";
+import { newestSupported } from "#node/membership/presented-version.ts";
+import { EMPTY_HARD_STATE } from "#raft/message.ts";
+import type { StoredState } from "#node/replica/replica-options.ts";
+import { refuseV2Content } from "#node/replica/v2-content.ts";
+import type { V3Machine, V3Options } from "#node/state/v3-machine.ts";
+import { lockDataDir } from "#node/storage/snap/data-dir-lock.ts";
+import { SnapshotFolder, type SnapshotMetrics } from "#node/storage/snap/snapshot-folder.ts";
+import type { WalOptions } from "#node/storage/wal/file-wal.ts";
+import type { Wal } from "#node/storage/wal/ports.ts";
+import { createWal, openWal, validMarks, walExists } from "#node/storage/wal/wal.ts";
+import { checkEtcdData, refuseTwoLogs } from "./data-checks.ts";
+import { type DataPaths, dataPaths } from "./data-paths.ts";
+import { Databases } from "./databases.ts";
+import type { NodeMetrics } from "../node-metrics.ts";
+
+export type MemberBootstrap = Extract<Bootstrap, { readonly type: "member" }>;
+
+export interface MemberData {
+  readonly memberId: bigint;
+  readonly clusterId: bigint;
+  readonly stored: StoredState;
+  /** The members known from bootstrap. Empty on a restart. */
+  readonly initialMembers: readonly Member[];
+  /** Whether this member is joining a running cluster. */
+  readonly isJoining: boolean;
+  readonly isRestart: boolean;
+  readonly wal: Wal;
+  readonly snapshots: SnapshotFolder;
+  readonly databases: Databases;
+  readonly v3: V3Machine;
+  /** Closes the database and unlocks the directory. Close the WAL first. */
+  readonly close: () => Promise<void>;
+}
+
+export interface OpenDataOptions {
+  readonly config: NodeConfig;
+  readonly bootstrap: () => Promise<MemberBootstrap>;
+  readonly v3: V3Options;
+  readonly logger: Logger;
+  readonly metrics: Pick<NodeMetrics, "walSynced" | "walWritten" | "backendCommitted"> & SnapshotMetrics;
+}
+
+/** @throws EnvironmentError, RefusedError */
+export async function openData(options: OpenDataOptions): Promise<MemberData> {
+  const { config, logger, metrics } = options;
+  const paths = dataPaths(config);
+  try {
+    makeDirectory(paths.member);
+  } catch (error) {
+    const text = messageOf(error);
+    throw new EnvironmentError("data_dir", `cannot create the data directory ${paths.member}: ${text}`, {
+      cause: error,
+    });
+  }
+  const lock = lockDataDir(config.dataDir, paths.wal);
+  const files = {
+    folder: paths.snapshots,
+    logger,
+    unsafeNoFsync: config.unsafeNoFsync,
+    onCommit: (seconds: number) => metrics.backendCommitted(seconds),
+  };
+  const databases = new Databases(files, options.v3);
+  const close = async (): Promise<void> => {
+    await databases.close();
+    lock.release();
+  };
+  try {
+    refuseTwoLogs(paths);
+    const snapshots = await SnapshotFolder.open(paths.snapshots, logger, metrics);
+    const walOptions: WalOptions = {
+      directory: paths.wal,
+      logger,
+      unsafeNoFsync: config.unsafeNoFsync,
+      onSync: (seconds) => metrics.walSynced(seconds),
+      onWrite: (bytes, seconds) => metrics.walWritten(bytes, seconds),
+    };
+    const isRestart = walExists(paths.wal);
+    const openV3: OpenV3 = (snapshotIndex) =>
+      databases.open({ isNew: !isRestart, snapshotIndex }, config.v3.bootstrapDefragThresholdMb);
+    const opened = isRestart
+      ? await reopen(config, paths, walOptions, snapshots, openV3)
+      : await create(await options.bootstrap(), walOptions, openV3);
+    removeRegistrationMark(config.dataDir);
+    return { ...opened, isRestart, snapshots, databases, close };
+  } catch (error) {
+    await close();
+    throw error;
+  }
+}
+
+type Opened = Omit<MemberData, "isRestart" | "snapshots" | "databases" | "close">;
+
+/** @param snapshotIndex The index of the snapshot that the log starts from, or 0. @throws EnvironmentError */
+type OpenV3 = (snapshotIndex: number) => Promise<V3Machine>;
+
+/** Restarts a member. Its identity comes from the WAL, and the bootstrap flags are ignored. */
+async function reopen(
+  config: NodeConfig,
+  paths: DataPaths,
+  options: WalOptions,
+  snapshots: SnapshotFolder,
+  openV3: OpenV3,
+): Promise<Opened> {
+  const log = options.logger.named("etcdserver/bootstrap.go");
+  const snapshot = await snapshots.loadNewest(validMarks(paths.wal));
+  if (snapshot !== undefined && !["not-yet", "write-only-skip-check"].includes(config.v2Deprecation))
+    refuseV2Content(snapshot.data, config.v2Deprecation);
+  const start = { index: snapshot?.index ?? 0, term: snapshot?.term ?? 0 };
+  const { wal, contents } = await openWal(options, start, (found) =>
+    checkEtcdData(paths, snapshot, found.entries, newestSupported(config.pinnedVersion)),
+  );
+  const { nodeId: memberId, clusterId } = contents.metadata;
+  const { hardState, entries } = contents;
+  if (!config.forceNewCluster)
+    log.info("restarting local member", {
+      "cluster-id": formatId(clusterId),
+      "local-member-id": formatId(memberId),
+      "commit-index": hardState.commit,
+      "snapshot-index": start.index,
+    });
+  const data = { memberId, clusterId, stored: { snapshot, hardState, entries }, wal };
+  try {
+    const v3 = await openV3(start.index);
+    const stored = config.forceNewCluster
+      ? await forceNewCluster(data, v3.backend.consistentIndex, options.logger)
+      : data.stored;
+    return { ...data, stored, initialMembers: [], isJoining: false, v3 };
+  } catch (error) {
+    await wal.close();
+    throw error;
+  }
+}
+
+/** @param databaseIndex The index of the last entry applied to the v3 database. */
+async function forceNewCluster(
+  { memberId, clusterId, wal, stored }: Pick<Opened, "memberId" | "clusterId" | "wal" | "stored">,
+  databaseIndex: number,
+  logger: Logger,
+): Promise<StoredState> {
+  const { snapshot, hardState, entries } = stored;
+  const { committed, commit, appended } = standaloneLog({
+    memberId,
+    confState: snapshot?.confState,
+    hardState,
+    entries,
+    stored: databaseIndex,
+  });
+  logger.named("etcdserver/bootstrap.go").info("forcing restart member", {
+    "cluster-id": formatId(clusterId),
+    "local-member-id": formatId(memberId),
+    "commit-index": commit,
+    "discarded-uncommitted-entries": entries.length - committed.length,
+  });
+  if (appended.length > 0) await wal.append([{ entries: appended, hardState: undefined }], true);
+  return {
+    snapshot,
+    hardState: { ...hardState, commit: commit + appended.length },
+    entries: [...committed, ...appended],
+  };
+}
+
+async function create(bootstrap: MemberBootstrap, options: WalOptions, openV3: OpenV3): Promise<Opened> {
+  const { memberId, clusterId, isNew, members } = bootstrap;
+  const log = options.logger.named("etcdserver/raft.go");
+  log.info("starting local member", {
+    "local-member-id": formatId(memberId),
+    "cluster-id": formatId(clusterId),
+  });
+  const entries = isNew ? foundingEntries(members) : [];
+  const last = entries.at(-1);
+  const hardState = last === undefined ? EMPTY_HARD_STATE : { term: last.term, vote: 0n, commit: last.index };
+  // Open the database before creating the WAL. Otherwise a leftover database that is rejected now would be accepted on
+  // the next start.
+  const v3 = await openV3(0);
+  const wal = await createWal(options, { nodeId: memberId, clusterId }, { entries, hardState });
+  const stored = { snapshot: undefined, hardState, entries };
+  return { memberId, clusterId, stored, initialMembers: members, isJoining: !isNew, wal, v3 };
+}

@@ -1,0 +1,164 @@
+/** Background work on the v3 database: commits, compaction, watch delivery, hashes, snapshots and defragmentation. */
+
+import type { Logger } from "#lib/log/logger.ts";
+import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
+import { asRpc } from "#node/api/v3/as-rpc.ts";
+import type { DatabaseCopy, DatabasePort, KvHash } from "#node/api/v3/node-port.ts";
+import type { V3Config } from "#node/config/v3-config.ts";
+import type { Replica } from "#node/replica/replica.ts";
+import { WatchHub } from "#node/state/mvcc/watch-hub.ts";
+import type { V3Machine } from "#node/state/v3-machine.ts";
+import { CommitSchedule } from "./commit-schedule.ts";
+import { type CompactionMetrics, CompactionRunner } from "./compaction.ts";
+import { DatabaseReads } from "./database-reads.ts";
+import { KeyspaceHashes } from "./keyspace-hashes.ts";
+import { PeerDatabases } from "./peer-databases.ts";
+import { WatchPump } from "./watch-pump.ts";
+
+export interface BackendMaintenanceOptions {
+  readonly replica: Replica;
+  readonly config: Pick<
+    V3Config,
+    "batchIntervalMs" | "batchLimit" | "compactionBatchLimit" | "compactionSleepMs"
+  >;
+  readonly metrics: CompactionMetrics;
+  /** Called with an error that must stop the member. */
+  readonly failed: (error: unknown) => void;
+  readonly logger: Logger;
+}
+
+export class BackendMaintenance implements DatabasePort {
+  isDefragmenting = false;
+  readonly watches: WatchHub;
+  readonly hashes: KeyspaceHashes;
+  readonly peerDatabases: PeerDatabases;
+  readonly #options: BackendMaintenanceOptions;
+  readonly #reads: DatabaseReads;
+  readonly #commits: CommitSchedule;
+  readonly #compaction: CompactionRunner;
+  readonly #pump: WatchPump;
+  readonly #log: Logger;
+
+  constructor(options: BackendMaintenanceOptions) {
+    const { replica, config, metrics, failed, logger } = options;
+    this.#options = options;
+    this.#log = logger.named("etcdserver/backend.go");
+    this.watches = new WatchHub(replica.v3.kv);
+    this.#reads = new DatabaseReads(() => replica.v3);
+    this.hashes = new KeyspaceHashes(() => replica.v3, this.#reads, logger);
+    this.peerDatabases = new PeerDatabases(logger);
+    this.#commits = new CommitSchedule({ intervalMs: config.batchIntervalMs, limit: config.batchLimit });
+    this.#pump = new WatchPump(this.watches, failed);
+    this.#compaction = new CompactionRunner({
+      slice: () => {
+        const isMore = replica.v3.kv.compactSlice(config.compactionBatchLimit);
+        this.#commits.changed(replica.v3.backend);
+        return isMore;
+      },
+      keySpace: () => replica.v3.kv,
+      sleepMs: config.compactionSleepMs,
+      metrics,
+      logger,
+      failed,
+    });
+  }
+
+  start(): void {
+    void this.#watchBackend(this.#options.replica.v3);
+    this.#pump.start();
+    // Resume any compaction that the previous run left unfinished.
+    this.#compaction.begin();
+  }
+
+  /** Call after entries were applied. */
+  applied(): void {
+    this.watches.flush();
+    this.#commits.changed(this.#options.replica.v3.backend);
+  }
+
+  /** Call when `revision` is compacted but not yet removed. `before` is the previous compact revision. */
+  compacted(revision: number, before: number): void {
+    void this.hashes.compacted(revision, before);
+    this.#compaction.begin();
+  }
+
+  waitCompacted(revision: number): Promise<void> {
+    return this.#compaction.done(revision);
+  }
+
+  hash(signal?: AbortSignal): Promise<number> {
+    return asRpc(this.#reads.read((view) => view.hash(), signal));
+  }
+
+  async hashKv(revision: number, signal?: AbortSignal): Promise<KvHash> {
+    const hash = await asRpc(this.hashes.at(revision, signal));
+    if (hash.type !== "hash") throw RPC_ERRORS[hash.type];
+    // After a compaction to revision 0, a request for revision 0 gets that compaction's hash, as in etcd.
+    const isCurrent = revision === 0 && this.hashes.compactionHashes[0]?.revision !== 0;
+    return { ...hash, hashRevision: isCurrent ? hash.revision : revision };
+  }
+
+  snapshot(signal?: AbortSignal): Promise<DatabaseCopy> {
+    return asRpc(this.#reads.read((view) => view.bboltFile(), signal));
+  }
+
+  async defragment(): Promise<void> {
+    const { replica } = this.#options;
+    const logger = this.#options.logger.named("etcdserver/server.go");
+    const startedAt = performance.now();
+    const before = { size: replica.v3.backend.size, inUse: replica.v3.backend.sizeInUse };
+    this.isDefragmenting = true;
+    logger.info("starting defragment");
+    try {
+      await asRpc(replica.v3.backend.defragment());
+    } finally {
+      this.isDefragmenting = false;
+    }
+    logger.info("finished defragment", {
+      "current-db-size-bytes": replica.v3.backend.size,
+      "current-db-size-bytes-diff": replica.v3.backend.size - before.size,
+      "current-db-size-in-use-bytes": replica.v3.backend.sizeInUse,
+      "current-db-size-in-use-bytes-diff": replica.v3.backend.sizeInUse - before.inUse,
+      took: `${(performance.now() - startedAt).toFixed(3)}ms`,
+    });
+  }
+
+  /** Call before a snapshot from the leader replaces the state. @returns A function to call afterwards. */
+  replacing(): () => void {
+    const { replica } = this.#options;
+    const before = replica.v3;
+    this.#commits.stop();
+    this.peerDatabases.clear();
+    return () => {
+      const { v3 } = replica;
+      this.watches.moveTo(v3.kv);
+      void this.#watchBackend(v3);
+      this.#compaction.begin();
+      before.backend
+        .close()
+        .catch((error: unknown) => this.#log.warn("failed to close the old database", { error }));
+    };
+  }
+
+  stop(): void {
+    this.#reads.stop();
+    this.#commits.stop();
+    this.#compaction.stop();
+    this.#pump.stop();
+    this.peerDatabases.clear();
+  }
+
+  /** Never rejects. */
+  async close(): Promise<void> {
+    try {
+      await this.#options.replica.v3.backend.close();
+    } catch (error) {
+      this.#log.error("failed to close the database", { error });
+    }
+  }
+
+  async #watchBackend(v3: V3Machine): Promise<void> {
+    const error = await v3.backend.failed;
+    if (v3 === this.#options.replica.v3) this.#options.failed(error);
+  }
+}

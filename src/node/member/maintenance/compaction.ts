@@ -1,0 +1,105 @@
+/**
+ * Removes compacted revisions in batches. Requests are served in the pauses between batches
+ * (`--compaction-sleep-interval`).
+ */
+import type { Logger } from "#lib/log/logger.ts";
+import type { KeySpace } from "#node/state/mvcc/key-space.ts";
+
+export interface CompactionMetrics {
+  /** Records how long a batch other than the last one blocked the event loop. */
+  compactionPaused(phase: "database" | "index", ms: number): void;
+  /** @param ms The time since the compaction started, or since the previous one finished. */
+  compactionFinished(ms: number): void;
+}
+
+export interface CompactionOptions {
+  /** Removes one batch. @returns Whether more work remains. */
+  readonly slice: () => boolean;
+  /** Returns the current keyspace, which a snapshot may replace. */
+  readonly keySpace: () => Pick<KeySpace, "compactedCount" | "finishedCompactRevision" | "revision">;
+  readonly sleepMs: number;
+  readonly metrics: CompactionMetrics;
+  readonly logger: Logger;
+  /** Called when a batch throws, which is a bug. */
+  readonly failed: (error: unknown) => void;
+}
+
+export class CompactionRunner {
+  readonly #options: CompactionOptions;
+  readonly #log: Logger;
+  #timer: NodeJS.Timeout | undefined = undefined;
+  #startedAt = 0;
+  #waiting: { readonly revision: number; readonly resolve: () => void }[] = [];
+
+  constructor(options: CompactionOptions) {
+    this.#options = options;
+    this.#log = options.logger.named("mvcc/kvstore_compaction.go");
+  }
+
+  /** Starts removing revisions. Call at start-up and after each compaction request. */
+  begin(): void {
+    if (this.#timer !== undefined) return;
+    this.#startedAt = performance.now();
+    this.#timer = setTimeout(() => this.#runBatch(), 0);
+  }
+
+  /** Resolves when the revisions compacted up to `revision` are removed, or when removal stops. */
+  async done(revision: number): Promise<void> {
+    if (this.#timer === undefined) return;
+    const { promise, resolve } = Promise.withResolvers<void>();
+    this.#waiting.push({ revision, resolve });
+    this.#settle();
+    await promise;
+  }
+
+  /** Stops removal. The next start resumes it. */
+  stop(): void {
+    clearTimeout(this.#timer);
+    this.#timer = undefined;
+    for (const { resolve } of this.#waiting.splice(0)) resolve();
+  }
+
+  #runBatch(): void {
+    const { slice, keySpace, sleepMs, metrics, failed } = this.#options;
+    const { finishedCompactRevision: before, compactedCount } = keySpace();
+    const startedAt = performance.now();
+    let isMore: boolean;
+    try {
+      isMore = slice();
+    } catch (error) {
+      failed(error);
+      return;
+    }
+    if (keySpace().finishedCompactRevision > before) {
+      this.#finished();
+    } else if (isMore) {
+      const phase = keySpace().compactedCount > compactedCount ? "database" : "index";
+      metrics.compactionPaused(phase, performance.now() - startedAt);
+    }
+    this.#settle();
+    if (isMore) this.#timer = setTimeout(() => this.#runBatch(), sleepMs);
+    else this.stop();
+  }
+
+  #finished(): void {
+    const { finishedCompactRevision, revision } = this.#options.keySpace();
+    const now = performance.now();
+    this.#log.info("finished scheduled compaction", {
+      "compact-revision": finishedCompactRevision,
+      took: `${(now - this.#startedAt).toFixed(3)}ms`,
+      "current-revision": revision,
+    });
+    this.#options.metrics.compactionFinished(now - this.#startedAt);
+    this.#startedAt = now;
+  }
+
+  #settle(): void {
+    const { finishedCompactRevision } = this.#options.keySpace();
+    const isDone = ({ revision }: { readonly revision: number }): boolean =>
+      revision <= finishedCompactRevision;
+    const done = this.#waiting.filter(isDone);
+    if (done.length === 0) return;
+    this.#waiting = this.#waiting.filter((each) => !isDone(each));
+    for (const { resolve } of done) resolve();
+  }
+}

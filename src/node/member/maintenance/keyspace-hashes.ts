@@ -1,0 +1,96 @@
+/**
+ * Computes the keyspace hashes that members compare. The hashes of recent compactions are stored, so that members that
+ * compact at different times can still be compared. Source: etcd `server/mvcc/hash.go`,
+ * `server/mvcc/kvstore_compaction.go`.
+ */
+
+import type { Logger } from "#lib/log/logger.ts";
+import type { KeyspaceHash } from "#node/peer/ports.ts";
+import type { V3Machine } from "#node/state/v3-machine.ts";
+import type { BackendView } from "#node/storage/backend/backend.ts";
+import type { DatabaseReads } from "./database-reads.ts";
+
+/** The number of compaction hashes to store (etcd hashStorageMaxSize). The oldest is dropped. */
+const KEPT_MAX = 10;
+
+/** The hash of the keyspace up to a compacted revision. */
+export interface CompactionHash {
+  readonly revision: number;
+  /** The previous compact revision, or -1. */
+  readonly compactRevision: number;
+  readonly hash: number;
+}
+
+export class KeyspaceHashes {
+  readonly #machine: () => V3Machine;
+  readonly #reads: DatabaseReads;
+  readonly #log: Logger;
+  #kept: readonly CompactionHash[] = [];
+
+  constructor(machine: () => V3Machine, reads: DatabaseReads, logger: Logger) {
+    this.#machine = machine;
+    this.#reads = reads;
+    this.#log = logger.named("mvcc/hash.go");
+  }
+
+  /** Sorted by revision. */
+  get compactionHashes(): readonly CompactionHash[] {
+    return this.#kept;
+  }
+
+  /**
+   * @param revision 0 means the current revision. A negative one precedes all revisions.
+   * @throws EnvironmentError, RefusedError, RpcError tooManyRequests, the reason of `signal`.
+   */
+  async at(revision: number, signal?: AbortSignal): Promise<KeyspaceHash> {
+    return (
+      this.#known(revision) ??
+      this.#reads.read((view, machine) => this.#read(revision, view, machine), signal)
+    );
+  }
+
+  /** Returns the result if it needs no read: the hash is stored, or the revision does not exist. */
+  #known(revision: number): KeyspaceHash | undefined {
+    const { revision: current, compactRevision } = this.#machine().kv;
+    const kept = this.#kept.find((each) => each.revision === revision);
+    if (kept !== undefined) {
+      return { type: "hash", revision: current, hash: kept.hash, compactRevision: kept.compactRevision };
+    }
+    if (revision > 0 && revision < compactRevision) return { type: "compacted" };
+    return revision > current ? { type: "futureRevision" } : undefined;
+  }
+
+  /** @param view Must have been taken in this turn of the event loop. */
+  async #read(revision: number, view: BackendView, { kv }: V3Machine): Promise<KeyspaceHash> {
+    const { revision: current, compactRevision } = kv;
+    // A compaction may have happened while this read was queued.
+    const known = this.#known(revision);
+    if (known !== undefined) return known;
+    const hash = await view.hashKv(revision === 0 ? current : revision, compactRevision);
+    return { type: "hash", revision: current, hash, compactRevision };
+  }
+
+  /** Stores a compaction's hash before its revisions are removed. `before` is the previous one. Never rejects. */
+  async compacted(revision: number, before: number): Promise<void> {
+    try {
+      const view = this.#machine().backend.takeView();
+      try {
+        this.#keep({ revision, compactRevision: before, hash: await view.hashKv(revision, before, true) });
+      } finally {
+        view.close();
+      }
+    } catch (error) {
+      this.#log.warn("failed to hash the compacted revisions", { revision, error });
+    }
+  }
+
+  #keep(hash: CompactionHash): void {
+    this.#log.info("storing new hash", {
+      hash: hash.hash,
+      revision: hash.revision,
+      "compact-revision": hash.compactRevision,
+    });
+    const kept = [...this.#kept, hash].toSorted((a, b) => a.revision - b.revision);
+    this.#kept = kept.slice(-KEPT_MAX);
+  }
+}

@@ -1,0 +1,94 @@
+/** The shared parts of the two stream encodings (etcd `rafthttp/{message,msgappv2_codec}.go`). Pure. */
+import { RefusedError } from "#lib/errors.ts";
+import { Reader, type Writer } from "#wire/proto/wire.ts";
+import { type Message, MessageType, message, NONE } from "#raft/message.ts";
+import { decodeMessage } from "#raft/raftpb.ts";
+
+/** `message` carries any message, and `msgapp` only appends, in a shorter form. The names appear in URL paths. */
+export type StreamType = "message" | "msgapp";
+
+export interface StreamEncoder {
+  /** Writes one frame. Frames must be sent in the order in which they were encoded. */
+  encode(m: Message, out: Writer): void;
+  /** Writes a keep-alive frame. */
+  heartbeat(out: Writer): void;
+}
+
+export interface StreamDecoder {
+  push(chunk: Uint8Array): void;
+  /**
+   * Returns the next complete message, and skips keep-alive frames.
+   * @throws RefusedError malformed_stream, malformed_message. The stream is then unusable.
+   */
+  next(): Message | undefined;
+}
+
+/** The keep-alive frame. It is unambiguous, because every real message has a sender and a recipient. */
+export const LINK_HEARTBEAT: Message = message(MessageType.heartbeat, NONE, NONE, 0);
+
+export function isLinkHeartbeat(m: Message): boolean {
+  return m.type === MessageType.heartbeat && m.from === NONE && m.to === NONE;
+}
+
+/**
+ * An append has at most 1 MiB of entries, and the smallest entry has 6 bytes. A byte limit alone is not enough, because
+ * small entries and IDs grow many times when decoded.
+ */
+export const ENTRIES_MAX = 262_144;
+/** Enough for about six thousand members. */
+const CONF_STATE_BYTES_MAX = 65_536;
+/** A message up to this size cannot exceed either limit. */
+const SMALL_BYTES = CONF_STATE_BYTES_MAX;
+
+export function malformed(what: string): RefusedError {
+  return new RefusedError("malformed_stream", `malformed stream: ${what}`);
+}
+
+/** Decodes a message in memory proportional to its size. @throws RefusedError malformed_message, malformed_stream */
+export function decodeBounded(bytes: Uint8Array): Message {
+  if (bytes.length > SMALL_BYTES) checkShape(new Reader(bytes, "raft message"));
+  return decodeMessage(bytes);
+}
+
+/** Field numbers of raftpb.Message, raftpb.Snapshot and raftpb.SnapshotMetadata. */
+const ENTRIES_FIELD = 7;
+const SNAPSHOT_FIELD = 9;
+const METADATA_FIELD = 2;
+const CONF_STATE_FIELD = 1;
+
+function checkShape(m: Reader): void {
+  let entries = 0;
+  while (m.next()) {
+    if (m.field === SNAPSHOT_FIELD) checkSnapshot(m.message("snapshot"));
+    else {
+      if (m.field === ENTRIES_FIELD) entries += 1;
+      if (entries > ENTRIES_MAX) throw malformed(`more than ${ENTRIES_MAX} entries in one message`);
+      m.skip();
+    }
+  }
+}
+
+function checkSnapshot(snapshot: Reader): void {
+  while (snapshot.next()) {
+    if (snapshot.field !== METADATA_FIELD) {
+      snapshot.skip();
+      continue;
+    }
+    const metadata = snapshot.message("snapshot metadata");
+    while (metadata.next()) {
+      if (metadata.field !== CONF_STATE_FIELD) metadata.skip();
+      else if (metadata.bytes().length > CONF_STATE_BYTES_MAX)
+        throw malformed(`a configuration of more than ${CONF_STATE_BYTES_MAX} bytes`);
+    }
+  }
+}
+
+const eight = new Uint8Array(8);
+const eightView = new DataView(eight.buffer);
+
+/** Eight bytes, big-endian. */
+export function writeUint64(out: Writer, value: number): void {
+  eightView.setUint32(0, Math.floor(value / 2 ** 32));
+  eightView.setUint32(4, value % 2 ** 32);
+  out.raw(eight);
+}

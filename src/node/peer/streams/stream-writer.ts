@@ -1,0 +1,217 @@
+/**
+ * The sending end of a stream (etcd `rafthttp/stream.go` streamWriter), which is the open response to a peer's request.
+ * Under backpressure, messages wait in a bounded queue.
+ */
+
+import type { ServerResponse } from "node:http";
+import { formatId } from "#wire/proto/member-id.ts";
+import { Writer } from "#wire/proto/wire.ts";
+import type { Message } from "#raft/message.ts";
+import { messageSize } from "#raft/raftpb.ts";
+import { type DebouncedLog, debouncedLog } from "../debounced-log.ts";
+import type { FollowerStats } from "../follower-stats.ts";
+import { MessageEncoder } from "./message-stream.ts";
+import { MsgAppEncoder } from "./msgapp-stream.ts";
+import type { PeerStatus } from "../peer-status.ts";
+import type { StreamEncoder, StreamType } from "./stream-codec.ts";
+import type { TransportContext } from "../transport-context.ts";
+
+/** etcd's limit. Further messages are dropped. */
+const QUEUE_MESSAGES_MAX = 4_096;
+/** Several times the amount that Raft's flow control allows. Further messages are dropped. */
+const QUEUE_BYTES_MAX = 64 * 1024 * 1024;
+/** Messages are queued while this many encoded bytes have not reached the kernel. */
+const WINDOW_BYTES = 1024 * 1024;
+
+/** The names in etcd's log. */
+export const STREAM_NAMES: Readonly<Record<StreamType, string>> = {
+  message: "stream Message",
+  msgapp: "stream MsgApp v2",
+};
+
+interface Waiting {
+  readonly message: Message;
+  readonly bytes: number;
+}
+
+/** One response, from its attachment until it is closed or replaced. */
+interface Attached {
+  readonly response: ServerResponse;
+  readonly encoder: StreamEncoder;
+  /** The messages encoded since the last flush, and their count. */
+  readonly out: Writer;
+  pending: number;
+  /** Written bytes that the kernel has not accepted yet. */
+  inFlight: number;
+  /** The time of the last write progress. */
+  movedAt: number;
+}
+
+export class StreamWriter {
+  readonly #context: TransportContext;
+  readonly #peerId: bigint;
+  readonly #type: StreamType;
+  readonly #status: PeerStatus;
+  readonly #followerStats: FollowerStats;
+  readonly #log: DebouncedLog;
+  #attached: Attached | undefined = undefined;
+  #waiting: Waiting[] = [];
+  #waitingBytes = 0;
+
+  constructor(
+    context: TransportContext,
+    peerId: bigint,
+    type: StreamType,
+    status: PeerStatus,
+    followerStats: FollowerStats,
+  ) {
+    this.#context = context;
+    this.#peerId = peerId;
+    this.#type = type;
+    this.#status = status;
+    this.#followerStats = followerStats;
+    this.#log = debouncedLog(context.logger);
+  }
+
+  get isAttached(): boolean {
+    return this.#attached !== undefined;
+  }
+
+  /** Replaces the current response. The new one's headers must have been sent. */
+  attach(response: ServerResponse): void {
+    // A pipelined request has no socket yet. No member pipelines its requests for streams.
+    if (response.socket === null) {
+      response.destroy();
+      return;
+    }
+    const hadOne = this.#attached !== undefined;
+    if (this.#detach()) this.#context.sink.reportUnreachable(this.#peerId);
+    const encoder = this.#type === "message" ? new MessageEncoder() : new MsgAppEncoder();
+    const attached: Attached = { response, encoder, out: new Writer(), pending: 0, inFlight: 0, movedAt: 0 };
+    this.#attached = attached;
+    response.on("close", () => this.#lost(attached, "write", "the connection was closed"));
+    response.on("error", (error) => this.#lost(attached, "write", error.message));
+    const about = this.#about();
+    if (hadOne) this.#log("warn", "closed TCP streaming connection with remote peer", about);
+    this.#log("info", "established TCP streaming connection with remote peer", about);
+    this.#status.activate();
+  }
+
+  /** @returns false if the message was dropped. Messages are buffered until `flush`. */
+  send(m: Message): boolean {
+    const attached = this.#attached;
+    if (attached === undefined) return false;
+    if (attached.inFlight + attached.out.length < WINDOW_BYTES && this.#waiting.length === 0) {
+      attached.encoder.encode(m, attached.out);
+      attached.pending += 1;
+      return true;
+    }
+    const bytes = messageSize(m);
+    if (this.#waiting.length >= QUEUE_MESSAGES_MAX || this.#waitingBytes + bytes > QUEUE_BYTES_MAX)
+      return false;
+    this.#waiting.push({ message: m, bytes });
+    this.#waitingBytes += bytes;
+    return true;
+  }
+
+  /** Sends the buffered messages in one write. */
+  flush(): void {
+    const attached = this.#attached;
+    if (attached === undefined || attached.pending === 0) return;
+    const count = attached.pending;
+    const startedAt = performance.now();
+    attached.pending = 0;
+    this.#write(attached);
+    if (this.#type === "message") return;
+    const each = (performance.now() - startedAt) / count;
+    for (let i = 0; i < count; i += 1) this.#followerStats.succeeded(each);
+  }
+
+  /** Sends a keep-alive frame or detects a stalled write. Call it three times per read timeout. */
+  beat(now: number): void {
+    const attached = this.#attached;
+    if (attached === undefined) return;
+    if (attached.inFlight === 0) {
+      attached.encoder.heartbeat(attached.out);
+      this.#write(attached);
+    } else if (now - attached.movedAt > this.#context.writeTimeoutMs) {
+      this.#lost(attached, "heartbeat", `the peer read no data for ${this.#context.writeTimeoutMs} ms`);
+    }
+  }
+
+  close(): void {
+    this.#detach();
+  }
+
+  #write(attached: Attached): void {
+    const { response, out } = attached;
+    const { length } = out;
+    const bytes = response.chunkedEncoding ? chunkOf(out.view()) : out.finish();
+    if (attached.inFlight === 0) attached.movedAt = performance.now();
+    attached.inFlight += length;
+    // `response.write` would send each chunk in four pieces, and only in the next tick.
+    response.socket?.write(bytes, (error) => {
+      // A failed write is followed by the end of the response.
+      if (error !== null && error !== undefined) return;
+      attached.inFlight -= length;
+      attached.movedAt = performance.now();
+      this.#context.stats.counters(this.#peerId).sentBytes += length;
+      if (attached === this.#attached) this.#drain(attached);
+    });
+  }
+
+  #drain(attached: Attached): void {
+    if (this.#waiting.length === 0 || attached.inFlight >= WINDOW_BYTES) return;
+    let bytes = 0;
+    let count = 0;
+    for (const waiting of this.#waiting) {
+      if (bytes >= WINDOW_BYTES) break;
+      attached.encoder.encode(waiting.message, attached.out);
+      bytes += waiting.bytes;
+      count += 1;
+    }
+    attached.pending += count;
+    this.#waiting.splice(0, count);
+    this.#waitingBytes -= bytes;
+    this.flush();
+  }
+
+  #lost(attached: Attached, action: string, reason: string): void {
+    if (attached !== this.#attached) return;
+    if (this.#detach()) this.#context.sink.reportUnreachable(this.#peerId);
+    this.#status.deactivate(action, STREAM_NAMES[this.#type], reason);
+    this.#context.stats.counters(this.#peerId).sentFailures += 1;
+    this.#log("warn", "lost TCP streaming connection with remote peer", this.#about());
+  }
+
+  /** @returns true if unsent messages were lost. */
+  #detach(): boolean {
+    const attached = this.#attached;
+    if (attached === undefined) return false;
+    this.#attached = undefined;
+    const hasLosses = this.#waiting.length > 0 || attached.inFlight > 0 || attached.pending > 0;
+    this.#waiting = [];
+    this.#waitingBytes = 0;
+    attached.response.destroy();
+    return hasLosses;
+  }
+
+  #about(): Readonly<Record<string, string>> {
+    return {
+      "stream-writer-type": STREAM_NAMES[this.#type],
+      "local-member-id": formatId(this.#context.id),
+      "remote-peer-id": formatId(this.#peerId),
+    };
+  }
+}
+
+/** Frames data as one chunk of an HTTP/1.1 body (RFC 9112 §7.1). */
+function chunkOf(data: Uint8Array): Buffer {
+  const head = `${data.length.toString(16)}\r\n`;
+  const chunk = Buffer.allocUnsafe(head.length + data.length + 2);
+  chunk.write(head, "latin1");
+  chunk.set(data, head.length);
+  chunk[chunk.length - 2] = 0x0d;
+  chunk[chunk.length - 1] = 0x0a;
+  return chunk;
+}

@@ -1,0 +1,181 @@
+/**
+ * Forwards an HTTP/1.1 request to the first member that responds. Source: etcd `server/proxy/httpproxy/reverse.go`.
+ *
+ * Like etcd, we retry on the next member when a connection breaks, so a write may be applied twice.
+ */
+import type { IncomingMessage, ServerResponse } from "node:http";
+import { unreachable } from "#lib/assert.ts";
+import { joinHostPort } from "#lib/host-port.ts";
+import type { Logger } from "#lib/log/logger.ts";
+import { throttledLog } from "#lib/log/throttled-log.ts";
+import { parseTarget } from "../api/http/go-path.ts";
+import { type ApiResponse, messageError } from "../api/http/response.ts";
+import { sendResponse } from "../api/http/send.ts";
+import { hostHeaderOf } from "#wire/client/dial-target.ts";
+import { BODY_BYTES_MAX, type Body, readRequestBody } from "./body.ts";
+import type { Endpoint, Endpoints } from "./endpoints.ts";
+import type { ProxyMetrics } from "./metrics.ts";
+import { requestHeaders, responseHeaders } from "./request-headers.ts";
+import type { Outbound, Upstream } from "./upstream.ts";
+
+export interface ReverseOptions {
+  readonly endpoints: Pick<Endpoints, "available">;
+  readonly upstream: Upstream;
+  readonly metrics: ProxyMetrics;
+  readonly logger: Logger;
+}
+
+/** @param extra Headers that the proxy adds to every response, as alternating names and values. */
+export type Forward = (
+  incoming: IncomingMessage,
+  outgoing: ServerResponse,
+  extra: readonly string[],
+) => Promise<void>;
+
+export function createForward(options: ReverseOptions): Forward {
+  const { endpoints, metrics, logger } = options;
+  const info = throttledLog((msg, fields) => logger.info(msg, fields));
+
+  /** @returns the first response of any status, or undefined if all members fail or the client disconnects. */
+  const sendToAny = async (
+    available: readonly Endpoint[],
+    outboundTo: (endpoint: Endpoint) => Outbound,
+    signal: AbortSignal,
+  ): Promise<IncomingMessage | undefined> => {
+    for (const endpoint of available) {
+      const outbound = outboundTo(endpoint);
+      try {
+        return await options.upstream.send(endpoint.url, outbound);
+      } catch (error) {
+        if (signal.aborted) return undefined;
+        metrics.dropped(outbound.method, "failed_sending_request");
+        info("failed to direct request", { url: endpoint.url.text, error });
+        endpoint.fail();
+      }
+    }
+    return undefined;
+  };
+
+  return async (incoming, outgoing, extra) => {
+    const { method = "" } = incoming;
+    metrics.received(method);
+    const startedAt = performance.now();
+    const body = await readRequestBody(incoming);
+    if (body.type !== "body") {
+      // Closing the connection avoids reading the rest of the body.
+      outgoing.shouldKeepAlive = false;
+      sendResponse(outgoing, bodyRefusal(body), extra);
+      return;
+    }
+    const available = endpoints.available();
+    const { signal, remote } = watchDisconnect(outgoing);
+    const response = await sendToAny(
+      available,
+      ({ url }) => outboundOf(incoming, hostHeaderOf(url), body.bytes, signal),
+      signal,
+    );
+    if (response !== undefined) {
+      metrics.handled(method, response.statusCode ?? 0, (performance.now() - startedAt) / 1000);
+      await relayResponse(response, outgoing, extra);
+    } else if (signal.aborted) {
+      info("client closed request prematurely", { "remote-addr": remote });
+    } else if (available.length === 0) {
+      const message = "zero endpoints currently available";
+      metrics.dropped(method, "zero_endpoints");
+      info(message);
+      sendResponse(outgoing, proxyError(503, message), extra);
+    } else {
+      const message = `unable to get response from ${available.length} endpoint(s)`;
+      metrics.dropped(method, "failed_getting_response");
+      info(message);
+      sendResponse(outgoing, proxyError(502, message), extra);
+    }
+  };
+}
+
+function proxyError(status: number, message: string): ApiResponse {
+  return messageError(status, `httpproxy: ${message}`);
+}
+
+function bodyRefusal(body: Exclude<Body, { readonly type: "body" }>): ApiResponse {
+  switch (body.type) {
+    case "tooLong":
+      return proxyError(413, `the request body is longer than ${BODY_BYTES_MAX} bytes`);
+    case "failed":
+      return proxyError(500, `failed to read request body: ${body.message}`);
+    default:
+      return unreachable(body);
+  }
+}
+
+function outboundOf(
+  incoming: IncomingMessage,
+  endpointHost: string,
+  body: Buffer,
+  signal: AbortSignal,
+): Outbound {
+  const { method = "", url = "", rawHeaders, headers } = incoming;
+  const target = parseTarget(url);
+  const isAbsolute = target?.host !== undefined;
+  const hasBody = headers["content-length"] !== undefined || headers["transfer-encoding"] !== undefined;
+  const passed = requestHeaders({
+    rawHeaders: isAbsolute ? ["Host", target.host ?? "", ...rawHeaders] : rawHeaders,
+    clientAddress: incoming.socket.remoteAddress?.replace(/^::ffff:(?=\d+\.)/i, ""),
+    endpointHost,
+    bodyBytes: hasBody ? body.length : undefined,
+  });
+  return {
+    method,
+    path: isAbsolute ? pathOf(url) : url,
+    headers: passed,
+    body: body.length === 0 ? undefined : body,
+    signal,
+  };
+}
+
+/** Strips the scheme and host from `http://HOST/path?query`. */
+function pathOf(url: string): string {
+  const rest = url.replace(/^[^:]+:\/\/[^/?]*/, "");
+  return rest.startsWith("/") ? rest : `/${rest}`;
+}
+
+/** The signal aborts if the client disconnects before its response is complete. */
+function watchDisconnect(outgoing: ServerResponse): {
+  readonly signal: AbortSignal;
+  readonly remote: string;
+} {
+  const controller = new AbortController();
+  const { remoteAddress = "", remotePort = "" } = outgoing.req.socket;
+  outgoing.once("close", () => {
+    if (!outgoing.writableFinished) controller.abort();
+  });
+  return { signal: controller.signal, remote: joinHostPort(remoteAddress, remotePort) };
+}
+
+/** Sends the headers at once and streams the body. Resolves even if the transfer fails. */
+async function relayResponse(
+  response: IncomingMessage,
+  outgoing: ServerResponse,
+  extra: readonly string[],
+): Promise<void> {
+  const headers = [...extra, ...responseHeaders(response.rawHeaders)];
+  outgoing.sendDate = response.headers.date === undefined;
+  // Go sends `Connection: keep-alive` only to HTTP/1.0 clients.
+  if (outgoing.shouldKeepAlive && outgoing.req.httpVersionMinor === 1) outgoing.removeHeader("Connection");
+  try {
+    outgoing.writeHead(response.statusCode ?? 0, response.statusMessage ?? "", headers);
+  } catch {
+    // Node parses some headers that it refuses to send.
+    response.destroy();
+    outgoing.destroy();
+    return;
+  }
+  outgoing.flushHeaders();
+  await new Promise<void>((resolve) => {
+    response.once("close", resolve);
+    // A truncated response must not look complete, so the client's connection is also destroyed.
+    response.once("error", () => outgoing.destroy());
+    outgoing.once("close", () => response.destroy());
+    response.pipe(outgoing);
+  });
+}

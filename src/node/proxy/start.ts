@@ -1,0 +1,160 @@
+/**
+ * Starts the v2 proxy, for `--proxy on|readonly` or for a node that found its cluster full. Source: etcd
+ * `server/etcdmain/etcd.go` `startProxy`.
+ */
+import { join } from "node:path";
+import type { Logger } from "#lib/log/logger.ts";
+import { KEYSPACE_LIMITS, SlowClientBudget } from "#lib/limits/slow-client-budget.ts";
+import { HostAndOriginPolicy } from "../api/http/host-and-origin.ts";
+import type { NodeConfig } from "../config/node-config.ts";
+import { openClientListeners } from "../member/listeners.ts";
+import { isEmpty, openTlsSide } from "../member/node-tls.ts";
+import { type HttpRefusal, plainRefusal, type RefusalReason } from "#wire/server/refusal.ts";
+import type { ClientTls } from "#wire/pki/tls.ts";
+import { ClusterFile } from "./cluster-file.ts";
+import { Endpoints } from "./endpoints.ts";
+import { createHandler } from "./handler.ts";
+import { createMemberList } from "./members.ts";
+import { createProxyMetrics } from "./metrics.ts";
+import { createForward } from "./reverse.ts";
+import { Tunnels } from "./tunnel.ts";
+import { Upstream } from "./upstream.ts";
+
+/** A running proxy. */
+export interface Proxy {
+  /** The URLs with the ports that were bound. */
+  readonly clientUrls: readonly string[];
+  /** Closes gracefully, and destroys the connections that remain after `deadlineMs`. */
+  close(deadlineMs: number): Promise<void>;
+}
+
+/** This folder marks a data directory as a proxy's. */
+const PROXY_FOLDER = "proxy";
+
+/**
+ * @param findPeers Finds the peer URLs from the flags. It is called only without a cluster file, because the discovery
+ *   token may have expired since the first start.
+ * @throws UsageError, EnvironmentError, or the error of `findPeers`.
+ */
+export async function startProxy(
+  config: NodeConfig,
+  findPeers: () => Promise<readonly string[]>,
+  logger: Logger,
+): Promise<Proxy> {
+  logger.info("v2 API proxy starting");
+  const folder = join(config.dataDir, PROXY_FOLDER);
+  const file = new ClusterFile(folder);
+  const peerUrls = await knownPeers(config, file, findPeers, logger);
+  const dialTimeoutMs = config.proxyDialTimeoutMs;
+  const [front, memberTls, peerTls] = [
+    await openTlsSide("client", config, logger, { autoTlsFolder: join(folder, "clientCerts") }),
+    await openMemberTls(config, logger),
+    await openPeerTls(config, logger),
+  ];
+  const isReadonly = config.proxy === "readonly";
+  const endpoints = await Endpoints.open({
+    fetchUrls: createMemberList({ peerUrls, file, tls: peerTls, dialTimeoutMs, logger }),
+    refreshIntervalMs: config.proxyRefreshIntervalMs,
+    failureWaitMs: config.proxyFailureWaitMs,
+    logger,
+  });
+  const upstream = new Upstream({
+    tls: memberTls,
+    dialTimeoutMs,
+    writeTimeoutMs: config.proxyWriteTimeoutMs,
+    readTimeoutMs: config.proxyReadTimeoutMs,
+  });
+  const metrics = createProxyMetrics();
+  const tunnels = new Tunnels({
+    endpoints,
+    upstream,
+    isReadonly,
+    logger,
+  });
+  const onRequest = createHandler({
+    forward: createForward({ endpoints, upstream, metrics, logger }),
+    endpoints,
+    access: new HostAndOriginPolicy(config.cors, []),
+    metrics,
+    isReadonly,
+    logger,
+  });
+  const serving = {
+    onRequest,
+    onHttp2: tunnels.take,
+    // HTTP/1.1 requests fail over one by one, but an HTTP/2 connection stays with one member.
+    preferHttp1: true,
+    refusal: refusalOf,
+  };
+  try {
+    const budget = new SlowClientBudget(KEYSPACE_LIMITS, logger);
+    const listeners = await openClientListeners(config, front, { ...serving, budget }, logger);
+    const clientUrls = listeners.flatMap(({ urls }) => urls);
+    for (const host of clientUrls) logger.info("v2 proxy started listening on client requests", { host });
+    return {
+      clientUrls,
+      async close(deadlineMs) {
+        endpoints.close();
+        const closed = Promise.all(listeners.map((listener) => listener.close(deadlineMs)));
+        tunnels.close();
+        await closed;
+        upstream.close();
+      },
+    };
+  } catch (error) {
+    endpoints.close();
+    upstream.close();
+    throw error;
+  }
+}
+
+/** etcd's proxy reports a truncated body as its own failure. */
+function refusalOf(reason: RefusalReason): HttpRefusal {
+  if (reason !== "cutShort") return plainRefusal(reason);
+  return {
+    status: "500 Internal Server Error",
+    contentType: "application/json",
+    body: `{"message":"httpproxy: failed to read request body: unexpected EOF"}`,
+  };
+}
+
+async function knownPeers(
+  config: NodeConfig,
+  file: ClusterFile,
+  findPeers: () => Promise<readonly string[]>,
+  logger: Logger,
+): Promise<readonly string[]> {
+  const kept = file.read();
+  if (kept === undefined) {
+    const found = await findPeers();
+    logger.info("proxy using peer URLS", { "peer-urls": found });
+    return found;
+  }
+  const ignored = (what: string): void =>
+    logger.warn(`${what} ignored since the proxy has already been initialized; valid cluster file found`, {
+      "cluster-file": file.path,
+    });
+  if (config.discovery !== "") ignored("discovery token");
+  if (config.discoverySrv !== "") ignored("DNS SRV discovery");
+  logger.info("proxy using peer URLS from cluster file", { "peer-urls": kept, "cluster-file": file.path });
+  return kept;
+}
+
+/** TLS for the members' client URLs uses the client flags, or the peer flags if no client flag is set. */
+async function openMemberTls(config: NodeConfig, logger: Logger): Promise<ClientTls> {
+  const { clientTls, peerTls } = config;
+  const isUnset = isEmpty(clientTls) && clientTls.trustedCaFile === "";
+  const flags = { ...(isUnset ? peerTls : clientTls), autoTls: false };
+  const side = await openTlsSide("client", { ...config, clientTls: flags }, logger, {
+    skipVerification: clientTls.autoTls,
+  });
+  return side.client;
+}
+
+async function openPeerTls(config: NodeConfig, logger: Logger): Promise<ClientTls> {
+  const peerTls = { ...config.peerTls, autoTls: false };
+  const side = await openTlsSide("peer", { ...config, peerTls }, logger, {
+    skipVerification: config.peerTls.autoTls,
+  });
+  return side.client;
+}

@@ -1,0 +1,69 @@
+/**
+ * Relays HTTP/2 connections, such as gRPC, to a member without parsing them. etcd's v2 proxy closes them instead.
+ *
+ * If no member is reachable, the connection closes without any frame. A gRPC client treats any frame as a working
+ * server and reconnects without backoff (3,000 times a second, measured).
+ */
+import type { Socket } from "node:net";
+import type { Logger } from "#lib/log/logger.ts";
+import { throttledLog } from "#lib/log/throttled-log.ts";
+import type { Endpoints } from "./endpoints.ts";
+import { join } from "./splice.ts";
+import { type Upstream } from "./upstream.ts";
+
+export interface TunnelsOptions {
+  readonly endpoints: Pick<Endpoints, "available">;
+  readonly upstream: Upstream;
+  /** A read-only proxy relays nothing, because it cannot tell writes from reads. */
+  readonly isReadonly: boolean;
+  readonly logger: Logger;
+}
+
+export class Tunnels {
+  readonly #options: TunnelsOptions;
+  readonly #clients = new Set<Socket>();
+  readonly #info = throttledLog((msg, fields) => this.#options.logger.info(msg, fields));
+
+  constructor(options: TunnelsOptions) {
+    this.#options = options;
+  }
+
+  /** Takes over an unread connection. */
+  readonly take = (client: Socket): void => {
+    this.#clients.add(client);
+    client.once("close", () => this.#clients.delete(client));
+    client.on("error", () => client.destroy());
+    void this.#forward(client);
+  };
+
+  close(): void {
+    for (const client of this.#clients) client.destroy();
+  }
+
+  async #forward(client: Socket): Promise<void> {
+    const { endpoints, upstream, isReadonly } = this.#options;
+    if (isReadonly) {
+      this.#info("a read-only proxy forwards HTTP/1.1 only");
+      client.destroy();
+      return;
+    }
+    const available = endpoints.available();
+    for (const endpoint of available) {
+      try {
+        const member = await upstream.dialHttp2(endpoint.url);
+        join(client, member);
+        return;
+      } catch (error) {
+        if (client.destroyed) return;
+        this.#info("failed to direct connection", { url: endpoint.url.text, error });
+        endpoint.fail();
+      }
+    }
+    const message =
+      available.length === 0
+        ? "zero endpoints currently available"
+        : `unable to get response from ${available.length} endpoint(s)`;
+    this.#info(message);
+    client.destroy();
+  }
+}

@@ -1,0 +1,38 @@
+/** Logs a node's failure to start, with etcd's lines. Source: etcd `server/etcdmain/etcd.go`. */
+
+import { RefusedError } from "#lib/errors.ts";
+import type { Logger } from "#lib/log/logger.ts";
+import type { NodeConfig } from "./config/node-config.ts";
+
+/** The last line is the reason. */
+export function logStartFailure(error: Error, config: NodeConfig, logger: Logger): void {
+  const token = { "discovery-token": config.discovery };
+  const code = error instanceof RefusedError ? error.code : "";
+  if (config.discovery !== "" && code === "duplicate_id") {
+    logger.warn("member has been registered with discovery service", { name: config.name, ...token, error });
+    logger.warn("but could not find valid cluster configuration", { "data-dir": config.dataDir });
+    logger.warn("check data dir if previous bootstrap succeeded");
+    logger.warn("or use a new discovery token if previous bootstrap failed");
+  } else if (config.discovery !== "" && code === "duplicate_name") {
+    logger.warn("member with duplicated name has already been registered", { ...token, error });
+    logger.warn("cURL the discovery token URL for details");
+    logger.warn("do not reuse discovery token; generate a new one to bootstrap a cluster");
+  } else if (config.discovery !== "" && TOKEN_ERRORS.has(code)) {
+    logger.warn("failed to bootstrap; discovery token was already used", { ...token, error });
+    logger.warn("do not reuse discovery token; generate a new one to bootstrap a cluster");
+  } else {
+    logger.warn("failed to start etcd", { error });
+  }
+  logger.fatal("discovery failed", { error });
+}
+
+const TOKEN_ERRORS: ReadonlySet<string> = new Set([
+  "bad_endpoint",
+  "cluster_full",
+  "duplicate_url",
+  "member_removed",
+  "refused_by_service",
+  "size_bad",
+  "token_unknown",
+  "value_malformed",
+]);

@@ -1,0 +1,425 @@
+/**
+ * Starts a member's listeners, bootstrap, node and APIs, and closes them in order.
+ * Source: etcd `server/embed/etcd.go` (StartEtcd, Close), `serve.go`.
+ */
+
+import type { Logger } from "#lib/log/logger.ts";
+import { Registry } from "#lib/prom-client.ts";
+import { KEYSPACE_LIMITS, SlowClientBudget } from "#lib/limits/slow-client-budget.ts";
+import { VERSION } from "#lib/version.ts";
+import { LazyUi } from "./api/ui/lazy-ui.ts";
+import { V2Api } from "./api/v2/api.ts";
+import { createV3Api, GRPC_OVERHEAD_BYTES, type V3Api } from "./api/v3/api.ts";
+import { Gateway } from "./api/v3/gateway/gateway.ts";
+import { type Bootstrap, bootstrap } from "./bootstrap/bootstrap.ts";
+import type { ClusterClient } from "./bootstrap/cluster-client.ts";
+import type { NodeConfig } from "./config/node-config.ts";
+import type { StopReason } from "./member/engine.ts";
+import { registerFeatureMetrics } from "./member/feature-metrics.ts";
+import { hasMemberData } from "./member/data/has-member-data.ts";
+import {
+  openClientListeners,
+  openMetricsListeners,
+  openPeerListeners,
+  warnOfIgnoredTls,
+} from "./member/listeners.ts";
+import { createNodeMetrics } from "./member/node-metrics.ts";
+import { isEmpty, openTlsSide } from "./member/node-tls.ts";
+import { type RunningNode, startNode } from "./member/start.ts";
+import { versionRange } from "./membership/presented-version.ts";
+import { getDowngradeEnabled, getMembers, getVersion } from "./peer/cluster-http.ts";
+import { type AuthTokens, openAuthTokens } from "./state/auth/auth-tokens.ts";
+import { loadSqlite } from "./storage/backend/sqlite-file.ts";
+import { GrpcServer } from "#wire/grpc/server.ts";
+import type { ConnectTls } from "#wire/client/dial.ts";
+import type { Listener } from "#wire/server/listener.ts";
+import { systemResolver } from "#wire/client/resolver.ts";
+import type { TlsSide } from "#wire/pki/tls.ts";
+import { formatId } from "#wire/proto/member-id.ts";
+import { acceptingDomain } from "./accepting-domain.ts";
+import { HeldConnections } from "./held-connections.ts";
+import { HeldRequests } from "./held-requests.ts";
+import type { NodeLog } from "./node-log.ts";
+
+/** The time that client requests in flight get to finish at shutdown. */
+const CLIENTS_DEADLINE_MS = 5000;
+/** This deadline is short because peers retry. */
+const PEERS_DEADLINE_MS = 500;
+
+export interface StartedMember {
+  /** Resolves when the node has stopped, for any reason. */
+  readonly stopped: Promise<StopReason>;
+  /** Transfers leadership, finishes the requests in flight, and closes everything. */
+  stop(): Promise<void>;
+}
+
+/** The result of discovery for a node that registers after the cluster is full. */
+export type ClusterFull = Extract<Bootstrap, { readonly type: "proxy" }>;
+
+/**
+ * Resolves when the member serves clients. Nothing stays open if the start fails or the cluster is full.
+ * @param signal Aborts the wait for other members.
+ * @throws RefusedError, EnvironmentError, UsageError
+ */
+export async function startMember(
+  config: NodeConfig,
+  log: NodeLog,
+  signal: AbortSignal,
+): Promise<StartedMember | ClusterFull> {
+  const lifecycle = new MemberLifecycle(config, log);
+  try {
+    return await lifecycle.run(signal);
+  } catch (error) {
+    await lifecycle.close();
+    throw error;
+  }
+}
+
+/** Tracks the parts that are open, so that a failed start and a shutdown close them in the same way. */
+class MemberLifecycle {
+  readonly #config: NodeConfig;
+  readonly #log: NodeLog;
+  readonly #logger: Logger;
+  readonly #peerListeners: Listener[] = [];
+  readonly #clientListeners: Listener[] = [];
+  /** Requests that arrived before their handlers were ready. */
+  readonly #held = { peers: new HeldRequests(), clients: new HeldRequests(), metrics: new HeldRequests() };
+  #api: V2Api | undefined = undefined;
+  readonly #calls = new HeldConnections();
+  #v3Api: V3Api | undefined = undefined;
+  #grpc: GrpcServer | undefined = undefined;
+  #node: RunningNode | undefined = undefined;
+  readonly #closing = new AbortController();
+
+  constructor(config: NodeConfig, log: NodeLog) {
+    this.#config = config;
+    this.#log = log;
+    this.#logger = log.logger.named("embed/etcd.go");
+  }
+
+  async run(signal: AbortSignal): Promise<StartedMember | ClusterFull> {
+    const config = this.#config;
+    const peerTls = await this.#openTls("peer");
+    const clientTls = await this.#openTls("client");
+    // Listen before registering, so that a port in use does not spoil a discovery token.
+    const { peers, clients, metrics } = this.#held;
+    const calls = this.#calls;
+    this.#logger.info("configuring peer listeners", { "listen-peer-urls": texts(config.listenPeerUrls) });
+    const budget = new SlowClientBudget(KEYSPACE_LIMITS, this.#logger);
+    const serving = { budget, onHttp2: calls.onHttp2, endsEmptyBodies: true, onRequest: clients.onRequest };
+    this.#peerListeners.push(
+      ...(await openPeerListeners(
+        config,
+        peerTls,
+        { onHttp2: undefined, onRequest: peers.onRequest },
+        this.#logger,
+      )),
+    );
+    this.#logger.info("configuring client listeners", {
+      "listen-client-urls": texts(config.listenClientUrls),
+    });
+    this.#clientListeners.push(...(await openClientListeners(config, clientTls, serving, this.#logger)));
+    this.#clientListeners.push(
+      ...(await openMetricsListeners(
+        config,
+        clientTls,
+        { onRequest: metrics.onRequest, budget },
+        this.#logger,
+      )),
+    );
+
+    const connectTls: ConnectTls = acceptingDomain(() => peerTls.client.options(), config);
+    // These load libraries, so they precede the wait for other members, during which quorate may be upgraded.
+    loadSqlite();
+    const tokens = this.#openTokens();
+    const isRestart = hasMemberData(config);
+    const join = config.discoveryReplace ? await import("./replace/native-join.ts") : undefined;
+    const found = isRestart
+      ? undefined
+      : await this.#bootstrap(join?.bootstrapOrReplace ?? bootstrap, connectTls, signal);
+    if (found?.type === "proxy") {
+      await this.close();
+      return found;
+    }
+    // Raft messages that arrived until now may be meant for a replaced member with the same address.
+    if (found?.isNew === false) peers.refuseHeld();
+    this.#logStart(isRestart);
+    const registry = new Registry();
+    registerFeatureMetrics(registry, config.v3.features);
+    const node = await startNode({
+      config,
+      bootstrap: () =>
+        found === undefined
+          ? Promise.reject(new Error("the write-ahead log is missing"))
+          : Promise.resolve(found),
+      peerTls: connectTls,
+      tokens,
+      registry,
+      metrics: createNodeMetrics(registry),
+      logger: this.#log.logger,
+    });
+    this.#node = node;
+    const v3Api = this.#openV3(node, tokens, registry);
+    const api = new V2Api({
+      node: node.port,
+      enableV2: config.enableV2,
+      cors: config.cors,
+      hostWhitelist: config.hostWhitelist,
+      clientCertAuth: config.clientTls.clientCertAuth,
+      registry,
+      gateway: this.#openGateway(node, v3Api),
+      ui: this.#openUi(node, v3Api),
+      setLogLevel: (level) => void this.#log.setLevel(level),
+      logger: this.#log.logger,
+    });
+    this.#api = api;
+    const grpc = this.#openGrpc(v3Api, api);
+    peers.release(node.handlePeer);
+    metrics.release(api.metricsListener);
+    this.#logServing(node);
+    if ((await readyOrEnded(node, signal)) === "ready") {
+      clients.release(api.listener);
+      calls.release((socket) => grpc.serve(socket));
+      this.#logReady();
+      void join?.finishNativeJoin(config, node.port.clusterId, this.#logger, this.#closing.signal);
+    }
+    return { stopped: this.#stopped(node), stop: () => this.#stop(node) };
+  }
+
+  /** @throws UsageError, EnvironmentError */
+  #openTokens(): AuthTokens {
+    const { authToken, authTokenTtlSeconds } = this.#config.v3;
+    const logger = this.#log.logger.named("auth/store.go");
+    return openAuthTokens(authToken, authTokenTtlSeconds, (msg, fields) => logger.warn(msg, fields));
+  }
+
+  #openV3(node: RunningNode, tokens: AuthTokens, registry: Registry): V3Api {
+    const { v3, clientTls, maxRequestBytes, metrics } = this.#config;
+    this.#v3Api = createV3Api({
+      ports: node.v3,
+      tokens,
+      clientCertAuth: clientTls.clientCertAuth,
+      bcryptCost: v3.bcryptCost,
+      maxTxnOps: v3.maxTxnOps,
+      maxRequestBytes,
+      watchProgressMs: v3.watchProgressMs,
+      quotaBytes: v3.quotaBytes,
+      stopsOnDefragment: v3.stopGrpcOnDefrag,
+      slowCallMs: v3.slowCallMs,
+      isExtensive: metrics === "extensive",
+      registry,
+      logger: this.#log.logger,
+    });
+    return this.#v3Api;
+  }
+
+  #openGateway(node: RunningNode, v3Api: V3Api): Gateway | undefined {
+    const { v3, clientTls, maxRequestBytes } = this.#config;
+    if (!v3.enableGrpcGateway) return undefined;
+    return new Gateway({
+      methods: v3Api.methods,
+      metrics: v3Api.ofMethod,
+      receiveBytesMax: maxRequestBytes + GRPC_OVERHEAD_BYTES,
+      concurrentStreamsMax: v3.maxConcurrentStreams,
+      clientCertAuth: clientTls.clientCertAuth,
+      serverVersion: () => node.v3.node.serverVersion,
+      isAuthEnabled: () => node.v3.node.machine.auth.isEnabled,
+      logger: this.#log.logger.named("api/gateway"),
+    });
+  }
+
+  #openUi(node: RunningNode, v3Api: V3Api): LazyUi {
+    return new LazyUi({
+      node: node.port,
+      v3: node.v3.node,
+      methods: v3Api.methods,
+      metrics: v3Api.ofMethod,
+      mayWrite: this.#config.uiWrite,
+      quotaBytes: this.#config.v3.quotaBytes,
+      logger: this.#log.logger.named("api/ui"),
+    });
+  }
+
+  #openGrpc(v3Api: V3Api, api: V2Api): GrpcServer {
+    const { v3, maxRequestBytes } = this.#config;
+    const { logger } = this.#log;
+    const grpc = new GrpcServer({
+      methods: v3Api.methods,
+      limits: {
+        receiveBytesMax: maxRequestBytes + GRPC_OVERHEAD_BYTES,
+        concurrentStreamsMax: v3.maxConcurrentStreams,
+      },
+      keepalive: {
+        minTimeMs: v3.grpcKeepaliveMinTimeMs,
+        intervalMs: v3.grpcKeepaliveIntervalMs,
+        timeoutMs: v3.grpcKeepaliveTimeoutMs,
+      },
+      fallback: api.listener,
+      metrics: v3Api.ofMethod,
+      logger,
+    });
+    this.#grpc = grpc;
+    return grpc;
+  }
+
+  async #openTls(which: "client" | "peer"): Promise<TlsSide> {
+    const config = this.#config;
+    const side = await openTlsSide(which, config, this.#logger);
+    const flags = which === "client" ? config.clientTls : config.peerTls;
+    const urls =
+      which === "client"
+        ? [...config.listenClientUrls, ...config.listenClientHttpUrls]
+        : config.listenPeerUrls;
+    const given = { certificate: !isEmpty(flags), clientCertAuth: flags.clientCertAuth };
+    warnOfIgnoredTls(which, urls, given, this.#logger);
+    return side;
+  }
+
+  #bootstrap(find: typeof bootstrap, tls: ConnectTls, signal: AbortSignal): Promise<Bootstrap> {
+    const client: ClusterClient = {
+      members: (url, timeoutMs) => getMembers(url, { tls, timeoutMs }),
+      version: (url, timeoutMs) => getVersion(url, { tls, timeoutMs }),
+      downgradeEnabled: (url, timeoutMs) => getDowngradeEnabled(url, { tls, timeoutMs }),
+    };
+    const logger = this.#log.logger.named("etcdserver/bootstrap.go");
+    return find(this.#config, { names: systemResolver, client, logger, signal });
+  }
+
+  #logStart(isRestart: boolean): void {
+    const config = this.#config;
+    if (isRestart && (config.discovery !== "" || config.discoveryV3 !== undefined)) {
+      this.#logger.warn(
+        "discovery token is ignored since cluster already initialized; valid logs are found",
+        { "data-dir": config.dataDir },
+      );
+    }
+    this.#logger.info("starting an etcd server", {
+      "etcd-version": versionRange(config.pinnedVersion).version,
+      "quorate-version": VERSION,
+      "node-version": process.version,
+      "member-initialized": isRestart,
+      name: config.name,
+      "data-dir": config.dataDir,
+      "wal-dir": config.walDir,
+      "force-new-cluster": config.forceNewCluster,
+      "heartbeat-interval": `${config.heartbeatMs}ms`,
+      "election-timeout": `${config.electionMs}ms`,
+      "initial-election-tick-advance": config.initialElectionTickAdvance,
+      "snapshot-count": config.snapshotCount,
+      "max-wals": config.maxWals,
+      "max-snapshots": config.maxSnapshots,
+      "snapshot-catchup-entries": config.snapshotCatchUpEntries,
+      ...this.#urls(),
+      cors: config.cors,
+      "host-whitelist": config.hostWhitelist,
+      "initial-cluster": config.initialCluster,
+      "initial-cluster-state": config.initialClusterState,
+      "initial-cluster-token": config.initialClusterToken,
+      "max-request-bytes": config.maxRequestBytes,
+      "pre-vote": config.preVote,
+      "discovery-url": config.discovery,
+      "discovery-token": config.discoveryV3?.token ?? "",
+      "discovery-endpoints": config.discoveryV3?.endpoints.join(",") ?? "",
+      "discovery-proxy": config.discoveryProxy,
+    });
+    if (config.unsafeNoFsync) {
+      this.#logger.warn("--unsafe-no-fsync: a machine crash loses data and may corrupt the cluster");
+    }
+  }
+
+  #urls(): Readonly<Record<string, readonly string[]>> {
+    const config = this.#config;
+    return {
+      "initial-advertise-peer-urls": config.advertisePeerUrls,
+      "listen-peer-urls": texts(config.listenPeerUrls),
+      "advertise-client-urls": config.advertiseClientUrls,
+      "listen-client-urls": texts(config.listenClientUrls),
+      "listen-metrics-urls": texts(config.listenMetricsUrls),
+    };
+  }
+
+  #logServing(node: RunningNode): void {
+    this.#logger.info("now serving peer/client/metrics", {
+      "local-member-id": formatId(node.port.memberId),
+      ...this.#urls(),
+    });
+    for (const address of this.#peerListeners.flatMap(({ urls }) => urls))
+      this.#logger.info("serving peer traffic", { address });
+  }
+
+  #logReady(): void {
+    const logger = this.#log.logger.named("embed/serve.go");
+    logger.info("ready to serve client requests");
+    for (const address of this.#clientListeners.flatMap(({ urls }) => urls)) {
+      const isPlaintext = address.startsWith("http:") || address.startsWith("unix:");
+      logger.info(
+        isPlaintext
+          ? "serving client traffic insecurely; this is strongly discouraged!"
+          : "serving client traffic securely",
+        { address },
+      );
+    }
+  }
+
+  /** Closes the listeners and APIs when the node stops by itself. */
+  async #stopped(node: RunningNode): Promise<StopReason> {
+    const reason = await node.stopped;
+    await this.close();
+    return reason;
+  }
+
+  async #stop(node: RunningNode): Promise<void> {
+    const { name, dataDir, advertisePeerUrls, advertiseClientUrls } = this.#config;
+    const fields = {
+      name,
+      "data-dir": dataDir,
+      "advertise-peer-urls": advertisePeerUrls,
+      "advertise-client-urls": advertiseClientUrls,
+    };
+    this.#logger.info("closing etcd server", fields);
+    // Clients go first, because their requests still need the node, and the node needs its peers.
+    await this.#closeClients();
+    await node.stop();
+    await this.close();
+    this.#logger.info("closed etcd server", fields);
+  }
+
+  async #closeClients(): Promise<void> {
+    this.#closing.abort();
+    this.#held.clients.close();
+    this.#held.metrics.close();
+    const listeners = this.#clientListeners.splice(0);
+    const closed = Promise.all(listeners.map((listener) => listener.close(CLIENTS_DEADLINE_MS)));
+    this.#calls.close();
+    const [grpc, v3Api] = [this.#grpc, this.#v3Api];
+    this.#grpc = undefined;
+    this.#v3Api = undefined;
+    const drained = grpc?.close(CLIENTS_DEADLINE_MS);
+    await v3Api?.close();
+    await this.#api?.close();
+    await Promise.all([closed, drained]);
+  }
+
+  /** Closes the clients, the node and the peers, in this order. It is safe to call repeatedly. */
+  async close(): Promise<void> {
+    await this.#closeClients();
+    this.#held.peers.close();
+    await this.#node?.stop();
+    await Promise.all(this.#peerListeners.splice(0).map((listener) => listener.close(PEERS_DEADLINE_MS)));
+  }
+}
+
+/** A node may stop before it is ready. @throws The abort reason of `signal`. */
+function readyOrEnded(node: RunningNode, signal: AbortSignal): Promise<"ready" | "ended"> {
+  return new Promise((resolve, reject) => {
+    const abort = (): void => reject(signal.reason as Error);
+    if (signal.aborted) abort();
+    signal.addEventListener("abort", abort, { once: true });
+    void node.ready.then(() => resolve("ready"));
+    void node.stopped.then(() => resolve("ended"));
+  });
+}
+
+function texts(urls: readonly { readonly text: string }[]): readonly string[] {
+  return urls.map(({ text }) => text);
+}

@@ -1,0 +1,38 @@
+import type { PeerCertificate } from "node:tls";
+import { expect, test } from "vitest";
+import { acceptingDomain } from "#node/accepting-domain.ts";
+import { createLogger } from "#lib/log/logger.ts";
+import { readNodeConfig } from "#node/config/read-node-config.ts";
+
+/** A certificate for these names, as far as the check is concerned. */
+const named = (...names: string[]): PeerCertificate =>
+  ({ subjectaltname: names.join(" ") }) as PeerCertificate;
+const checkServerIdentity = (host: string, { subjectaltname = "" }: PeerCertificate): Error | undefined =>
+  subjectaltname.split(" ").includes(host) ? undefined : new Error(`not for ${host}`);
+
+function check(host: string, certificate: PeerCertificate, ...argv: string[]): string | undefined {
+  const command = readNodeConfig(argv, {}, createLogger("fatal"), () => undefined);
+  if (command.type !== "run") throw new Error(command.type);
+  const options = acceptingDomain(
+    () => ({ rejectUnauthorized: true, checkServerIdentity }),
+    command.config,
+  )();
+  expect(options.rejectUnauthorized).toBe(true);
+  return options.checkServerIdentity?.(host, certificate)?.message;
+}
+
+const SRV = "--discovery-srv=d.test";
+
+test("found by DNS, a peer is who its host or the domain says", () => {
+  expect(check("a.d.test", named("a.d.test"), SRV)).toBeUndefined();
+  expect(check("a.d.test", named("d.test"), SRV)).toBeUndefined();
+  expect(check("a.d.test", named("b.d.test"), SRV)).toBe("not for a.d.test");
+});
+
+test.each([
+  ["otherwise", []],
+  ["with an authority of one's own", [SRV, "--peer-trusted-ca-file=ca"]],
+])("%s only its host counts", (_when, argv) => {
+  expect(check("a.d.test", named("a.d.test"), ...argv)).toBeUndefined();
+  expect(check("a.d.test", named("d.test"), ...argv)).toBe("not for a.d.test");
+});

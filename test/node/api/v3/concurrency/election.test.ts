@@ -1,0 +1,180 @@
+/** Elections, as the server holds them for clients. */
+import { expect, test } from "vitest";
+import {
+  decodeLeaderResponse,
+  encodeLeaderRequest,
+  type LeaderKey,
+} from "#wire/proto/gen/election.ts";
+import { newDeleteRangeRequest } from "#wire/proto/gen/rpc.ts";
+import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
+import { ask, openServerStream, refusalOf, TestCall, type TestStream, turns } from "../support/calls.ts";
+import { CAMPAIGN, DELETE, GRANT, LEADER, OBSERVE, PROCLAIM, RESIGN } from "../support/methods.ts";
+import { bytes, callOf, enableAuth, type Opened, openApi, text, valueOf } from "../support/open.ts";
+
+const name = bytes("e");
+
+async function openLeases(...ids: readonly bigint[]): Promise<Opened> {
+  const opened = openApi();
+  for (const id of ids) await ask(opened.api, GRANT, { id, ttl: 100 });
+  return opened;
+}
+
+async function campaign({ api }: Opened, lease: bigint, value: string, call?: TestCall): Promise<LeaderKey> {
+  const { leader } = await ask(api, CAMPAIGN, { name, lease, value: bytes(value) }, call);
+  if (leader === undefined) throw new Error("no leader");
+  return leader;
+}
+
+/** `KEY=VALUE` */
+async function leaderOf({ api }: Opened): Promise<string> {
+  const { kv } = await ask(api, LEADER, { name });
+  if (kv === undefined || "encoded" in kv) throw new Error("no leader");
+  return `${text(kv.key)}=${text(kv.value)}`;
+}
+
+test("one leads, says what it has to say, resigns, and the next one leads", async () => {
+  const opened = await openLeases(10n, 11n);
+  const { api } = opened;
+  expect(await refusalOf(ask(api, LEADER, { name }))).toBe("2 election: no leader");
+  const first = await campaign(opened, 10n, "1");
+  expect(first).toEqual({ name, key: bytes("e/a"), rev: 2, lease: 10n });
+  const second = campaign(opened, 11n, "2");
+  await turns(10);
+  expect(await leaderOf(opened)).toBe("e/a=1");
+  await ask(api, PROCLAIM, { leader: first, value: bytes("1b") });
+  expect(await leaderOf(opened)).toBe("e/a=1b");
+  await ask(api, RESIGN, { leader: first });
+  expect((await second).rev).toBe(3);
+  expect(await leaderOf(opened)).toBe("e/b=2");
+  expect(await refusalOf(ask(api, PROCLAIM, { leader: first, value: bytes("x") }))).toBe(
+    "2 election: not leader",
+  );
+  // Nothing to give up any more.
+  expect((await ask(api, RESIGN, { leader: first })).header?.revision).toBe(5);
+});
+
+test("who stands already with another value proclaims the new one", async () => {
+  const opened = await openLeases(10n);
+  const first = await campaign(opened, 10n, "1");
+  expect(await campaign(opened, 10n, "2")).toEqual(first);
+  expect(await leaderOf(opened)).toBe("e/a=2");
+});
+
+test("who goes away while waiting resigns", async () => {
+  const opened = await openLeases(10n, 11n);
+  await campaign(opened, 10n, "1");
+  const call = new TestCall(CAMPAIGN.path);
+  const waiting = refusalOf(campaign(opened, 11n, "2", call));
+  await expect.poll(() => opened.node.watches.watchCount).toBe(1);
+  call.cancel();
+  expect(await waiting).toBe("1 context canceled");
+  await expect.poll(() => valueOf(opened.api, "e/b")).toBeUndefined();
+});
+
+test("a leader has to be named, and its lease must be there", async () => {
+  const opened = await openLeases(10n);
+  const { api } = opened;
+  const missing = '2 "leader" field must be provided';
+  expect(await refusalOf(ask(api, PROCLAIM, { leader: undefined, value: name }))).toBe(missing);
+  expect(await refusalOf(ask(api, RESIGN, { leader: undefined }))).toBe(missing);
+  const leader = { ...(await campaign(opened, 10n, "1")), lease: 77n };
+  expect(await refusalOf(ask(api, PROCLAIM, { leader, value: name }))).toBe(
+    "2 etcdserver: requested lease not found",
+  );
+});
+
+const said = (stream: TestStream): readonly string[] =>
+  stream.written.splice(0).map((answer) => {
+    const { header, kv } = decodeLeaderResponse(answer);
+    if (kv === undefined || "encoded" in kv) throw new Error("no leader");
+    return `${text(kv.key)}=${text(kv.value)}@${header?.revision}`;
+  });
+
+/** Also what the hub tells of the history. */
+async function settle({ node }: Opened): Promise<void> {
+  for (let i = 0; i < 5; i += 1) {
+    await turns();
+    node.watches.catchUp();
+  }
+  await turns();
+}
+
+test("an observer gets the leader at once, and then every change", async () => {
+  const opened = await openLeases(10n, 11n);
+  const { api, node } = opened;
+  const stream = openServerStream(api, OBSERVE, encodeLeaderRequest({ name }));
+  await settle(opened);
+  expect(said(stream)).toEqual([]);
+  const first = await campaign(opened, 10n, "1");
+  await settle(opened);
+  expect(said(stream)).toEqual(["e/a=1@2"]);
+  await ask(api, PROCLAIM, { leader: first, value: bytes("1b") });
+  await settle(opened);
+  const second = campaign(opened, 11n, "2");
+  await settle(opened);
+  await ask(api, RESIGN, { leader: first });
+  await second;
+  await settle(opened);
+  expect(said(stream)).toEqual(["e/a=1b@3", "e/b=2@5"]);
+  const late = openServerStream(api, OBSERVE, encodeLeaderRequest({ name }));
+  await settle(opened);
+  expect(said(late)).toEqual(["e/b=2@5"]);
+  stream.call.cancel();
+  await api.close();
+  await settle(opened);
+  expect([late.status, node.watches.watchCount]).toEqual([RPC_ERRORS.stopped, 0]);
+});
+
+test("who observes for long keeps nothing of the leaders that are gone", async () => {
+  const opened = await openLeases(10n);
+  const stream = openServerStream(opened.api, OBSERVE, encodeLeaderRequest({ name }));
+  const counts: number[] = [];
+  for (const value of ["1", "2", "3"]) {
+    const leader = await campaign(opened, 10n, value);
+    await settle(opened);
+    await ask(opened.api, RESIGN, { leader });
+    await settle(opened);
+    counts.push(stream.call.listenerCount);
+  }
+  expect(said(stream)).toHaveLength(3);
+  expect(new Set(counts).size).toBe(1);
+});
+
+test("a slow observer gets its updates later", async () => {
+  const opened = await openLeases(10n);
+  const { api } = opened;
+  const leader = await campaign(opened, 10n, "1");
+  const stream = openServerStream(api, OBSERVE, encodeLeaderRequest({ name }));
+  stream.room = 1;
+  for (const value of ["2", "3"]) await ask(api, PROCLAIM, { leader, value: bytes(value) });
+  await settle(opened);
+  expect(stream.written.length).toBe(1);
+  stream.drain();
+  await settle(opened);
+  expect(said(stream).at(-1)).toBe("e/a=3@4");
+});
+
+test("an observer that needs a leader ends without one, and leaves no watch", async () => {
+  const opened = await openLeases(10n);
+  const { api, node } = opened;
+  await campaign(opened, 10n, "1");
+  const call = new TestCall(OBSERVE, { hasleader: "true" });
+  const stream = openServerStream(api, OBSERVE, encodeLeaderRequest({ name }), call);
+  await settle(opened);
+  expect(node.watches.watchCount).toBe(1);
+  node.leader = 0n;
+  await expect.poll(() => stream.status).toBe(RPC_ERRORS.noLeader);
+  await expect.poll(() => node.watches.watchCount).toBe(0);
+});
+
+test("an observer without permission gets an empty stream, as from etcd", async () => {
+  const opened = await openLeases(10n);
+  const { api } = opened;
+  await enableAuth(api);
+  const alice = await callOf(api, "alice", "a");
+  const stream = openServerStream(api, OBSERVE, encodeLeaderRequest({ name }), alice());
+  await expect.poll(() => stream.status).toBe("ok");
+  expect(stream.written).toEqual([]);
+  const deletion = newDeleteRangeRequest({ key: bytes("a") });
+  expect((await ask(api, DELETE, deletion, alice())).deleted).toBe(0);
+});

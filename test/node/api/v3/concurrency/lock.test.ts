@@ -1,0 +1,127 @@
+/** Locks, as the server takes them for clients. */
+import { expect, onTestFinished, test, vi } from "vitest";
+import { newPutRequest } from "#wire/proto/gen/rpc.ts";
+import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
+import { ask, refusalOf, TestCall, turns } from "../support/calls.ts";
+import { GRANT, LOCK, PUT, REVOKE, UNLOCK } from "../support/methods.ts";
+import { bytes, callOf, enableAuth, type Opened, openApi, text, valueOf } from "../support/open.ts";
+
+async function openLeases(...ids: readonly bigint[]): Promise<Opened> {
+  const opened = openApi();
+  for (const id of ids) await ask(opened.api, GRANT, { id, ttl: 100 });
+  return opened;
+}
+
+const name = bytes("l");
+
+test("who comes first has the lock, and the others wait in their order", async () => {
+  const { api } = await openLeases(10n, 11n, 12n);
+  const { key, header } = await ask(api, LOCK, { name, lease: 10n });
+  expect([text(key), header?.revision]).toEqual(["l/a", 2]);
+  expect((await ask(api, LOCK, { name, lease: 10n })).header?.revision).toBe(2);
+  const order: string[] = [];
+  const wait = async (lease: bigint): Promise<void> => {
+    const answer = await ask(api, LOCK, { name, lease });
+    order.push(`${text(answer.key)}@${answer.header?.revision}`);
+  };
+  const second = wait(11n);
+  await turns();
+  const third = wait(12n);
+  await turns(10);
+  expect(order).toEqual([]);
+  await ask(api, UNLOCK, { key });
+  await second;
+  await turns(10);
+  expect(order).toEqual(["l/b@5"]);
+  await ask(api, REVOKE, { id: 11n });
+  await third;
+  expect(order).toEqual(["l/b@5", "l/c@6"]);
+});
+
+test("who goes away while waiting does not stand in the way", async () => {
+  const { api, node } = await openLeases(10n, 11n);
+  await ask(api, LOCK, { name, lease: 10n });
+  const call = new TestCall(LOCK.path);
+  const waiting = ask(api, LOCK, { name, lease: 11n }, call);
+  await turns(10);
+  expect(await valueOf(api, "l/b")).toBe("");
+  call.cancel();
+  expect(await refusalOf(waiting)).toBe("1 context canceled");
+  expect([await valueOf(api, "l/b"), node.watches.watchCount]).toEqual([undefined, 0]);
+});
+
+test("a waiter gets a retryable error when the server stops", async () => {
+  const { api, node } = await openLeases(10n, 11n);
+  await ask(api, LOCK, { name, lease: 10n });
+  const waiting = refusalOf(ask(api, LOCK, { name, lease: 11n }));
+  await expect.poll(() => node.watches.watchCount).toBe(1);
+  await api.close();
+  expect(await waiting).toBe(`14 ${RPC_ERRORS.stopped.message}`);
+});
+
+test("a lock whose own key is gone when its turn comes is not taken", async () => {
+  const { api, node } = await openLeases(10n, 11n);
+  const { key } = await ask(api, LOCK, { name, lease: 10n });
+  const waiting = refusalOf(ask(api, LOCK, { name, lease: 11n }));
+  await expect.poll(() => node.watches.watchCount).toBe(1);
+  await ask(api, REVOKE, { id: 11n });
+  await ask(api, UNLOCK, { key });
+  expect(await waiting).toBe("2 mutex: session is expired");
+});
+
+test("without a lease one is granted that ends after the call", async () => {
+  const { api, node } = openApi();
+  const { key } = await ask(api, LOCK, { name, lease: 0n });
+  const [lease = 0n] = node.machine.lessor.list();
+  expect(text(key)).toBe(`l/${lease.toString(16)}`);
+  expect(node.machine.lessor.timeToLive(lease, performance.now())?.grantedTtl).toBe(60);
+});
+
+test("refusals are passed on without their codes, in the name of the caller", async () => {
+  const { api } = openApi();
+  expect(await refusalOf(ask(api, LOCK, { name, lease: 77n }))).toBe(
+    "2 etcdserver: requested lease not found",
+  );
+  expect(await refusalOf(ask(api, UNLOCK, { key: bytes("") }))).toBe("2 etcdserver: key is not provided");
+  await ask(api, GRANT, { id: 7n, ttl: 100 });
+  await enableAuth(api);
+  expect(await refusalOf(ask(api, LOCK, { name, lease: 7n }))).toBe("2 etcdserver: user name is empty");
+  const alice = await callOf(api, "alice", "a");
+  expect(await refusalOf(ask(api, LOCK, { name, lease: 7n }, alice()))).toBe(
+    "2 etcdserver: permission denied",
+  );
+  expect(text((await ask(api, LOCK, { name: bytes("a"), lease: 7n }, alice())).key)).toBe("a/7");
+});
+
+test("a lock waits for all keys below its name, whoever put them", async () => {
+  const { api } = await openLeases(10n);
+  await ask(api, PUT, newPutRequest({ key: bytes("l/other") }));
+  let isTaken = false;
+  const waiting = ask(api, LOCK, { name, lease: 10n }).then(() => (isTaken = true));
+  await turns(10);
+  expect(isTaken).toBe(false);
+  await ask(api, UNLOCK, { key: bytes("l/other") });
+  await waiting;
+});
+
+test("a lease that was granted for a call lives as long as the call waits", async () => {
+  const { api, node } = await openLeases(10n);
+  const { key } = await ask(api, LOCK, { name, lease: 10n });
+  vi.useFakeTimers({ toFake: ["setInterval", "clearInterval"] });
+  onTestFinished(() => {
+    vi.useRealTimers();
+  });
+  const renewed: bigint[] = [];
+  node.leaseKeepAlive = (id) => {
+    renewed.push(id);
+    return Promise.resolve(60);
+  };
+  const waiting = ask(api, LOCK, { name, lease: 0n });
+  await expect.poll(() => node.watches.watchCount).toBe(1);
+  vi.advanceTimersByTime(70_000);
+  expect(renewed).toHaveLength(3);
+  await ask(api, UNLOCK, { key });
+  await waiting;
+  vi.advanceTimersByTime(70_000);
+  expect(renewed).toHaveLength(3);
+});

@@ -1,0 +1,301 @@
+/** Streams of watches: names, answers in their order, progress, fragments, who may watch, and clients that read slowly. */
+import { expect, onTestFinished, test, vi } from "vitest";
+import {
+  decodeWatchResponse,
+  encodeWatchRequest,
+  newCompactionRequest,
+  newPutRequest,
+  newWatchCreateRequest,
+  newWatchRequest,
+  type WatchCreateRequest,
+  type WatchResponse,
+} from "#wire/proto/gen/rpc.ts";
+import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
+import { openStream, TestCall, type TestStream, turns } from "../support/calls.ts";
+import { WATCH } from "../support/methods.ts";
+import type { TestNode } from "../support/node.ts";
+import { bytes, callOf, enableAuth, type Opened, openApi, text } from "../support/open.ts";
+
+function create(stream: TestStream, key: string, more: Partial<WatchCreateRequest> = {}): void {
+  const createRequest = newWatchCreateRequest({ key: bytes(key), ...more });
+  stream.send(encodeWatchRequest(newWatchRequest({ createRequest })));
+}
+
+function cancel(stream: TestStream, watchId: number): void {
+  stream.send(encodeWatchRequest(newWatchRequest({ cancelRequest: { watchId } })));
+}
+
+function askProgress(stream: TestStream): void {
+  stream.send(encodeWatchRequest(newWatchRequest({ progressRequest: {} })));
+}
+
+function put(node: TestNode, key: string, value = ""): void {
+  node.applyNow("put", newPutRequest({ key: bytes(key), value: bytes(value) }));
+}
+
+/** Takes what was written: `ID@REVISION flags KEY=VALUE …`. */
+function said(stream: TestStream): readonly string[] {
+  return stream.written.splice(0).map((answer) => line(decodeWatchResponse(answer)));
+}
+
+function line(answer: WatchResponse): string {
+  const words = [`${answer.watchId}@${answer.header?.revision ?? "-"}`];
+  if (answer.created) words.push("created");
+  if (answer.canceled) words.push("canceled");
+  if (answer.compactRevision !== 0) words.push(`compact=${answer.compactRevision}`);
+  if (answer.cancelReason !== "") words.push(`(${answer.cancelReason})`);
+  if (answer.fragment) words.push("fragment");
+  for (const { type, kv, prevKv } of answer.events) {
+    if (kv === undefined || "encoded" in kv) throw new Error("an event without a key");
+    const before = prevKv !== undefined && "value" in prevKv ? ` was ${text(prevKv.value)}` : "";
+    words.push(type === 1 ? `-${text(kv.key)}${before}` : `${text(kv.key)}=${text(kv.value)}${before}`);
+  }
+  return words.join(" ");
+}
+
+function opened(options: Parameters<typeof openApi>[0] = {}): Opened & { readonly stream: TestStream } {
+  const api = openApi(options);
+  return { ...api, stream: openStream(api.api, WATCH) };
+}
+
+test("watches are named from 0 on, or as they ask to be", () => {
+  const { stream } = opened();
+  create(stream, "a");
+  create(stream, "a", { watchId: 1 });
+  create(stream, "a");
+  create(stream, "a", { watchId: 1 });
+  create(stream, "b", { rangeEnd: bytes("a") });
+  create(stream, "b", { rangeEnd: bytes("b") });
+  create(stream, "b", { rangeEnd: bytes("\0") });
+  cancel(stream, 9);
+  cancel(stream, 1);
+  create(stream, "a", { watchId: 1 });
+  expect(said(stream)).toEqual([
+    "0@1 created",
+    "1@1 created",
+    "2@1 created",
+    "-1@1 created canceled (mvcc: duplicate watch ID provided on the WatchStream)",
+    "-1@1 created canceled (mvcc: watcher range is empty)",
+    "-1@1 created canceled (mvcc: watcher range is empty)",
+    "3@1 created",
+    "1@1 canceled",
+    "1@1 created",
+  ]);
+});
+
+test("events are sent as they happen, and past events after the watch is created", () => {
+  const { stream, node } = opened();
+  put(node, "a", "1");
+  put(node, "a", "2");
+  create(stream, "", { rangeEnd: bytes("\0") });
+  create(stream, "a", { startRevision: 2, prevKv: true });
+  expect(said(stream)).toEqual(["0@3 created", "1@3 created"]);
+  node.watches.catchUp();
+  expect(said(stream)).toEqual(["1@3 a=1 a=2 was 1"]);
+  put(node, "b", "1");
+  put(node, "a", "3");
+  node.applyNow("deleteRange", { key: bytes("a"), rangeEnd: bytes(""), prevKv: false });
+  expect(said(stream).toSorted()).toEqual(["0@4 b=1", "0@5 a=3", "0@6 -a", "1@5 a=3 was 2", "1@6 -a was 3"]);
+  create(stream, "a", { startRevision: 2, filters: [0, 7] });
+  create(stream, "a", { startRevision: 2, filters: [1] });
+  while (node.watches.catchUp());
+  expect(said(stream)).toEqual(["2@6 created", "3@6 created", "2@6 -a", "3@6 a=1 a=2 a=3"]);
+});
+
+test("a watch of what is compacted says so, and keeps its name until it is cancelled", () => {
+  const { stream, node } = opened();
+  put(node, "a", "1");
+  put(node, "a", "2");
+  node.applyNow("compaction", newCompactionRequest({ revision: 3 }));
+  create(stream, "a", { startRevision: 2 });
+  create(stream, "a", { startRevision: 3 });
+  node.watches.catchUp();
+  expect(said(stream)).toEqual(["0@3 created", "1@3 created", "0@0 canceled compact=3", "1@3 a=2"]);
+  askProgress(stream);
+  expect(said(stream)).toEqual([]);
+  cancel(stream, 0);
+  askProgress(stream);
+  expect(said(stream)).toEqual(["0@3 canceled", "-1@3"]);
+});
+
+test("progress is sent when all watches of the stream have seen all there is", () => {
+  const { stream, node } = opened();
+  askProgress(stream);
+  expect(said(stream)).toEqual([]);
+  put(node, "a", "1");
+  create(stream, "a", { startRevision: 1 });
+  askProgress(stream);
+  expect(said(stream)).toEqual(["0@2 created"]);
+  node.watches.catchUp();
+  askProgress(stream);
+  expect(said(stream)).toEqual(["0@2 a=1", "-1@2"]);
+});
+
+test("a watch from before the first revision is refused as compacted", () => {
+  const { stream } = opened();
+  create(stream, "a", { startRevision: -1 });
+  expect(said(stream)).toEqual([
+    "-1@1 created canceled (etcdserver: mvcc: required revision has been compacted)",
+  ]);
+});
+
+test("a watch of a later revision has no progress before that", () => {
+  const { stream, node } = opened();
+  create(stream, "a", { startRevision: 3 });
+  askProgress(stream);
+  put(node, "a", "1");
+  askProgress(stream);
+  expect(said(stream)).toEqual(["0@1 created"]);
+  put(node, "a", "2");
+  askProgress(stream);
+  expect(said(stream)).toEqual(["0@3 a=2", "-1@3"]);
+});
+
+test("progress notifications are sent only while a watch is idle", () => {
+  vi.useFakeTimers();
+  onTestFinished(() => {
+    vi.useRealTimers();
+  });
+  const { stream, node } = opened({ watchProgressMs: 1000 });
+  create(stream, "a", { progressNotify: true });
+  create(stream, "a");
+  put(node, "b");
+  // With a tenth that is drawn by lot.
+  vi.advanceTimersByTime(1100);
+  put(node, "a");
+  expect(said(stream)).toEqual(["0@1 created", "1@1 created", "0@2", "0@3 a=", "1@3 a="]);
+  vi.advanceTimersByTime(1100);
+  expect(said(stream)).toEqual([]);
+  vi.advanceTimersByTime(1100);
+  expect(said(stream)).toEqual(["0@3"]);
+  cancel(stream, 0);
+  vi.advanceTimersByTime(5000);
+  expect(said(stream)).toEqual(["0@3 canceled"]);
+});
+
+test("large responses are fragmented only on request", () => {
+  // 512 KiB are taken beyond it.
+  const { stream, node } = opened({ maxRequestBytes: 0 });
+  const value = "x".repeat(200 * 1024);
+  const requestPut = (key: string): object => newPutRequest({ key: bytes(key), value: bytes(value) });
+  create(stream, "a", { rangeEnd: bytes("b"), fragment: true });
+  create(stream, "a", { rangeEnd: bytes("b") });
+  said(stream);
+  const success = ["a1", "a2", "a3", "a4", "a5"].map((key) => ({
+    requestRange: undefined,
+    requestPut: requestPut(key) as ReturnType<typeof newPutRequest>,
+    requestDeleteRange: undefined,
+    requestTxn: undefined,
+  }));
+  node.applyNow("txn", { compare: [], success, failure: [] });
+  const keysOf = (answer: string): string => answer.replaceAll(/=x+/g, "");
+  expect(said(stream).map(keysOf)).toEqual([
+    "0@2 fragment a1 a2",
+    "0@2 fragment a3 a4",
+    "0@2 a5",
+    "1@2 a1 a2 a3 a4 a5",
+  ]);
+  put(node, "a1", "y".repeat(600 * 1024));
+  expect(said(stream).map((answer) => answer.slice(0, 14))).toEqual(["0@3 a1=yyyyyyy", "1@3 a1=yyyyyyy"]);
+});
+
+test("a client that reads slowly gets all events later, and its requests are paused meanwhile", () => {
+  const { stream, node } = opened();
+  create(stream, "a");
+  said(stream);
+  stream.room = 2;
+  for (const value of ["1", "2", "3", "4"]) put(node, "a", value);
+  create(stream, "b");
+  expect(said(stream)).toEqual(["0@2 a=1", "0@3 a=2"]);
+  expect(stream.isPaused).toBe(true);
+  node.watches.catchUp();
+  expect(said(stream)).toEqual([]);
+  stream.drain();
+  expect(stream.isPaused).toBe(false);
+  node.watches.catchUp();
+  expect(said(stream)).toEqual(["1@5 created", "0@5 a=3 a=4"]);
+});
+
+test("only who may read keys may watch them, and all of them", async () => {
+  const { api, node, stream } = opened();
+  await enableAuth(api);
+  create(stream, "a");
+  const denied = "rpc error: code = PermissionDenied desc = etcdserver: permission denied";
+  const { revision } = node.machine.kv;
+  expect(said(stream)).toEqual([
+    `-1@${revision} created canceled (rpc error: code = InvalidArgument desc = etcdserver: user name is empty)`,
+  ]);
+  const ofAlice = openStream(api, WATCH, (await callOf(api, "alice", "a"))());
+  create(ofAlice, "a", { rangeEnd: bytes("b") });
+  create(ofAlice, "a", { rangeEnd: bytes("\0") });
+  create(ofAlice, "");
+  expect(said(ofAlice)).toEqual([
+    `0@${revision} created`,
+    `-1@${revision} created canceled (${denied})`,
+    `-1@${revision} created canceled (${denied})`,
+  ]);
+  const ofNobody = openStream(api, WATCH, new TestCall(WATCH, { token: "abc.1" }));
+  create(ofNobody, "a");
+  expect(said(ofNobody)).toEqual([
+    `-1@${revision} created canceled (rpc error: code = Unauthenticated desc = etcdserver: invalid auth token)`,
+  ]);
+});
+
+test("requests wait while it is not known who asks, and keep their order", async () => {
+  const { api, node } = openApi();
+  await enableAuth(api);
+  // About an entry that this member has not applied.
+  const stream = openStream(api, WATCH, new TestCall(WATCH, { token: `abc.${node.applied + 5}` }));
+  create(stream, "a");
+  create(stream, "b");
+  expect([said(stream), stream.isPaused]).toEqual([[], true]);
+  await turns();
+  expect(said(stream).map((answer) => answer.split(" ")[0])).toEqual(["-1@1", "-1@1"]);
+});
+
+test("a stream that ends takes its watches with it", async () => {
+  const { api, node, stream, registry } = opened();
+  create(stream, "a");
+  create(stream, "b");
+  expect(node.watches.watchCount).toBe(2);
+  expect(await registry.getSingleMetricAsString("etcd_debugging_mvcc_watch_stream_total")).toContain(
+    "total 1",
+  );
+  stream.call.cancel();
+  expect(node.watches.watchCount).toBe(0);
+  put(node, "a");
+  expect(said(stream)).toEqual(["0@1 created", "1@1 created"]);
+  const other = openStream(api, WATCH);
+  create(other, "a");
+  await api.close();
+  expect([other.status, node.watches.watchCount]).toEqual([RPC_ERRORS.stopped, 0]);
+  expect(await registry.getSingleMetricAsString("etcd_debugging_mvcc_watch_stream_total")).toContain(
+    "total 0",
+  );
+});
+
+test("a client that needs a leader is let go when there has been none for a while", async () => {
+  const { api, node } = openApi();
+  const patient = openStream(api, WATCH);
+  const needy = openStream(api, WATCH, new TestCall(WATCH, { hasleader: "true" }));
+  node.leader = 0n;
+  await expect.poll(() => needy.status).toBe(RPC_ERRORS.noLeader);
+  expect(patient.status).toBeUndefined();
+  expect(() => openStream(api, WATCH, new TestCall(WATCH, { hasleader: "true" }))).toThrow(
+    RPC_ERRORS.noLeader,
+  );
+});
+
+test("beyond the memory limit only small streams get watches, until others are cancelled or closed", () => {
+  const { api, stream } = opened({ watchBytesMax: 10_000 });
+  const other = openStream(api, WATCH);
+  const isRefused = (on: TestStream, keyBytes: number): boolean => {
+    create(on, "k".repeat(keyBytes));
+    return said(on).join().includes("too many watches");
+  };
+  expect([isRefused(stream, 8500), isRefused(stream, 1), isRefused(other, 1)]).toEqual([false, true, false]);
+  cancel(stream, 0);
+  expect([isRefused(stream, 7000), isRefused(other, 7000)]).toEqual([false, true]);
+  stream.call.cancel();
+  expect(isRefused(other, 7000)).toBe(false);
+});

@@ -1,0 +1,54 @@
+import { IncomingMessage, ServerResponse } from "node:http";
+import { Socket } from "node:net";
+import { expect, test } from "vitest";
+import { HeldRequests } from "#node/held-requests.ts";
+
+function exchange(): { readonly incoming: IncomingMessage; readonly outgoing: ServerResponse } {
+  const incoming = new IncomingMessage(new Socket());
+  return { incoming, outgoing: new ServerResponse(incoming) };
+}
+
+test("requests wait for their handler, in order, and later ones go straight to it", () => {
+  const held = new HeldRequests();
+  const [first, second, later] = [exchange(), exchange(), exchange()];
+  held.onRequest(first.incoming, first.outgoing);
+  held.onRequest(second.incoming, second.outgoing);
+  const handled: ServerResponse[] = [];
+  held.release((_incoming, outgoing) => handled.push(outgoing));
+  expect(handled).toEqual([first.outgoing, second.outgoing]);
+  held.onRequest(later.incoming, later.outgoing);
+  expect(handled).toHaveLength(3);
+});
+
+test("who has gone meanwhile is forgotten", () => {
+  const held = new HeldRequests();
+  const [gone, stays] = [exchange(), exchange()];
+  held.onRequest(gone.incoming, gone.outgoing);
+  held.onRequest(stays.incoming, stays.outgoing);
+  gone.outgoing.emit("close");
+  const handled: ServerResponse[] = [];
+  held.release((_incoming, outgoing) => handled.push(outgoing));
+  expect(handled).toEqual([stays.outgoing]);
+});
+
+test("more than a thousand do not wait", () => {
+  const held = new HeldRequests();
+  const all = Array.from({ length: 1025 }, exchange);
+  for (const { incoming, outgoing } of all) held.onRequest(incoming, outgoing);
+  expect(all.map(({ outgoing }) => outgoing.statusCode).filter((status) => status === 503)).toHaveLength(1);
+  expect(all.at(-1)?.outgoing.statusCode).toBe(503);
+});
+
+test("closing answers with 503, unless the requests were released", () => {
+  const held = new HeldRequests();
+  const [waits, later, served] = [exchange(), exchange(), exchange()];
+  held.onRequest(waits.incoming, waits.outgoing);
+  held.close();
+  held.onRequest(later.incoming, later.outgoing);
+  expect([waits, later].map(({ outgoing }) => outgoing.statusCode)).toEqual([503, 503]);
+  const other = new HeldRequests();
+  other.release(() => undefined);
+  other.close();
+  other.onRequest(served.incoming, served.outgoing);
+  expect(served.outgoing.headersSent).toBe(false);
+});

@@ -1,0 +1,28 @@
+/** The v3 part of a data directory, on real files; how members use it is in `v3-port.test.ts`. */
+import { readdirSync } from "node:fs";
+import { writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { silentLogger } from "#lib/log/logger.ts";
+import { Databases } from "#node/member/data/databases.ts";
+import { newPutRequest } from "#wire/proto/gen/rpc.ts";
+import { V3_OPTIONS } from "#test/support/v3-state.ts";
+import { temporaryFolder } from "#test/node/storage/wal/support/logs.ts";
+
+test("one that was put in place while the member stopped, and that nobody took over, is closed with it", async () => {
+  const folder = temporaryFolder();
+  const databases = new Databases({ folder, logger: silentLogger }, V3_OPTIONS);
+  const { kv, backend } = await databases.open({ isNew: true, snapshotIndex: 0 }, 0);
+  const key = new Uint8Array([107]);
+  kv.put(newPutRequest({ key }));
+  backend.setConsistentIndex(9, 1);
+  const view = backend.takeView();
+  const { chunks } = await view.bboltFile();
+  await writeFile(join(folder, "0000000000000009.snap.db"), chunks);
+  view.close();
+  await databases.install(9);
+  await backend.close();
+  await databases.close();
+  // SQLite's log goes with the last who has the file open.
+  expect(readdirSync(folder)).toEqual(["v3-0000000000000002.sqlite"]);
+});

@@ -1,0 +1,60 @@
+import * as fc from "fast-check";
+import { expect, test } from "vitest";
+import { MessageDecoder, MessageEncoder } from "#node/peer/streams/message-stream.ts";
+import { type Message, MessageType, message } from "#raft/message.ts";
+import { anyMessage, cut, frameOf, heartbeatOf, isRefusal, refusalOf, take } from "../support/codec.ts";
+
+const MIB = 1024 * 1024;
+/** The frame that an idle stream of etcd 3.4.23 and 3.5.16 carries every 5/3 s. */
+const LINK_HEARTBEAT = "000000000000001e08081000180020002800300040004a0a12080a0228001000180050005800";
+
+test("the heartbeat of the link is etcd's to the byte, and nobody hears of it", () => {
+  expect(Buffer.from(heartbeatOf(new MessageEncoder())).toString("hex")).toBe(LINK_HEARTBEAT);
+  const decoder = new MessageDecoder(MIB);
+  decoder.push(Buffer.from(LINK_HEARTBEAT.repeat(2), "hex"));
+  expect(decoder.next()).toBeUndefined();
+});
+
+test("a frame is a length and a message", () => {
+  const m = message(MessageType.heartbeat, 0x7bn, 0x1c8n, 5, { commit: 6 });
+  const frame = Buffer.from(frameOf(new MessageEncoder(), m)).toString("hex");
+  const envelope = "0810c803187b2005280030004006";
+  expect(frame).toBe(`000000000000001f08${envelope}4a0a12080a0228001000180050005800`);
+});
+
+test("messages come out as they went in, however the bytes are cut", () => {
+  fc.assert(
+    fc.property(fc.array(anyMessage, { maxLength: 8 }), fc.array(fc.nat(60)), (messages, cuts) => {
+      const encoder = new MessageEncoder();
+      const frames = messages.flatMap((m) => [frameOf(encoder, m), heartbeatOf(encoder)]);
+      const decoder = new MessageDecoder(MIB);
+      const decoded: Message[] = [];
+      for (const chunk of cut(frames, cuts)) {
+        decoder.push(chunk);
+        decoded.push(...take(decoder));
+      }
+      expect(decoded).toEqual(messages);
+    }),
+  );
+});
+
+test.for(["0000000000100001", "ffffffffffffffff", "8000000000000000"])(
+  "a length of 0x%s ends the stream before anything is kept for it",
+  (length) => {
+    const decoder = new MessageDecoder(MIB);
+    decoder.push(Buffer.from(length, "hex"));
+    expect(() => decoder.next()).toThrow(/a message of \d+ bytes exceeds the limit of 1048576/);
+  },
+);
+
+test("whatever comes, it is messages, a wait for more, or a refusal", () => {
+  fc.assert(
+    fc.property(fc.uint8Array({ maxLength: 300 }), fc.nat(40), (bytes, length) => {
+      const decoder = new MessageDecoder(MIB);
+      decoder.push(Uint8Array.of(0, 0, 0, 0, 0, 0, 0, length));
+      decoder.push(bytes);
+      expect(refusalOf(decoder)).toSatisfy(isRefusal);
+    }),
+    { numRuns: 2_000 },
+  );
+});

@@ -1,0 +1,143 @@
+import * as fc from "fast-check";
+import { expect, test } from "vitest";
+import { MsgAppDecoder, MsgAppEncoder } from "#node/peer/streams/msgapp-stream.ts";
+import { type Entry, type Message, MessageType, message, NO_BYTES } from "#raft/message.ts";
+import { encodeMessage } from "#raft/raftpb.ts";
+import { cut, frameOf, heartbeatOf, isRefusal, refusalOf, take } from "../support/codec.ts";
+
+const MIB = 1024 * 1024;
+const LOCAL = 2n;
+const REMOTE = 1n;
+const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString("hex");
+
+function entry(index: number, data = NO_BYTES, term = 3): Entry {
+  return { type: 0, term, index, data };
+}
+
+function append(index: number, entries: readonly Entry[], fields: Partial<Message> = {}): Message {
+  const { term = 3, logTerm = 3, commit = 0 } = fields;
+  return message(MessageType.app, REMOTE, LOCAL, term, { logTerm, index, entries, commit });
+}
+
+const decoderOf = (): MsgAppDecoder => new MsgAppDecoder(LOCAL, REMOTE, MIB);
+
+test("the first append is a whole message; those that follow from it name only their entries and the commit", () => {
+  const encoder = new MsgAppEncoder();
+  const first = append(6, [entry(7)]);
+  expect(hex(frameOf(encoder, first))).toBe(`020000000000000026${hex(encodeMessage(first))}`);
+  expect(hex(frameOf(encoder, append(7, [entry(8, Uint8Array.of(0xaa))], { commit: 7 })))).toBe(
+    ["01", "0000000000000001", "0000000000000009", "0800100318082201aa", "0000000000000007"].join(""),
+  );
+  // A commit index that moved, and nothing else.
+  expect(hex(frameOf(encoder, append(8, [], { commit: 8 })))).toBe(`01${"0".repeat(16)}0000000000000008`);
+  expect(hex(heartbeatOf(encoder))).toBe("00");
+});
+
+test.for([
+  ["an index that does not follow", append(9, [])],
+  ["a later term", append(7, [], { term: 4 })],
+  ["an entry before it of another term", append(7, [], { logTerm: 2 })],
+] as const)("a whole message again after %s", ([, m]) => {
+  const encoder = new MsgAppEncoder();
+  frameOf(encoder, append(6, [entry(7)]));
+  expect(frameOf(encoder, m)[0]).toBe(2);
+});
+
+test("the very first entry of a log needs no whole message: both ends begin at term 0, index 0", () => {
+  const m = message(MessageType.app, REMOTE, LOCAL, 0, { entries: [entry(1, NO_BYTES, 0)] });
+  const frame = frameOf(new MsgAppEncoder(), m);
+  expect(frame[0]).toBe(1);
+  const decoder = decoderOf();
+  decoder.push(frame);
+  expect(decoder.next()).toEqual(m);
+});
+
+/** Appends as a leader sends them: most follow each other, some do not. */
+const anyAppends = fc
+  .array(
+    fc.record({
+      jump: fc.option(fc.nat(1_000), { freq: 5 }),
+      nextTerm: fc.boolean(),
+      sizes: fc.array(fc.nat(30), { maxLength: 5 }),
+    }),
+    { maxLength: 12 },
+  )
+  .map((steps) => {
+    let index = 0;
+    let term = 1;
+    let logTerm = 0;
+    return steps.map(({ jump, nextTerm, sizes }) => {
+      if (jump !== null) index = jump;
+      if (nextTerm) term += 1;
+      const entries = sizes.map((size, at) => entry(index + 1 + at, new Uint8Array(size).fill(at), term));
+      const m = append(index, entries, { term, logTerm, commit: index });
+      index += entries.length;
+      if (entries.length > 0) logTerm = term;
+      return m;
+    });
+  });
+
+test("appends come out as they went in, however the bytes are cut", () => {
+  fc.assert(
+    fc.property(anyAppends, fc.array(fc.nat(40)), (appends, cuts) => {
+      const encoder = new MsgAppEncoder();
+      const frames = appends.flatMap((m) => [frameOf(encoder, m), heartbeatOf(encoder)]);
+      const decoder = decoderOf();
+      const decoded: Message[] = [];
+      for (const chunk of cut(frames, cuts)) {
+        decoder.push(chunk);
+        decoded.push(...take(decoder));
+      }
+      expect(decoded).toEqual(appends);
+    }),
+  );
+});
+
+test.for([
+  ["an unknown kind", "03", /unknown frame kind 3/],
+  ["more entries than an append can have", "010000000000040001", /262145 entries in one append/],
+  ["entries without end", "01ffffffffffffffff", /entries in one append/],
+  ["an entry that is too long", "0100000000000000010000000000100000", /a message of 1048584 bytes/],
+  ["a length without end", "02ffffffffffffffff", /a message of \d+ bytes/],
+  ["an invalid entry", "010000000000000001000000000000000108", /malformed entry/],
+  ["a commit index beyond all", `01${"0".repeat(16)}ffffffffffffffff`, /commit index/],
+  [
+    "a message of another type",
+    `02000000000000001e${hex(encodeMessage(message(8, 1n, 2n, 1)))}`,
+    /type 8 in an append stream/,
+  ],
+] as const)("%s ends the stream", ([, bytes, why]) => {
+  const decoder = decoderOf();
+  decoder.push(Buffer.from(bytes, "hex"));
+  expect(() => take(decoder)).toThrow(why);
+});
+
+test("the bound on bytes is one on all entries of an append together", () => {
+  const decoder = new MsgAppDecoder(LOCAL, REMOTE, 100);
+  const encoder = new MsgAppEncoder();
+  frameOf(encoder, append(6, [entry(7)]));
+  decoder.push(frameOf(encoder, append(7, [entry(8, new Uint8Array(50)), entry(9, new Uint8Array(50))])));
+  expect(() => take(decoder)).toThrow("exceeds the limit of 100");
+});
+
+test("whatever comes, it is appends, a wait for more, or a refusal", () => {
+  const kinds = fc.constantFrom(0, 1, 2, 3);
+  const small = fc.constantFrom([0, 0, 0, 0, 0, 0, 0, 1], [0, 0, 0, 0, 0, 0, 0, 6], [0, 0, 0, 0, 0, 4, 0, 0]);
+  const anyBytes = fc
+    .array(
+      fc.oneof(
+        kinds.map((kind) => [kind]),
+        small,
+        fc.array(fc.nat(255), { maxLength: 6 }),
+      ),
+    )
+    .map((parts) => Uint8Array.from(parts.flat()));
+  fc.assert(
+    fc.property(anyBytes, (bytes) => {
+      const decoder = decoderOf();
+      decoder.push(bytes);
+      expect(refusalOf(decoder)).toSatisfy(isRefusal);
+    }),
+    { numRuns: 5_000 },
+  );
+});

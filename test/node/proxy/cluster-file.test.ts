@@ -1,0 +1,52 @@
+/** The proxy's saved peer URLs. */
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+import { ClusterFile } from "#node/proxy/cluster-file.ts";
+
+function newFolder(): string {
+  const folder = mkdtempSync(join(tmpdir(), "quorate-proxy-"));
+  onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
+  return join(folder, "proxy");
+}
+
+test("as etcd writes it, readable by nobody else", async () => {
+  const folder = newFolder();
+  const file = new ClusterFile(folder);
+  expect(file.read()).toBeUndefined();
+  await file.write(["http://a:1", "http://b:1"]);
+  expect(readFileSync(join(folder, "cluster"), "utf8")).toBe('{"PeerURLs":["http://a:1","http://b:1"]}');
+  expect(statSync(join(folder, "cluster")).mode & 0o777).toBe(0o600);
+  expect(statSync(folder).mode & 0o777).toBe(0o700);
+  expect(existsSync(join(folder, "cluster.bak"))).toBe(false);
+  expect(new ClusterFile(folder).read()).toEqual(["http://a:1", "http://b:1"]);
+});
+
+test("what it holds already is not written again", async () => {
+  const folder = newFolder();
+  const file = new ClusterFile(folder);
+  await file.write(["http://a:1"]);
+  const { ino } = statSync(file.path);
+  await file.write(["http://a:1"]);
+  expect(statSync(file.path).ino).toBe(ino);
+  await file.write(["http://b:1"]);
+  expect(statSync(file.path).ino).not.toBe(ino);
+});
+
+test.each(["", "nonsense", "null", "{}", '{"PeerURLs":[]}', '{"PeerURLs":[1]}', '{"PeerURLs":"http://a:1"}'])(
+  "what is no list of URLs is refused, and what to do is said: %s",
+  (text) => {
+    const folder = newFolder();
+    const file = new ClusterFile(folder);
+    writeFileSync(file.path, text);
+    expect(() => file.read()).toThrow(`cannot use ${file.path}: remove it`);
+  },
+);
+
+test("what cannot be written is named", async () => {
+  const folder = newFolder();
+  const file = new ClusterFile(folder);
+  mkdirSync(`${file.path}.bak`);
+  await expect(file.write(["http://a:1"])).rejects.toThrow(`cannot write ${file.path} (EISDIR`);
+});

@@ -1,0 +1,124 @@
+/** The order of members, and those that are passed over. */
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { createLogger, silentLogger } from "#lib/log/logger.ts";
+import { Endpoints, type EndpointsOptions } from "#node/proxy/endpoints.ts";
+
+beforeEach(() => {
+  vi.useFakeTimers();
+});
+afterEach(() => {
+  vi.useRealTimers();
+});
+
+const M = ["http://10.0.0.1:1", "http://10.0.0.2:1", "http://10.0.0.3:1"];
+
+/** A cluster that answers what `urls` holds. */
+async function open(options: Partial<EndpointsOptions> = {}): Promise<{
+  endpoints: Endpoints;
+  asked: () => number;
+  answer: (urls: readonly string[] | undefined) => void;
+}> {
+  let count = 0;
+  let urls: readonly string[] | undefined = M;
+  const endpoints = await Endpoints.open({
+    fetchUrls: () => {
+      count++;
+      return Promise.resolve(urls);
+    },
+    refreshIntervalMs: 30_000,
+    failureWaitMs: 5_000,
+    logger: silentLogger,
+    random: () => 0.999,
+    ...options,
+  });
+  return {
+    endpoints,
+    asked: () => count,
+    answer: (now) => {
+      urls = now;
+    },
+  };
+}
+
+const urlsOf = (endpoints: Endpoints): string[] => endpoints.available().map(({ url }) => url.text);
+
+test("members are shuffled at each refresh", async () => {
+  const numbers = [0.999, 0.999, 0, 0];
+  const { endpoints, asked } = await open({ random: () => numbers.shift() ?? 0 });
+  expect(urlsOf(endpoints)).toEqual(M);
+  await vi.advanceTimersByTimeAsync(30_000);
+  expect(asked()).toBe(2);
+  expect(urlsOf(endpoints)).toEqual([M[1], M[2], M[0]]);
+  endpoints.close();
+});
+
+test("one that failed is passed over for a while, and no longer after a refresh", async () => {
+  const lines: string[] = [];
+  const logger = createLogger("info", (line) => lines.push((JSON.parse(line) as { msg: string }).msg));
+  const { endpoints } = await open({ logger });
+  const [first] = endpoints.available();
+  first?.fail();
+  first?.fail();
+  expect(urlsOf(endpoints)).toEqual(M.slice(1));
+  await vi.advanceTimersByTimeAsync(4_999);
+  expect(urlsOf(endpoints)).toEqual(M.slice(1));
+  await vi.advanceTimersByTimeAsync(1);
+  expect(urlsOf(endpoints)).toEqual(M);
+  expect(lines).toEqual([
+    "endpoints found",
+    "marked endpoint unavailable",
+    "marked endpoint available, to retest connectivity",
+  ]);
+  endpoints.available()[1]?.fail();
+  await vi.advanceTimersByTimeAsync(25_000);
+  expect(urlsOf(endpoints)).toEqual(M);
+  endpoints.close();
+});
+
+test("without endpoints, it refreshes every second unless a short interval is set", async () => {
+  for (const [refreshIntervalMs, times] of [
+    [30_000, 4],
+    [20_000, 1],
+  ] as const) {
+    const { endpoints, asked, answer } = await open({ refreshIntervalMs });
+    answer([]);
+    await vi.advanceTimersByTimeAsync(refreshIntervalMs);
+    expect(urlsOf(endpoints)).toEqual([]);
+    const before = asked();
+    await vi.advanceTimersByTimeAsync(4_000);
+    expect(asked() - before).toBe(times === 1 ? 0 : times);
+    answer(M);
+    await vi.advanceTimersByTimeAsync(refreshIntervalMs);
+    expect(urlsOf(endpoints)).toEqual(M);
+    endpoints.close();
+  }
+});
+
+test("when nobody can be asked, what was known stays", async () => {
+  const { endpoints, answer } = await open();
+  answer(undefined);
+  await vi.advanceTimersByTimeAsync(60_000);
+  expect(urlsOf(endpoints)).toEqual(M);
+  endpoints.close();
+});
+
+test("what is no URL is left out", async () => {
+  const lines: string[] = [];
+  const { endpoints } = await open({
+    fetchUrls: () => Promise.resolve(["", "http://nowhere", ...M]),
+    logger: createLogger("info", (line) => lines.push(line)),
+  });
+  expect(urlsOf(endpoints)).toEqual(M);
+  expect(lines.filter((line) => line.includes("upstream URL invalid"))).toHaveLength(2);
+  endpoints.close();
+});
+
+test("closed, it asks no more", async () => {
+  const { endpoints, asked } = await open();
+  endpoints.available()[0]?.fail();
+  endpoints.close();
+  expect(vi.getTimerCount()).toBe(0);
+  endpoints.available()[0]?.fail();
+  expect(vi.getTimerCount()).toBe(0);
+  expect(asked()).toBe(1);
+});

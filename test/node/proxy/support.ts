@@ -1,0 +1,144 @@
+/** Members that answer as the test wants, and a proxy in front of them. */
+import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
+import { type AddressInfo, connect, type Socket } from "node:net";
+import { onTestFinished } from "vitest";
+import { silentLogger } from "#lib/log/logger.ts";
+import { HostAndOriginPolicy } from "#node/api/http/host-and-origin.ts";
+import type { Endpoint } from "#node/proxy/endpoints.ts";
+import { createHandler } from "#node/proxy/handler.ts";
+import { createProxyMetrics, type ProxyMetrics } from "#node/proxy/metrics.ts";
+import { createForward } from "#node/proxy/reverse.ts";
+import { Tunnels } from "#node/proxy/tunnel.ts";
+import { Upstream, type UpstreamOptions } from "#node/proxy/upstream.ts";
+import { dialTarget } from "#wire/client/dial-target.ts";
+import { Listener } from "#wire/server/listener.ts";
+import { freePort } from "#test/support/ports.ts";
+
+export interface FakeMember {
+  readonly url: string;
+  readonly server: Server;
+  /** The requests received. */
+  readonly seen: { readonly line: string; readonly headers: readonly string[]; readonly body: string }[];
+  readonly sockets: Set<Socket>;
+}
+
+export async function openMember(
+  answer: (incoming: IncomingMessage, outgoing: ServerResponse) => void,
+): Promise<FakeMember> {
+  const seen: FakeMember["seen"] = [];
+  const sockets = new Set<Socket>();
+  const server = createServer((incoming, outgoing) => {
+    const chunks: Buffer[] = [];
+    incoming.on("data", (chunk: Buffer) => chunks.push(chunk));
+    incoming.on("end", () => {
+      const line = `${incoming.method} ${incoming.url}`;
+      seen.push({ line, headers: incoming.rawHeaders, body: Buffer.concat(chunks).toString() });
+      answer(incoming, outgoing);
+    });
+  });
+  server.on("connection", (socket: Socket) => {
+    sockets.add(socket);
+    socket.once("close", () => sockets.delete(socket));
+  });
+  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
+  onTestFinished(() => {
+    server.closeAllConnections();
+    server.close();
+  });
+  return { url: `http://127.0.0.1:${(server.address() as AddressInfo).port}`, server, seen, sockets };
+}
+
+/** Nobody listens there. */
+export async function deadUrl(): Promise<string> {
+  return `http://127.0.0.1:${await freePort()}`;
+}
+
+export interface TestProxy {
+  readonly url: string;
+  readonly port: number;
+  readonly metrics: ProxyMetrics;
+  readonly tunnels: Tunnels;
+  /** Members that failed, in order. */
+  readonly failed: string[];
+}
+
+export interface TestProxyOptions extends Partial<Omit<UpstreamOptions, "tls">> {
+  readonly isReadonly?: boolean;
+}
+
+export async function openProxy(urls: readonly string[], options: TestProxyOptions = {}): Promise<TestProxy> {
+  const failed: string[] = [];
+  const endpoints = {
+    available: (): Endpoint[] =>
+      urls
+        .filter((url) => !failed.includes(url))
+        .map((text) => {
+          const url = dialTarget(text);
+          if (url === undefined) throw new Error(text);
+          return { url, fail: () => failed.push(text) };
+        }),
+  };
+  const { isReadonly = false } = options;
+  const tls = { options: () => ({}) };
+  const timeouts = { dialTimeoutMs: 30_000, writeTimeoutMs: 60_000, readTimeoutMs: 0, ...options };
+  const upstream = new Upstream({ tls, ...timeouts });
+  const metrics = createProxyMetrics();
+  const tunnels = new Tunnels({
+    endpoints,
+    upstream,
+    isReadonly,
+    logger: silentLogger,
+  });
+  const onRequest = createHandler({
+    forward: createForward({ endpoints, upstream, metrics, logger: silentLogger }),
+    endpoints,
+    access: new HostAndOriginPolicy(["*"], []),
+    metrics,
+    isReadonly,
+    logger: silentLogger,
+  });
+  const listener = await Listener.open({
+    address: { host: "127.0.0.1", port: 0 },
+    namedBy: "--test",
+    plain: true,
+    tls: undefined,
+    limits: {
+      headerBytesMax: 16_384,
+      headerCountMax: 100,
+      connectionsMax: 100,
+      headersMs: 10_000,
+      requestMs: 10_000,
+      checkMs: 1000,
+      keepAliveMs: 10_000,
+      stalledMs: 0,
+      readMs: 0,
+      writeMs: 0,
+    },
+    onRequest,
+    onHttp2: tunnels.take,
+    onRejected: () => undefined,
+    logger: silentLogger,
+  });
+  onTestFinished(async () => {
+    tunnels.close();
+    upstream.close();
+    await listener.close(0);
+  });
+  const [url = ""] = listener.urls;
+  return { url, port: Number(new URL(url).port), metrics, tunnels, failed };
+}
+
+/** Writes bytes and reads until the other side closes. */
+export async function exchange(port: number, bytes: string): Promise<string> {
+  const socket = connect(port, "127.0.0.1");
+  onTestFinished(() => {
+    socket.destroy();
+  });
+  let text = "";
+  socket.setEncoding("latin1").on("data", (chunk: string) => {
+    text += chunk;
+  });
+  socket.on("error", () => undefined);
+  socket.write(bytes, "latin1");
+  return new Promise((resolve) => socket.once("close", () => resolve(text)));
+}

@@ -1,0 +1,180 @@
+import * as fc from "fast-check";
+import { expect, test } from "vitest";
+import { decideJoin, type Newcomer, sharesUrl, votersOf } from "#node/replace/decide-join.ts";
+import {
+  type Liveness,
+  type Observation,
+  observe,
+  type TimedSurvey,
+} from "#node/replace/liveness.ts";
+import type { PeerTraffic } from "#node/replace/peer-traffic.ts";
+import type { Member } from "#node/membership/member.ts";
+
+const AFTER_MS = 2000;
+const ALIVE: Liveness = { type: "alive", reason: "answers" };
+const UNKNOWN: Liveness = { type: "unknown", reason: "is unknown" };
+const silent = (ms: number): Liveness => ({ type: "silent", sinceMs: -ms });
+const DEAD = silent(AFTER_MS);
+
+const member = (at: number, isLearner = false): Member => ({
+  id: BigInt(at),
+  name: `m${at}`,
+  peerUrls: [`url${at}`],
+  clientUrls: [],
+  isLearner,
+});
+const newcomer = (changes: Partial<Newcomer> = {}): Newcomer => ({
+  ...member(9),
+  size: 3,
+  replaceAfterMs: AFTER_MS,
+  ...changes,
+});
+
+function observation(states: readonly Liveness[], learner = -1): Observation {
+  const members = states.map((_, at) => member(at, at === learner));
+  return {
+    members,
+    record: undefined,
+    answering: new Set(members.filter((_, at) => states[at] === ALIVE).map(({ id }) => id)),
+    listening: new Set(),
+    traffic: new Map(),
+    hasLearners: true,
+    startMs: 0,
+    endMs: 0,
+    liveness: new Map(states.map((state, at) => [BigInt(at), state])),
+  };
+}
+
+function outcome(self: Newcomer, seen: Observation, isAddRefused = false): string {
+  const decision = decideJoin(self, seen, isAddRefused);
+  return "member" in decision ? `${decision.type} ${decision.member.name}` : decision.type;
+}
+
+test.for<[string, Partial<Newcomer>, Liveness[], string]>([
+  ["nobody is dead", {}, [ALIVE], "full"],
+  ["the silence is too short", {}, [silent(AFTER_MS - 1)], "wait"],
+  ["evidence is missing", {}, [UNKNOWN], "wait"],
+  ["one member is gone longest", {}, [DEAD, silent(9000), ALIVE], "remove m1"],
+  ["a dead member has our name", { name: "m0" }, [DEAD, silent(9000), ALIVE], "remove m0"],
+  ["a dead member has our address", { peerUrls: ["url0"] }, [DEAD, silent(9000), ALIVE], "remove m0"],
+  ["our own member has only just died", { name: "m0" }, [silent(1), DEAD, ALIVE], "wait"],
+  ["a live member has our name", { name: "m0", size: 5 }, [ALIVE], "full"],
+  ["the token was resized", { size: 5 }, [ALIVE], "add"],
+])("the decision when %s", ([, self, states, expected]) => {
+  expect(outcome(newcomer(self), observation([...states, ALIVE, ALIVE]))).toBe(expected);
+});
+
+test("a vacancy is filled first, unless the cluster refuses that or has no learners", () => {
+  const [self, seen] = [newcomer({ size: 5 }), observation([DEAD, ALIVE, ALIVE, ALIVE])];
+  expect(outcome(self, seen)).toBe("add");
+  expect(outcome(self, seen, true)).toBe("remove m0");
+  expect(outcome(self, { ...seen, hasLearners: false })).toBe("remove m0");
+});
+
+test("an operator's learner is not promoted", () => {
+  const seen = observation([ALIVE, ALIVE, ALIVE], 0);
+  expect(outcome(newcomer(), seen)).toBe("wait");
+  expect(outcome(newcomer(), { ...seen, record: { ...member(0), step: "promote", voters: 0 } })).toBe(
+    "promote m0",
+  );
+});
+
+test("failed heartbeats order the members that died before the observation", () => {
+  const leader = { isLeader: true, receivedBytes: new Map(), sendFailures: new Map([[1n, 70]]) };
+  const seen = { ...observation([DEAD, DEAD, ALIVE, ALIVE, ALIVE]), traffic: new Map([[2n, leader]]) };
+  expect(outcome(newcomer(), seen)).toBe("remove m1");
+});
+
+const situations = fc.record({
+  self: fc
+    .tuple(fc.nat(12), fc.nat(12), fc.nat(7))
+    .map(([name, url, size]) => newcomer({ name: `m${name}`, peerUrls: [`url${url}`], size })),
+  seen: fc
+    .tuple(
+      fc.array(fc.constantFrom(ALIVE, ALIVE, UNKNOWN, DEAD, silent(1), silent(9000)), { maxLength: 7 }),
+      fc.nat(12),
+    )
+    .map(([states, learner]) => observation(states, learner)),
+  isAddRefused: fc.boolean(),
+});
+
+test("a machine is added only to a vacancy, without a learner or a member of its name or address", () => {
+  const property = fc.property(situations, ({ self, seen, isAddRefused }) => {
+    fc.pre(outcome(self, seen, isAddRefused) === "add");
+    expect(votersOf(seen).length).toBeLessThan(self.size);
+    expect(
+      seen.members.filter((each) => each.isLearner || each.name === self.name || sharesUrl(each, self)),
+    ).toEqual([]);
+  });
+  fc.assert(property, { numRuns: 300 });
+});
+
+test("a voter is removed only after the full silence, and while no learner is joining", () => {
+  const property = fc.property(situations, ({ self, seen, isAddRefused }) => {
+    const decision = decideJoin(self, seen, isAddRefused);
+    fc.pre(decision.type === "remove" && !decision.member.isLearner);
+    expect([DEAD, silent(9000)]).toContainEqual(seen.liveness.get(decision.member.id));
+    expect(votersOf(seen)).toEqual(seen.members);
+  });
+  fc.assert(property, { numRuns: 300 });
+});
+
+const DOUBTS = [
+  "answers",
+  "listens",
+  "leaderHears",
+  "followerHears",
+  "noMetrics",
+  "noCounters",
+  "gap",
+] as const;
+
+/** Surveys a cluster once a second. Member 1 leads, and member 0 is silent except for the given doubts. */
+function surveys(doubts: readonly ((typeof DOUBTS)[number] | undefined)[], clockMs: number): TimedSurvey[] {
+  return doubts.map((doubt, at) => {
+    const count = (wanted: typeof doubt): number =>
+      doubts.slice(0, at + 1).filter((each) => each === wanted).length;
+    const witness = (isLeader: boolean, bytes: number): PeerTraffic => ({
+      isLeader,
+      receivedBytes: new Map(
+        doubt === "noCounters"
+          ? []
+          : [
+              [0n, bytes],
+              [isLeader ? 2n : 1n, at + 1],
+            ],
+      ),
+      sendFailures: new Map(),
+    });
+    const traffic = new Map([[2n, witness(false, count("followerHears"))]]);
+    if (doubt !== "noMetrics") traffic.set(1n, witness(true, count("leaderHears")));
+    const startMs = clockMs + at * 1000 + count("gap") * 60_000;
+    const listening = new Set(doubt === "listens" ? [0n] : []);
+    return {
+      ...observation([doubt === "answers" ? ALIVE : UNKNOWN, ALIVE, ALIVE]),
+      listening,
+      traffic,
+      startMs,
+      endMs: startMs,
+    };
+  });
+}
+
+test("any doubt restarts the observation, and silence then ends it, on any clock", () => {
+  const doubt = fc.constantFrom(...DOUBTS);
+  const property = fc.property(
+    fc.array(fc.option(doubt, { nil: undefined, freq: 2 })),
+    doubt,
+    fc.integer(),
+    (history, last, clockMs) => {
+      const after = (seconds: number): string | undefined => {
+        const all = surveys([...history, last, ...Array.from({ length: seconds }, () => undefined)], clockMs);
+        const seen = all.reduce<Observation | undefined>(observe, undefined);
+        return seen && outcome(newcomer(), seen);
+      };
+      expect([after(0), after(1)]).not.toContain("remove m0");
+      expect(after(3)).toBe("remove m0");
+    },
+  );
+  fc.assert(property, { numRuns: 300 });
+});

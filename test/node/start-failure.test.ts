@@ -1,0 +1,55 @@
+import { expect, test } from "vitest";
+import { logStartFailure } from "#node/start-failure.ts";
+import { EnvironmentError, RefusedError } from "#lib/errors.ts";
+import { createLogger } from "#lib/log/logger.ts";
+import { readNodeConfig } from "#node/config/read-node-config.ts";
+
+function tell(error: Error, ...argv: string[]): readonly string[] {
+  const command = readNodeConfig(argv, {}, createLogger("fatal"), () => undefined);
+  if (command.type !== "run") throw new Error(command.type);
+  const lines: string[] = [];
+  const logger = createLogger("debug", (line) => {
+    const { level, msg } = JSON.parse(line) as { level: string; msg: string };
+    lines.push(`${level}: ${msg}`);
+  });
+  logStartFailure(error, command.config, logger);
+  return lines;
+}
+
+const TOKEN = "--discovery=http://d/t";
+
+test.each([
+  [
+    "duplicate_id",
+    [
+      "warn: member has been registered with discovery service",
+      "warn: but could not find valid cluster configuration",
+      "warn: check data dir if previous bootstrap succeeded",
+      "warn: or use a new discovery token if previous bootstrap failed",
+    ],
+  ],
+  [
+    "duplicate_name",
+    [
+      "warn: member with duplicated name has already been registered",
+      "warn: cURL the discovery token URL for details",
+      "warn: do not reuse discovery token; generate a new one to bootstrap a cluster",
+    ],
+  ],
+  [
+    "cluster_full",
+    [
+      "warn: failed to bootstrap; discovery token was already used",
+      "warn: do not reuse discovery token; generate a new one to bootstrap a cluster",
+    ],
+  ],
+  ["local_name", ["warn: failed to start etcd"]],
+])("%s with a token has etcd's lines", (code, lines) => {
+  expect(tell(new RefusedError(code, "x"), TOKEN)).toEqual([...lines, "fatal: discovery failed"]);
+});
+
+test("without a token, or for the machine's reasons, it is only said to have failed", () => {
+  const plain = ["warn: failed to start etcd", "fatal: discovery failed"];
+  expect(tell(new RefusedError("duplicate_name", "x"))).toEqual(plain);
+  expect(tell(new EnvironmentError("address_in_use", "x"), TOKEN)).toEqual(plain);
+});

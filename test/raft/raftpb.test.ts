@@ -1,0 +1,190 @@
+import * as fc from "fast-check";
+import { describe, expect, test } from "vitest";
+import { InvariantError, RefusedError } from "#lib/errors.ts";
+import type { ConfState } from "#raft/conf.ts";
+import {
+  EMPTY_HARD_STATE,
+  type Entry,
+  EntryType,
+  entrySize,
+  type Message,
+  MessageType,
+  message,
+  type Snapshot,
+} from "#raft/message.ts";
+import {
+  decodeConfState,
+  decodeEntry,
+  decodeHardState,
+  decodeMessage,
+  decodeSnapshot,
+  encodeConfState,
+  encodeEntry,
+  encodeHardState,
+  encodeMessage,
+  encodeSnapshot,
+  messageSize,
+} from "#raft/raftpb.ts";
+
+const hex = (data: Uint8Array): string => Buffer.from(data).toString("hex");
+/** Hex with blanks between its parts. */
+const plain = (text: string): string => text.replaceAll(" ", "");
+const bytes = (text: string): Uint8Array => new Uint8Array(Buffer.from(text.replaceAll(" ", ""), "hex"));
+
+const uint64 = fc.bigInt({ min: 0n, max: 2n ** 64n - 1n });
+const safe = fc.oneof(fc.nat(300), fc.maxSafeNat());
+const data = fc.uint8Array({ maxLength: 300 });
+const ids = fc.array(uint64, { maxLength: 4 });
+const entry: fc.Arbitrary<Entry> = fc.record({
+  type: fc.constantFrom(EntryType.normal, EntryType.confChange, EntryType.confChangeV2),
+  term: safe,
+  index: safe,
+  data,
+});
+const confState: fc.Arbitrary<ConfState> = fc.record({
+  voters: ids,
+  votersOutgoing: ids,
+  learners: ids,
+  learnersNext: ids,
+  autoLeave: fc.boolean(),
+});
+const snapshot: fc.Arbitrary<Snapshot> = fc.record({ index: safe, term: safe, confState, data });
+const travelling = Object.values(MessageType).filter((type) => type <= MessageType.preVoteResp);
+const anyMessage: fc.Arbitrary<Message> = fc
+  .record({
+    type: fc.constantFrom(...travelling),
+    from: uint64,
+    to: uint64,
+    term: safe,
+    fields: fc.record({
+      logTerm: safe,
+      index: safe,
+      entries: fc.array(entry, { maxLength: 4 }),
+      commit: safe,
+      snapshot: fc.option(
+        snapshot.filter(({ index }) => index > 0),
+        { nil: undefined },
+      ),
+      reject: fc.boolean(),
+      rejectHint: safe,
+      context: data,
+    }),
+  })
+  .map(({ type, from, to, term, fields }) => message(type, from, to, term, fields));
+
+/** Bytes that etcd wrote. */
+describe("golden bytes", () => {
+  test("an entry without data, and with", () => {
+    const empty: Entry = { type: EntryType.normal, term: 2, index: 2, data: bytes("") };
+    expect(hex(encodeEntry(empty))).toBe("080010021802");
+    expect(hex(encodeEntry({ ...empty, type: EntryType.confChange, data: bytes("0102") }))).toBe(
+      "08011002180222020102",
+    );
+    // Go tells no bytes from none at all; the log does not.
+    expect(decodeEntry(bytes("0800 1002 1802 2200"))).toEqual(empty);
+  });
+
+  test("a hard state", () => {
+    const state = { term: 2, vote: 300n, commit: 38 };
+    expect(hex(encodeHardState(state))).toBe("080210ac021826");
+    expect(hex(encodeHardState(EMPTY_HARD_STATE))).toBe("080010001800");
+  });
+
+  test("a configuration: each id is a field of its own", () => {
+    const state = { voters: [1n, 300n], votersOutgoing: [4n], learners: [2n], learnersNext: [5n] };
+    expect(hex(encodeConfState({ ...state, autoLeave: true }))).toBe(
+      "0801 08ac02 1002 1804 2005 2801".replaceAll(" ", ""),
+    );
+  });
+
+  test("a snapshot, the smallest and one with data", () => {
+    const nobody = { voters: [], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false };
+    expect(hex(encodeSnapshot({ index: 0, term: 0, confState: nobody, data: bytes("") }))).toBe(
+      "12080a02280010001800",
+    );
+    const some = { index: 5, term: 2, confState: { ...nobody, voters: [1n] }, data: bytes("7b7d") };
+    expect(hex(encodeSnapshot(some))).toBe(plain("0a027b7d 120a0a040801280010051802"));
+  });
+
+  test("the heartbeat that keeps a stream alive, and one between members", () => {
+    const idle = message(MessageType.heartbeat, 0n, 0n, 0);
+    const idleBytes = plain("080810001800200028003000 4000 4a0a12080a0228001000180050005800");
+    expect(hex(encodeMessage(idle))).toBe(idleBytes);
+    expect(encodeMessage(idle)).toHaveLength(30);
+    expect(decodeMessage(bytes(idleBytes))).toEqual(idle);
+    const beat = message(MessageType.heartbeat, 3n, 2n, 2, { commit: 6, context: bytes("0000000000000007") });
+    expect(hex(encodeMessage(beat))).toBe(
+      plain("080810021803200228003000 4006 4a0a12080a0228001000180050005800 62080000000000000007"),
+    );
+  });
+});
+
+describe("what is written is read again, in as many bytes as were foretold", () => {
+  test("entries", () => {
+    fc.assert(
+      fc.property(entry, (given) => {
+        const written = encodeEntry(given);
+        expect(written).toHaveLength(entrySize(given));
+        expect(decodeEntry(written)).toEqual(given);
+      }),
+    );
+  });
+
+  test("hard states, configurations, snapshots", () => {
+    fc.assert(
+      fc.property(safe, uint64, safe, snapshot, (term, vote, commit, given) => {
+        expect(decodeHardState(encodeHardState({ term, vote, commit }))).toEqual({ term, vote, commit });
+        expect(decodeConfState(encodeConfState(given.confState))).toEqual(given.confState);
+        expect(decodeSnapshot(encodeSnapshot(given))).toEqual(given);
+      }),
+    );
+  });
+
+  test("messages", () => {
+    fc.assert(
+      fc.property(anyMessage, (given) => {
+        const written = encodeMessage(given);
+        expect(written).toHaveLength(messageSize(given));
+        expect(decodeMessage(written)).toEqual(given);
+      }),
+    );
+  });
+});
+
+describe("what does not belong is refused", () => {
+  test.each([
+    ["a message of a type that stays on the machine", () => decodeMessage(bytes("0813")), "unknown type 19"],
+    ["an entry of an unknown type", () => decodeEntry(bytes("0803")), "malformed entry: unknown type 3"],
+    ["an index beyond all logs", () => decodeEntry(bytes("188080808080808010")), "field 3 is beyond 2^53"],
+    ["a term beyond all terms", () => decodeMessage(bytes("20ffffffffffffffffff01")), "field 4 is beyond"],
+    ["an invalid entry in it", () => decodeMessage(bytes("3a020803")), "malformed entry"],
+    ["metadata that is no message", () => decodeSnapshot(bytes("1005")), "field 2 is not bytes"],
+  ])("%s", (_, read, reason) => {
+    expect(read).toThrow(RefusedError);
+    expect(read).toThrow(reason);
+  });
+
+  test("a message for a thread of this machine has no bytes", () => {
+    expect(() => encodeMessage(message(MessageType.storageAppend, 1n, 2n, 1))).toThrow(InvariantError);
+  });
+
+  test("any bytes are read or refused, also those of a message with one byte changed or its end missing", () => {
+    const outcome = (given: Uint8Array): unknown => {
+      try {
+        return decodeMessage(given);
+      } catch (error) {
+        return error instanceof RefusedError ? "refused" : error;
+      }
+    };
+    fc.assert(
+      fc.property(anyMessage, fc.nat(), fc.nat(255), (given, place, byte) => {
+        const written = encodeMessage(given);
+        const changed = written.slice();
+        changed[place % changed.length] = byte;
+        expect(outcome(changed)).not.toBeInstanceOf(Error);
+        expect(outcome(written.subarray(0, place % written.length))).not.toBeInstanceOf(Error);
+      }),
+      { numRuns: 2000 },
+    );
+  });
+});
