@@ -6,7 +6,7 @@ import { TestSummary } from "./scripts/test-summary.ts";
 import { importsFile } from "./test/support/imports-file.ts";
 
 const INTEROP = "test/{interop,browser}/**/*.test.ts";
-const ATTACKS = "test/attacks/*.test.ts";
+const ATTACKS = "test/system/attacks/*.test.ts";
 /** Code that measures or changes its whole process, which other test files must therefore not share. */
 const PROCESS_WIDE =
   /memoryUsage|getHeap|expose-gc|cpuUsage|EventLoopDelay|process\.on|setServers|name-servers|WATCHDOG_USEC/;
@@ -22,7 +22,7 @@ const mocked = filesMatching(/\bvi\.mock\(/);
 const isolated = [
   // These files are short but run for a long time. In this project they start early enough not to finish last.
   "test/{sim,fuzz}/**/*.test.ts",
-  "test/discovery/torture.test.ts",
+  "test/stress/torture/torture.test.ts",
   // These files leave a large heap, which would slow down garbage collection for later files.
   "test/**/{fuzz,crash,member-value,member-json}.test.ts",
   ...filesMatching(PROCESS_WIDE),
@@ -37,7 +37,7 @@ const ONE_STORE = [
   // These test other programs.
   "test/interop/{deploy,doctor,documents,replacement,versions}/**",
   "test/interop/{node-*,differences,discover,join-command,link-local,page-commands}.test.ts",
-  "test/browser/documentation.test.ts",
+  "test/system/browser/documentation.test.ts",
   "test/{attacks,bench,node,tools,wire}/**",
 ];
 /** The files that run a second time, with the registry in etcd. */

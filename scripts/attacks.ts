@@ -1,9 +1,9 @@
-/** `npm run attacks`: runs the attacks of test/attacks and prints their effect on an ordinary client. */
+/** `npm run attacks`: runs the attacks of test/system/attacks and prints their effect on an ordinary client. */
 import { UsageError } from "#lib/errors.ts";
 import { describeFlags, integer, text } from "#lib/flags/flags.ts";
 import { parseFlags } from "#lib/flags/parse.ts";
-import { ATTACKS } from "#test/attacks/attacks.ts";
-import { measureAttack } from "#test/attacks/measure-attack.ts";
+import { ATTACKS } from "#test/system/attacks/attacks.ts";
+import { measureAttack } from "#test/system/attacks/measure-attack.ts";
 import { runMain } from "./run-main.ts";
 
 const MEDIAN_RATIO_MAX = 3;

@@ -1,7 +1,7 @@
 /**
  * `npm run differential -- --api v3 --seed 7 --requests 5000`: sends the same generated requests to a real etcd and
  * another server, and exits with 1 if a response differs. The reference is etcd 3.4 for v2
- * (test/interop/v2-differential) and etcd 3.5 for v3 (test/interop/v3-differential).
+ * (test/interop/v2/differential) and etcd 3.5 for v3 (test/interop/v3/differential).
  */
 
 import { UsageError } from "#lib/errors.ts";
@@ -13,18 +13,18 @@ import {
   etcd35,
   type Found,
   quorateNode,
-} from "#test/interop/support/binaries.ts";
-import { Lab } from "#test/interop/support/lab.ts";
-import { ETCD_35, QUORATE } from "#test/interop/v2-differential/known.ts";
-import { DifferenceError, type Known } from "#test/interop/v2-differential/lockstep.ts";
-import { type RunOptions, runDifferential } from "#test/interop/v2-differential/run.ts";
-import { startServer } from "#test/interop/v2-differential/servers.ts";
+} from "#test/support/lab/binaries.ts";
+import { Lab } from "#test/support/lab/lab.ts";
+import { ETCD_35, QUORATE } from "#test/interop/v2/differential/known.ts";
+import { DifferenceError, type Known } from "#test/interop/v2/differential/lockstep.ts";
+import { type RunOptions, runDifferential } from "#test/interop/v2/differential/run.ts";
+import { startServer } from "#test/interop/v2/differential/servers.ts";
 import {
   runGenerated,
   shrink,
   DifferenceError as V3DifferenceError,
-} from "#test/interop/v3-differential/run.ts";
-import { openPair } from "#test/interop/v3-differential/servers.ts";
+} from "#test/interop/v3/differential/run.ts";
+import { openPair } from "#test/interop/v3/differential/servers.ts";
 import { runMain } from "./run-main.ts";
 
 const SUBJECTS: Readonly<Record<string, readonly [binaries: Found<EtcdBinaries>, known: readonly Known[]]>> =

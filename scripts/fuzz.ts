@@ -1,11 +1,11 @@
 /**
- * `npm run fuzz -- --minutes N`: runs the fuzzers of test/fuzz in turn, with a new seed for each round. The first finding
+ * `npm run fuzz -- --minutes N`: runs the fuzzers of test/stress/fuzz in turn, with a new seed for each round. The first finding
  * ends the run with exit code 1 and the command that repeats it.
  */
 import { randomInt } from "node:crypto";
 import { choice, describeFlags, integer } from "#lib/flags/flags.ts";
 import { parseFlags, refuseArguments } from "#lib/flags/parse.ts";
-import { FUZZERS } from "#test/fuzz/fuzzers.ts";
+import { FUZZERS } from "#test/stress/fuzz/fuzzers.ts";
 import { runMain } from "./run-main.ts";
 
 const PREFIX = "QUORATE_FUZZ_";

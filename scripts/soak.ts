@@ -1,30 +1,30 @@
 /**
- * `npm run soak -- --api v3 --minutes 10`: runs real clusters under load and faults (test/interop/node-faults,
- * test/interop/v3-faults). Exits with 1 if the clients' history is not linearizable. With `--of registry`, it runs the
- * highly available discovery service instead (test/interop/registry-faults). With `--of replacement`, it replaces machines
- * (test/interop/replacement).
+ * `npm run soak -- --api v3 --minutes 10`: runs real clusters under load and faults (test/system/node-faults,
+ * test/system/v3-faults). Exits with 1 if the clients' history is not linearizable. With `--of registry`, it runs the
+ * highly available discovery service instead (test/system/registry-faults). With `--of replacement`, it replaces machines
+ * (test/system/replacement).
  */
 import { join } from "node:path";
 import { UsageError } from "#lib/errors.ts";
 import { choice, describeFlags, integer, list, text } from "#lib/flags/flags.ts";
 import { parseFlags } from "#lib/flags/parse.ts";
-import { seededRandom } from "#test/discovery/torture/random.ts";
-import { Faults } from "#test/interop/node-faults/faults.ts";
-import { type FaultReport, runFaults } from "#test/interop/node-faults/run.ts";
-import { launchRegistryFaults, registryFaultsNeed } from "#test/interop/registry-faults/launch.ts";
-import { soakReplacement } from "#test/interop/replacement/soak.ts";
+import { seededRandom } from "#test/stress/torture/random.ts";
+import { Faults } from "#test/system/node-faults/faults.ts";
+import { type FaultReport, runFaults } from "#test/system/node-faults/run.ts";
+import { launchRegistryFaults, registryFaultsNeed } from "#test/system/registry-faults/launch.ts";
+import { soakReplacement } from "#test/system/replacement/soak.ts";
 import {
   type EtcdBinaries,
   etcd34,
   etcd35,
   type Found,
   quorateNode,
-} from "#test/interop/support/binaries.ts";
-import { Cluster } from "#test/interop/support/cluster.ts";
-import { Lab } from "#test/interop/support/lab.ts";
-import { flagsOf } from "#test/interop/v3-faults/flags.ts";
-import { runV3Faults } from "#test/interop/v3-faults/run.ts";
-import { replace, shareLife } from "#test/interop/v3-faults/shared-life.ts";
+} from "#test/support/lab/binaries.ts";
+import { Cluster } from "#test/support/lab/cluster.ts";
+import { Lab } from "#test/support/lab/lab.ts";
+import { flagsOf } from "#test/system/v3-faults/flags.ts";
+import { runV3Faults } from "#test/system/v3-faults/run.ts";
+import { replace, shareLife } from "#test/system/v3-faults/shared-life.ts";
 import { runMain } from "./run-main.ts";
 
 const KINDS: Readonly<Record<string, Found<EtcdBinaries>>> = {
@@ -66,7 +66,7 @@ const FLAGS = {
     ),
     only: text("The one replacement run to make, such as mixed", "", "NAME"),
     api: text("What the load asks for", "v2", "v2 | v3"),
-    story: text("What happens to them: see test/interop/v3-faults/shared-life.ts", "faults", "faults | life"),
+    story: text("What happens to them: see test/system/v3-faults/shared-life.ts", "faults", "faults | life"),
     minutes: integer("How long in all", 2, 1, 100_000),
     seconds: integer("Of them for one cluster", 30, 1, 100_000),
     seed: integer("The first seed", 1, 0, Number.MAX_SAFE_INTEGER),

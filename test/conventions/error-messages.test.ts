@@ -1,6 +1,6 @@
 /** Checks the messages that docs/troubleshoot/errors.md lists, and the pages that doctor recommends. */
 import { expect, test } from "vitest";
-import { typedIn } from "../interop/support/typed.ts";
+import { typedIn } from "../support/lab/typed.ts";
 import { read, tracked } from "./support/files.ts";
 
 const messages = read("docs/troubleshoot/errors.md").match(/(?<=^### `).+(?=`$)/gm) ?? [];
@@ -11,9 +11,9 @@ test("every listed message is in quorate's code or is reproduced by a test", () 
   // Doctor and comments only quote messages.
   const lines = [
     ...sources.filter((file) => !isDoctor(file)).map(read),
-    ...typedIn(read("test/interop/documents/error-messages.md")).map(({ expected }) => expected),
+    ...typedIn(read("test/system/documents/error-messages.md")).map(({ expected }) => expected),
     // This test reproduces etcd's TLS alerts.
-    read("test/interop/node-tls.test.ts"),
+    read("test/interop/node/node-tls.test.ts"),
   ]
     .flatMap((text) => text.split("\n"))
     .filter((line) => !/^\s*(?:\/[/*]|\*)/.test(line));

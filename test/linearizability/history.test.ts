@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { seededRandom } from "../discovery/torture/random.ts";
+import { seededRandom } from "../stress/torture/random.ts";
 import { isPossible } from "./brute-force.ts";
 import { checkHistory, type Operation } from "./history.ts";
 import { makeHistory, mutate } from "./make-history.ts";

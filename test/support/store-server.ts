@@ -1,8 +1,8 @@
 /** Starts the server that all tests of a vitest project share as their store: etcd if it is installed, or else a quorate node. */
 import { join } from "node:path";
 import type { TestProject } from "vitest/node";
-import { findProgram } from "../interop/support/binaries.ts";
-import { Lab } from "../interop/support/lab.ts";
+import { findProgram } from "./lab/binaries.ts";
+import { Lab } from "./lab/lab.ts";
 import { freePort } from "./ports.ts";
 
 const QUORATE = join(import.meta.dirname, "../../bin/quorate");

@@ -1,7 +1,7 @@
 /** `quorate ctl` as a program that starts at once: for tests that type many lines. */
 import { chmodSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import type { Lab } from "../support/lab.ts";
+import type { Lab } from "#test/support/lab/lab.ts";
 
 const QUORATE = join(import.meta.dirname, "../../../bin/quorate");
 /** These commands need a real process, because they get signals, start programs or use relative paths. */

@@ -1,6 +1,6 @@
 /** The checker must accept the history of a sequential store, and detect mutations of it. */
 import { expect, test } from "vitest";
-import { type Random, seededRandom } from "#test/discovery/torture/random.ts";
+import { type Random, seededRandom } from "#test/stress/torture/random.ts";
 import {
   checkOperations,
   checkWatch,

@@ -12,7 +12,7 @@ import {
   newWatchRequest,
 } from "#wire/proto/gen/rpc.ts";
 import { Code } from "#wire/proto/rpc-error.ts";
-import { grpcCalls } from "#test/attacks/traffic.ts";
+import { grpcCalls } from "#test/system/attacks/traffic.ts";
 import { connectWebSocket } from "#test/support/web-socket.ts";
 import { openProxy } from "../proxy/support.ts";
 import { data, message } from "#test/wire/grpc/support/frames.ts";

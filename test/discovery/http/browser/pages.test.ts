@@ -1,4 +1,4 @@
-/** Browsers get pages, and other clients are unaffected. test/browser covers appearance and live updates. */
+/** Browsers get pages, and other clients are unaffected. test/system/browser covers appearance and live updates. */
 import { expect, test } from "vitest";
 import { memberIdOf } from "#discovery/rules/member-id.ts";
 import { EnvironmentError } from "#lib/errors.ts";

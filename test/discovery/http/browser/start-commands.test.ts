@@ -1,4 +1,4 @@
-/** The commands that a cluster's page gives, as text. That they work is seen in test/browser. */
+/** The commands that a cluster's page gives, as text. That they work is seen in test/system/browser. */
 import { expect, test } from "vitest";
 import type { Cluster, MemberId } from "#discovery/rules/cluster.ts";
 import { startCommands } from "#discovery/http/browser/start-commands.ts";

@@ -1,4 +1,4 @@
-/** The node's pages over a cluster of one member in memory: who sees and changes what. How they look: test/browser. */
+/** The node's pages over a cluster of one member in memory: who sees and changes what. How they look: test/system/browser. */
 import { once } from "node:events";
 import { connect as connectHttp2, createServer as createHttp2Server } from "node:http2";
 import type { AddressInfo } from "node:net";

@@ -1,4 +1,4 @@
-/** Replays responses recorded from etcd 3.4; `test/interop/api-transcripts.test.ts` asks a real one again. */
+/** Replays responses recorded from etcd 3.4; `test/interop/v2/api-transcripts.test.ts` asks a real one again. */
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";

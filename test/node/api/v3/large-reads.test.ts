@@ -3,7 +3,7 @@ import { connect } from "node:http2";
 import { expect, onTestFinished, test } from "vitest";
 import { Setting } from "#wire/grpc/http2/http2.ts";
 import * as rpc from "#wire/proto/gen/rpc.ts";
-import { grpcCalls } from "#test/attacks/traffic.ts";
+import { grpcCalls } from "#test/system/attacks/traffic.ts";
 import {
   data,
   headers,

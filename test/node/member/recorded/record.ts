@@ -5,9 +5,9 @@ import { createServer, request } from "node:http";
 import { dirname, join } from "node:path";
 import { pipeline } from "node:stream";
 import { gzipSync } from "node:zlib";
-import { type EtcdBinaries, etcd36, etcd37 } from "#test/interop/support/binaries.ts";
-import { agreedVersion, etcdctl, type Member, READY, startMember } from "#test/interop/support/etcd.ts";
-import { Lab } from "#test/interop/support/lab.ts";
+import { type EtcdBinaries, etcd36, etcd37 } from "#test/support/lab/binaries.ts";
+import { agreedVersion, etcdctl, type Member, READY, startMember } from "#test/support/lab/etcd.ts";
+import { Lab } from "#test/support/lab/lab.ts";
 
 /** The replaying node dials these addresses, so no other test may use them. */
 const [LEADER, LEARNER] = ["127.17.0.1", "127.17.0.2"] as const;

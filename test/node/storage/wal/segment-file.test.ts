@@ -1,4 +1,4 @@
-/** etcd's lock is of the kind that SQLite takes; that an etcd keeps off is in `test/interop/wal.test.ts`. */
+/** etcd's lock is of the kind that SQLite takes; that an etcd keeps off is in `test/interop/node/wal.test.ts`. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";

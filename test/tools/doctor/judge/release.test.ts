@@ -1,6 +1,6 @@
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { etcd36, etcd37 } from "#test/interop/support/binaries.ts";
+import { etcd36, etcd37 } from "#test/support/lab/binaries.ts";
 import { codesOf, examine, folderWith, freeUrl } from "../support.ts";
 
 const [SERVICE, TOKEN] = [await freeUrl(), "d1f3f544983cc45239a1d6a6f868a632"];

@@ -1,0 +1,187 @@
+/** The errors that a user sees when a bootstrap goes wrong. The other nodes must still form their cluster. */
+import { rmSync } from "node:fs";
+import { join } from "node:path";
+import { describe, expect, test } from "vitest";
+import { freePort } from "#test/support/ports.ts";
+import { both, type EtcdBinaries } from "#test/support/lab/binaries.ts";
+import {
+  allReady,
+  DUPLICATE,
+  dataGoesInAndOut,
+  type Member,
+  memberNames,
+  READY,
+  startAgain,
+  startMember,
+  WAITING,
+} from "#test/support/lab/etcd.ts";
+import { startForwardProxy } from "#test/support/lab/forward-proxy.ts";
+import { type Lab, openLab } from "#test/support/lab/lab.ts";
+import { namespaces, openNamespace } from "#test/support/lab/namespace.ts";
+import { CLIENT_ETCDS, Quorate } from "#test/support/lab/quorate.ts";
+import { shared } from "#test/support/lab/shared.ts";
+
+const sharedService = shared((lab) => Quorate.start(lab));
+
+interface Started {
+  readonly service: Quorate;
+  readonly discovery: string;
+  readonly flags: readonly string[];
+  readonly first: Member;
+}
+
+/** A token of size 3 and one member that waits. */
+async function oneWaits(lab: Lab, etcd: EtcdBinaries): Promise<Started> {
+  const service = await sharedService(lab);
+  const discovery = await service.newToken("size=3");
+  const flags = ["-discovery", discovery];
+  const first = await startMember(lab, etcd, { name: "first", flags });
+  await first.program.says(WAITING);
+  return { service, discovery, flags, first };
+}
+
+/** Two more nodes join the one that waits. */
+async function twoJoin(lab: Lab, etcd: EtcdBinaries, { flags, first }: Started): Promise<Member[]> {
+  const second = await startMember(lab, etcd, { name: "second", flags });
+  const third = await startMember(lab, etcd, { name: "third", flags });
+  const members = [first, second, third];
+  await allReady(members);
+  await dataGoesInAndOut(lab, etcd, members);
+  return members;
+}
+
+/** Waits for a node to exit and returns its output. */
+async function lastWords({ program }: Member): Promise<string> {
+  expect(await program.ends()).toMatchObject({ code: 1 });
+  return program.output;
+}
+
+/** The log line of a waiting member in etcd 3.4 and 3.5. */
+const ONE_MORE = /waiting for 1 more|"needed-peers":1\b/;
+const TWO_MORE = /waiting for 2 more|"needed-peers":2\b/;
+
+describe.concurrent.each(CLIENT_ETCDS)("%s", (_name, found) => {
+  test("two nodes under one name: the second learns who has it, and the token is not spoilt", async (context) => {
+    const [lab, etcd] = openLab(context, found);
+    const started = await oneWaits(lab, etcd);
+    const twin = await startMember(lab, etcd, { name: "first", flags: started.flags });
+    const words = await lastWords(twin);
+    expect(words).toMatch(/209: Invalid field \(.*first.*\) \[\d+\]/);
+    expect(words).toContain(started.first.peerUrl);
+    await twoJoin(lab, etcd, started);
+  });
+
+  test("two nodes that advertise one URL: the second is a duplicate", async (context) => {
+    const [lab, etcd] = openLab(context, found);
+    const started = await oneWaits(lab, etcd);
+    const advertised = ["--initial-advertise-peer-urls", started.first.peerUrl];
+    const flags = [...started.flags, ...advertised];
+    const twin = await startMember(lab, etcd, { name: "twin", flags });
+    expect(await lastWords(twin)).toMatch(DUPLICATE);
+    await twoJoin(lab, etcd, started);
+  });
+
+  test("two machines with etcd's default peer URL: the second gets an error", async (context) => {
+    const [lab, [etcd]] = openLab(context, both(found, namespaces));
+    const [here, there] = ["10.0.1.10", "10.0.1.11"];
+    const place = await openNamespace(lab, { addresses: [here, there], nameserver: "127.0.0.1" });
+    const service = await Quorate.start(lab, { place, host: here });
+    const discovery = await service.newToken("size=3");
+    // A node with default settings has the same ID on every machine.
+    const unset = ["-discovery", discovery, "--initial-advertise-peer-urls", "http://localhost:2380"];
+    const first = await startMember(lab, etcd, { name: "default", place, flags: unset });
+    await first.program.says(WAITING);
+    const proxy = await startForwardProxy(lab, { from: there, place });
+    const flags = [...unset, "--discovery-proxy", proxy.url];
+    const second = await startMember(lab, etcd, { name: "default", place, flags });
+    const words = await lastWords(second);
+    expect(words).toMatch(/\(.*initial-advertise-peer-urls.*\) \[\d+\]/);
+    expect(words).toContain(here);
+    expect(words).toContain(there);
+    expect((await service.status(discovery)).members).toHaveLength(1);
+  });
+
+  test("a node that spells the discovery URL differently gets an error", async (context) => {
+    const [lab, etcd] = openLab(context, found);
+    const started = await oneWaits(lab, etcd);
+    const flags = ["-discovery", `${started.discovery}/`];
+    const other = await startMember(lab, etcd, { name: "second", flags });
+    expect(await lastWords(other)).toMatch(/209: Invalid field \(.*discovery URL.*\) \[\d+\]/i);
+    await twoJoin(lab, etcd, started);
+  });
+
+  test("a member wiped before the cluster is complete comes back", async (context) => {
+    const [lab, etcd] = openLab(context, found);
+    const started = await oneWaits(lab, etcd);
+    await started.first.program.stop("SIGKILL");
+    rmSync(started.first.dataDir, { recursive: true, force: true });
+    const first = await startAgain(lab, etcd, started.first, { flags: started.flags });
+    await first.program.says(WAITING);
+    const members = await twoJoin(lab, etcd, { ...started, first });
+    expect(await memberNames(lab, etcd, members[1] ?? first)).toEqual(["first", "second", "third"]);
+    expect((await started.service.status(started.discovery)).members).toHaveLength(3);
+  });
+
+  test("a member wiped after that is a duplicate, and the cluster goes on", async (context) => {
+    const [lab, etcd] = openLab(context, found);
+    const started = await oneWaits(lab, etcd);
+    const [first, second, third] = await twoJoin(lab, etcd, started);
+    if (first === undefined || second === undefined || third === undefined) throw new Error("unreachable");
+    await third.program.stop("SIGKILL");
+    const dataDir = join(lab.dir, "empty");
+    const wiped = await startAgain(lab, etcd, third, { flags: started.flags, dataDir });
+    const words = await lastWords(wiped);
+    expect(words).toMatch(DUPLICATE);
+    await dataGoesInAndOut(lab, etcd, [first, second]);
+
+    // Its disk was not lost after all.
+    const back = await startAgain(lab, etcd, third, { flags: started.flags });
+    await back.program.says(READY);
+    await dataGoesInAndOut(lab, etcd, [first, back]);
+  });
+
+  test("a machine is lost before the cluster is complete: deleted, it makes room for another", async (context) => {
+    const [lab, etcd] = openLab(context, found);
+    const started = await oneWaits(lab, etcd);
+    const { service, discovery, first, flags } = started;
+    const lost = await startMember(lab, etcd, { name: "lost", flags });
+    await lost.program.says(WAITING);
+    await first.program.says(ONE_MORE);
+    const mark = first.program.mark();
+    await lost.program.stop("SIGKILL");
+    const id = (await service.status(discovery)).members[1]?.id;
+    await service.curl("--fail-with-body", "-X", "DELETE", `${discovery}/${id}`);
+    // The waiting member had counted the removed one, and now counts again.
+    await first.program.says(TWO_MORE, mark);
+    const members = await twoJoin(lab, etcd, started);
+    expect(await memberNames(lab, etcd, members[2] ?? first)).toEqual(["first", "second", "third"]);
+  });
+
+  test("a token that nobody made", async (context) => {
+    const [lab, etcd] = openLab(context, found);
+    const service = await sharedService(lab);
+    const flags = ["-discovery", `${service.url}/${"0123456789abcdef".repeat(2)}`];
+    const lost = await startMember(lab, etcd, { name: "lost", flags });
+    expect(await lastWords(lost)).toMatch(/100: Key not found \(.+\) \[\d+\]/);
+  });
+
+  test("a token that expired, under a waiting member and before a late one", async (context) => {
+    const [lab, etcd] = openLab(context, found);
+    const service = await Quorate.start(lab, { flags: ["--token-ttl", "8s", "--gc-interval", "1s"] });
+    const flags = ["-discovery", await service.newToken("size=3")];
+    const waiting = await startMember(lab, etcd, { name: "waiting", flags });
+    await waiting.program.says(WAITING);
+    const expired = /100: Key not found \(.*expired.*\) \[\d+\]/;
+    expect(await lastWords(waiting)).toMatch(expired);
+    const late = await startMember(lab, etcd, { name: "late", flags });
+    expect(await lastWords(late)).toMatch(expired);
+  });
+
+  test("no discovery service at the end of the URL", async (context) => {
+    const [lab, etcd] = openLab(context, found);
+    const flags = ["-discovery", `http://127.0.0.1:${await freePort()}/${"0".repeat(32)}`];
+    const alone = await startMember(lab, etcd, { name: "alone", flags });
+    await alone.program.says(/connection refused/);
+    expect(alone.program.running).toBe(true);
+  });
+});

@@ -1,0 +1,118 @@
+/** HTTP proxies and broken connections between a node and the service. */
+import { describe, expect, test } from "vitest";
+import { freePort } from "#test/support/ports.ts";
+import { makeAuthority } from "#test/support/lab/certificates.ts";
+import { type CuttingProxy, startCuttingProxy } from "#test/support/lab/cutting-proxy.ts";
+import {
+  allReady,
+  dataGoesInAndOut,
+  memberNames,
+  REGISTERED,
+  startAgain,
+  startMember,
+  WAITING,
+} from "#test/support/lab/etcd.ts";
+import { startForwardProxy } from "#test/support/lab/forward-proxy.ts";
+import { type Lab, openLab } from "#test/support/lab/lab.ts";
+import { CLIENT_ETCDS, Quorate } from "#test/support/lab/quorate.ts";
+import { shared } from "#test/support/lab/shared.ts";
+
+const sharedService = shared((lab) => Quorate.start(lab));
+
+/** Creates a token of size 2, and returns flags that reach it through a breakable connection. */
+async function behindAWire(
+  lab: Lab,
+  service: Quorate,
+): Promise<{ token: string; wire: CuttingProxy; flags: string[] }> {
+  const token = new URL(await service.newToken("size=2")).pathname;
+  const wire = await startCuttingProxy(lab, Number(new URL(service.url).port), await freePort());
+  return { token, wire, flags: ["-discovery", `${wire.url}${token}`] };
+}
+
+describe.concurrent.each(CLIENT_ETCDS)("%s", (_name, found) => {
+  test("three nodes behind --discovery-proxy", async (context) => {
+    const [lab, etcd] = openLab(context, found);
+    const service = await sharedService(lab);
+    const discovery = await service.newToken("size=3");
+    const proxy = await startForwardProxy(lab);
+    const flags = ["-discovery", discovery, "--discovery-proxy", proxy.url];
+    const members = await Promise.all(
+      ["first", "second", "third"].map((name) => startMember(lab, etcd, { name, flags })),
+    );
+    await allReady(members);
+    await dataGoesInAndOut(lab, etcd, members);
+    // The registrations did not bypass the proxy.
+    expect(proxy.program.output.match(/request PUT http:\/\//g)).toHaveLength(3);
+  });
+
+  test("over https, with the authority where Go looks for it", async (context) => {
+    const [lab, etcd] = openLab(context, found);
+    const authority = await makeAuthority(lab);
+    const { ca } = authority;
+    const tls = { ca, ...(await authority.issue("service", ["IP:127.0.0.1"])) };
+    const service = await Quorate.start(lab, { tls });
+    const discovery = await service.newToken("size=2");
+    expect(discovery).toMatch(/^https:/);
+    const options = { flags: ["-discovery", discovery], env: { SSL_CERT_FILE: ca } };
+    const first = await startMember(lab, etcd, { name: "first", ...options });
+    await first.program.says(WAITING);
+    const second = await startMember(lab, etcd, { name: "second", ...options });
+    await allReady([first, second]);
+    await dataGoesInAndOut(lab, etcd, [first, second]);
+  });
+
+  test("quiet polls end, and members ask again", async (context) => {
+    const [lab, etcd] = openLab(context, found);
+    const service = await Quorate.start(lab, { flags: ["--wait-timeout", "1s"] });
+    const discovery = await service.newToken("size=2");
+    const flags = ["-discovery", discovery];
+    const first = await startMember(lab, etcd, { name: "first", flags });
+    await first.program.says(WAITING);
+    // The member's poll began before these two consecutive ones, so it has also ended.
+    for (let polls = 0; polls < 2; polls++)
+      expect(await service.curl(`${discovery}?wait=true&recursive=true`)).toBe("");
+    const second = await startMember(lab, etcd, { name: "second", flags });
+    await allReady([first, second]);
+    await dataGoesInAndOut(lab, etcd, [first, second]);
+    // The poll ended normally, not with a failure that makes etcd back off.
+    expect(first.program.output).not.toMatch(/error #0|retry connecting|retrying in/);
+  });
+
+  test("the answer to a registration is lost on its way: the node starts again and joins", async (context) => {
+    const [lab, etcd] = openLab(context, found);
+    const service = await sharedService(lab);
+    const { token, wire, flags } = await behindAWire(lab, service);
+    const lost = wire.dropAnswer("PUT");
+    const first = await startMember(lab, etcd, { name: "first", flags });
+    await lost;
+    expect(await first.program.ends()).toMatchObject({ code: 1 });
+    expect((await service.status(token)).members.map(({ name }) => name)).toEqual(["first"]);
+
+    const again = await startAgain(lab, etcd, first, { flags });
+    await again.program.says(REGISTERED);
+    const second = await startMember(lab, etcd, { name: "second", flags });
+    await allReady([again, second]);
+    await dataGoesInAndOut(lab, etcd, [again, second]);
+  });
+
+  test("the wire breaks under the registration that completes the cluster: the node starts again and joins", async (context) => {
+    const [lab, etcd] = openLab(context, found);
+    const service = await Quorate.start(lab);
+    const { wire, flags } = await behindAWire(lab, service);
+    const first = await startMember(lab, etcd, { name: "first", flags });
+    await first.program.says(WAITING);
+
+    // The paused service sees the request and the closed connection together when it resumes.
+    const broken = wire.breakAfter("PUT", () => service.program.kill("SIGSTOP"));
+    const second = await startMember(lab, etcd, { name: "second", flags });
+    await broken;
+    service.program.kill("SIGCONT");
+    expect(await second.program.ends()).toMatchObject({ code: 1 });
+    await first.program.says(/found 2 needed peer\(s\)|found all needed peers/);
+
+    const again = await startAgain(lab, etcd, second, { flags });
+    await allReady([first, again]);
+    await dataGoesInAndOut(lab, etcd, [first, again]);
+    expect(await memberNames(lab, etcd, first)).toEqual(["first", "second"]);
+  });
+});

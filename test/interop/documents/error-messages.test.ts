@@ -1,9 +1,0 @@
-import { readFileSync } from "node:fs";
-import { join } from "node:path";
-import { expect, test } from "vitest";
-import { typeDocument } from "../support/typist.ts";
-
-test("the causes in docs/troubleshoot/errors.md produce their messages", async (context) => {
-  const transcript = readFileSync(join(import.meta.dirname, "error-messages.md"), "utf8");
-  expect(await typeDocument(context, transcript)).toBeUndefined();
-});

@@ -1,0 +1,251 @@
+/**
+ * Tests `docs/internals/differences.md`, together with `v3-safer.test.ts`. These cases crash a real etcd, leave it unrecoverable
+ * or make members diverge. Each test also shows quorate's behaviour.
+ */
+import { generateKeyPairSync } from "node:crypto";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { describe, expect, test } from "vitest";
+import { freePort } from "#test/support/ports.ts";
+import { both, ETCDS, type EtcdBinaries, etcd34, etcd35, quorateNode } from "#test/support/lab/binaries.ts";
+import { Cluster, type ClusterMember } from "#test/support/lab/cluster.ts";
+import {
+  allReady,
+  type Member,
+  PROXY_READY,
+  READY,
+  startAgain,
+  startLoner,
+  startMember,
+} from "#test/support/lab/etcd.ts";
+import { eventually } from "#test/support/lab/eventually.ts";
+import { type Lab, openLab } from "#test/support/lab/lab.ts";
+import { prepareCustomToken, Quorate } from "#test/support/lab/quorate.ts";
+import { type Message, RawClient } from "../v3/errors/client.ts";
+
+const KV = "etcdserverpb.KV";
+const AUTH = "etcdserverpb.Auth";
+const ALARM = "etcdserverpb.Maintenance/Alarm";
+const DOWNGRADE = "etcdserverpb.Maintenance/Downgrade";
+const [VALIDATE, ENABLE, CANCEL] = [0, 1, 2];
+const [GET, ACTIVATE, DEACTIVATE] = [0, 1, 2];
+const [NOSPACE, CORRUPT] = [1, 2];
+
+const b64 = (text: string): string => Buffer.from(text, "latin1").toString("base64");
+
+function connect(lab: Lab, { clientPort }: Pick<Member, "clientPort">): RawClient {
+  const client = new RawClient(`127.0.0.1:${clientPort}`);
+  lab.onClose(() => client.close());
+  return client;
+}
+
+/** Sends a request that must succeed, and retries while there is no leader. */
+async function must(client: RawClient, name: string, message: Message = {}): Promise<Message> {
+  return eventually(`${name} succeeds`, async () => {
+    const { line, message: answer } = await client.ask(name, message);
+    if (answer === undefined) throw new Error(line);
+    return answer;
+  });
+}
+
+/** Drops the fields from a response line. */
+const short = ({ line }: { readonly line: string }): string => line.replace(/^OK .*/, "OK");
+
+/** Enables auth with the user `root` and the password `secret`. */
+async function enableAuth(client: RawClient): Promise<void> {
+  await must(client, `${AUTH}/UserAdd`, { name: "root", password: "secret" });
+  await must(client, `${AUTH}/RoleAdd`, { name: "root" });
+  await must(client, `${AUTH}/UserGrantRole`, { user: "root", role: "root" });
+  await must(client, `${AUTH}/AuthEnable`);
+}
+
+/** A member that a request has crashed also crashes at every restart, because the request is in its log. */
+async function endsForGood(lab: Lab, etcd: EtcdBinaries, member: Member): Promise<void> {
+  expect((await member.program.ends()).code).not.toBe(0);
+  const again = await startAgain(lab, etcd, member, { flags: [] });
+  expect((await again.program.ends()).code).not.toBe(0);
+}
+
+describe("a request that ends a real etcd whenever it starts is refused", () => {
+  const delA = { requestDeleteRange: { key: b64("a"), rangeEnd: b64("\0") } };
+  const keepA = { requestPut: { key: b64("a"), ignoreValue: true } };
+  test.for([
+    {
+      name: "a delete without an end, and a put that keeps what was there",
+      path: `${KV}/Txn`,
+      message: { success: [delA, keepA] },
+      refusal: "3 etcdserver: duplicate key given in txn request",
+    },
+    {
+      name: "an alarm of a kind that there is not",
+      path: ALARM,
+      message: { action: ACTIVATE, memberID: "1", alarm: 7 },
+      refusal: "3 etcdserver: invalid alarm",
+    },
+  ])("$name", async ({ path, message, refusal }, context) => {
+    const [lab, [etcd, quorate]] = openLab(context, both(etcd35, quorateNode));
+    const [theirs, ours] = await Promise.all([
+      startLoner(lab, etcd, "etcd"),
+      startLoner(lab, quorate, "quorate"),
+    ]);
+    const [their, our] = [connect(lab, theirs), connect(lab, ours)];
+    await Promise.all([their, our].map(async (client) => must(client, `${KV}/Put`, { key: b64("a") })));
+    expect(short(await our.ask(path, message))).toBe(refusal);
+    await must(our, `${KV}/Put`, { key: b64("a") });
+    expect(short(await their.ask(path, message))).not.toBe("OK");
+    await endsForGood(lab, etcd, theirs);
+  });
+});
+
+describe("beside an etcd 3.4", () => {
+  interface Pair {
+    readonly older: ClusterMember;
+    readonly client: RawClient;
+    readonly oldClient: RawClient;
+  }
+
+  async function pair(lab: Lab, first: EtcdBinaries, old: EtcdBinaries): Promise<Pair> {
+    const { members } = await Cluster.found(lab, [first, old]);
+    const [newer, older] = members;
+    if (newer === undefined || older === undefined) throw new Error("too few members");
+    return { older, client: connect(lab, newer), oldClient: connect(lab, older) };
+  }
+
+  test("asked whether auth is on, an etcd 3.5 ends it for good; quorate answers", async (context) => {
+    const [lab, [old, etcd]] = openLab(context, both(etcd34, etcd35));
+    // A second lab is needed, because the members of both clusters have the same name.
+    const [other, quorate] = openLab(context, quorateNode);
+    const [theirs, ours] = await Promise.all([pair(lab, etcd, old), pair(other, quorate, old)]);
+    expect(await must(ours.client, `${AUTH}/AuthStatus`)).toMatchObject({ authRevision: "1" });
+    await must(ours.oldClient, `${KV}/Put`, { key: b64("a") });
+    void theirs.client.ask(`${AUTH}/AuthStatus`, {});
+    await endsForGood(lab, old, theirs.older);
+  });
+
+  test("users of an etcd 3.5 have no password there; those of quorate have theirs", async (context) => {
+    const [lab, [old, etcd]] = openLab(context, both(etcd34, etcd35));
+    // A second lab is needed, because the members of both clusters have the same name.
+    const [other, quorate] = openLab(context, quorateNode);
+    const [theirs, ours] = await Promise.all([pair(lab, etcd, old), pair(other, quorate, old)]);
+    const logIn = async ({ client, oldClient }: Pair, password: string): Promise<string> => {
+      await enableAuth(client);
+      return short(await oldClient.ask(`${AUTH}/Authenticate`, { name: "root", password }));
+    };
+    expect(await logIn(ours, "secret")).toBe("OK");
+    expect(await logIn(theirs, "secret")).toBe(
+      "3 etcdserver: authentication failed, invalid user ID or password",
+    );
+    expect(short(await theirs.oldClient.ask(`${AUTH}/Authenticate`, { name: "root", password: "" }))).toBe(
+      "OK",
+    );
+  });
+});
+
+test("during an alarm a member of etcd lets anybody turn auth off, for etcd's members and not for ours", async (context) => {
+  const [lab, [etcd, quorate]] = openLab(context, both(etcd35, quorateNode));
+  const { members } = await Cluster.found(lab, [quorate, etcd]);
+  const clients = members.map((member) => connect(lab, member));
+  const [our, their] = clients;
+  if (our === undefined || their === undefined) throw new Error("too few members");
+  const alarm = { action: ACTIVATE, memberID: "1", alarm: NOSPACE };
+  await must(their, ALARM, alarm);
+  await enableAuth(our);
+  const nobody = "3 etcdserver: user name is empty";
+  expect(short(await our.ask(ALARM, alarm))).toBe(nobody);
+  expect(short(await our.ask(`${AUTH}/AuthDisable`, {}))).toBe(nobody);
+  await must(their, `${AUTH}/AuthDisable`);
+  const range = { key: b64("a") };
+  expect(short(await their.ask(`${KV}/Range`, range))).toBe("OK");
+  expect(short(await our.ask(`${KV}/Range`, range))).toBe(nobody);
+});
+
+test("while a downgrade is enabled no etcd 3.5 starts; quorate does, and can cancel it", async (context) => {
+  const [lab, [etcd, quorate]] = openLab(context, both(etcd35, quorateNode));
+  const restarted = async (kind: EtcdBinaries): Promise<Member> => {
+    const member = await startLoner(lab, kind, kind.version.replaceAll(".", "-"));
+    const client = connect(lab, member);
+    // etcd carries the request out but responds with a timeout.
+    void client.ask(DOWNGRADE, { action: ENABLE, version: "3.4.0" });
+    await eventually("it is enabled", async () => {
+      const { line } = await client.ask(DOWNGRADE, { action: VALIDATE, version: "3.4.0" });
+      return line === "9 etcdserver: cluster has a downgrade job in progress" ? true : undefined;
+    });
+    // etcd commits its database after 100 ms or on a clean shutdown.
+    await member.program.stop();
+    return startAgain(lab, kind, member, { flags: [] });
+  };
+  const [theirs, ours] = await Promise.all([restarted(etcd), restarted(quorate)]);
+  expect(await theirs.program.ends()).toMatchObject({ code: 1 });
+  expect(theirs.program.output).toContain("not allowed to join when downgrade is enabled");
+  await ours.program.says(/a downgrade of the cluster is enabled/);
+  await ours.program.says(READY);
+  await must(connect(lab, ours), DOWNGRADE, { action: CANCEL });
+});
+
+test("of two alarms at a time etcd forgets one with the other", async (context) => {
+  const [lab, [etcd, quorate]] = openLab(context, both(etcd35, quorateNode));
+  const putAfter = async (kind: EtcdBinaries): Promise<string> => {
+    const client = connect(lab, await startLoner(lab, kind, kind.version.replaceAll(".", "-")));
+    await must(client, ALARM, { action: ACTIVATE, memberID: "1", alarm: CORRUPT });
+    await must(client, ALARM, { action: ACTIVATE, memberID: "1", alarm: NOSPACE });
+    await must(client, ALARM, { action: DEACTIVATE, memberID: "1", alarm: NOSPACE });
+    expect(await must(client, ALARM, { action: GET })).toMatchObject({ alarms: [{ alarm: "CORRUPT" }] });
+    return short(await client.ask(`${KV}/Put`, { key: b64("a") }));
+  };
+  expect(await Promise.all([putAfter(etcd), putAfter(quorate)])).toEqual([
+    "OK",
+    "15 etcdserver: corrupt cluster",
+  ]);
+});
+
+test("a token of size 0 ends a member that asks for it; ours says so, and our service has none", async (context) => {
+  const [lab, [etcd, quorate]] = openLab(context, both(etcd34, quorateNode));
+  const registry = await startLoner(lab, etcd, "registry");
+  const discovery = await prepareCustomToken(lab, registry.clientUrl, "none", 0);
+  const flags = ["-discovery", discovery];
+  const theirs = await startMember(lab, etcd, { name: "etcd", flags });
+  expect(await theirs.program.ends()).toMatchObject({ code: 2 });
+  expect(theirs.program.output).toContain("nil pointer dereference");
+  const ours = await startMember(lab, quorate, { name: "quorate", flags });
+  expect(await ours.program.ends()).toMatchObject({ code: 1 });
+  expect(ours.program.output).toContain("size");
+  const service = await Quorate.start(lab, { flags: ["--allow-custom-tokens"] });
+  await expect(service.customToken("none", 0)).rejects.toThrow("size");
+});
+
+describe.each(ETCDS)("%s", (_name, found) => {
+  test("a proxy because the token was full starts again as what it was; an etcd does not start", async (context) => {
+    const [lab, [etcd, quorate]] = openLab(context, both(found, quorateNode));
+    const service = await Quorate.start(lab);
+    const flags = ["-discovery", await service.newToken("size=1")];
+    await (await startMember(lab, etcd, { name: "member", flags })).program.says(READY);
+    const start = async (kind: EtcdBinaries): Promise<Member> => {
+      const proxy = await startMember(lab, kind, { name: `of-${kind.version.replaceAll(".", "-")}`, flags });
+      await proxy.program.says(PROXY_READY);
+      await proxy.program.stop("SIGTERM");
+      return startAgain(lab, kind, proxy, { flags: [] });
+    };
+    const [theirs, ours] = [await start(etcd), await start(quorate)];
+    await ours.program.says(PROXY_READY);
+    expect((await theirs.program.ends()).code).toBe(1);
+    expect(theirs.program.output).toMatch(/invalid datadir.*[Bb]oth member and proxy directories exist/);
+  });
+});
+
+test("an RSA key of 1024 bits signs etcd's tokens, and not ours", async (context) => {
+  const [lab, [etcd, quorate]] = openLab(context, both(etcd35, quorateNode));
+  const { publicKey, privateKey } = generateKeyPairSync("rsa", { modulusLength: 1024 });
+  const [pub, priv] = [join(lab.dir, "pub"), join(lab.dir, "priv")];
+  writeFileSync(pub, publicKey.export({ type: "spki", format: "pem" }));
+  writeFileSync(priv, privateKey.export({ type: "pkcs8", format: "pem" }));
+  const start = async (kind: EtcdBinaries): Promise<Member> => {
+    const [name, peerPort] = [kind.version.replaceAll(".", "-"), await freePort()];
+    const token = `jwt,sign-method=RS256,pub-key=${pub},priv-key=${priv}`;
+    const flags = ["--initial-cluster", `${name}=http://127.0.0.1:${peerPort}`, "--auth-token", token];
+    return startMember(lab, kind, { name, peerPort, flags });
+  };
+  await allReady([await start(etcd)]);
+  const { program } = await start(quorate);
+  expect(await program.ends()).toMatchObject({ code: 1 });
+  expect(program.output).toContain("it has 1024 bits; use at least 2048");
+});

@@ -1,0 +1,58 @@
+/** A node whose file descriptors run out. */
+import { once } from "node:events";
+import { readdirSync } from "node:fs";
+import { Agent, type IncomingMessage, request } from "node:http";
+import { connect, type Socket } from "node:net";
+import { text } from "node:stream/consumers";
+import { expect, test } from "vitest";
+import { both, findProgram, quorateNode } from "#test/support/lab/binaries.ts";
+import { startLoner } from "#test/support/lab/etcd.ts";
+import { type Lab, openLab } from "#test/support/lab/lab.ts";
+
+const NEEDED = both(quorateNode, findProgram("prlimit"));
+/** Large enough to need the database's thread. */
+const PUT = { key: btoa("key"), value: btoa("v".repeat(20_000)) };
+
+async function holdConnections(lab: Lab, port: number, count: number): Promise<void> {
+  const sockets: Socket[] = Array.from({ length: count }, () =>
+    connect(port, "127.0.0.1").on("error", () => {}),
+  );
+  lab.onClose(() => sockets.map((socket) => socket.destroy()));
+  await Promise.all(sockets.map((socket) => once(socket, "connect")));
+}
+
+test("idle connections to two ports leave a reserve of descriptors", async (context) => {
+  const [lab, [quorate, prlimit]] = openLab(context, NEEDED);
+  const limited = { ...quorate, etcd: prlimit, command: ["--nofile=400", quorate.etcd, "node"] };
+  const member = await startLoner(lab, limited, "m");
+  await holdConnections(lab, member.clientPort, 300);
+  await member.program.says(/too many open connections/);
+  const mark = member.program.mark();
+  await holdConnections(lab, member.peerPort, 300);
+  await member.program.says(/too many open connections/, mark);
+  expect(readdirSync(`/proc/${member.program.pid}/fd`).length).toBeLessThan(360);
+});
+
+test("a node without descriptors for its database's thread keeps writing, and starts it later", async (context) => {
+  const [lab, [quorate, prlimit]] = openLab(context, NEEDED);
+  const member = await startLoner(lab, quorate, "m");
+  const limit = (count: number): Promise<string> =>
+    lab.ok(prlimit, [`--pid=${member.program.pid}`, `--nofile=${count}:`]);
+  // All requests share one connection, because the node cannot accept another.
+  const agent = new Agent({ keepAlive: true, maxSockets: 1 });
+  lab.onClose(() => agent.destroy());
+  const post = async (path: string, body: object = {}): Promise<string> => {
+    const sent = request(`${member.clientUrl}/v3/${path}`, { method: "POST", agent }).end(
+      JSON.stringify(body),
+    );
+    const [response] = (await once(sent, "response")) as [IncomingMessage];
+    return `${response.statusCode} ${await text(response)}`;
+  };
+  await post("maintenance/status");
+  await limit(3);
+  expect(await post("kv/put", PUT)).toMatch(/^200 /);
+  expect(await post("maintenance/defragment")).toContain("cannot start the database's thread");
+  await limit(1000);
+  expect(await post("maintenance/defragment")).toMatch(/^200 /);
+  expect(await post("kv/range", { key: PUT.key })).toContain(PUT.value);
+});

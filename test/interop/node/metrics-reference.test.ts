@@ -1,0 +1,28 @@
+/** Checks the lists in docs/reference/metrics.md. */
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { quorateNode } from "#test/support/lab/binaries.ts";
+import { startLoner } from "#test/support/lab/etcd.ts";
+import { openLab } from "#test/support/lab/lab.ts";
+import { Quorate } from "#test/support/lab/quorate.ts";
+
+const read = (file: string): string => readFileSync(join(import.meta.dirname, "../../..", file), "utf8");
+
+test("docs/reference/metrics.md lists what there is, and nothing else", async (context) => {
+  const [lab, node] = openLab(context, quorateNode);
+  const { clientUrl } = await startLoner(lab, node, "m");
+  const service = await Quorate.start(lab, { flags: ["--store=etcd", `--store-endpoints=${clientUrl}`] });
+  const [, ofNode = "", ofService = ""] = read("docs/reference/metrics.md").split(
+    /^## (?:Member|Discovery service)$/m,
+  );
+  for (const [url, list] of [
+    [clientUrl, ofNode],
+    [service.url, ofService],
+  ] as const) {
+    const text = await (await fetch(`${url}/metrics`)).text();
+    const names = [...text.matchAll(/^# TYPE (?!process_|nodejs_)(\S+)/gm)].map(([, name]) => name);
+    const listed = [...list.matchAll(/`([a-z]+_[a-z_]*[a-z])`/g)].map(([, name]) => name);
+    expect(new Set(listed)).toEqual(new Set(names));
+  }
+});

@@ -1,0 +1,122 @@
+/**
+ * Membership operations: growing and shrinking a cluster, moving a member, recovering from lost quorum, and restoring a
+ * backup made with the real etcdctl.
+ */
+import { cpSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { freePort } from "#test/support/ports.ts";
+import { both, etcd34, etcd35, quorateNode } from "#test/support/lab/binaries.ts";
+import { Cluster } from "#test/support/lab/cluster.ts";
+import { allReady, etcdctl, READY, startLoner, startMember } from "#test/support/lab/etcd.ts";
+import { openLab } from "#test/support/lab/lab.ts";
+
+const REMOVED = /the member has been permanently removed from the cluster/;
+
+test("one member grows to three, and three shrink to one", async (context) => {
+  const [lab, node] = openLab(context, quorateNode);
+  const cluster = await Cluster.found(lab, [node], {
+    // The strict check would require connections to be 5 s old before each change.
+    flags: ["--snapshot-count", "50", "--strict-reconfig-check=false"],
+  });
+  await cluster.fill(cluster.members, 200, "alone");
+  // The log has been compacted, so the new member gets a snapshot.
+  await cluster.add(node);
+  await cluster.add(node);
+  await cluster.fill(cluster.members, 200, "together");
+  const grown = await cluster.agreedTree();
+  expect(grown).toContain("together-199");
+
+  const leader = await cluster.leader();
+  const others = cluster.members.filter((member) => member !== leader);
+  // Remove the leader and then another member. Each logs its removal and exits cleanly.
+  const [second] = others;
+  if (second === undefined) throw new Error("a cluster of one");
+  for (const leaving of [leader, second]) {
+    expect(await cluster.remove(leaving)).toBe(0);
+    expect(leaving.program.output).toMatch(REMOVED);
+  }
+  expect(cluster.members).toHaveLength(1);
+  await cluster.fill(cluster.members, 50, "alone-again");
+  expect(await cluster.agreedTree()).toContain("alone-again-49");
+
+  // A removed member notices its removal when it restarts.
+  const back = await startMember(lab, node, { ...second, flags: [] });
+  expect(await back.program.ends()).toMatchObject({ code: 0 });
+});
+
+test("a member moves to another address with its data", async (context) => {
+  const [lab, [etcd, node]] = openLab(context, both(etcd34, quorateNode));
+  const peerPorts = [await freePort(), await freePort(), await freePort()];
+  const list = peerPorts.map((port, at) => `m${at + 1}=http://127.0.0.1:${port}`).join(",");
+  const members = await Promise.all(
+    peerPorts.map(async (peerPort, at) =>
+      startMember(lab, node, { name: `m${at + 1}`, peerPort, flags: ["--initial-cluster", list] }),
+    ),
+  );
+  await allReady(members);
+  const [first, , third] = members;
+  if (first === undefined || third === undefined) throw new Error("three members");
+  const ctl = async (...args: readonly string[]): Promise<string> =>
+    etcdctl(lab, etcd, [first.clientUrl], "2", "--no-sync", ...args);
+  await ctl("set", "/before", "the move");
+
+  await third.program.stop("SIGTERM");
+  const id = /^(\w+): name=m3 /m.exec(await ctl("member", "list"))?.[1];
+  const [peerPort, clientPort] = [await freePort(), await freePort()];
+  await ctl("member", "update", id ?? "", `http://127.0.0.1:${peerPort}`);
+  await ctl("set", "/during", "the move");
+  const dataDir = join(lab.dir, "elsewhere");
+  cpSync(third.dataDir, dataDir, { recursive: true });
+  const moved = await startMember(lab, node, { name: "m3", peerPort, clientPort, dataDir, flags: [] });
+  await moved.program.says(READY);
+  expect(await etcdctl(lab, etcd, [moved.clientUrl], "2", "--no-sync", "get", "/during")).toBe("the move");
+  await first.program.stop("SIGKILL");
+  await etcdctl(lab, etcd, [moved.clientUrl], "2", "--no-sync", "set", "/after", "the move");
+  expect(await etcdctl(lab, etcd, [moved.clientUrl], "2", "--no-sync", "member", "list")).toContain(
+    `peerURLs=http://127.0.0.1:${peerPort}`,
+  );
+});
+
+test("a cluster that has lost its majority is rebuilt from one data directory", async (context) => {
+  const [lab, node] = openLab(context, quorateNode);
+  const cluster = await Cluster.found(lab, [node, node, node]);
+  const [first, second, third] = cluster.members;
+  if (first === undefined || second === undefined || third === undefined) throw new Error("three members");
+  await cluster.fill(cluster.members, 100, "kept");
+  const tree = await cluster.agreedTree();
+  for (const { program } of cluster.members) await program.stop("SIGKILL");
+  const alone = await startMember(lab, node, { ...first, flags: ["--force-new-cluster"] });
+  await alone.program.says(READY);
+  const asked = await fetch(`${alone.clientUrl}/v2/keys/?recursive=true&sorted=true&quorum=true`);
+  expect(await asked.text()).toBe(tree);
+  const listed = (await (await fetch(`${alone.clientUrl}/v2/members`)).json()) as {
+    members: { id: string }[];
+  };
+  expect(listed.members.map(({ id }) => id)).toEqual([first.id]);
+  // Later starts do not use the flag.
+  await alone.program.stop("SIGKILL");
+  const again = await startMember(lab, node, { ...first, flags: [] });
+  await again.program.says(READY);
+  const put = await fetch(`${again.clientUrl}/v2/keys/more?value=1`, { method: "PUT" });
+  expect(put.status).toBe(201);
+});
+
+test("the real etcdctl backs a node up, and etcd and quorate start from what it wrote", async (context) => {
+  const [lab, [[etcd, newer], node]] = openLab(context, both(both(etcd34, etcd35), quorateNode));
+  const member = await startLoner(lab, node, "m");
+  const env = { ETCDCTL_API: "2" };
+  for (let at = 0; at < 20; at++)
+    await etcdctl(lab, etcd, [member.clientUrl], "2", "set", `/k${at}`, `${at}`);
+  await member.program.stop("SIGTERM");
+  // A cluster of quorate's nodes is of version 3.5, and etcd 3.4 refuses to work in one.
+  for (const binaries of [node, newer]) {
+    const dataDir = join(lab.dir, `backup-for-${binaries.version}`);
+    await lab.ok(etcd.etcdctl, ["backup", "--data-dir", member.dataDir, "--backup-dir", dataDir], { env });
+    const restored = await startMember(lab, binaries, { name: "m", dataDir, flags: ["--force-new-cluster"] });
+    await restored.program.says(READY);
+    expect(await etcdctl(lab, etcd, [restored.clientUrl], "2", "--no-sync", "get", "/k19")).toBe("19");
+    expect(await etcdctl(lab, etcd, [restored.clientUrl], "2", "--no-sync", "set", "/new", "1")).toBe("1");
+    await restored.program.stop("SIGKILL");
+  }
+});

@@ -1,0 +1,95 @@
+/**
+ * quorate nodes and etcd 3.4 in one cluster. Each kind leads, lags, catches up, leaves and joins, and all trees must
+ * end up equal. `v3-mixed.test.ts` covers etcd 3.5 and the v3 API.
+ */
+import { expect, test } from "vitest";
+import { both, type EtcdBinaries, etcd34, quorateNode } from "#test/support/lab/binaries.ts";
+import { Cluster, type ClusterMember } from "#test/support/lab/cluster.ts";
+import { etcdctl } from "#test/support/lab/etcd.ts";
+import { type Lab, openLab } from "#test/support/lab/lab.ts";
+import { catchUpEntries, flagsOf, SNAPSHOT_COUNT } from "#test/system/v3-faults/flags.ts";
+
+const LAST_WORDS = "while all-have-restarted";
+
+/** Makes a member of this kind the leader. An etcd leader transfers leadership, and a quorate leader is killed. */
+async function letLead(lab: Lab, cluster: Cluster, kind: EtcdBinaries): Promise<ClusterMember> {
+  for (;;) {
+    const leader = await cluster.leader();
+    if (leader.kind === kind) return leader;
+    const [heir] = cluster.ofKind(kind);
+    if (leader.kind.command === undefined && heir !== undefined) {
+      await etcdctl(lab, leader.kind, [leader.clientUrl], "3", "move-leader", heir.id).catch(
+        (error: unknown) => {
+          // The member has lost its leadership since it was asked.
+          if (!/no leader endpoint given|not leader/.test(String(error))) throw error;
+        },
+      );
+    } else {
+      await leader.program.stop("SIGKILL");
+      await cluster.leader();
+      await cluster.restart(leader);
+    }
+  }
+}
+
+async function writeThroughAll(cluster: Cluster, what: string): Promise<void> {
+  for (const member of cluster.running) await cluster.put(member, `/${what}/${member.name}`, `while ${what}`);
+}
+
+/** A member sleeps while the others write, and catches up. */
+async function lag(cluster: Cluster, member: ClusterMember, writes: number): Promise<void> {
+  await member.program.stop("SIGKILL");
+  await cluster.fill(cluster.running, writes, member.name);
+  await cluster.restart(member);
+  await cluster.agreedTree();
+}
+
+/** @returns the final tree of all members. */
+async function aLifeTogether(
+  lab: Lab,
+  theirs: EtcdBinaries,
+  ours: EtcdBinaries,
+  kinds: readonly EtcdBinaries[],
+): Promise<string> {
+  const cluster = await Cluster.found(lab, kinds, { flags: flagsOf });
+  for (const kind of [ours, theirs]) {
+    await letLead(lab, cluster, kind);
+    await writeThroughAll(cluster, kind === ours ? "quorate-leads" : "etcd-leads");
+    await cluster.agreedTree();
+  }
+  for (const [leading, lagging] of [
+    [theirs, ours],
+    [ours, theirs],
+  ] as const) {
+    await letLead(lab, cluster, leading);
+    const slow = cluster.ofKind(lagging).find(({ id }) => id !== "") ?? cluster.members[0];
+    if (slow === undefined) throw new Error("an empty cluster");
+    await lag(cluster, slow, 50);
+    await letLead(lab, cluster, leading);
+    await lag(cluster, slow, catchUpEntries(leading) + 2 * SNAPSHOT_COUNT);
+  }
+  for (const kind of [ours, theirs]) {
+    const [leaving] = cluster.ofKind(kind);
+    if (leaving === undefined) throw new Error("no member of this kind");
+    // Add before removing. Without a 3.4 member the cluster version rises, and 3.4 could not join again.
+    await cluster.add(kind);
+    await writeThroughAll(cluster, "one-has-joined");
+    expect(await cluster.remove(leaving)).toBe(0);
+    await writeThroughAll(cluster, "another-has-left");
+    await cluster.agreedTree();
+  }
+  // Restart all members from their data directories.
+  await Promise.all(cluster.members.map(async (member) => cluster.restart(member)));
+  await writeThroughAll(cluster, "all-have-restarted");
+  return cluster.agreedTree();
+}
+
+test.concurrent("two of etcd, one of quorate", async (context) => {
+  const [lab, [theirs, ours]] = openLab(context, both(etcd34, quorateNode));
+  expect(await aLifeTogether(lab, theirs, ours, [theirs, theirs, ours])).toContain(LAST_WORDS);
+});
+
+test.concurrent("one of etcd, two of quorate", async (context) => {
+  const [lab, [theirs, ours]] = openLab(context, both(etcd34, quorateNode));
+  expect(await aLifeTogether(lab, theirs, ours, [theirs, ours, ours])).toContain(LAST_WORDS);
+});

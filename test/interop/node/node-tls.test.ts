@@ -1,0 +1,76 @@
+/** Members of both kinds in one cluster under TLS: certificates by name, automatic ones, and one that is refused. */
+import { execFile } from "node:child_process";
+import { join } from "node:path";
+import { promisify } from "node:util";
+import { expect, test } from "vitest";
+import { both, etcd34, etcd35, findProgram } from "#test/support/lab/binaries.ts";
+import { type Authority, type Certificate, makeAuthority } from "#test/support/lab/certificates.ts";
+import { acrossElections, READY } from "#test/support/lab/etcd.ts";
+import { openLab } from "#test/support/lab/lab.ts";
+import { startTlsCluster, type TlsMember } from "#test/support/lab/tls-cluster.ts";
+
+const QUORATE = join(import.meta.dirname, "../../../bin/quorate");
+
+function peerFlags({ cert, key }: Certificate, { ca }: Authority): string[] {
+  const files = ["--peer-cert-file", cert, "--peer-key-file", key, "--peer-trusted-ca-file", ca];
+  return [...files, "--peer-client-cert-auth"];
+}
+
+test("certificates of one authority, with one name; and one with another name", async (context) => {
+  const [lab, [[older, newer], curl]] = openLab(context, both(both(etcd34, etcd35), findProgram("curl")));
+  const authority = await makeAuthority(lab);
+  const peer = await authority.issue("peer", ["IP:127.0.0.1"]);
+  const client = await authority.issue("client", ["IP:127.0.0.1"]);
+  const serving = ["--cert-file", client.cert, "--key-file", client.key, "--trusted-ca-file", authority.ca];
+  const flags = [...serving, ...peerFlags(peer, authority), "--peer-cert-allowed-cn", "peer"];
+  const commands = [[QUORATE, "node"], [older.etcd], [newer.etcd]];
+  const members = await startTlsCluster(lab, commands, () => flags);
+  await Promise.all(members.map(async ({ program }) => program.says(READY)));
+
+  const ask = async ({ port }: TlsMember, ...more: string[]): Promise<string> => {
+    const shown = ["--cacert", authority.ca, "--cert", client.cert, "--key", client.key];
+    const argv = ["-sS", ...shown, ...more, `https://127.0.0.1:${port}/v2/keys/a?quorum=true`];
+    return acrossElections(async () => {
+      const { stdout } = await promisify(execFile)(curl, argv);
+      if (stdout.includes('"errorCode"')) throw new Error(stdout);
+      return stdout;
+    });
+  };
+  for (const [at, member] of members.entries()) {
+    expect(await ask(member, "-XPUT", "-d", `value=${at}`)).toContain(`"value":"${at}"`);
+    for (const other of members) expect(await ask(other)).toContain(`"value":"${at}"`);
+  }
+
+  // Our node learns why etcd rejects it, and rejects an etcd with the wrong name.
+  const evil = peerFlags(await authority.issue("evil", ["IP:127.0.0.1"]), authority);
+  const [ours, , theirs] = members;
+  const refused = await ours?.again([...serving, ...evil]);
+  await refused?.program.says(/remote error: tls: bad certificate/);
+  const strict = await refused?.again(flags);
+  await strict?.program.says(READY);
+  await theirs?.again([...serving, ...evil]);
+  await strict?.program.says(
+    /rejected connection on peer endpoint.*client certificate authentication failed/,
+  );
+});
+
+test("automatic certificates, and http and https on one port", async (context) => {
+  const [lab, [[older, newer], curl]] = openLab(context, both(both(etcd34, etcd35), findProgram("curl")));
+  const commands = [[QUORATE, "node"], [older.etcd], [newer.etcd]];
+  const members = await startTlsCluster(lab, commands, () => ["--auto-tls", "--peer-auto-tls"]);
+  await Promise.all(members.map(async ({ program }) => program.says(READY)));
+  const [ours] = members;
+  // A write that fails during an election may still be applied, so each attempt creates its own key.
+  let key = 0;
+  await acrossElections(async () => {
+    const response = await fetch(`http://127.0.0.1:${ours?.port}/v2/keys/${++key}?value=1`, {
+      method: "PUT",
+    });
+    if (!response.ok) throw new Error(await response.text());
+    expect(response.status).toBe(201);
+  });
+  for (const { port } of members) {
+    const argv = ["-sSk", `https://127.0.0.1:${port}/v2/keys/${key}`];
+    await expect.poll(async () => (await promisify(execFile)(curl, argv)).stdout).toContain('"value":"1"');
+  }
+});

@@ -1,0 +1,95 @@
+/**
+ * Tests the v3 API with etcdctl: a single node across a kill, and a cluster with etcd 3.5 and 3.6 under each leader.
+ * `v3-mixed.test.ts` has more on mixed clusters.
+ */
+import { expect, test } from "vitest";
+import { both, type EtcdBinaries, etcd35, etcd36, quorateNode } from "#test/support/lab/binaries.ts";
+import { Cluster, type ClusterMember } from "#test/support/lab/cluster.ts";
+import { allReady, etcdctl, startMember } from "#test/support/lab/etcd.ts";
+import { type Lab, openLab } from "#test/support/lab/lab.ts";
+import { Quorate } from "#test/support/lab/quorate.ts";
+
+const FLAGS = ["--snapshot-count=60", "--experimental-snapshot-catchup-entries=20"];
+
+type Addressed = Pick<ClusterMember, "clientUrl">;
+
+/** Speaks v3 to members. */
+class Client {
+  readonly #lab: Lab;
+  readonly #etcd: EtcdBinaries;
+
+  constructor(lab: Lab, etcd: EtcdBinaries) {
+    this.#lab = lab;
+    this.#etcd = etcd;
+  }
+
+  ask({ clientUrl }: Addressed, ...args: readonly string[]): Promise<string> {
+    return etcdctl(this.#lab, this.#etcd, [clientUrl], "3", ...args);
+  }
+
+  async fill(member: Addressed, count: number, value: string): Promise<void> {
+    let next = 0;
+    const write = async (): Promise<void> => {
+      for (let at = next++; at < count; at = next++)
+        await this.ask(member, "put", `fill/${at % 20}`, `${value}-${at}`);
+    };
+    await Promise.all(Array.from({ length: 6 }, write));
+  }
+
+  async hashOf(member: Addressed): Promise<string> {
+    // After a linearizable read, the member has applied all writes.
+    await this.ask(member, "get", "nothing");
+    return (await this.ask(member, "endpoint", "hashkv")).split(", ").at(-1)?.trim() ?? "";
+  }
+
+  /** Returns the distinct hashes. */
+  async hashesOf(members: readonly Addressed[]): Promise<ReadonlySet<string>> {
+    return new Set(await Promise.all(members.map((member) => this.hashOf(member))));
+  }
+}
+
+test("a node of its own keeps what a v3 client was told, over a kill", async (context) => {
+  const [lab, [etcd, quorate]] = openLab(context, both(etcd35, quorateNode));
+  const cluster = await Cluster.found(lab, [quorate], { flags: FLAGS });
+  const [member] = cluster.members;
+  if (member === undefined) throw new Error("no member");
+  const client = new Client(lab, etcd);
+  await client.fill(member, 70, "v");
+  const [, lease = ""] = /lease (\S+) granted/.exec(await client.ask(member, "lease", "grant", "300")) ?? [];
+  await client.ask(member, "put", `--lease=${lease}`, "leased", "v");
+  await client.ask(member, "compact", "30");
+  await client.ask(member, "put", "last", "word");
+  const hash = await client.hashOf(member);
+  await cluster.restart(member);
+  expect(await client.hashOf(member)).toBe(hash);
+  expect(await client.ask(member, "get", "last")).toBe("last\nword");
+  expect(await client.ask(member, "lease", "timetolive", lease, "--keys")).toContain(
+    "attached keys([leased])",
+  );
+  await expect(client.ask(member, "get", "fill/0", "--rev=29")).rejects.toThrow(
+    "required revision has been compacted",
+  );
+});
+
+test("an etcd 3.6, an etcd 3.5 and a node are one cluster, whoever leads", async (context) => {
+  const [lab, [[older, newer], quorate]] = openLab(context, both(both(etcd35, etcd36), quorateNode));
+  const flags = ["--discovery", await (await Quorate.start(lab)).newToken()];
+  const members = await Promise.all(
+    [older, newer, quorate].map((kind, at) => startMember(lab, kind, { name: `m${at}`, flags })),
+  );
+  await allReady(members);
+  // A v2 quorum read, such as etcd 3.5's health check, would crash etcd 3.6 permanently.
+  const clientUrl = members.at(-1)?.clientUrl ?? "";
+  expect(await (await fetch(`${clientUrl}/health`)).text()).toContain('"health":"true"');
+  expect(await (await fetch(`${clientUrl}/v2/keys/?quorum=true`)).text()).toContain("runs etcd 3.6");
+  const client = new Client(lab, older);
+  for (const heir of members) {
+    const status = await Promise.all(members.map((member) => client.ask(member, "endpoint", "status")));
+    const fields = status.map((line) => line.split(", "));
+    const leader = fields.findIndex(([, , , , leads]) => leads === "true");
+    const [, id = ""] = fields[members.indexOf(heir)] ?? [];
+    if (members[leader] !== heir) await client.ask(members[leader] ?? heir, "move-leader", id);
+    await Promise.all(members.map((member) => client.fill(member, 30, `${member.name}-under-${heir.name}`)));
+    expect((await client.hashesOf(members)).size).toBe(1);
+  }
+});

@@ -1,0 +1,156 @@
+/** Our peer transport and Raft core, without a node around them, as the third member of a cluster of real etcds. */
+import { rmSync } from "node:fs";
+import { describe, expect, test } from "vitest";
+import { getMembers, getVersion } from "#node/peer/cluster-http.ts";
+import { MessageType } from "#raft/message.ts";
+import { formatId } from "#wire/proto/member-id.ts";
+import { RaftMember } from "#test/node/peer/support/raft-member.ts";
+import { freePort } from "#test/support/ports.ts";
+import { ETCDS, type EtcdBinaries } from "#test/support/lab/binaries.ts";
+import { etcdctl, type Member, READY, startAgain, startMember } from "#test/support/lab/etcd.ts";
+import { doneOnce, eventually } from "#test/support/lab/eventually.ts";
+import { type Lab, openLab } from "#test/support/lab/lab.ts";
+
+interface Mixed {
+  readonly founders: readonly { readonly name: string; readonly peerUrl: string }[];
+  readonly port: number;
+  readonly flags: readonly string[];
+  readonly etcds: readonly [Member, Member];
+}
+
+/** Two etcds that expect a third founder, `ours`. */
+async function startTwo(lab: Lab, etcd: EtcdBinaries, more: readonly string[] = []): Promise<Mixed> {
+  const ports = [await freePort(), await freePort(), await freePort()] as const;
+  const names = ["a", "b", "ours"];
+  const founders = ports.map((port, at) => ({
+    name: names[at] ?? "",
+    peerUrl: `http://127.0.0.1:${port}`,
+  }));
+  const cluster = founders.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join(",");
+  const flags = ["--initial-cluster", cluster, ...more];
+  const a = await startMember(lab, etcd, { name: "a", peerPort: ports[0], flags });
+  const b = await startMember(lab, etcd, { name: "b", peerPort: ports[1], flags });
+  return { founders, port: ports[2], flags, etcds: [a, b] };
+}
+
+async function startOurs(
+  lab: Lab,
+  { founders, port }: Mixed,
+  hasFoundingEntries = true,
+): Promise<RaftMember> {
+  const options = { name: "ours", port, founders, hasFoundingEntries, isPassive: true };
+  const member = await RaftMember.start(options);
+  lab.onClose(() => member.close());
+  return member;
+}
+
+/** Runs a v2 etcdctl command against this member only. */
+function ask(lab: Lab, etcd: EtcdBinaries, member: Member, ...args: readonly string[]): Promise<string> {
+  return etcdctl(lab, etcd, [member.clientUrl], "2", "--no-sync", ...args);
+}
+
+/** Runs `prepare`, takes the leadership and runs `act`. Starts again if an election interrupts `act`. */
+async function whileLeading(
+  ours: RaftMember,
+  act: () => Promise<unknown>,
+  prepare?: () => Promise<void>,
+): Promise<void> {
+  for (;;) {
+    await prepare?.();
+    // Our member never campaigns, so the leader must transfer its leadership. It abandons a slow transfer.
+    const term = await eventually("our leadership", () => {
+      if (ours.isLeader) return Promise.resolve(ours.node.raft.term);
+      ours.node.transferLeader(ours.id);
+      ours.crank();
+      return Promise.resolve(undefined);
+    });
+    await act();
+    if (ours.node.raft.term === term) return;
+  }
+}
+
+describe.concurrent.each(ETCDS)("%s", (_name, found) => {
+  test("streams come up, our acknowledgements commit, our vote elects, and we lead", async (context) => {
+    const [lab, etcd] = openLab(context, found);
+    const mixed = await startTwo(lab, etcd);
+    const [a, b] = mixed.etcds;
+    const ours = await startOurs(lab, mixed);
+    await Promise.all([a.program.says(READY), b.program.says(READY)]);
+    await ours.until("connections to both", () =>
+      ours.members.every(({ id }) => id === ours.id || ours.transport.activeSince(id) !== undefined),
+    );
+
+    await ask(lab, etcd, a, "set", "/first", "through the streams");
+    await ours.until("the first entry", () => ours.hasApplied("through the streams"));
+
+    // Without b, each entry needs our acknowledgement; without a leader, our vote.
+    await b.program.stop("SIGKILL");
+    await ask(lab, etcd, a, "set", "/second", "by our acknowledgement");
+    await ours.until("the second entry", () => ours.hasApplied("by our acknowledgement"));
+    await a.program.stop("SIGKILL");
+    ours.received.clear();
+    const again = await startAgain(lab, etcd, a, { flags: mixed.flags });
+    await again.program.says(READY);
+    await ask(lab, etcd, again, "set", "/third", "by our vote");
+    expect(ours.received).toContain(MessageType.vote);
+
+    await whileLeading(ours, () => ask(lab, etcd, again, "set", "/fourth", "led by us"));
+    await ours.until("the fourth entry", () => ours.hasApplied("led by us"));
+    expect(ours.received).toContain(MessageType.timeoutNow);
+    expect(ours.received).toContain(MessageType.prop);
+    expect(await ask(lab, etcd, again, "get", "--quorum", "/fourth")).toBe("led by us");
+
+    // The other etcd catches up from our log.
+    const back = await startAgain(lab, etcd, b, { flags: mixed.flags });
+    await back.program.says(READY);
+    expect(await ask(lab, etcd, back, "get", "--quorum", "/fourth")).toBe("led by us");
+
+    const remote = await getMembers(back.peerUrl, { tls: undefined, timeoutMs: 5_000 });
+    expect(remote.members.map(({ id }) => id)).toEqual(ours.members.map(({ id }) => id));
+    const version = await getVersion(back.peerUrl, { tls: undefined, timeoutMs: 5_000 });
+    expect(version.server).toBe(etcd.version);
+    expect(ours.stats.counters(ours.idOf("b")).sentBytes).toBeGreaterThan(0);
+  });
+
+  test("a snapshot comes in, goes out to one who lost everything, and a removed member learns it", async (context) => {
+    const [lab, etcd] = openLab(context, found);
+    // The strict check would reject the removal for 5 s after b has started.
+    const mixed = await startTwo(lab, etcd, ["--snapshot-count", "5", "--strict-reconfig-check=false"]);
+    const [a, b] = mixed.etcds;
+    await Promise.all([a.program.says(READY), b.program.says(READY)]);
+    for (let i = 0; i < 8; i += 1) await ask(lab, etcd, a, "set", "/k", `${i}`);
+    await a.program.says(/saved snapshot/);
+    await b.program.says(/saved snapshot/);
+
+    const ours = await startOurs(lab, mixed, false);
+    await ours.until("the snapshot", () => ours.snapshot !== undefined);
+    expect(JSON.parse(Buffer.from(ours.snapshot?.data ?? []).toString("utf8"))).toHaveProperty("Root");
+    expect(ours.database.length).toBeGreaterThan(4_096);
+    await ask(lab, etcd, a, "set", "/k", "after the snapshot");
+    await ours.until("the entry after it", () => ours.hasApplied("after the snapshot"));
+
+    // Our log begins after the snapshot, so an empty member needs the snapshot. Stop b before we lead: a leader that
+    // remembered b's progress would send a commit index at which etcd panics.
+    let back = b;
+    const wipe = async (): Promise<void> => {
+      await back.program.stop("SIGKILL");
+      rmSync(b.dataDir, { recursive: true });
+      await ask(lab, etcd, a, "set", "/k", "without b");
+      await ours.until("the entry without b", () => ours.hasApplied("without b"));
+    };
+    const rejoin = async (): Promise<void> => {
+      back = await startAgain(lab, etcd, b, {
+        flags: [...mixed.flags, "--initial-cluster-state", "existing"],
+      });
+      await back.program.says(READY);
+    };
+    await whileLeading(ours, rejoin, wipe);
+    expect(await ask(lab, etcd, back, "get", "--quorum", "/k")).toBe("without b");
+    expect(ours.stats.counters(ours.idOf("b")).snapshotSendSuccess).toBeGreaterThan(0);
+
+    await doneOnce("our member is removed", /Couldn't find a member|permanently removed/, () =>
+      ask(lab, etcd, back, "member", "remove", formatId(ours.id)),
+    );
+    await ours.until("the news of its removal", () => ours.isRemovedSelf);
+  });
+});

@@ -1,0 +1,43 @@
+/** The programs for the tests in this folder. The tests take minutes, so all of them need `ETCD_36` or `ETCD_37`. */
+import type { TestContext } from "vitest";
+import type { MinorVersion } from "#wire/proto/etcd-version.ts";
+import {
+  type EtcdBinaries,
+  etcd34,
+  etcd35,
+  etcd36,
+  etcd37,
+  previousNode,
+  quorateNode,
+} from "#test/support/lab/binaries.ts";
+import { type Lab, openLab } from "#test/support/lab/lab.ts";
+
+const RELEASES = {
+  "3.4": etcd34,
+  "3.5": etcd35,
+  "3.6": etcd36,
+  "3.7": etcd37,
+  quorate: quorateNode,
+  previous: previousNode,
+};
+
+export const LONG = { timeout: 600_000 };
+
+type Name = MinorVersion | "quorate" | "previous";
+
+/** Returns a lab and the named programs, or skips the test. */
+export function openReleases<const T extends readonly Name[]>(
+  context: TestContext,
+  ...names: T
+): readonly [Lab, ...{ [K in keyof T]: EtcdBinaries }] {
+  const [lab] = openLab(context, etcd36.type === "found" ? etcd36 : etcd37);
+  const programs = names.map((name) => {
+    const found = RELEASES[name];
+    return found.type === "found" ? found.value : context.skip(found.reason);
+  });
+  return [lab, ...(programs as { [K in keyof T]: EtcdBinaries })];
+}
+
+export function pinned(quorate: EtcdBinaries, minor: MinorVersion): EtcdBinaries {
+  return { ...quorate, command: ["node", `--cluster-version=${minor}`] };
+}

@@ -1,0 +1,209 @@
+/** A cluster of any programs. Unlike `Cluster`, it is controlled without the v2 API, which etcd 3.6 and 3.7 lack. */
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+import { must } from "#lib/assert.ts";
+import { ROOT } from "#test/linearizability/v3/grants.ts";
+import { freePort } from "#test/support/ports.ts";
+import type { EtcdBinaries } from "#test/support/lab/binaries.ts";
+import { allReady, type Member, READY, startMember } from "#test/support/lab/etcd.ts";
+import { doneOnce, eventually } from "#test/support/lab/eventually.ts";
+import type { Lab } from "#test/support/lab/lab.ts";
+import { catchUpEntries, flagsOf, SNAPSHOT_COUNT } from "#test/system/v3-faults/flags.ts";
+import { APPLIED_SNAPSHOT } from "#test/system/v3-faults/shared-life.ts";
+
+const CALL_TIMEOUT_MS = 10_000;
+const WRITERS = 25;
+
+export interface V3Member extends Member {
+  readonly kind: EtcdBinaries;
+}
+
+interface Status {
+  readonly header: { readonly member_id: string };
+  readonly leader: string;
+}
+
+export class V3Cluster {
+  members: V3Member[] = [];
+  readonly #lab: Lab;
+
+  private constructor(lab: Lab) {
+    this.#lab = lab;
+  }
+
+  /** @param bootstrap The default is a static list. */
+  static async found(
+    lab: Lab,
+    kinds: readonly EtcdBinaries[],
+    bootstrap?: readonly string[],
+  ): Promise<V3Cluster> {
+    const cluster = new V3Cluster(lab);
+    const seats = await Promise.all(kinds.map(async (kind) => ({ kind, ...(await newSeat()) })));
+    const flags = bootstrap ?? [initialCluster(seats)];
+    cluster.members = await Promise.all(seats.map((seat) => cluster.#start(seat.kind, seat, flags)));
+    await allReady(cluster.members);
+    return cluster;
+  }
+
+  at(index: number): V3Member {
+    return must(this.members.at(index), () => `there is no member ${index}`);
+  }
+
+  /** Adds a learner and promotes it. */
+  async add(kind: EtcdBinaries): Promise<void> {
+    const seat = await newSeat();
+    await this.#change("add", /already exists/, { peerURLs: [seat.peerUrl], isLearner: true });
+    // The new member may ask any other for the member list.
+    for (const { peerUrl } of this.members) await serves(`${peerUrl}/members`, seat.peerUrl);
+    const flags = [initialCluster([...this.members, seat]), "--initial-cluster-state=existing"];
+    const member = await this.#start(kind, seat, flags);
+    await member.program.says(READY);
+    await this.#change("promote", /promote a learner member"/, { ID: await this.#idOf(member) });
+    this.members.push(member);
+  }
+
+  async remove(member: V3Member): Promise<void> {
+    await this.lead(this.at(member === this.at(0) ? 1 : 0));
+    const ID = await this.#idOf(member);
+    this.members = this.members.filter((other) => other !== member);
+    await this.#change("remove", /not found/, { ID });
+    const { code } = await member.program.ends();
+    if (code !== 0) throw new Error(`${member.name} was removed, and ended with ${code}`);
+  }
+
+  /** Starts a program on a member's data, which is exported first if etcd takes over from quorate. */
+  async restart(member: V3Member, kind: EtcdBinaries = member.kind): Promise<void> {
+    await member.program.stop();
+    if (kind.command === undefined && !existsSync(join(member.dataDir, "member/snap/db")))
+      await this.#lab.ok(member.kind.etcd, ["ctl", "snapshot", "export", "--data-dir", member.dataDir]);
+    Object.assign(member, await this.#start(kind, member, []));
+    await member.program.says(READY);
+  }
+
+  async lead(member: V3Member): Promise<void> {
+    const targetID = await this.#idOf(member);
+    await eventually(`${member.name} leads`, async () => {
+      const leader = await this.#leader();
+      if (leader === member) return true;
+      await call(leader, "maintenance/transfer-leadership", { targetID });
+      return undefined;
+    });
+  }
+
+  /** Keeps `to` down until the log of `from` has moved on, and checks that it then gets a snapshot. */
+  async sendSnapshot(from: V3Member, to: V3Member): Promise<void> {
+    do {
+      await this.lead(from);
+      await to.program.stop("SIGKILL");
+      for (let count = 0; count < catchUpEntries(from.kind) + 2 * SNAPSHOT_COUNT; count += WRITERS)
+        await eventually("the log grows", () => growLog(from));
+      await this.restart(to);
+      // A leader keeps its log for 30 s after an earlier snapshot, and a busy machine can cause an election.
+    } while (!APPLIED_SNAPSHOT.test(to.program.output) || (await this.#leader()) !== from);
+  }
+
+  /** Waits until every member has this cluster version, and this storage version if it reports one. */
+  async reaches(minor: string): Promise<void> {
+    const pattern = `"etcdcluster":"${minor}.0"(,"storage":"${minor}.0")?}`;
+    for (const { peerUrl } of this.members) await serves(`${peerUrl}/version`, pattern);
+  }
+
+  async #leader(): Promise<V3Member> {
+    for (const member of this.members.filter(({ program }) => program.running)) {
+      const { header, leader } = await eventually("a status", () =>
+        call<Status>(member, "maintenance/status"),
+      );
+      if (header.member_id === leader) return member;
+    }
+    throw new Error("no member leads");
+  }
+
+  /** @returns The id in decimal, which JSON.parse would round. */
+  async #idOf({ peerUrl }: V3Member): Promise<string> {
+    const [, id = ""] = await serves(`${peerUrl}/members`, `"id":(\\d+),"peerURLs":\\["${peerUrl}"`);
+    return id;
+  }
+
+  #change(action: string, isDone: RegExp, body: object): Promise<void> {
+    return doneOnce(`member ${action}`, isDone, async () =>
+      call(await this.#leader(), `cluster/member/${action}`, body),
+    );
+  }
+
+  async #start(kind: EtcdBinaries, seat: Seat, bootstrap: readonly string[]): Promise<V3Member> {
+    return {
+      kind,
+      ...(await startMember(this.#lab, kind, { ...seat, flags: [...bootstrap, ...flagsOf(kind)] })),
+    };
+  }
+}
+
+/** Waits until all members have the same keys and the same member list, and returns both as text. */
+export async function agreedState({ members }: V3Cluster): Promise<string> {
+  return eventually("all members agree", async () => {
+    const views = await Promise.all(
+      members.map(async (member) => {
+        const keys = await call<{ kvs?: unknown }>(member, "kv/range", { key: "AA==", range_end: "AA==" });
+        return `${JSON.stringify(keys.kvs)} ${await (await fetch(`${member.peerUrl}/members`)).text()}`;
+      }),
+    );
+    if (new Set(views).size > 1) throw new Error(views.join(""));
+    return views[0];
+  });
+}
+
+type Seat = Pick<Member, "name" | "peerPort" | "peerUrl">;
+
+async function newSeat(): Promise<Seat> {
+  const peerPort = await freePort();
+  return { name: `m${peerPort}`, peerPort, peerUrl: `http://127.0.0.1:${peerPort}` };
+}
+
+const initialCluster = (seats: readonly Seat[]): string =>
+  `--initial-cluster=${seats.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join(",")}`;
+
+/** Adds entries without revisions, which the checker of the load would not expect. */
+async function growLog(member: Member): Promise<unknown> {
+  const token = await logIn(member, ROOT);
+  return Promise.all(
+    Array.from({ length: WRITERS }, () => post(member, "kv/deleterange", { key: btoa("absent") }, token)),
+  );
+}
+
+/** Waits until the body of a URL matches. */
+export function serves(url: string, pattern: string): Promise<RegExpExecArray> {
+  return eventually(`${url} matches ${pattern}`, async () => {
+    const text = await (await fetch(url, { signal: AbortSignal.timeout(CALL_TIMEOUT_MS) })).text();
+    return must(new RegExp(pattern).exec(text) ?? undefined, () => text);
+  });
+}
+
+/** Calls the JSON gateway. @param user Logs in if auth is enabled, with the name as the password. */
+export async function call<T = unknown>(
+  member: Member,
+  path: string,
+  body: object = {},
+  user: string = ROOT,
+): Promise<T> {
+  return (await post(member, path, body, await logIn(member, user))) as T;
+}
+
+async function logIn(member: Member, name: string): Promise<string | undefined> {
+  try {
+    return ((await post(member, "auth/authenticate", { name, password: name })) as { token: string }).token;
+  } catch (error) {
+    if (String(error).includes("authentication is not enabled")) return undefined;
+    throw error;
+  }
+}
+
+async function post({ clientUrl }: Member, path: string, body: object, token?: string): Promise<unknown> {
+  const response = await fetch(`${clientUrl}/v3/${path}`, {
+    method: "POST",
+    headers: token === undefined ? {} : { Authorization: token },
+    body: JSON.stringify(body),
+    signal: AbortSignal.timeout(CALL_TIMEOUT_MS),
+  });
+  if (!response.ok) throw new Error(`${clientUrl}/v3/${path}: ${await response.text()}`);
+  return response.json();
+}

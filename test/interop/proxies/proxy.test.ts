@@ -1,0 +1,137 @@
+/** Our proxy in front of real members: both APIs, members that die and come back, gRPC streams. */
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { describe, expect, test } from "vitest";
+import { freePort } from "#test/support/ports.ts";
+import { ETCDS, type EtcdBinaries } from "#test/support/lab/binaries.ts";
+import { makeAuthority } from "#test/support/lab/certificates.ts";
+import { allReady, etcdctl, type Member, startAgain, startMember } from "#test/support/lab/etcd.ts";
+import { type Lab, openLab } from "#test/support/lab/lab.ts";
+import type { Program } from "#test/support/lab/program.ts";
+
+const QUORATE = join(import.meta.dirname, "../../../bin/quorate");
+const SERVES = /v2 proxy started listening on client requests/;
+
+/** Without this flag, etcdctl would list the members and bypass the proxy. */
+const DIRECT = "--no-sync";
+
+interface RunningProxy {
+  readonly program: Program;
+  readonly url: string;
+  readonly dataDir: string;
+}
+
+async function startProxy(lab: Lab, name: string, flags: readonly string[]): Promise<RunningProxy> {
+  const url = `http://127.0.0.1:${await freePort()}`;
+  const dataDir = join(lab.dir, name);
+  const own = ["--name", name, "--data-dir", dataDir, "--listen-client-urls", url];
+  const program = lab.start(name, QUORATE, ["node", ...own, ...flags]);
+  await program.says(SERVES);
+  return { program, url, dataDir };
+}
+
+interface Cluster {
+  readonly members: readonly Member[];
+  /** The flags with which a member or proxy finds the cluster. */
+  readonly flags: readonly string[];
+}
+
+async function startCluster(lab: Lab, etcd: EtcdBinaries): Promise<Cluster> {
+  const names = ["m1", "m2", "m3"];
+  const ports = await Promise.all(names.map(async () => freePort()));
+  const all = names.map((name, at) => `${name}=http://127.0.0.1:${ports[at]}`).join(",");
+  const flags = ["--initial-cluster", all];
+  const members = await Promise.all(
+    names.map(async (name, at) => startMember(lab, etcd, { name, peerPort: ports[at] ?? 0, flags })),
+  );
+  await allReady(members);
+  return { members, flags };
+}
+
+async function v2(url: string, path: string, init?: RequestInit): Promise<{ status: number; text: string }> {
+  const answer = await fetch(`${url}${path}`, init);
+  return { status: answer.status, text: await answer.text() };
+}
+
+describe.each(ETCDS)("%s", (_name, found) => {
+  test("both APIs through the proxy, while members die and come back", async (context) => {
+    const [lab, etcd] = openLab(context, found);
+    const { members, flags } = await startCluster(lab, etcd);
+    const quick = ["--proxy-failure-wait", "500", "--proxy-refresh-interval", "500"];
+    const proxy = await startProxy(lab, "p1", ["--proxy", "on", ...quick, ...flags]);
+    const ctl = async (api: "2" | "3", ...args: string[]): Promise<string> =>
+      etcdctl(lab, etcd, [proxy.url], api, ...args);
+
+    await ctl("2", DIRECT, "set", "/a", "one");
+    expect(await ctl("2", DIRECT, "get", "--quorum", "/a")).toBe("one");
+    // A member reports that it is unhealthy if its read takes more than a second.
+    await expect.poll(() => ctl("2", "cluster-health")).toContain("cluster is healthy");
+    await ctl("3", "put", "b", "one");
+    expect(await ctl("3", "get", "b", "--print-value-only")).toBe("one");
+    const own = JSON.parse((await v2(proxy.url, "/v2/config/local/proxy")).text) as { endpoints: string[] };
+    expect(own.endpoints.toSorted()).toEqual(members.map(({ clientUrl }) => clientUrl).toSorted());
+
+    const watch = lab.start("watch", etcd.etcdctl, [`--endpoints=${proxy.url}`, "watch", "b"], {
+      env: { ETCDCTL_API: "3" },
+    });
+    const poll = v2(proxy.url, "/v2/keys/a?wait=true&waitIndex=1");
+    expect(JSON.parse((await poll).text)).toMatchObject({ node: { value: "one" } });
+    // A watch without a start revision misses events if it loses its member before it is established.
+    while (!watch.output.includes("watched")) await ctl("3", "put", "b", "watched");
+
+    const [first, ...others] = members;
+    await first?.program.stop("SIGKILL");
+    // If that member was the leader, the election takes longer than etcdctl waits.
+    await expect
+      .poll(async () => (await v2(proxy.url, "/v2/keys/c?value=1", { method: "PUT" })).status)
+      .toBeLessThan(300);
+    await ctl("2", DIRECT, "set", "/a", "two");
+    await ctl("3", "put", "b", "two");
+    await watch.says(/two/);
+    expect(await ctl("2", DIRECT, "get", "--quorum", "/a")).toBe("two");
+
+    await Promise.all(others.map(async ({ program }) => program.stop("SIGKILL")));
+    await expect
+      .poll(async () => v2(proxy.url, "/v2/keys/a"))
+      .toEqual({ status: 503, text: '{"message":"httpproxy: zero endpoints currently available"}' });
+    expect((await v2(proxy.url, "/metrics")).text).toMatch(
+      /etcd_proxy_dropped_total\{method="GET",proxying_error="zero_endpoints"\} [1-9]/,
+    );
+    const back = await Promise.all(members.map(async (member) => startAgain(lab, etcd, member, { flags })));
+    await allReady(back);
+    await expect.poll(async () => (await v2(proxy.url, "/v2/keys/a?quorum=true")).status).toBe(200);
+    expect(await ctl("3", "get", "b", "--print-value-only")).toBe("two");
+
+    // A restarted proxy remembers its cluster.
+    await proxy.program.stop("SIGTERM");
+    const kept = JSON.parse(readFileSync(join(proxy.dataDir, "proxy", "cluster"), "utf8")) as object;
+    expect(kept).toEqual({ PeerURLs: members.map(({ peerUrl }) => peerUrl).toSorted() });
+    const again = await startProxy(lab, "p1", ["--discovery", "http://127.0.0.1:9/gone"]);
+    expect(await etcdctl(lab, etcd, [again.url], "2", DIRECT, "get", "/a")).toBe("two");
+  });
+
+  test("members with TLS that ask for certificates; and a proxy that only reads", async (context) => {
+    const [lab, etcd] = openLab(context, found);
+    const authority = await makeAuthority(lab);
+    const { cert, key } = await authority.issue("member", ["IP:127.0.0.1"]);
+    const tls = ["--cert-file", cert, "--key-file", key, "--trusted-ca-file", authority.ca];
+    const peerTls = tls.map((flag) => flag.replace(/^--/, "--peer-"));
+    const peerPort = await freePort();
+    const flags = ["--initial-cluster", `m1=https://127.0.0.1:${peerPort}`, ...tls, ...peerTls];
+    const member = await startMember(lab, etcd, { name: "m1", peerPort, scheme: "https", flags });
+    await allReady([member]);
+
+    const proxy = await startProxy(lab, "p1", ["--proxy", "on", ...flags]);
+    await etcdctl(lab, etcd, [proxy.url], "2", DIRECT, "set", "/a", "one");
+    await etcdctl(lab, etcd, [proxy.url], "3", "put", "b", "one");
+    expect(await etcdctl(lab, etcd, [proxy.url], "3", "get", "b", "--print-value-only")).toBe("one");
+
+    const reading = await startProxy(lab, "p2", ["--proxy", "readonly", ...flags]);
+    expect(await etcdctl(lab, etcd, [reading.url], "2", DIRECT, "get", "/a")).toBe("one");
+    expect(await v2(reading.url, "/v2/keys/a", { method: "PUT", body: "value=2" })).toEqual({
+      status: 501,
+      text: "",
+    });
+    expect(await etcdctl(lab, etcd, [reading.url], "2", DIRECT, "get", "/a")).toBe("one");
+  });
+});

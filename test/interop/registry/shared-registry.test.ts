@@ -1,0 +1,145 @@
+/** Two front ends over one real etcd: what they must agree on, and what they say when the etcd is full, down or restored. */
+import { Resolver } from "node:dns/promises";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { newWatchCreateRequest } from "#wire/proto/gen/rpc.ts";
+import { FaceClient, utf8 } from "#test/discovery/v3/client.ts";
+import { freePort } from "#test/support/ports.ts";
+import { etcd34, etcd35 } from "#test/support/lab/binaries.ts";
+import { etcdctl, READY, startMember } from "#test/support/lab/etcd.ts";
+import { eventually } from "#test/support/lab/eventually.ts";
+import { openLab } from "#test/support/lab/lab.ts";
+import { Quorate } from "#test/support/lab/quorate.ts";
+
+async function statuses({ url }: Quorate, ...paths: readonly string[]): Promise<number[]> {
+  return Promise.all(paths.map(async (path) => (await fetch(new URL(path, url))).status));
+}
+
+function resolverOf({ dns }: Quorate): Resolver {
+  const resolver = new Resolver();
+  resolver.setServers([dns]);
+  return resolver;
+}
+
+async function serialAt(front: Quorate): Promise<number> {
+  return (await resolverOf(front).resolveSoa("discovery.internal")).serial;
+}
+
+test("front ends agree, delete expired tokens, and report a store that is down or full", async (context) => {
+  const [lab, etcd] = openLab(context, etcd34);
+  const store = await startMember(lab, etcd, { name: "store", flags: ["--quota-backend-bytes=1000000"] });
+  await store.program.says(READY);
+  const ctl = (...args: string[]): Promise<string> => etcdctl(lab, etcd, [store.clientUrl], "3", ...args);
+  const flags = ["--store=etcd", `--store-endpoints=${store.clientUrl}`];
+  const [a, b] = await Promise.all([
+    Quorate.start(lab, { flags: [...flags, "--dns-threads=1"], dns: `127.0.0.1:${await freePort()}` }),
+    Quorate.start(lab, { flags: [...flags, "--token-ttl=1s", "--gc-interval=1s"] }),
+  ]);
+
+  // A token that is created again continues above its forgotten life.
+  const custom = await b.customToken("again", 1);
+  await b.program.says(/"forgotten":1/);
+  await a.customToken("again", 1);
+  expect(JSON.parse(await b.curl(custom))).toMatchObject({ node: { createdIndex: 4 } });
+
+  // A v3 client resumes after the revision in any header, so that must be the token's index and not etcd's revision.
+  const token = new URL(await a.newToken("size=1")).pathname;
+  const key = `/_etcd/registry${token}/members/a1`;
+  const watch = new FaceClient(b.url).watch();
+  watch.send({ createRequest: newWatchCreateRequest({ key: utf8(key) }) });
+  expect(await watch.next()).toMatchObject({ created: true, header: { revision: 2 } });
+  expect(await new FaceClient(a.url).put(key, "a=http://10.0.0.1:2380")).toMatchObject({
+    header: { revision: 3 },
+  });
+  expect(await watch.next()).toMatchObject({ header: { revision: 3 }, events: [{ kv: { modRevision: 3 } }] });
+  await eventually("the serials agree", async () => (await serialAt(a)) === (await serialAt(b)) || undefined);
+
+  // A slow store may already have caused a warning at the start.
+  const mark = b.program.mark();
+  store.program.kill("SIGSTOP");
+  await b.program.says(/etcd cluster is unreachable/, mark);
+  expect(await statuses(b, token, custom, "/new", "/health", "/readyz")).toEqual([200, 503, 503, 503, 503]);
+  expect((await fetch(`${b.url}/new`)).headers.get("Retry-After")).toBe("1");
+  expect(await b.curl("/metrics")).toContain("quorate_store_up 0");
+  store.program.kill("SIGCONT");
+  await b.program.says(/etcd cluster is reachable again/, mark);
+  expect(b.program.output.slice(mark).match(/"level":"(?:warn|error)"/g)).toHaveLength(1);
+
+  const filler = JSON.stringify({ key: "AAAA", value: "A".repeat(1_600_000) });
+  await fetch(`${store.clientUrl}/v3/kv/put`, { method: "POST", body: filler });
+  await eventually(
+    "the store is full",
+    async () => (await b.curl("/health")).includes("out of space") || undefined,
+  );
+  expect(await statuses(b, token, custom, "/new", "/readyz")).toEqual([200, 200, 503, 200]);
+  await ctl("alarm", "disarm");
+  await b.newToken();
+  expect(await b.program.stop("SIGTERM")).toMatchObject({ code: 0 });
+});
+
+test("front ends start before their store, and follow it through restores", async (context) => {
+  const [lab, etcd] = openLab(context, etcd35);
+  const member = {
+    name: "store",
+    clientPort: await freePort(),
+    peerPort: await freePort(),
+    flags: ["--heartbeat-interval=20", "--election-timeout=200"],
+  };
+  const [clientUrl, peerUrl] = [
+    `http://127.0.0.1:${member.clientPort}`,
+    `http://127.0.0.1:${member.peerPort}`,
+  ];
+  const ctl = (...args: string[]): Promise<string> => etcdctl(lab, etcd, [clientUrl], "3", ...args);
+  const flags = ["--store=etcd", `--store-endpoints=${clientUrl}`];
+  const fronts = await Promise.all([Quorate.start(lab, { flags }), Quorate.start(lab, { flags })]);
+  const [a, b] = fronts;
+  const everywhere = (what: string, holds: (front: Quorate) => Promise<boolean>) =>
+    eventually(what, async () => (await Promise.all(fronts.map(holds))).every(Boolean) || undefined);
+
+  expect(await statuses(a, "/new", "/health", "/readyz")).toEqual([503, 503, 503]);
+  let store = await startMember(lab, etcd, member);
+  await everywhere("the store is found", async (front) => (await front.curl("/readyz")) === "OK");
+  const token = new URL(await a.newToken()).pathname;
+  const snapshot = join(lab.dir, "snapshot.db");
+  await ctl("snapshot", "save", snapshot);
+
+  const restore = async (...extra: readonly string[]): Promise<void> => {
+    await store.program.stop("SIGKILL");
+    const dataDir = `${store.dataDir}+`;
+    await ctl(
+      "snapshot",
+      "restore",
+      snapshot,
+      `--data-dir=${dataDir}`,
+      "--name=store",
+      `--initial-cluster=store=${peerUrl}`,
+      `--initial-advertise-peer-urls=${peerUrl}`,
+      ...extra,
+    );
+    store = await startMember(lab, etcd, { ...member, dataDir });
+  };
+  const inDns = (text: string) =>
+    everywhere(`DNS has ${text}`, async (front) =>
+      (await resolverOf(front).resolveTxt(`${token.slice(1)}.discovery.internal`)).flat().includes(text),
+    );
+
+  for (const extra of [["--bump-revision=1000000", "--mark-compacted"], []]) {
+    await a.curl("--fail-with-body", "-XPUT", "-dvalue=a=http://10.0.0.1:2380", `${token}/a1`);
+    await inDns("registered=1");
+    const serial = await serialAt(b);
+    const poll = await fetch(`${b.url}${token}?wait=true&recursive=true&waitIndex=4`);
+    const polled = poll.text().catch(() => "cut off");
+    await restore(...extra);
+    expect(await polled).toBe("cut off");
+    await everywhere("the serial rises", async (front) => (await serialAt(front)) > serial);
+    await inDns("registered=0");
+  }
+
+  // Another cluster ID could also mean wrong endpoints, so the operator must confirm it with a restart.
+  await store.program.stop("SIGKILL");
+  await everywhere("the store is missed", async (front) => (await front.curl("/readyz")) !== "OK");
+  await restore("--initial-cluster-token=other");
+  await a.program.says(/restart to use the new cluster/);
+  await a.restart("SIGTERM");
+  expect(await a.status(token)).toMatchObject({ missing: 3 });
+});

@@ -1,0 +1,163 @@
+/** The service over each kind of store, with mutual TLS and a role that is restricted to the prefix. */
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { readServeOptions } from "#discovery/config/serve-flags.ts";
+import { connectStore } from "#discovery/registry/etcd/connect-store.ts";
+import { must } from "#lib/assert.ts";
+import { silentLogger } from "#lib/log/logger.ts";
+import type { Keyspace } from "#wire/etcd/keyspace.ts";
+import {
+  both,
+  ETCDS,
+  type EtcdBinaries,
+  etcd35,
+  etcd36,
+  etcd37,
+  findProgram,
+  quorateNode,
+} from "#test/support/lab/binaries.ts";
+import { makeAuthority } from "#test/support/lab/certificates.ts";
+import { etcdctl, READY, startMember } from "#test/support/lab/etcd.ts";
+import { eventually } from "#test/support/lab/eventually.ts";
+import { type Lab, openLab } from "#test/support/lab/lab.ts";
+import { namespaces, openNamespace } from "#test/support/lab/namespace.ts";
+import { PATIENCE_MS } from "#test/support/lab/program.ts";
+import { Quorate } from "#test/support/lab/quorate.ts";
+
+const STORES = [...ETCDS, ["etcd 3.6", etcd36], ["etcd 3.7", etcd37], ["quorate node", quorateNode]] as const;
+
+async function startSecured(lab: Lab, etcd: EtcdBinaries) {
+  const authority = await makeAuthority(lab);
+  const { ca } = authority;
+  // The certificate names root, so a call that lacks the user's token would have too many rights.
+  const { cert, key } = await authority.issue("root", ["IP:127.0.0.1"]);
+  const tls = [`--cert-file=${cert}`, `--key-file=${key}`, `--trusted-ca-file=${ca}`, "--client-cert-auth"];
+  const { program, clientUrl } = await startMember(lab, etcd, {
+    name: "store",
+    scheme: "https",
+    flags: [...tls, "--peer-auto-tls", "--bcrypt-cost=4"],
+  });
+  await program.says(READY);
+  const ctl = (line: string): Promise<string> =>
+    etcdctl(
+      lab,
+      etcd,
+      [clientUrl],
+      "3",
+      `--cacert=${ca}`,
+      `--cert=${cert}`,
+      `--key=${key}`,
+      ...line.split(" "),
+    );
+  await ctl("role add registry");
+  await ctl("role grant-permission registry --prefix readwrite /quorate/");
+  await ctl("role grant-permission registry --prefix read /read-only/");
+  await ctl("user add front:secret");
+  await ctl("user grant-role front registry");
+  await ctl("user add root:root");
+  await ctl("role add root");
+  await ctl("user grant-role root root");
+  await ctl("auth enable");
+  const passwordFile = join(lab.dir, "password");
+  writeFileSync(passwordFile, "secret\n");
+  const access = {
+    endpoints: clientUrl,
+    cacert: ca,
+    cert,
+    key,
+    user: "front",
+    "password-file": passwordFile,
+  };
+  const flags = (changes = {}): string[] => [
+    "--store=etcd",
+    ...Object.entries({ ...access, ...changes }).map(([name, value]) => `--store-${name}=${value}`),
+  ];
+  const connect = (changes = {}): Promise<Keyspace> =>
+    connectStore(
+      must(readServeOptions(flags(changes), {})?.etcd, () => "no store"),
+      silentLogger,
+      "write",
+    );
+  return { ctl, flags, connect, clientUrl };
+}
+
+test.concurrent.for(STORES)("a secured %s as the store", async ([, found], context) => {
+  const [lab, etcd] = openLab(context, found);
+  const { ctl, flags, connect, clientUrl } = await startSecured(lab, etcd);
+  const mistakes = [
+    [{ password: "wrong", "password-file": "" }, "check --store-user front and its password"],
+    [{ "password-file": "absent" }, "cannot read --store-password-file absent"],
+    [{ prefix: "/other" }, "grant-permission ROLE --prefix readwrite /other/"],
+    [{ prefix: "/read-only" }, "grant-permission ROLE --prefix readwrite /read-only/"],
+    [{ cacert: "" }, "set --store-cacert"],
+    [{ cert: "", key: "" }, "--store-cert and --store-key"],
+    [{ endpoints: clientUrl.replace("127.0.0.1", "localhost") }, "is in etcd's certificate"],
+  ] as const;
+  await Promise.all(
+    mistakes.map(async ([changes, advice]) => expect(await connect(changes).catch(String)).toContain(advice)),
+  );
+
+  const service = await Quorate.start(lab, { flags: flags() });
+  const url = await service.newToken();
+  const keyspace = await connect();
+  lab.onClose(() => keyspace.close());
+  // Deleting the user invalidates its tokens.
+  await ctl("user delete front");
+  await ctl("user add front:secret");
+  await ctl("user grant-role front registry");
+  await eventually("the service has logged in again", () => service.newToken());
+  const poll = service.curl(`${url}?wait=true&recursive=true&waitIndex=3`);
+  await service.curl(
+    "--fail-with-body",
+    "-XPUT",
+    "-d",
+    "value=a=http://10.0.0.1:2380",
+    `${url}/a?prevExist=false`,
+  );
+  expect(await poll).toContain("a=http://10.0.0.1:2380");
+  expect(service.program.output).not.toContain("secret");
+
+  const lock = await eventually("the lock is taken", () =>
+    keyspace.tryLock("/quorate/test", 600, PATIENCE_MS),
+  );
+  const isHeld = async (): Promise<boolean> =>
+    (await keyspace.txn({ compare: [lock.fence], success: [] }, PATIENCE_MS)).succeeded;
+  expect([await isHeld(), await keyspace.tryLock("/quorate/test", 600, PATIENCE_MS)]).toEqual([
+    true,
+    undefined,
+  ]);
+  await lock.release();
+  expect(await isHeld()).toBe(false);
+});
+
+test("the service follows the SRV records when the store moves to another port", async (context) => {
+  const [lab, [[etcd, dnsmasq]]] = openLab(context, both(both(etcd35, findProgram("dnsmasq")), namespaces));
+  const place = await openNamespace(lab, { nameserver: "127.0.0.1", hosts: ["127.0.0.1 a.store.test"] });
+  const startAt = async (clientPort: number) => {
+    const record = `--srv-host=_etcd-client._tcp.store.test,a.store.test,${clientPort}`;
+    const dns = lab.start(
+      "dnsmasq",
+      dnsmasq,
+      ["--no-daemon", "--conf-file=/dev/null", "--no-resolv", "--local=/test/", record],
+      { place },
+    );
+    const { program } = await startMember(lab, etcd, {
+      name: "store",
+      flags: [],
+      place,
+      clientPort,
+      peerPort: 2380,
+    });
+    await Promise.all([dns.says(/started/), program.says(READY)]);
+    return [dns, program];
+  };
+  const first = await startAt(2379);
+  const service = await Quorate.start(lab, { place, flags: ["--store=etcd", "--store-srv=store.test"] });
+  await service.newToken();
+  await Promise.all(first.map((program) => program.stop("SIGKILL")));
+  await startAt(3379);
+  expect(await eventually("the service has found the store", () => service.newToken())).toContain(
+    service.url,
+  );
+});

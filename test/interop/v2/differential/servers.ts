@@ -1,0 +1,15 @@
+/** The servers that are compared: new clusters of one, all with the same name. */
+import { type EtcdBinaries } from "#test/support/lab/binaries.ts";
+import { startLoner } from "#test/support/lab/etcd.ts";
+import type { Lab } from "#test/support/lab/lab.ts";
+import type { Server } from "./lockstep.ts";
+
+/** Starts a server and reads its identity. */
+export async function startServer(lab: Lab, binaries: EtcdBinaries): Promise<Server> {
+  const { clientUrl, peerUrl, clientPort } = await startLoner(lab, binaries, "m");
+  const answer = await fetch(`${clientUrl}/v2/members`);
+  const { members } = (await answer.json()) as { members: { id: string }[] };
+  const [id, clusterId] = [members[0]?.id, answer.headers.get("x-etcd-cluster-id")];
+  if (id === undefined || clusterId === null) throw new Error(`${clientUrl} does not say who it is`);
+  return { port: clientPort, identity: { id, clusterId, peerUrl, clientUrl } };
+}

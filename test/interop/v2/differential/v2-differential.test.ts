@@ -1,0 +1,46 @@
+/**
+ * Sends generated v2 requests to etcd 3.4 and another server in lockstep, and compares the responses byte by byte. The
+ * comparison is tested first: two etcd 3.4 must match, and the differences of etcd 3.5 must be found.
+ */
+import { expect, test } from "vitest";
+import { both, type EtcdBinaries, etcd34, etcd35, quorateNode } from "#test/support/lab/binaries.ts";
+import type { Lab } from "#test/support/lab/lab.ts";
+import { openLab } from "#test/support/lab/lab.ts";
+import { ETCD_35, QUORATE } from "./known.ts";
+import { DifferenceError, type Known } from "./lockstep.ts";
+import { type RunResult, runDifferential } from "./run.ts";
+import { startServer } from "./servers.ts";
+
+const SEED = 1;
+
+async function compare(
+  lab: Lab,
+  [reference, subject]: readonly [EtcdBinaries, EtcdBinaries],
+  requests: number,
+  known: readonly Known[],
+): Promise<RunResult> {
+  const servers = await Promise.all([startServer(lab, reference), startServer(lab, subject)]);
+  return runDifferential(servers, { seed: SEED, requests, known });
+}
+
+test("two etcd 3.4 answer alike", async (context) => {
+  const [lab, etcd] = openLab(context, etcd34);
+  const { compared } = await compare(lab, [etcd, etcd], 600, []);
+  expect(compared).toBeGreaterThan(2000);
+});
+
+test("what etcd 3.5 does otherwise is found", async (context) => {
+  const [lab, etcds] = openLab(context, both(etcd34, etcd35));
+  const failure = await compare(lab, etcds, 3000, ETCD_35).catch((error: unknown) => error);
+  // etcd 3.5 has a regression that prevents updating a directory.
+  expect(failure).toBeInstanceOf(DifferenceError);
+  expect(failure).toMatchObject({ difference: { field: "status", actual: "500 Internal Server Error" } });
+});
+
+test("a node of quorate answers as etcd 3.4 does", async (context) => {
+  const [lab, servers] = openLab(context, both(etcd34, quorateNode));
+  const { compared, met } = await compare(lab, servers, 3000, QUORATE);
+  expect(compared).toBeGreaterThan(4000);
+  // A difference that no longer exists must be removed from the list.
+  expect(QUORATE.map(({ why }) => why).filter((why) => !met.has(why))).toEqual([]);
+});

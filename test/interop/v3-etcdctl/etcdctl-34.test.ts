@@ -1,5 +1,0 @@
-import { etcd34 } from "../support/binaries.ts";
-import { compareScripts } from "./compare.ts";
-import { ETCD_34 } from "./known.ts";
-
-compareScripts(etcd34, ETCD_34);

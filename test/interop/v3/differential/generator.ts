@@ -1,0 +1,397 @@
+/** Generates valid and invalid v3 requests from a seed and the reference server's responses. */
+
+import { newPermission, newUserAddOptions } from "#wire/proto/gen/auth.ts";
+import * as rpc from "#wire/proto/gen/rpc.ts";
+import { FilterType, type RangeRequest, type WatchCreateRequest } from "#wire/proto/gen/rpc.ts";
+import { type Random, seededRandom } from "#test/stress/torture/random.ts";
+import { type Ask, ask } from "./rpcs.ts";
+
+const bytes = (text: string): Uint8Array => Uint8Array.from(Buffer.from(text, "latin1"));
+
+/** A small set makes requests collide. It includes both ends of the key order. */
+const KEYS = ["a", "a0", "a1", "b", "b/1", "b/2", "b/3", "c", "\x00", "\xff", "\xff\xff", "a\x00", "k\x80"];
+const ENDS = [...KEYS, "\x00", "b0", "z", "b/4"];
+const VALUES = ["", "1", "2", "x", "\x00\xff", "a longer value, of some words"];
+const LEASES = [1n, 2n, 3n, 4n, 77n, 0x7fff_ffff_ffff_ffffn];
+const USERS = ["ann", "bob", "cyd"];
+const ROLES = ["reader", "writer", "boss"];
+const PASSWORDS = ["p", "q"];
+/** These TTLs do not expire during a test. */
+const TTLS = [1000, 5000, 100_000];
+
+export type Step =
+  | { readonly type: "ask"; readonly ask: Ask }
+  | { readonly type: "logIn"; readonly user: string; readonly password: string }
+  | { readonly type: "watch"; readonly create: WatchCreateRequest; readonly user: string | undefined }
+  /** Precedes any step that could keep a watch from reading its history. */
+  | { readonly type: "endWatches" };
+
+export class Generator {
+  readonly #random: Random;
+  #revision = 1;
+  #compacted = 0;
+  #authSteps: Step[] = [];
+  /** Auth is enabled, so requests carry a user. */
+  #isGuarded = false;
+  /**
+   * Whether the current transaction may have a put that keeps the old value or lease. Combined with an unbounded
+   * delete, that crashes a real etcd.
+   */
+  #mayKeep = true;
+  #inTxn = false;
+  /** The steps left until auth is enabled or disabled. */
+  #untilTurn: number;
+  readonly #hasKeysOnly: boolean;
+
+  constructor(seed: number, hasKeysOnly = true) {
+    this.#hasKeysOnly = hasKeysOnly;
+    this.#random = seededRandom(seed);
+    this.#untilTurn = 150 + this.#random.below(150);
+  }
+
+  /** Records the reference server's revision. */
+  heard(revision: number): void {
+    this.#revision = Math.max(this.#revision, revision);
+  }
+
+  next(): Step {
+    const planned = this.#authSteps.shift();
+    if (planned !== undefined) return planned;
+    if (this.#untilTurn-- <= 0) {
+      this.#untilTurn = 100 + this.#random.below(150);
+      this.#authSteps = this.#isGuarded ? this.#disableAuthSteps() : this.#enableAuthSteps();
+      this.#isGuarded = !this.#isGuarded;
+      return this.#authSteps.shift() ?? { type: "endWatches" };
+    }
+    const kind = this.#random.below(100);
+    if (kind < 26) return this.#put();
+    if (kind < 50) return this.#asked(ask("range", rpc.encodeRangeRequest, this.#range(), this.#user()));
+    if (kind < 58)
+      return this.#asked(ask("deleteRange", rpc.encodeDeleteRangeRequest, this.#delete(), this.#user()));
+    if (kind < 76) return this.#wholeTxn();
+    if (kind < 86) return this.#lease();
+    if (kind < 89) return this.#watch();
+    if (kind < 91) return this.#compaction();
+    if (kind < 93)
+      return this.#asked(ask("hashKv", rpc.encodeHashKVRequest, { revision: this.#hashed() }, this.#user()));
+    if (kind < 94) return this.#alarm();
+    return this.#auth();
+  }
+
+  #asked(one: Ask): Step {
+    return { type: "ask", ask: one };
+  }
+
+  #pick<T>(list: readonly T[]): T {
+    const one = list[this.#random.below(list.length)];
+    if (one === undefined) throw new Error("nothing to pick from");
+    return one;
+  }
+
+  /** With auth enabled, this picks root most often so that requests succeed, and sometimes no user. */
+  #user(): string | undefined {
+    if (!this.#isGuarded) return undefined;
+    if (this.#random.chance(0.5)) return "root";
+    return this.#random.chance(0.05) ? undefined : this.#pick(USERS);
+  }
+
+  /** The user for calls that needed no permission up to etcd 3.5.27. */
+  #root(): string | undefined {
+    return this.#isGuarded ? "root" : undefined;
+  }
+
+  #key(): Uint8Array {
+    return bytes(this.#random.chance(0.02) ? "" : this.#pick(KEYS));
+  }
+
+  /** Picks a range end. */
+  #end(): Uint8Array {
+    return bytes(this.#random.chance(0.4) ? "" : this.#pick(ENDS));
+  }
+
+  /** Picks the current revision most often, otherwise a past, compacted or future one. */
+  #aRevision(): number {
+    if (this.#random.chance(0.6)) return 0;
+    if (this.#random.chance(0.05)) return this.#revision + 1 + this.#random.below(3);
+    if (this.#random.chance(0.05)) return -1;
+    const since = Math.max(0, this.#compacted - 2);
+    return since + this.#random.below(this.#revision - since + 1);
+  }
+
+  /** Picks a revision to hash. The hash at a compaction's revision is retained. */
+  #hashed(): number {
+    return this.#random.chance(0.3) ? this.#compacted : this.#aRevision();
+  }
+
+  #bound(): number {
+    return this.#random.chance(0.85) ? 0 : this.#random.below(this.#revision + 2);
+  }
+
+  #range(): RangeRequest {
+    const chance = (): boolean => this.#random.chance(0.1);
+    const key = this.#key();
+    return rpc.newRangeRequest({
+      key,
+      rangeEnd: this.#end(),
+      limit: this.#random.chance(0.7) ? 0 : this.#random.below(5) - 1,
+      revision: this.#aRevision(),
+      // An unknown sort order means unsorted, but an unknown sort target would crash a real etcd.
+      sortOrder: this.#random.chance(0.6) ? 0 : this.#random.below(4),
+      sortTarget: this.#random.chance(0.6) ? 0 : this.#random.below(5),
+      serializable: chance(),
+      keysOnly: chance() && this.#hasKeysOnly,
+      countOnly: chance(),
+      minModRevision: this.#bound(),
+      maxModRevision: this.#bound(),
+      minCreateRevision: this.#bound(),
+      maxCreateRevision: this.#bound(),
+    });
+  }
+
+  /** In transactions, a real etcd does not check permissions for the previous value or for the lease's keys. */
+  #putRequest(): rpc.PutRequest {
+    const isUnchecked = this.#inTxn && this.#isGuarded;
+    const ignoreValue = this.#mayKeep && this.#random.chance(0.05);
+    const ignoreLease = this.#mayKeep && this.#random.chance(0.05);
+    return rpc.newPutRequest({
+      key: this.#key(),
+      value: bytes(ignoreValue && this.#random.chance(0.9) ? "" : this.#pick(VALUES)),
+      lease:
+        isUnchecked || this.#random.chance(0.8) || (ignoreLease && this.#random.chance(0.9))
+          ? 0n
+          : this.#pick(LEASES),
+      prevKv: !isUnchecked && this.#random.chance(0.3),
+      ignoreValue,
+      ignoreLease,
+    });
+  }
+
+  #put(): Step {
+    return this.#asked(ask("put", rpc.encodePutRequest, this.#putRequest(), this.#user()));
+  }
+
+  #delete(): rpc.DeleteRangeRequest {
+    const key = this.#key();
+    const end = this.#end();
+    const rangeEnd =
+      this.#random.chance(0.4) || (this.#inTxn && this.#mayKeep && end[0] === 0) ? bytes("") : end;
+    return rpc.newDeleteRangeRequest({ key, rangeEnd, prevKv: this.#random.chance(0.3) });
+  }
+
+  #compare(): rpc.Compare {
+    const number = this.#random.chance(0.3) ? 0 : this.#random.below(this.#revision + 1);
+    const value = this.#random.below(6);
+    const key = this.#key();
+    return rpc.newCompare({
+      result: this.#random.below(4),
+      target: value < 5 ? value : this.#random.below(5),
+      key,
+      rangeEnd: this.#random.chance(0.8) ? bytes("") : this.#end(),
+      ...(value === 0 && { version: this.#random.below(4) }),
+      ...(value === 1 && { createRevision: number }),
+      ...(value === 2 && { modRevision: number }),
+      ...(value === 3 && { value: bytes(this.#pick(VALUES)) }),
+      ...(value === 4 && { lease: this.#random.chance(0.5) ? 0n : this.#pick(LEASES) }),
+    });
+  }
+
+  #op(depth: number): rpc.RequestOp {
+    const kind = this.#random.below(20);
+    if (kind < 8) return rpc.newRequestOp({ requestPut: this.#putRequest() });
+    if (kind < 13) return rpc.newRequestOp({ requestRange: this.#range() });
+    if (kind < 16) return rpc.newRequestOp({ requestDeleteRange: this.#delete() });
+    // A real etcd does not check permissions in nested transactions.
+    if (kind < 19 && depth > 0 && !this.#isGuarded)
+      return rpc.newRequestOp({ requestTxn: this.#txn(depth - 1) });
+    return this.#random.chance(0.1)
+      ? rpc.newRequestOp({})
+      : rpc.newRequestOp({ requestPut: this.#putRequest() });
+  }
+
+  #wholeTxn(): Step {
+    [this.#inTxn, this.#mayKeep] = [true, this.#random.chance(0.5)];
+    const txn = this.#txn(2);
+    [this.#inTxn, this.#mayKeep] = [false, true];
+    return this.#asked(ask("txn", rpc.encodeTxnRequest, txn, this.#user()));
+  }
+
+  #txn(depth: number): rpc.TxnRequest {
+    const some = <T>(most: number, make: () => T): T[] =>
+      Array.from({ length: this.#random.below(most + 1) }, make);
+    return rpc.newTxnRequest({
+      compare: some(2, () => this.#compare()),
+      success: some(4, () => this.#op(depth)),
+      failure: some(3, () => this.#op(depth)),
+    });
+  }
+
+  #lease(): Step {
+    const [id, user] = [this.#pick(LEASES), this.#root()];
+    const kind = this.#random.below(10);
+    if (kind < 4) {
+      const ttl = this.#random.chance(0.05) ? 9_000_000_001 : this.#pick(TTLS);
+      return this.#asked(ask("leaseGrant", rpc.encodeLeaseGrantRequest, { id, ttl }, user));
+    }
+    if (kind < 6) return this.#asked(ask("leaseRevoke", rpc.encodeLeaseRevokeRequest, { id }, user));
+    if (kind < 9) {
+      const keys = this.#random.chance(0.7);
+      return this.#asked(ask("leaseTimeToLive", rpc.encodeLeaseTimeToLiveRequest, { id, keys }, user));
+    }
+    return this.#asked(ask("leaseLeases", rpc.encodeLeaseLeasesRequest, {}, user));
+  }
+
+  #watch(): Step {
+    const startRevision = this.#random.chance(0.5) ? 0 : Math.max(0, this.#aRevision());
+    const filters = this.#random.chance(0.8) ? [] : [this.#pick([FilterType.noput, FilterType.nodelete])];
+    const key = this.#key();
+    const create = rpc.newWatchCreateRequest({
+      key,
+      rangeEnd: this.#end(),
+      startRevision,
+      filters,
+      prevKv: this.#random.chance(0.4),
+      fragment: this.#random.chance(0.2),
+    });
+    return { type: "watch", create, user: this.#user() };
+  }
+
+  #compaction(): Step {
+    const revision = this.#random.chance(0.2)
+      ? this.#aRevision()
+      : Math.max(this.#compacted, this.#revision - this.#random.below(60));
+    if (revision <= this.#revision) this.#compacted = Math.max(this.#compacted, revision);
+    const physical = this.#random.chance(0.5);
+    const request = this.#asked(
+      ask("compact", rpc.encodeCompactionRequest, { revision, physical }, this.#root()),
+    );
+    this.#authSteps.push(request);
+    return { type: "endWatches" };
+  }
+
+  /** Alarms are not used with auth, because an alarm disables auth in a real etcd. */
+  #alarm(): Step {
+    const one = (action: number): Step =>
+      this.#asked(
+        ask(
+          "alarm",
+          rpc.encodeAlarmRequest,
+          { action, memberId: 7n, alarm: rpc.AlarmType.nospace },
+          this.#root(),
+        ),
+      );
+    if (this.#isGuarded || this.#random.chance(0.3)) return one(rpc.AlarmAction.get);
+    this.#untilTurn = Math.max(this.#untilTurn, 20);
+    // A full cluster rejects writes until the alarm is disarmed.
+    this.#authSteps.push(one(rpc.AlarmAction.get));
+    for (let left = this.#random.below(8); left > 0; left--) this.#authSteps.push(this.#put());
+    this.#authSteps.push(one(rpc.AlarmAction.deactivate), one(rpc.AlarmAction.deactivate));
+    return one(rpc.AlarmAction.activate);
+  }
+
+  #enableAuthSteps(): Step[] {
+    const steps: Step[] = [
+      this.#asked(ask("authEnable", rpc.encodeAuthEnableRequest, {})),
+      this.#asked(
+        ask(
+          "userAdd",
+          rpc.encodeAuthUserAddRequest,
+          rpc.newAuthUserAddRequest({ name: "root", password: "p" }),
+        ),
+      ),
+      this.#asked(ask("authEnable", rpc.encodeAuthEnableRequest, {})),
+      this.#asked(ask("roleAdd", rpc.encodeAuthRoleAddRequest, { name: "root" })),
+      this.#asked(ask("userGrantRole", rpc.encodeAuthUserGrantRoleRequest, { user: "root", role: "root" })),
+    ];
+    for (const name of USERS)
+      steps.push(
+        this.#asked(
+          ask("userAdd", rpc.encodeAuthUserAddRequest, rpc.newAuthUserAddRequest({ name, password: "p" })),
+        ),
+      );
+    for (const name of ROLES) {
+      steps.push(this.#asked(ask("roleAdd", rpc.encodeAuthRoleAddRequest, { name })));
+      steps.push(this.#grant(name), this.#grant(name));
+    }
+    for (const [at, user] of USERS.entries())
+      steps.push(
+        this.#asked(
+          ask("userGrantRole", rpc.encodeAuthUserGrantRoleRequest, { user, role: ROLES[at] ?? "" }),
+        ),
+      );
+    steps.push(this.#asked(ask("authEnable", rpc.encodeAuthEnableRequest, {})));
+    for (const user of ["root", ...USERS]) steps.push({ type: "logIn", user, password: "p" });
+    return [{ type: "endWatches" }, ...steps];
+  }
+
+  #disableAuthSteps(): Step[] {
+    return [
+      { type: "endWatches" },
+      this.#asked(ask("authStatus", rpc.encodeAuthStatusRequest, {}, "root")),
+      { type: "logIn", user: "root", password: "p" },
+      this.#asked(ask("authDisable", rpc.encodeAuthDisableRequest, {}, "root")),
+    ];
+  }
+
+  #grant(name: string, user?: string): Step {
+    const key = bytes(this.#pick(["a", "b", "b/", "\x00"]));
+    const perm = newPermission({ permType: this.#random.below(3), key, rangeEnd: this.#end() });
+    return this.#asked(
+      ask("roleGrantPermission", rpc.encodeAuthRoleGrantPermissionRequest, { name, perm }, user),
+    );
+  }
+
+  #auth(): Step {
+    const [user, role, caller] = [this.#pick([...USERS, "nobody"]), this.#pick(ROLES), this.#user()];
+    const password = this.#pick(PASSWORDS);
+    switch (this.#random.below(15)) {
+      case 0:
+        return { type: "logIn", user, password };
+      case 1: {
+        const options = this.#random.chance(0.2) ? newUserAddOptions({ noPassword: true }) : undefined;
+        const request = rpc.newAuthUserAddRequest({
+          name: user,
+          password: options === undefined ? password : "",
+          options,
+        });
+        return this.#asked(ask("userAdd", rpc.encodeAuthUserAddRequest, request, caller));
+      }
+      case 2:
+        return this.#asked(ask("userGet", rpc.encodeAuthUserGetRequest, { name: user }, caller));
+      case 3:
+        return this.#asked(ask("userList", rpc.encodeAuthUserListRequest, {}, caller));
+      case 4:
+        return this.#asked(ask("userDelete", rpc.encodeAuthUserDeleteRequest, { name: user }, caller));
+      case 5: {
+        const request = rpc.newAuthUserChangePasswordRequest({ name: user, password });
+        return this.#asked(
+          ask("userChangePassword", rpc.encodeAuthUserChangePasswordRequest, request, caller),
+        );
+      }
+      case 6:
+        return this.#asked(ask("userGrantRole", rpc.encodeAuthUserGrantRoleRequest, { user, role }, caller));
+      case 7:
+        return this.#asked(
+          ask("userRevokeRole", rpc.encodeAuthUserRevokeRoleRequest, { name: user, role }, caller),
+        );
+      case 8:
+        return this.#asked(ask("roleAdd", rpc.encodeAuthRoleAddRequest, { name: role }, caller));
+      case 9:
+        return this.#asked(ask("roleGet", rpc.encodeAuthRoleGetRequest, { role }, caller));
+      case 10:
+        return this.#asked(ask("roleList", rpc.encodeAuthRoleListRequest, {}, caller));
+      case 11:
+        return this.#grant(role, caller);
+      case 12: {
+        const key = bytes(this.#pick(["a", "b", "b/"]));
+        const request = { role, key, rangeEnd: this.#end() };
+        return this.#asked(
+          ask("roleRevokePermission", rpc.encodeAuthRoleRevokePermissionRequest, request, caller),
+        );
+      }
+      case 13:
+        return this.#asked(ask("authStatus", rpc.encodeAuthStatusRequest, {}, caller));
+      default:
+        return this.#asked(ask("memberList", rpc.encodeMemberListRequest, { linearizable: true }, caller));
+    }
+  }
+}

@@ -1,0 +1,55 @@
+/**
+ * Sends generated v3 requests to etcd 3.5 and another server in lockstep. It compares responses, revisions, errors,
+ * watches and the hash of the history. The comparison itself is tested first.
+ */
+import { expect, test } from "vitest";
+import { encodePutRequest, newPutRequest } from "#wire/proto/gen/rpc.ts";
+import { both, etcd35, etcd36, etcd37, quorateAs, quorateNode } from "#test/support/lab/binaries.ts";
+import { openLab } from "#test/support/lab/lab.ts";
+import { ask } from "./rpcs.ts";
+import { DifferenceError, runGenerated } from "./run.ts";
+import { openPair } from "./servers.ts";
+
+test("two etcd 3.5 answer alike", async (context) => {
+  const [lab, etcd] = openLab(context, etcd35);
+  const { servers } = await openPair(lab, [etcd, etcd]);
+  expect(await runGenerated(servers, { seed: 1, requests: 700 })).toBeGreaterThan(600);
+});
+
+test("a value that is another one is found", async (context) => {
+  const [lab, etcd] = openLab(context, etcd35);
+  const { servers } = await openPair(lab, [etcd, etcd]);
+  let puts = 0;
+  const failure = await runGenerated(servers, { seed: 2, requests: 500 }, (step) => {
+    if (step.type !== "ask" || step.ask.rpc !== "put" || ++puts !== 20) return step;
+    return {
+      ...step,
+      ask: ask(
+        "put",
+        encodePutRequest,
+        newPutRequest({ key: Buffer.from("a"), value: Buffer.from("planted") }),
+      ),
+    };
+  }).catch((error: unknown) => error);
+  expect(failure).toBeInstanceOf(DifferenceError);
+});
+
+test.for([1, 2, 3])("quorate answers as etcd 3.5 does: seed %i", async (seed, context) => {
+  const [lab, [etcd, node]] = openLab(context, both(etcd35, quorateNode));
+  const { servers } = await openPair(lab, [etcd, node]);
+  expect(await runGenerated(servers, { seed, requests: 800 })).toBeGreaterThan(700);
+});
+
+test.for([
+  ["3.6", etcd36],
+  ["3.7", etcd37],
+] as const)("quorate answers as etcd %s does", async ([minor, found], context) => {
+  const [lab, kinds] = openLab(context, both(found, quorateAs(minor)));
+  for (const seed of [1, 2, 3]) {
+    const pair = await openPair(lab, kinds);
+    // etcd 3.7 omits the lease from a response with only keys.
+    const options = { seed, requests: 800, hasKeysOnly: minor !== "3.7" };
+    expect(await runGenerated(pair.servers, options)).toBeGreaterThan(700);
+    await pair.close();
+  }
+});

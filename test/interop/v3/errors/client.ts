@@ -1,0 +1,211 @@
+/** A v3 client that sends arbitrary messages and formats each response as one comparable line. */
+import { join } from "node:path";
+import { type CallOptions, Client, credentials, Metadata, type ServiceError } from "@grpc/grpc-js";
+import protobuf from "protobufjs";
+
+const PROTOS = join(import.meta.dirname, "../../../../src/wire/proto");
+const FILES = ["rpc.proto", "lock.proto", "election.proto"];
+const ANSWER_MS = 10_000;
+
+/** A message as protobufjs takes it: fields in camelCase. */
+export type Message = Readonly<Record<string, unknown>>;
+
+const schema = new protobuf.Root();
+schema.resolvePath = (_origin, target): string => join(PROTOS, target);
+schema.loadSync(FILES);
+
+export interface Answer {
+  /** `OK {…}`, or the code and the text of a refusal. */
+  readonly line: string;
+  readonly message: Record<string, unknown> | undefined;
+}
+
+interface Served {
+  readonly path: string;
+  readonly request: protobuf.Type;
+  readonly response: protobuf.Type;
+}
+
+export class RawClient {
+  readonly #client: Client;
+
+  /** @param address `127.0.0.1:2379` */
+  constructor(address: string) {
+    const most = { "grpc.max_receive_message_length": -1, "grpc.max_send_message_length": -1 };
+    this.#client = new Client(address, credentials.createInsecure(), most);
+  }
+
+  close(): void {
+    this.#client.close();
+  }
+
+  /** @param name `etcdserverpb.KV/Put` */
+  async ask(
+    name: string,
+    message: Message,
+    metadata: Readonly<Record<string, string>> = {},
+  ): Promise<Answer> {
+    const { path, request, response } = served(name);
+    return new Promise((resolve) => {
+      this.#client.makeUnaryRequest(
+        path,
+        encoder(request),
+        decoder(response),
+        message,
+        metadataOf(metadata),
+        within(ANSWER_MS),
+        (error, value) => resolve(error === null ? answered(response, value) : refused(error)),
+      );
+    });
+  }
+
+  /** Calls a path that no service has. */
+  async askUnknown(path: string): Promise<Answer> {
+    return new Promise((resolve) => {
+      const same = (bytes: Buffer): Buffer => bytes;
+      this.#client.makeUnaryRequest(path, same, same, Buffer.alloc(0), within(ANSWER_MS), (error) =>
+        resolve(error === null ? { line: "OK", message: undefined } : refused(error)),
+      );
+    });
+  }
+
+  /** Collects all messages of a server stream. */
+  async listen(
+    name: string,
+    message: Message,
+    metadata: Readonly<Record<string, string>> = {},
+  ): Promise<readonly string[]> {
+    const { path, request, response } = served(name);
+    const stream = this.#client.makeServerStreamRequest(
+      path,
+      encoder(request),
+      decoder(response),
+      message,
+      metadataOf(metadata),
+      within(ANSWER_MS),
+    );
+    const lines: string[] = [];
+    return new Promise((resolve) => {
+      stream.on("data", (value: protobuf.Message) => lines.push(answered(response, value).line));
+      stream.on("error", (error: ServiceError) => resolve([...lines, refused(error).line]));
+      stream.on("end", () => resolve([...lines, "end"]));
+    });
+  }
+
+  /** Sends messages in turn. @param steps Each message with the number of responses to wait for. */
+  async talk(
+    name: string,
+    steps: readonly (readonly [message: Message, answers: number])[],
+    metadata: Readonly<Record<string, string>> = {},
+  ): Promise<readonly string[]> {
+    const { path, request, response } = served(name);
+    const stream = this.#client.makeBidiStreamRequest(
+      path,
+      encoder(request),
+      decoder(response),
+      metadataOf(metadata),
+      within(ANSWER_MS),
+    );
+    const lines: string[] = [];
+    let said: (() => void) | undefined;
+    const over = new AbortController();
+    const note = (line: string): void => {
+      lines.push(line);
+      said?.();
+    };
+    stream.on("data", (value: protobuf.Message) => note(answered(response, value).line));
+    stream.on("error", (error: ServiceError) => {
+      over.abort();
+      note(refused(error).line);
+    });
+    let expected = 0;
+    for (const [message, answers] of steps) {
+      stream.write(message);
+      expected += answers;
+      while (lines.length < expected && !over.signal.aborted) {
+        await new Promise<void>((resolve) => {
+          said = resolve;
+        });
+      }
+    }
+    stream.removeAllListeners("error");
+    stream.on("error", () => undefined);
+    stream.cancel();
+    return lines;
+  }
+}
+
+function served(name: string): Served {
+  const [service = "", method = ""] = name.split("/");
+  const found = schema.lookupService(service).methods[method];
+  if (found === undefined) throw new Error(`${name} is not in the .proto files`);
+  found.resolve();
+  const { resolvedRequestType: request, resolvedResponseType: response } = found;
+  if (request === null || response === null) throw new Error(`${name} has no types`);
+  return { path: `/${name}`, request, response };
+}
+
+function encoder(type: protobuf.Type): (message: Message) => Buffer {
+  return (message) => Buffer.from(type.encode(type.fromObject(message)).finish());
+}
+
+function decoder(type: protobuf.Type): (bytes: Buffer) => protobuf.Message {
+  return (bytes) => type.decode(bytes);
+}
+
+function answered(type: protobuf.Type, value: protobuf.Message | undefined): Answer {
+  const message = type.toObject(value ?? type.create(), { longs: String, bytes: String, enums: String });
+  return { line: `OK ${JSON.stringify(masked(message))}`, message };
+}
+
+function refused({ code, details }: ServiceError): Answer {
+  return { line: `${code} ${details}`, message: undefined };
+}
+
+function metadataOf(values: Readonly<Record<string, string>>): Metadata {
+  const metadata = new Metadata();
+  for (const [key, value] of Object.entries(values)) metadata.set(key, value);
+  return metadata;
+}
+
+const within = (ms: number): CallOptions => ({ deadline: Date.now() + ms });
+
+/** Server-specific fields: IDs, addresses, sizes and times. */
+const MASKED = new Set([
+  "clusterId",
+  "memberId",
+  "memberID",
+  "raftTerm",
+  "token",
+  "dbSize",
+  "dbSizeInUse",
+  "leader",
+  "raftIndex",
+  "raftAppliedIndex",
+  "ID",
+  "targetID",
+  "peerURLs",
+  "clientURLs",
+  "name",
+]);
+
+/** The order of members is that of their ids. */
+export function masked(value: unknown): unknown {
+  if (Array.isArray(value)) return value.map(masked).toSorted(learnersLast);
+  if (typeof value !== "object" || value === null) return value;
+  return Object.fromEntries(
+    Object.entries(value).map(([key, each]) => [key, MASKED.has(key) ? "…" : masked(common(key, each))]),
+  );
+}
+
+/** Normalises the remaining time of a 100 s lease, and the patch release in a version. */
+function common(key: string, value: unknown): unknown {
+  if (key === "version" && typeof value === "string") return value.replace(/^3\.5\.\d\d$/, "3.5.…");
+  return key === "TTL" && Number(value) > 10 && Number(value) <= 100 ? "up to 100" : value;
+}
+
+function learnersLast(a: unknown, b: unknown): number {
+  const isLearner = (each: unknown): number =>
+    Number(typeof each === "object" && each !== null && "isLearner" in each);
+  return isLearner(a) - isLearner(b);
+}

@@ -1,0 +1,77 @@
+/**
+ * Scripts of etcdctl commands (`scripts`), typed with one version of etcdctl against a real etcd of that version and against
+ * quorate. Both must print the same, but for ids, times, ports and sizes. The tests for etcd 3.5 are in
+ * `../ctl.test.ts`, which needs the same transcripts.
+ */
+import { expect, test } from "vitest";
+import { both, type EtcdBinaries, type Found, quorateNode } from "#test/support/lab/binaries.ts";
+import { type Lab, openLab } from "#test/support/lab/lab.ts";
+import type { Known } from "./known.ts";
+import { type Script, scripts, type Typed, typeScript } from "./session.ts";
+
+const references = new Map<string, readonly Typed[]>();
+
+/** Returns what a script prints with a real etcd and its own etcdctl. Later tests in this process reuse the result. */
+export async function referenceTranscript(
+  lab: Lab,
+  etcd: EtcdBinaries,
+  script: Script,
+): Promise<readonly Typed[]> {
+  const key = `${etcd.version} ${script.name}`;
+  const typed = references.get(key) ?? (await typeScript(lab, "real", etcd, etcd.etcdctl, script));
+  references.set(key, typed);
+  return typed;
+}
+
+/** Declares a test for each script. @param known The allowed differences. */
+export function compareScripts(found: Found<EtcdBinaries>, known: readonly Known[]): void {
+  test.concurrent.for(scripts)("$name", async (script, context) => {
+    const [lab, [real, ours]] = openLab(context, both(found, quorateNode));
+    const [theirs, own] = await Promise.all([
+      referenceTranscript(lab, real, script),
+      typeScript(lab, "ours", ours, real.etcdctl, script),
+    ]);
+    const { expected, actual } = transcripts(script, theirs, own, known);
+    expect(actual).toBe(expected);
+  });
+}
+
+/**
+ * Returns both transcripts for comparison. The output of a known difference is replaced by its reason.
+ * @throws Error if `known` names a command that is not in the script.
+ */
+export function transcripts(
+  { name }: Script,
+  expected: readonly Typed[],
+  actual: readonly Typed[],
+  known: readonly Known[],
+): { readonly expected: string; readonly actual: string } {
+  const meant = known.filter(({ script }) => script === name);
+  const lost = meant.find((one) => !expected.some(({ command }) => command.startsWith(one.command)));
+  if (lost !== undefined) throw new Error(`known.ts has a command that ${name}.sh has not: ${lost.command}`);
+  const pairs = expected.map(({ command, printed }, at) => {
+    const other = actual[at]?.printed ?? "";
+    const why = meant.find((one) => command.startsWith(one.command))?.why;
+    const isGone = why !== undefined && printed === other;
+    const [theirs, ours] = [
+      why ?? printed,
+      isGone ? "the same by now, so known.ts is wrong" : (why ?? other),
+    ];
+    return { expected: `$ ${command}\n${theirs}\n`, actual: `$ ${command}\n${ours}\n` };
+  });
+  const whole = (which: "expected" | "actual"): string => pairs.map((pair) => pair[which]).join("\n");
+  return { expected: whole("expected"), actual: whole("actual") };
+}
+
+const ALONE = [
+  /^ *(?:1 )?(?:\{"level":|hint: |In etcd v3\.6, the operation will).*\n?/gm,
+  /^Deprecated: Use `etcdutl .*\n\n/gm,
+  /^(?:Password.*: )?stty: .*\n\n?/gm,
+];
+
+/** Removes the output that only one of etcdctl and `quorate ctl` has. */
+export function common({ command, printed }: Typed): Typed {
+  const once = printed.replaceAll(/^(Error: .*)\n(?:NAME:\n[^]*?\n|Run .* for usage\.)\n\1$/gm, "$1");
+  const text = ALONE.reduce((rest, alone) => rest.replaceAll(alone, ""), once);
+  return { command, printed: text.replaceAll("quorate ctl", "etcdctl").trimEnd() };
+}

@@ -1,0 +1,339 @@
+/** The v3 database moves from etcd to quorate and back, in every format. */
+import { mkdirSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { silentLogger } from "#lib/log/logger.ts";
+import { generationPath } from "#node/storage/backend/generations.ts";
+import { importBbolt } from "#node/storage/backend/import-bbolt.ts";
+import { openBackend } from "#node/storage/backend/open-backend.ts";
+import { SqliteBackend } from "#node/storage/backend/sqlite-backend.ts";
+import { freePort } from "#test/support/ports.ts";
+import { both, ETCDS, type EtcdBinaries, etcd35, etcdutl, quorateNode } from "#test/support/lab/binaries.ts";
+import { etcdctl, type Member, READY, startAgain, startLoner, startMember } from "#test/support/lab/etcd.ts";
+import { type Lab, openLab } from "#test/support/lab/lab.ts";
+import { maintenanceHash } from "#test/support/lab/maintenance.ts";
+import type { Program } from "#test/support/lab/program.ts";
+import { openSmallDisk, smallDisks } from "#test/support/lab/small-disk.ts";
+import { type Message, RawClient } from "./errors/client.ts";
+
+const QUORATE = join(import.meta.dirname, "../../../bin/quorate");
+/** Like the IDs that etcd chooses, this one exceeds the safe integers. */
+const LEASE = "7587862078911312901";
+
+/** One member's response to `hashkv`. */
+interface HashKv {
+  readonly hash: number;
+  readonly compact_revision: number;
+}
+
+class History {
+  readonly #lab: Lab;
+  readonly #etcd: EtcdBinaries;
+  readonly member: Member;
+
+  constructor(lab: Lab, etcd: EtcdBinaries, member: Member) {
+    this.#lab = lab;
+    this.#etcd = etcd;
+    this.member = member;
+  }
+
+  ask(...args: readonly string[]): Promise<string> {
+    return etcdctl(this.#lab, this.#etcd, [this.member.clientUrl], "3", ...args);
+  }
+
+  /** Creates, updates, deletes and recreates keys, with a transaction and a lease. @returns the revision. */
+  async write(): Promise<number> {
+    // One connection costs much less than starting etcdctl for each write.
+    const client = new RawClient(`127.0.0.1:${this.member.clientPort}`);
+    const call = async (method: string, message: Message): Promise<void> =>
+      expect((await client.ask(`etcdserverpb.${method}`, message)).line).toMatch(/^OK /);
+    const put = (key: string, value: string, lease = "0"): Promise<void> =>
+      call("KV/Put", { key: btoa(key), value: btoa(value), lease });
+    const remove = (key: string, end = ""): Promise<void> =>
+      call("KV/DeleteRange", { key: btoa(key), rangeEnd: btoa(end) });
+    try {
+      for (const value of ["1", "2", "3"]) {
+        await put("a", value);
+        await put(`b${value}`, "x".repeat(2000));
+      }
+      await remove("a");
+      await put("a", "again");
+      await remove("b", "c");
+      await call("Lease/LeaseGrant", { ID: LEASE, TTL: 1000 });
+      await put("leased", "v", LEASE);
+      await put("c", "");
+      await remove("c");
+    } finally {
+      client.close();
+    }
+    return this.revision();
+  }
+
+  async revision(): Promise<number> {
+    const { header } = JSON.parse(await this.ask("get", "none", "-w", "json")) as {
+      header: { revision: number };
+    };
+    return header.revision;
+  }
+
+  async hashKv(revision: number): Promise<HashKv> {
+    const text = await this.ask("endpoint", "hashkv", "--rev", `${revision}`, "-w", "json");
+    const [answer] = JSON.parse(text) as { HashKV: HashKv }[];
+    const { hash = 0, compact_revision = 0 } = answer?.HashKV ?? {};
+    return { hash, compact_revision };
+  }
+
+  async save(name: string): Promise<string> {
+    const path = join(this.#lab.dir, name);
+    await this.ask("snapshot", "save", path);
+    return path;
+  }
+}
+
+async function imported(lab: Lab, path: string): Promise<SqliteBackend> {
+  const folder = join(lab.dir, `imported-${Math.random()}`);
+  mkdirSync(folder);
+  await importBbolt(path, generationPath(folder, 1));
+  const backend = new SqliteBackend({ folder, generation: 1 });
+  lab.onClose(() => backend.close());
+  return backend;
+}
+
+/** Returns etcd's and our hashes of a snapshot, per revision and overall. */
+async function hashesOf(
+  history: History,
+  lab: Lab,
+  path: string,
+  revisions: readonly number[],
+): Promise<readonly [theirs: readonly number[], ours: readonly number[]]> {
+  const view = (await imported(lab, path)).takeView();
+  const theirs = [await maintenanceHash(history.member.clientUrl)];
+  const ours = [await view.hash()];
+  for (const revision of revisions) {
+    const { hash, compact_revision } = await history.hashKv(revision);
+    theirs.push(hash);
+    ours.push(await view.hashKv(revision, compact_revision));
+  }
+  return [theirs, ours];
+}
+
+test.for(ETCDS)(
+  "we count as %s: hashes at every revision, before and after compactions",
+  async ([, found], context) => {
+    const [lab, etcd] = openLab(context, found);
+    const history = new History(lab, etcd, await startLoner(lab, etcd, "alone"));
+    const first = await history.write();
+    const all = Array.from({ length: first }, (_, i) => i + 1);
+    const [theirs, ours] = await hashesOf(history, lab, await history.save("all"), all);
+    expect(ours).toEqual(theirs);
+    // The newest revision is a tombstone, at which this compacts.
+    await history.ask("compact", "--physical", `${first}`);
+    await history.ask("put", "d", "1");
+    await history.ask("del", "leased");
+    const second = first + 2;
+    const compacted = await hashesOf(history, lab, await history.save("compacted"), [first + 1, second]);
+    expect(compacted[1]).toEqual(compacted[0]);
+    await history.ask("compact", "--physical", `${second - 1}`);
+    await history.ask("del", "a");
+    await history.ask("del", "d");
+    const empty = await hashesOf(history, lab, await history.save("empty"), [second + 1, second + 2]);
+    expect(empty[1]).toEqual(empty[0]);
+  },
+);
+
+test.for(ETCDS)("%s goes on from what we made of its data directory", async ([, found], context) => {
+  const [lab, etcd] = openLab(context, found);
+  const peerPort = await freePort();
+  const flags = ["--initial-cluster", `alone=http://127.0.0.1:${peerPort}`];
+  const member = await startMember(lab, etcd, { name: "alone", peerPort, flags });
+  await member.program.says(READY);
+  const history = new History(lab, etcd, member);
+  const revision = await history.write();
+  await history.ask("compact", "--physical", `${revision - 4}`);
+  const before = await history.hashKv(revision);
+  await member.program.stop();
+
+  const folder = join(member.dataDir, "member/snap");
+  const backend = await openBackend({ folder, logger: silentLogger }, { isNew: false, snapshotIndex: 0 });
+  expect(backend.consistentIndex).toBeGreaterThan(0);
+  await backend.close();
+  const exported = await lab.ok(QUORATE, ["ctl", "snapshot", "export", "--data-dir", member.dataDir]);
+  expect(exported).toContain(`revision ${revision}`);
+
+  const again = new History(lab, etcd, await startAgain(lab, etcd, member, { flags }));
+  await again.member.program.says(READY);
+  expect(await again.hashKv(revision)).toEqual(before);
+  await again.ask("put", "theirs", "v");
+  await again.member.program.stop();
+  // quorate continues where etcd stopped.
+  const theirs = await openBackend({ folder, logger: silentLogger }, { isNew: false, snapshotIndex: 0 });
+  expect([...theirs.revisions(0)].at(-1)?.main).toBe(revision + 1);
+  await theirs.close();
+});
+
+test.for(ETCDS)("a snapshot that we exported is one for %s", async ([, found], context) => {
+  const [lab, etcd] = openLab(context, found);
+  const history = new History(lab, etcd, await startLoner(lab, etcd, "alone"));
+  const revision = await history.write();
+  const before = await history.hashKv(revision);
+  const folder = join(lab.dir, "ours/member/snap");
+  mkdirSync(folder, { recursive: true });
+  await importBbolt(await history.save("theirs"), generationPath(folder, 1));
+  const file = join(lab.dir, "exported");
+  await lab.ok(QUORATE, ["ctl", "snapshot", "export", "--data-dir", join(lab.dir, "ours"), file]);
+
+  const status = (program: string, ...words: string[]): Promise<string> =>
+    lab.ok(program, [...words, "snapshot", "status", "-w", "json", file], { env: { ETCDCTL_API: "3" } });
+  const ours = await status(QUORATE, "ctl");
+  expect((await status(etcd.etcdctl)).split("\n").at(-1)).toBe(ours);
+  expect(JSON.parse(ours)).toMatchObject({ revision });
+
+  const peerPort = await freePort();
+  const dataDir = join(lab.dir, "restored");
+  const cluster = ["--initial-cluster", `restored=http://127.0.0.1:${peerPort}`];
+  const own = ["--initial-advertise-peer-urls", `http://127.0.0.1:${peerPort}`, "--name", "restored"];
+  await lab.ok(etcd.etcdctl, ["snapshot", "restore", file, "--data-dir", dataDir, ...own, ...cluster], {
+    env: { ETCDCTL_API: "3" },
+  });
+  const restored = await startMember(lab, etcd, { name: "restored", peerPort, dataDir, flags: cluster });
+  await restored.program.says(READY);
+  expect(await new History(lab, etcd, restored).hashKv(revision)).toEqual(before);
+});
+
+test.for(ETCDS)("%s starts from what we restored of its snapshot", async ([, found], context) => {
+  const [lab, etcd] = openLab(context, found);
+  const history = new History(lab, etcd, await startLoner(lab, etcd, "alone"));
+  const revision = await history.write();
+  const before = await history.hashKv(revision);
+  const file = await history.save("snapshot");
+
+  const peerPort = await freePort();
+  const dataDir = join(lab.dir, "restored");
+  const cluster = ["--initial-cluster", `restored=http://127.0.0.1:${peerPort}`];
+  const own = ["--initial-advertise-peer-urls", `http://127.0.0.1:${peerPort}`, "--name", "restored"];
+  await lab.ok(QUORATE, ["ctl", "snapshot", "restore", file, "--data-dir", dataDir, ...own, ...cluster]);
+  const restored = await startMember(lab, etcd, { name: "restored", peerPort, dataDir, flags: cluster });
+  await restored.program.says(READY);
+  const after = new History(lab, etcd, restored);
+  expect(await after.hashKv(revision)).toEqual(before);
+  expect(await after.ask("member", "list")).toContain(`, restored, http://127.0.0.1:${peerPort}`);
+  await after.ask("put", "more", "v");
+  expect(await after.revision()).toBe(revision + 1);
+});
+
+test("a cluster of one goes from etcd 3.5 to quorate, back, and to quorate again", async (context) => {
+  const [lab, [etcd, quorate]] = openLab(context, both(etcd35, quorateNode));
+  const peerPort = await freePort();
+  const flags = ["--initial-cluster", `alone=http://127.0.0.1:${peerPort}`];
+  let member = await startMember(lab, etcd, { name: "alone", peerPort, flags });
+  const next = async (program: EtcdBinaries): Promise<History> => {
+    await member.program.stop();
+    member = await startAgain(lab, program, member, { flags });
+    await member.program.says(READY);
+    return new History(lab, etcd, member);
+  };
+  await member.program.says(READY);
+  const first = new History(lab, etcd, member);
+  let revision = await first.write();
+  await first.ask("compact", "--physical", `${revision - 4}`);
+  let before = await first.hashKv(revision);
+  const goesOn = async (history: History, name: string): Promise<void> => {
+    expect(await history.hashKv(revision)).toEqual(before);
+    await history.ask("put", "last", name);
+    revision += 1;
+    before = await history.hashKv(revision);
+  };
+
+  await goesOn(await next(quorate), "quorate");
+  await member.program.stop();
+  await lab.ok(QUORATE, ["ctl", "snapshot", "export", "--data-dir", member.dataDir]);
+  await goesOn(await next(etcd), "etcd");
+  const last = await next(quorate);
+  await goesOn(last, "quorate again");
+  expect(await last.ask("get", "last", "--print-value-only")).toBe("quorate again");
+});
+
+test("a snapshot goes from quorate by etcdutl to etcd 3.5, and from there to quorate", async (context) => {
+  const [lab, [[etcd, quorate], utl]] = openLab(context, both(both(etcd35, quorateNode), etcdutl));
+  let history = new History(lab, etcd, await startLoner(lab, quorate, "first"));
+  const revision = await history.write();
+  const before = await history.hashKv(revision);
+  for (const [program, restore, words] of [
+    [etcd, utl, []],
+    [quorate, QUORATE, ["ctl"]],
+  ] as const) {
+    const file = await history.save(`for-${program.version}`);
+    const status = ["snapshot", "status", "-w", "json", file];
+    expect(await lab.ok(QUORATE, ["ctl", ...status])).toBe(await lab.ok(utl, status));
+    const peerPort = await freePort();
+    const dataDir = join(lab.dir, `of-${program.version}`);
+    const cluster = ["--initial-cluster", `restored=http://127.0.0.1:${peerPort}`];
+    const own = ["--initial-advertise-peer-urls", `http://127.0.0.1:${peerPort}`, "--name", "restored"];
+    await lab.ok(
+      restore,
+      [...words, "snapshot", "restore", file, "--data-dir", dataDir, ...own, ...cluster],
+      {
+        env: { ETCDCTL_API: "3" },
+      },
+    );
+    const restored = await startMember(lab, program, { name: "restored", peerPort, dataDir, flags: cluster });
+    await restored.program.says(READY);
+    history = new History(lab, etcd, restored);
+    expect(await history.hashKv(revision)).toEqual(before);
+  }
+});
+
+test("etcd 3.5 finds the revision that we bumped, compacted", async (context) => {
+  const [lab, etcd] = openLab(context, etcd35);
+  const history = new History(lab, etcd, await startLoner(lab, etcd, "alone"));
+  const revision = await history.write();
+  const file = await history.save("snapshot");
+  const peerPort = await freePort();
+  const dataDir = join(lab.dir, "restored");
+  const cluster = ["--initial-cluster", `restored=http://127.0.0.1:${peerPort}`];
+  const own = ["--initial-advertise-peer-urls", `http://127.0.0.1:${peerPort}`, "--name", "restored"];
+  const bump = ["--bump-revision", "1000", "--mark-compacted"];
+  await lab.ok(QUORATE, [
+    "ctl",
+    "snapshot",
+    "restore",
+    file,
+    "--data-dir",
+    dataDir,
+    ...own,
+    ...cluster,
+    ...bump,
+  ]);
+  const restored = await startMember(lab, etcd, { name: "restored", peerPort, dataDir, flags: cluster });
+  await restored.program.says(READY);
+  const after = new History(lab, etcd, restored);
+  expect(await after.revision()).toBe(revision + 1000);
+  expect(await after.ask("get", "a", "--print-value-only")).toBe("again");
+  await expect(after.ask("get", "a", "--rev", `${revision}`)).rejects.toThrow(
+    "required revision has been compacted",
+  );
+});
+
+test("a full disk stops the database, and takes nothing of what was durable", async (context) => {
+  const [lab] = openLab(context, smallDisks);
+  const disk = await openSmallDisk(lab, "100m");
+  const program = join(import.meta.dirname, "../../node/storage/backend/support/window-program.ts");
+  const start = (): Program =>
+    lab.start("window", process.execPath, [program, join(disk.dir, "snap"), "10000"], { place: disk.place });
+  const first = start();
+  await first.says(/durable \d{3}/);
+  await disk.fill();
+  // From now on the data only grows, so it exhausts any free space inside the files.
+  first.kill("SIGUSR2");
+  const full = await first.says(/failed disk_full (.*)/);
+  expect(full[1]).toMatch(/v3-.*sqlite: the disk is full; free space and start again/);
+  await first.ends();
+  const durable = Number([...first.output.matchAll(/^durable (\d+)$/gm)].at(-1)?.[1]);
+  await disk.empty();
+  const again = start();
+  await again.says(/^intact$/m);
+  const opened = Number((await again.says(/opened (\d+)/))[1]);
+  expect(opened).toBeGreaterThanOrEqual(durable);
+  await again.says(/durable/);
+  await again.stop("SIGKILL");
+});

@@ -1,0 +1,85 @@
+/** etcd and quorate accept each other's JSON web tokens if they have the same keys. */
+import { generateKeyPairSync, randomBytes } from "node:crypto";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { describe, expect, test } from "vitest";
+import { JwtTokens } from "#node/state/auth/jwt-tokens.ts";
+import { parseTokenFlag } from "#node/state/auth/token-flag.ts";
+import { freePort } from "#test/support/ports.ts";
+import { ETCDS, type EtcdBinaries } from "#test/support/lab/binaries.ts";
+import { agreedVersion, type Member, READY, startMember } from "#test/support/lab/etcd.ts";
+import { type Lab, openLab } from "#test/support/lab/lab.ts";
+
+type Answer = Readonly<Record<string, unknown>>;
+
+/** @returns The value of `--auth-token`. */
+function flagOf(method: string, folder: string): string {
+  const file = (name: string, content: string | Buffer): string => {
+    const path = join(folder, `${method}.${name}`);
+    writeFileSync(path, content);
+    return path;
+  };
+  if (method.startsWith("HS"))
+    return `jwt,sign-method=${method},ttl=10m,priv-key=${file("secret", randomBytes(64))}`;
+  const { publicKey, privateKey } = method.startsWith("ES")
+    ? generateKeyPairSync("ec", { namedCurve: `P-${method.slice(2)}` })
+    : generateKeyPairSync("rsa", { modulusLength: 2048 });
+  const pub = file("pub", publicKey.export({ type: "spki", format: "pem" }));
+  const key = file("key", privateKey.export({ type: "pkcs8", format: "pem" }));
+  return `jwt,sign-method=${method},pub-key=${pub},priv-key=${key}`;
+}
+
+async function startWithUsers(lab: Lab, etcd: EtcdBinaries, authToken: string): Promise<Member> {
+  const peerPort = await freePort();
+  const flags = [
+    "--initial-cluster",
+    `jwt=http://127.0.0.1:${peerPort}`,
+    "--auth-token",
+    authToken,
+    "--bcrypt-cost",
+    "4",
+  ];
+  const member = await startMember(lab, etcd, { name: "jwt", peerPort, flags });
+  await member.program.says(READY);
+  await agreedVersion(member.clientUrl);
+  await post(member, "auth/user/add", { name: "root", password: "secret" });
+  await post(member, "auth/user/grant", { user: "root", role: "root" });
+  await post(member, "auth/enable", {});
+  return member;
+}
+
+async function post(member: Member, path: string, body: object, authorization = ""): Promise<Answer> {
+  const answer = await fetch(`${member.clientUrl}/v3/${path}`, {
+    method: "POST",
+    body: JSON.stringify(body),
+    headers: authorization === "" ? {} : { authorization },
+  });
+  return (await answer.json()) as Answer;
+}
+
+function tokensOf(authToken: string): JwtTokens {
+  const options = parseTokenFlag(authToken);
+  if (options.type !== "jwt") throw new Error(authToken);
+  return new JwtTokens(options);
+}
+
+describe.each(ETCDS)("%s", (_, found) => {
+  test.for(["RS256", "PS384", "ES384", "HS256"])("%s", async (method, context) => {
+    const [lab, etcd] = openLab(context, found);
+    const authToken = flagOf(method, lab.dir);
+    const member = await startWithUsers(lab, etcd, authToken);
+    const tokens = tokensOf(authToken);
+    const { token } = await post(member, "auth/authenticate", { name: "root", password: "secret" });
+    const caller = await tokens.callerOf(String(token));
+    expect(caller).toEqual({ username: "root", authRevision: 3 });
+    const ours = await tokens.sign("root", 3);
+    expect(await post(member, "auth/user/list", {}, ours)).toMatchObject({ users: ["root"] });
+    expect(await post(member, "auth/user/list", {}, `${ours.slice(0, -6)}AAAAAA`)).toMatchObject({
+      code: 16,
+    });
+    // Like quorate, etcd accepts a token from before the last auth change only for root's operations.
+    expect(await post(member, "kv/range", { key: "YQ==" }, await tokens.sign("root", 2))).toMatchObject({
+      message: "etcdserver: revision of auth store is old",
+    });
+  });
+});

@@ -1,0 +1,106 @@
+/** Compares the JSON gateway over WebSocket between a real etcd and quorate. */
+import { expect, test } from "vitest";
+import { type ConnectOptions, connectWebSocket, type WebSocketClient } from "#test/support/web-socket.ts";
+import { both, etcd35, quorateNode } from "#test/support/lab/binaries.ts";
+import { startLoner } from "#test/support/lab/etcd.ts";
+import { openLab } from "#test/support/lab/lab.ts";
+
+const CREATE = JSON.stringify({ create_request: { key: "YQ==", range_end: "Yg==", prev_kv: true } });
+
+async function post(
+  url: string,
+  path: string,
+  body: object,
+  token = "",
+): Promise<{ readonly token: string }> {
+  const headers = { Authorization: token };
+  const answer = await fetch(`${url}${path}`, { method: "POST", body: JSON.stringify(body), headers });
+  return (await answer.json()) as { token: string };
+}
+
+/**
+ * Normalises a response. IDs differ between clusters, and Debian's etcd formats errors differently (gateway.test.ts).
+ */
+function meant(line: string): unknown {
+  if (!line.startsWith("{")) return line;
+  const { error: _form, ...message } = JSON.parse(line, (name, value: unknown) =>
+    ["cluster_id", "member_id", "raft_term"].includes(name) ? undefined : value,
+  ) as Readonly<Record<string, unknown>>;
+  return message;
+}
+
+async function listen(
+  url: string,
+  opened: (client: WebSocketClient) => unknown,
+): Promise<readonly unknown[]> {
+  const heard: string[] = [];
+  const connect = (path: string, options: ConnectOptions = {}): Promise<WebSocketClient> =>
+    connectWebSocket(`${url.replace("http", "ws")}${path}`, options).then((client) => {
+      opened(client);
+      return client;
+    });
+
+  const watch = await connect("/v3/watch");
+  watch.socket.send(CREATE);
+  await watch.received(1);
+  await post(url, "/v3/kv/put", { key: "YQ==", value: "MQ==" });
+  await post(url, "/v3/kv/put", { key: "YQ==", value: "PHRhZz4=" });
+  heard.push(...(await watch.received(3)));
+  watch.socket.send('{"cancel_request":{"watch_id":0}}');
+  heard.push(...(await watch.received(4)).slice(3));
+  watch.socket.close(1000);
+  heard.push(`closed with ${await watch.closed}`);
+
+  await post(url, "/v3/lease/grant", { ID: 77, TTL: 1000 });
+  const lease = await connect("/v3/lease/keepalive?method=GET");
+  lease.socket.send('{"ID":77}');
+  await lease.received(1);
+  lease.socket.send('{"ID":"77"}{"ID":78}');
+  heard.push(...(await lease.received(3)));
+
+  for (const [path, message] of [
+    ["/v3/kv/range", '{"key":"YQ=="}'],
+    ["/v3/kv/put", '{"key":""}'],
+    ["/v3/kv/range", '{"key":"YQ==","count_only":true}'],
+  ] as const) {
+    const once = await connect(path);
+    once.socket.send(message);
+    const code = await once.closed;
+    heard.push(...(await once.received(1)), `${path} closed with ${code}`);
+  }
+
+  for (const [path, body] of [
+    ["user/add", { name: "root", password: "r" }],
+    ["role/add", { name: "root" }],
+    ["user/grant", { user: "root", role: "root" }],
+    ["enable", {}],
+  ] as const)
+    await post(url, `/v3/auth/${path}`, body);
+  const nobody = await connect("/v3/watch");
+  nobody.socket.send(CREATE);
+  heard.push(...(await nobody.received(1)));
+  return heard.map(meant);
+}
+
+test("streams and calls by WebSocket, and how they end", async (context) => {
+  const [lab, [etcd, ours]] = openLab(context, both(etcd35, quorateNode));
+  const opened = ({ socket }: WebSocketClient): void => lab.onClose(() => socket.terminate());
+  const [real, node] = [await startLoner(lab, etcd, "a"), await startLoner(lab, ours, "b")];
+  const expected = await listen(real.clientUrl, opened);
+  expect(expected).toHaveLength(15);
+  expect(await listen(node.clientUrl, opened)).toEqual(expected);
+
+  // etcd accepts this subprotocol but does not find the token in it.
+  const watchAs = async (url: string): Promise<string | undefined> => {
+    const { token } = await post(url, "/v3/auth/authenticate", { name: "root", password: "r" });
+    const client = await connectWebSocket(`${url.replace("http", "ws")}/v3/watch`, {
+      protocols: ["Bearer", token],
+    });
+    opened(client);
+    expect(client.socket.protocol).toBe("Bearer");
+    client.socket.send(CREATE);
+    return (await client.received(1))[0];
+  };
+  expect(await watchAs(real.clientUrl)).toContain("invalid auth token");
+  expect(await watchAs(node.clientUrl)).toMatch(/"created":true\}\}$/);
+});

@@ -1,0 +1,128 @@
+/** Sends random, well-formed and damaged DNS messages. Each gets a valid reply of bounded size or none, never an exception. */
+import assert from "node:assert/strict";
+import dnsPacket from "dns-packet";
+import * as fc from "fast-check";
+import type { DnsReply } from "#discovery/dns/reply.ts";
+import { Responder, type Transport } from "#discovery/dns/responder.ts";
+import { ZoneTransfers } from "#discovery/dns/transfer.ts";
+import { silentLogger } from "#lib/log/logger.ts";
+import { Networks } from "#lib/networks.ts";
+import { FakeDiscovery } from "#test/discovery/dns/fake-discovery.ts";
+import { query } from "#test/discovery/dns/zone-text.ts";
+import { longValueOf } from "#test/discovery/support/make.ts";
+
+const TOKEN = "11112222333344445555666677778888";
+const LARGE_TOKEN = "a".repeat(32);
+/** Its SRV records fit in no message. */
+const OVERSIZED_TOKEN = "b".repeat(32);
+const RUNS_PER_KIND = 3000;
+
+const transport = fc.constantFrom("udp" as const, "tcp" as const);
+const name = fc.constantFrom(
+  `_etcd-server._tcp.${TOKEN}.discovery.internal`,
+  `a1.${TOKEN}.DISCOVERY.internal`,
+  "discovery.internal",
+  "_etcd-client._tcp.example.com",
+  "infra3.example.com",
+  "nothing.z",
+  `_etcd-server._tcp.${LARGE_TOKEN}.z`,
+  `_etcd-client._tcp.${OVERSIZED_TOKEN}.z`,
+  "example.org",
+  ".",
+);
+const type = fc.oneof(
+  fc.constantFrom("A", "AAAA", "SRV", "TXT", "SOA", "NS", "ANY", "OPT", "AXFR", "IXFR", "DS"),
+  fc.integer({ min: 0, max: 65_535 }).map((number) => `TYPE${number}`),
+);
+const valid = fc
+  .record({
+    name,
+    type,
+    id: fc.integer({ min: 0, max: 65_535 }),
+    flags: fc.integer({ min: 0, max: 0x07ff }),
+    opts: fc.array(fc.record({ size: fc.integer({ min: 0, max: 65_535 }), dnssecOk: fc.boolean() }), {
+      maxLength: 1,
+    }),
+  })
+  .map(query);
+const byte = fc.integer({ min: 0, max: 255 });
+/** A well-formed message with bytes changed, removed and inserted at random offsets. */
+const mutated = fc
+  .tuple(
+    valid,
+    fc.array(fc.tuple(fc.nat(200), byte), { maxLength: 6 }),
+    fc.option(fc.nat(100)),
+    fc.uint8Array({ maxLength: 20 }),
+  )
+  .map(([message, changes, cut, tail]) => {
+    const bytes = Buffer.concat([cut === null ? message : message.subarray(0, cut), tail]);
+    for (const [at, value] of changes) if (at < bytes.length) bytes[at] = value;
+    return bytes;
+  });
+/** A plausible header before noise gets further than noise alone. */
+const headed = fc
+  .tuple(fc.integer({ min: 0, max: 2 }), fc.integer({ min: 0, max: 3 }), fc.uint8Array({ maxLength: 300 }))
+  .map(([questions, additional, tail]) =>
+    Buffer.concat([Buffer.from([1, 2, 1, 0, 0, questions, 0, 0, 0, 0, 0, additional]), tail]),
+  );
+
+export async function fuzzDns(seed: number): Promise<number> {
+  const responder = new Responder({
+    zones: ["discovery.internal", "z"],
+    allowedDomains: ["example.com"],
+    clientPort: 2379,
+    nameServers: [],
+    nameServerAddresses: ["192.0.2.53", "2001:db8::53"],
+    discovery: createRegistry(),
+  });
+  const transfers = new ZoneTransfers({
+    responder,
+    allowed: new Networks(["0.0.0.0/0"]),
+    logger: silentLogger,
+  });
+  const kinds: fc.Arbitrary<Uint8Array>[] = [fc.uint8Array({ maxLength: 600 }), headed, valid, mutated];
+  for (const kind of kinds) {
+    const property = fc.asyncProperty(kind, transport, async (message, over) => {
+      const original = Buffer.from(message);
+      const reply = await responder.respond(message, over);
+      checkReply(original, reply, over);
+      const questionEnd = original.indexOf(0, 12) + 5;
+      if (kind === valid)
+        assert.deepEqual(reply?.subarray(12, questionEnd), original.subarray(12, questionEnd));
+      const transfer = over === "tcp" ? transfers.answer(message, "192.0.2.1") : undefined;
+      if (transfer instanceof Uint8Array) checkReply(original, Buffer.from(transfer), over);
+      else if (transfer !== undefined)
+        for await (const part of transfer) checkReply(original, Buffer.from(part), over);
+      assert.ok(original.equals(message), "the query was modified");
+    });
+    await fc.assert(property, { seed, numRuns: RUNS_PER_KIND });
+  }
+  return kinds.length * RUNS_PER_KIND;
+}
+
+function createRegistry(): FakeDiscovery {
+  const registry = new FakeDiscovery();
+  registry.create(TOKEN, { size: 7, domain: "example.com" });
+  for (let n = 0; n < 7; n++) registry.register(TOKEN, `infra${n}=http://10.0.0.${n}:2380`);
+  for (const [token, size] of [
+    [LARGE_TOKEN, 3],
+    [OVERSIZED_TOKEN, 17],
+  ] as const) {
+    registry.create(token, { size });
+    for (let n = 0; n < size; n++) registry.register(token, longValueOf(n));
+  }
+  return registry;
+}
+
+function checkReply(message: Buffer, reply: DnsReply, over: Transport): void {
+  const isQuery = message.length >= 12 && (message.readUInt16BE(2) & 0x8000) === 0;
+  assert.equal(reply !== undefined, isQuery, "queries, and only queries, get a reply");
+  if (reply === undefined) return;
+  assert.equal(reply.readUInt16BE(0), message.readUInt16BE(0));
+  // The reply has QR set and copies only the opcode and RD.
+  assert.equal(reply.readUInt16BE(2) & 0xf9f0, 0x8000 | (message.readUInt16BE(2) & 0x7900));
+  assert.ok(reply.length <= (over === "udp" ? 1232 : 65_535), "the reply is too long");
+  const hasRecords = reply.readUInt16BE(6) + reply.readUInt16BE(8) > 0;
+  assert.ok(hasRecords || reply.length <= message.length, "an empty reply is longer than its query");
+  dnsPacket.decode(reply);
+}

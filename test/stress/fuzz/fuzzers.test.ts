@@ -1,0 +1,13 @@
+import { expect, test } from "vitest";
+import { STORE } from "#test/support/test-store.ts";
+import { FUZZERS } from "./fuzzers.ts";
+
+const SEEDS = [1, 2];
+
+for (const [name, fuzz] of Object.entries(FUZZERS)) {
+  // The other fuzzers use no store.
+  if (STORE === "etcd" && name !== "tokens") continue;
+  test.each(SEEDS)(`npm run fuzz -- --only ${name} --seed %i finds nothing`, async (seed) => {
+    expect(await fuzz(seed)).toBeGreaterThan(0);
+  });
+}

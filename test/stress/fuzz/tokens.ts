@@ -1,0 +1,179 @@
+/**
+ * Runs random token operations over v2 and v3, several to a batch, against the store under test. Ids, names and URLs come
+ * from small pools, so they collide often. No request may fail unexpectedly, and memory must agree with the store.
+ */
+import assert from "node:assert/strict";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { Access } from "#discovery/access/access.ts";
+import { isSealed, type Token, votersOf } from "#discovery/rules/cluster.ts";
+import type { Discovery } from "#discovery/service/discovery-port.ts";
+import { type App, createApp } from "#discovery/http/app.ts";
+import { ClientAddresses } from "#discovery/http/client-address.ts";
+import { HttpMetrics } from "#discovery/http/metrics.ts";
+import { OpenPolls } from "#discovery/http/open-polls.ts";
+import { PublicUrls } from "#discovery/http/public-url.ts";
+import { memberIdOf } from "#discovery/rules/member-id.ts";
+import { createDiscovery } from "#discovery/service/service.ts";
+import { RegistryKv } from "#discovery/v3/kv.ts";
+import { tokenOfV3Name } from "#discovery/rules/v3-name.ts";
+import { createLogger, type Logger } from "#lib/log/logger.ts";
+import type { Call } from "#wire/grpc/service.ts";
+import { newPutRequest, newRangeRequest } from "#wire/proto/gen/rpc.ts";
+import { RpcError } from "#wire/proto/rpc-error.ts";
+import { BASE_URL, HOUR_MS, NOW } from "#test/discovery/support/make.ts";
+import { Random } from "#test/sim/random.ts";
+import { openTestStore } from "#test/support/test-store.ts";
+
+const TOKENS = 60;
+const BATCHES_PER_TOKEN = 5;
+const BATCH_OPERATIONS = 5;
+const CUSTOM_NAME = "custom";
+const PEER_URLS = [
+  "http://10.0.0.1:2380",
+  "https://[fd00::2]:2380",
+  "http://c.test:2380",
+  "http://localhost:2380",
+];
+const ODD_TEXT = ["", "=", ",", "%", "\0", "é", "😀", "<'", "[", ":", "x".repeat(300), ",m0=http://d.test:1"];
+
+interface Service {
+  readonly discovery: Discovery;
+  readonly app: App;
+  readonly kv: RegistryKv;
+}
+
+export async function fuzzTokens(seed: number): Promise<number> {
+  const random = new Random(seed);
+  const folder = mkdtempSync(join(tmpdir(), "quorate-fuzz-"));
+  const problems: string[] = [];
+  const logger = createLogger("warn", (line) => problems.push(line));
+  let [time, minted] = [NOW, 0];
+  const store = await openTestStore(folder);
+  // A second front end knows only what etcd has stored.
+  const witness = "load" in store ? store : await openTestStore(folder);
+  const discovery = await createDiscovery({
+    store,
+    logger,
+    now: () => time,
+    monotonicNow: () => time,
+    mintToken: () => String(minted++).padStart(32, "0") as Token,
+    tokenTtlMs: HOUR_MS,
+    gcIntervalMs: 0,
+  });
+  try {
+    const service = serviceOf(discovery, logger);
+    for (let n = 0; n < TOKENS; n++) {
+      const name = random.chance(300) ? CUSTOM_NAME : await mint(service, random);
+      for (let batch = 0; batch < BATCHES_PER_TOKEN; batch++) {
+        await Promise.all(Array.from({ length: BATCH_OPERATIONS }, () => operate(service, random, name)));
+        assert.deepEqual(problems, []);
+        if (random.chance(30)) time += HOUR_MS;
+        if ("settled" in store) await store.settled();
+        const found = await discovery.find(tokenOfV3Name(name));
+        if (found.type !== "live") continue;
+        const { cluster } = found;
+        if ("load" in witness) assert.deepEqual(await witness.load(cluster.token), cluster);
+        else
+          assert.equal(
+            JSON.stringify((await witness.read(cluster.token, "current")).state),
+            JSON.stringify(cluster),
+          );
+        assert.equal(isSealed(cluster), cluster.members.length >= cluster.size);
+        const names = votersOf(cluster).map((member) => member.name);
+        assert.deepEqual([...new Set(names)], names);
+      }
+    }
+  } finally {
+    await discovery.close();
+    if (witness !== store) await witness.close();
+    rmSync(folder, { recursive: true });
+  }
+  return TOKENS * BATCHES_PER_TOKEN * BATCH_OPERATIONS;
+}
+
+function serviceOf(discovery: Discovery, logger: Logger): Service {
+  const clients = new ClientAddresses([]);
+  const services = {
+    access: new Access({}, logger),
+    discovery,
+    logger,
+    clients,
+    metrics: new HttpMetrics(discovery),
+    urls: new PublicUrls(undefined, clients, BASE_URL),
+    limiter: undefined,
+    polls: new OpenPolls(0, () => {}),
+    waitTimeoutMs: 1,
+    allowCustomTokens: true,
+    tokenLimits: { clientPort: 2379, maxSize: 100, allowedDomains: [] },
+    recordsOf: () => [],
+  };
+  return { discovery, app: createApp({ services }), kv: new RegistryKv(services) };
+}
+
+async function mint({ discovery }: Service, random: Random): Promise<string> {
+  const size = random.between(1, 3);
+  const declared = PEER_URLS.slice(0, random.between(0, size)).map((peerUrl, n) => ({
+    name: `m${n}`,
+    peerUrl,
+  }));
+  return (await discovery.create({ size, declared, baseUrl: BASE_URL })).token;
+}
+
+function memberValue(random: Random, peerUrl: string): string {
+  const value = `m${random.chance(800) ? PEER_URLS.indexOf(peerUrl) : 0}=${peerUrl}`;
+  const at = random.between(0, value.length);
+  return random.chance(100) ? value.slice(0, at) + random.pick(ODD_TEXT) + value.slice(at) : value;
+}
+
+/** Runs one random operation on the token with this v3 name. */
+async function operate({ app, kv }: Service, random: Random, name: string): Promise<void> {
+  const key = `/_etcd/registry/${name}`;
+  const url = name === CUSTOM_NAME ? `${BASE_URL}/v2/keys${key}` : `${BASE_URL}/${name}`;
+  const peerUrl = random.pick(PEER_URLS);
+  const id = random.pick([
+    "abc",
+    memberIdOf([peerUrl], url),
+    memberIdOf([peerUrl], name),
+    memberIdOf([random.pick(PEER_URLS)], name),
+  ]);
+  const [value, size] = [memberValue(random, peerUrl), String(random.below(4))];
+  // A canceled call makes the service record a lost answer.
+  const call = {
+    remoteAddress: `192.0.2.${random.below(2)}:1`,
+    isCanceled: random.chance(200),
+    metadata: (_key: string): string | undefined => undefined,
+  } as Call;
+  const http = async (path: string, init?: RequestInit): Promise<void> => {
+    const response = await app.request(url + path, init);
+    assert.ok(response.status < 500, await response.text());
+  };
+  const putV2 = (path: string, text: string) =>
+    http(path, { method: "PUT", body: new URLSearchParams({ value: text }) });
+  const putV3 = (path: string, text: string) =>
+    kv.put(newPutRequest({ key: Buffer.from(key + path), value: Buffer.from(text), prevKv: true }), call);
+  const registrations = [() => putV2(`/${id}`, value), () => putV3(`/members/${id}`, value)];
+  const others = [
+    () => putV2("/_config/size", size),
+    () => putV3("/_config/size", size),
+    () => http(random.chance(200) ? "" : `/${id}`, { method: "DELETE" }),
+    () => http(random.pick(["?sorted=true", "?status", `/${id}`])),
+    () => http("", { headers: { Accept: "text/html" } }),
+    () =>
+      kv.range(
+        newRangeRequest({
+          key: Buffer.from(`${key}/`),
+          rangeEnd: Buffer.from(`${key}0`),
+          sortTarget: random.below(6),
+          limit: random.below(3),
+        }),
+        call,
+      ),
+  ];
+  try {
+    await random.pick<() => Promise<unknown>>(random.chance(650) ? registrations : others)();
+  } catch (error) {
+    if (!(error instanceof RpcError)) throw error;
+  }
+}

@@ -1,0 +1,319 @@
+/** A cluster of etcd members of any version and quorate nodes, all controlled through the v2 API. */
+import { rmSync } from "node:fs";
+import { type IncomingMessage, request } from "node:http";
+import { join } from "node:path";
+import { text as readText } from "node:stream/consumers";
+import { freePort } from "../ports.ts";
+import type { EtcdBinaries } from "./binaries.ts";
+import { READY, startMember } from "./etcd.ts";
+import { eventually } from "./eventually.ts";
+import type { Lab, Place } from "./lab.ts";
+import { PeerLinks } from "./peer-links.ts";
+import type { Program } from "./program.ts";
+import type { SmallDisk } from "./small-disk.ts";
+
+/** A response takes at most 7 s. */
+const ANSWER_TIMEOUT_MS = 10_000;
+const FILL_KEYS = 50;
+/** Long timeouts keep a busy machine from causing elections. */
+export const STEADY: readonly string[] = ["--election-timeout=3000", "--heartbeat-interval=300"];
+
+export interface ClusterOptions {
+  /** The flags for every start of every member. The default is `STEADY`. */
+  readonly flags?: readonly string[] | ((kind: EtcdBinaries) => readonly string[]);
+  /** The bootstrap flags. The default is a static list. */
+  readonly bootstrap?: readonly string[];
+  /** The disk of the first founding member. */
+  readonly disk?: SmallDisk;
+}
+
+export interface ClusterMember {
+  readonly name: string;
+  readonly kind: EtcdBinaries;
+  /** The most recently started process. */
+  program: Program;
+  readonly clientUrl: string;
+  /** The advertised peer URL. */
+  readonly peerUrl: string;
+  readonly clientPort: number;
+  readonly peerPort: number;
+  readonly listenPeerPort: number;
+  readonly dataDir: string;
+  readonly place?: Place;
+  /** The member ID in hexadecimal. Empty until it is known. */
+  id: string;
+}
+
+interface Listed {
+  readonly id: string;
+  readonly name: string;
+  readonly peerURLs: readonly string[];
+}
+
+/** A cluster of etcd 3.6 or 3.7 can only be founded, and asked for its leader. */
+const lacksV2 = ({ version }: EtcdBinaries): boolean => /^3\.[67]\./.test(version);
+const hexId = (decimal = "0"): string => BigInt(decimal).toString(16);
+
+async function askV3<T>(clientUrl: string, path: string): Promise<T> {
+  return (await (await ask(`${clientUrl}/v3/${path}`, { method: "POST" })).json()) as T;
+}
+
+async function membersAt({ clientUrl, kind }: ClusterMember): Promise<readonly Listed[]> {
+  if (!lacksV2(kind))
+    return ((await (await ask(`${clientUrl}/v2/members`)).json()) as { members: Listed[] }).members;
+  const { members } = await askV3<{ members: (Listed & { ID: string })[] }>(clientUrl, "cluster/member/list");
+  return members.map(({ ID, name, peerURLs }) => ({ id: hexId(ID), name, peerURLs }));
+}
+
+export class Cluster {
+  readonly links: PeerLinks;
+  readonly #lab: Lab;
+  readonly #options: ClusterOptions;
+  #members: ClusterMember[] = [];
+  #numbers = 0;
+
+  private constructor(lab: Lab, options: ClusterOptions) {
+    this.#lab = lab;
+    this.#options = options;
+    this.links = new PeerLinks(lab);
+  }
+
+  /** Founds a cluster with one member of each of these kinds, and waits until all serve. */
+  static async found(
+    lab: Lab,
+    kinds: readonly EtcdBinaries[],
+    options: ClusterOptions = {},
+  ): Promise<Cluster> {
+    const cluster = new Cluster(lab, options);
+    const places = await Promise.all(
+      kinds.map(async (kind, at) => cluster.#place(kind, at === 0 ? options.disk : undefined)),
+    );
+    const bootstrap = options.bootstrap ?? ["--initial-cluster", listOf(places)];
+    cluster.#members = await Promise.all(places.map(async (place) => cluster.#start(place, bootstrap)));
+    await Promise.all(cluster.#members.map(async ({ program }) => program.says(READY)));
+    await cluster.#learnIds();
+    return cluster;
+  }
+
+  get members(): readonly ClusterMember[] {
+    return this.#members;
+  }
+
+  get running(): readonly ClusterMember[] {
+    return this.#members.filter(({ program }) => program.running);
+  }
+
+  ofKind(kind: EtcdBinaries): readonly ClusterMember[] {
+    return this.#members.filter((member) => member.kind === kind);
+  }
+
+  /** The leader that all running members agree on. */
+  async leader(): Promise<ClusterMember> {
+    return eventually("all members name one leader", async () => {
+      const named = await Promise.all(
+        this.running.map(async ({ clientUrl, kind }) => {
+          if (lacksV2(kind))
+            return hexId((await askV3<{ leader?: string }>(clientUrl, "maintenance/status")).leader);
+          const { id } = (await (await ask(`${clientUrl}/v2/members/leader`)).json()) as { id?: string };
+          return id;
+        }),
+      );
+      const [first] = named;
+      if (first === undefined || named.some((id) => id !== first)) return undefined;
+      return this.#members.find(({ id, program }) => id === first && program.running);
+    });
+  }
+
+  /** Starts a member again, on its data. */
+  async restart(member: ClusterMember): Promise<void> {
+    await member.program.stop("SIGKILL");
+    const { program } = await this.#start(member, []);
+    member.program = program;
+    await member.program.says(READY);
+  }
+
+  /** Removes a member and returns its exit code. @param dismiss The default uses another member's v2 API. */
+  async remove(
+    member: ClusterMember,
+    dismiss = (): Promise<unknown> => this.#dismiss(member),
+  ): Promise<number | null> {
+    await dismiss();
+    this.#members = this.#members.filter((other) => other !== member);
+    const { code } = await member.program.ends();
+    return code;
+  }
+
+  /** Adds a member and starts it without data. @param announce The default adds a voter through the v2 API. */
+  async add(
+    kind: EtcdBinaries,
+    announce = (peerUrl: string): Promise<unknown> => this.#announce(peerUrl),
+  ): Promise<ClusterMember> {
+    const place = await this.#place(kind);
+    await announce(place.peerUrl);
+    // The new member fetches the list from any one peer, and exits if that peer has not applied the addition.
+    for (const peer of this.running)
+      await eventually(`${peer.name} lists ${place.name}`, async () => {
+        const listed = await (await ask(`http://127.0.0.1:${peer.listenPeerPort}/members`)).text();
+        return listed.includes(`"${place.peerUrl}"`) || undefined;
+      });
+    const all = listOf([...this.#members, place]);
+    const member = await this.#start(place, [
+      "--initial-cluster",
+      all,
+      "--initial-cluster-state",
+      "existing",
+    ]);
+    this.#members = [...this.#members, member];
+    await member.program.says(READY);
+    await this.#learnIds();
+    return member;
+  }
+
+  /** Deletes the data of a stopped member. */
+  wipe({ dataDir }: ClusterMember): void {
+    rmSync(dataDir, { recursive: true });
+  }
+
+  /** Writes through a member, trying again while a leader is elected. */
+  async put(member: ClusterMember, key: string, value: string): Promise<void> {
+    await this.#change(() => putValue(`${member.clientUrl}/v2/keys${key}`, value), 200, 201);
+  }
+
+  /** Writes many values through these members. Each key has one writer, so the key ends with its highest number. */
+  async fill(members: readonly ClusterMember[], count: number, name: string): Promise<void> {
+    const write = async (key: number): Promise<void> => {
+      for (let number = key; number < count; number += FILL_KEYS) {
+        const member = members[number % members.length];
+        if (member !== undefined) await this.put(member, `/fill/${key}`, `${name}-${number}`);
+      }
+    };
+    await Promise.all(Array.from({ length: FILL_KEYS }, (_, key) => write(key)));
+  }
+
+  /**
+   * Returns the tree and member list on which all running members agree once they have caught up.
+   * @throws Error if they keep differing. A single mismatch can come from a member's own writes.
+   */
+  async agreedTree(): Promise<string> {
+    return eventually("all members have the same tree", () => this.#sameTree());
+  }
+
+  async #sameTree(): Promise<string> {
+    const views = await Promise.all(
+      this.running.map(async (member) => {
+        await this.#change(() => ask(`${member.clientUrl}/v2/keys/?quorum=true`), 200);
+        const tree = await ask(`${member.clientUrl}/v2/keys/?recursive=true&sorted=true`);
+        const members = await ask(`${member.clientUrl}/v2/members`);
+        return {
+          member,
+          text: await tree.text(),
+          index: tree.headers.get("x-etcd-index"),
+          members: await members.text(),
+        };
+      }),
+    );
+    const [first] = views;
+    if (first === undefined) throw new Error("no member runs");
+    for (const { member, text, index, members } of views) {
+      if (index !== first.index)
+        throw new Error(`${member.name} is at index ${index}, ${first.member.name} at ${first.index}`);
+      if (members !== first.members)
+        throw new Error(`${member.name} lists ${members}, ${first.member.name} ${first.members}`);
+      // Each member computes TTLs with its own clock.
+      const differs = withoutTtl(text) !== withoutTtl(first.text);
+      if (differs) throw new Error(`${member.name} has ${text}\n${first.member.name} has ${first.text}`);
+    }
+    return first.text;
+  }
+
+  async #place(kind: EtcdBinaries, disk?: SmallDisk): Promise<Omit<ClusterMember, "program">> {
+    const name = `${kind.version.replaceAll(".", "-")}-${++this.#numbers}`;
+    const [clientPort, listenPeerPort] = [await freePort(), await freePort()];
+    const peerPort = await this.links.advertise(name, listenPeerPort);
+    return {
+      name,
+      kind,
+      clientUrl: `http://127.0.0.1:${clientPort}`,
+      peerUrl: `http://127.0.0.1:${peerPort}`,
+      clientPort,
+      peerPort,
+      listenPeerPort,
+      // Members of other clusters of the test have the same names.
+      dataDir: join(disk?.dir ?? this.#lab.dir, `${name}-${listenPeerPort}`),
+      ...(disk === undefined ? {} : { place: disk.place }),
+      id: "",
+    };
+  }
+
+  async #start(place: Omit<ClusterMember, "program">, bootstrap: readonly string[]): Promise<ClusterMember> {
+    const { flags: given = STEADY } = this.#options;
+    const flags = [...bootstrap, ...(typeof given === "function" ? given(place.kind) : given)];
+    const { program } = await startMember(this.#lab, place.kind, { ...place, flags });
+    return { ...place, program };
+  }
+
+  async #dismiss(member: ClusterMember): Promise<void> {
+    const by = this.running.find((other) => other !== member);
+    // Gone means that an earlier attempt succeeded and its response was lost.
+    await this.#change(() => ask(`${by?.clientUrl}/v2/members/${member.id}`, { method: "DELETE" }), 204, 410);
+  }
+
+  async #announce(peerUrl: string): Promise<void> {
+    const [by] = this.running;
+    const body = JSON.stringify({ peerURLs: [peerUrl] });
+    const headers = { "Content-Type": "application/json" };
+    // A conflict means that an earlier attempt succeeded and its response was lost.
+    await this.#change(() => ask(`${by?.clientUrl}/v2/members`, { method: "POST", headers, body }), 201, 409);
+  }
+
+  async #learnIds(): Promise<void> {
+    const [first] = this.running;
+    // The queried member may be the last to learn of a new one.
+    await eventually("all members are listed", async () => {
+      for (const { id, peerURLs } of first === undefined ? [] : await membersAt(first)) {
+        const member = this.#members.find(({ peerUrl }) => peerURLs.includes(peerUrl));
+        if (member === undefined) continue;
+        member.id = id;
+        this.links.know(member.name, id);
+      }
+      return this.#members.every(({ id }) => id !== "") || undefined;
+    });
+  }
+
+  /** Retries through the 500 and 503 of an election. @throws Error if no expected status arrives. */
+  async #change(
+    send: () => Promise<Pick<Response, "status" | "text">>,
+    ...wanted: readonly number[]
+  ): Promise<void> {
+    await eventually(`an answer with ${wanted.join(" or ")}`, async () => {
+      const answer = await send();
+      const text = await answer.text();
+      if (wanted.includes(answer.status)) return true;
+      throw new Error(`answered with ${answer.status}: ${text}`);
+    });
+  }
+}
+
+function ask(url: string, options: RequestInit = {}): Promise<Response> {
+  return fetch(url, { ...options, signal: AbortSignal.timeout(ANSWER_TIMEOUT_MS) });
+}
+
+/** Tests write thousands of values, and `request` needs much less CPU time than `fetch`. */
+async function putValue(url: string, value: string): Promise<Pick<Response, "status" | "text">> {
+  const response = await new Promise<IncomingMessage>((resolve, reject) => {
+    const headers = { "Content-Type": "application/x-www-form-urlencoded" };
+    const outgoing = request(url, { method: "PUT", headers }, resolve);
+    outgoing.setTimeout(ANSWER_TIMEOUT_MS, () => outgoing.destroy(new Error(`no response from ${url}`)));
+    outgoing.on("error", reject).end(new URLSearchParams({ value }).toString());
+  });
+  const body = await readText(response);
+  return { status: response.statusCode ?? 0, text: () => Promise.resolve(body) };
+}
+
+function listOf(members: readonly Omit<ClusterMember, "program">[]): string {
+  return members.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join(",");
+}
+
+function withoutTtl(text: string): string {
+  return text.replaceAll(/"ttl":\d+,/g, "");
+}

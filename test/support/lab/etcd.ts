@@ -1,0 +1,172 @@
+/** Runs etcd and etcdctl as their users do. */
+
+import { join } from "node:path";
+import { isAtLeast } from "#wire/proto/etcd-version.ts";
+import { freePort } from "../ports.ts";
+import type { EtcdBinaries } from "./binaries.ts";
+import { eventually } from "./eventually.ts";
+import type { Lab, Place } from "./lab.ts";
+import { PATIENCE_MS, type Program } from "./program.ts";
+
+export const READY: RegExp = /ready to serve client requests/;
+export const PROXY_READY: RegExp = /v2 proxy started listening on client requests/;
+/** The log line of a member that has registered, in etcd 3.4 and 3.5. */
+export const REGISTERED: RegExp = /found self (\S+ in the cluster|from discovery server)/;
+/** The log line of a member whose ID is taken, in etcd 3.4 and 3.5. */
+export const DUPLICATE: RegExp = /has previously registered with discovery|discovery: found duplicate id/;
+/** A member waits for others. */
+export const WAITING: RegExp =
+  /found \d+ peer\(s\), waiting|found peers from discovery server; waiting|waiting for peers from discovery service/;
+
+export interface MemberOptions {
+  readonly name: string;
+  /** Additional flags, including those for bootstrap. */
+  readonly flags: readonly string[];
+  /** Keep these to start the same member again. */
+  readonly clientPort?: number;
+  readonly peerPort?: number;
+  /** The peer port to listen on, if a proxy holds the advertised one. */
+  readonly listenPeerPort?: number;
+  /** The address it listens on. */
+  readonly host?: string;
+  /** The host in the advertised URLs. The default is `host`. */
+  readonly advertised?: string;
+  readonly scheme?: "http" | "https";
+  readonly dataDir?: string;
+  readonly place?: Place;
+  readonly env?: Readonly<Record<string, string>>;
+}
+
+export interface Member {
+  readonly name: string;
+  readonly program: Program;
+  readonly clientUrl: string;
+  readonly peerUrl: string;
+  readonly clientPort: number;
+  readonly peerPort: number;
+  readonly dataDir: string;
+}
+
+/** Starts one etcd, with the v2 API enabled unless it is a 3.6 or 3.7. */
+export async function startMember(lab: Lab, etcd: EtcdBinaries, options: MemberOptions): Promise<Member> {
+  const { name, host = "127.0.0.1", scheme = "http", place, env = {}, flags } = options;
+  const clientPort = options.clientPort ?? (await freePort());
+  const peerPort = options.peerPort ?? (await freePort());
+  const dataDir = options.dataDir ?? join(lab.dir, `${name}-${peerPort}`);
+  const { advertised = host } = options;
+  const clientUrl = `${scheme}://${advertised}:${clientPort}`;
+  const peerUrl = `${scheme}://${advertised}:${peerPort}`;
+  const args = [...(etcd.command ?? []), "--name", name, "--data-dir", dataDir];
+  if (!/^3\.[67]\./.test(etcd.version)) args.push("--enable-v2=true");
+  args.push(
+    "--listen-client-urls",
+    `${scheme}://${host}:${clientPort}`,
+    "--advertise-client-urls",
+    clientUrl,
+  );
+  args.push("--listen-peer-urls", `${scheme}://${host}:${options.listenPeerPort ?? peerPort}`);
+  args.push("--initial-advertise-peer-urls", peerUrl, ...flags);
+  const program = lab.start(`${name} (etcd ${etcd.version})`, etcd.etcd, args, { place, env });
+  return { name, program, clientUrl, peerUrl, clientPort, peerPort, dataDir };
+}
+
+/** Waits for the cluster version. Setting it is a write, which could otherwise come after the test's first one. */
+export async function agreedVersion(clientUrl: string): Promise<string> {
+  return eventually("a version is agreed on", async () => {
+    const { etcdcluster, storage = etcdcluster } = (await (
+      await fetch(`${clientUrl}/version`)
+    ).json()) as Record<string, string>;
+    return etcdcluster === "not_decided" || storage !== etcdcluster ? undefined : etcdcluster;
+  });
+}
+
+/** Starts a single-member cluster, with the cheapest password hashes. */
+export async function startLoner(lab: Lab, etcd: EtcdBinaries, name: string): Promise<Member> {
+  const peerPort = await freePort();
+  const flags = ["--initial-cluster", `${name}=http://127.0.0.1:${peerPort}`, "--bcrypt-cost=4"];
+  const member = await startMember(lab, etcd, { name, peerPort, flags });
+  await member.program.says(READY);
+  await agreedVersion(member.clientUrl);
+  return member;
+}
+
+/** Restarts a member, by default on the same data directory. */
+export async function startAgain(
+  lab: Lab,
+  etcd: EtcdBinaries,
+  member: Member,
+  options: { readonly flags: readonly string[]; readonly dataDir?: string },
+): Promise<Member> {
+  await member.program.stop("SIGKILL");
+  const { name, clientPort, peerPort, dataDir } = member;
+  return startMember(lab, etcd, { name, clientPort, peerPort, dataDir, ...options });
+}
+
+/** Waits until all of them serve. */
+export async function allReady(members: readonly Member[]): Promise<void> {
+  await Promise.all(members.map(async (member) => member.program.says(READY)));
+}
+
+/** The errors during an election, which a busy machine or a stopped member can cause at any time. */
+const ELECTING =
+  /etcdserver: (request timed out|leader changed|no leader)|member \S+ has no leader|Raft Internal Error|context deadline exceeded|exceeded header timeout/;
+
+/** Runs etcdctl against these members with the v3 or v2 API, and retries during elections. @returns its output. */
+export async function etcdctl(
+  lab: Lab,
+  etcd: EtcdBinaries,
+  endpoints: readonly string[],
+  api: "2" | "3",
+  ...args: readonly string[]
+): Promise<string> {
+  return acrossElections(() => etcdctlOnce(lab, etcd, endpoints, api, ...args));
+}
+
+/** Repeats `act` while it fails with an error that an election causes. */
+export async function acrossElections<T>(act: () => Promise<T>): Promise<T> {
+  const deadline = Date.now() + PATIENCE_MS;
+  for (;;) {
+    try {
+      return await act();
+    } catch (error) {
+      if (!ELECTING.test(String(error)) || Date.now() > deadline) throw error;
+    }
+  }
+}
+
+/** @returns etcdctl's output. @throws Error with that output if it fails. */
+export async function etcdctlOnce(
+  lab: Lab,
+  etcd: EtcdBinaries,
+  endpoints: readonly string[],
+  api: "2" | "3",
+  ...args: readonly string[]
+): Promise<string> {
+  // Newer versions of etcdctl warn about this variable.
+  const env = isAtLeast(etcd.version, "3.6") ? {} : { ETCDCTL_API: api };
+  return lab.ok(etcd.etcdctl, [`--endpoints=${endpoints.join(",")}`, ...args], { env });
+}
+
+/** Puts through the first member and gets from the last, over both APIs; throws unless it is the same. */
+export async function dataGoesInAndOut(
+  lab: Lab,
+  etcd: EtcdBinaries,
+  members: readonly Member[],
+): Promise<void> {
+  const [first, last] = [members[0]?.clientUrl ?? "", members.at(-1)?.clientUrl ?? ""];
+  const value = `written through ${first}`;
+  await etcdctl(lab, etcd, [first], "3", "put", "in-v3", value);
+  await etcdctl(lab, etcd, [first], "2", "set", "/in-v2", value);
+  const got = [
+    await etcdctl(lab, etcd, [last], "3", "get", "--print-value-only", "in-v3"),
+    await etcdctl(lab, etcd, [last], "2", "get", "--quorum", "/in-v2"),
+  ];
+  for (const text of got) if (text !== value) throw new Error(`${last} has ${JSON.stringify(text)}`);
+}
+
+/** The names in the member list as this member knows it, sorted. */
+export async function memberNames(lab: Lab, etcd: EtcdBinaries, member: Member): Promise<string[]> {
+  const text = await etcdctl(lab, etcd, [member.clientUrl], "3", "member", "list", "-w", "json");
+  const list = JSON.parse(text) as { members: { name: string }[] };
+  return list.members.map(({ name }) => name).toSorted();
+}

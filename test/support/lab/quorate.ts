@@ -1,0 +1,110 @@
+/** `quorate serve` as a process of its own, on a registry that outlives it. */
+import { join } from "node:path";
+import { freePort } from "../ports.ts";
+import { byStore, storeFlags } from "../test-store.ts";
+import { ETCDS } from "./binaries.ts";
+import type { Certificate } from "./certificates.ts";
+import type { Lab, Place } from "./lab.ts";
+import type { Program } from "./program.ts";
+
+const QUORATE = join(import.meta.dirname, "../../../bin/quorate");
+const SERVING = /ready to serve discovery requests/;
+
+/** The etcd versions that register with the service. Their differences do not reach the store, so one store covers them. */
+export const CLIENT_ETCDS: typeof ETCDS = byStore({ sqlite: ETCDS, etcd: ETCDS.slice(0, 1) });
+
+export interface QuorateOptions {
+  readonly flags?: readonly string[];
+  readonly place?: Place;
+  /** `127.0.0.1`, or the address that its clients see. */
+  readonly host?: string;
+  readonly port?: number;
+  /** `HOST:PORT` for DNS. Without it, the service uses a free port and starts no DNS threads, which is faster. */
+  readonly dns?: string;
+  /** Serves https with this certificate. */
+  readonly tls?: Certificate & { readonly ca: string };
+}
+
+/** The fields of a token's status that the tests read. */
+export interface Status {
+  readonly size: number;
+  readonly missing: number;
+  readonly members: readonly { readonly id: string; readonly name: string; readonly role: string }[];
+}
+
+/** A service that keeps its address and registry across restarts. */
+export class Quorate {
+  readonly url: string;
+  readonly dns: string;
+  readonly #lab: Lab;
+  readonly #options: QuorateOptions;
+  #program: Program;
+
+  private constructor(lab: Lab, options: QuorateOptions, url: string, dns: string) {
+    this.#lab = lab;
+    this.#options = options;
+    this.url = url;
+    this.dns = dns;
+    this.#program = this.#start();
+  }
+
+  static async start(lab: Lab, options: QuorateOptions = {}): Promise<Quorate> {
+    const { host = "127.0.0.1", port = await freePort(), tls } = options;
+    const scheme = tls === undefined ? "http" : "https";
+    const dns = options.dns ?? `127.0.0.1:${await freePort()}`;
+    const service = new Quorate(lab, options, `${scheme}://${host}:${port}`, dns);
+    await service.#program.says(SERVING);
+    return service;
+  }
+
+  get program(): Program {
+    return this.#program;
+  }
+
+  /** Ends the process by `signal` and starts another on the same registry and address. */
+  async restart(signal: "SIGTERM" | "SIGKILL"): Promise<void> {
+    await this.#program.stop(signal);
+    this.#program = this.#start();
+    await this.#program.says(SERVING);
+  }
+
+  /** `GET /new`. @returns the discovery URL. */
+  async newToken(query = "size=3"): Promise<string> {
+    return this.curl("--fail-with-body", `/new?${query}`);
+  }
+
+  /** Prepares a token of the caller's choice, as etcd guides do with another etcd. @returns the discovery URL. */
+  async customToken(name: string, size: number): Promise<string> {
+    return prepareCustomToken(this.#lab, this.url, name, size);
+  }
+
+  /** Runs a silent curl in the service's network. @param args The last argument is a path or a full URL. */
+  async curl(...args: readonly string[]): Promise<string> {
+    const target = new URL(args.at(-1) ?? "", this.url).href;
+    const { place, tls } = this.#options;
+    const trust = tls === undefined ? [] : ["--cacert", tls.ca];
+    return this.#lab.ok("curl", ["-sS", ...trust, ...args.slice(0, -1), target], { place });
+  }
+
+  async status(discoveryUrl: string): Promise<Status> {
+    return JSON.parse(await this.curl("-H", "Accept: application/vnd.quorate+json", discoveryUrl)) as Status;
+  }
+
+  #start(): Program {
+    const data = join(this.#lab.dir, "registry");
+    const args = ["serve", "--listen-http", this.url, "--listen-dns", this.dns, ...storeFlags(data)];
+    const { flags = [], place, tls } = this.#options;
+    if (this.#options.dns === undefined) args.push("--dns-threads=0");
+    args.push(...flags);
+    if (tls !== undefined) args.push("--cert-file", tls.cert, "--key-file", tls.key);
+    return this.#lab.start("quorate", QUORATE, args, { place });
+  }
+}
+
+/** `PUT …/_config/size` on anything that keeps v2 keys. @returns the discovery URL. */
+export async function prepareCustomToken(lab: Lab, url: string, name: string, size: number): Promise<string> {
+  const discovery = `${url}/v2/keys/discovery/${name}`;
+  const put = ["-X", "PUT", "-d", `value=${size}`, `${discovery}/_config/size`];
+  await lab.ok("curl", ["-sS", "--fail-with-body", ...put]);
+  return discovery;
+}

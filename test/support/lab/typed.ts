@@ -1,0 +1,88 @@
+/** Extracts commands, their expected output, and files from documents. See test/system/documents/README.md. */
+import { globSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+
+const ROOT = join(import.meta.dirname, "../../..");
+/** This page needs a terminal, so `up.test.ts` types it. */
+export const TERMINAL_PAGE = "docs/get-started/local-cluster.md";
+const CLUSTER_PAGE = "docs/cluster/start.md";
+const CLUSTER_READY = "<!-- test: cluster ready -->";
+/** Sessions that need more than a shell name their site. The tests of that site type them. */
+const SITES = ["server", "kubernetes", "workstation"] as const;
+const STEP =
+  /^```(?:console|(?:js|sh|ini|yaml)\n(?:\/\/|#) ([\w.-]+\.\w+))\n([^]*?)^```|^<!-- test: ([^]*?)\s-->/gm;
+
+const read = (file: string): string => readFileSync(join(ROOT, file), "utf8");
+
+export interface Typed {
+  readonly command: string;
+  readonly expected: string;
+}
+
+/** `$ ` begins a command and `> ` continues it. All other lines are its output. */
+function commandsOf(block: string): Typed[] {
+  return block.split(/^\$ /m).flatMap((part) => {
+    if (part === "") return [];
+    const lines = part.trimEnd().split("\n");
+    const end = lines.findIndex((line, index) => index > 0 && !line.startsWith("> "));
+    const command = lines.slice(0, end === -1 ? undefined : end).map((line) => line.replace(/^> /, ""));
+    return [{ command: command.join("\n"), expected: end === -1 ? "" : lines.slice(end).join("\n") }];
+  });
+}
+
+/** Turns commands for infra1 into those for infra2 and infra3. A line with `--initial-cluster` stays as it is. */
+function repeatForOtherMembers(block: string | undefined): Typed[] {
+  if (block === undefined) throw new Error("<!-- test: repeat --> must follow a console block");
+  const page = read(CLUSTER_PAGE);
+  const idOf = (n: number): string => new RegExp(`^\\w+(?=, started, infra${n},)`, "m").exec(page)?.[0] ?? "";
+  return [2, 3].flatMap((n) =>
+    commandsOf(
+      block.replaceAll(/^(?!.*--initial-cluster ).+/gm, (line) =>
+        line.replaceAll("infra1", `infra${n}`).replaceAll(":123", `:${n}23`).replaceAll(idOf(1), idOf(n)),
+      ),
+    ),
+  );
+}
+
+function commandsOfDirective(directive: string): Typed[] {
+  if (directive.startsWith("$ ")) return commandsOf(directive);
+  if (
+    directive === "cluster ready" ||
+    directive === "reset" ||
+    SITES.some((site) => directive === `on ${site}`)
+  )
+    return [];
+  if (directive !== "cluster") throw new Error(`unknown directive <!-- test: ${directive} -->`);
+  const [setup = "", rest] = read(CLUSTER_PAGE).split(CLUSTER_READY);
+  if (rest === undefined) throw new Error(`${CLUSTER_PAGE} needs the mark ${CLUSTER_READY}`);
+  return typedIn(sessionsIn(setup).at(-1) ?? "");
+}
+
+/** Returns the commands of `console` blocks, file blocks and directives, in order. */
+export function typedIn(markdown: string): Typed[] {
+  return [...markdown.matchAll(STEP)].flatMap(([, file, block = "", directive], at, steps) => {
+    if (directive === "repeat") return repeatForOtherMembers(steps[at - 1]?.[2]);
+    if (directive !== undefined) return commandsOfDirective(directive);
+    if (file === undefined) return commandsOf(block);
+    return [{ command: `cat > ${file} << 'END OF FILE'\n${block}END OF FILE`, expected: "" }];
+  });
+}
+
+/** Splits a page into the parts that each run in their own shell. */
+function sessionsIn(markdown: string): string[] {
+  return markdown.split(/^<!-- test: reset -->$/m).filter((text) => /^```console$/m.test(text));
+}
+
+export interface ShellSession {
+  readonly name: string;
+  readonly text: string;
+}
+
+/** Returns the shell sessions of the README and of every page under `docs`: those for a site, or those without one. */
+export function findSessions(site?: (typeof SITES)[number]): ShellSession[] {
+  return ["README.md", ...globSync("docs/**/*.md", { cwd: ROOT, exclude: [TERMINAL_PAGE] }).toSorted()]
+    .flatMap((file) =>
+      sessionsIn(read(file)).map((text, at) => ({ name: at === 0 ? file : `${file}, part ${at + 1}`, text })),
+    )
+    .filter(({ text }) => SITES.find((each) => text.includes(`<!-- test: on ${each} -->`)) === site);
+}

@@ -1,0 +1,61 @@
+/** The building blocks of attacks. Everything goes to 127.0.0.1, and ends with the attacker's process. */
+import { type OutgoingHttpHeaders, type RequestOptions, request } from "node:http";
+import { connect, type Socket } from "node:net";
+import { text } from "node:stream/consumers";
+import { setTimeout as sleep } from "node:timers/promises";
+import { data, headers, httpHeaders, message } from "#test/wire/grpc/support/frames.ts";
+
+export const HOST = "127.0.0.1";
+/** In another /24 than the ordinary client, because DNS rate limits apply to networks. */
+export const ATTACKER = "127.0.1.2";
+export const FORM: OutgoingHttpHeaders = { "Content-Type": "application/x-www-form-urlencoded" };
+const RECONNECT_MS = 20;
+
+export function send(
+  options: RequestOptions,
+  body: string | Buffer = "",
+): Promise<{ status: number; body: string }> {
+  return new Promise((resolve, reject) => {
+    const sent = request({ host: HOST, maxHeaderSize: 1_000_000, ...options }, (response) => {
+      text(response).then((read) => resolve({ status: response.statusCode ?? 0, body: read }), reject);
+    });
+    sent.on("error", reject).end(body);
+  });
+}
+
+/** @returns the body. @throws Error unless the status is 2xx. */
+export async function sendOk(options: RequestOptions, body?: string): Promise<string> {
+  const response = await send(options, body);
+  if (response.status >= 300) throw new Error(`${options.path}: ${response.status} ${response.body}`);
+  return response.body;
+}
+
+/** Sends the same request back to back, whatever the response is. */
+export async function repeat(options: RequestOptions, body?: Buffer): Promise<void> {
+  for (;;) await send({ localAddress: ATTACKER, ...options }, body).catch(() => sleep(RECONNECT_MS));
+}
+
+/** Keeps `count` connections open, and replaces each one that the server closes. */
+export function hold(port: number, count: number, use: (socket: Socket, index: number) => void): void {
+  const open = (index: number): void => {
+    const socket = connect({ host: HOST, port, localAddress: ATTACKER }, () => use(socket, index));
+    socket.on("error", () => undefined).on("close", () => setTimeout(open, RECONNECT_MS, index));
+  };
+  for (let index = 0; index < count; index++) open(index);
+}
+
+/** Writes a batch every `intervalMs` while the socket takes it. */
+export function pour(socket: Socket, intervalMs: number, batch: () => Uint8Array): void {
+  const timer = setInterval(() => {
+    if (!socket.writableNeedDrain) socket.write(batch());
+  }, intervalMs);
+  socket.resume().on("close", () => clearInterval(timer));
+}
+
+/** The frames of `count` gRPC calls with the same message, on streams 1, 3, 5 and so on. */
+export function grpcCalls(count: number, method: string, payload: Uint8Array): Buffer {
+  const list = httpHeaders("POST", `/etcdserverpb.${method}`, "content-type", "application/grpc");
+  const isUnary = method !== "Watch/Watch";
+  const ids = Array.from({ length: count }, (_, at) => at * 2 + 1);
+  return Buffer.concat(ids.flatMap((id) => [headers(id, list), data(id, message(payload), isUnary)]));
+}

@@ -1,0 +1,194 @@
+/** The discovery service's pages as people use them: one browser and one service for all tests. */
+
+import { writeFileSync } from "node:fs";
+import type { Page } from "playwright-core";
+import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { both, etcd34, quorateNode } from "#test/support/lab/binaries.ts";
+import { type Lab, openLab } from "#test/support/lab/lab.ts";
+import { freePort } from "#test/support/ports.ts";
+import { temporaryFolder } from "#test/support/temporary-folder.ts";
+import { chromiumFound, closeBrowser, headline, visit } from "./support/browser.ts";
+import { legibilityOf, SMALL } from "./support/legibility.ts";
+import { type Service, startService } from "./support/service.ts";
+
+let service: Service;
+beforeAll(async () => {
+  service = await startService(["--dns-allow-domain=example.com"]);
+});
+afterAll(async () => {
+  await closeBrowser();
+  await service.close();
+});
+
+/** Runs a command from the page, changing only the settings that two members on one machine cannot share. */
+async function paste(lab: Lab, page: Page, program: string, name: string): Promise<void> {
+  await page.getByRole("radio", { name: program }).check();
+  const text = await page.locator("#start pre:visible").textContent();
+  const [peerPort, clientPort] = [await freePort(), await freePort()];
+  const script = (text ?? "")
+    .replace(/^IP=.*$/m, "IP=127.0.0.1")
+    .replaceAll("$(hostname)", name)
+    .replaceAll(":2380", `:${peerPort}`)
+    .replaceAll(":2379", `:${clientPort}`)
+    .replace(/,http:\/\/127\.0\.0\.1:\d+$/m, "");
+  const path = `${import.meta.dirname}/../../../bin:${process.env["PATH"]}`;
+  lab.start(name, "sh", ["-c", script.replace(/^(etcd|quorate)/m, "exec $1")], { env: { PATH: path } });
+}
+
+test("a cluster forms before one's eyes, by the commands that its page gives", async (context) => {
+  const [lab] = openLab(context, both(chromiumFound, both(etcd34, quorateNode)));
+  const page = await visit(context, await service.newToken("size=2"));
+  await page.evaluate("window.isSameDocument = true");
+  expect(await page.locator(".missing").count()).toBe(2);
+
+  await paste(lab, page, "etcd 2 to 3.6", "infra1");
+  await headline(page, "1 of 2 members registered");
+  expect(await page.locator(".here b").allTextContents()).toEqual(["infra1"]);
+  await paste(lab, page, "quorate node", "infra2");
+  await headline(page, "Complete: 2 of 2 members registered");
+  expect(await page.locator("#result code").last().textContent()).toMatch(
+    /^infra1=http:\/\/127\.0\.0\.1:\d+,infra2=http:\/\/127\.0\.0\.1:\d+$/,
+  );
+  expect(await page.title()).toBe("Complete: 2 of 2 members registered · quorate");
+  expect(await page.evaluate("window.isSameDocument")).toBe(true);
+});
+
+test("without JavaScript a token is made and its page is read", async (context) => {
+  const page = await visit(context, service.url, { javaScriptEnabled: false });
+  await page.getByLabel("5 2 can fail").check();
+  await page.getByRole("button", { name: "Create token" }).click();
+  await headline(page, "0 of 5 members registered");
+  await service.register(page.url(), "infra1", 1);
+  await page.getByRole("link", { name: "Reload" }).click();
+  await headline(page, "1 of 5 members registered");
+  await page.getByRole("radio", { name: "quorate node" }).check();
+  expect(await page.getByText("quorate node --name $(hostname)").isVisible()).toBe(true);
+  expect(await page.getByRole("button", { name: "Copy" }).count()).toBe(0);
+});
+
+test("all of it is done with the keyboard alone, and an update takes nothing out of its hand", async (context) => {
+  const page = await visit(context, service.url, { permissions: ["clipboard-read"] });
+  const focused = (): Promise<string> =>
+    page.evaluate(
+      "document.activeElement.ariaLabel ?? (document.activeElement.labels?.[0] ?? document.activeElement).innerText ?? ''",
+    );
+  const tabTo = async (name: string): Promise<void> => {
+    for (let presses = 0; presses < 30 && (await focused()) !== name; presses++)
+      await page.keyboard.press("Tab");
+    expect(await focused()).toBe(name);
+    expect(await page.evaluate("getComputedStyle(document.activeElement).outlineStyle")).toBe("solid");
+  };
+  while (!(await page.evaluate<boolean>("document.activeElement.name === 'size'")))
+    await page.keyboard.press("Tab");
+  // Change the size from the default 3 to 1.
+  await page.keyboard.press("ArrowLeft");
+  await page.keyboard.press("Enter");
+  await headline(page, "0 of 1 member registered");
+  await tabTo("etcd 2 to 3.6");
+  await page.keyboard.press("ArrowLeft");
+  await tabTo("Copy the command for quorate node");
+  await service.register(await service.newToken("size=1"), "elsewhere", 1);
+  await page.keyboard.press("Enter");
+  await page.getByRole("status").getByText("Copied").waitFor();
+  expect(await page.evaluate("navigator.clipboard.readText()")).toContain(
+    "\nquorate node --name $(hostname) \\\n",
+  );
+
+  await tabTo("Copy the discovery URL");
+  await service.register(page.url(), "infra1", 1);
+  await headline(page, "Complete");
+  expect(await focused()).toBe("Copy the discovery URL");
+  await page.getByRole("status").getByText("Complete: 1 of 1 member registered").waitFor();
+});
+
+test("a screen reader finds its way", async (context) => {
+  const url = await service.newToken("size=2");
+  await service.register(url, "infra1", 1);
+  const page = await visit(context, url);
+  await page.getByRole("status").getByText("Updates live").waitFor();
+  const outline = await page.locator("body").ariaSnapshot();
+  expect(outline).toContain("- banner:");
+  expect(outline).toContain("- main:");
+  expect(outline).toContain("- contentinfo:");
+  expect(outline).toContain('- heading "1 of 2 members registered" [level=1]');
+  expect(outline).toMatch(
+    /- region "Members":\n.*heading.*\n\s+- list:\n\s+- listitem:\n\s+- text: infra1 http/,
+  );
+});
+
+test("text is readable by day and by night, and a small screen shows all of a line", async (context) => {
+  const url = await service.newToken("size=2");
+  for (const at of [1, 2, 3]) await service.register(url, `infra${at}`, at);
+  const declared = await service.newToken("size=2&domain=a.example.com&member=infra0=http://10.0.1.10:2380");
+  const page = await visit(context, url, { viewport: SMALL });
+  for (const each of [url, declared, `${service.url}/nothing`, service.url]) {
+    await page.goto(each);
+    expect(await legibilityOf(page)).toEqual({ faint: [], width: SMALL.width });
+  }
+});
+
+test("a page finds the service again, after both have said farewell", async (context) => {
+  const port = await freePort();
+  const flags = [`--listen-http=http://127.0.0.1:${port}`];
+  const first = await startService(flags);
+  const url = await first.newToken("size=1");
+  const page = await visit(context, url);
+  await page.getByRole("status").getByText("Updates live").waitFor();
+  const second = await first.restart();
+  await second.register(url, "infra1", 1);
+  await headline(page, "Complete");
+  await second.close();
+  await page.getByRole("status").getByText("Reconnecting").waitFor();
+  expect(await page.locator("h1").innerText()).toBe("Complete: 1 of 1 member registered");
+});
+
+test("a live update keeps the selected tab and open folds, and replaces a tab that is gone", async (context) => {
+  const page = await visit(context, service.url);
+  for (const [tab, command] of [
+    ["quorate node", /^quorate node /m],
+    ["etcd 3.6 and newer", /^etcd .*\n +--discovery /m],
+  ] as const) {
+    await page.goto(await service.newToken("size=3"));
+    await page.getByRole("radio", { name: tab }).check();
+    await page.getByText("Troubleshoot a missing member").click();
+    await service.register(page.url(), "infra1", 1);
+    await headline(page, "1 of 3");
+    expect(await page.locator("#start pre:visible").textContent()).toMatch(command);
+    expect(await page.getByText("quorate doctor").isVisible()).toBe(true);
+  }
+});
+
+test("on a phone the discovery URL is above the fold, and commands scroll", async (context) => {
+  const page = await visit(context, await service.newToken("size=3"), { viewport: SMALL });
+  expect(
+    await page.evaluate("document.querySelector('#address .copy').getBoundingClientRect().bottom"),
+  ).toBeLessThan(SMALL.height);
+  expect(await page.evaluate("document.querySelector('#start pre').scrollWidth")).toBeGreaterThan(
+    SMALL.width,
+  );
+});
+
+test("the form asks for a key, and shows the owner key once", async (context) => {
+  const [file, key] = [`${temporaryFolder()}/keys`, "0123456789abcdef"];
+  writeFileSync(file, `team-a ${key}`);
+  const guarded = await startService([`--new-key=${file}`, "--require-owner-key"]);
+  onTestFinished(() => guarded.close());
+  const page = await visit(context, `${guarded.url}/new?size=5&label=payments`);
+  const submit = async (typed: string): Promise<void> => {
+    await page.locator("[name=key]").fill(typed);
+    await page.getByRole("button", { name: "Create token" }).click();
+  };
+  await submit("wrong-secret");
+  await page.getByText("the given key is not valid").waitFor();
+  expect(await page.content()).not.toContain("wrong-secret");
+  await submit(key);
+  await headline(page, "Token created");
+  const ownerKey = await page.locator("pre").innerText();
+  await page.getByRole("link", { name: "Continue to the token" }).click();
+  await headline(page, "0 of 5");
+  expect(await page.locator(".verdict").textContent()).toContain("payments");
+  expect(await page.content()).not.toContain(ownerKey);
+  expect(
+    (await fetch(page.url(), { method: "DELETE", headers: { Authorization: `Bearer ${ownerKey}` } })).status,
+  ).toBe(200);
+});

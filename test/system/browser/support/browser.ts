@@ -1,0 +1,72 @@
+/**
+ * Drives the installed browser, one instance per test file. Every visit checks that the page contacts only its own
+ * server, violates no policy and stays small.
+ */
+import { type Browser, type BrowserContextOptions, chromium, type Page } from "playwright-core";
+import { expect, onTestFinished, type TestContext } from "vitest";
+import { type Found, findProgram } from "#test/support/lab/binaries.ts";
+
+export const chromiumFound: Found<string> = findProgram("chromium");
+
+/** The limit on everything that one page loads, uncompressed. */
+const PAGE_BYTES_MAX = 60_000;
+
+/** Sums the sizes of the page and its files, including cached ones but not event streams. */
+const LOADED_BYTES = `[...performance.getEntriesByType("navigation"), ...performance.getEntriesByType("resource")]
+  .filter(({ initiatorType }) => initiatorType !== "eventsource" && initiatorType !== "other")
+  .reduce((sum, { decodedBodySize }) => sum + decodedBodySize, 0)`;
+
+let launched: Promise<Browser> | undefined;
+
+/** @param executablePath The path from `chromiumFound`. */
+export function launch(executablePath: string): Promise<Browser> {
+  // The sandbox cannot create namespaces in a container, and the pages are our own.
+  launched ??= chromium.launch({ executablePath, args: ["--no-sandbox", "--disable-gpu"] });
+  return launched;
+}
+
+export async function closeBrowser(): Promise<void> {
+  await (await launched)?.close();
+  launched = undefined;
+}
+
+/** Waits for a headline, which a live update or a navigation brings, and then for the page's style and script. */
+export async function headline(page: Page, text: string): Promise<void> {
+  await page.locator("h1", { hasText: text }).waitFor({ timeout: 120_000 });
+  await page.waitForLoadState();
+}
+
+/** Opens a page with a profile of its own, closed when the test ends. Without a browser the test is skipped. */
+export async function visit(
+  context: TestContext,
+  url: string,
+  options: BrowserContextOptions = {},
+): Promise<Page> {
+  if (chromiumFound.type === "missing") return context.skip(chromiumFound.reason);
+  const profile = await (await launch(chromiumFound.value)).newContext(options);
+  const page = await profile.newPage();
+  const complaints: string[] = [];
+  page.on("console", (message) => {
+    // A 404 or a stopped service can be intended. Failed loads are counted below.
+    if (!message.text().startsWith("Failed to load resource")) complaints.push(message.text());
+  });
+  page.on("pageerror", (error) => complaints.push(error.message));
+  page.on("request", (request) => {
+    if (new URL(request.url()).origin !== new URL(url).origin) complaints.push(`asked ${request.url()}`);
+  });
+  page.on("response", (response) => {
+    if (!response.ok() && !response.request().isNavigationRequest())
+      complaints.push(`${response.status()} for ${response.url()}`);
+  });
+  await page.goto(url);
+  onTestFinished(async () => {
+    // A test can end while its last page is still loading.
+    await page.waitForLoadState();
+    const bytes = await page.evaluate<number>(LOADED_BYTES);
+    await profile.close();
+    expect(complaints).toEqual([]);
+    expect(bytes).toBeGreaterThan(5000);
+    expect(bytes).toBeLessThan(PAGE_BYTES_MAX);
+  });
+  return page;
+}

@@ -1,0 +1,201 @@
+/**
+ * etcd bootstraps through common name servers, configured with the files in deploy/dns. BIND and Knot serve the
+ * delegating parent zone. BIND, unbound, dnsmasq and systemd-resolved act as the machine's resolver.
+ */
+import { mkdirSync, renameSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { both, etcd35, type Found, findProgram } from "#test/support/lab/binaries.ts";
+import { READY, startMember } from "#test/support/lab/etcd.ts";
+import { eventually } from "#test/support/lab/eventually.ts";
+import { type Lab, openLab, type Place } from "#test/support/lab/lab.ts";
+import { namespaces, openNamespace } from "#test/support/lab/namespace.ts";
+import { Quorate } from "#test/support/lab/quorate.ts";
+import { DEPLOY, deployed } from "./files.ts";
+
+const QUORATE = "192.0.2.53";
+const SERVER = "192.0.2.1";
+const MEMBER = "10.0.1.10";
+const [DELEGATED, FORWARDED] = ["d.example.com", "discovery.internal"];
+
+interface Kind {
+  readonly program: string;
+  /** The folders to search if the program is not on the PATH. */
+  readonly places?: readonly string[];
+  /** The quorate zones that it resolves. */
+  readonly zones: readonly string[];
+  /**
+   * Writes a machine's base configuration plus the file from deploy/.
+   * @returns the command that checks the configuration, if any, and the command that runs the server.
+   */
+  readonly prepare: (
+    lab: Lab,
+    program: string,
+  ) => { readonly check?: readonly string[]; readonly run: readonly [string, ...string[]] };
+}
+
+function write(lab: Lab, name: string, text: string): string {
+  const file = join(lab.dir, name);
+  writeFileSync(file, text);
+  return file;
+}
+
+const bind: Kind = {
+  program: "named",
+  zones: [DELEGATED, FORWARDED],
+  prepare(lab, program) {
+    const zone = deployed(lab, "dns/example.com.zone");
+    const file = deployed(lab, "dns/named.conf.local", { "/etc/bind/example.com.zone": zone });
+    const config = write(
+      lab,
+      "named.conf",
+      // The root servers are unreachable here, so it cannot fetch DNSSEC keys.
+      `options { directory "${lab.dir}"; pid-file none; session-keyfile none; dnssec-validation no;
+  listen-on { ${SERVER}; }; listen-on-v6 { none; }; allow-recursion { any; }; };
+controls { };
+include "${file}";\n`,
+    );
+    return { check: ["named-checkconf", "-z", config], run: [program, "-g", "-c", config] };
+  },
+};
+
+const unbound: Kind = {
+  program: "unbound",
+  zones: [FORWARDED],
+  prepare(lab, program) {
+    const config = write(
+      lab,
+      "main.conf",
+      `server:
+  interface: ${SERVER}
+  access-control: 0.0.0.0/0 allow
+  private-address: 10.0.0.0/8
+  username: ""
+  chroot: ""
+  directory: "${lab.dir}"
+  pidfile: ""
+  use-syslog: no
+remote-control:
+  control-enable: no
+include: "${deployed(lab, "dns/unbound.conf")}"\n`,
+    );
+    return { check: ["unbound-checkconf", config], run: [program, "-d", "-c", config] };
+  },
+};
+
+const dnsmasq: Kind = {
+  program: "dnsmasq",
+  zones: [FORWARDED],
+  prepare(lab, program) {
+    const file = `--conf-file=${deployed(lab, "dns/dnsmasq.conf")}`;
+    const machine = [`--listen-address=${SERVER}`, "--bind-interfaces", "--no-resolv", "--stop-dns-rebind"];
+    return {
+      check: ["dnsmasq", "--test", file],
+      run: [program, "--keep-in-foreground", "--user=root", "--pid-file=", file, ...machine],
+    };
+  },
+};
+
+/** Provides the settings, user and state folder that systemd-resolved expects on a machine. */
+const RESOLVED = `set -e
+mount --bind "$FILES" /etc/systemd
+mount --bind "$FILES/passwd" /etc/passwd
+mount --bind "$FILES/group" /etc/group
+mount -t tmpfs tmpfs /run
+mkdir -p /run/systemd/resolve
+# With nothing but loopback it takes the network for down.
+ip link add uplink type veth peer name beyond
+ip address add 192.0.2.2/24 dev uplink
+ip link set beyond up
+ip link set uplink up
+exec "$0"`;
+
+const resolved: Kind = {
+  program: "systemd-resolved",
+  places: ["/lib/systemd", join(DEPLOY, "../.cache")],
+  zones: [FORWARDED],
+  prepare(lab, program) {
+    const folder = join(lab.dir, "resolved.conf.d");
+    mkdirSync(folder);
+    renameSync(deployed(lab, "dns/resolved.conf"), join(folder, "quorate.conf"));
+    writeFileSync(join(folder, "machine.conf"), `[Resolve]\nDNSStubListenerExtra=${SERVER}\n`);
+    write(lab, "passwd", "systemd-resolve:x:0:0::/:/bin/false\n");
+    write(lab, "group", "systemd-resolve:x:0:\n");
+    return { run: ["env", `FILES=${lab.dir}`, "unshare", "--mount", "sh", "-c", RESOLVED, program] };
+  },
+};
+
+/** A namespace whose resolver is the server's address. */
+async function openPlace(lab: Lab): Promise<Place> {
+  return openNamespace(lab, { addresses: [QUORATE, SERVER, MEMBER], nameserver: SERVER });
+}
+
+const inNamespace = <T>(found: Found<T>): Found<T> => (namespaces.type === "missing" ? namespaces : found);
+
+const dig = findProgram("dig");
+
+async function ask(lab: Lab, place: Place, ...question: readonly string[]): Promise<string> {
+  return eventually(`${SERVER} answers`, async () => {
+    const answer = await lab.ok("dig", [`@${SERVER}`, "+tries=1", "+time=2", ...question], { place });
+    return answer === "" ? undefined : answer.replaceAll(/[ \t]+/g, " ");
+  });
+}
+
+test.for([bind, unbound, dnsmasq, resolved])("etcd boots through $program", async (kind, context) => {
+  const [lab, [program, [etcd]]] = openLab(
+    context,
+    inNamespace(both(findProgram(kind.program, kind.places), both(etcd35, dig))),
+  );
+  const { check, run } = kind.prepare(lab, program);
+  if (check !== undefined) {
+    const [checker = "", ...checked] = check;
+    await lab.ok(checker, checked);
+  }
+
+  const place = await openPlace(lab);
+  const flags = ["--dns-zone", kind.zones.join(","), "--dns-name-server-address", QUORATE];
+  const service = await Quorate.start(lab, { place, port: 8087, dns: `${QUORATE}:53`, flags });
+  const [command, ...args] = run;
+  lab.start(kind.program, command, args, { place });
+  const url = await service.newToken(`size=1&member=infra0=http://${MEMBER}:2380`);
+  for (const zone of kind.zones) {
+    const domain = `${url.slice(-32)}.${zone}`;
+    const peers = await ask(lab, place, "+short", "SRV", `_etcd-server._tcp.${domain}`);
+    expect(peers).toMatch(/^0 0 2380 [0-9a-f]+\./);
+    const { program: member } = await startMember(lab, etcd, {
+      name: "infra0",
+      host: MEMBER,
+      place,
+      clientPort: 2379,
+      peerPort: 2380,
+      dataDir: join(lab.dir, zone),
+      flags: ["--discovery-srv", domain],
+    });
+    await member.says(READY);
+    await member.stop("SIGKILL");
+  }
+});
+
+test("Knot refers to quorate whoever asks for what is below the delegation", async (context) => {
+  const [lab, [knotd]] = openLab(context, inNamespace(both(findProgram("knotd"), dig)));
+  const zone = deployed(lab, "dns/example.com.zone");
+  const file = deployed(lab, "dns/knot-zone.conf", { "/etc/knot/example.com.zone": zone });
+  const config = write(
+    lab,
+    "knot.conf",
+    `server:
+    listen: ${SERVER}@53
+    rundir: "${lab.dir}"
+database:
+    storage: "${lab.dir}"
+include: "${file}"\n`,
+  );
+  await lab.ok("knotc", ["-c", config, "conf-check"]);
+  const place = await openPlace(lab);
+  lab.start("knotd", knotd, ["-c", config], { place });
+  const question = ["+norecurse", "+noall", "+authority", "+additional", `_etcd-server._tcp.x.${DELEGATED}`];
+  expect((await ask(lab, place, ...question)).split("\n")).toEqual([
+    `${DELEGATED}. 3600 IN NS ns.${DELEGATED}.`,
+    `ns.${DELEGATED}. 3600 IN A ${QUORATE}`,
+  ]);
+});

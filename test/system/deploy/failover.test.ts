@@ -1,0 +1,114 @@
+/** Tests the balancer files for several front ends, with each fault at its worst moment: after the commit. */
+
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { setTimeout as pause } from "node:timers/promises";
+import { expect, test } from "vitest";
+import { encodePutRequest, newPutRequest } from "#wire/proto/gen/rpc.ts";
+import { both, etcd34, findProgram } from "#test/support/lab/binaries.ts";
+import { makeAuthority } from "#test/support/lab/certificates.ts";
+import { READY, startMember } from "#test/support/lab/etcd.ts";
+import { eventually } from "#test/support/lab/eventually.ts";
+import { openLab } from "#test/support/lab/lab.ts";
+import { namespaces, openNamespace } from "#test/support/lab/namespace.ts";
+import { Quorate } from "#test/support/lab/quorate.ts";
+import { BALANCERS, FRONT_ENDS } from "./balancers.ts";
+
+const BASE = "https://127.0.0.1";
+/** A source address that no interface has, so the service does not take it for its own machine. */
+const CLIENT = "127.0.0.77";
+const VALUE = "a=http://10.0.1.10:2380";
+/** nginx skips a failed front end for `fail_timeout`, which it measures in whole seconds. */
+const NGINX_SKIPS_MS = 4000;
+
+function grpcPut(token: string): Buffer {
+  const key = Buffer.from(`/_etcd/registry/${token.slice(-32)}/members/a1`);
+  const message = encodePutRequest(newPutRequest({ key, value: Buffer.from(VALUE) }));
+  return Buffer.from([0, 0, 0, 0, message.length, ...message]);
+}
+
+test.for(BALANCERS)(
+  "$name hides a failing front end, and believes no client's headers",
+  async ({ name, file, start }, context) => {
+    const [lab, [, [program, etcd]]] = openLab(context, both(namespaces, both(findProgram(name), etcd34)));
+    const place = await openNamespace(lab, { addresses: FRONT_ENDS, nameserver: "127.0.0.1" });
+    const service = await Quorate.start(lab, {
+      place,
+      port: 8087,
+      flags: ["--trust-proxy=127.0.0.1", "--dns-allow-domain=example.com"],
+    });
+    const fronts = lab.start(
+      "front ends",
+      process.execPath,
+      [join(import.meta.dirname, "faulty-front-ends.ts")],
+      { place },
+    );
+    await fronts.says(/listening/);
+    const authority = await makeAuthority(lab);
+    await start(lab, program, file, await authority.issue("discovery", ["IP:127.0.0.1"]), place);
+
+    const forged = [
+      "X-Forwarded-For: 203.0.113.9",
+      "X-Forwarded-Host: evil.test",
+      "X-Quorate-Connection: forged",
+    ].flatMap((header) => ["-H", header]);
+    const curl = (...args: readonly string[]): Promise<string> =>
+      lab.ok("curl", ["-sS", "--cacert", authority.ca, "--interface", CLIENT, ...forged, ...args], { place });
+    const status = (...args: readonly string[]): Promise<string> =>
+      curl("-o", "/dev/null", "-w", "%{http_code}", ...args);
+    const newToken = (): Promise<string> => eventually("a token", () => curl("--fail", `${BASE}/new?size=1`));
+    const membersOf = async (token: string): Promise<unknown> =>
+      (await service.status(new URL(token).pathname)).members;
+
+    expect(await newToken()).toContain(`${BASE}/`);
+    for (const path of ["/metrics", "/metrics/", "//metrics?x", "/%6Detrics"])
+      expect([path, await status(BASE + path)]).toEqual([path, "403"]);
+
+    // A retried registration succeeds although it completed the token. One on a new connection does not.
+    for (const fault of ["crash", "silence", "403", "503"]) {
+      const token = await newToken();
+      const put = ["--http1.1", "-XPUT", "-d", `value=${VALUE}`, `${token}/a1?fault=${fault}`];
+      expect([fault, await status(...put), await status(...put)]).toEqual([fault, "201", "412"]);
+      expect(await membersOf(token)).toMatchObject([{ from: CLIENT }]);
+    }
+
+    // The same holds for gRPC, where the client retries. HAProxy adds its X-Forwarded-For line after the forged one.
+    const token = await newToken();
+    const body = join(lab.dir, "put");
+    writeFileSync(body, grpcPut(token));
+    const call = [
+      "-v",
+      "-H",
+      "Content-Type: application/grpc",
+      "-H",
+      "TE: trailers",
+      "--data-binary",
+      `@${body}`,
+    ];
+    const url = `${BASE}/etcdserverpb.KV/Put`;
+    const output = (await curl(...call, url, url)) + (await curl(...call, url));
+    expect(output.match(/(?<=grpc-status: )\d+/g)).toEqual(["0", "0", "6"]);
+    expect(await membersOf(token)).toMatchObject([{ from: CLIENT }]);
+
+    // A retry would answer 409, and blame somebody else for this client's own claim. With HTTP/2, curl itself retries.
+    expect(await status("--http1.1", `${BASE}/new?domain=a.example.com&fault=crash`)).toBe("502");
+
+    // etcd repeats the query of its discovery URL, so each step of its discovery meets a crash.
+    const flags = ["--discovery", `${await newToken()}?fault=crash`];
+    const member = await startMember(lab, etcd, {
+      name: "a",
+      place,
+      flags,
+      env: { SSL_CERT_FILE: authority.ca },
+    });
+    await member.program.says(READY);
+    for (const address of FRONT_ENDS) expect(fronts.output).toContain(address);
+
+    // While nginx skips the other two front ends, its second try can go to the stopped one again, as a backup.
+    if (name === "nginx") await pause(NGINX_SKIPS_MS);
+    // A claim does move on if it was never sent.
+    fronts.kill("SIGUSR2");
+    await fronts.says(/stopped/);
+    for (const label of "bcd") expect(await status(`${BASE}/new?domain=${label}.example.com`)).toBe("200");
+  },
+);

@@ -1,0 +1,112 @@
+/** Prometheus scrapes a cluster and the service with deploy/prometheus, and has data for every dashboard panel. */
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { both, findProgram, quorateNode } from "#test/support/lab/binaries.ts";
+import { STEADY } from "#test/support/lab/cluster.ts";
+import { eventually, SLOW_POLL_MS } from "#test/support/lab/eventually.ts";
+import { openLab } from "#test/support/lab/lab.ts";
+import { namespaces, openNamespace } from "#test/support/lab/namespace.ts";
+import { Quorate } from "#test/support/lab/quorate.ts";
+import { DEPLOY, deployed, MEMBERS, startMembers } from "./files.ts";
+
+interface Panel {
+  readonly title: string;
+  readonly targets?: readonly { readonly expr: string }[];
+}
+
+interface Dashboard {
+  readonly panels: readonly Panel[];
+  readonly templating: { readonly list: readonly { name: string; current?: { value: string } }[] };
+}
+
+interface Answer {
+  readonly status: string;
+  readonly data: { readonly result: readonly unknown[] };
+}
+
+/** Returns the panels' expressions with Grafana's variables filled in. */
+function expressionsOf({ panels, templating }: Dashboard): readonly string[] {
+  const variables = templating.list.map(({ name, current }) => [`$${name}`, current?.value ?? ""] as const);
+  return panels
+    .flatMap(({ targets = [] }) => targets.map(({ expr }) => expr))
+    .map((expr) =>
+      [["$__rate_interval", "1m"] as const, ...variables].reduce(
+        (all, [name, value]) => all.replaceAll(name, value),
+        expr,
+      ),
+    );
+}
+
+const API = "http://127.0.0.1:9090/api/v1";
+
+/** These expressions have no data, because no call fails in this test. */
+const QUIET = /grpc_code!="OK"/;
+
+test("every panel of the dashboard shows something, and every alert can be judged", async (context) => {
+  const needed = both(both(findProgram("prometheus"), findProgram("promtool")), quorateNode);
+  const [lab, [[prometheus], node]] = openLab(context, namespaces.type === "missing" ? namespaces : needed);
+  deployed(lab, "prometheus/alerts.yml");
+  // The interval is also the timeout of a scrape, so a shorter one fails on a busy machine.
+  const config = deployed(lab, "prometheus/prometheus.yml", { "15s": "2s" });
+
+  const host = "192.0.2.53";
+  const place = await openNamespace(lab, { addresses: [...MEMBERS, host], nameserver: host });
+  // Prometheus waits 5 s before its first scrape, which gives the targets time to start.
+  const listen = "--web.listen-address=127.0.0.1:9090";
+  const storage = `--storage.tsdb.path=${join(lab.dir, "prometheus")}`;
+  lab.start("prometheus", prometheus, [`--config.file=${config}`, listen, storage], { place });
+  const service = await Quorate.start(lab, { place, host, port: 8087, dns: `${host}:53` });
+  // An alert counts the responses to an uptime check.
+  await service.curl("/health");
+  await startMembers(lab, node, place, [...STEADY, "--discovery", await service.newToken()]);
+
+  const curl = (...args: readonly string[]): Promise<string> => lab.ok("curl", ["-sS", ...args], { place });
+  const dashboard = JSON.parse(readFileSync(join(DEPLOY, "grafana/quorate.json"), "utf8")) as Dashboard;
+  let silent = expressionsOf(dashboard);
+  expect(silent.length).toBeGreaterThan(20);
+  const write = ["--endpoints", `${MEMBERS[0]}:2379`, "--command-timeout=60s", "put", "greeting", "hello"];
+  await eventually(
+    "every panel has an answer",
+    async () => {
+      // Rates need two scrapes with activity between them.
+      await lab.ok(node.etcdctl, write, { place, env: { ETCDCTL_API: "3" } });
+      const ask = ["--next", "-w", "\n", `${API}/query`, "--data-urlencode"];
+      const questions = silent.flatMap((expr) => [...ask, `query=${expr}`]);
+      const answers = (await curl(...questions.slice(1))).split("\n");
+      silent = silent.filter((expr, i) => {
+        const { status, data } = JSON.parse(answers[i] ?? "") as Answer;
+        if (status !== "success") throw new Error(`${expr}: ${answers[i]}`);
+        return data.result.length === 0 && !QUIET.test(expr);
+      });
+      if (silent.length > 0) throw new Error(`nothing for ${silent.join("\n")}`);
+      return true;
+    },
+    SLOW_POLL_MS,
+  );
+  const rules = await eventually("all rules were judged", async () => {
+    const text = await curl(`${API}/rules`);
+    return text.includes('"health":"unknown"') ? undefined : text;
+  });
+  expect(rules).toContain('"health":"ok"');
+  expect(rules).not.toContain('"health":"err"');
+  // A rule on a metric that does not exist would also evaluate without an error.
+  const counted = await curl(`${API}/label/__name__/values`);
+  const asked = [...rules.matchAll(/\b(?:etcd|os|endpoint)_\w+/g)].map(([name]) => name);
+  expect(asked.length).toBeGreaterThan(5);
+  expect(asked.filter((name) => !counted.includes(`"${name}"`))).toEqual([]);
+});
+
+test("the alerts are raised by the numbers that call for them, and are those of docs/cluster/monitor.md", async (context) => {
+  const [lab, promtool] = openLab(context, findProgram("promtool"));
+  const rules = deployed(lab, "prometheus/alerts.yml");
+  const cases = deployed(lab, "../test/interop/deploy/alert-cases.yml", { RULES: rules });
+  expect(await lab.ok(promtool, ["test", "rules", cases])).toContain("SUCCESS");
+
+  const text = readFileSync(rules, "utf8");
+  const guide = readFileSync(join(DEPLOY, "../docs/cluster/monitor.md"), "utf8");
+  const [, table = ""] = /^## Alerts$([^]*?)^## /m.exec(guide) ?? [];
+  const told = [...table.matchAll(/^\| `([^`]+)`/gm)].map(([, name]) => name);
+  expect(told.length).toBeGreaterThan(5);
+  expect(told).toEqual([...text.matchAll(/- alert: (\w+)/g)].map(([, name]) => name));
+});

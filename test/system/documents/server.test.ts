@@ -1,0 +1,41 @@
+/** Builds the packages, and types each session that is marked `on server` into a freshly booted one. */
+import { existsSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { openLab } from "#test/support/lab/lab.ts";
+import { bootServer, servers } from "#test/support/lab/server.ts";
+import { shared } from "#test/support/lab/shared.ts";
+import { Shell } from "#test/support/lab/shell.ts";
+import { findSessions } from "#test/support/lab/typed.ts";
+import { typeStrictly } from "#test/support/lab/typist.ts";
+
+const ROOT = join(import.meta.dirname, "../../..");
+const PREVIOUS = join(ROOT, ".cache/previous-release");
+/** The documents upgrade to this version. */
+const NEXT_VERSION = "0.2.1";
+/** Sessions with Docker or the previous release run only in CI. */
+const SLOW = /^\$ docker |install_previous/m;
+const SETUP = readFileSync(join(import.meta.dirname, "server-setup.sh"), "utf8");
+
+const packages = shared(async (release) => {
+  const script = [join(ROOT, "scripts/package.ts"), "--compression=0", "--output=packages"];
+  await release.ok(process.execPath, script);
+  await release.ok(process.execPath, [...script, "--only=deb", `--as-version=${NEXT_VERSION}`]);
+  return join(release.dir, "packages");
+});
+
+for (const { name, text } of findSessions("server")) {
+  test.concurrent(`${name}: its commands work on a server`, async (context) => {
+    if (SLOW.test(text) && process.env["CI"] === undefined) context.skip("it is slow; set CI=true");
+    const needsPrevious = text.includes("install_previous");
+    if (needsPrevious && !existsSync(PREVIOUS)) context.skip("run scripts/build-previous-release.sh");
+    const [lab, cgroup] = openLab(context, servers);
+    const mounts = { release: await packages(lab), deploy: join(ROOT, "deploy") };
+    const place = await bootServer(lab, cgroup, needsPrevious ? { ...mounts, previous: PREVIOUS } : mounts);
+    const shell = new Shell(lab, place, {});
+    expect(await shell.run(SETUP)).toBe("");
+    const surprise = await typeStrictly(shell, text);
+    if (surprise !== undefined) console.error(await shell.run("journalctl --lines 20 | cut -c -300"));
+    expect(surprise).toBeUndefined();
+  });
+}

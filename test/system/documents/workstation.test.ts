@@ -1,0 +1,26 @@
+/** Types the sessions that clone the repository and use npm. They see the last commit, not the working tree. */
+import { symlinkSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { expect, test } from "vitest";
+import { both, findProgram } from "#test/support/lab/binaries.ts";
+import { HERE, openLab } from "#test/support/lab/lab.ts";
+import { Shell } from "#test/support/lab/shell.ts";
+import { findSessions } from "#test/support/lab/typed.ts";
+import { typeStrictly } from "#test/support/lab/typist.ts";
+
+for (const { name, text } of findSessions("workstation")) {
+  test(`${name}: its commands work in a fresh clone`, async (context) => {
+    if (process.env["CI"] === undefined) context.skip("it installs all dependencies again; set CI=true");
+    const [lab] = openLab(context, both(findProgram("npm"), findProgram("dpkg-deb")));
+    symlinkSync(join(import.meta.dirname, "../../.."), join(lab.dir, "REPOSITORY"));
+    const environment = {
+      PATH: [join(lab.dir, "bin"), dirname(process.execPath), process.env["PATH"]].join(":"),
+      npm_config_prefix: lab.dir,
+      npm_config_prefer_offline: "true",
+      npm_config_audit: "false",
+      PACKAGE_COMPRESSION: "0",
+    };
+    const shell = new Shell(lab, HERE, environment);
+    expect(await typeStrictly(shell, text)).toBeUndefined();
+  });
+}

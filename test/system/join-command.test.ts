@@ -1,0 +1,166 @@
+/** How `quorate join` starts a real etcd: its process, its settings and its credentials. */
+import { existsSync, readlinkSync, realpathSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { freePort } from "../support/ports.ts";
+import { both, type EtcdBinaries, etcd34, etcd35 } from "../support/lab/binaries.ts";
+import { makeAuthority } from "../support/lab/certificates.ts";
+import {
+  allReady,
+  etcdctl,
+  memberNames,
+  READY,
+  REGISTERED,
+  startAgain,
+  startLoner,
+  startMember,
+} from "../support/lab/etcd.ts";
+import { eventually } from "../support/lab/eventually.ts";
+import { openLab } from "../support/lab/lab.ts";
+import { namespaces } from "../support/lab/namespace.ts";
+import { Quorate } from "../support/lab/quorate.ts";
+import { shared } from "../support/lab/shared.ts";
+
+const QUORATE = join(import.meta.dirname, "../../bin/quorate");
+const REPORTED = /reported the members/;
+const PROMOTED = /promoted the learner/;
+const sharedService = shared((lab) => Quorate.start(lab));
+
+function wrapped(etcd: EtcdBinaries, url: string, ...flags: string[]): EtcdBinaries {
+  return {
+    ...etcd,
+    etcd: QUORATE,
+    command: ["join", "--discovery", url, "--replace-after=1s", ...flags, "--", etcd.etcd],
+  };
+}
+
+test("a founder resumes after a crash, becomes etcd itself, and never starts again without its data", async (context) => {
+  const [lab, plain] = openLab(context, etcd34);
+  const url = await (await sharedService(lab)).newToken("size=2");
+  const etcd = wrapped(plain, url);
+  const crashed = await startMember(lab, etcd, { name: "a", flags: [] });
+  await crashed.program.says(REGISTERED);
+  await crashed.program.stop("SIGKILL");
+  const b = await startMember(lab, etcd, { name: "b", flags: [] });
+  await b.program.says(/"starting etcd"/);
+  const a = await startAgain(lab, etcd, crashed, { flags: [] });
+  await allReady([a, b]);
+  expect(readlinkSync(`/proc/${a.program.pid}/exe`)).toBe(realpathSync(plain.etcd));
+  expect((await lab.run("pgrep", ["-P", `${a.program.pid}`])).output).toBe("");
+  await eventually(
+    "the side processes end",
+    async () => (await lab.run("pgrep", ["-f", url])).code === 1 || undefined,
+  );
+
+  const proxy = await startMember(lab, wrapped(plain, url, "--discovery-fallback=proxy"), {
+    name: "c",
+    flags: [],
+  });
+  await proxy.program.says(/ready to proxy/);
+  await eventually(
+    "the proxy forwards",
+    async () => (await fetch(`${proxy.clientUrl}/v2/members`)).ok || undefined,
+  );
+
+  await Promise.all([a, b].map(({ program }) => program.stop("SIGKILL")));
+  rmSync(join(a.dataDir, "member/wal"), { recursive: true });
+  const empty = await startAgain(lab, etcd, a, { flags: [] });
+  await empty.program.says(/the cluster has no quorum, or is unreachable/);
+  expect(empty.program.output).not.toContain("starting etcd");
+});
+
+test("as process 1 it stays as etcd's parent, here with a configuration file", async (context) => {
+  const [lab, [etcd]] = openLab(context, both(etcd35, namespaces));
+  const url = await (await sharedService(lab)).newToken("size=1");
+  const [peer, client] = [`http://127.0.0.1:${await freePort()}`, `http://127.0.0.1:${await freePort()}`];
+  const urls = `listen-peer-urls: ${peer}\ninitial-advertise-peer-urls: ${peer}\nlisten-client-urls: ${client}\nadvertise-client-urls: ${client}\n`;
+  writeFileSync(join(lab.dir, "etcd.yaml"), `name: a\ndiscovery: ${url}\n${urls}`);
+  const container = lab.start("container", "unshare", [
+    "-r",
+    "--pid",
+    "--kill-child",
+    QUORATE,
+    "join",
+    "--",
+    etcd.etcd,
+    "--config-file=etcd.yaml",
+  ]);
+  await container.says(REPORTED);
+  const first = await lab.ok("pgrep", ["-P", `${container.pid}`]);
+  expect(await lab.ok("pgrep", ["-c", "-P", first])).toBe("1");
+  process.kill(Number(first), "SIGTERM");
+  expect(await container.ends()).toEqual({ code: 0, signal: null });
+  expect(container.output).toContain("closed etcd server");
+});
+
+test("with TLS and authentication, a restart finishes a promotion while the service is down", async (context) => {
+  const [lab, plain] = openLab(context, etcd34);
+  const url = await (await sharedService(lab)).newToken();
+  const authority = await makeAuthority(lab);
+  const { cert, key } = await authority.issue("member", ["IP:127.0.0.1"]);
+  const files = [`cert-file=${cert}`, `key-file=${key}`, `trusted-ca-file=${authority.ca}`];
+  const flags = [...files.flatMap((flag) => [`--${flag}`, `--peer-${flag}`]), "--bcrypt-cost=4"];
+  const tls = [`--cacert=${authority.ca}`, `--cert=${cert}`, `--key=${key}`];
+  const options = { flags, scheme: "https", env: { ETCDCTL_USER: "root:secret" } } as const;
+  const etcd = wrapped(plain, url, ...tls);
+  const start = (name: string): ReturnType<typeof startMember> =>
+    startMember(lab, etcd, { ...options, name });
+  const [a, b, c] = await Promise.all([start("a"), start("b"), start("c")]);
+  await Promise.all([a, b, c].map(({ program }) => program.says(REPORTED)));
+  const ctl = (line: string): Promise<string> =>
+    etcdctl(lab, plain, [a.clientUrl], "3", ...tls, ...line.split(" "));
+  await ctl("user add root:secret");
+  await ctl("auth enable");
+  await c.program.stop("SIGKILL");
+  // A dry run does not wait for the election that follows if c was the leader.
+  await ctl("--user=root:secret get key");
+
+  const dry = await startMember(lab, wrapped(plain, url, ...tls, "--dry-run"), { ...options, name: "d" });
+  await dry.program.says(/^Decision: .*\bc \(\w+\)/);
+  expect(existsSync(dry.dataDir)).toBe(false);
+
+  // This script runs etcd after killing the side process, whose command line is the only one that names the token.
+  const script = join(lab.dir, "etcd-alone");
+  writeFileSync(script, `#!/bin/sh\nkill -9 $(pgrep -f '${url}.*etcd-alone')\nexec ${plain.etcd} "$@"\n`, {
+    mode: 0o755,
+  });
+  const learner = await startMember(lab, wrapped({ ...plain, etcd: script }, url, ...tls), {
+    ...options,
+    name: "d",
+  });
+  await learner.program.says(READY);
+  await learner.program.stop("SIGKILL");
+  const d = await startMember(lab, wrapped(plain, `http://127.0.0.1:${await freePort()}/token`, ...tls), {
+    ...options,
+    ...learner,
+  });
+  await d.program.says(PROMOTED);
+  expect((await ctl("--user=root:secret member list")).match(/, [abd], .*false$/gm)).toHaveLength(3);
+  expect(learner.program.output + d.program.output).not.toContain("secret");
+});
+
+test("a forged member list leads to no other cluster, and gets no password", async (context) => {
+  const [lab, plain] = openLab(context, etcd34);
+  const other = await startLoner(lab, plain, "other");
+  const url = await (await sharedService(lab)).newToken("size=1");
+  await lab.ok(QUORATE, ["discover", "--token-url", url, "--name=other", "--peer-url", other.peerUrl]);
+  const { ca } = await makeAuthority(lab);
+  const clusterId = (await fetch(`${other.peerUrl}/members`)).headers.get("x-etcd-cluster-id");
+  // A forger can also pretend to have the right cluster ID.
+  const trusting = [`--cluster-id=${clusterId}`, "--user=root:secret", `--cacert=${ca}`];
+  const [misled, withPassword, withPeerTls] = await Promise.all([
+    startMember(lab, wrapped(plain, url), { name: "a", flags: [] }),
+    startMember(lab, wrapped(plain, url, ...trusting), { name: "b", flags: [] }),
+    startMember(lab, wrapped(plain, url, ...trusting), {
+      name: "c",
+      scheme: "https",
+      flags: ["--auto-tls", "--peer-auto-tls"],
+    }),
+  ]);
+  await misled.program.says(new RegExp(`belongs to cluster ${clusterId}, not to the token's cluster`));
+  await withPassword.program.says(/has no TLS for the password/);
+  await withPeerTls.program.says(/has no TLS, unlike this machine's peer URL/);
+  const metrics = await (await fetch(`${other.clientUrl}/metrics`)).text();
+  expect(metrics).toMatch(/^grpc_server_started_total\{grpc_method="Authenticate".* 0$/m);
+  expect(await memberNames(lab, plain, other)).toEqual(["other"]);
+});

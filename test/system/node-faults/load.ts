@@ -1,0 +1,145 @@
+/** Clients of a cluster under faults. Each sends requests to changing members and records the outcomes. */
+import { Agent, request } from "node:http";
+import { type Random, seededRandom } from "#test/stress/torture/random.ts";
+import type { Recorder } from "#test/linearizability/recorder.ts";
+import type { Call, Outcome } from "#test/linearizability/register.ts";
+import { pause } from "./pause.ts";
+
+/** A response takes at most 7 s. Few requests wait that long, or clients would be idle after each lost leader. */
+const PATIENT_MS = 9000;
+const HURRIED_MS = 1500;
+const PATIENCE = 0.2;
+/** The longest pause between a client's calls. More calls would only slow down the check. */
+const THINK_MS = 12;
+
+interface Heard {
+  readonly status: number;
+  readonly text: string;
+}
+
+interface Body {
+  readonly errorCode?: number;
+  readonly cause?: string;
+  readonly node?: { readonly value?: string; readonly modifiedIndex: number };
+}
+
+export class Client {
+  readonly #name: string;
+  readonly #urls: readonly string[];
+  readonly #recorder: Recorder;
+  readonly #random: Random;
+  readonly #agent: Agent = new Agent({ keepAlive: true, maxSockets: 1 });
+  /** The last observed state of each key. */
+  readonly #seen = new Map<string, { readonly value: string; readonly index: number }>();
+  #numbers = 0;
+
+  /** @param urls The members' client URLs. */
+  constructor(name: string, urls: readonly string[], recorder: Recorder, seed: number) {
+    this.#name = name;
+    this.#urls = urls;
+    this.#recorder = recorder;
+    this.#random = seededRandom(seed);
+  }
+
+  /** Sends requests until the signal aborts. @param keyNow Picks the key for each request. */
+  async run(keyNow: (random: Random) => string, signal: AbortSignal): Promise<void> {
+    while (!signal.aborted) {
+      await this.call(keyNow(this.#random), this.#any());
+      await pause(this.#random.below(THINK_MS));
+    }
+  }
+
+  /** @param call Builds the call for the key, such as a swap of its last observed value. */
+  async call(
+    key: string,
+    callFor: (seen: { value: string; index: number }) => Call,
+    url: string = this.#urls[this.#random.below(this.#urls.length)] ?? "",
+  ): Promise<Outcome | undefined> {
+    const call = callFor(this.#seen.get(key) ?? { value: "nothing", index: 1 });
+    const outcome = await this.#recorder.record(this.#name, key, call, () => this.#ask(url, key, call));
+    if (outcome?.type === "read") this.#seen.set(key, outcome);
+    if (outcome?.type === "done" && "value" in call)
+      this.#seen.set(key, { value: call.value, index: outcome.index });
+    return outcome;
+  }
+
+  close(): void {
+    this.#agent.destroy();
+  }
+
+  #any(): (seen: { value: string; index: number }) => Call {
+    const value = `${this.#name}-${this.#numbers++}`;
+    const kind = this.#random.below(20);
+    if (kind < 8) return () => ({ type: "read" });
+    if (kind < 11) return () => ({ type: "write", value });
+    if (kind < 14)
+      return (seen) => ({ type: "compareAndSwap", prevValue: seen.value, prevIndex: undefined, value });
+    if (kind < 17)
+      return (seen) => ({ type: "compareAndSwap", prevValue: undefined, prevIndex: seen.index, value });
+    if (kind < 19) return () => ({ type: "create", value });
+    return () => ({ type: "delete" });
+  }
+
+  /** @returns undefined if the request was never sent. */
+  async #ask(url: string, key: string, call: Call): Promise<Outcome | undefined> {
+    const [method, query] = asRequest(call);
+    try {
+      const { status, text } = await this.#send(method, `${url}/v2/keys${key}?${query.toString()}`);
+      // A proposal that timed out or was dropped may still be applied.
+      if (status >= 500) return { type: "unknown" };
+      return outcomeOf(call, JSON.parse(text) as Body);
+    } catch (error) {
+      const isUnsent = error instanceof Error && "code" in error && error.code === "ECONNREFUSED";
+      return isUnsent ? undefined : { type: "unknown" };
+    }
+  }
+
+  #send(method: string, url: string): Promise<Heard> {
+    const patienceMs = this.#random.chance(PATIENCE) ? PATIENT_MS : HURRIED_MS;
+    return new Promise((resolve, reject) => {
+      const asked = request(
+        url,
+        { method, agent: this.#agent, signal: AbortSignal.timeout(patienceMs) },
+        (answer) => {
+          let text = "";
+          answer.setEncoding("utf8");
+          answer.on("data", (chunk: string) => (text += chunk));
+          answer.on("end", () => resolve({ status: answer.statusCode ?? 0, text }));
+          answer.on("error", reject);
+          answer.on("close", () => reject(new Error("the connection ended within an answer")));
+        },
+      );
+      asked.on("error", reject);
+      asked.end();
+    });
+  }
+}
+
+function asRequest(call: Call): readonly [method: string, query: URLSearchParams] {
+  const query = new URLSearchParams();
+  if (call.type === "read") query.set("quorum", "true");
+  if ("value" in call) query.set("value", call.value);
+  if (call.type === "create") query.set("prevExist", "false");
+  if (call.type === "compareAndSwap") {
+    if (call.prevValue !== undefined) query.set("prevValue", call.prevValue);
+    if (call.prevIndex !== undefined) query.set("prevIndex", String(call.prevIndex));
+  }
+  return [call.type === "read" ? "GET" : call.type === "delete" ? "DELETE" : "PUT", query];
+}
+
+/** @throws Error for an unexpected response. */
+function outcomeOf(call: Call, body: Body): Outcome {
+  const { errorCode, cause = "", node } = body;
+  if (node !== undefined) {
+    const { value = "", modifiedIndex: index } = node;
+    return call.type === "read" ? { type: "read", value, index } : { type: "done", index };
+  }
+  if (errorCode === 100) return { type: "absent" };
+  if (errorCode === 105) return { type: "refused", value: undefined, index: undefined };
+  const actual = /^\[.* != (.*)\]$/.exec(cause)?.[1];
+  if (errorCode !== 101 || actual === undefined || call.type !== "compareAndSwap")
+    throw new TypeError(`${call.type} was answered with ${JSON.stringify(body)}`);
+  return call.prevValue === undefined
+    ? { type: "refused", value: undefined, index: Number(actual) }
+    : { type: "refused", value: actual, index: undefined };
+}

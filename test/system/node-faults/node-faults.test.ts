@@ -1,0 +1,27 @@
+/**
+ * Kills, pauses and partitions real processes under v2 load. The clients' history must be linearizable, and all members
+ * must end with the same data. `npm run soak` runs this for longer, and `v3-faults.test.ts` covers the v3 API.
+ */
+import { expect, test } from "vitest";
+import { runFaults } from "./run.ts";
+import { both, etcd34, quorateNode } from "#test/support/lab/binaries.ts";
+import { Cluster } from "#test/support/lab/cluster.ts";
+import { openLab } from "#test/support/lab/lab.ts";
+
+/** A low count makes members take and send snapshots during the test. */
+const FLAGS = ["--snapshot-count", "300"];
+const RUN = { seed: 1, seconds: 15, operationsMin: 1500, clients: 6, keys: 4 };
+
+test.concurrent("three nodes of quorate", async (context) => {
+  const [lab, node] = openLab(context, quorateNode);
+  const cluster = await Cluster.found(lab, [node, node, node], { flags: FLAGS });
+  const { operations } = await runFaults(cluster, RUN);
+  expect(operations).toBeGreaterThan(1000);
+});
+
+test.concurrent("two nodes of quorate and an etcd", async (context) => {
+  const [lab, [etcd, node]] = openLab(context, both(etcd34, quorateNode));
+  const cluster = await Cluster.found(lab, [node, node, etcd], { flags: FLAGS });
+  const { operations } = await runFaults(cluster, { ...RUN, seed: 2 });
+  expect(operations).toBeGreaterThan(1000);
+});

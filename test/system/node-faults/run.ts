@@ -1,0 +1,78 @@
+/** Runs load and faults together, lets the cluster recover, and checks the history. */
+import { seededRandom } from "#test/stress/torture/random.ts";
+import { checkHistory } from "#test/linearizability/history.ts";
+import { Recorder } from "#test/linearizability/recorder.ts";
+import type { Cluster } from "#test/support/lab/cluster.ts";
+import { eventually } from "#test/support/lab/eventually.ts";
+import { type FaultKind, Faults } from "./faults.ts";
+import { Client } from "./load.ts";
+
+export interface FaultRun {
+  readonly seed: number;
+  readonly seconds: number;
+  /** The run continues until this many operations are recorded, because a busy machine is slow. */
+  readonly operationsMin?: number;
+  readonly clients: number;
+  /** The number of keys in use at a time. */
+  readonly keys: number;
+}
+
+export interface FaultReport {
+  readonly faults: ReadonlyMap<FaultKind, number>;
+  readonly operations: number;
+  /** The number of operations with an unknown outcome. */
+  readonly unheard: number;
+}
+
+/** Keys are replaced after this time, which keeps each checked history short. */
+const KEY_SECONDS = 10;
+
+/** The interval for checking whether the run is complete. */
+const LOOK_MS = 100;
+
+/** @throws Error if the history is not linearizable, or the members' final trees differ. */
+export async function runFaults(
+  cluster: Cluster,
+  { seed, seconds, operationsMin = 0, clients, keys }: FaultRun,
+): Promise<FaultReport> {
+  const recorder = new Recorder();
+  const urls = cluster.members.map(({ clientUrl }) => clientUrl);
+  const crowd = Array.from(
+    { length: clients },
+    (_, at) => new Client(`s${seed}c${at}`, urls, recorder, seed * 1000 + at),
+  );
+  const faults = new Faults(cluster, seededRandom(seed));
+  const start = performance.now();
+  const round = (): number => Math.floor((performance.now() - start) / (KEY_SECONDS * 1000));
+  const ending = new AbortController();
+  const looking = setInterval(() => {
+    const isLate = performance.now() - start >= seconds * 1000;
+    if (isLate && recorder.history.length >= operationsMin) ending.abort();
+  }, LOOK_MS);
+  try {
+    const end = ending.signal;
+    await Promise.all([
+      faults.run(end),
+      ...crowd.map(async (client) =>
+        client.run((random) => `/faults/${seed}/${round()}-${random.below(keys)}`, end),
+      ),
+    ]);
+    await cluster.leader();
+    // Read every key from every member, because all acknowledged writes must be there.
+    const [reader] = crowd;
+    for (const key of new Set(recorder.history.map((operation) => operation.key)))
+      for (const url of urls)
+        await eventually(`${key} is read from ${url}`, async () => {
+          const outcome = await reader?.call(key, () => ({ type: "read" }), url);
+          return outcome?.type === "unknown" ? undefined : outcome;
+        });
+  } finally {
+    clearInterval(looking);
+    for (const client of crowd) client.close();
+  }
+  const verdict = checkHistory(recorder.history);
+  if (verdict.type !== "linearizable") throw new Error(verdict.text);
+  await cluster.agreedTree();
+  const unheard = recorder.history.filter(({ returned }) => returned === Infinity).length;
+  return { faults: faults.counts, operations: verdict.operations, unheard };
+}

@@ -1,0 +1,100 @@
+/**
+ * The output of `npm pack` has the right files, installs in an empty folder, and runs on each supported Node version.
+ */
+import { existsSync, globSync, mkdirSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { freePort } from "../support/ports.ts";
+import { type Found, findProgram } from "../support/lab/binaries.ts";
+import { READY } from "../support/lab/etcd.ts";
+import { openLab } from "../support/lab/lab.ts";
+
+const ROOT = join(import.meta.dirname, "../..");
+/** The oldest supported Node version and the next LTS. npm has packages of both for every system. */
+const RUNTIMES = ["22", "24"] as const;
+/** The Node of Ubuntu 22.04. */
+const TOO_OLD = "12";
+const INSTALLED_BYTES_MAX = 45e6;
+const RUNTIME = `node-${process.platform}-${process.arch}`;
+
+const PUBLISHED =
+  /^package\/(LICENSE|CHANGELOG\.md|README\.md|package\.json|bin\/.+|deploy\/.+|dist\/[^/]+\.js|dist\/late-chunks\.json|dist\/licenses\.txt|docs\/.+\.(?:md|png)|migrations\/[^/]+\.sql|public\/.+)$/;
+/** npm's errors for an unreachable registry. */
+const OFFLINE = /^npm error code (ECONN\w+|ENOTFOUND|EAI_AGAIN|ENETUNREACH|EHOSTUNREACH|ETIMEDOUT)$/m;
+
+/** Packing needs npm and a built checkout. */
+const packable: Found<string> = existsSync(join(ROOT, "dist/main.js"))
+  ? findProgram("npm")
+  : { type: "missing", reason: "npm run build was not run" };
+
+test("a package installs in an empty folder and serves under Node 22 and 24", async (context) => {
+  const [lab, npm] = openLab(context, packable);
+  const run = async (args: readonly string[], env = {}): Promise<void> => {
+    const flags = ["--prefer-offline", "--no-audit", "--no-fund", "--fetch-retry-mintimeout=1000"];
+    const { code, output } = await lab.run(npm, [...args, ...flags], { env });
+    const [, offline] = OFFLINE.exec(output) ?? [];
+    if (offline !== undefined) context.skip(`npm reaches no registry (${offline})`);
+    if (code !== 0) throw new Error(`npm ${args.join(" ")} ended with ${code}\n${output}`);
+  };
+  const archive = (name: string): string => globSync(join(lab.dir, `${name}.*.tgz`))[0] ?? "";
+
+  const runtimes = [TOO_OLD, ...RUNTIMES].map((version) => `${RUNTIME}@${version}`);
+  await run(["pack", ROOT, ...runtimes, "--ignore-scripts", "--pack-destination", lab.dir]);
+  const files = (await lab.ok("tar", ["-tzf", archive("quorate-*")])).split("\n");
+  expect(files.filter((file) => !PUBLISHED.test(file))).toEqual([]);
+
+  const under = (version: string): { PATH: string } => ({
+    PATH: `${join(lab.dir, version)}:${process.env["PATH"]}`,
+  });
+  for (const version of [TOO_OLD, ...RUNTIMES]) {
+    const folder = join(lab.dir, version);
+    mkdirSync(folder);
+    const program = ["--strip-components=2", "--occurrence=1", "package/bin/node"];
+    await lab.ok("tar", ["-xzf", archive(`${RUNTIME}-${version}`), "-C", folder, ...program]);
+  }
+  const home = join(lab.dir, "global");
+  await run(["install", "--global", "--prefix", home, archive("quorate-*")], under(RUNTIMES[0]));
+  expect(Number.parseInt(await lab.ok("du", ["-sk", home]), 10) * 1024).toBeLessThan(INSTALLED_BYTES_MAX);
+  expect(globSync("**/config.gypi", { cwd: home })).toEqual([]);
+  expect(await lab.run(join(home, "bin/quorate"), ["version"], { env: under(TOO_OLD) })).toMatchObject({
+    code: 1,
+    output: expect.stringMatching(
+      /^quorate needs Node 22.18 or newer and this is v12\S+ install a newer .*\n$/,
+    ) as string,
+  });
+
+  for (const version of RUNTIMES) {
+    const env = under(version);
+    expect(await lab.ok("node", ["--version"], { env })).toMatch(`v${version}.`);
+    const url = `http://127.0.0.1:${await freePort()}`;
+    const flags = ["--listen-http", url, "--listen-dns="];
+    const service = lab.start(`under Node ${version}`, join(home, "bin/quorate"), ["serve", ...flags], {
+      env,
+    });
+    await service.says(/ready to serve discovery requests/);
+    expect(await lab.ok("curl", ["-s", `${url}/new?size=3`])).toMatch(new RegExp(`^${url}/[0-9a-f]{32}$`));
+    expect(await lab.ok("curl", ["-s", `${url}/docs/all`])).toContain('<img src="../docs/images/');
+    await service.stop();
+  }
+
+  // The nodes load their threads and pages only after npm has removed the files.
+  const urls = [];
+  for (const version of RUNTIMES) {
+    const url = `http://127.0.0.1:${await freePort()}`;
+    const flags = [
+      `--name=node${version}`,
+      `--listen-client-urls=${url}`,
+      `--advertise-client-urls=${url}`,
+      `--listen-peer-urls=http://127.0.0.1:${await freePort()}`,
+    ];
+    await lab
+      .start(version, join(home, "bin/quorate"), ["node", ...flags], { env: under(version) })
+      .says(READY);
+    urls.push(url);
+  }
+  await run(["uninstall", "--global", "--prefix", home, "quorate"]);
+  for (const url of urls) {
+    expect(await lab.ok("curl", ["-s", `${url}/v3/maintenance/snapshot`, "-d{}"])).toContain('"blob"');
+    expect(await lab.ok("curl", ["-fsS", `${url}/ui/`])).toContain("Healthy");
+  }
+});

@@ -1,0 +1,106 @@
+/** The faults of a run. They happen one at a time. */
+import type { Random } from "#test/sim/random.ts";
+import type { Machine } from "#test/support/lab/machine.ts";
+import { leaderOf, type Server, type Site } from "./site.ts";
+
+export interface Fault {
+  readonly name: string;
+  /** True if no front end is left. The loss of the store's quorum is measured instead (store-outages.ts). */
+  readonly isOutage?: boolean;
+  /** Causes the fault, waits for `hold` and repairs it. */
+  during(hold: () => Promise<void>): Promise<void>;
+}
+
+const machinesOf = (servers: readonly Server[]): Machine[] => servers.map(({ machine }) => machine);
+const namesOf = (machines: readonly Machine[]): string => machines.map(({ name }) => name).join(", ");
+
+function stop(signal: "SIGKILL" | "SIGTERM", ...servers: readonly Server[]): Fault {
+  return {
+    name: `${signal} ${namesOf(machinesOf(servers))}`,
+    async during(hold) {
+      await Promise.all(servers.map(({ program }) => program.stop(signal)));
+      await hold();
+      for (const server of servers) server.program = await server.start();
+    },
+  };
+}
+
+function freeze(server: Server): Fault {
+  return {
+    name: `pause ${server.machine.name}`,
+    async during(hold) {
+      server.program.kill("SIGSTOP");
+      await hold();
+      server.program.kill("SIGCONT");
+    },
+  };
+}
+
+function cut(machine: Machine, ...others: readonly Machine[]): Fault {
+  return {
+    name: `cut ${machine.name} from ${namesOf(others)}`,
+    async during(hold) {
+      // Responses are lost first, so that some requests take effect without their sender's knowledge.
+      await machine.dropFrom(others);
+      for (const other of others) await other.dropFrom([machine]);
+      await hold();
+      await Promise.all([machine, ...others].map((each) => each.acceptAll()));
+    },
+  };
+}
+
+function replace(server: Server): Fault {
+  return {
+    name: `replace ${server.machine.name}`,
+    async during(hold) {
+      await server.machine.unplug();
+      await server.program.stop("SIGKILL");
+      await hold();
+      await server.machine.plugIn();
+      server.program = await server.start();
+    },
+  };
+}
+
+function atLeader(site: Site, verb: string, faultOf: (leader: Server) => Fault): Fault {
+  return {
+    name: `${verb} the store's leader`,
+    during: async (hold) => faultOf(await leaderOf(site)).during(hold),
+  };
+}
+
+/** Omits `replace`, after which a member behind nginx waits for a minute. */
+export function shortRound(site: Site, random: Random): Fault[] {
+  const { fronts, stores } = site;
+  return [
+    stop("SIGKILL", random.pick(fronts)),
+    cut(random.pick(fronts).machine, ...machinesOf(stores)),
+    freeze(random.pick(fronts)),
+    atLeader(site, "SIGKILL", (leader) => stop("SIGKILL", leader)),
+  ];
+}
+
+/** Every link and every process. The outages come last, so that they cannot excuse what another fault did. */
+export function fullRound(site: Site, random: Random): Fault[] {
+  const { balancers, fronts, stores } = site;
+  const etcds = machinesOf(stores);
+  const links = (from: readonly Machine[], to: readonly Machine[]): Fault[] =>
+    from.flatMap((a) => to.map((b) => cut(a, b)));
+  const faults = [
+    ...links(balancers, machinesOf(fronts)),
+    ...links(machinesOf(fronts), etcds),
+    ...etcds.flatMap((etcd, at) => links([etcd], etcds.slice(at + 1))),
+    ...[...fronts, ...stores].flatMap((server) => [stop("SIGKILL", server), freeze(server)]),
+    stop("SIGTERM", random.pick(fronts)),
+    cut(random.pick(fronts).machine, ...etcds),
+    atLeader(site, "isolate", ({ machine }) => cut(machine, ...etcds.filter((etcd) => etcd !== machine))),
+  ];
+  const shuffled: Fault[] = [];
+  for (const fault of faults) shuffled.splice(random.between(0, shuffled.length), 0, fault);
+  return [
+    replace(random.pick(fronts)),
+    ...shuffled,
+    stop("SIGKILL", ...stores.slice(1)),
+    { ...stop("SIGKILL", ...fronts), isOutage: true },
+  ];
+}

@@ -1,0 +1,101 @@
+/** Starts clusters at a fixed rate, so that slow clusters do not reduce the load during a fault. */
+import type { Random } from "#test/sim/random.ts";
+import { pause } from "../node-faults/pause.ts";
+import type { EtcdBinaries } from "#test/support/lab/binaries.ts";
+import type { Lab } from "#test/support/lab/lab.ts";
+import type { TokenHistory } from "./history.ts";
+import { type Members, realMembers, simulatedMembers } from "./members.ts";
+import { BALANCER_ADDRESSES, DOMAIN } from "./site.ts";
+
+const SIMULATED_EVERY_MS = 250;
+const REAL_EVERY_MS = 12_000;
+/** Members either race, or start up to this far apart and wait for each other. */
+const SPREAD_MS = 3000;
+/** Without latency, a fault stops nearly every member at its first read, and hardly ever at its registration. */
+const LATENCIES_MS = [0, 200, 600];
+const RETRY_MS = 1000;
+const NEW_TIMEOUT_MS = 15_000;
+
+type Wanted = Pick<TokenHistory, "size" | "protocol" | "domain" | "isReal">;
+
+export class Load {
+  readonly tokens: TokenHistory[] = [];
+  readonly failedCreations: number[] = [];
+  /** The responses of `/new` by status. 0 means that there was none. */
+  readonly statuses: Map<number, number> = new Map();
+  /** No cluster starts while this is true. */
+  isSuspended = false;
+  readonly #lab: Lab;
+  readonly #random: Random;
+
+  constructor(lab: Lab, random: Random) {
+    this.#lab = lab;
+    this.#random = random;
+  }
+
+  /** Starts clusters until `signal` aborts, and then waits for them. */
+  async run(etcds: readonly EtcdBinaries[], signal: AbortSignal): Promise<void> {
+    const clusters: Promise<unknown>[] = [];
+    const every = async (ms: number, start: (n: number) => Promise<unknown>): Promise<void> => {
+      for (let n = 0; !signal.aborted; await pause(ms, signal))
+        if (!this.isSuspended) clusters.push(start(n++));
+    };
+    await Promise.all([
+      every(SIMULATED_EVERY_MS, (n) => this.#simulated(n)),
+      every(REAL_EVERY_MS, () => this.#real(this.#random.pick(etcds))),
+    ]);
+    await Promise.all(clusters);
+  }
+
+  /** For every fifth cluster, three clients claim the same domain at once. */
+  #simulated(n: number): Promise<unknown> {
+    const domain = n % 5 === 0 ? `c${n}.${DOMAIN}` : undefined;
+    const claims = Array.from({ length: domain === undefined ? 1 : 3 }, async () => {
+      const size = this.#random.pick([1, 3, 3, 5]);
+      const token = await this.#create({ size, domain, protocol: n % 3 === 0 ? "v3" : "v2", isReal: false });
+      if (token !== undefined)
+        await this.#form(
+          simulatedMembers(token, this.#random.pick(LATENCIES_MS)),
+          size + this.#random.below(3),
+        );
+    });
+    return Promise.all(claims);
+  }
+
+  async #real(etcd: EtcdBinaries): Promise<void> {
+    const protocol = /^3\.[45]\./.test(etcd.version) ? "v2" : "v3";
+    const token = await this.#create({ size: 3, domain: undefined, protocol, isReal: true });
+    if (token !== undefined) await this.#form(realMembers(this.#lab, etcd, token), token.size);
+  }
+
+  async #form(members: Members, count: number): Promise<void> {
+    const spreadMs = this.#random.pick([0, SPREAD_MS]);
+    const starts = Array.from({ length: count }, async () => {
+      await pause(this.#random.between(0, spreadMs));
+      // A failed member is replaced, so that the others have no reason to keep waiting.
+      while ((await members.add()).type === "failed") await pause(RETRY_MS);
+    });
+    await Promise.all(starts);
+    await members.close?.();
+  }
+
+  async #create(wanted: Wanted): Promise<TokenHistory | undefined> {
+    const query = `size=${wanted.size}${wanted.domain === undefined ? "" : `&domain=${wanted.domain}`}`;
+    const [status, url] = await get(`https://${this.#random.pick(BALANCER_ADDRESSES)}/new?${query}`);
+    this.statuses.set(status, (this.statuses.get(status) ?? 0) + 1);
+    if (status !== 200 && wanted.domain === undefined) this.failedCreations.push(performance.now());
+    if (status !== 200) return undefined;
+    const token = { ...wanted, url, members: [], finals: [] };
+    this.tokens.push(token);
+    return token;
+  }
+}
+
+async function get(url: string): Promise<[status: number, body: string]> {
+  try {
+    const response = await fetch(url, { signal: AbortSignal.timeout(NEW_TIMEOUT_MS) });
+    return [response.status, await response.text()];
+  } catch {
+    return [0, ""];
+  }
+}

@@ -1,0 +1,110 @@
+/** The system under test: two load balancers, three front ends and three etcd members, each on its own machine. */
+import { join } from "node:path";
+import { BALANCERS, FRONT_ENDS } from "../deploy/balancers.ts";
+import { MEMBERS } from "../deploy/files.ts";
+import type { EtcdBinaries } from "#test/support/lab/binaries.ts";
+import type { Certificate } from "#test/support/lab/certificates.ts";
+import { startMember } from "#test/support/lab/etcd.ts";
+import { eventually } from "#test/support/lab/eventually.ts";
+import type { Lab } from "#test/support/lab/lab.ts";
+import { createBridge, Machine } from "#test/support/lab/machine.ts";
+import type { Program } from "#test/support/lab/program.ts";
+
+const QUORATE = join(import.meta.dirname, "../../../bin/quorate");
+const PROBE_TIMEOUT_MS = 2000;
+export const BALANCER_ADDRESSES: readonly string[] = BALANCERS.map((_, at) => `10.0.3.${10 + at}`);
+export const DOMAIN = "example.com";
+
+export interface Server {
+  readonly machine: Machine;
+  readonly url: string;
+  program: Program;
+  start(): Promise<Program> | Program;
+}
+
+export interface Site {
+  readonly balancers: readonly Machine[];
+  readonly fronts: readonly Server[];
+  readonly stores: readonly Server[];
+}
+
+export async function openSite(lab: Lab, etcd: EtcdBinaries, certificate: Certificate): Promise<Site> {
+  await createBridge(lab);
+  const stores = await Promise.all(
+    MEMBERS.map((address, at) => openStore(lab, etcd, new Machine(lab, `etcd${at}`, address))),
+  );
+  await allHealthy(stores);
+  const fronts = await Promise.all(
+    FRONT_ENDS.map((address, at) => openFront(lab, stores, new Machine(lab, `front${at}`, address))),
+  );
+  await allHealthy(fronts);
+  const balancers = BALANCERS.map(async ({ name, file, start }, at) => {
+    const machine = new Machine(lab, name, BALANCER_ADDRESSES[at] ?? "");
+    await machine.plugIn();
+    await start(lab, name, file, certificate, machine);
+    await answers(`https://${machine.address}/readyz`);
+    return machine;
+  });
+  return { stores, fronts, balancers: await Promise.all(balancers) };
+}
+
+async function openStore(lab: Lab, etcd: EtcdBinaries, machine: Machine): Promise<Server> {
+  const { name, address: host } = machine;
+  const flags = [
+    `--initial-cluster=${MEMBERS.map((address, at) => `etcd${at}=http://${address}:2380`).join(",")}`,
+    // A front end that was away finds that the history it missed is gone.
+    "--auto-compaction-retention=2s",
+  ];
+  const options = { name, host, place: machine, clientPort: 2379, peerPort: 2380, flags };
+  const start = async (): Promise<Program> => (await startMember(lab, etcd, options)).program;
+  await machine.plugIn();
+  return { machine, url: `http://${host}:2379`, start, program: await start() };
+}
+
+async function openFront(lab: Lab, stores: readonly Server[], machine: Machine): Promise<Server> {
+  const url = `http://${machine.address}:8087`;
+  const args = [
+    "serve",
+    "--store=etcd",
+    `--store-endpoints=${stores.map((store) => store.url).join(",")}`,
+    `--listen-http=${url}`,
+    `--listen-dns=${machine.address}:53`,
+    "--dns-threads=0",
+    `--dns-allow-domain=${DOMAIN}`,
+    `--trust-proxy=${BALANCER_ADDRESSES.join(",")}`,
+    // All members share one address.
+    "--registration-limit=0",
+    "--gc-interval=5s",
+  ];
+  const start = (): Program => lab.start(machine.name, QUORATE, args, { place: machine });
+  await machine.plugIn();
+  return { machine, url, start, program: start() };
+}
+
+/** @throws Error if a server has ended by itself, or does not recover. */
+export async function allHealthy(servers: readonly Server[]): Promise<void> {
+  for (const { url, program } of servers) {
+    await Promise.race([answers(`${url}/health`), program.exited]);
+    if (!program.running) throw new Error(`${program.name} ended by itself\n${program.tail()}`);
+  }
+}
+
+async function answers(url: string): Promise<void> {
+  await eventually(`${url} answers 200`, async () => {
+    const response = await fetch(url, { signal: AbortSignal.timeout(PROBE_TIMEOUT_MS) });
+    await response.text();
+    return response.ok || undefined;
+  });
+}
+
+export function leaderOf({ stores }: Site): Promise<Server> {
+  return eventually("the store has a leader", async () => {
+    for (const store of stores) {
+      const response = await fetch(`${store.url}/v2/stats/self`, {
+        signal: AbortSignal.timeout(PROBE_TIMEOUT_MS),
+      });
+      if ((await response.text()).includes("StateLeader")) return store;
+    }
+    return undefined;
+  });
+}

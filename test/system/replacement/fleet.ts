@@ -1,0 +1,231 @@
+/** A discovery service, one token, and the machines that boot with it. */
+import { isDeepStrictEqual } from "node:util";
+import { both, type EtcdBinaries, type Found, findProgram, QUORATE } from "#test/support/lab/binaries.ts";
+import { type Certificate, makeAuthority } from "#test/support/lab/certificates.ts";
+import { acrossElections } from "#test/support/lab/etcd.ts";
+import { eventually, SLOW_POLL_MS } from "#test/support/lab/eventually.ts";
+import type { Finished, Lab, Place } from "#test/support/lab/lab.ts";
+import { CLIENT_ADDRESS, createBridge, probeMachines } from "#test/support/lab/machine.ts";
+import { openNamespace, UNSHARE } from "#test/support/lab/namespace.ts";
+import { Quorate } from "#test/support/lab/quorate.ts";
+import { Host, type Variables } from "./host.ts";
+
+export const fleetsNeed: Found<unknown> = both(probeMachines(UNSHARE), findProgram("dig"));
+export const PASSWORD = "correct-horse";
+/** The certificate covers this many machines. */
+const SECURE_HOSTS_MAX = 8;
+
+type Tls = Certificate & { readonly ca: string };
+
+export interface FleetOptions {
+  readonly etcdctl: string;
+  readonly hasTls: boolean;
+}
+
+export interface ListedMember {
+  readonly id: number;
+  readonly name?: string;
+  readonly isLearner?: boolean;
+}
+
+export class Fleet {
+  readonly hub: Place;
+  readonly url: string;
+  readonly domain: string;
+  readonly tls: Tls | undefined;
+  /** etcdctl's variables, which the operator and all machines have. */
+  readonly credentials: Variables;
+  readonly #lab: Lab;
+  readonly #service: Quorate;
+  readonly #etcdctl: string;
+  #hosts = 0;
+
+  private constructor(
+    lab: Lab,
+    hub: Place,
+    service: Quorate,
+    url: string,
+    etcdctl: string,
+    tls: Tls | undefined,
+  ) {
+    this.#lab = lab;
+    this.#service = service;
+    this.#etcdctl = etcdctl;
+    this.hub = hub;
+    this.url = url;
+    this.domain = domainOf(url);
+    this.tls = tls;
+    this.credentials = tls === undefined ? {} : { ETCDCTL_CACERT: tls.ca, ETCDCTL_USER: `root:${PASSWORD}` };
+  }
+
+  static async open(lab: Lab, { etcdctl, hasTls }: FleetOptions): Promise<Fleet> {
+    const namespace = await openNamespace(lab, { nameserver: CLIENT_ADDRESS });
+    const hub: Place = {
+      wrap: (command, args) => namespace.wrap("env", ["NO_PROXY=*", "no_proxy=*", command, ...args]),
+    };
+    await createBridge(lab, hub);
+    const where = { place: hub, host: CLIENT_ADDRESS, port: 8087, dns: `${CLIENT_ADDRESS}:53` };
+    const service = await Quorate.start(lab, { ...where, flags: ["--dns-threads=0"] });
+    const url = await service.newToken();
+    return new Fleet(lab, hub, service, url, etcdctl, hasTls ? await issue(lab, url) : undefined);
+  }
+
+  /** Creates a machine with a new name, a new address and an empty disk. */
+  async provision(kind: EtcdBinaries, replaceAfter: string): Promise<Host> {
+    const joining = [`--discovery=${this.url}`, `--replace-after=${replaceAfter}`];
+    const command =
+      kind.version === "quorate"
+        ? ["node", "--discovery-replace", ...joining]
+        : ["join", ...joining, "--", kind.etcd];
+    const args = (each: Host): readonly string[] => [...command, ...this.#flags(each)];
+    const host = new Host(this.#lab, this.hub, ++this.#hosts, { args, env: this.credentials });
+    await host.plugIn();
+    return host;
+  }
+
+  async boot(kind: EtcdBinaries, replaceAfter: string): Promise<Host> {
+    const host = await this.provision(kind, replaceAfter);
+    host.start();
+    return host;
+  }
+
+  urlOf({ address }: Host, port = 2379): string {
+    return `${this.tls === undefined ? "http" : "https"}://${address}:${port}`;
+  }
+
+  recordsOf(service: "server" | "client"): string {
+    return `_etcd-${service}${this.tls === undefined ? "" : "-ssl"}._tcp.${this.domain}`;
+  }
+
+  /** @param hosts If empty, etcdctl finds the members in DNS. */
+  etcdctl(hosts: readonly Host[], ...args: readonly string[]): Promise<string> {
+    const endpoints =
+      hosts.length === 0
+        ? `--discovery-srv=${this.domain}`
+        : `--endpoints=${hosts.map((host) => this.urlOf(host)).join(",")}`;
+    const patient = ["--dial-timeout=30s", "--command-timeout=30s"];
+    const options = { place: this.hub, env: this.credentials };
+    return acrossElections(() => this.#lab.ok(this.#etcdctl, [endpoints, ...patient, ...args], options));
+  }
+
+  async enableAuth(host: Host): Promise<void> {
+    for (const command of [`user add root:${PASSWORD}`, "user grant-role root root", "auth enable"])
+      await this.etcdctl([host], ...command.split(" "));
+  }
+
+  /** Writes more entries than etcd keeps in its log (5,000), so that a new member needs a snapshot. */
+  async overflowLog(host: Host): Promise<void> {
+    await this.#curl(`${this.urlOf(host)}/v3/kv/put?[1-6500]`, "--parallel", "--data", '{"key":"eA=="}');
+  }
+
+  resize(size: number, through: Host): Promise<Finished> {
+    return this.#lab.run(
+      QUORATE,
+      ["token", "resize", this.url, String(size), `--endpoints=${this.urlOf(through)}`],
+      {
+        place: this.hub,
+        env: this.credentials,
+      },
+    );
+  }
+
+  /** One member's own list, which needs neither a quorum nor a password. */
+  async members(host: Host): Promise<readonly ListedMember[]> {
+    return JSON.parse(await this.#curl(`${this.urlOf(host, 2380)}/members`)) as ListedMember[];
+  }
+
+  leaderAmong(hosts: readonly Host[]): Promise<Host> {
+    return eventually("there is a leader", async () => {
+      for (const host of hosts)
+        if (/^etcd_server_is_leader 1/m.test(await this.#curl(`${this.urlOf(host)}/metrics`))) return host;
+      return undefined;
+    });
+  }
+
+  /** Waits until exactly these machines are healthy voting members, each with one process, and the token and DNS agree. */
+  async settle(hosts: readonly Host[]): Promise<void> {
+    const names = hosts.map(({ name }) => name);
+    const check = async (): Promise<true> => {
+      for (const host of hosts) {
+        const listed = (await this.members(host)).map(({ name, isLearner }) =>
+          isLearner ? "a learner" : `${name}`,
+        );
+        expectSame(`the members at ${host.name}`, listed, names);
+      }
+      const { members } = await this.#service.status(this.url);
+      expectSame(
+        "the token's members",
+        members.map(({ name }) => name),
+        names,
+      );
+      for (const host of hosts)
+        expectSame(`the processes of ${host.name}`, host.processes().map(String), [String(host.program.pid)]);
+      for (const records of [this.recordsOf("server"), this.recordsOf("client")])
+        expectSame(
+          records,
+          await this.#addresses(records),
+          hosts.map(({ address }) => address),
+        );
+      await this.etcdctl(hosts, "endpoint", "health");
+      return true;
+    };
+    await eventually(`the cluster consists of ${names.join(", ")}`, check, SLOW_POLL_MS);
+  }
+
+  async #addresses(records: string): Promise<readonly string[]> {
+    const dig = async (...args: string[]): Promise<string[]> =>
+      (await this.#lab.ok("dig", ["+short", ...args], { place: this.hub })).split("\n");
+    return dig(...(await dig("SRV", records)).flatMap((record) => record.split(" ").slice(3)));
+  }
+
+  #curl(url: string, ...flags: readonly string[]): Promise<string> {
+    const { tls } = this;
+    const files = tls === undefined ? [] : ["--cacert", tls.ca, "--cert", tls.cert, "--key", tls.key];
+    return this.#service.curl("--http1.1", "--max-time", "20", ...files, ...flags, url);
+  }
+
+  #flags(host: Host): readonly string[] {
+    const { tls } = this;
+    return [
+      `--name=${host.name}`,
+      `--data-dir=${host.dataDir}`,
+      ...["listen", "advertise"].map((verb) => `--${verb}-client-urls=${this.urlOf(host)}`),
+      ...["listen", "initial-advertise"].map((verb) => `--${verb}-peer-urls=${this.urlOf(host, 2380)}`),
+      "--snapshot-count=1000",
+      "--bcrypt-cost=4",
+      ...(tls === undefined ? [] : tlsFlags(tls)),
+    ];
+  }
+}
+
+function tlsFlags({ ca, cert, key }: Tls): readonly string[] {
+  const files = ["--", "--peer-"].flatMap((prefix) => [
+    `${prefix}cert-file=${cert}`,
+    `${prefix}key-file=${key}`,
+  ]);
+  return [...files, `--peer-trusted-ca-file=${ca}`, "--peer-client-cert-auth"];
+}
+
+async function issue(lab: Lab, url: string): Promise<Tls> {
+  const { ca, ...authority } = await makeAuthority(lab);
+  const domain = domainOf(url);
+  const addresses = Array.from({ length: SECURE_HOSTS_MAX }, (_, at) => `IP:10.0.1.${at + 1}`);
+  return {
+    ca,
+    ...(await authority.issue("fleet", [
+      `DNS:${domain}`,
+      `DNS:*.${domain}`,
+      `IP:${CLIENT_ADDRESS}`,
+      ...addresses,
+    ])),
+  };
+}
+
+function domainOf(url: string): string {
+  return `${new URL(url).pathname.slice(1)}.discovery.internal`;
+}
+
+function expectSame(what: string, found: readonly string[], expected: readonly string[]): void {
+  if (!isDeepStrictEqual(found.toSorted(), expected.toSorted()))
+    throw new Error(`${what} are ${found.join(", ")}`);
+}

@@ -1,0 +1,197 @@
+/** Newcomers meet a cluster in trouble. The tests share the cluster, and each leaves three healthy voting members. */
+import { existsSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, type TestContext, test } from "vitest";
+import { containing, findingsOf } from "../doctor/examine.ts";
+import { both, etcd35, findProgram, quorateNode } from "#test/support/lab/binaries.ts";
+import { READY } from "#test/support/lab/etcd.ts";
+import { eventually } from "#test/support/lab/eventually.ts";
+import { openLab } from "#test/support/lab/lab.ts";
+import { shared } from "#test/support/lab/shared.ts";
+import { Fleet, fleetsNeed, PASSWORD } from "./fleet.ts";
+import type { Host } from "./host.ts";
+
+const NEEDED = both(etcd35, fleetsNeed);
+const HASTY = "1s";
+/** A rival's new member is silent until its etcd has started. */
+const CAREFUL = "10s";
+const FULL = { code: 3, signal: null };
+const COUNTING_DOWN = /no member hears from it; it is replaced after/;
+/** An election or a slow leader leaves doctor without proof that a member is silent. */
+const UNPROVEN = /the observation has just begun|metrics are unavailable|no quorum/;
+
+const cluster = shared(async (lab) => {
+  if (etcd35.type === "missing") throw new Error(etcd35.reason);
+  const etcd = etcd35.value;
+  const fleet = await Fleet.open(lab, { etcdctl: etcd.etcdctl, hasTls: false });
+  const hosts = await Promise.all([1, 2, 3].map(() => fleet.boot(etcd, HASTY)));
+  await fleet.settle(hosts);
+  return { fleet, hosts };
+});
+
+async function open(context: TestContext) {
+  const [lab, [etcd]] = openLab(context, NEEDED);
+  const { fleet, hosts } = await cluster(lab);
+  const leader = await fleet.leaderAmong(hosts);
+  const [victim, other] = hosts.filter((host) => host !== leader) as [Host, Host];
+  const before = await fleet.members(leader);
+  /** Waits until `successor`, which may be the victim itself, is the third member. */
+  const settleWith = (successor: Host): Promise<void> => {
+    hosts[hosts.indexOf(victim)] = successor;
+    return fleet.settle(hosts);
+  };
+  return { lab, etcd, fleet, leader, victim, other, before, settleWith };
+}
+
+test("a paused member stays", async (context) => {
+  const { etcd, fleet, leader, victim, before, settleWith } = await open(context);
+  victim.program.kill("SIGSTOP");
+  const newcomer = await fleet.boot(etcd, HASTY);
+  expect(await newcomer.program.ends()).toEqual(FULL);
+  victim.program.kill("SIGCONT");
+  expect(await fleet.members(leader)).toEqual(before);
+  await settleWith(victim);
+});
+
+test("a member that runs for a tenth of the time, and that only its peers reach, stays", async (context) => {
+  const { etcd, fleet, leader, victim, before, settleWith } = await open(context);
+  const newcomer = await fleet.provision(etcd, "1m");
+  await newcomer.dropFrom([victim]);
+  let tick = 0;
+  const throttle = setInterval(() => victim.program.kill(++tick % 10 === 0 ? "SIGCONT" : "SIGSTOP"), 300);
+  const exit = await newcomer
+    .start()
+    .ends()
+    .finally(() => clearInterval(throttle));
+  victim.program.kill("SIGCONT");
+  expect(exit).toEqual(FULL);
+  expect(await fleet.members(leader)).toEqual(before);
+  await settleWith(victim);
+});
+
+test("a follower or a leader that is cut off from the newcomer alone stays", async (context) => {
+  const { etcd, fleet, leader, victim, before } = await open(context);
+  const exits = [victim, leader].map(async (hidden) => {
+    const newcomer = await fleet.provision(etcd, HASTY);
+    await newcomer.dropFrom([hidden]);
+    return newcomer.start().ends();
+  });
+  expect(await Promise.all(exits)).toEqual([FULL, FULL]);
+  expect(await fleet.members(leader)).toEqual(before);
+});
+
+test("a restarted member stays, even if the newcomer's clock is a year ahead and races", async (context) => {
+  const [, faketime] = openLab(context, findProgram("faketime"));
+  const { lab, etcd, fleet, leader, victim, before, settleWith } = await open(context);
+  const LD_PRELOAD = await lab.ok(faketime, ["-m", "now", "printenv", "LD_PRELOAD"]);
+  const clock = { LD_PRELOAD, FAKETIME: "+1y i600", FAKETIME_DONT_FAKE_MONOTONIC: "1" };
+  await victim.crash();
+  const newcomer = (await fleet.provision(etcd, "5m")).start(clock);
+  await newcomer.says(COUNTING_DOWN);
+  expect(Date.parse(/"ts":"(.+?)"/.exec(newcomer.output)?.[1] ?? "") - Date.now()).toBeGreaterThan(
+    360 * 86_400_000,
+  );
+  victim.start();
+  expect(await newcomer.ends()).toEqual(FULL);
+  expect(await fleet.members(leader)).toEqual(before);
+  await settleWith(victim);
+});
+
+test("a newcomer waits during a lost quorum, says so, and continues afterwards", async (context) => {
+  const { etcd, fleet, leader, victim, other, before, settleWith } = await open(context);
+  await Promise.all([victim.destroy(), other.crash()]);
+  const newcomer = await fleet.boot(etcd, HASTY);
+  await newcomer.program.says(/waiting to join.*no quorum/);
+  expect(await fleet.members(leader)).toEqual(before);
+  other.start();
+  await settleWith(newcomer);
+});
+
+test("only one of two newcomers replaces a dead member", async (context) => {
+  const { etcd, fleet, victim, settleWith } = await open(context);
+  await victim.destroy();
+  const rivals = await Promise.all([fleet.boot(etcd, CAREFUL), fleet.boot(etcd, CAREFUL)]);
+  const loser = await Promise.any(rivals.map((host) => host.program.ends().then(() => host)));
+  expect(await loser.program.exited).toEqual(FULL);
+  await settleWith(loser === rivals[0] ? rivals[1] : rivals[0]);
+});
+
+test("newcomers that die after the removal, the addition and the start do not block the next one", async (context) => {
+  const { lab, etcd, fleet, leader, victim, settleWith } = await open(context);
+  const diagnose = (): Promise<object> => findingsOf(lab, [fleet.urlOf(leader)], { place: fleet.hub });
+  const script = (name: string, body: string): typeof etcd => {
+    writeFileSync(join(lab.dir, name), `#!/bin/sh\n${body}\n`, { mode: 0o755 });
+    return { ...etcd, etcd: join(lab.dir, name) };
+  };
+  await victim.destroy();
+
+  // This machine usually dies with the lock.
+  const stuck = script("stuck", "exec sleep infinity");
+  const first = await fleet.boot(stuck, HASTY);
+  await first.program.says(/removed a dead member/);
+  first.program.kill("SIGKILL");
+  await first.destroy();
+
+  const second = await fleet.boot(stuck, HASTY);
+  await second.program.says(/starting etcd/);
+  await second.destroy();
+  expect(await diagnose()).toMatchObject({ join_unfinished: containing(`${second.name} is at step 3 of 4`) });
+
+  // Without the member API, this machine cannot promote its learner.
+  const rules = "table ip api { chain output { type filter hook output priority 0; tcp dport 2379 drop; }; }";
+  const third = await fleet.boot(
+    script("unpromoted", `/usr/sbin/nft '${rules}' && exec ${etcd.etcd} "$@"`),
+    HASTY,
+  );
+  await third.program.says(READY);
+  expect(await diagnose()).toMatchObject({ join_unfinished: containing(`${third.name} is at step 4 of 4`) });
+  await third.destroy();
+
+  await settleWith(await fleet.boot(etcd, HASTY));
+  expect(await fleet.etcdctl([leader], "get", "--prefix", "/_quorate/join/")).toBe("");
+});
+
+test("doctor follows the token to today's members, and predicts the decision of `quorate join`", async (context) => {
+  const { lab, etcd, fleet, victim, settleWith } = await open(context);
+  const diagnose = (host: Host): Promise<object> =>
+    findingsOf(lab, ["--", "quorate", ...host.args], { place: host });
+  expect(await diagnose(await fleet.provision(etcd, HASTY))).toMatchObject({
+    token_full: containing("no member is dead"),
+  });
+  await victim.crash();
+  rmSync(victim.dataDir, { recursive: true });
+  const findings = await eventually("doctor observes one leader twice", async () => {
+    const found = await diagnose(victim);
+    return "join_blocked" in found && UNPROVEN.test(String(found.join_blocked)) ? undefined : found;
+  });
+  expect(findings).toMatchObject({ join_pending: containing(`replace ${victim.name} `) });
+  expect(findings).not.toHaveProperty("member_lost_data");
+  victim.start();
+  await settleWith(victim);
+});
+
+test("a node that came too early and became a proxy replaces a member at its next start", async (context) => {
+  const [, node] = openLab(context, quorateNode);
+  const { fleet, victim, settleWith } = await open(context);
+  const early = await fleet.boot(node, HASTY);
+  await expect.poll(() => existsSync(join(early.dataDir, "proxy"))).toBe(true);
+  await Promise.all([early.crash(), victim.destroy()]);
+  expect((await early.start().says(/removed a dead member|"dir-type":"proxy"/))[0]).toBe(
+    "removed a dead member",
+  );
+  await settleWith(early);
+});
+
+test("a stranger with the token but without credentials changes nothing", async (context) => {
+  const { etcd, fleet, leader, victim, before, settleWith } = await open(context);
+  await fleet.enableAuth(leader);
+  await victim.crash();
+  const stranger = await fleet.boot(etcd, HASTY);
+  expect(await stranger.program.ends()).toMatchObject({ code: 1 });
+  expect(stranger.program.output).toContain("denies access");
+  expect(await fleet.resize(5, leader)).toMatchObject({ code: 1, output: containing("user name is empty") });
+  expect(await fleet.members(leader)).toEqual(before);
+  await fleet.etcdctl([leader], `--user=root:${PASSWORD}`, "auth", "disable");
+  victim.start();
+  await settleWith(victim);
+});

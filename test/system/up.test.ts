@@ -1,0 +1,148 @@
+/**
+ * Runs `quorate up` in a terminal and controls it from a second one, on etcd's usual ports in a network namespace. It
+ * also checks the page "Run a local cluster".
+ */
+import { readdirSync, readFileSync, readlinkSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { screenOf } from "../support/screen.ts";
+import { etcd34, type Found, findProgram } from "../support/lab/binaries.ts";
+import { eventually } from "../support/lab/eventually.ts";
+import { type Lab, openLab, type Place } from "../support/lab/lab.ts";
+import { namespaces, openNamespace } from "../support/lab/namespace.ts";
+import type { Program } from "../support/lab/program.ts";
+import { Shell } from "../support/lab/shell.ts";
+import { TERMINAL_PAGE, typedIn } from "../support/lab/typed.ts";
+
+const ROOT = join(import.meta.dirname, "../..");
+const QUORATE = join(ROOT, "bin/quorate");
+const PAGE = readFileSync(join(ROOT, TERMINAL_PAGE), "utf8");
+/** Long timeouts keep a busy machine from causing elections. */
+const STEADY = ["--", "--election-timeout=3000", "--heartbeat-interval=300"];
+
+const inNamespace = <T>(needed: Found<T>): Found<T> => (namespaces.type === "missing" ? namespaces : needed);
+
+/** Starts in the lab's folder, since entering a namespace resets the working directory. */
+function start(lab: Lab, place: Place, args: readonly string[], command = 'exec "$@"'): Program {
+  const script = `cd '${lab.dir}' && ${command}`;
+  return lab.start("quorate up", "sh", ["-c", script, "sh", QUORATE, "up", ...args], { place });
+}
+
+/** Processes of the lab's cluster, by their command lines. */
+function processesOf(lab: Lab): readonly string[] {
+  return readdirSync("/proc")
+    .filter((name) => /^\d+$/.test(name))
+    .flatMap((pid) => {
+      try {
+        const command = readFileSync(`/proc/${pid}/cmdline`, "utf8").replaceAll("\0", " ");
+        return command.includes("quorate-up") && readlinkSync(`/proc/${pid}/cwd`) === lab.dir
+          ? [command]
+          : [];
+      } catch {
+        return []; // It has ended meanwhile.
+      }
+    });
+}
+
+/** Masks the leader, numbers and durations, which differ between runs. */
+function normal(text: string): string {
+  return text
+    .replaceAll(QUORATE, "bin/quorate")
+    .replaceAll(/\b(?:leader|follower)\b(?= +\d)/g, "ROLE")
+    .replaceAll(/infra\d (?=leads|killed)/g, "NAME ")
+    .replaceAll(/\b\d+\.\d s\b/g, "TIME")
+    .replaceAll(/(?<= )\d+(?= )/g, "N")
+    .replaceAll(/ +/g, " ")
+    .trim();
+}
+
+/** Drops the notes about a process that missed a probe, which takes only a stall of one second. */
+function withoutStalls(lines: readonly string[]): readonly string[] {
+  if (!lines.some((line) => line.endsWith(" is not responding"))) return lines;
+  const firstLeader = lines.findIndex((line) => line.includes(" leads in term "));
+  const note = / is not responding$| resumed$|^no leader: | leads in term /;
+  return lines.filter((line, at) => at === firstLeader || !note.test(line));
+}
+
+test("a local cluster behaves as its page shows, and Ctrl-C leaves no process", async (context) => {
+  const [lab] = openLab(context, inNamespace(findProgram("script")));
+  const place = await openNamespace(lab, { nameserver: "127.0.0.1" });
+  // This pipe acts as the keyboard and never reaches its end.
+  const keys = join(lab.dir, "keys");
+  await lab.ok("mkfifo", [keys]);
+  // Without `exec`, the parent shell would die of Ctrl-C first.
+  const terminal = `exec 3<>keys; exec script -qec "exec $* ${STEADY.join(" ")}" /dev/null <&3`;
+  const up = start(lab, place, [], terminal);
+  await up.says(/Press Ctrl-C to stop/);
+  const shown = [...PAGE.matchAll(/^```text\n([\s\S]*?)^```/gm)].map(([, text = ""]) => text);
+  expect(shown).toHaveLength(1);
+  await expect.poll(() => normal(withoutStalls(screenOf(up.output)).join("\n"))).toBe(normal(shown.join("")));
+
+  const shell = new Shell(lab, place, {});
+  await shell.run(`ln -s ${join(ROOT, "bin")} bin`);
+  const typed = typedIn(PAGE);
+  expect(typed.length).toBeGreaterThan(3);
+  const before = up.mark();
+  for (const { command, expected } of typed) {
+    // Retry while there is no leader, as a user would.
+    const printed = await eventually(`${command} prints ${expected}`, async () => {
+      const text = await shell.run(command);
+      return normal(text) === normal(expected) ? text : undefined;
+    });
+    expect(normal(printed)).toBe(normal(expected));
+  }
+  const [, killed = ""] = await up.says(/(infra\d) exited: killed by SIGKILL/, before);
+  const [, next] = await up.says(/(infra\d) leads in term/, up.output.indexOf(`${killed} exited`));
+  expect(next).not.toBe(killed);
+
+  expect(await shell.run(`bin/quorate up --start ${killed}`)).toBe(`${killed} started`);
+  expect(await shell.run(`bin/quorate up --pause ${next}; bin/quorate up --pause ${next}`)).toBe(
+    `${next} paused\nquorate: ${next} is paused: nothing to pause`,
+  );
+  expect(await shell.run("bin/quorate up")).toBe(
+    "quorate: another `quorate up` is running in quorate-up; stop it, or choose another --data-dir",
+  );
+  expect(processesOf(lab).length).toBeGreaterThanOrEqual(4);
+  writeFileSync(keys, "\u0003");
+  expect(await up.ends()).toEqual({ code: 0, signal: null });
+  expect(up.output).toContain("restart this cluster with");
+  expect(processesOf(lab)).toEqual([]);
+
+  // Run the same cluster without a terminal, and kill it with no chance to clean up.
+  const again = start(lab, place, STEADY);
+  await again.says(/up after/);
+  expect(await shell.run("bin/quorate ctl get greeting")).toBe("greeting\nhello");
+  again.kill("SIGKILL");
+  await expect.poll(() => processesOf(lab)).toEqual([]);
+});
+
+test("members find each other by DNS, and who is not in it is a proxy", async (context) => {
+  const [lab] = openLab(context, inNamespace(findProgram("curl")));
+  const place = await openNamespace(lab, { nameserver: "127.0.0.1" });
+  const up = start(lab, place, ["--size=1", "--extra=1", "--dns", "--rm"]);
+  await up.says(/infra2 +proxy .* http:\/\/127\.0\.0\.1:2389/);
+  expect(await lab.ok("curl", ["-sS", "http://127.0.0.1:2389/version"], { place })).toContain('"etcdserver"');
+  expect((await up.stop()).code).toBe(0);
+  expect(up.output).toContain("stopped; removed quorate-up");
+  expect(readdirSync(lab.dir)).not.toContain("quorate-up");
+});
+
+test("a real etcd runs as a member, and one that ends is shown with its last words", async (context) => {
+  const [lab, etcd] = openLab(context, inNamespace(etcd34));
+  const place = await openNamespace(lab, { nameserver: "127.0.0.1" });
+  const failed = start(lab, place, [
+    "--size=1",
+    "--rm",
+    "--etcd",
+    etcd.etcd,
+    "--",
+    "--heartbeat-interval=900",
+  ]);
+  expect((await failed.ends()).code).toBe(1);
+  expect(failed.output).toMatch(/infra1 exited: exit code 1\ninfra1 logged: .*election-timeout/s);
+  expect(failed.output).toContain("quorate: the cluster cannot form with 0 of 1 member;");
+  const up = start(lab, place, ["--size=1", "--etcd", etcd.etcd]);
+  await up.says(/infra1 +leader/);
+  const endpoint = ["--endpoints=127.0.0.1:2379", "put", "greeting", "hello"];
+  expect(await lab.ok(etcd.etcdctl, endpoint, { place, env: { ETCDCTL_API: "3" } })).toBe("OK");
+});

@@ -1,0 +1,67 @@
+/** Translates the model's calls to requests, and classifies errors. */
+import {
+  encodeDeleteRangeRequest,
+  encodePutRequest,
+  encodeRangeRequest,
+  encodeTxnRequest,
+} from "#wire/proto/gen/rpc.ts";
+import type { Outcome } from "#test/linearizability/v3/check.ts";
+import type { Call } from "#test/linearizability/v3/keyspace.ts";
+import { type Message, messageOf, outcomeOf } from "#test/linearizability/v3/requests.ts";
+import { type Ask, ask } from "#test/interop/v3/differential/rpcs.ts";
+import type { Answer, Server } from "#test/interop/v3/differential/server.ts";
+
+/** These errors prove that the request will never be applied. Other errors leave the outcome unknown. */
+const NEVER_SENT = /No connection established|ECONNREFUSED/;
+const REFUSALS: ReadonlySet<number> = new Set([3, 5, 7, 9, 11, 12, 13, 15, 16]);
+/** grpc-js reports some broken connections with the code Internal, although the request may have been applied. */
+const BROKEN = /Received RST_STREAM|Write error/;
+/** The member does not recognise the user, or permissions have just changed. */
+const WHO_ARE_YOU = /user name is empty|invalid auth token|revision of auth store is old/;
+
+export type Reply =
+  | Extract<Answer, { type: "answered" }>
+  /** A definite rejection without any effect. */
+  | Extract<Answer, { type: "refused" }>
+  /** The request had no effect, but a retry may succeed. */
+  | { readonly type: "notDone" }
+  | { readonly type: "unknown" };
+
+/** Sends a request as a user whose password is the name. If a login is needed, it serves the next request. */
+export async function askAs(server: Server, user: string, request: Ask): Promise<Reply> {
+  const answer = await server.ask({ ...request, user });
+  if (answer.type === "answered") return answer;
+  if (WHO_ARE_YOU.test(answer.text)) {
+    await server.logIn(user, user);
+    return { type: "notDone" };
+  }
+  if (REFUSALS.has(answer.code) && !BROKEN.test(answer.text)) return answer;
+  return { type: NEVER_SENT.test(answer.text) ? "notDone" : "unknown" };
+}
+
+/** @param lease The lease for puts, or 0 for no lease. */
+export function requestOf(
+  call: Call,
+  isSerializable: boolean,
+  lease: bigint,
+): Ask & { rpc: Message["kind"] } {
+  const message = messageOf(call, isSerializable, lease);
+  const { kind } = message;
+  switch (kind) {
+    case "put":
+      return { ...ask(kind, encodePutRequest, message.request), rpc: kind };
+    case "range":
+      return { ...ask(kind, encodeRangeRequest, message.request), rpc: kind };
+    case "deleteRange":
+      return { ...ask(kind, encodeDeleteRangeRequest, message.request), rpc: kind };
+    default:
+      return { ...ask(kind, encodeTxnRequest, message.request), rpc: kind };
+  }
+}
+
+/** @returns undefined if the request had no effect. @throws Error for an unexpected response. */
+export function heard({ rpc, text }: ReturnType<typeof requestOf>, reply: Reply): Outcome | undefined {
+  if (reply.type === "answered") return outcomeOf(rpc, reply.message);
+  if (reply.type === "refused") throw new Error(`${text} was refused with ${reply.code}: ${reply.text}`);
+  return reply.type === "notDone" ? undefined : { type: "unknown" };
+}

@@ -1,0 +1,102 @@
+/** Clients of a cluster under faults. Each sends requests to changing members and records the outcomes. */
+import { type Random, seededRandom } from "#test/stress/torture/random.ts";
+import { anyCall, isRead } from "#test/linearizability/v3/calls.ts";
+import type { Operation } from "#test/linearizability/v3/check.ts";
+import { type Denial, GUARDED, GUEST, WRITER } from "#test/linearizability/v3/grants.ts";
+import type { Call } from "#test/linearizability/v3/keyspace.ts";
+import { pause } from "../node-faults/pause.ts";
+import { askAs, heard, requestOf } from "./calls.ts";
+import type { AnyMember } from "./members.ts";
+
+/** The longest pause between a client's calls. */
+const THINK_MS = 12;
+const GUEST_THINKS_MS = 100;
+const NOT_FOUND = 5;
+const PERMISSION_DENIED = 7;
+
+/** All clients run in one process, so the order of calls and returns is exact. */
+export class History {
+  readonly operations: Operation[] = [];
+  /** The guest's denied requests. */
+  readonly denials: Denial[] = [];
+  #clock = 0;
+
+  tick(): number {
+    return this.#clock++;
+  }
+}
+
+interface CallOptions {
+  /** The member may serve a read from its local state. */
+  readonly mayBeSerializable?: boolean;
+  /** The lease for puts. */
+  readonly lease?: bigint;
+  readonly user?: string;
+}
+
+export class Client {
+  readonly #name: string;
+  readonly #members: AnyMember;
+  readonly #history: History;
+  readonly #random: Random;
+  /** The last observed state of each key. */
+  readonly #seen = new Map<string, number>();
+  #numbers = 0;
+
+  constructor(name: string, members: AnyMember, history: History, seed: number) {
+    this.#name = name;
+    this.#members = members;
+    this.#history = history;
+    this.#random = seededRandom(seed);
+  }
+
+  async run(signal: AbortSignal): Promise<void> {
+    while (!signal.aborted) {
+      await this.call(anyCall(this.#random, this.#seen, this.#nextValue()), {
+        mayBeSerializable: this.#random.chance(0.2),
+      });
+      await pause(this.#random.below(THINK_MS));
+    }
+  }
+
+  /** Writes as the guest, whether or not that is currently permitted. */
+  async visit(signal: AbortSignal): Promise<void> {
+    while (!signal.aborted) {
+      const put = { type: "put", key: `${GUARDED}a`, value: this.#nextValue() } as const;
+      await this.call({ conditions: [], success: [put], failure: [] }, { user: GUEST });
+      await pause(this.#random.below(GUEST_THINKS_MS));
+    }
+  }
+
+  #nextValue(): string {
+    return `${this.#name}-${this.#numbers++}`;
+  }
+
+  /** @returns the call's revision, or undefined if it had no effect or an unknown outcome. */
+  async call(
+    call: Call,
+    { mayBeSerializable = false, lease = 0n, user = WRITER }: CallOptions = {},
+  ): Promise<number | undefined> {
+    const isSerializable = isRead(call) && mayBeSerializable;
+    const called = this.#history.tick();
+    const request = requestOf(call, isSerializable, lease);
+    const member = this.#members.any(this.#random);
+    const reply = await askAs(member, user, request);
+    if (user === GUEST && reply.type === "refused" && reply.code === PERMISSION_DENIED) {
+      this.#history.denials.push({ called, returned: this.#history.tick() });
+      return undefined;
+    }
+    // The lease has ended before its key was put.
+    if (lease !== 0n && reply.type === "refused" && reply.code === NOT_FOUND) return undefined;
+    const outcome = heard(request, reply);
+    if (outcome === undefined || (outcome.type === "unknown" && isRead(call))) return undefined;
+    const returned = outcome.type === "unknown" ? Infinity : this.#history.tick();
+    const client = `${this.#name} at ${member.address}`;
+    this.#history.operations.push({ client, call, isSerializable, outcome, called, returned });
+    if (outcome.type === "unknown") return undefined;
+    for (const result of outcome.results)
+      if (result.type === "range")
+        for (const [key, { modRevision }] of result.found) this.#seen.set(key, modRevision);
+    return outcome.revision;
+  }
+}

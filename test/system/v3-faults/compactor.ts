@@ -1,0 +1,47 @@
+/** Compacts the history under active watches, but keeps the revisions that the recorder has not received yet. */
+import { encodeCompactionRequest, newCompactionRequest } from "#wire/proto/gen/rpc.ts";
+import { type Random, seededRandom } from "#test/stress/torture/random.ts";
+import { ROOT } from "#test/linearizability/v3/grants.ts";
+import { pause } from "../node-faults/pause.ts";
+import { ask } from "#test/interop/v3/differential/rpcs.ts";
+import { askAs } from "./calls.ts";
+import type { AnyMember } from "./members.ts";
+import type { Watcher } from "./watcher.ts";
+
+/** The longest pause between compactions. */
+const PAUSE_MS = 800;
+
+export class Compactor {
+  /** An upper bound on the compacted revision. */
+  last = 0;
+  readonly #members: AnyMember;
+  readonly #recorder: Watcher;
+  readonly #random: Random;
+  readonly #hasEtcd: boolean;
+
+  /**
+   * @param recorder The watcher that must not miss any event.
+   * @param hasEtcd Whether some members are etcd. Version 3.4 loses deletions at the exact revision of a compaction,
+   *   yet accepts a watch from there.
+   */
+  constructor(members: AnyMember, recorder: Watcher, seed: number, hasEtcd: boolean) {
+    this.#members = members;
+    this.#recorder = recorder;
+    this.#random = seededRandom(seed);
+    this.#hasEtcd = hasEtcd;
+  }
+
+  async run(signal: AbortSignal): Promise<void> {
+    while (!signal.aborted) {
+      await pause(this.#random.below(PAUSE_MS), signal);
+      const news = this.#recorder.told - this.last;
+      if (news <= 0) continue;
+      const revision = this.last + 1 + this.#random.below(news);
+      if (this.#hasEtcd && this.#recorder.sawDeletion(revision)) continue;
+      this.last = revision;
+      const request = ask("compact", encodeCompactionRequest, newCompactionRequest({ revision }));
+      // A lagging member may not have the revision yet. The next compaction covers it.
+      await askAs(this.#members.any(this.#random), ROOT, request);
+    }
+  }
+}

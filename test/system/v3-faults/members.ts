@@ -1,0 +1,42 @@
+/** Connections to the current members of a changing cluster. */
+import type { Random } from "#test/stress/torture/random.ts";
+import type { ClusterMember } from "#test/support/lab/cluster.ts";
+import { Server } from "#test/interop/v3/differential/server.ts";
+
+export interface AnyMember {
+  any(random: Random): Server;
+}
+
+export interface MemberList {
+  readonly members: readonly Pick<ClusterMember, "clientUrl" | "kind">[];
+}
+
+export class Members implements AnyMember {
+  readonly #cluster: MemberList;
+  readonly #servers = new Map<string, Server>();
+
+  constructor(cluster: MemberList) {
+    this.#cluster = cluster;
+  }
+
+  get all(): readonly Server[] {
+    return this.#cluster.members.map(({ clientUrl }) => this.#serverOf(clientUrl));
+  }
+
+  any(random: Random): Server {
+    const { all } = this;
+    const one = all[random.below(all.length)];
+    if (one === undefined) throw new Error("an empty cluster");
+    return one;
+  }
+
+  close(): void {
+    for (const server of this.#servers.values()) server.close();
+  }
+
+  #serverOf(url: string): Server {
+    const known = this.#servers.get(url) ?? new Server(new URL(url).host);
+    this.#servers.set(url, known);
+    return known;
+  }
+}

@@ -1,0 +1,84 @@
+/**
+ * The scenario for a mixed cluster. Each kind leads in turn, while a member of another kind lags until it needs a
+ * snapshot. All members restart from disk, and any may be replaced by one of any kind.
+ */
+import { ROOT } from "#test/linearizability/v3/grants.ts";
+import type { EtcdBinaries } from "#test/support/lab/binaries.ts";
+import type { Cluster, ClusterMember } from "#test/support/lab/cluster.ts";
+import { etcdctl, etcdctlOnce } from "#test/support/lab/etcd.ts";
+import { doneOnce, eventually } from "#test/support/lab/eventually.ts";
+import type { Lab } from "#test/support/lab/lab.ts";
+import { catchUpEntries, SNAPSHOT_COUNT } from "./flags.ts";
+
+/** Matches the log line of every kind of member. */
+export const APPLIED_SNAPSHOT: RegExp = /applied snapshot|finished applying incoming snapshot/;
+
+export async function shareLife(lab: Lab, cluster: Cluster, kinds: readonly EtcdBinaries[]): Promise<void> {
+  for (const leading of kinds)
+    for (const lagging of kinds.filter((kind) => kind !== leading)) {
+      let isSent = false;
+      // On a busy machine, a member that retains more entries may have become the leader.
+      while (!isSent) {
+        const leader = await letLead(lab, cluster, leading);
+        isSent = await oversleep(cluster, oneOf(cluster, lagging, leader), leading);
+      }
+    }
+  await Promise.all(cluster.members.map(async (member) => cluster.restart(member)));
+}
+
+/**
+ * Adds a learner, promotes it once it has caught up, and removes the old member. This uses the v3 API, because the v2
+ * API cannot change members while v3 auth is enabled.
+ */
+export async function replace(
+  lab: Lab,
+  cluster: Cluster,
+  leaving: ClusterMember,
+  by: EtcdBinaries,
+): Promise<void> {
+  const change = async (...args: readonly string[]): Promise<string> => {
+    // Use the leader directly. With auth enabled, an etcd leader rejects a user's request that another member forwards.
+    const { clientUrl } = await cluster.leader();
+    return etcdctlOnce(lab, by, [clientUrl], "3", `--user=${ROOT}:${ROOT}`, "member", ...args);
+  };
+  const { id } = await cluster.add(by, (peerUrl) =>
+    doneOnce("a learner is added", /Peer URLs already exists/, () =>
+      change("add", "learner", "--learner", `--peer-urls=${peerUrl}`),
+    ),
+  );
+  await doneOnce("the learner is promoted", /can only promote a learner member$/m, () =>
+    change("promote", id),
+  );
+  const code = await cluster.remove(leaving, () =>
+    doneOnce("a member is removed", /member not found/i, () => change("remove", leaving.id)),
+  );
+  if (code !== 0) throw new Error(`${leaving.name} was removed, and ended with ${code}`);
+}
+
+/**
+ * Keeps a member down while the others write more than this kind of leader retains. @returns whether it got a snapshot.
+ */
+async function oversleep(cluster: Cluster, member: ClusterMember, leading: EtcdBinaries): Promise<boolean> {
+  await member.program.stop("SIGKILL");
+  await cluster.fill(cluster.running, catchUpEntries(leading) + 2 * SNAPSHOT_COUNT, member.name);
+  await cluster.restart(member);
+  await cluster.agreedTree();
+  return APPLIED_SNAPSHOT.test(member.program.output);
+}
+
+/** Makes a member of this kind lead. */
+async function letLead(lab: Lab, cluster: Cluster, kind: EtcdBinaries): Promise<ClusterMember> {
+  return eventually(`one of ${kind.version} leads`, async () => {
+    const leader = await cluster.leader();
+    if (leader.kind === kind) return leader;
+    const asRoot = ["3", `--user=${ROOT}:${ROOT}`] as const;
+    await etcdctl(lab, leader.kind, [leader.clientUrl], ...asRoot, "move-leader", oneOf(cluster, kind).id);
+    return undefined;
+  });
+}
+
+function oneOf(cluster: Cluster, kind: EtcdBinaries, but?: ClusterMember): ClusterMember {
+  const found = cluster.ofKind(kind).find((member) => member !== but);
+  if (found === undefined) throw new Error(`no member of ${kind.version}`);
+  return found;
+}

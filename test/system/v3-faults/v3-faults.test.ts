@@ -1,0 +1,68 @@
+/**
+ * Kills, pauses and partitions members and fills their disks under v3 load: keys, transactions, leases, watches,
+ * compactions and permission changes. The history must be linearizable, and all members must end up equal. `npm run
+ * soak -- --api v3` runs this for longer, and `v3-mixed.test.ts` covers replacing members.
+ */
+import { expect, test } from "vitest";
+import { seededRandom } from "#test/stress/torture/random.ts";
+import { Faults } from "../node-faults/faults.ts";
+import { both, etcd35, quorateNode } from "#test/support/lab/binaries.ts";
+import { Cluster } from "#test/support/lab/cluster.ts";
+import { openLab } from "#test/support/lab/lab.ts";
+import { openSmallDisk, smallDisks } from "#test/support/lab/small-disk.ts";
+import { flagsOf } from "./flags.ts";
+import { type FaultReport, OPERATIONS_MIN, runV3Faults } from "./run.ts";
+
+const SECONDS = 12;
+
+async function underFaults(cluster: Cluster, seed: number): Promise<FaultReport> {
+  const faults = new Faults(cluster, seededRandom(seed));
+  return runV3Faults(cluster, { seed, clients: 6 }, () => faults.run(AbortSignal.timeout(SECONDS * 1000)));
+}
+
+test.concurrent("three nodes of quorate under faults", async (context) => {
+  const [lab, node] = openLab(context, quorateNode);
+  const { operations } = await underFaults(
+    await Cluster.found(lab, [node, node, node], { flags: flagsOf }),
+    1,
+  );
+  expect(operations).toBeGreaterThanOrEqual(OPERATIONS_MIN);
+});
+
+test.concurrent("two nodes of quorate and an etcd under faults", async (context) => {
+  const [lab, [etcd, node]] = openLab(context, both(etcd35, quorateNode));
+  const { operations } = await underFaults(
+    await Cluster.found(lab, [node, node, etcd], { flags: flagsOf }),
+    2,
+  );
+  expect(operations).toBeGreaterThanOrEqual(OPERATIONS_MIN);
+});
+
+test.concurrent("a node of its own that is killed again and again", async (context) => {
+  const [lab, node] = openLab(context, quorateNode);
+  const cluster = await Cluster.found(lab, [node], { flags: flagsOf });
+  const { operations } = await runV3Faults(cluster, { seed: 3, clients: 3 }, async () => {
+    for (const member of [...cluster.members, ...cluster.members, ...cluster.members])
+      await cluster.restart(member);
+  });
+  expect(operations).toBeGreaterThanOrEqual(OPERATIONS_MIN);
+});
+
+test.concurrent("a node whose disk is full stops and says why; the others go on, and it catches up when there is room", async (context) => {
+  const [lab, [node]] = openLab(context, both(quorateNode, smallDisks));
+  // The first log segment preallocates 64 MB, so it is a snapshot or the database that runs out of space.
+  const disk = await openSmallDisk(lab, "90m");
+  const cluster = await Cluster.found(lab, [node, node, node], { flags: flagsOf, disk });
+  await runV3Faults(cluster, { seed: 4, clients: 3 }, async () => {
+    const [full, ...others] = cluster.members;
+    if (full === undefined) throw new Error("an empty cluster");
+    await disk.fill();
+    await cluster.fill(others, 500, "without-room");
+    expect(await full.program.ends()).toMatchObject({ code: 1 });
+    expect(full.program.output).toMatch(/no space left on device|ENOSPC|the disk is full/);
+    await cluster.fill(others, 500, "without-it");
+    await disk.empty();
+    await cluster.restart(full);
+    expect(await cluster.agreedTree()).toContain("without-it-499");
+  });
+});
