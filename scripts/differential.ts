@@ -7,14 +7,6 @@
 import { UsageError } from "#lib/errors.ts";
 import { describeFlags, integer, text } from "#lib/flags/flags.ts";
 import { parseFlags } from "#lib/flags/parse.ts";
-import {
-  type EtcdBinaries,
-  etcd34,
-  etcd35,
-  type Found,
-  quorateNode,
-} from "#test/support/lab/binaries.ts";
-import { Lab } from "#test/support/lab/lab.ts";
 import { ETCD_35, QUORATE } from "#test/interop/v2/differential/known.ts";
 import { DifferenceError, type Known } from "#test/interop/v2/differential/lockstep.ts";
 import { type RunOptions, runDifferential } from "#test/interop/v2/differential/run.ts";
@@ -25,6 +17,8 @@ import {
   DifferenceError as V3DifferenceError,
 } from "#test/interop/v3/differential/run.ts";
 import { openPair } from "#test/interop/v3/differential/servers.ts";
+import { type EtcdBinaries, etcd34, etcd35, type Found, quorateNode } from "#test/support/lab/binaries.ts";
+import { Lab } from "#test/support/lab/lab.ts";
 import { runMain } from "./run-main.ts";
 
 const SUBJECTS: Readonly<Record<string, readonly [binaries: Found<EtcdBinaries>, known: readonly Known[]]>> =

@@ -6,11 +6,11 @@ import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { chromium } from "playwright-core";
-import { startService } from "#test/system/browser/support/service.ts";
 import { findProgram, quorateNode } from "#test/support/lab/binaries.ts";
 import { allReady, type Member, startMember } from "#test/support/lab/etcd.ts";
 import { Lab } from "#test/support/lab/lab.ts";
 import { freePort } from "#test/support/ports.ts";
+import { startService } from "#test/system/browser/support/service.ts";
 
 const [folder] = process.argv.slice(2);
 

@@ -9,19 +9,13 @@ import { UsageError } from "#lib/errors.ts";
 import { choice, describeFlags, integer, list, text } from "#lib/flags/flags.ts";
 import { parseFlags } from "#lib/flags/parse.ts";
 import { seededRandom } from "#test/stress/torture/random.ts";
+import { type EtcdBinaries, etcd34, etcd35, type Found, quorateNode } from "#test/support/lab/binaries.ts";
+import { Cluster } from "#test/support/lab/cluster.ts";
+import { Lab } from "#test/support/lab/lab.ts";
 import { Faults } from "#test/system/node-faults/faults.ts";
 import { type FaultReport, runFaults } from "#test/system/node-faults/run.ts";
 import { launchRegistryFaults, registryFaultsNeed } from "#test/system/registry-faults/launch.ts";
 import { soakReplacement } from "#test/system/replacement/soak.ts";
-import {
-  type EtcdBinaries,
-  etcd34,
-  etcd35,
-  type Found,
-  quorateNode,
-} from "#test/support/lab/binaries.ts";
-import { Cluster } from "#test/support/lab/cluster.ts";
-import { Lab } from "#test/support/lab/lab.ts";
 import { flagsOf } from "#test/system/v3-faults/flags.ts";
 import { runV3Faults } from "#test/system/v3-faults/run.ts";
 import { replace, shareLife } from "#test/system/v3-faults/shared-life.ts";

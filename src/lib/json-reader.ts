@@ -2,8 +2,9 @@
  * A pull parser for JSON bytes. It handles documents that are too big for one string, too deep for recursion, or hold
  * integers beyond 2^53. Pure.
  */
-import { RefusedError } from "./errors.ts";
+
 import { utf8Decode } from "./bytes/utf8.ts";
+import { RefusedError } from "./errors.ts";
 
 const ESCAPES: Readonly<Record<string, string>> = {
   '"': '"',

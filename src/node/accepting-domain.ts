@@ -3,8 +3,9 @@
  * expects the domain, so existing certificates may name nothing else.
  * Source: etcd `server/embed/config.go` (PeerURLsMapAndToken).
  */
-import type { NodeConfig } from "./config/node-config.ts";
+
 import type { ClientTls } from "#wire/pki/tls.ts";
+import type { NodeConfig } from "./config/node-config.ts";
 
 type PeerOptions = ReturnType<ClientTls["options"]>;
 

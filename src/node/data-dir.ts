@@ -5,8 +5,8 @@
 import { readdirSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { EnvironmentError, messageOf } from "#lib/errors.ts";
-import type { Logger } from "#lib/log/logger.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
+import type { Logger } from "#lib/log/logger.ts";
 
 export type DataDirKind = "empty" | "member" | "proxy";
 

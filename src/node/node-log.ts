@@ -2,8 +2,14 @@
 import { openSync, writeSync } from "node:fs";
 import { dirname } from "node:path";
 import { EnvironmentError, messageOf } from "#lib/errors.ts";
-import { consoleLine, createLogger, LOG_THRESHOLDS, type Logger, type LogThreshold } from "#lib/log/logger.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
+import {
+  consoleLine,
+  createLogger,
+  LOG_THRESHOLDS,
+  type Logger,
+  type LogThreshold,
+} from "#lib/log/logger.ts";
 import type { NodeConfig } from "./config/node-config.ts";
 
 export class NodeLog {

@@ -3,10 +3,17 @@
  * Source: etcd `server/embed/etcd.go` (StartEtcd, Close), `serve.go`.
  */
 
+import { KEYSPACE_LIMITS, SlowClientBudget } from "#lib/limits/slow-client-budget.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { Registry } from "#lib/prom-client.ts";
-import { KEYSPACE_LIMITS, SlowClientBudget } from "#lib/limits/slow-client-budget.ts";
 import { VERSION } from "#lib/version.ts";
+import type { ConnectTls } from "#wire/client/dial.ts";
+import { systemResolver } from "#wire/client/resolver.ts";
+import { GrpcServer } from "#wire/grpc/server.ts";
+import type { TlsSide } from "#wire/pki/tls.ts";
+import { formatId } from "#wire/proto/member-id.ts";
+import type { Listener } from "#wire/server/listener.ts";
+import { acceptingDomain } from "./accepting-domain.ts";
 import { LazyUi } from "./api/ui/lazy-ui.ts";
 import { V2Api } from "./api/v2/api.ts";
 import { createV3Api, GRPC_OVERHEAD_BYTES, type V3Api } from "./api/v3/api.ts";
@@ -14,9 +21,11 @@ import { Gateway } from "./api/v3/gateway/gateway.ts";
 import { type Bootstrap, bootstrap } from "./bootstrap/bootstrap.ts";
 import type { ClusterClient } from "./bootstrap/cluster-client.ts";
 import type { NodeConfig } from "./config/node-config.ts";
+import { HeldConnections } from "./held-connections.ts";
+import { HeldRequests } from "./held-requests.ts";
+import { hasMemberData } from "./member/data/has-member-data.ts";
 import type { StopReason } from "./member/engine.ts";
 import { registerFeatureMetrics } from "./member/feature-metrics.ts";
-import { hasMemberData } from "./member/data/has-member-data.ts";
 import {
   openClientListeners,
   openMetricsListeners,
@@ -27,19 +36,10 @@ import { createNodeMetrics } from "./member/node-metrics.ts";
 import { isEmpty, openTlsSide } from "./member/node-tls.ts";
 import { type RunningNode, startNode } from "./member/start.ts";
 import { versionRange } from "./membership/presented-version.ts";
+import type { NodeLog } from "./node-log.ts";
 import { getDowngradeEnabled, getMembers, getVersion } from "./peer/cluster-http.ts";
 import { type AuthTokens, openAuthTokens } from "./state/auth/auth-tokens.ts";
 import { loadSqlite } from "./storage/backend/sqlite-file.ts";
-import { GrpcServer } from "#wire/grpc/server.ts";
-import type { ConnectTls } from "#wire/client/dial.ts";
-import type { Listener } from "#wire/server/listener.ts";
-import { systemResolver } from "#wire/client/resolver.ts";
-import type { TlsSide } from "#wire/pki/tls.ts";
-import { formatId } from "#wire/proto/member-id.ts";
-import { acceptingDomain } from "./accepting-domain.ts";
-import { HeldConnections } from "./held-connections.ts";
-import { HeldRequests } from "./held-requests.ts";
-import type { NodeLog } from "./node-log.ts";
 
 /** The time that client requests in flight get to finish at shutdown. */
 const CLIENTS_DEADLINE_MS = 5000;

@@ -4,8 +4,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { startServing } from "#cli/commands/serve.ts";
-import type { Token } from "#discovery/rules/cluster.ts";
 import { readServeOptions } from "#discovery/config/serve-flags.ts";
+import type { Token } from "#discovery/rules/cluster.ts";
 import { tokenHash } from "#discovery/rules/token-hash.ts";
 import { createLogger } from "#lib/log/logger.ts";
 

@@ -1,8 +1,8 @@
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
+import { utf8Encode } from "#lib/bytes/utf8.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { JsonReader } from "#lib/json-reader.ts";
-import { utf8Encode } from "#lib/bytes/utf8.ts";
 import { codePoint } from "../support/code-point.ts";
 
 const readerOf = (text: string): JsonReader => new JsonReader(utf8Encode(text));

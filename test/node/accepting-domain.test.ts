@@ -1,7 +1,7 @@
 import type { PeerCertificate } from "node:tls";
 import { expect, test } from "vitest";
-import { acceptingDomain } from "#node/accepting-domain.ts";
 import { createLogger } from "#lib/log/logger.ts";
+import { acceptingDomain } from "#node/accepting-domain.ts";
 import { readNodeConfig } from "#node/config/read-node-config.ts";
 
 /** A certificate for these names, as far as the check is concerned. */

@@ -2,9 +2,9 @@ import { chmodSync, existsSync, mkdirSync, mkdtempSync, statSync, writeFileSync 
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { openDataDir } from "#node/data-dir.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { createLogger } from "#lib/log/logger.ts";
+import { openDataDir } from "#node/data-dir.ts";
 
 function setUp(...folders: readonly string[]) {
   const dataDir = join(mkdtempSync(join(tmpdir(), "data-")), "a/data");

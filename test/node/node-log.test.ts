@@ -2,8 +2,8 @@ import { mkdtempSync, readFileSync, statSync, truncateSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, expect, test, vi } from "vitest";
-import { NodeLog } from "#node/node-log.ts";
 import { EnvironmentError } from "#lib/errors.ts";
+import { NodeLog } from "#node/node-log.ts";
 import { nodeConfig } from "../support/node-config.ts";
 
 afterEach(() => vi.restoreAllMocks());

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import { logStartFailure } from "#node/start-failure.ts";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { createLogger } from "#lib/log/logger.ts";
 import { readNodeConfig } from "#node/config/read-node-config.ts";
+import { logStartFailure } from "#node/start-failure.ts";
 
 function tell(error: Error, ...argv: string[]): readonly string[] {
   const command = readNodeConfig(argv, {}, createLogger("fatal"), () => undefined);

@@ -8,11 +8,7 @@ import {
   confChangeV2,
   LEAVE_JOINT,
 } from "#raft/conf.ts";
-import {
-  decodeConfChangeV1,
-  decodeConfChangeV2,
-  encodeConfChange,
-} from "#raft/conf-codec.ts";
+import { decodeConfChangeV1, decodeConfChangeV2, encodeConfChange } from "#raft/conf-codec.ts";
 
 const hex = (data: Uint8Array): string => Buffer.from(data).toString("hex");
 const bytes = (text: string): Uint8Array => new Uint8Array(Buffer.from(text.replaceAll(" ", ""), "hex"));

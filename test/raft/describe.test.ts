@@ -2,14 +2,7 @@ import { describe, expect, test } from "vitest";
 import { confChangeV1, confChangeV2 } from "#raft/conf.ts";
 import { confChangeProposal } from "#raft/conf-entry.ts";
 import { hex } from "#raft/describe.ts";
-import {
-  APPEND_THREAD,
-  APPLY_THREAD,
-  EntryType,
-  MessageType,
-  message,
-  proposal,
-} from "#raft/message.ts";
+import { APPEND_THREAD, APPLY_THREAD, EntryType, MessageType, message, proposal } from "#raft/message.ts";
 import { bytes, Member } from "./support/members.ts";
 import { describeEntry, describeHardState, describeMessage, describeReady } from "./support/script-text.ts";
 

@@ -1,10 +1,5 @@
 import { describe, expect, test } from "vitest";
-import {
-  type ConfChangeSingle,
-  type ConfChangeTransition,
-  confChangeV1,
-  confChangeV2,
-} from "#raft/conf.ts";
+import { type ConfChangeSingle, type ConfChangeTransition, confChangeV1, confChangeV2 } from "#raft/conf.ts";
 import { EntryType, MessageType, NO_BYTES, proposal } from "#raft/message.ts";
 import { bytes, FIVE, Group, Member, THREE } from "./support/members.ts";
 

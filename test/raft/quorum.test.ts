@@ -1,12 +1,6 @@
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import {
-  jointCommitted,
-  jointVote,
-  majorityCommitted,
-  majorityVote,
-  type VoteResult,
-} from "#raft/quorum.ts";
+import { jointCommitted, jointVote, majorityCommitted, majorityVote, type VoteResult } from "#raft/quorum.ts";
 import { quorumEnvironment } from "./support/quorum-environment.ts";
 import { testScripts } from "./support/script-tests.ts";
 

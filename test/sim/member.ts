@@ -6,13 +6,7 @@ import { must } from "#lib/assert.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { describeConfChange, describeConfig, EMPTY_CONF_STATE } from "#raft/conf.ts";
 import { confChangeIn } from "#raft/conf-entry.ts";
-import {
-  APPEND_THREAD,
-  type Entry,
-  isLocalThread,
-  type Message,
-  type NodeId,
-} from "#raft/message.ts";
+import { APPEND_THREAD, type Entry, isLocalThread, type Message, type NodeId } from "#raft/message.ts";
 import type { Raft } from "#raft/raft.ts";
 import { SILENT } from "#raft/raft-logger.ts";
 import { RawNode } from "#raft/raw-node.ts";

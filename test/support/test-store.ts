@@ -4,9 +4,9 @@
  */
 import { join } from "node:path";
 import { setImmediate as nextTurn } from "node:timers/promises";
+import { RETRY_MS, type Timers } from "#discovery/registry/etcd/timers.ts";
 import type { Registry } from "#discovery/registry/registry.ts";
 import type { Store } from "#discovery/registry/store.ts";
-import { RETRY_MS, type Timers } from "#discovery/registry/etcd/timers.ts";
 import type { Keyspace } from "#wire/etcd/keyspace.ts";
 
 const ENDPOINT = process.env["TEST_STORE_ENDPOINT"] ?? "";

@@ -2,7 +2,6 @@
 import { existsSync, readlinkSync, realpathSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { freePort } from "../support/ports.ts";
 import { both, type EtcdBinaries, etcd34, etcd35 } from "../support/lab/binaries.ts";
 import { makeAuthority } from "../support/lab/certificates.ts";
 import {
@@ -20,6 +19,7 @@ import { openLab } from "../support/lab/lab.ts";
 import { namespaces } from "../support/lab/namespace.ts";
 import { Quorate } from "../support/lab/quorate.ts";
 import { shared } from "../support/lab/shared.ts";
+import { freePort } from "../support/ports.ts";
 
 const QUORATE = join(import.meta.dirname, "../../bin/quorate");
 const REPORTED = /reported the members/;

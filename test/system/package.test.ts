@@ -4,10 +4,10 @@
 import { existsSync, globSync, mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { freePort } from "../support/ports.ts";
 import { type Found, findProgram } from "../support/lab/binaries.ts";
 import { READY } from "../support/lab/etcd.ts";
 import { openLab } from "../support/lab/lab.ts";
+import { freePort } from "../support/ports.ts";
 
 const ROOT = join(import.meta.dirname, "../..");
 /** The oldest supported Node version and the next LTS. npm has packages of both for every system. */

@@ -5,7 +5,6 @@
 import { readdirSync, readFileSync, readlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { screenOf } from "../support/screen.ts";
 import { etcd34, type Found, findProgram } from "../support/lab/binaries.ts";
 import { eventually } from "../support/lab/eventually.ts";
 import { type Lab, openLab, type Place } from "../support/lab/lab.ts";
@@ -13,6 +12,7 @@ import { namespaces, openNamespace } from "../support/lab/namespace.ts";
 import type { Program } from "../support/lab/program.ts";
 import { Shell } from "../support/lab/shell.ts";
 import { TERMINAL_PAGE, typedIn } from "../support/lab/typed.ts";
+import { screenOf } from "../support/screen.ts";
 
 const ROOT = join(import.meta.dirname, "../..");
 const QUORATE = join(ROOT, "bin/quorate");

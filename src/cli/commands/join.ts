@@ -3,19 +3,19 @@ import { accessSync, constants, readdirSync, rmdirSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { UsageError } from "#lib/errors.ts";
 import { filesEnding } from "#lib/files/files-ending.ts";
-import { createLogger } from "#lib/log/logger.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
+import { createLogger } from "#lib/log/logger.ts";
 import { removeRegistrationMark } from "#node/bootstrap/registration-mark.ts";
 import type { NodeConfig } from "#node/config/node-config.ts";
-import { finishJoin, Joiner, type JoinerOptions } from "#node/replace/joiner.ts";
+import { forgetProxy, inaccessible } from "#node/data-dir.ts";
 import { dataPaths } from "#node/member/data/data-paths.ts";
 import { hasMemberData } from "#node/member/data/has-member-data.ts";
+import { finishJoin, Joiner, type JoinerOptions } from "#node/replace/joiner.ts";
 import { EtcdCommand } from "#tools/join/etcd-command.ts";
 import { JOIN_FLAGS, type JoinValues, joiningConfig } from "#tools/join/join-flags.ts";
 import { findProgram, runEtcd, runIfSideProcess, type SideTask } from "#tools/join/run-etcd.ts";
 import { founderKey } from "#wire/report/founder-key.ts";
 import { type Command, defineCommand, EXIT_FULL, printNote } from "../support/command.ts";
-import { forgetProxy, inaccessible } from "#node/data-dir.ts";
 import { endBySignal } from "../support/stop-signal.ts";
 
 const HELP = `quorate join: run etcd, and replace a dead member if this machine is new

@@ -13,14 +13,14 @@ import { type BootstrapTools, proxyPeerUrls } from "#node/bootstrap/bootstrap.ts
 import { NAME_SERVER_FLAGS, useNameServers } from "#node/config/name-servers.ts";
 import type { NodeConfig } from "#node/config/node-config.ts";
 import { describeNodeFlags, readNodeConfig } from "#node/config/read-node-config.ts";
-import type { StopReason } from "#node/member/engine.ts";
-import { systemResolver } from "#wire/client/resolver.ts";
-import { ETCD_VERSION } from "#wire/proto/etcd-version.ts";
-import { type Command, EXIT_FULL } from "../support/command.ts";
 import { forgetProxy, openDataDir } from "#node/data-dir.ts";
+import type { StopReason } from "#node/member/engine.ts";
 import { NodeLog } from "#node/node-log.ts";
 import { startMember } from "#node/start.ts";
 import { logStartFailure } from "#node/start-failure.ts";
+import { systemResolver } from "#wire/client/resolver.ts";
+import { ETCD_VERSION } from "#wire/proto/etcd-version.ts";
+import { type Command, EXIT_FULL } from "../support/command.ts";
 import { endBySignal, logSignal, stopSignal } from "../support/stop-signal.ts";
 import { surviveExceptions } from "../support/survive-exceptions.ts";
 import { SystemdNotifier } from "../support/systemd-notify.ts";

@@ -1,7 +1,12 @@
 /** `quorate serve`: starts the discovery service's registry, DNS and HTTP, and stops them in order. */
 
 import { Access } from "#discovery/access/access.ts";
-import type { Discovery } from "#discovery/service/discovery-port.ts";
+import {
+  describeServeFlags,
+  readServeOptions,
+  SERVE_FLAGS,
+  type ServeOptions,
+} from "#discovery/config/serve-flags.ts";
 import { DnsServer } from "#discovery/dns/server.ts";
 import { createAccessLog } from "#discovery/http/access-log.ts";
 import { createApp } from "#discovery/http/app.ts";
@@ -11,20 +16,15 @@ import { HttpMetrics } from "#discovery/http/metrics.ts";
 import { OpenPolls } from "#discovery/http/open-polls.ts";
 import { PublicUrls } from "#discovery/http/public-url.ts";
 import { HttpServer } from "#discovery/http/server.ts";
-import {
-  describeServeFlags,
-  readServeOptions,
-  SERVE_FLAGS,
-  type ServeOptions,
-} from "#discovery/config/serve-flags.ts";
-import { createDiscovery } from "#discovery/service/service.ts";
 import { type OpenedStore, openStore } from "#discovery/registry/open-store.ts";
+import type { Discovery } from "#discovery/service/discovery-port.ts";
+import { createDiscovery } from "#discovery/service/service.ts";
 import { createV3Service } from "#discovery/v3/service.ts";
-import { batchedWrite } from "#lib/log/batched-write.ts";
 import { saveCodeCache } from "#lib/code-cache.ts";
 import { joinHostPort } from "#lib/host-port.ts";
-import { createLogger, type Logger } from "#lib/log/logger.ts";
 import { DISCOVERY_LIMITS, SlowClientBudget } from "#lib/limits/slow-client-budget.ts";
+import { batchedWrite } from "#lib/log/batched-write.ts";
+import { createLogger, type Logger } from "#lib/log/logger.ts";
 import { VERSION } from "#lib/version.ts";
 import { openServerTls } from "#wire/pki/server-tls.ts";
 import type { ServerTls } from "#wire/pki/tls.ts";

@@ -3,10 +3,11 @@ import { existsSync } from "node:fs";
 import { delimiter, join, relative, resolve } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { UsageError } from "#lib/errors.ts";
+import { PACKAGE_FOLDER } from "#lib/files/package-folder.ts";
 import { boolean, formerly, integer, text } from "#lib/flags/flags.ts";
 import type { Environment } from "#lib/flags/parse.ts";
-import { PACKAGE_FOLDER } from "#lib/files/package-folder.ts";
 import { plural } from "#lib/plural.ts";
+import { LiveLines } from "#lib/terminal/live-lines.ts";
 import { describeChanges } from "#tools/up/changes.ts";
 import {
   CONTROL_ACTIONS,
@@ -22,7 +23,6 @@ import { foundersOf, type Plan } from "#tools/up/plan.ts";
 import type { ProcessStatus } from "#tools/up/process-state.ts";
 import { tableOf } from "#tools/up/table.ts";
 import { type Command, defineCommand } from "../support/command.ts";
-import { LiveLines } from "#lib/terminal/live-lines.ts";
 import { stopSignal } from "../support/stop-signal.ts";
 
 const DEFAULT_FOLDER = "./quorate-up";

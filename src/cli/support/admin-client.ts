@@ -1,9 +1,9 @@
 /** A client of the discovery service's admin API. */
 
-import { PAGE_TOKENS_MAX } from "#discovery/rules/admin-parameters.ts";
-import { isMintedToken } from "#discovery/rules/domain-name.ts";
 import { decodePath } from "#discovery/http/key-path.ts";
 import type { TokenDetails, TokenList, TokenSummary } from "#discovery/http/token-summary.ts";
+import { PAGE_TOKENS_MAX } from "#discovery/rules/admin-parameters.ts";
+import { isMintedToken } from "#discovery/rules/domain-name.ts";
 import { RefusedError, UsageError } from "#lib/errors.ts";
 import { parseJsonObject } from "#lib/json-object.ts";
 import { ZonedUrl } from "#wire/client/zoned-url.ts";

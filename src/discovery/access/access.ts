@@ -5,10 +5,10 @@ import { customAlphabet } from "nanoid";
 import type { Logger } from "#lib/log/logger.ts";
 import { isKey, publicKeyOf, REPORT_KEY_PATH } from "#wire/report/report-key.ts";
 import type { Cluster } from "../rules/cluster.ts";
-import { EventLog } from "../service/event-log.ts";
-import { digestOf, KeyFile } from "./key-file.ts";
 import { refuse } from "../rules/refusal.ts";
 import type { Caller, Reporter } from "../rules/requests.ts";
+import { EventLog } from "../service/event-log.ts";
+import { digestOf, KeyFile } from "./key-file.ts";
 
 export interface AccessOptions {
   /** Without this file, anybody may create tokens. */

@@ -4,9 +4,9 @@
  */
 import { createServer, type Server, type Socket } from "node:net";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { plainAddress } from "#lib/networks.ts";
 import { PerClientLimit } from "#lib/limits/per-client-limit.ts";
 import type { Meter, SlowClientBudget } from "#lib/limits/slow-client-budget.ts";
+import { plainAddress } from "#lib/networks.ts";
 import { LARGE_ANSWER_BYTES, Pacer } from "../access/pacer.ts";
 import { DnsFrameReader, frame } from "./framing.ts";
 import { HEADER_BYTES } from "./protocol.ts";

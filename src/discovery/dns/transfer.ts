@@ -4,8 +4,8 @@
  */
 import { assert } from "#lib/assert.ts";
 import type { Logger } from "#lib/log/logger.ts";
-import type { Networks } from "#lib/networks.ts";
 import { throttledLog } from "#lib/log/throttled-log.ts";
+import type { Networks } from "#lib/networks.ts";
 import { MessageWriter } from "./message.ts";
 import { CLASS, FLAG, MESSAGE_BYTES_MAX, OPCODE, OPT_BYTES, RCODE, TYPE } from "./protocol.ts";
 import { BROKEN, type Query, questionLabels, readQuery, skipName, uint16 } from "./query.ts";

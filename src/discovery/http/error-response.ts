@@ -1,8 +1,8 @@
 /** Turns handler errors into responses: etcd's JSON for token paths, and plain text elsewhere. */
 import { codeOf, RefusedError } from "#lib/errors.ts";
-import { logFailure } from "../service/log-failure.ts";
-import { RetryLaterError, TokenGoneError } from "../rules/refusal.ts";
 import { clientMessageOf } from "../registry/store.ts";
+import { RetryLaterError, TokenGoneError } from "../rules/refusal.ts";
+import { logFailure } from "../service/log-failure.ts";
 import { type HttpContext, readIndexes } from "./context.ts";
 import type { HttpServices } from "./services.ts";
 import { errorNameOf, plainError, statusOf, V2Refusal, v2Error } from "./v2-error.ts";

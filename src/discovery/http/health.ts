@@ -1,8 +1,9 @@
 /**
  * Checks for `/health` whether a registration could be stored. The check creates no token, and its result is cached.
  */
-import type { Discovery } from "../service/discovery-port.ts";
+
 import { clientMessageOf } from "../registry/store.ts";
+import type { Discovery } from "../service/discovery-port.ts";
 
 const CACHE_MS = 1000;
 

@@ -5,8 +5,8 @@
  * creation, reports and an address that has registered thousands of members (`../registration-limit.ts`, `../write-limit.ts`).
  */
 import { RateLimiterMemory, type RateLimiterRes } from "rate-limiter-flexible";
-import type { Logger } from "#lib/log/logger.ts";
 import { clientKey } from "#lib/limits/per-client-limit.ts";
+import type { Logger } from "#lib/log/logger.ts";
 import { throttledLog } from "#lib/log/throttled-log.ts";
 import type { HttpMetrics } from "./metrics.ts";
 

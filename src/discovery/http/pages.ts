@@ -1,8 +1,8 @@
 /** The small endpoints: health, metrics, version, robots.txt, static files and the plain-text home page. */
 import { VERSION } from "#lib/version.ts";
 import { findAsset } from "#wire/web/assets.ts";
-import type { Discovery } from "../service/discovery-port.ts";
 import { clientMessageOf } from "../registry/store.ts";
+import type { Discovery } from "../service/discovery-port.ts";
 import type { HttpContext, HttpHandler } from "./context.ts";
 import type { HealthCheck } from "./health.ts";
 import { pathOf } from "./key-path.ts";

@@ -2,9 +2,9 @@
 import { SIGNATURE_HEADER } from "#wire/report/report.ts";
 import { isSignedBy } from "#wire/report/report-key.ts";
 import type { Token } from "../rules/cluster.ts";
-import type { Changed } from "../service/discovery-port.ts";
 import { refuse } from "../rules/refusal.ts";
 import { parseReport } from "../rules/reports/parse-report.ts";
+import type { Changed } from "../service/discovery-port.ts";
 import type { HttpContext } from "./context.ts";
 import { credentialsOf } from "./credentials.ts";
 import { bodyText, queryOf, quote } from "./parameters.ts";

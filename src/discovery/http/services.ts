@@ -2,9 +2,9 @@
 
 import type { Logger } from "#lib/log/logger.ts";
 import type { Access } from "../access/access.ts";
+import type { RRset } from "../dns/records.ts";
 import type { Cluster } from "../rules/cluster.ts";
 import type { Discovery } from "../service/discovery-port.ts";
-import type { RRset } from "../dns/records.ts";
 import type { TokenLimits } from "./browser/home-page.ts";
 import type { ClientAddresses } from "./client-address.ts";
 import type { TokenRateLimiter } from "./limits.ts";

@@ -2,12 +2,12 @@
 import { join } from "node:path";
 import type { Logger } from "#lib/log/logger.ts";
 import type { Registry as MetricRegistry } from "#lib/prom-client.ts";
-import type { Registry } from "./registry.ts";
 import { REGISTRY_FILE, type ServeOptions } from "../config/serve-flags.ts";
-import type { Store } from "./store.ts";
 import { storeLocation } from "../config/store-flags.ts";
+import type { Registry } from "./registry.ts";
 import { openBackupSocket } from "./sqlite/backup-socket.ts";
 import { openSqliteStore } from "./sqlite/sqlite.ts";
+import type { Store } from "./store.ts";
 
 export interface OpenedStore {
   readonly store: Store | Registry;

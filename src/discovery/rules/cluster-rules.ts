@@ -6,6 +6,7 @@
 import { assert } from "#lib/assert.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { plural } from "#lib/plural.ts";
+import type { Tombstone } from "../registry/store.ts";
 import {
   type Cluster,
   hasRegistered,
@@ -32,7 +33,6 @@ import { isLocalOnly } from "./peer-url.ts";
 import { refuse, TokenGoneError } from "./refusal.ts";
 import { refuseRefounding } from "./reports/refuse-refounding.ts";
 import type { CreateRequest, Declaration, Ownership, RegisterRequest } from "./requests.ts";
-import type { Tombstone } from "../registry/store.ts";
 
 /** The most registrations that a token records beyond its size. Further ones fail with too_many_members. */
 export const EXTRAS_MAX = 1000;

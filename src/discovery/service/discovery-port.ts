@@ -1,9 +1,16 @@
 /** The interface that HTTP, gRPC and DNS use. service.ts implements it. Every result is already durable. */
 import type { Report } from "#wire/report/report.ts";
+import type { StoreStats, Tombstone } from "../registry/store.ts";
 import type { Cluster, Member, MemberId, Token } from "../rules/cluster.ts";
 import type { RegistrationPlan } from "../rules/cluster-rules.ts";
-import type { Caller, CreateRequest, Ownership, RegisterRequest, Reporter, TokenQuery } from "../rules/requests.ts";
-import type { StoreStats, Tombstone } from "../registry/store.ts";
+import type {
+  Caller,
+  CreateRequest,
+  Ownership,
+  RegisterRequest,
+  Reporter,
+  TokenQuery,
+} from "../rules/requests.ts";
 
 export interface Registration extends RegistrationPlan {
   readonly index: number;

@@ -6,9 +6,9 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { EnvironmentError } from "#lib/errors.ts";
 import { logBug } from "#lib/log/log-bug.ts";
 import type { Logger } from "#lib/log/logger.ts";
-import type { Cluster } from "../rules/cluster.ts";
 import type { ExpiredTokens, Registry } from "../registry/registry.ts";
 import { isOutage } from "../registry/store.ts";
+import type { Cluster } from "../rules/cluster.ts";
 
 /** The number of clusters or tombstones per batch. Each takes well under a millisecond. */
 const BATCH_SIZE = 50;

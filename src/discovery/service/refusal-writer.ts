@@ -2,12 +2,13 @@
  * Stores refused registrations in their tokens. Anybody with a token can cause them, and etcd rewrites the whole token for
  * each, so the writes have a budget. Beyond it, tokens take turns, and the refusals of one token share a write.
  */
+
+import type { WriteLimit } from "../access/write-limit.ts";
+import type { Registry } from "../registry/registry.ts";
+import { estimateBytes } from "../registry/token-cache.ts";
 import type { Cluster, RefusedRegistration, Token } from "../rules/cluster.ts";
 import { isCluster } from "../rules/cluster-rules.ts";
 import { withRefusal } from "../rules/refused-registrations.ts";
-import type { Registry } from "../registry/registry.ts";
-import { estimateBytes } from "../registry/token-cache.ts";
-import type { WriteLimit } from "../access/write-limit.ts";
 
 const BYTES_PER_SECOND = 32 * 1024;
 const BURST_BYTES = 1024 * 1024;

@@ -8,6 +8,11 @@ import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { ExpiryClock } from "#lib/expiry-clock.ts";
 import { type Logger, silentLogger } from "#lib/log/logger.ts";
 import type { Report } from "#wire/report/report.ts";
+import { RegistrationLimit } from "../access/registration-limit.ts";
+import { WriteLimit } from "../access/write-limit.ts";
+import { LocalRegistry } from "../registry/local-registry.ts";
+import type { Decision, Freshness, Registry, Updated } from "../registry/registry.ts";
+import { isOutage, type Store, type StoreStats } from "../registry/store.ts";
 import type { Cluster, MemberId, Token } from "../rules/cluster.ts";
 import {
   createCluster,
@@ -26,6 +31,20 @@ import {
   type TokenState,
   tombstoneOf,
 } from "../rules/cluster-rules.ts";
+import { labelOfToken, tokenOfLabel } from "../rules/domain-name.ts";
+import { extendCluster } from "../rules/extend-cluster.ts";
+import { refusedRegistration } from "../rules/refused-registrations.ts";
+import { acceptReport, isReportDue, registrationsFor, resizeCluster } from "../rules/reports/report-rules.ts";
+import type {
+  Caller,
+  CreateRequest,
+  Ownership,
+  RegisterRequest,
+  Reporter,
+  TokenQuery,
+} from "../rules/requests.ts";
+import { tokenHash } from "../rules/token-hash.ts";
+import { warningsOf } from "../rules/warnings.ts";
 import type {
   Changed,
   ChangeListener,
@@ -37,23 +56,11 @@ import type {
   WaitOutcome,
   WaitRequest,
 } from "./discovery-port.ts";
-import { labelOfToken, tokenOfLabel } from "../rules/domain-name.ts";
 import { EventLog, progressOf, withoutTokens } from "./event-log.ts";
 import { ExpiryCollector } from "./expiry.ts";
-import { extendCluster } from "../rules/extend-cluster.ts";
 import { listTokens } from "./list-tokens.ts";
-import { LocalRegistry } from "../registry/local-registry.ts";
 import { LongPolls } from "./long-polls.ts";
 import { RefusalWriter } from "./refusal-writer.ts";
-import { refusedRegistration } from "../rules/refused-registrations.ts";
-import { RegistrationLimit } from "../access/registration-limit.ts";
-import type { Decision, Freshness, Registry, Updated } from "../registry/registry.ts";
-import { acceptReport, isReportDue, registrationsFor, resizeCluster } from "../rules/reports/report-rules.ts";
-import type { Caller, CreateRequest, Ownership, RegisterRequest, Reporter, TokenQuery } from "../rules/requests.ts";
-import { isOutage, type Store, type StoreStats } from "../registry/store.ts";
-import { tokenHash } from "../rules/token-hash.ts";
-import { warningsOf } from "../rules/warnings.ts";
-import { WriteLimit } from "../access/write-limit.ts";
 
 export interface DiscoveryOptions {
   /** A store that only this process uses, or a registry that it shares with other front ends. */

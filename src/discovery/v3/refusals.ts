@@ -1,8 +1,8 @@
 /** Maps errors to gRPC statuses. etcd logs a failed Put and keeps retrying, so messages must name the fix. Pure. */
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { Code, RpcError } from "#wire/proto/rpc-error.ts";
-import { isRefusalCode, type RefusalCode } from "../rules/refusal.ts";
 import { clientMessageOf } from "../registry/store.ts";
+import { isRefusalCode, type RefusalCode } from "../rules/refusal.ts";
 
 const BY_CODE: Readonly<Record<RefusalCode, Code>> = {
   size_out_of_range: Code.invalidArgument,

@@ -4,8 +4,8 @@ import { bidiStream, type Method, type Methods, type ServerStream, unary } from 
 import { Health, newHealthCheckResponse, ServingStatus } from "#wire/proto/gen/health.ts";
 import { Auth, KV, Watch, type WatchRequest, type WatchResponse } from "#wire/proto/gen/rpc.ts";
 import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
-import { TOO_MANY_WAIT } from "../http/limits.ts";
 import { isKey } from "../access/key-file.ts";
+import { TOO_MANY_WAIT } from "../http/limits.ts";
 import { logFailure } from "../service/log-failure.ts";
 import { headerAt } from "./keys.ts";
 import { RegistryKv, type V3Services } from "./kv.ts";

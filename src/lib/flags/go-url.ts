@@ -3,8 +3,8 @@
  * that text must match etcd's exactly. Pure. Source: etcd `client/pkg/types/{urls,urlsmap}.go`.
  */
 
-import { decodeZone } from "../ipv6-zone.ts";
 import { rawOfText } from "../bytes/raw-text.ts";
+import { decodeZone } from "../ipv6-zone.ts";
 
 /** A URL to listen on or to advertise, as etcd reads it. */
 export interface ListenUrl {

@@ -4,10 +4,10 @@
  * with the largest debt loses its connections first, so a client cannot use the budget to lock others out.
  */
 import type { Socket } from "node:net";
-import { ClientThrottle } from "./client-throttle.ts";
 import type { Logger } from "../log/logger.ts";
-import { clientKey } from "./per-client-limit.ts";
 import { throttledLog } from "../log/throttled-log.ts";
+import { ClientThrottle } from "./client-throttle.ts";
+import { clientKey } from "./per-client-limit.ts";
 import { transferredBytes } from "./transferred-bytes.ts";
 
 export interface BudgetLimits {

@@ -1,7 +1,8 @@
 /** Logs an unexpected exception that ends one request but not the process. See "Failures" in docs/internals/architecture.md. */
+
+import { VERSION } from "../version.ts";
 import type { Logger } from "./logger.ts";
 import { throttledLog } from "./throttled-log.ts";
-import { VERSION } from "../version.ts";
 
 /** The client gets no details, because they may contain paths or other clients' data. */
 export const INTERNAL_ERROR = "internal error; see the server's log";

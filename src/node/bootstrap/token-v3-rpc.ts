@@ -6,8 +6,8 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path/posix";
 import { createSecureContext } from "node:tls";
-import { EnvironmentError, messageOf, RefusedError } from "#lib/errors.ts";
 import { utf8Decode, utf8Encode } from "#lib/bytes/utf8.ts";
+import { EnvironmentError, messageOf, RefusedError } from "#lib/errors.ts";
 import { KEEPALIVE_MS_MIN } from "#wire/client/grpc-channel.ts";
 import { type CallOptions, GrpcClient, type GrpcClientOptions } from "#wire/client/grpc-client.ts";
 import { grpcTarget } from "#wire/client/grpc-target.ts";

@@ -1,10 +1,10 @@
 /** Transfers leadership. Source: etcd `server/etcdserver/server.go` (MoveLeader, TransferLeadership). */
 import { once } from "node:events";
 import type { Logger } from "#lib/log/logger.ts";
+import { NONE, type NodeId } from "#raft/message.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import type { LeadershipPort } from "../api/v3/node-port.ts";
-import { NONE, type NodeId } from "#raft/message.ts";
 import type { Engine } from "./engine.ts";
 
 export class LeadershipTransfer implements LeadershipPort {

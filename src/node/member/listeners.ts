@@ -7,9 +7,10 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import { UsageError } from "#lib/errors.ts";
 import type { ListenUrl } from "#lib/flags/go-url.ts";
-import type { Logger } from "#lib/log/logger.ts";
 import type { SlowClientBudget } from "#lib/limits/slow-client-budget.ts";
+import type { Logger } from "#lib/log/logger.ts";
 import { throttledLog } from "#lib/log/throttled-log.ts";
+import type { TlsSide } from "#wire/pki/tls.ts";
 import {
   admitConnections,
   connectionLimit,
@@ -18,7 +19,6 @@ import {
 import type { ListenAddress } from "#wire/server/listen.ts";
 import { Listener, type ListenerLimits, type ListenerOptions } from "#wire/server/listener.ts";
 import type { HttpRefusal, RefusalReason } from "#wire/server/refusal.ts";
-import type { TlsSide } from "#wire/pki/tls.ts";
 import type { NodeConfig } from "../config/node-config.ts";
 
 /** Go's default of 1 MiB, plus the 4 KiB that its server adds. */

@@ -5,6 +5,8 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { unreachable } from "#lib/assert.ts";
 import type { Logger } from "#lib/log/logger.ts";
+import { NO_BYTES, type NodeId } from "#raft/message.ts";
+import type { Status } from "#raft/status.ts";
 import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import type { ClusterPort } from "../api/v3/node-port.ts";
 import { addedMember } from "../membership/founding.ts";
@@ -19,8 +21,6 @@ import {
 } from "../membership/reconfig-check.ts";
 import { CHECK_REFUSALS, type CheckRefusal } from "../membership/refusal.ts";
 import type { PromoteResult } from "../peer/ports.ts";
-import { NO_BYTES, type NodeId } from "#raft/message.ts";
-import type { Status } from "#raft/status.ts";
 import { ApiError } from "../replica/api-error.ts";
 import type { Engine } from "./engine.ts";
 import type { NodeMetrics } from "./node-metrics.ts";

@@ -5,10 +5,10 @@
 
 import type { PlainHistogram } from "#lib/plain-histogram.ts";
 import { Counter, Gauge, type Registry } from "#lib/prom-client.ts";
+import { NONE, type NodeId } from "#raft/message.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import { registerPlainHistograms } from "../api/computed-metrics.ts";
 import type { PeerCounters } from "../peer/counters.ts";
-import { NONE, type NodeId } from "#raft/message.ts";
 
 export interface CountedPeers {
   allCounters(): ReadonlyMap<NodeId, PeerCounters>;

@@ -6,8 +6,8 @@
 
 import { assert } from "#lib/assert.ts";
 import { RefusedError } from "#lib/errors.ts";
-import type { Request } from "#wire/proto/request.ts";
 import type { ConfChangeV1 } from "#raft/conf.ts";
+import type { Request } from "#wire/proto/request.ts";
 import type { Event, NodeView } from "../state/v2store/event.ts";
 import type { Nanoseconds, TreeStore, TtlOptions } from "../state/v2store/tree-store.ts";
 import { V2Error } from "../state/v2store/v2-error.ts";

@@ -3,10 +3,10 @@
  * `server/etcdserver/{raft,api/membership/cluster}.go` (startNode, NewClusterFromURLsMap), `raft/bootstrap.go`.
  */
 import { RefusedError } from "#lib/errors.ts";
-import { clusterId, formatId, memberId } from "#wire/proto/member-id.ts";
 import { confChangeV1 } from "#raft/conf.ts";
 import { confChangeProposal } from "#raft/conf-entry.ts";
 import type { Entry } from "#raft/message.ts";
+import { clusterId, formatId, memberId } from "#wire/proto/member-id.ts";
 import type { Member } from "./member.ts";
 import { compareMembers, encodeMemberContext } from "./member-json.ts";
 

@@ -2,10 +2,11 @@
  * etcd's JSON encoding of members, used in membership changes, the v2 store and `/members` on the peer port. Ids are
  * unquoted 64-bit numbers. Pure. Source: etcd `server/etcdserver/api/membership/{member,cluster}.go`.
  */
+
+import { utf8Encode } from "#lib/bytes/utf8.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { goString } from "#lib/go/json.ts";
 import { JsonReader } from "#lib/json-reader.ts";
-import { utf8Encode } from "#lib/bytes/utf8.ts";
 import { compareIds } from "#raft/conf.ts";
 import type { Attributes, Member } from "./member.ts";
 

@@ -3,9 +3,9 @@
  * `server/etcdserver/corrupt.go` (hashKVHandler, HashByRev).
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
+import { utf8Decode, utf8Encode } from "#lib/bytes/utf8.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { isJsonObject, parseJsonObject } from "#lib/json-object.ts";
-import { utf8Decode, utf8Encode } from "#lib/bytes/utf8.ts";
 import { failureText } from "#wire/client/failure-text.ts";
 import { type MemberRequestOptions, requestMember } from "#wire/client/http-client.ts";
 import { allowMethod, headerOf, JSON_TYPE, sendBody, sendError } from "./http-responses.ts";

@@ -1,8 +1,8 @@
 /** Routes the requests on peer listeners, including Raft's (etcd `api/etcdhttp/peer.go`). */
 
 import type { IncomingMessage, RequestListener, ServerResponse } from "node:http";
-import { failRequest } from "#wire/server/fail-request.ts";
 import { ETCD_VERSION, isAtLeast } from "#wire/proto/etcd-version.ts";
+import { failRequest } from "#wire/server/fail-request.ts";
 import { renderMembers } from "../membership/member-json.ts";
 import { storageVersion } from "../membership/presented-version.ts";
 import { ID_NOT_FOUND, LEARNER_NOT_READY, NOT_LEARNER } from "./cluster-http.ts";

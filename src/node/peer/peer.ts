@@ -1,7 +1,7 @@
 /** The channels to and from one other member (etcd `rafthttp/{peer,remote}.go`). */
 import type { ServerResponse } from "node:http";
-import type { DialTarget } from "#wire/client/dial-target.ts";
 import type { Message } from "#raft/message.ts";
+import type { DialTarget } from "#wire/client/dial-target.ts";
 import { channelFor } from "./channel-choice.ts";
 import { CommitNotices, NOTICE_WAIT_MS } from "./commit-notices.ts";
 import { PeerStatus } from "./peer-status.ts";

@@ -5,12 +5,12 @@
 
 import type { ClientRequest } from "node:http";
 import { codeOf } from "#lib/errors.ts";
+import { type Message, MessageType } from "#raft/message.ts";
+import { encodeMessage } from "#raft/raftpb.ts";
 import type { DialTarget } from "#wire/client/dial-target.ts";
 import { failureText } from "#wire/client/failure-text.ts";
 import { responseOf } from "#wire/client/http-request.ts";
 import { formatId } from "#wire/proto/member-id.ts";
-import { type Message, MessageType } from "#raft/message.ts";
-import { encodeMessage } from "#raft/raftpb.ts";
 import type { FollowerStats } from "./follower-stats.ts";
 import type { PeerStatus } from "./peer-status.ts";
 import type { TransportContext } from "./transport-context.ts";

@@ -7,9 +7,9 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { RefusedError } from "#lib/errors.ts";
 import { throttledLog } from "#lib/log/throttled-log.ts";
-import { failRequest } from "#wire/server/fail-request.ts";
-import { formatId } from "#wire/proto/member-id.ts";
 import type { Message } from "#raft/message.ts";
+import { formatId } from "#wire/proto/member-id.ts";
+import { failRequest } from "#wire/server/fail-request.ts";
 import { allowMethod, headerOf, pathOf, sendBody, sendError, sendNotFound, TEXT } from "./http-responses.ts";
 import { BodyError, ByteBudget, readRequest } from "./request-body.ts";
 import { SnapshotReceiver } from "./snapshot-receiver.ts";

@@ -5,12 +5,12 @@
 
 import type { IncomingMessage } from "node:http";
 import { RefusedError } from "#lib/errors.ts";
-import { failureText } from "#wire/client/failure-text.ts";
-import { formatId } from "#wire/proto/member-id.ts";
 import { type Message, MessageType, type Snapshot } from "#raft/message.ts";
 import { messageSize } from "#raft/raftpb.ts";
-import { MessageFrameReader } from "./streams/message-stream.ts";
+import { failureText } from "#wire/client/failure-text.ts";
+import { formatId } from "#wire/proto/member-id.ts";
 import { BodyError, ByteBudget, chunksOf } from "./request-body.ts";
+import { MessageFrameReader } from "./streams/message-stream.ts";
 import { decodeBounded } from "./streams/stream-codec.ts";
 import type { TransportContext } from "./transport-context.ts";
 

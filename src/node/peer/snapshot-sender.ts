@@ -7,15 +7,15 @@ import type { ClientRequest } from "node:http";
 import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { must } from "#lib/assert.ts";
+import type { Message } from "#raft/message.ts";
+import { messageSize } from "#raft/raftpb.ts";
 import type { DialTarget } from "#wire/client/dial-target.ts";
 import { failureText } from "#wire/client/failure-text.ts";
 import { responseOf } from "#wire/client/http-request.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import { Writer } from "#wire/proto/wire.ts";
-import type { Message } from "#raft/message.ts";
-import { messageSize } from "#raft/raftpb.ts";
-import { writeFrame } from "./streams/message-stream.ts";
 import type { PeerStatus } from "./peer-status.ts";
+import { writeFrame } from "./streams/message-stream.ts";
 import type { TransportContext } from "./transport-context.ts";
 import type { UrlPicker } from "./url-picker.ts";
 

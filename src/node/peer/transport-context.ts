@@ -1,16 +1,16 @@
 /** The identity, settings and checks that all parts of the transport share. */
 
 import type { ClientRequest, IncomingMessage, OutgoingHttpHeaders } from "node:http";
-import type { LogFields, Logger } from "#lib/log/logger.ts";
 import { readBody } from "#lib/bytes/read-body.ts";
+import type { LogFields, Logger } from "#lib/log/logger.ts";
 import { throttledLog } from "#lib/log/throttled-log.ts";
+import { isLocalThread, type Message, MessageType, NONE } from "#raft/message.ts";
+import { messageSize } from "#raft/raftpb.ts";
 import type { ConnectTls } from "#wire/client/dial.ts";
 import { type DialTarget } from "#wire/client/dial-target.ts";
 import { ConnectionPool, startRequest } from "#wire/client/http-request.ts";
 import { ETCD_VERSION, MIN_CLUSTER_VERSION } from "#wire/proto/etcd-version.ts";
 import { formatId } from "#wire/proto/member-id.ts";
-import { isLocalThread, type Message, MessageType, NONE } from "#raft/message.ts";
-import { messageSize } from "#raft/raftpb.ts";
 import type { PeerSink, PeerTransportOptions } from "./ports.ts";
 import type { PeerStats } from "./stats.ts";
 

@@ -1,11 +1,11 @@
 /** One member's Raft transport to all its peers (etcd `rafthttp/transport.go`). */
 
 import type { IncomingMessage, ServerResponse } from "node:http";
-import { type DialTarget, dialTarget } from "#wire/client/dial-target.ts";
-import { formatId } from "#wire/proto/member-id.ts";
 import type { Message } from "#raft/message.ts";
 import { MessageType } from "#raft/message.ts";
 import { messageSize } from "#raft/raftpb.ts";
+import { type DialTarget, dialTarget } from "#wire/client/dial-target.ts";
+import { formatId } from "#wire/proto/member-id.ts";
 import { messagesToSend } from "./channel-choice.ts";
 import { Peer, RemotePeer } from "./peer.ts";
 import type { PeerTransport, PeerTransportOptions } from "./ports.ts";

@@ -5,6 +5,7 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { goString } from "#lib/go/json.ts";
 import type { Logger } from "#lib/log/logger.ts";
+import { failRequest } from "#wire/server/fail-request.ts";
 import { muxPath, parseTarget } from "../api/http/go-path.ts";
 import type { HostAndOriginPolicy } from "../api/http/host-and-origin.ts";
 import {
@@ -15,7 +16,6 @@ import {
   textResponse,
 } from "../api/http/response.ts";
 import { sendBadRequest, sendResponse } from "../api/http/send.ts";
-import { failRequest } from "#wire/server/fail-request.ts";
 import type { Endpoints } from "./endpoints.ts";
 import type { ProxyMetrics } from "./metrics.ts";
 import type { Forward } from "./reverse.ts";

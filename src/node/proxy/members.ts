@@ -3,8 +3,8 @@
  * `server/etcdmain/etcd.go` `startProxy`, `server/etcdserver/cluster_util.go` `GetClusterFromRemotePeers`.
  */
 import type { Logger } from "#lib/log/logger.ts";
-import { getMembers, JOIN_TIMEOUT_MS } from "../peer/cluster-http.ts";
 import type { ClientTls } from "#wire/pki/tls.ts";
+import { getMembers, JOIN_TIMEOUT_MS } from "../peer/cluster-http.ts";
 import type { ClusterFile } from "./cluster-file.ts";
 
 export interface MembersOptions {

@@ -1,11 +1,5 @@
 /** The proxy's metrics, with etcd's names. Source: etcd `server/proxy/httpproxy/metrics.go`. */
-import {
-  Counter,
-  collectDefaultMetrics,
-  exponentialBuckets,
-  Histogram,
-  Registry,
-} from "#lib/prom-client.ts";
+import { Counter, collectDefaultMetrics, exponentialBuckets, Histogram, Registry } from "#lib/prom-client.ts";
 
 export type DropReason = "zero_endpoints" | "failed_sending_request" | "failed_getting_response";
 

@@ -5,7 +5,6 @@
 import type { IncomingMessage } from "node:http";
 import type { Socket } from "node:net";
 import { codeOf } from "#lib/errors.ts";
-import { holdToDeadlines } from "#wire/server/deadlines.ts";
 import { type DialOptions, dial } from "#wire/client/dial.ts";
 import type { DialTarget } from "#wire/client/dial-target.ts";
 import {
@@ -15,6 +14,7 @@ import {
   startRequest,
 } from "#wire/client/http-request.ts";
 import type { ClientTls } from "#wire/pki/tls.ts";
+import { holdToDeadlines } from "#wire/server/deadlines.ts";
 
 /** Per member. */
 const IDLE_CONNECTIONS_MAX = 128;

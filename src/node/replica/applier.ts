@@ -4,6 +4,10 @@
  */
 
 import { RefusedError } from "#lib/errors.ts";
+import type { ConfChangeV1 } from "#raft/conf.ts";
+import { confChangeIn } from "#raft/conf-entry.ts";
+import { hex } from "#raft/describe.ts";
+import { type Entry, EntryType, NONE, type Snapshot } from "#raft/message.ts";
 import { decodePayload, type EntryPayload } from "#wire/proto/payload.ts";
 import { EMPTY_REQUEST, type Request } from "#wire/proto/request.ts";
 import type { ChangeOutcome } from "../membership/cluster.ts";
@@ -12,10 +16,6 @@ import { storageVersion } from "../membership/presented-version.ts";
 import { CHANGE_REFUSALS } from "../membership/refusal.ts";
 import { attributesKey, VERSION_KEY } from "../membership/store-keys.ts";
 import { isBelowCluster } from "../membership/version.ts";
-import type { ConfChangeV1 } from "#raft/conf.ts";
-import { confChangeIn } from "#raft/conf-entry.ts";
-import { hex } from "#raft/describe.ts";
-import { type Entry, EntryType, NONE, type Snapshot } from "#raft/message.ts";
 import type { MembershipCommand } from "../state/command.ts";
 import { applyRequest } from "../state/v2store/apply.ts";
 import type { Event } from "../state/v2store/event.ts";

@@ -4,12 +4,12 @@
  */
 
 import { RefusedError } from "#lib/errors.ts";
+import { type Entry, EntryType } from "#raft/message.ts";
 import { isAtLeast } from "#wire/proto/etcd-version.ts";
 import { isBareRequest } from "#wire/proto/payload.ts";
 import { decodeRequest } from "#wire/proto/request-codec.ts";
 import { crashesOnV2 } from "../membership/presented-version.ts";
 import { attributesOwner, VERSION_KEY } from "../membership/store-keys.ts";
-import { type Entry, EntryType } from "#raft/message.ts";
 
 /** @param version The version of the member that would receive the entries. */
 export function lastFatalEntry(entries: readonly Entry[], version: string | undefined): Entry | undefined {

@@ -4,11 +4,11 @@
  * `server/lease/lessor.go` (runLoop).
  */
 
+import type { NodeId } from "#raft/message.ts";
 import { EMPTY_REQUEST } from "#wire/proto/request.ts";
 import type { Member } from "../membership/member.ts";
 import { VERSION_KEY } from "../membership/store-keys.ts";
 import { decideVersion } from "../membership/version.ts";
-import type { NodeId } from "#raft/message.ts";
 import { ROOT } from "../state/auth/caller.ts";
 import { mayHaveOldMembers } from "../state/old-members.ts";
 import type { ReplicaContext } from "./replica-context.ts";

@@ -1,7 +1,8 @@
 /** A live view of the versions in the cluster, and of what this member presents and writes because of them. Pure. */
+
+import type { Entry, NodeId } from "#raft/message.ts";
 import { isAtLeast } from "#wire/proto/etcd-version.ts";
 import { presentedVersion } from "../membership/presented-version.ts";
-import type { Entry, NodeId } from "#raft/message.ts";
 import { lastFatalEntry } from "./fatal-entry.ts";
 import type { ReplicaSettings } from "./replica-options.ts";
 import type { ReplicatedState } from "./replicated-state.ts";

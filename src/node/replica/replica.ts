@@ -11,7 +11,6 @@
 
 import { assert } from "#lib/assert.ts";
 import { RefusedError } from "#lib/errors.ts";
-import type { Cluster } from "../membership/cluster.ts";
 import { hex } from "#raft/describe.ts";
 import {
   APPEND_THREAD,
@@ -25,6 +24,7 @@ import {
 import { RawNode } from "#raft/raw-node.ts";
 import type { Ready, SoftState } from "#raft/ready.ts";
 import type { Status } from "#raft/status.ts";
+import type { Cluster } from "../membership/cluster.ts";
 import type { TreeStore } from "../state/v2store/tree-store.ts";
 import type { V3Machine } from "../state/v3-machine.ts";
 import { Applier } from "./applier.ts";

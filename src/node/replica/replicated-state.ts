@@ -5,13 +5,13 @@
 
 import { assert } from "#lib/assert.ts";
 import { RefusedError } from "#lib/errors.ts";
+import { type ConfState, EMPTY_CONF_STATE } from "#raft/conf.ts";
+import type { Snapshot } from "#raft/message.ts";
 import { isAtLeast } from "#wire/proto/etcd-version.ts";
 import { EMPTY_REQUEST } from "#wire/proto/request.ts";
 import { Cluster } from "../membership/cluster.ts";
 import type { Member } from "../membership/member.ts";
 import { VERSION_KEY } from "../membership/store-keys.ts";
-import { type ConfState, EMPTY_CONF_STATE } from "#raft/conf.ts";
-import type { Snapshot } from "#raft/message.ts";
 import { TreeStore } from "../state/v2store/tree-store.ts";
 import type { V3Machine } from "../state/v3-machine.ts";
 import { type Downgrade, readDowngrade, readVersion } from "./member-buckets.ts";

@@ -5,8 +5,8 @@
  * One snapshot is built at a time, over several turns. It may be saved to disk, sent to a lagging peer, or both.
  */
 import { assert } from "#lib/assert.ts";
-import { isAtLeast } from "#wire/proto/etcd-version.ts";
 import { type Entry, payloadSize, type Snapshot } from "#raft/message.ts";
+import { isAtLeast } from "#wire/proto/etcd-version.ts";
 import type { ReplicaContext } from "./replica-context.ts";
 
 /**

@@ -2,8 +2,9 @@
  * Gives a timeout its likely cause, in etcd's words. Pure. Source: etcd `server/etcdserver/server.go`
  * (parseProposeCtxErr), `errors.go`.
  */
-import type { Member } from "../membership/member.ts";
+
 import { NONE, type NodeId } from "#raft/message.ts";
+import type { Member } from "../membership/member.ts";
 import type { Outcome } from "./effects.ts";
 import type { PeerConnections } from "./replica-options.ts";
 

@@ -1,6 +1,7 @@
 /** Rejects snapshots with client v2 data when `--v2-deprecation` is `write-only` or later. Pure. */
-import { RefusedError } from "#lib/errors.ts";
+
 import { utf8Decode } from "#lib/bytes/utf8.ts";
+import { RefusedError } from "#lib/errors.ts";
 
 /** The membership's directory. The others hold client keys (`/1`) and v2 users (`/2`). */
 const CLUSTER_DIRECTORY = "0";

@@ -4,14 +4,14 @@
  * `server/etcdserver/server.go` (applyEntryNormal), `apply.go`.
  */
 
+import type { ConfState } from "#raft/conf.ts";
+import type { Entry } from "#raft/message.ts";
 import { isAtLeast } from "#wire/proto/etcd-version.ts";
 import type { InternalRaftRequest } from "#wire/proto/gen/raft-internal.ts";
 import { AlarmAction, AlarmType } from "#wire/proto/gen/rpc.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import type { V3Responses } from "#wire/proto/v3-requests.ts";
 import type { Member } from "../membership/member.ts";
-import type { ConfState } from "#raft/conf.ts";
-import type { Entry } from "#raft/message.ts";
 import { commandIn, type MembershipCommand, operationIn, type V3Command } from "../state/command.ts";
 import type { Milliseconds } from "../state/lease/lease.ts";
 import { mayHaveOldMembers } from "../state/old-members.ts";

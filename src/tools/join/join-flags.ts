@@ -1,13 +1,6 @@
 /** The flags of `quorate join`, which `quorate doctor` also reads. */
 import { UsageError } from "#lib/errors.ts";
-import {
-  boolean,
-  choice,
-  type Flag,
-  type FlagValues,
-  type MergedGroups,
-  text,
-} from "#lib/flags/flags.ts";
+import { boolean, choice, type Flag, type FlagValues, type MergedGroups, text } from "#lib/flags/flags.ts";
 import type { NodeConfig } from "#node/config/node-config.ts";
 import { CLUSTER_ID_FLAG, REPLACE_AFTER_FLAG } from "#node/config/replace-flags.ts";
 import { ACCESS_FLAGS } from "#node/replace/cluster-access.ts";

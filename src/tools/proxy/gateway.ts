@@ -9,11 +9,11 @@ import type { HostPort } from "#lib/host-port.ts";
 import { joinHostPort } from "#lib/host-port.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { throttledLog } from "#lib/log/throttled-log.ts";
-import { connectionLimit, warnOfLowConnectionLimit } from "#wire/server/connection-limit.ts";
-import { dial } from "#wire/client/dial.ts";
-import { boundTo, listen } from "#wire/server/listen.ts";
-import { systemResolver } from "#wire/client/resolver.ts";
 import { join } from "#node/proxy/splice.ts";
+import { dial } from "#wire/client/dial.ts";
+import { systemResolver } from "#wire/client/resolver.ts";
+import { connectionLimit, warnOfLowConnectionLimit } from "#wire/server/connection-limit.ts";
+import { boundTo, listen } from "#wire/server/listen.ts";
 import { type Remote, Remotes, type RemoteTarget } from "./remotes.ts";
 
 export interface GatewayConfig {

@@ -4,8 +4,8 @@
  */
 import { readFileSync } from "node:fs";
 import type { IncomingMessage, OutgoingHttpHeaders } from "node:http";
-import { EnvironmentError, messageOf } from "#lib/errors.ts";
 import { readBody } from "#lib/bytes/read-body.ts";
+import { EnvironmentError, messageOf } from "#lib/errors.ts";
 import { discoveryAuthorities } from "../pki/secure-context.ts";
 import { basicAuth, type DialOptions, dial } from "./dial.ts";
 import { type DialTarget, dialTarget, urlTarget } from "./dial-target.ts";

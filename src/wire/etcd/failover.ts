@@ -4,8 +4,8 @@
  * the last case, and etcd allows only one in 5 s. A slow member is left only for one that answers first.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import { messageOf } from "#lib/errors.ts";
 import { utf8Encode } from "#lib/bytes/utf8.ts";
+import { messageOf } from "#lib/errors.ts";
 import { KV, newRangeRequest, type ResponseHeader } from "../proto/gen/rpc.ts";
 import { OTHER_CLUSTER_ADVICE, toEtcdError, unavailable } from "./etcd-error.ts";
 import { type ConnectionOptions, MemberConnection } from "./member-connection.ts";

@@ -9,13 +9,13 @@ import { type Duplex, duplexPair } from "node:stream";
 import type { TLSSocket } from "node:tls";
 import { BodyBuffer } from "#lib/bytes/body-buffer.ts";
 import { Http1Meter } from "#lib/limits/http1-meter.ts";
-import { http } from "#lib/node-http.ts";
 import type { Meter } from "#lib/limits/slow-client-budget.ts";
+import { http } from "#lib/node-http.ts";
 import type { Bridge, QueuedRequest } from "./bridge.ts";
 import type { Http2Connection } from "./http2/connection.ts";
 import { ErrorCode } from "./http2/http2.ts";
-import { CONNECTION_FIELDS, type RequestHead } from "./request-head.ts";
 import { Stream } from "./http2/stream.ts";
+import { CONNECTION_FIELDS, type RequestHead } from "./request-head.ts";
 
 /** A response is paused while this many of its bytes are unsent. */
 const UNSENT_BYTES_MAX = 131_072;

@@ -2,9 +2,9 @@
 import type { RpcError } from "../proto/rpc-error.ts";
 
 import type { Http2Connection } from "./http2/connection.ts";
+import { Stream } from "./http2/stream.ts";
 import { type GrpcHead, type RequestHead, valuesOf } from "./request-head.ts";
 import type { Call } from "./service.ts";
-import { Stream } from "./http2/stream.ts";
 
 type CancelListener = (reason: RpcError) => void;
 

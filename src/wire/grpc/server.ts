@@ -2,22 +2,22 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import { assert } from "#lib/assert.ts";
+import type { ClientSlots } from "#lib/limits/per-client-limit.ts";
 import { logBug } from "#lib/log/log-bug.ts";
 import type { Logger } from "#lib/log/logger.ts";
-import type { ClientSlots } from "#lib/limits/per-client-limit.ts";
 import { throttledLog } from "#lib/log/throttled-log.ts";
 import { Bridge } from "./bridge.ts";
 import { BridgedRequest } from "./bridged-request.ts";
 import { type CallHost, GrpcCall, type ServedMethod } from "./call.ts";
-import { type ConnectionHost, Http2Connection } from "./http2/connection.ts";
 import { CallDeadlines } from "./deadlines.ts";
+import { type ConnectionHost, Http2Connection } from "./http2/connection.ts";
 import { ConnectionError } from "./http2/http2.ts";
 import type { KeepaliveTimes } from "./http2/keepalive.ts";
+import type { Stream } from "./http2/stream.ts";
 import type { MethodMetrics } from "./metrics.ts";
 import { RefusedRequest } from "./refused-request.ts";
 import { type RequestHead, valuesOf } from "./request-head.ts";
 import type { Methods, MethodType } from "./service.ts";
-import type { Stream } from "./http2/stream.ts";
 
 /** Bounds on what a client can make the server keep. */
 export interface GrpcLimits {

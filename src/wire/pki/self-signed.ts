@@ -6,9 +6,9 @@ import { generateKeyPairSync } from "node:crypto";
 import { existsSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { EnvironmentError, messageOf } from "#lib/errors.ts";
-import type { Logger } from "#lib/log/logger.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import { syncPath } from "#lib/files/sync-directory.ts";
+import type { Logger } from "#lib/log/logger.ts";
 import { FOLDER_MODE, KEY_MODE } from "./key-files.ts";
 import type { KeyPairFiles } from "./key-pair.ts";
 

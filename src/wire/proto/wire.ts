@@ -4,9 +4,10 @@
  * A count (term, index, length) is a JavaScript number and must be a safe integer. A 64-bit id is a bigint, assembled
  * from two 32-bit halves. Source: protobuf.dev/programming-guides/encoding.
  */
-import { RefusedError } from "#lib/errors.ts";
+
 import { rawOfText, textOfRaw } from "#lib/bytes/raw-text.ts";
 import { utf8Decode } from "#lib/bytes/utf8.ts";
+import { RefusedError } from "#lib/errors.ts";
 
 const WIRE_VARINT = 0;
 const WIRE_FIXED64 = 1;

@@ -1,6 +1,7 @@
 /** Reports a cluster's members to its token. Any number of reporters may run at once. */
-import { RefusedError } from "#lib/errors.ts";
+
 import { utf8Decode, utf8Encode } from "#lib/bytes/utf8.ts";
+import { RefusedError } from "#lib/errors.ts";
 import type { EtcdClient } from "../etcd/etcd-client.ts";
 import * as rpc from "../proto/gen/rpc.ts";
 import { formatId } from "../proto/member-id.ts";

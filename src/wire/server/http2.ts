@@ -14,12 +14,12 @@ import {
 } from "node:http2";
 import type { Socket } from "node:net";
 import { LRUCache } from "lru-cache";
-import type { Logger } from "#lib/log/logger.ts";
 import { type ClientSlots, clientKey } from "#lib/limits/per-client-limit.ts";
 import { shareAccount } from "#lib/limits/slow-client-budget.ts";
+import { TokenBucket } from "#lib/limits/token-bucket.ts";
+import type { Logger } from "#lib/log/logger.ts";
 import { INITIAL_WINDOW } from "../grpc/http2/http2.ts";
 import { headerListBytes } from "../grpc/request-head.ts";
-import { TokenBucket } from "#lib/limits/token-bucket.ts";
 import { limitFragments, SMALL_BODIES } from "./limit-fragments.ts";
 
 /** Concurrent requests per connection, including long polls. RFC 9113 §6.5.2 recommends at least 100. */

@@ -1,8 +1,8 @@
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import type { Cluster } from "#discovery/rules/cluster.ts";
 import { clusterNames, clusterRecords, type Site } from "#discovery/dns/cluster-records.ts";
 import { isName } from "#discovery/dns/name.ts";
+import type { Cluster } from "#discovery/rules/cluster.ts";
 import { FakeDiscovery } from "./fake-discovery.ts";
 
 const site: Site = { origin: "t.zone", labels: "id", taken: new Set(["ns.t.zone"]), clientPort: 2379 };

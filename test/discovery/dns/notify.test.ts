@@ -2,13 +2,7 @@
 import { createSocket, type RemoteInfo } from "node:dgram";
 import { once } from "node:events";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import {
-  NOTIFY_TIMES,
-  Notifier,
-  type NotifyTimes,
-  notifyMessage,
-  sourceFor,
-} from "#discovery/dns/notify.ts";
+import { NOTIFY_TIMES, Notifier, type NotifyTimes, notifyMessage, sourceFor } from "#discovery/dns/notify.ts";
 import { createLogger } from "#lib/log/logger.ts";
 import { stopClock } from "#test/support/stop-clock.ts";
 import { decode } from "./support/ask.ts";

@@ -3,8 +3,8 @@ import { once } from "node:events";
 import { type AddressInfo, connect } from "node:net";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { TCP_LIMITS, type TcpHandler, TcpServer } from "#discovery/dns/server-tcp.ts";
-import { silentLogger } from "#lib/log/logger.ts";
 import { SlowClientBudget } from "#lib/limits/slow-client-budget.ts";
+import { silentLogger } from "#lib/log/logger.ts";
 import { stopClock } from "#test/support/stop-clock.ts";
 import { TcpClient, withLength } from "./support/ask.ts";
 

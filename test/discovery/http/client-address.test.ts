@@ -2,9 +2,9 @@
 import { once } from "node:events";
 import { request as httpRequest, type IncomingMessage } from "node:http";
 import { expect, test } from "vitest";
-import type { Token } from "#discovery/rules/cluster.ts";
 import { ClientAddresses } from "#discovery/http/client-address.ts";
 import type { HttpContext } from "#discovery/http/context.ts";
+import type { Token } from "#discovery/rules/cluster.ts";
 import { connectionFrom } from "./harness.ts";
 import { openServer } from "./socket.ts";
 

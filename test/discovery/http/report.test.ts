@@ -1,9 +1,9 @@
 /** The proof and the order of reports, and what a token shows afterwards. */
 import { expect, test } from "vitest";
-import type { Token } from "#discovery/rules/cluster.ts";
 import { clusterRecords } from "#discovery/dns/cluster-records.ts";
 import type { TokenStatus } from "#discovery/http/status.ts";
 import { tokenSummary } from "#discovery/http/token-summary.ts";
+import type { Token } from "#discovery/rules/cluster.ts";
 import {
   encodeReport,
   FOUNDER_HEADER,

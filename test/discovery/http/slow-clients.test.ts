@@ -1,10 +1,8 @@
 /** Every protocol of a listener charges the same slow-client budget. */
 import { once } from "node:events";
 import { expect, test } from "vitest";
-import { silentLogger } from "#lib/log/logger.ts";
 import { SlowClientBudget } from "#lib/limits/slow-client-budget.ts";
-import { Setting } from "#wire/grpc/http2/http2.ts";
-import { unary } from "#wire/grpc/service.ts";
+import { silentLogger } from "#lib/log/logger.ts";
 import { ECHO, echoMethods } from "#test/wire/grpc/support/echo.ts";
 import {
   call,
@@ -18,6 +16,8 @@ import {
   settings,
 } from "#test/wire/grpc/support/frames.ts";
 import { RawClient } from "#test/wire/grpc/support/raw-client.ts";
+import { Setting } from "#wire/grpc/http2/http2.ts";
+import { unary } from "#wire/grpc/service.ts";
 import { openServer, type ServerHarness } from "./socket.ts";
 
 /** More than the operating system buffers for a connection. */

@@ -1,5 +1,7 @@
 /** The contract of `Registry`, which runs once for each store. */
 import { describe, expect, onTestFinished, test } from "vitest";
+import { LocalRegistry } from "#discovery/registry/local-registry.ts";
+import type { ExpiredTokens, Registry } from "#discovery/registry/registry.ts";
 import type { Cluster, Token } from "#discovery/rules/cluster.ts";
 import {
   createCluster,
@@ -9,8 +11,6 @@ import {
   refuseGone,
   registerMember,
 } from "#discovery/rules/cluster-rules.ts";
-import { LocalRegistry } from "#discovery/registry/local-registry.ts";
-import type { ExpiredTokens, Registry } from "#discovery/registry/registry.ts";
 import type { CreateRequest, RegisterRequest } from "#discovery/rules/requests.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { temporaryFolder } from "#test/support/temporary-folder.ts";

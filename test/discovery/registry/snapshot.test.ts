@@ -1,7 +1,7 @@
 /** A reader of many pages sees one moment, whatever is registered meanwhile. */
 import { expect, test } from "vitest";
-import type { Cluster } from "#discovery/rules/cluster.ts";
 import { snapshotOf } from "#discovery/registry/snapshot.ts";
+import type { Cluster } from "#discovery/rules/cluster.ts";
 import { MemoryRegistry } from "../dns/support/memory-registry.ts";
 
 const show = (cluster: Cluster): string => `${cluster.token}:${cluster.members.length}`;

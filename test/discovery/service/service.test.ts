@@ -16,7 +16,17 @@ import { createLogger } from "#lib/log/logger.ts";
 import { stopClock } from "#test/support/stop-clock.ts";
 import { byStore, STORE } from "#test/support/test-store.ts";
 import { HeldStore } from "../support/held-store.ts";
-import { addressOf, BASE_URL, HOUR_MS, idOf, listOf, NOW, rejectionOf, request, urlOf } from "../support/make.ts";
+import {
+  addressOf,
+  BASE_URL,
+  HOUR_MS,
+  idOf,
+  listOf,
+  NOW,
+  rejectionOf,
+  request,
+  urlOf,
+} from "../support/make.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 
 interface Setup {

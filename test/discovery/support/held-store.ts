@@ -1,8 +1,8 @@
 /** A store whose commits wait until the test lets them go, or fail when it says so. */
 
+import { Layout } from "#discovery/registry/etcd/layout.ts";
 import type { Registry } from "#discovery/registry/registry.ts";
 import type { Store } from "#discovery/registry/store.ts";
-import { Layout } from "#discovery/registry/etcd/layout.ts";
 import { openTestStore } from "#test/support/test-store.ts";
 
 export class HeldStore {

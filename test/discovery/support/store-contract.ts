@@ -1,5 +1,6 @@
 /** The contract of every store. Each test has its own location, and reopening that location simulates a restart. */
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import type { Change, Store } from "#discovery/registry/store.ts";
 import type { Cluster, Token } from "#discovery/rules/cluster.ts";
 import {
   createCluster,
@@ -10,7 +11,6 @@ import {
 } from "#discovery/rules/cluster-rules.ts";
 import { memberIdOf } from "#discovery/rules/member-id.ts";
 import type { RegisterRequest } from "#discovery/rules/requests.ts";
-import type { Change, Store } from "#discovery/registry/store.ts";
 import { BASE_URL, HOUR_MS, idOf, NOW, newCluster, registered, request, rules, urlOf } from "./make.ts";
 
 /** A place for a registry, empty at first. */

@@ -1,8 +1,9 @@
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import type { MemberId, Token } from "#discovery/rules/cluster.ts";
 import { ClientAddresses } from "#discovery/http/client-address.ts";
+import type { MemberId, Token } from "#discovery/rules/cluster.ts";
 import { memberIdOf } from "#discovery/rules/member-id.ts";
 import { trackWatches, type Watches } from "#discovery/v3/watch-stream.ts";
+import { byStore } from "#test/support/test-store.ts";
 import type { KeyValue } from "#wire/proto/gen/kv.ts";
 import {
   newWatchCreateRequest,
@@ -12,7 +13,6 @@ import {
   type WatchCreateRequest,
   type WatchResponse,
 } from "#wire/proto/gen/rpc.ts";
-import { byStore } from "#test/support/test-store.ts";
 import { openServer, type ServerHarness } from "../http/socket.ts";
 import { FaceClient, utf8, type Watching } from "./client.ts";
 

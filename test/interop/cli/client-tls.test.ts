@@ -1,10 +1,10 @@
 /** `quorate new` and `quorate discover` at a service with a private authority that admits only its own clients. */
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { freePort } from "#test/support/ports.ts";
 import { findProgram } from "#test/support/lab/binaries.ts";
 import { makeAuthority } from "#test/support/lab/certificates.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
+import { freePort } from "#test/support/ports.ts";
 
 const QUORATE = join(import.meta.dirname, "../../../bin/quorate");
 

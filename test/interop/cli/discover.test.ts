@@ -4,7 +4,6 @@
  */
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
-import { freePort } from "#test/support/ports.ts";
 import { both, ETCDS, type EtcdBinaries, etcd34 } from "#test/support/lab/binaries.ts";
 import {
   allReady,
@@ -19,6 +18,7 @@ import {
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
 import { prepareCustomToken, Quorate } from "#test/support/lab/quorate.ts";
 import { shared } from "#test/support/lab/shared.ts";
+import { freePort } from "#test/support/ports.ts";
 
 const sharedService = shared((lab) => Quorate.start(lab));
 

@@ -4,11 +4,11 @@
  */
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { hostedCtl } from "./host.ts";
 import { etcd34 } from "#test/support/lab/binaries.ts";
 import { READY, startAgain, startLoner } from "#test/support/lab/etcd.ts";
 import { HERE, type Lab, openLab } from "#test/support/lab/lab.ts";
 import { PIPES, Shell } from "#test/support/lab/shell.ts";
+import { hostedCtl } from "./host.ts";
 
 const KEYS = `
 set /$D/a one

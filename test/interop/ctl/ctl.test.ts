@@ -5,7 +5,6 @@
  */
 import { describe, expect, test } from "vitest";
 import { must } from "#lib/assert.ts";
-import { hostedCtl } from "./host.ts";
 import { both, etcd35, quorateNode } from "#test/support/lab/binaries.ts";
 import { startGrpcProxy } from "#test/support/lab/grpc-proxy.ts";
 import { openLab } from "#test/support/lab/lab.ts";
@@ -13,6 +12,7 @@ import { shared } from "#test/support/lab/shared.ts";
 import { common, compareScripts, referenceTranscript, transcripts } from "../v3/etcdctl/compare.ts";
 import { CTL } from "../v3/etcdctl/known.ts";
 import { type Script, scripts, type Typed, typeScript } from "../v3/etcdctl/session.ts";
+import { hostedCtl } from "./host.ts";
 
 const sharedCtl = shared(hostedCtl);
 

@@ -5,11 +5,11 @@
  */
 import { isDeepStrictEqual } from "node:util";
 import { expect, test } from "vitest";
-import { byStore } from "#test/support/test-store.ts";
 import { type EtcdBinaries, etcd34 } from "#test/support/lab/binaries.ts";
 import { startLoner } from "#test/support/lab/etcd.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
+import { byStore } from "#test/support/test-store.ts";
 
 /** Indexes are relative to the token's creation, which is 1. Tokens are replaced by `t`. */
 interface Answer {

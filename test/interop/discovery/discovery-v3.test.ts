@@ -3,8 +3,6 @@
  * `--discovery-token`, through this service, through a real etcd, and through a cluster of nodes.
  */
 import { describe, expect, test } from "vitest";
-import { freePort } from "#test/support/ports.ts";
-import { STORE } from "#test/support/test-store.ts";
 import { both, type EtcdBinaries, etcd35, etcd36, etcd37, quorateNode } from "#test/support/lab/binaries.ts";
 import { makeAuthority } from "#test/support/lab/certificates.ts";
 import {
@@ -23,6 +21,8 @@ import { type Lab, openLab } from "#test/support/lab/lab.ts";
 import type { Program } from "#test/support/lab/program.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
 import { shared } from "#test/support/lab/shared.ts";
+import { freePort } from "#test/support/ports.ts";
+import { STORE } from "#test/support/test-store.ts";
 
 const sharedService = shared((lab) => Quorate.start(lab));
 

@@ -6,17 +6,17 @@ import { writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { expect, test } from "vitest";
 import { joinByToken, NO_TLS } from "#node/bootstrap/token-v2.ts";
-import { EtcdClient } from "#wire/etcd/etcd-client.ts";
-import { HttpClient } from "#wire/client/http-client.ts";
-import { founderKey } from "#wire/report/founder-key.ts";
-import { reportCluster } from "#wire/report/report-cluster.ts";
-import { freePort } from "#test/support/ports.ts";
 import { both, etcd34, etcd36, etcd37, findProgram } from "#test/support/lab/binaries.ts";
 import { makeAuthority } from "#test/support/lab/certificates.ts";
 import { etcdctl, PROXY_READY, READY, startAgain, startLoner, startMember } from "#test/support/lab/etcd.ts";
 import { eventually } from "#test/support/lab/eventually.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
+import { freePort } from "#test/support/ports.ts";
+import { HttpClient } from "#wire/client/http-client.ts";
+import { EtcdClient } from "#wire/etcd/etcd-client.ts";
+import { founderKey } from "#wire/report/founder-key.ts";
+import { reportCluster } from "#wire/report/report-cluster.ts";
 
 const QUORATE = join(import.meta.dirname, "../../../bin/quorate");
 

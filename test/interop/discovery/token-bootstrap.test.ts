@@ -1,6 +1,5 @@
 /** Unmodified etcd bootstraps with a token. Three nodes become members, the fourth a proxy, and the fifth exits. */
 import { describe, expect, test } from "vitest";
-import { STORE } from "#test/support/test-store.ts";
 import { both, type EtcdBinaries, etcd34 } from "#test/support/lab/binaries.ts";
 import {
   allReady,
@@ -17,6 +16,7 @@ import {
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
 import { CLIENT_ETCDS, prepareCustomToken, Quorate } from "#test/support/lab/quorate.ts";
 import { shared } from "#test/support/lab/shared.ts";
+import { STORE } from "#test/support/test-store.ts";
 
 const sharedService = shared((lab) => Quorate.start(lab));
 

@@ -2,7 +2,6 @@
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
-import { freePort } from "#test/support/ports.ts";
 import { both, type EtcdBinaries } from "#test/support/lab/binaries.ts";
 import {
   allReady,
@@ -20,6 +19,7 @@ import { type Lab, openLab } from "#test/support/lab/lab.ts";
 import { namespaces, openNamespace } from "#test/support/lab/namespace.ts";
 import { CLIENT_ETCDS, Quorate } from "#test/support/lab/quorate.ts";
 import { shared } from "#test/support/lab/shared.ts";
+import { freePort } from "#test/support/ports.ts";
 
 const sharedService = shared((lab) => Quorate.start(lab));
 

@@ -1,6 +1,5 @@
 /** HTTP proxies and broken connections between a node and the service. */
 import { describe, expect, test } from "vitest";
-import { freePort } from "#test/support/ports.ts";
 import { makeAuthority } from "#test/support/lab/certificates.ts";
 import { type CuttingProxy, startCuttingProxy } from "#test/support/lab/cutting-proxy.ts";
 import {
@@ -16,6 +15,7 @@ import { startForwardProxy } from "#test/support/lab/forward-proxy.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
 import { CLIENT_ETCDS, Quorate } from "#test/support/lab/quorate.ts";
 import { shared } from "#test/support/lab/shared.ts";
+import { freePort } from "#test/support/ports.ts";
 
 const sharedService = shared((lab) => Quorate.start(lab));
 

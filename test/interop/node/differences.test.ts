@@ -6,7 +6,6 @@ import { generateKeyPairSync } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
-import { freePort } from "#test/support/ports.ts";
 import { both, ETCDS, type EtcdBinaries, etcd34, etcd35, quorateNode } from "#test/support/lab/binaries.ts";
 import { Cluster, type ClusterMember } from "#test/support/lab/cluster.ts";
 import {
@@ -21,6 +20,7 @@ import {
 import { eventually } from "#test/support/lab/eventually.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
 import { prepareCustomToken, Quorate } from "#test/support/lab/quorate.ts";
+import { freePort } from "#test/support/ports.ts";
 import { type Message, RawClient } from "../v3/errors/client.ts";
 
 const KV = "etcdserverpb.KV";

@@ -5,11 +5,11 @@
 import { cpSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { freePort } from "#test/support/ports.ts";
 import { both, etcd34, etcd35, quorateNode } from "#test/support/lab/binaries.ts";
 import { Cluster } from "#test/support/lab/cluster.ts";
 import { allReady, etcdctl, READY, startLoner, startMember } from "#test/support/lab/etcd.ts";
 import { openLab } from "#test/support/lab/lab.ts";
+import { freePort } from "#test/support/ports.ts";
 
 const REMOVED = /the member has been permanently removed from the cluster/;
 

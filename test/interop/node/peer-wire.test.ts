@@ -3,13 +3,13 @@ import { rmSync } from "node:fs";
 import { describe, expect, test } from "vitest";
 import { getMembers, getVersion } from "#node/peer/cluster-http.ts";
 import { MessageType } from "#raft/message.ts";
-import { formatId } from "#wire/proto/member-id.ts";
 import { RaftMember } from "#test/node/peer/support/raft-member.ts";
-import { freePort } from "#test/support/ports.ts";
 import { ETCDS, type EtcdBinaries } from "#test/support/lab/binaries.ts";
 import { etcdctl, type Member, READY, startAgain, startMember } from "#test/support/lab/etcd.ts";
 import { doneOnce, eventually } from "#test/support/lab/eventually.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
+import { freePort } from "#test/support/ports.ts";
+import { formatId } from "#wire/proto/member-id.ts";
 
 interface Mixed {
   readonly founders: readonly { readonly name: string; readonly peerUrl: string }[];

@@ -5,21 +5,21 @@ import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { must } from "#lib/assert.ts";
 import { silentLogger } from "#lib/log/logger.ts";
-import type { Entry } from "#raft/message.ts";
 import { BboltReader } from "#node/storage/bbolt/reader.ts";
 import { layOutFile } from "#node/storage/bbolt/writer.ts";
 import { lockDataDir } from "#node/storage/snap/data-dir-lock.ts";
 import { SnapshotFolder } from "#node/storage/snap/snapshot-folder.ts";
 import { listSegments } from "#node/storage/wal/log-reader.ts";
 import { createWal, openWal, validMarks } from "#node/storage/wal/wal.ts";
-import { decodePayload } from "#wire/proto/payload.ts";
-import { encodeRequest } from "#wire/proto/request-codec.ts";
-import { freePort } from "#test/support/ports.ts";
-import { request } from "#test/wire/proto/support/requests.ts";
+import type { Entry } from "#raft/message.ts";
 import { ETCDS, type EtcdBinaries } from "#test/support/lab/binaries.ts";
 import { etcdctl, type Member, READY, startAgain, startMember } from "#test/support/lab/etcd.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
 import { namespaces, UNSHARE } from "#test/support/lab/namespace.ts";
+import { freePort } from "#test/support/ports.ts";
+import { request } from "#test/wire/proto/support/requests.ts";
+import { decodePayload } from "#wire/proto/payload.ts";
+import { encodeRequest } from "#wire/proto/request-codec.ts";
 
 /** A member that has taken a snapshot, and was killed in the middle of its work. */
 async function killedMember(lab: Lab, etcd: EtcdBinaries): Promise<Member> {

@@ -2,11 +2,11 @@
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { HAS_OPENSSL, makeAuthority } from "#test/support/certificates.ts";
-import { freePort } from "#test/support/ports.ts";
 import { both, type EtcdBinaries, etcd35, quorateNode } from "#test/support/lab/binaries.ts";
 import { etcdctl, type Member, READY, startMember } from "#test/support/lab/etcd.ts";
 import { startGrpcProxy } from "#test/support/lab/grpc-proxy.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
+import { freePort } from "#test/support/ports.ts";
 
 /** Starts a TLS-only member. `flags` decide which clients it accepts. */
 async function startSecure(lab: Lab, kind: EtcdBinaries, flags: readonly string[]): Promise<Member> {

@@ -1,10 +1,10 @@
 /** Compares our L4 gateway with etcd's, in front of an etcd, a quorate node and a dead endpoint. */
 import { describe, expect, test } from "vitest";
-import { freePort } from "#test/support/ports.ts";
 import { both, type EtcdBinaries, etcd35, quorateNode } from "#test/support/lab/binaries.ts";
 import { etcdctl, startLoner } from "#test/support/lab/etcd.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
 import type { Program } from "#test/support/lab/program.ts";
+import { freePort } from "#test/support/ports.ts";
 
 interface Gateway {
   readonly url: string;

@@ -1,15 +1,15 @@
 /** The etcd client while members of a real cluster are paused, cut off and killed. */
 import { expect, test } from "vitest";
 import { must } from "#lib/assert.ts";
-import { EtcdClient } from "#wire/etcd/etcd-client.ts";
-import { EtcdKeyspace } from "#wire/etcd/etcd-keyspace.ts";
-import type { Txn } from "#wire/etcd/keyspace.ts";
 import { etcd35 } from "#test/support/lab/binaries.ts";
 import { Cluster, type ClusterMember } from "#test/support/lab/cluster.ts";
 import { startLoner } from "#test/support/lab/etcd.ts";
 import { eventually } from "#test/support/lab/eventually.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { PATIENCE_MS } from "#test/support/lab/program.ts";
+import { EtcdClient } from "#wire/etcd/etcd-client.ts";
+import { EtcdKeyspace } from "#wire/etcd/etcd-keyspace.ts";
+import type { Txn } from "#wire/etcd/keyspace.ts";
 
 const KEY = { key: "key" };
 const PUT: Txn = { compare: [], success: [{ type: "put", ...KEY, value: "value" }] };

@@ -2,7 +2,6 @@
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { expect, type TestContext, test } from "vitest";
-import type { Token } from "#discovery/rules/cluster.ts";
 import {
   type CopiedToken,
   type CopySource,
@@ -14,16 +13,24 @@ import { openEtcdSource } from "#discovery/registry/copy/etcd-source.ts";
 import { EtcdTarget } from "#discovery/registry/copy/etcd-target.ts";
 import { SqliteTarget } from "#discovery/registry/copy/sqlite-target.ts";
 import { EtcdRegistry } from "#discovery/registry/etcd/etcd-registry.ts";
+import type { Token } from "#discovery/rules/cluster.ts";
+import { both, etcd35, findProgram } from "#test/support/lab/binaries.ts";
+import {
+  allReady,
+  type Member,
+  memberNames,
+  startLoner,
+  startMember,
+  WAITING,
+} from "#test/support/lab/etcd.ts";
+import { openLab } from "#test/support/lab/lab.ts";
+import { Quorate } from "#test/support/lab/quorate.ts";
+import { shared } from "#test/support/lab/shared.ts";
+import { freePort } from "#test/support/ports.ts";
 import { EtcdClient } from "#wire/etcd/etcd-client.ts";
 import { EtcdError } from "#wire/etcd/etcd-error.ts";
 import { EtcdKeyspace } from "#wire/etcd/etcd-keyspace.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
-import { freePort } from "#test/support/ports.ts";
-import { both, etcd35, findProgram } from "#test/support/lab/binaries.ts";
-import { allReady, type Member, memberNames, startLoner, startMember, WAITING } from "#test/support/lab/etcd.ts";
-import { openLab } from "#test/support/lab/lab.ts";
-import { Quorate } from "#test/support/lab/quorate.ts";
-import { shared } from "#test/support/lab/shared.ts";
 
 const QUORATE = join(import.meta.dirname, "../../../bin/quorate");
 const storeUrl = shared(async (lab) =>

@@ -2,14 +2,14 @@
 import { Resolver } from "node:dns/promises";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { newWatchCreateRequest } from "#wire/proto/gen/rpc.ts";
 import { FaceClient, utf8 } from "#test/discovery/v3/client.ts";
-import { freePort } from "#test/support/ports.ts";
 import { etcd34, etcd35 } from "#test/support/lab/binaries.ts";
 import { etcdctl, READY, startMember } from "#test/support/lab/etcd.ts";
 import { eventually } from "#test/support/lab/eventually.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
+import { freePort } from "#test/support/ports.ts";
+import { newWatchCreateRequest } from "#wire/proto/gen/rpc.ts";
 
 async function statuses({ url }: Quorate, ...paths: readonly string[]): Promise<number[]> {
   return Promise.all(paths.map(async (path) => (await fetch(new URL(path, url))).status));

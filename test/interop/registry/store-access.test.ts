@@ -6,7 +6,6 @@ import { readServeOptions } from "#discovery/config/serve-flags.ts";
 import { connectStore } from "#discovery/registry/etcd/connect-store.ts";
 import { must } from "#lib/assert.ts";
 import { silentLogger } from "#lib/log/logger.ts";
-import type { Keyspace } from "#wire/etcd/keyspace.ts";
 import {
   both,
   ETCDS,
@@ -24,6 +23,7 @@ import { type Lab, openLab } from "#test/support/lab/lab.ts";
 import { namespaces, openNamespace } from "#test/support/lab/namespace.ts";
 import { PATIENCE_MS } from "#test/support/lab/program.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
+import type { Keyspace } from "#wire/etcd/keyspace.ts";
 
 const STORES = [...ETCDS, ["etcd 3.6", etcd36], ["etcd 3.7", etcd37], ["quorate node", quorateNode]] as const;
 

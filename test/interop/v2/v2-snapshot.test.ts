@@ -4,10 +4,10 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { TreeStore } from "#node/state/v2store/tree-store.ts";
 import { decodeSnapFile, encodeSnapFile } from "#node/storage/snap/snap-file.ts";
-import { freePort } from "#test/support/ports.ts";
 import { ETCDS } from "#test/support/lab/binaries.ts";
 import { etcdctl, READY, startAgain, startMember } from "#test/support/lab/etcd.ts";
 import { openLab } from "#test/support/lab/lab.ts";
+import { freePort } from "#test/support/ports.ts";
 
 test.for(ETCDS)("%s starts from a snapshot that we saved", async ([, found], context) => {
   const [lab, etcd] = openLab(context, found);

@@ -5,9 +5,9 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { basename } from "node:path";
 import { expect, test } from "vitest";
-import { parseScript, runScript } from "#test/raft/support/datadriven.ts";
 import { LiveStore } from "#test/node/state/v2store/support/live.ts";
 import { TRANSCRIPTS } from "#test/node/state/v2store/support/transcript-files.ts";
+import { parseScript, runScript } from "#test/raft/support/datadriven.ts";
 import { etcd34 } from "#test/support/lab/binaries.ts";
 import { startLoner } from "#test/support/lab/etcd.ts";
 import { openLab } from "#test/support/lab/lab.ts";

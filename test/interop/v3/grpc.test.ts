@@ -10,13 +10,13 @@ import { type ChannelCredentials, Client, credentials } from "@grpc/grpc-js";
 import { expect, test } from "vitest";
 import { bytesOfLatin1 } from "#lib/bytes/latin1.ts";
 import { silentLogger } from "#lib/log/logger.ts";
-import { type Methods, unary } from "#wire/grpc/service.ts";
-import { Listener, type ListenerLimits } from "#wire/server/listener.ts";
-import { openServerTls } from "#wire/pki/server-tls.ts";
 import { HAS_OPENSSL, makeAuthority } from "#test/support/certificates.ts";
-import { RECEIVE_BYTES_MAX, serve } from "#test/wire/grpc/support/serving.ts";
 import { both, type Found, findProgram } from "#test/support/lab/binaries.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
+import { RECEIVE_BYTES_MAX, serve } from "#test/wire/grpc/support/serving.ts";
+import { type Methods, unary } from "#wire/grpc/service.ts";
+import { openServerTls } from "#wire/pki/server-tls.ts";
+import { Listener, type ListenerLimits } from "#wire/server/listener.ts";
 
 const LIMITS: ListenerLimits = {
   headerBytesMax: 4096,

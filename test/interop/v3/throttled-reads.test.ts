@@ -1,11 +1,11 @@
 /** A client that asks for more than the slow-client budget at once is delayed, but gets every response. */
 import { connect } from "node:http2";
 import { expect, test } from "vitest";
-import * as rpc from "#wire/proto/gen/rpc.ts";
-import { message } from "#test/wire/grpc/support/frames.ts";
 import { quorateNode } from "#test/support/lab/binaries.ts";
 import { startLoner } from "#test/support/lab/etcd.ts";
 import { openLab } from "#test/support/lab/lab.ts";
+import { message } from "#test/wire/grpc/support/frames.ts";
+import * as rpc from "#wire/proto/gen/rpc.ts";
 
 const CONNECTIONS = 40;
 const VALUE_BYTES = 1_400_000;

@@ -7,13 +7,13 @@ import { generationPath } from "#node/storage/backend/generations.ts";
 import { importBbolt } from "#node/storage/backend/import-bbolt.ts";
 import { openBackend } from "#node/storage/backend/open-backend.ts";
 import { SqliteBackend } from "#node/storage/backend/sqlite-backend.ts";
-import { freePort } from "#test/support/ports.ts";
 import { both, ETCDS, type EtcdBinaries, etcd35, etcdutl, quorateNode } from "#test/support/lab/binaries.ts";
 import { etcdctl, type Member, READY, startAgain, startLoner, startMember } from "#test/support/lab/etcd.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
 import { maintenanceHash } from "#test/support/lab/maintenance.ts";
 import type { Program } from "#test/support/lab/program.ts";
 import { openSmallDisk, smallDisks } from "#test/support/lab/small-disk.ts";
+import { freePort } from "#test/support/ports.ts";
 import { type Message, RawClient } from "./errors/client.ts";
 
 const QUORATE = join(import.meta.dirname, "../../../bin/quorate");

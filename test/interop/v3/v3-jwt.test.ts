@@ -5,10 +5,10 @@ import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { JwtTokens } from "#node/state/auth/jwt-tokens.ts";
 import { parseTokenFlag } from "#node/state/auth/token-flag.ts";
-import { freePort } from "#test/support/ports.ts";
 import { ETCDS, type EtcdBinaries } from "#test/support/lab/binaries.ts";
 import { agreedVersion, type Member, READY, startMember } from "#test/support/lab/etcd.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
+import { freePort } from "#test/support/ports.ts";
 
 type Answer = Readonly<Record<string, unknown>>;
 

@@ -7,22 +7,22 @@ import { join } from "node:path";
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { latin1Of } from "#lib/bytes/latin1.ts";
-import { EntryType } from "#raft/message.ts";
 import { isKeyRange } from "#node/state/auth/key-ranges.ts";
 import { V3Machine } from "#node/state/v3-machine.ts";
 import { BUCKETS } from "#node/storage/backend/backend.ts";
 import { decodeRevisionKey } from "#node/storage/backend/revision-key.ts";
 import { BboltReader } from "#node/storage/bbolt/reader.ts";
 import { readContents } from "#node/storage/wal/contents.ts";
-import { decodeUser, encodeUser } from "#wire/proto/gen/auth.ts";
-import { decodePayload } from "#wire/proto/payload.ts";
-import { EMPTY_BYTES } from "#wire/proto/wire.ts";
+import { EntryType } from "#raft/message.ts";
 import { contentsOf, OPTIONS } from "#test/node/state/support/member.ts";
-import { MemoryBackend } from "#test/support/memory-backend.ts";
-import { runToEnd } from "#test/support/run-to-end.ts";
 import { ETCDS, hasPatch } from "#test/support/lab/binaries.ts";
 import { type Member, startLoner } from "#test/support/lab/etcd.ts";
 import { openLab } from "#test/support/lab/lab.ts";
+import { MemoryBackend } from "#test/support/memory-backend.ts";
+import { runToEnd } from "#test/support/run-to-end.ts";
+import { decodeUser, encodeUser } from "#wire/proto/gen/auth.ts";
+import { decodePayload } from "#wire/proto/payload.ts";
+import { EMPTY_BYTES } from "#wire/proto/wire.ts";
 
 /** Random requests of one run. */
 const REQUESTS = 600;

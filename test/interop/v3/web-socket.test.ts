@@ -1,9 +1,9 @@
 /** Compares the JSON gateway over WebSocket between a real etcd and quorate. */
 import { expect, test } from "vitest";
-import { type ConnectOptions, connectWebSocket, type WebSocketClient } from "#test/support/web-socket.ts";
 import { both, etcd35, quorateNode } from "#test/support/lab/binaries.ts";
 import { startLoner } from "#test/support/lab/etcd.ts";
 import { openLab } from "#test/support/lab/lab.ts";
+import { type ConnectOptions, connectWebSocket, type WebSocketClient } from "#test/support/web-socket.ts";
 
 const CREATE = JSON.stringify({ create_request: { key: "YQ==", range_end: "Yg==", prev_kv: true } });
 

@@ -1,13 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { boolean, text } from "#lib/flags/flags.ts";
-import {
-  goChoice,
-  goDuration,
-  goInteger,
-  goList,
-  goOrigins,
-  goUrls,
-} from "#lib/flags/go-values.ts";
+import { goChoice, goDuration, goInteger, goList, goOrigins, goUrls } from "#lib/flags/go-values.ts";
 import { formatGoDuration, parseGoDuration } from "#lib/go/duration.ts";
 
 describe("whole numbers are Go's, with its prefixes", () => {

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { quoted, unquoted } from "#lib/go/quote.ts";
 import { textOfRaw } from "#lib/bytes/raw-text.ts";
+import { quoted, unquoted } from "#lib/go/quote.ts";
 
 test.each([
   ["plain ~", '"plain ~"'],

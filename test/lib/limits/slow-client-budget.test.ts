@@ -1,7 +1,7 @@
 import { EventEmitter } from "node:events";
 import { beforeEach, expect, test, vi } from "vitest";
-import { silentLogger } from "#lib/log/logger.ts";
 import { SlowClientBudget } from "#lib/limits/slow-client-budget.ts";
+import { silentLogger } from "#lib/log/logger.ts";
 
 const MB = 1_000_000;
 let budget: SlowClientBudget;

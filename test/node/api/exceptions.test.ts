@@ -4,6 +4,11 @@ import { ServerResponse } from "node:http";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { InvariantError } from "#lib/errors.ts";
 import { createLogger } from "#lib/log/logger.ts";
+import { connectWebSocket } from "#test/support/web-socket.ts";
+import { grpcCalls } from "#test/system/attacks/traffic.ts";
+import { data, message } from "#test/wire/grpc/support/frames.ts";
+import { RawClient } from "#test/wire/grpc/support/raw-client.ts";
+import { serve } from "#test/wire/grpc/support/serving.ts";
 import {
   encodePutRequest,
   encodeWatchRequest,
@@ -12,13 +17,8 @@ import {
   newWatchRequest,
 } from "#wire/proto/gen/rpc.ts";
 import { Code } from "#wire/proto/rpc-error.ts";
-import { grpcCalls } from "#test/system/attacks/traffic.ts";
-import { connectWebSocket } from "#test/support/web-socket.ts";
-import { openProxy } from "../proxy/support.ts";
-import { data, message } from "#test/wire/grpc/support/frames.ts";
-import { RawClient } from "#test/wire/grpc/support/raw-client.ts";
-import { serve } from "#test/wire/grpc/support/serving.ts";
 import { servePeers } from "../peer/support/handler.ts";
+import { openProxy } from "../proxy/support.ts";
 import { serveApi } from "./v2/support/serve.ts";
 import { serveGateway } from "./v3/gateway/support/serve.ts";
 import { PUT } from "./v3/support/methods.ts";

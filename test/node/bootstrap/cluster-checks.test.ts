@@ -1,10 +1,5 @@
 import { describe, expect, test } from "vitest";
-import {
-  checkAdvertised,
-  checkUnique,
-  ownUrls,
-  staticCluster,
-} from "#node/bootstrap/cluster-checks.ts";
+import { checkAdvertised, checkUnique, ownUrls, staticCluster } from "#node/bootstrap/cluster-checks.ts";
 import { RetryingResolver } from "#wire/client/retrying-resolver.ts";
 import { recordingLogger, zone } from "./support.ts";
 

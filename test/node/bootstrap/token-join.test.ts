@@ -1,12 +1,7 @@
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { unreachable } from "#lib/assert.ts";
-import {
-  type JoinRequest,
-  type Step,
-  TokenJoin,
-  type TokenRequest,
-} from "#node/bootstrap/token-join.ts";
+import { type JoinRequest, type Step, TokenJoin, type TokenRequest } from "#node/bootstrap/token-join.ts";
 import { parseTokenResponse, type TokenResponse } from "#node/bootstrap/token-response.ts";
 import { ClusterFullError } from "#node/bootstrap/token-rules.ts";
 import { formatId, memberId } from "#wire/proto/member-id.ts";

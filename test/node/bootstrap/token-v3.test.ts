@@ -6,11 +6,7 @@ import { RefusedError } from "#lib/errors.ts";
 import type { InitialCluster } from "#node/bootstrap/initial-cluster.ts";
 import { ClusterFullError } from "#node/bootstrap/token-rules.ts";
 import { joinByTokenV3 } from "#node/bootstrap/token-v3.ts";
-import {
-  type DiscoveryRpc,
-  type RegistryEvent,
-  type RegistryPair,
-} from "#node/bootstrap/token-v3-rpc.ts";
+import { type DiscoveryRpc, type RegistryEvent, type RegistryPair } from "#node/bootstrap/token-v3-rpc.ts";
 import { formatId, memberId } from "#wire/proto/member-id.ts";
 import { type Code, RpcError } from "#wire/proto/rpc-error.ts";
 

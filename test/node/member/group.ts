@@ -5,21 +5,15 @@
 import { must } from "#lib/assert.ts";
 import { foundCluster, foundingEntries } from "#node/membership/founding.ts";
 import type { Member } from "#node/membership/member.ts";
-import {
-  EMPTY_HARD_STATE,
-  type Entry,
-  type HardState,
-  type Message,
-  type Snapshot,
-} from "#raft/message.ts";
-import { SILENT } from "#raft/raft-logger.ts";
 import type { DiskWrite, Effect, Outcome, TicketAnswer } from "#node/replica/effects.ts";
 import { Replica } from "#node/replica/replica.ts";
 import type { ReplicaOptions, StoredState } from "#node/replica/replica-options.ts";
 import type { V3Machine } from "#node/state/v3-machine.ts";
-import { EMPTY_REQUEST, type Request } from "#wire/proto/request.ts";
+import { EMPTY_HARD_STATE, type Entry, type HardState, type Message, type Snapshot } from "#raft/message.ts";
+import { SILENT } from "#raft/raft-logger.ts";
 import type { MemoryBackend } from "#test/support/memory-backend.ts";
 import { copyOf, openV3 } from "#test/support/v3-state.ts";
+import { EMPTY_REQUEST, type Request } from "#wire/proto/request.ts";
 
 /** Milliseconds of a tick. */
 export const TICK_MS = 100;

@@ -16,9 +16,9 @@ import {
   warnOfIgnoredTls,
 } from "#node/member/listeners.ts";
 import { openTlsSide } from "#node/member/node-tls.ts";
-import type { Listener } from "#wire/server/listener.ts";
-import type { TlsSide } from "#wire/pki/tls.ts";
 import { nodeConfig } from "#test/support/node-config.ts";
+import type { TlsSide } from "#wire/pki/tls.ts";
+import type { Listener } from "#wire/server/listener.ts";
 
 /** Named, but not read here. */
 const CERTIFICATES = ["--cert-file=c", "--key-file=k", "--peer-cert-file=c", "--peer-key-file=k"];

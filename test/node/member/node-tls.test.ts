@@ -7,11 +7,11 @@ import { connect, type TLSSocket } from "node:tls";
 import { beforeEach, describe, expect, onTestFinished, test } from "vitest";
 import { createLogger } from "#lib/log/logger.ts";
 import { openTlsSide, type SideOptions } from "#node/member/node-tls.ts";
-import { TlsAcceptor } from "#wire/server/tls-handshake.ts";
-import type { ServerTls, TlsSide } from "#wire/pki/tls.ts";
-import { tlsErrorText } from "#wire/pki/tls-error.ts";
 import { HAS_OPENSSL, type Issued, makeAuthority, type TestAuthority } from "#test/support/certificates.ts";
 import { nodeConfig } from "#test/support/node-config.ts";
+import type { ServerTls, TlsSide } from "#wire/pki/tls.ts";
+import { tlsErrorText } from "#wire/pki/tls-error.ts";
+import { TlsAcceptor } from "#wire/server/tls-handshake.ts";
 
 let lines: string[] = [];
 beforeEach(() => {

@@ -11,9 +11,9 @@ import { getHashKv } from "#node/peer/hash-http.ts";
 import { MessageDecoder } from "#node/peer/streams/message-stream.ts";
 import { MsgAppDecoder } from "#node/peer/streams/msgapp-stream.ts";
 import type { StreamDecoder } from "#node/peer/streams/stream-codec.ts";
+import { BboltReader } from "#node/storage/bbolt/reader.ts";
 import type { Message } from "#raft/message.ts";
 import { encodeMessage } from "#raft/raftpb.ts";
-import { BboltReader } from "#node/storage/bbolt/reader.ts";
 import { DowngradeAction } from "#wire/proto/gen/rpc.ts";
 import { Lab, neverAsked, type Place, until, write } from "./running.ts";
 

@@ -7,10 +7,10 @@ import { encodeMemberContext, encodePromoteContext } from "#node/membership/memb
 import type { Outcome } from "#node/replica/effects.ts";
 import { readMembers } from "#node/replica/member-buckets.ts";
 import type { Backend } from "#node/storage/backend/backend.ts";
+import { copyOf, openV3 } from "#test/support/v3-state.ts";
 import { newDeleteRangeRequest, newPutRequest, newRangeRequest } from "#wire/proto/gen/rpc.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import type { V3Kind, V3Requests } from "#wire/proto/v3-requests.ts";
-import { copyOf, openV3 } from "#test/support/v3-state.ts";
 import { EMPTY, Group, type Node, put as v2Put } from "./group.ts";
 
 const put = (key: string, value: string, lease = 0n): V3Requests["put"] =>

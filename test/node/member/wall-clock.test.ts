@@ -3,9 +3,9 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { JwtTokens } from "#node/state/auth/jwt-tokens.ts";
+import { createOneMemberNode } from "#test/support/one-member-node.ts";
 import { newPutRequest } from "#wire/proto/gen/rpc.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
-import { createOneMemberNode } from "#test/support/one-member-node.ts";
 import { serveApi } from "../api/v2/support/serve.ts";
 import { Lab, newCluster, read, until } from "./running.ts";
 

@@ -1,22 +1,13 @@
 import { describe, expect, test } from "vitest";
-import { RefusedError } from "#lib/errors.ts";
 import { utf8Decode, utf8Encode } from "#lib/bytes/utf8.ts";
+import { RefusedError } from "#lib/errors.ts";
 import { Cluster } from "#node/membership/cluster.ts";
 import type { Member } from "#node/membership/member.ts";
-import {
-  encodeMemberContext,
-  encodePromoteContext,
-  renderAttributes,
-} from "#node/membership/member-json.ts";
+import { encodeMemberContext, encodePromoteContext, renderAttributes } from "#node/membership/member-json.ts";
 import { CHANGE_REFUSALS } from "#node/membership/refusal.ts";
-import {
-  attributesKey,
-  attributesOwner,
-  parseId,
-  VERSION_KEY,
-} from "#node/membership/store-keys.ts";
-import { type ConfChangeType, type ConfChangeV1, confChangeV1 } from "#raft/conf.ts";
+import { attributesKey, attributesOwner, parseId, VERSION_KEY } from "#node/membership/store-keys.ts";
 import { TreeStore } from "#node/state/v2store/tree-store.ts";
+import { type ConfChangeType, type ConfChangeV1, confChangeV1 } from "#raft/conf.ts";
 import { request } from "../state/v2store/support/transcript.ts";
 
 const NOW = 1_700_000_000_000_000_000n;

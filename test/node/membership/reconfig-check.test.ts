@@ -1,12 +1,7 @@
 /** The rules of `--strict-reconfig-check` (identity facts of etcd 3.4 and 3.5, `mayAddMember` and its like). */
 import { describe, expect, test } from "vitest";
 import type { Member } from "#node/membership/member.ts";
-import {
-  type ClusterHealth,
-  checkAdd,
-  checkPromote,
-  checkRemove,
-} from "#node/membership/reconfig-check.ts";
+import { type ClusterHealth, checkAdd, checkPromote, checkRemove } from "#node/membership/reconfig-check.ts";
 
 /**
  * `1 2 3- 4? 5l`: members; `-` has no connection, `~` one for exactly 5 s, `?` has not started, `l` is a learner.

@@ -2,9 +2,9 @@
 import { createServer, request } from "node:http";
 import { expect, test } from "vitest";
 import { silentLogger } from "#lib/log/logger.ts";
-import { MessageEncoder } from "#node/peer/streams/message-stream.ts";
 import { SnapshotReceiver } from "#node/peer/snapshot-receiver.ts";
 import { PeerStats } from "#node/peer/stats.ts";
+import { MessageEncoder } from "#node/peer/streams/message-stream.ts";
 import { TransportContext } from "#node/peer/transport-context.ts";
 import { EMPTY_CONF_STATE } from "#raft/conf.ts";
 import { MessageType, message, NO_BYTES } from "#raft/message.ts";

@@ -10,9 +10,9 @@ import { createProxyMetrics, type ProxyMetrics } from "#node/proxy/metrics.ts";
 import { createForward } from "#node/proxy/reverse.ts";
 import { Tunnels } from "#node/proxy/tunnel.ts";
 import { Upstream, type UpstreamOptions } from "#node/proxy/upstream.ts";
+import { freePort } from "#test/support/ports.ts";
 import { dialTarget } from "#wire/client/dial-target.ts";
 import { Listener } from "#wire/server/listener.ts";
-import { freePort } from "#test/support/ports.ts";
 
 export interface FakeMember {
   readonly url: string;

@@ -1,14 +1,9 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { decideJoin, type Newcomer, sharesUrl, votersOf } from "#node/replace/decide-join.ts";
-import {
-  type Liveness,
-  type Observation,
-  observe,
-  type TimedSurvey,
-} from "#node/replace/liveness.ts";
-import type { PeerTraffic } from "#node/replace/peer-traffic.ts";
 import type { Member } from "#node/membership/member.ts";
+import { decideJoin, type Newcomer, sharesUrl, votersOf } from "#node/replace/decide-join.ts";
+import { type Liveness, type Observation, observe, type TimedSurvey } from "#node/replace/liveness.ts";
+import type { PeerTraffic } from "#node/replace/peer-traffic.ts";
 
 const AFTER_MS = 2000;
 const ALIVE: Liveness = { type: "alive", reason: "answers" };

@@ -2,8 +2,8 @@
 import { expect, test } from "vitest";
 import { addedMember } from "#node/membership/founding.ts";
 import { encodeMemberContext } from "#node/membership/member-json.ts";
-import { newLeaseGrantRequest } from "#wire/proto/gen/rpc.ts";
 import { copyOf } from "#test/support/v3-state.ts";
+import { newLeaseGrantRequest } from "#wire/proto/gen/rpc.ts";
 import { Group } from "../member/group.ts";
 
 test.for([

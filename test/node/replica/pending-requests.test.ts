@@ -1,7 +1,7 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { NO_BYTES } from "#raft/message.ts";
 import { type Pending, PendingRequests } from "#node/replica/pending-requests.ts";
+import { NO_BYTES } from "#raft/message.ts";
 
 const pending = (ticket: number, deadline: number, data: Uint8Array = NO_BYTES): Pending => ({
   ticket,

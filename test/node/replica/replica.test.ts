@@ -2,10 +2,10 @@ import { describe, expect, test } from "vitest";
 import { must } from "#lib/assert.ts";
 import { addedMember } from "#node/membership/founding.ts";
 import { encodeMemberContext } from "#node/membership/member-json.ts";
-import { EntryType, MessageType, message, NO_BYTES, proposal } from "#raft/message.ts";
 import type { Outcome } from "#node/replica/effects.ts";
 import type { Event } from "#node/state/v2store/event.ts";
 import { V2Error } from "#node/state/v2store/v2-error.ts";
+import { EntryType, MessageType, message, NO_BYTES, proposal } from "#raft/message.ts";
 import { EMPTY, Group, NO_REQUEST, type Node, put } from "../member/group.ts";
 
 function eventOf(outcome: Outcome): Event {

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import { bytesOfLatin1 } from "#lib/bytes/latin1.ts";
 import { Alarms } from "#node/state/alarms.ts";
-import { AlarmType } from "#wire/proto/gen/rpc.ts";
 import { MemoryBackend } from "#test/support/memory-backend.ts";
+import { AlarmType } from "#wire/proto/gen/rpc.ts";
 
 const { none, nospace, corrupt } = AlarmType;
 

@@ -1,12 +1,7 @@
 import { expect, test } from "vitest";
 import { type Caller, NOBODY } from "#node/state/auth/caller.ts";
 import type { V3Command } from "#node/state/command.ts";
-import {
-  checkApplied,
-  checkProposal,
-  checkReads,
-  isBeyondApplied,
-} from "#node/state/permissions.ts";
+import { checkApplied, checkProposal, checkReads, isBeyondApplied } from "#node/state/permissions.ts";
 import { newInternalRaftRequest } from "#wire/proto/gen/raft-internal.ts";
 import {
   AlarmAction,

@@ -7,17 +7,11 @@ import {
   EMPTY_CONF_STATE,
 } from "#raft/conf.ts";
 import { messageTypeName, roleName } from "#raft/describe.ts";
-import {
-  MessageType,
-  message,
-  NO_BYTES,
-  type NodeId,
-  type Snapshot,
-} from "#raft/message.ts";
+import { MessageType, message, NO_BYTES, type NodeId, type Snapshot } from "#raft/message.ts";
 import type { RaftConfig } from "#raft/raft-config.ts";
-import { type Directive, type Environment, type Execute, valueOf } from "./datadriven.ts";
 import { Group, type Member, REFUSALS } from "../interaction/group.ts";
 import { Output } from "../interaction/output.ts";
+import { type Directive, type Environment, type Execute, valueOf } from "./datadriven.ts";
 import { describeEntries, describeMessage, parseChanges } from "./script-text.ts";
 
 /** A command prints to the group's output. A `CommandError` is printed at any log level. */

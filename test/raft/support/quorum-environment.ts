@@ -1,10 +1,4 @@
-import {
-  jointCommitted,
-  jointVote,
-  majorityCommitted,
-  majorityVote,
-  type VoteResult,
-} from "#raft/quorum.ts";
+import { jointCommitted, jointVote, majorityCommitted, majorityVote, type VoteResult } from "#raft/quorum.ts";
 import type { Directive, Environment } from "./datadriven.ts";
 
 /**

@@ -1,11 +1,6 @@
 /** The text formats of etcd-io/raft's test scripts. */
 import { RefusedError } from "#lib/errors.ts";
-import {
-  asV2,
-  type ConfChangeSingle,
-  type ConfChangeType,
-  type ConfState,
-} from "#raft/conf.ts";
+import { asV2, type ConfChangeSingle, type ConfChangeType, type ConfState } from "#raft/conf.ts";
 import { confChangeIn } from "#raft/conf-entry.ts";
 import { hex, messageTypeName, roleName } from "#raft/describe.ts";
 import {

@@ -1,6 +1,5 @@
 /** The auth workload: an administrator enables auth, then grants and revokes a permission that a guest tries to use. */
 import type { Outcome } from "#node/replica/effects.ts";
-import { RPC_ERRORS, type RpcError } from "#wire/proto/rpc-error.ts";
 import type { Log } from "#test/linearizability/v3/check.ts";
 import {
   administer,
@@ -11,6 +10,7 @@ import {
   type Step,
   type StepResult,
 } from "#test/linearizability/v3/grants.ts";
+import { RPC_ERRORS, type RpcError } from "#wire/proto/rpc-error.ts";
 import { Violation } from "../checkers/checker.ts";
 import type { NodeEnvironment } from "./environment.ts";
 import type { SimNode } from "./node.ts";

@@ -6,17 +6,12 @@
 import { must } from "#lib/assert.ts";
 import { foundingEntries } from "#node/membership/founding.ts";
 import type { Member } from "#node/membership/member.ts";
-import {
-  EMPTY_HARD_STATE,
-  type Message,
-  type NodeId,
-  type Snapshot,
-} from "#raft/message.ts";
-import { SILENT } from "#raft/raft-logger.ts";
 import type { DiskWrite, Effect, Outcome, TicketAnswer } from "#node/replica/effects.ts";
 import { Replica } from "#node/replica/replica.ts";
 import type { Now, PeerConnections, StoredState } from "#node/replica/replica-options.ts";
 import type { V3Machine } from "#node/state/v3-machine.ts";
+import { EMPTY_HARD_STATE, type Message, type NodeId, type Snapshot } from "#raft/message.ts";
+import { SILENT } from "#raft/raft-logger.ts";
 import { describeMessage } from "#test/raft/support/script-text.ts";
 import { copyOf, openV3 } from "#test/support/v3-state.ts";
 import { Violation } from "../checkers/checker.ts";

@@ -7,9 +7,6 @@ import type { Outcome as NodeOutcome } from "#node/replica/effects.ts";
 import type { Replica } from "#node/replica/replica.ts";
 import { type Watch, type WatchBatch, WatchHub } from "#node/state/mvcc/watch-hub.ts";
 import { hashKvOf } from "#node/storage/backend/hashes.ts";
-import { decodeKeyValue, EventType } from "#wire/proto/gen/kv.ts";
-import { decodeWatchResponse, newCompactionRequest } from "#wire/proto/gen/rpc.ts";
-import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import { anyCall, endOf, FOLDERS, isRead } from "#test/linearizability/v3/calls.ts";
 import {
   checkOperations,
@@ -22,6 +19,9 @@ import {
 import { GUARDED, GUEST, WRITER } from "#test/linearizability/v3/grants.ts";
 import type { Call, Change } from "#test/linearizability/v3/keyspace.ts";
 import { messageOf, outcomeOf, textOf } from "#test/linearizability/v3/requests.ts";
+import { decodeKeyValue, EventType } from "#wire/proto/gen/kv.ts";
+import { decodeWatchResponse, newCompactionRequest } from "#wire/proto/gen/rpc.ts";
+import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import { Violation } from "../checkers/checker.ts";
 import { AuthClients, RETRYABLE } from "./auth-clients.ts";
 import type { NodeEnvironment } from "./environment.ts";

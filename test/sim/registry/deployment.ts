@@ -1,9 +1,10 @@
 /** Front ends with the real service and the real etcd registry, over a simulated etcd. */
+
+import { EtcdRegistry } from "#discovery/registry/etcd/etcd-registry.ts";
+import { Layout } from "#discovery/registry/etcd/layout.ts";
 import type { Token } from "#discovery/rules/cluster.ts";
 import type { Discovery } from "#discovery/service/discovery-port.ts";
 import { createDiscovery, type DiscoveryOptions } from "#discovery/service/service.ts";
-import { EtcdRegistry } from "#discovery/registry/etcd/etcd-registry.ts";
-import { Layout } from "#discovery/registry/etcd/layout.ts";
 import { createLogger } from "#lib/log/logger.ts";
 import { Machine } from "./machine.ts";
 import { MemoryEtcd } from "./memory-etcd.ts";

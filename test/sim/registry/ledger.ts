@@ -1,7 +1,8 @@
 /** Checks every commit in the simulated etcd, and every response, against what clients have been told before. */
+
+import { clusterIn, parseRecord } from "#discovery/registry/etcd/token-record.ts";
 import { type Cluster, isSealed, type Token } from "#discovery/rules/cluster.ts";
 import type { Registration, TokenLookup } from "#discovery/service/discovery-port.ts";
-import { clusterIn, parseRecord } from "#discovery/registry/etcd/token-record.ts";
 import type { KeyEvent } from "#wire/etcd/keyspace.ts";
 import { Violation } from "../checkers/checker.ts";
 import { LAYOUT } from "./deployment.ts";

@@ -4,11 +4,8 @@
  */
 import assert from "node:assert/strict";
 import * as fc from "fast-check";
-import { silentLogger } from "#lib/log/logger.ts";
 import { SlowClientBudget } from "#lib/limits/slow-client-budget.ts";
-import { Bridge } from "#wire/grpc/bridge.ts";
-import { BridgedRequest } from "#wire/grpc/bridged-request.ts";
-import { FrameType, Setting } from "#wire/grpc/http2/http2.ts";
+import { silentLogger } from "#lib/log/logger.ts";
 import {
   data,
   frame,
@@ -22,6 +19,9 @@ import {
   windowUpdate,
 } from "#test/wire/grpc/support/frames.ts";
 import { accept, Pipe } from "#test/wire/grpc/support/pipe.ts";
+import { Bridge } from "#wire/grpc/bridge.ts";
+import { BridgedRequest } from "#wire/grpc/bridged-request.ts";
+import { FrameType, Setting } from "#wire/grpc/http2/http2.ts";
 
 const CONNECTIONS = 300;
 

@@ -1,8 +1,8 @@
 /** Well-formed protobuf messages with random fields. Values come from small sets, so that requests refer to each other. */
 import { must } from "#lib/assert.ts";
+import type { Random } from "#test/sim/random.ts";
 import type { FieldDescriptor, MessageDescriptor } from "#wire/proto/descriptor.ts";
 import { MESSAGES } from "#wire/proto/gen/descriptors.ts";
-import type { Random } from "#test/sim/random.ts";
 
 const DEPTH_MAX = 6;
 const BYTES = ["", "\0", "a", "a", "a/b", "b", "b", "c", "\xff", "\xff\xff", "k".repeat(300)];

@@ -1,16 +1,16 @@
 /** Fuzzes reports. A damaged report is refused, or else it yields DNS records and a list that etcd can parse. */
 import { deepStrictEqual, strictEqual } from "node:assert";
+import { clusterRecords } from "#discovery/dns/cluster-records.ts";
 import type { Token } from "#discovery/rules/cluster.ts";
 import { createCluster } from "#discovery/rules/cluster-rules.ts";
-import { clusterRecords } from "#discovery/dns/cluster-records.ts";
 import { parseMemberValue } from "#discovery/rules/member-value.ts";
 import { listingOf } from "#discovery/rules/reports/current-members.ts";
 import { parseReport } from "#discovery/rules/reports/parse-report.ts";
 import { warningsOf } from "#discovery/rules/warnings.ts";
 import { RefusedError } from "#lib/errors.ts";
+import { Random } from "#test/sim/random.ts";
 import { encodeReport, type Report } from "#wire/report/report.ts";
 import { isSignedBy } from "#wire/report/report-key.ts";
-import { Random } from "#test/sim/random.ts";
 import { damage } from "./json.ts";
 
 const REPORTS = 1500;

@@ -10,18 +10,13 @@ import { createV3Api } from "#node/api/v3/api.ts";
 import { messageJson } from "#node/api/v3/gateway/message-json.ts";
 import type { RunningNode } from "#node/member/start.ts";
 import { SimpleTokens } from "#node/state/auth/simple-tokens.ts";
-import type { Methods } from "#wire/grpc/service.ts";
-import { METHODS } from "#wire/proto/gen/methods.ts";
-import {
-  AlarmAction,
-  encodeRangeResponse,
-  newAlarmRequest,
-  newRangeRequest,
-} from "#wire/proto/gen/rpc.ts";
-import { RpcError } from "#wire/proto/rpc-error.ts";
 import { TestCall, TestStream } from "#test/node/api/v3/support/calls.ts";
 import { Lab, neverAsked, newCluster } from "#test/node/member/running.ts";
 import { Random } from "#test/sim/random.ts";
+import type { Methods } from "#wire/grpc/service.ts";
+import { METHODS } from "#wire/proto/gen/methods.ts";
+import { AlarmAction, encodeRangeResponse, newAlarmRequest, newRangeRequest } from "#wire/proto/gen/rpc.ts";
+import { RpcError } from "#wire/proto/rpc-error.ts";
 import { descriptorOf, randomFields } from "./random-message.ts";
 
 const CALLS = 800;

@@ -3,9 +3,9 @@ import { createSocket } from "node:dgram";
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { encode } from "dns-packet";
+import { block, frame, HELLO, httpHeaders, rstStream, settings } from "#test/wire/grpc/support/frames.ts";
 import { FrameFlag, FrameType, Setting } from "#wire/grpc/http2/http2.ts";
 import * as rpc from "#wire/proto/gen/rpc.ts";
-import { block, frame, HELLO, httpHeaders, rstStream, settings } from "#test/wire/grpc/support/frames.ts";
 import { ATTACKER, FORM, grpcCalls, HOST, hold, pour, repeat, send, sendOk } from "./traffic.ts";
 
 export interface Victim {

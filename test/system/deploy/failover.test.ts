@@ -4,7 +4,6 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { expect, test } from "vitest";
-import { encodePutRequest, newPutRequest } from "#wire/proto/gen/rpc.ts";
 import { both, etcd34, findProgram } from "#test/support/lab/binaries.ts";
 import { makeAuthority } from "#test/support/lab/certificates.ts";
 import { READY, startMember } from "#test/support/lab/etcd.ts";
@@ -12,6 +11,7 @@ import { eventually } from "#test/support/lab/eventually.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { namespaces, openNamespace } from "#test/support/lab/namespace.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
+import { encodePutRequest, newPutRequest } from "#wire/proto/gen/rpc.ts";
 import { BALANCERS, FRONT_ENDS } from "./balancers.ts";
 
 const BASE = "https://127.0.0.1";

@@ -2,10 +2,10 @@
 import { cpSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { freePort } from "#test/support/ports.ts";
 import { both, findProgram, quorateNode } from "#test/support/lab/binaries.ts";
 import { startLoner } from "#test/support/lab/etcd.ts";
 import { openLab } from "#test/support/lab/lab.ts";
+import { freePort } from "#test/support/ports.ts";
 import { DEPLOY } from "./files.ts";
 
 /** The limit on systemd-analyze's exposure score, which goes up to 10. A unit without hardening scores 9.6. */

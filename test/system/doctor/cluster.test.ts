@@ -4,12 +4,12 @@ import { copyFileSync, readdirSync, readFileSync, writeFileSync } from "node:fs"
 import { connect, createServer, type Socket } from "node:net";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { freePort } from "#test/support/ports.ts";
 import { both, etcd34, etcd35, quorateNode } from "#test/support/lab/binaries.ts";
 import { Cluster, type ClusterMember, STEADY } from "#test/support/lab/cluster.ts";
 import { etcdctl, READY, startLoner } from "#test/support/lab/etcd.ts";
 import { eventually } from "#test/support/lab/eventually.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
+import { freePort } from "#test/support/ports.ts";
 import { ANY_CLIENT_PORT, caughtUp, containing, findingsOf, QUORATE, wrongClock } from "./examine.ts";
 
 const QUOTA_BYTES = 8_000_000;

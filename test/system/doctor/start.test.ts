@@ -2,13 +2,13 @@
 import { cpSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test, vi } from "vitest";
-import { codesOf, commandOf, examine, freeUrl } from "#test/tools/doctor/support.ts";
 import { etcd35 } from "#test/support/lab/binaries.ts";
 import { etcdctl, startLoner } from "#test/support/lab/etcd.ts";
 import { eventually } from "#test/support/lab/eventually.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
 import { openSmallDisk, smallDisks } from "#test/support/lab/small-disk.ts";
+import { codesOf, commandOf, examine, freeUrl } from "#test/tools/doctor/support.ts";
 import { containing, QUORATE } from "./examine.ts";
 
 const codes = async (command: readonly string[]): Promise<string[]> => codesOf(await examine([], command));

@@ -1,8 +1,8 @@
 /** Clients of a cluster under faults. Each sends requests to changing members and records the outcomes. */
 import { Agent, request } from "node:http";
-import { type Random, seededRandom } from "#test/stress/torture/random.ts";
 import type { Recorder } from "#test/linearizability/recorder.ts";
 import type { Call, Outcome } from "#test/linearizability/register.ts";
+import { type Random, seededRandom } from "#test/stress/torture/random.ts";
 import { pause } from "./pause.ts";
 
 /** A response takes at most 7 s. Few requests wait that long, or clients would be idle after each lost leader. */

@@ -3,10 +3,10 @@
  * must end with the same data. `npm run soak` runs this for longer, and `v3-faults.test.ts` covers the v3 API.
  */
 import { expect, test } from "vitest";
-import { runFaults } from "./run.ts";
 import { both, etcd34, quorateNode } from "#test/support/lab/binaries.ts";
 import { Cluster } from "#test/support/lab/cluster.ts";
 import { openLab } from "#test/support/lab/lab.ts";
+import { runFaults } from "./run.ts";
 
 /** A low count makes members take and send snapshots during the test. */
 const FLAGS = ["--snapshot-count", "300"];

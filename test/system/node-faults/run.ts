@@ -1,7 +1,8 @@
 /** Runs load and faults together, lets the cluster recover, and checks the history. */
-import { seededRandom } from "#test/stress/torture/random.ts";
+
 import { checkHistory } from "#test/linearizability/history.ts";
 import { Recorder } from "#test/linearizability/recorder.ts";
+import { seededRandom } from "#test/stress/torture/random.ts";
 import type { Cluster } from "#test/support/lab/cluster.ts";
 import { eventually } from "#test/support/lab/eventually.ts";
 import { type FaultKind, Faults } from "./faults.ts";

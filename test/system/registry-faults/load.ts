@@ -1,8 +1,8 @@
 /** Starts clusters at a fixed rate, so that slow clusters do not reduce the load during a fault. */
 import type { Random } from "#test/sim/random.ts";
-import { pause } from "../node-faults/pause.ts";
 import type { EtcdBinaries } from "#test/support/lab/binaries.ts";
 import type { Lab } from "#test/support/lab/lab.ts";
+import { pause } from "../node-faults/pause.ts";
 import type { TokenHistory } from "./history.ts";
 import { type Members, realMembers, simulatedMembers } from "./members.ts";
 import { BALANCER_ADDRESSES, DOMAIN } from "./site.ts";

@@ -2,10 +2,10 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Random } from "#test/sim/random.ts";
-import { pause } from "../node-faults/pause.ts";
 import { etcd34, etcd35, etcd36, etcd37 } from "#test/support/lab/binaries.ts";
 import { Lab } from "#test/support/lab/lab.ts";
 import { PATIENCE_MS } from "#test/support/lab/program.ts";
+import { pause } from "../node-faults/pause.ts";
 import { checkHistory } from "./check.ts";
 import { fullRound, shortRound } from "./faults.ts";
 import type { History, Outage } from "./history.ts";

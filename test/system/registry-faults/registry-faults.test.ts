@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { launchRegistryFaults, registryFaultsNeed } from "./launch.ts";
 import { openLab } from "#test/support/lab/lab.ts";
+import { launchRegistryFaults, registryFaultsNeed } from "./launch.ts";
 
 const LOGS = join(import.meta.dirname, "../../../.cache/soak/registry-faults");
 

@@ -1,7 +1,5 @@
 /** The system under test: two load balancers, three front ends and three etcd members, each on its own machine. */
 import { join } from "node:path";
-import { BALANCERS, FRONT_ENDS } from "../deploy/balancers.ts";
-import { MEMBERS } from "../deploy/files.ts";
 import type { EtcdBinaries } from "#test/support/lab/binaries.ts";
 import type { Certificate } from "#test/support/lab/certificates.ts";
 import { startMember } from "#test/support/lab/etcd.ts";
@@ -9,6 +7,8 @@ import { eventually } from "#test/support/lab/eventually.ts";
 import type { Lab } from "#test/support/lab/lab.ts";
 import { createBridge, Machine } from "#test/support/lab/machine.ts";
 import type { Program } from "#test/support/lab/program.ts";
+import { BALANCERS, FRONT_ENDS } from "../deploy/balancers.ts";
+import { MEMBERS } from "../deploy/files.ts";
 
 const QUORATE = join(import.meta.dirname, "../../../bin/quorate");
 const PROBE_TIMEOUT_MS = 2000;

@@ -3,9 +3,9 @@
  * lost event leaves it waiting. Source: etcd `server/etcdserver/api/v3discovery/discovery.go@release-3.6`.
  */
 import { Client, credentials, type ServiceError, status } from "@grpc/grpc-js";
+import { etcdMemberId } from "#test/discovery/http/etcd-client.ts";
 import type { KeyValue } from "#wire/proto/gen/kv.ts";
 import * as rpc from "#wire/proto/gen/rpc.ts";
-import { etcdMemberId } from "#test/discovery/http/etcd-client.ts";
 import { FRONT_ENDS } from "../deploy/balancers.ts";
 import { pause } from "../node-faults/pause.ts";
 import { type Entry, type MemberHistory, type Outcome, tokenOf, urlIn } from "./history.ts";

@@ -2,12 +2,12 @@
 import { existsSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, type TestContext, test } from "vitest";
-import { containing, findingsOf } from "../doctor/examine.ts";
 import { both, etcd35, findProgram, quorateNode } from "#test/support/lab/binaries.ts";
 import { READY } from "#test/support/lab/etcd.ts";
 import { eventually } from "#test/support/lab/eventually.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { shared } from "#test/support/lab/shared.ts";
+import { containing, findingsOf } from "../doctor/examine.ts";
 import { Fleet, fleetsNeed, PASSWORD } from "./fleet.ts";
 import type { Host } from "./host.ts";
 

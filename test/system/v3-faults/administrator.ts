@@ -1,4 +1,9 @@
 /** Enables auth, and then grants and revokes a permission under load, as `grants.ts` expects. */
+
+import { type Ask, ask } from "#test/interop/v3/differential/rpcs.ts";
+import { administer, type Grant, ROOT, type Step, type StepResult } from "#test/linearizability/v3/grants.ts";
+import { bytesOf } from "#test/linearizability/v3/requests.ts";
+import { type Random, seededRandom } from "#test/stress/torture/random.ts";
 import {
   encodeAuthEnableRequest,
   encodeAuthRoleAddRequest,
@@ -10,11 +15,7 @@ import {
   encodeRangeRequest,
   newRangeRequest,
 } from "#wire/proto/gen/rpc.ts";
-import { type Random, seededRandom } from "#test/stress/torture/random.ts";
-import { administer, type Grant, ROOT, type Step, type StepResult } from "#test/linearizability/v3/grants.ts";
-import { bytesOf } from "#test/linearizability/v3/requests.ts";
 import { pause } from "../node-faults/pause.ts";
-import { type Ask, ask } from "#test/interop/v3/differential/rpcs.ts";
 import { askAs } from "./calls.ts";
 import type { History } from "./client.ts";
 import type { AnyMember } from "./members.ts";

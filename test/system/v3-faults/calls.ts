@@ -1,15 +1,16 @@
 /** Translates the model's calls to requests, and classifies errors. */
+
+import { type Ask, ask } from "#test/interop/v3/differential/rpcs.ts";
+import type { Answer, Server } from "#test/interop/v3/differential/server.ts";
+import type { Outcome } from "#test/linearizability/v3/check.ts";
+import type { Call } from "#test/linearizability/v3/keyspace.ts";
+import { type Message, messageOf, outcomeOf } from "#test/linearizability/v3/requests.ts";
 import {
   encodeDeleteRangeRequest,
   encodePutRequest,
   encodeRangeRequest,
   encodeTxnRequest,
 } from "#wire/proto/gen/rpc.ts";
-import type { Outcome } from "#test/linearizability/v3/check.ts";
-import type { Call } from "#test/linearizability/v3/keyspace.ts";
-import { type Message, messageOf, outcomeOf } from "#test/linearizability/v3/requests.ts";
-import { type Ask, ask } from "#test/interop/v3/differential/rpcs.ts";
-import type { Answer, Server } from "#test/interop/v3/differential/server.ts";
 
 /** These errors prove that the request will never be applied. Other errors leave the outcome unknown. */
 const NEVER_SENT = /No connection established|ECONNREFUSED/;

@@ -1,9 +1,10 @@
 /** Clients of a cluster under faults. Each sends requests to changing members and records the outcomes. */
-import { type Random, seededRandom } from "#test/stress/torture/random.ts";
+
 import { anyCall, isRead } from "#test/linearizability/v3/calls.ts";
 import type { Operation } from "#test/linearizability/v3/check.ts";
 import { type Denial, GUARDED, GUEST, WRITER } from "#test/linearizability/v3/grants.ts";
 import type { Call } from "#test/linearizability/v3/keyspace.ts";
+import { type Random, seededRandom } from "#test/stress/torture/random.ts";
 import { pause } from "../node-faults/pause.ts";
 import { askAs, heard, requestOf } from "./calls.ts";
 import type { AnyMember } from "./members.ts";

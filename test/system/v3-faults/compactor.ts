@@ -1,9 +1,10 @@
 /** Compacts the history under active watches, but keeps the revisions that the recorder has not received yet. */
-import { encodeCompactionRequest, newCompactionRequest } from "#wire/proto/gen/rpc.ts";
-import { type Random, seededRandom } from "#test/stress/torture/random.ts";
-import { ROOT } from "#test/linearizability/v3/grants.ts";
-import { pause } from "../node-faults/pause.ts";
+
 import { ask } from "#test/interop/v3/differential/rpcs.ts";
+import { ROOT } from "#test/linearizability/v3/grants.ts";
+import { type Random, seededRandom } from "#test/stress/torture/random.ts";
+import { encodeCompactionRequest, newCompactionRequest } from "#wire/proto/gen/rpc.ts";
+import { pause } from "../node-faults/pause.ts";
 import { askAs } from "./calls.ts";
 import type { AnyMember } from "./members.ts";
 import type { Watcher } from "./watcher.ts";

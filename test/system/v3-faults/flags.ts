@@ -1,6 +1,7 @@
 /** Flags for members under load. Low limits make them take and send snapshots during the test. */
-import { isAtLeast } from "#wire/proto/etcd-version.ts";
+
 import { type EtcdBinaries, etcd34 } from "#test/support/lab/binaries.ts";
+import { isAtLeast } from "#wire/proto/etcd-version.ts";
 
 const isOld = (kind: EtcdBinaries): boolean => etcd34.type === "found" && kind === etcd34.value;
 

@@ -1,7 +1,8 @@
 /** Connections to the current members of a changing cluster. */
+
+import { Server } from "#test/interop/v3/differential/server.ts";
 import type { Random } from "#test/stress/torture/random.ts";
 import type { ClusterMember } from "#test/support/lab/cluster.ts";
-import { Server } from "#test/interop/v3/differential/server.ts";
 
 export interface AnyMember {
   any(random: Random): Server;

@@ -2,18 +2,19 @@
  * Runs v3 load (keys, leases, watches, compactions, permission changes) while a cluster is disturbed. It then lets the
  * cluster recover and checks the history.
  */
+
+import { type Ask, ask, shown } from "#test/interop/v3/differential/rpcs.ts";
+import { FOLDERS } from "#test/linearizability/v3/calls.ts";
+import { checkOperations, checkWatch, FIRST_REVISION, type Log } from "#test/linearizability/v3/check.ts";
+import { checkGrants, GUEST, ROOT } from "#test/linearizability/v3/grants.ts";
+import type { Change } from "#test/linearizability/v3/keyspace.ts";
+import { eventually } from "#test/support/lab/eventually.ts";
 import {
   encodeAuthRoleListRequest,
   encodeAuthUserGetRequest,
   encodeHashKVRequest,
   encodeLeaseLeasesRequest,
 } from "#wire/proto/gen/rpc.ts";
-import { FOLDERS } from "#test/linearizability/v3/calls.ts";
-import { checkOperations, checkWatch, FIRST_REVISION, type Log } from "#test/linearizability/v3/check.ts";
-import { checkGrants, GUEST, ROOT } from "#test/linearizability/v3/grants.ts";
-import type { Change } from "#test/linearizability/v3/keyspace.ts";
-import { eventually } from "#test/support/lab/eventually.ts";
-import { type Ask, ask, shown } from "#test/interop/v3/differential/rpcs.ts";
 import { Administrator } from "./administrator.ts";
 import { askAs } from "./calls.ts";
 import { Client, History } from "./client.ts";

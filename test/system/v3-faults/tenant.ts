@@ -1,15 +1,16 @@
 /**
  * Grants leases, renews them for a while, and abandons them. Their keys must last for the promised TTL and then expire.
  */
+
+import { ask } from "#test/interop/v3/differential/rpcs.ts";
+import { ROOT } from "#test/linearizability/v3/grants.ts";
+import { type Random, seededRandom } from "#test/stress/torture/random.ts";
 import {
   encodeLeaseGrantRequest,
   type LeaseGrantResponse,
   newLeaseGrantRequest,
 } from "#wire/proto/gen/rpc.ts";
-import { type Random, seededRandom } from "#test/stress/torture/random.ts";
-import { ROOT } from "#test/linearizability/v3/grants.ts";
 import { pause } from "../node-faults/pause.ts";
-import { ask } from "#test/interop/v3/differential/rpcs.ts";
 import { askAs } from "./calls.ts";
 import type { Client } from "./client.ts";
 import type { AnyMember } from "./members.ts";

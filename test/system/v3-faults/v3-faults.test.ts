@@ -5,11 +5,11 @@
  */
 import { expect, test } from "vitest";
 import { seededRandom } from "#test/stress/torture/random.ts";
-import { Faults } from "../node-faults/faults.ts";
 import { both, etcd35, quorateNode } from "#test/support/lab/binaries.ts";
 import { Cluster } from "#test/support/lab/cluster.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { openSmallDisk, smallDisks } from "#test/support/lab/small-disk.ts";
+import { Faults } from "../node-faults/faults.ts";
 import { flagsOf } from "./flags.ts";
 import { type FaultReport, OPERATIONS_MIN, runV3Faults } from "./run.ts";
 

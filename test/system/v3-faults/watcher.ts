@@ -2,19 +2,16 @@
  * A watch that resumes on another member when its stream breaks, as client libraries do. If its revision has been
  * compacted, it continues after the compaction and records a gap.
  */
-import { EventType } from "#wire/proto/gen/kv.ts";
-import {
-  newWatchCreateRequest,
-  newWatchRequest,
-  type WatchResponse,
-} from "#wire/proto/gen/rpc.ts";
-import { type Random, seededRandom } from "#test/stress/torture/random.ts";
+
 import { endOf } from "#test/linearizability/v3/calls.ts";
 import type { Watched } from "#test/linearizability/v3/check.ts";
 import { WRITER } from "#test/linearizability/v3/grants.ts";
 import { bytesOf, textOf } from "#test/linearizability/v3/requests.ts";
-import { pause } from "../node-faults/pause.ts";
+import { type Random, seededRandom } from "#test/stress/torture/random.ts";
 import { eventually } from "#test/support/lab/eventually.ts";
+import { EventType } from "#wire/proto/gen/kv.ts";
+import { newWatchCreateRequest, newWatchRequest, type WatchResponse } from "#wire/proto/gen/rpc.ts";
+import { pause } from "../node-faults/pause.ts";
 import type { AnyMember } from "./members.ts";
 
 /** The longest time before the watcher switches members voluntarily. */

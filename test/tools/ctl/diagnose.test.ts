@@ -4,11 +4,11 @@ import { readFileSync } from "node:fs";
 import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
 import { createServer as createTlsServer, type TlsOptions } from "node:tls";
 import { beforeEach, expect, onTestFinished, test, vi } from "vitest";
-import { diagnose } from "#tools/ctl/diagnose.ts";
-import { type ClientTlsFlags, openTls } from "#tools/ctl/tls.ts";
 import { HAS_OPENSSL, makeAuthority } from "#test/support/certificates.ts";
 import { freePort } from "#test/support/ports.ts";
 import { stopClock } from "#test/support/stop-clock.ts";
+import { diagnose } from "#tools/ctl/diagnose.ts";
+import { type ClientTlsFlags, openTls } from "#tools/ctl/tls.ts";
 
 const NO_FILES: ClientTlsFlags = {
   cert: "",

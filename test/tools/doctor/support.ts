@@ -3,10 +3,10 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { onTestFinished } from "vitest";
+import { freePort } from "#test/support/ports.ts";
 import { diagnose } from "#tools/doctor/diagnose.ts";
 import type { Finding } from "#tools/doctor/finding.ts";
 import { readSubject } from "#tools/doctor/subject.ts";
-import { freePort } from "#test/support/ports.ts";
 
 /** Writes files into a temporary folder, and returns the folder. `@DIR@` in a text becomes its path. */
 export function folderWith(files: Readonly<Record<string, string>> = {}): string {

@@ -2,8 +2,8 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { EtcdCommand } from "#tools/join/etcd-command.ts";
 import { temporaryFolder } from "#test/support/temporary-folder.ts";
+import { EtcdCommand } from "#tools/join/etcd-command.ts";
 
 const TOKEN_URL = "http://service/token";
 const STATE = { "initial-cluster-state": "existing" };

@@ -2,8 +2,8 @@ import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Server, type Socket } from "node:net";
 import { afterEach, expect, test } from "vitest";
 import { createLogger, silentLogger } from "#lib/log/logger.ts";
-import { type GatewayConfig, TcpGateway } from "#tools/proxy/gateway.ts";
 import { freePort } from "#test/support/ports.ts";
+import { type GatewayConfig, TcpGateway } from "#tools/proxy/gateway.ts";
 
 const closers: (() => unknown)[] = [];
 afterEach(async () => {

@@ -2,9 +2,9 @@ import { once } from "node:events";
 import { type AddressInfo, createServer } from "node:net";
 import { afterEach, expect, test } from "vitest";
 import { createLogger, silentLogger } from "#lib/log/logger.ts";
+import { freePort } from "#test/support/ports.ts";
 import type { SrvOptions } from "#tools/proxy/gateway-flags.ts";
 import { srvEndpoints } from "#tools/proxy/srv-endpoints.ts";
-import { freePort } from "#test/support/ports.ts";
 
 const OPTIONS: SrvOptions = { domain: "example.com", suffix: "", isInsecure: true, trustedCaFile: "" };
 const record = (

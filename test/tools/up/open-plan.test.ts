@@ -4,9 +4,9 @@ import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
+import { freePorts } from "#test/support/ports.ts";
 import { ClusterFolder } from "#tools/up/folder.ts";
 import { openPlan, type PlanOptions } from "#tools/up/open-plan.ts";
-import { freePorts } from "#test/support/ports.ts";
 
 const OPTIONS: PlanOptions = { size: 2, extra: 0, dns: false, etcd: "", port: 2379 };
 /** Two members use two ports each, ten ports apart. */

@@ -1,12 +1,6 @@
 import { expect, test } from "vitest";
 import { hintsFor } from "#tools/up/hints.ts";
-import {
-  memberFlags,
-  memberNames,
-  memberVariables,
-  newTokenPath,
-  type Plan,
-} from "#tools/up/plan.ts";
+import { memberFlags, memberNames, memberVariables, newTokenPath, type Plan } from "#tools/up/plan.ts";
 
 const plan: Plan = {
   size: 2,

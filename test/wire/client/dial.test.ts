@@ -9,9 +9,9 @@ import { expect, onTestFinished, test } from "vitest";
 import { createLogger, silentLogger } from "#lib/log/logger.ts";
 import { getVersion } from "#node/peer/cluster-http.ts";
 import { MessageType, message, proposal } from "#raft/message.ts";
-import { selfSigned } from "#wire/pki/self-signed.ts";
 import { listen, listenTcp } from "#test/node/peer/support/serve.ts";
 import { heartbeat, openWire } from "#test/node/peer/support/wire.ts";
+import { selfSigned } from "#wire/pki/self-signed.ts";
 
 const VERSION = '{"etcdserver":"3.5.16","etcdcluster":"3.5.0"}';
 const answers: RequestListener = (_request, response) => response.end(VERSION);

@@ -5,10 +5,10 @@ import { createServer, type IncomingHttpHeaders, type ServerHttp2Stream } from "
 import { type AddressInfo, createServer as createTcpServer } from "node:net";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { utf8Decode, utf8Encode } from "#lib/bytes/utf8.ts";
-import { GrpcClient, type GrpcClientOptions } from "#wire/client/grpc-client.ts";
-import type { ClientMethod } from "#wire/client/grpc-client-stream.ts";
 import { freePort } from "#test/support/ports.ts";
 import { stopClock } from "#test/support/stop-clock.ts";
+import { GrpcClient, type GrpcClientOptions } from "#wire/client/grpc-client.ts";
+import type { ClientMethod } from "#wire/client/grpc-client-stream.ts";
 
 const ECHO: ClientMethod<string, string> = {
   path: "/test/Echo",

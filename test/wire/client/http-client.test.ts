@@ -2,8 +2,8 @@ import { once } from "node:events";
 import { createServer, type RequestListener, type Server } from "node:http";
 import { createServer as createTcpServer } from "node:net";
 import { afterEach, describe, expect, test } from "vitest";
-import { HttpClient, UnreachableError } from "#wire/client/http-client.ts";
 import { freePort } from "#test/support/ports.ts";
+import { HttpClient, UnreachableError } from "#wire/client/http-client.ts";
 
 const NO_TLS = { caFile: "", certFile: "", keyFile: "" };
 const closing: (() => unknown)[] = [];

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
+import { recordingLogger, zone } from "#test/node/bootstrap/support.ts";
 import type { NameResolver } from "#wire/client/resolver.ts";
 import { RetryingResolver } from "#wire/client/retrying-resolver.ts";
-import { recordingLogger, zone } from "#test/node/bootstrap/support.ts";
 
 const NEVER = new AbortController().signal;
 

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { toEtcdError } from "#wire/etcd/etcd-error.ts";
 import { DEADLINE_EXCEEDED, UnprocessedError } from "#wire/client/grpc-client-stream.ts";
+import { toEtcdError } from "#wire/etcd/etcd-error.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 
 test.each([

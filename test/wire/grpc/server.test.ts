@@ -1,9 +1,9 @@
 /** The whole server, tested with grpc-js as an independent client. */
 import { compressionAlgorithms, Metadata, status } from "@grpc/grpc-js";
 import { expect, test, vi } from "vitest";
+import { stopClock } from "#test/support/stop-clock.ts";
 import type { MethodMetrics } from "#wire/grpc/metrics.ts";
 import type { Call } from "#wire/grpc/service.ts";
-import { stopClock } from "#test/support/stop-clock.ts";
 import { echoMethods, MANY } from "./support/echo.ts";
 import { EchoClient } from "./support/echo-client.ts";
 import { RECEIVE_BYTES_MAX, serve } from "./support/serving.ts";

@@ -14,6 +14,7 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
+import { HAS_OPENSSL } from "#test/support/certificates.ts";
 import {
   type Authority,
   certificateFiles,
@@ -28,7 +29,6 @@ import {
 } from "#wire/pki/authority.ts";
 import type { KeyPairFiles } from "#wire/pki/key-pair.ts";
 import { revokedSerials } from "#wire/pki/revocation-list.ts";
-import { HAS_OPENSSL } from "#test/support/certificates.ts";
 
 const DAY_MS = 24 * 3_600_000;
 const NOW = new Date("2026-03-01T12:00:00Z");

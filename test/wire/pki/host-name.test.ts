@@ -2,9 +2,9 @@
 import { generateKeyPairSync, X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
+import { HAS_OPENSSL, makeAuthority } from "#test/support/certificates.ts";
 import { issueCertificate } from "#wire/pki/certificate.ts";
 import { alternativeNames, matchesHost } from "#wire/pki/host-name.ts";
-import { HAS_OPENSSL, makeAuthority } from "#test/support/certificates.ts";
 
 function certificate(name: string, names: string): X509Certificate {
   return new X509Certificate(readFileSync(makeAuthority().issue(name, 1, names).certFile));

@@ -2,8 +2,8 @@
 import { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
-import { checkRemoteHost, type HostResolver } from "#wire/pki/remote-host.ts";
 import { HAS_OPENSSL, makeAuthority } from "#test/support/certificates.ts";
+import { checkRemoteHost, type HostResolver } from "#wire/pki/remote-host.ts";
 
 function certificate(names: string): X509Certificate {
   return new X509Certificate(readFileSync(makeAuthority().issue("member", 1, names).certFile));

@@ -4,8 +4,8 @@ import { copyFileSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { silentLogger } from "#lib/log/logger.ts";
-import { openRevocations, refuseRevoked } from "#wire/pki/revocation.ts";
 import { HAS_OPENSSL, type Issued, makeAuthority } from "#test/support/certificates.ts";
+import { openRevocations, refuseRevoked } from "#wire/pki/revocation.ts";
 
 const read = ({ certFile }: Issued): X509Certificate => new X509Certificate(readFileSync(certFile));
 

@@ -4,8 +4,8 @@ import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { createLogger, silentLogger } from "#lib/log/logger.ts";
 import { syncPath } from "#lib/files/sync-directory.ts";
+import { createLogger, silentLogger } from "#lib/log/logger.ts";
 import { alternativeNames } from "#wire/pki/host-name.ts";
 import { selfSigned } from "#wire/pki/self-signed.ts";
 

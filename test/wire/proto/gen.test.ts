@@ -4,15 +4,9 @@ import { join } from "node:path";
 import * as fc from "fast-check";
 import protobuf from "protobufjs";
 import { expect, test } from "vitest";
-import { camel, PROTO_FILES } from "#scripts/proto/files.ts";
 import { RefusedError } from "#lib/errors.ts";
-import {
-  decodeEvent,
-  encodeKeyValue,
-  type KeyValue,
-  newEvent,
-  newKeyValue,
-} from "#wire/proto/gen/kv.ts";
+import { camel, PROTO_FILES } from "#scripts/proto/files.ts";
+import { decodeEvent, encodeKeyValue, type KeyValue, newEvent, newKeyValue } from "#wire/proto/gen/kv.ts";
 import {
   decodeCompare,
   decodePutRequest,

@@ -8,11 +8,11 @@ import { type ConnectionOptions, connect as connectTls, type TLSSocket } from "n
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import type { LogFields } from "#lib/log/logger.ts";
 import { createLogger, silentLogger } from "#lib/log/logger.ts";
-import { Http2Server } from "#wire/server/http2.ts";
-import { Listener, type ListenerLimits, type ListenerOptions } from "#wire/server/listener.ts";
-import { openServerTls, type ServerTlsOptions } from "#wire/pki/server-tls.ts";
 import { HAS_OPENSSL, makeAuthority } from "#test/support/certificates.ts";
 import { stopClock } from "#test/support/stop-clock.ts";
+import { openServerTls, type ServerTlsOptions } from "#wire/pki/server-tls.ts";
+import { Http2Server } from "#wire/server/http2.ts";
+import { Listener, type ListenerLimits, type ListenerOptions } from "#wire/server/listener.ts";
 
 const LIMITS: ListenerLimits = {
   headerBytesMax: 4096,

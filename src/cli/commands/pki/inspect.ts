@@ -1,11 +1,11 @@
 /** `quorate pki inspect`: describes certificates and their problems. */
 
+import { type Command, defineCommand } from "#cli/support/command.ts";
 import { boolean } from "#lib/flags/flags.ts";
 import { plural } from "#lib/plural.ts";
 import { certificateFiles } from "#wire/pki/authority.ts";
 import { dayOf, daysUntil } from "#wire/pki/certificate-faults.ts";
 import { type CertificateReport, inspectFile } from "#wire/pki/inspect.ts";
-import { type Command, defineCommand } from "#cli/support/command.ts";
 import { DIR } from "./issue.ts";
 
 const FLAGS = {

@@ -1,19 +1,13 @@
 /** `quorate pki server`, `peer` and `client`: make a certificate and print the flags that use it. */
 import { existsSync } from "node:fs";
 import { isIP } from "node:net";
+import { type Command, defineCommand, printNote } from "#cli/support/command.ts";
 import { UsageError } from "#lib/errors.ts";
 import { duration, type Flag, list, text } from "#lib/flags/flags.ts";
 import { withoutZone } from "#lib/ipv6-zone.ts";
-import {
-  type Authority,
-  filesOf,
-  issuePair,
-  openAuthority,
-  readCertificates,
-} from "#wire/pki/authority.ts";
+import { type Authority, filesOf, issuePair, openAuthority, readCertificates } from "#wire/pki/authority.ts";
 import { dayOf } from "#wire/pki/certificate-faults.ts";
 import type { KeyPairFiles } from "#wire/pki/key-pair.ts";
-import { type Command, defineCommand, printNote } from "#cli/support/command.ts";
 
 export const DIR: Flag<string> = text("directory for the CA and its certificates", "pki", "DIR");
 

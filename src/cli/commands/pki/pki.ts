@@ -1,5 +1,7 @@
 /** `quorate pki`: selects a subcommand. The two small ones, `init` and `revoke`, are defined here. */
 
+import { type Command, defineCommand, printNote } from "#cli/support/command.ts";
+import { commandGroup } from "#cli/support/command-group.ts";
 import { UsageError } from "#lib/errors.ts";
 import { duration, text } from "#lib/flags/flags.ts";
 import {
@@ -10,8 +12,6 @@ import {
   revoke,
 } from "#wire/pki/authority.ts";
 import { dayOf } from "#wire/pki/certificate-faults.ts";
-import { type Command, defineCommand, printNote } from "#cli/support/command.ts";
-import { commandGroup } from "#cli/support/command-group.ts";
 import { pkiInspect } from "./inspect.ts";
 import { DIR, pkiClient, pkiPeer, pkiServer } from "./issue.ts";
 import { pkiRenew } from "./renew.ts";

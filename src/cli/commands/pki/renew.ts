@@ -1,4 +1,6 @@
 /** `quorate pki renew`: reissues certificates with later dates. */
+
+import { type Command, defineCommand, printNote } from "#cli/support/command.ts";
 import { duration } from "#lib/flags/flags.ts";
 import {
   addDerList,
@@ -10,7 +12,6 @@ import {
 } from "#wire/pki/authority.ts";
 import { dayOf, EXPIRES_SOON_DAYS } from "#wire/pki/certificate-faults.ts";
 import { isSignedBy } from "#wire/pki/key-pair.ts";
-import { type Command, defineCommand, printNote } from "#cli/support/command.ts";
 import { DIR } from "./issue.ts";
 
 const FLAGS = {

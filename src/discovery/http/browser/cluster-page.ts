@@ -1,13 +1,7 @@
 /** The page of a cluster: registered and missing members, warnings and the next commands to run. */
 
 import { html } from "hono/html";
-import { plural } from "#lib/plural.ts";
-import { truncate } from "#lib/truncate.ts";
-import type { ReportedMember } from "#wire/report/report.ts";
-import { copyable } from "#wire/web/copyable.ts";
-import type { Markup, PageContent } from "#wire/web/page.ts";
-import { badge, banner, sentence, type Tone, verdict } from "#wire/web/status.ts";
-import { tabs } from "#wire/web/tabs.ts";
+import type { RRset } from "#discovery/dns/records.ts";
 import {
   type Cluster,
   hasRegistered,
@@ -17,7 +11,6 @@ import {
   type RefusedRegistration,
   votersOf,
 } from "#discovery/rules/cluster.ts";
-import type { RRset } from "#discovery/dns/records.ts";
 import { openRefusals } from "#discovery/rules/refused-registrations.ts";
 import {
   currentMembers,
@@ -27,6 +20,13 @@ import {
   wantedSizeOf,
 } from "#discovery/rules/reports/current-members.ts";
 import { warningsOf } from "#discovery/rules/warnings.ts";
+import { plural } from "#lib/plural.ts";
+import { truncate } from "#lib/truncate.ts";
+import type { ReportedMember } from "#wire/report/report.ts";
+import { copyable } from "#wire/web/copyable.ts";
+import type { Markup, PageContent } from "#wire/web/page.ts";
+import { badge, banner, sentence, type Tone, verdict } from "#wire/web/status.ts";
+import { tabs } from "#wire/web/tabs.ts";
 import { type CommandContext, type StartCommand, shellQuoted, startCommands } from "./start-commands.ts";
 import { agoText, dateText } from "./time-text.ts";
 

@@ -1,9 +1,9 @@
 /** The pages with the form that creates a token: the home page and the page for a missing token. */
 import { html } from "hono/html";
+import type { Tombstone } from "#discovery/registry/store.ts";
 import { copyable } from "#wire/web/copyable.ts";
 import type { Markup, PageContent } from "#wire/web/page.ts";
 import { banner, sentence, verdict } from "#wire/web/status.ts";
-import type { Tombstone } from "#discovery/registry/store.ts";
 import { dateText } from "./time-text.ts";
 
 /** The operator's limits and defaults for new tokens, which determine the choices in the form. */

@@ -1,5 +1,8 @@
 /** Serves browsers: the home page, live cluster pages and error pages. */
 import { html } from "hono/html";
+import { pacer } from "#discovery/access/pacer.ts";
+import type { TokenLookup } from "#discovery/service/discovery-port.ts";
+import { logFailure } from "#discovery/service/log-failure.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { wantedBy } from "#wire/web/accept.ts";
 import { Documentation } from "#wire/web/documentation.ts";
@@ -7,9 +10,6 @@ import { errorPage, notFoundPage } from "#wire/web/error-page.ts";
 import { EventStreams, type View } from "#wire/web/event-stream.ts";
 import { type Link, type PageContent, pageResponse, rootOf } from "#wire/web/page.ts";
 import { banner, sentence } from "#wire/web/status.ts";
-import type { TokenLookup } from "#discovery/service/discovery-port.ts";
-import { logFailure } from "#discovery/service/log-failure.ts";
-import { pacer } from "#discovery/access/pacer.ts";
 import type { HttpContext, HttpHandler } from "../context.ts";
 import { OWNER_KEY_HEADER } from "../credentials.ts";
 import type { HealthCheck } from "../health.ts";

@@ -3,8 +3,15 @@
  * undeclared machine fills in its own name and address.
  */
 
-import { type Cluster, hasRegistered, isSealed, type Member, type Scheme, votersOf } from "#discovery/rules/cluster.ts";
 import type { RRset } from "#discovery/dns/records.ts";
+import {
+  type Cluster,
+  hasRegistered,
+  isSealed,
+  type Member,
+  type Scheme,
+  votersOf,
+} from "#discovery/rules/cluster.ts";
 import { v3NameOf } from "#discovery/rules/v3-name.ts";
 
 export interface StartCommand {

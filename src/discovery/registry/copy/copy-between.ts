@@ -1,8 +1,9 @@
 /** Opens the two ends of a copy, and closes them afterwards. */
+
+import { type EtcdStoreOptions, storeLocation } from "#discovery/config/store-flags.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import type { Keyspace } from "#wire/etcd/keyspace.ts";
-import { type EtcdStoreOptions, storeLocation } from "#discovery/config/store-flags.ts";
 import { connectStore, type StoreUse } from "../etcd/connect-store.ts";
 import { type CopyOptions, copyRegistry } from "./copy-registry.ts";
 import { EtcdPlace } from "./etcd-place.ts";

@@ -1,8 +1,9 @@
 /** Streams a registry from one store to another, and verifies the result. */
-import { EnvironmentError, RefusedError } from "#lib/errors.ts";
+
 import type { Cluster } from "#discovery/rules/cluster.ts";
-import type { Tombstone } from "../store.ts";
+import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { INDEX_JUMP } from "../sqlite/sqlite-backup.ts";
+import type { Tombstone } from "../store.ts";
 import { Inventory } from "./inventory.ts";
 
 export interface CopiedToken {

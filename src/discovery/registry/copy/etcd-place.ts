@@ -1,10 +1,11 @@
 /** The calls of a copy to a registry in etcd. They wait longer than a front end's, and their errors name the registry. */
+
+import { tokenHash } from "#discovery/rules/token-hash.ts";
 import { EtcdError } from "#wire/etcd/etcd-error.ts";
 import type { Keyspace, RangeQuery, RangeResult, Txn, TxnResult } from "#wire/etcd/keyspace.ts";
-import { StoreError } from "../store.ts";
-import { tokenHash } from "#discovery/rules/token-hash.ts";
 import { Layout } from "../etcd/layout.ts";
 import { scanTokens } from "../etcd/scan.ts";
+import { StoreError } from "../store.ts";
 import type { CopiedToken } from "./copy-registry.ts";
 
 const CALL_TIMEOUT_MS = 30_000;

@@ -3,11 +3,11 @@
  * Each write depends on that mark, so neither a delayed write nor a superseded copy can change the result.
  */
 import { randomUUID } from "node:crypto";
+import { isCluster } from "#discovery/rules/cluster-rules.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { parseJsonObject } from "#lib/json-object.ts";
 import { plural } from "#lib/plural.ts";
 import { type Condition, type Operation, prefixSpan } from "#wire/etcd/keyspace.ts";
-import { isCluster } from "#discovery/rules/cluster-rules.ts";
 import { type Meta, parseMeta } from "../etcd/meta.ts";
 import { FORMAT, type TokenRecord } from "../etcd/token-record.ts";
 import type { CopiedToken, CopyTarget, RegistryPosition } from "./copy-registry.ts";

@@ -1,16 +1,16 @@
 /** Connects to the etcd cluster that holds the registry, and explains a wrong configuration before the first request. */
 import { readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
+import { type EtcdStoreOptions, storeLocation } from "#discovery/config/store-flags.ts";
 import { EnvironmentError, messageOf } from "#lib/errors.ts";
 import type { Logger } from "#lib/log/logger.ts";
+import { clientServices } from "#wire/client/client-services.ts";
 import { EtcdClient } from "#wire/etcd/etcd-client.ts";
 import { EtcdError } from "#wire/etcd/etcd-error.ts";
 import { EtcdKeyspace } from "#wire/etcd/etcd-keyspace.ts";
 import { type Keyspace, type Operation, prefixSpan } from "#wire/etcd/keyspace.ts";
-import { clientServices } from "#wire/client/client-services.ts";
 import { openClientTls } from "#wire/pki/client-tls.ts";
 import { StoreError } from "../store.ts";
-import { type EtcdStoreOptions, storeLocation } from "#discovery/config/store-flags.ts";
 
 /** `serve` also accepts a cluster that is down, so that machines can start in any order. */
 export type StoreUse = "read" | "write" | "serve";

@@ -1,7 +1,8 @@
 /** The keys of a registry below its prefix. docs/internals/registry.md describes them. */
-import { type KeySpan, type Operation, prefixSpan } from "#wire/etcd/keyspace.ts";
+
 import type { Token } from "#discovery/rules/cluster.ts";
 import { isCluster, type TokenState } from "#discovery/rules/cluster-rules.ts";
+import { type KeySpan, type Operation, prefixSpan } from "#wire/etcd/keyspace.ts";
 import { reverseLabels } from "../sqlite/sqlite-rows.ts";
 import type { TokenRecord } from "./token-record.ts";
 

@@ -1,8 +1,9 @@
 /** Reads all tokens of a registry a page at a time. */
-import type { Pair, RangeQuery, RangeResult } from "#wire/etcd/keyspace.ts";
+
 import type { Token } from "#discovery/rules/cluster.ts";
-import type { ClusterPage } from "#discovery/service/discovery-port.ts";
 import { refuseCursor } from "#discovery/rules/refusal.ts";
+import type { ClusterPage } from "#discovery/service/discovery-port.ts";
+import type { Pair, RangeQuery, RangeResult } from "#wire/etcd/keyspace.ts";
 import type { Layout } from "./layout.ts";
 import { clusterIn, parseRecord, type TokenRecord } from "./token-record.ts";
 

@@ -1,7 +1,8 @@
 /** One run of housekeeping. The lock only avoids duplicate work: every write is a compare-and-swap on its token. */
-import type { HeldLock, Operation, Pair } from "#wire/etcd/keyspace.ts";
+
 import type { Cluster, Token } from "#discovery/rules/cluster.ts";
 import { isMintedToken } from "#discovery/rules/domain-name.ts";
+import type { HeldLock, Operation, Pair } from "#wire/etcd/keyspace.ts";
 import type { ExpiredTokens } from "../registry.ts";
 import type { Counts } from "./counts.ts";
 import type { Schedule } from "./layout.ts";

@@ -1,7 +1,7 @@
 /** Reads tokens in batches, and remembers the newest version that a read, a write or the watch has shown. */
 import { LRUCache } from "lru-cache";
-import type { Pair, RangeQuery, RangeResult } from "#wire/etcd/keyspace.ts";
 import type { Token } from "#discovery/rules/cluster.ts";
+import type { Pair, RangeQuery, RangeResult } from "#wire/etcd/keyspace.ts";
 import { Batcher } from "./batcher.ts";
 import type { StoreLink } from "./store-link.ts";
 import { parseRecord, type TokenRecord } from "./token-record.ts";

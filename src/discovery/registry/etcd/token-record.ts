@@ -2,9 +2,10 @@
  * The value of a token's key, as JSON. Unknown fields survive a change, because the rules copy objects by spreading them.
  * A new optional field therefore needs no new format, and front ends can be upgraded one at a time.
  */
-import { isJsonObject, parseJsonObject } from "#lib/json-object.ts";
+
 import type { Cluster, Token } from "#discovery/rules/cluster.ts";
 import { isCluster } from "#discovery/rules/cluster-rules.ts";
+import { isJsonObject, parseJsonObject } from "#lib/json-object.ts";
 import type { Tombstone } from "../store.ts";
 
 /** Raise this only for a change that older front ends would misread. They then refuse the value. */

@@ -1,9 +1,10 @@
 /** Replaces a token's record with compare-and-swap, and finds out whether that happened even if the response is lost. */
-import { codeOf, toError } from "#lib/errors.ts";
-import type { Condition, Operation, Txn, TxnResult } from "#wire/etcd/keyspace.ts";
+
 import type { Token } from "#discovery/rules/cluster.ts";
 import { refuseTakenDomain } from "#discovery/rules/cluster-rules.ts";
 import { refuse } from "#discovery/rules/refusal.ts";
+import { codeOf, toError } from "#lib/errors.ts";
+import type { Condition, Operation, Txn, TxnResult } from "#wire/etcd/keyspace.ts";
 import { type StoreError, UNREACHABLE } from "../store.ts";
 import { BATCH_BYTES_MAX, Batcher } from "./batcher.ts";
 import type { ChangeFeed } from "./change-feed.ts";

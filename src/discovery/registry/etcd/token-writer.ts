@@ -2,11 +2,12 @@
  * Runs decisions on tokens: read, decide, swap, and decide again after a conflict. A token has one round in flight, and
  * the decisions that arrive meanwhile share the next one. A front end therefore never conflicts with itself.
  */
-import { codeOf } from "#lib/errors.ts";
-import type { Condition } from "#wire/etcd/keyspace.ts";
+
 import type { Token } from "#discovery/rules/cluster.ts";
 import type { TokenState } from "#discovery/rules/cluster-rules.ts";
 import { isMintedToken } from "#discovery/rules/domain-name.ts";
+import { codeOf } from "#lib/errors.ts";
+import type { Condition } from "#wire/etcd/keyspace.ts";
 import type { Decide, Updated } from "../registry.ts";
 import { UNREACHABLE } from "../store.ts";
 import { parseMeta } from "./meta.ts";

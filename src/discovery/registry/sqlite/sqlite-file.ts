@@ -13,9 +13,9 @@ import {
 import { dirname } from "node:path";
 import Database from "better-sqlite3";
 import { EnvironmentError } from "#lib/errors.ts";
-import type { Logger } from "#lib/log/logger.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import { syncPath } from "#lib/files/sync-directory.ts";
+import type { Logger } from "#lib/log/logger.ts";
 import { migrate, refuseForeign } from "./migrations.ts";
 
 /** How long to wait for a previous process to release the lock. */

@@ -3,8 +3,8 @@ import type { ServerResponse } from "node:http";
 import type { Http2ServerResponse } from "node:http2";
 import type { Writable } from "node:stream";
 import { Http1Meter } from "#lib/limits/http1-meter.ts";
-import { http } from "#lib/node-http.ts";
 import type { TimeShare } from "#lib/limits/time-share.ts";
+import { http } from "#lib/node-http.ts";
 import type { ApiResponse, HeaderList, LongResponse, StreamResponse } from "./response.ts";
 
 export type Outgoing = ServerResponse | Http2ServerResponse;

@@ -1,6 +1,7 @@
 /** Converts between binary keys or values and readable text. Unprintable bytes use Go's escapes: `\x00`. Pure. */
-import { quoted, unquoted } from "#lib/go/quote.ts";
+
 import { rawOfText, textOfRaw } from "#lib/bytes/raw-text.ts";
+import { quoted, unquoted } from "#lib/go/quote.ts";
 
 export function textOfKey(key: Uint8Array): string {
   return quoted(textOfRaw(key)).slice(1, -1).replaceAll('\\"', '"');

@@ -2,11 +2,11 @@
 import { html } from "hono/html";
 import { humanBytes } from "#lib/go/human-bytes.ts";
 import { plural } from "#lib/plural.ts";
+import type { Member } from "#node/membership/member.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import { copyable } from "#wire/web/copyable.ts";
 import type { Markup } from "#wire/web/page.ts";
 import { badge, type Tone, verdict } from "#wire/web/status.ts";
-import type { Member } from "#node/membership/member.ts";
 import type { NodePort } from "../v2/node-port.ts";
 import type { V3NodePort } from "../v3/node-port.ts";
 import { type Rates, SAMPLES_MAX } from "./history.ts";

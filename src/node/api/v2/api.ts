@@ -4,15 +4,15 @@
  */
 
 import { RegExpRouter } from "hono/router/reg-exp-router";
-import type { Logger, LogLevel } from "#lib/log/logger.ts";
-import type { Registry } from "#lib/prom-client.ts";
-import { throttledLog } from "#lib/log/throttled-log.ts";
 import { TimeShare } from "#lib/limits/time-share.ts";
-import { failRequest } from "#wire/server/fail-request.ts";
-import { isAtLeast } from "#wire/proto/etcd-version.ts";
+import type { Logger, LogLevel } from "#lib/log/logger.ts";
+import { throttledLog } from "#lib/log/throttled-log.ts";
+import type { Registry } from "#lib/prom-client.ts";
 import { storageVersion } from "#node/membership/presented-version.ts";
 import { ApiError } from "#node/replica/api-error.ts";
 import { DEFAULT_COST } from "#node/state/auth/bcrypt.ts";
+import { isAtLeast } from "#wire/proto/etcd-version.ts";
+import { failRequest } from "#wire/server/fail-request.ts";
 import { muxPath, parseTarget, type RequestTarget } from "../http/go-path.ts";
 import { HostAndOriginPolicy } from "../http/host-and-origin.ts";
 import {

@@ -4,8 +4,8 @@
  */
 import { goString } from "#lib/go/json.ts";
 import type { Logger } from "#lib/log/logger.ts";
-import { EMPTY_REQUEST } from "#wire/proto/request.ts";
 import { ApiError } from "#node/replica/api-error.ts";
+import { EMPTY_REQUEST } from "#wire/proto/request.ts";
 import { parameterValues } from "../http/go-query.ts";
 import type { Handler } from "../http/request.ts";
 import { type ApiResponse, methodNotAllowed, plainError, textResponse } from "../http/response.ts";

@@ -3,11 +3,11 @@
  * `server/etcdserver/api/v2http/client.go` handleKeyWatch.
  */
 
-import type { Request } from "#wire/proto/request.ts";
 import type { Event } from "#node/state/v2store/event.ts";
 import { PIECE_CHARACTERS, renderEvent, renderPieces, valueLengthOf } from "#node/state/v2store/render.ts";
 import { V2Error } from "#node/state/v2store/v2-error.ts";
 import type { V2Watch } from "#node/state/v2store/watcher-hub.ts";
+import type { Request } from "#wire/proto/request.ts";
 import type { HeaderList, StreamResponse, StreamSink } from "../http/response.ts";
 import type { NodePort } from "./node-port.ts";
 

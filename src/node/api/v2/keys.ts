@@ -2,9 +2,10 @@
  * `/v2/keys`. This is the hot path of the v2 API, so plain reads and writes skip all optional work. Source: etcd
  * `server/etcdserver/api/v2http/client.go` keysHandler.
  */
+
+import type { TimeShare } from "#lib/limits/time-share.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { throttledLog } from "#lib/log/throttled-log.ts";
-import type { TimeShare } from "#lib/limits/time-share.ts";
 import { ApiError } from "#node/replica/api-error.ts";
 import { type Event, isCreated } from "#node/state/v2store/event.ts";
 import { cleanPath } from "#node/state/v2store/path.ts";

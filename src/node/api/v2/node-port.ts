@@ -3,11 +3,11 @@
  * itself, with a result or an `ApiError`.
  */
 
-import type { Request } from "#wire/proto/request.ts";
 import type { Member } from "#node/membership/member.ts";
 import type { Event } from "#node/state/v2store/event.ts";
 import type { TreeStore } from "#node/state/v2store/tree-store.ts";
 import type { V2Error } from "#node/state/v2store/v2-error.ts";
+import type { Request } from "#wire/proto/request.ts";
 import type { MemberStatus } from "../member-status.ts";
 
 export interface RaftStatus {

@@ -5,21 +5,21 @@
 
 import type { Logger } from "#lib/log/logger.ts";
 import type { Registry } from "#lib/prom-client.ts";
+import type { AuthTokens } from "#node/state/auth/auth-tokens.ts";
 import type { Methods } from "#wire/grpc/service.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
-import type { AuthTokens } from "#node/state/auth/auth-tokens.ts";
 import { Passwords } from "../passwords.ts";
 import { Auth } from "./auth.ts";
 import { Authenticator } from "./authenticator.ts";
 import { CallChecks } from "./call-checks.ts";
 import { ClusterApi } from "./cluster.ts";
 import { Election } from "./concurrency/election.ts";
+import { Lock } from "./concurrency/lock.ts";
+import { LockQueue } from "./concurrency/lock-queue.ts";
 import { createGrpcMetrics, type GrpcMetrics } from "./grpc-metrics.ts";
 import { Health } from "./health.ts";
 import { Kv } from "./kv.ts";
 import { Leases } from "./lease.ts";
-import { Lock } from "./concurrency/lock.ts";
-import { LockQueue } from "./concurrency/lock-queue.ts";
 import { Maintenance } from "./maintenance.ts";
 import { MethodTable } from "./method-table.ts";
 import { addServices } from "./methods.ts";

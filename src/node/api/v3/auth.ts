@@ -4,8 +4,11 @@
  * `server/etcdserver/v3_server.go`.
  */
 
-import type { Logger } from "#lib/log/logger.ts";
 import { rawOfText } from "#lib/bytes/raw-text.ts";
+import type { Logger } from "#lib/log/logger.ts";
+import type { AuthTokens } from "#node/state/auth/auth-tokens.ts";
+import { newTokenPrefix } from "#node/state/auth/token-prefix.ts";
+import { canBeProposed, passwordFields } from "#node/state/old-members.ts";
 import type { Call } from "#wire/grpc/service.ts";
 import { isAtLeast } from "#wire/proto/etcd-version.ts";
 import { newPermission, PermissionType } from "#wire/proto/gen/auth.ts";
@@ -21,9 +24,6 @@ import type {
   AuthUserChangePasswordResponse,
 } from "#wire/proto/gen/rpc.ts";
 import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
-import type { AuthTokens } from "#node/state/auth/auth-tokens.ts";
-import { newTokenPrefix } from "#node/state/auth/token-prefix.ts";
-import { canBeProposed, passwordFields } from "#node/state/old-members.ts";
 import type { Passwords } from "../passwords.ts";
 import type { V3NodePort } from "./node-port.ts";
 import type { Proposer } from "./proposer.ts";

@@ -4,12 +4,12 @@
  */
 
 import type { Logger } from "#lib/log/logger.ts";
-import type { Call } from "#wire/grpc/service.ts";
-import { isAtLeast } from "#wire/proto/etcd-version.ts";
-import { RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import type { AuthTokens } from "#node/state/auth/auth-tokens.ts";
 import { type Caller, NOBODY } from "#node/state/auth/caller.ts";
 import { indexOfToken } from "#node/state/auth/simple-tokens.ts";
+import type { Call } from "#wire/grpc/service.ts";
+import { isAtLeast } from "#wire/proto/etcd-version.ts";
+import { RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import type { V3NodePort } from "./node-port.ts";
 
 const BEARER = "Bearer ";

@@ -3,9 +3,9 @@
  * etcd `server/etcdserver/api/v3rpc/interceptor.go`, `server/etcdserver/api/capability.go`.
  */
 
+import { isBelowCluster } from "#node/membership/version.ts";
 import type { Call } from "#wire/grpc/service.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
-import { isBelowCluster } from "#node/membership/version.ts";
 import type { V3NodePort } from "./node-port.ts";
 
 export interface ClientRequests {

@@ -1,5 +1,6 @@
 /** `etcdserverpb.Cluster`. Source: etcd `server/etcdserver/api/v3rpc/member.go`, `client/pkg/types/urls.go`. */
 
+import type { Member as ClusterMember } from "#node/membership/member.ts";
 import type { Call } from "#wire/grpc/service.ts";
 import type {
   Member,
@@ -15,7 +16,6 @@ import type {
   MemberUpdateResponse,
 } from "#wire/proto/gen/rpc.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
-import type { Member as ClusterMember } from "#node/membership/member.ts";
 import { parsePeerUrls } from "../peer-urls.ts";
 import { asRpc } from "./as-rpc.ts";
 import { tokenOf } from "./authenticator.ts";

@@ -2,10 +2,11 @@
  * Limits the keys that the conditions of a transaction cover. Every member evaluates them without yielding, and must
  * reach the same result, so the limit applies before the transaction is proposed.
  */
+
+import type { KeySpace } from "#node/state/mvcc/key-space.ts";
 import type { TxnRequest } from "#wire/proto/gen/rpc.ts";
 import { keyRangeOf } from "#wire/proto/key-range.ts";
 import { Code, RpcError } from "#wire/proto/rpc-error.ts";
-import type { KeySpace } from "#node/state/mvcc/key-space.ts";
 
 /** The conditions may cover the whole keyspace this many times, plus `EXTRA_KEYS_MAX` keys. */
 const PASSES_MAX = 2;

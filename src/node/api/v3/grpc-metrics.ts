@@ -5,12 +5,12 @@
  */
 
 import type { Logger } from "#lib/log/logger.ts";
-import { Counter, Histogram, type Registry } from "#lib/prom-client.ts";
 import { throttledLog } from "#lib/log/throttled-log.ts";
+import { Counter, Histogram, type Registry } from "#lib/prom-client.ts";
+import { SLOW_CALL_DEFAULT_MS } from "#node/config/v3-config.ts";
 import type { MethodMetrics } from "#wire/grpc/metrics.ts";
 import type { MethodType } from "#wire/grpc/service.ts";
 import { Code } from "#wire/proto/rpc-error.ts";
-import { SLOW_CALL_DEFAULT_MS } from "#node/config/v3-config.ts";
 import { computedCounters } from "../computed-metrics.ts";
 import type { ClientRequests } from "./call-checks.ts";
 import { goCodeName } from "./go-error-text.ts";

@@ -1,9 +1,18 @@
 /** `etcdserverpb.KV`. Source: etcd `server/etcdserver/api/v3rpc/key.go`, `server/etcdserver/v3_server.go`. */
 
 import { deferred } from "#lib/deferred.ts";
-import { andThen } from "#lib/maybe-async.ts";
 import { SMALL_DEBT_BYTES } from "#lib/limits/slow-client-budget.ts";
 import { TimeShare } from "#lib/limits/time-share.ts";
+import { andThen } from "#lib/maybe-async.ts";
+import type { Caller } from "#node/state/auth/caller.ts";
+import {
+  checkDeleteRequest,
+  checkPutRequest,
+  checkRangeRequest,
+  checkTxn,
+  isReadOnlyTxn,
+} from "#node/state/mvcc/txn-check.ts";
+import { checkProposal } from "#node/state/permissions.ts";
 import type { Call } from "#wire/grpc/service.ts";
 import { isAtLeast } from "#wire/proto/etcd-version.ts";
 import type {
@@ -20,15 +29,6 @@ import type {
   TxnResponse,
 } from "#wire/proto/gen/rpc.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
-import type { Caller } from "#node/state/auth/caller.ts";
-import {
-  checkDeleteRequest,
-  checkPutRequest,
-  checkRangeRequest,
-  checkTxn,
-  isReadOnlyTxn,
-} from "#node/state/mvcc/txn-check.ts";
-import { checkProposal } from "#node/state/permissions.ts";
 import type { Authenticator } from "./authenticator.ts";
 import { decodeBoundedTxn } from "./bounded-txn.ts";
 import { COMPARES_TOO_MANY_KEYS, comparesTooManyKeys } from "./compare-limit.ts";

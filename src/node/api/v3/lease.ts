@@ -1,6 +1,8 @@
 /** `etcdserverpb.Lease`. Source: etcd `server/etcdserver/api/v3rpc/lease.go`, `server/etcdserver/v3_server.go`. */
 
 import type { Logger } from "#lib/log/logger.ts";
+import type { Caller } from "#node/state/auth/caller.ts";
+import { checkRenewal } from "#node/state/permissions.ts";
 import type { Call, ServerStream } from "#wire/grpc/service.ts";
 import type {
   LeaseGrantRequest,
@@ -14,8 +16,6 @@ import type {
   LeaseTimeToLiveResponse,
 } from "#wire/proto/gen/rpc.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
-import type { Caller } from "#node/state/auth/caller.ts";
-import { checkRenewal } from "#node/state/permissions.ts";
 import type { Authenticator } from "./authenticator.ts";
 import { needsLeader } from "./call-checks.ts";
 import { KeepAliveStream } from "./keep-alive-stream.ts";

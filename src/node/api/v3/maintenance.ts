@@ -1,6 +1,7 @@
 /** `etcdserverpb.Maintenance`. Source: etcd `server/etcdserver/api/v3rpc/maintenance.go`. */
 
 import type { Logger } from "#lib/log/logger.ts";
+import { storageVersion } from "#node/membership/presented-version.ts";
 import type { Call, ServerStream } from "#wire/grpc/service.ts";
 import { isAtLeast } from "#wire/proto/etcd-version.ts";
 import {
@@ -22,7 +23,6 @@ import {
   type StatusResponse,
 } from "#wire/proto/gen/rpc.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
-import { storageVersion } from "#node/membership/presented-version.ts";
 import type { V3Ports } from "./node-port.ts";
 import type { OpenStreams } from "./open-streams.ts";
 import type { Proposer } from "./proposer.ts";

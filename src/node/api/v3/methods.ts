@@ -7,10 +7,10 @@ import type { V3Kind, V3Requests, V3Responses } from "#wire/proto/v3-requests.ts
 import type { Auth } from "./auth.ts";
 import type { ClusterApi } from "./cluster.ts";
 import type { Election } from "./concurrency/election.ts";
+import type { Lock } from "./concurrency/lock.ts";
 import type { Health } from "./health.ts";
 import type { Kv } from "./kv.ts";
 import type { Leases } from "./lease.ts";
-import type { Lock } from "./concurrency/lock.ts";
 import type { Maintenance } from "./maintenance.ts";
 import type { MethodTable, ServerMethod } from "./method-table.ts";
 import type { Proposer } from "./proposer.ts";

@@ -3,11 +3,11 @@
  * itself, with a result or an error. Client deadlines and disconnects are the API's concern.
  */
 
-import type { V3Kind, V3Requests, V3Responses } from "#wire/proto/v3-requests.ts";
 import type { Member } from "#node/membership/member.ts";
 import type { Caller } from "#node/state/auth/caller.ts";
 import type { WatchHub } from "#node/state/mvcc/watch-hub.ts";
 import type { V3Machine } from "#node/state/v3-machine.ts";
+import type { V3Kind, V3Requests, V3Responses } from "#wire/proto/v3-requests.ts";
 import type { MemberStatus } from "../member-status.ts";
 
 export interface V3Ports {

@@ -4,13 +4,13 @@
  * (processInternalRaftRequestOnce), `server/etcdserver/api/v3rpc/quota.go`.
  */
 
+import { type Caller, NOBODY } from "#node/state/auth/caller.ts";
+import type { V3Command } from "#node/state/command.ts";
+import { checkProposal, isBeyondApplied } from "#node/state/permissions.ts";
 import type { Call } from "#wire/grpc/service.ts";
 import { AlarmAction, AlarmType, type RequestOp, type TxnRequest } from "#wire/proto/gen/rpc.ts";
 import { RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import type { V3Kind, V3Requests, V3Responses } from "#wire/proto/v3-requests.ts";
-import { type Caller, NOBODY } from "#node/state/auth/caller.ts";
-import type { V3Command } from "#node/state/command.ts";
-import { checkProposal, isBeyondApplied } from "#node/state/permissions.ts";
 import type { Authenticator } from "./authenticator.ts";
 import type { V3NodePort } from "./node-port.ts";
 import type { RequestTimers } from "./request-timers.ts";

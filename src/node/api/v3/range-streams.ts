@@ -3,21 +3,16 @@
  * when its client has room. Source: etcd 3.7 `server/etcdserver/v3_server.go`, `server/etcdserver/api/v3rpc/key.go`.
  */
 import { deferred } from "#lib/deferred.ts";
-import type { Logger } from "#lib/log/logger.ts";
 import { TimeShare } from "#lib/limits/time-share.ts";
-import type { ServerStream } from "#wire/grpc/service.ts";
-import { statusOfError } from "#wire/grpc/status-of-error.ts";
-import {
-  type RangeRequest,
-  type RangeStreamResponse,
-  SortOrder,
-  SortTarget,
-} from "#wire/proto/gen/rpc.ts";
-import { Code, RpcError } from "#wire/proto/rpc-error.ts";
+import type { Logger } from "#lib/log/logger.ts";
 import { isFiltered } from "#node/state/mvcc/range.ts";
 import { RangeCursor } from "#node/state/mvcc/range-cursor.ts";
 import { checkRangeRequest } from "#node/state/mvcc/txn-check.ts";
 import { checkProposal } from "#node/state/permissions.ts";
+import type { ServerStream } from "#wire/grpc/service.ts";
+import { statusOfError } from "#wire/grpc/status-of-error.ts";
+import { type RangeRequest, type RangeStreamResponse, SortOrder, SortTarget } from "#wire/proto/gen/rpc.ts";
+import { Code, RpcError } from "#wire/proto/rpc-error.ts";
 import type { Authenticator } from "./authenticator.ts";
 import { needsLeader } from "./call-checks.ts";
 import type { V3NodePort } from "./node-port.ts";

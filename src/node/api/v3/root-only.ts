@@ -1,9 +1,9 @@
 /** Requires the root role, or a login, for operations that are not authorized when a log entry is applied. */
 
+import type { Caller } from "#node/state/auth/caller.ts";
 import type { Call } from "#wire/grpc/service.ts";
 import { isAtLeast } from "#wire/proto/etcd-version.ts";
 import { RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
-import type { Caller } from "#node/state/auth/caller.ts";
 import type { Authenticator } from "./authenticator.ts";
 import type { V3NodePort } from "./node-port.ts";
 

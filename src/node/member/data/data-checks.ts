@@ -3,13 +3,13 @@ import { existsSync, statSync } from "node:fs";
 import { basename, join } from "node:path";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { filesEnding } from "#lib/files/files-ending.ts";
-import { decodePayload } from "#wire/proto/payload.ts";
 import { Cluster } from "#node/membership/cluster.ts";
 import { VERSION_KEY } from "#node/membership/store-keys.ts";
 import { isBelowCluster } from "#node/membership/version.ts";
-import { type Entry, EntryType, type Snapshot } from "#raft/message.ts";
 import { TreeStore } from "#node/state/v2store/tree-store.ts";
 import { walExists } from "#node/storage/wal/wal.ts";
+import { type Entry, EntryType, type Snapshot } from "#raft/message.ts";
+import { decodePayload } from "#wire/proto/payload.ts";
 import type { DataPaths } from "./data-paths.ts";
 
 /** A restore writes a snapshot of term 1. The first leader of a cluster already has term 2. */

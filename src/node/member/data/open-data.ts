@@ -1,9 +1,8 @@
 /** Opens or creates a member's data directory. Source: etcd `server/etcdserver/{bootstrap,raft}.go`. */
 
 import { EnvironmentError, messageOf } from "#lib/errors.ts";
-import type { Logger } from "#lib/log/logger.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
-import { formatId } from "#wire/proto/member-id.ts";
+import type { Logger } from "#lib/log/logger.ts";
 import type { Bootstrap } from "#node/bootstrap/bootstrap.ts";
 import { removeRegistrationMark } from "#node/bootstrap/registration-mark.ts";
 import type { NodeConfig } from "#node/config/node-config.ts";
@@ -11,7 +10,6 @@ import { standaloneLog } from "#node/membership/force-new-cluster.ts";
 import { foundingEntries } from "#node/membership/founding.ts";
 import type { Member } from "#node/membership/member.ts";
 import { newestSupported } from "#node/membership/presented-version.ts";
-import { EMPTY_HARD_STATE } from "#raft/message.ts";
 import type { StoredState } from "#node/replica/replica-options.ts";
 import { refuseV2Content } from "#node/replica/v2-content.ts";
 import type { V3Machine, V3Options } from "#node/state/v3-machine.ts";
@@ -20,10 +18,12 @@ import { SnapshotFolder, type SnapshotMetrics } from "#node/storage/snap/snapsho
 import type { WalOptions } from "#node/storage/wal/file-wal.ts";
 import type { Wal } from "#node/storage/wal/ports.ts";
 import { createWal, openWal, validMarks, walExists } from "#node/storage/wal/wal.ts";
+import { EMPTY_HARD_STATE } from "#raft/message.ts";
+import { formatId } from "#wire/proto/member-id.ts";
+import type { NodeMetrics } from "../node-metrics.ts";
 import { checkEtcdData, refuseTwoLogs } from "./data-checks.ts";
 import { type DataPaths, dataPaths } from "./data-paths.ts";
 import { Databases } from "./databases.ts";
-import type { NodeMetrics } from "../node-metrics.ts";
 
 export type MemberBootstrap = Extract<Bootstrap, { readonly type: "member" }>;
 

@@ -2,9 +2,10 @@
  * The `message` stream: each frame is a length (8 bytes, big-endian) and a message. A snapshot transfer starts with the
  * same frame. Source: etcd `rafthttp/message.go`. Pure.
  */
-import type { Writer } from "#wire/proto/wire.ts";
+
 import type { Message } from "#raft/message.ts";
 import { messageSize, writeMessage } from "#raft/raftpb.ts";
+import type { Writer } from "#wire/proto/wire.ts";
 import { ByteQueue } from "./byte-queue.ts";
 import {
   decodeBounded,

@@ -5,20 +5,20 @@
 
 import type { ClientRequest, IncomingMessage } from "node:http";
 import { RefusedError } from "#lib/errors.ts";
+import type { Message } from "#raft/message.ts";
 import type { DialTarget } from "#wire/client/dial-target.ts";
 import { failureText } from "#wire/client/failure-text.ts";
 import { plainBytes, responseOf } from "#wire/client/http-request.ts";
 import { formatId } from "#wire/proto/member-id.ts";
-import type { Message } from "#raft/message.ts";
 import { type DebouncedLog, debouncedLog } from "../debounced-log.ts";
-import { MessageDecoder } from "./message-stream.ts";
-import { MsgAppDecoder } from "./msgapp-stream.ts";
 import type { PeerStatus } from "../peer-status.ts";
-import type { StreamDecoder, StreamType } from "./stream-codec.ts";
-import { STREAM_NAMES } from "./stream-writer.ts";
 import type { TransportContext } from "../transport-context.ts";
 import type { UrlPicker } from "../url-picker.ts";
 import { hasStreams } from "../versions.ts";
+import { MessageDecoder } from "./message-stream.ts";
+import { MsgAppDecoder } from "./msgapp-stream.ts";
+import type { StreamDecoder, StreamType } from "./stream-codec.ts";
+import { STREAM_NAMES } from "./stream-writer.ts";
 
 /** The minimum time between connection attempts. */
 const DIAL_INTERVAL_MS = 100;

@@ -4,17 +4,17 @@
  */
 
 import type { ServerResponse } from "node:http";
-import { formatId } from "#wire/proto/member-id.ts";
-import { Writer } from "#wire/proto/wire.ts";
 import type { Message } from "#raft/message.ts";
 import { messageSize } from "#raft/raftpb.ts";
+import { formatId } from "#wire/proto/member-id.ts";
+import { Writer } from "#wire/proto/wire.ts";
 import { type DebouncedLog, debouncedLog } from "../debounced-log.ts";
 import type { FollowerStats } from "../follower-stats.ts";
+import type { PeerStatus } from "../peer-status.ts";
+import type { TransportContext } from "../transport-context.ts";
 import { MessageEncoder } from "./message-stream.ts";
 import { MsgAppEncoder } from "./msgapp-stream.ts";
-import type { PeerStatus } from "../peer-status.ts";
 import type { StreamEncoder, StreamType } from "./stream-codec.ts";
-import type { TransportContext } from "../transport-context.ts";
 
 /** etcd's limit. Further messages are dropped. */
 const QUEUE_MESSAGES_MAX = 4_096;

@@ -10,10 +10,10 @@
 
 import { Heap } from "#lib/heap.ts";
 import { exponentialBounds, PlainHistogram } from "#lib/plain-histogram.ts";
+import type { Backend } from "#node/storage/backend/backend.ts";
 import { decodeLease, encodeLease } from "#wire/proto/gen/lease.ts";
 import type { LeaseCheckpoint } from "#wire/proto/gen/rpc.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
-import type { Backend } from "#node/storage/backend/backend.ts";
 import { bucketKey, Lease, type Milliseconds } from "./lease.ts";
 
 /** etcd's MaxLeaseTTL, in seconds. A longer TTL is rejected. */

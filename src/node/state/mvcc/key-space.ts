@@ -5,6 +5,7 @@
  */
 
 import { latin1Of } from "#lib/bytes/latin1.ts";
+import type { Backend } from "#node/storage/backend/backend.ts";
 import { decodeKeyValue } from "#wire/proto/gen/kv.ts";
 import {
   type CompactionResponse,
@@ -20,7 +21,6 @@ import {
 } from "#wire/proto/gen/rpc.ts";
 import type { KeyRange } from "#wire/proto/key-range.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
-import type { Backend } from "#node/storage/backend/backend.ts";
 import { Compaction, readFinished, readScheduled, SLICE_DELETES } from "./compaction.ts";
 import { type KeyChange, type KeyLeases, KeyStore, type OpCounts } from "./key-store.ts";
 import { indexedFields } from "./key-value.ts";

@@ -5,11 +5,11 @@
 
 import { must } from "#lib/assert.ts";
 import { bytesOfLatin1 } from "#lib/bytes/latin1.ts";
+import type { Backend } from "#node/storage/backend/backend.ts";
 import { decodeKeyValue, encodeKeyValue, type KeyValue } from "#wire/proto/gen/kv.ts";
 import type { KeyRange } from "#wire/proto/key-range.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import { EMPTY_BYTES } from "#wire/proto/wire.ts";
-import type { Backend } from "#node/storage/backend/backend.ts";
 import type { KeyHistory } from "./key-history.ts";
 import { KeyIndex } from "./key-index.ts";
 

@@ -5,8 +5,9 @@
  * the writer keeps the old entry if it still needs it. Memory use therefore grows only with concurrent changes.
  * Source: etcd `server/etcdserver/api/v2store/store.go` (Save).
  */
-import { goString, goTime } from "#lib/go/json.ts";
+
 import { utf8Encode } from "#lib/bytes/utf8.ts";
+import { goString, goTime } from "#lib/go/json.ts";
 import type { SavedHistory } from "./event-history.ts";
 import { compareAsBytes, nameOf } from "./path.ts";
 import { renderSavedEvent } from "./render.ts";

@@ -1,8 +1,8 @@
 /** Exports the database of a stopped member in etcd's format. */
 import { existsSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { RefusedError } from "#lib/errors.ts";
 import { bytesOfLatin1 } from "#lib/bytes/latin1.ts";
+import { RefusedError } from "#lib/errors.ts";
 import { BboltReader } from "../bbolt/reader.ts";
 import { writeFileDurably } from "../snap/write-file.ts";
 import { bboltFileOf } from "./bbolt-contents.ts";

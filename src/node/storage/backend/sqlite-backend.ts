@@ -5,8 +5,8 @@
 
 import type Database from "better-sqlite3";
 import { assert } from "#lib/assert.ts";
-import { type EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { bytesOfLatin1 } from "#lib/bytes/latin1.ts";
+import { type EnvironmentError, RefusedError } from "#lib/errors.ts";
 import type { Backend, BackendView, Bucket, BucketEntry, RevisionId, StoredRevision } from "./backend.ts";
 import { BatchWriter } from "./batch.ts";
 import { CONSISTENT_INDEX, readConsistentIndex, TERM } from "./consistent-index.ts";

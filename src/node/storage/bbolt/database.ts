@@ -3,8 +3,8 @@
  * length is validated, and an error names the damaged page. Pure.
  */
 import { compareBytes } from "#lib/bytes/bytes.ts";
-import { RefusedError } from "#lib/errors.ts";
 import { utf8Decode, utf8Encode } from "#lib/bytes/utf8.ts";
+import { RefusedError } from "#lib/errors.ts";
 import {
   BUCKET_ELEMENT,
   BUCKET_HEAD_BYTES,

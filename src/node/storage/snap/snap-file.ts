@@ -4,9 +4,9 @@
  */
 import { crc32c } from "@node-rs/crc32";
 import { RefusedError } from "#lib/errors.ts";
-import { Reader, Writer } from "#wire/proto/wire.ts";
 import type { Snapshot } from "#raft/message.ts";
 import { decodeSnapshot, encodeSnapshot } from "#raft/raftpb.ts";
+import { Reader, Writer } from "#wire/proto/wire.ts";
 
 /** Returns two parts, to avoid another copy of a large snapshot. */
 export function encodeSnapFile(snapshot: Snapshot): readonly [head: Uint8Array, data: Uint8Array] {

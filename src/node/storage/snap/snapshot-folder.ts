@@ -6,8 +6,8 @@
 import { readdir, readFile, rename, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { EnvironmentError, messageOf, RefusedError } from "#lib/errors.ts";
-import type { Logger } from "#lib/log/logger.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
+import type { Logger } from "#lib/log/logger.ts";
 import type { Snapshot } from "#raft/message.ts";
 import { decodeSnapFile, encodeSnapFile } from "./snap-file.ts";
 import { TEMPORARY_PREFIX, writeFileDurably } from "./write-file.ts";

@@ -1,8 +1,8 @@
 /** Reads the contents of the log after a snapshot. Source: etcd `wal.go` (ReadAll, ValidSnapshotEntries). */
 import { RefusedError } from "#lib/errors.ts";
-import { decodeMetadata, type Metadata } from "#wire/proto/metadata.ts";
 import { EMPTY_HARD_STATE, type Entry, type HardState, NO_BYTES } from "#raft/message.ts";
 import { decodeEntry, decodeHardState } from "#raft/raftpb.ts";
+import { decodeMetadata, type Metadata } from "#wire/proto/metadata.ts";
 import { type LocatedRecord, type LogEnd, listSegments, readRecords, selectSegments } from "./log-reader.ts";
 import type { SnapshotMark, WalContents } from "./ports.ts";
 import { decodeMark, RecordType } from "./record.ts";

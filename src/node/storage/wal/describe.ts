@@ -1,13 +1,14 @@
 /** Formats WAL records for `quorate ctl wal dump`. Pure. */
-import { RefusedError } from "#lib/errors.ts";
+
 import { utf8Decode } from "#lib/bytes/utf8.ts";
-import { decodeMetadata } from "#wire/proto/metadata.ts";
-import { decodePayload } from "#wire/proto/payload.ts";
-import type { Request } from "#wire/proto/request.ts";
+import { RefusedError } from "#lib/errors.ts";
 import { type ConfChange, describeConfig } from "#raft/conf.ts";
 import { confChangeIn } from "#raft/conf-entry.ts";
 import { type Entry, EntryType } from "#raft/message.ts";
 import { decodeEntry, decodeHardState } from "#raft/raftpb.ts";
+import { decodeMetadata } from "#wire/proto/metadata.ts";
+import { decodePayload } from "#wire/proto/payload.ts";
+import type { Request } from "#wire/proto/request.ts";
 import { decodeMark, RecordType, type WalRecord } from "./record.ts";
 
 export const ENTRY_KINDS = ["conf", "empty", "v2", "v3", "unreadable"] as const;

@@ -9,11 +9,11 @@ import { Cluster } from "#node/membership/cluster.ts";
 import type { Member } from "#node/membership/member.ts";
 import { encodeMemberContext } from "#node/membership/member-json.ts";
 import { attributesOwner, MEMBERS_KEY, REMOVED_KEY } from "#node/membership/store-keys.ts";
-import { confChangeV1 } from "#raft/conf.ts";
-import { type Entry, EntryType, NO_BYTES } from "#raft/message.ts";
 import { TreeStore } from "#node/state/v2store/tree-store.ts";
 import type { BboltDatabase } from "#node/storage/bbolt/database.ts";
 import type { BboltBucket, BboltItem } from "#node/storage/bbolt/writer.ts";
+import { confChangeV1 } from "#raft/conf.ts";
+import { type Entry, EntryType, NO_BYTES } from "#raft/message.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import { decodePayload } from "#wire/proto/payload.ts";
 

@@ -1,6 +1,7 @@
 /** Parses a comparison such as `value("key") = "text"`. Pure. Source: etcd `etcdctl/ctlv3/command/txn_command.go`. */
-import { quoted, unquoted } from "#lib/go/quote.ts";
+
 import { rawOfText } from "#lib/bytes/raw-text.ts";
+import { quoted, unquoted } from "#lib/go/quote.ts";
 import { type Compare, CompareResult, CompareTarget, newCompare } from "#wire/proto/gen/rpc.ts";
 import { ExitCode, Failure } from "../exit.ts";
 

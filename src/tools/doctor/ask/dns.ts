@@ -5,9 +5,9 @@ import { codeOf } from "#lib/errors.ts";
 import type { Environment } from "#lib/flags/parse.ts";
 import { nameServersIn } from "#node/config/name-servers.ts";
 import { lookupFailure, systemResolver } from "#wire/client/resolver.ts";
-import { askZone } from "./zone.ts";
 import { DNS_TRIES } from "../dns-query.ts";
 import { type DnsFacts, recordsOf, type SrvAnswer, srvName } from "../judge/dns.ts";
+import { askZone } from "./zone.ts";
 
 /** @param ownHosts The hosts of the URLs that the member advertises. */
 export async function askDns(

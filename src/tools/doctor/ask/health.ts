@@ -1,8 +1,8 @@
 /** Collects the status, members and metrics of a running cluster through its client URLs. */
 
 import { setTimeout as pause } from "node:timers/promises";
-import { EnvironmentError } from "#lib/errors.ts";
 import { utf8Decode, utf8Encode } from "#lib/bytes/utf8.ts";
+import { EnvironmentError } from "#lib/errors.ts";
 import { JOIN_RECORD_KEY, type JoinRecord, parseJoinRecord } from "#node/replace/join-record.ts";
 import { GrpcClient } from "#wire/client/grpc-client.ts";
 import type { ClientMethod } from "#wire/client/grpc-client-stream.ts";

@@ -2,12 +2,12 @@
 import { existsSync } from "node:fs";
 import type { NodeConfig } from "#node/config/node-config.ts";
 import type { TlsFiles } from "#wire/client/http-client.ts";
-import { askToken } from "./token.ts";
 import type { DiagnoseOptions } from "../diagnose-cluster.ts";
 import type { Launch } from "../files/launch.ts";
 import type { TokenFacts } from "../judge/token.ts";
 import { NO_FILES } from "../open-tls-files.ts";
 import { readWrapper, serviceTlsOf } from "../read-wrapper.ts";
+import { askToken } from "./token.ts";
 
 /** The system's CA bundle on Debian, Red Hat and Alpine. Naming it keeps doctor's own `SSL_CERT_FILE` from applying. */
 const SYSTEM_BUNDLES = [

@@ -10,12 +10,12 @@ import { HttpClient, type TlsFiles, UnreachableError } from "#wire/client/http-c
 import { probeConnection } from "#wire/client/probe-connection.ts";
 import { ZonedUrl } from "#wire/client/zoned-url.ts";
 import { Code, RpcError } from "#wire/proto/rpc-error.ts";
-import { askService } from "./service.ts";
 import { UNKNOWN_AUTHORITY } from "../judge/certificate.ts";
 import type { ServiceFacts } from "../judge/service.ts";
 import type { Obstacle, TokenFacts } from "../judge/token.ts";
 import { expectedFailure } from "../node-messages.ts";
 import { openTlsFiles } from "../open-tls-files.ts";
+import { askService } from "./service.ts";
 
 /** etcd `etcdserver/api/v2error/error.go`. */
 const KEY_NOT_FOUND = 100;

@@ -1,9 +1,9 @@
 /** Makes the dry run of `quorate join` or `--discovery-replace`, with the member's own credentials. */
 import { silentLogger } from "#lib/log/logger.ts";
 import type { NodeConfig } from "#node/config/node-config.ts";
+import { dataPaths } from "#node/member/data/data-paths.ts";
 import { credentialsIn } from "#node/replace/cluster-access.ts";
 import { type Explanation, Joiner } from "#node/replace/joiner.ts";
-import { dataPaths } from "#node/member/data/data-paths.ts";
 import type { Launch } from "../files/launch.ts";
 import { error, type Finding, type ReportSection, warning } from "../finding.ts";
 import { expectedFailure } from "../node-messages.ts";

@@ -1,7 +1,8 @@
 /** Forwards calls to a member without decoding their messages. */
-import type { Call, Method, ServerStream } from "#wire/grpc/service.ts";
+
 import type { CallOptions, GrpcClient } from "#wire/client/grpc-client.ts";
 import type { ClientMethod, GrpcClientStream } from "#wire/client/grpc-client-stream.ts";
+import type { Call, Method, ServerStream } from "#wire/grpc/service.ts";
 import { RpcError } from "#wire/proto/rpc-error.ts";
 import type { RpcMethodInfo } from "#wire/proto/rpc-method.ts";
 

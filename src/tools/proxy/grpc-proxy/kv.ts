@@ -3,10 +3,10 @@
  * Source: etcd `server/proxy/grpcproxy/kv.go`, `client/v3/ordering/kv.go`.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Logger } from "#lib/log/logger.ts";
 import { utf8Encode } from "#lib/bytes/utf8.ts";
-import type { Call } from "#wire/grpc/service.ts";
+import type { Logger } from "#lib/log/logger.ts";
 import type { GrpcClient } from "#wire/client/grpc-client.ts";
+import type { Call } from "#wire/grpc/service.ts";
 import * as rpc from "#wire/proto/gen/rpc.ts";
 import { Code, RpcError } from "#wire/proto/rpc-error.ts";
 import { forwardedOptions, type RawMethod, rawMethod } from "./forward.ts";

@@ -1,7 +1,7 @@
 /** The methods that a gRPC proxy serves. Source: etcd `server/etcdmain/grpc_proxy.go` (newGRPCProxyServer). */
 import { decodeBoundedTxn } from "#node/api/v3/bounded-txn.ts";
-import { bidiStream, type Methods, unary } from "#wire/grpc/service.ts";
 import type { GrpcClient } from "#wire/client/grpc-client.ts";
+import { bidiStream, type Methods, unary } from "#wire/grpc/service.ts";
 import { METHODS } from "#wire/proto/gen/methods.ts";
 import { Cluster, KV, type MemberListResponse, Watch } from "#wire/proto/gen/rpc.ts";
 import { forward, identity } from "./forward.ts";

@@ -5,16 +5,16 @@
 
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { pipeline } from "node:stream/promises";
+import { utf8Encode } from "#lib/bytes/utf8.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import type { Registry } from "#lib/prom-client.ts";
-import { utf8Encode } from "#lib/bytes/utf8.ts";
-import { failRequest } from "#wire/server/fail-request.ts";
 import type { GrpcClient } from "#wire/client/grpc-client.ts";
 import { grpcTarget } from "#wire/client/grpc-target.ts";
 import { finishRequest, startRequest } from "#wire/client/http-request.ts";
 import type { ClientTls } from "#wire/pki/tls.ts";
 import * as rpc from "#wire/proto/gen/rpc.ts";
 import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
+import { failRequest } from "#wire/server/fail-request.ts";
 
 export interface PagesOptions {
   readonly upstream: GrpcClient;

@@ -6,10 +6,10 @@
 import { once } from "node:events";
 import { hostname } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Logger } from "#lib/log/logger.ts";
 import { utf8Decode, utf8Encode } from "#lib/bytes/utf8.ts";
-import { holdLease } from "#wire/etcd/hold-lease.ts";
+import type { Logger } from "#lib/log/logger.ts";
 import type { GrpcClient } from "#wire/client/grpc-client.ts";
+import { holdLease } from "#wire/etcd/hold-lease.ts";
 import * as rpc from "#wire/proto/gen/rpc.ts";
 import { prefixEnd } from "#wire/proto/prefix-end.ts";
 import { RpcError } from "#wire/proto/rpc-error.ts";

@@ -3,9 +3,10 @@
  * Everything that a client can make it buffer has a bound.
  */
 import type { Socket } from "node:net";
+import { utf8Encode } from "#lib/bytes/utf8.ts";
 import type { ClientSlots } from "#lib/limits/per-client-limit.ts";
 import { type Account, accountOf, type Meter } from "#lib/limits/slow-client-budget.ts";
-import { utf8Encode } from "#lib/bytes/utf8.ts";
+import type { RequestHead } from "../request-head.ts";
 import { ClientIdentity } from "./client-identity.ts";
 import { FloodGuard } from "./flood-guard.ts";
 import { type FrameContext, FrameHandler } from "./frame-handler.ts";
@@ -13,7 +14,6 @@ import { FrameReader } from "./frame-reader.ts";
 import { ConnectionError, ErrorCode, Setting, STREAM_ID_MAX } from "./http2.ts";
 import { Keepalive, type KeepaliveTimes } from "./keepalive.ts";
 import { ReceiveBudget } from "./receive-budget.ts";
-import type { RequestHead } from "../request-head.ts";
 import { Sender } from "./sender.ts";
 import type { Stream, StreamHost } from "./stream.ts";
 import { type StreamCount, StreamTable } from "./stream-table.ts";

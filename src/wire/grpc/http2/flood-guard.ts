@@ -3,8 +3,8 @@
  * and SETTINGS, PING, empty DATA and priority floods (CVE-2019-9511 to 9518). Pure: the time is an argument.
  */
 
-import { ConnectionError, ErrorCode } from "./http2.ts";
 import { TokenBucket } from "#lib/limits/token-bucket.ts";
+import { ConnectionError, ErrorCode } from "./http2.ts";
 
 /** The limit on streams that a client resets or makes the server reset. */
 const RESETS = { burst: 10_000, perSecond: 1000 } as const;

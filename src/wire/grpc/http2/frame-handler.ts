@@ -2,6 +2,8 @@
  * Interprets a client's frames. A protocol violation either resets the stream or throws and thereby closes the
  * connection, as RFC 9113 specifies.
  */
+
+import type { RequestHead } from "../request-head.ts";
 import { readSettings } from "./client-settings.ts";
 import type { FloodGuard } from "./flood-guard.ts";
 import type { FrameSink } from "./frame-reader.ts";
@@ -16,7 +18,6 @@ import {
   INITIAL_WINDOW,
 } from "./http2.ts";
 import type { Keepalive } from "./keepalive.ts";
-import type { RequestHead } from "../request-head.ts";
 import type { Sender } from "./sender.ts";
 import type { Stream } from "./stream.ts";
 import type { StreamTable } from "./stream-table.ts";

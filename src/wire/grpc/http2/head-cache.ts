@@ -4,8 +4,8 @@
  */
 
 import { FNV_OFFSET_BASIS, fnvFinish, fnvStep } from "#lib/bytes/fnv.ts";
-import { HpackDecoder } from "./hpack-decoder.ts";
 import { type RequestHead, readHead } from "../request-head.ts";
+import { HpackDecoder } from "./hpack-decoder.ts";
 
 /** A power of two. */
 const SLOTS = 64;

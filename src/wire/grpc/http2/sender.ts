@@ -3,9 +3,9 @@
  * round-robin, as the flow-control windows and the socket allow. Source: RFC 9113 §5.2, §6.9.
  */
 import type { Writable } from "node:stream";
+import { PREFIX_BYTES } from "../message-reader.ts";
 import { HpackEncoder } from "./hpack-encoder.ts";
 import { ErrorCode, FRAME_BYTES_MAX, FrameFlag, FrameType, INITIAL_WINDOW, WINDOW_MAX } from "./http2.ts";
-import { PREFIX_BYTES } from "../message-reader.ts";
 import { WriteBuffer } from "./write-buffer.ts";
 
 /** While the socket buffers this many bytes, further data stays in the stream queues. */

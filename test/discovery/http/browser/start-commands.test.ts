@@ -1,7 +1,7 @@
 /** The commands that a cluster's page gives, as text. That they work is seen in test/system/browser. */
 import { expect, test } from "vitest";
-import type { Cluster, MemberId } from "#discovery/rules/cluster.ts";
 import { startCommands } from "#discovery/http/browser/start-commands.ts";
+import type { Cluster, MemberId } from "#discovery/rules/cluster.ts";
 import { BASE_URL, newCluster, registered, request, TOKEN } from "#test/discovery/support/make.ts";
 
 const context = {

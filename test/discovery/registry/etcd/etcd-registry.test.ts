@@ -1,16 +1,16 @@
 /** Two front ends over a simulated etcd, in the situations that the seeded simulation does not reach or judge. */
 import { decode, encode } from "dns-packet";
 import { describe, expect, onTestFinished, test } from "vitest";
-import type { Token } from "#discovery/rules/cluster.ts";
 import { Responder } from "#discovery/dns/responder.ts";
 import { STALE_MS_MAX } from "#discovery/registry/etcd/etcd-registry.ts";
+import type { Token } from "#discovery/rules/cluster.ts";
 import { codeOf } from "#lib/errors.ts";
-import { EtcdError } from "#wire/etcd/etcd-error.ts";
-import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
+import { BASE_URL, HOUR_MS, listOf, longValueOf, request } from "#test/discovery/support/make.ts";
 import { Deployment, type FrontEnd, LAYOUT } from "#test/sim/registry/deployment.ts";
 import type { CallPlan } from "#test/sim/registry/machine.ts";
 import { writesOf } from "#test/sim/registry/memory-etcd.ts";
-import { BASE_URL, HOUR_MS, listOf, longValueOf, request } from "#test/discovery/support/make.ts";
+import { EtcdError } from "#wire/etcd/etcd-error.ts";
+import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 
 const YEAR_MS = 365 * 24 * HOUR_MS;
 const OUTAGE_LINES = [

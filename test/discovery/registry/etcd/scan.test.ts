@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import { Layout } from "#discovery/registry/etcd/layout.ts";
 import { readPage, scanTokens } from "#discovery/registry/etcd/scan.ts";
-import { MemoryEtcd } from "#test/sim/registry/memory-etcd.ts";
 import { listOf, newCluster } from "#test/discovery/support/make.ts";
+import { MemoryEtcd } from "#test/sim/registry/memory-etcd.ts";
 
 test("the spans of a large registry cover every token once", async () => {
   const [etcd, layout] = [new MemoryEtcd(), new Layout("/")];

@@ -1,8 +1,8 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import type { Token } from "#discovery/rules/cluster.ts";
 import { Layout } from "#discovery/registry/etcd/layout.ts";
 import { clusterIn, parseRecord } from "#discovery/registry/etcd/token-record.ts";
+import type { Token } from "#discovery/rules/cluster.ts";
 import { sealed, TOKEN } from "#test/discovery/support/make.ts";
 
 const record = { format: 1, index: 5, writes: ["a.1"], state: sealed(3) };

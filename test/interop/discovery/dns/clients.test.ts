@@ -1,10 +1,10 @@
 /** Tests our DNS responses with real clients, on the standard example and on edge cases. */
 import { afterAll, beforeEach, describe, expect, type TestContext, test } from "vitest";
-import { freePort } from "#test/support/ports.ts";
 import { both, type Found, findProgram } from "#test/support/lab/binaries.ts";
 import { makeAuthority } from "#test/support/lab/certificates.ts";
 import { Lab, openLab } from "#test/support/lab/lab.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
+import { freePort } from "#test/support/ports.ts";
 
 const ZONE = "discovery.internal";
 const SRV = "_etcd-server._tcp.example.com";

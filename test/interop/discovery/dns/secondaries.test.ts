@@ -2,11 +2,11 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
-import { freePort } from "#test/support/ports.ts";
 import { both, type Found, findProgram } from "#test/support/lab/binaries.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
 import type { Program } from "#test/support/lab/program.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
+import { freePort } from "#test/support/ports.ts";
 
 const TOKENS = "discovery.internal";
 const DOMAIN = "example.com";

@@ -2,16 +2,23 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { must } from "#lib/assert.ts";
+import { hostedCtl } from "#test/interop/ctl/host.ts";
+import { common } from "#test/interop/v3/etcdctl/compare.ts";
+import { type Script, scriptsIn, type Typed, typeScript } from "#test/interop/v3/etcdctl/session.ts";
 import { replay } from "#test/node/api/v2/support/transcript.ts";
 import { gatewayPlace } from "#test/node/api/v3/gateway/support/place.ts";
-import { hostedCtl } from "#test/interop/ctl/host.ts";
-import { both, type EtcdBinaries, etcd36, etcd37, quorateAs, quorateNode } from "#test/support/lab/binaries.ts";
+import {
+  both,
+  type EtcdBinaries,
+  etcd36,
+  etcd37,
+  quorateAs,
+  quorateNode,
+} from "#test/support/lab/binaries.ts";
 import { startLoner } from "#test/support/lab/etcd.ts";
 import { startGrpcProxy } from "#test/support/lab/grpc-proxy.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
 import { shared } from "#test/support/lab/shared.ts";
-import { common } from "#test/interop/v3/etcdctl/compare.ts";
-import { type Script, scriptsIn, type Typed, typeScript } from "#test/interop/v3/etcdctl/session.ts";
 
 const sharedCtl = shared(hostedCtl);
 const pathOf = (name: string): string => join(import.meta.dirname, `recorded/${name}.txt`);

@@ -1,6 +1,5 @@
 /** The programs for the tests in this folder. The tests take minutes, so all of them need `ETCD_36` or `ETCD_37`. */
 import type { TestContext } from "vitest";
-import type { MinorVersion } from "#wire/proto/etcd-version.ts";
 import {
   type EtcdBinaries,
   etcd34,
@@ -11,6 +10,7 @@ import {
   quorateNode,
 } from "#test/support/lab/binaries.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
+import type { MinorVersion } from "#wire/proto/etcd-version.ts";
 
 const RELEASES = {
   "3.4": etcd34,

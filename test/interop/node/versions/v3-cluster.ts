@@ -3,11 +3,11 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { must } from "#lib/assert.ts";
 import { ROOT } from "#test/linearizability/v3/grants.ts";
-import { freePort } from "#test/support/ports.ts";
 import type { EtcdBinaries } from "#test/support/lab/binaries.ts";
 import { allReady, type Member, READY, startMember } from "#test/support/lab/etcd.ts";
 import { doneOnce, eventually } from "#test/support/lab/eventually.ts";
 import type { Lab } from "#test/support/lab/lab.ts";
+import { freePort } from "#test/support/ports.ts";
 import { catchUpEntries, flagsOf, SNAPSHOT_COUNT } from "#test/system/v3-faults/flags.ts";
 import { APPLIED_SNAPSHOT } from "#test/system/v3-faults/shared-life.ts";
 

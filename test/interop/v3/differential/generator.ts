@@ -1,9 +1,9 @@
 /** Generates valid and invalid v3 requests from a seed and the reference server's responses. */
 
+import { type Random, seededRandom } from "#test/stress/torture/random.ts";
 import { newPermission, newUserAddOptions } from "#wire/proto/gen/auth.ts";
 import * as rpc from "#wire/proto/gen/rpc.ts";
 import { FilterType, type RangeRequest, type WatchCreateRequest } from "#wire/proto/gen/rpc.ts";
-import { type Random, seededRandom } from "#test/stress/torture/random.ts";
 import { type Ask, ask } from "./rpcs.ts";
 
 const bytes = (text: string): Uint8Array => Uint8Array.from(Buffer.from(text, "latin1"));

@@ -2,10 +2,10 @@
 
 import { mkdtempSync } from "node:fs";
 import { join } from "node:path";
-import { freePort } from "#test/support/ports.ts";
 import type { EtcdBinaries } from "#test/support/lab/binaries.ts";
 import { agreedVersion, READY, startMember } from "#test/support/lab/etcd.ts";
 import type { Lab } from "#test/support/lab/lab.ts";
+import { freePort } from "#test/support/ports.ts";
 import type { Pair } from "./run.ts";
 import { Server } from "./server.ts";
 

@@ -3,9 +3,9 @@
  * watches and the hash of the history. The comparison itself is tested first.
  */
 import { expect, test } from "vitest";
-import { encodePutRequest, newPutRequest } from "#wire/proto/gen/rpc.ts";
 import { both, etcd35, etcd36, etcd37, quorateAs, quorateNode } from "#test/support/lab/binaries.ts";
 import { openLab } from "#test/support/lab/lab.ts";
+import { encodePutRequest, newPutRequest } from "#wire/proto/gen/rpc.ts";
 import { ask } from "./rpcs.ts";
 import { DifferenceError, runGenerated } from "./run.ts";
 import { openPair } from "./servers.ts";

@@ -3,8 +3,8 @@ import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import { Http1Meter } from "#lib/limits/http1-meter.ts";
-import { silentLogger } from "#lib/log/logger.ts";
 import { KEYSPACE_LIMITS, SlowClientBudget } from "#lib/limits/slow-client-budget.ts";
+import { silentLogger } from "#lib/log/logger.ts";
 import { type Served, serveApi } from "./support/serve.ts";
 
 /** Sends a GET whose response never leaves. @returns a function that measures the debt outside the socket. */

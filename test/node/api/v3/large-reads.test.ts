@@ -1,8 +1,6 @@
 /** Many large reads on one connection: all are answered, and no faster than the client reads. */
 import { connect } from "node:http2";
 import { expect, onTestFinished, test } from "vitest";
-import { Setting } from "#wire/grpc/http2/http2.ts";
-import * as rpc from "#wire/proto/gen/rpc.ts";
 import { grpcCalls } from "#test/system/attacks/traffic.ts";
 import {
   data,
@@ -14,6 +12,8 @@ import {
 } from "#test/wire/grpc/support/frames.ts";
 import { RawClient } from "#test/wire/grpc/support/raw-client.ts";
 import { type Serving, serve } from "#test/wire/grpc/support/serving.ts";
+import { Setting } from "#wire/grpc/http2/http2.ts";
+import * as rpc from "#wire/proto/gen/rpc.ts";
 import { turns } from "./support/calls.ts";
 import { RANGE } from "./support/methods.ts";
 import { bytes, openApi } from "./support/open.ts";

@@ -1,12 +1,12 @@
 /** Leases: granted, kept alive in the order of the asking, looked at, revoked. */
 import { expect, test, vi } from "vitest";
+import { stopClock } from "#test/support/stop-clock.ts";
 import {
   decodeLeaseKeepAliveResponse,
   encodeLeaseKeepAliveRequest,
   newPutRequest,
 } from "#wire/proto/gen/rpc.ts";
 import { RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
-import { stopClock } from "#test/support/stop-clock.ts";
 import { ask, openStream, refusalOf, type TestCall, type TestStream, turns } from "./support/calls.ts";
 import { GRANT, KEEP_ALIVE, LEASES, PUT, REVOKE, TIME_TO_LIVE } from "./support/methods.ts";
 import { bytes, callOf, enableAuth, openApi, ROOT_PASSWORD, text } from "./support/open.ts";

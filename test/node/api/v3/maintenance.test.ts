@@ -1,12 +1,7 @@
 /** Alarms, status, hashes, snapshots, and who may ask for them. */
 import { createHash } from "node:crypto";
 import { expect, test } from "vitest";
-import {
-  AlarmAction,
-  AlarmType,
-  decodeSnapshotResponse,
-  newPutRequest,
-} from "#wire/proto/gen/rpc.ts";
+import { AlarmAction, AlarmType, decodeSnapshotResponse, newPutRequest } from "#wire/proto/gen/rpc.ts";
 import { RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import { ask, openServerStream, refusalOf, TestCall, type TestStream, turns } from "./support/calls.ts";
 import {

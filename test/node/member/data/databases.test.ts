@@ -5,9 +5,9 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { silentLogger } from "#lib/log/logger.ts";
 import { Databases } from "#node/member/data/databases.ts";
-import { newPutRequest } from "#wire/proto/gen/rpc.ts";
-import { V3_OPTIONS } from "#test/support/v3-state.ts";
 import { temporaryFolder } from "#test/node/storage/wal/support/logs.ts";
+import { V3_OPTIONS } from "#test/support/v3-state.ts";
+import { newPutRequest } from "#wire/proto/gen/rpc.ts";
 
 test("one that was put in place while the member stopped, and that nobody took over, is closed with it", async () => {
   const folder = temporaryFolder();

@@ -6,21 +6,18 @@ import { afterEach, beforeEach, expect, test } from "vitest";
 import { silentLogger } from "#lib/log/logger.ts";
 import { Cluster } from "#node/membership/cluster.ts";
 import { VERSION_KEY } from "#node/membership/store-keys.ts";
-import { EMPTY_CONF_STATE } from "#raft/conf.ts";
-import { EntryType } from "#raft/message.ts";
 import { readMembers } from "#node/replica/member-buckets.ts";
 import { TreeStore } from "#node/state/v2store/tree-store.ts";
 import { exportSnapshot } from "#node/storage/backend/export-backend.ts";
 import { SnapshotFolder } from "#node/storage/snap/snapshot-folder.ts";
 import { createWal } from "#node/storage/wal/wal.ts";
-import {
-  encodeInternalRaftRequest,
-  newInternalRaftRequest,
-} from "#wire/proto/gen/raft-internal.ts";
-import { encodeRequest } from "#wire/proto/request-codec.ts";
+import { EMPTY_CONF_STATE } from "#raft/conf.ts";
+import { EntryType } from "#raft/message.ts";
 import { quorate } from "#test/cli/support/command.ts";
 import { writeBbolt } from "#test/node/storage/backend/support/files.ts";
 import { write } from "#test/node/storage/backend/support/key-values.ts";
+import { encodeInternalRaftRequest, newInternalRaftRequest } from "#wire/proto/gen/raft-internal.ts";
+import { encodeRequest } from "#wire/proto/request-codec.ts";
 import { put } from "../group.ts";
 import { Lab, neverAsked, newCluster, type Place } from "../running.ts";
 

@@ -3,11 +3,7 @@ import { once } from "node:events";
 import { createServer } from "node:http";
 import { must } from "#lib/assert.ts";
 import { silentLogger } from "#lib/log/logger.ts";
-import {
-  type FoundedCluster,
-  foundCluster,
-  foundingEntries,
-} from "#node/membership/founding.ts";
+import { type FoundedCluster, foundCluster, foundingEntries } from "#node/membership/founding.ts";
 import type { Member } from "#node/membership/member.ts";
 import { createPeerHandler } from "#node/peer/peer-handler.ts";
 import type { PeerSink, PeerTransport } from "#node/peer/ports.ts";
@@ -15,13 +11,7 @@ import { PeerStats } from "#node/peer/stats.ts";
 import { HttpTransport } from "#node/peer/transport.ts";
 import { confChangeIn } from "#raft/conf-entry.ts";
 import { MemoryStorage } from "#raft/memory-storage.ts";
-import {
-  type Entry,
-  type Message,
-  MessageType,
-  NO_BYTES,
-  type Snapshot,
-} from "#raft/message.ts";
+import { type Entry, type Message, MessageType, NO_BYTES, type Snapshot } from "#raft/message.ts";
 import { SILENT } from "#raft/raft-logger.ts";
 import { RawNode } from "#raft/raw-node.ts";
 import { NO_LEASES } from "./leases.ts";

@@ -3,6 +3,7 @@ import { bytesOfLatin1 } from "#lib/bytes/latin1.ts";
 import { AuthStore } from "#node/state/auth/auth-store.ts";
 import { NOBODY } from "#node/state/auth/caller.ts";
 import { SimpleTokens } from "#node/state/auth/simple-tokens.ts";
+import { MemoryBackend } from "#test/support/memory-backend.ts";
 import { PermissionType } from "#wire/proto/gen/auth.ts";
 import {
   newAuthRoleGrantPermissionRequest,
@@ -11,7 +12,6 @@ import {
   newAuthUserChangePasswordRequest,
 } from "#wire/proto/gen/rpc.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
-import { MemoryBackend } from "#test/support/memory-backend.ts";
 
 const { read, write, readwrite } = PermissionType;
 const HASH = Buffer.from("$2a$10$hash").toString("base64");

@@ -2,8 +2,8 @@ import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { bytesOfLatin1 } from "#lib/bytes/latin1.ts";
 import { Lessor, type LessorOptions } from "#node/state/lease/lessor.ts";
-import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import { MemoryBackend } from "#test/support/memory-backend.ts";
+import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 
 const OPTIONS: LessorOptions = { minTtl: 2, retryMs: 7000, checkpointMs: undefined, isCheckpointKept: false };
 const CHECKPOINTS: LessorOptions = { ...OPTIONS, checkpointMs: 300_000, isCheckpointKept: true };

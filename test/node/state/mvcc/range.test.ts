@@ -3,11 +3,11 @@
 import { describe, expect, test } from "vitest";
 import { latin1Of } from "#lib/bytes/latin1.ts";
 import { KeySpace } from "#node/state/mvcc/key-space.ts";
+import { MemoryBackend } from "#test/support/memory-backend.ts";
+import { runToEnd } from "#test/support/run-to-end.ts";
 import { decodeKeyValue } from "#wire/proto/gen/kv.ts";
 import type { RangeRequest, RangeResponse } from "#wire/proto/gen/rpc.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
-import { MemoryBackend } from "#test/support/memory-backend.ts";
-import { runToEnd } from "#test/support/run-to-end.ts";
 import { PlainLeases } from "./support/leases.ts";
 import { deleteOf, putOf, rangeOf } from "./support/requests.ts";
 

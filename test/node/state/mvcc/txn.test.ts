@@ -3,6 +3,8 @@
 import { describe, expect, test } from "vitest";
 import { latin1Of } from "#lib/bytes/latin1.ts";
 import { KeySpace } from "#node/state/mvcc/key-space.ts";
+import { MemoryBackend } from "#test/support/memory-backend.ts";
+import { runToEnd } from "#test/support/run-to-end.ts";
 import {
   type Compare,
   CompareResult,
@@ -16,8 +18,6 @@ import {
 } from "#wire/proto/gen/rpc.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import { decoded } from "#wire/proto/wire.ts";
-import { MemoryBackend } from "#test/support/memory-backend.ts";
-import { runToEnd } from "#test/support/run-to-end.ts";
 import { PlainLeases } from "./support/leases.ts";
 import { compareOf, deleteOp, putOf, putOp, rangeOp, txnOf, txnOp } from "./support/requests.ts";
 

@@ -4,11 +4,7 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { silentLogger } from "#lib/log/logger.ts";
 import type { Backend } from "#node/storage/backend/backend.ts";
-import {
-  exportDatabase,
-  exportForEtcd,
-  exportSnapshot,
-} from "#node/storage/backend/export-backend.ts";
+import { exportDatabase, exportForEtcd, exportSnapshot } from "#node/storage/backend/export-backend.ts";
 import { openBackend } from "#node/storage/backend/open-backend.ts";
 import { bboltOf, fill, snapFolder, writeBbolt } from "./support/files.ts";
 

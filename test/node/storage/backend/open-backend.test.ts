@@ -11,11 +11,7 @@ import { dirname, join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { silentLogger } from "#lib/log/logger.ts";
-import {
-  installReceived,
-  openBackend,
-  prepareReceived,
-} from "#node/storage/backend/open-backend.ts";
+import { installReceived, openBackend, prepareReceived } from "#node/storage/backend/open-backend.ts";
 import type { SqliteBackend } from "#node/storage/backend/sqlite-backend.ts";
 import { fill, snapFolder, writeBbolt } from "./support/files.ts";
 import { write } from "./support/key-values.ts";

@@ -12,9 +12,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, describe, expect, test } from "vitest";
 import { silentLogger } from "#lib/log/logger.ts";
-import type { Snapshot } from "#raft/message.ts";
 import { decodeSnapFile, encodeSnapFile } from "#node/storage/snap/snap-file.ts";
 import { SnapshotFolder } from "#node/storage/snap/snapshot-folder.ts";
+import type { Snapshot } from "#raft/message.ts";
 
 const all = mkdtempSync(join(tmpdir(), "quorate-snap-"));
 afterAll(() => rmSync(all, { recursive: true, force: true }));

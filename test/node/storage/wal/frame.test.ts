@@ -1,12 +1,6 @@
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import {
-  isGap,
-  isTorn,
-  paddingOf,
-  readFrameHead,
-  writeFrameHead,
-} from "#node/storage/wal/frame.ts";
+import { isGap, isTorn, paddingOf, readFrameHead, writeFrameHead } from "#node/storage/wal/frame.ts";
 
 /** Hex with blanks between its parts. */
 const plain = (text: string): string => text.replaceAll(" ", "");

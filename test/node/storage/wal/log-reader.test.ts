@@ -2,10 +2,10 @@ import { writeFileSync } from "node:fs";
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { EnvironmentError } from "#lib/errors.ts";
-import { decodeEntry, decodeHardState } from "#raft/raftpb.ts";
 import { RecordEncoder } from "#node/storage/wal/encoder.ts";
 import { type LogEnd, listSegments, readRecords } from "#node/storage/wal/log-reader.ts";
 import { decodeMark, RecordType, type WalRecord } from "#node/storage/wal/record.ts";
+import { decodeEntry, decodeHardState } from "#raft/raftpb.ts";
 import { golden, oneSegment, temporaryFolder } from "./support/logs.ts";
 
 interface Read {

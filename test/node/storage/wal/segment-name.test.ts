@@ -1,9 +1,5 @@
 import { expect, test } from "vitest";
-import {
-  formatSegmentName,
-  parseSegmentName,
-  segmentsFrom,
-} from "#node/storage/wal/segment-name.ts";
+import { formatSegmentName, parseSegmentName, segmentsFrom } from "#node/storage/wal/segment-name.ts";
 
 test("names are two numbers of 16 hex digits", () => {
   expect(formatSegmentName({ sequence: 10, index: 0x2a })).toBe("000000000000000a-000000000000002a.wal");

@@ -10,7 +10,6 @@ import {
 import { join } from "node:path";
 import * as fc from "fast-check";
 import { describe, expect, test, vi } from "vitest";
-import type { Entry } from "#raft/message.ts";
 import { readContents } from "#node/storage/wal/contents.ts";
 import type { WalOptions } from "#node/storage/wal/file-wal.ts";
 import { listSegments, readRecords } from "#node/storage/wal/log-reader.ts";
@@ -18,6 +17,7 @@ import type { Wal, WalContents, WalWrite } from "#node/storage/wal/ports.ts";
 import { RecordType } from "#node/storage/wal/record.ts";
 import { SegmentFile } from "#node/storage/wal/segment-file.ts";
 import { createWal, openWal, validMarks, walExists } from "#node/storage/wal/wal.ts";
+import type { Entry } from "#raft/message.ts";
 import { stopClock } from "#test/support/stop-clock.ts";
 import {
   entriesFrom,

@@ -2,12 +2,7 @@
 import { expect, test } from "vitest";
 import type { EndpointFacts } from "#tools/doctor/ask/health.ts";
 import { judgeHealth } from "#tools/doctor/judge/health.ts";
-import {
-  newMember,
-  newResponseHeader,
-  newStatusResponse,
-  type StatusResponse,
-} from "#wire/proto/gen/rpc.ts";
+import { newMember, newResponseHeader, newStatusResponse, type StatusResponse } from "#wire/proto/gen/rpc.ts";
 
 const NOW = new Date("2026-03-01T12:00:00Z");
 

@@ -5,10 +5,10 @@ import type { AddressInfo } from "node:net";
 import type { TLSSocket } from "node:tls";
 import { expect, onTestFinished, test } from "vitest";
 import { silentLogger } from "#lib/log/logger.ts";
-import { readGrpcProxyOptions } from "#tools/proxy/grpc-proxy/flags.ts";
-import { startGrpcProxy } from "#tools/proxy/grpc-proxy/start.ts";
 import { HAS_OPENSSL, makeAuthority } from "#test/support/certificates.ts";
 import { freePort } from "#test/support/ports.ts";
+import { readGrpcProxyOptions } from "#tools/proxy/grpc-proxy/flags.ts";
+import { startGrpcProxy } from "#tools/proxy/grpc-proxy/start.ts";
 
 test.skipIf(!HAS_OPENSSL)("/metrics uses a renewed certificate, and gRPC keeps the checked one", async () => {
   const { issue, caFile } = makeAuthority();

@@ -1,10 +1,10 @@
 /** A connection on its own: how it writes, waits, drains and ends. */
 import { gzipSync } from "node:zlib";
 import { beforeEach, expect, test, vi } from "vitest";
-import { silentLogger } from "#lib/log/logger.ts";
 import { SlowClientBudget } from "#lib/limits/slow-client-budget.ts";
-import { FrameFlag, FrameType, Setting } from "#wire/grpc/http2/http2.ts";
+import { silentLogger } from "#lib/log/logger.ts";
 import { stopClock } from "#test/support/stop-clock.ts";
+import { FrameFlag, FrameType, Setting } from "#wire/grpc/http2/http2.ts";
 import {
   block,
   call,

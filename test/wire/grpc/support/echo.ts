@@ -1,14 +1,7 @@
 /** An echo service with methods of every type. */
 
 import { bytesOfLatin1 } from "#lib/bytes/latin1.ts";
-import {
-  bidiStream,
-  type Call,
-  type Method,
-  type Methods,
-  serverStream,
-  unary,
-} from "#wire/grpc/service.ts";
+import { bidiStream, type Call, type Method, type Methods, serverStream, unary } from "#wire/grpc/service.ts";
 import { Code, RpcError } from "#wire/proto/rpc-error.ts";
 
 export const ECHO = "/test.Echo";

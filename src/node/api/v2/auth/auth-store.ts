@@ -4,12 +4,12 @@
  */
 import { RefusedError } from "#lib/errors.ts";
 import type { Logger } from "#lib/log/logger.ts";
-import type { Request } from "#wire/proto/request.ts";
-import { EMPTY_REQUEST } from "#wire/proto/request.ts";
+import type { Passwords } from "#node/api/passwords.ts";
 import type { Event } from "#node/state/v2store/event.ts";
 import { compareAsBytes, nameOf } from "#node/state/v2store/path.ts";
 import { V2Error } from "#node/state/v2store/v2-error.ts";
-import type { Passwords } from "#node/api/passwords.ts";
+import type { Request } from "#wire/proto/request.ts";
+import { EMPTY_REQUEST } from "#wire/proto/request.ts";
 import { firstJsonValue } from "../json-value.ts";
 import type { NodePort } from "../node-port.ts";
 import { nowNanoseconds } from "../wall-clock.ts";

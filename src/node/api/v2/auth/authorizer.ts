@@ -2,8 +2,9 @@
  * Authorizes v2 requests by password, by client certificate or with the guest role. Source: etcd
  * `server/etcdserver/api/v2http/client_auth.go`.
  */
-import type { Logger } from "#lib/log/logger.ts";
+
 import { textOfRaw } from "#lib/bytes/raw-text.ts";
+import type { Logger } from "#lib/log/logger.ts";
 import { throttledLog } from "#lib/log/throttled-log.ts";
 import type { ApiRequest } from "#node/api/http/request.ts";
 import type { Passwords } from "#node/api/passwords.ts";

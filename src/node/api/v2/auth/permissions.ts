@@ -4,8 +4,8 @@
  * `server/etcdserver/api/v2auth/auth.go`.
  */
 import { goString } from "#lib/go/json.ts";
-import { compareAsBytes } from "#node/state/v2store/path.ts";
 import type { Json } from "#node/api/http/json-splitter.ts";
+import { compareAsBytes } from "#node/state/v2store/path.ts";
 import { fieldOf, isObject } from "../json-value.ts";
 
 export type Names = readonly string[] | null;

@@ -2,8 +2,6 @@
 import { RefusedError } from "#lib/errors.ts";
 import { goString } from "#lib/go/json.ts";
 import type { Logger } from "#lib/log/logger.ts";
-import { ApiError } from "#node/replica/api-error.ts";
-import { cleanPath } from "#node/state/v2store/path.ts";
 import { parseParameters } from "#node/api/http/go-query.ts";
 import type { Json } from "#node/api/http/json-splitter.ts";
 import { type ApiRequest, readJsonBody } from "#node/api/http/request.ts";
@@ -17,6 +15,8 @@ import {
   methodNotAllowed,
   v2ErrorResponse,
 } from "#node/api/http/response.ts";
+import { ApiError } from "#node/replica/api-error.ts";
+import { cleanPath } from "#node/state/v2store/path.ts";
 import { firstJsonValue } from "../json-value.ts";
 import { StoreRefusal, type V2AuthStore } from "./auth-store.ts";
 import type { Authorizer } from "./authorizer.ts";

@@ -26,6 +26,8 @@ import {
   type ResponseHeader,
 } from "#wire/proto/gen/rpc.ts";
 import { RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
+import type { OpenStreams } from "../open-streams.ts";
+import type { ResponseHeaders } from "../response-headers.ts";
 import { LeaderObserver } from "./leader-observer.ts";
 import {
   createRevisionOf,
@@ -36,8 +38,6 @@ import {
   isCancellation,
   type LockQueue,
 } from "./lock-queue.ts";
-import type { OpenStreams } from "../open-streams.ts";
-import type { ResponseHeaders } from "../response-headers.ts";
 
 export class Election {
   readonly #queue: LockQueue;

@@ -6,10 +6,10 @@ import type { LeaderResponse } from "#wire/proto/gen/election.ts";
 import type { KeyValue } from "#wire/proto/gen/kv.ts";
 import { RpcError } from "#wire/proto/rpc-error.ts";
 import { needsLeader } from "../call-checks.ts";
-import { decodedKeyValue, endOf, firstCreated, isPut, type LockQueue } from "./lock-queue.ts";
 import type { OpenStream, OpenStreams } from "../open-streams.ts";
 import type { ResponseHeaders } from "../response-headers.ts";
 import type { WatchIterator } from "../watch/watch-iterator.ts";
+import { decodedKeyValue, endOf, firstCreated, isPut, type LockQueue } from "./lock-queue.ts";
 
 export class LeaderObserver implements OpenStream {
   readonly #prefix: string;

@@ -2,12 +2,7 @@
 
 import { bytesOfLatin1, latin1Of } from "#lib/bytes/latin1.ts";
 import type { Call } from "#wire/grpc/service.ts";
-import type {
-  LockRequest,
-  LockResponse,
-  UnlockRequest,
-  UnlockResponse,
-} from "#wire/proto/gen/lock.ts";
+import type { LockRequest, LockResponse, UnlockRequest, UnlockResponse } from "#wire/proto/gen/lock.ts";
 import { newRangeRequest } from "#wire/proto/gen/rpc.ts";
 import { RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import { EMPTY_BYTES } from "#wire/proto/wire.ts";

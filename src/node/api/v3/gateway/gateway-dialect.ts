@@ -1,8 +1,8 @@
 /** The differences between grpc-gateway 1, which etcd uses up to 3.5, and grpc-gateway 2. */
 import { goString } from "#lib/go/json.ts";
+import { type ApiResponse, jsonResponse, plainError } from "#node/api/http/response.ts";
 import { isAtLeast } from "#wire/proto/etcd-version.ts";
 import { Code, RpcError } from "#wire/proto/rpc-error.ts";
-import { type ApiResponse, jsonResponse, plainError } from "#node/api/http/response.ts";
 import { httpStatusOf } from "./http-status.ts";
 import { errorChunk, errorJson } from "./message-json.ts";
 

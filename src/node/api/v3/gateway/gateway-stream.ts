@@ -5,12 +5,12 @@
 import type { Readable, Writable } from "node:stream";
 import { BodyBuffer } from "#lib/bytes/body-buffer.ts";
 import type { Logger } from "#lib/log/logger.ts";
+import { JsonError, type JsonSplitter } from "#node/api/http/json-splitter.ts";
+import type { HeaderList } from "#node/api/http/response.ts";
 import type { ServerStream } from "#wire/grpc/service.ts";
 import { statusOfError } from "#wire/grpc/status-of-error.ts";
 import type { MessageDescriptor } from "#wire/proto/descriptor.ts";
 import { Code, RpcError } from "#wire/proto/rpc-error.ts";
-import { JsonError, type JsonSplitter } from "#node/api/http/json-splitter.ts";
-import type { HeaderList } from "#node/api/http/response.ts";
 import { GatewayCall, type GatewayCallOptions } from "./gateway-call.ts";
 import type { GatewayDialect } from "./gateway-dialect.ts";
 import { httpStatusOf } from "./http-status.ts";

@@ -7,9 +7,6 @@
 
 import { must } from "#lib/assert.ts";
 import { truncate } from "#lib/truncate.ts";
-import type { FieldDescriptor, MessageDescriptor } from "#wire/proto/descriptor.ts";
-import { ENUMS, MESSAGES } from "#wire/proto/gen/descriptors.ts";
-import { Code, RpcError } from "#wire/proto/rpc-error.ts";
 import {
   JsonError,
   JsonSplitter,
@@ -17,6 +14,9 @@ import {
   NUMBER_TOO_LONG,
   parseJson,
 } from "#node/api/http/json-splitter.ts";
+import type { FieldDescriptor, MessageDescriptor } from "#wire/proto/descriptor.ts";
+import { ENUMS, MESSAGES } from "#wire/proto/gen/descriptors.ts";
+import { Code, RpcError } from "#wire/proto/rpc-error.ts";
 
 /** The limit on nested messages. It equals that of the binary decoder (src/wire/proto/wire.ts). */
 const DEPTH_MAX = 600;

@@ -6,8 +6,8 @@
 import type { IncomingHttpHeaders } from "node:http";
 import { Readable, Writable } from "node:stream";
 import type { WebSocket, WebSocketServer } from "ws";
-import { loadLate } from "#lib/load-late.ts";
 import { accountOf } from "#lib/limits/slow-client-budget.ts";
+import { loadLate } from "#lib/load-late.ts";
 import type { Upgrade } from "#wire/server/upgrade.ts";
 
 export interface WebSocketStream {

@@ -1,11 +1,11 @@
 /** A watch inside the server, whose consumer pulls one batch of events at a time. */
 
+import type { WatchOptions } from "#node/state/mvcc/watch-group.ts";
+import type { Watch, WatchBatch, WatchReceiver } from "#node/state/mvcc/watch-hub.ts";
 import type { Call } from "#wire/grpc/service.ts";
 import type { Event } from "#wire/proto/gen/kv.ts";
 import { decodeWatchResponse } from "#wire/proto/gen/rpc.ts";
 import { RPC_ERRORS, type RpcError } from "#wire/proto/rpc-error.ts";
-import type { WatchOptions } from "#node/state/mvcc/watch-group.ts";
-import type { Watch, WatchBatch, WatchReceiver } from "#node/state/mvcc/watch-hub.ts";
 import type { V3NodePort } from "../node-port.ts";
 import type { OpenStream, OpenStreams } from "../open-streams.ts";
 

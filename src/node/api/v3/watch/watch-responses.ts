@@ -1,5 +1,6 @@
 /** Encodes watch responses. Events are encoded once for all watchers, and copied after each watcher's own header. */
 
+import type { WatchBatch } from "#node/state/mvcc/watch-hub.ts";
 import {
   encodeWatchResponse,
   type ResponseHeader,
@@ -7,7 +8,6 @@ import {
   writeWatchResponse,
 } from "#wire/proto/gen/rpc.ts";
 import { emptyWriter } from "#wire/proto/wire.ts";
-import type { WatchBatch } from "#node/state/mvcc/watch-hub.ts";
 
 /** The id in a response for all watches of a stream, or for a watch that was not created. */
 export const NO_WATCH_ID = -1;

@@ -7,6 +7,8 @@
 import { latin1Of } from "#lib/bytes/latin1.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { timerMs } from "#lib/timer-ms.ts";
+import type { Caller } from "#node/state/auth/caller.ts";
+import type { Watch, WatchBatch, WatchReceiver } from "#node/state/mvcc/watch-hub.ts";
 import type { ServerStream } from "#wire/grpc/service.ts";
 import { statusOfError } from "#wire/grpc/status-of-error.ts";
 import {
@@ -16,8 +18,6 @@ import {
   type WatchResponse,
 } from "#wire/proto/gen/rpc.ts";
 import { RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
-import type { Caller } from "#node/state/auth/caller.ts";
-import type { Watch, WatchBatch, WatchReceiver } from "#node/state/mvcc/watch-hub.ts";
 import type { Authenticator } from "../authenticator.ts";
 import { goErrorText } from "../go-error-text.ts";
 import type { V3NodePort } from "../node-port.ts";

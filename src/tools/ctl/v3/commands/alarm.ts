@@ -1,12 +1,8 @@
 /** `alarm …`: lists and disarms alarms. Source: etcd `etcdctl/ctlv3/command/alarm_command.go`. */
-import {
-  AlarmAction,
-  type AlarmMember,
-  Maintenance,
-  newAlarmRequest,
-} from "#wire/proto/gen/rpc.ts";
+
 import { type Command, command } from "#tools/ctl/command.ts";
 import { refuse } from "#tools/ctl/exit.ts";
+import { AlarmAction, type AlarmMember, Maintenance, newAlarmRequest } from "#wire/proto/gen/rpc.ts";
 import type { V3Session } from "../session.ts";
 
 export const alarmList: Command<V3Session> = command({

@@ -1,11 +1,11 @@
 /** `auth …`: enables or disables authentication. Source: etcd `etcdctl/ctlv3/command/auth_command.go`. */
 
-import type { GrpcClient } from "#wire/client/grpc-client.ts";
-import { Auth } from "#wire/proto/gen/rpc.ts";
-import { RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import { type Command, command } from "#tools/ctl/command.ts";
 import { refuse } from "#tools/ctl/exit.ts";
 import { write } from "#tools/ctl/output.ts";
+import type { GrpcClient } from "#wire/client/grpc-client.ts";
+import { Auth } from "#wire/proto/gen/rpc.ts";
+import { RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import type { V3Session } from "../session.ts";
 
 export const authStatus: Command<V3Session> = command({

@@ -2,10 +2,15 @@
 
 import { randomBytes } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
+import { rawOfText } from "#lib/bytes/raw-text.ts";
 import { boolean, text } from "#lib/flags/flags.ts";
 import { quoted } from "#lib/go/quote.ts";
 import { progressBar } from "#lib/terminal/progress-bar.ts";
-import { rawOfText } from "#lib/bytes/raw-text.ts";
+import { type Command, command } from "#tools/ctl/command.ts";
+import { ExitCode, Failure } from "#tools/ctl/exit.ts";
+import { onInterrupt } from "#tools/ctl/interruption.ts";
+import { write } from "#tools/ctl/output.ts";
+import { progress } from "#tools/ctl/progress.ts";
 import type { GrpcClient } from "#wire/client/grpc-client.ts";
 import {
   KV,
@@ -16,11 +21,6 @@ import {
   newRangeRequest,
 } from "#wire/proto/gen/rpc.ts";
 import { prefixEnd } from "#wire/proto/prefix-end.ts";
-import { type Command, command } from "#tools/ctl/command.ts";
-import { ExitCode, Failure } from "#tools/ctl/exit.ts";
-import { onInterrupt } from "#tools/ctl/interruption.ts";
-import { write } from "#tools/ctl/output.ts";
-import { progress } from "#tools/ctl/progress.ts";
 import { textOf } from "../explain.ts";
 import { residentMemory } from "../resident-memory.ts";
 import { NO_TIMEOUT, type V3Session } from "../session.ts";

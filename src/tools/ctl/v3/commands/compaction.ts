@@ -3,10 +3,10 @@
 import { messageOf } from "#lib/errors.ts";
 import { boolean } from "#lib/flags/flags.ts";
 import { parseGoDecimal } from "#lib/flags/go-values.ts";
-import { KV, newCompactionRequest } from "#wire/proto/gen/rpc.ts";
 import { type Command, command } from "#tools/ctl/command.ts";
 import { ExitCode, Failure, refuse } from "#tools/ctl/exit.ts";
 import { write } from "#tools/ctl/output.ts";
+import { KV, newCompactionRequest } from "#wire/proto/gen/rpc.ts";
 import type { V3Session } from "../session.ts";
 
 export const compaction: Command<V3Session> = command({

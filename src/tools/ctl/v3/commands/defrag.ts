@@ -3,11 +3,11 @@
 import { boolean, text } from "#lib/flags/flags.ts";
 import { formatGoDuration } from "#lib/go/duration.ts";
 import { humanBytes } from "#lib/go/human-bytes.ts";
-import { Maintenance } from "#wire/proto/gen/rpc.ts";
 import { type Command, command } from "#tools/ctl/command.ts";
 import { ExitCode, Failure } from "#tools/ctl/exit.ts";
 import { write } from "#tools/ctl/output.ts";
 import { withProgress } from "#tools/ctl/progress.ts";
+import { Maintenance } from "#wire/proto/gen/rpc.ts";
 import { endpointsOf } from "../endpoints.ts";
 import { textOf } from "../explain.ts";
 import { printsAs36 } from "../output-style.ts";

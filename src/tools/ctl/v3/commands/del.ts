@@ -2,10 +2,10 @@
 
 import { boolean, type FlagValues } from "#lib/flags/flags.ts";
 import { valuesOf } from "#lib/flags/parse.ts";
-import { type DeleteRangeRequest, KV, newDeleteRangeRequest } from "#wire/proto/gen/rpc.ts";
 import { type Command, command } from "#tools/ctl/command.ts";
 import { readFlags } from "#tools/ctl/etcdctl-dialect.ts";
 import { refuse } from "#tools/ctl/exit.ts";
+import { type DeleteRangeRequest, KV, newDeleteRangeRequest } from "#wire/proto/gen/rpc.ts";
 import { parseKeyRange } from "../key-range.ts";
 import type { V3Session } from "../session.ts";
 

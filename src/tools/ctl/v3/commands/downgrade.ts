@@ -1,8 +1,8 @@
 /** `downgrade …`: lowers the cluster version. Source: etcd `etcdctl/ctlv3/command/downgrade_command.go`. */
 
-import { DowngradeAction, Maintenance } from "#wire/proto/gen/rpc.ts";
 import { type Command, command } from "#tools/ctl/command.ts";
 import { refuse } from "#tools/ctl/exit.ts";
+import { DowngradeAction, Maintenance } from "#wire/proto/gen/rpc.ts";
 import type { V3Session } from "../session.ts";
 
 export const downgradeValidate: Command<V3Session> = command({

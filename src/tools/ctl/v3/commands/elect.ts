@@ -1,12 +1,12 @@
 /** `elect`: campaigns in an election or observes it. Source: etcd `etcdctl/ctlv3/command/elect_command.go`. */
 
-import { boolean, withShort } from "#lib/flags/flags.ts";
 import { rawOfText } from "#lib/bytes/raw-text.ts";
-import { Election } from "#wire/proto/gen/election.ts";
-import { newRangeResponse } from "#wire/proto/gen/rpc.ts";
+import { boolean, withShort } from "#lib/flags/flags.ts";
 import { type Command, command } from "#tools/ctl/command.ts";
 import { ExitCode, Failure, refuse } from "#tools/ctl/exit.ts";
 import { onInterrupt } from "#tools/ctl/interruption.ts";
+import { Election } from "#wire/proto/gen/election.ts";
+import { newRangeResponse } from "#wire/proto/gen/rpc.ts";
 import { holdWithLease } from "../hold-with-lease.ts";
 import type { Connected, V3Session } from "../session.ts";
 

@@ -1,9 +1,12 @@
 /** `endpoint …`: reports on individual members. Source: etcd `etcdctl/ctlv3/command/ep_command.go`. */
 
+import { utf8Encode } from "#lib/bytes/utf8.ts";
 import { boolean } from "#lib/flags/flags.ts";
 import { goDecimal } from "#lib/flags/go-values.ts";
 import { formatGoDuration } from "#lib/go/duration.ts";
-import { utf8Encode } from "#lib/bytes/utf8.ts";
+import { type Command, command } from "#tools/ctl/command.ts";
+import { ExitCode, Failure } from "#tools/ctl/exit.ts";
+import { write } from "#tools/ctl/output.ts";
 import type { CallOptions, GrpcClient } from "#wire/client/grpc-client.ts";
 import {
   AlarmAction,
@@ -14,9 +17,6 @@ import {
   newRangeRequest,
 } from "#wire/proto/gen/rpc.ts";
 import { RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
-import { type Command, command } from "#tools/ctl/command.ts";
-import { ExitCode, Failure } from "#tools/ctl/exit.ts";
-import { write } from "#tools/ctl/output.ts";
 import { endpointsOf } from "../endpoints.ts";
 import { hintFor, textOf } from "../explain.ts";
 import { printsAs36 } from "../output-style.ts";

@@ -3,6 +3,9 @@
 import { boolean, type FlagValues, text } from "#lib/flags/flags.ts";
 import { goDecimal } from "#lib/flags/go-values.ts";
 import { valuesOf } from "#lib/flags/parse.ts";
+import { type Command, command } from "#tools/ctl/command.ts";
+import { readFlags } from "#tools/ctl/etcdctl-dialect.ts";
+import { ExitCode, Failure, refuse } from "#tools/ctl/exit.ts";
 import {
   KV,
   newRangeRequest,
@@ -12,9 +15,6 @@ import {
   SortOrder,
   SortTarget,
 } from "#wire/proto/gen/rpc.ts";
-import { type Command, command } from "#tools/ctl/command.ts";
-import { readFlags } from "#tools/ctl/etcdctl-dialect.ts";
-import { ExitCode, Failure, refuse } from "#tools/ctl/exit.ts";
 import { CONSISTENCY, isSerializable } from "../consistency.ts";
 import { parseKeyRange } from "../key-range.ts";
 import type { Connected, V3Session } from "../session.ts";

@@ -3,10 +3,10 @@
 import { messageOf } from "#lib/errors.ts";
 import { boolean } from "#lib/flags/flags.ts";
 import { parseGoDecimal } from "#lib/flags/go-values.ts";
-import { Lease, newLeaseGrantRequest } from "#wire/proto/gen/rpc.ts";
 import { type Command, command } from "#tools/ctl/command.ts";
 import { ExitCode, Failure, failingWith, refuse, singleArgument } from "#tools/ctl/exit.ts";
 import { write } from "#tools/ctl/output.ts";
+import { Lease, newLeaseGrantRequest } from "#wire/proto/gen/rpc.ts";
 import { leaseId } from "../hex-ids.ts";
 import { keepAlive } from "../keep-alive.ts";
 import { NO_TIMEOUT, type V3Session } from "../session.ts";

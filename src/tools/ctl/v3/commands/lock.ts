@@ -1,11 +1,11 @@
 /** `lock`: holds a lock while a program runs, or until it is interrupted. Source: etcd `etcdctl/ctlv3/command/lock_command.go`. */
 
-import { goDecimal } from "#lib/flags/go-values.ts";
 import { rawOfText, textOfRaw } from "#lib/bytes/raw-text.ts";
-import { Lock } from "#wire/proto/gen/lock.ts";
+import { goDecimal } from "#lib/flags/go-values.ts";
 import { type Command, command } from "#tools/ctl/command.ts";
 import { Failure, refuse } from "#tools/ctl/exit.ts";
 import { runProgram } from "#tools/ctl/run-program.ts";
+import { Lock } from "#wire/proto/gen/lock.ts";
 import { holdWithLease } from "../hold-with-lease.ts";
 import type { V3Session } from "../session.ts";
 

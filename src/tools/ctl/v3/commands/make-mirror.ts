@@ -3,10 +3,15 @@
  * `etcdctl/ctlv3/command/make_mirror_command.go`, `client/v3/mirror/syncer.go`.
  */
 
+import { rawOfText } from "#lib/bytes/raw-text.ts";
 import { boolean, type FlagValues, text } from "#lib/flags/flags.ts";
 import { goDecimal } from "#lib/flags/go-values.ts";
 import { plural } from "#lib/plural.ts";
-import { rawOfText } from "#lib/bytes/raw-text.ts";
+import { type Command, command } from "#tools/ctl/command.ts";
+import { ExitCode, Failure, refuse, singleArgument } from "#tools/ctl/exit.ts";
+import { promptPasswordOnce } from "#tools/ctl/input.ts";
+import { write } from "#tools/ctl/output.ts";
+import { progress } from "#tools/ctl/progress.ts";
 import type { GrpcClient } from "#wire/client/grpc-client.ts";
 import { EventType, type KeyValue } from "#wire/proto/gen/kv.ts";
 import {
@@ -22,11 +27,6 @@ import {
 import { prefixEnd } from "#wire/proto/prefix-end.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import { decoded } from "#wire/proto/wire.ts";
-import { type Command, command } from "#tools/ctl/command.ts";
-import { ExitCode, Failure, refuse, singleArgument } from "#tools/ctl/exit.ts";
-import { promptPasswordOnce } from "#tools/ctl/input.ts";
-import { write } from "#tools/ctl/output.ts";
-import { progress } from "#tools/ctl/progress.ts";
 import type { RequestedKeyRange } from "../key-range.ts";
 import { cancelReasonOf, ResumingWatch } from "../resuming-watch.ts";
 import { NO_TIMEOUT, type V3Session } from "../session.ts";

@@ -3,12 +3,12 @@
 import { messageOf } from "#lib/errors.ts";
 import { boolean, text } from "#lib/flags/flags.ts";
 import { parseUrls } from "#lib/flags/go-url.ts";
-import { Cluster } from "#wire/proto/gen/rpc.ts";
-import { formatId } from "#wire/proto/member-id.ts";
 import { type Command, command } from "#tools/ctl/command.ts";
 import { ExitCode, Failure, refuse, singleArgument } from "#tools/ctl/exit.ts";
 import { warnOfLostQuorum } from "#tools/ctl/quorum-advice.ts";
 import { refuseTakenName } from "#tools/ctl/taken-name.ts";
+import { Cluster } from "#wire/proto/gen/rpc.ts";
+import { formatId } from "#wire/proto/member-id.ts";
 import { CONSISTENCY, isSerializable } from "../consistency.ts";
 import { parseMemberId } from "../hex-ids.ts";
 import { listMembers } from "../list-members.ts";

@@ -1,9 +1,9 @@
 /** `move-leader`: transfers leadership. Source: etcd `etcdctl/ctlv3/command/move_leader_command.go`. */
 
 import { quoted } from "#lib/go/quote.ts";
-import { Maintenance } from "#wire/proto/gen/rpc.ts";
 import { type Command, command } from "#tools/ctl/command.ts";
 import { refuse, singleArgument } from "#tools/ctl/exit.ts";
+import { Maintenance } from "#wire/proto/gen/rpc.ts";
 import { parseMemberId } from "../hex-ids.ts";
 import type { V3Session } from "../session.ts";
 

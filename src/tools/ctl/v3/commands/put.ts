@@ -1,14 +1,14 @@
 /** `put`: stores a value under a key. Source: etcd `etcdctl/ctlv3/command/put_command.go`. */
 
+import { rawOfText } from "#lib/bytes/raw-text.ts";
 import { boolean, type FlagValues, text } from "#lib/flags/flags.ts";
 import { valuesOf } from "#lib/flags/parse.ts";
 import { quoted } from "#lib/go/quote.ts";
-import { rawOfText } from "#lib/bytes/raw-text.ts";
-import { KV, newPutRequest, type PutRequest } from "#wire/proto/gen/rpc.ts";
 import { type Command, command } from "#tools/ctl/command.ts";
 import { readFlags } from "#tools/ctl/etcdctl-dialect.ts";
 import { refuse } from "#tools/ctl/exit.ts";
 import { readStdin } from "#tools/ctl/input.ts";
+import { KV, newPutRequest, type PutRequest } from "#wire/proto/gen/rpc.ts";
 import { leaseId } from "../hex-ids.ts";
 import type { V3Session } from "../session.ts";
 

@@ -1,12 +1,12 @@
 /** `role …`: manages roles and their permissions. Source: etcd `etcdctl/ctlv3/command/role_command.go`. */
 
-import { boolean } from "#lib/flags/flags.ts";
 import { rawOfText, textOfRaw } from "#lib/bytes/raw-text.ts";
+import { boolean } from "#lib/flags/flags.ts";
+import { type Command, command } from "#tools/ctl/command.ts";
+import { refuse, singleArgument } from "#tools/ctl/exit.ts";
 import { PermissionType } from "#wire/proto/gen/auth.ts";
 import { Auth } from "#wire/proto/gen/rpc.ts";
 import { prefixEnd } from "#wire/proto/prefix-end.ts";
-import { type Command, command } from "#tools/ctl/command.ts";
-import { refuse, singleArgument } from "#tools/ctl/exit.ts";
 import { type RequestedKeyRange } from "../key-range.ts";
 import { NO_TIMEOUT, type V3Session } from "../session.ts";
 

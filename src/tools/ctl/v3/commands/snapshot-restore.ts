@@ -5,22 +5,14 @@
 import { existsSync, readdirSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { EnvironmentError, messageOf, RefusedError, UsageError } from "#lib/errors.ts";
+import { makeDirectory } from "#lib/files/make-directory.ts";
 import { boolean, integer, text } from "#lib/flags/flags.ts";
 import { goDecimal, goUrls } from "#lib/flags/go-values.ts";
 import { silentLogger } from "#lib/log/logger.ts";
-import { makeDirectory } from "#lib/files/make-directory.ts";
-import {
-  checkAdvertised,
-  checkUnique,
-  ownUrls,
-  staticCluster,
-} from "#node/bootstrap/cluster-checks.ts";
+import { checkAdvertised, checkUnique, ownUrls, staticCluster } from "#node/bootstrap/cluster-checks.ts";
 import { Cluster } from "#node/membership/cluster.ts";
 import { type FoundedCluster, foundCluster, foundingEntries } from "#node/membership/founding.ts";
 import { encodeMemberContext } from "#node/membership/member-json.ts";
-import { type ConfState, EMPTY_CONF_STATE } from "#raft/conf.ts";
-import { confChangeIn } from "#raft/conf-entry.ts";
-import type { Snapshot } from "#raft/message.ts";
 import { TreeStore } from "#node/state/v2store/tree-store.ts";
 import {
   latestRevision,
@@ -33,12 +25,15 @@ import { layOutFile } from "#node/storage/bbolt/writer.ts";
 import { SnapshotFolder } from "#node/storage/snap/snapshot-folder.ts";
 import { writeFileDurably } from "#node/storage/snap/write-file.ts";
 import { createWal } from "#node/storage/wal/wal.ts";
-import { systemResolver } from "#wire/client/resolver.ts";
-import { RetryingResolver } from "#wire/client/retrying-resolver.ts";
-import { formatId } from "#wire/proto/member-id.ts";
+import { type ConfState, EMPTY_CONF_STATE } from "#raft/conf.ts";
+import { confChangeIn } from "#raft/conf-entry.ts";
+import type { Snapshot } from "#raft/message.ts";
 import { type Command, command } from "#tools/ctl/command.ts";
 import { refuse, singleArgument } from "#tools/ctl/exit.ts";
 import { write } from "#tools/ctl/output.ts";
+import { systemResolver } from "#wire/client/resolver.ts";
+import { RetryingResolver } from "#wire/client/retrying-resolver.ts";
+import { formatId } from "#wire/proto/member-id.ts";
 import type { V3Session } from "../session.ts";
 
 const DEFAULT_URL = "http://localhost:2380";

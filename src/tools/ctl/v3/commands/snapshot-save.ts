@@ -2,18 +2,18 @@
 
 import { type FileHandle, open, rename, rm } from "node:fs/promises";
 import { dirname } from "node:path";
+import { syncDirectory } from "#lib/files/sync-directory.ts";
 import { humanBytes } from "#lib/go/human-bytes.ts";
 import { progressBar } from "#lib/terminal/progress-bar.ts";
-import { syncDirectory } from "#lib/files/sync-directory.ts";
-import type { CallOptions, GrpcClient } from "#wire/client/grpc-client.ts";
-import { Maintenance } from "#wire/proto/gen/rpc.ts";
-import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import { type Command, command } from "#tools/ctl/command.ts";
 import { ExitCode, Failure, failingWith, singleArgument } from "#tools/ctl/exit.ts";
 import { onInterrupt } from "#tools/ctl/interruption.ts";
 import { write } from "#tools/ctl/output.ts";
 import { progress } from "#tools/ctl/progress.ts";
 import { systemErrorText } from "#tools/ctl/system-error.ts";
+import type { CallOptions, GrpcClient } from "#wire/client/grpc-client.ts";
+import { Maintenance } from "#wire/proto/gen/rpc.ts";
+import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import { printsAs36 } from "../output-style.ts";
 import type { V3Session } from "../session.ts";
 

@@ -2,12 +2,12 @@
 
 import { boolean, withShort } from "#lib/flags/flags.ts";
 import { quoted } from "#lib/go/quote.ts";
-import { type Compare, KV, newRequestOp, type RequestOp } from "#wire/proto/gen/rpc.ts";
 import { type Command, command } from "#tools/ctl/command.ts";
 import { FlagError } from "#tools/ctl/etcdctl-dialect.ts";
 import { ExitCode, Failure, refuse } from "#tools/ctl/exit.ts";
 import { inputLines } from "#tools/ctl/input.ts";
 import { write } from "#tools/ctl/output.ts";
+import { type Compare, KV, newRequestOp, type RequestOp } from "#wire/proto/gen/rpc.ts";
 import { readCompare } from "../compare.ts";
 import { NO_TIMEOUT, type V3Session } from "../session.ts";
 import { splitWords } from "../split-words.ts";

@@ -1,16 +1,12 @@
 /** `user …`: manages users. Source: etcd `etcdctl/ctlv3/command/user_command.go`. */
 
 import { boolean, text } from "#lib/flags/flags.ts";
-import {
-  Auth,
-  newAuthUserAddRequest,
-  newAuthUserChangePasswordRequest,
-} from "#wire/proto/gen/rpc.ts";
 import { type Command, command } from "#tools/ctl/command.ts";
 import { readCredentials } from "#tools/ctl/credentials.ts";
 import { refuse, singleArgument } from "#tools/ctl/exit.ts";
 import { nextLine, promptPassword } from "#tools/ctl/input.ts";
 import { write } from "#tools/ctl/output.ts";
+import { Auth, newAuthUserAddRequest, newAuthUserChangePasswordRequest } from "#wire/proto/gen/rpc.ts";
 import { NO_TIMEOUT, type V3Session } from "../session.ts";
 
 const INTERACTIVE = boolean("prompt for the password; false reads it from standard input", true);

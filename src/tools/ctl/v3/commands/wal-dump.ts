@@ -5,21 +5,11 @@ import { join } from "node:path";
 import { RefusedError } from "#lib/errors.ts";
 import { boolean, type Flag, integer, list } from "#lib/flags/flags.ts";
 import { plural } from "#lib/plural.ts";
-import { decodeEntry } from "#raft/raftpb.ts";
 import { decoded } from "#node/storage/wal/contents.ts";
-import {
-  describeEntry,
-  describeRecord,
-  ENTRY_KINDS,
-  type EntryKind,
-} from "#node/storage/wal/describe.ts";
-import {
-  type LogEnd,
-  listSegments,
-  readRecords,
-  selectSegments,
-} from "#node/storage/wal/log-reader.ts";
+import { describeEntry, describeRecord, ENTRY_KINDS, type EntryKind } from "#node/storage/wal/describe.ts";
+import { type LogEnd, listSegments, readRecords, selectSegments } from "#node/storage/wal/log-reader.ts";
 import { RecordType } from "#node/storage/wal/record.ts";
+import { decodeEntry } from "#raft/raftpb.ts";
 import { type Command, command } from "#tools/ctl/command.ts";
 import { Failure, singleArgument } from "#tools/ctl/exit.ts";
 import type { V3Session } from "../session.ts";

@@ -1,20 +1,20 @@
 /** `watch`: prints changes to keys as they happen. Source: etcd `etcdctl/ctlv3/command/watch_command.go`. */
 
+import { textOfRaw } from "#lib/bytes/raw-text.ts";
 import { messageOf } from "#lib/errors.ts";
 import { boolean, type FlagValues, withShort } from "#lib/flags/flags.ts";
 import { goDecimal } from "#lib/flags/go-values.ts";
 import { valuesOf } from "#lib/flags/parse.ts";
 import { quoted } from "#lib/go/quote.ts";
-import { textOfRaw } from "#lib/bytes/raw-text.ts";
-import { EventType } from "#wire/proto/gen/kv.ts";
-import type { WatchResponse } from "#wire/proto/gen/rpc.ts";
-import { decoded } from "#wire/proto/wire.ts";
 import { type Command, command } from "#tools/ctl/command.ts";
 import { FlagError, readFlags } from "#tools/ctl/etcdctl-dialect.ts";
 import { ExitCode, Failure, refuse } from "#tools/ctl/exit.ts";
 import { inputLines } from "#tools/ctl/input.ts";
 import { write } from "#tools/ctl/output.ts";
 import { runProgram } from "#tools/ctl/run-program.ts";
+import { EventType } from "#wire/proto/gen/kv.ts";
+import type { WatchResponse } from "#wire/proto/gen/rpc.ts";
+import { decoded } from "#wire/proto/wire.ts";
 import { parseKeyRange } from "../key-range.ts";
 import { cancelReasonOf, ResumingWatch } from "../resuming-watch.ts";
 import type { Connected, V3Session } from "../session.ts";

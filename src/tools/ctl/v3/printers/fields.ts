@@ -1,6 +1,7 @@
 /** One field per line: `"Name" : value`. Source: etcd `etcdctl/ctlv3/command/printer_fields.go`. Pure. */
-import { quoted } from "#lib/go/quote.ts";
+
 import { textOfRaw } from "#lib/bytes/raw-text.ts";
+import { quoted } from "#lib/go/quote.ts";
 import { EventType, type KeyValue } from "#wire/proto/gen/kv.ts";
 import type {
   DeleteRangeResponse,

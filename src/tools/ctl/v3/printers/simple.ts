@@ -1,7 +1,8 @@
 /** The default, line-oriented format. Source: etcd `etcdctl/ctlv3/command/printer_simple.go`. Pure. */
-import { quoted } from "#lib/go/quote.ts";
+
 import { latin1Of } from "#lib/bytes/latin1.ts";
 import { textOfRaw } from "#lib/bytes/raw-text.ts";
+import { quoted } from "#lib/go/quote.ts";
 import { type Permission, PermissionType } from "#wire/proto/gen/auth.ts";
 import { EventType, type KeyValue } from "#wire/proto/gen/kv.ts";
 import {

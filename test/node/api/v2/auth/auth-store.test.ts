@@ -2,8 +2,8 @@
 import { expect, test } from "vitest";
 import { ApiError } from "#node/replica/api-error.ts";
 import { V2Error } from "#node/state/v2store/v2-error.ts";
-import { createOneMemberNode, type OneMemberNode } from "#test/support/one-member-node.ts";
 import { openPasswords } from "#test/node/api/support/passwords.ts";
+import { createOneMemberNode, type OneMemberNode } from "#test/support/one-member-node.ts";
 import { serveApi } from "../support/serve.ts";
 
 const put = (url: string, path: string, body?: unknown): Promise<Response> =>

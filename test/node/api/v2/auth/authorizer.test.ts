@@ -4,8 +4,8 @@ import { createLogger } from "#lib/log/logger.ts";
 import type { ApiRequest } from "#node/api/http/request.ts";
 import { V2AuthStore } from "#node/api/v2/auth/auth-store.ts";
 import { Authorizer } from "#node/api/v2/auth/authorizer.ts";
-import { createOneMemberNode } from "#test/support/one-member-node.ts";
 import { openPasswords } from "#test/node/api/support/passwords.ts";
+import { createOneMemberNode } from "#test/support/one-member-node.ts";
 
 const logged: string[] = [];
 const logger = createLogger("debug", (line) => logged.push(line));

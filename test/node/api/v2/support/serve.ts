@@ -5,8 +5,8 @@ import { Registry } from "prom-client";
 import { onTestFinished } from "vitest";
 import { createLogger } from "#lib/log/logger.ts";
 import { V2Api, type V2ApiOptions } from "#node/api/v2/api.ts";
-import { CHOOSES_UPGRADES, serveUpgrades } from "#wire/server/upgrade.ts";
 import { createOneMemberNode, type OneMemberNode } from "#test/support/one-member-node.ts";
+import { CHOOSES_UPGRADES, serveUpgrades } from "#wire/server/upgrade.ts";
 
 export interface Served {
   readonly node: OneMemberNode;

@@ -1,10 +1,6 @@
 /** Elections, as the server holds them for clients. */
 import { expect, test } from "vitest";
-import {
-  decodeLeaderResponse,
-  encodeLeaderRequest,
-  type LeaderKey,
-} from "#wire/proto/gen/election.ts";
+import { decodeLeaderResponse, encodeLeaderRequest, type LeaderKey } from "#wire/proto/gen/election.ts";
 import { newDeleteRangeRequest } from "#wire/proto/gen/rpc.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import { ask, openServerStream, refusalOf, TestCall, type TestStream, turns } from "../support/calls.ts";

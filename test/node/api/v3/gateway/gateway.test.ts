@@ -3,13 +3,7 @@ import { type ClientRequest, type IncomingMessage, request } from "node:http";
 import { expect, test } from "vitest";
 import { silentLogger } from "#lib/log/logger.ts";
 import { Gateway } from "#node/api/v3/gateway/gateway.ts";
-import {
-  bidiStream,
-  type Call,
-  type ServerStream,
-  serverStream,
-  unary,
-} from "#wire/grpc/service.ts";
+import { bidiStream, type Call, type ServerStream, serverStream, unary } from "#wire/grpc/service.ts";
 import {
   decodeRangeRequest,
   decodeSnapshotRequest,

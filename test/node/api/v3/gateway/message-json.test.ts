@@ -3,19 +3,14 @@ import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { utf8Encode } from "#lib/bytes/utf8.ts";
 import { fieldsOfJson } from "#node/api/v3/gateway/json-message.ts";
-import {
-  errorChunk,
-  errorJson,
-  messageJson,
-  resultLine,
-} from "#node/api/v3/gateway/message-json.ts";
+import { errorChunk, errorJson, messageJson, resultLine } from "#node/api/v3/gateway/message-json.ts";
 import { GATEWAY_ROUTES } from "#node/api/v3/gateway/routes.ts";
+import { codePoint } from "#test/support/code-point.ts";
 import type { FieldDescriptor, MessageDescriptor } from "#wire/proto/descriptor.ts";
 import { ENUMS, MESSAGES } from "#wire/proto/gen/descriptors.ts";
 import { METHODS } from "#wire/proto/gen/methods.ts";
 import { newWatchResponse } from "#wire/proto/gen/rpc.ts";
 import { Code, RpcError } from "#wire/proto/rpc-error.ts";
-import { codePoint } from "#test/support/code-point.ts";
 
 const of = (name: string): MessageDescriptor => {
   const descriptor = MESSAGES[name];

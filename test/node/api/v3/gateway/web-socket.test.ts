@@ -1,10 +1,6 @@
 import { expect, onTestFinished, test } from "vitest";
-import {
-  bidiStream,
-  type Call,
-  type ServerStream,
-  serverStream,
-} from "#wire/grpc/service.ts";
+import { type ConnectOptions, connectWebSocket, type WebSocketClient } from "#test/support/web-socket.ts";
+import { bidiStream, type Call, type ServerStream, serverStream } from "#wire/grpc/service.ts";
 import {
   decodeSnapshotRequest,
   decodeWatchRequest,
@@ -15,11 +11,6 @@ import {
   type WatchRequest,
   type WatchResponse,
 } from "#wire/proto/gen/rpc.ts";
-import {
-  type ConnectOptions,
-  connectWebSocket,
-  type WebSocketClient,
-} from "#test/support/web-socket.ts";
 import { type ServedGateway, serveGateway } from "./support/serve.ts";
 
 async function connect(

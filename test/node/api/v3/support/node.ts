@@ -8,11 +8,11 @@ import { type Caller, NOBODY } from "#node/state/auth/caller.ts";
 import { SimpleTokens } from "#node/state/auth/simple-tokens.ts";
 import { WatchHub } from "#node/state/mvcc/watch-hub.ts";
 import { V3Machine } from "#node/state/v3-machine.ts";
+import { MemoryBackend } from "#test/support/memory-backend.ts";
+import { runToEnd } from "#test/support/run-to-end.ts";
 import { newInternalRaftRequest } from "#wire/proto/gen/raft-internal.ts";
 import { RPC_ERRORS, type RpcError } from "#wire/proto/rpc-error.ts";
 import type { V3Kind, V3Requests, V3Responses } from "#wire/proto/v3-requests.ts";
-import { MemoryBackend } from "#test/support/memory-backend.ts";
-import { runToEnd } from "#test/support/run-to-end.ts";
 
 const MEMBER_ID = 0x8e9e05c52164694dn;
 const BCRYPT_COST = 4;

@@ -2,12 +2,7 @@
 import { type AddressInfo, createServer } from "node:net";
 import { Registry } from "prom-client";
 import { createLogger } from "#lib/log/logger.ts";
-import {
-  createV3Api,
-  GRPC_OVERHEAD_BYTES,
-  type V3Api,
-  type V3ApiOptions,
-} from "#node/api/v3/api.ts";
+import { createV3Api, GRPC_OVERHEAD_BYTES, type V3Api, type V3ApiOptions } from "#node/api/v3/api.ts";
 import { GrpcServer } from "#wire/grpc/server.ts";
 import { TestNode } from "./node.ts";
 

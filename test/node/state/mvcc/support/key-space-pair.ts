@@ -5,6 +5,8 @@ import * as fc from "fast-check";
 import { bytesOfLatin1, latin1Of } from "#lib/bytes/latin1.ts";
 import { KeySpace } from "#node/state/mvcc/key-space.ts";
 import { checkTxn } from "#node/state/mvcc/txn-check.ts";
+import { MemoryBackend } from "#test/support/memory-backend.ts";
+import { runToEnd } from "#test/support/run-to-end.ts";
 import { encodeKeyValue, newKeyValue } from "#wire/proto/gen/kv.ts";
 import {
   type CompactionResponse,
@@ -19,8 +21,6 @@ import {
   type TxnRequest,
 } from "#wire/proto/gen/rpc.ts";
 import { RpcError } from "#wire/proto/rpc-error.ts";
-import { MemoryBackend } from "#test/support/memory-backend.ts";
-import { runToEnd } from "#test/support/run-to-end.ts";
 import * as arbitrary from "./arbitrary.ts";
 import { PlainLeases } from "./leases.ts";
 import { Model } from "./model.ts";

@@ -11,14 +11,14 @@
 import { Cluster } from "#node/membership/cluster.ts";
 import { encodeMemberContext, renderAttributes } from "#node/membership/member-json.ts";
 import { attributesKey, VERSION_KEY } from "#node/membership/store-keys.ts";
-import { confChangeV1 } from "#raft/conf.ts";
 import { applyRequest } from "#node/state/v2store/apply.ts";
 import { isCreated } from "#node/state/v2store/event.ts";
 import { renderError, renderEvent } from "#node/state/v2store/render.ts";
 import { TreeStore } from "#node/state/v2store/tree-store.ts";
 import { V2_ERRORS, V2Error } from "#node/state/v2store/v2-error.ts";
-import { EMPTY_REQUEST, type Request, type RequestMethod } from "#wire/proto/request.ts";
+import { confChangeV1 } from "#raft/conf.ts";
 import type { Environment, Execute } from "#test/raft/support/datadriven.ts";
+import { EMPTY_REQUEST, type Request, type RequestMethod } from "#wire/proto/request.ts";
 
 const SECOND = 1_000_000_000n;
 /** Any time will do: expirations are not compared. */

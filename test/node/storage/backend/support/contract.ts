@@ -1,10 +1,6 @@
 /** The contract that every backend must meet. */
 import { describe, expect, onTestFinished, test } from "vitest";
-import {
-  type Backend,
-  BUCKETS,
-  type StoredRevision,
-} from "#node/storage/backend/backend.ts";
+import { type Backend, BUCKETS, type StoredRevision } from "#node/storage/backend/backend.ts";
 import { keyValue, write } from "./key-values.ts";
 
 export interface Opened {

@@ -2,11 +2,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { BboltReader } from "#node/storage/bbolt/reader.ts";
-import {
-  type BboltBucket,
-  type BboltItem,
-  layOutFile,
-} from "#node/storage/bbolt/writer.ts";
+import { type BboltBucket, type BboltItem, layOutFile } from "#node/storage/bbolt/writer.ts";
 import { temporaryFolder } from "#test/support/temporary-folder.ts";
 
 /** @returns the path of a file that holds `bytes`. */

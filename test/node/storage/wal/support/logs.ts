@@ -3,9 +3,9 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { LogFields, Logger } from "#lib/log/logger.ts";
 import { silentLogger } from "#lib/log/logger.ts";
-import { type Entry, EntryType } from "#raft/message.ts";
 import type { WalOptions } from "#node/storage/wal/file-wal.ts";
 import { formatSegmentName, type SegmentName } from "#node/storage/wal/segment-name.ts";
+import { type Entry, EntryType } from "#raft/message.ts";
 import { temporaryFolder } from "#test/support/temporary-folder.ts";
 
 export const METADATA = { nodeId: 0x8e9e05c52164694dn, clusterId: 0xcdf818194e3a8c32n };

@@ -1,15 +1,11 @@
 import { Duplex } from "node:stream";
 import { expect, test } from "vitest";
-import { valuesOf } from "#lib/flags/parse.ts";
 import { utf8Encode } from "#lib/bytes/utf8.ts";
+import { valuesOf } from "#lib/flags/parse.ts";
 import { makeMirror } from "#tools/ctl/v3/commands/make-mirror.ts";
 import type { V3Session } from "#tools/ctl/v3/session.ts";
 import { EventType, newEvent, newKeyValue } from "#wire/proto/gen/kv.ts";
-import {
-  newRangeResponse,
-  newWatchResponse,
-  type TxnRequest,
-} from "#wire/proto/gen/rpc.ts";
+import { newRangeResponse, newWatchResponse, type TxnRequest } from "#wire/proto/gen/rpc.ts";
 
 test("a range that was deleted at once may have more keys than a transaction takes", async () => {
   const events = Array.from({ length: 200 }, (_, at) =>

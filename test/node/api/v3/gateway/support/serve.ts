@@ -2,11 +2,11 @@
 
 import { silentLogger } from "#lib/log/logger.ts";
 import { Gateway, type JsonGatewayOptions } from "#node/api/v3/gateway/gateway.ts";
-import type { Methods, MethodType } from "#wire/grpc/service.ts";
-import type { Code } from "#wire/proto/rpc-error.ts";
 import { serveApi } from "#test/node/api/v2/support/serve.ts";
 import type { TestNode } from "#test/node/api/v3/support/node.ts";
 import { openApi } from "#test/node/api/v3/support/open.ts";
+import type { Methods, MethodType } from "#wire/grpc/service.ts";
+import type { Code } from "#wire/proto/rpc-error.ts";
 
 /** The counters of one method. */
 export interface Counted {
