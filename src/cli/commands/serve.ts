@@ -18,6 +18,7 @@ import { PublicUrls } from "#discovery/http/public-url.ts";
 import { HttpServer } from "#discovery/http/server.ts";
 import { type OpenedStore, openStore } from "#discovery/registry/open-store.ts";
 import type { Discovery } from "#discovery/service/discovery-port.ts";
+import { EventLog } from "#discovery/service/event-log.ts";
 import { createDiscovery } from "#discovery/service/service.ts";
 import { createV3Service } from "#discovery/v3/service.ts";
 import { saveCodeCache } from "#lib/code-cache.ts";
@@ -97,7 +98,7 @@ export async function startServing(options: ServeOptions, logger: Logger): Promi
             { files: options.tls, trustedCaFile: options.tls.trustedCaFile, crlFile: options.tls.crlFile },
             logger.named("http/tls"),
           );
-    const access = new Access(options.access, logger.named("discovery/access"));
+    const access = new Access(options.access, logger.named("discovery/access"), new EventLog(logger));
     const store = await openStore(options, logger);
     const discovery = await openDiscovery(options, store, logger);
     opened.push(() => discovery.close());

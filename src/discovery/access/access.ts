@@ -7,7 +7,6 @@ import { isKey, publicKeyOf, REPORT_KEY_PATH } from "#wire/report/report-key.ts"
 import type { Cluster } from "../rules/cluster.ts";
 import { refuse } from "../rules/refusal.ts";
 import type { Caller, Reporter } from "../rules/requests.ts";
-import { EventLog } from "../service/event-log.ts";
 import { digestOf, KeyFile } from "./key-file.ts";
 
 export interface AccessOptions {
@@ -23,6 +22,11 @@ export interface Credentials {
   readonly key: string | undefined;
 }
 
+/** The log of requests that lack a valid key. */
+export interface KeyEvents {
+  keyRefused(caller: Caller, reason: string): void;
+}
+
 export const SEND_KEY = "send it as `Authorization: Bearer KEY`";
 
 /** 192 random bits need no slow hash. The length also tells an owner key from a token. */
@@ -32,14 +36,18 @@ export class Access {
   readonly newKeys: KeyFile | undefined;
   readonly requiresOwnerKey: boolean;
   readonly #adminKeys: KeyFile | undefined;
-  readonly #events: EventLog;
+  readonly #events: KeyEvents;
 
   /** @throws EnvironmentError if a key file is unreadable or invalid. */
-  constructor({ newKeyFile, adminKeyFile, requireOwnerKey = false }: AccessOptions, logger: Logger) {
+  constructor(
+    { newKeyFile, adminKeyFile, requireOwnerKey = false }: AccessOptions,
+    logger: Logger,
+    events: KeyEvents,
+  ) {
     this.newKeys = newKeyFile === undefined ? undefined : new KeyFile(newKeyFile, logger);
     this.#adminKeys = adminKeyFile === undefined ? undefined : new KeyFile(adminKeyFile, logger);
     this.requiresOwnerKey = requireOwnerKey;
-    this.#events = new EventLog(logger);
+    this.#events = events;
   }
 
   /** @param advice How this kind of client sends a key. @throws RefusedError key_required. */
@@ -110,7 +118,7 @@ export class Access {
     const keyName = keys.nameOf(key);
     if (keyName !== undefined) return { from, keyName };
     const reason = need + wrongKeyNote(key);
-    this.#events.refused("key refused", undefined, { from }, { reason });
+    this.#events.keyRefused({ from }, reason);
     return refuse(
       "key_required",
       `${reason}; ask the operator for one${key === undefined ? `, and ${advice}` : ""}`,

@@ -1,8 +1,9 @@
 /** Turns DNS queries into replies, without any sockets. It tries the cache (answer-cache.ts) and then the registry. */
 import { getRandomValues } from "node:crypto";
+import type { ClusterChange } from "../registry/change-listeners.ts";
 import type { Cluster } from "../rules/cluster.ts";
 import { isWithin, labelOfToken } from "../rules/domain-name.ts";
-import type { ClusterChange, Discovery } from "../service/discovery-port.ts";
+import type { Discovery } from "../service/discovery-port.ts";
 import { AnswerCache, createScopes, type Scopes, UNCHANGING } from "./answer-cache.ts";
 import { clusterNames, clusterRecords, type Site } from "./cluster-records.ts";
 import { type LookupOutcome, lookup, type ZonePart } from "./lookup.ts";

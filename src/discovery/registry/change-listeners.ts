@@ -1,7 +1,25 @@
 /** The subscribers to a registry's changes. An exception in one of them does not affect the others. */
 import { logBug } from "#lib/log/log-bug.ts";
 import type { Logger } from "#lib/log/logger.ts";
-import type { ChangeListener, ClusterChange, SyncListeners } from "../service/discovery-port.ts";
+import type { Cluster, Token } from "../rules/cluster.ts";
+
+/** A durable change. `before` is undefined for a new cluster, and `after` for a deleted or expired one. */
+export interface ClusterChange {
+  readonly token: Token;
+  readonly before: Cluster | undefined;
+  readonly after: Cluster | undefined;
+}
+
+/** @param index The token's index after the change. A read may already have returned a higher one. */
+export type ChangeListener = (change: ClusterChange, index: number) => void;
+
+/** The events that only a registry with several front ends has. */
+export interface SyncListeners {
+  /** `Discovery.index` may have changed without a change to a cluster. */
+  readonly onAdvance?: () => void;
+  /** Changes may have been missed, so everything that was read earlier must be read again. */
+  readonly onReset?: () => void;
+}
 
 interface Subscriber extends SyncListeners {
   readonly onChange: ChangeListener;

@@ -6,16 +6,16 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { must } from "#lib/assert.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { throttledLog } from "#lib/log/throttled-log.ts";
+import type { Tombstone } from "../rules/cluster.ts";
 import { type Cluster, lastIndexOfNew, type Token } from "../rules/cluster.ts";
 import { isCluster, refuseTakenDomain } from "../rules/cluster-rules.ts";
 import { refuseCursor } from "../rules/refusal.ts";
 import type { TokenQuery } from "../rules/requests.ts";
-import type { ClusterPage } from "../service/discovery-port.ts";
 import { ChangeListeners } from "./change-listeners.ts";
 import { GroupCommit } from "./group-commit.ts";
-import type { Decide, ExpiredTokens, Registry, TokenRead, Updated } from "./registry.ts";
+import type { ClusterPage, Decide, ExpiredTokens, Registry, TokenRead, Updated } from "./registry.ts";
 import { snapshotOf } from "./snapshot.ts";
-import type { Change, Store, StoreStats, Tombstone } from "./store.ts";
+import type { Change, Store, StoreStats } from "./store.ts";
 import { TokenCache, type TokenEntry } from "./token-cache.ts";
 
 /** The number of clusters that `all` reads at a time. */

@@ -1,14 +1,19 @@
 /**
  * The place where the service keeps its tokens. local-registry.ts implements it for one process over a `Store`, and
- * stores/etcd for several front ends. Every method that reaches the store can throw an EnvironmentError.
+ * etcd/ for several front ends. Every method that reaches the store can throw an EnvironmentError.
  */
 
-import type { Cluster, Token } from "../rules/cluster.ts";
+import type { Cluster, Token, Tombstone } from "../rules/cluster.ts";
 import type { TokenState } from "../rules/cluster-rules.ts";
 import type { TokenQuery } from "../rules/requests.ts";
-import type { ClusterPage } from "../service/discovery-port.ts";
 import type { ChangeListeners } from "./change-listeners.ts";
-import type { Store, Tombstone } from "./store.ts";
+import type { Store } from "./store.ts";
+
+export interface ClusterPage {
+  readonly clusters: readonly Cluster[];
+  /** Undefined at the end of the registry. An empty page does not mark the end. */
+  readonly next: string | undefined;
+}
 
 export interface TokenRead {
   readonly state: TokenState;

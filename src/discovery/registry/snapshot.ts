@@ -3,7 +3,7 @@
  * its old value is saved. Memory use grows with the concurrent changes, not with the size of the registry.
  */
 import type { Cluster, Token } from "../rules/cluster.ts";
-import type { ClusterChange } from "../service/discovery-port.ts";
+import type { ClusterChange } from "./change-listeners.ts";
 
 export interface ChangingClusters {
   /** Yields each cluster in its state at that moment, by `createdIndex`. */

@@ -1,7 +1,10 @@
-/** The storage behind local-registry.ts, implemented by stores/sqlite.ts. It persists changes that the rules have approved. */
+/**
+ * The storage behind local-registry.ts, implemented by sqlite/sqlite.ts. It persists changes that the rules have approved.
+ * Pure.
+ */
 
 import { EnvironmentError, messageOf } from "#lib/errors.ts";
-import type { Cluster, Token } from "../rules/cluster.ts";
+import type { Cluster, Token, Tombstone } from "../rules/cluster.ts";
 import type { TokenQuery } from "../rules/requests.ts";
 
 /** A change to one token: it saves a cluster or replaces it with a tombstone. A new cluster has no `before`. */
@@ -43,16 +46,6 @@ export function isOutage(error: unknown): boolean {
 export function clientMessageOf(error: unknown): string {
   if (error instanceof StoreError) return `the discovery service cannot use its registry: ${error.reason}`;
   return error instanceof EnvironmentError ? error.message : "internal error";
-}
-
-/** The record of when and why a token ceased to exist. */
-export interface Tombstone {
-  readonly token: Token;
-  readonly reason: "expired" | "deleted";
-  /** The time of expiry or deletion, in milliseconds since 1970. */
-  readonly at: number;
-  /** When the tombstone may be dropped, in milliseconds since 1970. */
-  readonly forgetAt: number;
 }
 
 export interface StoreStats {

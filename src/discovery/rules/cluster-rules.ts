@@ -6,7 +6,7 @@
 import { assert } from "#lib/assert.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { plural } from "#lib/plural.ts";
-import type { Tombstone } from "../registry/store.ts";
+import type { Tombstone } from "./cluster.ts";
 import {
   type Cluster,
   hasRegistered,

@@ -1,4 +1,4 @@
-/** The immutable values that describe a cluster. cluster-rules.ts creates them and the store persists them. */
+/** The immutable values that describe a cluster. cluster-rules.ts creates them and the store persists them. Pure. */
 import type { Report } from "#wire/report/report.ts";
 
 /**
@@ -145,4 +145,14 @@ export function initialCluster(cluster: Cluster): string | undefined {
         .map((member) => member.value)
         .join(",")
     : undefined;
+}
+
+/** The record of when and why a token ceased to exist. */
+export interface Tombstone {
+  readonly token: Token;
+  readonly reason: "expired" | "deleted";
+  /** The time of expiry or deletion, in milliseconds since 1970. */
+  readonly at: number;
+  /** When the tombstone may be dropped, in milliseconds since 1970. */
+  readonly forgetAt: number;
 }

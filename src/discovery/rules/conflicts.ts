@@ -1,6 +1,6 @@
 /**
  * Detects members that cannot be in the same cluster. The second one is refused when it registers, with an error that
- * names both. etcd would notice only once the cluster is complete, and then every member would exit.
+ * names both. etcd would notice only once the cluster is complete, and then every member would exit. Pure.
  */
 import { hasRegistered, type Member, type Protocol } from "./cluster.ts";
 import { canonicalUrl, isLocalOnly, isLoopbackAddress, knownPeerUrls, type PeerUrl } from "./peer-url.ts";

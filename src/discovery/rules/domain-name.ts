@@ -1,4 +1,4 @@
-/** The rules for host names and domains, and the mapping between tokens and DNS labels. */
+/** The rules for host names and domains, and the mapping between tokens and DNS labels. Pure. */
 import type { Token } from "./cluster.ts";
 
 /** The longest name, without its trailing dot (RFC 1035 §2.3.4). */

@@ -1,6 +1,6 @@
 /**
  * Parses a member's value, `NAME=URL[,NAME=URL…]`. Each etcd member joins all values and parses the result (etcd
- * `pkg/types/urlsmap.go`), so one malformed value would stop the whole cluster.
+ * `pkg/types/urlsmap.go`), so one malformed value would stop the whole cluster. Pure.
  */
 import { canonicalUrl, type PeerUrl, parsePeerUrl } from "./peer-url.ts";
 import { refuse } from "./refusal.ts";

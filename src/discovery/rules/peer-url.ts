@@ -1,6 +1,6 @@
 /**
  * Parses peer URLs like etcd (`pkg/types/urls.go` NewURLs): only a scheme, a host and a port. etcd also accepts `unix`,
- * `unixs` and a query. We reject those, because no other machine could use them.
+ * `unixs` and a query. We reject those, because no other machine could use them. Pure.
  */
 import ipaddr from "ipaddr.js";
 import { joinHostPort } from "#lib/host-port.ts";

@@ -1,6 +1,6 @@
 /**
  * Decides how to answer a long poll. The member list serves as the event history and lasts as long as the token. No
- * event can therefore be lost between a read and a poll, even across a restart.
+ * event can therefore be lost between a read and a poll, even across a restart. Pure.
  */
 import type { Cluster, Member, MemberId } from "./cluster.ts";
 

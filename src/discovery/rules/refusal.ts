@@ -1,6 +1,6 @@
 /**
  * Every reason for which the service refuses a request. http/v2-error.ts and v3/refusals.ts map them to status codes,
- * and do not compile until a new reason has its row.
+ * and do not compile until a new reason has its row. Pure.
  */
 import { RefusedError } from "#lib/errors.ts";
 

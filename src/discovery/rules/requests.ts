@@ -1,4 +1,4 @@
-/** Requests to the discovery service, independent of the protocol that carried them. */
+/** Requests to the discovery service, independent of the protocol that carried them. Pure. */
 import type { Cluster, ClusterState, MemberId, Protocol, Token } from "./cluster.ts";
 
 /** A member named at creation, before any node runs: `infra0=http://10.0.1.10:2380`. */

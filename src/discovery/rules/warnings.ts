@@ -1,4 +1,7 @@
-/** Warnings about cluster configurations that can work but are risky. They appear in the status, page and headers. */
+/**
+ * Warnings about cluster configurations that can work but are risky. They appear in the status, page and headers.
+ * Pure.
+ */
 
 import { plural } from "#lib/plural.ts";
 import { type Cluster, type Member, votersOf } from "./cluster.ts";

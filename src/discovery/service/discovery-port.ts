@@ -1,7 +1,10 @@
 /** The interface that HTTP, gRPC and DNS use. service.ts implements it. Every result is already durable. */
+
 import type { Report } from "#wire/report/report.ts";
-import type { StoreStats, Tombstone } from "../registry/store.ts";
-import type { Cluster, Member, MemberId, Token } from "../rules/cluster.ts";
+import type { ChangeListener, SyncListeners } from "../registry/change-listeners.ts";
+import type { ClusterPage } from "../registry/registry.ts";
+import type { StoreStats } from "../registry/store.ts";
+import type { Cluster, Member, MemberId, Token, Tombstone } from "../rules/cluster.ts";
 import type { RegistrationPlan } from "../rules/cluster-rules.ts";
 import type {
   Caller,
@@ -22,12 +25,6 @@ export type TokenLookup =
   | { readonly type: "gone"; readonly tombstone: Tombstone; readonly index: number }
   | { readonly type: "unknown"; readonly tombstone?: never; readonly index: number };
 
-export interface ClusterPage {
-  readonly clusters: readonly Cluster[];
-  /** Undefined at the end of the registry. An empty page does not mark the end. */
-  readonly next: string | undefined;
-}
-
 export interface WaitRequest {
   readonly token: Token;
   /** The member to wait for. Undefined waits for any member. */
@@ -46,24 +43,6 @@ export type WaitOutcome =
   /** The client has seen a member that is now deleted. Breaking its connection makes it reread the token. */
   | { readonly type: "stale" }
   | { readonly type: "gone"; readonly tombstone: Tombstone | undefined; readonly index: number };
-
-/** A durable change. `before` is undefined for a new cluster, and `after` for a deleted or expired one. */
-export interface ClusterChange {
-  readonly token: Token;
-  readonly before: Cluster | undefined;
-  readonly after: Cluster | undefined;
-}
-
-/** @param index The token's index after the change. A read may already have returned a higher one. */
-export type ChangeListener = (change: ClusterChange, index: number) => void;
-
-/** The events that only a registry with several front ends has. */
-export interface SyncListeners {
-  /** `Discovery.index` may have changed without a change to a cluster. */
-  readonly onAdvance?: () => void;
-  /** Changes may have been missed, so everything that was read earlier must be read again. */
-  readonly onReset?: () => void;
-}
 
 /** The `index` in a result belongs to that result's token. Indexes of different tokens cannot be compared. */
 export interface Discovery {

@@ -88,6 +88,10 @@ export class EventLog {
     if (wantedSize !== before.wantedSize) this.write("token resized", after, caller, { size: wantedSize });
   }
 
+  keyRefused(caller: Caller, reason: string): void {
+    this.refused("key refused", undefined, caller, { reason });
+  }
+
   /** Logs the error if it is a refusal, and throws it. */
   rethrow(event: RefusalEvent, token: Token | undefined, caller: Caller | undefined, error: unknown): never {
     if (error instanceof RefusedError)

@@ -1,6 +1,6 @@
 /** Searches the registry in bounded steps. No filter has an index, because every index would slow down `/new`. */
 import { setImmediate as nextTurn } from "node:timers/promises";
-import type { Registry } from "../registry/registry.ts";
+import type { ClusterPage, Registry } from "../registry/registry.ts";
 import { estimateBytes } from "../registry/token-cache.ts";
 import { type Cluster, stateOf } from "../rules/cluster.ts";
 import { isExpired } from "../rules/cluster-rules.ts";
@@ -8,7 +8,6 @@ import { normalDomain } from "../rules/domain-name.ts";
 import { openRefusals } from "../rules/refused-registrations.ts";
 import type { TokenQuery } from "../rules/requests.ts";
 import { tokenHash } from "../rules/token-hash.ts";
-import type { ClusterPage } from "./discovery-port.ts";
 
 /** A step ends after this many reads or bytes, even without a match. */
 const READS_MAX = 50;

@@ -1,10 +1,11 @@
 /** The open long polls. Each ends when a change answers it, it times out, its token expires or its client disconnects. */
 import { timerMs } from "#lib/timer-ms.ts";
+import type { ClusterChange } from "../registry/change-listeners.ts";
 import type { Freshness, Registry } from "../registry/registry.ts";
 import type { Cluster, Token } from "../rules/cluster.ts";
 import { isExpired, type Rules, tombstoneOf } from "../rules/cluster-rules.ts";
 import { answerFromHistory } from "../rules/poll-answer.ts";
-import type { ClusterChange, TokenLookup, WaitOutcome, WaitRequest } from "./discovery-port.ts";
+import type { TokenLookup, WaitOutcome, WaitRequest } from "./discovery-port.ts";
 import { TokenWaiters } from "./token-waiters.ts";
 
 export interface LongPollOptions {

@@ -10,8 +10,9 @@ import { type Logger, silentLogger } from "#lib/log/logger.ts";
 import type { Report } from "#wire/report/report.ts";
 import { RegistrationLimit } from "../access/registration-limit.ts";
 import { WriteLimit } from "../access/write-limit.ts";
+import type { ChangeListener, SyncListeners } from "../registry/change-listeners.ts";
 import { LocalRegistry } from "../registry/local-registry.ts";
-import type { Decision, Freshness, Registry, Updated } from "../registry/registry.ts";
+import type { ClusterPage, Decision, Freshness, Registry, Updated } from "../registry/registry.ts";
 import { isOutage, type Store, type StoreStats } from "../registry/store.ts";
 import type { Cluster, MemberId, Token } from "../rules/cluster.ts";
 import {
@@ -47,11 +48,8 @@ import { tokenHash } from "../rules/token-hash.ts";
 import { warningsOf } from "../rules/warnings.ts";
 import type {
   Changed,
-  ChangeListener,
-  ClusterPage,
   Discovery,
   Registration,
-  SyncListeners,
   TokenLookup,
   WaitOutcome,
   WaitRequest,

@@ -15,8 +15,9 @@ import {
 } from "#wire/proto/gen/rpc.ts";
 import { RPC_ERRORS, type RpcError } from "#wire/proto/rpc-error.ts";
 import { LARGE_ANSWER_BYTES, pacer } from "../access/pacer.ts";
+import type { ClusterChange } from "../registry/change-listeners.ts";
 import type { Cluster, Token } from "../rules/cluster.ts";
-import type { ClusterChange, Discovery, TokenLookup } from "../service/discovery-port.ts";
+import type { Discovery, TokenLookup } from "../service/discovery-port.ts";
 import { TokenWaiters } from "../service/token-waiters.ts";
 import { headerAt, keyValueOf, type Pair, pairsIn, type TokenRange, tokenRangeOf } from "./keys.ts";
 import { OUTSIDE, rpcErrorOf } from "./refusals.ts";

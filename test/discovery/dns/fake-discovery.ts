@@ -1,9 +1,9 @@
 /** A registry in memory that applies changes in the order the real one does: index, state, listeners. */
 
 import type { ClusterSource } from "#discovery/dns/responder.ts";
+import type { ChangeListener, ClusterChange } from "#discovery/registry/change-listeners.ts";
 import type { Cluster, Member, MemberId, Token } from "#discovery/rules/cluster.ts";
 import { labelOfToken } from "#discovery/rules/domain-name.ts";
-import type { ChangeListener, ClusterChange } from "#discovery/service/discovery-port.ts";
 
 export interface Created {
   readonly size: number;

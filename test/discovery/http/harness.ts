@@ -13,6 +13,7 @@ import { HttpMetrics } from "#discovery/http/metrics.ts";
 import { OpenPolls } from "#discovery/http/open-polls.ts";
 import { PublicUrls } from "#discovery/http/public-url.ts";
 import type { Discovery } from "#discovery/service/discovery-port.ts";
+import { EventLog } from "#discovery/service/event-log.ts";
 import { createDiscovery } from "#discovery/service/service.ts";
 import { createV3Service, type V3Service } from "#discovery/v3/service.ts";
 import { createLogger } from "#lib/log/logger.ts";
@@ -79,7 +80,7 @@ export async function openHarness(options: HarnessOptions = {}): Promise<Harness
   const metrics = new HttpMetrics(discovery);
   const allowCustomTokens = options.allowCustomTokens ?? true;
   const urls = new PublicUrls(options.publicUrl, clients, "http://127.0.0.1:8087");
-  const access = new Access(options.access ?? {}, logger);
+  const access = new Access(options.access ?? {}, logger, new EventLog(logger));
   const v3 = createV3Service({
     access,
     urls,

@@ -1,8 +1,9 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { describe, expect, onTestFinished, test } from "vitest";
+import type { ClusterChange } from "#discovery/registry/change-listeners.ts";
 import type { ExpiredTokens, Registry } from "#discovery/registry/registry.ts";
 import type { Token } from "#discovery/rules/cluster.ts";
-import type { ClusterChange, Discovery } from "#discovery/service/discovery-port.ts";
+import type { Discovery } from "#discovery/service/discovery-port.ts";
 import { ExpiryCollector } from "#discovery/service/expiry.ts";
 import { createDiscovery } from "#discovery/service/service.ts";
 import { EnvironmentError } from "#lib/errors.ts";

@@ -3,13 +3,9 @@ import { join } from "node:path";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import Database from "better-sqlite3";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
+import type { ClusterChange } from "#discovery/registry/change-listeners.ts";
 import type { Cluster, MemberId, Token } from "#discovery/rules/cluster.ts";
-import type {
-  ClusterChange,
-  Discovery,
-  WaitOutcome,
-  WaitRequest,
-} from "#discovery/service/discovery-port.ts";
+import type { Discovery, WaitOutcome, WaitRequest } from "#discovery/service/discovery-port.ts";
 import { createDiscovery, type DiscoveryOptions } from "#discovery/service/service.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { createLogger } from "#lib/log/logger.ts";

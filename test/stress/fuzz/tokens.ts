@@ -16,6 +16,7 @@ import { isSealed, type Token, votersOf } from "#discovery/rules/cluster.ts";
 import { memberIdOf } from "#discovery/rules/member-id.ts";
 import { tokenOfV3Name } from "#discovery/rules/v3-name.ts";
 import type { Discovery } from "#discovery/service/discovery-port.ts";
+import { EventLog } from "#discovery/service/event-log.ts";
 import { createDiscovery } from "#discovery/service/service.ts";
 import { RegistryKv } from "#discovery/v3/kv.ts";
 import { createLogger, type Logger } from "#lib/log/logger.ts";
@@ -96,7 +97,7 @@ export async function fuzzTokens(seed: number): Promise<number> {
 function serviceOf(discovery: Discovery, logger: Logger): Service {
   const clients = new ClientAddresses([]);
   const services = {
-    access: new Access({}, logger),
+    access: new Access({}, logger, new EventLog(logger)),
     discovery,
     logger,
     clients,

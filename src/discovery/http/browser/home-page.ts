@@ -1,6 +1,6 @@
 /** The pages with the form that creates a token: the home page and the page for a missing token. */
 import { html } from "hono/html";
-import type { Tombstone } from "#discovery/registry/store.ts";
+import type { Tombstone } from "#discovery/rules/cluster.ts";
 import { copyable } from "#wire/web/copyable.ts";
 import type { Markup, PageContent } from "#wire/web/page.ts";
 import { banner, sentence, verdict } from "#wire/web/status.ts";

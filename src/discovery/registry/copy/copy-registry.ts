@@ -1,9 +1,8 @@
 /** Streams a registry from one store to another, and verifies the result. */
 
-import type { Cluster } from "#discovery/rules/cluster.ts";
+import type { Cluster, Tombstone } from "#discovery/rules/cluster.ts";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { INDEX_JUMP } from "../sqlite/sqlite-backup.ts";
-import type { Tombstone } from "../store.ts";
 import { Inventory } from "./inventory.ts";
 
 export interface CopiedToken {

@@ -1,10 +1,9 @@
 /** Counts and hashes tokens in constant memory. The order of tokens and fields does not matter. */
 import { hash } from "node:crypto";
-import type { Cluster } from "#discovery/rules/cluster.ts";
+import type { Cluster, Tombstone } from "#discovery/rules/cluster.ts";
 import { isCluster } from "#discovery/rules/cluster-rules.ts";
 import { isJsonObject } from "#lib/json-object.ts";
 import { plural } from "#lib/plural.ts";
-import type { Tombstone } from "../store.ts";
 
 export class Inventory {
   /** Clusters and tombstones. */

@@ -1,14 +1,14 @@
 /** Writes a new SQLite registry. */
 import { existsSync } from "node:fs";
 import { dirname } from "node:path";
-import type { Cluster } from "#discovery/rules/cluster.ts";
+import type { Cluster, Tombstone } from "#discovery/rules/cluster.ts";
 import { isCluster } from "#discovery/rules/cluster-rules.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import { PartialFile } from "../sqlite/partial-file.ts";
 import { openSqliteStore, type SqliteStore } from "../sqlite/sqlite.ts";
 import { finishBackup } from "../sqlite/sqlite-backup.ts";
-import type { Change, Tombstone } from "../store.ts";
+import type { Change } from "../store.ts";
 import type { CopiedToken, CopyTarget, RegistryPosition } from "./copy-registry.ts";
 
 /** A transaction ends once it has this many tokens and members. */

@@ -1,18 +1,26 @@
 /** A registry in an etcd cluster, shared by any number of front ends. See docs/internals/registry.md. */
 import { LRUCache } from "lru-cache";
 import { nanoid } from "nanoid";
+import type { Tombstone } from "#discovery/rules/cluster.ts";
 import { type Cluster, isSealed, lastIndexOfNew, type Token } from "#discovery/rules/cluster.ts";
 import type { TokenQuery } from "#discovery/rules/requests.ts";
 import { tokenHash } from "#discovery/rules/token-hash.ts";
-import type { ClusterPage } from "#discovery/service/discovery-port.ts";
 import { codeOf } from "#lib/errors.ts";
 import { logBug } from "#lib/log/log-bug.ts";
 import { type Logger, silentLogger } from "#lib/log/logger.ts";
 import type { Registry as MetricRegistry } from "#lib/prom-client.ts";
 import { type KeyEvent, type Keyspace, prefixSpan, type RangeQuery } from "#wire/etcd/keyspace.ts";
 import { ChangeListeners } from "../change-listeners.ts";
-import type { Decide, ExpiredTokens, Freshness, Registry, TokenRead, Updated } from "../registry.ts";
-import { StoreError, type StoreStats, type Tombstone, UNREACHABLE } from "../store.ts";
+import type {
+  ClusterPage,
+  Decide,
+  ExpiredTokens,
+  Freshness,
+  Registry,
+  TokenRead,
+  Updated,
+} from "../registry.ts";
+import { StoreError, type StoreStats, UNREACHABLE } from "../store.ts";
 import { ChangeFeed } from "./change-feed.ts";
 import { Counts } from "./counts.ts";
 import { Layout } from "./layout.ts";

@@ -2,8 +2,8 @@
 
 import type { Token } from "#discovery/rules/cluster.ts";
 import { refuseCursor } from "#discovery/rules/refusal.ts";
-import type { ClusterPage } from "#discovery/service/discovery-port.ts";
 import type { Pair, RangeQuery, RangeResult } from "#wire/etcd/keyspace.ts";
+import type { ClusterPage } from "../registry.ts";
 import type { Layout } from "./layout.ts";
 import { clusterIn, parseRecord, type TokenRecord } from "./token-record.ts";
 

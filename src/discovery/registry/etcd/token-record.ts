@@ -3,10 +3,9 @@
  * A new optional field therefore needs no new format, and front ends can be upgraded one at a time.
  */
 
-import type { Cluster, Token } from "#discovery/rules/cluster.ts";
+import type { Cluster, Token, Tombstone } from "#discovery/rules/cluster.ts";
 import { isCluster } from "#discovery/rules/cluster-rules.ts";
 import { isJsonObject, parseJsonObject } from "#lib/json-object.ts";
-import type { Tombstone } from "../store.ts";
 
 /** Raise this only for a change that older front ends would misread. They then refuse the value. */
 export const FORMAT = 1;

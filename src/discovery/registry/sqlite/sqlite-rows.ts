@@ -8,8 +8,8 @@ import type {
   RefusedRegistration,
   RemovedMember,
   Token,
+  Tombstone,
 } from "#discovery/rules/cluster.ts";
-import type { Tombstone } from "../store.ts";
 
 export interface ClusterRow {
   readonly created_index: number;

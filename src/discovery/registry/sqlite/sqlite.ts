@@ -4,12 +4,12 @@
  */
 import { statSync } from "node:fs";
 import type Database from "better-sqlite3";
-import type { Cluster, Member, Token } from "#discovery/rules/cluster.ts";
+import type { Cluster, Member, Token, Tombstone } from "#discovery/rules/cluster.ts";
 import type { TokenQuery } from "#discovery/rules/requests.ts";
 import { assert } from "#lib/assert.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { type Logger, silentLogger } from "#lib/log/logger.ts";
-import { type Change, RejectedChangeError, type Store, type StoreStats, type Tombstone } from "../store.ts";
+import { type Change, RejectedChangeError, type Store, type StoreStats } from "../store.ts";
 import { FileGuard } from "./file-guard.ts";
 import { toEnvironmentError } from "./sqlite-errors.ts";
 import { openRegistryFile, preallocateWal, suspendCheckpoints } from "./sqlite-file.ts";

@@ -1,9 +1,9 @@
 /** A registry in memory for the DNS servers' tests: what `Discovery` promises them, without rules or disk. */
 
 import type { ClusterSource } from "#discovery/dns/responder.ts";
+import type { ChangeListener } from "#discovery/registry/change-listeners.ts";
 import { snapshotOf } from "#discovery/registry/snapshot.ts";
 import type { Cluster, Member, MemberId, Token } from "#discovery/rules/cluster.ts";
-import type { ChangeListener } from "#discovery/service/discovery-port.ts";
 
 export class MemoryRegistry implements ClusterSource {
   index = 1;
