@@ -1,7 +1,37 @@
-/** `npm run check`: types, lint, format and the convention tests. */
-import { runStaticChecks } from "./static-checks.ts";
-import { runTool } from "./tools.ts";
+/** `npm run check`: types, lint, format and conventions. It stops at the first step that fails. */
+import { mkdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { pureFiles } from "./pure-files.ts";
+import { root, runTool } from "./tools.ts";
 
-runStaticChecks();
-process.stdout.write("== conventions\n");
-process.exitCode = runTool("vitest", ["run", "test/conventions"]);
+const PURE_CONFIG = ".cache/tsconfig.pure.json";
+
+const STEPS: readonly (readonly [title: string, tool: string, args: readonly string[]])[] = [
+  ["types", "tsc", ["-p", "tsconfig.json"]],
+  [
+    'types of the files that say "Pure", without Node\'s modules, timers or console',
+    "tsc",
+    ["-p", PURE_CONFIG],
+  ],
+  ["types of the browser's scripts", "tsc", ["-p", "tsconfig.web.json"]],
+  ["lint", "oxlint", ["--type-aware", "--deny-warnings"]],
+  ["format and import order (`npm run fix` corrects them)", "biome", ["check", "."]],
+  ["conventions", "vitest", ["run", "--project=conventions"]],
+];
+
+mkdirSync(join(root, ".cache"), { recursive: true });
+writeFileSync(
+  join(root, PURE_CONFIG),
+  JSON.stringify({
+    extends: "../tsconfig.json",
+    compilerOptions: { types: [] },
+    include: pureFiles().map((file) => `../${file}`),
+  }),
+);
+
+for (const [title, tool, args] of STEPS) {
+  process.stdout.write(`== ${title}\n`);
+  if (runTool(tool, args) === 0) continue;
+  process.stdout.write(`check failed at: ${title}\n`);
+  process.exit(1);
+}

@@ -1,6 +1,6 @@
 /**
  * The three kinds of error. `InvariantError` is a bug in quorate, `RefusedError` is invalid or late input, and
- * `EnvironmentError` is a problem with the machine. See "Failures" in docs/internals/architecture.md.
+ * `EnvironmentError` is a problem with the machine. See "Failures" in docs/internals/architecture.md. Pure.
  */
 abstract class QuorateError extends Error {
   constructor(message: string, options?: ErrorOptions) {

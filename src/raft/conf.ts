@@ -1,6 +1,6 @@
 /**
  * Configurations and configuration changes (raftpb ConfState, ConfChange, ConfChangeV2), and their text in log lines.
- * confchange.ts applies a change, and conf-codec.ts encodes it.
+ * confchange.ts applies a change, and conf-codec.ts encodes it. Pure.
  */
 
 /**

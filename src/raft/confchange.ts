@@ -1,6 +1,6 @@
 /**
  * Computes the configuration after a change (thesis §4.1-4.3). Nothing is mutated, so a refused change has no effect.
- * `Tracker.adopt` activates the result.
+ * `Tracker.adopt` activates the result. Pure.
  */
 import { assert, unreachable } from "#lib/assert.ts";
 import { RefusedError } from "#lib/errors.ts";

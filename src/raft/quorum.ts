@@ -2,7 +2,7 @@
  * The quorum calculus: what a majority of voters agrees on, and what both majorities of a joint configuration agree
  * on (Raft §5.2, §5.4.2; thesis §4.3). A voter may be anything: an id, or the leader's record of that member.
  * Nothing here allocates: voters are few (etcd advises seven at most), and these functions run for every
- * acknowledgement, so counting support for each candidate is cheaper than sorting a copy.
+ * acknowledgement, so counting support for each candidate is cheaper than sorting a copy. Pure.
  */
 
 /** An election is `pending` while the missing votes could still win it. */

@@ -2,30 +2,42 @@
 import { globSync, readFileSync } from "node:fs";
 import { dirname, join, relative } from "node:path";
 import { expect, test } from "vitest";
-import { importsOf } from "../support/imports-file.ts";
+import { linesMatching, tracked } from "./support/files.ts";
+import { importsOf } from "./support/imports-of.ts";
+
+const FOLDER_FILES_MAX = 30;
 
 const root = join(import.meta.dirname, "../../src");
 
 /** The modules of a folder from top to bottom, `.` for its own files. A module imports from lower rows only. */
 const ROWS: Readonly<Record<string, readonly (readonly string[])[]>> = {
-  ".": [["."], ["cli"], ["tools"], ["discovery", "node"], ["wire"], ["lib"]],
+  ".": [["."], ["cli"], ["tools"], ["discovery", "node"], ["client", "raft"], ["wire"], ["lib"]],
+  cli: [["."], ["commands"], ["support"]],
   tools: [
     ["doctor", "up"],
     ["ctl", "join", "proxy"],
   ],
+  discovery: [["."], ["http", "v3", "dns"], ["service"], ["registry"], ["config"], ["access"], ["rules"]],
   node: [
-    ["join"],
+    ["."],
+    ["proxy", "replace"],
     ["member"],
     ["api"],
     ["bootstrap", "peer", "replica"],
     ["membership"],
     ["state"],
     ["storage"],
-    ["raft", "config"],
+    ["config"],
   ],
   "node/state": [["."], ["auth", "lease", "mvcc", "v2store"]],
   "node/storage": [["backend"], ["bbolt", "snap", "wal"]],
-  wire: [["report"], ["etcd"], ["net"], ["grpc"], ["pki", "proto", "web"]],
+  wire: [["report"], ["etcd"], ["server", "client"], ["grpc"], ["pki", "proto", "web"]],
+};
+
+/** Modules that may import only some of the modules below them. */
+const ONLY: Readonly<Record<string, RegExp>> = {
+  discovery: /^(?:discovery|wire|lib)\//,
+  raft: /^(?:raft|wire\/proto|lib)\//,
 };
 
 /** The module of `folder` that contains a file. */
@@ -45,6 +57,7 @@ function violations(file: string, source: string): string[] {
   return importsOf(join("src", file), source)
     .map((target) => relative("src", target))
     .filter((target) => {
+      if (ONLY[moduleIn(".", file)]?.test(target) === false) return true;
       const folder = commonOf(file, target);
       const rows = ROWS[folder];
       if (rows === undefined) return false;
@@ -59,13 +72,13 @@ function violations(file: string, source: string): string[] {
     })
     .map(
       (target) =>
-        `${file} imports ${target}, which is beside or above it; move the shared code to a lower module`,
+        `${file} imports ${target}, which is not among the modules below it; move the shared code to a lower module`,
     );
 }
 
 const files = globSync("**/*.ts", { cwd: root });
 
-test("every module has its place in the order", () => {
+test("every folder of src has a row in the import order", () => {
   const modules = Object.entries(ROWS).flatMap(([folder, rows]) =>
     files
       .filter((file) => folder === "." || file.startsWith(`${folder}/`))
@@ -75,14 +88,31 @@ test("every module has its place in the order", () => {
   expect(modules).toEqual([]);
 });
 
-test("imports go one way", () => {
+test("source files import only from the modules below them", () => {
   expect(files.flatMap((file) => violations(file, readFileSync(join(root, file), "utf8")))).toEqual([]);
 });
 
-test("an import that goes the wrong way is found", () => {
-  expect(violations("lib/x.ts", 'import { a } from "../discovery/cluster.ts";')).toHaveLength(1);
-  expect(violations("discovery/x.ts", 'import { a } from "../node/raft/raft.ts";')).toHaveLength(1);
-  expect(violations("discovery/dns/x.ts", 'const m = await import("../../cli/run.ts");')).toHaveLength(1);
-  expect(violations("raft/x.ts", 'import { a } from "../state/quota.ts";')).toHaveLength(1);
-  expect(violations("discovery/http/x.ts", 'import { a } from "../../lib/errors.ts";')).toEqual([]);
+test.for([
+  ["lib/x.ts", "#discovery/rules/cluster.ts"],
+  ["discovery/x.ts", "#node/start.ts"],
+  ["discovery/x.ts", "#client/x.ts"],
+  ["discovery/dns/x.ts", "../http/app.ts"],
+  ["discovery/rules/x.ts", "../registry/store.ts"],
+  ["raft/x.ts", "#wire/server/listener.ts"],
+])("the check rejects an import from %s of %s", ([file = "", target]) => {
+  expect(violations(file, `import { a } from "${target}";`)).toHaveLength(1);
+  expect(violations(file, `await import("${target}");`)).toHaveLength(1);
+});
+
+test("imports that climb two folders use an alias such as #lib/", () => {
+  const code = tracked.filter((file) => file.endsWith(".ts"));
+  expect(linesMatching(code, /(?:from |import\(?) ?"\.\.\/\.\.\//)).toEqual([]);
+});
+
+test(`no folder has more than ${FOLDER_FILES_MAX} TypeScript files`, () => {
+  const folders = Map.groupBy(
+    tracked.filter((file) => file.endsWith(".ts")),
+    dirname,
+  );
+  expect([...folders].filter(([, each]) => each.length > FOLDER_FILES_MAX).map(([name]) => name)).toEqual([]);
 });

@@ -1,6 +1,6 @@
 /**
- * The store under test. Every test file that imports this module, directly or not, runs once with each store (see
- * vitest.config.ts). A temporary folder identifies a registry: it holds the SQLite file, or its path is the prefix in etcd.
+ * The store under test. The test files in `BOTH_STORES` (vitest.config.ts) run once with each store.
+ * A temporary folder identifies a registry: it holds the SQLite file, or its path is the prefix in etcd.
  */
 import { join } from "node:path";
 import { setImmediate as nextTurn } from "node:timers/promises";

@@ -2,7 +2,7 @@
  * Builds a cluster's SRV, A, AAAA and TXT records, below `TOKEN.ZONE` or a domain that it owns.
  *
  * Only the first member's scheme, http or https, gets server records. Given both, etcd 3.4 uses only the https records.
- * etcd 3.5 numbers each list from 0 and mistakes two machines for one.
+ * etcd 3.5 numbers each list from 0 and mistakes two machines for one. Pure.
  */
 
 import ipaddr from "ipaddr.js";

@@ -1,4 +1,4 @@
-/** Finds the answer to a question among the records of a part of the tree (RFC 1034 §4.3.2, RFC 4592 §2.2.2). */
+/** Finds the answer to a question among the records of a part of the tree (RFC 1034 §4.3.2, RFC 4592 §2.2.2). Pure. */
 import { isBelow } from "./name.ts";
 import { TYPE } from "./protocol.ts";
 import type { RRset } from "./records.ts";

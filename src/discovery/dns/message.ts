@@ -2,7 +2,7 @@
  * Encodes DNS messages with name compression (RFC 1035 §4).
  *
  * Neither dns2 nor dns-packet can stop at a size limit. dns2 also compresses SRV targets, which RFC 2782 forbids and
- * etcd 3.4 cannot read, and it corrupts long TXT strings and IPv4-mapped addresses.
+ * etcd 3.4 cannot read, and it corrupts long TXT strings and IPv4-mapped addresses. Pure.
  */
 import ipaddr from "ipaddr.js";
 import { assert, unreachable } from "#lib/assert.ts";

@@ -1,6 +1,6 @@
 /**
  * Domain names as text, without the trailing dot. The root is `""`. Published names contain only letters, digits, `-`
- * and `_`, so they need no escaping.
+ * and `_`, so they need no escaping. Pure.
  */
 import { DOMAIN_LENGTH_MAX } from "../rules/domain-name.ts";
 

@@ -1,4 +1,4 @@
-/** DNS protocol constants, from the IANA DNS parameters registry. */
+/** DNS protocol constants, from the IANA DNS parameters registry. Pure. */
 
 /** RFC 1035 §3.2.2, RFC 2782, RFC 3596, RFC 6891, RFC 5936, RFC 8482. */
 export const TYPE = {

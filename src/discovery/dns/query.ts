@@ -2,7 +2,7 @@
  * Parses and validates DNS queries.
  *
  * dns2's decoder does not check QR, opcode, counts, pointers or OPT. It also joins labels with dots, although a label
- * may contain one, and it loses the offset of the question, which a reply must echo.
+ * may contain one, and it loses the offset of the question, which a reply must echo. Pure.
  */
 import { CLASS, FLAG, HEADER_BYTES, OPCODE, RCODE, type Rcode, TYPE } from "./protocol.ts";
 

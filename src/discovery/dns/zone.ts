@@ -1,4 +1,4 @@
-/** Our authoritative zones and their fixed records: SOA, NS and name server addresses. */
+/** Our authoritative zones and their fixed records: SOA, NS and name server addresses. Pure. */
 import ipaddr from "ipaddr.js";
 import { UsageError } from "#lib/errors.ts";
 import { DOMAIN_LENGTH_MAX, isWithin } from "../rules/domain-name.ts";

@@ -1,4 +1,4 @@
-/** A node's validated configuration, with all defaults applied. `readNodeConfig` builds it once. */
+/** A node's validated configuration, with all defaults applied. `readNodeConfig` builds it once. Pure. */
 
 import type { ListenUrl } from "#lib/flags/go-url.ts";
 import type { MinorVersion } from "#wire/proto/etcd-version.ts";

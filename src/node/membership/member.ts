@@ -1,4 +1,4 @@
-/** A cluster member. Source: etcd `server/etcdserver/api/membership/member.go`. */
+/** A cluster member. Source: etcd `server/etcdserver/api/membership/member.go`. Pure. */
 
 export interface Member {
   readonly id: bigint;

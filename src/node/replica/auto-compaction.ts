@@ -1,6 +1,6 @@
 /**
  * Decides when the leader compacts, and to which revision (`--auto-compaction-mode`, `--auto-compaction-retention`).
- * Source: etcd `server/etcdserver/api/v3compactor/{periodic,revision}.go`.
+ * Source: etcd `server/etcdserver/api/v3compactor/{periodic,revision}.go`. Pure.
  */
 import type { AutoCompaction } from "../config/v3-config.ts";
 

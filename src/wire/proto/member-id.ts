@@ -1,6 +1,6 @@
 /**
  * Member and cluster ids as etcd computes them: pure functions of what a cluster was bootstrapped with.
- * Source: etcd `server/etcdserver/api/membership/{member,cluster}.go` (computeMemberId, genID).
+ * Source: etcd `server/etcdserver/api/membership/{member,cluster}.go` (computeMemberId, genID). Pure.
  */
 import { sha1 } from "@noble/hashes/legacy.js";
 import { bytesToHex, utf8ToBytes } from "@noble/hashes/utils.js";

@@ -2,7 +2,7 @@
 import { execFileSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { importsOf } from "#test/support/imports-file.ts";
+import { importsOf } from "./imports-of.ts";
 
 export const ROOT: string = join(import.meta.dirname, "../../..");
 

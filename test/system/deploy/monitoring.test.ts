@@ -100,7 +100,7 @@ test("every panel of the dashboard shows something, and every alert can be judge
 test("the alerts are raised by the numbers that call for them, and are those of docs/cluster/monitor.md", async (context) => {
   const [lab, promtool] = openLab(context, findProgram("promtool"));
   const rules = deployed(lab, "prometheus/alerts.yml");
-  const cases = deployed(lab, "../test/interop/deploy/alert-cases.yml", { RULES: rules });
+  const cases = deployed(lab, "../test/system/deploy/alert-cases.yml", { RULES: rules });
   expect(await lab.ok(promtool, ["test", "rules", cases])).toContain("SUCCESS");
 
   const text = readFileSync(rules, "utf8");

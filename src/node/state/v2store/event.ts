@@ -1,4 +1,4 @@
-/** The result of a v2 read or write. Source: etcd `server/etcdserver/api/v2store/{event,node_extern}.go`. */
+/** The result of a v2 read or write. Source: etcd `server/etcdserver/api/v2store/{event,node_extern}.go`. Pure. */
 
 export const ACTIONS = [
   "get",

@@ -1,4 +1,4 @@
-/** The errors of the v2 API, with etcd's codes. Source: etcd `server/etcdserver/api/v2error/error.go`. */
+/** The errors of the v2 API, with etcd's codes. Source: etcd `server/etcdserver/api/v2error/error.go`. Pure. */
 
 export const V2_ERRORS = {
   keyNotFound: { code: 100, message: "Key not found", status: 404 },

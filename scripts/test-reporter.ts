@@ -1,0 +1,32 @@
+/** The reporter of the tests. A green run prints one screen, and a red run prints its failures last. */
+import { mkdirSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { DefaultReporter, type TestModule } from "vitest/node";
+
+/** `.ci/run` adds up the tiers from this file, which holds `PASSED FAILED SKIPPED`. */
+const COUNTS_FILE = join(import.meta.dirname, "../.cache/test-counts.txt");
+
+export class TestReporter extends DefaultReporter {
+  /** Prints no list of files. `--reporter=verbose` shows every test. */
+  protected override printTestModule(): void {}
+
+  override onTestRunEnd(...args: Parameters<DefaultReporter["onTestRunEnd"]>): void {
+    const [modules, unhandled] = args;
+    const results = modules.flatMap((module) => [...module.children.allTests()].map((test) => test.result()));
+    const count = (state: string): number => results.filter((result) => result.state === state).length;
+
+    const reasons = results.flatMap((result) => (result.state === "skipped" && result.note) || []);
+    for (const [reason, { length }] of Map.groupBy(reasons, String))
+      this.log(`Skipped ${length}, because ${reason}`);
+
+    // A test that is still pending after an aborted run counts as failed, and so does a file that did not load.
+    const failed = count("failed") + count("pending") + unhandled.length + modules.filter(didNotLoad).length;
+    mkdirSync(dirname(COUNTS_FILE), { recursive: true });
+    writeFileSync(COUNTS_FILE, `${count("passed")} ${failed} ${count("skipped")}\n`);
+    super.onTestRunEnd(...args);
+  }
+}
+
+function didNotLoad(module: TestModule): boolean {
+  return module.errors().length > 0;
+}
