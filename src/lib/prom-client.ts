@@ -2,7 +2,7 @@
  * Loads only the inner files of prom-client that we use. Its entry point also loads OpenTelemetry's API.
  *
  * Measured on Node 26 with a warm compile cache: 25 files instead of 88, 50 ms of CPU instead of 80, and 2 MB less
- * memory in every server process. test/lib/prom-client.test.ts fails if an update changes these files.
+ * memory in every server process. test/lib/prom-client.isolated.test.ts fails if an update changes these files.
  */
 import type * as prom from "prom-client";
 import bucketGenerators from "prom-client/lib/bucketGenerators.js";
