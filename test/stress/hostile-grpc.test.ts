@@ -6,9 +6,9 @@ import { runInNewContext } from "node:vm";
 import { gzipSync } from "node:zlib";
 import { expect, test, vi } from "vitest";
 import { http } from "#lib/node-http.ts";
-import { stopClock } from "../support/stop-clock.ts";
 import { ErrorCode, FrameFlag, FrameType, Setting } from "#wire/grpc/http2/http2.ts";
 import { bidiStream, type Call, type Methods, serverStream, unary } from "#wire/grpc/service.ts";
+import { stopClock } from "../support/stop-clock.ts";
 import { ECHO, echoMethods } from "../wire/grpc/support/echo.ts";
 import {
   block,

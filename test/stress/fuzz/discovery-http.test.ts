@@ -4,10 +4,10 @@
  */
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { byStore } from "#test/support/test-store.ts";
 import { FLAG, FRAME, fields, frame, get, PREFACE, reset } from "#test/discovery/http/frames.ts";
 import { connectionFrom, openHarness, type V2Answer } from "#test/discovery/http/harness.ts";
 import { openServer, openWire } from "#test/discovery/http/socket.ts";
+import { byStore } from "#test/support/test-store.ts";
 
 /** Most inputs exercise only the parsers, which are the same for both stores. */
 const RUNS = byStore({ sqlite: 2000, etcd: 200 });
