@@ -19,9 +19,9 @@ const uint64 = fc.bigInt({ min: 0n, max: 2n ** 64n - 1n });
 const context = fc.uint8Array({ maxLength: 300 });
 const single = fc.record({ type, nodeId: uint64 });
 
-describe("version 1", () => {
+describe("ConfChange (v1) encoding", () => {
   // proto2 by gogo: `ID`, `type` and `node_id` are written even if they are 0.
-  test("numbers are always written, the context only where there is one", () => {
+  test("always writes the numeric fields, and the context only if there is one", () => {
     expect(hex(encodeConfChange(confChangeV1("addNode", 0n)))).toBe("080010001800");
     expect(hex(encodeConfChange(confChangeV1("addLearnerNode", 300n, bytes("7b7d"))))).toBe(
       "0800100318ac0222027b7d",
@@ -33,7 +33,7 @@ describe("version 1", () => {
     expect(hex(encodeConfChange(change))).toBe("0800100118ffffffffffffffffff01");
   });
 
-  test("what is written is read again", () => {
+  test("round-trips any change", () => {
     fc.assert(
       fc.property(uint64, type, uint64, context, (id, changeType, nodeId, about) => {
         const change = { ...confChangeV1(changeType, nodeId, about), id };
@@ -42,7 +42,7 @@ describe("version 1", () => {
     );
   });
 
-  test("what is absent is 0, and fields of later versions are skipped", () => {
+  test("absent fields decode as 0, and unknown fields are skipped", () => {
     expect(decodeConfChangeV1(bytes(""))).toEqual(confChangeV1("addNode", 0n));
     expect(decodeConfChangeV1(bytes("1805 28ff01 3201aa 39 0102030405060708 45 01020304"))).toEqual(
       confChangeV1("addNode", 5n),
@@ -50,8 +50,8 @@ describe("version 1", () => {
   });
 });
 
-describe("version 2", () => {
-  test("each change is a message of its own", () => {
+describe("ConfChangeV2 encoding", () => {
+  test("each change is a nested message", () => {
     const change = confChangeV2(
       [
         { type: "addNode", nodeId: 1n },
@@ -63,7 +63,7 @@ describe("version 2", () => {
     expect(hex(encodeConfChange(change))).toBe("08021204080010011204080110021a0101");
   });
 
-  test("what is written is read again", () => {
+  test("round-trips any change", () => {
     fc.assert(
       fc.property(fc.array(single, { maxLength: 5 }), transition, context, (changes, how, about) => {
         const change = confChangeV2(changes, how, about);
@@ -72,7 +72,7 @@ describe("version 2", () => {
     );
   });
 
-  test("no data at all leaves a joint configuration", () => {
+  test("empty data decodes as leaving the joint configuration", () => {
     expect(decodeConfChangeV2(new Uint8Array(0))).toEqual(LEAVE_JOINT);
     expect(decodeConfChangeV2(encodeConfChange(LEAVE_JOINT))).toEqual(LEAVE_JOINT);
   });
@@ -89,22 +89,22 @@ function failureOf(run: () => unknown): unknown {
 
 const isRefusal = (failure: unknown): boolean => failure === undefined || failure instanceof RefusedError;
 
-describe("data that is no change is refused, and says why", () => {
+describe("decoding a malformed configuration change", () => {
   test.each([
-    ["ends in a number", "08", "it ends within a number"],
-    ["ends in a field", "2205aa", "it ends within a field"],
-    ["a length beyond all memory", "22ffffffffffffffffff01", "it ends within a field"],
-    ["a number without end", "08ffffffffffffffffffff", "more than ten bytes"],
-    ["a type of change not known", "1004", "field 2 has the unknown value 4"],
+    ["a truncated number", "08", "it ends within a number"],
+    ["a truncated field", "2205aa", "it ends within a field"],
+    ["an oversized field length", "22ffffffffffffffffff01", "it ends within a field"],
+    ["an unterminated varint", "08ffffffffffffffffffff", "more than ten bytes"],
+    ["an unknown change type", "1004", "field 2 has the unknown value 4"],
     ["an id that is not a number", "1a0105", "field 3 is not a number"],
     ["a context that is not bytes", "2005", "field 4 is not bytes"],
-    ["a group", "0b0c", "unknown wire type 3"],
-  ])("%s", (_, text, reason) => {
+    ["a protobuf group", "0b0c", "unknown wire type 3"],
+  ])("rejects %s with the reason", (_, text, reason) => {
     expect(() => decodeConfChangeV1(bytes(text))).toThrow(RefusedError);
     expect(() => decodeConfChangeV1(bytes(text))).toThrow(reason);
   });
 
-  test("any bytes are read or refused, never anything else", () => {
+  test("either succeeds or throws RefusedError on arbitrary bytes", () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 40 }), (data) => {
         expect(failureOf(() => decodeConfChangeV1(data))).toSatisfy(isRefusal);

@@ -23,7 +23,7 @@ const JOINT: ConfState = {
   autoLeave: true,
 };
 
-describe("how a change is carried out", () => {
+describe("the kind of a configuration change", () => {
   const changesOf = (count: number): string => ["v1", "v2", "v3"].slice(0, count).join(" ");
   test.each<[ConfChangeTransition, number, string]>([
     ["auto", 0, "leaveJoint"],
@@ -35,16 +35,16 @@ describe("how a change is carried out", () => {
     ["jointExplicit", 0, "enterJoint"],
     ["jointExplicit", 1, "enterJoint"],
     ["jointExplicit", 3, "enterJoint"],
-  ])("%s with %i changes: %s", (transition, count, expected) => {
+  ])("transition %s with %i changes is %s", (transition, count, expected) => {
     const kind = kindOf(confChangeV2(parseChanges(changesOf(count)), transition));
     expect(kind.type === "enterJoint" && kind.autoLeave ? "enterJoint autoLeave" : kind.type).toBe(expected);
   });
 
-  test("a context does not make an empty change anything else", () => {
+  test("an empty change with a context is still leaveJoint", () => {
     expect(kindOf({ ...LEAVE_JOINT, context: new Uint8Array([1]) })).toEqual({ type: "leaveJoint" });
   });
 
-  test("version 1 is one change, carried out directly, and keeps its context", () => {
+  test("a v1 change converts to one simple v2 change and keeps its context", () => {
     const context = new Uint8Array([7]);
     const change = asV2(confChangeV1("removeNode", 3n, context));
     expect(change).toEqual(confChangeV2([{ type: "removeNode", nodeId: 3n }], "auto", context));
@@ -53,38 +53,38 @@ describe("how a change is carried out", () => {
   });
 });
 
-describe("configurations are equivalent", () => {
-  test("whatever the order of their lists", () => {
+describe("two configurations", () => {
+  test("are equivalent regardless of the order of their lists", () => {
     expect(equivalent(JOINT, { ...JOINT, voters: [0xabcn, 1n], votersOutgoing: [2n, 1n] })).toBe(true);
   });
 
   test.each<[string, Partial<ConfState>]>([
-    ["a voter less", { voters: [1n] }],
-    ["another voter", { voters: [1n, 3n] }],
-    ["a voter twice", { voters: [1n, 1n] }],
-    ["other outgoing voters", { votersOutgoing: [1n] }],
-    ["other learners", { learners: [] }],
-    ["others that become learners", { learnersNext: [] }],
-    ["left by hand", { autoLeave: false }],
-  ])("but not with %s", (_, change) => {
+    ["a missing voter", { voters: [1n] }],
+    ["a different voter", { voters: [1n, 3n] }],
+    ["a duplicate voter", { voters: [1n, 1n] }],
+    ["different outgoing voters", { votersOutgoing: [1n] }],
+    ["different learners", { learners: [] }],
+    ["a different learnersNext", { learnersNext: [] }],
+    ["a different autoLeave", { autoLeave: false }],
+  ])("are not equivalent with %s", (_, change) => {
     expect(equivalent(JOINT, { ...JOINT, ...change })).toBe(false);
     expect(equivalent({ ...JOINT, ...change }, JOINT)).toBe(false);
   });
 });
 
-describe("texts", () => {
-  test("changes are written as letters and ids, and read again", () => {
+describe("text formats", () => {
+  test("changes round-trip as letters and ids", () => {
     const text = "v1 l2 r3 u18446744073709551615";
     expect(describeChanges(parseChanges(text))).toBe(text);
     expect(parseChanges("  v1\n l2 ")).toEqual(parseChanges("v1 l2"));
     expect(parseChanges(" ")).toEqual([]);
   });
 
-  test.each(["v", "x1", "1", "v1a", "v-1", "v 1"])("%j is no change", (text) => {
+  test.each(["v", "x1", "1", "v1a", "v-1", "v 1"])("%j is rejected as a change", (text) => {
     expect(() => parseChanges(text)).toThrow(RefusedError);
   });
 
-  test("a configuration shows its ids in hex and leaves out what is empty", () => {
+  test("a configuration shows its ids in hex and omits empty lists", () => {
     expect(describeConfig(JOINT)).toBe("voters=(1 abc)&&(1 2) learners=(5) learners_next=(2) autoleave");
     expect(describeConfig({ ...EMPTY_CONF_STATE, voters: [1n] })).toBe("voters=(1)");
     expect(describeConfig(EMPTY_CONF_STATE)).toBe("voters=()");
@@ -96,7 +96,7 @@ describe("texts", () => {
     );
   });
 
-  test("a change shows its names as the reference's logs do", () => {
+  test("a change is described with the same names as in etcd's logs", () => {
     expect(describeConfChange(LEAVE_JOINT)).toBe("transition:ConfChangeTransitionAuto");
     expect(describeConfChange(confChangeV2(parseChanges("v1 r2"), "jointExplicit"))).toBe(
       "transition:ConfChangeTransitionJointExplicit changes:{type:ConfChangeAddNode node_id:1}" +

@@ -40,7 +40,7 @@ const rolesOf = (config: ConfState): Roles =>
 
 const votersOf = (roles: Roles): bigint[] => IDS.filter((id) => roles.get(id) === "voter");
 
-/** The last word about a member is what counts. */
+/** The last change to a member decides its role. */
 function changed(roles: Roles, changes: readonly ConfChangeSingle[]): Roles {
   const after = new Map(roles);
   for (const { type, nodeId } of changes) {
@@ -96,8 +96,8 @@ const settled: fc.Arbitrary<ConfState> = fc
 
 const NO_VOTERS = "removed all voters";
 
-describe("against a model that knows only roles", () => {
-  test("a simple change does what its list says, or is refused", () => {
+describe("configuration changes, compared with a model of roles", () => {
+  test("a simple change gives the model's roles, or is refused", () => {
     fc.assert(
       fc.property(settled, changeList, (config, changes) => {
         const roles = changed(rolesOf(config), changes);
@@ -116,7 +116,7 @@ describe("against a model that knows only roles", () => {
     );
   });
 
-  test("a joint change does what its list says once it is left, or is refused", () => {
+  test("a joint change gives the model's roles after leaving, or is refused", () => {
     fc.assert(
       fc.property(settled, changeList, fc.boolean(), (config, changes, autoLeave) => {
         const roles = changed(rolesOf(config), changes);
@@ -128,7 +128,7 @@ describe("against a model that knows only roles", () => {
     );
   });
 
-  test("within a joint configuration the outgoing half stays, and its voters are not learners yet", () => {
+  test("a joint configuration keeps the outgoing voters, and defers their demotion to learners", () => {
     fc.assert(
       fc.property(settled, changeList, fc.boolean(), (config, changes, autoLeave) => {
         const roles = changed(rolesOf(config), changes);
@@ -147,7 +147,7 @@ describe("against a model that knows only roles", () => {
     );
   });
 
-  test("the members added are those that were absent before the change or at some time within it", () => {
+  test("a member counts as added if it was absent before the change or removed during it", () => {
     fc.assert(
       fc.property(settled, changeList, (config, changes) => {
         const outcome = outcomeOf(() => simple(config, changes));
@@ -163,9 +163,9 @@ describe("against a model that knows only roles", () => {
   });
 });
 
-describe("safety: two configurations in succession never decide apart", () => {
+describe("safety: successive configurations have no disjoint quorums", () => {
   // Thesis §4.1: overlap between any majority of the old and any majority of the new configuration.
-  test("any quorum before a simple change meets any quorum after it", () => {
+  test("any quorum before a simple change intersects any quorum after it", () => {
     fc.assert(
       fc.property(settled, changeList, (config, changes) => {
         const outcome = outcomeOf(() => simple(config, changes));
@@ -177,7 +177,7 @@ describe("safety: two configurations in succession never decide apart", () => {
   });
 
   // Thesis §4.3: agreement requires separate majorities of the old and the new configuration.
-  test("any quorum of a joint configuration meets any of those before and after it", () => {
+  test("any quorum of a joint configuration intersects any quorum before and after it", () => {
     fc.assert(
       fc.property(settled, changeList, (config, changes) => {
         const joint = outcomeOf(() => enterJoint(config, true, changes));
@@ -189,17 +189,17 @@ describe("safety: two configurations in succession never decide apart", () => {
     );
   });
 
-  test("two voters changed at once would not be safe: that is why it is refused", () => {
+  test("a simple change of several voters would allow disjoint quorums, and is refused", () => {
     const config = { ...EMPTY_CONF_STATE, voters: [1n, 2n, 3n] };
     expect(allMeet(config, { ...EMPTY_CONF_STATE, voters: [1n, 4n, 5n] })).toBe(false);
     expect(outcomeOf(() => simple(config, parseChanges("r2 r3 v4 v5")))).toContain("more than one voter");
   });
 });
 
-describe("a change is carried out as it asks for", () => {
+describe("applying a configuration change", () => {
   const config = { ...EMPTY_CONF_STATE, voters: [1n, 2n] };
 
-  test("directly, jointly, and back", () => {
+  test("makes a simple change, enters a joint configuration or leaves it, as requested", () => {
     expect(changeConfig(config, confChangeV2(parseChanges("v3"))).config.voters).toEqual([1n, 2n, 3n]);
     const implicit = changeConfig(config, confChangeV2(parseChanges("v3 r1"))).config;
     expect(implicit).toEqual({ ...config, voters: [2n, 3n], votersOutgoing: [1n, 2n], autoLeave: true });
@@ -208,19 +208,19 @@ describe("a change is carried out as it asks for", () => {
     expect(changeConfig(implicit, LEAVE_JOINT).config).toEqual({ ...config, voters: [2n, 3n] });
   });
 
-  test("a configuration given is never changed itself", () => {
+  test("does not mutate the input configuration", () => {
     const frozen = Object.freeze({ ...config, voters: Object.freeze([1n, 2n]) });
     expect(changeConfig(frozen, confChangeV2(parseChanges("r1 v3 l4"))).config).not.toEqual(config);
     expect(frozen.voters).toEqual([1n, 2n]);
   });
 
-  test("one that breaks the rules on its way is our own bug", () => {
+  test("throws InvariantError if the input configuration is invalid", () => {
     const broken = { ...config, learners: [2n] };
     expect(() => simple(broken, parseChanges("v3"))).toThrow(InvariantError);
   });
 });
 
-describe("restoring", () => {
+describe("restoring a stored configuration", () => {
   /** How the reference restores: the changes that lead from an empty group to the configuration. */
   function replayed(stored: ConfState): ConfState {
     const list = (type: ConfChangeType, ids: readonly bigint[]): ConfChangeSingle[] =>
@@ -248,7 +248,7 @@ describe("restoring", () => {
     autoLeave: fc.boolean(),
   });
 
-  test("gives what the reference's replay gives, and refuses what that cannot reproduce", () => {
+  test("matches etcd's replay of changes, and rejects states that a replay cannot reproduce", () => {
     fc.assert(
       fc.property(fc.oneof(anyState, settled), (stored) => {
         const replay = failing(() => replayed(stored));
@@ -264,7 +264,7 @@ describe("restoring", () => {
     return typeof outcome === "string" ? undefined : outcome.config;
   }
 
-  test("gives every configuration that a joint change leads to, with all its members as added", () => {
+  test("accepts every joint configuration, and reports all its members as added", () => {
     fc.assert(
       fc.property(settled, changeList, fc.boolean(), (config, changes, autoLeave) => {
         const joint = outcomeOf(() => enterJoint(config, autoLeave, changes));
@@ -287,15 +287,15 @@ describe("restoring", () => {
     ["a member listed twice", { voters: [1n, 1n] }, "a member is listed twice"],
     ["the id 0", { voters: [1n, 0n] }, "a member has the id 0"],
     ["learners only", { learners: [1n] }, NO_VOTERS],
-    ["an outgoing half only", { votersOutgoing: [1n] }, NO_VOTERS],
-    ["auto-leave of nothing", { voters: [1n], autoLeave: true }, "cannot be left"],
-    ["a learner to be that is no voter", { voters: [1n], learnersNext: [2n] }, "2 is to become a learner"],
+    ["outgoing voters only", { votersOutgoing: [1n] }, NO_VOTERS],
+    ["autoLeave outside a joint configuration", { voters: [1n], autoLeave: true }, "cannot be left"],
+    ["a non-voter in learnersNext", { voters: [1n], learnersNext: [2n] }, "2 is to become a learner"],
   ])("refuses %s", (_, stored, reason) => {
     expect(() => restore({ ...EMPTY_CONF_STATE, ...stored })).toThrow(RefusedError);
     expect(() => restore({ ...EMPTY_CONF_STATE, ...stored })).toThrow(reason);
   });
 
-  test("an empty configuration is that of a node which has joined nothing yet", () => {
+  test("accepts the empty configuration of a node that has not joined yet", () => {
     expect(restore(EMPTY_CONF_STATE)).toEqual({ config: EMPTY_CONF_STATE, added: new Set() });
   });
 });

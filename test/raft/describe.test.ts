@@ -6,29 +6,33 @@ import { APPEND_THREAD, APPLY_THREAD, EntryType, MessageType, message, proposal 
 import { bytes, Member } from "./support/members.ts";
 import { describeEntry, describeHardState, describeMessage, describeReady } from "./support/script-text.ts";
 
-describe("entries", () => {
+describe("describeEntry", () => {
   test.each([
     { data: bytes('plain "quoted" \\'), text: '0/0 EntryNormal "plain \\"quoted\\" \\\\"' },
     {
       data: Uint8Array.of(0, 7, 9, 10, 13, 0x7f, 0xff),
       text: '0/0 EntryNormal "\\x00\\a\\t\\n\\r\\x7f\\xff"',
     },
-  ])("$text", ({ data, text }) => expect(describeEntry(proposal(data))).toBe(text));
+  ])("escapes an entry's data as $text", ({ data, text }) =>
+    expect(describeEntry(proposal(data))).toBe(text),
+  );
 
   test.each([
     { change: confChangeV1("addNode", 3n), text: "0/0 EntryConfChange v3" },
     { change: confChangeV2([]), text: "0/0 EntryConfChangeV2" },
     { change: confChangeV2([{ type: "removeNode", nodeId: 1n }]), text: "0/0 EntryConfChangeV2 r1" },
-  ])("$text", ({ change, text }) => expect(describeEntry(confChangeProposal(change))).toBe(text));
+  ])("shows a configuration change as $text", ({ change, text }) =>
+    expect(describeEntry(confChangeProposal(change))).toBe(text),
+  );
 
-  test("a change that cannot be read says so", () => {
+  test("describes an undecodable configuration change without throwing", () => {
     expect(describeEntry(proposal(Uint8Array.of(0xff), EntryType.confChange))).toMatch(
       /^0\/0 EntryConfChange \S/,
     );
   });
 });
 
-test("ids are hexadecimal, threads have names, parts are indented", () => {
+test("describeMessage prints ids in hex, names the storage threads and indents nested parts", () => {
   expect(hex(0xbe21e09352c3c38n)).toBe("be21e09352c3c38");
   const response = message(MessageType.storageApplyResp, APPLY_THREAD, 10n, 0);
   const order = message(MessageType.storageApply, 10n, APPEND_THREAD, 0, {
@@ -50,6 +54,6 @@ test("ids are hexadecimal, threads have names, parts are indented", () => {
   expect(describeHardState({ term: 1, vote: 0n, commit: 2 })).toBe("Term:1 Commit:2");
 });
 
-test("a Ready with nothing in it", () => {
+test("describeReady prints a placeholder for an empty Ready", () => {
   expect(describeReady(new Member(1n).node.ready())).toBe("<empty Ready>");
 });

@@ -5,7 +5,7 @@ import { FIVE, Group, Member, THREE } from "./support/members.ts";
 const { app, heartbeat, preVote, preVoteResp, vote, voteResp, timeoutNow } = MessageType;
 
 describe("paper, 5.2: leader election", () => {
-  test("members start as followers and stay so while they hear of a leader", () => {
+  test("a member starts as a follower and stays one while it receives heartbeats", () => {
     const member = new Member(1n);
     expect(member.node.raft.role).toBe("follower");
     for (let round = 0; round < 5; round += 1) {
@@ -15,7 +15,7 @@ describe("paper, 5.2: leader election", () => {
     expect(member.node.raft).toMatchObject({ role: "follower", leader: 2n, term: 1 });
   });
 
-  test("a follower without a leader enters the next term, votes for itself and asks all others", () => {
+  test("on election timeout, a follower increments its term, votes for itself and requests votes", () => {
     const member = new Member(1n, { terms: [1, 3], hardState: { term: 3, vote: 2n, commit: 0 } });
     member.tick(9);
     expect(member.work()).toEqual([]);
@@ -27,7 +27,7 @@ describe("paper, 5.2: leader election", () => {
     expect(member.node.raft).toMatchObject({ role: "candidate", term: 4, vote: 1n });
   });
 
-  test("a candidate leads with the votes of a majority, of which its own is one", () => {
+  test("a candidate becomes leader with a majority of votes, including its own", () => {
     const member = new Member(1n, { voters: FIVE });
     member.node.campaign();
     member.work();
@@ -37,7 +37,7 @@ describe("paper, 5.2: leader election", () => {
     expect(member.node.raft).toMatchObject({ role: "leader", leader: 1n, term: 1 });
   });
 
-  test("its own vote counts only once it is durable (thesis 3.8)", () => {
+  test("a candidate's own vote counts only once it is durable (thesis 3.8)", () => {
     const member = new Member(1n);
     member.node.campaign();
     const ready = member.node.ready();
@@ -48,7 +48,7 @@ describe("paper, 5.2: leader election", () => {
     expect(member.node.raft.role).toBe("leader");
   });
 
-  test("a vote that comes twice counts once", () => {
+  test("a duplicate vote counts once", () => {
     const member = new Member(1n, { voters: FIVE });
     member.node.campaign();
     member.work();
@@ -57,7 +57,7 @@ describe("paper, 5.2: leader election", () => {
     expect(member.node.raft.role).toBe("candidate");
   });
 
-  test("a candidate that a majority refuses is a follower again, in its term", () => {
+  test("a candidate that a majority rejects becomes a follower in the same term", () => {
     const member = new Member(1n);
     member.node.campaign();
     member.work();
@@ -77,7 +77,7 @@ describe("paper, 5.2: leader election", () => {
   });
 
   test.each([app, heartbeat] as const)(
-    "a candidate that hears of the leader of its term follows (%i)",
+    "a candidate becomes a follower on a message of type %i from its term's leader",
     (type) => {
       const member = new Member(1n);
       member.node.campaign();
@@ -86,7 +86,7 @@ describe("paper, 5.2: leader election", () => {
     },
   );
 
-  test("one vote a term, for who comes first, and again for who asks again", () => {
+  test("a member votes for the first candidate of a term only, and repeats that vote if asked", () => {
     const member = new Member(1n);
     const answers = [2n, 3n, 2n].map((from) => {
       member.receive(vote, from, 1);
@@ -107,7 +107,7 @@ describe("paper, 5.2: leader election", () => {
     expect(member.work()).toMatchObject([{ type: voteResp, to: 3n, reject: true }]);
   });
 
-  test("a vote leaves only once it is durable", () => {
+  test("a vote is sent only once it is durable", () => {
     const member = new Member(1n);
     member.receive(vote, 2n, 1);
     const ready = member.node.ready();
@@ -116,7 +116,7 @@ describe("paper, 5.2: leader election", () => {
     expect(ready.messagesAfterSync).toMatchObject([{ type: voteResp, to: 2n }]);
   });
 
-  test("election timeouts lie between one and two of what is configured, drawn again each time", () => {
+  test("the election timeout is redrawn at random between one and two times the configured value", () => {
     const drawn: number[] = [];
     const timeouts = [0, 9, 4].map((chance) => {
       const random = (limit: number): number => {
@@ -133,7 +133,7 @@ describe("paper, 5.2: leader election", () => {
     expect(drawn.length).toBeGreaterThanOrEqual(6);
   });
 
-  test("a group elects one leader, and another when it is gone", () => {
+  test("a group elects one leader, and a new one when the first is isolated", () => {
     const group = new Group(THREE);
     group.get(2n).tick(10);
     group.settle();
@@ -145,22 +145,25 @@ describe("paper, 5.2: leader election", () => {
   });
 });
 
-describe("paper, 5.4.1: the vote goes to nobody whose log is less up to date", () => {
+describe("paper, 5.4.1: a member votes only for a candidate whose log is at least as up to date", () => {
   test.each([
-    { ours: [1], theirs: [1, 1], granted: true, because: "same, at the same term" },
-    { ours: [1], theirs: [2, 1], granted: true, because: "later term" },
-    { ours: [1, 1], theirs: [2, 1], granted: true, because: "later term, though shorter" },
-    { ours: [1], theirs: [1, 2], granted: true, because: "longer" },
-    { ours: [1, 1], theirs: [1, 1], granted: false, because: "shorter" },
-    { ours: [1, 2], theirs: [1, 2], granted: false, because: "earlier term" },
-    { ours: [2], theirs: [1, 3], granted: false, because: "earlier term, though longer" },
-  ])("granted: $granted, $because", ({ ours, theirs: [logTerm = 0, index = 0], granted }) => {
-    const member = new Member(1n, { terms: ours, hardState: { term: 3, vote: NONE, commit: 0 } });
-    member.receive(vote, 2n, 4, { logTerm, index });
-    expect(member.work()).toMatchObject([{ type: voteResp, to: 2n, term: 4, reject: !granted }]);
-  });
+    { ours: [1], theirs: [1, 1], granted: true, because: "is identical" },
+    { ours: [1], theirs: [2, 1], granted: true, because: "ends in a later term" },
+    { ours: [1, 1], theirs: [2, 1], granted: true, because: "is shorter but ends in a later term" },
+    { ours: [1], theirs: [1, 2], granted: true, because: "is longer" },
+    { ours: [1, 1], theirs: [1, 1], granted: false, because: "is shorter" },
+    { ours: [1, 2], theirs: [1, 2], granted: false, because: "ends in an earlier term" },
+    { ours: [2], theirs: [1, 3], granted: false, because: "is longer but ends in an earlier term" },
+  ])(
+    "granted is $granted if the candidate's log $because",
+    ({ ours, theirs: [logTerm = 0, index = 0], granted }) => {
+      const member = new Member(1n, { terms: ours, hardState: { term: 3, vote: NONE, commit: 0 } });
+      member.receive(vote, 2n, 4, { logTerm, index });
+      expect(member.work()).toMatchObject([{ type: voteResp, to: 2n, term: 4, reject: !granted }]);
+    },
+  );
 
-  test("a learner votes: it may not have heard of its promotion yet", () => {
+  test("a learner votes, because it may not know of its promotion yet", () => {
     const member = new Member(3n, { voters: [1n, 2n], learners: [3n] });
     member.receive(vote, 1n, 1);
     expect(member.work()).toMatchObject([{ type: voteResp, to: 1n, reject: false }]);
@@ -168,7 +171,7 @@ describe("paper, 5.4.1: the vote goes to nobody whose log is less up to date", (
 });
 
 describe("thesis, 9.6: pre-vote", () => {
-  test("asking moves neither term nor vote, here and there", () => {
+  test("a pre-vote changes neither term nor vote on either member", () => {
     const asker = new Member(1n, {}, { preVote: true });
     asker.node.campaign();
     expect(asker.work()).toMatchObject([
@@ -182,7 +185,7 @@ describe("thesis, 9.6: pre-vote", () => {
     expect(asked.node.raft).toMatchObject({ role: "follower", term: 0, vote: NONE });
   });
 
-  test("with the consent of a majority, the election is held", () => {
+  test("a pre-candidate starts the election once a majority grants its pre-vote", () => {
     const member = new Member(1n, {}, { preVote: true });
     member.node.campaign();
     member.work();
@@ -194,13 +197,13 @@ describe("thesis, 9.6: pre-vote", () => {
     expect(member.node.raft).toMatchObject({ role: "candidate", term: 1 });
   });
 
-  test("consent goes to nobody whose log is less up to date", () => {
+  test("a pre-vote is rejected if the candidate's log is less up to date", () => {
     const member = new Member(2n, { terms: [1, 1], hardState: { term: 1, vote: NONE, commit: 0 } });
     member.receive(preVote, 1n, 2, { logTerm: 1, index: 1 });
     expect(member.work()).toMatchObject([{ type: preVoteResp, term: 1, reject: true }]);
   });
 
-  test("a member that was cut off disturbs nobody when it is back", () => {
+  test("a partitioned member does not depose the leader when it rejoins", () => {
     const group = new Group(THREE, {}, { preVote: true, checkQuorum: true });
     group.elect(1n);
     group.isolate(3n);
@@ -213,21 +216,21 @@ describe("thesis, 9.6: pre-vote", () => {
     expect(group.get(1n).node.raft).toMatchObject({ role: "leader", term: 1 });
   });
 
-  test("a refusal of a later term is followed", () => {
+  test("a pre-candidate that is rejected with a later term becomes a follower in that term", () => {
     const member = new Member(1n, {}, { preVote: true });
     member.node.campaign();
     member.receive(preVoteResp, 2n, 5, { reject: true });
     expect(member.node.raft).toMatchObject({ role: "follower", term: 5 });
   });
 
-  test("a pre-vote of an earlier term is refused in ours, so that the asker catches up", () => {
+  test("a pre-vote for an earlier term is rejected with the current term, so its sender catches up", () => {
     const member = new Member(2n, { hardState: { term: 5, vote: NONE, commit: 0 } });
     member.receive(preVote, 1n, 3);
     expect(member.work()).toMatchObject([{ type: preVoteResp, to: 1n, term: 5, reject: true }]);
   });
 });
 
-describe("thesis, 4.2.3 and 6.2: who hears of a leader ignores other candidates", () => {
+describe("thesis, 4.2.3 and 6.2: a follower with an active leader", () => {
   const makeFollower = (): Member => {
     const member = new Member(2n, {}, { checkQuorum: true });
     member.receive(heartbeat, 1n, 1);
@@ -235,7 +238,7 @@ describe("thesis, 4.2.3 and 6.2: who hears of a leader ignores other candidates"
     return member;
   };
 
-  test("until an election timeout has passed", () => {
+  test("ignores vote requests until an election timeout has passed", () => {
     const member = makeFollower();
     member.tick(9);
     member.receive(vote, 3n, 2);
@@ -247,24 +250,24 @@ describe("thesis, 4.2.3 and 6.2: who hears of a leader ignores other candidates"
     expect(member.work()).toMatchObject([{ type: voteResp, to: 3n, reject: false }]);
   });
 
-  test("but not the one that the leader wants (thesis 3.10)", () => {
+  test("votes for the target of a leadership transfer (thesis 3.10)", () => {
     const member = makeFollower();
     const context = new TextEncoder().encode("CampaignTransfer");
     member.receive(vote, 3n, 2, { context });
     expect(member.work()).toMatchObject([{ type: voteResp, to: 3n, reject: false }]);
   });
 
-  test("a message that only looks like a transfer is one of any candidate", () => {
+  test("ignores a vote request whose context only resembles a transfer's", () => {
     const member = makeFollower();
     member.receive(vote, 3n, 2, { context: new TextEncoder().encode("CampaignTransfex") });
     expect(member.work()).toEqual([]);
   });
 });
 
-describe("who does not campaign", () => {
+describe("a member does not campaign", () => {
   test.each([
-    { name: "a learner", stored: { voters: [1n, 3n], learners: [2n] } },
-    { name: "a member that was removed", stored: { voters: [1n, 3n] } },
+    { name: "if it is a learner", stored: { voters: [1n, 3n], learners: [2n] } },
+    { name: "if it was removed", stored: { voters: [1n, 3n] } },
   ])("$name", ({ stored }) => {
     const member = new Member(2n, stored);
     member.tick(50);
@@ -274,7 +277,7 @@ describe("who does not campaign", () => {
     expect(member.node.raft).toMatchObject({ role: "follower", term: 0 });
   });
 
-  test("a member that has a snapshot to store first", () => {
+  test("until it has stored a pending snapshot", () => {
     const member = new Member(2n);
     const confState = member.node.status().config;
     const snapshot = { index: 5, term: 1, confState, data: new Uint8Array(0) };

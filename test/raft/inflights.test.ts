@@ -3,8 +3,8 @@ import { describe, expect, test } from "vitest";
 import { InvariantError } from "#lib/errors.ts";
 import { Inflights } from "#raft/inflights.ts";
 
-describe("a window of messages", () => {
-  test("is full with as many as it may hold, and one acknowledgement frees all that came before it", () => {
+describe("the inflight window", () => {
+  test("is full at its message limit, and an acknowledgement frees all messages up to its index", () => {
     const window = new Inflights(3, 0);
     window.add(5, 10);
     window.add(7, 20);
@@ -24,7 +24,7 @@ describe("a window of messages", () => {
     expect(window.count).toBe(1);
   });
 
-  test("one message may pass the bound of bytes, and is then the last", () => {
+  test("is full once a message exceeds the byte limit", () => {
     const window = new Inflights(10, 100);
     window.add(1, 99);
     expect(window.isFull()).toBe(false);
@@ -36,7 +36,7 @@ describe("a window of messages", () => {
     expect(window.isFull()).toBe(false);
   });
 
-  test("grows also when its oldest message is not at the beginning of the ring", () => {
+  test("grows correctly when its ring buffer has wrapped around", () => {
     const window = new Inflights(8, 0);
     for (const index of [1, 2]) window.add(index, index);
     window.freeUpTo(1);
@@ -45,14 +45,14 @@ describe("a window of messages", () => {
     expect([window.count, window.bytes]).toEqual([3, 12]);
   });
 
-  test("reset forgets all that was under way", () => {
+  test("is empty after a reset", () => {
     const window = new Inflights(1, 5);
     window.add(1, 10);
     window.reset();
     expect([window.isFull(), window.count, window.bytes]).toEqual([false, 0, 0]);
   });
 
-  test("a message more than it may hold is our own bug, and so is a window of none", () => {
+  test("throws InvariantError on overflow and on invalid limits", () => {
     const window = new Inflights(1, 0);
     window.add(1, 1);
     expect(() => window.add(2, 1)).toThrow(InvariantError);
@@ -61,7 +61,7 @@ describe("a window of messages", () => {
   });
 });
 
-test("however it grows and turns, it holds what a plain list holds", () => {
+test("the inflight window matches a plain list under random adds and frees", () => {
   const command = fc.oneof(
     {
       weight: 3,

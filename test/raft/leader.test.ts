@@ -29,8 +29,8 @@ function change(
 
 const configOf = (group: Group, id: bigint): object => group.get(id).node.status().config;
 
-describe("thesis, 4.1: changes of the membership, one member at a time", () => {
-  test("a member added gets the log, and counts from when the change is applied", () => {
+describe("thesis, 4.1: single-member configuration changes", () => {
+  test("an added member receives the log, and counts towards the quorum once the change is applied", () => {
     const group = makeGroup(FOUR, THREE);
     group.propose(1n, "a");
     group.get(1n).node.proposeConfChange(confChangeV1("addNode", 4n));
@@ -46,7 +46,7 @@ describe("thesis, 4.1: changes of the membership, one member at a time", () => {
     expect(group.appliedBy(1n)).toEqual(["a", "b"]);
   });
 
-  test("a change waits for the one before it: it becomes an entry without meaning", () => {
+  test("a change proposed while another is pending becomes an empty entry", () => {
     const leader = new Member(1n).elect(2n);
     leader.receive(appResp, 2n, 1, { index: 1 });
     leader.work();
@@ -65,7 +65,7 @@ describe("thesis, 4.1: changes of the membership, one member at a time", () => {
     );
   });
 
-  test("a new leader also waits: there may be a change among the entries it took over", () => {
+  test("a new leader refuses changes at first, because its inherited entries may contain one", () => {
     const leader = new Member(1n).elect(2n);
     leader.node.proposeConfChange(confChangeV1("addNode", 4n));
     leader.receive(appResp, 2n, 1, { index: 1 });
@@ -77,7 +77,7 @@ describe("thesis, 4.1: changes of the membership, one member at a time", () => {
     expect(leader.changes).toHaveLength(1);
   });
 
-  test("entries beside a refused change keep their places", () => {
+  test("entries proposed together with a refused change keep their indexes", () => {
     const leader = new Member(1n).elect(2n);
     const refused = proposal(NO_BYTES, EntryType.confChangeV2);
     leader.receive(prop, 2n, 0, { entries: [proposal(bytes("a")), refused, proposal(bytes("b"))] });
@@ -89,14 +89,14 @@ describe("thesis, 4.1: changes of the membership, one member at a time", () => {
     ]);
   });
 
-  test("a change that cannot be read is dropped: members would stop at it", () => {
+  test("an undecodable change is dropped, because applying it would stop the members", () => {
     const leader = new Member(1n).elect(2n);
     const broken = proposal(Uint8Array.of(0xff), EntryType.confChange);
     expect(leader.receive(prop, 2n, 0, { entries: [broken] })).toBe("dropped");
     expect(leader.log()).toEqual(["1/1"]);
   });
 
-  test("a member that knows of a change it has not applied does not campaign by the old configuration", () => {
+  test("a member with a committed but unapplied change does not campaign", () => {
     const group = makeGroup(FOUR, THREE);
     const follower = group.get(2n).node;
     const entry = { ...proposal(NO_BYTES, EntryType.confChangeV2), term: 1, index: 2 };
@@ -107,7 +107,7 @@ describe("thesis, 4.1: changes of the membership, one member at a time", () => {
 });
 
 describe("thesis, 4.2.1: learners", () => {
-  test("get the log without counting, until they are promoted", () => {
+  test("receive the log, but campaign only after their promotion", () => {
     const group = makeGroup(FOUR, THREE);
     change(group, 1n, "auto", addLearner(4n));
     expect(configOf(group, 4n)).toMatchObject({ voters: THREE, learners: [4n] });
@@ -124,7 +124,7 @@ describe("thesis, 4.2.1: learners", () => {
 });
 
 describe("thesis, 4.2.2: a leader that is removed", () => {
-  test("leads until the others have the change, and takes no proposals", () => {
+  test("stays leader but drops proposals, and the others can elect a successor", () => {
     const group = makeGroup(THREE, THREE);
     change(group, 1n, "auto", remove(1n));
     expect(group.get(1n).node.raft.role).toBe("leader");
@@ -135,13 +135,13 @@ describe("thesis, 4.2.2: a leader that is removed", () => {
     expect(group.appliedBy(3n)).toEqual(["b"]);
   });
 
-  test("steps down at once where that is configured", () => {
+  test("steps down at once with stepDownOnRemoval", () => {
     const group = makeGroup(THREE, THREE, { stepDownOnRemoval: true });
     change(group, 1n, "auto", remove(1n));
     expect(group.get(1n).node.raft).toMatchObject({ role: "follower", leader: 0n });
   });
 
-  test("a smaller majority may have committed more", () => {
+  test("removing a follower commits the entries that the smaller quorum already has", () => {
     const leader = new Member(1n, { voters: [1n, 2n] }).elect(2n);
     leader.receive(appResp, 2n, 1, { index: 1 });
     leader.work();
@@ -171,7 +171,7 @@ describe("thesis, 4.3: joint configurations", () => {
     expect(group.get(4n).node.raft.role).toBe("leader");
   });
 
-  test("no other change enters a joint configuration, but leaving it", () => {
+  test("a joint configuration accepts no change except leaving it", () => {
     const group = makeGroup(FIVE, THREE);
     change(group, 1n, "jointExplicit", ...replace);
     change(group, 1n, "auto", add(2n));
@@ -180,25 +180,28 @@ describe("thesis, 4.3: joint configurations", () => {
     expect(configOf(group, 4n)).toMatchObject({ voters: [1n, 4n, 5n], votersOutgoing: [] });
   });
 
-  test("leaving where nothing is joint is refused", () => {
+  test("leaving is refused if the configuration is not joint", () => {
     const group = makeGroup(THREE, THREE);
     change(group, 1n, "auto");
     expect(group.get(1n).changes).toEqual([]);
   });
 
-  test.each(["auto", "jointImplicit"] as const)("%s: the leader leaves by itself", (transition) => {
-    const group = makeGroup(FIVE, THREE);
-    change(group, 1n, transition, ...replace);
-    for (const id of [1n, 4n, 5n]) {
-      expect(configOf(group, id)).toMatchObject({
-        voters: [1n, 4n, 5n],
-        votersOutgoing: [],
-        autoLeave: false,
-      });
-    }
-  });
+  test.each(["auto", "jointImplicit"] as const)(
+    "with transition %s, the leader leaves the joint configuration automatically",
+    (transition) => {
+      const group = makeGroup(FIVE, THREE);
+      change(group, 1n, transition, ...replace);
+      for (const id of [1n, 4n, 5n]) {
+        expect(configOf(group, id)).toMatchObject({
+          voters: [1n, 4n, 5n],
+          votersOutgoing: [],
+          autoLeave: false,
+        });
+      }
+    },
+  );
 
-  test("or its successor does, where it is gone before", () => {
+  test("a new leader leaves the joint configuration if its predecessor failed to", () => {
     const group = makeGroup(FIVE, THREE);
     group.loses = (m) =>
       m.entries.some((entry) => entry.type === EntryType.confChangeV2 && entry.data.length === 0);
@@ -212,7 +215,7 @@ describe("thesis, 4.3: joint configurations", () => {
 });
 
 describe("thesis, 3.10: leadership transfer", () => {
-  test("the target gets what it lacks, then campaigns without waiting; proposals wait meanwhile", () => {
+  test("the target catches up and then campaigns at once; proposals are dropped meanwhile", () => {
     const leader = new Member(1n).elect(2n);
     leader.node.transferLeader(2n);
     expect(leader.node.propose([bytes("a")])).toBe("dropped");
@@ -224,7 +227,7 @@ describe("thesis, 3.10: leadership transfer", () => {
     expect(target.work()).toMatchObject([{ type: vote }, { type: vote }]);
   });
 
-  test("one that takes an election timeout has failed", () => {
+  test("a transfer is aborted after an election timeout", () => {
     const leader = new Member(1n).elect(2n);
     leader.node.transferLeader(2n);
     leader.tick(9);
@@ -234,7 +237,7 @@ describe("thesis, 3.10: leadership transfer", () => {
     expect(leader.node.propose([bytes("a")])).toBe("accepted");
   });
 
-  test("a follower passes the wish on", () => {
+  test("a follower forwards a transfer request to the leader", () => {
     const group = makeGroup(THREE, THREE);
     group.get(3n).node.transferLeader(2n);
     group.settle();
@@ -242,10 +245,10 @@ describe("thesis, 3.10: leadership transfer", () => {
   });
 
   test.each([
-    { target: 1n, because: "it leads already" },
+    { target: 1n, because: "it is already the leader" },
     { target: 4n, because: "it is a learner" },
-    { target: 9n, because: "it is no member" },
-  ])("none to $target: $because", ({ target }) => {
+    { target: 9n, because: "it is not a member" },
+  ])("a transfer to $target is ignored because $because", ({ target }) => {
     const leader = new Member(1n, { voters: THREE, learners: [4n] }).elect(2n);
     leader.node.transferLeader(target);
     expect(leader.node.status().transferee).toBe(0n);
@@ -264,8 +267,8 @@ describe("thesis, 3.10: leadership transfer", () => {
   });
 });
 
-describe("what a leader takes", () => {
-  test("no more uncommitted data than allowed; but one proposal of any size, and empty ones always", () => {
+describe("proposals", () => {
+  test("are dropped above the uncommitted size limit, except the first one and empty ones", () => {
     const leader = new Member(1n, {}, { uncommittedBytesMax: 100 }).elect(2n);
     expect(leader.node.propose([new Uint8Array(200)])).toBe("accepted");
     expect(leader.node.propose([new Uint8Array(1)])).toBe("dropped");
@@ -275,12 +278,12 @@ describe("what a leader takes", () => {
     expect(leader.node.propose([new Uint8Array(100)])).toBe("accepted");
   });
 
-  test("an empty proposal is a fault of ours", () => {
+  test("without entries fail an assertion", () => {
     const leader = new Member(1n).elect(2n);
     expect(() => leader.node.propose([])).toThrow("1 was given a proposal without entries");
   });
 
-  test("what followers forward, unless forwarding is disabled", () => {
+  test("are forwarded by a follower, unless forwarding is disabled", () => {
     const group = makeGroup(THREE, THREE);
     expect(group.get(2n).node.propose([bytes("a")])).toBe("accepted");
     group.settle();
@@ -289,7 +292,7 @@ describe("what a leader takes", () => {
     expect(other.get(2n).node.propose([bytes("a")])).toBe("dropped");
   });
 
-  test("nothing without a leader", () => {
+  test("are dropped while there is no leader", () => {
     const member = new Member(1n);
     expect(member.node.propose([bytes("a")])).toBe("dropped");
     member.node.campaign();

@@ -18,17 +18,17 @@ function logOf(terms: readonly number[], stored = terms.length, compacted = 0): 
   return log;
 }
 
-describe("reading", () => {
+describe("reading the log", () => {
   const log = logOf([1, 1, 2, 2, 3], 3, 1);
 
-  test("terms, stored or not, and of the last entry compacted", () => {
+  test("term() covers stable entries, unstable entries and the last compacted entry", () => {
     expect([1, 2, 3, 4, 5].map((index) => log.term(index))).toEqual([1, 1, 2, 2, 3]);
     expect(log.term(0)).toBe(COMPACTED);
     expect(log.term(6)).toBe(UNAVAILABLE);
     expect([log.firstIndex(), log.lastIndex(), log.lastTerm()]).toEqual([2, 5, 3]);
   });
 
-  test("entries across the end of what is stored, as far as they fit", () => {
+  test("slice() spans stable and unstable entries, up to the size limit", () => {
     const size = entrySize({ type: 0, term: 1, index: 1, data: NO_BYTES });
     const indexes = (lo: number, hi: number, bytes: number): number[] | string => {
       const slice = log.slice(lo, hi, bytes);
@@ -45,7 +45,7 @@ describe("reading", () => {
     expect(() => log.slice(2, 7, Infinity)).toThrow("slice [2, 7) is outside the log [2, 5]");
   });
 
-  test("whatever is stored and compacted, a slice is what was appended", () => {
+  test("slice() returns the appended entries, however many are stable or compacted", () => {
     const terms = fc.array(fc.integer({ min: 0, max: 2 }), { minLength: 1, maxLength: 12 });
     fc.assert(
       fc.property(terms, fc.nat(12), fc.nat(12), fc.nat(12), fc.nat(12), fc.nat(100), (steps, ...numbers) => {
@@ -69,18 +69,21 @@ describe("reading", () => {
   });
 });
 
-describe("the search for where logs part (paper, 5.3)", () => {
+describe("the search for log conflicts (paper, 5.3)", () => {
   test.each([
     { terms: [1, 3, 3, 3, 5, 5], index: 6, term: 5, found: { index: 6, term: 5 } },
     { terms: [1, 3, 3, 3, 5, 5], index: 6, term: 4, found: { index: 4, term: 3 } },
     { terms: [1, 3, 3, 3, 5, 5], index: 6, term: 2, found: { index: 1, term: 1 } },
     { terms: [3, 3], index: 2, term: 2, found: { index: 0, term: 0 } },
     { terms: [1], index: 5, term: 1, found: { index: 5, term: 0 } },
-  ])("$terms, from $index with term at most $term: $found", ({ terms, index, term, found }) => {
-    expect(logOf(terms).findConflictByTerm(index, term)).toEqual(found);
-  });
+  ])(
+    "in terms $terms, from index $index with term at most $term, finds $found",
+    ({ terms, index, term, found }) => {
+      expect(logOf(terms).findConflictByTerm(index, term)).toEqual(found);
+    },
+  );
 
-  test("ends at what is compacted: there it may match", () => {
+  test("stops at the compacted prefix, which may match", () => {
     expect(logOf([5, 5, 5], 3, 2).findConflictByTerm(3, 4)).toEqual({ index: 1, term: 0 });
   });
 
@@ -89,13 +92,13 @@ describe("the search for where logs part (paper, 5.3)", () => {
     { entries: [1, 1, 3], conflict: 3 },
     { entries: [2], conflict: 1 },
     { entries: [1, 1, 2, 2], conflict: 4 },
-  ])("of entries $entries, the first that $conflict", ({ entries, conflict }) => {
+  ])("findConflict returns $conflict for entries with terms $entries", ({ entries, conflict }) => {
     expect(logOf([1, 1, 2]).findConflict(entriesOf(...entries))).toBe(conflict);
   });
 });
 
 describe("applied <= applying <= committed <= last", () => {
-  test("the commit index never goes back, nor past the end", () => {
+  test("the commit index never decreases or passes the last index", () => {
     const log = logOf([1, 1]);
     log.commitTo(2);
     log.commitTo(1);
@@ -106,7 +109,7 @@ describe("applied <= applying <= committed <= last", () => {
     );
   });
 
-  test("what is applied was committed, and is applied once", () => {
+  test("the applied index never decreases or passes the commit index", () => {
     const log = logOf([1, 1]);
     expect(() => log.appliedTo(1, 0)).toThrow("applied(1) is out of range [prevApplied(0), committed(0)]");
     log.commitTo(2);
@@ -115,14 +118,14 @@ describe("applied <= applying <= committed <= last", () => {
     expect(() => log.acceptApplying(3, 0, true)).toThrow("applying(3) is out of range");
   });
 
-  test("entries not stored are applied only where that is allowed", () => {
+  test("unstable entries are returned for applying only if the caller allows it", () => {
     const log = logOf([1, 1, 1], 1);
     log.commitTo(3);
     expect(log.nextCommitted(false).map(({ index }) => index)).toEqual([1]);
     expect(log.nextCommitted(true).map(({ index }) => index)).toEqual([1, 2, 3]);
   });
 
-  test("entries handed out to be applied stay within their bound", () => {
+  test("entries being applied stay within the size limit", () => {
     const storage = new MemoryStorage();
     storage.append(entriesOf(1, 1, 1));
     const [entry] = entriesOf(1);

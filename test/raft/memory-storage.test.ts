@@ -23,7 +23,7 @@ const snapshotAt = (index: number): Parameters<MemoryStorage["applySnapshot"]>[0
   data: NO_BYTES,
 });
 
-test("a new one is empty", () => {
+test("a new MemoryStorage is empty", () => {
   const empty = new MemoryStorage();
   expect([empty.firstIndex(), empty.lastIndex(), empty.term(0), empty.term(1)]).toEqual([
     1,
@@ -38,12 +38,12 @@ test("a new one is empty", () => {
 });
 
 describe("appending", () => {
-  test("replaces from the first index on", () => {
+  test("replaces stored entries from the first appended index on", () => {
     storage.append(entriesOf(1, 1, 4).slice(2));
     expect(log()).toEqual(["1/1", "1/2", "4/3"]);
   });
 
-  test("skips what is compacted, leaves no gap, and changes nothing it gave out", () => {
+  test("skips compacted entries, rejects a gap, and does not mutate slices returned earlier", () => {
     const given = storage.entries(3, 6, Infinity);
     storage.compact(2);
     storage.append(entriesOf(1, 1, 5));
@@ -56,7 +56,7 @@ describe("appending", () => {
 });
 
 describe("compaction", () => {
-  test("forgets entries, and keeps the term of the last of them", () => {
+  test("discards entries but keeps the term of the last one discarded", () => {
     storage.compact(3);
     expect(log()).toEqual(["2/4", "3/5"]);
     expect([storage.term(3), storage.term(2)]).toEqual([2, COMPACTED]);
@@ -64,13 +64,13 @@ describe("compaction", () => {
     expect(storage.entries(5, 7, Infinity)).toBe(UNAVAILABLE);
   });
 
-  test("is refused where nothing is left to forget, and a fault past the end", () => {
+  test("is refused at a compacted index, and fails an assertion past the last index", () => {
     storage.compact(3);
     expect(() => storage.compact(3)).toThrow(RefusedError);
     expect(() => storage.compact(6)).toThrow("compact to 6 is past the last index 5");
   });
 
-  test("of everything leaves an empty log that goes on", () => {
+  test("of the whole log keeps the last index and its term", () => {
     storage.compact(5);
     expect([storage.firstIndex(), storage.lastIndex()]).toEqual([6, 5]);
     expect(storage.term(5)).toBe(3);
@@ -78,7 +78,7 @@ describe("compaction", () => {
 });
 
 describe("snapshots", () => {
-  test("are made of what is in the log, each newer than the one before", () => {
+  test("can be created only at an index in the log that is after the previous snapshot", () => {
     const confState = { ...EMPTY_CONF_STATE, voters: [7n] };
     expect(storage.createSnapshot(4, confState, NO_BYTES)).toMatchObject({ index: 4, term: 2, confState });
     expect(storage.createSnapshot(5, undefined, NO_BYTES)).toMatchObject({ index: 5, term: 3, confState });
@@ -88,7 +88,7 @@ describe("snapshots", () => {
     expect(log()).toHaveLength(5);
   });
 
-  test("that are received replace everything, unless they are old", () => {
+  test("replace the whole log when applied, and are refused if out of date", () => {
     storage.applySnapshot(snapshotAt(9));
     expect([storage.firstIndex(), storage.lastIndex(), storage.term(9)]).toEqual([10, 9, 2]);
     expect(storage.initialState().confState.voters).toEqual([1n]);

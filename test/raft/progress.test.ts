@@ -11,8 +11,8 @@ function member(match: number, next: number, window = 256): Progress {
   return progress;
 }
 
-describe("probing", () => {
-  test("one append with entries pauses it until something is heard", () => {
+describe("a follower's progress in StateProbe", () => {
+  test("pauses after one append with entries, until it is acknowledged", () => {
     const progress = member(0, 4);
     progress.sentEntries(0, 0);
     expect(progress.isPaused()).toBe(false);
@@ -22,7 +22,7 @@ describe("probing", () => {
     expect(progress.describe()).toBe("StateProbe match=3 next=4");
   });
 
-  test("a refusal moves next back to the hint, never behind what matches", () => {
+  test("a rejection moves next back to the hint, but never to match or below", () => {
     const progress = member(2, 10);
     progress.sentEntries(1, 1);
     expect(progress.reject(9, 5)).toBe(true);
@@ -31,19 +31,19 @@ describe("probing", () => {
     expect(progress.next).toBe(3);
   });
 
-  test("a hint beyond what was refused cannot move next forward", () => {
+  test("a hint beyond the rejected index does not move next forward", () => {
     const progress = member(0, 6);
     expect(progress.reject(5, 50)).toBe(true);
     expect(progress.next).toBe(5);
   });
 
-  test("a refusal of another probe than the last is stale", () => {
+  test("a rejection of any probe but the last is ignored as stale", () => {
     const progress = member(2, 10);
     expect(progress.reject(8, 3)).toBe(false);
     expect(progress.next).toBe(10);
   });
 
-  test("after a snapshot it goes on behind that, or behind what matches if this is further", () => {
+  test("resumes after the pending snapshot, or after match if that is higher", () => {
     const progress = member(1, 2);
     progress.becomeSnapshot(11);
     progress.becomeProbe();
@@ -55,8 +55,8 @@ describe("probing", () => {
   });
 });
 
-describe("replicating", () => {
-  test("appends follow one another until the window is full; acknowledgements make room", () => {
+describe("a follower's progress in StateReplicate", () => {
+  test("pipelines appends until the window is full, and resumes on an acknowledgement", () => {
     const progress = member(3, 9, 2);
     progress.becomeReplicate();
     expect(progress.next).toBe(4);
@@ -69,7 +69,7 @@ describe("replicating", () => {
     expect(progress.describe()).toBe("StateReplicate match=6 next=8 inflight=1");
   });
 
-  test("an empty append with a full window is a probe: it pauses again", () => {
+  test("pauses again after an empty append while the window is full", () => {
     const progress = member(0, 1, 1);
     progress.becomeReplicate();
     progress.sentEntries(1, 1);
@@ -78,7 +78,7 @@ describe("replicating", () => {
     expect(progress.isPaused()).toBe(true);
   });
 
-  test("a refusal moves next back to what matches; one of an index acknowledged since is stale", () => {
+  test("a rejection resets next to match + 1, unless its index was already acknowledged", () => {
     const progress = member(5, 6);
     progress.becomeReplicate();
     progress.sentEntries(4, 4);
@@ -88,7 +88,7 @@ describe("replicating", () => {
     expect(progress.next).toBe(6);
   });
 
-  test("an acknowledgement that was known already changes nothing", () => {
+  test("a stale acknowledgement changes nothing", () => {
     const progress = member(5, 9);
     expect(progress.acknowledge(5)).toBe(false);
     expect(progress.acknowledge(4)).toBe(false);
@@ -97,8 +97,8 @@ describe("replicating", () => {
   });
 });
 
-describe("waiting for a snapshot", () => {
-  test("nothing is sent, and the window is forgotten", () => {
+describe("a follower's progress in StateSnapshot", () => {
+  test("is paused, has an empty inflight window and allows no appends", () => {
     const progress = member(0, 1, 1);
     progress.becomeReplicate();
     progress.sentEntries(1, 1);
@@ -108,8 +108,8 @@ describe("waiting for a snapshot", () => {
   });
 });
 
-describe("the commit index under way", () => {
-  test("is worth sending only if it could move the member's own", () => {
+describe("the commit index sent to a follower", () => {
+  test("is sent again only if it could advance the follower's commit index", () => {
     const progress = member(3, 6);
     expect(progress.canBumpCommit(0)).toBe(false);
     expect(progress.canBumpCommit(4)).toBe(true);
@@ -122,7 +122,7 @@ describe("the commit index under way", () => {
     expect(progress.canBumpCommit(5)).toBe(false);
   });
 
-  test("counts as lost with the appends that carried it", () => {
+  test("is rolled back when the appends that carried it are rejected or lost", () => {
     const refused = member(2, 9);
     refused.sentCommitIndex(8);
     refused.reject(8, 4);
@@ -145,7 +145,7 @@ describe("the commit index under way", () => {
   });
 });
 
-test("a new term forgets all but who the member is", () => {
+test("a new term resets a follower's progress, except for its learner flag", () => {
   const progress = member(5, 9);
   progress.isLearner = true;
   progress.becomeSnapshot(20);

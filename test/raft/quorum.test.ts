@@ -41,8 +41,8 @@ function outcomesByCount(
   return "lost";
 }
 
-describe("against a brute-force count", () => {
-  test("what a majority has committed", () => {
+describe("quorum results match a brute-force count", () => {
+  test("for the commit index of a majority", () => {
     fc.assert(
       fc.property(voters, indexes, (of, acked) => {
         const committed = majorityCommitted(of, (voter) => acked[voter]);
@@ -52,7 +52,7 @@ describe("against a brute-force count", () => {
     );
   });
 
-  test("what both halves of a joint configuration have committed", () => {
+  test("for the commit index of a joint configuration", () => {
     fc.assert(
       fc.property(voters, voters, indexes, (incoming, outgoing, acked) => {
         fc.pre(incoming.length > 0);
@@ -64,7 +64,7 @@ describe("against a brute-force count", () => {
     );
   });
 
-  test("how an election stands, with one majority and with two", () => {
+  test("for the vote result of a majority and of a joint configuration", () => {
     fc.assert(
       fc.property(voters, voters, votes, (incoming, outgoing, cast) => {
         const vote = (voter: number): boolean | undefined => cast[voter];
@@ -76,8 +76,8 @@ describe("against a brute-force count", () => {
   });
 });
 
-describe("two halves", () => {
-  test("neither half comes first, and a half joint with itself or with none is that half", () => {
+describe("quorum properties", () => {
+  test("joint quorums are symmetric, and a majority joined with itself or nothing is unchanged", () => {
     fc.assert(
       fc.property(voters, voters, indexes, votes, (a, b, acked, cast) => {
         const index = (voter: number): number | undefined => acked[voter];
@@ -93,7 +93,7 @@ describe("two halves", () => {
   });
 
   // §5.4.1: what is committed is on a majority, and every majority that elects a leader meets it.
-  test("an index that is committed stays so while acknowledgements only grow", () => {
+  test("the commit index never decreases while acknowledged indexes only grow", () => {
     fc.assert(
       fc.property(voters, indexes, voters, (of, acked, heard) => {
         const more = acked.map((index, voter) => (heard.includes(voter) ? (index ?? 0) + 1 : index));

@@ -24,7 +24,7 @@ function run(args: readonly string[], env: NodeJS.ProcessEnv = {}): { lines: str
   return { lines: `${done.stdout}${done.stderr}`.trimEnd().split("\n"), code: done.status };
 }
 
-test("any folder is run, whatever the names in it, and the last line counts", () => {
+test("raft-scripts runs all scripts under any folder, and prints the totals last", () => {
   cpSync(join(OWN_SCRIPTS, "quorum"), join(folder, "deep/some"), { recursive: true });
   writeFileSync(join(folder, "b.txt"), RIGHT);
   const { lines, code } = run([folder]);
@@ -33,7 +33,7 @@ test("any folder is run, whatever the names in it, and the last line counts", ()
   expect(code).toBe(0);
 });
 
-test("what went otherwise is shown with its place, and so is what cannot be run", () => {
+test("raft-scripts reports mismatched output and unknown commands with their positions", () => {
   writeFileSync(join(folder, "a.txt"), RIGHT.replace("next=1", "next=2"));
   writeFileSync(join(folder, "b.txt"), RIGHT);
   writeFileSync(join(folder, "c.txt"), "frobnicate\n----\n");
@@ -51,7 +51,7 @@ test("what went otherwise is shown with its place, and so is what cannot be run"
   expect(code).toBe(1);
 });
 
-test("UPDATE=1 rewrites no script but our own", () => {
+test("UPDATE=1 does not rewrite scripts outside our own folder", () => {
   const file = join(folder, "a.txt");
   const wrong = RIGHT.replace("next=1", "next=2");
   writeFileSync(file, wrong);
@@ -59,7 +59,7 @@ test("UPDATE=1 rewrites no script but our own", () => {
   expect(readFileSync(file, "utf8")).toBe(wrong);
 });
 
-test("nothing to run is no success", () => {
+test("raft-scripts fails on an empty or missing folder", () => {
   expect(run([folder])).toEqual({ lines: ["0 passed, 0 failed"], code: 1 });
   const absent = run([join(folder, "absent")]);
   expect(absent.lines).toContain(`raft-scripts: there is no folder ${join(folder, "absent")}`);

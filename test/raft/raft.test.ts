@@ -24,7 +24,7 @@ const IN_ROLE = {
 
 describe("paper, 5.1: terms", () => {
   test.each(["follower", "candidate", "leader"] as const)(
-    "a %s that hears of a later term follows in it, and may vote again",
+    "a %s that sees a later term becomes a follower in that term and clears its vote",
     (role) => {
       const member = IN_ROLE[role]();
       expect(member.node.raft.role).toBe(role);
@@ -33,7 +33,7 @@ describe("paper, 5.1: terms", () => {
     },
   );
 
-  test("who asks for votes in a later term is not its leader yet", () => {
+  test("a vote request with a later term does not make its sender the known leader", () => {
     const member = IN_ROLE.leader();
     member.receive(vote, 3n, 2);
     expect(member.node.raft).toMatchObject({ role: "follower", term: 2, leader: NONE });
@@ -73,7 +73,7 @@ describe("paper, 5.1: terms", () => {
 });
 
 describe("a restart (figure 2: persistent state)", () => {
-  test("goes on from what was stored, and applies again only what was not applied", () => {
+  test("resumes from the stored state, and applies only entries that were not yet applied", () => {
     const terms = [1, 1, 2];
     const hardState = { term: 3, vote: 2n, commit: 3 };
     const member = new Member(1n, { terms, hardState }, { applied: 1 });
@@ -94,12 +94,12 @@ describe("a restart (figure 2: persistent state)", () => {
       applied: 1,
       failure: "applied(1) is out of range",
     },
-  ])("does not go on from a log that was lost: $failure", ({ hardState, terms, applied = 0, failure }) => {
+  ])("fails if log entries were lost: $failure", ({ hardState, terms, applied = 0, failure }) => {
     expect(() => new Member(1n, { hardState, terms }, { applied })).toThrow(failure);
   });
 });
 
-describe("a configuration that cannot work is refused", () => {
+describe("invalid Raft options are rejected", () => {
   test.each([
     { change: { id: 0n }, failure: "0 cannot be the id of a member" },
     { change: { id: 0xffff_ffff_ffff_ffffn }, failure: "18446744073709551615 cannot be the id of a member" },
@@ -127,7 +127,7 @@ test("a group of five survives the loss of two, and not of three (5.1)", () => {
   }
 });
 
-test("who forgets a leader may vote for another at once", () => {
+test("after forgetLeader(), a follower may vote for another candidate at once", () => {
   const member = new Member(1n, {}, { checkQuorum: true });
   member.receive(heartbeat, 2n, 1);
   member.work();

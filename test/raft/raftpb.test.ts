@@ -73,8 +73,8 @@ const anyMessage: fc.Arbitrary<Message> = fc
   .map(({ type, from, to, term, fields }) => message(type, from, to, term, fields));
 
 /** Bytes that etcd wrote. */
-describe("golden bytes", () => {
-  test("an entry without data, and with", () => {
+describe("encoding matches etcd's bytes", () => {
+  test("for an entry with and without data", () => {
     const empty: Entry = { type: EntryType.normal, term: 2, index: 2, data: bytes("") };
     expect(hex(encodeEntry(empty))).toBe("080010021802");
     expect(hex(encodeEntry({ ...empty, type: EntryType.confChange, data: bytes("0102") }))).toBe(
@@ -84,20 +84,20 @@ describe("golden bytes", () => {
     expect(decodeEntry(bytes("0800 1002 1802 2200"))).toEqual(empty);
   });
 
-  test("a hard state", () => {
+  test("for a hard state", () => {
     const state = { term: 2, vote: 300n, commit: 38 };
     expect(hex(encodeHardState(state))).toBe("080210ac021826");
     expect(hex(encodeHardState(EMPTY_HARD_STATE))).toBe("080010001800");
   });
 
-  test("a configuration: each id is a field of its own", () => {
+  test("for a ConfState, with one field per id", () => {
     const state = { voters: [1n, 300n], votersOutgoing: [4n], learners: [2n], learnersNext: [5n] };
     expect(hex(encodeConfState({ ...state, autoLeave: true }))).toBe(
       "0801 08ac02 1002 1804 2005 2801".replaceAll(" ", ""),
     );
   });
 
-  test("a snapshot, the smallest and one with data", () => {
+  test("for an empty snapshot and a snapshot with data", () => {
     const nobody = { voters: [], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false };
     expect(hex(encodeSnapshot({ index: 0, term: 0, confState: nobody, data: bytes("") }))).toBe(
       "12080a02280010001800",
@@ -106,7 +106,7 @@ describe("golden bytes", () => {
     expect(hex(encodeSnapshot(some))).toBe(plain("0a027b7d 120a0a040801280010051802"));
   });
 
-  test("the heartbeat that keeps a stream alive, and one between members", () => {
+  test("for a stream's keep-alive heartbeat and a heartbeat between members", () => {
     const idle = message(MessageType.heartbeat, 0n, 0n, 0);
     const idleBytes = plain("080810001800200028003000 4000 4a0a12080a0228001000180050005800");
     expect(hex(encodeMessage(idle))).toBe(idleBytes);
@@ -119,8 +119,8 @@ describe("golden bytes", () => {
   });
 });
 
-describe("what is written is read again, in as many bytes as were foretold", () => {
-  test("entries", () => {
+describe("encoding round-trips", () => {
+  test("entries, in as many bytes as entrySize predicts", () => {
     fc.assert(
       fc.property(entry, (given) => {
         const written = encodeEntry(given);
@@ -130,7 +130,7 @@ describe("what is written is read again, in as many bytes as were foretold", () 
     );
   });
 
-  test("hard states, configurations, snapshots", () => {
+  test("hard states, ConfStates and snapshots", () => {
     fc.assert(
       fc.property(safe, uint64, safe, snapshot, (term, vote, commit, given) => {
         expect(decodeHardState(encodeHardState({ term, vote, commit }))).toEqual({ term, vote, commit });
@@ -140,7 +140,7 @@ describe("what is written is read again, in as many bytes as were foretold", () 
     );
   });
 
-  test("messages", () => {
+  test("messages, in as many bytes as messageSize predicts", () => {
     fc.assert(
       fc.property(anyMessage, (given) => {
         const written = encodeMessage(given);
@@ -151,24 +151,24 @@ describe("what is written is read again, in as many bytes as were foretold", () 
   });
 });
 
-describe("what does not belong is refused", () => {
+describe("invalid input", () => {
   test.each([
-    ["a message of a type that stays on the machine", () => decodeMessage(bytes("0813")), "unknown type 19"],
+    ["a local message type", () => decodeMessage(bytes("0813")), "unknown type 19"],
     ["an entry of an unknown type", () => decodeEntry(bytes("0803")), "malformed entry: unknown type 3"],
-    ["an index beyond all logs", () => decodeEntry(bytes("188080808080808010")), "field 3 is beyond 2^53"],
-    ["a term beyond all terms", () => decodeMessage(bytes("20ffffffffffffffffff01")), "field 4 is beyond"],
-    ["an invalid entry in it", () => decodeMessage(bytes("3a020803")), "malformed entry"],
-    ["metadata that is no message", () => decodeSnapshot(bytes("1005")), "field 2 is not bytes"],
-  ])("%s", (_, read, reason) => {
+    ["an index beyond 2^53", () => decodeEntry(bytes("188080808080808010")), "field 3 is beyond 2^53"],
+    ["a term beyond 2^53", () => decodeMessage(bytes("20ffffffffffffffffff01")), "field 4 is beyond"],
+    ["a message with an invalid entry", () => decodeMessage(bytes("3a020803")), "malformed entry"],
+    ["snapshot metadata of the wrong wire type", () => decodeSnapshot(bytes("1005")), "field 2 is not bytes"],
+  ])("decoding rejects %s", (_, read, reason) => {
     expect(read).toThrow(RefusedError);
     expect(read).toThrow(reason);
   });
 
-  test("a message for a thread of this machine has no bytes", () => {
+  test("encoding a storage thread's message throws InvariantError", () => {
     expect(() => encodeMessage(message(MessageType.storageAppend, 1n, 2n, 1))).toThrow(InvariantError);
   });
 
-  test("any bytes are read or refused, also those of a message with one byte changed or its end missing", () => {
+  test("a corrupted or truncated message either decodes or throws RefusedError", () => {
     const outcome = (given: Uint8Array): unknown => {
       try {
         return decodeMessage(given);

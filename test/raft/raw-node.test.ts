@@ -16,7 +16,7 @@ import { bytes, configOf, entriesOf, Member, storageOf, THREE } from "./support/
 const { app, appResp, heartbeat, storageAppend, storageAppendResp, storageApply, vote, voteResp } =
   MessageType;
 
-describe("thesis, 3.8 and 10.2.1: what waits for the disk, and what does not", () => {
+describe("thesis, 3.8 and 10.2.1: durability and message order", () => {
   test("a leader sends entries while it writes them, and counts itself when they are durable", () => {
     const leader = new Member(1n, { voters: [1n, 2n, 3n] }).elect(2n);
     for (const id of [2n, 3n]) leader.receive(appResp, id, 1, { index: 1 });
@@ -66,7 +66,7 @@ describe("thesis, 3.8 and 10.2.1: what waits for the disk, and what does not", (
     expect(follower.node.ready()).toMatchObject({ mustSync: false, hardState: { commit: 1 }, entries: [] });
   });
 
-  test("what has been said is not said again; ready before advance is a fault", () => {
+  test("a Ready is returned only once, and ready() and advance() must alternate", () => {
     const member = new Member(1n);
     member.node.campaign();
     expect(member.node.hasReady()).toBe(true);
@@ -94,7 +94,7 @@ describe("asynchronous storage writes", () => {
     };
   }
 
-  test("writes and applications are orders, with the answers to be given when they are done", () => {
+  test("an append becomes a storage message that carries the responses to send after the write", () => {
     const { node, work, append } = makeFollower();
     append(1n, 1, [1, 1]);
     const [order, ...rest] = work();
@@ -123,7 +123,7 @@ describe("asynchronous storage writes", () => {
     expect(node.hasReady()).toBe(true);
   });
 
-  test("an older write that ends in a later term makes nothing stable", () => {
+  test("a write that completes in a later term marks no entry as stable", () => {
     const { node, work, append } = makeFollower();
     append(1n, 1, [1]);
     const [first] = work();
@@ -137,7 +137,7 @@ describe("asynchronous storage writes", () => {
     expect(node.raft.log.unstable.length).toBe(1);
   });
 
-  test("a candidate's own vote is an answer of the write that stores it", () => {
+  test("a candidate's own vote is a response to the write that stores it", () => {
     const { node, work } = makeFollower();
     node.campaign();
     const messages = work();
@@ -153,7 +153,7 @@ describe("asynchronous storage writes", () => {
     });
   });
 
-  test("an application that is done makes room for the next", () => {
+  test("a completed apply makes room for the next committed entries", () => {
     const storage = storageOf({
       voters: [1n],
       terms: [1, 1, 1],
@@ -173,14 +173,14 @@ describe("asynchronous storage writes", () => {
   });
 });
 
-describe("the gate for messages from outside", () => {
+describe("validation of peer messages", () => {
   test.each([
     MessageType.hup,
     MessageType.beat,
     MessageType.checkQuorum,
     MessageType.unreachable,
     storageAppendResp,
-  ])("type %i is rejected from a peer", (type) => {
+  ])("the local message type %i is rejected", (type) => {
     const member = new Member(1n);
     expect(member.receive(type, 2n, 0)).toBe("local");
     expect(member.node.hasReady()).toBe(false);
@@ -192,7 +192,7 @@ describe("the gate for messages from outside", () => {
     MessageType.heartbeatResp,
     MessageType.readIndexResp,
     MessageType.preVoteResp,
-  ])("an answer (%i) of somebody who is no member is not looked at, whatever its term", (type) => {
+  ])("a response of type %i from a non-member is ignored, even with a later term", (type) => {
     const member = new Member(1n);
     expect(member.receive(type, 9n, 99)).toBe("unknownPeer");
     expect(member.node.raft.term).toBe(0);
@@ -201,25 +201,25 @@ describe("the gate for messages from outside", () => {
   const entry = (term: number, index: number): Entry => ({ type: 0, term, index, data: NO_BYTES });
   test.each([
     { name: "a gap before its entries", type: app, fields: { index: 1, logTerm: 1, entries: [entry(1, 3)] } },
-    { name: "a gap among them", type: app, fields: { entries: [entry(1, 1), entry(1, 3)] } },
-    { name: "terms that go back", type: app, fields: { entries: [entry(2, 1), entry(1, 2)] } },
+    { name: "a gap between its entries", type: app, fields: { entries: [entry(1, 1), entry(1, 3)] } },
+    { name: "decreasing entry terms", type: app, fields: { entries: [entry(2, 1), entry(1, 2)] } },
     {
-      name: "an entry before an older one",
+      name: "an entry term below its logTerm",
       type: app,
       fields: { index: 1, logTerm: 2, entries: [entry(1, 2)] },
     },
-    { name: "entries of a later term than its own", type: app, fields: { entries: [entry(3, 1)] } },
-    { name: "no snapshot", type: MessageType.snap, fields: {} },
-    { name: "no proposal", type: MessageType.prop, fields: {} },
-    { name: "no read", type: MessageType.readIndex, fields: {} },
-  ])("a message with $name changes nothing", ({ type, fields }) => {
+    { name: "an entry term above its own term", type: app, fields: { entries: [entry(3, 1)] } },
+    { name: "type snap but no snapshot", type: MessageType.snap, fields: {} },
+    { name: "type prop but no entries", type: MessageType.prop, fields: {} },
+    { name: "type readIndex but no context", type: MessageType.readIndex, fields: {} },
+  ])("a message with $name is rejected as malformed", ({ type, fields }) => {
     const member = new Member(1n);
     expect(member.receive(type, 2n, 2, fields)).toBe("malformed");
     expect(member.node.raft.term).toBe(0);
   });
 
   test.each(["vote", "preVote", "app", "heartbeat", "snap", "timeoutNow"] as const)(
-    "a %s of a term that no cluster gets to changes nothing, and leaves room for elections",
+    "a %s with a term above TERM_MAX is rejected as malformed",
     (name) => {
       const member = new Member(1n);
       expect(member.receive(MessageType[name], 2n, TERM_MAX + 1)).toBe("malformed");
@@ -228,7 +228,7 @@ describe("the gate for messages from outside", () => {
     },
   );
 
-  test("a heartbeat that commits what is not here stops the member: its log was lost", () => {
+  test("a heartbeat that commits past the last index stops the member, because its log was lost", () => {
     const member = new Member(1n);
     expect(() => member.receive(heartbeat, 2n, 1, { commit: 5 })).toThrow(
       "tocommit(5) is out of range [lastIndex(0)]. Was the raft log corrupted, truncated, or lost?",
@@ -237,7 +237,7 @@ describe("the gate for messages from outside", () => {
 });
 
 describe("status", () => {
-  test("of a follower, and of a leader with its members", () => {
+  test("reports the role, and on a leader each member's progress", () => {
     const member = new Member(1n);
     expect(member.node.status()).toMatchObject({
       softState: { leader: NONE, role: "follower" },
@@ -260,7 +260,7 @@ describe("status", () => {
     });
   });
 
-  test("is a copy", () => {
+  test("is a copy that later messages do not change", () => {
     const member = new Member(1n).elect(2n);
     const before = member.node.status();
     member.receive(appResp, 2n, 1, { index: 1 });
@@ -268,7 +268,7 @@ describe("status", () => {
   });
 });
 
-test("a proposal without data is an entry like any other", () => {
+test("a proposal without data is committed and applied like any other", () => {
   const single = new Member(1n, { voters: [1n] });
   single.node.campaign();
   single.work();

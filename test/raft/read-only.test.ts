@@ -18,7 +18,7 @@ function readsOf(...names: readonly string[]): { reads: ReadOnly; contexts: Uint
 const taken = (reads: ReadOnly): string[] =>
   reads.takeConfirmed(config).map(({ request }) => text(request.entries[0]?.data ?? bytes("")));
 
-test("answers to different rounds add up: a later one counts for those before", () => {
+test("acknowledging a heartbeat round also acknowledges the reads of all earlier rounds", () => {
   const { reads, contexts } = readsOf("a", "b", "c");
   const [first = bytes(""), second = bytes(""), third = bytes("")] = contexts;
   reads.acknowledge(1n, third);
@@ -39,7 +39,7 @@ test("neither a non-voter nor a foreign context confirms a read", () => {
   expect(taken(reads)).toEqual([]);
 });
 
-test("nothing waits, nothing is asked; and what is forgotten is confirmed no more", () => {
+test("reset() clears the heartbeat context, and discarded reads are never confirmed", () => {
   const { reads, contexts } = readsOf("a");
   reads.reset();
   expect(reads.heartbeatContext()).toHaveLength(0);

@@ -19,7 +19,7 @@ const readsOf = (member: Member): string[] =>
   member.reads.map(({ index, context }) => `${text(context)}@${index}`);
 
 describe("thesis, 6.4: linearizable reads", () => {
-  test("a read waits for a majority to confirm its leader, after it came", () => {
+  test("a read waits until a majority confirms the leader in a round that starts after the read", () => {
     const leader = makeLeader(...FIVE);
     leader.receive(heartbeatResp, 4n, 1);
     leader.receive(heartbeatResp, 5n, 1);
@@ -36,7 +36,7 @@ describe("thesis, 6.4: linearizable reads", () => {
     expect(readsOf(leader)).toEqual(["a@1"]);
   });
 
-  test("who confirms a later read confirms those before it, and none after it", () => {
+  test("confirming a read also confirms earlier reads, but not later ones", () => {
     const leader = makeLeader(...THREE);
     const contexts = ["a", "b", "c"].map((name) => {
       leader.node.readIndex(bytes(name));
@@ -63,7 +63,7 @@ describe("thesis, 6.4: linearizable reads", () => {
     expect(readsOf(group.get(1n))).toEqual(["a@1"]);
   });
 
-  test("a leader that was deposed unawares answers nothing", () => {
+  test("a deposed leader that does not know it yet serves no read", () => {
     const group = new Group(THREE);
     group.elect(1n);
     group.isolate(1n);
@@ -80,7 +80,7 @@ describe("thesis, 6.4: linearizable reads", () => {
     expect(readsOf(group.get(1n))).toEqual([]);
   });
 
-  test("a read that comes before the leader has committed in its term waits for that (step 1)", () => {
+  test("a read waits until the leader has committed an entry in its term (step 1)", () => {
     const leader = new Member(1n).elect(2n);
     leader.node.readIndex(bytes("a"));
     expect(leader.work()).toEqual([]);
@@ -92,7 +92,7 @@ describe("thesis, 6.4: linearizable reads", () => {
     expect(readsOf(leader)).toEqual(["a@1"]);
   });
 
-  test("reads that nobody confirms do not pile up forever", () => {
+  test("the number of unconfirmed reads is bounded", () => {
     const leader = new Member(1n).elect(2n);
     for (let left = READS_WAITING_MAX + 5; left > 0; left -= 1) leader.node.readIndex(NO_BYTES);
     expect(leader.node.raft.readsBeforeCommit).toHaveLength(READS_WAITING_MAX);
@@ -104,7 +104,7 @@ describe("thesis, 6.4: linearizable reads", () => {
     expect(leader.node.raft.readOnly.length).toBe(READS_WAITING_MAX);
   });
 
-  test("a follower passes reads to its leader and answers by itself", () => {
+  test("a follower gets the read index from the leader and serves the read itself", () => {
     const group = new Group(THREE);
     group.elect(1n);
     group.propose(1n, "x");
@@ -114,7 +114,7 @@ describe("thesis, 6.4: linearizable reads", () => {
     expect(readsOf(group.get(1n))).toEqual([]);
   });
 
-  test("the leader's answer carries what was asked", () => {
+  test("the leader's response carries the request's context", () => {
     const leader = makeLeader(...THREE);
     leader.receive(readIndex, 2n, 0, { entries: [proposal(bytes("a"))] });
     const context = leader.work()[0]?.context ?? NO_BYTES;
@@ -124,14 +124,14 @@ describe("thesis, 6.4: linearizable reads", () => {
     ]);
   });
 
-  test("an answer without its one context is refused", () => {
+  test("a follower ignores a read index response without a context", () => {
     const follower = new Member(2n);
     follower.receive(readIndexResp, 1n, 1, { index: 3 });
     follower.work();
     expect(follower.reads).toEqual([]);
   });
 
-  test("the only voter answers at once", () => {
+  test("the only voter serves a read at once", () => {
     const single = new Member(1n, { voters: [1n] });
     single.node.campaign();
     single.work();
@@ -140,7 +140,7 @@ describe("thesis, 6.4: linearizable reads", () => {
     expect(readsOf(single)).toEqual(["a@1"]);
   });
 
-  test("the only voter answers only once it has committed in its term: its commit index may be lost in a crash", () => {
+  test("the only voter serves reads only after a commit in its term: a crash may lose its commit index", () => {
     const hardState = { term: 1, vote: 1n, commit: 0 };
     const single = new Member(1n, { voters: [1n], terms: [1, 1], hardState });
     single.node.campaign();
@@ -152,7 +152,7 @@ describe("thesis, 6.4: linearizable reads", () => {
     expect(readsOf(single)).toEqual(["a@3"]);
   });
 
-  test("a leader that was made a learner asks the only voter: that one may have been elected since", () => {
+  test("a leader demoted to learner needs confirmation from the only voter, which may lead by now", () => {
     const group = new Group([1n, 2n]);
     group.elect(2n);
     group.get(2n).node.proposeConfChange(confChangeV1("addLearnerNode", 2n));
@@ -169,7 +169,7 @@ describe("thesis, 6.4: linearizable reads", () => {
     expect(readsOf(group.get(2n))).toEqual([]);
   });
 
-  test("by lease, a leader answers at once, for checkQuorum vouches for it (6.4.1)", () => {
+  test("with lease-based reads, a leader serves a read at once, relying on checkQuorum (6.4.1)", () => {
     const leader = new Member(1n, {}, { readOnly: "leaseBased", checkQuorum: true }).elect(2n);
     leader.receive(appResp, 2n, 1, { index: 1 });
     leader.work();
@@ -178,7 +178,7 @@ describe("thesis, 6.4: linearizable reads", () => {
     expect(readsOf(leader)).toEqual(["a@1"]);
   });
 
-  test("in a joint configuration, both majorities confirm (4.3)", () => {
+  test("in a joint configuration, a read needs confirmation from both majorities (4.3)", () => {
     const group = new Group([1n, 2n, 3n, 4n, 5n], { voters: [1n, 2n, 3n] });
     group.elect(1n);
     group.get(1n).node.proposeConfChange({
@@ -206,7 +206,7 @@ describe("thesis, 6.4: linearizable reads", () => {
 });
 
 describe("thesis, 6.2: a leader without a quorum steps down", () => {
-  test("after an election timeout in which it heard of too few", () => {
+  test("after an election timeout without responses from a majority", () => {
     const leader = new Member(1n, { voters: FIVE }, { checkQuorum: true }).elect(2n, 3n);
     leader.receive(heartbeatResp, 2n, 1);
     leader.receive(heartbeatResp, 3n, 1);

@@ -34,7 +34,7 @@ describe("paper, 5.3: log replication", () => {
     ]);
   });
 
-  test("an entry is committed once a majority has stored it, and the others hear of it", () => {
+  test("an entry is committed once a majority has stored it, and followers get the commit index", () => {
     const leader = makeLeader({ voters: FIVE });
     leader.receive(appResp, 2n, 1, { index: 1 });
     expect(leader.node.raft.log.committed).toBe(0);
@@ -48,14 +48,14 @@ describe("paper, 5.3: log replication", () => {
     expect(leader.applied.map(({ index }) => index)).toEqual([1]);
   });
 
-  test("an acknowledgement that comes twice counts once", () => {
+  test("a duplicate acknowledgement counts once", () => {
     const leader = makeLeader({ voters: FIVE });
     leader.receive(appResp, 2n, 1, { index: 1 });
     leader.receive(appResp, 2n, 1, { index: 1 });
     expect(leader.node.raft.log.committed).toBe(0);
   });
 
-  test("an entry of a learner does not count towards a majority (thesis 4.2.1)", () => {
+  test("a learner's acknowledgement does not count towards a majority (thesis 4.2.1)", () => {
     const leader = new Member(1n, { voters: [1n, 2n], learners: [3n] }).elect(2n);
     leader.receive(appResp, 3n, 1, { index: 1 });
     expect(leader.node.raft.log.committed).toBe(0);
@@ -72,7 +72,7 @@ describe("paper, 5.3: log replication", () => {
     for (const id of THREE) expect(group.appliedBy(id)).toEqual(["a", "b", "c", "d"]);
   });
 
-  test("a follower commits no further than what it knows to match (figure 2, AppendEntries 5)", () => {
+  test("a follower commits only up to the last index known to match (figure 2, AppendEntries 5)", () => {
     const follower = new Member(2n, { terms: [1, 1, 1] });
     follower.receive(app, 1n, 1, { index: 1, logTerm: 1, entries: entriesOf(1, 1).slice(1), commit: 3 });
     expect(follower.node.raft.log.committed).toBe(2);
@@ -81,16 +81,16 @@ describe("paper, 5.3: log replication", () => {
   });
 
   test.each([
-    { name: "has it", terms: [1, 1], index: 2, logTerm: 1, refused: false },
-    { name: "has another one in its place", terms: [1, 1], index: 2, logTerm: 2, refused: true },
-    { name: "ends before it", terms: [1, 1], index: 3, logTerm: 1, refused: true },
-  ])("an append names the entry before; a follower that $name: refused $refused", (row) => {
+    { name: "matches", terms: [1, 1], index: 2, logTerm: 1, refused: false },
+    { name: "has another term", terms: [1, 1], index: 2, logTerm: 2, refused: true },
+    { name: "is missing", terms: [1, 1], index: 3, logTerm: 1, refused: true },
+  ])("if an append's previous entry $name on the follower, reject is $refused", (row) => {
     const follower = new Member(2n, { terms: row.terms });
     follower.receive(app, 1n, 2, { index: row.index, logTerm: row.logTerm });
     expect(follower.work()).toMatchObject([{ type: appResp, to: 1n, index: row.index, reject: row.refused }]);
   });
 
-  test("what conflicts with the leader's entries is deleted, with all after it (AppendEntries 3)", () => {
+  test("a follower deletes a conflicting entry and all entries after it (AppendEntries 3)", () => {
     const follower = new Member(2n, { terms: [1, 1, 2, 2] });
     const entries = entriesOf(1, 1, 3).slice(1);
     follower.receive(app, 1n, 3, { index: 1, logTerm: 1, entries });
@@ -99,14 +99,14 @@ describe("paper, 5.3: log replication", () => {
     expect(follower.storage.lastIndex()).toBe(3);
   });
 
-  test("an append that was delayed deletes nothing that came after it (AppendEntries 3, 4)", () => {
+  test("a delayed append does not delete later entries (AppendEntries 3, 4)", () => {
     const follower = new Member(2n, { terms: [1, 1, 1] });
     follower.receive(app, 1n, 1, { index: 0, logTerm: 0, entries: entriesOf(1) });
     expect(follower.work()).toMatchObject([{ type: appResp, index: 1, reject: false }]);
     expect(follower.log()).toEqual(["1/1", "1/2", "1/3"]);
   });
 
-  test("an append from before what is committed is answered by what is", () => {
+  test("an append below the commit index is acknowledged with the commit index", () => {
     const follower = new Member(2n, { terms: [1, 1, 1], hardState: { term: 1, vote: NONE, commit: 2 } });
     follower.receive(app, 1n, 1, { index: 0, logTerm: 0, entries: entriesOf(1) });
     expect(follower.work()).toMatchObject([{ type: appResp, index: 2, reject: false }]);
@@ -143,7 +143,7 @@ describe("paper, 5.3: log replication", () => {
     expect(group.get(3n).log()).toEqual(group.get(1n).log());
   });
 
-  test("a leader finds where logs part in a round for each term, not for each entry (5.3, end)", () => {
+  test("a leader finds where logs diverge in one round trip per term, not per entry (5.3, end)", () => {
     const group = new Group(THREE);
     const hardState = { term: 3, vote: NONE, commit: 0 };
     const ofTerm = (term: number): number[] => Array.from({ length: 50 }, () => term);
@@ -161,7 +161,7 @@ describe("paper, 5.3: log replication", () => {
 });
 
 describe("paper, 5.4.2: entries of earlier terms", () => {
-  test("are not committed by counting their copies (figure 8), but by an entry of this term after them", () => {
+  test("are committed only through an entry of the current term, not by counting replicas (figure 8)", () => {
     const terms = [1, 2];
     const leader = new Member(1n, { voters: FIVE, terms, hardState: { term: 3, vote: NONE, commit: 1 } });
     leader.elect(2n, 3n);
@@ -175,8 +175,8 @@ describe("paper, 5.4.2: entries of earlier terms", () => {
   });
 });
 
-describe("the flow of appends (thesis, 10.2.2)", () => {
-  test("a member of which nothing is known gets one append, and no more before it answers", () => {
+describe("flow control (thesis, 10.2.2)", () => {
+  test("a probed follower gets one append, and no more until it responds", () => {
     const leader = makeLeader();
     leader.node.propose([bytes("a")]);
     expect(leader.work()).toEqual([]);
@@ -184,7 +184,7 @@ describe("the flow of appends (thesis, 10.2.2)", () => {
     expect(leader.work()).toMatchObject([{ to: 2n, index: 1, entries: [{ index: 2 }] }]);
   });
 
-  test("one that follows gets them without waiting, up to the window", () => {
+  test("a replicating follower gets pipelined appends, up to the inflight limit", () => {
     const leader = makeLeader({}, { inflightMessagesMax: 2 });
     leader.receive(appResp, 2n, 1, { index: 1 });
     leader.work();
@@ -198,7 +198,7 @@ describe("the flow of appends (thesis, 10.2.2)", () => {
     expect(leader.work()).toMatchObject([{ to: 2n, index: 5, entries: [{ index: 6 }] }]);
   });
 
-  test("a full window lets through an empty append for each heartbeat answered: all in it may be lost", () => {
+  test("with a full window, a heartbeat response triggers an empty append, in case all were lost", () => {
     const leader = makeLeader({}, { inflightMessagesMax: 1 });
     leader.receive(appResp, 2n, 1, { index: 1 });
     leader.node.propose([bytes("a")]);
@@ -207,7 +207,7 @@ describe("the flow of appends (thesis, 10.2.2)", () => {
     expect(leader.work()).toMatchObject([{ type: app, to: 2n, index: 2, entries: [] }]);
   });
 
-  test("an append holds no more than its bound, but at least one entry", () => {
+  test("an append stays within the size limit, but carries at least one entry", () => {
     const leader = makeLeader({}, { messageBytesMax: 250 });
     const data = new Uint8Array(100);
     leader.node.propose([data, data, data, data, data]);
@@ -221,7 +221,7 @@ describe("the flow of appends (thesis, 10.2.2)", () => {
     expect(single.work().map((m) => m.entries.length)).toEqual([1, 1]);
   });
 
-  test("one that cannot be reached is probed again, from what it has acknowledged", () => {
+  test("an unreachable follower is probed again from its match index", () => {
     const leader = makeLeader();
     leader.receive(appResp, 2n, 1, { index: 1 });
     leader.node.propose([bytes("a")]);
@@ -231,14 +231,14 @@ describe("the flow of appends (thesis, 10.2.2)", () => {
     expect(leader.work()).toMatchObject([{ type: app, to: 2n, index: 1, entries: [{ index: 2 }] }]);
   });
 
-  test("a refusal by a member of etcd 3.4, without a term, is understood", () => {
+  test("the leader handles a rejection from etcd 3.4, whose hint has no term", () => {
     const hardState = { term: 1, vote: NONE, commit: 0 };
     const leader = new Member(1n, { terms: [1, 1, 1, 1], hardState }).elect(2n);
     leader.receive(appResp, 2n, 2, { index: 4, reject: true, rejectHint: 2, logTerm: 0 });
     expect(leader.work()).toMatchObject([{ type: app, to: 2n, index: 2, logTerm: 1 }]);
   });
 
-  test("a heartbeat commits nothing that is not known to match", () => {
+  test("a heartbeat's commit index does not exceed the follower's match index", () => {
     const leader = makeLeader();
     leader.receive(appResp, 2n, 1, { index: 1 });
     leader.work();
@@ -267,7 +267,7 @@ describe("paper, section 7: snapshots", () => {
     return leader;
   }
 
-  test("one that needs what is compacted gets the snapshot, and nothing until it has arrived", () => {
+  test("a follower that needs compacted entries gets a snapshot, and no appends until it confirms", () => {
     const leader = makeCompacted();
     const [sent, ...more] = leader.work();
     expect(more).toEqual([]);
@@ -282,7 +282,7 @@ describe("paper, section 7: snapshots", () => {
     ]);
   });
 
-  test("a snapshot that failed is sent again after the next heartbeat, one that was sent is built on", () => {
+  test("a failed snapshot is resent after the next heartbeat; a delivered one is followed by appends", () => {
     const failed = makeCompacted();
     failed.work();
     failed.node.reportSnapshot(3n, "failed");
@@ -296,7 +296,7 @@ describe("paper, section 7: snapshots", () => {
     expect(finished.work()).toMatchObject([{ type: app, to: 3n, index: 5 }]);
   });
 
-  test("no snapshot is sent to one that is not heard of", () => {
+  test("no snapshot is sent to an inactive follower", () => {
     const leader = makeCompacted();
     leader.work();
     leader.node.reportSnapshot(3n, "failed");
@@ -330,14 +330,14 @@ describe("paper, section 7: snapshots", () => {
     expect(follower.node.status()).toMatchObject({ lastIndex: 5 });
   });
 
-  test("a snapshot of what is here already only moves the commit index", () => {
+  test("a snapshot that matches the follower's log only advances the commit index", () => {
     const follower = new Member(2n, { terms: [1, 1, 1] });
     follower.receive(snap, 1n, 1, { snapshot: snapshotAt(follower, 2, 1) });
     expect(follower.work()).toMatchObject([{ type: appResp, index: 2 }]);
     expect(follower.log()).toEqual(["1/1", "1/2", "1/3"]);
   });
 
-  test("a snapshot older than what is committed is ignored, as is one of a group without us", () => {
+  test("a follower ignores a snapshot below its commit index, or one that does not list it", () => {
     const follower = new Member(2n, { terms: [1, 1], hardState: { term: 1, vote: NONE, commit: 2 } });
     follower.receive(snap, 1n, 1, { snapshot: snapshotAt(follower, 1, 1) });
     expect(follower.work()).toMatchObject([{ type: appResp, index: 2 }]);
@@ -347,7 +347,7 @@ describe("paper, section 7: snapshots", () => {
     expect(follower.log()).toEqual(["1/1", "1/2"]);
   });
 
-  test("a snapshot of a configuration that cannot be is refused before the log is touched", () => {
+  test("a snapshot with an invalid configuration is refused before the log changes", () => {
     const follower = new Member(2n, { terms: [1, 1] });
     const confState = { ...follower.node.status().config, learners: [2n] };
     const snapshot = { ...snapshotAt(follower, 9, 1), confState };

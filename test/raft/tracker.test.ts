@@ -22,8 +22,8 @@ const JOINT: Partial<ConfState> = {
   learnersNext: [3n],
 };
 
-describe("members", () => {
-  test("are the voters of both halves and the learners, each once and by id", () => {
+describe("tracked members", () => {
+  test("are the voters of both halves and the learners, without duplicates and sorted by id", () => {
     const tracker = tracking(JOINT);
     expect(tracker.members.map(({ id }) => id)).toEqual([1n, 2n, 3n, 4n, 5n, 9n]);
     expect(tracker.voters.map(({ id }) => id)).toEqual([1n, 2n, 3n, 4n, 5n]);
@@ -32,12 +32,12 @@ describe("members", () => {
     expect(tracker.progress(7n)).toBeUndefined();
   });
 
-  test("a new one is probed from the last index, and counts as active until the next check", () => {
+  test("a new member is probed from the last index, and counts as active until the next check", () => {
     const tracker = tracking({ voters: [1n] }, 7);
     expect(tracker.describeMembers()).toBe("1: StateProbe match=0 next=7\n");
   });
 
-  test("those that stay keep their progress, also in another role; those that leave lose it", () => {
+  test("keep their progress through a role change, and lose it on removal", () => {
     const tracker = tracking({ voters: [1n, 2n], learners: [3n] });
     acknowledge(tracker, { 1: 12, 3: 11 });
     const change = simple(tracker.config, parseChanges("v3"));
@@ -50,7 +50,7 @@ describe("members", () => {
     expect(tracker.progress(3n)).toBeUndefined();
   });
 
-  test("one removed and added again by the same change has its progress reset", () => {
+  test("a member that one change removes and adds again has its progress reset", () => {
     const tracker = tracking({ voters: [1n, 2n] });
     acknowledge(tracker, { 2: 12 });
     const change = simple(tracker.config, parseChanges("r2 v2"));
@@ -58,15 +58,15 @@ describe("members", () => {
     expect(tracker.describeMembers()).toContain("2: StateProbe match=0 next=20\n");
   });
 
-  test("a group of one voter is one, whatever its learners", () => {
+  test("isSingleton() is true for exactly one voter, regardless of learners", () => {
     expect(tracking({ voters: [1n], learners: [2n] }).isSingleton()).toBe(true);
     expect(tracking({ voters: [1n, 2n] }).isSingleton()).toBe(false);
     expect(tracking({ voters: [1n], votersOutgoing: [2n] }).isSingleton()).toBe(false);
   });
 });
 
-describe("what is committed", () => {
-  test("learners do not count", () => {
+describe("the commit index", () => {
+  test("ignores learners", () => {
     const tracker = tracking({ voters: [1n, 2n, 3n], learners: [4n, 5n] });
     acknowledge(tracker, { 1: 12, 4: 12, 5: 12 });
     expect(tracker.committed()).toBe(0);
@@ -75,7 +75,7 @@ describe("what is committed", () => {
   });
 
   // Thesis §4.3: agreement requires separate majorities from both the old and new configurations.
-  test("in a joint configuration both halves must have it", () => {
+  test("needs a majority of both halves in a joint configuration", () => {
     const tracker = tracking(JOINT);
     acknowledge(tracker, { 1: 20, 2: 20, 3: 20 });
     expect(tracker.committed()).toBe(0);
@@ -83,13 +83,13 @@ describe("what is committed", () => {
     expect(tracker.committed()).toBe(15);
   });
 
-  test("without voters there is nothing that would have to be asked", () => {
+  test("is Infinity without voters", () => {
     expect(tracking({}).committed()).toBe(Infinity);
   });
 });
 
 describe("votes", () => {
-  test("only the first of each voter counts (§5.2)", () => {
+  test("only each voter's first vote counts (§5.2)", () => {
     const tracker = tracking({ voters: [1n, 2n, 3n] });
     tracker.recordVote(1n, true);
     tracker.recordVote(2n, false);
@@ -101,7 +101,7 @@ describe("votes", () => {
     expect(tracker.tallyVotes()).toEqual({ granted: 0, rejected: 0, result: "pending" });
   });
 
-  test("those of learners and strangers do not count", () => {
+  test("from learners and non-members do not count", () => {
     const tracker = tracking({ voters: [1n, 2n, 3n], learners: [4n] });
     tracker.recordVote(1n, true);
     tracker.recordVote(4n, true);
@@ -119,7 +119,7 @@ describe("votes", () => {
   });
 });
 
-test("the quorum is active while a majority of each half was heard, learners or not", () => {
+test("the quorum is active only if a majority of each half's voters was recently active", () => {
   const tracker = tracking(JOINT);
   const hear = (...ids: bigint[]): void => {
     for (const each of tracker.members) each.recentActive = ids.includes(each.id);

@@ -17,8 +17,8 @@ beforeEach(() => {
 
 const all = (): string[] => ids(unstable.slice(unstable.offset, unstable.offset + unstable.length, Infinity));
 
-describe("what is being written", () => {
-  test("is not handed out again, but stays readable until it is stable", () => {
+describe("unstable entries", () => {
+  test("are not returned again while being written, but stay readable until stable", () => {
     expect(ids(unstable.nextEntries())).toEqual(["1/3", "1/4", "1/5"]);
     unstable.acceptInProgress();
     expect(unstable.hasNextEntries()).toBe(false);
@@ -31,7 +31,7 @@ describe("what is being written", () => {
     expect([unstable.length, unstable.offset]).toEqual([0, 6]);
   });
 
-  test("and was replaced is handed out again", () => {
+  test("are returned again if they are replaced while being written", () => {
     unstable.acceptInProgress();
     unstable.truncateAndAppend(entriesOf(1, 1, 1, 2).slice(3));
     expect(all()).toEqual(["1/3", "2/4"]);
@@ -39,17 +39,17 @@ describe("what is being written", () => {
   });
 
   test.each([
-    { name: "another entry", term: 2, index: 4 },
-    { name: "one that is not here", term: 1, index: 6 },
-    { name: "one before these", term: 1, index: 2 },
-  ])("$name is not stable because of it", ({ term, index }) => {
+    { name: "a different term", term: 2, index: 4 },
+    { name: "an index after the last entry", term: 1, index: 6 },
+    { name: "an index before the first entry", term: 1, index: 2 },
+  ])("stay unstable after stableTo() with $name", ({ term, index }) => {
     unstable.stableTo(term, index);
     expect(all()).toEqual(["1/3", "1/4", "1/5"]);
   });
 });
 
-describe("appending", () => {
-  test("at the end, in the middle, and before all that is here", () => {
+describe("appending to the unstable log", () => {
+  test("extends it, truncates it or replaces it, depending on the first index", () => {
     unstable.truncateAndAppend(entriesOf(1, 1, 1, 1, 1, 2).slice(5));
     expect(all()).toEqual(["1/3", "1/4", "1/5", "2/6"]);
     unstable.truncateAndAppend(entriesOf(1, 1, 1, 3).slice(3));
@@ -59,7 +59,7 @@ describe("appending", () => {
     expect([unstable.offset, unstable.offsetInProgress]).toEqual([2, 2]);
   });
 
-  test("leaves no gap, and nothing handed out before is changed by it", () => {
+  test("rejects gaps, and does not mutate entries returned earlier", () => {
     const handedOut = unstable.nextEntries();
     unstable.truncateAndAppend(entriesOf(1, 1, 1, 3).slice(3));
     expect(ids(handedOut)).toEqual(["1/3", "1/4", "1/5"]);
@@ -73,15 +73,15 @@ describe("appending", () => {
   });
 });
 
-describe("a snapshot", () => {
+describe("an unstable snapshot", () => {
   beforeEach(() => unstable.restore(snapshot));
 
-  test("takes the place of all entries", () => {
+  test("replaces all entries", () => {
     expect([unstable.length, unstable.offset, unstable.lastIndex()]).toEqual([0, 5, 4]);
     expect([unstable.term(4), unstable.term(3), unstable.term(5)]).toEqual([2, undefined, undefined]);
   });
 
-  test("is handed out once, and goes when it is stored", () => {
+  test("is returned once, and released when it is stable", () => {
     expect(unstable.nextSnapshot()).toBe(snapshot);
     unstable.acceptInProgress();
     expect(unstable.nextSnapshot()).toBeUndefined();

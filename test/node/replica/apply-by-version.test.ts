@@ -9,7 +9,7 @@ import { Group } from "../member/group.ts";
 test.for([
   ["3.5.16", false],
   ["3.6.14", true],
-] as const)("without the flag, %s stores a lease's checkpoint: %s", ([version, isStored]) => {
+] as const)("without the persist flag, version %s persists a lease checkpoint: %s", ([version, isStored]) => {
   const group = new Group({ size: 1, options: { version } });
   const { requests, v3 } = group.ready().replica;
   requests.proposeV3("leaseGrant", newLeaseGrantRequest({ id: 1n, ttl: 900 }));
@@ -35,12 +35,12 @@ function afterThreeLearners(version: string): Group {
   return group;
 }
 
-test("a cluster at 3.5 has one learner, because its older members allow no more", () => {
+test("a cluster at 3.5 accepts only one learner, because its older members allow no more", () => {
   expect(afterThreeLearners("3.5.16").leader.replica.cluster.members).toHaveLength(2);
 });
 
 test.for([1, 3])(
-  "a restart with --max-learners=%i does not decide earlier additions again",
+  "a restart with --max-learners=%i does not change the outcome of earlier additions",
   (learnersMax) => {
     const group = afterThreeLearners("3.6.14");
     const { leader } = group;

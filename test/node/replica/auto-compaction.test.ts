@@ -20,28 +20,28 @@ function compactions(
   return done;
 }
 
-test("an hour's history is noted ten times, and compacted once in it", () => {
+test("a one-hour retention samples the revision ten times an hour and compacts hourly", () => {
   const plan = compactionPlan({ mode: "periodic", periodMs: HOUR }, 0, 1);
   expect(plan.intervalMs).toBe(6 * MINUTE);
   expect(compactions(plan, 3 * HOUR)).toEqual(["60 min: 1", "120 min: 55", "180 min: 115"]);
 });
 
-test("a longer history is compacted once an hour, from its end on", () => {
+test("a longer retention compacts hourly once the retention period has passed", () => {
   const plan = compactionPlan({ mode: "periodic", periodMs: 3 * HOUR }, 0, 1);
   expect(compactions(plan, 5 * HOUR)).toEqual(["180 min: 1", "240 min: 55", "300 min: 115"]);
 });
 
-test("a shorter one in its own time", () => {
+test("a retention below an hour compacts once per retention period", () => {
   const plan = compactionPlan({ mode: "periodic", periodMs: 10 * MINUTE }, 0, 1);
   expect(compactions(plan, 30 * MINUTE)).toEqual(["10 min: 1", "20 min: 10", "30 min: 20"]);
 });
 
-test("only a leader compacts, but all note", () => {
+test("only the leader compacts, but followers also sample the revision", () => {
   const plan = compactionPlan({ mode: "periodic", periodMs: HOUR }, 0, 1);
   expect(compactions(plan, 3 * HOUR, (now) => now > 2 * HOUR)).toEqual(["126 min: 61"]);
 });
 
-test("what nobody has written to since is left alone", () => {
+test("a revision is not compacted again if nothing was written since", () => {
   const plan = compactionPlan({ mode: "periodic", periodMs: HOUR }, 0, 7);
   const looks = Array.from({ length: 50 }, (_, at) => {
     const now = (at + 1) * plan.intervalMs;
@@ -52,14 +52,14 @@ test("what nobody has written to since is left alone", () => {
   expect(looks.filter((revision) => revision !== undefined)).toEqual([7]);
 });
 
-test("a failed one is tried again at the next look", () => {
+test("a failed compaction is retried at the next poll", () => {
   const plan = compactionPlan({ mode: "periodic", periodMs: HOUR }, 0, 1);
   for (let at = 1; at < 10; at += 1) expect(plan.poll(at * plan.intervalMs, at, true)).toBeUndefined();
   expect(plan.poll(HOUR, 10, true)).toBe(1);
   expect(plan.poll(HOUR + plan.intervalMs, 11, true)).toBe(1);
 });
 
-test("by revisions, all but the retained ones are compacted every five minutes", () => {
+test("in revision mode, all but the retained revisions are compacted every five minutes", () => {
   const plan = compactionPlan({ mode: "revision", revisions: 10 }, 0, 1);
   expect(plan.intervalMs).toBe(5 * MINUTE);
   expect(compactions(plan, 20 * MINUTE)).toEqual(["10 min: 1", "15 min: 6", "20 min: 11"]);

@@ -83,7 +83,7 @@ test("a new member that still presents 3.5 does not lower the version", () => {
   expect(decideVersion("3.6.0", ["3.6.14", "3.5.16"])).toBeUndefined();
 });
 
-test("a member stays at 3.5 alone, and follows its neighbour up and down", () => {
+test("a member alone stays at 3.5, and follows its peer's upgrade and a downgrade", () => {
   const pair = new Pair();
   expect(pair.versions).toEqual(["3.5.0", undefined, "3.5.16"]);
   pair.join("3.6.14");

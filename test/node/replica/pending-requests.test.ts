@@ -12,7 +12,7 @@ const pending = (ticket: number, deadline: number, data: Uint8Array = NO_BYTES):
   v3: undefined,
 });
 
-test("finds by the very array, not by what is in it", () => {
+test("takeByData finds a request by array identity, not by content", () => {
   const requests = new PendingRequests();
   const data = Uint8Array.of(1, 2);
   requests.add(pending(7, 10, data));
@@ -23,7 +23,7 @@ test("finds by the very array, not by what is in it", () => {
   expect(requests.size).toBe(0);
 });
 
-test("a taken ticket is also forgotten by its data", () => {
+test("a request taken by its ticket can no longer be found by its data", () => {
   const requests = new PendingRequests();
   const data = Uint8Array.of(1);
   requests.add(pending(7, 10, data));
@@ -31,7 +31,7 @@ test("a taken ticket is also forgotten by its data", () => {
   expect(requests.takeByData(data)).toBeUndefined();
 });
 
-test("the number of requests and their bytes are limited", () => {
+test("pending requests are limited in number and in bytes", () => {
   const requests = new PendingRequests();
   const data = new Uint8Array(2 ** 26);
   for (const ticket of [1, 2, 3, 4]) {
@@ -49,7 +49,7 @@ test("the number of requests and their bytes are limited", () => {
   expect(requests.hasRoomFor(NO_BYTES)).toBe(true);
 });
 
-test("those whose time is up are what a look at all of them finds", () => {
+test("takeExpired returns the same requests as a full scan", () => {
   const step = fc.oneof(
     fc.record({ add: fc.nat(50) }),
     fc.record({ take: fc.nat(30) }),

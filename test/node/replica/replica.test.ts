@@ -60,7 +60,7 @@ describe("a new cluster", () => {
     expect(eventOf(group.propose(node, put("/1/foo", "bar"))).etcdIndex).toBe(4);
   });
 
-  test("of three knows all its members, and the peers it has", () => {
+  test("of three lists all members on each member, and adds the others as peers", () => {
     const group = new Group();
     group.ready();
     for (const node of group.nodes.values()) {
@@ -72,7 +72,7 @@ describe("a new cluster", () => {
     expectEqualTrees(group);
   });
 
-  test("is of the lowest version among its members, once all are heard of", () => {
+  test("takes the lowest member version once all versions are known", () => {
     const group = new Group();
     const absent = group.node(2);
     absent.isUp = false;
@@ -92,7 +92,7 @@ describe("a new cluster", () => {
 });
 
 describe("a request", () => {
-  test("is answered by the member that was asked, and only there", () => {
+  test("is answered only by the member that received it", () => {
     const group = new Group();
     const leader = group.ready();
     const [follower, other] = group.followers;
@@ -109,7 +109,7 @@ describe("a request", () => {
     expectEqualTrees(group);
   });
 
-  test("that the tree refuses is applied all the same", () => {
+  test("that the v2 store rejects counts as applied, with the error as its result", () => {
     const group = new Group();
     const outcome = group.propose(group.ready(), { ...NO_REQUEST, method: "DELETE", path: "/1/none" });
     expect(outcome.type === "applied" && outcome.result).toMatchObject({
@@ -132,7 +132,7 @@ describe("a request", () => {
     expect(leader.outcomes.get(ticket)).toMatchObject({ type: "applied" });
   });
 
-  test("means the same to who proposed it as to those who read it from the log", () => {
+  test("has the same effect on the proposer as on members that decode it from the log", () => {
     const group = new Group();
     const leader = group.ready();
     const odd = { ...put("/1/\ud800x", "half \udc00"), expiration: 2n ** 64n + 5n };
@@ -142,7 +142,7 @@ describe("a request", () => {
     expect(valueAt(leader, "/1/\ufffdx")).toBe("half \ufffd");
   });
 
-  test("waits while there is no leader, and then goes on", () => {
+  test("waits while there is no leader, and succeeds after an election", () => {
     const group = new Group();
     const old = group.ready();
     const [follower] = group.followers;
@@ -158,7 +158,7 @@ describe("a request", () => {
     expect(follower.outcomes.get(ticket)).toMatchObject({ type: "applied" });
   });
 
-  test("goes to a new leader in portions, where much has waited for one", () => {
+  test("is forwarded to the leader in bounded batches if many are waiting", () => {
     const group = new Group();
     group.ready();
     const [follower] = group.followers;
@@ -174,7 +174,7 @@ describe("a request", () => {
     for (const ticket of tickets) expect(follower.outcomes.get(ticket)).toMatchObject({ type: "applied" });
   });
 
-  test("that cannot be done times out in etcd's words, after 5 s and two election timeouts", () => {
+  test("without a quorum times out with etcd's message after 5 s plus two election timeouts", () => {
     const group = new Group();
     group.ready();
     for (const follower of group.followers) follower.isUp = false;
@@ -193,7 +193,7 @@ describe("a request", () => {
     expect(leader.outcomes.get(ticket)).toEqual(timedOut);
   });
 
-  test("is brought to a member that lacks much of the log in portions, not all at once", () => {
+  test("is replicated in bounded batches to a member that is far behind", () => {
     const group = new Group();
     const leader = group.ready();
     const [slow] = group.followers;
@@ -231,7 +231,7 @@ describe("a request", () => {
     expect(node.outcomes.get(fits)).toMatchObject({ type: "applied" });
   });
 
-  test("too many that wait are refused", () => {
+  test("is refused if too many requests are pending", () => {
     const group = new Group({ size: 1 });
     const { replica, outcomes } = group.node(0);
     for (let at = 0; at < 131_071; at += 1) replica.requests.readIndex();
@@ -246,7 +246,7 @@ describe("a request", () => {
 });
 
 describe("a linearizable read", () => {
-  test("is answered on any member when it has applied all that was committed", () => {
+  test("is served by the leader and by a follower that have applied all committed entries", () => {
     const group = new Group();
     group.ready();
     const [follower] = group.followers;
@@ -262,7 +262,7 @@ describe("a linearizable read", () => {
     expect(follower.outcomes.get(tickets[2] ?? 0)).toEqual({ type: "readable" });
   });
 
-  test("waits on a member that has much to catch up with, where a write is refused", () => {
+  test("waits on a member that is far behind in applying, while a write there is refused", () => {
     const group = new Group();
     const leader = group.ready();
     const [follower] = group.followers;
@@ -283,7 +283,7 @@ describe("a linearizable read", () => {
     expect(valueAt(follower, "/1/a")).toBe("5999");
   });
 
-  test("is asked again when the question was lost, and fails without a quorum", () => {
+  test("is retried if its message was lost, and fails without a quorum", () => {
     const group = new Group();
     group.ready();
     const [follower] = group.followers;
@@ -301,7 +301,7 @@ describe("a linearizable read", () => {
     expect([...group.nodes.values()].map(({ outcomes }) => outcomes.get(lost)?.type)).toContain("failed");
   });
 
-  test("that was asked of a leader who is gone is refused when there is another; the next ones are answered", () => {
+  test("fails with leaderChanged if it was sent to a failed leader, while queued reads succeed", () => {
     const group = new Group();
     const leader = group.ready();
     const [follower] = group.followers;
@@ -320,8 +320,8 @@ describe("a linearizable read", () => {
   });
 });
 
-describe("time to live", () => {
-  test("ends by the leader's clock, through the log", () => {
+describe("a v2 key with a TTL", () => {
+  test("expires by the leader's clock, through a log entry", () => {
     const group = new Group();
     group.ready();
     const expiration = group.wall + 1_000_000_000n;
@@ -426,7 +426,7 @@ describe("the membership", () => {
     expect(eventOf(group.propose(node, put("/1/a", "1"))).action).toBe("set");
   });
 
-  test("an update tells the others where a member is now", () => {
+  test("a peer URL update reaches the other members' transports", () => {
     const group = new Group();
     const leader = group.ready();
     const [moved] = group.followers;
@@ -455,7 +455,7 @@ describe("the membership", () => {
     expectEqualTrees(group);
   });
 
-  test("who was removed is not listened to, nor sent anything", () => {
+  test("a removed member is ignored and gets no messages, and detects its removal on restart", () => {
     const group = new Group();
     const leader = group.ready();
     const [gone] = group.followers;
@@ -476,7 +476,7 @@ describe("the membership", () => {
 });
 
 describe("leadership", () => {
-  test("is handed over when asked", () => {
+  test("is transferred on request", () => {
     const group = new Group();
     const old = group.ready();
     const [next] = group.followers;
@@ -488,7 +488,7 @@ describe("leadership", () => {
     expect(next.saw("leader").at(-1)).toMatchObject({ leader: next.id, isSelf: true });
   });
 
-  test("requests that come while it is handed over are not lost", () => {
+  test("requests that arrive during a transfer are not lost", () => {
     const group = new Group();
     const old = group.ready();
     const [next] = group.followers;
@@ -504,7 +504,7 @@ describe("leadership", () => {
     expect(old.outcomes.get(ticket)).toMatchObject({ type: "applied" });
   });
 
-  test("a request that was lost with its leader fails with that reason on the new leader", () => {
+  test("a request lost with the old leader times out, and only the new leader names that cause", () => {
     const group = new Group();
     const old = group.ready();
     group.tick(70);
@@ -528,8 +528,8 @@ describe("leadership", () => {
   });
 });
 
-describe("a version that is too low", () => {
-  test("does not go on when the cluster's is raised", () => {
+describe("a member with an old version", () => {
+  test("reports versionTooLow when the cluster version rises above its own", () => {
     const group = new Group({ size: 1, options: { version: "3.4.23" } });
     group.settle();
     const node = group.node(0);
@@ -541,8 +541,8 @@ describe("a version that is too low", () => {
   });
 });
 
-describe("what others send", () => {
-  test("a joint change is not taken from a follower", () => {
+describe("input from peers", () => {
+  test("a joint configuration change proposed by a follower is dropped", () => {
     const group = new Group();
     const leader = group.ready();
     const before = leader.entries.length;
@@ -571,7 +571,7 @@ describe("what others send", () => {
     expect(eventOf(group.propose(follower, put("/1/a", "1"))).action).toBe("set");
   });
 
-  test("an entry that nobody can read is passed over by all alike", () => {
+  test("an undecodable entry is skipped by all members", () => {
     const group = new Group();
     const leader = group.ready();
     const entries = [proposal(Buffer.from([0xff, 0xff, 0xff])), proposal(Buffer.from("\b\x01\x12\x05WHAT!"))];
@@ -583,8 +583,8 @@ describe("what others send", () => {
   });
 });
 
-describe("publication", () => {
-  test("is repeated until it is applied, and at every start", () => {
+describe("publishing a member's attributes", () => {
+  test("is retried until it is applied, and repeated at every start", () => {
     const group = new Group();
     group.loses = ({ type }) => type === MessageType.prop;
     group.settle();
@@ -604,7 +604,7 @@ describe("publication", () => {
     });
   });
 
-  test("is repeated, too, where its time is up while a long snapshot is written to the disk", () => {
+  test("is retried if it times out while a large snapshot is being written", () => {
     const group = new Group({ size: 1, options: { snapshotCount: 5500, snapshotCatchUpEntries: 0 } });
     group.settle();
     const [leader, name] = [group.node(0), "m2"];
@@ -629,7 +629,7 @@ describe("publication", () => {
     expect(joining.saw("published")).toHaveLength(1);
   });
 
-  test("is found in the snapshot that a new member gets, and not waited for", () => {
+  test("completes when a new member finds its attributes in a received snapshot", () => {
     const group = new Group({ size: 1, options: { snapshotCount: 10, snapshotCatchUpEntries: 0 } });
     group.settle();
     const leader = group.node(0);
@@ -652,7 +652,7 @@ describe("publication", () => {
   });
 });
 
-test("an order that is reported out of its turn is a bug", () => {
+test("reporting a disk write out of order fails an assertion", () => {
   const group = new Group({ size: 1 });
   const node = group.node(0);
   node.isDiskFast = false;

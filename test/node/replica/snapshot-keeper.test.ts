@@ -1,4 +1,4 @@
-/** Snapshots of a whole replica: when they are made, what goes after them, and how members get by with them. */
+/** Snapshots of a whole replica: when they are taken, how the log is compacted, and how members catch up. */
 import { expect, test } from "vitest";
 import { addedMember } from "#node/membership/founding.ts";
 import { encodeMemberContext } from "#node/membership/member-json.ts";
@@ -23,7 +23,7 @@ function expectEqual(group: Group): void {
   expect(new Set(up.map(contents)).size).toBe(1);
 }
 
-test("one is kept when more than snapshotCount entries were applied since the last", () => {
+test("a snapshot is saved once more than snapshotCount entries were applied since the last one", () => {
   const group = new Group({ size: 1, options: SMALL });
   const node = group.node(0);
   group.settle();
@@ -43,7 +43,7 @@ test("one is kept when more than snapshotCount entries were applied since the la
   expect(node.saw("saveSnapshot").map(({ snapshot }) => snapshot.index)).toEqual([11, 22]);
 });
 
-test("large entries cause one long before snapshotCount, but only once they outweigh the last one", () => {
+test("large entries trigger an early snapshot, but only once they outweigh the last snapshot", () => {
   const group = new Group({ size: 1 });
   const node = group.ready();
   const mebibyte = "v".repeat(2 ** 20);
@@ -57,7 +57,7 @@ test("large entries cause one long before snapshotCount, but only once they outw
   expect(savedAfter(40, () => "/1/a0")).toBe(1);
 });
 
-test("the hard state that commits it is ordered before it", () => {
+test("the hard state that commits a snapshot's index is written before the snapshot", () => {
   const group = new Group({ size: 1, options: SMALL });
   const node = group.node(0);
   group.settle();
@@ -76,7 +76,7 @@ test("the hard state that commits it is ordered before it", () => {
   ]);
 });
 
-test("a restart goes on from it, with the entries after it", () => {
+test("a restart recovers from the snapshot and the entries after it", () => {
   const group = new Group({ size: 1, options: SMALL });
   const node = group.node(0);
   group.settle();
@@ -92,7 +92,7 @@ test("a restart goes on from it, with the entries after it", () => {
   expect(node.replica.cluster.version).toBe("3.5.0");
 });
 
-test("a member that lags a little catches up by the log, one that lags much by a snapshot of now", () => {
+test("a member slightly behind catches up from the log, one far behind from a fresh snapshot", () => {
   const group = new Group({ options: SMALL });
   group.ready();
   write(group, 12);
@@ -123,7 +123,7 @@ test("a member that lags a little catches up by the log, one that lags much by a
   expectEqual(group);
 });
 
-test("a member that joins after one was made gets one", () => {
+test("a member that joins after log compaction receives a snapshot", () => {
   const group = new Group({ options: SMALL });
   const leader = group.ready();
   write(group, 20);
@@ -142,7 +142,7 @@ test("a member that joins after one was made gets one", () => {
   expectEqual(group);
 });
 
-test("one that gets lost is let go with what was kept for it, and another one is sent", () => {
+test("a snapshot that is lost in transit is released, and a new one is sent", () => {
   const group = new Group({ options: SMALL });
   const leader = group.ready();
   const [slow] = group.followers;
@@ -164,7 +164,7 @@ test("one that gets lost is let go with what was kept for it, and another one is
   expect(steps).toEqual([...failed, ...failed, "made", "sent"]);
 });
 
-test("the log is not cut while one is on its way", () => {
+test("the log is not compacted while a snapshot is in flight", () => {
   const inFlight = { activeSince: () => 0, snapshotsInFlight: 1 };
   const group = new Group({ options: { ...SMALL, connections: inFlight } });
   group.ready();

@@ -1,4 +1,4 @@
-/** etcd `server/etcdserver/server.go`, parseProposeCtxErr: which words a time-out has. */
+/** etcd `server/etcdserver/server.go`, parseProposeCtxErr: the message of a timeout. */
 import { expect, test } from "vitest";
 import type { Member } from "#node/membership/member.ts";
 import { type TimeoutContext, timeoutOutcome } from "#node/replica/timeout-outcome.ts";
@@ -22,29 +22,32 @@ const LEADER = ", possibly due to previous leader failure";
 const ROWS: readonly Row[] = [
   { what: "there is no leader", leader: 0n, says: "" },
   { what: "this member was elected soon after", leader: 1n, electedAt: 11_500, says: LEADER },
-  { what: "and leads no longer", leader: 0n, electedAt: 11_500, says: LEADER },
+  { what: "this member led only briefly after", leader: 0n, electedAt: 11_500, says: LEADER },
   { what: "this member was elected long after", leader: 1n, electedAt: 12_001, since: { 2: 1 }, says: "" },
-  { what: "another one was elected", leader: 2n, since: { 2: 1 }, says: "" },
+  { what: "another member was elected", leader: 2n, since: { 2: 1 }, says: "" },
   { what: "the leader cannot be reached", leader: 2n, says: LOST },
   { what: "the leader reconnected", leader: 2n, since: { 2: 10_001 }, says: LOST },
   { what: "this leader has its quorum", leader: 1n, electedAt: 1, since: { 3: 1 }, says: "" },
-  { what: "this leader has none", leader: 1n, electedAt: 1, says: LOST },
-  { what: "this leader has half of four", leader: 1n, electedAt: 1, since: { 2: 1 }, size: 4, says: LOST },
+  { what: "this leader has no quorum", leader: 1n, electedAt: 1, says: LOST },
+  { what: "this leader reaches only 2 of 4", leader: 1n, electedAt: 1, since: { 2: 1 }, size: 4, says: LOST },
   { what: "this leader is alone", leader: 1n, electedAt: 1, size: 1, says: "" },
 ];
 
-test.each(ROWS)("$what", ({ leader, electedAt, since = {}, size = 3, says }) => {
-  const circumstances: TimeoutContext = {
-    memberId: 1n,
-    leader,
-    electedAt,
-    electionMs: 1_000,
-    members: Array.from({ length: size }, (_, at) => member(BigInt(at + 1))),
-    connections: { activeSince: (id) => since[String(id)], snapshotsInFlight: 0 },
-  };
-  expect(timeoutOutcome(STARTED, circumstances)).toEqual({
-    type: "failed",
-    reason: "timeout",
-    message: `etcdserver: request timed out${says}`,
-  });
-});
+test.each(ROWS)(
+  "a request's timeout has etcd's message when $what",
+  ({ leader, electedAt, since = {}, size = 3, says }) => {
+    const circumstances: TimeoutContext = {
+      memberId: 1n,
+      leader,
+      electedAt,
+      electionMs: 1_000,
+      members: Array.from({ length: size }, (_, at) => member(BigInt(at + 1))),
+      connections: { activeSince: (id) => since[String(id)], snapshotsInFlight: 0 },
+    };
+    expect(timeoutOutcome(STARTED, circumstances)).toEqual({
+      type: "failed",
+      reason: "timeout",
+      message: `etcdserver: request timed out${says}`,
+    });
+  },
+);

@@ -21,7 +21,7 @@ function found(size: number) {
   return { group, leader: group.ready(), upgrade, warnings };
 }
 
-test("v2 keys keep the cluster at 3.5, and the members say so", () => {
+test("v2 keys keep the cluster at 3.5, and each member logs a warning", () => {
   const { group, leader, upgrade, warnings } = found(2);
   group.propose(leader, put("/1/key", "value"));
   for (const { id } of group.followers) upgrade(id);

@@ -8,7 +8,7 @@ export function testScripts(environment: Environment): void {
   const scripts = (folder: string): { name: string; file: string }[] =>
     scriptsIn(join(folder, environment.name)).map((file) => ({ name: basename(file), file }));
 
-  /** The commands that went otherwise, each with its position: empty lists if none did. */
+  /** The commands whose output differs, each with its position. The lists are empty if none does. */
   const outputsOf = (file: string): { printed: object[]; expected: object[] } => {
     const { differences } = runFile(file, [environment]);
     const lines = (of: "actual" | "expected"): object[] =>
@@ -24,7 +24,7 @@ export function testScripts(environment: Environment): void {
   });
 
   describe(`the reference's ${environment.name} scripts`, () => {
-    test.runIf(hasReference)("are there: where ../shared/raft-testdata is absent, ours alone run", () =>
+    test.runIf(hasReference)("are found if the folder of reference scripts exists", () =>
       expect(scripts(REFERENCE_SCRIPTS)).not.toEqual([]),
     );
     test.each(scripts(REFERENCE_SCRIPTS))("$name", ({ file }) => {
