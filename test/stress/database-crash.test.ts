@@ -34,7 +34,7 @@ async function killedAfter(folder: string, lines: number): Promise<{ opened: num
   return { opened: last("opened"), durable: last("durable") };
 }
 
-test("what was durable is there after a kill, and nothing by halves", async () => {
+test("after SIGKILL, durable writes survive and no transaction is partial", async () => {
   const folder = snapFolder();
   let before = 0;
   for (let kill = 0; kill < KILLS; kill += 1) {
@@ -60,7 +60,7 @@ async function crashed(): Promise<{ readonly folder: string; readonly log: strin
   return { folder, log: join(folder, log) };
 }
 
-test("a log of SQLite's that is cut off takes back whole transactions", async () => {
+test("a truncated SQLite log loses only whole transactions", async () => {
   const { folder, log } = await crashed();
   const { length } = readFileSync(log);
   expect(length).toBeGreaterThan(0);
@@ -70,7 +70,7 @@ test("a log of SQLite's that is cut off takes back whole transactions", async ()
   expect(objectionToWindow(backend)).toBeUndefined();
 });
 
-test("a log of SQLite's in which something is changed takes back all from there on", async () => {
+test("a corrupted SQLite log still recovers to a consistent state", async () => {
   const { folder, log } = await crashed();
   const { length } = readFileSync(log);
   const file = openSync(log, "r+");
@@ -106,7 +106,7 @@ test("reading a damaged file fails with advice", async () => {
   expect(String(failure)).toContain("remove this member from the cluster and add it again");
 });
 
-test("a transaction beyond bounds ends with the entry that makes it so, and waits for the disk", async () => {
+test("an oversized transaction is committed automatically at an entry boundary", async () => {
   const folder = snapFolder();
   const backend = await open(folder);
   onTestFinished(() => backend.close());
@@ -115,7 +115,7 @@ test("a transaction beyond bounds ends with the entry that makes it so, and wait
     write(backend, index, 0, value);
     backend.setConsistentIndex(index, 1);
   }
-  // Never committed by whoever uses it, and nearly all of it is.
+  // The test never calls commit(), yet nearly all changes are committed.
   expect(backend.changes).toBeLessThan(100);
   await backend.makeDurable();
   expect([...backend.revisions(0)]).toHaveLength(398);

@@ -6,7 +6,7 @@ import { AlarmType } from "#wire/proto/gen/rpc.ts";
 
 const { none, nospace, corrupt } = AlarmType;
 
-test("an alarm of a member is raised once, and over when just that is taken back", () => {
+test("activating an alarm is idempotent, and deactivating it needs the same member and type", () => {
   const alarms = new Alarms(new MemoryBackend());
   expect(alarms.activate(2n, nospace)).toEqual({ memberId: 2n, alarm: nospace });
   expect(alarms.activate(2n, nospace)).toEqual({ memberId: 2n, alarm: nospace });
@@ -26,14 +26,14 @@ test("an alarm of a member is raised once, and over when just that is taken back
   expect(alarms.isActive(nospace)).toBe(false);
 });
 
-test("what no member knows is not raised", () => {
+test("an unknown alarm type is not activated", () => {
   const alarms = new Alarms(new MemoryBackend());
   expect(alarms.activate(1n, none)).toBeUndefined();
   expect(alarms.activate(1n, 7)).toBeUndefined();
   expect(alarms.get(none)).toEqual([]);
 });
 
-test("alarms are kept as etcd keeps them, and outlive the process", () => {
+test("alarms are stored in etcd's format and survive a restart", () => {
   const backend = new MemoryBackend();
   const alarms = new Alarms(backend);
   alarms.activate(0x8e9e_05c5_2164_694dn, nospace);

@@ -98,38 +98,42 @@ const proposed = (command: V3Command, caller: Caller = alice): Verdict =>
 const denied = RPC_ERRORS.permissionDenied;
 
 test.each<[string, V3Command, Verdict]>([
-  ["a range that may be read", range("a"), "allowed"],
-  ["a range that may be written alone", range("b"), denied],
-  ["a range of more than that", range("a", "b\0"), denied],
-  ["a put", put("b"), "allowed"],
-  ["a put elsewhere", put("c"), denied],
-  ["a put that shows what was there", put("a", { prevKv: true }), "allowed"],
-  ["a put that shows what must not be read", put("b", { prevKv: true }), denied],
-  ["a put with a lease whose keys may be written", put("b", { lease: 1n }), "allowed"],
-  ["a put with a lease that has another's key", put("b", { lease: 2n }), denied],
-  ["a put with a lease that is not there", put("b", { lease: 3n }), "allowed"],
-  ["a deletion", deletion("b"), "allowed"],
-  ["a deletion that shows what must not be read", deletion("b", true), denied],
-  ["a deletion elsewhere", deletion("z"), denied],
-  ["a lease's end", { kind: "leaseRevoke", request: newLeaseRevokeRequest({ id: 1n }) }, "allowed"],
+  ["a range on a readable key", range("a"), "allowed"],
+  ["a range on a write-only key", range("b"), denied],
+  ["a range beyond the readable keys", range("a", "b\0"), denied],
+  ["a put on a writable key", put("b"), "allowed"],
+  ["a put on a forbidden key", put("c"), denied],
+  ["a put with prevKv on a readable key", put("a", { prevKv: true }), "allowed"],
+  ["a put with prevKv on a write-only key", put("b", { prevKv: true }), denied],
+  ["a put with a lease whose keys are writable", put("b", { lease: 1n }), "allowed"],
+  ["a put with a lease on a forbidden key", put("b", { lease: 2n }), denied],
+  ["a put with an unknown lease", put("b", { lease: 3n }), "allowed"],
+  ["a delete on a writable key", deletion("b"), "allowed"],
+  ["a delete with prevKv on a write-only key", deletion("b", true), denied],
+  ["a delete on a forbidden key", deletion("z"), denied],
+  ["revoking a lease", { kind: "leaseRevoke", request: newLeaseRevokeRequest({ id: 1n }) }, "allowed"],
   [
-    "a lease's end with another's key",
+    "revoking a lease on a forbidden key",
     { kind: "leaseRevoke", request: newLeaseRevokeRequest({ id: 2n }) },
     denied,
   ],
-  ["the end of no lease", { kind: "leaseRevoke", request: newLeaseRevokeRequest({ id: 3n }) }, "allowed"],
-  ["a grant", { kind: "leaseGrant", request: newLeaseGrantRequest() }, "allowed"],
-  ["themselves", { kind: "authUserGet", request: { name: "alice" } }, "allowed"],
-  ["another", { kind: "authUserGet", request: { name: "root" } }, denied],
-  ["a role of theirs", { kind: "authRoleGet", request: { role: "r" } }, "allowed"],
-  ["another role", { kind: "authRoleGet", request: { role: "other" } }, denied],
-  ["all users", { kind: "authUserList", request: {} }, denied],
   [
-    "their own password",
+    "revoking an unknown lease",
+    { kind: "leaseRevoke", request: newLeaseRevokeRequest({ id: 3n }) },
+    "allowed",
+  ],
+  ["granting a lease", { kind: "leaseGrant", request: newLeaseGrantRequest() }, "allowed"],
+  ["getting their own user", { kind: "authUserGet", request: { name: "alice" } }, "allowed"],
+  ["getting another user", { kind: "authUserGet", request: { name: "root" } }, denied],
+  ["getting their own role", { kind: "authRoleGet", request: { role: "r" } }, "allowed"],
+  ["getting another role", { kind: "authRoleGet", request: { role: "other" } }, denied],
+  ["listing all users", { kind: "authUserList", request: {} }, denied],
+  [
+    "changing their own password",
     { kind: "authUserChangePassword", request: newAuthUserChangePasswordRequest({ name: "alice" }) },
     denied,
   ],
-])("alice asks for %s", (_, command, expected) => {
+])("a user's permission is checked correctly for %s", (_, command, expected) => {
   expect(applied(command)).toBe(expected);
   expect(proposed(command)).toBe(expected);
   expect(applied(command, root)).toBe("allowed");
@@ -138,22 +142,17 @@ test.each<[string, V3Command, Verdict]>([
 
 /** The checks that etcd omits in transactions run only before the proposal. */
 test.each<[string, V3Command & { kind: "txn" }, Verdict, Verdict]>([
-  ["puts", txn(opPut("a"), opPut("b")), "allowed", "allowed"],
-  ["a put elsewhere", txn(opPut("a"), opPut("c")), denied, denied],
-  ["a deletion", txn(opDelete("b")), "allowed", "allowed"],
-  ["a deletion that shows what must not be read", txn(opDelete("b", true)), denied, denied],
-  ["a put that shows what must not be read", txn(opPut("b", { prevKv: true })), "allowed", denied],
-  ["a put with a lease that has another's key", txn(opPut("b", { lease: 2n })), "allowed", denied],
-  ["a put elsewhere, in a transaction inside", txn(opTxn(txn(opPut("c")))), "allowed", denied],
-  ["a range elsewhere, in one inside of that", txn(opTxn(txn(opTxn(txn(opRange("b")))))), "allowed", denied],
-  ["a deletion elsewhere, in a transaction inside", txn(opTxn(txn(opDelete("c")))), "allowed", denied],
-  [
-    "what may be done, in a transaction inside",
-    txn(opTxn(txn(opPut("b"), opRange("a")))),
-    "allowed",
-    "allowed",
-  ],
-])("alice asks for a transaction of %s", (_, command, whenApplied, whenProposed) => {
+  ["puts on writable keys", txn(opPut("a"), opPut("b")), "allowed", "allowed"],
+  ["a put on a forbidden key", txn(opPut("a"), opPut("c")), denied, denied],
+  ["a delete on a writable key", txn(opDelete("b")), "allowed", "allowed"],
+  ["a delete with prevKv on a write-only key", txn(opDelete("b", true)), denied, denied],
+  ["a put with prevKv on a write-only key", txn(opPut("b", { prevKv: true })), "allowed", denied],
+  ["a put with a lease on a forbidden key", txn(opPut("b", { lease: 2n })), "allowed", denied],
+  ["a nested put on a forbidden key", txn(opTxn(txn(opPut("c")))), "allowed", denied],
+  ["a doubly nested range on a write-only key", txn(opTxn(txn(opTxn(txn(opRange("b")))))), "allowed", denied],
+  ["a nested delete on a forbidden key", txn(opTxn(txn(opDelete("c")))), "allowed", denied],
+  ["permitted nested operations", txn(opTxn(txn(opPut("b"), opRange("a")))), "allowed", "allowed"],
+])("a user's transaction is checked correctly for %s", (_, command, whenApplied, whenProposed) => {
   expect(applied(command)).toBe(whenApplied);
   expect(proposed(command)).toBe(whenProposed);
   const otherBranch: V3Command = {
@@ -166,7 +165,7 @@ test.each<[string, V3Command & { kind: "txn" }, Verdict, Verdict]>([
   expect(whenApplied === whenProposed || isBeyondApplied(command)).toBe(true);
 });
 
-test("conditions of transactions are reads", () => {
+test("a transaction's compares require read permission", () => {
   const compare = [newCompare({ key: bytes("b") })];
   const outer: V3Command = { kind: "txn", request: newTxnRequest({ compare }) };
   expect([applied(outer), proposed(outer)]).toEqual([denied, denied]);
@@ -174,7 +173,7 @@ test("conditions of transactions are reads", () => {
   expect([applied(inner), proposed(inner)]).toEqual(["allowed", denied]);
 });
 
-test("ranges of the outermost level are looked at on their own, where somebody waits", () => {
+test("top-level ranges are checked at proposal and by checkReads, but not when applied", () => {
   const command = txn(opRange("b"), opPut("a"));
   expect(applied(command)).toBe("allowed");
   expect(proposed(command)).toBe(denied);
@@ -190,7 +189,7 @@ test("ranges of the outermost level are looked at on their own, where somebody w
   ).toBe("allowed");
 });
 
-test("alarms are root's to raise and to take back, and everybody's to see; all members let them pass", () => {
+test("only root may propose alarm changes, any user may list alarms, and apply checks neither", () => {
   const alarm = (action: number): V3Command => ({ kind: "alarm", request: newAlarmRequest({ action }) });
   const { get, activate, deactivate } = AlarmAction;
   expect([get, activate, deactivate].map((action) => proposed(alarm(action)))).toEqual([
@@ -215,7 +214,7 @@ test("alarms are root's to raise and to take back, and everybody's to see; all m
   ]);
 });
 
-test("a compaction is root's to ask for; all members let it pass", () => {
+test("only root may propose a compaction, and apply does not check it", () => {
   const compaction: V3Command = { kind: "compaction", request: newCompactionRequest() };
   expect([NOBODY, alice, root].map((caller) => proposed(compaction, caller))).toEqual([
     RPC_ERRORS.userEmpty,
@@ -226,14 +225,14 @@ test("a compaction is root's to ask for; all members let it pass", () => {
   expect(isBeyondApplied(compaction)).toBe(true);
 });
 
-test("what some members do not look at needs a state that is not old", () => {
+test("isBeyondApplied flags transactions with checks that run only before the proposal", () => {
   for (const op of [opPut("b", { prevKv: true }), opPut("b", { lease: 2n }), opTxn(txn())])
     expect(isBeyondApplied(txn(op))).toBe(true);
   expect(isBeyondApplied(txn(opPut("a"), opRange("a"), opDelete("a", true)))).toBe(false);
   expect(isBeyondApplied(put("a", { prevKv: true, lease: 1n }))).toBe(false);
 });
 
-test("leases are for somebody; members end them, and let all of that pass", () => {
+test("proposing a lease grant or revoke requires a user, but applying it does not", () => {
   for (const command of [
     { kind: "leaseGrant", request: newLeaseGrantRequest() },
     { kind: "leaseRevoke", request: newLeaseRevokeRequest({ id: 3n }) },
@@ -243,20 +242,20 @@ test("leases are for somebody; members end them, and let all of that pass", () =
   }
 });
 
-test("nobody may do nothing but what needs no permission", () => {
+test("an anonymous caller may only do what needs no permission", () => {
   expect(applied(put("a"), NOBODY)).toBe(RPC_ERRORS.userEmpty);
   expect(proposed(txn(opPut("a")), NOBODY)).toBe(RPC_ERRORS.userEmpty);
   expect(applied(txn(), NOBODY)).toBe("allowed");
   expect(applied({ kind: "authDisable", request: {} }, NOBODY)).toBe(RPC_ERRORS.userEmpty);
 });
 
-test("who was checked before the last change has to be checked again", () => {
+test("a caller with an outdated auth revision is rejected", () => {
   const late = { ...alice, authRevision: alice.authRevision - 1 };
   expect(applied(put("a"), late)).toBe(RPC_ERRORS.authOldRevision);
   expect(proposed(txn(opTxn(txn(opPut("a")))), late)).toBe(RPC_ERRORS.authOldRevision);
 });
 
-test("while auth is not enabled everybody may everything", () => {
+test("while auth is disabled, anonymous callers may do everything", () => {
   const open = new Member().machine;
   for (const command of [
     put("z"),
@@ -273,7 +272,7 @@ test("while auth is not enabled everybody may everything", () => {
   }
 });
 
-test("beside members of etcd 3.4 a lease is not ended on behalf of a root who was asked before something changed", () => {
+test("with etcd 3.4 members, a lease revoke by root with an outdated auth revision is rejected", () => {
   const cluster = new Member();
   cluster.must("authUserAdd", newAuthUserAddRequest({ name: "root" }));
   cluster.must("authUserGrantRole", { user: "root", role: "root" });

@@ -157,7 +157,7 @@ interface Entry {
 
 const entry: fc.Arbitrary<Entry> = fc.record({ step: anyStep, asker, isRestarted: rarely });
 
-/** Those in which a refusal comes after the deed. */
+/** Whether the request's writes are applied although it returns an error. */
 function isAfterwards(asked: Member, { txn: request }: InternalRaftRequest, error: Error): boolean {
   if (error === RPC_ERRORS.noSpace) return !asked.machine.alarms.isActive(1);
   return (
@@ -184,7 +184,7 @@ const asRoot = (made: Step): Entry => ({
   isRestarted: false,
 });
 
-test("members that apply the same log end equal", () => {
+test("members that apply the same log reach the same state", () => {
   fc.assert(
     fc.property(
       fc.array(entry, { minLength: 20, maxLength: 80 }),

@@ -19,13 +19,16 @@ test.for([
   ["a forbidden range", "guest", [range(0)], ["3.7.0"]],
   ["a range in the future", "root", [put, range(99)], ["3.7.0"]],
   ["permitted operations", "root", [nested, range(0)], []],
-] as const)("another member's transaction with %s", ([, user, success, rejectedBy]) => {
-  const member = new Member();
-  for (const name of ["root", "guest"]) member.must("authUserAdd", newAuthUserAddRequest({ name }));
-  member.must("authUserGrantRole", { user: "root", role: "root" });
-  member.must("authEnable", {});
-  const request = requestOf("txn", newTxnRequest({ success }), member.as(user));
-  const rejects = (clusterVersion: string): boolean =>
-    member.apply(request, { clusterVersion }).type === "refused";
-  expect(["3.5.0", "3.6.0", "3.7.0"].filter(rejects)).toEqual(rejectedBy);
-});
+] as const)(
+  "each cluster version treats a peer's transaction with %s as etcd does",
+  ([, user, success, rejectedBy]) => {
+    const member = new Member();
+    for (const name of ["root", "guest"]) member.must("authUserAdd", newAuthUserAddRequest({ name }));
+    member.must("authUserGrantRole", { user: "root", role: "root" });
+    member.must("authEnable", {});
+    const request = requestOf("txn", newTxnRequest({ success }), member.as(user));
+    const rejects = (clusterVersion: string): boolean =>
+      member.apply(request, { clusterVersion }).type === "refused";
+    expect(["3.5.0", "3.6.0", "3.7.0"].filter(rejects)).toEqual(rejectedBy);
+  },
+);

@@ -49,7 +49,7 @@ function withUsers(member = new Member()): Member {
   return member;
 }
 
-test("an answer has the revision of the store and nothing else in its header", () => {
+test("a response header from the state machine carries only the store's revision", () => {
   const member = new Member();
   const header = (revision: number): object => ({ clusterId: 0n, memberId: 0n, revision, raftTerm: 0 });
   expect(member.must("leaseGrant", grant(7n, 1))).toEqual({ header: header(1), id: 7n, ttl: 2, error: "" });
@@ -61,7 +61,7 @@ test("an answer has the revision of the store and nothing else in its header", (
   expect(member.must("authUserGet", { name: "u" })).toEqual({ header: header(2), roles: [] });
 });
 
-test("a lease that is revoked takes its keys with it, sorted, in one revision; without keys the revision stays", () => {
+test("revoking a lease deletes its keys in order in one revision, or in none if it has no keys", () => {
   const member = new Member();
   member.must("leaseGrant", grant(1n));
   member.must("leaseGrant", grant(2n));
@@ -83,7 +83,7 @@ test("a lease that is revoked takes its keys with it, sorted, in one revision; w
   });
 });
 
-test("after a restart leases have their keys again", () => {
+test("keys are attached to their leases again after a restart", () => {
   const member = new Member();
   member.must("leaseGrant", grant(1n));
   member.must("put", put("a", { lease: 1n }));
@@ -95,7 +95,7 @@ test("after a restart leases have their keys again", () => {
   expect(member.must("range", rangeOf("\0", "\0"))).toMatchObject({ count: 1 });
 });
 
-test("checkpoints of many leases come in one entry", () => {
+test("one entry checkpoints several leases, and skips unknown ones", () => {
   const member = new Member({
     leases: { minTtl: 2, retryMs: 1, checkpointMs: 1000, isCheckpointKept: true },
   });
@@ -113,7 +113,7 @@ test("checkpoints of many leases come in one entry", () => {
   expect([1n, 2n].map((id) => member.machine.lessor.timeToLive(id, 0)?.ttl)).toEqual([30, 20]);
 });
 
-test("what only reads is left out where nobody waits", () => {
+test("read-only requests are skipped on a member where no client waits", () => {
   const member = new Member();
   expect(member.apply(requestOf("range", rangeOf("a")), {})).toEqual({ type: "skipped" });
   for (const kind of ["authUserGet", "authRoleGet"] as const) {
@@ -140,7 +140,7 @@ test("membership commands are passed on, and unknown ones are reported", () => {
   expect(member.apply(both, {})).toMatchObject({ type: "answered", response: { header: { revision: 2 } } });
 });
 
-test("a request without a header is nobody's", () => {
+test("a request without a header is treated as anonymous", () => {
   const member = withUsers();
   expect(member.apply(newInternalRaftRequest({ put: put("a") }), {})).toEqual({
     type: "refused",
@@ -148,7 +148,7 @@ test("a request without a header is nobody's", () => {
   });
 });
 
-test("who logs in gets a token with the index before the entry's, as etcd 3.5 counts", () => {
+test("a simple token carries the index before its entry's, as in etcd 3.5", () => {
   const member = withUsers();
   const answer = member.apply(
     requestOf("authenticate", { name: "alice", password: "", simpleToken: "AbC" }),
@@ -158,7 +158,7 @@ test("who logs in gets a token with the index before the entry's, as etcd 3.5 co
   expect(member.machine.auth.callerOfToken("AbC.39", 0).username).toBe("alice");
 });
 
-test("a write beyond the quota is done, and refused all the same", () => {
+test("a write beyond the quota is applied, but returns a NOSPACE error", () => {
   const member = new Member({ quotaBytes: 400 });
   expect(member.serve("put", put("a")).type).toBe("answered");
   expect(member.serve("put", put("b", { value: new Uint8Array(100) }))).toEqual({
@@ -170,14 +170,14 @@ test("a write beyond the quota is done, and refused all the same", () => {
   expect(member.serve("txn", txn)).toEqual({ type: "refused", error: RPC_ERRORS.noSpace });
   expect(member.machine.kv.revision).toBe(4);
   expect(member.serve("deleteRange", newDeleteRangeRequest({ key: bytes("a") })).type).toBe("answered");
-  // What is wrong anyway is refused for that.
+  // Any other error takes precedence over the quota's.
   expect(member.serve("put", put("a", { lease: 5n }))).toEqual({
     type: "refused",
     error: RPC_ERRORS.leaseNotFound,
   });
 });
 
-test("without space nothing is put and nothing granted, all else goes on", () => {
+test("the NOSPACE alarm blocks puts and lease grants, but not deletes, revokes or compactions", () => {
   const member = new Member();
   member.must("put", put("a"));
   member.must("leaseGrant", grant(1n));
@@ -191,7 +191,7 @@ test("without space nothing is put and nothing granted, all else goes on", () =>
   expect(member.serve("leaseGrant", grant(2n))).toEqual(refused);
   expect(member.serve("txn", inside)).toEqual(refused);
   expect(member.serve("txn", newTxnRequest({ failure: writing }))).toEqual(refused);
-  // A transaction in a transaction is not looked into, by no member.
+  // No member checks nested transactions for puts.
   expect(member.serve("txn", newTxnRequest({ success: [newRequestOp({ requestTxn: inside })] })).type).toBe(
     "answered",
   );
@@ -203,7 +203,7 @@ test("without space nothing is put and nothing granted, all else goes on", () =>
   expect(member.serve("put", put("b")).type).toBe("answered");
 });
 
-test("where data differ nothing is written, and the alarm outlives a restart", () => {
+test("the CORRUPT alarm blocks key and lease requests, and survives a restart", () => {
   const member = new Member();
   member.must("leaseGrant", grant(1n));
   member.must("alarm", alarm(activate, corrupt));
@@ -225,14 +225,14 @@ test("where data differ nothing is written, and the alarm outlives a restart", (
   expect(member.serve("authUserList", {}).type).toBe("answered");
 });
 
-test("an alarm that is over leaves another in force", () => {
+test("deactivating one alarm leaves another active", () => {
   const member = new Member();
   for (const kind of [corrupt, nospace]) member.must("alarm", alarm(activate, kind));
   member.must("alarm", alarm(deactivate, nospace));
   expect(member.serve("put", put("a"))).toEqual({ type: "refused", error: RPC_ERRORS.corrupt });
 });
 
-test("alarms are listed, raised and taken back; what nobody knows does nothing", () => {
+test("alarms are listed, activated and deactivated; unknown types and actions do nothing", () => {
   const member = new Member();
   const alarms = (request: ReturnType<typeof alarm>): unknown => member.must("alarm", request);
   alarms(alarm(activate, nospace, 2n));
@@ -254,7 +254,7 @@ test("alarms are listed, raised and taken back; what nobody knows does nothing",
   expect(alarms(alarm(get, none))).toMatchObject({ alarms: [] });
 });
 
-test("an alarm does not take permissions out of force", () => {
+test("permissions are still checked while an alarm is active", () => {
   const member = withUsers();
   member.must("alarm", alarm(activate, nospace));
   expect(member.serve("authDisable", {})).toEqual({ type: "refused", error: RPC_ERRORS.userEmpty });
@@ -272,18 +272,18 @@ const putAndRead = (read: ReturnType<typeof rangeOf>): TxnRequest =>
 
 test.each([
   [
-    "of a revision to come",
+    "at a future revision",
     () => newRangeRequest({ key: bytes("a"), revision: 99 }),
     RPC_ERRORS.futureRevision,
   ],
-  ["of what is compacted", () => newRangeRequest({ key: bytes("a"), revision: 2 }), RPC_ERRORS.compacted],
-  ["of what alice may not read", () => rangeOf("b"), RPC_ERRORS.permissionDenied],
+  ["at a compacted revision", () => newRangeRequest({ key: bytes("a"), revision: 2 }), RPC_ERRORS.compacted],
+  ["without permission", () => rangeOf("b"), RPC_ERRORS.permissionDenied],
   [
-    "in an order that there is not",
+    "with an unknown sort target",
     () => newRangeRequest({ key: bytes("a"), sortTarget: 9 }),
     RPC_ERRORS.invalidSortOption,
   ],
-])("a read %s is refused, and the writes beside it are done", (_, read, error) => {
+])("a transaction with a range %s fails, but applies its writes", (_, read, error) => {
   const members = [withUsers(), withUsers()] as const;
   for (const member of members) {
     for (const key of ["a", "a", "a"]) member.must("put", put(key), member.as("root"));
@@ -297,7 +297,7 @@ test.each([
   expect(asked.contents).toEqual(other.contents);
 });
 
-test("where the writes are refused, too, nothing is done anywhere", () => {
+test("a transaction whose writes are also rejected changes nothing on any member", () => {
   const [asked, other] = [withUsers(), withUsers()];
   const before = asked.contents;
   for (const denied of [put("x"), put("a", { lease: 9n })]) {

@@ -61,14 +61,14 @@ const kept = (
 
 const hexOf = (text: string): string => Buffer.from(text).toString("hex");
 
-test("a fresh store begins with revision 1, which is kept", () => {
+test("a new auth store starts at revision 1 and persists it", () => {
   const { auth, backend } = store();
   expect([auth.revision, auth.isEnabled]).toEqual([1, false]);
   expect(kept(backend, "auth")).toEqual([["authRevision", "0000000000000001"]]);
   expect(storeOn(backend).auth.revision).toBe(1);
 });
 
-test("auth is enabled when root is there and has role root; it raises the revision only when it is disabled", () => {
+test("enabling auth requires a root user with the root role; only disabling raises the revision", () => {
   const { auth, backend, add } = store();
   expect(() => {
     auth.enable();
@@ -94,7 +94,7 @@ test("auth is enabled when root is there and has role root; it raises the revisi
   expect(storeOn(backend).auth.isEnabled).toBe(false);
 });
 
-test("users are kept as etcd keeps them: with options even if there were none, and roles in order", () => {
+test("users are stored in etcd's format, always with options and with sorted roles", () => {
   const { auth, backend, add } = store();
   auth.addUser(newAuthUserAddRequest({ name: "bob", hashedPassword: HASH }));
   add("cät", true);
@@ -115,7 +115,7 @@ test("users are kept as etcd keeps them: with options even if there were none, a
   expect(again.rolesOf("bob")).toEqual(["ant", "zebra"]);
 });
 
-test("names are in the order of their bytes, not of UTF-16", () => {
+test("user and role names are sorted by UTF-8 bytes, not by UTF-16 code units", () => {
   const { auth, add } = store();
   for (const name of ["\u{1f600}", "\uff5e", "z"]) {
     add(name);
@@ -127,7 +127,7 @@ test("names are in the order of their bytes, not of UTF-16", () => {
   expect(auth.rolesOf("z")).toEqual(["z", "\uff5e", "\u{1f600}"]);
 });
 
-test("what cannot be done with users and roles", () => {
+test("invalid user and role operations fail with etcd's errors and keep the auth revision", () => {
   const { auth, add, grant } = enabled();
   const before = auth.revision;
   const refusals: readonly (readonly [() => void, Error])[] = [
@@ -172,12 +172,12 @@ test("what cannot be done with users and roles", () => {
     [() => auth.permissionsOf("x"), RPC_ERRORS.roleNotFound],
   ];
   for (const [act, refusal] of refusals) expect(act).toThrow(refusal);
-  // What is held already is fine, and no change.
+  // Granting a role that the user already has succeeds and changes nothing.
   auth.grantRole("alice", "reader");
   expect(auth.revision).toBe(before);
 });
 
-test("while auth is not enabled root is a user like any other", () => {
+test("while auth is disabled, the root user and role can be deleted", () => {
   const { auth, add } = store();
   add("root");
   auth.grantRole("root", "root");
@@ -188,7 +188,7 @@ test("while auth is not enabled root is a user like any other", () => {
   expect([auth.userNames, auth.roleNames]).toEqual([[], []]);
 });
 
-test("a role that is deleted is lost to all who hold it", () => {
+test("deleting a role revokes it from its users", () => {
   const { auth, backend } = enabled();
   auth.deleteRole("reader");
   expect(auth.rolesOf("alice")).toEqual([]);
@@ -198,7 +198,7 @@ test("a role that is deleted is lost to all who hold it", () => {
   }).toThrow(RPC_ERRORS.permissionDenied);
 });
 
-test("permissions are kept by key; only the first of a key is replaced, as in etcd", () => {
+test("permissions are sorted by key, and a grant can replace only a key's first one, as in etcd", () => {
   const { auth, backend, grant } = store();
   auth.addRole("r");
   grant("r", read, "k", "p");
@@ -234,7 +234,7 @@ test("permissions are kept by key; only the first of a key is replaced, as in et
   ]);
 });
 
-test("a password of an etcd 3.4 is hashed here, a hash is taken as it is, and none stays none", () => {
+test("a plain password from etcd 3.4 is hashed, a hash is kept, and a no-password user gets none", () => {
   const { auth, add } = enabled();
   const hashOf = (name: string): string => auth.passwordHash(name).hash;
   auth.addUser(newAuthUserAddRequest({ name: "old", password: "secret" }));
@@ -251,7 +251,7 @@ test("a password of an etcd 3.4 is hashed here, a hash is taken as it is, and no
   expect(() => hashOf("old")).toThrow(RPC_ERRORS.authNotEnabled);
 });
 
-test("who logs in gets a token, until they change or it is not used", () => {
+test("a token is valid until it idles out, its user is changed or deleted, or auth is disabled", () => {
   const { auth, add } = enabled();
   add("none", true);
   expect(auth.authenticate("alice", "AbC", 18, 0)).toBe("AbC.17");
@@ -278,7 +278,7 @@ test("who logs in gets a token, until they change or it is not used", () => {
   expect(() => auth.callerOfToken("F.20", 0)).toThrow(RPC_ERRORS.invalidAuthToken);
 });
 
-test("tokens outlive a snapshot while auth stays enabled, and mean nothing where others are in use", () => {
+test("simple tokens survive a snapshot while auth stays enabled, and fail under another token type", () => {
   const tokens = new SimpleTokens(1000);
   const { backend, add } = store();
   add("root");
@@ -294,7 +294,7 @@ test("tokens outlive a snapshot while auth stays enabled, and mean nothing where
   expect(() => other.callerOfToken("A.1", 0)).toThrow(RPC_ERRORS.invalidAuthToken);
 });
 
-test("callers may do what their roles say, in the revision in which they were checked", () => {
+test("key access follows the caller's roles, and an outdated auth revision is rejected", () => {
   const { auth, grant } = enabled();
   const alice = auth.callerNamed("alice");
   const key = bytesOfLatin1("b");
@@ -323,7 +323,7 @@ test("callers may do what their roles say, in the revision in which they were ch
   auth.checkWrite(NOBODY, key);
 });
 
-test("root's work needs role root, whatever the revision", () => {
+test("admin operations require the root role, regardless of the caller's auth revision", () => {
   const { auth, grant } = enabled();
   const root = auth.callerNamed("root");
   grant("reader", read, "z");

@@ -12,7 +12,7 @@ function opened(flag: string): { readonly kinds: readonly string[]; readonly war
   return { kinds: [...(simple ? ["simple"] : []), ...(jwt ? ["jwt"] : [])], warnings };
 }
 
-test("the flag decides which tokens there are, and what is warned of", () => {
+test("--auth-token selects the token type, and warns of simple tokens and unknown JWT options", () => {
   const secret = join(mkdtempSync(join(tmpdir(), "quorate-tokens-")), "secret");
   writeFileSync(secret, "secret");
   expect(opened("simple")).toEqual({

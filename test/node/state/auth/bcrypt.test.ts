@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { textOfRaw } from "#lib/bytes/raw-text.ts";
 import { hashPassword, isCost, isPassword } from "#node/state/auth/bcrypt.ts";
 
-test("hashes have the prefix that Go writes, their cost and a salt of their own", async () => {
+test("a bcrypt hash has Go's $2a$ prefix, the given cost and a unique salt", async () => {
   const [one, other] = [hashPassword("päss", 4), hashPassword("päss", 4)];
   expect(one).toMatch(/^\$2a\$04\$.{53}$/);
   expect(one).not.toBe(other);
@@ -10,7 +10,7 @@ test("hashes have the prefix that Go writes, their cost and a salt of their own"
   expect(await isPassword("pass", one)).toBe(false);
 });
 
-test("a password may have any bytes", async () => {
+test("a password may contain bytes that are not valid UTF-8", async () => {
   const [one, other] = ["70ff", "70fe"].map((hex) => textOfRaw(Buffer.from(hex, "hex")));
   const hash = hashPassword(one ?? "", 4);
   expect(await isPassword(one ?? "", hash)).toBe(true);
@@ -18,6 +18,6 @@ test("a password may have any bytes", async () => {
   expect(await isPassword("p\ufffd", hash)).toBe(false);
 });
 
-test("costs are those that Go takes", () => {
+test("valid bcrypt costs are the integers 4 to 31, as in Go", () => {
   expect([3, 4, 10, 31, 32, 4.5].map(isCost)).toEqual([false, true, true, true, false, false]);
 });

@@ -22,11 +22,11 @@ test.for([
     "0000000000001111111111112223333333333444444444443",
     "0 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16 17 18 19 20 21 22 23 24 25 26 31 28 29 30 48 32 33 34 35 36 27 37 39 40 41 42 43 44 45 46 47 38",
   ],
-] as const)("what is equal changes places as in Go: %s", ([keys, places]) => {
+] as const)("equal elements are reordered as by Go's unstable sort: %s", ([keys, places]) => {
   expect(sorted(keys)).toBe(places);
 });
 
-test("few and many keep the order in which they came", () => {
+test("equal elements keep their order in very short and in long lists", () => {
   expect(sorted("001110")).toBe("0 1 5 2 3 4");
   expect(sorted(`${"0".repeat(20)}${"1".repeat(40)}0`)).toBe(
     [...Array.from({ length: 20 }).keys(), 60, ...Array.from({ length: 40 }, (_, at) => 20 + at)].join(" "),

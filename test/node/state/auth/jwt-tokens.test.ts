@@ -55,7 +55,7 @@ afterEach(() => {
 });
 
 test.each(["RS256", "RS512", "PS384", "ES256", "HS256", "HS512"])(
-  "%s: what is signed says who shows it",
+  "a JWT signed with %s identifies its user, and fails with an altered signature",
   async (method) => {
     const tokens = open(method);
     const token = await tokens.sign("alice", 17);
@@ -71,7 +71,7 @@ test.each(["RS256", "RS512", "PS384", "ES256", "HS256", "HS512"])(
   },
 );
 
-test("a token is good until it expires, remembered or not", async () => {
+test("a JWT is valid until it expires, even if it is cached", async () => {
   vi.useFakeTimers({ toFake: ["Date"] });
   // Time passes on both clocks. A change of the date alone would be a jump.
   const origin = Date.now() - performance.now();
@@ -85,7 +85,7 @@ test("a token is good until it expires, remembered or not", async () => {
   await expect(tokens.callerOf(token)).rejects.toBe(RPC_ERRORS.invalidAuthToken);
 });
 
-test("a token of another method, key or shape is refused", async () => {
+test("a JWT with another algorithm, another key or a malformed structure is rejected", async () => {
   const tokens = open("RS256");
   const refused = [
     await open("PS256").sign("root", 1),
@@ -97,7 +97,7 @@ test("a token of another method, key or shape is refused", async () => {
   for (const token of refused) await expect(tokens.callerOf(token)).rejects.toBe(RPC_ERRORS.invalidAuthToken);
 });
 
-test("the public key of RS256 is no secret to sign HS256 with", async () => {
+test("an RS256 verifier rejects an unsigned JWT and an HS256 JWT forged with its public key", async () => {
   const tokens = open("RS256");
   const head = [
     { alg: "HS256", typ: "JWT" },
@@ -111,7 +111,7 @@ test("the public key of RS256 is no secret to sign HS256 with", async () => {
   await expect(tokens.callerOf(unsigned)).rejects.toBe(RPC_ERRORS.invalidAuthToken);
 });
 
-test("claims of other types are refused", async () => {
+test("a JWT with missing or mistyped claims is rejected", async () => {
   const tokens = open("HS256");
   const sign = (claims: unknown): string => {
     const head = [{ alg: "HS256" }, claims]
@@ -133,7 +133,7 @@ test("claims of other types are refused", async () => {
   }
 });
 
-test("with a public key alone tokens are verified, not signed", async () => {
+test("with only a public key, JWTs can be verified but not signed", async () => {
   const signer = open("ES256");
   const verifier = open("ES256", { privateKeyFile: "" });
   expect(await verifier.callerOf(await signer.sign("alice", 2))).toEqual({
@@ -143,7 +143,7 @@ test("with a public key alone tokens are verified, not signed", async () => {
   await expect(verifier.sign("alice", 2)).rejects.toBe(RPC_ERRORS.verifyOnly);
 });
 
-test("keys that cannot be used are refused at the start, with the file", () => {
+test("missing, unreadable, weak or mismatched JWT keys are rejected at startup", () => {
   const missing = join(folder, "nowhere");
   const other = file("other.pub", pem(generateKeyPairSync("rsa", { modulusLength: 2048 }).publicKey, "spki"));
   const weak = file("weak", pem(generateKeyPairSync("rsa", { modulusLength: 1024 }).privateKey, "pkcs8"));

@@ -2,7 +2,7 @@ import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { isKeyRange, KeyRanges } from "#node/state/auth/key-ranges.ts";
 
-test("what ranges hold, by example", () => {
+test("KeyRanges covers single keys, adjacent ranges and open-ended ranges", () => {
   const ranges = new KeyRanges([
     ["foo", ""],
     ["a", "c"],
@@ -24,7 +24,7 @@ test("what ranges hold, by example", () => {
 });
 
 /** Each was answered by etcd's own tree. */
-test("a range that ends before it begins is inside by the shape of the tree", () => {
+test("an inverted range is covered exactly when etcd's interval tree covers it", () => {
   const ranges = new KeyRanges([
     ["d", "j"],
     ["k", "lx"],
@@ -44,7 +44,7 @@ test("a range that ends before it begins is inside by the shape of the tree", ()
   expect(held).toEqual([true, true, true, false, false, false]);
 });
 
-test("what a permission can be given for", () => {
+test("a permission needs a non-empty key and a range end that is empty, open or after the key", () => {
   expect(isKeyRange("a", "")).toBe(true);
   expect(isKeyRange("a", "b")).toBe(true);
   expect(isKeyRange("a", "\0")).toBe(true);
@@ -65,7 +65,7 @@ const KEYS = ALPHABET.flatMap((a) => [
 const contains = ([key, end]: readonly [string, string], one: string): boolean =>
   end === "" ? one === key : one >= key && (end === "\0" || one < end);
 
-test("against a list of all keys: a range is inside if each of its keys is", () => {
+test("a range is covered exactly when each of its keys is, compared with a list of all keys", () => {
   const short = fc.constantFrom(...KEYS.filter(({ length }) => length <= 2));
   const range = fc.tuple(short, fc.oneof(fc.constant(""), fc.constant("\0"), short));
   fc.assert(

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { indexOfToken, SimpleTokens } from "#node/state/auth/simple-tokens.ts";
 
-test("a token lives for a while after its last use", () => {
+test("a simple token expires one TTL after its last use", () => {
   const tokens = new SimpleTokens(1000);
   tokens.assign("alice", "a.1", 0);
   expect(tokens.userOf("a.1", 999)).toBe("alice");
@@ -10,13 +10,13 @@ test("a token lives for a while after its last use", () => {
   expect(tokens.userOf("b.1", 0)).toBeUndefined();
 });
 
-test("without a time to live there is etcd's: five minutes", () => {
+test("a token TTL of 0 means etcd's default of five minutes", () => {
   const tokens = new SimpleTokens(0);
   tokens.assign("alice", "a.1", 0);
   expect(tokens.userOf("a.1", 299_999)).toBe("alice");
 });
 
-test("what nobody uses any more is forgotten when others come", () => {
+test("expired tokens are evicted when a new token is assigned", () => {
   const tokens = new SimpleTokens(1000);
   tokens.assign("alice", "a.1", 0);
   tokens.assign("bob", "b.2", 500);
@@ -26,7 +26,7 @@ test("what nobody uses any more is forgotten when others come", () => {
   expect(tokens.userOf("a.1", 1600)).toBe("alice");
 });
 
-test("tokens of a user who changed are forgotten, and all of them with auth", () => {
+test("forgetUser revokes one user's tokens, and forgetAll revokes all tokens", () => {
   const tokens = new SimpleTokens(1000);
   tokens.assign("alice", "a.1", 0);
   tokens.assign("alice", "a.2", 0);
@@ -52,7 +52,7 @@ test("the number of tokens is bounded, and the least recently used are evicted",
   expect(tokens.userOf("kept.0", 0)).toBe("alice");
 });
 
-test("the number in a token is an index of the log", () => {
+test("indexOfToken parses a token's log index, and rejects malformed tokens", () => {
   expect(indexOfToken("AbCd.17")).toBe(17);
   expect(indexOfToken(".0")).toBe(0);
   for (const none of ["", "abc", "abc.", "abc.x", "abc.-1", "a.b.1", "abc.1 ", "abc.99999999999999999999"]) {

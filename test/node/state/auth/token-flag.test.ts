@@ -1,13 +1,13 @@
 import { expect, test } from "vitest";
 import { parseTokenFlag } from "#node/state/auth/token-flag.ts";
 
-test("simple tokens take no options; an empty flag is for none", () => {
+test("--auth-token=simple ignores its options, and an empty value disables tokens", () => {
   expect(parseTokenFlag("simple")).toEqual({ type: "simple" });
   expect(parseTokenFlag("simple,ttl=5m")).toEqual({ type: "simple" });
   expect(parseTokenFlag("")).toEqual({ type: "none" });
 });
 
-test("JSON web tokens need their method; unknown options are reported", () => {
+test("--auth-token=jwt parses its options, defaults the TTL and reports unknown options", () => {
   expect(parseTokenFlag("jwt,pub-key=a.pub,priv-key=a,sign-method=RS256,ttl=1h30m,colour=red")).toEqual({
     type: "jwt",
     signMethod: "RS256",
@@ -28,7 +28,7 @@ test.each([
   ["jwt,ttl=1m,ttl=2m", '"ttl" is given twice'],
   ["simple,", '"" is not NAME=VALUE'],
   ["Simple", '"Simple" is not simple or jwt'],
-])("%s is refused in etcd's words, and in some more", (flag, why) => {
+])("--auth-token=%s is rejected with etcd's message and the reason", (flag, why) => {
   expect(() => parseTokenFlag(flag)).toThrow(`auth: invalid auth options: --auth-token ${flag}: `);
   expect(() => parseTokenFlag(flag)).toThrow(why);
 });

@@ -16,7 +16,7 @@ function primary(options = OPTIONS, backend = new MemoryBackend()): Lessor {
   return lessor;
 }
 
-test("a lease is granted once, for no less than the least and no more than the most", () => {
+test("a grant raises a TTL to the minimum, and rejects an excessive TTL or a duplicate or zero id", () => {
   const lessor = lessorOf();
   expect(lessor.grant(1n, 60, 0)).toBe(60);
   expect(lessor.grant(2n, 1, 0)).toBe(2);
@@ -28,7 +28,7 @@ test("a lease is granted once, for no less than the least and no more than the m
   expect(lessor.list()).toHaveLength(4);
 });
 
-test("leases are kept as etcd keeps them, and outlive the process", () => {
+test("leases are stored in etcd's format and survive a restart", () => {
   const backend = new MemoryBackend();
   const lessor = lessorOf(OPTIONS, backend);
   lessor.grant(0x694d_8f1a_2b3c_4d5en, 300, 0);
@@ -58,12 +58,12 @@ test("a key belongs to the lease that it was attached to last", () => {
   expect(lessor.keysOf(2n)).toEqual(["a"]);
   expect(lessor.keysOf(3n)).toBeUndefined();
   lessor.revoke(2n);
-  // Of the one that is gone nothing is left to detach it from.
+  // The key's previous lease is revoked, so attach() has nothing to detach it from.
   lessor.attach(1n, "a");
   expect(lessor.keysOf(1n)).toEqual(["a", "a\xff"]);
 });
 
-test("a lessor that is not primary neither renews nor lets anything expire", () => {
+test("a lessor that is not primary neither renews nor expires leases", () => {
   const lessor = lessorOf();
   lessor.grant(1n, 2, 0);
   expect(lessor.renew(1n, 0)).toEqual({ type: "notPrimary" });
@@ -71,7 +71,7 @@ test("a lessor that is not primary neither renews nor lets anything expire", () 
   expect(lessor.timeToLive(1n, 0)).toEqual({ ttl: Number.MAX_SAFE_INTEGER, grantedTtl: 2 });
 });
 
-test("a lease expires when its time is over, is offered until it is gone, and lives on by being renewed", () => {
+test("a lease expires after its TTL unless renewed, and is reported again until it is revoked", () => {
   const lessor = primary();
   lessor.grant(1n, 10, 1000);
   lessor.grant(2n, 5, 1000);
@@ -90,14 +90,14 @@ test("a lease expires when its time is over, is offered until it is gone, and li
   expect(lessor.timeToLive(1n, 1e9)).toBeUndefined();
 });
 
-test("what expired long ago has a time to live below zero, in whole seconds", () => {
+test("an expired lease reports a negative TTL in whole seconds", () => {
   const lessor = primary();
   lessor.grant(1n, 2, 0);
   expect(lessor.timeToLive(1n, 2999)?.ttl).toBe(0);
   expect(lessor.timeToLive(1n, 4500)?.ttl).toBe(-2);
 });
 
-test("no more than 500 are offered at once; the others come next", () => {
+test("takeExpired returns at most 500 leases per call", () => {
   const lessor = primary();
   for (let id = 1n; id <= 700n; id += 1n) lessor.grant(id, 2, 0);
   expect(lessor.takeExpired(2000)).toHaveLength(500);
@@ -105,7 +105,7 @@ test("no more than 500 are offered at once; the others come next", () => {
   expect(lessor.takeExpired(2000)).toHaveLength(0);
 });
 
-test("a new leader gives each lease all of its time and an election timeout", () => {
+test("a new leader gives each lease its full TTL plus an election timeout", () => {
   const lessor = primary();
   lessor.grant(1n, 10, 0);
   lessor.demote();
@@ -130,7 +130,7 @@ test("leases are listed in the order in which they expire", () => {
   expect(lessor.list()).toEqual([1n, 2n, 4n, 3n]);
 });
 
-test("from a thousand leases on, no more than 750 expire within a second after a change of leaders", () => {
+test("with 1000 or more leases, at most 750 expire per second after a leader change", () => {
   const lessor = lessorOf();
   for (let id = 1n; id <= 3000n; id += 1n) lessor.grant(id, 10, 0);
   lessor.promote(0, 0);
@@ -149,7 +149,7 @@ test("from a thousand leases on, no more than 750 expire within a second after a
   expect([...few.takeExpired(10_000), ...few.takeExpired(10_000)]).toHaveLength(999);
 });
 
-test("checkpoints tell a new leader how much is left, until the lease is renewed", () => {
+test("a new leader resumes from a lease's checkpointed TTL, until a renewal clears it", () => {
   const lessor = primary(CHECKPOINTS);
   lessor.grant(1n, 1000, 0);
   lessor.grant(2n, 300, 0);
@@ -169,7 +169,7 @@ test("checkpoints tell a new leader how much is left, until the lease is renewed
   expect(lessor.takeCheckpoints(1_000_500)).toEqual([{ id: 1n, remainingTtl: 700 }]);
 });
 
-test("a lease that was renewed just now is written down when it is older", () => {
+test("a recently renewed lease is not checkpointed until the next interval", () => {
   const lessor = primary(CHECKPOINTS);
   lessor.grant(1n, 1000, 0);
   lessor.renew(1n, 299_999);
@@ -177,19 +177,19 @@ test("a lease that was renewed just now is written down when it is older", () =>
   expect(lessor.takeCheckpoints(600_000)).toEqual([{ id: 1n, remainingTtl: 700 }]);
 });
 
-test("a lease is not renewed beside a checkpoint that is on its way: a new leader would go by that", () => {
+test("a lease is not renewed while a checkpoint is in flight, because a new leader would use it", () => {
   const lessor = primary(CHECKPOINTS);
   lessor.grant(1n, 1000, 0);
   expect(lessor.takeCheckpoints(300_000)).toHaveLength(1);
   expect(lessor.renew(1n, 300_001)).toEqual({ type: "checkpointed" });
-  // Nor is another one sent after what takes it back.
+  // No further checkpoint is sent after the entry that clears this one.
   expect(lessor.takeCheckpoints(600_001)).toEqual([]);
   lessor.checkpoint(1n, 700, 600_002);
   expect(lessor.renew(1n, 600_002)).toEqual({ type: "checkpointed" });
   lessor.checkpoint(1n, 0, 600_003);
   expect(lessor.renew(1n, 600_003)).toEqual({ type: "renewed", ttl: 1000 });
   expect(lessor.takeCheckpoints(900_003)).toEqual([{ id: 1n, remainingTtl: 700 }]);
-  // What was on its way when this one led before has come, or never will.
+  // A checkpoint from this member's earlier leadership is applied by now, or lost.
   lessor.demote();
   lessor.promote(900_004, 0);
   expect(lessor.renew(1n, 900_004)).toEqual({ type: "renewed", ttl: 1000 });
@@ -202,7 +202,7 @@ test("no more than 1000 checkpoints are taken at once", () => {
   expect(lessor.takeCheckpoints(300_000)).toHaveLength(500);
 });
 
-test("a checkpoint outlives a restart only where it is kept", () => {
+test("a checkpoint survives a restart only if checkpoints are persisted", () => {
   for (const [isCheckpointKept, ttl] of [
     [true, 700],
     [false, 1000],
@@ -218,7 +218,7 @@ test("a checkpoint outlives a restart only where it is kept", () => {
 });
 
 /** The lessor's own promise, whatever happens: nothing is offered before its time, and nothing that is due is kept back. */
-test("against a list of all leases: none is offered too early, none is missed", () => {
+test("no lease expires early or is missed, compared with a list of all leases", () => {
   const id = fc.bigInt(1n, 8n);
   const step = fc.oneof(
     fc.record({ type: fc.constant("grant" as const), id, ttl: fc.integer({ min: 2, max: 20 }) }),

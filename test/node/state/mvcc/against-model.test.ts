@@ -3,7 +3,7 @@ import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { KeySpacePair, steps } from "./support/key-space-pair.ts";
 
-test("the same answers are given and the same is kept, through compactions and restarts", () => {
+test("the keyspace's responses and stored data match a model, across compactions and restarts", () => {
   fc.assert(
     fc.property(fc.array(steps, { maxLength: 60, size: "max" }), (list) => {
       const pair = new KeySpacePair();

@@ -34,7 +34,7 @@ function filled(backend: MemoryBackend): KeySpace {
   return space;
 }
 
-describe("what is left of a key", () => {
+describe("compacting a key's history", () => {
   test.each([
     [2, "2 3 4t 5 6t 7"],
     [3, "3 4t 5 6t 7"],
@@ -42,7 +42,7 @@ describe("what is left of a key", () => {
     [5, "5 6t 7"],
     [6, "6t 7"],
     [7, "7"],
-  ])("compacted at %i", (revision, expected) => {
+  ])("at revision %i leaves the revisions %j", (revision, expected) => {
     const backend = new MemoryBackend();
     const space = filled(backend);
     space.compact(revision);
@@ -58,8 +58,8 @@ describe("what is left of a key", () => {
   });
 });
 
-describe("which revisions can be compacted", () => {
-  test("0 once, before any other", () => {
+describe("the compact revision", () => {
+  test("may be 0 once, before any other compaction", () => {
     const space = filled(new MemoryBackend());
     expect(space.compactRevision).toBe(NEVER_COMPACTED);
     expect(space.compact(0).header?.revision).toBe(7);
@@ -68,7 +68,7 @@ describe("which revisions can be compacted", () => {
     expect(space.finishedCompactRevision).toBe(0);
   });
 
-  test("none twice, none of the future", () => {
+  test("must be above the previous one and not in the future", () => {
     const space = filled(new MemoryBackend());
     space.compact(7);
     expect(() => space.compact(7)).toThrow(RPC_ERRORS.compacted);
@@ -77,8 +77,8 @@ describe("which revisions can be compacted", () => {
   });
 });
 
-describe("marks in the backend", () => {
-  test("say what is to be done at once, and that it is done when it is", () => {
+describe("compaction markers in the backend", () => {
+  test("scheduledCompactRev is written at once, and finishedCompactRev on completion", () => {
     const backend = new MemoryBackend();
     const space = filled(backend);
     space.compact(5);
@@ -90,7 +90,7 @@ describe("marks in the backend", () => {
     expect([markIn(backend, "scheduledCompactRev"), markIn(backend, "finishedCompactRev")]).toEqual([5, 5]);
   });
 
-  test("a compaction that a crash has cut short is done to its end", () => {
+  test("a compaction that a crash interrupted resumes after the restart", () => {
     const backend = new MemoryBackend();
     filled(backend).compact(5);
     const restarted = open(backend);
@@ -101,7 +101,7 @@ describe("marks in the backend", () => {
     expect(markIn(backend, "finishedCompactRev")).toBe(5);
   });
 
-  test("the current revision is not lost with the last tombstones", () => {
+  test("the current revision survives the removal of the last tombstone", () => {
     const backend = new MemoryBackend();
     const space = open(backend);
     space.put(putOf("a"));
@@ -113,7 +113,7 @@ describe("marks in the backend", () => {
   });
 });
 
-test("another compaction waits for the first one", () => {
+test("a second compaction waits until the first has finished", () => {
   const backend = new MemoryBackend();
   const space = open(backend);
   for (let at = 0; at < 6000; at += 1) space.put(putOf(String(at % 5000)));
@@ -129,7 +129,7 @@ test("another compaction waits for the first one", () => {
   expect([...backend.revisions(0)].length).toBe(5000);
 });
 
-test("no slice removes more than some", () => {
+test("a compaction slice removes at most 1000 revisions", () => {
   const backend = new MemoryBackend();
   const space = open(backend);
   for (let at = 0; at < 5000; at += 1) space.put(putOf("a"));

@@ -5,7 +5,7 @@ import { type End, IntervalTree } from "#node/state/mvcc/interval-tree.ts";
 const key = fc.string({ minLength: 1, maxLength: 2, unit: fc.constantFrom("a", "b", "c", "d") });
 const range = fc.record({ start: key, end: fc.option(key, { nil: undefined }), isDeleted: fc.boolean() });
 
-test("the ranges around a key are those that a list of them has", () => {
+test("the interval tree finds the same ranges containing a key as a linear scan", () => {
   fc.assert(
     fc.property(fc.array(range, { maxLength: 60, size: "max" }), fc.array(key), (ranges, keys) => {
       const tree = new IntervalTree<string>();
@@ -46,7 +46,7 @@ test("a visit ends when the callback returns false", () => {
   expect(visits).toBe(2);
 });
 
-test("ten thousand ranges in order do not make a list of the tree", () => {
+test("the interval tree handles ten thousand sorted inserts without overflowing the stack", () => {
   const tree = new IntervalTree<number>();
   for (let at = 0; at < 10_000; at += 1)
     tree.set(String(at).padStart(5, "0"), `${String(at).padStart(5, "0")}~`, at);

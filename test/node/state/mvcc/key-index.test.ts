@@ -34,7 +34,7 @@ function compactAll(index: KeyIndex, revision: number, most: number): number {
   return dropped;
 }
 
-test("thousands of keys, put and deleted in any order, are in order and counted", () => {
+test("the key index stays sorted and counts correctly under random puts and deletes", () => {
   const numbers = fc.integer({ min: 0, max: 3000 });
   fc.assert(
     fc.property(
@@ -75,7 +75,7 @@ test("thousands of keys, put and deleted in any order, are in order and counted"
   );
 });
 
-test("keys that come in order are found in any part of it", () => {
+test("keys inserted in order are found and counted in any subrange", () => {
   const index = new KeyIndex();
   for (let number = 0; number < 2000; number += 1) index.add(keyOf(number), number + 2, 0);
   expect(keysFrom(index, keyOf(1023), keyOf(1026))).toEqual([keyOf(1023), keyOf(1024), keyOf(1025)]);
@@ -83,14 +83,14 @@ test("keys that come in order are found in any part of it", () => {
   expect(index.countLive("", undefined)).toBe(2000);
 });
 
-test("an index without keys has no ranges, counts and compactions", () => {
+test("an empty key index lists, counts and compacts nothing", () => {
   const index = new KeyIndex();
   expect(keysFrom(index, "", undefined)).toEqual([]);
   expect(index.countLive("a", "b")).toBe(0);
   expect(compactAll(index, 10, 1)).toBe(0);
 });
 
-test("what has only one revision is not looked at by a compaction", () => {
+test("compaction skips most keys that have only one revision", () => {
   const index = new KeyIndex();
   for (let number = 0; number < 1000; number += 1) index.add(keyOf(number), number + 2, 0);
   put(index, keyOf(500), 2000);
@@ -104,7 +104,7 @@ test("what has only one revision is not looked at by a compaction", () => {
   expect(looks).toBeLessThan(300);
 });
 
-test("a deletion of what is not there, and a revision out of order, are bugs", () => {
+test("deleting a missing key or adding a revision out of order fails an assertion", () => {
   const index = new KeyIndex();
   index.add("a", 5, 1);
   const history = historyOf(index, "a");

@@ -14,7 +14,7 @@ import { deleteOf, putOf, rangeOf } from "./support/requests.ts";
 const LEASE = 7n;
 const leases = (): PlainLeases => new PlainLeases(new Set([LEASE]));
 
-test("nothing was put yet: revision 1, nothing compacted", () => {
+test("a new keyspace is at revision 1, with no keys and no compaction", () => {
   const space = runToEnd(KeySpace.opening(new MemoryBackend(), leases()));
   expect([space.revision, space.compactRevision, space.finishedCompactRevision, space.keyCount]).toEqual([
     1,
@@ -25,8 +25,8 @@ test("nothing was put yet: revision 1, nothing compacted", () => {
   expect(space.compactSlice()).toBe(false);
 });
 
-describe("a lone put", () => {
-  test("asks for the lease before it asks for what is to be kept", () => {
+describe("a put outside a transaction", () => {
+  test("reports a missing lease before the missing key of ignoreValue", () => {
     const space = runToEnd(KeySpace.opening(new MemoryBackend(), leases()));
     expect(() => space.put(putOf("a", "", { lease: 8n, ignoreValue: true }))).toThrow(
       RPC_ERRORS.leaseNotFound,
@@ -37,7 +37,7 @@ describe("a lone put", () => {
     expect(space.revision).toBe(1);
   });
 
-  test("does not keep the bytes of the request", () => {
+  test("copies the request's bytes", () => {
     const backend = new MemoryBackend();
     const space = runToEnd(KeySpace.opening(backend, leases()));
     const request = putOf("key", "value");
@@ -58,7 +58,7 @@ function storedOf(key: string, value: string): Uint8Array | undefined {
 }
 
 describe("leases", () => {
-  test("a key goes from one to the other, and leaves it when it is put without one or deleted", () => {
+  test("a key moves to its new lease, and is detached by a put without a lease or by a delete", () => {
     const all = new PlainLeases(new Set([LEASE, 8n]));
     const space = runToEnd(KeySpace.opening(new MemoryBackend(), all));
     space.put(putOf("a", "", { lease: LEASE }));
@@ -76,7 +76,7 @@ describe("leases", () => {
     expect(all.leaseOf.size).toBe(0);
   });
 
-  test("the end of one deletes its keys in order, as one revision; none, where they are gone", () => {
+  test("a lease's keys are deleted in key order in one revision, or in none if all are gone", () => {
     const backend = new MemoryBackend();
     const space = runToEnd(KeySpace.opening(backend, leases()));
     for (const key of ["b", "a", "c"]) space.put(putOf(key, "", { lease: LEASE }));
@@ -96,7 +96,7 @@ describe("leases", () => {
     expect(space.revision).toBe(6);
   });
 
-  test("keys of leases that are gone are read all the same", () => {
+  test("a key whose lease no longer exists is still loaded", () => {
     const backend = new MemoryBackend();
     runToEnd(KeySpace.opening(backend, leases())).put(putOf("a", "", { lease: LEASE }));
     const none = new PlainLeases(new Set());
@@ -105,7 +105,7 @@ describe("leases", () => {
   });
 });
 
-test("it is opened in slices", () => {
+test("a large keyspace is loaded in slices", () => {
   const backend = new MemoryBackend();
   const space = runToEnd(KeySpace.opening(backend, leases()));
   for (let at = 0; at < 10_000; at += 1) space.put(putOf(String(at % 3000), String(at)));
@@ -119,7 +119,7 @@ test("it is opened in slices", () => {
   expect(next.value.revision).toBe(10_001);
 });
 
-test("what `snapshot restore --bump-revision` leaves behind is no key that anybody sees", () => {
+test("the marker revision of `snapshot restore --bump-revision` is not visible as a key", () => {
   const backend = new MemoryBackend();
   runToEnd(KeySpace.opening(backend, leases())).put(putOf("a"));
   backend.putRevision(1002, 0, false, new Uint8Array(0));
@@ -131,7 +131,7 @@ test("what `snapshot restore --bump-revision` leaves behind is no key that anybo
   expect(space.put(putOf("a")).header?.revision).toBe(1003);
 });
 
-test("a backend that has lost a revision is not answered from", () => {
+test("a range throws if the backend lacks a revision that the index has", () => {
   const backend = new MemoryBackend();
   const space = runToEnd(KeySpace.opening(backend, leases()));
   space.put(putOf("a"));

@@ -17,7 +17,7 @@ const keyValue = fc
   })
   .map(newKeyValue);
 
-test("what is stored loses its value and nothing else", () => {
+test("withoutValue removes only the value from an encoded KeyValue", () => {
   fc.assert(
     fc.property(keyValue, (kv) => {
       const without = encodeKeyValue({ ...kv, value: new Uint8Array(0) });
@@ -26,7 +26,7 @@ test("what is stored loses its value and nothing else", () => {
   );
 });
 
-test("the key is read from what is stored", () => {
+test("keyOf reads the key from an encoded KeyValue", () => {
   fc.assert(
     fc.property(keyValue, (kv) => {
       expect([...keyOf(encodeKeyValue(kv))]).toEqual([...kv.key]);
@@ -35,7 +35,7 @@ test("the key is read from what is stored", () => {
   expect(keyOf(new Uint8Array(0)).length).toBe(0);
 });
 
-test("what the index is built from is read from what is stored", () => {
+test("indexedFields reads the key, create revision, version and lease from an encoded KeyValue", () => {
   const leases = fc.oneof(fc.constant(0n), fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n }));
   fc.assert(
     fc.property(keyValue, leases, (kv, lease) => {
@@ -51,7 +51,7 @@ test("what the index is built from is read from what is stored", () => {
   expect(indexedFields(new Uint8Array(0))).toEqual({ key: "", createRevision: 0, version: 0, lease: 0n });
 });
 
-test("what is stored and cut off is refused, or was whole up to there", () => {
+test("indexedFields treats a truncated KeyValue the same as the full decoder", () => {
   fc.assert(
     fc.property(keyValue, fc.nat(), (kv, at) => {
       const stored = encodeKeyValue(kv);
@@ -68,7 +68,7 @@ test("what is stored and cut off is refused, or was whole up to there", () => {
   );
 });
 
-test("bytes are in order as numbers, then by their length", () => {
+test("compareBytes orders by byte value, then by length", () => {
   fc.assert(
     fc.property(bytes, bytes, (a, b) => {
       expect(Math.sign(compareBytes(a, b))).toBe(Buffer.compare(a, b));

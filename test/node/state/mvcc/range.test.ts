@@ -46,7 +46,7 @@ const ask = (
   [key, end] = ALL as readonly [string, string],
 ): string => textOf(space.range(rangeOf(key, end, more)));
 
-describe("which keys", () => {
+describe("a range's bounds", () => {
   const space = filled();
 
   test.each([
@@ -57,14 +57,14 @@ describe("which keys", () => {
     [["d", "b"], "of 0 @7"],
     [["b", "b"], "of 0 @7"],
     [ALL, "b=3 c=0 d=1 of 3 @7"],
-  ] as const)("%j", ([key, end], expected) => {
+  ] as const)("%j gives %j", ([key, end], expected) => {
     expect(ask(space, {}, [key, end])).toBe(expected);
     expect(ask(space, { countOnly: true }, [key, end])).toBe(expected.slice(expected.indexOf("of")));
   });
 });
 
-describe("which revision", () => {
-  test("0 and less is the current one; the header always has this", () => {
+describe("a range's revision", () => {
+  test("0 or less means the current revision, which the header always reports", () => {
     const space = filled();
     expect(ask(space, { revision: 0 })).toBe("b=3 c=0 d=1 of 3 @7");
     expect(ask(space, { revision: -5 })).toBe("b=3 c=0 d=1 of 3 @7");
@@ -73,7 +73,7 @@ describe("which revision", () => {
     expect(ask(space, { revision: 5, countOnly: true })).toBe("of 4 @7");
   });
 
-  test("one that is not there yet, or not any more, is refused; the compacted one itself is not", () => {
+  test("is rejected if it is in the future or below the compact revision", () => {
     const space = filled();
     expect(() => ask(space, { revision: 8 })).toThrow(RPC_ERRORS.futureRevision);
     space.compact(5);
@@ -83,10 +83,10 @@ describe("which revision", () => {
   });
 });
 
-describe("which of them", () => {
+describe("a range's limit and filters", () => {
   const space = filled();
 
-  test("a limit says whether there is more, and counts all", () => {
+  test("a limit sets `more`, and the count still includes all keys", () => {
     expect(ask(space, { limit: 2 })).toBe("b=3 c=0 of 3 more @7");
     expect(ask(space, { limit: 3 })).toBe("b=3 c=0 d=1 of 3 @7");
     expect(ask(space, { limit: -1 })).toBe("b=3 c=0 d=1 of 3 @7");
@@ -103,7 +103,7 @@ describe("which of them", () => {
     expect(ask(space, { minModRevision: 7 }, ["b", ""])).toBe("of 1 @7");
   });
 
-  test("keys only: the value is gone, all else is there", () => {
+  test("keysOnly omits the value and keeps all other fields", () => {
     const { kvs } = space.range(rangeOf("c", "", { keysOnly: true }));
     const [kv] = kvs.map((item) => ("encoded" in item ? decodeKeyValue(item.encoded) : item));
     expect(kv).toMatchObject({ createRevision: 4, modRevision: 6, version: 2, lease: 0n });
@@ -111,20 +111,24 @@ describe("which of them", () => {
   });
 });
 
-describe("in which order", () => {
+describe("a range's sort order", () => {
   const space = filled();
 
   test.each([
-    ["keys down", { sortOrder: 2 }, "d=1 c=0 b=3 of 3 @7"],
-    ["values up", { sortOrder: 1, sortTarget: 4 }, "c=0 d=1 b=3 of 3 @7"],
-    ["versions down, equal ones by key", { sortOrder: 2, sortTarget: 1 }, "c=0 b=3 d=1 of 3 @7"],
-    ["creation down", { sortOrder: 2, sortTarget: 2 }, "d=1 c=0 b=3 of 3 @7"],
-    ["modification up", { sortOrder: 1, sortTarget: 3 }, "b=3 d=1 c=0 of 3 @7"],
-    ["no order but a target: up", { sortTarget: 4 }, "c=0 d=1 b=3 of 3 @7"],
-    ["an unknown order: as the keys are", { sortOrder: 7, sortTarget: 4 }, "b=3 c=0 d=1 of 3 @7"],
-    ["all are sorted before the limit", { sortOrder: 1, sortTarget: 4, limit: 1 }, "c=0 of 3 more @7"],
+    ["descending by key", { sortOrder: 2 }, "d=1 c=0 b=3 of 3 @7"],
+    ["ascending by value", { sortOrder: 1, sortTarget: 4 }, "c=0 d=1 b=3 of 3 @7"],
+    ["descending by version, with ties in key order", { sortOrder: 2, sortTarget: 1 }, "c=0 b=3 d=1 of 3 @7"],
+    ["descending by create revision", { sortOrder: 2, sortTarget: 2 }, "d=1 c=0 b=3 of 3 @7"],
+    ["ascending by mod revision", { sortOrder: 1, sortTarget: 3 }, "b=3 d=1 c=0 of 3 @7"],
+    ["is ascending if only a target is given", { sortTarget: 4 }, "c=0 d=1 b=3 of 3 @7"],
     [
-      "without an order only what was fetched is",
+      "is key order if the requested order is unknown",
+      { sortOrder: 7, sortTarget: 4 },
+      "b=3 c=0 d=1 of 3 @7",
+    ],
+    ["applies to all keys before the limit", { sortOrder: 1, sortTarget: 4, limit: 1 }, "c=0 of 3 more @7"],
+    [
+      "applies only to the fetched keys if only a target is given",
       { sortTarget: 4, limit: 1, revision: 4 },
       "b=3 of 3 more @7",
     ],
@@ -132,7 +136,7 @@ describe("in which order", () => {
     expect(ask(space, request)).toBe(expected);
   });
 
-  test("an unknown target is refused before all else", () => {
+  test("an unknown sort target is rejected before any other check", () => {
     for (const sortTarget of [-1, 5]) {
       expect(() => ask(space, { sortTarget, revision: 99 })).toThrow(RPC_ERRORS.invalidSortOption);
       expect(() => ask(space, { sortTarget, countOnly: true }, ["b", ""])).toThrow(
@@ -142,7 +146,7 @@ describe("in which order", () => {
   });
 });
 
-describe("in slices", () => {
+describe("a range read in slices", () => {
   const COUNT = 25_000;
   const keyOf = (at: number): string => String(at).padStart(5, "0");
 
@@ -153,11 +157,11 @@ describe("in slices", () => {
   }
 
   test.each([
-    ["all", {}],
-    ["of an old revision", { revision: 20_000 }],
-    ["some", { limit: 12_345 }],
-    ["counted", { countOnly: true, revision: 20_000 }],
-  ])("%s: the same answer as at once, whatever changes between the slices", (_what, request) => {
+    ["all keys", {}],
+    ["an old revision", { revision: 20_000 }],
+    ["a limit", { limit: 12_345 }],
+    ["countOnly", { countOnly: true, revision: 20_000 }],
+  ])("with %s matches a single read, despite changes between the slices", (_what, request) => {
     const space = large();
     const expected = space.range(rangeOf(...ALL, request));
     const slices = space.rangeInSlices(rangeOf(...ALL, request));
@@ -177,7 +181,7 @@ describe("in slices", () => {
     expect(space.finishedCompactRevision).toBe(space.compactRevision);
   });
 
-  test("a compaction waits for one that was begun before it, until it is ended", () => {
+  test("delays a later compaction until it ends", () => {
     const space = large();
     const slices = space.rangeInSlices(rangeOf(...ALL));
     slices.next();
@@ -189,7 +193,7 @@ describe("in slices", () => {
     expect(space.finishedCompactRevision).toBe(space.compactRevision);
   });
 
-  test("what is refused at once is refused at the first slice", () => {
+  test("throws validation errors at the first slice", () => {
     const space = large();
     expect(() => space.rangeInSlices(rangeOf(...ALL, { revision: COUNT + 2 })).next()).toThrow(
       RPC_ERRORS.futureRevision,

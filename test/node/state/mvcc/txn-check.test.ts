@@ -19,31 +19,31 @@ function refusal(request: TxnRequest, maxOps = MAX): string | undefined {
   }
 }
 
-describe("operations", () => {
+describe("transaction validation", () => {
   test.each([
     ["a range without a key", rangeOp(""), RPC_ERRORS.emptyKey],
     ["a put without a key", putOp(""), RPC_ERRORS.emptyKey],
     ["a delete without a key", deleteOp(""), RPC_ERRORS.emptyKey],
     [
-      "a value that is to be kept and given",
+      "a put with both a value and ignoreValue",
       putOp("a", "x", { ignoreValue: true }),
       RPC_ERRORS.valueProvided,
     ],
     [
-      "a lease that is to be kept and given",
+      "a put with both a lease and ignoreLease",
       putOp("a", "", { ignoreLease: true, lease: 1n }),
       RPC_ERRORS.leaseProvided,
     ],
     ["an empty operation", newRequestOp(), RPC_ERRORS.keyNotFound],
-    ["a sort target that there is not", rangeOp("a", "", { sortTarget: 5 }), RPC_ERRORS.invalidSortOption],
-    ["a condition without a key, inside", txnOp(txnOf([], [compareOf("", {})])), RPC_ERRORS.emptyKey],
-  ])("%s is refused on either branch and inside", (_what, op, error) => {
+    ["an unknown sort target", rangeOp("a", "", { sortTarget: 5 }), RPC_ERRORS.invalidSortOption],
+    ["a nested compare without a key", txnOp(txnOf([], [compareOf("", {})])), RPC_ERRORS.emptyKey],
+  ])("rejects %s in either branch and when nested", (_what, op, error) => {
     expect(refusal(txnOf([op]))).toBe(error.message);
     expect(refusal(txnOf([], [], [op]))).toBe(error.message);
     expect(refusal(txnOf([txnOp(txnOf([op]))]))).toBe(error.message);
   });
 
-  test("as many as are allowed, and one more", () => {
+  test("accepts the maximum number of operations, and rejects one more", () => {
     const ops = (count: number): RequestOp[] => Array.from({ length: count }, () => rangeOp("a"));
     const compares = Array.from({ length: MAX + 1 }, () => compareOf("a", {}));
     expect(refusal(txnOf(ops(MAX), compares.slice(1), ops(MAX)))).toBeUndefined();
@@ -52,70 +52,86 @@ describe("operations", () => {
     expect(refusal(txnOf([], compares))).toBe(RPC_ERRORS.tooManyOps.message);
   });
 
-  test("a transaction inside has what is left", () => {
+  test("limits a nested transaction to the operations that its parent leaves unused", () => {
     const outer = [rangeOp("a"), txnOp(txnOf([rangeOp("a"), rangeOp("b"), rangeOp("c")]))];
     expect(refusal(txnOf(outer), 5)).toBeUndefined();
     expect(refusal(txnOf(outer), 4)).toBe(RPC_ERRORS.tooManyOps.message);
   });
 });
 
-describe("one key, written twice", () => {
+describe("the duplicate key check", () => {
   const duplicate = RPC_ERRORS.duplicateKey.message;
 
   test.each([
-    ["put and put", [putOp("a"), putOp("a")], duplicate],
-    ["put and delete", [putOp("a"), deleteOp("a")], duplicate],
-    ["put in a deleted range", [deleteOp("a", "c"), putOp("b")], duplicate],
-    ["put at the end of a deleted range", [deleteOp("a", "b"), putOp("b")], undefined],
-    ["delete and delete", [deleteOp("a"), deleteOp("a", "c")], undefined],
-    ["an open delete is not seen", [deleteOp("a", "\0"), putOp("b")], undefined],
-    ["nor one whose end comes first", [deleteOp("b", "a"), putOp("b")], undefined],
-    ["put here and inside", [putOp("a"), txnOp(txnOf([putOp("a")]))], duplicate],
-    ["put inside twice", [txnOp(txnOf([putOp("a")])), txnOp(txnOf([], [], [putOp("a")]))], duplicate],
-    ["put on both branches inside", [txnOp(txnOf([putOp("a")], [], [putOp("a")]))], undefined],
-    ["deleted inside, put here", [txnOp(txnOf([deleteOp("a")])), putOp("a")], duplicate],
-    ["deleted here, put inside", [deleteOp("a"), txnOp(txnOf([putOp("a")]))], duplicate],
+    ["rejects two puts of one key", [putOp("a"), putOp("a")], duplicate],
+    ["rejects a put and a delete of one key", [putOp("a"), deleteOp("a")], duplicate],
+    ["rejects a put in a deleted range", [deleteOp("a", "c"), putOp("b")], duplicate],
+    ["accepts a put at the end of a deleted range", [deleteOp("a", "b"), putOp("b")], undefined],
+    ["accepts overlapping deletes", [deleteOp("a"), deleteOp("a", "c")], undefined],
+    ["ignores an open-ended delete", [deleteOp("a", "\0"), putOp("b")], undefined],
+    ["ignores a delete with an inverted range", [deleteOp("b", "a"), putOp("b")], undefined],
+    ["rejects a put repeated in a nested transaction", [putOp("a"), txnOp(txnOf([putOp("a")]))], duplicate],
     [
-      "deleted inside, then put inside",
+      "rejects the same put in two nested transactions",
+      [txnOp(txnOf([putOp("a")])), txnOp(txnOf([], [], [putOp("a")]))],
+      duplicate,
+    ],
+    [
+      "accepts the same put in both nested branches",
+      [txnOp(txnOf([putOp("a")], [], [putOp("a")]))],
+      undefined,
+    ],
+    ["rejects a nested delete and an outer put", [txnOp(txnOf([deleteOp("a")])), putOp("a")], duplicate],
+    ["rejects an outer delete and a nested put", [deleteOp("a"), txnOp(txnOf([putOp("a")]))], duplicate],
+    [
+      "rejects a nested delete followed by a nested put",
       [txnOp(txnOf([deleteOp("a")])), txnOp(txnOf([putOp("a")]))],
       duplicate,
     ],
     [
-      "put inside, then deleted inside",
+      "accepts a nested put followed by a nested delete",
       [txnOp(txnOf([putOp("a")])), txnOp(txnOf([deleteOp("a")]))],
       undefined,
     ],
-    ["put and deleted on two branches", [txnOp(txnOf([putOp("a")], [], [deleteOp("a")]))], undefined],
+    [
+      "accepts a put and a delete in opposite branches",
+      [txnOp(txnOf([putOp("a")], [], [deleteOp("a")]))],
+      undefined,
+    ],
   ])("%s", (_what, ops, expected) => {
     expect(refusal(txnOf(ops))).toBe(expected);
     expect(refusal(txnOf([], [], ops))).toBe(expected);
     expect(refusal(txnOf([txnOp(txnOf(ops))]))).toBe(expected);
   });
 
-  test("on the two branches of the whole is written once", () => {
+  test("accepts the same put in both top-level branches", () => {
     expect(refusal(txnOf([putOp("a")], [], [putOp("a")]))).toBeUndefined();
   });
 });
 
-describe("what is to be kept and was deleted just before", () => {
+describe("the check for ignoreValue or ignoreLease on a just-deleted key", () => {
   const keep = putOp("b", "", { ignoreValue: true });
   const keepLease = putOp("b", "", { ignoreLease: true });
 
   test.each([
-    ["here", [deleteOp("a", "\0"), keep], true],
-    ["its lease", [deleteOp("b", "\0"), keepLease], true],
-    ["perhaps, inside", [txnOp(txnOf([], [], [deleteOp("a", "\0")])), keep], true],
-    ["here, kept inside", [deleteOp("a", "\0"), txnOp(txnOf([keep]))], true],
-    ["other keys", [deleteOp("c", "\0"), keep], false],
-    ["only afterwards", [keep, deleteOp("a", "\0")], false],
-    ["on the other branch", [txnOp(txnOf([deleteOp("a", "\0")], [], [keep]))], false],
-    ["and is put again", [deleteOp("a", "\0"), putOp("b")], false],
+    ["rejects ignoreValue after the delete", [deleteOp("a", "\0"), keep], true],
+    ["rejects ignoreLease after the delete", [deleteOp("b", "\0"), keepLease], true],
+    [
+      "rejects ignoreValue after a delete in a nested branch",
+      [txnOp(txnOf([], [], [deleteOp("a", "\0")])), keep],
+      true,
+    ],
+    ["rejects a nested ignoreValue after the delete", [deleteOp("a", "\0"), txnOp(txnOf([keep]))], true],
+    ["accepts a delete of other keys", [deleteOp("c", "\0"), keep], false],
+    ["accepts a delete that comes later", [keep, deleteOp("a", "\0")], false],
+    ["accepts a delete in the other branch", [txnOp(txnOf([deleteOp("a", "\0")], [], [keep]))], false],
+    ["accepts a plain put after the delete", [deleteOp("a", "\0"), putOp("b")], false],
   ])("%s", (_what, ops, isRefused) => {
     expect(refusal(txnOf(ops))).toBe(isRefused ? RPC_ERRORS.duplicateKey.message : undefined);
   });
 });
 
-/** etcd's rule, as slowly as it is said there. Throws the name of the rule. */
+/** A naive version of etcd's rule. Throws the duplicate key error. */
 function writes(ops: readonly RequestOp[]): { puts: string[]; deletes: { start: string; end: string }[] } {
   const deletes: { start: string; end: string }[] = [];
   for (const { requestDeleteRange: request } of ops)
@@ -139,7 +155,7 @@ function writes(ops: readonly RequestOp[]): { puts: string[]; deletes: { start: 
   return { puts, deletes };
 }
 
-test("duplicates are those that etcd finds", () => {
+test("the duplicate key check agrees with etcd's rule on random transactions", () => {
   fc.assert(
     fc.property(arbitrary.txn, (request) => {
       const keepless = JSON.stringify(request, (name, value: unknown) =>
@@ -160,7 +176,7 @@ test("duplicates are those that etcd finds", () => {
   );
 });
 
-test("transactions deep inside of each other cost no more than flat ones", () => {
+test("a large transaction nested 60 levels deep passes validation", () => {
   // Each level writes, so that sets are joined at each of them: with all sets copied this would be 60 times 50,000 keys.
   const bottom = (at: number): RequestOp =>
     txnOp(txnOf(Array.from({ length: 50 }, (_, key) => putOp(`${at}/${key}`))));
@@ -172,7 +188,7 @@ test("transactions deep inside of each other cost no more than flat ones", () =>
   expect(refusal(request, 1000)).toBeUndefined();
 });
 
-test("only ranges read; a transaction inside counts as a write", () => {
+test("a transaction is read-only only if all its operations are ranges, none of them nested", () => {
   expect(isReadOnlyTxn(txnOf([rangeOp("a")], [], [rangeOp("b")]))).toBe(true);
   expect(isReadOnlyTxn(txnOf([]))).toBe(true);
   expect(isReadOnlyTxn(txnOf([rangeOp("a")], [], [putOp("b")]))).toBe(false);

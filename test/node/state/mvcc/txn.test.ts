@@ -53,8 +53,8 @@ function run(space: KeySpace, request: TxnRequest, isServing = true): string {
   return `${response.header?.revision}:${textOf(response)}`;
 }
 
-describe("revisions", () => {
-  test("all changes share one; what comes after a change sees it", () => {
+describe("revisions in a transaction", () => {
+  test("all writes share one revision, and later operations see earlier writes", () => {
     const space = keySpace("a", "b");
     const request = txnOf([
       rangeOp("a"),
@@ -70,13 +70,13 @@ describe("revisions", () => {
     expect(space.revision).toBe(4);
   });
 
-  test("without a change there is no revision", () => {
+  test("a transaction that changes nothing does not raise the revision", () => {
     const space = keySpace("a");
     expect(run(space, txnOf([deleteOp("x"), txnOp(txnOf([]))]))).toBe("2:then(deleted 0 @2; 0:then())");
     expect(space.revision).toBe(2);
   });
 
-  test("the answer of a transaction inside has an empty header", () => {
+  test("a nested transaction's response has an empty header", () => {
     const outcome = keySpace().txn(txnOf([txnOp(txnOf([putOp("a")]))]), true);
     expect(outcome).toMatchObject({
       response: { responses: [{ responseTxn: { header: { revision: 0 } } }] },
@@ -84,7 +84,7 @@ describe("revisions", () => {
   });
 });
 
-describe("conditions", () => {
+describe("a transaction's compare", () => {
   /** a of version 2, b with a lease. */
   function filled(): KeySpace {
     const space = keySpace("a", "a");
@@ -96,72 +96,114 @@ describe("conditions", () => {
   const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
 
   test.each<readonly [string, Partial<Compare>, string, string, boolean]>([
-    ["version", { target: version, result: equal, version: 2 }, "a", "", true],
-    ["version of another", { target: version, result: greater, version: 1 }, "b", "", false],
-    ["creation", { target: create, result: equal, createRevision: 2 }, "a", "", true],
-    ["modification", { target: mod, result: less, modRevision: 3 }, "a", "", false],
-    ["value", { target: value, result: greater, value: bytes("@") }, "a", "", true],
-    ["lease", { target: lease, result: equal, lease: LEASE }, "b", "", true],
-    ["no lease", { target: lease, result: notEqual, lease: 0n }, "a", "", false],
-    ["what is not there has version 0", { target: version, result: equal, version: 0 }, "x", "", true],
-    ["what is not there has no lease", { target: lease, result: equal, lease: 0n }, "x", "", true],
+    ["holds for an equal version", { target: version, result: equal, version: 2 }, "a", "", true],
     [
-      "what is not there has no value, whatever is asked",
+      "fails for a version that is not greater",
+      { target: version, result: greater, version: 1 },
+      "b",
+      "",
+      false,
+    ],
+    [
+      "holds for an equal create revision",
+      { target: create, result: equal, createRevision: 2 },
+      "a",
+      "",
+      true,
+    ],
+    [
+      "fails for a mod revision that is not less",
+      { target: mod, result: less, modRevision: 3 },
+      "a",
+      "",
+      false,
+    ],
+    ["holds for a greater value", { target: value, result: greater, value: bytes("@") }, "a", "", true],
+    ["holds for an equal lease", { target: lease, result: equal, lease: LEASE }, "b", "", true],
+    [
+      "treats a key without a lease as lease 0",
+      { target: lease, result: notEqual, lease: 0n },
+      "a",
+      "",
+      false,
+    ],
+    ["treats a missing key as version 0", { target: version, result: equal, version: 0 }, "x", "", true],
+    ["treats a missing key as lease 0", { target: lease, result: equal, lease: 0n }, "x", "", true],
+    [
+      "fails for a missing key's value, even with notEqual",
       { target: value, result: notEqual },
       "x",
       "",
       false,
     ],
-    ["nor has a range without keys", { target: value, result: equal }, "x", "z", false],
-    ["a range without keys is like one key", { target: mod, result: equal, modRevision: 0 }, "x", "z", true],
-    ["all keys of a range", { target: mod, result: greater, modRevision: 1 }, "a", "\0", true],
-    ["all keys of a range, but one", { target: version, result: equal, version: 2 }, "a", "\0", false],
-    ["nothing given is 0", { target: version, result: greater }, "a", "", true],
+    ["fails for the value of an empty range", { target: value, result: equal }, "x", "z", false],
     [
-      "what is given for another target is not looked at",
+      "treats an empty range as one missing key",
+      { target: mod, result: equal, modRevision: 0 },
+      "x",
+      "z",
+      true,
+    ],
+    [
+      "holds if it holds for all keys of a range",
+      { target: mod, result: greater, modRevision: 1 },
+      "a",
+      "\0",
+      true,
+    ],
+    [
+      "fails if it fails for one key of a range",
+      { target: version, result: equal, version: 2 },
+      "a",
+      "\0",
+      false,
+    ],
+    ["treats a missing operand as 0", { target: version, result: greater }, "a", "", true],
+    [
+      "ignores an operand for another target",
       { target: version, result: greater, modRevision: 9 },
       "a",
       "",
       true,
     ],
-    ["an unknown operator holds", { target: version, result: 9, version: 5 }, "a", "", true],
+    ["holds for an unknown operator", { target: version, result: 9, version: 5 }, "a", "", true],
   ])("%s", (_what, more, key, end, expected) => {
     const request = txnOf([], [compareOf(key, more, end)]);
     expect(run(filled(), request)).toBe(`4:${expected ? "then" : "else"}()`);
   });
 
-  test("of transactions inside, too, are held against what was before", () => {
+  test("sees the state before the outer transaction, even when nested", () => {
     const isThere = compareOf("n", { target: version, result: greater, version: 0 });
     const inner = txnOf([rangeOp("n")], [isThere], [putOp("m")]);
     expect(run(keySpace(), txnOf([putOp("n", "new"), txnOp(inner)]))).toBe("2:then(put @2; 0:else(put @2))");
   });
 });
 
-describe("what is refused changes nothing", () => {
+describe("a transaction", () => {
   test.each([
-    ["a lease that is not there", [putOp("x"), putOp("y", "", { lease: 8n })], RPC_ERRORS.leaseNotFound],
+    ["an unknown lease", [putOp("x"), putOp("y", "", { lease: 8n })], RPC_ERRORS.leaseNotFound],
     [
-      "a value to keep that is not there",
+      "ignoreValue on a missing key",
       [putOp("x"), putOp("y", "", { ignoreValue: true })],
       RPC_ERRORS.keyNotFound,
     ],
+    ["ignoreLease on a missing key", [putOp("y", "", { ignoreLease: true })], RPC_ERRORS.keyNotFound],
     [
-      "a lease to keep, of a key that is put just now",
-      [putOp("y", "", { ignoreLease: true })],
-      RPC_ERRORS.keyNotFound,
+      "an unknown lease in a nested put",
+      [putOp("x"), txnOp(txnOf([putOp("y", "", { lease: 8n })]))],
+      RPC_ERRORS.leaseNotFound,
     ],
-    ["deep inside", [putOp("x"), txnOp(txnOf([putOp("y", "", { lease: 8n })]))], RPC_ERRORS.leaseNotFound],
     [
-      "a range inside, of the future",
+      "a nested range at a future revision",
       [putOp("x"), txnOp(txnOf([rangeOp("y", "", { revision: 9 })]))],
       RPC_ERRORS.futureRevision,
     ],
     [
-      "puts are looked at before ranges",
+      "an invalid put, which is checked before an invalid range",
       [txnOp(txnOf([rangeOp("y", "", { revision: 9 })])), putOp("x", "", { lease: 8n })],
       RPC_ERRORS.leaseNotFound,
     ],
-  ] as const)("%s", (_what, ops, error) => {
+  ] as const)("changes nothing if it is rejected for %s", (_what, ops, error) => {
     for (const isServing of [true, false]) {
       const space = keySpace("a");
       expect(() => run(space, txnOf(ops), isServing)).toThrow(error);
@@ -169,13 +211,13 @@ describe("what is refused changes nothing", () => {
     }
   });
 
-  test("on the path that is not taken nothing is looked at", () => {
+  test("is not rejected for errors in the branch that is not taken", () => {
     const request = txnOf([putOp("x")], [], [putOp("y", "", { lease: 8n })]);
     expect(run(keySpace(), request)).toBe("2:then(put @2)");
   });
 });
 
-describe("a range of the outermost level that cannot be read", () => {
+describe("a transaction with a top-level range at a compacted revision", () => {
   const request = txnOf([putOp("x", "1"), rangeOp("a", "", { revision: 1 }), deleteOp("a")]);
 
   test("fails on the serving member, which still applies the writes", () => {
@@ -186,7 +228,7 @@ describe("a range of the outermost level that cannot be read", () => {
     expect([serving.revision, serving.keyCount]).toEqual([other.revision, other.keyCount]);
   });
 
-  test("a transaction of nothing but ranges is refused as one range is", () => {
+  test("is rejected like a plain range if it is read-only", () => {
     const space = keySpace("a", "b");
     space.compact(2);
     expect(() => space.readTxn(txnOf([rangeOp("a", "", { revision: 1 })]))).toThrow(RPC_ERRORS.compacted);
@@ -194,7 +236,7 @@ describe("a range of the outermost level that cannot be read", () => {
   });
 });
 
-test("a value and a lease are kept", () => {
+test("ignoreValue and ignoreLease keep a key's value and lease", () => {
   const space = keySpace();
   space.put(putOf("a", "1", { lease: LEASE }));
   expect(run(space, txnOf([putOp("a", "", { ignoreValue: true, ignoreLease: true }), rangeOp("a")]))).toBe(
@@ -204,7 +246,7 @@ test("a value and a lease are kept", () => {
   expect(run(space, request)).toBe("3:then(found a=1 @3)");
 });
 
-test("a value to keep that the transaction itself has deleted is empty, and nobody stops", () => {
+test("ignoreValue on a key deleted earlier in the transaction writes an empty value", () => {
   const space = keySpace("a");
   const request = txnOf([deleteOp("a", "\0"), putOp("a", "", { ignoreValue: true }), rangeOp("a")]);
   expect(run(space, request)).toBe("3:then(deleted 1 @3; put @3; found a= @3)");

@@ -15,8 +15,8 @@ const event = (modRevision: number, bytes = 4): WatchEvent => ({
 const revisionsOf = (batches: readonly WatchBatch[]): number[][] =>
   batches.map(({ events }) => events.map(({ modRevision }) => modRevision));
 
-describe("batches", () => {
-  test("what is short is one, of the same list", () => {
+describe("splitting watch events into batches", () => {
+  test("a short list becomes one batch without a copy", () => {
     const events = [event(2), event(2), event(3)];
     const [batch, ...others] = batchesOf(9, events);
     expect(batch?.events).toBe(events);
@@ -25,7 +25,7 @@ describe("batches", () => {
     expect(batchesOf(9, [])).toEqual([]);
   });
 
-  test("one that has enough bytes takes no further revision, but ends the one that it is in", () => {
+  test("a batch ends at the byte limit, but never in the middle of a revision", () => {
     const half = BATCH_BYTES / 2;
     const events = [
       event(2, half),
@@ -39,13 +39,13 @@ describe("batches", () => {
     expect(revisionsOf(batchesOf(9, events))).toEqual([[2, 3, 3], [4, 5, 5], [6]]);
   });
 
-  test("one that has enough revisions takes no further one", () => {
+  test("a batch ends at the revision limit", () => {
     const events = Array.from({ length: BATCH_REVISIONS + 1 }, (_, at) => event(at + 2));
     expect(batchesOf(9, events).map((batch) => batch.events.length)).toEqual([BATCH_REVISIONS, 1]);
   });
 });
 
-describe("one batch", () => {
+describe("a watch batch", () => {
   const batch = new WatchBatch(9, [event(2), event(3), event(3)]);
 
   test("has the fields of all its events, encoded once", () => {
@@ -55,7 +55,7 @@ describe("one batch", () => {
     expect(new WatchBatch(9, [single]).fields).toBe(single.field);
   });
 
-  test("is itself for who wants all of it, less for others, nothing for who wants none", () => {
+  test("from() returns the same batch, its later events or undefined, depending on the revision", () => {
     expect(batch.from(1)).toBe(batch);
     expect(batch.from(2)).toBe(batch);
     expect(batch.from(3)?.events.length).toBe(2);

@@ -33,8 +33,8 @@ class Lab {
   }
 }
 
-describe("event delivery", () => {
-  test("puts and deletes of the key, from now on, when it is flushed", () => {
+describe("a watch", () => {
+  test("receives its key's new puts and deletes when the hub is flushed", () => {
     const [lab, watcher] = [new Lab(), new Watcher()];
     lab.put("a", "0");
     const watch = lab.watch(watcher, "a");
@@ -49,7 +49,7 @@ describe("event delivery", () => {
     expect(watcher.told.length).toBe(1);
   });
 
-  test("what was before, if it is asked for, and there was anything", () => {
+  test("with prevKv receives the previous value, if there was one", () => {
     const [lab, watcher] = [new Lab(), new Watcher()];
     lab.watch(watcher, "a", { rangeEnd: "\0", prevKv: true });
     lab.put("a", "1");
@@ -65,7 +65,7 @@ describe("event delivery", () => {
     ]);
   });
 
-  test("of the history, what was before is left out where it is compacted", () => {
+  test("with prevKv gets no previous value from compacted history", () => {
     const [lab, watcher] = [new Lab(), new Watcher()];
     for (const value of ["1", "2", "3"]) lab.put("a", value);
     lab.space.compact(3);
@@ -74,7 +74,7 @@ describe("event delivery", () => {
     expect(watcher.told[0]?.lines).toEqual(["put a=2 @3 v2", "put a=3 @4 v3 was 2 @3"]);
   });
 
-  test("neither puts nor deletes that are filtered, nor that there were any", () => {
+  test("with noPut or noDelete receives neither the filtered events nor an empty batch", () => {
     const [lab, puts, deletes] = [new Lab(), new Watcher(), new Watcher()];
     lab.watch(puts, "a", { noDelete: true });
     lab.watch(deletes, "a", { noPut: true });
@@ -86,7 +86,7 @@ describe("event delivery", () => {
     expect([puts.told.length, deletes.told[0]?.lines]).toEqual([1, ["delete a @3"]]);
   });
 
-  test("the changes of a transaction together, in their order", () => {
+  test("receives a transaction's changes together and in order", () => {
     const [lab, watcher] = [new Lab(), new Watcher()];
     lab.put("c");
     lab.watch(watcher, "a", { rangeEnd: "d" });
@@ -95,7 +95,7 @@ describe("event delivery", () => {
     expect(watcher.told[0]?.lines).toEqual(["put b=1 @3 v1", "delete c @3", "put a=2 @3 v1"]);
   });
 
-  test("nothing before the revision that it wants to begin with", () => {
+  test("receives no events before its start revision", () => {
     const [lab, watcher] = [new Lab(), new Watcher()];
     const watch = lab.watch(watcher, "a", { startRevision: 4 });
     expect(watch.isSynced).toBe(true);
@@ -104,7 +104,7 @@ describe("event delivery", () => {
     expect(watcher.told[0]?.lines).toEqual(["put a=3 @4 v3", "put a=4 @5 v4"]);
   });
 
-  test("nothing that happened before it was made, although that was not flushed yet", () => {
+  test("receives no events from before its creation, even unflushed ones", () => {
     const [lab, first, second] = [new Lab(), new Watcher(), new Watcher()];
     lab.watch(first, "a");
     lab.put("a", "1");
@@ -114,7 +114,7 @@ describe("event delivery", () => {
     expect([first.told[0]?.lines.length, second.told[0]?.lines]).toEqual([2, ["put a=2 @3 v2"]]);
   });
 
-  test("a thousand who watch the same get the same batch", () => {
+  test("shares one batch with a thousand other watches on the same key", () => {
     const lab = new Lab();
     const batches = new Set<WatchBatch>();
     let count = 0;
@@ -132,7 +132,7 @@ describe("event delivery", () => {
   });
 });
 
-describe("a receiver that takes nothing", () => {
+describe("a watch receiver that is not ready", () => {
   test("receives everything later, from the history", () => {
     const [lab, watcher] = [new Lab(), new Watcher()];
     const watch = lab.watch(watcher, "a");
@@ -157,7 +157,7 @@ describe("a receiver that takes nothing", () => {
     expect([watch.isSynced, lab.hub.unsyncedCount]).toEqual([true, 0]);
   });
 
-  test("stays synced while there is nothing for it", () => {
+  test("stays synced while no event matches its watch", () => {
     const [lab, watcher] = [new Lab(), new Watcher()];
     const watch = lab.watch(watcher, "a");
     watcher.isReady = false;
@@ -184,7 +184,7 @@ describe("a receiver that takes nothing", () => {
     expect(lab.hub.watchCount).toBe(0);
   });
 
-  test("may fill up in the middle of a flush, or of a slice", () => {
+  test("misses no event if it fills up in the middle of a flush or a slice", () => {
     const [lab, watcher] = [new Lab(), new Watcher()];
     const watches = [lab.watch(watcher, "a"), lab.watch(watcher, "a"), lab.watch(watcher, "a")];
     const fillUp = (): void => {
@@ -205,8 +205,8 @@ describe("a receiver that takes nothing", () => {
   });
 });
 
-describe("the history", () => {
-  test("catches up in slices, taking turns with the others", () => {
+describe("catching up from history", () => {
+  test("proceeds in slices, and watches take turns", () => {
     const [lab, slow, near] = [new Lab(), new Watcher(), new Watcher()];
     for (let at = 0; at < 5000; at += 1) lab.put("a", String(at));
     const first = lab.watch(slow, "a", { startRevision: 2 });
@@ -220,7 +220,7 @@ describe("the history", () => {
     expect(slow.told.every(({ lines, revision }) => lines.length === 1000 && revision === 5001)).toBe(true);
   });
 
-  test("one slice is read for all who are near each other", () => {
+  test("reads one slice for all watches at nearby revisions", () => {
     const lab = new Lab();
     for (let at = 0; at < 900; at += 1) lab.put("a", String(at));
     const watchers = Array.from({ length: 100 }, () => new Watcher());
@@ -239,7 +239,7 @@ describe("the history", () => {
     expect(watcher.told.map(({ lines }) => lines.length)).toEqual([3, 3, 3, 1]);
   });
 
-  test("more are behind than a slice looks at", () => {
+  test("takes several slices if too many watches are behind for one", () => {
     const lab = new Lab();
     lab.put("a", "1");
     const watchers = Array.from({ length: 1200 }, () => new Watcher());
@@ -283,7 +283,7 @@ describe("a watch that is cancelled", () => {
     expect(lab.hub.watchCount).toBe(1);
   });
 
-  test("wherever it is, is gone", () => {
+  test("is removed whether it is synced, blocked or catching up", () => {
     const [lab, watcher] = [new Lab(), new Watcher()];
     lab.put("a");
     const synced = lab.watch(watcher, "a");

@@ -3,7 +3,7 @@ import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { WatchPair, watchSteps } from "./support/watch-pair.ts";
 
-test("a watch receives each event once, in order, each revision whole; all of them when it is synced", () => {
+test("a watch receives each event once, in order and in whole revisions, and all once synced", () => {
   fc.assert(
     fc.property(fc.array(watchSteps, { maxLength: 80, size: "max" }), (list) => {
       const pair = new WatchPair();

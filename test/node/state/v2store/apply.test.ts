@@ -22,24 +22,28 @@ function storeWithFile(): TreeStore {
 }
 
 test.each<[string, Partial<Request>, string]>([
-  ["PUT sets", { method: "PUT" }, "set /1/a"],
-  ["… creates", { method: "PUT", prevExist: false }, "nodeExist"],
-  ["… creates, whatever is to be compared", { prevExist: false, prevValue: "v", prevIndex: 1 }, "nodeExist"],
-  ["… updates", { method: "PUT", prevExist: true }, "update /1/a"],
-  ["… swaps by value", { method: "PUT", prevExist: true, prevValue: "v" }, "compareAndSwap /1/a"],
-  ["… swaps by index", { method: "PUT", prevIndex: 1 }, "compareAndSwap /1/a"],
-  ["POST makes a child", { method: "POST", path: "/1/q" }, "create /1/q/00000000000000000002"],
-  ["DELETE deletes", { method: "DELETE" }, "delete /1/a"],
-  ["… compares", { method: "DELETE", prevIndex: 7 }, "compareFailed"],
-  ["… deletes what is the same", { method: "DELETE", prevValue: "v" }, "compareAndDelete /1/a"],
-  ["QGET reads", { method: "QGET" }, "get /1/a"],
-  ["SYNC answers nothing", { method: "SYNC", time: NOW }, "nothing"],
-  ["GET has no place in the log", { method: "GET" }, "nothing"],
+  ["PUT sets a key", { method: "PUT" }, "set /1/a"],
+  ["PUT with prevExist=false fails on an existing key", { method: "PUT", prevExist: false }, "nodeExist"],
+  [
+    "PUT with prevExist=false ignores compares",
+    { prevExist: false, prevValue: "v", prevIndex: 1 },
+    "nodeExist",
+  ],
+  ["PUT with prevExist=true updates", { method: "PUT", prevExist: true }, "update /1/a"],
+  ["PUT with prevValue swaps", { method: "PUT", prevExist: true, prevValue: "v" }, "compareAndSwap /1/a"],
+  ["PUT with prevIndex swaps", { method: "PUT", prevIndex: 1 }, "compareAndSwap /1/a"],
+  ["POST creates an in-order key", { method: "POST", path: "/1/q" }, "create /1/q/00000000000000000002"],
+  ["DELETE deletes a key", { method: "DELETE" }, "delete /1/a"],
+  ["DELETE with a wrong prevIndex fails", { method: "DELETE", prevIndex: 7 }, "compareFailed"],
+  ["DELETE with a matching prevValue deletes", { method: "DELETE", prevValue: "v" }, "compareAndDelete /1/a"],
+  ["QGET reads a key", { method: "QGET" }, "get /1/a"],
+  ["SYNC returns no result", { method: "SYNC", time: NOW }, "nothing"],
+  ["GET in the log is ignored", { method: "GET" }, "nothing"],
 ])("%s", (_, fields, expected) => {
   expect(outcome(storeWithFile(), fields)).toBe(expected);
 });
 
-test("an expiration of 0 means permanent, and SYNC expires what is due at its time", () => {
+test("an expiration of 0 means permanent, and SYNC expires the keys that are due at its time", () => {
   const store = storeWithFile();
   expect(store.hasTtlKeys).toBe(false);
   outcome(store, { path: "/1/b", expiration: NOW + 5n });
@@ -51,13 +55,13 @@ test("an expiration of 0 means permanent, and SYNC expires what is due at its ti
   expect(store.hasTtlKeys).toBe(false);
 });
 
-test("a new node that would have expired before 2000 never does: some clients send nonsense", () => {
+test("a new v2 key with an expiration before the year 2000 is permanent", () => {
   const store = storeWithFile();
   outcome(store, { path: "/1/b", expiration: 5n });
   expect(store.hasTtlKeys).toBe(false);
 });
 
-test("a refresh keeps the value and is no news", () => {
+test("a refresh keeps the value and notifies no watcher", () => {
   const store = storeWithFile();
   const told: string[] = [];
   const onEvent = ({ action }: Event): number => told.push(action);

@@ -22,7 +22,7 @@ function historyOf(...events: readonly Event[]): EventHistory {
   return history;
 }
 
-test("a watch begins with the first event that concerns it", () => {
+test("the event history finds the first matching event from a given index", () => {
   const history = historyOf(event(5, "/1/a"), event(6, "/1/a/b"), event(7, "/1/ab"), event(8, "/1/a"));
   expect(history.find("/1/a", false, 6)?.node.modifiedIndex).toBe(8);
   expect(history.find("/1/a", true, 6)?.node.modifiedIndex).toBe(6);
@@ -32,12 +32,12 @@ test("a watch begins with the first event that concerns it", () => {
   expect(history.find("/", true, 5)?.node.modifiedIndex).toBe(5);
 });
 
-test("a refresh is passed over", () => {
+test("the event history skips refresh events", () => {
   const history = historyOf(event(5, "/1/a", "set", { refresh: true }), event(6, "/1/a"));
   expect(history.find("/1/a", false, 5)?.node.modifiedIndex).toBe(6);
 });
 
-test("a directory that goes tells of all whose path begins like its own", () => {
+test("a directory's deletion or expiry matches every path with its prefix, as in etcd", () => {
   const prevNode = { ...event(4, "/1/a").node, dir: true, value: undefined };
   for (const action of ["delete", "expire"] as const) {
     const history = historyOf(event(5, "/1/a", action, { prevNode }));
@@ -49,7 +49,7 @@ test("a directory that goes tells of all whose path begins like its own", () => 
   expect(historyOf(event(5, "/1/a", "set", { prevNode })).find("/1/a/b", false, 5)).toBeUndefined();
 });
 
-test("the oldest event goes when there are more than it keeps", () => {
+test("the event history drops the oldest event when it is full", () => {
   const history = new EventHistory();
   expect([history.startIndex, history.find("/1/1", false, 1)]).toEqual([0, undefined]);
   for (let index = 1; index <= HISTORY_CAPACITY + 5; index += 1) history.add(event(index, `/1/${index}`));
@@ -68,7 +68,7 @@ test("the oldest event goes when there are more than it keeps", () => {
   });
 });
 
-test("what is saved does not change any more, and goes on where it was", () => {
+test("a saved event history is an independent copy, and can be continued after loading", () => {
   const history = historyOf(event(5, "/1/a"));
   const saved = history.save();
   history.add(event(6, "/1/b"));

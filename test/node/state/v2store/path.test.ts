@@ -17,7 +17,7 @@ test.each([
   expect(cleanPath(path)).toBe(clean);
 });
 
-test("a clean path stays as it is", () => {
+test("cleanPath is idempotent", () => {
   const paths = fc.array(fc.constantFrom("a", ".", "..", "", "b.c", "_")).map((parts) => parts.join("/"));
   fc.assert(
     fc.property(paths, (path) => {
@@ -26,11 +26,11 @@ test("a clean path stays as it is", () => {
   );
 });
 
-test("the name is what follows the last slash", () => {
+test("nameOf returns the part after the last slash", () => {
   expect([nameOf("/1/foo"), nameOf("/1"), nameOf("/")]).toEqual(["foo", "1", ""]);
 });
 
-test("strings are ordered as their UTF-8 bytes are", () => {
+test("compareAsBytes orders strings by their UTF-8 bytes", () => {
   const text = fc.string({ unit: fc.constantFrom("a", "b", "é", "\ud7ff", "\ue000", "\uffff", "😀", "𐀀") });
   fc.assert(
     fc.property(text, text, (a, b) => {

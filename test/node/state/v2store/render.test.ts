@@ -20,7 +20,7 @@ function set(path: string, expiration: bigint | undefined, refresh = false): Eve
   return event;
 }
 
-test("an expiration has the nanoseconds that it needs, and the seconds left are rounded up", () => {
+test("an expiration is rendered without trailing zeros, and the TTL is rounded up", () => {
   expect(renderEvent(set("/1/a", NOW + 1_500_000_001n))).toBe(
     '{"action":"set","node":{"key":"/a","value":"v","expiration":"2023-11-14T22:13:22.000000001Z","ttl":2,' +
       '"modifiedIndex":1,"createdIndex":1}}',
@@ -32,19 +32,19 @@ test("an expiration has the nanoseconds that it needs, and the seconds left are 
   expect(renderEvent(set("/1/d", NOW - 1_500_000_000n))).toContain('"ttl":-1');
 });
 
-test("the root has no key and no index", () => {
+test("the root is rendered without a key or an index", () => {
   const root = new TreeStore().get("/1", false, false, NOW);
   expect(root instanceof V2Error ? "" : renderEvent(root)).toBe('{"action":"get","node":{"dir":true}}');
 });
 
-test("history keeps the whole key, and says what was a refresh", () => {
+test("a saved event keeps its full key and its refresh flag", () => {
   set("/1/r", undefined);
   expect(renderSavedEvent(set("/1/r", NOW + 1_000_000_000n, true))).toMatch(
     /^\{"action":"set","node":\{"key":"\/1\/r".*"prevNode":\{"key":"\/1\/r".*\},"refresh":true\}$/,
   );
 });
 
-test("a refusal shows its cause without the root of users' keys, and omits an empty cause", () => {
+test("an error's cause is rendered without the /1 prefix, and omitted if empty", () => {
   expect(renderError(new V2Error("keyNotFound", "/1/a", 7))).toBe(
     '{"errorCode":100,"message":"Key not found","cause":"/a","index":7}',
   );
@@ -56,7 +56,7 @@ test("a refusal shows its cause without the root of users' keys, and omits an em
   );
 });
 
-test("a tree as deep as a key can be long is listed", () => {
+test("a tree 12,000 levels deep is rendered", () => {
   const deep = new TreeStore();
   const depth = 12_000;
   deep.set(`/1${"/d".repeat(depth)}`, false, "end", { expiration: undefined, refresh: false }, NOW);
@@ -67,7 +67,7 @@ test("a tree as deep as a key can be long is listed", () => {
   expect(text.split("}").length).toBe(text.split("{").length);
 });
 
-test("a listing in pieces is the listing", () => {
+test("a listing rendered in pieces equals the listing rendered at once", () => {
   const many = new TreeStore();
   for (let i = 0; i < 2_000; i += 1)
     many.set(`/1/${i % 7}/${i}`, false, "v".repeat(100), { expiration: undefined, refresh: false }, NOW);

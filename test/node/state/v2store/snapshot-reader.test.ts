@@ -22,15 +22,15 @@ function listing(store: TreeStore, path: string): string {
   return result instanceof V2Error ? result.name : renderEvent(result);
 }
 
-describe.each(["3.4.23", "3.5.16"])("what etcd %s saved", (version) => {
+describe.each(["3.4.23", "3.5.16"])("a v2 store saved by etcd %s", (version) => {
   const file = join(import.meta.dirname, `fixtures/etcd-${version}.snap`);
   const { data } = decodeSnapFile(readFileSync(file));
 
-  test("is written back to the byte", () => {
+  test("is saved again byte for byte", () => {
     expect(utf8Decode(recovered(data).save())).toBe(utf8Decode(data));
   });
 
-  test("has its keys, its times to live and its history", () => {
+  test("is recovered with its keys, TTLs and event history", () => {
     const store = recovered(data);
     expect(listing(store, "/1/dir/_hidden")).toContain('"key":"/dir/_hidden/x","value":"2"');
     expect(listing(store, "/1/queue")).toContain('"key":"/queue/00000000000000000011"');
@@ -50,7 +50,7 @@ describe.each(["3.4.23", "3.5.16"])("what etcd %s saved", (version) => {
     expect(listing(store, "/1/dir/ttl")).toBe("keyNotFound");
   });
 
-  test("goes on at its index", () => {
+  test("continues from its index", () => {
     const store = recovered(data);
     const before = store.index;
     store.set("/1/new", false, "", { expiration: undefined, refresh: false }, NOW);
@@ -64,7 +64,7 @@ const dir = (name: string, children: string): string =>
   `{"Path":"/${name}","CreatedIndex":0,"ModifiedIndex":0,"ExpireTime":"0001-01-01T00:00:00Z","Value":"","Children":{${children}}}`;
 const root = (children: string): string => dir("", `"0":${dir("0", "")},"1":${dir("1", children)}`);
 
-describe("what storage tools write", () => {
+describe("a v2 store written by another tool", () => {
   test("may lack history and statistics", () => {
     const store = recovered(`{"Root":${root(`"a":${FILE}`)},"CurrentIndex":9,"CurrentVersion":2}`);
     expect(listing(store, "/1/a")).toBe(
@@ -83,7 +83,7 @@ describe("what storage tools write", () => {
     expect(listing(store, "/1/a")).toContain('"expiration":"2033-05-18T03:33:20.5Z"');
   });
 
-  test("may have a history of another size: the last 1000 are kept", () => {
+  test("may have an event history of another capacity, which is converted to 1000", () => {
     const event = (index: number): string =>
       `{"action":"set","node":{"key":"/1/a","value":"v","modifiedIndex":${index},"createdIndex":1}}`;
     const history = (events: string, size: number, front: number, capacity: number): string =>
@@ -105,22 +105,22 @@ describe("what storage tools write", () => {
     });
   });
 
-  test("may be as deep as a key can be long", () => {
+  test("may be 12,000 levels deep", () => {
     const depth = 12_000;
     const json = `{"Root":${'{"Children":{"d":'.repeat(depth)}${FILE}${"}}".repeat(depth)},"CurrentIndex":1}`;
     expect(listing(recovered(json), "/d".repeat(depth))).toContain('"value":"v"');
   });
 });
 
-describe("what is no saved store", () => {
+describe("recovering an invalid v2 store", () => {
   test.each([
-    ["nothing", "", "expected an object at byte 0 of 0"],
-    ["another document", "{}", "it has no Root"],
+    ["empty input", "", "expected an object at byte 0 of 0"],
+    ["a document without Root", "{}", "it has no Root"],
     ["a file as root", `{"Root":${FILE},"CurrentIndex":1}`, "its Root is a file"],
-    ["no index", `{"Root":${root("")}}`, "it has no CurrentIndex"],
-    ["another version", '{"CurrentVersion":3}', "its version is 3, but only 2 is supported"],
-    ["a cut end", `{"Root":${root("")},"CurrentIn`, "expected the end of the string"],
-    ["more than the end", `{"Root":${root("")},"CurrentIndex":1}{`, "expected the end at"],
+    ["a missing index", `{"Root":${root("")}}`, "it has no CurrentIndex"],
+    ["an unsupported version", '{"CurrentVersion":3}', "its version is 3, but only 2 is supported"],
+    ["truncated input", `{"Root":${root("")},"CurrentIn`, "expected the end of the string"],
+    ["trailing data", `{"Root":${root("")},"CurrentIndex":1}{`, "expected the end at"],
     ["a bad time", `{"Root":{"ExpireTime":"tomorrow"}}`, '"tomorrow" is not a valid time'],
     ["an impossible day", `{"Root":{"ExpireTime":"2026-02-30T00:00:00Z"}}`, "is not a valid time"],
     ["an index too big", '{"CurrentIndex":9007199254740992}', "a number below 2^53"],
@@ -130,11 +130,11 @@ describe("what is no saved store", () => {
       '"eat" is not a valid action',
     ],
     [
-      "an event of nothing",
+      "an event without a node",
       '{"WatcherHub":{"EventHistory":{"Queue":{"Events":[{"action":"set"}]}}}}',
       "an event has no action or no node",
     ],
-  ])("is refused: %s", (_, json, reason) => {
+  ])("rejects %s and keeps the current keys", (_, json, reason) => {
     const store = new TreeStore();
     store.set("/1/kept", false, "", { expiration: undefined, refresh: false }, NOW);
     const recover = (): void => store.recover(utf8Encode(json));

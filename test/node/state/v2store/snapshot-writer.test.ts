@@ -44,8 +44,8 @@ function textOf(pieces: Iterable<Uint8Array>): string {
   return [...pieces].map((piece) => utf8Decode(piece)).join("");
 }
 
-describe("a save in pieces", () => {
-  test("is the same as one at once, with changes before every piece", () => {
+describe("a chunked save of the v2 store", () => {
+  test("equals a save at once, despite changes between the chunks", () => {
     fc.assert(
       fc.property(fc.array(change, { maxLength: 40 }), fc.array(change, { maxLength: 40 }), (first, then) => {
         const store = new TreeStore();
@@ -71,7 +71,7 @@ describe("a save in pieces", () => {
     return store;
   }
 
-  test("is finished at once by the next one, and both are right", () => {
+  test("is completed when another save starts, and both are correct", () => {
     const store = big();
     const expected = [utf8Decode(store.save())];
     const one = store.saveChunks();
@@ -83,7 +83,7 @@ describe("a save in pieces", () => {
     expect([textOf([first, ...one]), textOf(other)]).toEqual(expected);
   });
 
-  test("that is given up leaves nothing behind for the next", () => {
+  test("that is abandoned does not affect the next save", () => {
     const store = big();
     const given = store.saveChunks();
     given.next();
@@ -100,7 +100,7 @@ describe("a save in pieces", () => {
     expect(textOf([first, ...next])).toBe(utf8Decode(twin.save()));
   });
 
-  test("goes on when the store is replaced", () => {
+  test("is unaffected when the store is replaced", () => {
     const store = new TreeStore();
     for (let n = 0; n < 20; n += 1) store.set(`/1/${n}`, false, value(n), FOR_EVER, 0n);
     const expected = utf8Decode(store.save());
@@ -111,7 +111,7 @@ describe("a save in pieces", () => {
     expect(textOf([first, ...pieces])).toBe(expected);
   });
 
-  test("comes in pieces of some size", () => {
+  test("yields chunks of bounded size", () => {
     const store = new TreeStore();
     for (let n = 0; n < 5_000; n += 1) store.set(`/1/${n}`, false, "x", FOR_EVER, 0n);
     const sizes = [...store.saveChunks()].map(({ length }) => length);
@@ -120,7 +120,7 @@ describe("a save in pieces", () => {
   });
 });
 
-test("recovered, a store saves the same again and expires the same", () => {
+test("a recovered v2 store saves the same bytes and expires the same keys", () => {
   fc.assert(
     fc.property(fc.array(change), (changes) => {
       const store = new TreeStore();
@@ -134,7 +134,7 @@ test("recovered, a store saves the same again and expires the same", () => {
   );
 });
 
-test("children are in the order of their names; a great many as they came", () => {
+test("children are saved sorted by name, but in insertion order in a very large directory", () => {
   const store = new TreeStore();
   for (const name of ["b", "😀", "a", "\ufffc", "B"]) store.set(`/1/${name}`, false, "", FOR_EVER, 0n);
   const order = [...utf8Decode(store.save()).matchAll(/"Path":"\/1\/([^"]+)"/g)].map((match) => match[1]);

@@ -6,7 +6,10 @@ import { runScript } from "#test/raft/support/datadriven.ts";
 import { transcripts } from "./support/transcript.ts";
 import { TRANSCRIPTS } from "./support/transcript-files.ts";
 
-test.each(TRANSCRIPTS.map((file) => ({ name: basename(file), file })))("$name", ({ name, file }) => {
-  const text = readFileSync(file, "utf8");
-  expect(runScript(name, text, [transcripts]).text).toBe(text);
-});
+test.each(TRANSCRIPTS.map((file) => ({ name: basename(file), file })))(
+  "the v2 store reproduces etcd's transcript $name",
+  ({ name, file }) => {
+    const text = readFileSync(file, "utf8");
+    expect(runScript(name, text, [transcripts]).text).toBe(text);
+  },
+);

@@ -114,7 +114,7 @@ function textOf(result: Event | V2Error | undefined): string {
   return result instanceof V2Error ? renderError(result) : renderEvent(result);
 }
 
-test("every answer, every event and the index are the model's", () => {
+test("the v2 store's responses, events and index match a model on random requests", () => {
   fc.assert(
     fc.property(fc.array(fc.tuple(step, fc.bigInt(0n, 2n)), { maxLength: 60 }), (steps) => {
       const [store, model] = [new TreeStore(), new Model()];
@@ -135,7 +135,7 @@ test("every answer, every event and the index are the model's", () => {
   );
 });
 
-test("every path is cleaned", () => {
+test("every v2 store operation normalizes its path", () => {
   const store = new TreeStore();
   const life = { expiration: undefined, refresh: false };
   store.set("1//a/../b/", false, "x", life, START);

@@ -6,7 +6,7 @@ import { TtlHeap } from "#node/state/v2store/ttl-heap.ts";
 const nodeOf = (path: string, expiration: bigint | undefined): TreeNode =>
   new TreeNode(path, "", undefined, 1, 1, expiration);
 
-test("the soonest is on top, whatever was added and removed; at one time the first path", () => {
+test("the TTL heap's top is the earliest expiration, with ties broken by path", () => {
   const changes = fc.array(
     fc.oneof(
       fc.record({ type: fc.constant("add"), at: fc.bigInt(0n, 9n), name: fc.nat(99) }),
@@ -37,7 +37,7 @@ test("the soonest is on top, whatever was added and removed; at one time the fir
   );
 });
 
-test("what never expires has no place, and what has none can be removed", () => {
+test("the TTL heap ignores adding and removing a node without an expiration", () => {
   const heap = new TtlHeap();
   const node = nodeOf("/a", undefined);
   heap.add(node);

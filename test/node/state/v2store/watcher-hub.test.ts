@@ -29,8 +29,8 @@ function watch(store: TreeStore, request: Partial<WatchRequest>): Told {
 
 const put = (store: TreeStore, key: string): unknown => store.set(`/1/${key}`, false, "", FOR_EVER, 0n);
 
-describe("a watch", () => {
-  test("of one event is done with it, also when it comes from the past", () => {
+describe("a v2 watch", () => {
+  test("that does not stream ends after one event, even one from the history", () => {
     const store = new TreeStore();
     const first = watch(store, { stream: false });
     put(store, "a");
@@ -49,7 +49,7 @@ describe("a watch", () => {
     expect(lines).toEqual(["set /1/b 2", "set /1/c 3", "set /1/d 4"]);
   });
 
-  test("from the future waits for that index", () => {
+  test("from a future index waits for that index", () => {
     const store = new TreeStore();
     const { lines } = watch(store, { since: 3 });
     for (const key of ["a", "b", "c"]) put(store, key);
@@ -76,7 +76,7 @@ describe("a watch", () => {
     expect(store.metrics.watchers).toBe(0);
   });
 
-  test("is refused where what it asks for is not kept any more", () => {
+  test("is rejected if its index was cleared from the history", () => {
     const store = new TreeStore();
     for (let n = 0; n < 1010; n += 1) put(store, "a");
     const refused = store.watch({
@@ -93,8 +93,8 @@ describe("a watch", () => {
   });
 });
 
-describe("a reader", () => {
-  test("sees the change complete, and may watch again at once without being told of it twice", () => {
+describe("a v2 watch callback", () => {
+  test("sees the completed change, and can watch again without receiving it twice", () => {
     const store = new TreeStore();
     const lines: string[] = [];
     const again = (): void => {
@@ -117,7 +117,7 @@ describe("a reader", () => {
     expect(lines).toEqual(["1 of 1", "2 of 2", "3 of 3"]);
   });
 
-  test("may cancel another one that is about to be told", () => {
+  test("may cancel another watch that is about to be notified", () => {
     const store = new TreeStore();
     const others: V2Watch[] = [];
     watch(store, { onEvent: () => others.forEach((other) => other.cancel()) });
@@ -127,7 +127,7 @@ describe("a reader", () => {
     expect(other.lines).toEqual([]);
   });
 
-  test("may write: the others are notified in the order of the changes", () => {
+  test("may write, and other watches get the events in order", () => {
     const store = new TreeStore();
     watch(store, { path: "/1/a", stream: false, onEvent: () => put(store, "b") });
     const { lines } = watch(store, {});

@@ -16,7 +16,7 @@ function read(bytes: Uint8Array): string[] {
   return said;
 }
 
-test("changes are read as they were written, in order", () => {
+test("a batch's changes are read back in the order written", () => {
   const batch = new BatchWriter();
   batch.putRevision(2, 0, false, Buffer.from("one"));
   batch.putRevision(Number.MAX_SAFE_INTEGER, 2 ** 33, true, Buffer.from(""));
@@ -34,7 +34,7 @@ test("changes are read as they were written, in order", () => {
   expect(read(batch.take())).toEqual([]);
 });
 
-test("what is larger than the room there is gets more", () => {
+test("a batch grows its buffer for large values", () => {
   const batch = new BatchWriter();
   const values = [10, 100_000, 1_500_000, 3].map((length) => "v".repeat(length));
   for (const [i, value] of values.entries()) batch.putRevision(i, 0, false, Buffer.from(value));

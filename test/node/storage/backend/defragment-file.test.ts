@@ -9,7 +9,7 @@ import { write } from "./support/key-values.ts";
 
 const REVISIONS = Array.from({ length: 500 }, (_value, at) => ({ main: 1000 + at, sub: 0 }));
 
-test("of quorate: what is left is all there, in a smaller file", async () => {
+test("offline defragmentation shrinks a quorate database and keeps its data", async () => {
   const files: OpenBackendOptions = { folder: snapFolder(), logger: silentLogger };
   const log = { isNew: true, snapshotIndex: 0 };
   const backend = await openBackend(files, log);
@@ -28,7 +28,7 @@ test("of quorate: what is left is all there, in a smaller file", async () => {
   await again.close();
 });
 
-test("of an etcd: pages that nobody uses are gone", async () => {
+test("offline defragmentation removes unused pages from an etcd database", async () => {
   const folder = snapFolder();
   const path = join(folder, "db");
   const used = await bboltOf(fill(300, 40));

@@ -16,7 +16,7 @@ async function folderWith(filling: (backend: Backend) => void): Promise<string> 
   return folder;
 }
 
-test("what goes to an etcd is what came from one", async () => {
+test("exportForEtcd writes the equivalent bbolt file, and refuses to overwrite a newer one", async () => {
   const folder = await folderWith(fill(3000, 3100));
   const path = join(folder, "db");
   const expected = await bboltOf(fill(3000, 3100));
@@ -28,7 +28,7 @@ test("what goes to an etcd is what came from one", async () => {
   await expect(exportForEtcd(folder)).rejects.toThrow("is at entry 3101, but quorate's database is at 3100");
 });
 
-test("a snapshot ends with the hash of all before", async () => {
+test("an exported snapshot ends with the SHA-256 of its contents, and overwrites no file", async () => {
   const folder = await folderWith(fill(30, 31));
   const path = join(folder, "..", "saved");
   const { bytes } = await exportSnapshot(folder, path);
@@ -38,7 +38,7 @@ test("a snapshot ends with the hash of all before", async () => {
   await expect(exportSnapshot(folder, path)).rejects.toThrow("already exists");
 });
 
-test("where there is nothing to export nothing is written", async () => {
+test("an export from a missing or damaged database fails and writes nothing", async () => {
   const folder = snapFolder();
   await expect(exportForEtcd(folder)).rejects.toThrow("there is no quorate v3 database");
   writeFileSync(join(folder, "v3-0000000000000001.sqlite"), "damaged");
@@ -46,7 +46,7 @@ test("where there is nothing to export nothing is written", async () => {
   expect(readdirSync(folder)).toEqual(["v3-0000000000000001.sqlite"]);
 });
 
-test("refuses to export stale data after an etcd has continued in the directory", async () => {
+test("an export is refused as stale after etcd has written newer data in the directory", async () => {
   const folder = snapFolder();
   const backend = await openBackend({ folder, logger: silentLogger }, { isNew: true, snapshotIndex: 0 });
   fill(5, 30)(backend);

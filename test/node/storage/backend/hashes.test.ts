@@ -36,7 +36,7 @@ const HISTORY: readonly Change[] = [
 const hashKv = (changes: readonly Change[], revision: number, compact: number): Promise<number> =>
   backendOf(changes).takeView().hashKv(revision, compact);
 
-test("before any compaction, all revisions up to the one asked for count", async () => {
+test("before any compaction, HashKV covers all revisions up to the requested one", async () => {
   for (let revision = 1; revision <= 8; revision += 1)
     expect(await hashKv(HISTORY, revision, -1)).toBe(hashOfAll(HISTORY.filter(([main]) => main <= revision)));
 });
@@ -48,13 +48,16 @@ test.each([
   { compact: 5, revision: 5, counted: [4] },
   { compact: 5, revision: 6, counted: [4, 6] },
   { compact: 7, revision: 8, counted: [6, 7, 8] },
-])("compacted to $compact, at $revision: $counted", async ({ compact, revision, counted }) => {
-  const expected = hashOfAll(HISTORY.filter(([main]) => counted.includes(main)));
-  expect(await hashKv(HISTORY, revision, compact)).toBe(expected);
-  // The same where what was compacted is removed already.
-  const removed = HISTORY.filter(([main]) => main > compact || keptByCompaction(main, compact));
-  expect(await hashKv(removed, revision, compact)).toBe(expected);
-});
+])(
+  "after compaction to $compact, HashKV at $revision covers revisions $counted",
+  async ({ compact, revision, counted }) => {
+    const expected = hashOfAll(HISTORY.filter(([main]) => counted.includes(main)));
+    expect(await hashKv(HISTORY, revision, compact)).toBe(expected);
+    // The same where what was compacted is removed already.
+    const removed = HISTORY.filter(([main]) => main > compact || keptByCompaction(main, compact));
+    expect(await hashKv(removed, revision, compact)).toBe(expected);
+  },
+);
 
 /** The newest of its key up to there, and no older tombstone. */
 function keptByCompaction(main: number, compact: number): boolean {
@@ -63,7 +66,7 @@ function keptByCompaction(main: number, compact: number): boolean {
   return !newer && (value !== undefined || main === compact);
 }
 
-test("where all keys are gone, nothing that is compacted counts", async () => {
+test("HashKV covers no revision if all keys are deleted as of the compact revision", async () => {
   const gone: readonly Change[] = [
     [2, "a", "1"],
     [3, "a"],
@@ -71,7 +74,7 @@ test("where all keys are gone, nothing that is compacted counts", async () => {
   expect(await hashKv(gone, 3, 3)).toBe(hashOfAll([]));
 });
 
-test("where all keys are gone that were there when it was compacted, all of them count again, as in etcd", async () => {
+test("if all keys are deleted after a compaction, HashKV covers all that it kept, as in etcd", async () => {
   const gone: readonly Change[] = [
     [2, "a", "1"],
     [3, "b", "1"],
@@ -84,7 +87,7 @@ test("where all keys are gone that were there when it was compacted, all of them
   expect(await hashKv(another, 6, 3)).toBe(hashOfAll(another.slice(2)));
 });
 
-test("for a compaction, a key that was deleted at its very revision is left, as in etcd", async () => {
+test("a compaction's hash counts a key deleted at the hashed revision as still present, as in etcd", async () => {
   const gone: readonly Change[] = [
     [2, "a", "1"],
     [3, "b", "1"],
@@ -96,7 +99,7 @@ test("for a compaction, a key that was deleted at its very revision is left, as 
   expect(await view.hashKv(5, 3, true)).toBe(hashOfAll(gone.slice(2)));
 });
 
-test("the hash of all leaves out where the member stands in the log", async () => {
+test("the whole-database hash ignores the consistent index and term", async () => {
   const backend = backendOf(HISTORY);
   const before = await backend.takeView().hash();
   backend.setConsistentIndex(12, 3);

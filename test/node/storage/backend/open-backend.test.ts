@@ -43,7 +43,7 @@ const files = (folder: string): string[] => readdirSync(folder).toSorted();
 const state = (backend: SqliteBackend): [number, number] => [count(backend), backend.consistentIndex];
 
 describe("a member's own database", () => {
-  test("is made, and there again at the next start", async () => {
+  test("is created, and reopened with its data at the next start", async () => {
     const folder = snapFolder();
     await visit(folder, { isNew: true, snapshotIndex: 0 }, fill(9, 12));
     expect(files(folder)).toEqual([FIRST]);
@@ -55,7 +55,7 @@ describe("a member's own database", () => {
     expect(() => write(backend, 10, 0)).toThrow("is put after");
   });
 
-  test("of which several generations are left is the newest", async () => {
+  test("opens at its newest generation, and older generations are deleted", async () => {
     const folder = snapFolder();
     await visit(folder, NONE, fill(9, 12));
     copyFileSync(join(folder, FIRST), join(folder, "v3-00000000000000ff.sqlite"));
@@ -66,7 +66,7 @@ describe("a member's own database", () => {
     expect(await visit(folder, NONE, count)).toBe(9);
   });
 
-  test("that is behind the snapshot of the log is refused", async () => {
+  test("is refused if it is behind the WAL's snapshot", async () => {
     const folder = snapFolder();
     await visit(folder, NONE, fill(9, 12));
     await expect(open(folder, { isNew: false, snapshotIndex: 13 })).rejects.toThrow(
@@ -74,7 +74,7 @@ describe("a member's own database", () => {
     );
   });
 
-  test("that is gone is reported, where the log alone is not enough", async () => {
+  test("is reported as missing if the WAL alone cannot rebuild it", async () => {
     const folder = snapFolder();
     await visit(folder, NONE, fill(9, 12));
     rmSync(join(folder, FIRST));
@@ -84,23 +84,27 @@ describe("a member's own database", () => {
     expect(await visit(folder, NONE, state)).toEqual([0, 0]);
   });
 
-  test("that never was begins with the snapshot of a quorate that had none", async () => {
+  test("starts at the snapshot index if the member never had a v3 database", async () => {
     const folder = snapFolder();
     expect(await visit(folder, { isNew: false, snapshotIndex: 40 }, state)).toEqual([0, 40]);
     expect(await visit(folder, { isNew: false, snapshotIndex: 40 }, state)).toEqual([0, 40]);
   });
 
-  test("is refused to a member with a new log", async () => {
+  test("is refused if the member's WAL is new", async () => {
     const folder = snapFolder();
     await visit(folder, NONE, fill(9, 12));
     await expect(open(folder, { isNew: true, snapshotIndex: 0 })).rejects.toThrow("its log is missing");
   });
 
   test.each<[string, (path: string) => void, string]>([
-    ["text", (path) => writeFileSync(path, "no database ".repeat(2000)), "it is not an SQLite database"],
-    ["of another program", (path) => writeFileSync(path, ""), "it is not a quorate database"],
-    ["cut off", (path) => truncateSync(path, 8192), "it is damaged"],
-  ])("that is %s is refused, with its name and what to do", async (_, damage, message) => {
+    [
+      "a text file",
+      (path) => writeFileSync(path, "no database ".repeat(2000)),
+      "it is not an SQLite database",
+    ],
+    ["not quorate's", (path) => writeFileSync(path, ""), "it is not a quorate database"],
+    ["truncated", (path) => truncateSync(path, 8192), "it is damaged"],
+  ])("is refused with its name and the remedy if it is %s", async (_, damage, message) => {
     const folder = snapFolder();
     await visit(folder, NONE, fill(2000, 2001));
     damage(join(folder, FIRST));
@@ -112,7 +116,7 @@ describe("a member's own database", () => {
   });
 });
 
-describe("the database of an etcd", () => {
+describe("an etcd database", () => {
   test("is imported once, and kept under another name", async () => {
     const folder = snapFolder();
     await writeBbolt(join(folder, "db"), fill(5, 30));
@@ -121,7 +125,7 @@ describe("the database of an etcd", () => {
     expect(await visit(folder, { isNew: false, snapshotIndex: 20 }, state)).toEqual([4, 30]);
   });
 
-  test("that went on where quorate had stopped is imported again", async () => {
+  test("is imported again if etcd continued after quorate stopped", async () => {
     const folder = snapFolder();
     await writeBbolt(join(folder, "db"), fill(5, 30));
     await visit(folder, NONE, count);
@@ -130,7 +134,7 @@ describe("the database of an etcd", () => {
     expect(files(folder)).toEqual(["db.imported-by-quorate", "db.imported-by-quorate.2", SECOND]);
   });
 
-  test("that has nothing new is put aside: a crash came after its import", async () => {
+  test("with nothing new is set aside, as after a crash that followed its import", async () => {
     const folder = snapFolder();
     await visit(folder, NONE, fill(9, 30));
     await writeBbolt(join(folder, "db"), fill(5, 30));
@@ -138,7 +142,7 @@ describe("the database of an etcd", () => {
     expect(files(folder)).toEqual(["db.imported-by-quorate", FIRST]);
   });
 
-  test("that is empty is also put aside: it was made beside ours by a tool that looked for one", async () => {
+  test("that is empty is set aside if quorate's database exists", async () => {
     const folder = snapFolder();
     await visit(folder, NONE, fill(9, 30));
     writeFileSync(join(folder, "db"), "");
@@ -146,7 +150,7 @@ describe("the database of an etcd", () => {
     expect(files(folder)).toEqual(["db.imported-by-quorate", FIRST]);
   });
 
-  test("that is empty is ignored, where no snapshot says that there was more", async () => {
+  test("that is empty is ignored, unless the WAL has a snapshot", async () => {
     const folder = snapFolder();
     writeFileSync(join(folder, "db"), "");
     await expect(open(folder, { isNew: false, snapshotIndex: 12 })).rejects.toThrow("no valid meta page");
@@ -154,7 +158,7 @@ describe("the database of an etcd", () => {
     expect(files(folder)).toEqual([FIRST]);
   });
 
-  test("that is behind the snapshot is refused, unless nobody has put anything there", async () => {
+  test("that is behind the snapshot is refused, unless it holds no data", async () => {
     const folder = snapFolder();
     await writeBbolt(join(folder, "db"), fill(5, 30));
     await expect(open(folder, { isNew: false, snapshotIndex: 31 })).rejects.toThrow(
@@ -165,14 +169,14 @@ describe("the database of an etcd", () => {
     expect(await visit(other, { isNew: false, snapshotIndex: 31 }, state)).toEqual([0, 31]);
   });
 
-  test("that is damaged is left as it is", async () => {
+  test("that is damaged is refused and left in place", async () => {
     const folder = snapFolder();
     writeFileSync(join(folder, "db"), "no database ".repeat(2000));
     await expect(open(folder)).rejects.toThrow(/cannot use the database .*snap\/db: .*no valid meta/);
     expect(files(folder)).toEqual(["db"]);
   });
 
-  test("in which a revision comes twice is refused", async () => {
+  test("with a duplicate revision is refused", async () => {
     const folder = snapFolder();
     await writeBbolt(join(folder, "db"), (backend) => {
       write(backend, 2, 0);
@@ -195,11 +199,11 @@ describe("the database of an etcd", () => {
   });
 });
 
-describe("the database that came with a snapshot", () => {
+describe("a database received with a snapshot", () => {
   const received = (folder: string, index: number): string =>
     join(folder, `${index.toString(16).padStart(16, "0")}.snap.db`);
 
-  test("takes the place of the one in use, which can be read until it is closed", async () => {
+  test("replaces the current one, which stays readable until it is closed", async () => {
     const folder = snapFolder();
     const old = await open(folder);
     fill(9, 12)(old);
@@ -216,7 +220,7 @@ describe("the database that came with a snapshot", () => {
     expect(existsSync(received(folder, 300))).toBe(false);
   });
 
-  test("takes the place of one that somebody wants to defragment, before, meanwhile or afterwards", async () => {
+  test("replaces the current one despite defragmentation before, during or after the swap", async () => {
     const folder = snapFolder();
     const old = await open(folder);
     fill(9, 12)(old);
@@ -234,7 +238,7 @@ describe("the database that came with a snapshot", () => {
     expect(await visit(folder, NONE, state)).toEqual([199, 300]);
   });
 
-  test("is installed at the next start, where a crash came before", async () => {
+  test("is installed at the next start if a crash came first", async () => {
     const folder = snapFolder();
     await visit(folder, NONE, fill(9, 12));
     await writeBbolt(received(folder, 300), fill(200, 300));
@@ -242,14 +246,14 @@ describe("the database that came with a snapshot", () => {
     expect(files(folder)).toEqual([SECOND]);
   });
 
-  test("is the first there is on a member that joins", async () => {
+  test("becomes the first database of a joining member", async () => {
     const folder = snapFolder();
     await writeBbolt(received(folder, 300), fill(200, 300));
     expect(await visit(folder, { isNew: false, snapshotIndex: 300 }, state)).toEqual([199, 300]);
     expect(files(folder)).toEqual([FIRST]);
   });
 
-  test("of a snapshot that the log does not vouch for is not touched", async () => {
+  test("is not installed if the WAL does not record its snapshot", async () => {
     const folder = snapFolder();
     await visit(folder, NONE, fill(9, 12));
     await writeBbolt(received(folder, 300), fill(200, 300));
@@ -258,7 +262,7 @@ describe("the database that came with a snapshot", () => {
     expect(files(folder)).toEqual(["000000000000012c.snap.db", FIRST]);
   });
 
-  test("is refused where it is damaged, or too old, with an error for the sender", async () => {
+  test("is refused with an error for the sender if it is damaged or too old", async () => {
     const folder = snapFolder();
     writeFileSync(received(folder, 300), "no database ".repeat(2000));
     await expect(prepareReceived(options(folder), 300)).rejects.toThrow(RefusedError);
@@ -270,7 +274,7 @@ describe("the database that came with a snapshot", () => {
   });
 });
 
-test("nobody else may read a database, also after it was defragmented", async () => {
+test("database files have mode 600, also after defragmentation", async () => {
   const folder = snapFolder();
   const backend = await open(folder);
   const modes = (): string[] =>
@@ -282,7 +286,7 @@ test("nobody else may read a database, also after it was defragmented", async ()
   expect(new Set(modes())).toEqual(new Set(["600"]));
 });
 
-test("the mark of a database is beside its folder", async () => {
+test("the v3-database marker file is created next to the snap folder", async () => {
   const folder = snapFolder();
   await visit(folder, NONE, count);
   expect(readdirSync(dirname(folder)).toSorted()).toEqual(["snap", "v3-database"]);

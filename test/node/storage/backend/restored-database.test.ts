@@ -42,7 +42,7 @@ function items(of: BboltDatabase, bucket: string): string[] {
   );
 }
 
-test("who is in the cluster and where the log is are new, the rest is kept", async () => {
+test("a restore replaces the members and the consistent index, and keeps the other data", async () => {
   const from = await database();
   const to = restored(from, RESTORING);
   expect(items(to, "members")).toEqual(["a {a}", "b {b}"]);
@@ -57,7 +57,7 @@ test("who is in the cluster and where the log is are new, the rest is kept", asy
   expect(latestRevision(to)).toBe(500);
 });
 
-test("a bumped revision is the newest, and compacted", async () => {
+test("a restore makes a bumped revision the latest one and marks it compacted", async () => {
   const to = restored(await database(), { ...RESTORING, bumpTo: 1500 });
   expect(latestRevision(to)).toBe(1500);
   expect([...to.items("key")].at(-1)?.value).toHaveLength(0);
@@ -66,7 +66,7 @@ test("a bumped revision is the newest, and compacted", async () => {
   );
 });
 
-test("a database without revisions is at none", async () => {
+test("an empty database reports revision 0", async () => {
   const empty = new BboltDatabase(bboltBytes("empty", await bboltOf(() => {})));
   expect(latestRevision(empty)).toBe(0);
   expect(bboltStatus(empty)).toMatchObject({ revision: 0, totalKey: 0 });

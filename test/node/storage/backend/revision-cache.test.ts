@@ -7,7 +7,7 @@ const ids = (recent: RevisionCache, main: number, sub: number, most = 100): stri
     .slice({ main, sub }, most)
     .map((revision) => `${revision.main}/${revision.sub}${revision.isTombstone ? "t" : ""}`);
 
-test("what is not written stays, however much it is; what is written goes, the oldest first", () => {
+test("the revision cache keeps all unwritten revisions, and evicts written ones oldest first", () => {
   const recent = new RevisionCache(10_000);
   for (let main = 1; main <= 100; main += 1) recent.add(main, 0, false, bytes(1000));
   expect(ids(recent, 0, 0)).toHaveLength(100);
@@ -22,7 +22,7 @@ test("what is not written stays, however much it is; what is written goes, the o
   expect(ids(recent, 0, 0)).toHaveLength(100);
 });
 
-test("they are found by both of their numbers, and come in order, from both halves", () => {
+test("cached revisions are found by main and sub, and listed in order across both halves", () => {
   const recent = new RevisionCache(1000);
   const values = [bytes(600), bytes(1), bytes(2), bytes(3)] as const;
   recent.add(5, 0, false, values[0]);
@@ -44,7 +44,7 @@ test("they are found by both of their numbers, and come in order, from both halv
   expect(ids(recent, 5, 1, 2)).toEqual(["5/1t", "5/2"]);
 });
 
-test("what is deleted is gone", () => {
+test("a deleted revision is removed from the cache", () => {
   const recent = new RevisionCache(1000);
   for (let main = 1; main <= 3; main += 1) recent.add(main, 0, false, bytes(main));
   recent.delete(2, 0);

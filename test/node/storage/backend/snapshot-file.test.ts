@@ -12,16 +12,16 @@ function saved(change: (bytes: Buffer) => Buffer = (bytes) => bytes): string {
   return path;
 }
 
-test("what was written with its hash passes", async () => {
+test("a snapshot file passes the hash check when it is intact", async () => {
   await expect(checkSnapshotHash(saved())).resolves.toBeUndefined();
 });
 
 test.each<[string, (bytes: Buffer) => Buffer, string]>([
   ["a changed byte", (bytes) => bytes.fill(9, 77, 78), "expected sha256"],
-  ["another hash", (bytes) => bytes.fill(9, bytes.length - 4), "expected sha256"],
+  ["a wrong hash", (bytes) => bytes.fill(9, bytes.length - 4), "expected sha256"],
   ["a missing page", (bytes) => bytes.subarray(4096), "expected sha256"],
   ["no hash", (bytes) => bytes.subarray(0, -32), "snapshot missing hash but --skip-hash-check=false"],
-  ["nothing", () => Buffer.alloc(0), "snapshot missing hash"],
-])("%s does not", async (_, change, message) => {
+  ["no bytes", () => Buffer.alloc(0), "snapshot missing hash"],
+])("a snapshot file with %s fails the hash check", async (_, change, message) => {
   await expect(checkSnapshotHash(saved(change))).rejects.toThrow(message);
 });

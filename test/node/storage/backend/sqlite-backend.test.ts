@@ -39,18 +39,21 @@ test.each([
   ["a few small transactions", 0, 20, 10],
   ["many small transactions", 1, 200, 10],
   ["a large transaction", 1, 1, 100_000],
-])("%s start %i threads, and all reach the file", async (_name, threads, count, bytes) => {
-  const folder = newFolder();
-  const started = countThreads();
-  const backend = open(folder);
-  commitEach(backend, 1, 2);
-  commitEach(backend, 3, 2 + count, bytes);
-  await backend.close();
-  expect(await started()).toBe(threads);
-  const reopened = open(folder);
-  expect([reopened.consistentIndex, [...reopened.revisions(0)].length]).toEqual([2 + count, 2 + count]);
-  await reopened.close();
-});
+])(
+  "committing %s starts %i worker threads, and all changes reach the file",
+  async (_name, threads, count, bytes) => {
+    const folder = newFolder();
+    const started = countThreads();
+    const backend = open(folder);
+    commitEach(backend, 1, 2);
+    commitEach(backend, 3, 2 + count, bytes);
+    await backend.close();
+    expect(await started()).toBe(threads);
+    const reopened = open(folder);
+    expect([reopened.consistentIndex, [...reopened.revisions(0)].length]).toEqual([2 + count, 2 + count]);
+    await reopened.close();
+  },
+);
 
 test("SQLite's log is checkpointed even if every transaction is tiny", async () => {
   const backend = open(newFolder());

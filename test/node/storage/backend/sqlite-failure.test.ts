@@ -3,7 +3,7 @@ import { sqliteFailure } from "#node/storage/backend/sqlite-failure.ts";
 
 const failed = (code: string): Error => Object.assign(new Error("failed"), { code });
 
-test("a full disk says what to do next: a member stops by it, a request is refused", () => {
+test("a disk-full error gives different advice for a stopped member and a refused request", () => {
   const full = failed("ENOSPC");
   expect(sqliteFailure("x.sqlite", full)).toMatchObject({
     code: "disk_full",
@@ -16,7 +16,7 @@ test("a full disk says what to do next: a member stops by it, a request is refus
   });
 });
 
-test("what is not the machine's doing stays as it is", () => {
+test("an error that the environment did not cause is passed through unchanged", () => {
   const bug = failed("SQLITE_MISUSE");
   expect(sqliteFailure("x.sqlite", bug)).toBe(bug);
 });

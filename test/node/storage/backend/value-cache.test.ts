@@ -3,7 +3,7 @@ import { ValueCache } from "#node/storage/backend/value-cache.ts";
 
 const value = (length: number): Uint8Array => new Uint8Array(length);
 
-test("what is used stays, what is not used goes", () => {
+test("the value cache keeps recently used values and evicts unused ones", () => {
   const hot = new ValueCache<number>(20_000);
   hot.set(0, value(800));
   for (let key = 1; key < 100; key += 1) {
@@ -16,13 +16,13 @@ test("what is used stays, what is not used goes", () => {
   expect(kept).not.toContain(1);
 });
 
-test("what alone would take half of the room is not kept", () => {
+test("the value cache does not store a value of half its capacity", () => {
   const hot = new ValueCache<number>(20_000);
   hot.set(1, value(10_000));
   expect(hot.get(1)).toBeUndefined();
 });
 
-test("what is deleted is gone, also from the old half", () => {
+test("a deleted value is removed from both halves of the cache", () => {
   const hot = new ValueCache<number>(2_000);
   hot.set(1, value(500));
   hot.set(2, value(500));

@@ -9,8 +9,8 @@ import { bucket, contentsOf, fileOf, reading, written } from "./support/database
 const golden = (version: string): Buffer =>
   readFileSync(join(import.meta.dirname, `golden/etcd-${version}.db`));
 
-describe.each(["3.4.23", "3.5.16"])("the database of an etcd %s", (version) => {
-  test("has its buckets, and what was put", () => {
+describe.each(["3.4.23", "3.5.16"])("a bbolt file from etcd %s", (version) => {
+  test("is read with its buckets and items", () => {
     reading(golden(version), (reader) => {
       expect(reader.bucketNames()).toEqual([
         "alarm",
@@ -36,7 +36,7 @@ describe.each(["3.4.23", "3.5.16"])("the database of an etcd %s", (version) => {
     });
   });
 
-  test("with any one byte changed, or cut, is read or refused, and nothing else", () => {
+  test("is either read or refused after a byte is changed or the file is truncated", () => {
     const bytes = golden(version);
     const outcome = (given: Uint8Array): unknown => {
       try {
@@ -58,10 +58,10 @@ describe.each(["3.4.23", "3.5.16"])("the database of an etcd %s", (version) => {
   });
 });
 
-describe("the metas", () => {
+describe("bbolt meta pages", () => {
   const file = written([bucket("b")]);
 
-  test("the newer one that is whole counts", () => {
+  test("the newest valid meta page is used", () => {
     const damaged = Buffer.from(file);
     damaged[40] = 99;
     expect(reading(file, ({ txid }) => txid)).toBe(7n);
@@ -70,7 +70,7 @@ describe("the metas", () => {
     expect(() => reading(damaged, () => 0)).toThrow("no valid meta page");
   });
 
-  test("another page size is also found through the second meta", () => {
+  test("a non-default page size is detected from the second meta page", () => {
     const meta = { pageSize: 8192, root: 2, highWater: 3, txid: 5n };
     const root = Buffer.alloc(8192);
     root[0] = 2;
@@ -79,7 +79,7 @@ describe("the metas", () => {
     expect(reading(big, (reader) => [reader.size, reader.bucketNames()])).toEqual([3 * 8192, []]);
   });
 
-  test("a client's value is never taken for a meta page", () => {
+  test("a client's value is never mistaken for a meta page", () => {
     const key = Buffer.from("k");
     // The file has it where the second meta would be, were its pages of 16 KiB.
     const at = 16_384 - (2 * 4096 + 16 + 16 + key.length);
@@ -92,19 +92,19 @@ describe("the metas", () => {
   });
 
   test.each([
-    ["nothing", Buffer.alloc(0)],
+    ["zero length", Buffer.alloc(0)],
     ["zeros", Buffer.alloc(20_000)],
     ["text", Buffer.from("no database ".repeat(1000))],
   ])("a file of %s is rejected", (_, bytes) => {
     expect(() => reading(bytes, () => 0)).toThrow("the file is incomplete or not a bbolt file");
   });
 
-  test("a file that ends too early is rejected", () => {
+  test("a truncated file is rejected", () => {
     expect(() => reading(file.subarray(0, 8192), () => 0)).toThrow("the file has 8192 bytes of 12288");
   });
 });
 
-describe("pages that lie", () => {
+describe("the bbolt reader", () => {
   // Page 2 is the leaf of bucket "b", page 3 the root.
   const items = Array.from({ length: 20 }, (_, i) => ({
     key: Buffer.from(`key ${String(i).padStart(2, "0")}`),
@@ -120,42 +120,42 @@ describe("pages that lie", () => {
   }
 
   test.each<[string, (bytes: Buffer) => void, string]>([
-    ["another number", (b) => b.writeUInt32LE(9, 2 * PAGE), "page 2: its header has page ID 9"],
+    ["a page with a wrong id", (b) => b.writeUInt32LE(9, 2 * PAGE), "page 2: its header has page ID 9"],
     [
-      "another kind",
+      "a page of a wrong type",
       (b) => b.writeUInt16LE(4, 2 * PAGE + 8),
       "page 2: expected a leaf or branch, found type 4",
     ],
     [
-      "too many elements",
+      "a page with too many elements",
       (b) => b.writeUInt16LE(300, 2 * PAGE + 10),
       "page 2: an element extends past the end of the page",
     ],
     [
-      "overflow without end",
+      "a page that overflows the file",
       (b) => b.writeUInt32LE(7, 2 * PAGE + 12),
       "page 2: it extends past the end of the file",
     ],
     [
-      "an element elsewhere",
+      "an element outside its page",
       (b) => b.writeUInt32LE(0xffff_0000, 2 * PAGE + 20),
       "an element extends past the end of the page",
     ],
-    [
-      "keys in no order",
-      (b) => b.writeUInt32LE(b.readUInt32LE(2 * PAGE + 20), 2 * PAGE + 36),
-      "not in order",
-    ],
+    ["unsorted keys", (b) => b.writeUInt32LE(b.readUInt32LE(2 * PAGE + 20), 2 * PAGE + 36), "not in order"],
     ["a nested bucket", (b) => b.writeUInt32LE(1, 2 * PAGE + 16), "a nested bucket"],
-    ["a root that is no page", (b) => b.writeUInt32LE(77, 3 * PAGE + 33), "page 77: valid pages are 2 to 3"],
-    ["no bucket in the root", (b) => b.writeUInt32LE(0, 3 * PAGE + 16), '"b" is not a bucket'],
-  ])("%s", (_, change, reason) => {
+    [
+      "a bucket root outside the file",
+      (b) => b.writeUInt32LE(77, 3 * PAGE + 33),
+      "page 77: valid pages are 2 to 3",
+    ],
+    ["a root entry that is not a bucket", (b) => b.writeUInt32LE(0, 3 * PAGE + 16), '"b" is not a bucket'],
+  ])("rejects %s", (_, change, reason) => {
     const read = (): unknown => contentsOf(changed(change));
     expect(read).toThrow(RefusedError);
     expect(read).toThrow(reason);
   });
 
-  test("a branch that points to itself", () => {
+  test("rejects a branch that points to itself", () => {
     const branch = changed((b) => {
       b.writeUInt16LE(1, 2 * PAGE + 8);
       b.writeUInt16LE(2, 2 * PAGE + 10);
@@ -171,7 +171,7 @@ describe("pages that lie", () => {
     );
   });
 
-  test("a file that is not there is the system's to tell", () => {
+  test("throws ENOENT for a missing file", () => {
     expect(() => BboltReader.open(`${fileOf(file)}.gone`)).toThrow("ENOENT");
   });
 });

@@ -20,10 +20,10 @@ const hex = ({ key, value }: BboltItem): [string, string] => [
   Buffer.from(value).toString("hex"),
 ];
 
-describe("what is written is read again", () => {
+describe("a bbolt file round-trips", () => {
   test.each<[string, BboltItem[]]>([
-    ["nothing", []],
-    ["what stays in its parent", items(5, 8, () => 100)],
+    ["an empty bucket", []],
+    ["an inline bucket", items(5, 8, () => 100)],
     ["one page", items(30, 8, () => 100)],
     ["many pages under one branch", items(2000, 8, () => 20)],
     ["several levels of branches", items(40_000, 200, () => 1)],
@@ -31,7 +31,7 @@ describe("what is written is read again", () => {
     ["values that overflow", items(9, 20, (i) => i * 300_000)],
     ["empty values", items(500, 5, () => 0)],
     ["the longest key", items(1, 32_768, () => 10)],
-  ])("%s", (_, given) => {
+  ])("with %s", (_, given) => {
     const file = written([bucket("b", given), bucket("a"), bucket("ö", given.slice(0, 3))]);
     expect(file.length % 4096).toBe(0);
     expect(contentsOf(file)).toEqual({ a: [], b: given.map(hex), ö: given.slice(0, 3).map(hex) });
@@ -44,7 +44,7 @@ describe("what is written is read again", () => {
     });
   });
 
-  test("any items, and many buckets", () => {
+  test("with random items in many buckets", () => {
     const item = fc.record({
       key: fc.uint8Array({ minLength: 1, maxLength: 300 }),
       value: fc.uint8Array({ maxLength: 3000 }),
@@ -66,7 +66,7 @@ describe("what is written is read again", () => {
   });
 });
 
-describe("the tree", () => {
+describe("the bbolt tree layout", () => {
   test("no branch has a single child, and the pages fill the file without gaps", () => {
     fc.assert(
       fc.property(fc.integer({ min: 0, max: 3000 }), fc.integer({ min: 4, max: 3000 }), (count, keyBytes) => {
@@ -89,20 +89,20 @@ describe("the tree", () => {
   });
 });
 
-describe("faults of the caller are found", () => {
+describe("the bbolt writer throws InvariantError", () => {
   const item = (key: string): BboltItem => ({ key: Buffer.from(key), value: Buffer.from("v") });
 
   test.each<[string, () => unknown, string]>([
-    ["no order", () => written([bucket("b", [item("b"), item("a")])]), "in byte order"],
-    ["a key twice", () => written([bucket("b", [item("a"), item("a")])]), "must be unique"],
-    ["a bucket twice", () => written([bucket("b"), bucket("b")]), "must be unique"],
+    ["unsorted keys", () => written([bucket("b", [item("b"), item("a")])]), "in byte order"],
+    ["a duplicate key", () => written([bucket("b", [item("a"), item("a")])]), "must be unique"],
+    ["a duplicate bucket", () => written([bucket("b"), bucket("b")]), "must be unique"],
     ["an empty key", () => written([bucket("b", [item("")])]), "a key must have 1 to 32768 bytes"],
     [
-      "a long key",
+      "an oversized key",
       () => written([bucket("b", [item("a".repeat(32_769))])]),
       "a key must have 1 to 32768 bytes: 32769",
     ],
-  ])("%s", (_, write, reason) => {
+  ])("on %s", (_, write, reason) => {
     expect(write).toThrow(InvariantError);
     expect(write).toThrow(reason);
   });
@@ -110,7 +110,7 @@ describe("faults of the caller are found", () => {
   test.each([
     ["fewer", [100, 99]],
     ["more", [100, 101]],
-  ])("%s items the second time", (_, counts) => {
+  ])("if the second pass yields %s items", (_, counts) => {
     const times = [...counts];
     const changing = { name: "b", items: () => items(times.shift() ?? 0, 8, () => 100) };
     expect(() => written([changing])).toThrow(InvariantError);

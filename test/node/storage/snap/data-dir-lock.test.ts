@@ -17,7 +17,7 @@ function dataDir(): string {
 
 const IN_USE = expect.objectContaining({ code: "data_dir_in_use" }) as Error;
 
-test("one holder at a time, and the next when it lets go", () => {
+test("the data directory lock has one holder at a time, and is free after its release", () => {
   const directory = dataDir();
   const lock = lockDataDir(directory);
   expect(() => lockDataDir(directory)).toThrow(IN_USE);
@@ -26,7 +26,7 @@ test("one holder at a time, and the next when it lets go", () => {
   lockDataDir(directory).release();
 });
 
-test("a log elsewhere also has one owner", () => {
+test("a separate WAL directory is also locked", () => {
   const [first, second] = [dataDir(), dataDir()];
   const logs = join(dataDir(), "not/yet/there");
   const lock = lockDataDir(first, join(logs, "wal"));
@@ -39,7 +39,7 @@ test("a log elsewhere also has one owner", () => {
   expect(existsSync(join(first, "member/wal.lock"))).toBe(false);
 });
 
-test("a log where no folder can be made is refused with the reason", () => {
+test("locking fails if the WAL directory cannot be created", () => {
   const directory = dataDir();
   writeFileSync(join(directory, "file"), "");
   const walDir = join(directory, "file/logs/wal");
@@ -48,7 +48,7 @@ test("a log where no folder can be made is refused with the reason", () => {
   lockDataDir(directory).release();
 });
 
-test("the lock goes with its process, also by SIGKILL", async () => {
+test("the lock is released when its process is killed with SIGKILL", async () => {
   const directory = dataDir();
   const module = join(import.meta.dirname, "../../../../src/node/storage/snap/data-dir-lock.ts");
   const program = `
@@ -68,7 +68,7 @@ test("the lock goes with its process, also by SIGKILL", async () => {
 
 // flock(1) of util-linux takes the kind of lock that etcd takes.
 test.skipIf(!existsSync("/proc/locks") || !existsSync("/usr/bin/flock"))(
-  "a segment that an etcd has locked is noticed, also in a separate folder",
+  "a WAL segment locked by etcd is detected, also in a separate WAL directory",
   () => {
     const directory = dataDir();
     const segment = join(directory, "member/wal/0000000000000000-0000000000000000.wal");
@@ -91,7 +91,7 @@ test.skipIf(!existsSync("/proc/locks") || !existsSync("/usr/bin/flock"))(
   },
 );
 
-test("a missing folder is reported", () => {
+test("locking a missing data directory fails", () => {
   const directory = join(all, "nothing");
   expect(() => lockDataDir(directory)).toThrow(expect.objectContaining({ code: "data_dir_lock" }) as Error);
 });

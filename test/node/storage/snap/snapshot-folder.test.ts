@@ -45,7 +45,7 @@ describe.each(["3.4.23", "3.5.16"])("a snapshot of etcd %s", (version) => {
     expect(Buffer.concat(encodeSnapFile(snapshot)).equals(bytes)).toBe(true);
   });
 
-  test("with one bit turned over, or cut, it is refused", () => {
+  test("is refused if a bit is flipped or the file is truncated", () => {
     const changed = Buffer.from(bytes);
     for (let at = 0; at < bytes.length; at += 7) {
       const original = changed[at] ?? 0;
@@ -57,8 +57,8 @@ describe.each(["3.4.23", "3.5.16"])("a snapshot of etcd %s", (version) => {
   });
 });
 
-describe("saving and loading", () => {
-  test("the newest snapshot that the log knows is loaded", async () => {
+describe("the snapshot folder", () => {
+  test("loads the newest snapshot that the WAL records", async () => {
     const directory = newFolder();
     const folder = await open(directory);
     expect(await folder.loadNewest([{ index: 0, term: 0 }])).toBeUndefined();
@@ -80,8 +80,8 @@ describe("saving and loading", () => {
   test.each([
     ["damaged", (bytes: Buffer) => bytes.fill(7, 20, 21)],
     ["empty", () => Buffer.alloc(0)],
-    ["cut", (bytes: Buffer) => bytes.subarray(0, 30)],
-  ])("one that is %s is put aside, and the one before it loaded", async (_, damage) => {
+    ["truncated", (bytes: Buffer) => bytes.subarray(0, 30)],
+  ])("renames a snapshot that is %s to .broken, and loads the previous one", async (_, damage) => {
     const directory = newFolder();
     const folder = await open(directory);
     await folder.save(snapshotAt(10));
@@ -100,7 +100,7 @@ describe("saving and loading", () => {
     expect(await folder.loadNewest(marks)).toEqual(snapshotAt(20));
   });
 
-  test("what was cut off is removed at the next start, everything else stays", async () => {
+  test("deletes leftover temporary files when opened, and keeps all other files", async () => {
     const directory = newFolder();
     mkdirSync(directory);
     for (const name of [
@@ -115,7 +115,7 @@ describe("saving and loading", () => {
     expect(readdirSync(directory).toSorted()).toEqual(["db", "notes.txt"]);
   });
 
-  test("a folder that cannot be used is named", async () => {
+  test("is named in the error if it cannot be opened", async () => {
     const directory = newFolder();
     writeFileSync(directory, "a file");
     await expect(open(directory)).rejects.toMatchObject({
@@ -125,8 +125,8 @@ describe("saving and loading", () => {
   });
 });
 
-describe("databases that come with snapshots", () => {
-  test("wait under the snapshot's index", async () => {
+describe("a database received with a snapshot", () => {
+  test("is saved under the snapshot's index", async () => {
     const directory = newFolder();
     const folder = await open(directory);
     await folder.saveDatabase(42, chunks("first, ", "second"));
@@ -135,7 +135,7 @@ describe("databases that come with snapshots", () => {
     expect(readFileSync(join(directory, "000000000000002a.snap.db"), "utf8")).toBe("first, second");
   });
 
-  test("one whose transfer breaks off leaves nothing", async () => {
+  test("leaves no file if its transfer fails", async () => {
     const directory = newFolder();
     const folder = await open(directory);
     async function* broken(): AsyncGenerator<Uint8Array> {
@@ -146,7 +146,7 @@ describe("databases that come with snapshots", () => {
     expect(readdirSync(directory)).toEqual([]);
   });
 
-  test("a folder that is gone is reported as missing", async () => {
+  test("fails to save if the folder is gone, as does a snapshot, and the error names the folder", async () => {
     const directory = newFolder();
     const folder = await open(directory);
     rmSync(directory, { recursive: true });
@@ -156,7 +156,7 @@ describe("databases that come with snapshots", () => {
   });
 });
 
-test("the oldest go beyond what is kept, of each kind", async () => {
+test("purging deletes the oldest snapshots and databases beyond the limit", async () => {
   const directory = newFolder();
   const folder = await open(directory);
   for (const index of [1, 2, 3, 4]) {
@@ -174,7 +174,7 @@ test("the oldest go beyond what is kept, of each kind", async () => {
   expect(readdirSync(directory)).toHaveLength(4);
 });
 
-test("what the log does not name takes nobody's place: a start needs one that it names", async () => {
+test("snapshots that the WAL does not record do not count towards the purge limit", async () => {
   const directory = newFolder();
   const crashed = await open(directory);
   for (const index of [1, 2, 9]) await crashed.save(snapshotAt(index));

@@ -31,25 +31,28 @@ const save = (entries: readonly Entry[], term: number, commit: number): WalWrite
   hardState: { term, vote: 3n, commit },
 });
 
-describe("what comes after a snapshot", () => {
-  test.each(["3.4.23", "3.5.16"] as const)("in a log of etcd %s", (version) => {
-    const directory = oneSegment(golden(version));
-    const whole = readContents(directory, START).contents;
-    expect(whole.entries[0]).toMatchObject({ type: EntryType.confChange, index: 1, term: 1 });
-    const marks = readMarks(directory);
-    expect(marks.map(({ index, term }) => [index, term])).toEqual([
-      [0, 0],
-      [21, 2],
-    ]);
-    // 3.5 writes who belonged to the cluster, 3.4 does not.
-    expect(marks[1]?.confState?.voters).toEqual(version === "3.4.23" ? undefined : [whole.metadata.nodeId]);
-    const later = readContents(directory, { index: 21, term: 2 }).contents;
-    expect(later.entries).toEqual(whole.entries.slice(21));
-    expect(later.hardState).toEqual(whole.hardState);
-    expect(later.hardState.commit).toBe(later.entries.at(-1)?.index);
-  });
+describe("reading the WAL from a snapshot", () => {
+  test.each(["3.4.23", "3.5.16"] as const)(
+    "returns the later entries of a WAL written by etcd %s",
+    (version) => {
+      const directory = oneSegment(golden(version));
+      const whole = readContents(directory, START).contents;
+      expect(whole.entries[0]).toMatchObject({ type: EntryType.confChange, index: 1, term: 1 });
+      const marks = readMarks(directory);
+      expect(marks.map(({ index, term }) => [index, term])).toEqual([
+        [0, 0],
+        [21, 2],
+      ]);
+      // 3.5 writes who belonged to the cluster, 3.4 does not.
+      expect(marks[1]?.confState?.voters).toEqual(version === "3.4.23" ? undefined : [whole.metadata.nodeId]);
+      const later = readContents(directory, { index: 21, term: 2 }).contents;
+      expect(later.entries).toEqual(whole.entries.slice(21));
+      expect(later.hardState).toEqual(whole.hardState);
+      expect(later.hardState.commit).toBe(later.entries.at(-1)?.index);
+    },
+  );
 
-  test("an entry replaces the one in its place and all after it", () => {
+  test("a rewritten index replaces the earlier entry and all entries after it", () => {
     const directory = logOf([
       save(entriesFrom(1, 5), 1, 2),
       save(entriesFrom(4, 6, 2), 2, 3),
@@ -61,7 +64,7 @@ describe("what comes after a snapshot", () => {
     expect(contents.metadata).toEqual(METADATA);
   });
 
-  test("a log that a snapshot of the leader has taken the place of does not come back behind it", () => {
+  test("entries superseded by a leader's snapshot do not reappear after it", () => {
     const replaced = [
       save(entriesFrom(1, 9), 1, 2),
       { index: 5, term: 2, confState: undefined },
@@ -77,13 +80,13 @@ describe("what comes after a snapshot", () => {
     );
   });
 
-  test("entries keep their data, small and large, when the reader goes on", () => {
+  test("small and large entries keep their data as the reader advances", () => {
     const entries = Array.from({ length: 300 }, (_, i) => entryAt(i + 1, 1, (i * i * 37) % 20_000));
     entries.push(entryAt(301, 1, 2_000_000));
     expect(readContents(logOf([save(entries, 1, 1)]), START).contents.entries).toEqual(entries);
   });
 
-  test("marks beyond the last commit index are not to be started from", () => {
+  test("snapshot marks beyond the last commit index are ignored", () => {
     const encoder = new RecordEncoder(0);
     encoder.head(encodeMetadata(METADATA), undefined);
     for (const index of [0, 10, 20, 30]) encoder.mark({ index, term: 1, confState: undefined });
@@ -92,7 +95,7 @@ describe("what comes after a snapshot", () => {
   });
 });
 
-describe("what does not fit is refused", () => {
+describe("an inconsistent WAL is refused", () => {
   const log = (): string => logOf([save(entriesFrom(1, 3), 1, 3)]);
 
   test.each<[string, () => unknown, string, string]>([
@@ -104,31 +107,31 @@ describe("what does not fit is refused", () => {
       "(wal: snapshot not found)",
     ],
     [
-      "a mark of another term",
+      "a snapshot mark of another term",
       () => readContents(log(), { index: 0, term: 1 }),
       "wal_mismatch",
       "(wal: snapshot mismatch)",
     ],
     [
-      "a gap",
+      "a gap in its entries",
       () => readContents(logOf([save(entriesFrom(2, 3), 1, 3)]), START),
       "wal_corrupt",
       "entry 2 follows entry 0 (wal: slice bounds out of range)",
     ],
     [
-      "a term that goes back",
+      "a decreasing entry term",
       () => readContents(logOf([save(entriesFrom(1, 3, 2), 2, 3), save([entryAt(4)], 2, 3)]), START),
       "wal_corrupt",
       "entry 4 of term 1 follows one of term 2",
     ],
     [
-      "a state that goes back",
+      "a decreasing commit index",
       () => readContents(logOf([save([], 2, 3), save([], 2, 2)]), START),
       "wal_corrupt",
       "the state goes back from term 2 and commit 3 to 2 and 2",
     ],
     [
-      "another member",
+      "another member's metadata",
       () => {
         const encoder = new RecordEncoder(0);
         encoder.head(encodeMetadata(METADATA), undefined);
@@ -139,7 +142,7 @@ describe("what does not fit is refused", () => {
       "it belongs to a different member",
     ],
     [
-      "nobody's",
+      "no metadata",
       () => {
         const encoder = new RecordEncoder(0);
         encoder.mark({ ...START, confState: undefined });
@@ -148,7 +151,7 @@ describe("what does not fit is refused", () => {
       "wal_mismatch",
       "it has no member metadata",
     ],
-  ])("%s", (_, read, code, reason) => {
+  ])("if it has %s", (_, read, code, reason) => {
     expect(read).toThrow(EnvironmentError);
     expect(read).toThrow(expect.objectContaining({ code }) as Error);
     expect(read).toThrow(reason);
@@ -161,7 +164,7 @@ describe("what does not fit is refused", () => {
  * say gives most of these away.
  */
 test.each(["3.4.23", "3.5.16"] as const)(
-  "a log of etcd %s with any one bit turned over is refused, or read as it was",
+  "a WAL from etcd %s with any one bit flipped is refused or read unchanged",
   (version) => {
     const bytes = golden(version);
     const padded = new Uint8Array(bytes.length + 5000);

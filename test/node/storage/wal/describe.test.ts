@@ -13,8 +13,8 @@ const normal = (data: Uint8Array): Entry => ({ type: EntryType.normal, term: 2, 
 const show = (entry: Entry, valueChars = 200): string =>
   describeEntry({ ...entry, term: 2, index: 9 }, valueChars).text;
 
-describe("entries", () => {
-  test("a request, with what is set", () => {
+describe("describing a WAL entry", () => {
+  test("shows a v2 request with the fields that are set", () => {
     expect(show(normal(encodeRequest(request({ id: 0xabcn, method: "PUT", path: "/1/a", val: "b" }))))).toBe(
       'entry     term=2 index=9 v2    PUT "/1/a" val="b" id=abc',
     );
@@ -35,7 +35,7 @@ describe("entries", () => {
     );
   });
 
-  test("long values are cut, unless all is wanted, and nothing moves the cursor", () => {
+  test("truncates long values at the given limit, and escapes terminal control characters", () => {
     const long = normal(encodeRequest(request({ method: "PUT", val: "v".repeat(300) })));
     expect(show(long, 5)).toContain('val="vvvvv"… (300 characters)');
     expect(show(long, 300)).toContain(`val="${"v".repeat(300)}" id`);
@@ -43,7 +43,7 @@ describe("entries", () => {
     expect(show(sly)).toContain(String.raw`val="\u001b[2J\u009b\u202e"`);
   });
 
-  test("changes of members", () => {
+  test("shows membership changes", () => {
     const context = Buffer.from('{"id":171,"peerURLs":["http://10.0.1.10:2380"]}');
     expect(show(confChangeProposal(confChangeV1("addLearnerNode", 0xabn, context)))).toBe(
       'entry     term=2 index=9 conf  add learner ab {"id":171,"peerURLs":["http://10.0.1.10:2380"]}',
@@ -56,7 +56,7 @@ describe("entries", () => {
     expect(show(confChangeProposal(confChangeV2([])))).toContain("conf  leave joint configuration (auto)");
   });
 
-  test("nothing, the v3 API, and what cannot be read", () => {
+  test("shows empty, v3 and undecodable entries", () => {
     expect(show(normal(bytes("")))).toBe("entry     term=2 index=9 empty");
     expect(show(normal(bytes("22060a0161120162a2060b08c2f881e6c7bfe8bed401")))).toBe(
       "entry     term=2 index=9 v3    put id=d47da1fc7cc07c42 (22 bytes)",
@@ -67,7 +67,7 @@ describe("entries", () => {
   });
 });
 
-test("the other records", () => {
+test("describeRecord shows metadata, state, snapshot, CRC and entry records", () => {
   const show1 = (type: RecordType, data: Uint8Array): string => describeRecord({ type, crc: 0xabc, data });
   expect(show1(RecordType.metadata, bytes("08ab0110cd01"))).toBe("metadata  member=ab cluster=cd");
   expect(show1(RecordType.state, encodeHardState({ term: 3, vote: 255n, commit: 8 }))).toBe(

@@ -7,15 +7,15 @@ const plain = (text: string): string => text.replaceAll(" ", "");
 const bytes = (text: string): Uint8Array => new Uint8Array(Buffer.from(text.replaceAll(" ", ""), "hex"));
 const head = (recordBytes: number) => ({ recordBytes, padBytes: paddingOf(recordBytes) });
 
-describe("the head of a frame", () => {
-  test("has the length, and the padding where there is one", () => {
+describe("a WAL frame header", () => {
+  test("encodes the record length and any padding", () => {
     const written = new Uint8Array(16);
     writeFrameHead(written, 0, 0x1234);
     writeFrameHead(written, 8, 24);
     expect(Buffer.from(written).toString("hex")).toBe(plain("3412000000000084 1800000000000000"));
   });
 
-  test("goes there and back", () => {
+  test("round-trips any record length", () => {
     fc.assert(
       fc.property(fc.integer({ min: 1, max: 2 ** 52 }), (recordBytes) => {
         const written = new Uint8Array(10);
@@ -26,18 +26,18 @@ describe("the head of a frame", () => {
   });
 
   test.each([
-    ["nothing was written", "0000000000000000", "free"],
+    ["all zeros", "0000000000000000", "free"],
     ["padding without a record", "0000000000000080", "damaged"],
     ["padding where none is needed", "0800000000000081", "damaged"],
     ["no padding where some is needed", "0900000000000000", "damaged"],
-    ["another padding", "0900000000000086", "damaged"],
-    ["a length beyond all files", "00000000000040 80", "damaged"],
-  ])("%s", (_, text, expected) => {
+    ["wrong padding", "0900000000000086", "damaged"],
+    ["an impossible length", "00000000000040 80", "damaged"],
+  ])("with %s (%s) reads as %s", (_, text, expected) => {
     expect(readFrameHead(bytes(text), 0)).toBe(expected);
   });
 });
 
-describe("torn or damaged", () => {
+describe("telling a torn write from corruption", () => {
   // A record of type entry with 1200 bytes of data: 08 02 10 CRC 1a LENGTH DATA, and its padding.
   const whole = new Uint8Array([
     ...bytes("0802 10 ffffffff0f 1ab009"),
@@ -50,7 +50,7 @@ describe("torn or damaged", () => {
   ]);
   const own = head(1211);
 
-  test("a sector that is zero was not written", () => {
+  test("a record with a zeroed sector is torn", () => {
     expect(isTorn(own, whole, 8)).toBe(false);
     const torn = whole.slice();
     torn.fill(0, 504, 1016);
@@ -58,13 +58,13 @@ describe("torn or damaged", () => {
     expect(isTorn(own, torn, 16)).toBe(false);
   });
 
-  test("a file that ends within the record was cut", () => {
+  test("a record that the end of the file cuts off is torn", () => {
     expect(isTorn(own, whole.subarray(0, 600), 8)).toBe(true);
     expect(isTorn(own, whole.subarray(0, 1215), 8)).toBe(true);
     expect(isTorn(own, whole.subarray(0, 0), 512)).toBe(true);
   });
 
-  test("a length that the record contradicts is damaged, wherever it points to", () => {
+  test("a frame length that contradicts the record's own length is corruption", () => {
     const body = new Uint8Array(4096);
     body.set(whole);
     expect(isTorn(head(2400), body.subarray(0, 2400), 8)).toBe(false);
@@ -73,7 +73,7 @@ describe("torn or damaged", () => {
     expect(isTorn(head(100_000), bytes("0804 10 ffffffff0f 0000"), 8)).toBe(false);
   });
 
-  test("the record's word is not taken where it goes on into a sector that is missing", () => {
+  test("the record's own length is not trusted if that field runs into a zeroed sector", () => {
     const body = new Uint8Array(1216);
     body.set(whole.subarray(0, 10));
     // The length would be 48, if the zero in the next sector belonged to it.
@@ -81,7 +81,7 @@ describe("torn or damaged", () => {
     expect(isTorn(own, body, 512 - 11)).toBe(false);
   });
 
-  test("free space with something after it in its sector was written over", () => {
+  test("free space followed by data in the same sector is corruption", () => {
     const rest = new Uint8Array(600);
     expect(isGap(rest, 100)).toBe(false);
     rest[412] = 1;

@@ -33,7 +33,7 @@ function read(directory: string): Read {
 
 const VERSIONS = ["3.4.23", "3.5.16"] as const;
 
-describe.each(VERSIONS)("a segment of etcd %s", (version) => {
+describe.each(VERSIONS)("a WAL segment from etcd %s", (version) => {
   const bytes = golden(version);
   const { records, end } = read(oneSegment(bytes));
 
@@ -51,7 +51,7 @@ describe.each(VERSIONS)("a segment of etcd %s", (version) => {
     expect(entries.length).toBeGreaterThan(30);
   });
 
-  test("is what we write, byte for byte", () => {
+  test("is encoded again byte for byte", () => {
     const encoder = new RecordEncoder(0);
     for (const { type, data } of records) {
       if (type === RecordType.metadata) encoder.head(data, undefined);
@@ -62,7 +62,7 @@ describe.each(VERSIONS)("a segment of etcd %s", (version) => {
     expect(Buffer.from(encoder.take()).toString("hex")).toBe(Buffer.from(bytes).toString("hex"));
   });
 
-  test("reads the same with zeros after it, as long as they are not written", () => {
+  test("reads the same with preallocated zeros after it", () => {
     const padded = new Uint8Array(bytes.length + 5000);
     padded.set(bytes);
     const again = read(oneSegment(padded));
@@ -70,7 +70,7 @@ describe.each(VERSIONS)("a segment of etcd %s", (version) => {
     expect(again.end).toMatchObject({ torn: false, offset: bytes.length, size: padded.length });
   });
 
-  test("cut anywhere, it is read up to the last whole record", () => {
+  test("is read up to the last whole record if it is truncated anywhere", () => {
     fc.assert(
       fc.property(fc.nat(bytes.length - 1), (length) => {
         const cut = read(oneSegment(bytes.subarray(0, length)));
@@ -84,7 +84,7 @@ describe.each(VERSIONS)("a segment of etcd %s", (version) => {
 });
 
 describe("several segments", () => {
-  test("a torn record is refused where another segment follows", () => {
+  test("a torn record is refused if another segment follows", () => {
     const directory = temporaryFolder();
     const bytes = golden("3.5.16");
     writeFileSync(`${directory}/0000000000000000-0000000000000000.wal`, bytes.subarray(0, 4000));
@@ -93,6 +93,6 @@ describe("several segments", () => {
   });
 });
 
-test("a folder that is not there has no segments", () => {
+test("a missing WAL directory has no segments", () => {
   expect(listSegments("/nonexistent/wal")).toEqual([]);
 });

@@ -18,7 +18,7 @@ class Disk {
   }
 }
 
-test("only a run of small flushes to a fast disk blocks", () => {
+test("only a run of small flushes to a fast disk may block the main thread", () => {
   expect(new Disk().flush({ times: 100 })).toBe(true);
   expect(new Disk().flush({ times: 5 })).toBe(false);
   expect(new Disk().flush({ times: 100, entries: 3 })).toBe(false);
@@ -34,7 +34,7 @@ test("a stalled disk blocks once, and not again until it has been fast for a whi
   expect(disk.flush({ times: 100 })).toBe(true);
 });
 
-test("another client ends the run", () => {
+test("another client's request ends a run of blocking flushes", () => {
   const disk = new Disk();
   disk.flush({ times: 100 });
   disk.writes.interrupt();

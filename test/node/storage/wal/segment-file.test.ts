@@ -25,7 +25,7 @@ test.each([
   ["empty", Buffer.alloc(0)],
   ["all zeros", Buffer.alloc(10_000)],
   ["a log", readFileSync(join(import.meta.dirname, "wal.test.ts"))],
-])("of a file that is %s, writes nothing, and may be taken again", (_, bytes) => {
+])("locking a segment that is %s leaves it unchanged, and can be repeated", (_, bytes) => {
   const path = join(all, "one.wal");
   writeFileSync(path, bytes);
   lockSegment(path).close();
@@ -34,17 +34,20 @@ test.each([
   lock.close();
 });
 
-test.runIf(hasPython)("keeps others off, and is kept off by them", async () => {
-  const path = join(all, "two.wal");
-  writeFileSync(path, Buffer.alloc(10_000));
-  const lock = lockSegment(path);
-  const refused = spawn(PYTHON, ["-c", HOLDER, path], { stdio: "ignore" });
-  expect(await once(refused, "exit")).toEqual([1, null]);
-  lock.close();
-  const holder = spawn(PYTHON, ["-c", HOLDER, path], { stdio: ["pipe", "pipe", "inherit"] });
-  await once(holder.stdout, "data");
-  expect(() => lockSegment(path)).toThrow(`another process (possibly etcd) has locked ${path}`);
-  holder.stdin.end();
-  await once(holder, "exit");
-  lockSegment(path).close();
-});
+test.runIf(hasPython)(
+  "a segment lock excludes other processes, and fails while another process holds one",
+  async () => {
+    const path = join(all, "two.wal");
+    writeFileSync(path, Buffer.alloc(10_000));
+    const lock = lockSegment(path);
+    const refused = spawn(PYTHON, ["-c", HOLDER, path], { stdio: "ignore" });
+    expect(await once(refused, "exit")).toEqual([1, null]);
+    lock.close();
+    const holder = spawn(PYTHON, ["-c", HOLDER, path], { stdio: ["pipe", "pipe", "inherit"] });
+    await once(holder.stdout, "data");
+    expect(() => lockSegment(path)).toThrow(`another process (possibly etcd) has locked ${path}`);
+    holder.stdin.end();
+    await once(holder, "exit");
+    lockSegment(path).close();
+  },
+);

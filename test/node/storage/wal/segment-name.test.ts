@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { formatSegmentName, parseSegmentName, segmentsFrom } from "#node/storage/wal/segment-name.ts";
 
-test("names are two numbers of 16 hex digits", () => {
+test("a segment name is two numbers of 16 hex digits", () => {
   expect(formatSegmentName({ sequence: 10, index: 0x2a })).toBe("000000000000000a-000000000000002a.wal");
   expect(parseSegmentName("000000000000000a-000000000000002a.wal")).toEqual({ sequence: 10, index: 42 });
 });
@@ -12,7 +12,7 @@ test.each([
   "a-2a.wal",
   "000000000000000A-000000000000002A.wal",
   "ffffffffffffffff-0000000000000000.wal",
-])("%s is no segment", (name) => {
+])("%s is not a valid segment name", (name) => {
   expect(parseSegmentName(name)).toBeUndefined();
 });
 

@@ -59,8 +59,8 @@ async function withWal<T>(wal: Wal, work: () => Promise<T>): Promise<T> {
   }
 }
 
-describe("a new log", () => {
-  test("begins with what it was founded on, or is not there at all", async () => {
+describe("a new WAL", () => {
+  test("is created with its founding entries, and replaces a leftover temporary directory", async () => {
     const directory = newFolder();
     expect(walExists(directory)).toBe(false);
     mkdirSync(`${directory}.tmp`);
@@ -77,7 +77,7 @@ describe("a new log", () => {
     expect(validMarks(directory)).toEqual([{ ...START, confState: undefined }]);
   });
 
-  test("takes the place of an empty folder, and of no other", async () => {
+  test("replaces an empty directory, but not one with files", async () => {
     const directory = newFolder();
     mkdirSync(directory);
     await (await createWal(optionsFor(directory), METADATA)).close();
@@ -92,8 +92,8 @@ describe("a new log", () => {
   });
 });
 
-describe("a log that goes on", () => {
-  test("has in order what was written over several starts", async () => {
+describe("appending to a WAL", () => {
+  test("keeps entries in order across several restarts", async () => {
     const directory = newFolder();
     const first = await createWal(optionsFor(directory), METADATA);
     await first.append([save(entriesFrom(1, 3), 2), save([entryAt(4)], 3)], true);
@@ -117,7 +117,7 @@ describe("a log that goes on", () => {
     ]);
   });
 
-  test("goes on after a snapshot that lies beyond its end", async () => {
+  test("continues after a snapshot beyond the last entry", async () => {
     const directory = newFolder();
     const wal = await createWal(optionsFor(directory), METADATA, save(entriesFrom(1, 3), 3));
     await withWal(wal, async () => {
@@ -135,7 +135,7 @@ describe("a log that goes on", () => {
     expect((await contentsOf(directory, { index: 100, term: 2 })).entries).toEqual([entryAt(101, 2)]);
   });
 
-  test("is one that etcd began", async () => {
+  test("continues a WAL that etcd created", async () => {
     for (const version of ["3.4.23", "3.5.16"] as const) {
       const directory = oneSegment(golden(version));
       const { wal, contents } = await openWal(optionsFor(directory), { index: 21, term: 2 });
@@ -146,7 +146,7 @@ describe("a log that goes on", () => {
     }
   });
 
-  test("writes no entry that leaves a gap: that is a fault of ours", async () => {
+  test("rejects an entry that would leave a gap", async () => {
     const wal = await createWal(optionsFor(newFolder()), METADATA);
     await withWal(wal, async () => {
       await expect(wal.append([save([entryAt(2)], 0)], true)).rejects.toThrow("would leave a gap");
@@ -154,7 +154,7 @@ describe("a log that goes on", () => {
   });
 });
 
-test("a commit index that nothing follows is soon on the disk, for those who read a running member's log", async () => {
+test("an unsynced commit index reaches the file soon, even if no further write follows", async () => {
   const directory = newFolder();
   const wal = await createWal(optionsFor(directory), METADATA);
   await withWal(wal, async () => {
@@ -164,8 +164,8 @@ test("a commit index that nothing follows is soon on the disk, for those who rea
   });
 });
 
-describe("one sync serves many", () => {
-  test("calls that come while one is under way share the next", async () => {
+describe("WAL group commit", () => {
+  test("appends that arrive during a sync share the next sync", async () => {
     let syncs = 0;
     const options = optionsFor(newFolder(), { onSync: () => (syncs += 1) });
     const wal = await createWal(options, METADATA);
@@ -183,7 +183,7 @@ describe("one sync serves many", () => {
     expect((await contentsOf(options.directory)).entries).toEqual(entriesFrom(1, 100));
   });
 
-  test("what needs no sync gets none, and --unsafe-no-fsync gives none to anybody", async () => {
+  test("an append that needs no sync does none, and --unsafe-no-fsync disables all syncs", async () => {
     let syncs = 0;
     const count = { onSync: () => (syncs += 1) };
     const directory = newFolder();
@@ -202,7 +202,7 @@ describe("one sync serves many", () => {
   });
 });
 
-describe("segments", () => {
+describe("WAL segments", () => {
   /** Some sixteen segments, with 4 entries each. */
   async function manySegments(): Promise<{ readonly directory: string; readonly wal: Wal }> {
     const directory = newFolder();
@@ -214,7 +214,7 @@ describe("segments", () => {
     return { directory, wal };
   }
 
-  test("end where they are full, and each says whose log it is and what the state was", async () => {
+  test("are cut when full, and each starts with the metadata and the hard state", async () => {
     const { directory, wal } = await manySegments();
     await wal.close();
     const segments = listSegments(directory);
@@ -234,7 +234,7 @@ describe("segments", () => {
     expect(readdirSync(directory)).toHaveLength(segments.length);
   });
 
-  test("are removed once nobody needs them, the oldest first, and never the ones that are needed", async () => {
+  test("are purged oldest first, and only after they are released", async () => {
     const { directory, wal } = await manySegments();
     await withWal(wal, async () => {
       const all = listSegments(directory);
@@ -262,7 +262,7 @@ describe("segments", () => {
     );
   });
 
-  test("that a start does not need may be removed after it", async () => {
+  test("before the starting snapshot can be purged after a restart", async () => {
     const { directory, wal } = await manySegments();
     await wal.append([save([], 64)], true);
     await wal.mark({ index: 60, term: 1, confState: undefined });
@@ -274,7 +274,7 @@ describe("segments", () => {
     });
   });
 
-  test("one that is missing in the middle is named", async () => {
+  test("a segment missing from the middle is named in the error", async () => {
     const { directory, wal } = await manySegments();
     await wal.close();
     const third = listSegments(directory)[3];
@@ -285,7 +285,7 @@ describe("segments", () => {
     });
   });
 
-  test("one that was still being made when the machine stopped is made again", async () => {
+  test("a half-created segment left by a crash is deleted on open", async () => {
     const { directory, wal } = await manySegments();
     await wal.close();
     writeFileSync(join(directory, "0.tmp"), "a segment without its end");
@@ -294,7 +294,7 @@ describe("segments", () => {
   });
 });
 
-describe("a loss of power", () => {
+describe("the WAL after a power loss", () => {
   const BASE = 5;
   /** Larger than any log here, so that no write starts a new segment. */
   const SMALL = { segmentBytes: 32_768 };
@@ -311,7 +311,7 @@ describe("a loss of power", () => {
     return [before, new Uint8Array(readFileSync(path))];
   }
 
-  test("leaves out any sectors of the last write: all that was durable is there, and nothing wrong", async () => {
+  test("keeps all durable entries and returns no wrong ones, whichever sectors were lost", async () => {
     for (const bytesEach of [10, 300, 1500]) {
       const [before, after] = await beforeAndAfter(bytesEach);
       const complete = entriesFrom(1, BASE + 8, 1, bytesEach);
@@ -340,7 +340,7 @@ describe("a loss of power", () => {
     }
   });
 
-  test("is logged, and what was cut off is kept beside it", async () => {
+  test("logs its repair, and keeps the torn segment as a .broken file", async () => {
     const [, after] = await beforeAndAfter(1500);
     const torn = after.slice();
     torn.fill(0, 18_944, 20_000);
@@ -360,7 +360,7 @@ describe("a loss of power", () => {
     expect(lines).toEqual([]);
   });
 
-  test("does not explain damage in what was durable: that is refused, and nothing is changed", async () => {
+  test("is refused and left unchanged if durable data is corrupt", async () => {
     const [, after] = await beforeAndAfter(300);
     after[400] = (after[400] ?? 0) ^ 1;
     const directory = oneSegment(after);
@@ -375,8 +375,8 @@ describe("a loss of power", () => {
   });
 });
 
-describe("a write that fails", () => {
-  test("is the last: nobody knows what is on the disk after it", async () => {
+describe("WAL write errors", () => {
+  test("after a failed write all later writes fail, because the disk's state is unknown", async () => {
     const directory = newFolder();
     const wal = await createWal(optionsFor(directory, { segmentBytes: 1000 }), METADATA);
     // The next segment cannot be made.
@@ -401,7 +401,7 @@ describe("a write that fails", () => {
     expect((await contentsOf(directory)).entries).toEqual([entryAt(1, 1, 2000)]);
   });
 
-  test("a log that is closed takes nothing", async () => {
+  test("a closed WAL rejects appends", async () => {
     const wal = await createWal(optionsFor(newFolder()), METADATA);
     await wal.close();
     await expect(wal.append([save([entryAt(1)], 0)], true)).rejects.toThrow("is closed");
@@ -420,12 +420,15 @@ describe("a run of lone writes", () => {
     return { wal, directory, blocked: blocking.mock.calls.length };
   }
 
-  test.each([true, false])("blocks only if it is alone (%s), and stores the same", async (isAlone) => {
-    const { wal, directory, blocked } = await writeAll(isAlone);
-    await wal.close();
-    expect(blocked > 0).toBe(isAlone);
-    expect((await contentsOf(directory)).entries).toEqual(entries);
-  });
+  test.each([true, false])(
+    "blocks only if the writer is alone (%s), and stores the same entries",
+    async (isAlone) => {
+      const { wal, directory, blocked } = await writeAll(isAlone);
+      await wal.close();
+      expect(blocked > 0).toBe(isAlone);
+      expect((await contentsOf(directory)).entries).toEqual(entries);
+    },
+  );
 
   test("stops the log if a blocking write fails", async () => {
     const { wal } = await writeAll(true);

@@ -33,7 +33,7 @@ export function backendContract(name: string, open: () => Promise<Opened>): void
       expect(backend.getRevision(3, 0)).toBeUndefined();
     });
 
-    test("come in the order of main and sub, whatever is committed of them", async () => {
+    test("are listed in order of main and sub, whether committed or not", async () => {
       const backend = await opened();
       for (const [main, sub] of [
         [2, 0],
@@ -66,7 +66,7 @@ export function backendContract(name: string, open: () => Promise<Opened>): void
       expect(mains(backend.revisions(5, 5))).toEqual([]);
     });
 
-    test("keep the mark of a tombstone", async () => {
+    test("keep their tombstone flag", async () => {
       const backend = await opened();
       write(backend, 2, 0);
       backend.putRevision(3, 0, true, keyValue("a"));
@@ -75,7 +75,7 @@ export function backendContract(name: string, open: () => Promise<Opened>): void
       expect(mains(backend.revisions(2))).toEqual(["2/0", "3/0t"]);
     });
 
-    test("that are deleted are gone at once, wherever they were", async () => {
+    test("disappear at once when deleted, whether committed or not", async () => {
       const backend = await opened();
       for (let main = 2; main < 8; main += 1) write(backend, main, 0);
       await backend.makeDurable();
@@ -94,14 +94,14 @@ export function backendContract(name: string, open: () => Promise<Opened>): void
       expect(mains(backend.revisions(0))).toEqual(["2/0", "4/0", "5/0", "6/0", "7/0", "9/0"]);
     });
 
-    test("are not put twice, nor before others", async () => {
+    test("cannot be put twice or out of order", async () => {
       const backend = await opened();
       write(backend, 5, 1);
       expect(() => write(backend, 5, 1)).toThrow("revision 5/1 is put after 5/1");
       expect(() => write(backend, 5, 0)).toThrow("revision 5/0 is put after 5/1");
     });
 
-    test("can be deleted while one goes over them, in slices", async () => {
+    test("can be deleted during iteration", async () => {
       const backend = await opened();
       for (let main = 2; main < 3000; main += 1) write(backend, main, 0);
       await backend.makeDurable();
@@ -116,7 +116,7 @@ export function backendContract(name: string, open: () => Promise<Opened>): void
       expect(backend.getRevision(3001, 0)).toBeDefined();
     });
 
-    test("hold any bytes, and none", async () => {
+    test("hold arbitrary bytes, including empty values", async () => {
       const backend = await opened();
       const values = Array.from({ length: 300 }, (_, i) =>
         Buffer.from(Array.from({ length: i }, (__, k) => (i * 7 + k * k * 31) % 256)),
@@ -133,7 +133,7 @@ export function backendContract(name: string, open: () => Promise<Opened>): void
       expect([...backend.revisions(301)].map(({ value }) => value.length)).toEqual([299]);
     });
 
-    test("of one byte and of millions come in one order", async () => {
+    test("are listed in order when tiny and huge values are mixed", async () => {
       const backend = await opened();
       const lengths = Array.from({ length: 40 }, (_, i) => (i % 10 === 9 ? 3_000_000 : 1 + i));
       for (const [i, length] of lengths.entries())
@@ -142,7 +142,7 @@ export function backendContract(name: string, open: () => Promise<Opened>): void
       expect([...backend.revisions(0)].map(({ value }) => value.length)).toEqual(lengths);
     });
 
-    test("of many bytes are also read in slices", async () => {
+    test("with megabyte values are all read back in order", async () => {
       const backend = await opened();
       for (let main = 2; main < 12; main += 1)
         backend.putRevision(main, 0, false, keyValue("big", "x".repeat(1_500_000 + main)));
@@ -155,7 +155,7 @@ export function backendContract(name: string, open: () => Promise<Opened>): void
   });
 
   describe(`${name}: small buckets`, () => {
-    test("hold items by bucket and key, in the order of the keys' bytes", async () => {
+    test("hold items by bucket and key, sorted by key bytes", async () => {
       const backend = await opened();
       for (const bucket of BUCKETS) expect(backend.entries(bucket)).toEqual([]);
       backend.put("lease", "\u00ff\u0001", bytes("2"));
@@ -183,7 +183,7 @@ export function backendContract(name: string, open: () => Promise<Opened>): void
       expect(read()).toEqual([entries[0], ["\u0000\u0000", "0"], entries[1]]);
     });
 
-    test("take the last of several values", async () => {
+    test("keep the last value written to a key", async () => {
       const backend = await opened();
       for (const text of ["1", "2", "3"]) {
         backend.put("cluster", "clusterVersion", bytes(text));
@@ -222,7 +222,7 @@ export function backendContract(name: string, open: () => Promise<Opened>): void
   });
 
   describe(`${name}: size`, () => {
-    test("falls by a defragmentation only, what is in use by deletions", async () => {
+    test("shrinks only on defragmentation, while sizeInUse shrinks on deletion", async () => {
       const backend = await opened();
       for (let main = 2; main < 2000; main += 1) write(backend, main, 0, "v".repeat(1000));
       await backend.makeDurable();
@@ -243,7 +243,7 @@ export function backendContract(name: string, open: () => Promise<Opened>): void
   });
 
   describe(`${name}: views`, () => {
-    test("are of the moment at which they were taken", async () => {
+    test("show the state at the moment they were taken", async () => {
       const backend = await opened();
       write(backend, 2, 0);
       backend.put("auth", "authEnabled", bytes("x"));
@@ -262,7 +262,7 @@ export function backendContract(name: string, open: () => Promise<Opened>): void
       expect(await before.hash()).not.toBe(await after.hash());
     });
 
-    test("give a file of the size that they name, which outlives them", async () => {
+    test("export a bbolt file of the announced size that stays readable after they close", async () => {
       const backend = await opened();
       for (let main = 2; main < 500; main += 1) write(backend, main, 0, "v".repeat(main * 3));
       const view = backend.takeView();
