@@ -16,14 +16,19 @@ const DEFAULT6 = `${"0".repeat(32)} 00 ${"0".repeat(32)} 00 fe800000000000000000
 const REJECT6 = `${"0".repeat(32)} 00 ${"0".repeat(32)} 00 ${"0".repeat(32)} ffffffff 00000001 00000000 00200200       lo\n`;
 
 test.each([
-  ["IPv4 before IPv6", HEADER + LOCAL + DEFAULT, DEFAULT6, "192.0.2.5"],
-  ["IPv6 where there is no other, and not the link's own", HEADER + LOCAL, REJECT6 + DEFAULT6, "2001:db8::5"],
-  ["none without a default route", HEADER + LOCAL, REJECT6, undefined],
-  ["none where it cannot be seen", "", "", undefined],
-])("%s", (_what, routes4, routes6, host) => {
+  ["an IPv4 address in preference to IPv6", HEADER + LOCAL + DEFAULT, DEFAULT6, "192.0.2.5"],
+  [
+    "an IPv6 address that is not link-local if only IPv6 has a default route",
+    HEADER + LOCAL,
+    REJECT6 + DEFAULT6,
+    "2001:db8::5",
+  ],
+  ["undefined without a default route", HEADER + LOCAL, REJECT6, undefined],
+  ["undefined if the routing tables are unreadable", "", "", undefined],
+])("the default host is %s", (_what, routes4, routes6, host) => {
   expect(defaultHost(routes4, routes6, INTERFACES)).toBe(host);
 });
 
-test("on this machine it is an address or nothing", () => {
+test("findDefaultHost returns an IP address or undefined on this machine", () => {
   expect(findDefaultHost() ?? "192.0.2.1").toMatch(/^[0-9a-f.:]+$/);
 });

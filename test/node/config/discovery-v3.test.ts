@@ -20,11 +20,11 @@ function read(
 
 const BOTH = "--discovery-token=T --discovery-endpoints=http://h:1";
 
-test("without a token there is no configuration", () => {
+test("v3 discovery is not configured without --discovery-token", () => {
   expect(read("")).toBeUndefined();
 });
 
-test("etcd 3.6's defaults, by flags or by variables", () => {
+test("v3 discovery has etcd 3.6's defaults, whether set with flags or environment variables", () => {
   const expected = {
     token: "T",
     endpoints: ["a:1", "http://h:1"],
@@ -46,7 +46,7 @@ test("etcd 3.6's defaults, by flags or by variables", () => {
   expect(read("", variables)).toEqual(expected);
 });
 
-test("the default of --initial-cluster is no contradiction", () => {
+test("the default of --initial-cluster does not conflict with v3 discovery", () => {
   const command = readNodeConfig(BOTH.split(" "), {}, silentLogger, () => undefined);
   expect(command).toMatchObject({ config: { initialCluster: "" } });
 });
@@ -66,7 +66,7 @@ test.each([
     "--discovery-keepalive-time=9s --discovery-keepalive-timeout=1s",
     { keepaliveTimeMs: 9000, keepaliveTimeoutMs: 1000 },
   ],
-])("%s", (flags, expected) => {
+])("v3 discovery interprets %s", (flags, expected) => {
   expect(read(`${BOTH} ${flags}`)).toMatchObject(expected);
 });
 
@@ -83,11 +83,11 @@ test.each([
   [`${BOTH} --discovery-proxy=http://p:1`, "both v2 discovery settings (discovery, discovery-proxy) and v3"],
   [`${BOTH} --proxy=on`, "--proxy cannot be used with --discovery-token"],
   [`${BOTH} --discovery-cert=c`, "--discovery-cert and --discovery-key must be set together"],
-])("%s: refused", (flags, message) => {
+])("v3 discovery rejects %s", (flags, message) => {
   expect(() => read(flags)).toThrow(message);
 });
 
-test("the configuration file's discovery-config, as etcd 3.6 nests it", () => {
+test("the config file's discovery-config section is read with etcd 3.6's nested keys", () => {
   const { given, fileOnly, notes } = readNodeFile(`
 discovery-config:
   token: T

@@ -31,7 +31,7 @@ describe("the command line", () => {
     expect(parse(...argv)).toEqual(new Map([["name", name]]));
   });
 
-  test("a switch has a value only behind =", () => {
+  test("a boolean flag takes a value only after =", () => {
     expect(parse("--pre-vote")).toEqual(new Map([["pre-vote", true]]));
     expect(parse("--pre-vote=false")).toEqual(new Map([["pre-vote", false]]));
     expect(() => parse("--pre-vote", "false")).toThrow(
@@ -39,7 +39,7 @@ describe("the command line", () => {
     );
   });
 
-  test("of a repeated list the last one counts", () => {
+  test("a repeated list flag keeps only its last value", () => {
     expect(parse("--log-outputs=a,b", "--log-outputs=c")).toEqual(new Map([["log-outputs", ["c"]]]));
   });
 
@@ -54,30 +54,33 @@ describe("the command line", () => {
     [["--timeout=5"], 'invalid value "5" for flag -timeout: parse error'],
     [["--max-wals=x", "--max-wals=1"], 'invalid value "x" for flag -max-wals: parse error'],
     [["--max-wals=x", "--help"], 'invalid value "x" for flag -max-wals: parse error'],
-  ])("%j is bad usage", (argv, message) => {
+  ])("%j is a usage error", (argv, message) => {
     expect(() => parse(...argv)).toThrow(UsageError);
     expect(() => parse(...argv)).toThrow(message);
   });
 
-  test.each([[["x"]], [["--", "x"]], [["-", "--name=y"]], [[""]]])("%j leaves something over", (argv) => {
-    expect(() => parse(...argv)).toThrow(/is not a valid flag; flags begin with --/);
-  });
+  test.each([[["x"]], [["--", "x"]], [["-", "--name=y"]], [[""]]])(
+    "%j is rejected for its positional argument",
+    (argv) => {
+      expect(() => parse(...argv)).toThrow(/is not a valid flag; flags begin with --/);
+    },
+  );
 
-  test("help ends the reading, -- the flags", () => {
+  test("parsing stops at -h or --help, and a trailing -- is accepted", () => {
     expect(parse("--name=x", "-h", "--nonsense")).toBe("help");
     expect(parse("--help")).toBe("help");
     expect(parse("--name=x", "--")).toEqual(new Map([["name", "x"]]));
   });
 });
 
-describe("variables", () => {
+describe("environment variables", () => {
   const read = (argv: string[], environment: Record<string, string>) => {
     const commandLine = parse(...argv);
     if (commandLine === "help") throw new Error("help");
     return withEtcdVariables(FLAGS, commandLine, environment);
   };
 
-  test("set the flags that are not given, and are logged", () => {
+  test("set the flags that are not on the command line, and are logged", () => {
     const { given, notes } = read(["--max-wals=1"], { ETCD_NAME: "x", ETCD_PRE_VOTE: "false", PATH: "/" });
     expect(valuesOf(FLAGS, given)).toMatchObject({
       name: "x",
@@ -91,23 +94,26 @@ describe("variables", () => {
     ]);
   });
 
-  test("an empty one is as if it was not there", () => {
+  test("an empty variable counts as unset", () => {
     expect(read([], { ETCD_NAME: "" }).given).toEqual(new Map());
   });
 
-  test.each(["x", "y", ""])("beside its flag stops the start, also with the value %j", (value) => {
-    expect(() => read(["--name=x"], { ETCD_NAME: value })).toThrow(
-      /conflicting environment variable is shadowed by corresponding command-line flag \(either unset .* flag\)\): ETCD_NAME/,
-    );
-  });
+  test.each(["x", "y", ""])(
+    "a variable is rejected if its flag is also set, even with the value %j",
+    (value) => {
+      expect(() => read(["--name=x"], { ETCD_NAME: value })).toThrow(
+        /conflicting environment variable is shadowed by corresponding command-line flag \(either unset .* flag\)\): ETCD_NAME/,
+      );
+    },
+  );
 
-  test("a bad value is named with its variable", () => {
+  test("the error for an invalid value names the variable", () => {
     expect(() => read([], { ETCD_MAX_WALS: "x" })).toThrow(
       new RefusedError("variable_bad", 'invalid value "x" for ETCD_MAX_WALS: parse error'),
     );
   });
 
-  test("an unknown one is warned of, a version is left alone", () => {
+  test("an unknown variable and ETCD_VERSION are ignored with a warning", () => {
     const { given, notes } = read([], {
       ETCD_NAMES: "x",
       ETCD_VERSION: "3.4",

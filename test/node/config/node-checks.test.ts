@@ -74,7 +74,7 @@ test.each([
   ],
   ["--enable-v2 --v2-deprecation=gone", "--enable-v2 and --v2-deprecation=gone are mutually exclusive"],
   ["--metrics=x", 'unknown --metrics "x"'],
-])("%s", (flags, message) => {
+])("the settings check rejects %s", (flags, message) => {
   expect(() => check(flags.split(" "))).toThrow(message);
 });
 
@@ -91,11 +91,11 @@ test.each([
   "--v2-deprecation=gone",
   "--log-level=DEBUG",
   "--tls-min-version=TLS1.3 --tls-max-version=TLS1.3",
-])("%s is fine", (flags) => {
+])("the settings check accepts %j", (flags) => {
   expect(() => check(flags.split(" ").filter((flag) => flag !== ""))).not.toThrow();
 });
 
-test("every flag reads its own default", () => {
+test("every flag's displayed default parses to its actual default", () => {
   for (const [name, flag] of Object.entries(NODE_FLAGS)) {
     if (flag.support === "obsolete") continue;
     expect([name, flag.parse(flag.shown)]).toEqual([name, flag.fallback]);

@@ -3,7 +3,7 @@ import { FILE_KEYS, readNodeFile } from "#node/config/node-file.ts";
 
 const given = (text: string): Record<string, unknown> => Object.fromEntries(readNodeFile(text).given);
 
-test("every type of value, as YAML and as JSON", () => {
+test("the config file accepts every type of value, in YAML and in JSON", () => {
   const expected = {
     name: "a",
     "snapshot-count": 10,
@@ -31,11 +31,11 @@ cors: http://a:1
   expect(given(json)).toEqual(expected);
 });
 
-test("keys in any case of letters, of several the last", () => {
+test("keys are case-insensitive, and the last duplicate wins", () => {
   expect(given("NAME: a\nname: b\nName: c")).toEqual({ name: "c" });
 });
 
-test("null, and empty where not any text is a value, leave the default", () => {
+test("null keeps the default, and so does an empty string unless the key takes free text", () => {
   expect(given("name: null\nsnapshot-count: ~\npre-vote:\ncipher-suites:\npeer-transport-security:")).toEqual(
     {},
   );
@@ -44,7 +44,7 @@ test("null, and empty where not any text is a value, leave the default", () => {
   expect(given("")).toEqual({});
 });
 
-test("TLS is nested, for both sides", () => {
+test("nested client TLS, peer TLS and socket keys map to their flags", () => {
   const { given: values, fileOnly } = readNodeFile(`
 client-transport-security: {cert-file: c, key-file: k, client-cert-auth: true, trusted-ca-file: t, auto-tls: true, allowed-cn: [x], allowed-hostname: [h]}
 peer-transport-security: {cert-file: pc, client-cert-file: pcc, allowed-cn: [px, py], allowed-hostname: [ph]}
@@ -67,13 +67,13 @@ socket-options: {reuse-port: true, reuse-address: true}
   expect(fileOnly.clientAllowedCommonNames).toEqual(["x"]);
 });
 
-test("the one key that is spelt differently from its flag", () => {
+test("experimental-snapshot-catch-up-entries maps to its differently spelled flag", () => {
   expect(given("experimental-snapshot-catch-up-entries: 7")).toEqual({
     "experimental-snapshot-catchup-entries": 7,
   });
 });
 
-describe("a value of another type is refused with its key and what is expected", () => {
+describe("an invalid value in the config file is rejected with its key and the expected type", () => {
   test.each([
     ["snapshot-count: abc", "cannot unmarshal string into snapshot-count of type uint64"],
     ["snapshot-count: '5'", "cannot unmarshal string into snapshot-count of type uint64"],
@@ -105,7 +105,7 @@ describe("a value of another type is refused with its key and what is expected",
   });
 });
 
-test("a key that changes nothing is reported, with the one that would", () => {
+test("an unknown key is reported, with the correct key as a hint", () => {
   const { notes, given: values } = readNodeFile(
     "nam: x\ncert-file: y\npeer-transport-security: {foo: z}\nconfig: a",
   );
@@ -118,7 +118,7 @@ test("a key that changes nothing is reported, with the one that would", () => {
   ]);
 });
 
-test("a file full of aliases of aliases does not eat the memory", () => {
+test("a YAML alias bomb is rejected before it exhausts memory", () => {
   const levels = Array.from({ length: 12 }, (_each, at) => {
     const before =
       at === 0
@@ -131,7 +131,7 @@ test("a file full of aliases of aliases does not eat the memory", () => {
   expect(() => readNodeFile(levels.join("\n"))).toThrow(/alias/);
 });
 
-test("keys for the document", () => {
+test("FILE_KEYS maps each flag to its config file key, if it has one", () => {
   expect(FILE_KEYS.get("name")).toBe("name");
   expect(FILE_KEYS.get("peer-cert-allowed-cn")).toBe("peer-transport-security: allowed-cn");
   expect(FILE_KEYS.get("raft-read-timeout")).toBeUndefined();

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { NODE_FLAG_GROUPS, NODE_FLAGS } from "#node/config/node-flags.ts";
 
-test("all of etcd's flags are there", () => {
+test("the flag table has all of etcd's flags, each once", () => {
   const names = Object.values(NODE_FLAG_GROUPS).flatMap((table) => Object.keys(table));
   // 112 of 3.5.16, 4 that only 3.4.23 has, 15 that both ignore, 34 of 3.6; and five that etcd does not know.
   expect(names).toHaveLength(170);

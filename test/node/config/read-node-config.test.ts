@@ -29,7 +29,7 @@ function file(text: string): string {
   return path;
 }
 
-test("without flags it is etcd's default", () => {
+test("without flags, a node has etcd's defaults", () => {
   const { config: found, warnings } = read([]);
   expect(found).toMatchObject({
     name: "default",
@@ -71,27 +71,27 @@ test("without flags it is etcd's default", () => {
   ]);
 });
 
-describe("what follows from other settings", () => {
+describe("derived settings", () => {
   test("the initial cluster follows the name and the advertised URLs", () => {
     const own = config("--name=a", "--initial-advertise-peer-urls=http://h:1,http://g:2");
     expect(own.initialCluster).toBe("a=http://g:2,a=http://h:1");
     expect(own.dataDir).toBe("a.etcd");
   });
 
-  test("with the name left alone it does not", () => {
+  test("with the default name, the initial cluster ignores the advertised peer URLs", () => {
     expect(config("--initial-advertise-peer-urls=http://h:1").initialCluster).toBe(
       "default=http://localhost:2380",
     );
   });
 
   test.each(["--discovery=http://x/y", "--discovery-srv=example.com", "--discovery-srv-name=x"])(
-    "%s clears it",
+    "%s clears the default initial cluster",
     (flag) => {
       expect(config("--name=a", flag).initialCluster).toBe("");
     },
   );
 
-  test("a node that listens everywhere advertises the machine's address", () => {
+  test("a node that listens on 0.0.0.0 advertises the machine's address", () => {
     const listen = ["--listen-peer-urls=http://0.0.0.0:1", "--listen-client-urls=http://0.0.0.0:2"];
     const { config: found } = read(
       [...listen, "--advertise-client-urls=http://localhost:2379"],
@@ -107,13 +107,13 @@ describe("what follows from other settings", () => {
     ]);
   });
 
-  test("short deadlines between peers are raised", () => {
+  test("a peer timeout below 5 s is raised to 5 s", () => {
     const { config: found, lines } = read(["--raft-read-timeout=1s", "--raft-write-timeout=7s"]);
     expect([found.raftReadTimeoutMs, found.raftWriteTimeoutMs]).toEqual([5000, 7000]);
     expect(lines.map(({ msg }) => msg)).toContain("raft-read-timeout increased to minimum value: 5s");
   });
 
-  test("levels of zap, outputs of both versions", () => {
+  test("zap's log levels, --debug, --log-outputs and the older --log-output are accepted", () => {
     expect(config("--log-level=WARN").logLevel).toBe("warn");
     expect(config("--log-level=dpanic").logLevel).toBe("panic");
     expect(config("--debug").logLevel).toBe("debug");
@@ -121,7 +121,7 @@ describe("what follows from other settings", () => {
     expect(config("--log-output=stdout").logOutputs).toEqual(["stdout"]);
   });
 
-  test("both sides' TLS", () => {
+  test("client and peer TLS flags go to their own TLS settings", () => {
     const found = config(
       "--cert-file=c",
       "--key-file=k",
@@ -141,8 +141,8 @@ describe("what follows from other settings", () => {
   });
 });
 
-describe("the file", () => {
-  test("counts alone: flags and variables beside it change nothing, but flags must be flags", () => {
+describe("the config file", () => {
+  test("overrides all flags and variables, but an unknown flag is still rejected", () => {
     const path = file("name: f\nmax-wals: 1\n");
     const { config: found } = read([`--config-file=${path}`, "--name=x"], {
       ETCD_NAME: "y",
@@ -152,7 +152,7 @@ describe("the file", () => {
     expect(() => read([`--config-file=${path}`, "--nonsense"])).toThrow("flag provided but not defined");
   });
 
-  test("by its variable", () => {
+  test("can be named with ETCD_CONFIG_FILE", () => {
     expect(read([], { ETCD_CONFIG_FILE: file("name: f") }).config.name).toBe("f");
   });
 
@@ -162,13 +162,13 @@ describe("the file", () => {
     ).toEqual(["http://localhost:2379"]);
   });
 
-  test("that is not there is named", () => {
+  test("is named in the error if it does not exist", () => {
     expect(() => read(["--config-file=/nonexistent"])).toThrow(
       "open /nonexistent: no such file or directory",
     );
   });
 
-  test("discovery clears the default cluster, and contradicts any other", () => {
+  test("discovery clears the default initial cluster, and conflicts with an explicit one", () => {
     const discovery = "discovery: http://x:1/y\n";
     expect(read([`--config-file=${file(discovery)}`]).config.initialCluster).toBe("");
     expect(() => read([`--config-file=${file(`${discovery}initial-cluster: a=http://h:1`)}`])).toThrow(
@@ -177,8 +177,8 @@ describe("the file", () => {
   });
 });
 
-describe("nothing is left out in silence", () => {
-  test("what has nothing to act on, what is old, what has another name now", () => {
+describe("no flag is ignored silently", () => {
+  test("ineffective, obsolete and deprecated flags each log a warning", () => {
     const { warnings } = read([
       "--data-dir=d",
       "--enable-pprof",
@@ -195,14 +195,14 @@ describe("nothing is left out in silence", () => {
     ]);
   });
 
-  test("what is not done is refused", () => {
+  test("an unsupported flag is rejected", () => {
     expect(() => read(["--experimental-enable-v2v3=/v2"])).toThrow(
       /^--experimental-enable-v2v3 is not supported: /,
     );
   });
 });
 
-test("help and version end it, a bad flag before them does not wait", () => {
+test("-h, --help and --version select help or the version instead of running a node", () => {
   const command = (...argv: string[]) =>
     readNodeConfig(argv, {}, createLogger("fatal"), () => undefined).type;
   expect([command("-h"), command("--help"), command("--version"), command("--version=true")]).toEqual([
@@ -213,7 +213,7 @@ test("help and version end it, a bad flag before them does not wait", () => {
   ]);
 });
 
-test("help has every flag with its variable", () => {
+test("the help lists every flag with its environment variable", () => {
   const help = describeNodeFlags();
   for (const name of Object.keys(NODE_FLAGS)) expect(help).toContain(`  --${name}`);
   expect(help).toContain("ETCD_INITIAL_CLUSTER_STATE");
@@ -243,7 +243,7 @@ describe("the settings of etcd 3.6 and 3.7", () => {
     }
   });
 
-  test("flags, variables, a file and the former names mean the same", () => {
+  test("flags, variables, the config file and the old experimental flags give the same settings", () => {
     const gates = "InitialCorruptCheck=true, LeaseCheckpoint=1";
     const expected = config(
       `--feature-gates=${gates}`,
@@ -272,7 +272,7 @@ describe("the settings of etcd 3.6 and 3.7", () => {
     expect(config(...former.map((name) => `--experimental-${name}`))).toEqual(expected);
   });
 
-  test("gates add up, and a listed gate overrides its stage", () => {
+  test("repeated --feature-gates accumulate, and a named gate overrides AllAlpha", () => {
     const { features } = config("--feature-gates=CompactHashCheck=false", "--feature-gates=AllAlpha=true").v3;
     expect(features).toMatchObject({
       CompactHashCheck: false,
@@ -287,7 +287,7 @@ describe("the settings of etcd 3.6 and 3.7", () => {
     ["--experimental-initial-corrupt-check --cluster-version=3.5", []],
     ["--memory-mlock", [/^--memory-mlock has no effect/]],
     ["--feature-gates=PriorityRequest=true,FastLeaseKeepAlive=true", [/PriorityRequest has no effect/]],
-  ])("the warnings for %s", (line, expected) => {
+  ])("%s logs exactly the expected warnings", (line, expected) => {
     const { warnings } = read(["--data-dir=d", ...line.split(" ")]);
     expect(warnings.map(({ msg }) => msg)).toEqual(expected.map((pattern) => expect.stringMatching(pattern)));
   });

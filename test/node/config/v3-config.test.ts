@@ -9,7 +9,7 @@ function read(...argv: string[]): V3Config {
   return v3Config(nodeSettings(found));
 }
 
-test("without flags it has etcd's defaults", () => {
+test("without flags, the v3 settings have etcd's defaults", () => {
   expect(read()).toEqual({
     quotaBytes: 2_147_483_648,
     batchIntervalMs: 100,
@@ -47,7 +47,7 @@ test("a quota of 0 is 2 GiB, a negative one is unlimited", () => {
   expect(read("--quota-backend-bytes=8000000").quotaBytes).toBe(8_000_000);
 });
 
-test("0 concurrent streams are as many as a client likes", () => {
+test("--max-concurrent-streams=0 means unlimited", () => {
   expect(read("--max-concurrent-streams=0").maxConcurrentStreams).toBe(Number.POSITIVE_INFINITY);
 });
 
@@ -59,18 +59,18 @@ test.each([
   ["0", "revision", undefined],
   ["0s", "periodic", undefined],
   ["", "periodic", undefined],
-])("a retention of %s in mode %s", (retention, mode, expected) => {
+])("an auto-compaction retention of %j is parsed in %s mode", (retention, mode, expected) => {
   const flags = [`--auto-compaction-retention=${retention}`, `--auto-compaction-mode=${mode}`];
   expect(read(...flags).autoCompaction).toEqual(expected);
 });
 
-test("hashes of compactions are compared only where that is asked for", () => {
+test("the compact hash check runs only if it is enabled", () => {
   expect(read("--experimental-compact-hash-check-time=3s").compactHashCheckMs).toBe(0);
   const flags = ["--experimental-compact-hash-check-enabled", "--experimental-compact-hash-check-time=3s"];
   expect(read(...flags).compactHashCheckMs).toBe(3_000);
 });
 
-test("a time that no timer of Node's can be set to is the longest one, and not none", () => {
+test("an interval too long for a Node timer is clamped to the timer's maximum", () => {
   const times = ["corrupt-check-time", "downgrade-check-time", "compaction-sleep-interval"];
   const { corruptCheckMs, downgradeCheckMs, compactionSleepMs } = read(
     ...times.map((time) => `--experimental-${time}=8760h`),

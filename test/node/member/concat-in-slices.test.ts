@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { joinInSlices } from "#node/member/concat-in-slices.ts";
 
-test("puts pieces together, and lets others have their turn meanwhile", async () => {
+test("joinInSlices concatenates chunks and yields to the event loop meanwhile", async () => {
   let turns = 0;
   const others = new AbortController();
   const running = (async (): Promise<void> => {
@@ -26,6 +26,6 @@ test("puts pieces together, and lets others have their turn meanwhile", async ()
   expect(turnsSeen.at(-1)).toBeGreaterThan(2);
 });
 
-test("nothing is no bytes", async () => {
+test("joinInSlices returns no bytes for no chunks", async () => {
   expect(await joinInSlices([])).toHaveLength(0);
 });

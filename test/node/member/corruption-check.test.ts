@@ -1,4 +1,4 @@
-/** Comparisons of keyspaces, with members that say what a test lets them. */
+/** Comparisons of keyspaces, with members whose responses each test sets. */
 import { expect, test } from "vitest";
 import { EnvironmentError } from "#lib/errors.ts";
 import { silentLogger } from "#lib/log/logger.ts";
@@ -31,7 +31,7 @@ class Bench {
   readonly asked: string[] = [];
   readonly check: CorruptionCheck;
 
-  /** @param own What this member's hash is, one after the other; the last one again and again. */
+  /** @param own This member's successive hashes; the last one repeats. */
   constructor(
     own: readonly KeyspaceHash[],
     said: Readonly<Record<string, Said>>,
@@ -69,7 +69,7 @@ class Bench {
   }
 }
 
-test("at the start, others with the same data are fine; so are those who cannot be compared", async () => {
+test("the initial check passes if peers have the same hash or cannot be compared", async () => {
   const own = hashAt(9, 100, 4);
   for (const other of [
     own,
@@ -84,12 +84,12 @@ test("at the start, others with the same data are fine; so are those who cannot 
   }
 });
 
-test("at the start, other data at the same revision stop this member", async () => {
+test("the initial check fails if a peer has a different hash at the same revision", async () => {
   const bench = new Bench([hashAt(9, 100)], { "http://m2:2380": hashAt(9, 101) });
   await expect(bench.check.initial(MEMBERS)).rejects.toThrow("1 found data inconsistency with peers");
 });
 
-test("a member is asked by its next URL where the first one does not answer, and never this one", async () => {
+test("the initial check tries a peer's next URL if the first fails, and never queries itself", async () => {
   const bench = new Bench([hashAt(9, 100)], { "http://m2:2390": hashAt(9, 100) });
   await bench.check.initial(MEMBERS);
   expect(bench.asked.toSorted()).toEqual([
@@ -101,19 +101,19 @@ test("a member is asked by its next URL where the first one does not answer, and
 });
 
 test.each([
-  ["the same", hashAt(9, 100), 0],
-  ["less, as it lags", { type: "futureRevision" }, 0],
-  ["an older compaction", hashAt(9, 300, -2), 0],
-  ["another hash", hashAt(9, 101), 1],
-  ["a revision that the leader has not", hashAt(12, 100), 1],
-  ["a compaction that the leader has not", hashAt(9, 100, 5), 1],
-] as const)("a follower that says %s", async (_, said, alarms) => {
+  ["raises no alarm for a follower with the same hash", hashAt(9, 100), 0],
+  ["raises no alarm for a lagging follower", { type: "futureRevision" }, 0],
+  ["raises no alarm for an older compact revision", hashAt(9, 300, -2), 0],
+  ["raises the alarm for a different hash", hashAt(9, 101), 1],
+  ["raises the alarm for a revision ahead of the leader's", hashAt(12, 100), 1],
+  ["raises the alarm for a compaction ahead of the leader's", hashAt(9, 100, 5), 1],
+] as const)("the periodic check %s", async (_, said, alarms) => {
   const bench = new Bench([hashAt(9, 100), hashAt(10, 110)], { "http://m2:2380": said });
   await bench.check.periodic();
   expect([bench.alarms, bench.linearized]).toEqual([alarms, 1]);
 });
 
-test("data of one's own that change behind one's back", async () => {
+test("the periodic check raises the alarm if the member's own hash changes at the same revision", async () => {
   const bench = new Bench([hashAt(9, 100), hashAt(9, 101)], {});
   await bench.check.periodic();
   expect(bench.alarms).toBe(1);
@@ -124,7 +124,7 @@ const KEPT: readonly CompactionHash[] = [
   { revision: 9, compactRevision: 5, hash: 90 },
 ];
 
-test("hashes of compactions are compared from the last one on, until all members agree", async () => {
+test("compaction hashes are compared newest first, until all members agree on one", async () => {
   const bench = new Bench(
     [],
     { "http://m2:2380": hashAt(20, 90, 5), "http://m3:2380": hashAt(20, 90, 5) },
@@ -138,7 +138,7 @@ test("hashes of compactions are compared from the last one on, until all members
   expect(bench.alarms).toBe(0);
 });
 
-test("where a member has not compacted the last one yet, the previous one is also compared", async () => {
+test("if a member's latest compaction cannot be compared, the previous one is compared", async () => {
   const bench = new Bench(
     [],
     {
@@ -154,7 +154,7 @@ test("where a member has not compacted the last one yet, the previous one is als
   expect(bench.alarms).toBe(0);
 });
 
-test("another hash of the same compaction raises the alarm", async () => {
+test("a different hash for the same compaction raises the alarm", async () => {
   const bench = new Bench([], { "http://m2:2380": hashAt(20, 91, 5) }, KEPT);
   await bench.check.compareCompactionHashes();
   expect(bench.alarms).toBe(1);

@@ -26,11 +26,11 @@ async function whatItDoes(situation: Situation): Promise<readonly string[]> {
   return done;
 }
 
-test("an only voter elects itself", async () => {
+test("the only voter campaigns at once", async () => {
   expect(await whatItDoes({ memberId: 1n, voters: [1n], connected: [], term: 7 })).toEqual(["campaigns"]);
 });
 
-test("one member of a new cluster asks for votes as soon as a majority is there, the others leave it two ticks", async () => {
+test("one founder campaigns as soon as a majority is connected, and the others wait two ticks", async () => {
   const voters = [1n, 2n, 3n];
   expect(await whatItDoes({ memberId: 1n, voters, connected: [3n] })).toEqual(["campaigns"]);
   expect(await whatItDoes({ memberId: 2n, voters, connected: [1n, 3n] })).toEqual(["waits 2 ticks"]);
@@ -38,7 +38,7 @@ test("one member of a new cluster asks for votes as soon as a majority is there,
   expect(await whatItDoes({ memberId: 1n, voters, connected: [2n, 3n], mayAdvance: false })).toEqual([]);
 });
 
-test("who may have a leader, or no vote, does not ask", async () => {
+test("a member does not campaign early if it may already have a leader or is not a voter", async () => {
   const voters = [1n, 2n, 3n];
   const connected = [2n, 3n];
   expect(await whatItDoes({ memberId: 1n, voters, connected, term: 2 })).toEqual(["waits 2 ticks"]);

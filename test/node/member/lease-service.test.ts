@@ -10,7 +10,7 @@ import { listen } from "../peer/support/serve.ts";
 /** No test waits so long. */
 const FOREVER_MS = 600_000;
 
-test("a leader that is frozen is not waited for once another leads", async () => {
+test("a keep-alive forwarded to a frozen leader is retried as soon as the leader changes", async () => {
   let leaderChange = new AbortController();
   const urls = new Map<bigint, string>();
   const replica = { leader: 1n, cluster: { member: (id: bigint) => ({ id, peerUrls: [urls.get(id)] }) } };
@@ -23,7 +23,7 @@ test("a leader that is frozen is not waited for once another leads", async () =>
       return leaderChange.signal;
     },
   };
-  // It takes the question, and never answers.
+  // This leader accepts the request and never responds.
   const frozen = createServer(() => {
     replica.leader = 2n;
     leaderChange.abort();

@@ -57,11 +57,11 @@ async function answerOf(url: string, bytes: string): Promise<string> {
 const GET = "GET /a HTTP/1.1\r\nHost: q\r\nConnection: close\r\n\r\n";
 const PREFACE = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 
-describe("plans", () => {
+describe("listener planning", () => {
   const plan = (...flags: string[]): ReturnType<typeof planClientListeners> =>
     planClientListeners(config(...flags), true);
 
-  test("http and https of one address share it", () => {
+  test("http and https URLs with the same address share one listener", () => {
     const urls = "https://127.0.0.1:1,http://127.0.0.1:1,http://127.0.0.1:2";
     expect(plan(`--listen-client-urls=${urls}`)).toEqual([
       {
@@ -81,7 +81,7 @@ describe("plans", () => {
     ]);
   });
 
-  test("one address cannot be in both of the flags", () => {
+  test("an address cannot be in both --listen-client-urls and --listen-client-http-urls", () => {
     expect(() =>
       plan("--listen-client-urls=https://127.0.0.1:1", "--listen-client-http-urls=http://127.0.0.1:1"),
     ).toThrow(
@@ -89,7 +89,7 @@ describe("plans", () => {
     );
   });
 
-  test("https needs a certificate, in etcd's words", async () => {
+  test("an https URL without a certificate is rejected with etcd's message", async () => {
     const secure = config(
       "--listen-client-urls=https://127.0.0.1:1",
       "--listen-peer-urls=https://127.0.0.1:1",
@@ -107,7 +107,7 @@ describe("plans", () => {
   });
 });
 
-test("clients: both protocols on one port", async () => {
+test("a client listener serves HTTP/1.1 and HTTP/2 on one port", async () => {
   const [url = ""] = await kept(
     openClientListeners(config("--listen-client-urls=http://127.0.0.1:0"), NO_TLS, SERVING, silentLogger),
   );
@@ -115,7 +115,7 @@ test("clients: both protocols on one port", async () => {
   expect(await answerOf(url, PREFACE)).toBe("h2");
 });
 
-test("clients: with URLs for HTTP alone, the others are for gRPC alone", async () => {
+test("with --listen-client-http-urls, those URLs serve only HTTP/1.1 and the others only gRPC", async () => {
   const flags = ["--listen-client-urls=http://127.0.0.1:0", "--listen-client-http-urls=http://[::1]:0"];
   const [grpc = "", http = ""] = await kept(
     openClientListeners(config(...flags), NO_TLS, SERVING, silentLogger),
@@ -126,7 +126,7 @@ test("clients: with URLs for HTTP alone, the others are for gRPC alone", async (
   expect(await answerOf(http, PREFACE)).toBe("");
 });
 
-test("when one of several addresses fails, none is left open", async () => {
+test("if one of several addresses cannot be bound, no listener is left open", async () => {
   const [taken = ""] = await kept(
     openClientListeners(config("--listen-client-urls=http://127.0.0.1:0"), NO_TLS, SERVING, silentLogger),
   );
@@ -146,7 +146,7 @@ test("when one of several addresses fails, none is left open", async () => {
   expect(await gone).toBe("ENOENT");
 });
 
-test("peers and metrics", async () => {
+test("peer and metrics listeners serve HTTP/1.1, and the metrics listener rejects HTTP/2", async () => {
   const flags = ["--listen-peer-urls=http://127.0.0.1:0", "--listen-metrics-urls=http://127.0.0.1:0"];
   const [peer = ""] = await kept(openPeerListeners(config(...flags), NO_TLS, SERVING, silentLogger));
   const [metrics = ""] = await kept(openMetricsListeners(config(...flags), NO_TLS, SERVING, silentLogger));
@@ -155,7 +155,7 @@ test("peers and metrics", async () => {
   expect(await answerOf(metrics, PREFACE)).toBe("");
 });
 
-test("who is refused by TLS is in the log as etcd has it", async () => {
+test("a failed TLS handshake is logged with etcd's message", async () => {
   const folder = mkdtempSync(join(tmpdir(), "quorate-listeners-"));
   onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
   const lines: string[] = [];
@@ -179,7 +179,7 @@ test("who is refused by TLS is in the log as etcd has it", async () => {
   expect(lines[1]).toContain('"msg":"rejected connection on peer endpoint"');
 });
 
-test("what is given but does not count is warned of", () => {
+test("TLS settings that a plain http URL ignores log a warning", () => {
   const lines: string[] = [];
   const logger = createLogger("warn", (line) => lines.push((JSON.parse(line) as { msg: string }).msg));
   const { listenClientUrls } = config("--listen-client-urls=http://127.0.0.1:1,https://127.0.0.1:2");

@@ -79,7 +79,7 @@ function mustServe({ server }: TlsSide): ServerTls {
 }
 
 describe.skipIf(!HAS_OPENSSL)("with certificates (needs openssl)", () => {
-  test("members of one authority hear each other, and nobody else", async () => {
+  test("members with the same CA connect to each other, and reject certificates of another CA", async () => {
     const [ours, theirs] = [makeAuthority(), makeAuthority()];
     const one = await open("peer", peer(ours.issue("one"), trusting(ours)));
     const { port } = await serve(mustServe(one));
@@ -101,7 +101,7 @@ describe.skipIf(!HAS_OPENSSL)("with certificates (needs openssl)", () => {
     expect(await hear(fooled, port)).toBe("x509: certificate signed by unknown authority");
   });
 
-  test("a trusted authority alone makes certificates a must, and etcd's alert says so", async () => {
+  test("a trusted CA alone makes client certificates mandatory, with the same alert as etcd's", async () => {
     const authority = makeAuthority();
     const one = await open("peer", peer(authority.issue("one"), trusting(authority)));
     const { port, refused } = await serve(mustServe(one));
@@ -111,14 +111,14 @@ describe.skipIf(!HAS_OPENSSL)("with certificates (needs openssl)", () => {
     expect(await refused).toBe("tls: client didn't provide a certificate");
   });
 
-  test("without an authority nobody has to show anything", async () => {
+  test("a server without a trusted CA requires no client certificate", async () => {
     const authority = makeAuthority();
     const one = await open("peer", peer(authority.issue("one")));
     const { port } = await serve(mustServe(one));
     expect(await hear(await open("peer", [trusting(authority)]), port)).toBe(HELLO);
   });
 
-  test("without an authority a client trusts whom the machine trusts, or nobody who asks", async () => {
+  test("a client without a trusted CA uses the system's CAs, unless it skips verification", async () => {
     const authority = makeAuthority();
     const one = await open("peer", peer(authority.issue("one"), "--peer-client-cert-auth"));
     const { port, refused } = await serve(mustServe(one));
@@ -129,7 +129,7 @@ describe.skipIf(!HAS_OPENSSL)("with certificates (needs openssl)", () => {
     expect(await refused).not.toBe("");
   });
 
-  test("as a client it shows the client's pair", async () => {
+  test("a member presents --peer-client-cert-file on outgoing connections", async () => {
     const authority = makeAuthority();
     const strict = peer(authority.issue("one"), trusting(authority), "--peer-cert-allowed-cn=client");
     const { port, refused } = await serve(mustServe(await open("peer", strict)));
@@ -142,7 +142,7 @@ describe.skipIf(!HAS_OPENSSL)("with certificates (needs openssl)", () => {
     expect(await refused).toBe("client certificate authentication failed");
   });
 
-  test("allowed names hold for who is connected to, as well", async () => {
+  test("allowed CNs and host names also apply to the server of an outgoing connection", async () => {
     const authority = makeAuthority();
     const { port } = await serve(
       mustServe(
@@ -159,7 +159,7 @@ describe.skipIf(!HAS_OPENSSL)("with certificates (needs openssl)", () => {
     );
   });
 
-  test("a server has to be who it was called", async () => {
+  test("a client rejects a server certificate that does not match the host name", async () => {
     const authority = makeAuthority();
     const elsewhere = authority.issue("localhost", 1, "DNS:elsewhere.test");
     const { port } = await serve(mustServe(await open("peer", peer(elsewhere))));
@@ -168,7 +168,7 @@ describe.skipIf(!HAS_OPENSSL)("with certificates (needs openssl)", () => {
     );
   });
 
-  test("members have to come from where their certificate is for, unless told otherwise; clients need not", async () => {
+  test("a peer's address must match its certificate unless the check is off; a client's need not", async () => {
     const authority = makeAuthority();
     const flags = peer(authority.issue("one"), trusting(authority));
     const away = await open("peer", peer(authority.issue("away", 1, "IP:10.9.9.9"), trusting(authority)));
@@ -184,7 +184,7 @@ describe.skipIf(!HAS_OPENSSL)("with certificates (needs openssl)", () => {
     expect(await hear(away, (await serve(mustServe(clients))).port)).toBe(HELLO);
   });
 
-  test("a revoked certificate is refused from when the list says so", async () => {
+  test("a certificate is rejected as soon as the CRL file lists it", async () => {
     const authority = makeAuthority();
     const two = authority.issue("two");
     const { pem } = authority.revoke();
@@ -197,7 +197,7 @@ describe.skipIf(!HAS_OPENSSL)("with certificates (needs openssl)", () => {
     expect(await refused).toMatch(/^transport: certificate serial [0-9a-f]+ revoked$/);
   });
 
-  test("a client shows its renewed certificate on its next connection", async () => {
+  test("a client presents its renewed certificate on its next connection", async () => {
     const authority = makeAuthority();
     const strict = peer(authority.issue("one"), trusting(authority), "--peer-cert-allowed-cn=new");
     const { port } = await serve(mustServe(await open("peer", strict)));
@@ -210,7 +210,7 @@ describe.skipIf(!HAS_OPENSSL)("with certificates (needs openssl)", () => {
     expect(lines.join("")).toContain("certificate files changed");
   });
 
-  test("--tls-min-version and --cipher-suites hold for both sides", async () => {
+  test("--tls-min-version and --cipher-suites apply to incoming and outgoing connections", async () => {
     const authority = makeAuthority();
     const one = peer(authority.issue("one"), trusting(authority));
     const newest = await serve(mustServe(await open("peer", [...one, "--tls-min-version=TLS1.3"])));
@@ -223,7 +223,7 @@ describe.skipIf(!HAS_OPENSSL)("with certificates (needs openssl)", () => {
     expect(await hear(other, narrow.port)).toBe("remote error: tls: handshake failure");
   });
 
-  test("what does not go together is refused", async () => {
+  test("incomplete or conflicting TLS flags and unusable files are rejected", async () => {
     const authority = makeAuthority();
     const one = authority.issue("one");
     const refuses = async (flags: readonly string[], text: string | RegExp): Promise<void> =>
@@ -244,7 +244,7 @@ describe.skipIf(!HAS_OPENSSL)("with certificates (needs openssl)", () => {
     await refuses(peer(one, trusting(authority), "--peer-crl-file=/nowhere"), "/nowhere");
   });
 
-  test("certificates that are given win over automatic ones", async () => {
+  test("explicit certificates take precedence over --peer-auto-tls", async () => {
     const authority = makeAuthority();
     const dataDir = `--data-dir=${authority.folder}`;
     const side = await open("peer", peer(authority.issue("one"), "--peer-auto-tls", dataDir));
@@ -253,7 +253,7 @@ describe.skipIf(!HAS_OPENSSL)("with certificates (needs openssl)", () => {
     expect(existsSync(join(authority.folder, "fixtures"))).toBe(false);
   });
 
-  test("automatic certificates: everybody is let in, and nobody is checked", async () => {
+  test("--peer-auto-tls generates a certificate and verifies neither clients nor servers", async () => {
     const { folder, caFile } = makeAuthority();
     const flags = ["--peer-auto-tls", `--data-dir=${folder}`, "--listen-peer-urls=https://127.0.0.1:1"];
     const side = await open("peer", [...flags, `--peer-trusted-ca-file=${caFile}`]);

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { registerPeerMetrics } from "#node/member/peer-metrics.ts";
 import { PeerStats } from "#node/peer/stats.ts";
 
-test("what is counted for each peer is shown by etcd's names, as of when it is asked for", async () => {
+test("per-peer metrics have etcd's names and show the values at the time of the scrape", async () => {
   const registry = new Registry();
   const stats = new PeerStats(1n, "a", 0);
   registerPeerMetrics(registry, 1n, stats);
@@ -37,7 +37,7 @@ test("what is counted for each peer is shown by etcd's names, as of when it is a
     ]),
   );
 
-  // Strangers are counted together, and are nobody's peers.
+  // Unknown senders are counted together under id 0, which is not listed as a peer.
   expect(lines).toContain('etcd_network_peer_received_bytes_total{From="0"} 0');
   expect(lines.filter((line) => line.includes('Remote="0"'))).toEqual([]);
 

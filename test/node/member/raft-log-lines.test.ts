@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { createLogger } from "#lib/log/logger.ts";
 import { raftLogLines } from "#node/member/raft-log-lines.ts";
 
-test("the core's lines have etcd's levels; what is said at every overlapping write is for those who debug", () => {
+test("Raft log lines keep etcd's levels, except that the overlapping-write line becomes debug", () => {
   const lines: string[] = [];
   const logger = raftLogLines(createLogger("debug", (line) => lines.push(line)));
   logger.info(() => "8e9e05c52164694d became leader at term 2");

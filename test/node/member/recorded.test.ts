@@ -62,7 +62,7 @@ describe.for([
     expect(v3.node.serverVersion).toBe(version);
   }
 
-  test("a member continues from its data directory, and leads a downgrade", async () => {
+  test("a member starts from etcd's recorded data directory, and leads a downgrade", async () => {
     unpack(place.dataDir);
     const node = await lab.start(place, neverAsked, ["--experimental-downgrade-check-time=50ms"]);
     await node.ready;
@@ -80,7 +80,7 @@ describe.for([
     expect(older.port.clusterVersion).toBe(`${previous}.0`);
   });
 
-  test("a new member reaches the same keys and buckets from its snapshot and streams", async () => {
+  test("a new member reaches the same keys and buckets from etcd's recorded snapshot and streams", async () => {
     const node = await lab.start(place, () => ({ memberId: learnerId, clusterId, isNew: false, members }));
     const headers = {
       "X-Server-From": leaderId.toString(16),

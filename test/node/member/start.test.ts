@@ -66,7 +66,7 @@ function copyAsCrashed(from: string, to: string): void {
 }
 
 describe("one member", () => {
-  test("keeps what it was told over a stop and a start", async () => {
+  test("keeps its ids and v2 keys across a restart", async () => {
     const place = await lab.place("a");
     const node = await lab.start(place, newCluster([place]));
     await node.ready;
@@ -84,7 +84,7 @@ describe("one member", () => {
     expect(again.port.store.index).toBe(index + 1);
   });
 
-  test("loses nothing that was acknowledged, wherever it is cut off", async () => {
+  test("loses no acknowledged write in a crash at any moment", async () => {
     const place = await lab.place("a");
     const flags = ["--snapshot-count", "20", "--experimental-snapshot-catchup-entries", "5"];
     const node = await lab.start(place, newCluster([place]), flags);
@@ -114,7 +114,7 @@ describe("one member", () => {
     expect(readdirSync(join(place.dataDir, "member/snap")).length).toBeGreaterThan(2);
   });
 
-  test("says whether there is a member in a data directory", async () => {
+  test("hasMemberData detects an existing member, and throws if snapshots exist without a WAL", async () => {
     const place = await lab.place("a");
     const config = { dataDir: place.dataDir, walDir: "" };
     expect(hasMemberData(config)).toBe(false);
@@ -131,7 +131,7 @@ describe("one member", () => {
     );
   });
 
-  test("does not bootstrap on the database of a log that is gone, however often it is started", async () => {
+  test("refuses to bootstrap over a database whose WAL is missing, on every attempt", async () => {
     const place = await lab.place("a");
     const node = await lab.start(place, newCluster([place]));
     await node.ready;
@@ -141,13 +141,13 @@ describe("one member", () => {
       await expect(lab.start(place, newCluster([place]))).rejects.toThrow("its log is missing");
   });
 
-  test("is alone on its data directory", async () => {
+  test("refuses a data directory that another member is using", async () => {
     const place = await lab.place("a");
     await lab.start(place, newCluster([place]));
     await expect(lab.start({ ...place }, neverAsked)).rejects.toThrow(/is in use/);
   });
 
-  test("leaves a data directory as it was when it cannot be bootstrapped", async () => {
+  test("leaves no member data behind if bootstrapping fails", async () => {
     const place = await lab.place("a");
     const failing = (): never => {
       throw new EnvironmentError("test", "nobody answers");
@@ -181,7 +181,7 @@ describe("one member", () => {
 });
 
 describe("a cluster", () => {
-  test("serves on every member, and goes on when its leader leaves", async () => {
+  test("accepts writes on every member, and keeps serving after its leader stops", async () => {
     const nodes = await threeMembers([LONG_ELECTION_TIMEOUT]);
     for (const [at, node] of nodes.entries()) await write(node, `k${at}`, "v");
     const old = leaderOf(nodes);
@@ -252,7 +252,7 @@ describe("a cluster", () => {
 });
 
 describe("--force-new-cluster", () => {
-  test("goes on alone, with all that was committed", async () => {
+  test("restarts a member as a one-member cluster with all committed data", async () => {
     const places = [await lab.place("a"), await lab.place("b"), await lab.place("c")];
     const [place] = places;
     if (place === undefined) throw new Error("no place");
@@ -278,7 +278,7 @@ describe("--force-new-cluster", () => {
   });
 });
 
-describe("a disk that fails", () => {
+describe("a disk failure", () => {
   test("stops the member with a reason", async () => {
     const place = await lab.place("a");
     const walDir = join(lab.dir, "wal");

@@ -8,7 +8,7 @@ afterEach(() => {
   vi.useRealTimers();
 });
 
-test("ticks at its interval, with the time since the last tick, until it is stopped", () => {
+test("a ticker fires at its interval with the elapsed time, until it is stopped", () => {
   const ticks: number[] = [];
   const ticker = new Ticker(100, (since) => ticks.push(since));
   ticker.start();
@@ -19,6 +19,6 @@ test("ticks at its interval, with the time since the last tick, until it is stop
   expect(ticks).toHaveLength(3);
 });
 
-test("may be stopped before it was started", () => {
+test("a ticker can be stopped before it is started", () => {
   expect(() => new Ticker(100, () => undefined).stop()).not.toThrow();
 });

@@ -80,7 +80,7 @@ describe("one member", () => {
     expect(await blocksIn(() => undefined)).toBe(false);
   });
 
-  test("keeps what it was told over a stop and a start", async () => {
+  test("keeps its v3 keys and leases across a restart", async () => {
     const place = await lab.place("a");
     const node = await lab.start(place, newCluster([place]));
     await node.ready;
@@ -99,7 +99,7 @@ describe("one member", () => {
     expect(await again.v3.leases.leaseKeepAlive(7n)).toBe(60);
   });
 
-  test("commits after a while, and when there is much", async () => {
+  test("commits the backend after the batch interval, and at the batch limit", async () => {
     const node = await oneMember(["--backend-batch-interval=50ms", "--backend-batch-limit=5"]);
     const { backend } = node.v3.node.machine;
     await put(node, "k", "v");
@@ -108,7 +108,7 @@ describe("one member", () => {
     expect(backend.changes).toBeLessThan(20);
   });
 
-  test("tells its watchers, also what they have missed", async () => {
+  test("delivers both past and new events to a watcher", async () => {
     const node = await oneMember();
     const seen: number[] = [];
     const receiver = {
@@ -125,7 +125,7 @@ describe("one member", () => {
     expect(seen).toEqual([first, second]);
   });
 
-  test("compacts bit by bit, and says when it is done", async () => {
+  test("compacts in the background and signals when it has finished", async () => {
     const node = await oneMember();
     for (let at = 0; at < 50; at += 1) await put(node, "k", `v${at}`);
     const before = [...node.v3.node.machine.backend.revisions(0)].length;
@@ -141,7 +141,7 @@ describe("one member", () => {
     while (compactRevision !== -1) ({ compactRevision } = await node.v3.database.hashKv(40));
   });
 
-  test("compacts by itself, by time", async () => {
+  test("compacts automatically with a periodic retention", async () => {
     const node = await oneMember(["--auto-compaction-retention=300ms"]);
     for (let at = 0; at < 5; at += 1) await put(node, "k", `v${at}`);
     const { kv } = node.v3.node.machine;
@@ -149,7 +149,7 @@ describe("one member", () => {
     expect(kv.compactRevision).toBeLessThanOrEqual(kv.revision);
   });
 
-  test("gives away its database as etcd would have it", async () => {
+  test("exports its database as a bbolt snapshot", async () => {
     const node = await oneMember();
     await put(node, "k", "v");
     const { size, chunks } = await node.v3.database.snapshot();
@@ -163,7 +163,7 @@ describe("one member", () => {
     expect([...database.items("members")]).toHaveLength(1);
   });
 
-  test("is asked for hashes and copies by many at a time", async () => {
+  test("serves many hash and snapshot requests concurrently", async () => {
     const node = await oneMember();
     await put(node, "k", "v");
     const { v3 } = node;
@@ -181,7 +181,7 @@ describe("one member", () => {
     expect(await unanswered).toEqual([{ status: "rejected", reason: expect.any(RpcError) }]);
   });
 
-  test("is defragmented while it serves", async () => {
+  test("accepts writes during defragmentation", async () => {
     const node = await oneMember();
     for (let at = 0; at < 200; at += 1) await put(node, "k", "v".repeat(1_000));
     await node.v3.node.propose("compaction", { revision: 200, physical: true });
@@ -195,7 +195,7 @@ describe("one member", () => {
     expect(range(node, "meanwhile").count).toBe(1);
   });
 
-  test("refuses what is too large, and what is asked of one that has stopped", async () => {
+  test("rejects an oversized request, and requests after it has stopped", async () => {
     const node = await oneMember(["--max-request-bytes=1000"]);
     await expect(put(node, "k", "v".repeat(1_000))).rejects.toBe(RPC_ERRORS.requestTooLarge);
     await node.stop();
@@ -203,7 +203,7 @@ describe("one member", () => {
     await expect(node.v3.node.linearize()).rejects.toBe(RPC_ERRORS.stopped);
   });
 
-  test("lets nobody change members by the v2 API while auth is on: it does not know who asks", async () => {
+  test("rejects v2 membership changes while auth is enabled, because they carry no user", async () => {
     const node = await oneMember();
     const { v3, port } = node;
     const root = { username: "root", authRevision: 0 };
@@ -219,7 +219,7 @@ describe("one member", () => {
     expect(port.members).toHaveLength(2);
   });
 
-  test("a downgrade is checked, begun and ended", async () => {
+  test("validates, enables and cancels a downgrade", async () => {
     const node = await oneMember(["--experimental-downgrade-check-time=0"]);
     const { v3 } = node;
     await until(() => v3.node.clusterVersion === "3.5.0");
@@ -240,7 +240,7 @@ describe("one member", () => {
 });
 
 describe("three members", () => {
-  test("apply the same, whoever was asked", async () => {
+  test("reach the same state, whichever member receives a write", async () => {
     const { leader, followers } = await threeMembers();
     const nodes = [leader, ...followers];
     let revision = 0;
@@ -255,7 +255,7 @@ describe("three members", () => {
     expect(new Set(whole).size).toBe(1);
   });
 
-  test("renew leases by their leader, whoever is asked, and not by one that may be replaced", async () => {
+  test("forward lease renewals to the leader, which does not confirm them once it is replaced", async () => {
     const { leader, followers, placeOf } = await threeMembers();
     const [follower] = followers;
     if (follower === undefined) throw new Error("no follower");
@@ -273,14 +273,14 @@ describe("three members", () => {
     }
     const isReplaced = (): boolean => followers.some(({ v3 }) => v3.node.isLeader);
     lab.isolate(placeOf(leader), leader);
-    // It takes itself for the leader for a while. That it gives up is as good as an answer of the next one.
+    // It still acts as the leader for a while. A failed renewal is as correct as one by the next leader.
     const isAnsweredInTime = leader.v3.leases.leaseKeepAlive(7n).then(isReplaced, () => true);
     await until(isReplaced);
     lab.rejoin();
     expect(await isAnsweredInTime).toBe(true);
   });
 
-  test("hand leadership to a member of one's choice", async () => {
+  test("transfer leadership to the requested member", async () => {
     const { leader, followers } = await threeMembers([LONG_ELECTION_TIMEOUT]);
     const [next, other] = followers;
     if (next === undefined || other === undefined) throw new Error("no followers");
@@ -297,7 +297,7 @@ describe("three members", () => {
     expect(await leader.v3.leases.leaseKeepAlive(7n)).toBe(60);
   });
 
-  test("a learner gets everything, and is promoted by whoever is asked", async () => {
+  test("a learner catches up, and can be promoted through a follower", async () => {
     const { leader, followers } = await threeMembers(["--strict-reconfig-check=false"]);
     const [follower] = followers;
     if (follower === undefined) throw new Error("no follower");
@@ -328,7 +328,7 @@ describe("three members", () => {
     await expect(asRpc(follower.v3.cluster.removeMember(1n))).rejects.toBe(RPC_ERRORS.memberNotFound);
   });
 
-  test("who lags gets the keyspace with a snapshot", async () => {
+  test("a member that restarts far behind receives the keyspace in a snapshot", async () => {
     const flags = ["--snapshot-count=10", "--experimental-snapshot-catchup-entries=5"];
     const { leader, followers, placeOf } = await threeMembers(flags);
     const [follower] = followers;
@@ -350,7 +350,7 @@ describe("three members", () => {
     expect(await third.v3.database.hashKv(0)).toEqual(await leader.v3.database.hashKv(0));
   });
 
-  test("who misses much while it runs gets a snapshot; its watches go on, its old database is let go", async () => {
+  test("a partitioned member catches up from a snapshot, swaps its database and keeps its watches", async () => {
     const flags = ["--snapshot-count=10", "--experimental-snapshot-catchup-entries=5"];
     const { leader, followers, placeOf } = await threeMembers(flags);
     const [follower] = followers;
@@ -386,14 +386,14 @@ describe("three members", () => {
     expect(await again.v3.database.hashKv(0)).toEqual(await leader.v3.database.hashKv(0));
   });
 
-  test("do not start with other data than the others', if the initial check is enabled", async () => {
+  test("a member with diverged data refuses to start if the initial corruption check is enabled", async () => {
     const { leader, followers, placeOf } = await threeMembers();
     const [follower] = followers;
     if (follower === undefined) throw new Error("no follower");
     await put(leader, "k", "v");
     await until(() => follower.v3.node.machine.kv.revision === leader.v3.node.machine.kv.revision);
     const place = placeOf(follower);
-    // Something writes behind its back.
+    // Corrupt the follower with a write that bypasses Raft.
     follower.v3.node.machine.backend.putRevision(2, 9, false, new Uint8Array([10, 1, 120]));
     await follower.stop();
     await expect(lab.start(place, neverAsked, ["--experimental-initial-corrupt-check"])).rejects.toThrow(

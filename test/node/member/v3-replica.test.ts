@@ -54,7 +54,7 @@ function expectEqual(group: Group): void {
   expect(new Set(states).size).toBe(1);
 }
 
-test("a put is answered by the member that was asked, and applied by all", () => {
+test("a put is answered by the member that received it, and applied by all", () => {
   const group = new Group();
   const leader = group.ready();
   const [follower] = group.followers;
@@ -68,13 +68,13 @@ test("a put is answered by the member that was asked, and applied by all", () =>
   expectEqual(group);
 });
 
-test("a refusal of the state machines is the answer", () => {
+test("an error from the state machine is returned as the request's outcome", () => {
   const group = new Group();
   const outcome = ask(group, group.ready(), "put", put("k", "v", 7n));
   expect(outcome).toEqual({ type: "refused", error: RPC_ERRORS.leaseNotFound });
 });
 
-test("what is too large does not get into the log", () => {
+test("an oversized request is rejected before it reaches the log", () => {
   const group = new Group({ options: { requestBytesMax: 100 } });
   const leader = group.ready();
   const { committed } = leader.replica;
@@ -83,7 +83,7 @@ test("what is too large does not get into the log", () => {
   expect(leader.replica.committed).toBe(committed);
 });
 
-test("the backend knows which entry it is of: every one counts, also what only the v2 tree has", () => {
+test("the consistent index advances with every applied entry, including v2 entries", () => {
   const group = new Group();
   const leader = group.ready();
   ask(group, leader, "put", put("k", "v"));
@@ -96,7 +96,7 @@ test("the backend knows which entry it is of: every one counts, also what only t
   }
 });
 
-test("after a crash the log brings back what the database lacks, and does nothing twice", () => {
+test("after a crash, replaying the log restores missing writes and applies none twice", () => {
   const group = new Group({ size: 1, options: { snapshotCount: 5 } });
   const node = group.node(0);
   group.settle();
@@ -112,7 +112,7 @@ test("after a crash the log brings back what the database lacks, and does nothin
   expect(valueOf(node, "k")).toContain("v21");
 });
 
-test("a database that is ahead of the snapshot is left alone until the log has caught up", () => {
+test("replaying the log skips entries that the database already contains", () => {
   const group = new Group({ size: 1, options: { snapshotCount: 5 } });
   const node = group.node(0);
   group.settle();
@@ -145,7 +145,7 @@ test("a member that lags gets leases and keys with the snapshot", () => {
   expectEqual(group);
 });
 
-test("snapshots for peers are of the index of their database, and are dropped when nobody needs them", () => {
+test("snapshots for peers have their database's index, and are dropped when no longer needed", () => {
   const group = new Group({ options: { snapshotCount: 10, snapshotCatchUpEntries: 5 } });
   const leader = group.ready();
   const [slow] = group.followers;
@@ -161,7 +161,7 @@ test("snapshots for peers are of the index of their database, and are dropped wh
   expect(dropped).toEqual(made.map(({ index }) => index));
 });
 
-test("leases end by the clock of the leader, with their keys, on all members", () => {
+test("a lease expires by the leader's clock, and its keys are deleted on all members", () => {
   const group = new Group();
   const leader = group.ready();
   ask(group, leader, "leaseGrant", { id: 7n, ttl: 3 });
@@ -176,7 +176,7 @@ test("leases end by the clock of the leader, with their keys, on all members", (
   expectEqual(group);
 });
 
-test("a new leader gives leases their full TTL again, and the old one forgets its own", () => {
+test("a new leader restarts each lease's TTL, and the old leader stops being the primary lessor", () => {
   const group = new Group();
   const leader = group.ready();
   ask(group, leader, "leaseGrant", { id: 7n, ttl: 3 });
@@ -193,7 +193,7 @@ test("a new leader gives leases their full TTL again, and the old one forgets it
   for (const node of group.nodes.values()) expect(node.replica.v3.lessor.exists(7n)).toBe(false);
 });
 
-test("whoever finds no space left raises the alarm before it says so", () => {
+test("a member that exceeds its quota raises the NOSPACE alarm before it returns the error", () => {
   const group = new Group();
   const leader = group.ready();
   // Beyond the quota of openV3.
@@ -205,7 +205,7 @@ test("whoever finds no space left raises the alarm before it says so", () => {
   expect(outcomes[refused]).toEqual({ type: "refused", error: RPC_ERRORS.noSpace });
   for (const { replica } of group.nodes.values())
     expect(replica.v3.alarms.get(0)).toEqual([{ memberId: leader.id, alarm: 1 }]);
-  // That one was done; with the alarm none is any more.
+  // The put that exceeded the quota was applied. The alarm blocks all later ones.
   expect(valueOf(leader, `k${refused}`)).toBeDefined();
   expect(valueOf(leader, `k${refused + 1}`)).toBeUndefined();
   group.tick();
@@ -229,7 +229,7 @@ test("a compaction is reported with the previous compact revision", () => {
   expect(leader.replica.v3.kv.finishedCompactRevision).toBe(5);
 });
 
-test("the buckets about the members are kept as etcd keeps them", () => {
+test("the membership buckets are stored in etcd's format", () => {
   const group = new Group();
   const leader = group.ready();
   const { id, peerUrls } = addedMember(["http://m4:2380"], true, 1);
@@ -315,7 +315,7 @@ test.each(["its log", "its snapshot", "the leader's snapshot"])(
   },
 );
 
-test("what 3.5 may write about the cluster is done by the v2 tree, a downgrade by itself", () => {
+test("3.5's v3 cluster requests update member attributes, downgrade info and the cluster version", () => {
   const group = new Group();
   const leader = group.ready();
   const named = { memberId: leader.id, memberAttributes: { name: "other", clientUrls: ["http://o:1"] } };
@@ -354,7 +354,7 @@ test("a member that joins gets the whole state", () => {
   expectEqual(group);
 });
 
-test("what no leader was there for is refused in Go's words, and by the v2 API in etcd's", () => {
+test("without a leader, an unsent v3 request fails with Go's deadline error, others with etcd's", () => {
   const group = new Group();
   const leader = group.ready();
   for (const follower of group.followers) follower.isUp = false;

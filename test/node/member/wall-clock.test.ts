@@ -12,7 +12,7 @@ import { Lab, newCluster, read, until } from "./running.ts";
 const TEN_DAYS_MS = 10 * 86_400_000;
 const TTL_SECONDS = 3600;
 
-test("a jump of the clock expires v2 keys and JWTs only once it has lasted, and never leases or history", async () => {
+test("a clock jump expires v2 keys and JWTs only if it persists, and never leases or history", async () => {
   const clock = { skipped: 0, jump: 0 };
   const [systemNow, monotonicNow] = [Date.now, performance.now.bind(performance)];
   vi.spyOn(Date, "now").mockImplementation(() => systemNow() + clock.skipped + clock.jump);

@@ -84,8 +84,8 @@ class Bench {
   }
 }
 
-describe("orders", () => {
-  test("go to the log as they come; those that must be durable are reported", async () => {
+describe("queued writes", () => {
+  test("are appended to the WAL in order, and reported only if they must be synced", async () => {
     const bench = new Bench();
     bench.disk.write(order(1));
     bench.disk.write(order(2, { mustSync: false }));
@@ -95,7 +95,7 @@ describe("orders", () => {
     expect(bench.log).toEqual(["append 1 sync", "written 1", "append 2", "append 3 sync", "written 3"]);
   });
 
-  test("a received snapshot is file, mark and hard state, then its database; what comes after waits", async () => {
+  test("a received snapshot stores file, WAL mark, hard state and database before any later write", async () => {
     const bench = new Bench();
     bench.disk.write(order(1));
     bench.disk.write(order(9, { snapshot: snapshotAt(9) }));
@@ -128,8 +128,8 @@ describe("orders", () => {
   });
 });
 
-describe("a snapshot made here", () => {
-  test("waits for the database, and has its file before its mark; writes go on meanwhile", async () => {
+describe("a local snapshot", () => {
+  test("waits for a durable database, saves its file before its WAL mark, and blocks no write", async () => {
     const bench = new Bench();
     const durable = Promise.withResolvers<void>();
     bench.disk.saveSnapshot(snapshotAt(5), durable.promise);
@@ -148,7 +148,7 @@ describe("a snapshot made here", () => {
     ]);
   });
 
-  test("is not kept where the database cannot be made durable", async () => {
+  test("is not saved if the database cannot be made durable", async () => {
     const bench = new Bench();
     bench.disk.saveSnapshot(snapshotAt(5), Promise.reject(new Error("disk full")));
     await new Promise(setImmediate);
@@ -157,7 +157,7 @@ describe("a snapshot made here", () => {
   });
 });
 
-describe("a failure", () => {
+describe("a disk failure", () => {
   test("is reported once, and nothing is reported after it", async () => {
     const bench = new Bench();
     bench.disk.write(order(1));
@@ -170,7 +170,7 @@ describe("a failure", () => {
     expect(bench.log).toEqual(["failed Error: disk full", "append 2 sync", "save 1", "mark 1", "recorded 1"]);
   });
 
-  test("while a received snapshot is stored leaves what waits behind it", async () => {
+  test("while storing a received snapshot prevents the writes queued after it", async () => {
     const bench = new Bench();
     bench.disk.write(order(9, { snapshot: snapshotAt(9) }));
     bench.disk.write(order(10));
@@ -180,7 +180,7 @@ describe("a failure", () => {
   });
 });
 
-test("closing waits for what is under way", async () => {
+test("closing the write queue waits for writes in flight", async () => {
   const bench = new Bench();
   bench.disk.write(order(1));
   const closing = bench.disk.close();

@@ -49,7 +49,7 @@ function keysOf(store: TreeStore): Record<string, string> {
 }
 
 describe("a member", () => {
-  test("that is added is kept with its URLs; with the name that it was founded with until it publishes itself", () => {
+  test("is stored with its peer URLs when added, and has its founding name until it publishes", () => {
     const { cluster, store } = clusterOf();
     const founding = { ...member(0xffff_ffff_ffff_fffen, "http://b:1", "http://a:1"), name: "n" };
     expect(cluster.apply(add(founding), NOW)).toEqual({ type: "added", member: founding });
@@ -62,7 +62,7 @@ describe("a member", () => {
     expect(store.index).toBe(2);
   });
 
-  test("says who it is", () => {
+  test("publishes its name and client URLs", () => {
     const { cluster, store } = clusterOf(member(1n));
     const attributes = { name: "<n>", clientUrls: ["http://c:1"] };
     const put = request({ path: attributesKey(1n), val: renderAttributes(attributes) });
@@ -75,7 +75,7 @@ describe("a member", () => {
     expect(store.index).toBe(2);
   });
 
-  test("that is not in the cluster, or says nothing that can be read, is passed over", () => {
+  test("has its attributes ignored if it is removed or unknown, or if they are malformed", () => {
     const { cluster, store } = clusterOf(member(1n), member(2n));
     cluster.apply(remove(2n), NOW);
     const before = store.index;
@@ -87,7 +87,7 @@ describe("a member", () => {
     expect(store.index).toBe(before);
   });
 
-  test("gets other URLs; a learner stays one", () => {
+  test("can update its peer URLs, and a learner stays a learner", () => {
     const { cluster, store } = clusterOf(member(1n), learner(2n));
     const named = request({ path: attributesKey(1n), val: '{"name":"n"}' });
     cluster.applyRequest(named, NOW);
@@ -104,14 +104,14 @@ describe("a member", () => {
     expect(store.index).toBe(5);
   });
 
-  test("is promoted, and keeps all else", () => {
+  test("keeps its other fields when it is promoted", () => {
     const { cluster, store } = clusterOf(member(1n), learner(2n));
     expect(cluster.apply(promote(2n), NOW)).toEqual({ type: "promoted", member: member(2n) });
     expect(keysOf(store)["/0/members/2/raftAttributes"]).toBe('{"peerURLs":["http://m2:2380"]}');
     expect(store.index).toBe(3);
   });
 
-  test("that is removed never comes back", () => {
+  test("cannot be added again after its removal", () => {
     const { cluster, store } = clusterOf(member(1n), member(2n));
     expect(cluster.apply(remove(2n), NOW)).toEqual({ type: "removed", id: 2n, member: member(2n) });
     expect([cluster.members, cluster.isRemoved(2n), cluster.removedIds]).toEqual([[member(1n)], true, [2n]]);
@@ -124,29 +124,29 @@ describe("a member", () => {
   });
 });
 
-describe("a change is refused", () => {
+describe("membership change validation", () => {
   const bad = (type: ConfChangeType, text: string): ConfChangeV1 => confChangeV1(type, 9n, utf8Encode(text));
   test.each<[string, ConfChangeV1, keyof typeof CHANGE_REFUSALS]>([
-    ["that adds who is there", add(member(1n, "http://new:1")), "idExists"],
-    ["that adds a URL of another", add(member(9n, "http://new:1", "http://m1:2380")), "peerUrlExists"],
-    ["that adds a second learner", add(learner(9n)), "tooManyLearners"],
-    ["of who was removed: added", add(member(3n)), "idRemoved"],
-    ["of who was removed: removed", remove(3n), "idRemoved"],
-    ["of who was removed: updated", changeOf("updateNode", member(3n)), "idRemoved"],
-    ["that removes nobody", remove(9n), "idNotFound"],
-    ["that updates nobody", changeOf("updateNode", member(9n)), "idNotFound"],
+    ["adding an existing member", add(member(1n, "http://new:1")), "idExists"],
+    ["adding another member's peer URL", add(member(9n, "http://new:1", "http://m1:2380")), "peerUrlExists"],
+    ["adding a second learner", add(learner(9n)), "tooManyLearners"],
+    ["adding a removed member", add(member(3n)), "idRemoved"],
+    ["removing a removed member", remove(3n), "idRemoved"],
+    ["updating a removed member", changeOf("updateNode", member(3n)), "idRemoved"],
+    ["removing an unknown member", remove(9n), "idNotFound"],
+    ["updating an unknown member", changeOf("updateNode", member(9n)), "idNotFound"],
     [
-      "that updates to a URL of another",
+      "updating to another member's peer URL",
       changeOf("updateNode", member(1n, "http://m2:2380")),
       "peerUrlExists",
     ],
-    ["that promotes nobody", promote(9n), "idNotFound"],
-    ["that promotes a voter", promote(1n), "notLearner"],
-    ["that says nothing", bad("addNode", ""), "malformed"],
-    ["that is no JSON", bad("addLearnerNode", '{"id":9'), "malformed"],
-    ["that is about somebody else", bad("addNode", '{"id":8,"peerURLs":[]}'), "malformed"],
-    ["whose id does not fit", bad("addNode", '{"id":18446744073709551625,"peerURLs":[]}'), "malformed"],
-  ])("%s", (_, change, reason) => {
+    ["promoting an unknown member", promote(9n), "idNotFound"],
+    ["promoting a voter", promote(1n), "notLearner"],
+    ["an empty context", bad("addNode", ""), "malformed"],
+    ["a context that is not valid JSON", bad("addLearnerNode", '{"id":9'), "malformed"],
+    ["a context with a different member id", bad("addNode", '{"id":8,"peerURLs":[]}'), "malformed"],
+    ["a member id beyond 64 bits", bad("addNode", '{"id":18446744073709551625,"peerURLs":[]}'), "malformed"],
+  ])("rejects %s", (_, change, reason) => {
     const { cluster, store } = clusterOf(member(1n), learner(2n), member(3n));
     cluster.apply(remove(3n), NOW);
     const [before, members] = [store.index, cluster.members];
@@ -156,17 +156,17 @@ describe("a change is refused", () => {
     expect([store.index, cluster.members]).toEqual([before, members]);
   });
 
-  test("of nobody's: an update may keep its own URLs", () => {
+  test("accepts an update that keeps the member's own peer URLs", () => {
     const { cluster } = clusterOf(member(1n), member(2n));
     expect(cluster.check(changeOf("updateNode", member(1n)), NOW)).toBeUndefined();
   });
 });
 
-describe("the version", () => {
+describe("the cluster version", () => {
   const set = (cluster: Cluster, val: string): unknown =>
     cluster.applyRequest(request({ path: VERSION_KEY, val }), NOW);
 
-  test("is set, and kept", () => {
+  test("is stored when set, and an invalid version is ignored", () => {
     const { cluster, store } = clusterOf();
     expect(cluster.version).toBeUndefined();
     expect(set(cluster, "3.4.0")).toEqual({ type: "version", from: undefined, to: "3.4.0" });
@@ -176,7 +176,7 @@ describe("the version", () => {
   });
 });
 
-test("only a plain PUT to the cluster's own keys is taken, and never one to a user's key", () => {
+test("the cluster handles only unconditional PUTs to its own keys, never requests for user keys", () => {
   const { cluster, store } = clusterOf(member(1n));
   const path = attributesKey(1n);
   for (const fields of [
@@ -199,7 +199,7 @@ test("only a plain PUT to the cluster's own keys is taken, and never one to a us
   ]);
 });
 
-test("members are known before the log says so, where a cluster is new or joined", () => {
+test("a new or joined cluster lists its initial members before the log adds them", () => {
   const store = new TreeStore();
   const initial = [member(2n), member(1n)];
   const cluster = new Cluster(0xc1n, store, initial);
@@ -208,8 +208,8 @@ test("members are known before the log says so, where a cluster is new or joined
   expect(cluster.apply(remove(2n), NOW)).toEqual({ type: "refused", reason: "idNotFound" });
 });
 
-describe("from a snapshot", () => {
-  test("all is there again", () => {
+describe("recovery from a snapshot", () => {
+  test("restores the members, the removed ids and the cluster version", () => {
     const { cluster, store } = clusterOf(member(1n), learner(2n), member(3n));
     cluster.applyRequest(
       request({ path: attributesKey(1n), val: '{"name":"n","clientURLs":["http://c:1"]}' }),
@@ -226,7 +226,7 @@ describe("from a snapshot", () => {
     expect(recovered.version).toBe("3.5.0");
   });
 
-  test("an empty one has nobody", () => {
+  test("of an empty store leaves no members", () => {
     const cluster = new Cluster(1n, new TreeStore(), [member(7n)]);
     cluster.recover();
     expect([cluster.members, cluster.removedIds, cluster.version]).toEqual([[], [], undefined]);
@@ -238,7 +238,7 @@ describe("from a snapshot", () => {
     ["/0/members/1/raftAttributes", "["],
     ["/0/removed_members/zz", ""],
     ["/0/version", "new"],
-  ])("%s with %j is refused with a way out", (key, value) => {
+  ])("rejects %s with the value %j, and names the remedy", (key, value) => {
     const { store } = clusterOf(member(5n));
     store.set(key, false, value, { expiration: undefined, refresh: false }, NOW);
     const recover = (): void => new Cluster(1n, store).recover();
@@ -247,7 +247,7 @@ describe("from a snapshot", () => {
   });
 });
 
-test("the store counts what etcd's counts: looks for members before every change, and what a change writes", () => {
+test("membership changes count the same reads and writes in the v2 statistics as in etcd", () => {
   const { cluster, store } = clusterOf(member(1n));
   cluster.applyRequest(request({ path: attributesKey(1n), val: '{"name":"n"}' }), NOW);
   cluster.applyRequest(request({ path: VERSION_KEY, val: "3.4.0" }), NOW);

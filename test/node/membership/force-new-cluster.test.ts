@@ -8,7 +8,7 @@ import { decodeEntry, encodeEntry } from "#raft/raftpb.ts";
 
 const bytesOf = (hex: string): Uint8Array => Buffer.from(hex, "hex");
 
-test("the entries are those that etcd 3.4.23 wrote when one of three was forced to go on", () => {
+test("--force-new-cluster appends the same entries as etcd 3.4.23 for one of three members", () => {
   const log = [
     "080110011801225c0800100018efa5c883b495988012224c7b226964223a313239373134323938343131393539343733352c227065657255524c73223a5b22687474703a2f2f3132372e302e302e313a3231313433225d2c226e616d65223a226d33227d",
     "080110011802225c0800100018c69da5aaa3c8a28618224c7b226964223a313733323931313937333539373236393730322c227065657255524c73223a5b22687474703a2f2f3132372e302e302e313a3231313432225d2c226e616d65223a226d32227d",
@@ -29,7 +29,7 @@ test("the entries are those that etcd 3.4.23 wrote when one of three was forced 
   ]);
 });
 
-describe("who is taken out", () => {
+describe("--force-new-cluster", () => {
   const entry = (index: number, change: ConfChangeV1): Entry => ({
     ...confChangeProposal(change),
     term: 2,
@@ -62,7 +62,7 @@ describe("who is taken out", () => {
     entry(16, confChangeV1("addNode", 5n)),
   ];
 
-  test("all members of the snapshot and all who were added since, by id", () => {
+  test("removes the snapshot's other members and those added since, in id order", () => {
     expect(changes(1n, 15, entries)).toEqual([
       "16 of term 3: removeNode 2",
       "17 of term 3: removeNode 3",
@@ -70,13 +70,13 @@ describe("who is taken out", () => {
     ]);
   });
 
-  test("what the database has was committed", () => {
+  test("treats entries that the database has applied as committed", () => {
     expect(changes(1n, 12, entries, 15)).toEqual(changes(1n, 15, entries));
-    // Without its end the log says no more than it has.
+    // If the log is shorter than the database's index, the new entries follow its last one.
     expect(changes(1n, 12, entries.slice(0, 3), 15)[0]).toBe("14 of term 3: removeNode 2");
   });
 
-  test("what was not committed counts for nothing", () => {
+  test("ignores uncommitted membership changes", () => {
     expect(changes(1n, 12, entries)).toEqual([
       "13 of term 3: removeNode 3",
       "14 of term 3: removeNode 4",
@@ -84,7 +84,7 @@ describe("who is taken out", () => {
     ]);
   });
 
-  test("one that is not in its own cluster comes back first", () => {
+  test("first adds the local member again if it was removed", () => {
     expect(changes(4n, 14, entries)).toEqual([
       '15 of term 3: addNode 4 {"id":4,"peerURLs":["http://localhost:2380"]}',
       "16 of term 3: removeNode 1",

@@ -21,7 +21,7 @@ describe("a founded cluster", () => {
     "tok",
   );
 
-  test("has etcd's ids", () => {
+  test("has the same member ids as in etcd", () => {
     expect(cluster.members.map(({ id, name }) => `${name} ${formatId(id)}`)).toEqual([
       "a 44d00328835a48d",
       "b b0c847ba61f68f7f",
@@ -36,7 +36,7 @@ describe("a founded cluster", () => {
     expect(hex).toEqual(WRITTEN);
   });
 
-  test("has no two members of the same id", () => {
+  test("rejects two members with the same id", () => {
     const found = (): unknown =>
       foundCluster(
         new Map([
@@ -50,7 +50,7 @@ describe("a founded cluster", () => {
   });
 });
 
-test("an added member's id has the second in it and no token", () => {
+test("an added member's id is derived from its URLs and the time in seconds, without a token", () => {
   const member = addedMember(["http://x:1"], true, 1_700_000_000);
   expect(member).toEqual({
     id: memberId(["http://x:1"], "", 1_700_000_000),

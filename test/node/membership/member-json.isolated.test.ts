@@ -18,7 +18,7 @@ const member: fc.Arbitrary<Member> = fc.record({
   clientUrls: fc.array(fc.webUrl()),
 });
 
-test("contexts are Go's to the byte", () => {
+test("member contexts are encoded byte for byte as in Go", () => {
   const founding = {
     id: 0xdead_beef_dead_beefn,
     peerUrls: ["http://a:1", "http://b:1"],
@@ -37,7 +37,7 @@ test("contexts are Go's to the byte", () => {
   expect(utf8Decode(encodePromoteContext(7n))).toBe('{"id":7,"peerURLs":null,"isPromote":true}');
 });
 
-test("what is written is read again, with ids beyond 2^53 to the last digit", () => {
+test("a member context round-trips, including ids beyond 2^53", () => {
   fc.assert(
     fc.property(member, (each) => {
       expect(decodeContext(encodeMemberContext(each))).toEqual({ member: each, isPromote: false });
@@ -45,7 +45,7 @@ test("what is written is read again, with ids beyond 2^53 to the last digit", ()
   );
 });
 
-test("fields come in any order, null is absent, more is passed over", () => {
+test("decoding a context accepts any field order, treats null as absent and skips unknown fields", () => {
   const text =
     '{"isPromote":false,"clientURLs":null,"more":{"id":1},"peerURLs":["u"], "name":"n","isLearner":true,"id":3}';
   expect(decodeContext(utf8Encode(text))).toEqual({
@@ -56,13 +56,13 @@ test("fields come in any order, null is absent, more is passed over", () => {
 });
 
 test.each(["", "[]", "1", '{"id":"1"}', '{"id":-1}', '{"id":1.5}', '{"peerURLs":[1]}', '{"id":1}x'])(
-  "%j is no context",
+  "%j is rejected as a member context",
   (text) => {
     expect(decodeContext(utf8Encode(text))).toBeUndefined();
   },
 );
 
-test("lists of members are sorted by id as numbers, and read again", () => {
+test("a member list round-trips, sorted numerically by id", () => {
   fc.assert(
     fc.property(fc.uniqueArray(member, { selector: ({ id }) => id }), (members) => {
       const listed = parseMembers(renderMembers(members));
@@ -71,7 +71,7 @@ test("lists of members are sorted by id as numbers, and read again", () => {
   );
 });
 
-test("the list that an etcd on the peer port gives is read", () => {
+test("the member list from etcd's peer port is parsed, and malformed lists are rejected", () => {
   const text =
     '[{"id":1863852384219654303,"peerURLs":["http://127.0.0.1:2380"],"name":"m1","clientURLs":["http://127.0.0.1:2379"]},' +
     '{"id":18374686479671623680,"peerURLs":["http://127.0.0.1:2480"],"isLearner":true}]\n';

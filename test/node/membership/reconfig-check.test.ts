@@ -23,7 +23,7 @@ function healthOf(text: string): ClusterHealth {
   return { self: 1n, nowMs: 10_000, members, activeSince: (id) => (id === 1n ? undefined : since.get(id)) };
 }
 
-describe("to add a voter", () => {
+describe("the strict check for adding a voter", () => {
   test.each([
     ["1", undefined],
     ["1?", "notEnoughStarted"],
@@ -37,22 +37,22 @@ describe("to add a voter", () => {
     ["1 2 3 4~ 5~", "unhealthy"],
     ["1 2 3 4?l", undefined],
     ["1 2 3 4-l", undefined],
-  ])("to %s: %s", (members, expected) => {
+  ])("with members %j returns %s", (members, expected) => {
     expect(checkAdd(healthOf(members), false)).toBe(expected);
   });
 });
 
-describe("to add a learner", () => {
+describe("the strict check for adding a learner", () => {
   test.each([
     ["1?", undefined],
     ["1 2?", undefined],
     ["1 2?-", "unhealthy"],
-  ])("to %s: %s", (members, expected) => {
+  ])("with members %j returns %s", (members, expected) => {
     expect(checkAdd(healthOf(members), true)).toBe(expected);
   });
 });
 
-describe("to remove", () => {
+describe("the strict check for removing a member", () => {
   test.each([
     ["1", 1n, "notEnoughStarted"],
     ["1 2", 2n, undefined],
@@ -69,12 +69,12 @@ describe("to remove", () => {
     ["1 2~ 3 4?-", 3n, "unhealthy"],
     ["1 2? 3?-l", 3n, undefined],
     ["1 2 3", 9n, undefined],
-  ])("from %s member %d: %s", (members, id, expected) => {
+  ])("with members %j and target %d returns %s", (members, id, expected) => {
     expect(checkRemove(healthOf(members), id)).toBe(expected);
   });
 });
 
-describe("to promote a learner", () => {
+describe("the check for promoting a learner", () => {
   test.each<[string, number | undefined, number, boolean, string | undefined]>([
     ["1 2l", 90, 100, true, undefined],
     ["1 2l", 89, 100, true, "learnerNotReady"],
@@ -83,7 +83,10 @@ describe("to promote a learner", () => {
     ["1 2? 3? 4l", 100, 100, true, "notEnoughStarted"],
     ["1 2? 3? 4l", 100, 100, false, undefined],
     ["1 2 3? 4l", 100, 100, true, undefined],
-  ])("in %s at %d of %d, strictly %s: %s", (members, match, leaderMatch, isStrict, expected) => {
-    expect(checkPromote(healthOf(members).members, match, leaderMatch, isStrict)).toBe(expected);
-  });
+  ])(
+    "with members %j, match index %d of %d and strict=%s returns %s",
+    (members, match, leaderMatch, isStrict, expected) => {
+      expect(checkPromote(healthOf(members).members, match, leaderMatch, isStrict)).toBe(expected);
+    },
+  );
 });

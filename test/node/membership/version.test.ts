@@ -15,9 +15,12 @@ function version(text: string): Version {
 }
 
 describe("a version", () => {
-  test.each(["3.5.16", "0.0.0", "3.6.0-rc.0", "3.5.0+git", "3.5.0-alpha.1+build.7"])("%s is read", (text) => {
-    expect(formatVersion(version(text))).toBe(text);
-  });
+  test.each(["3.5.16", "0.0.0", "3.6.0-rc.0", "3.5.0+git", "3.5.0-alpha.1+build.7"])(
+    "%s is parsed and formatted unchanged",
+    (text) => {
+      expect(formatVersion(version(text))).toBe(text);
+    },
+  );
 
   test.each([
     "",
@@ -38,7 +41,7 @@ describe("a version", () => {
   // semver §11.
   const order =
     "1.0.0-alpha 1.0.0-alpha.1 1.0.0-alpha.beta 1.0.0-beta 1.0.0-beta.2 1.0.0-beta.11 1.0.0-rc.1 1.0.0 1.0.1 1.1.0 2.0.0";
-  test("comes before the next one", () => {
+  test("is ordered by semver precedence", () => {
     const versions = order.split(" ").map(version);
     for (const [at, a] of versions.entries()) {
       for (const [other, b] of versions.entries()) {
@@ -49,25 +52,25 @@ describe("a version", () => {
   });
 });
 
-describe("the cluster becomes", () => {
+describe("the cluster version", () => {
   test.each<[string, string | undefined, (string | undefined)[], string | undefined]>([
-    ["what its oldest member can", undefined, ["3.5.16", "3.4.23", "3.5.0"], "3.4.0"],
-    ["3.0.0 while one is silent", undefined, ["3.5.16", undefined], "3.0.0"],
-    ["3.0.0 while one is not understood", undefined, ["3.5.16", "newest"], "3.0.0"],
-    ["higher when all are", "3.4.0", ["3.5.16", "3.5.1"], "3.5.0"],
-    ["higher from the start version", "3.0.0", ["3.5.16", "3.4.23"], "3.4.0"],
-    ["nothing new while one is silent", "3.0.0", ["3.5.16", undefined], undefined],
-    ["nothing new when it is there", "3.5.0", ["3.5.16", "3.5.1"], undefined],
-    ["one lower, which is a downgrade", "3.5.0", ["3.5.16", "3.4.23"], "3.4.0"],
-    ["not two lower", "3.5.0", ["3.5.16", "3.3.27"], undefined],
-    ["no other major one", "3.5.0", ["4.6.0", "4.6.0"], undefined],
-    ["a pre-release's minor", "3.4.0", ["3.6.0-rc.1"], "3.6.0"],
+    ["starts at the oldest member's minor version", undefined, ["3.5.16", "3.4.23", "3.5.0"], "3.4.0"],
+    ["starts at 3.0.0 if a member's version is unknown", undefined, ["3.5.16", undefined], "3.0.0"],
+    ["starts at 3.0.0 if a member's version is invalid", undefined, ["3.5.16", "newest"], "3.0.0"],
+    ["rises when all members are newer", "3.4.0", ["3.5.16", "3.5.1"], "3.5.0"],
+    ["rises from the initial 3.0.0", "3.0.0", ["3.5.16", "3.4.23"], "3.4.0"],
+    ["stays while a member's version is unknown", "3.0.0", ["3.5.16", undefined], undefined],
+    ["stays if it already matches the members", "3.5.0", ["3.5.16", "3.5.1"], undefined],
+    ["falls by one minor version in a downgrade", "3.5.0", ["3.5.16", "3.4.23"], "3.4.0"],
+    ["does not fall by two minor versions", "3.5.0", ["3.5.16", "3.3.27"], undefined],
+    ["does not change its major version", "3.5.0", ["4.6.0", "4.6.0"], undefined],
+    ["rises to a pre-release's minor version", "3.4.0", ["3.6.0-rc.1"], "3.6.0"],
   ])("%s", (_, current, servers, expected) => {
     expect(decideVersion(current, servers)).toBe(expected);
   });
 });
 
-test("a member must not go on below its cluster's version", () => {
+test("isBelowCluster detects a member that is older than the cluster version", () => {
   expect(isBelowCluster("3.4.23", "3.5.0")).toBe(true);
   expect(isBelowCluster("3.5.16", "3.5.0")).toBe(false);
   expect(isBelowCluster("3.5.16", "3.4.0")).toBe(false);

@@ -14,7 +14,7 @@ function access(environment: Record<string, string>, ...flags: string[]): Cluste
 
 test.for<[string, Record<string, string>, string[]]>([
   ["plain HTTP", {}, []],
-  ["the system's authorities", {}, [HTTPS]],
+  ["only the system's CAs", {}, [HTTPS]],
   ["self-signed peers", {}, [HTTPS, "--peer-auto-tls", "--peer-trusted-ca-file=ca"]],
 ])("a password is refused with %s", ([, environment, flags]) => {
   expect(() => access(environment, ...flags)).toThrow(
@@ -22,7 +22,7 @@ test.for<[string, Record<string, string>, string[]]>([
   );
 });
 
-test("a CA protects the password only if it is checked", () => {
+test("a password is sent only over HTTPS that is verified against the given CA", () => {
   const ca = join(temporaryFolder(), "ca.pem");
   writeFileSync(ca, rootCertificates[0] ?? "");
   expect(["http://a:1", "https://a:1"].filter(access({ ETCDCTL_CACERT: ca }).allowsClient)).toEqual([
@@ -33,12 +33,12 @@ test("a CA protects the password only if it is checked", () => {
   );
 });
 
-test("the operator may accept the risk", () => {
+test("ETCDCTL_INSECURE_TRANSPORT allows a password over plain HTTP", () => {
   const { user, allowsClient } = access({ ETCDCTL_INSECURE_TRANSPORT: "true" });
   expect(user).toEqual({ name: "root", password: "se:cret" });
   expect(allowsClient("http://10.0.0.2:2379")).toBe(true);
 });
 
-test("a service cannot prompt for a password", () => {
+test("a user without a password is rejected, because a service cannot prompt", () => {
   expect(() => access({ ETCDCTL_USER: "root" })).toThrow("set ETCDCTL_PASSWORD");
 });

@@ -46,16 +46,31 @@ function outcome(self: Newcomer, seen: Observation, isAddRefused = false): strin
 }
 
 test.for<[string, Partial<Newcomer>, Liveness[], string]>([
-  ["nobody is dead", {}, [ALIVE], "full"],
-  ["the silence is too short", {}, [silent(AFTER_MS - 1)], "wait"],
-  ["evidence is missing", {}, [UNKNOWN], "wait"],
-  ["one member is gone longest", {}, [DEAD, silent(9000), ALIVE], "remove m1"],
-  ["a dead member has our name", { name: "m0" }, [DEAD, silent(9000), ALIVE], "remove m0"],
-  ["a dead member has our address", { peerUrls: ["url0"] }, [DEAD, silent(9000), ALIVE], "remove m0"],
-  ["our own member has only just died", { name: "m0" }, [silent(1), DEAD, ALIVE], "wait"],
-  ["a live member has our name", { name: "m0", size: 5 }, [ALIVE], "full"],
-  ["the token was resized", { size: 5 }, [ALIVE], "add"],
-])("the decision when %s", ([, self, states, expected]) => {
+  ["reports a full cluster when no member is dead", {}, [ALIVE], "full"],
+  ["waits when a member has not been silent long enough", {}, [silent(AFTER_MS - 1)], "wait"],
+  ["waits when a member's liveness is unknown", {}, [UNKNOWN], "wait"],
+  ["removes the member that has been silent longest", {}, [DEAD, silent(9000), ALIVE], "remove m1"],
+  [
+    "prefers to remove a dead member with its own name",
+    { name: "m0" },
+    [DEAD, silent(9000), ALIVE],
+    "remove m0",
+  ],
+  [
+    "prefers to remove a dead member with its own peer URL",
+    { peerUrls: ["url0"] },
+    [DEAD, silent(9000), ALIVE],
+    "remove m0",
+  ],
+  [
+    "waits when the member with its name has only just died",
+    { name: "m0" },
+    [silent(1), DEAD, ALIVE],
+    "wait",
+  ],
+  ["reports a full cluster when a live member has its name", { name: "m0", size: 5 }, [ALIVE], "full"],
+  ["adds itself when the token's size was raised", { size: 5 }, [ALIVE], "add"],
+])("a newcomer %s", ([, self, states, expected]) => {
   expect(outcome(newcomer(self), observation([...states, ALIVE, ALIVE]))).toBe(expected);
 });
 
@@ -74,7 +89,7 @@ test("an operator's learner is not promoted", () => {
   );
 });
 
-test("failed heartbeats order the members that died before the observation", () => {
+test("of members that died before the observation, the one with most failed sends is removed", () => {
   const leader = { isLeader: true, receivedBytes: new Map(), sendFailures: new Map([[1n, 70]]) };
   const seen = { ...observation([DEAD, DEAD, ALIVE, ALIVE, ALIVE]), traffic: new Map([[2n, leader]]) };
   expect(outcome(newcomer(), seen)).toBe("remove m1");
@@ -93,7 +108,7 @@ const situations = fc.record({
   isAddRefused: fc.boolean(),
 });
 
-test("a machine is added only to a vacancy, without a learner or a member of its name or address", () => {
+test("a machine is added only to a vacancy, with no learner and no member of its name or address", () => {
   const property = fc.property(situations, ({ self, seen, isAddRefused }) => {
     fc.pre(outcome(self, seen, isAddRefused) === "add");
     expect(votersOf(seen).length).toBeLessThan(self.size);
@@ -155,7 +170,7 @@ function surveys(doubts: readonly ((typeof DOUBTS)[number] | undefined)[], clock
   });
 }
 
-test("any doubt restarts the observation, and silence then ends it, on any clock", () => {
+test("any sign of life or gap in the evidence restarts the silence period, on any clock", () => {
   const doubt = fc.constantFrom(...DOUBTS);
   const property = fc.property(
     fc.array(fc.option(doubt, { nil: undefined, freq: 2 })),

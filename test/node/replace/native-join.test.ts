@@ -14,12 +14,12 @@ afterEach(() => {
   vi.restoreAllMocks();
 });
 
-test("a malformed etcdctl variable does not end a running member", async () => {
+test("a malformed etcdctl variable does not stop a running member", async () => {
   vi.stubEnv("ETCDCTL_INSECURE_TRANSPORT", "maybe");
   await expect(finishNativeJoin(config, 1n, silentLogger, signal)).resolves.toBeUndefined();
 });
 
-test("a bug in the promotion or the report does not end a running member", async () => {
+test("a bug in the promotion or the report does not stop a running member", async () => {
   vi.spyOn(Joiner.prototype, "finish").mockRejectedValue(new TypeError("planted"));
   const options = {
     config,

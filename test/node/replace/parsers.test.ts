@@ -9,7 +9,7 @@ etcd_server_id{server_id="a"} 1
 etcd_server_is_leader 1
 `;
 
-test("metrics count only for the member that they name", () => {
+test("peer traffic is parsed only from metrics that carry the expected member id", () => {
   expect(parsePeerTraffic(METRICS, 0xan)).toEqual({
     isLeader: true,
     receivedBytes: new Map([[0xbn, 1_234_567]]),
@@ -19,7 +19,7 @@ test("metrics count only for the member that they name", () => {
   expect(parsePeerTraffic("404 page not found", 0xan)).toBeUndefined();
 });
 
-test("damaged metrics never throw", () => {
+test("parsing corrupted metrics never throws", () => {
   fc.assert(
     fc.property(fc.nat(METRICS.length), fc.string(), (at, noise) => {
       expect(() =>
@@ -29,7 +29,7 @@ test("damaged metrics never throw", () => {
   );
 });
 
-test("a record with a field of another type is ignored", () => {
+test("a join record with a field of the wrong type is ignored", () => {
   const record = { step: "add", name: "a", peerUrls: ["http://a:1"], voters: 0 };
   expect(parseJoinRecord(JSON.stringify(record))).toEqual(record);
   fc.assert(

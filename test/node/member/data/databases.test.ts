@@ -9,7 +9,7 @@ import { temporaryFolder } from "#test/node/storage/wal/support/logs.ts";
 import { V3_OPTIONS } from "#test/support/v3-state.ts";
 import { newPutRequest } from "#wire/proto/gen/rpc.ts";
 
-test("one that was put in place while the member stopped, and that nobody took over, is closed with it", async () => {
+test("a database that was installed during shutdown and never adopted is closed with the others", async () => {
   const folder = temporaryFolder();
   const databases = new Databases({ folder, logger: silentLogger }, V3_OPTIONS);
   const { kv, backend } = await databases.open({ isNew: true, snapshotIndex: 0 }, 0);
@@ -23,6 +23,6 @@ test("one that was put in place while the member stopped, and that nobody took o
   await databases.install(9);
   await backend.close();
   await databases.close();
-  // SQLite's log goes with the last who has the file open.
+  // SQLite deletes its log when the last connection closes.
   expect(readdirSync(folder)).toEqual(["v3-0000000000000002.sqlite"]);
 });

@@ -23,7 +23,7 @@ function open(): Opened {
 
 const turns = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
-test("whoever waits is let in when somebody is done, in order, whatever became of it", async () => {
+test("queued reads start in order as running reads succeed or fail", async () => {
   const { reads, takeView, close } = open();
   const ends = Array.from({ length: 6 }, () => Promise.withResolvers<number>());
   const all = Promise.allSettled(ends.map(({ promise }) => reads.read(() => promise)));
@@ -46,7 +46,7 @@ test("whoever waits is let in when somebody is done, in order, whatever became o
   expect(await reads.read(() => Promise.resolve("again"))).toBe("again");
 });
 
-test("a turn that nobody waits for any more is not used", async () => {
+test("a queued read that was aborted takes no view", async () => {
   const { reads, takeView } = open();
   const end = Promise.withResolvers<void>();
   const busy = Array.from({ length: AT_ONCE }, () => reads.read(() => end.promise));
@@ -61,7 +61,7 @@ test("a turn that nobody waits for any more is not used", async () => {
   expect(takeView).toHaveBeenCalledTimes(AT_ONCE + 1);
 });
 
-test("too many are refused, and all that wait when the member stops", async () => {
+test("a read is rejected if the queue is full, and all queued reads are when the member stops", async () => {
   const { reads } = open();
   const end = Promise.withResolvers<void>();
   const busy = Array.from({ length: AT_ONCE }, () => reads.read(() => end.promise));
