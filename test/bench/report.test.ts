@@ -2,8 +2,8 @@ import { describe, expect, test } from "vitest";
 import { formatComparison, formatNumber, formatTable, ratioOf } from "#bench/report.ts";
 import { alternate, medianOf, quantileOf, sampleOf } from "#bench/rounds.ts";
 
-describe("rounds", () => {
-  test("contenders are measured in turn, so that noise hits them alike", async () => {
+describe("benchmark rounds", () => {
+  test("alternate between the contenders, so that noise affects them equally", async () => {
     const order: string[] = [];
     const measured = await alternate(["ours", "peer"], 2, (name, round) => {
       order.push(`${name} ${round}`);
@@ -16,7 +16,7 @@ describe("rounds", () => {
     ]);
   });
 
-  test("the median counts, and the extremes are kept", () => {
+  test("are summarized by their median, minimum and maximum", () => {
     const sample = sampleOf([{ value: 9, cpuMicros: 3 }, { value: 1, cpuMicros: 5 }, { value: 4 }]);
     expect(sample).toEqual({ median: 4, low: 1, high: 9, cpuMicros: 4 });
     expect(medianOf([1, 2, 3, 10])).toBe(2.5);
@@ -24,17 +24,17 @@ describe("rounds", () => {
   });
 });
 
-describe("report", () => {
-  test("a ratio above one is ours being better, whichever way the unit goes", () => {
+describe("the benchmark report", () => {
+  test("gives a ratio above one when quorate is better, whether more or less is better", () => {
     expect(ratioOf(200, 100, "more")).toBe(2);
     expect(ratioOf(100, 200, "less")).toBe(2);
   });
 
-  test("numbers show three figures that matter", () => {
+  test("formats numbers with separators, and with more decimals the smaller they are", () => {
     expect([26_904, 123.4, 12.34, 0.294].map(formatNumber)).toEqual(["26,904", "123", "12.3", "0.29"]);
   });
 
-  test("a table aligns text to the left and numbers to the right", () => {
+  test("aligns text to the left and numbers to the right in a table", () => {
     const rows = [
       { store: "SQLite", tokens: 1000 },
       { store: "etcd", tokens: 1_000_000 },
@@ -47,7 +47,7 @@ describe("report", () => {
     ]);
   });
 
-  test("latencies get columns only where they were measured", () => {
+  test("has p50 and p99 columns when latencies were measured", () => {
     const sample = sampleOf([{ value: 1000, p50Ms: 0.5, p99Ms: 12 }]);
     const text = formatComparison({
       title: "put",
@@ -58,7 +58,7 @@ describe("report", () => {
     expect(text).toMatch(/p50 +p99 +ours is\nquorate .* 0\.50 ms +12\.0 ms$/);
   });
 
-  test("a comparison says against whom, how much, and whether that is enough", () => {
+  test("shows each peer, the ratio to it, and whether the aim was reached", () => {
     const sample = (value: number) => sampleOf([{ value, cpuMicros: 1e6 / value }]);
     const text = formatComparison({
       title: "/new",

@@ -65,7 +65,7 @@ function pretendInstalled(): void {
   writeFileSync(join(folder, "node_modules/.package-lock.json"), lock);
 }
 
-test("what is published runs in the Node that reads the launcher: none is started twice", async () => {
+test("the published package runs in the launcher's own Node, without starting a second one", async () => {
   const file = checkout("", { pinned: false });
   rmSync(join(folder, "src"), { recursive: true });
   mkdirSync(join(folder, "dist"));
@@ -76,10 +76,10 @@ test("what is published runs in the Node that reads the launcher: none is starte
   expect([code, stdout]).toEqual([3, '[[],"a b","-x"]\n']);
 });
 
-describe.each(WAYS.map((way, index) => [way, index] as const))("started %s", (_way, index) => {
+describe.each(WAYS.map((way, index) => [way, index] as const))("the launcher, started %s,", (_way, index) => {
   const way = (file: string): [string, string[]] => ways(file)[index] ?? ["", []];
 
-  test("arguments arrive as they are, and so does the exit code", async () => {
+  test("passes the arguments and the exit code through unchanged", async () => {
     const [command, args] = way(checkout(TELL, { pinned: true }));
     pretendInstalled();
     const given = ["--a=b c", "", "$HOME", "*", "-x"];
@@ -94,7 +94,7 @@ describe.each(WAYS.map((way, index) => [way, index] as const))("started %s", (_w
   test.each([
     ["SIGTERM", { code: 7, signal: null }],
     ["SIGINT", { code: null, signal: "SIGINT" }],
-  ] as const)("%s reaches the program", async (signal, expected) => {
+  ] as const)("delivers %s to the program", async (signal, expected) => {
     const [command, args] = way(checkout(WAIT, { pinned: true }));
     pretendInstalled();
     const child = spawn(command, args, { stdio: ["ignore", "pipe", "inherit"] });
@@ -129,7 +129,7 @@ test("kill -9 of bin/quorate ends the program itself: there is no launcher in be
   await once(child, "exit");
 });
 
-test("what was built runs, until a source is newer than it", async () => {
+test("the launcher runs dist/ unless a source file is newer", async () => {
   const file = checkout('process.stdout.write("source")', { pinned: true });
   mkdirSync(join(folder, "dist"));
   writeFileSync(join(folder, "dist/main.js"), 'process.stdout.write("built")');
@@ -143,14 +143,14 @@ test("what was built runs, until a source is newer than it", async () => {
   expect(await outputAt(now + 60)).toBe("source");
 });
 
-test("it is found through a symbolic link, as npm makes one", async () => {
+test("the launcher works through a symbolic link, as npm installs it", async () => {
   const file = checkout(TELL, { pinned: true });
   const link = join(folder, "link");
   symlinkSync(file, link);
   expect(await run(link, ["a"])).toMatchObject({ code: 3, stdout: '["a"]' });
 });
 
-test("without the pinned Node, the one on the PATH serves when it is new enough", async () => {
+test("without the pinned Node, the launcher uses a new enough Node from the PATH", async () => {
   const file = checkout(TELL, { pinned: false });
   const bin = join(folder, "path");
   mkdirSync(bin);
@@ -163,7 +163,7 @@ test("without the pinned Node, the one on the PATH serves when it is new enough"
   });
 });
 
-test("without any Node it says so in one line", async () => {
+test("without any Node, the launcher fails with one line", async () => {
   const file = checkout(TELL, { pinned: false });
   const bin = join(folder, "path");
   mkdirSync(bin);
@@ -175,21 +175,21 @@ test("without any Node it says so in one line", async () => {
   });
 });
 
-describe("which Node", () => {
-  test("the pinned one whenever it is there", () => {
+describe("the choice of Node", () => {
+  test("prefers the pinned Node whenever it is installed", () => {
     expect(findNode("18.0.0", PINNED)).toBe(PINNED);
     expect(findNode("99.0.0", PINNED)).toBe(PINNED);
   });
 
-  test.each(["22.18.0", "22.20.1", "24.0.0", "26.10.0"])("%s is new enough", (version) => {
+  test.each(["22.18.0", "22.20.1", "24.0.0", "26.10.0"])("accepts version %s", (version) => {
     expect(findNode(version, "/none")).toBe(process.execPath);
   });
 
-  test.each(["18.20.4", "20.19.0", "22.17.1", "22.9.0"])("%s is too old", (version) => {
+  test.each(["18.20.4", "20.19.0", "22.17.1", "22.9.0"])("rejects version %s as too old", (version) => {
     expect(findNode(version, "/none")).toBeUndefined();
   });
 
-  test("one that is too old is refused in one line that says what to do", async () => {
+  test("fails on an old Node with one line that says what to do", async () => {
     checkout(TELL, { pinned: false });
     const program = `
       Object.defineProperty(process, "versions", { value: { ...process.versions, node: "20.19.0" } });
@@ -203,7 +203,7 @@ describe("which Node", () => {
   });
 });
 
-describe("npm ci is needed", () => {
+describe("npm ci", () => {
   const packages = (entries: Record<string, { version?: string; optional?: boolean }>): string =>
     JSON.stringify({ packages: { "": { version: "0.1.0" }, ...entries } });
   const wanted = {
@@ -220,19 +220,19 @@ describe("npm ci is needed", () => {
     return isInstalled(folder);
   }
 
-  test("not when every package is there at its version, but for optional ones of other machines", () => {
+  test("is not needed when only optional packages are missing", () => {
     expect(installed({ "node_modules/a": { version: "1.0.0" } })).toBe(true);
   });
 
-  test("on a fresh clone", () => {
+  test("is needed on a fresh clone", () => {
     expect(installed(undefined)).toBe(false);
   });
 
-  test("when a package is missing", () => {
+  test("is needed when a package is missing", () => {
     expect(installed({})).toBe(false);
   });
 
-  test("when a version differs, also an optional package's", () => {
+  test("is needed when a version differs, even an optional package's", () => {
     expect(installed({ "node_modules/a": { version: "1.0.1" } })).toBe(false);
     rmSync(join(folder, "node_modules"), { recursive: true });
     expect(

@@ -6,13 +6,13 @@ import { VERSION } from "#lib/version.ts";
 import { quorate, ROOT, run } from "./support/command.ts";
 
 describe("the list of commands", () => {
-  test.each(["help", "--help", "-help", "-h"])("%s prints it", async (word) => {
+  test.each(["help", "--help", "-help", "-h"])("is printed by %s", async (word) => {
     const { code, stdout, stderr } = await quorate([word]);
     expect({ code, stderr }).toEqual({ code: 0, stderr: "" });
     for (const name of Object.keys(COMMANDS)) expect(stdout).toContain(`\n  ${name} `);
   });
 
-  test("no command at all prints it as an error", async () => {
+  test("is printed as an error when no command is given", async () => {
     const { code, stdout, stderr } = await quorate([]);
     expect({ code, stdout }).toEqual({ code: 2, stdout: "" });
     expect(stderr).toContain("Usage: quorate COMMAND");
@@ -23,12 +23,12 @@ test.each(["version", "--version", "-version"])("%s prints the version", async (
   expect(await quorate([word])).toMatchObject({ code: 0, stdout: `quorate ${VERSION}\n` });
 });
 
-test("a near command is named", async () => {
+test("a misspelt command gets a suggestion", async () => {
   const { code, stderr } = await quorate(["sevre"]);
   expect([code, stderr]).toEqual([2, 'quorate: unknown command "sevre"; did you mean serve?\n']);
 });
 
-test.each(["nonsense", "constructor", "__proto__", "--size"])("%s is no command", async (word) => {
+test.each(["nonsense", "constructor", "__proto__", "--size"])("rejects the command %s", async (word) => {
   expect(await quorate([word])).toMatchObject({
     code: 2,
     stdout: "",
@@ -61,7 +61,7 @@ test.each([
   expect(argument.code).toBe(2);
 });
 
-test("a variable that no command knows is warned of; another command's is not", async () => {
+test("an unknown QUORATE_ variable causes a warning, but another command's variable does not", async () => {
   const { code, stderr } = await quorate(["new", "--server", "http://127.0.0.1:9", "--timeout=1s"], {
     env: { QUORATE_SISE: "5", QUORATE_MAX_SIZE: "9", QUORATE_TOKEN_URL: "x" },
   });
@@ -75,7 +75,7 @@ test("a variable that no command knows is warned of; another command's is not", 
   expect(help).toMatchObject({ code: 0, stderr: "" });
 });
 
-describe("how a command fails", () => {
+describe("a command that throws", () => {
   const failing = (error: string): Promise<{ code: number | null; stderr: string }> =>
     run(process.execPath, [
       "--input-type=module-typescript",
@@ -90,11 +90,11 @@ describe("how a command fails", () => {
     ['errors.UsageError("bad value")', 2, "quorate: bad value\n"],
     ['errors.RefusedError("full", "cluster is full")', 1, "quorate: cluster is full\n"],
     ['errors.EnvironmentError("disk_full", "no space")', 1, "quorate: no space\n"],
-  ])("%s", async (error, code, stderr) => {
+  ])("%s exits with %d and prints one line", async (error, code, stderr) => {
     expect(await failing(error)).toMatchObject({ code, stderr });
   });
 
-  test("a bug of ours shows where it is", async () => {
+  test("an InvariantError prints the stack trace", async () => {
     const { code, stderr } = await failing('errors.InvariantError("applied <= committed")');
     expect(code).toBe(1);
     expect(stderr).toMatch(/InvariantError: applied <= committed\n\s+at /);

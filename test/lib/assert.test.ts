@@ -11,12 +11,12 @@ test("an assertion that holds does not build its message", () => {
   expect(built).toBe(0);
 });
 
-test("one that does not hold is a bug of ours", () => {
+test("a failed assert or must throws an InvariantError", () => {
   expect(() => assert(false, () => "applied <= committed")).toThrow(InvariantError);
   expect(() => must(undefined, () => "entry 7 is in the log")).toThrow("entry 7 is in the log");
   expect(() => must(null, () => "entry 7 is in the log")).toThrow(InvariantError);
 });
 
-test("a case that no switch handled is shown", () => {
+test("unreachable throws with the unhandled value", () => {
   expect(() => unreachable({ type: "new" } as never)).toThrow('unhandled case {"type":"new"}');
 });

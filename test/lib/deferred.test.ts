@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { deferred } from "#lib/deferred.ts";
 
-test("work runs inside the scheduler's callback, and its exception goes to the promise", async () => {
+test("deferred work runs in the scheduler's callback, and its exception rejects the promise", async () => {
   const queue: (() => void)[] = [];
   const schedule = (run: () => void): void => void queue.push(run);
   let runs = 0;

@@ -13,7 +13,7 @@ test("every error has the name of its class, its code and its cause", () => {
   expect(new RefusedError("name_taken", "x")).toMatchObject({ name: "RefusedError", code: "name_taken" });
 });
 
-test("bad usage is a refusal; the other kinds are not each other", () => {
+test("UsageError is a RefusedError, and EnvironmentError and InvariantError are not", () => {
   const usage = new UsageError("x");
   expect(usage).toBeInstanceOf(RefusedError);
   expect(usage).toMatchObject({ name: "UsageError", code: "usage" });

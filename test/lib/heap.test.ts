@@ -9,7 +9,7 @@ interface Item extends HeapItem {
 
 const item = (name: number, dueAt: number): Item => ({ name, dueAt, heapIndex: -1 });
 
-test("against a sorted list: the first is due first, whatever is moved or taken out", () => {
+test("the heap's top is always the minimum, after any inserts, updates, removals and rebuilds", () => {
   const step = fc.record({
     type: fc.constantFrom("set", "set", "remove", "rebuild"),
     name: fc.nat(30),

@@ -40,7 +40,7 @@ const value = fc.jsonValue({ maxDepth: 4, stringUnit: codePoint }).map((each) =>
   JSON.stringify(each, (_, part: unknown) => (typeof part === "number" ? Math.trunc(part % 1e9) : part)),
 );
 
-test("what it reads is what JSON.parse reads, with any space between", () => {
+test("the reader agrees with JSON.parse, with any whitespace", () => {
   fc.assert(
     fc.property(value, fc.constantFrom(undefined, 1, "\t\r\n "), (text, space) => {
       const parsed: unknown = JSON.parse(text);
@@ -51,7 +51,7 @@ test("what it reads is what JSON.parse reads, with any space between", () => {
   );
 });
 
-test("any value can be passed over", () => {
+test("any value can be skipped", () => {
   fc.assert(
     fc.property(value, value, (text, other) => {
       const json = readerOf(`[${text},{"a":${text},"b":${other}}]`);
@@ -75,12 +75,12 @@ test("integers of any size are exact", () => {
   expect(readerOf("-7").integer()).toBe(-7n);
 });
 
-test("escapes make characters, also of two halves; a lone surrogate is replaced", () => {
+test("escapes and surrogate pairs are decoded, and a lone surrogate becomes U+FFFD", () => {
   expect(readerOf(String.raw`"\ud83d\ude00 \u0041\/\b\f\n\r\t\"\\"`).string()).toBe('😀 A/\b\f\n\r\t"\\');
   expect(readerOf(String.raw`"\ud83d!"`).string()).toBe("\ufffd!");
 });
 
-describe("refused", () => {
+describe("the JSON reader", () => {
   test.each<[string, (json: JsonReader) => unknown]>([
     ["", (json) => json.string()],
     ['"open', (json) => json.string()],
@@ -101,7 +101,7 @@ describe("refused", () => {
     ["[", read],
     ["[[[", (json) => json.skip()],
     ["1 1", (json) => [json.integer(), json.end()]],
-  ])("%s", (text, act) => {
+  ])("rejects `%s`", (text, act) => {
     expect(() => act(readerOf(text))).toThrow(RefusedError);
   });
 });

@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import { UsageError } from "#lib/errors.ts";
 import { Networks, plainAddress } from "#lib/networks.ts";
 
-describe("networks", () => {
+describe("a set of networks", () => {
   const networks = new Networks(["10.1.0.0/16", "192.0.2.7", "2001:db8::/32", "fe80::1", "::ffff:192.0.2.9"]);
 
   test.each([
@@ -12,19 +12,19 @@ describe("networks", () => {
     "::ffff:10.1.2.3",
     "2001:db8:ffff::1",
     "fe80::1%eth0",
-  ])("hold %s", (address) => {
+  ])("contains %s", (address) => {
     expect(networks.has(address)).toBe(true);
   });
 
   test.each(["10.2.0.0", "192.0.2.8", "::ffff:10.2.0.0", "2001:db9::1", "fe80::2", "", "nonsense"])(
-    "do not hold %j",
+    "does not contain %j",
     (address) => {
       expect(networks.has(address)).toBe(false);
     },
   );
 });
 
-test("no network holds nobody, a prefix of 0 everybody of its family", () => {
+test("an empty set contains no address, and 0.0.0.0/0 contains IPv4 addresses only", () => {
   expect(new Networks([]).has("127.0.0.1")).toBe(false);
   expect(new Networks(["0.0.0.0/0"]).has("203.0.113.9")).toBe(true);
   expect(new Networks(["0.0.0.0/0"]).has("2001:db8::1")).toBe(false);
@@ -39,11 +39,11 @@ test.each([
   "",
   "/8",
   "10.0.0/8",
-])("%j is not a network", (text) => {
+])("%j is rejected as a network", (text) => {
   expect(() => new Networks([text])).toThrow(UsageError);
 });
 
-test("one spelling for one peer", () => {
+test("plainAddress removes the IPv4-mapped prefix and the zone", () => {
   expect(plainAddress("::ffff:10.0.0.1")).toBe("10.0.0.1");
   expect(plainAddress("::FFFF:10.0.0.1")).toBe("10.0.0.1");
   expect(plainAddress("fe80::1%eth0")).toBe("fe80::1");

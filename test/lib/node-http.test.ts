@@ -11,7 +11,7 @@ function costlyModules(code: string): readonly string[] {
   return execFileSync(process.execPath, flags, { encoding: "utf8" }).match(/undici$|(?<= )tls$/gm) ?? [];
 }
 
-test("a member is loaded without TLS, and without the web client that an import of node:http brings along", () => {
+test("loading the member's code loads neither node:tls nor undici", () => {
   expect(costlyModules('await import("node:tls"); await import("node:http")')).toEqual(["tls", "undici"]);
   expect(costlyModules(`await import(${JSON.stringify(join(CLI, "node-member.ts"))})`)).toEqual([]);
 });

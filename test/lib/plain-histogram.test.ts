@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { exponentialBounds, PlainHistogram } from "#lib/plain-histogram.ts";
 
-test("values fall to the first bound that is not below them", () => {
+test("a value is counted in the first bucket whose bound is not below it", () => {
   const tally = new PlainHistogram(exponentialBounds(1, 2, 4));
   for (const value of [-1, 0, 1, 1.5, 2, 8, 8.5, 100]) tally.add(value);
   expect({ bounds: tally.bounds, counts: [...tally.counts], sum: tally.sum, count: tally.count }).toEqual({
@@ -12,7 +12,7 @@ test("values fall to the first bound that is not below them", () => {
   });
 });
 
-test("without bounds it counts and sums", () => {
+test("a histogram without buckets still has a count and a sum", () => {
   const tally = new PlainHistogram([]);
   tally.add(3);
   expect([tally.count, tally.sum, tally.counts.length]).toEqual([1, 3, 0]);

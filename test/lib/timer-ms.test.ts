@@ -6,6 +6,6 @@ test.each([
   [1_000, 1_000],
   [2 ** 31, 2 ** 31 - 1],
   [Number.POSITIVE_INFINITY, 2 ** 31 - 1],
-])("for %i ms a timer is given %i", (asked, given) => {
+])("timerMs clamps %i ms to %i", (asked, given) => {
   expect(timerMs(asked)).toBe(given);
 });

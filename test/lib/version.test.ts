@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { VERSION } from "#lib/version.ts";
 
-test("the version is the package's", () => {
+test("VERSION equals the version in package.json", () => {
   const manifest = readFileSync(join(import.meta.dirname, "../../package.json"), "utf8");
   expect(manifest).toContain(`"version": "${VERSION}"`);
 });

@@ -39,8 +39,8 @@ const historyOf = (rows: readonly Row[]): Operation[] =>
   }));
 
 const POSSIBLE: Readonly<Record<string, readonly Row[]>> = {
-  "nothing at all": [],
-  "one after another": [
+  "no operations": [],
+  "sequential operations": [
     [READ, ABSENT, 0, 1],
     [write("a"), done(4), 2, 3],
     [READ, saw("a", 4), 4, 5],
@@ -55,32 +55,32 @@ const POSSIBLE: Readonly<Record<string, readonly Row[]>> = {
     [write("b"), done(4), 1, 9],
     [READ, saw("a", 5), 11, 12],
   ],
-  "a read that overlaps a write sees it, or not yet": [
+  "a read that overlaps a write may or may not see it": [
     [write("a"), done(4), 0, 9],
     [READ, ABSENT, 1, 2],
     [READ, saw("a", 4), 3, 4],
   ],
-  "a write without an answer is seen much later": [
+  "an indeterminate write is seen much later": [
     [write("a"), INDETERMINATE, 0],
     [write("b"), done(4), 1, 2],
     [READ, saw("b", 4), 3, 4],
     [READ, saw("a", 6), 5, 6],
     [swapAt(6, "c"), done(7), 7, 8],
   ],
-  "a write without an answer was never made": [
+  "an indeterminate write never takes effect": [
     [write("a"), INDETERMINATE, 0],
     [READ, ABSENT, 1, 2],
   ],
-  "a write that nobody saw explains a refusal": [
+  "an indeterminate write explains a refused create": [
     [write("a"), INDETERMINATE, 0],
     [{ type: "create", value: "b" }, refused(), 1, 2],
   ],
-  "a swap without an answer, of a write without an answer": [
+  "an indeterminate swap of an indeterminate write": [
     [write("a"), INDETERMINATE, 0],
     [swap("a", "b"), INDETERMINATE, 1],
     [READ, saw("b", 9), 2, 3],
   ],
-  "a refusal tells of a write without an answer": [
+  "a refused swap reveals an indeterminate write": [
     [write("a"), done(4), 0, 1],
     [write("b"), INDETERMINATE, 2],
     [swapAt(4, "c"), refused(undefined, 5), 3, 4],
@@ -114,13 +114,13 @@ const IMPOSSIBLE: Readonly<Record<string, readonly Row[]>> = {
     [swapAt(4, "b"), done(5), 2, 9],
     [swapAt(4, "c"), done(6), 3, 8],
   ],
-  "a write without an answer is made twice": [
+  "an indeterminate write takes effect twice": [
     [write("a"), INDETERMINATE, 0],
     [READ, saw("a", 4), 1, 2],
     [write("b"), done(5), 3, 4],
     [READ, saw("a", 6), 5, 6],
   ],
-  "a swap without an answer, of what was never there": [
+  "an indeterminate swap of a value that never existed": [
     [swap("x", "b"), INDETERMINATE, 0],
     [READ, saw("b", 5), 1, 2],
   ],
@@ -132,36 +132,36 @@ const IMPOSSIBLE: Readonly<Record<string, readonly Row[]>> = {
     [write("a"), done(7), 0, 1],
     [write("b"), done(6), 2, 3],
   ],
-  "a swap that is refused although it fits": [
+  "a swap that is refused although its condition holds": [
     [write("a"), done(4), 0, 1],
     [swap("a", "b"), refused(), 2, 3],
   ],
-  "a refusal that tells of another value": [
+  "a refused swap that reports the wrong value": [
     [write("a"), done(4), 0, 1],
     [swap("x", "b"), refused("y"), 2, 3],
   ],
-  "a creation of what is there": [
+  "a successful create of an existing key": [
     [write("a"), done(4), 0, 1],
     [{ type: "create", value: "b" }, done(5), 2, 3],
   ],
-  "a deletion of what is not there": [[{ type: "delete" }, done(4), 0, 1]],
+  "a successful delete of a missing key": [[{ type: "delete" }, done(4), 0, 1]],
 };
 
 for (const [name, rows] of Object.entries(POSSIBLE)) {
-  test(`possible: ${name}`, () => {
+  test(`the checker accepts a history: ${name}`, () => {
     expect(checkHistory(historyOf(rows))).toEqual({ type: "linearizable", operations: rows.length });
     expect(isPossible(historyOf(rows))).toBe(true);
   });
 }
 
 for (const [name, rows] of Object.entries(IMPOSSIBLE)) {
-  test(`impossible: ${name}`, () => {
+  test(`the checker rejects a history: ${name}`, () => {
     expect(checkHistory(historyOf(rows)).type).toBe("violation");
     expect(isPossible(historyOf(rows))).toBe(false);
   });
 }
 
-test("a violation is shown with what led to it and what does not fit", () => {
+test("a violation's report shows the operations before it, and those that cannot come next", () => {
   const verdict = checkHistory(historyOf(IMPOSSIBLE["a stale read"] ?? []));
   expect(verdict).toEqual({
     type: "violation",
@@ -176,7 +176,7 @@ test("a violation is shown with what led to it and what does not fit", () => {
   });
 });
 
-test("one index for changes of two keys is a violation of the whole store", () => {
+test("changes to two keys that share an index are a violation", () => {
   const [first, second] = historyOf([
     [write("a"), done(4), 0, 1],
     [write("b"), done(4), 2, 3],
@@ -186,7 +186,7 @@ test("one index for changes of two keys is a violation of the whole store", () =
   expect(checkHistory([first, { ...second, key: "/other", outcome: done(5) }]).type).toBe("linearizable");
 });
 
-test("agrees with trying all orders, on possible histories and on mutated ones", () => {
+test("the checker agrees with brute force on valid and on mutated histories", () => {
   let impossible = 0;
   for (let seed = 1; seed <= 4000; seed++) {
     const choices = seededRandom(seed);
@@ -207,7 +207,7 @@ test("agrees with trying all orders, on possible histories and on mutated ones",
   expect(impossible).toBeGreaterThan(1000);
 });
 
-test("long histories with many indeterminate calls are decided, and a stale read in one is found", () => {
+test("the checker accepts long histories with indeterminate calls, and finds a stale read in them", () => {
   for (let seed = 1; seed <= 3; seed++) {
     const choices = seededRandom(seed);
     const history = makeHistory(choices, { clients: 10, operations: 1500, indeterminatePercent: 3 });
@@ -222,7 +222,7 @@ test("long histories with many indeterminate calls are decided, and a stale read
   }
 });
 
-test("a recorder keeps the order of calls and returns, and forgets what was never asked for", async () => {
+test("the recorder keeps the order of calls and returns, and drops calls that were never sent", async () => {
   const recorder = new Recorder();
   let answer: (outcome: Outcome) => void = () => {};
   const slow = recorder.record("a", "/k", write("x"), () => new Promise((resolve) => (answer = resolve)));

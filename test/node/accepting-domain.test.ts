@@ -23,16 +23,16 @@ function check(host: string, certificate: PeerCertificate, ...argv: string[]): s
 
 const SRV = "--discovery-srv=d.test";
 
-test("found by DNS, a peer is who its host or the domain says", () => {
+test("with --discovery-srv, a peer's certificate may name its host or the discovery domain", () => {
   expect(check("a.d.test", named("a.d.test"), SRV)).toBeUndefined();
   expect(check("a.d.test", named("d.test"), SRV)).toBeUndefined();
   expect(check("a.d.test", named("b.d.test"), SRV)).toBe("not for a.d.test");
 });
 
 test.each([
-  ["otherwise", []],
-  ["with an authority of one's own", [SRV, "--peer-trusted-ca-file=ca"]],
-])("%s only its host counts", (_when, argv) => {
+  ["without --discovery-srv", []],
+  ["with --peer-trusted-ca-file", [SRV, "--peer-trusted-ca-file=ca"]],
+])("%s, a peer's certificate must name its host", (_when, argv) => {
   expect(check("a.d.test", named("a.d.test"), ...argv)).toBeUndefined();
   expect(check("a.d.test", named("d.test"), ...argv)).toBe("not for a.d.test");
 });

@@ -15,7 +15,7 @@ function setUp(...folders: readonly string[]) {
   return { dataDir, lines, open: () => openDataDir(dataDir, logger) };
 }
 
-test("one that is not there is made, for its owner alone", () => {
+test("a missing data directory is created with mode 0700", () => {
   const { dataDir, lines, open } = setUp();
   expect(open()).toBe("empty");
   expect(statSync(dataDir).mode & 0o777).toBe(0o700);
@@ -26,7 +26,7 @@ test.each([
   [["member"], "member"],
   [["proxy"], "proxy"],
   [["fixtures", "discovery-registration"], "empty"],
-] as const)("with %j it is %s", (folders, kind) => {
+] as const)("a data directory that contains %j is classified as %s", (folders, kind) => {
   const { open, lines } = setUp(...folders);
   expect(open()).toBe(kind);
   expect(lines.map(({ msg }) => msg)).toEqual(
@@ -34,13 +34,13 @@ test.each([
   );
 });
 
-test("with both it is refused, with what to do", () => {
+test("a data directory with both member and proxy folders is rejected with advice", () => {
   const { open } = setUp("member", "proxy");
   expect(open).toThrow(EnvironmentError);
   expect(open).toThrow(/^invalid datadir; both member and proxy directories exist; move one of .* away$/);
 });
 
-test("an unexpected file is reported, and so is a folder that others may read", () => {
+test("an unexpected file and loose permissions of the data directory are logged as warnings", () => {
   const { dataDir, open, lines } = setUp("lost+found");
   chmodSync(dataDir, 0o755);
   expect(open()).toBe("empty");
@@ -50,7 +50,7 @@ test("an unexpected file is reported, and so is a folder that others may read", 
   ]);
 });
 
-test("a file is no data directory", () => {
+test("a data directory that is a regular file is rejected", () => {
   const { dataDir, open } = setUp();
   mkdirSync(join(dataDir, ".."), { recursive: true });
   writeFileSync(dataDir, "");

@@ -2,7 +2,7 @@ import { Socket } from "node:net";
 import { expect, test } from "vitest";
 import { HeldConnections } from "#node/held-connections.ts";
 
-test("connections wait for what serves them, in order, and later ones go straight to it", () => {
+test("held connections are released in order, and later ones go straight to the handler", () => {
   const held = new HeldConnections();
   const [first, second, later] = [new Socket(), new Socket(), new Socket()];
   held.onHttp2(first);
@@ -14,7 +14,7 @@ test("connections wait for what serves them, in order, and later ones go straigh
   expect(served).toEqual([first, second, later]);
 });
 
-test("who has gone meanwhile is forgotten, also by an error", async () => {
+test("a held connection that closes with an error is not passed to the handler", async () => {
   const held = new HeldConnections();
   const [gone, stays] = [new Socket(), new Socket()];
   held.onHttp2(gone);
@@ -26,14 +26,14 @@ test("who has gone meanwhile is forgotten, also by an error", async () => {
   expect(served).toEqual([stays]);
 });
 
-test("more than a thousand do not wait", () => {
+test("at most 1,024 connections are held, and the next one is closed", () => {
   const held = new HeldConnections();
   const all = Array.from({ length: 1025 }, () => new Socket());
   for (const socket of all) held.onHttp2(socket);
   expect(all.filter(({ destroyed }) => destroyed)).toEqual([all.at(-1)]);
 });
 
-test("with nothing to serve them, all are closed", () => {
+test("closing before the release destroys held and later connections", () => {
   const held = new HeldConnections();
   const [waiting, later] = [new Socket(), new Socket()];
   held.onHttp2(waiting);
@@ -42,7 +42,7 @@ test("with nothing to serve them, all are closed", () => {
   expect([waiting.destroyed, later.destroyed]).toEqual([true, true]);
 });
 
-test("closing after the release leaves the connections to what serves them", () => {
+test("closing after the release leaves connections to the handler", () => {
   const held = new HeldConnections();
   const socket = new Socket();
   held.release(() => undefined);

@@ -8,7 +8,7 @@ function exchange(): { readonly incoming: IncomingMessage; readonly outgoing: Se
   return { incoming, outgoing: new ServerResponse(incoming) };
 }
 
-test("requests wait for their handler, in order, and later ones go straight to it", () => {
+test("held requests are released in order, and later ones go straight to the handler", () => {
   const held = new HeldRequests();
   const [first, second, later] = [exchange(), exchange(), exchange()];
   held.onRequest(first.incoming, first.outgoing);
@@ -20,7 +20,7 @@ test("requests wait for their handler, in order, and later ones go straight to i
   expect(handled).toHaveLength(3);
 });
 
-test("who has gone meanwhile is forgotten", () => {
+test("a held request whose client disconnects is not passed to the handler", () => {
   const held = new HeldRequests();
   const [gone, stays] = [exchange(), exchange()];
   held.onRequest(gone.incoming, gone.outgoing);
@@ -31,7 +31,7 @@ test("who has gone meanwhile is forgotten", () => {
   expect(handled).toEqual([stays.outgoing]);
 });
 
-test("more than a thousand do not wait", () => {
+test("at most 1,024 requests are held, and the next one gets 503", () => {
   const held = new HeldRequests();
   const all = Array.from({ length: 1025 }, exchange);
   for (const { incoming, outgoing } of all) held.onRequest(incoming, outgoing);
@@ -39,7 +39,7 @@ test("more than a thousand do not wait", () => {
   expect(all.at(-1)?.outgoing.statusCode).toBe(503);
 });
 
-test("closing answers with 503, unless the requests were released", () => {
+test("closing answers held and later requests with 503, unless they were released", () => {
   const held = new HeldRequests();
   const [waits, later, served] = [exchange(), exchange(), exchange()];
   held.onRequest(waits.incoming, waits.outgoing);

@@ -20,7 +20,7 @@ function capture(stream: "stdout" | "stderr"): string[] {
 const messages = (lines: readonly string[]): string[] =>
   lines.map((line) => (JSON.parse(line) as { msg: string }).msg);
 
-test("every output has every line", () => {
+test("each log line is written to every output", () => {
   const file = join(mkdtempSync(join(tmpdir(), "log-")), "node.log");
   const [stdout, stderr] = [capture("stdout"), capture("stderr")];
   const log = new NodeLog({
@@ -42,13 +42,13 @@ test("after logrotate's copytruncate, the next line is at the start of the file"
   expect(messages([readFileSync(file, "utf8")])).toEqual(["after"]);
 });
 
-test("the journal reads standard error", () => {
+test("the output systemd/journal writes to standard error", () => {
   const stderr = capture("stderr");
   new NodeLog({ logLevel: "info", logOutputs: ["systemd/journal"] }).logger.warn("x");
   expect(messages(stderr)).toEqual(["x"]);
 });
 
-test("the level changes to one that there is, in any case of letters", () => {
+test("setLevel accepts a known level in any case, and rejects an unknown one", () => {
   const stderr = capture("stderr");
   const log = new NodeLog({ logLevel: "error", logOutputs: ["stderr"] });
   log.logger.info("1");
@@ -59,14 +59,14 @@ test("the level changes to one that there is, in any case of letters", () => {
   expect(messages(stderr)).toEqual(["2"]);
 });
 
-test("a file that cannot be opened is named, with the flag", () => {
+test("the error for a log file that cannot be opened names the file and the flag", () => {
   expect(() => new NodeLog({ logLevel: "info", logOutputs: ["/nowhere/x.log"] })).toThrow(EnvironmentError);
   expect(() => new NodeLog({ logLevel: "info", logOutputs: ["/nowhere/x.log"] })).toThrow(
     /cannot write the log to \/nowhere\/x\.log: .*--log-outputs/,
   );
 });
 
-test("a disk that is full does not stop the process: the line goes to standard error", () => {
+test("on a full disk, the log line goes to standard error and the process continues", () => {
   const stderr = capture("stderr");
   const log = new NodeLog({ logLevel: "info", logOutputs: ["/dev/full"] });
   log.logger.info("kept");

@@ -16,7 +16,7 @@ function halfSynced(kept: HardState[] = []): Disk {
   return disk;
 }
 
-test("what was synced outlives a loss of power, and what follows it does up to the first hole", () => {
+test("a power loss keeps synced writes, and later writes up to the first lost one", () => {
   const ends = new Set<number>();
   let reordered = 0;
   for (let seed = 1; seed <= 200; seed++) {
@@ -34,7 +34,7 @@ test("what was synced outlives a loss of power, and what follows it does up to t
   expect(reordered).toBeGreaterThan(0);
 });
 
-test("a program that ends leaves its writes with the machine", () => {
+test("a process crash without power loss keeps unsynced writes", () => {
   const kept: HardState[] = [];
   const disk = halfSynced(kept);
   expect(disk.crash(false, new Random(1))).toEqual({ lost: 0, reordered: 0 });

@@ -6,14 +6,14 @@ import { JOIN_MUTANTS, MUTANTS, NODE_MUTANTS, REGISTRY_MUTANTS } from "./mutants
 const sources = join(import.meta.dirname, "../../src");
 const all = [...MUTANTS, ...NODE_MUTANTS, ...REGISTRY_MUTANTS, ...JOIN_MUTANTS];
 
-test("every planted fault still fits the sources, once", () => {
+test("every mutant's text occurs exactly once in its source file", () => {
   const misfits = all
     .flatMap((mutant) => [mutant, ...(mutant.also ?? [])])
     .filter(({ file, text }) => readFileSync(join(sources, file), "utf8").split(text).length !== 2);
   expect(misfits.map(({ text, file }) => `${text}: bring this text up to date with src/${file}`)).toEqual([]);
 });
 
-test("there are enough of them, each with a name of its own", () => {
+test("there are at least 24 Raft mutants, and all mutants have unique names", () => {
   expect(new Set(all.map(({ name }) => name)).size).toBe(all.length);
   expect(MUTANTS.length).toBeGreaterThanOrEqual(24);
 });

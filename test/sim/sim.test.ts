@@ -6,7 +6,7 @@ import { runSeed } from "./run.ts";
 /** A slice of what `npm run sim` runs. */
 const SEEDS = 1000;
 
-test("the same seed gives the same run, to the last event", () => {
+test("the Raft simulation gives the same run for the same seed", () => {
   for (const seed of [3, 1234, 77_777]) {
     const once = runSeed(seed);
     const again = runSeed(seed, 10);
@@ -17,7 +17,7 @@ test("the same seed gives the same run, to the last event", () => {
   expect(runSeed(1).hash).not.toBe(runSeed(2).hash);
 });
 
-test(`${SEEDS} worlds: nothing that must not happen, every fault injected and every state reached`, () => {
+test(`${SEEDS} Raft simulations have no violation, and cover every fault and state`, () => {
   const report = new Report(STATES);
   for (let seed = 1; seed <= SEEDS; seed++) {
     const outcome = runSeed(seed);

@@ -3,14 +3,14 @@ import type { AddressInfo } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import { QUORATE, quorate, ROOT, run } from "../support/command.ts";
 
-test("lists its commands and tools, also to whoever names none", async () => {
+test("ctl lists its commands with --help or without arguments", async () => {
   const asked = await quorate(["ctl", "--help"]);
   expect(asked).toMatchObject({ code: 0, stderr: "" });
   expect(asked.stdout).toMatch(/COMMANDS:[^]* get +print a key[^]* wal dump +print the write-ahead log/);
   expect(await quorate(["ctl"])).toEqual(asked);
 });
 
-test("a command that there is not ends as etcdctl's, and a near one is named", async () => {
+test("ctl fails on an unknown command as etcdctl does, and suggests a similar one", async () => {
   expect(await quorate(["ctl", "gte", "x"])).toMatchObject({
     code: 1,
     stdout: "",
@@ -21,7 +21,7 @@ hint: did you mean get? Run 'quorate ctl --help' for usage.
 });
 
 test.each(["health", "status"])(
-  "endpoint %s says what is between us and a member that is silent",
+  "endpoint %s prints a hint when nothing listens on the endpoint",
   async (what) => {
     const line = ["ctl", "--endpoints=127.0.0.1:1", "--command-timeout=200ms", "--dial-timeout=200ms"];
     const { code, stderr } = await quorate([...line, "endpoint", what]);
@@ -32,7 +32,7 @@ test.each(["health", "status"])(
   },
 );
 
-test("a value without quotes gets a note on what was stored", async () => {
+test("put with an unquoted value prints a hint about the ignored words", async () => {
   const server = createServer().on("stream", (stream) => {
     stream.respond({ ":status": 200, "content-type": "application/grpc" }, { waitForTrailers: true });
     stream.on("wantTrailers", () => stream.sendTrailers({ "grpc-status": "0" }));
@@ -48,7 +48,7 @@ test("a value without quotes gets a note on what was stored", async () => {
   });
 });
 
-test.each(["4", "constructor"])("API %s, which there is not, is refused", async (api) => {
+test.each(["4", "constructor"])("ctl rejects the unknown API version %s", async (api) => {
   expect(await quorate(["ctl", "get", "x"], { env: { ETCDCTL_API: api } })).toMatchObject({
     code: 1,
     stderr: `unsupported API version: ${api}\nhint: ETCDCTL_API must be 2 or 3, not "${api}"\n`,
@@ -92,7 +92,7 @@ test("a password is asked for once, however many connections there are", async (
   expect(await run("bash", ["-c", typed], { env })).toMatchObject({ code: 0, stdout: "one one\n" });
 });
 
-test("whoever reads may have enough, and a full disk is named", async () => {
+test("ctl ignores a closed pipe on standard output, and reports a full disk", async () => {
   const piped = await run("bash", ["-c", '"$QUORATE" ctl --help | :'], { env: { QUORATE } });
   expect(piped).toMatchObject({ code: 0, stderr: "" });
   const full = await run("bash", ["-c", '"$QUORATE" ctl --help >/dev/full'], { env: { QUORATE } });
@@ -102,7 +102,7 @@ test("whoever reads may have enough, and a full disk is named", async () => {
   });
 });
 
-test("a shell completes commands and flags", async () => {
+test("bash completes ctl's commands and flags", async () => {
   const typed = [
     'source <("$QUORATE" ctl completion bash)',
     'quorate() { "$QUORATE" "$@"; }',

@@ -72,7 +72,7 @@ test("two members wait for each other and print the same cluster, each its own n
   expect(again.stderr).toContain('quorate: "a" is already registered. ');
 });
 
-test("a full cluster exits with 3", async () => {
+test("discover exits with 3 when the cluster is full", async () => {
   const token = await newToken(1);
   expect((await discover(token, "a")).code).toBe(0);
   const { code, stdout, stderr } = await discover(token, "b");
@@ -82,7 +82,7 @@ test("a full cluster exits with 3", async () => {
   );
 });
 
-test("JSON for programs, and a member with two peer URLs", async () => {
+test("--format json prints the variables, including both peer URLs of a member", async () => {
   const token = await newToken(1);
   const { stdout } = await discover(token, "a", ["--peer-url", "http://10.0.0.1:2380", "--format", "json"]);
   expect(JSON.parse(stdout)).toEqual({
@@ -94,8 +94,8 @@ test("JSON for programs, and a member with two peer URLs", async () => {
   });
 });
 
-describe("an end before the cluster is complete", () => {
-  test("when the time is up", async () => {
+describe("discover, stopped before the cluster is complete,", () => {
+  test("exits with 1 on --timeout, and says that the member stays registered", async () => {
     // The timer fires on a signal, so that the time is not up before the member has registered.
     const preload = `const real = setTimeout;
       globalThis.setTimeout = (run, ms, ...args) => {
@@ -122,7 +122,7 @@ describe("an end before the cluster is complete", () => {
   test.each([
     ["SIGINT", 130],
     ["SIGTERM", 143],
-  ] as const)("by %s", async (signal, expected) => {
+  ] as const)("exits on %s with code %d, and says how to continue", async (signal, expected) => {
     let sent = false;
     const onStderr = (text: string, child: ChildProcess): void => {
       if (!sent && text.includes("waiting for 1 more")) sent = child.kill(signal);
@@ -135,14 +135,14 @@ describe("an end before the cluster is complete", () => {
   });
 });
 
-describe("fails with one line", () => {
-  test("for a token that nobody made", async () => {
+describe("discover fails with one line", () => {
+  test("for an unknown token", async () => {
     const { code, stderr } = await discover(`${server()}/${"0".repeat(32)}`, "a");
     expect(code).toBe(1);
     expect(stderr).toMatch(/^quorate: 100: Key not found \([^\n]*get a new one with `quorate new`[^\n]*\n$/);
   });
 
-  test("for what is no discovery service", async () => {
+  test("when the server is not a discovery service", async () => {
     const { url, close } = await serveHttp((_request, response) => response.end("<html>It works!</html>"));
     const { code, stderr } = await discover(`${url}/t`, "a");
     close();
@@ -150,7 +150,7 @@ describe("fails with one line", () => {
     expect(stderr).toMatch(/^quorate: discovery: bad discovery endpoint: [^\n]*It works![^\n]*\n$/);
   });
 
-  test("for a value that the service refuses, with its sentence", async () => {
+  test("that quotes the service's reason for rejecting a registration", async () => {
     const token = await newToken(2);
     const member = ["discover", "--token-url", token, "--name"];
     let refused: Promise<Outcome> | undefined;
@@ -167,7 +167,7 @@ describe("fails with one line", () => {
   });
 });
 
-describe("bad usage", () => {
+describe("discover reports bad usage", () => {
   const good = { "token-url": "http://d/t", name: "a", "peer-url": "http://a:2380" };
 
   test.each([
@@ -183,7 +183,7 @@ describe("bad usage", () => {
     [{ name: "a,b" }, '"a,b" must not contain white space, "=" or ","'],
     [{ format: "toml" }, "expected env or export or flags or json"],
     [{ timeout: "1000h" }, "expected a duration from 0s to 500h"],
-  ])("%j", async (changed, message) => {
+  ])("in one line for %j", async (changed, message) => {
     const flags = Object.entries({ ...good, ...changed }).map(([name, value]) => `--${name}=${value}`);
     const { code, stdout, stderr } = await quorate(["discover", ...flags]);
     expect({ code, stdout }).toEqual({ code: 2, stdout: "" });

@@ -24,13 +24,13 @@ async function against(
   }
 }
 
-test("prints the URL and nothing else", async () => {
+test("quorate new prints the discovery URL and nothing else", async () => {
   const { code, stdout, stderr, asked } = await against((_request, response) => response.end(URL_GIVEN));
   expect({ code, stdout, stderr }).toEqual({ code: 0, stdout: `${URL_GIVEN}\n`, stderr: "" });
   expect(asked).toEqual(["POST /new?size=3"]);
 });
 
-test("asks for what was asked of it", async () => {
+test("quorate new sends its flags as query parameters", async () => {
   const { asked } = await against(
     (_request, response) => response.end(URL_GIVEN),
     "--size=5",
@@ -44,7 +44,7 @@ test("asks for what was asked of it", async () => {
   ]);
 });
 
-test("the service may be named by a variable, and live below a path", async () => {
+test("QUORATE_SERVER sets the service's URL, which may have a path", async () => {
   const asked: string[] = [];
   const { url, close } = await serveHttp((request, response) => {
     asked.push(request.url ?? "");
@@ -58,7 +58,7 @@ test("the service may be named by a variable, and live below a path", async () =
   expect(asked).toEqual(["/discovery/new?size=7"]);
 });
 
-test("a warning goes to standard error", async () => {
+test("the service's warning goes to standard error", async () => {
   const { stdout, stderr } = await against((_request, response) =>
     response
       .writeHead(200, { "X-Quorate-Warning": "size 4 tolerates no more failures than 3" })
@@ -68,8 +68,8 @@ test("a warning goes to standard error", async () => {
   expect(stderr).toBe("quorate: warning: size 4 tolerates no more failures than 3\n");
 });
 
-describe("fails with one line", () => {
-  test("with the service's own sentence", async () => {
+describe("quorate new fails with one line", () => {
+  test("that quotes the service's reason", async () => {
     const outcome = await against(
       (_request, response) => response.writeHead(400).end("size is 99; this service allows 1 to 9\n"),
       "--size=99",
@@ -81,7 +81,7 @@ describe("fails with one line", () => {
     });
   });
 
-  test("when there were too many requests", async () => {
+  test("that includes Retry-After on 429", async () => {
     const outcome = await against((_request, response) =>
       response.writeHead(429, { "Retry-After": "7" }).end("too many"),
     );
@@ -91,7 +91,7 @@ describe("fails with one line", () => {
   test.each([
     [200, "<html>It works!</html>"],
     [404, "404 page not found"],
-  ])("when %i %j answers, which is no discovery service", async (status, body) => {
+  ])("when a server that is not a discovery service answers %i %j", async (status, body) => {
     const { code, stdout, stderr } = await against((_request, response) =>
       response.writeHead(status).end(body),
     );
@@ -103,7 +103,7 @@ describe("fails with one line", () => {
     );
   });
 
-  test("when nobody listens", async () => {
+  test("when the connection is refused", async () => {
     const url = `http://127.0.0.1:${await freePort()}`;
     expect(await quorate(["new", "--server", url])).toMatchObject({
       code: 1,
@@ -112,7 +112,7 @@ describe("fails with one line", () => {
     });
   });
 
-  test("when no answer comes in time", async () => {
+  test("when the request times out", async () => {
     const outcome = await against(() => {}, "--timeout", "50ms");
     expect(outcome.code).toBe(1);
     expect(outcome.stderr).toMatch(/^quorate: cannot reach http:\S+: no answer within 0\.05s\n$/);
@@ -128,7 +128,7 @@ describe("fails with one line", () => {
     [["--server", "discovery.example.com"], "expected a URL such as https://discovery.example.com"],
     [["--size", "0"], "expected a whole number from 1 to 1000"],
     [["--cert-file", "x.pem"], "--cert and --key must be set together"],
-  ])("%j is bad usage", async (args, message) => {
+  ])("on the bad usage %j", async (args, message) => {
     const { code, stderr } = await quorate(["new", ...args]);
     expect(code).toBe(2);
     expect(stderr).toMatch(/^quorate: [^\n]+\n$/);
@@ -136,7 +136,7 @@ describe("fails with one line", () => {
   });
 });
 
-test("sends exactly one key, and never loses or overwrites an owner key", async () => {
+test("quorate new sends exactly one key, and never loses or overwrites an owner key", async () => {
   const folder = temporaryFolder();
   const run = (...args: string[]) =>
     against(

@@ -111,7 +111,7 @@ describe("a member", () => {
   test.each([
     ["SIGTERM", "terminated"],
     ["SIGINT", "interrupt"],
-  ] as const)("serves, stops by %s in good order, and comes back with its data", async (signal, word) => {
+  ] as const)("serves, shuts down cleanly on %s, and restarts with its data", async (signal, word) => {
     const node = await start();
     await node.says(READY);
     expect((await put(node.clientUrl)).status).toBe(201);
@@ -133,7 +133,7 @@ describe("a member", () => {
     expect(answer.node.value).toBe("1");
   });
 
-  test("its log goes where it was told, and its level changes while it runs", async () => {
+  test("logs to --log-outputs, and changes its log level at run time", async () => {
     const file = join(folder, "node.log");
     const node = await start([`--log-outputs=stderr,${file}`, "--log-level=error"]);
     await expect
@@ -154,7 +154,7 @@ describe("a member", () => {
     expect(node.lines.at(-1)?.msg).toBe("closed etcd server");
   });
 
-  test("tells systemd that it is ready, and that it stops", async () => {
+  test("notifies systemd when it is ready and when it stops", async () => {
     mkdirSync(join(folder, "bin"));
     const told = join(folder, "told");
     writeFileSync(join(folder, "bin/systemd-notify"), `#!/bin/sh\necho "$2" >> ${told}\n`);
@@ -167,7 +167,7 @@ describe("a member", () => {
     expect(readFileSync(told, "utf8")).toBe("READY=1\nSTOPPING=1\n");
   });
 
-  test("that waits for others stops at once on a signal", async () => {
+  test("stops at once on a signal while it waits for peers, and keeps its registration", async () => {
     const service = await startTokenService(2);
     const node = await start([`--discovery=${service.tokenUrl}`]);
     await node.says("found peers from discovery server; waiting for more");
@@ -189,7 +189,7 @@ describe("a member", () => {
   });
 });
 
-test("a member whose log could not be made keeps its place under the token", async () => {
+test("a member that fails to create its WAL keeps its registration, and can start again", async () => {
   const discovery = `--discovery=${(await startTokenService(1)).tokenUrl}`;
   // A disk mounted there would have this folder.
   mkdirSync(join(folder, "wal/lost+found"), { recursive: true });
@@ -204,14 +204,14 @@ test("a member whose log could not be made keeps its place under the token", asy
   expect(readdirSync(join(folder, "data"))).toEqual(["member"]);
 });
 
-describe("a node without a place", () => {
+describe("a node that finds the cluster full", () => {
   async function full() {
     const service = await startTokenService(1);
     service.register("b", ["http://127.0.0.1:1"]);
     return `--discovery=${service.tokenUrl}`;
   }
 
-  test("is a proxy, and stays one when it is started again", async () => {
+  test("becomes a proxy, and stays one after a restart", async () => {
     const discovery = await full();
     const node = await start([discovery]);
     await node.says("discovery cluster is full, falling back to proxy");
@@ -226,7 +226,7 @@ describe("a node without a place", () => {
     expect(again.lines.map(({ msg }) => msg)).toContain("server has been already initialized");
   });
 
-  test("or ends, if it was told to", async () => {
+  test("exits with 1 under --discovery-fallback=exit", async () => {
     const node = await start([await full(), "--discovery-fallback=exit"]);
     expect(await node.ends).toBe(1);
     const fatal = await node.says("discovery failed");
@@ -237,31 +237,23 @@ describe("a node without a place", () => {
   });
 });
 
-describe("what cannot be started ends with code 1 and the reason", () => {
+describe("a node exits with 1 and logs the reason", () => {
   test.each([
     [
-      "a name that the cluster does not have",
+      "a name that is not in --initial-cluster",
       ["--initial-cluster=b=http://localhost:1"],
       /couldn't find local name "a"/,
     ],
-    [
-      "a certificate that is not there",
-      ["--cert-file=/nowhere/c", "--key-file=/nowhere/k"],
-      /\/nowhere\/[ck]/,
-    ],
+    ["a missing certificate file", ["--cert-file=/nowhere/c", "--key-file=/nowhere/k"], /\/nowhere\/[ck]/],
     [
       "a certificate without its key",
       ["--peer-cert-file=/nowhere/c"],
       /KeyFile and CertFile must both be present/,
     ],
-    ["a discovery URL that is invalid", ["--discovery=http://127.0.0.1:1"], /is not a discovery URL/],
-    ["a log that cannot be written", ["--log-outputs=/nowhere/node.log"], /--log-outputs/],
-    [
-      "a WAL in a folder that is a file",
-      ["--wal-dir=/dev/null/wal"],
-      /cannot use the log in \/dev\/null\/wal/,
-    ],
-  ])("%s", async (_what, flags, error) => {
+    ["an invalid discovery URL", ["--discovery=http://127.0.0.1:1"], /is not a discovery URL/],
+    ["a log file that cannot be written", ["--log-outputs=/nowhere/node.log"], /--log-outputs/],
+    ["a --wal-dir below a file", ["--wal-dir=/dev/null/wal"], /cannot use the log in \/dev\/null\/wal/],
+  ])("for %s", async (_what, flags, error) => {
     const node = await start(flags);
     expect(await node.ends).toBe(1);
     expect(node.lines.at(-1)?.["error"]).toMatch(error);
@@ -269,7 +261,7 @@ describe("what cannot be started ends with code 1 and the reason", () => {
   });
 
   test.each(["peer", "metrics"])(
-    "an address for %s that is in use, and a member that comes back later",
+    "when its %s address is in use, and starts once the address is free",
     async (which) => {
       const port = await freePort();
       const other = createServer().listen(port, "127.0.0.1");
@@ -284,7 +276,7 @@ describe("what cannot be started ends with code 1 and the reason", () => {
     },
   );
 
-  test("a data directory of both kinds", async () => {
+  test("for a data directory with both member and proxy folders", async () => {
     mkdirSync(join(folder, "data/member"), { recursive: true });
     mkdirSync(join(folder, "data/proxy"), { recursive: true });
     const node = await start();
@@ -292,7 +284,7 @@ describe("what cannot be started ends with code 1 and the reason", () => {
     expect(node.lines.at(-1)?.["error"]).toMatch(/^invalid datadir; both member and proxy directories exist/);
   });
 
-  test("a member's data directory never becomes a proxy's", async () => {
+  test("instead of becoming a proxy in a member's data directory", async () => {
     mkdirSync(join(folder, "data/member"), { recursive: true });
     const service = await startTokenService(1);
     service.register("b", ["http://127.0.0.1:1"]);
@@ -303,35 +295,35 @@ describe("what cannot be started ends with code 1 and the reason", () => {
   });
 });
 
-describe("the command line", () => {
-  test("--version says which etcd it stands for first", async () => {
+describe("the node's command line", () => {
+  test("prints the compatible etcd version first with --version", async () => {
     const { code, stdout, stderr } = await quorate(["node", "--version"]);
     expect({ code, stderr }).toEqual({ code: 0, stderr: "" });
     expect(stdout.split("\n")).toHaveLength(5);
     expect(stdout).toMatch(/^etcd Version: 3\.5\.16\nquorate Version: \d/);
   });
 
-  test("bad usage is answered with the usage", async () => {
+  test("prints the usage after an unknown flag", async () => {
     const { code, stdout, stderr } = await quorate(["node", "--nam=x"]);
     expect({ code, stdout }).toEqual({ code: 2, stdout: "" });
     expect(stderr).toMatch(/^flag provided but not defined: -nam; did you mean --name\?\n/);
     expect(stderr).toContain("Usage: quorate node [FLAGS]");
   });
 
-  test.each(["gateway", "grpc-proxy"])("%s is a command of its own, found here as in etcd", async (word) => {
+  test.each(["gateway", "grpc-proxy"])("has the subcommand %s, as etcd does", async (word) => {
     const { code, stdout } = await quorate(["node", word, "start", "--help"]);
     expect(code).toBe(0);
     expect(stdout).toContain(`Usage: quorate ${word} start [FLAGS]`);
   });
 
-  test.each(["gateway", "grpc-proxy"])("flags of %s may come before its word start", async (word) => {
+  test.each(["gateway", "grpc-proxy"])("accepts the flags of %s before the word start", async (word) => {
     const flags = ["--endpoints=127.0.0.1:1", "--listen-addr", "nowhere"];
     const { code, stderr } = await quorate([word, ...flags, "start"]);
     expect(code).toBe(2);
     expect(stderr).toContain("nowhere");
   });
 
-  test("a flag and its variable together are one too many", async () => {
+  test("rejects a flag that is also set by its environment variable", async () => {
     const { code, stderr } = await run(join(ROOT, "bin/quorate"), ["node", "--name=x"], {
       env: { ETCD_NAME: "x" },
     });

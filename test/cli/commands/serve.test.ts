@@ -67,7 +67,7 @@ test("a log that cannot be written does not stop the service", async () => {
   expect(await exited).toBe(0);
 });
 
-test("it says where it is and how to try it, and stops when told", async () => {
+test("serve logs its addresses and a command to try, and stops on SIGTERM", async () => {
   const { child, ready, url, exited, stderr } = await start(folder());
   expect(ready).toMatchObject({
     level: "info",
@@ -85,7 +85,7 @@ test("it says where it is and how to try it, and stops when told", async () => {
   for (const line of stderr().trim().split("\n")) expect(JSON.parse(line)).toHaveProperty("ts");
 });
 
-test("a stopping service ends its polls quietly; started again it knows what it knew", async () => {
+test("serve ends its long polls cleanly on shutdown, and keeps its registrations across a restart", async () => {
   const data = folder();
   const first = await start(data);
   const token = new URL(await (await fetch(`${first.url}/new?size=2`)).text()).pathname;
@@ -105,7 +105,7 @@ test("a stopping service ends its polls quietly; started again it knows what it 
   expect(await again.until(/\}$/)).toContain('"value":"m1=http://10.0.0.1:2380"');
 });
 
-test("a second signal stops at once", async () => {
+test("a second signal stops serve at once", async () => {
   const { child, exited, stderr, url, port } = await start(folder());
   const token = new URL(await (await fetch(`${url}/new`)).text()).pathname;
   const stuck = await openWire(port);
@@ -120,7 +120,7 @@ test("a second signal stops at once", async () => {
   expect(stderr()).toContain("received a second signal; exiting immediately");
 });
 
-test("a port in use is one line and exit 1", async () => {
+test("serve exits with 1 and one line when its port is in use", async () => {
   const taken = createServer().listen(0, "127.0.0.1");
   await once(taken, "listening");
   onTestFinished(() => {
@@ -180,7 +180,7 @@ test("an invalid registry file is refused in one line", async () => {
   expect(plain).toEqual([expect.stringMatching(/^quorate: .*registry\.db: it is not an SQLite database/)]);
 });
 
-test("a variable that no command knows is warned of in the log", async () => {
+test("serve logs a warning for an unknown QUORATE_ variable", async () => {
   const { code, stderr } = await quorate(["serve", "--data", "/dev/null/data"], {
     env: { QUORATE_DNS_ZONES: "example.com", QUORATE_SIZE: "5" },
   });
@@ -194,7 +194,7 @@ test("a variable that no command knows is warned of in the log", async () => {
   ]);
 });
 
-test("variables are read, and --help lists them", async () => {
+test("serve reads environment variables, and --help lists them", async () => {
   const refused = await quorate(["serve"], { env: { QUORATE_LISTEN_HTTP: "nonsense" } });
   expect(refused).toMatchObject({
     code: 2,
@@ -207,7 +207,7 @@ test("variables are read, and --help lists them", async () => {
   }
 });
 
-test("its registry is backed up while it runs, and restored as `quorate backup --help` says", async ({
+test("a running service's registry is backed up, and restored as `quorate backup --help` says", async ({
   skip,
 }) => {
   skip(STORE !== "sqlite", "only SQLite is restored by copying a file");

@@ -6,14 +6,14 @@ import { readFlags } from "#tools/ctl/etcdctl-dialect.ts";
 import { V2_COMMAND_TABLE } from "#tools/ctl/v2/command-table.ts";
 import { readGatewayOptions } from "#tools/proxy/gateway-flags.ts";
 
-test("a certificate and its key go together", () => {
+test("--cert and --key must be set together", () => {
   const both = { cacert: "", cert: "c.pem", key: "k.pem" };
   expect(clientTls(both)).toEqual({ caFile: "", certFile: "c.pem", keyFile: "k.pem" });
   expect(() => clientTls({ ...both, key: "" })).toThrow(UsageError);
   expect(() => clientTls({ ...both, cert: "" })).toThrow(UsageError);
 });
 
-test("an argument that is no flag is named", () => {
+test("an unexpected positional argument is rejected by name", () => {
   refuseArguments([]);
   expect(() => refuseArguments(["size=3"])).toThrow('unexpected argument "size=3"; flags begin with --');
 });
@@ -36,7 +36,7 @@ test.each(["--cacert", "--trusted-ca-file"])("the gateway takes %s", (flag) => {
   expect(readGatewayOptions([flag, "a"], {})).toMatchObject({ srv: { trustedCaFile: "a" } });
 });
 
-test("ctl takes the TLS flags of v3 for v2", () => {
+test("ctl accepts the v3 TLS flags with the v2 API", () => {
   const { given } = readFlags(V2_COMMAND_TABLE.flags, ["--cacert=a", "--cert", "c", "--key=k"]);
   expect(Object.fromEntries(given)).toEqual({ "ca-file": "a", "cert-file": "c", "key-file": "k" });
 });

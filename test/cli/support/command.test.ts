@@ -15,14 +15,14 @@ const tool = defineCommand({
   },
 });
 
-test("is given its flags and its argument, and says how it ended", async () => {
+test("a command receives its flags and argument, and returns its exit code", async () => {
   expect(await tool.run(["file"], [])).toBe(3);
   expect(seen).toEqual(["there", "file"]);
   expect(await tool.run(["--from", "here"], [])).toBe(3);
   expect(seen).toEqual(["here", undefined]);
 });
 
-test("does nothing when it is asked for help, or for more than it can do", async () => {
+test("a command does not run with --help or with too many arguments", async () => {
   seen = [];
   const write = vi.spyOn(process.stdout, "write").mockReturnValue(true);
   const code = await tool.run(["--help"], []);

@@ -12,7 +12,7 @@ const hostile = {
   ETCD_INITIAL_CLUSTER_TOKEN: "http://d/t?x=1&y=2",
 };
 
-test("plain values are not quoted in any form", () => {
+test("plain values are not quoted in any output format", () => {
   expect(formatEnvironment(plain, "env")).toBe(
     "ETCD_NAME=infra0\nETCD_INITIAL_CLUSTER=infra0=http://[fd00::1]:2380,infra1=http://b.example.com:2380\n",
   );
@@ -28,21 +28,21 @@ const sh = (script: string, ...args: string[]): string =>
 const show = 'printf "%s\\n" "$ETCD_NAME" "$ETCD_INITIAL_CLUSTER_TOKEN"';
 const expected = `${hostile.ETCD_NAME}\n${hostile.ETCD_INITIAL_CLUSTER_TOKEN}\n`;
 
-describe("a shell gets back what went in, whatever it was", () => {
-  test("by eval of exports", () => {
+describe("a shell reads the output back unchanged", () => {
+  test("with eval of the export format, despite special characters", () => {
     expect(sh(`eval "$1"; sh -c '${show}'`, formatEnvironment(hostile, "export"))).toBe(expected);
   });
 
-  test("by eval of plain lines under set -a", () => {
+  test("with eval of the env format under set -a, despite special characters", () => {
     expect(sh(`set -a; eval "$1"; sh -c '${show}'`, formatEnvironment(hostile, "env"))).toBe(expected);
   });
 
-  test("by eval of flags", () => {
+  test("with eval of the flags format, despite special characters", () => {
     const script = 'eval "set -- $(echo "$1" | tr "\\n" " ")"; printf "%s\\n" "$@"';
     expect(sh(script, formatEnvironment({ ETCD_NAME: "a$HOME&`id`" }, "flags"))).toBe("--name=a$HOME&`id`\n");
   });
 
-  test("env $(…) takes plain values as they are", () => {
+  test("with env $(…) of plain values", () => {
     const script = `env $1 sh -c 'printf "%s\\n" "$ETCD_NAME" "$ETCD_INITIAL_CLUSTER"'`;
     expect(sh(script, formatEnvironment(plain, "env"))).toBe(
       `${plain.ETCD_NAME}\n${plain.ETCD_INITIAL_CLUSTER}\n`,

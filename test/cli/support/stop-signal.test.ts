@@ -6,7 +6,7 @@ afterEach(() => {
   process.removeAllListeners("SIGINT");
 });
 
-test("the first signal stops, its echo does not count, a later one is meant", async () => {
+test("the first signal requests a stop, repeats within 500 ms are ignored, and a later one forces it", async () => {
   const insisted: string[] = [];
   let now = 1000;
   const first = stopSignal(

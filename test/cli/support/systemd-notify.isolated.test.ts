@@ -15,7 +15,7 @@ function setUp(script: string) {
   return { folder, program, lines, logger };
 }
 
-test("without a socket nobody wants to know", async () => {
+test("without NOTIFY_SOCKET, systemd-notify is not run", async () => {
   const { program, lines, logger, folder } = setUp('touch "$(dirname "$0")/called"');
   await new SystemdNotifier({}, logger, program).notify("READY=1");
   await new SystemdNotifier({ NOTIFY_SOCKET: "" }, logger, program).notify("READY=1");
@@ -23,7 +23,7 @@ test("without a socket nobody wants to know", async () => {
   expect(() => readFileSync(join(folder, "called"))).toThrow("ENOENT");
 });
 
-test("systemd's program receives the state and our PID", async () => {
+test("systemd-notify receives the state and our PID", async () => {
   const { program, lines, logger, folder } = setUp('echo "$NOTIFY_SOCKET $*" >> "$(dirname "$0")/called"');
   const daemon = new SystemdNotifier({ NOTIFY_SOCKET: "/run/s", PATH: process.env["PATH"] }, logger, program);
   await daemon.notify("READY=1");
@@ -39,16 +39,16 @@ test("systemd's program receives the state and our PID", async () => {
 });
 
 test.each([
-  ["a program that refuses", 'echo "No notification socket" >&2; exit 1', "No notification socket"],
-  ["one that says nothing", "exit 3", "Command failed"],
-])("%s is logged, and is no reason to stop", async (_what, script, error) => {
+  ["fails with a message", 'echo "No notification socket" >&2; exit 1', "No notification socket"],
+  ["fails silently", "exit 3", "Command failed"],
+])("a systemd-notify that %s is logged, and does not stop the process", async (_what, script, error) => {
   const { program, lines, logger } = setUp(script);
   await new SystemdNotifier({ NOTIFY_SOCKET: "/run/s" }, logger, program).notify("READY=1");
   expect(lines.at(-1)).toMatchObject({ level: "error", msg: "failed to notify systemd for readiness" });
   expect(lines.at(-1)?.error).toContain(error);
 });
 
-test("so is one that is not there", async () => {
+test("a missing systemd-notify is logged, and does not stop the process", async () => {
   const { lines, logger } = setUp("");
   await new SystemdNotifier({ NOTIFY_SOCKET: "/run/s" }, logger, "/nowhere/systemd-notify").notify("READY=1");
   expect(lines.at(-1)?.error).toContain("ENOENT");
@@ -62,19 +62,19 @@ describe("a unit with WatchdogSec=", () => {
       .map((line) => line.replace(/^--pid=\d+ /, ""));
 
   test.each([
-    ["ours", process.pid],
-    ["our launcher's", process.ppid],
-  ])("hears of us from READY=1 on, by the id %s", async (_whose, pid) => {
+    ["our PID", process.pid],
+    ["our launcher's PID", process.ppid],
+  ])("is pinged after READY=1 when WATCHDOG_PID is %s", async (_whose, pid) => {
     const { program, lines, logger, folder } = setUp('echo "$*" >> "$(dirname "$0")/called"');
     await new SystemdNotifier({ ...env, WATCHDOG_PID: String(pid) }, logger, program).notify("READY=1");
     await expect
       .poll(() => toldTo(folder).slice(0, 4), { timeout: 60_000 })
       .toEqual(["READY=1", "WATCHDOG=1", "WATCHDOG=1", "WATCHDOG=1"]);
-    // Signs of life are nothing to log.
+    // Pings are not logged.
     expect(lines).toHaveLength(2);
   });
 
-  test("hears nothing where it watches another process, and of a ping that failed the log tells", async () => {
+  test("is not pinged if the watchdog is off or for another PID, and a failed ping is logged", async () => {
     const { program, lines, logger, folder } = setUp(
       'echo "$*" >> "$(dirname "$0")/called"; test "$2" = READY=1',
     );

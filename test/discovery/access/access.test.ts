@@ -62,7 +62,7 @@ test("no route creates a token without a key", async () => {
   expect(await list("")).toEqual({ tokens: [] });
 });
 
-test("HTTP basic and the form carry a key", async () => {
+test("a key is accepted in HTTP basic authentication and in the form", async () => {
   const { app, list } = await open();
   for (const pair of [`anybody:${TEAM}`, `${TEAM}:`])
     await app.request("/new", { headers: { Authorization: `basic ${btoa(pair)}` } });
@@ -93,7 +93,7 @@ test.each([
   expect(() => parseKeys("keys", content)).toThrow(message);
 });
 
-test("only the owner or an admin deletes, and only a hash is stored", async () => {
+test("only the owner or an admin can delete, and only the owner key's hash is stored", async () => {
   const { create, register, status, discovery } = await open();
   const [{ path, owner }, other] = [await create(), await create()];
   await register(path, "a", 1);
@@ -105,7 +105,7 @@ test("only the owner or an admin deletes, and only a hash is stored", async () =
   expect(await status("DELETE", other.path, ADMIN)).toBe(200);
 });
 
-test("each life of a custom token has at most one owner key", async () => {
+test("a custom token gets an owner key only on creation, and a recreated one rejects the old key", async () => {
   const { send, status, discovery } = await open();
   const create = async () => ownerKeyOf(await send("PUT", `${CUSTOM}/_config/size?value=3`, TEAM));
   const first = await create();
@@ -178,7 +178,7 @@ test("the operator frees a domain whose token was lost", async () => {
   expect((await claim()).status).toBe(200);
 });
 
-test("the list filters and explains, and the metrics count by state", async () => {
+test("the admin list filters tokens and shows their problems, and the metrics count tokens by state", async () => {
   const { create, register, list, clock, send } = await open();
   const done = await create("size=1&label=done");
   await register(done.path, "a", 1);
@@ -205,7 +205,7 @@ test("the list filters and explains, and the metrics count by state", async () =
   expect((await list("")).tokens).toEqual([]);
 });
 
-test("pages return each token once, even if the cursor's token is deleted", async () => {
+test("paging through the admin list returns each token once, even if the cursor's token is deleted", async () => {
   const { discovery, list } = await open();
   const created = await Promise.all(
     Array.from({ length: 450 }, () => discovery.create({ size: 3, baseUrl: "" })),
@@ -219,7 +219,7 @@ test("pages return each token once, even if the cursor's token is deleted", asyn
   );
 });
 
-test("an extension is stored, and reaches a member that already waits", async () => {
+test("extending a token is stored, and also applies to a long poll in progress", async () => {
   const { create, discovery, clock, list } = await open();
   const token = (await create()).path.slice(1) as Token;
   const poll = discovery.wait({
@@ -238,7 +238,7 @@ test("an extension is stored, and reaches a member that already waits", async ()
   ]);
 });
 
-test("bad parameters are refused, and none causes a failure", async () => {
+test("the admin API rejects bad parameters with 400, and never answers 5xx", async () => {
   const { create, status } = await open();
   const { path } = await create();
   for (const query of ["lable=a", "state=x", "limit=501", "cursor=!", "label=a&label=b"])

@@ -23,7 +23,7 @@ test("paced work gets 15 % of the time", async () => {
   expect(progress.workedMs / performance.now()).toBeCloseTo(0.15, 1);
 });
 
-test("clients take turns, and the busiest client loses requests when too many wait", async () => {
+test("the pacer serves clients in turn, and rejects the busiest one's requests when too many wait", async () => {
   const own = new Pacer();
   const served: string[] = [];
   const clients = [...Array.from({ length: 2000 }, () => "10.0.0.1"), "10.0.0.2"];

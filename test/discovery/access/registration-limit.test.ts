@@ -4,7 +4,7 @@ import { RegistrationLimit } from "#discovery/access/registration-limit.ts";
 
 const HOUR_MS = 3_600_000;
 
-test("a client registers as many members an hour as it may, and learns when to retry", () => {
+test("a client beyond the hourly registration limit is rejected with the time to retry", () => {
   const registrations = new RegistrationLimit(2);
   for (const from of ["10.0.0.1", "10.0.0.1", "10.0.0.2", "10.0.0.2"]) registrations.add(from, 0);
   expect(() => registrations.add("10.0.0.1", 30_000)).toThrow(
@@ -18,14 +18,14 @@ test("a client registers as many members an hour as it may, and learns when to r
   registrations.add("10.0.0.1", HOUR_MS);
 });
 
-test("a clock that was set back locks nobody out", () => {
+test("setting the clock back does not lock a client out", () => {
   const registrations = new RegistrationLimit(1);
   registrations.add("10.0.0.1", 100 * HOUR_MS);
   registrations.add("10.0.0.1", 5);
   expect(() => registrations.add("10.0.0.1", 6)).toThrow("try again in 60 min");
 });
 
-test("0 is no limit", () => {
+test("a registration limit of 0 means unlimited", () => {
   const registrations = new RegistrationLimit(0);
   expect(() => {
     for (let n = 0; n < 100; n++) registrations.add("10.0.0.1", 0);

@@ -73,7 +73,7 @@ async function run(attack: Attack) {
 }
 
 test.each(Object.entries(ATTACKS))(
-  "%s stop at the limit, for one client and for a while",
+  "%s stop at the write limit, which blocks only that client and only temporarily",
   async (_, attack) => {
     const { bytes, clock, create } = await run(attack);
     expect(bytes).toBeGreaterThan(0.3 * MIB);
@@ -84,7 +84,7 @@ test.each(Object.entries(ATTACKS))(
   },
 );
 
-test("stored refusals leave half of the allowance to members", async () => {
+test("stored refusals use at most about half of a client's write limit", async () => {
   const { bytes, create } = await run((discovery, n) =>
     discovery.register(request(n, { token, from, value: n === 1 ? longValueOf(1) : `m${n}=nonsense` })),
   );

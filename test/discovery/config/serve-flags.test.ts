@@ -7,7 +7,7 @@ function read(argv: readonly string[], environment: Record<string, string> = {})
   return readServeOptions(argv, environment) ?? {};
 }
 
-test("the defaults", () => {
+test("without flags, every option has its default", () => {
   expect(read([])).toEqual({
     listenHttp: [{ scheme: "http", host: "127.0.0.1", port: 8087 }],
     publicUrl: undefined,
@@ -107,11 +107,11 @@ test.each<[string[], Partial<ServeOptions>]>([
     ],
     { tls: { certFile: "c", keyFile: "k", trustedCaFile: "t", crlFile: "r" } },
   ],
-])("%j", (argv, options) => {
+])("the flags %j are parsed", (argv, options) => {
   expect(read(argv)).toMatchObject(options);
 });
 
-test("every flag has a variable, which a flag overrides", () => {
+test("a flag overrides its environment variable", () => {
   expect(read([], { QUORATE_MAX_SIZE: "9", QUORATE_DNS_ZONE: "x.test" })).toMatchObject({
     maxSize: 9,
     dnsZones: ["x.test"],
@@ -119,7 +119,7 @@ test("every flag has a variable, which a flag overrides", () => {
   expect(read(["--max-size=7"], { QUORATE_MAX_SIZE: "9" }).maxSize).toBe(7);
 });
 
-test("a variable that is set to nothing switches DNS off, and is as if unset elsewhere", () => {
+test("an empty QUORATE_LISTEN_DNS switches DNS off, and other empty variables count as unset", () => {
   expect(read([], { QUORATE_LISTEN_DNS: "", QUORATE_LISTEN_HTTP: "", QUORATE_DNS_ZONE: "" })).toMatchObject({
     listenDns: [],
     listenHttp: [{ port: 8087 }],
@@ -169,20 +169,20 @@ test.each([
   [["--listen-dns", "[::1]:53,[0:0::1]:53"], "--listen-dns lists [::1]:53 twice; remove one"],
   [["extra"], 'unexpected argument "extra"'],
   [["--listn-http", "x"], "unknown flag --listn-http; did you mean --listen-http?"],
-])("%j is refused", (argv, sentence) => {
+])("the flags %j are rejected with a usage error", (argv, sentence) => {
   const refused = (): unknown => read(argv);
   expect(refused).toThrow(UsageError);
   expect(refused).toThrow(sentence);
 });
 
-test("--help lists the flags by group and checks nothing", () => {
+test("--help lists the flags by group, and skips validation", () => {
   expect(readServeOptions(["--max-size", "x", "--help"], {})).toBeUndefined();
   const text = describeServeFlags();
   for (const heading of ["HTTP:", "TLS:", "Registry:", "DNS:", "Logging:"]) expect(text).toContain(heading);
   expect(text).toContain("(default 168h; QUORATE_TOKEN_TTL)");
 });
 
-test("unlimited tokens lift the write limit, unless it is set", () => {
+test("--rate-limit=0 also lifts the store's write limit, unless that is set explicitly", () => {
   const flags = ["--store=etcd", "--store-endpoints=http://a:2379", "--rate-limit=0"];
   expect(readServeOptions(flags, {})?.storeWriteLimit).toBe(0);
   expect(readServeOptions(flags, { QUORATE_STORE_WRITE_LIMIT: "5" })?.storeWriteLimit).toBe(5);

@@ -19,8 +19,8 @@ function keep(cache: AnswerCache, message: Buffer, scope = UNCHANGING, denied = 
   return answer;
 }
 
-describe("an answer", () => {
-  test("is found again in any case, for the same type and class only", () => {
+describe("a cached answer", () => {
+  test("is found in any letter case, for the same type and class only", () => {
     const cache = new AnswerCache(createScopes(1));
     const answer = keep(cache, asked("a.example.com"));
     expect(cache.find(asked("A.Example.COM"), 31)).toBe(answer);
@@ -30,7 +30,7 @@ describe("an answer", () => {
     expect(cache.find(asked("aa.example.com"), 32)).toBeUndefined();
   });
 
-  test("of type 65 is not that of type 97, though `A` is `a`", () => {
+  test("for type 97 is not found for type 65, although the bytes differ only as `a` and `A` do", () => {
     const cache = new AnswerCache(createScopes(1));
     keep(cache, asked("x", "TYPE97"));
     expect(cache.find(asked("x", "TYPE65"), 19)).toBeUndefined();
@@ -45,7 +45,7 @@ describe("an answer", () => {
     expect(cache.bytes).toBe(message.length);
   });
 
-  test("of the largest size is kept", () => {
+  test("may have the largest message size", () => {
     const cache = new AnswerCache(createScopes(1));
     const message = asked("a");
     cache.put(answerTo(message, 65_535), message.length, UNCHANGING, 0, false);
@@ -54,7 +54,7 @@ describe("an answer", () => {
   });
 });
 
-describe("a change", () => {
+describe("invalidating a scope", () => {
   test("drops the answers of its scope and no others", () => {
     const cache = new AnswerCache(createScopes(1));
     const [mine, other] = [cache.scopeOf("mine"), cache.scopeOf("other")];
@@ -67,7 +67,7 @@ describe("a change", () => {
     expect(cache.find(asked("c"), 19)).toBe(still);
   });
 
-  test("also drops an answer that was being computed from what was before it", () => {
+  test("also drops an answer that was being computed from the old state", () => {
     const cache = new AnswerCache(createScopes(1));
     const scope = cache.scopeOf("mine");
     const before = cache.generation(scope);
@@ -76,13 +76,13 @@ describe("a change", () => {
     expect(cache.find(asked("a"), 19)).toBeUndefined();
   });
 
-  test("never touches what no cluster has a part in", () => {
+  test("never affects the static answers, whose scope no token shares", () => {
     const cache = new AnswerCache(createScopes(1));
     for (let i = 0; i < 100_000; i++) expect(cache.scopeOf(`t${i}`)).not.toBe(UNCHANGING);
   });
 });
 
-describe("memory", () => {
+describe("the answer cache", () => {
   test("is bounded in bytes", () => {
     const cache = new AnswerCache(createScopes(1), { slots: 1024, bytesMax: 4000 });
     for (let i = 0; i < 5000; i++) keep(cache, asked(`n${i}`));
@@ -98,7 +98,7 @@ describe("memory", () => {
     expect(cache.find(asked("n14999"), size)).toBeDefined();
   });
 
-  test("a flood of names that do not exist leaves the answers of those that do", () => {
+  test("keeps positive answers during a flood of nonexistent names", () => {
     const cache = new AnswerCache(createScopes(1), { slots: 64, bytesMax: 1e9 });
     const mine = Array.from({ length: 8 }, (_value, i) => asked(`c${i}`));
     const kept = mine.map((message) => keep(cache, message));
@@ -106,7 +106,7 @@ describe("memory", () => {
     expect(mine.map((message) => cache.find(message, message.length))).toEqual(kept);
   });
 
-  test("worthless entries are overwritten first", () => {
+  test("overwrites invalidated entries first", () => {
     const cache = new AnswerCache(createScopes(1), { slots: 8, bytesMax: 1e9 });
     const scope = cache.scopeOf("mine");
     for (let i = 0; i < 7; i++) keep(cache, asked(`a${i}`), i === 3 ? scope : UNCHANGING);

@@ -31,8 +31,8 @@ const cluster = fc
   .map(([size, values]) => clusterOf(size, values));
 const labels = fc.constantFrom("id" as const, "name" as const);
 
-describe("whatever registers", () => {
-  test("at most one server name and one client name have records, of one scheme", () => {
+describe("a cluster's records, for any registrations,", () => {
+  test("have at most one server and one client SRV name, both of the same scheme", () => {
     fc.assert(
       fc.property(cluster, labels, (given, style) => {
         const names = clusterRecords(given, { ...site, labels: style }).flatMap((set) =>
@@ -48,7 +48,7 @@ describe("whatever registers", () => {
     );
   });
 
-  test("names and types are unique, sets have no repetitions, all names can be published", () => {
+  test("form unique, non-empty sets with valid names and no duplicates", () => {
     fc.assert(
       fc.property(cluster, labels, (given, style) => {
         const sets = clusterRecords(given, { ...site, labels: style });
@@ -67,7 +67,7 @@ describe("whatever registers", () => {
     );
   });
 
-  test("every target inside that is no advertised name has an address, and no member has another's", () => {
+  test("have an address for every generated SRV target, and for no other name", () => {
     fc.assert(
       fc.property(cluster, labels, (given, style) => {
         const sets = clusterRecords(given, { ...site, labels: style });
@@ -88,7 +88,7 @@ describe("whatever registers", () => {
     );
   });
 
-  test("TTLs are short until the seal and equal within a set", () => {
+  test("all have a short TTL until the token is complete, and a long one afterwards", () => {
     fc.assert(
       fc.property(cluster, (given) => {
         const ttls = new Set(clusterRecords(given, site).map((set) => set.ttl));
@@ -98,7 +98,7 @@ describe("whatever registers", () => {
   });
 });
 
-test("a cluster under a name that leaves no room for its services keeps what fits", () => {
+test("a cluster whose domain is too long for SRV names keeps the records that fit", () => {
   const origin = `${"a".repeat(60)}.${"b".repeat(60)}.${"c".repeat(60)}.${"d".repeat(60)}`;
   const sets = clusterRecords(clusterOf(1, ["m=http://10.0.0.1:2380"]), { ...site, origin });
   expect(sets.map((set) => [set.type, set.name.length])).toEqual([

@@ -10,7 +10,7 @@ function drain(reader: DnsFrameReader): Buffer[] {
   return messages;
 }
 
-test("messages come out as they went in, however the stream is cut", () => {
+test("the frame reader returns messages unchanged, however the stream is split", () => {
   const bytes = fc.uint8Array({ maxLength: 600 });
   fc.assert(
     fc.property(
@@ -34,7 +34,7 @@ test("messages come out as they went in, however the stream is cut", () => {
   );
 });
 
-test("a message handed out is not touched by what comes after it", () => {
+test("later input does not overwrite a message that was already returned", () => {
   const reader = new DnsFrameReader();
   const stream = Buffer.concat([
     frame(Buffer.alloc(100, 1)),
@@ -49,12 +49,12 @@ test("a message handed out is not touched by what comes after it", () => {
   expect(seen.map((message) => [...new Set(message)])).toEqual([[1], [2], [3]]);
 });
 
-test("the longest message, byte by byte, takes time and memory in proportion", () => {
+test("the longest message can be read one byte at a time", () => {
   const reader = new DnsFrameReader();
   for (const byte of frame(Buffer.alloc(65_535, 7))) reader.push(Buffer.of(byte));
   expect(reader.next()?.length).toBe(65_535);
 });
 
-test("a message too long for its length prefix is our own bug", () => {
+test("framing a message too long for its length prefix throws an InvariantError", () => {
   expect(() => frame(Buffer.alloc(65_536))).toThrow(InvariantError);
 });

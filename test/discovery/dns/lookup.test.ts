@@ -19,7 +19,7 @@ const part: ZonePart = {
 };
 const [ns, a, srv, aaaa] = part.records;
 
-test("what is there, with the addresses of what it points to", () => {
+test("a lookup returns the record set, with its targets' addresses as additional records", () => {
   expect(lookup(part, "zone", TYPE.NS)).toEqual({ type: "success", answer: ns, additional: [a] });
   expect(lookup(part, "_s._tcp.zone", TYPE.SRV)).toEqual({
     type: "success",
@@ -29,14 +29,17 @@ test("what is there, with the addresses of what it points to", () => {
   expect(lookup(part, "m.zone", TYPE.AAAA)).toEqual({ type: "success", answer: aaaa, additional: [] });
 });
 
-test("ANY gets one set and nothing with it", () => {
+test("a lookup of ANY returns one record set and no additional records", () => {
   expect(lookup(part, "zone", TYPE.ANY)).toEqual({ type: "success", answer: ns, additional: [] });
 });
 
-test.each(["m.zone", "_tcp.zone", "empty.below.zone", "below.zone"])("%s exists without an A", (name) => {
+test.each(["m.zone", "_tcp.zone", "empty.below.zone", "below.zone"])("looking up %s gives noData", (name) => {
   expect(lookup(part, name, TYPE.A)).toEqual({ type: "noData" });
 });
 
-test.each(["x.zone", "x.m.zone", "cp.zone", "x.empty.below.zone"])("%s does not exist", (name) => {
-  expect(lookup(part, name, TYPE.A)).toEqual({ type: "nameError" });
-});
+test.each(["x.zone", "x.m.zone", "cp.zone", "x.empty.below.zone"])(
+  "looking up %s gives nameError",
+  (name) => {
+    expect(lookup(part, name, TYPE.A)).toEqual({ type: "nameError" });
+  },
+);

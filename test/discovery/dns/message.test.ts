@@ -77,8 +77,8 @@ function dataOf(record: dnsPacket.Answer): unknown {
   return "data" in record ? record.data : undefined;
 }
 
-describe("what is written", () => {
-  test("is what dns-packet and dns2 read", () => {
+describe("a written message", () => {
+  test("is decoded to the same records by dns-packet and dns2", () => {
     fc.assert(
       fc.property(fc.array(set, { maxLength: 8 }), (sets) => {
         const writer = new MessageWriter(header, 65_535);
@@ -141,8 +141,8 @@ const bytesOf = (...sets: readonly RRset[]): Buffer => {
   return Buffer.from(writer.finish());
 };
 
-describe("SRV", () => {
-  test("has a literal target, to which nothing points either", () => {
+describe("an SRV target", () => {
+  test("is written uncompressed, and no pointer refers to it", () => {
     const target = "m.example.com";
     const bytes = bytesOf(
       {
@@ -163,7 +163,7 @@ describe("SRV", () => {
     );
   });
 
-  test("dns2 compresses it, which is why it does not write our answers", () => {
+  test("is compressed by dns2, which is why dns2 does not write our answers", () => {
     const packet = new Packet();
     const record = { name: "_s._tcp.example.com", type: Packet.TYPE.SRV, class: 1, ttl: 1 };
     packet.answers.push({ ...record, priority: 0, weight: 0, port: 1, target: "m.example.com" } as never);
@@ -171,8 +171,8 @@ describe("SRV", () => {
   });
 });
 
-describe("TXT", () => {
-  test("strings beyond 255 bytes are split", () => {
+describe("a TXT record", () => {
+  test("splits strings longer than 255 bytes", () => {
     const long = `${"a".repeat(255)}${"b".repeat(255)}c`;
     const [record] =
       dnsPacket.decode(bytesOf({ name: "x", type: "TXT", ttl: 0, data: [[long, "", "d"]] })).answers ?? [];
@@ -180,18 +180,18 @@ describe("TXT", () => {
     expect(strings).toEqual(["a".repeat(255), "b".repeat(255), "c", "", "d"]);
   });
 
-  test("a record without strings has an empty one", () => {
+  test("without strings is written with one empty string", () => {
     const bytes = bytesOf({ name: "x", type: "TXT", ttl: 0, data: [[]] });
     expect(bytes.subarray(-3)).toEqual(Buffer.from([0, 1, 0]));
   });
 });
 
-test("an IPv6 address is its sixteen bytes, also with a dotted end", () => {
+test("an IPv6 address with a dotted IPv4 suffix is written as 16 bytes", () => {
   const bytes = bytesOf({ name: "x", type: "AAAA", ttl: 0, data: ["::ffff:1.2.3.4"] });
   expect(bytes.subarray(-16).toString("hex")).toBe("00000000000000000000ffff01020304");
 });
 
-test("names beyond the reach of a pointer are written out", () => {
+test("names beyond the range of a compression pointer are written in full", () => {
   const writer = new MessageWriter(header, 65_535);
   const filler = { type: "TXT", ttl: 0, data: [["x".repeat(250)]] } as const;
   for (let i = 0; i < 70; i++) writer.add("answer", { ...filler, name: `n${i}.example.com` });
@@ -201,13 +201,13 @@ test("names beyond the reach of a pointer are written out", () => {
   expect(names?.slice(-3)).toEqual(["n69.example.com", "late.example.net", "later.example.net"]);
 });
 
-test("sections come in their order", () => {
+test("adding a section out of order throws", () => {
   const writer = new MessageWriter(header, 512);
   writer.add("authority", { name: "x", type: "NS", ttl: 0, data: ["y"] });
   expect(() => writer.add("answer", { name: "x", type: "NS", ttl: 0, data: ["y"] })).toThrow(/out of order/);
 });
 
-test("a question echoed into a message is in lower case, byte for byte otherwise", () => {
+test("an echoed question is lower-cased, and otherwise copied byte for byte", () => {
   const asked = query({ name: "A\\046B.\\192.Example.COM", type: "TYPE65", class: 0x4142 });
   const writer = new MessageWriter(header, 512);
   writer.echoQuestion(asked, asked.length);

@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import { childLabel, isBelow, isName, parentOf } from "#discovery/dns/name.ts";
 import { isHostLabel } from "#discovery/rules/domain-name.ts";
 
-describe("names that can be published", () => {
+describe("isName", () => {
   const of63 = "a".repeat(63);
   test.each([
     ["a", true],
@@ -18,10 +18,10 @@ describe("names that can be published", () => {
     ["a b", false],
     ["münchen", false],
     ["a\n", false],
-  ])("%j: %j", (name, usable) => expect(isName(name)).toBe(usable));
+  ])("of %j is %j", (name, usable) => expect(isName(name)).toBe(usable));
 });
 
-describe("labels of hosts", () => {
+describe("isHostLabel", () => {
   test.each([
     ["infra0", true],
     ["0", true],
@@ -33,17 +33,17 @@ describe("labels of hosts", () => {
     ["a_b", false],
     ["a.b", false],
     ["", false],
-  ])("%j: %j", (label, usable) => expect(isHostLabel(label)).toBe(usable));
+  ])("of %j is %j", (label, usable) => expect(isHostLabel(label)).toBe(usable));
 });
 
-test("below means below a border of labels", () => {
+test("isBelow matches only at a label boundary, and not the name itself", () => {
   expect(isBelow("a.example.com", "example.com")).toBe(true);
   expect(isBelow("example.com", "example.com")).toBe(false);
   expect(isBelow("xexample.com", "example.com")).toBe(false);
   expect([isBelow("com", ""), isBelow("", "")]).toEqual([true, false]);
 });
 
-test("the label right above an ancestor, and the parent", () => {
+test("childLabel returns the label next to an ancestor, and parentOf drops the first label", () => {
   expect(childLabel("a.b.c.d", "d")).toBe("c");
   expect(childLabel("c.d", "d")).toBe("c");
   expect(childLabel("a.b", "")).toBe("b");

@@ -114,7 +114,7 @@ test("a NOTIFY has the opcode, AA, the zone as a question and its SOA as an answ
   });
 });
 
-test("changes in quick succession share one, which has the last serial", async () => {
+test("changes in quick succession share one NOTIFY, which has the last serial", async () => {
   stopClock("setTimeout", "clearTimeout");
   const state = await bench({ intervalMs: 100 });
   const { secondary, notifier } = state;
@@ -136,7 +136,7 @@ test("zones are notified separately", async () => {
   ]);
 });
 
-test("without an answer it is repeated, later each time, with the same id, until there is one", async () => {
+test("an unanswered NOTIFY is retried with the same id until the secondary answers", async () => {
   const { secondary, notifier, log } = await bench({ retryMs: 20, retryMaxMs: 80 });
   notifier.changed(["example.com"]);
   const notified = [
@@ -159,7 +159,7 @@ test("without an answer it is repeated, later each time, with the same id, until
   expect(secondary.notified.slice(before).map(({ id }) => id)).not.toContain(notified[0]?.id);
 });
 
-test("an answer to something else does not end the repetitions", async () => {
+test("an unrelated or malformed response does not stop the retries", async () => {
   const { secondary, notifier } = await bench({ retryMs: 20, retryMaxMs: 20 });
   notifier.changed(["example.com"]);
   const notified = await secondary.next();
@@ -173,7 +173,7 @@ test("an answer to something else does not end the repetitions", async () => {
   expect((await secondary.next()).id).toBe(notified.id);
 });
 
-test("a change while an answer is awaited is sent with a new id, and the old answer does not count for it", async () => {
+test("a change during a pending NOTIFY is sent with a new id, which the old response does not confirm", async () => {
   stopClock("setTimeout", "clearTimeout");
   const state = await bench({ intervalMs: 10, retryMs: 50, retryMaxMs: 50 });
   const { secondary, notifier } = state;
@@ -193,7 +193,7 @@ test("a change while an answer is awaited is sent with a new id, and the old ans
   expect((await secondary.next()).id).toBe(second.id);
 });
 
-test("a refusal is logged once, and not repeated", async () => {
+test("a refused NOTIFY is logged once, and not retried", async () => {
   stopClock("setTimeout", "clearTimeout");
   const { secondary, notifier, log } = await bench({ intervalMs: 1, retryMs: 200 });
   notifier.changed(["example.com"]);
@@ -209,7 +209,7 @@ test("a refusal is logged once, and not repeated", async () => {
   expect(log).toMatchObject([{ msg: "a secondary refused NOTIFY", rcode: 9 }]);
 });
 
-test("nothing is sent after the end", async () => {
+test("no NOTIFY is sent after close", async () => {
   stopClock("setTimeout", "clearTimeout");
   const { secondary, notifier } = await bench({ retryMs: 100 });
   notifier.changed(["example.com"]);
@@ -221,14 +221,14 @@ test("nothing is sent after the end", async () => {
   expect(secondary.notified).toHaveLength(before);
 });
 
-describe("the address a NOTIFY comes from", () => {
+describe("the source address of a NOTIFY", () => {
   test.each([
     ["192.0.2.1", ["127.0.0.1", "198.51.100.1"], "198.51.100.1"],
     ["127.0.0.5", ["198.51.100.1", "127.0.0.9"], "127.0.0.9"],
     ["2001:db8::1", ["198.51.100.1", "2001:db8::53"], "2001:db8::53"],
     ["192.0.2.1", ["0.0.0.0", "::"], undefined],
     ["192.0.2.1", ["127.0.0.1"], undefined],
-  ])("to %s, listening on %j: %s", (target, sources, source) => {
+  ])("to %s, when listening on %j, is %s", (target, sources, source) => {
     expect(sourceFor(target, sources)).toBe(source);
   });
 });

@@ -45,14 +45,14 @@ describe("a well-formed query", () => {
     );
   });
 
-  test("ends where the question ends, whatever follows", () => {
+  test("has its question's end located, and may be followed by extra bytes", () => {
     const message = query({ name: "a.example", type: "A", opts: [{ size: 512 }] });
     expect(readQuery(message)?.questionEnd).toBe(12 + 11 + 4);
     expect(readQuery(Buffer.concat([message, Buffer.from("more")]))?.problem).toBe(RCODE.NOERROR);
   });
 });
 
-test("any cut of a query is malformed or too short to answer", () => {
+test("a truncated query gets FORMERR, or no answer if its header is incomplete", () => {
   const message = query({
     name: "_etcd-server._tcp.example.com",
     type: "SRV",
@@ -64,8 +64,8 @@ test("any cut of a query is malformed or too short to answer", () => {
   }
 });
 
-describe("labels", () => {
-  test("are lower case, and unusable ones equal nothing", () => {
+describe("question labels", () => {
+  test("are lower-cased, and unusable ones become a placeholder that matches nothing", () => {
     expect(questionLabels(query({ name: "A.b-C._tcp.X", type: "A" }))).toEqual(["a", "b-c", "_tcp", "x"]);
     expect(questionLabels(query({ name: "a\\046b.c\\000.\\195.d", type: "A" }))).toEqual([
       "\0",
@@ -77,38 +77,34 @@ describe("labels", () => {
   });
 });
 
-describe("what dns2 accepts and must not be looked up", () => {
+describe("a message is not looked up", () => {
   const good = { name: "example.com", type: "A" };
   const cases: readonly (readonly [string, Buffer, number | undefined])[] = [
-    ["a response", query({ ...good, flags: 0x8000 }), undefined],
+    ["is a response", query({ ...good, flags: 0x8000 }), undefined],
+    ["has the opcode UPDATE", query({ ...good, opcode: 5 }), RCODE.NOTIMP],
+    ["has the class CHAOS", query({ ...good, class: 3 }), RCODE.REFUSED],
+    ["has two OPT records", query({ ...good, opts: [{ size: 512 }, { size: 512 }] }), RCODE.FORMERR],
+    ["has EDNS version 1", query({ ...good, opts: [{ size: 512, version: 1 }] }), RCODE.BADVERS],
+    ["has no question", Buffer.from("123401000000000000000000", "hex"), RCODE.FORMERR],
+    ["has two questions", Buffer.from("12340100000200000000000000000100010000010001", "hex"), RCODE.FORMERR],
     [
-      "NOTIFY's opcode is another matter, UPDATE's is not implemented",
-      query({ ...good, opcode: 5 }),
-      RCODE.NOTIMP,
-    ],
-    ["the class CHAOS", query({ ...good, class: 3 }), RCODE.REFUSED],
-    ["two OPT records", query({ ...good, opts: [{ size: 512 }, { size: 512 }] }), RCODE.FORMERR],
-    ["EDNS version 1", query({ ...good, opts: [{ size: 512, version: 1 }] }), RCODE.BADVERS],
-    ["no question", Buffer.from("123401000000000000000000", "hex"), RCODE.FORMERR],
-    ["two questions", Buffer.from("12340100000200000000000000000100010000010001", "hex"), RCODE.FORMERR],
-    [
-      "an OPT whose owner is not the root",
+      "has an OPT whose owner is not the root",
       Buffer.from("1234010000010000000000010000010001016100002902000000000000 00".replaceAll(" ", ""), "hex"),
       RCODE.FORMERR,
     ],
   ];
-  test.each(cases)("%s", (_title, message, expected) => {
+  test.each(cases)("if it %s, although dns2 accepts it", (_title, message, expected) => {
     const read = readQuery(message);
     expect(read === undefined ? undefined : refusalOf(read)).toBe(expected);
     expect(() => Packet.parse(message)).not.toThrow();
   });
 
-  test("a pointer in the question", () => {
+  test("if its question has a compression pointer", () => {
     const message = Buffer.from("1234010000010000000000000161c00c00010001", "hex");
     expect(readQuery(message)?.problem).toBe(RCODE.FORMERR);
   });
 
-  test("counts that promise what is not there cost nothing", () => {
+  test("if its counts exceed the records that it contains", () => {
     const message = Buffer.concat([Buffer.from("12340100ffffffffffffffff", "hex"), Buffer.alloc(65_523)]);
     expect(readQuery(message)?.problem).toBe(RCODE.FORMERR);
   });

@@ -7,20 +7,20 @@ const limiterOf = (perSecond: number, places?: number): ResponseRateLimiter =>
 const allowed = (limiter: ResponseRateLimiter, address: string, times: number, nowMs: number): number =>
   Array.from({ length: times }, () => limiter.allow(address, nowMs)).filter(Boolean).length;
 
-test("a network gets as many answers a second as allowed, at once or spread", () => {
+test("a network gets the allowed answers per second, in a burst or spread out", () => {
   const limiter = limiterOf(10);
   expect(allowed(limiter, "192.0.2.1", 50, 0)).toBe(10);
   expect(allowed(limiter, "192.0.2.1", 50, 500)).toBe(5);
   expect(allowed(limiter, "192.0.2.1", 50, 600)).toBe(1);
 });
 
-test("quiet time is not saved up beyond a second", () => {
+test("an idle network saves up at most one second's allowance", () => {
   const limiter = limiterOf(10);
   allowed(limiter, "192.0.2.1", 50, 0);
   expect(allowed(limiter, "192.0.2.1", 50, 60_000)).toBe(10);
 });
 
-test("addresses of one network share, networks do not", () => {
+test("addresses in one network share a limit, and different networks do not", () => {
   const limiter = limiterOf(2);
   expect(allowed(limiter, "192.0.2.1", 9, 0)).toBe(2);
   expect(allowed(limiter, "192.0.2.200", 9, 0)).toBe(0);
@@ -30,18 +30,18 @@ test("addresses of one network share, networks do not", () => {
   expect(allowed(limiter, "2001:db8:0:101::1", 9, 0)).toBe(2);
 });
 
-test.each([1, 3, 7, 30, 999])("%d a second are as many at once, in spite of fractions", (perSecond) => {
+test.each([1, 3, 7, 30, 999])("a limit of %d per second allows exactly that burst", (perSecond) => {
   expect(allowed(limiterOf(perSecond), "192.0.2.1", perSecond + 10, 1_795_225_000_123)).toBe(perSecond);
 });
 
-test("what is remembered is bounded: in a full table networks start over, and none gets more than whole answers", () => {
+test("a full table evicts networks, and each new network gets exactly one allowance", () => {
   const limiter = limiterOf(5, 4);
   for (let third = 0; third < 200; third++) expect(allowed(limiter, `192.0.${third}.1`, 20, 0)).toBe(5);
   // The last one has its place still.
   expect(allowed(limiter, "192.0.199.1", 20, 0)).toBe(0);
 });
 
-test("networks that have all their answers again leave their places to others", () => {
+test("a network whose allowance has refilled gives up its table slot", () => {
   const limiter = limiterOf(1, 2);
   expect(allowed(limiter, "192.0.1.1", 5, 0)).toBe(1);
   for (let third = 2; third < 100; third++) {
@@ -51,20 +51,20 @@ test("networks that have all their answers again leave their places to others", 
   }
 });
 
-test("a clock that is set back locks nobody out", () => {
+test("setting the clock back does not lock a network out", () => {
   const limiter = limiterOf(5);
   expect(allowed(limiter, "192.0.2.1", 20, 1_000_000)).toBe(5);
   expect(allowed(limiter, "192.0.2.1", 20, 0)).toBe(5);
   expect(allowed(limiter, "192.0.2.1", 20, 0)).toBe(0);
 });
 
-test("threads that share a table share the answers of a network", () => {
+test("threads that share a table share a network's limit", () => {
   const table = createRateTable(1);
   const [one, other] = [new ResponseRateLimiter(4, table), new ResponseRateLimiter(4, table)];
   expect(allowed(one, "192.0.2.1", 3, 0) + allowed(other, "192.0.2.2", 3, 0)).toBe(4);
 });
 
-describe("the network of an address", () => {
+describe("networkOf", () => {
   test.each([
     ["192.0.2.77", "192.0.2"],
     ["::ffff:192.0.2.77", "192.0.2"],
@@ -74,7 +74,7 @@ describe("the network of an address", () => {
     ["fe80::1%eth0", "65152:0:0:0"],
     ["::1", "0:0:0:0"],
     ["::", "0:0:0:0"],
-  ])("%s", (address, network) => {
+  ])("maps %s to %s", (address, network) => {
     expect(networkOf(address)).toBe(network);
   });
 });

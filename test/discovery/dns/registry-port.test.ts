@@ -32,7 +32,7 @@ function link(): Link {
   return { registry, remote, far: port2, errors, index };
 }
 
-test("clusters come as they are", async () => {
+test("lookups over the port return the registry's results unchanged", async () => {
   const { registry, remote } = link();
   const cluster = registry.textbook("a".repeat(32), 3, "blue.example.com");
   expect(await remote.findByLabel("a".repeat(32))).toEqual(cluster);
@@ -42,7 +42,7 @@ test("clusters come as they are", async () => {
   expect(await remote.domainBelow("blue.example.com")).toBe(false);
 });
 
-test("many questions at a time get each their answer", async () => {
+test("concurrent lookups over the port each get their own result", async () => {
   const { registry, remote } = link();
   const tokens = Array.from({ length: 500 }, (_value, i) => i.toString(16).padStart(32, "0"));
   for (const token of tokens) registry.create(token, 1);
@@ -50,26 +50,26 @@ test("many questions at a time get each their answer", async () => {
   expect(found.map((cluster) => cluster?.token)).toEqual(tokens);
 });
 
-test("a failure is reported on both sides", async () => {
+test("a registry failure is reported on both sides of the port", async () => {
   const { registry, remote, errors } = link();
   registry.broken = new EnvironmentError("EIO", "disk on fire");
   await expect(remote.findByLabel("a")).rejects.toThrow(EnvironmentError);
   expect(errors).toEqual([registry.broken]);
 });
 
-test("the index is what shared memory says", () => {
+test("the remote registry reads its index from shared memory", () => {
   const { remote, index } = link();
   index[0] = 0xffff_ffff;
   expect(remote.index).toBe(0xffff_ffff);
 });
 
-test("a result that nobody waits for is passed over", async () => {
+test("a result with an unknown call id is ignored", async () => {
   const { remote, far, registry } = link();
   far.postMessage({ type: "failure", id: 12_345 } satisfies RegistryResult, []);
   registry.create("c".repeat(32), 1);
   expect(await remote.findByLabel("c".repeat(32))).toMatchObject({ size: 1 });
 });
 
-test("another thread transfers no zones", () => {
+test("the remote registry cannot list all clusters for a zone transfer", () => {
   expect(() => link().remote.all()).toThrow(InvariantError);
 });

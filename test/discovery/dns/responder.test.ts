@@ -46,7 +46,7 @@ const answersIn = (reply: Buffer): number => dnsPacket.decode(reply).answers?.le
 const isSync = (reply: DnsReply | Promise<DnsReply>): boolean => !(reply instanceof Promise);
 
 describe("an answer is never stale", () => {
-  test("after a registration returned, at every step of a cluster's life", async () => {
+  test("after a token is created or deleted, or a member registers", async () => {
     const { discovery, responder } = setUp();
     discovery.create(TOKEN, { size: 40 });
     for (let i = 0; i < 40; i++) {
@@ -59,7 +59,7 @@ describe("an answer is never stale", () => {
     expect(replyText(await ask(responder, { name: SERVERS, type: "SRV" }))).toMatch(/^NOERROR/);
   });
 
-  test("also when the change overtakes an answer that is being computed", async () => {
+  test("after a registration that happens while the answer is being computed", async () => {
     const { discovery, responder } = setUp();
     discovery.create(TOKEN, { size: 2 });
     let open = (): void => {};
@@ -74,7 +74,7 @@ describe("an answer is never stale", () => {
     expect(answersIn(await ask(responder, { name: SERVERS, type: "SRV" }))).toBe(1);
   });
 
-  test("for a domain of its own, and names above it", async () => {
+  test("for a cluster's own domain and its parent names", async () => {
     const { discovery, responder } = setUp();
     const rcode = async (name: string): Promise<string | undefined> =>
       replyText(await ask(responder, { name, type: "A" })).split(" ")[0];
@@ -88,7 +88,7 @@ describe("an answer is never stale", () => {
     expect(await rcode("b.example.com")).toBe("NXDOMAIN");
   });
 
-  test("where one zone holds tokens and domains", async () => {
+  test("in a zone that holds both tokens and domains", async () => {
     const { discovery, responder } = setUp({ zones: ["example.com"] });
     const name = `${TOKEN}.example.com`;
     expect(replyText(await ask(responder, { name, type: "TXT" }))).toMatch(/^NXDOMAIN/);
@@ -98,7 +98,7 @@ describe("an answer is never stale", () => {
     expect(replyText(await ask(responder, { name: "x.example.com", type: "TXT" }))).toContain("size=1");
   });
 
-  test("the serial of a kept answer is that of now", async () => {
+  test("in its SOA serial, even when it comes from the cache", async () => {
     const { discovery, responder } = setUp();
     const serial = async (name: string): Promise<number> => {
       const { answers = [], authorities = [] } = dnsPacket.decode(
@@ -117,8 +117,8 @@ describe("an answer is never stale", () => {
   });
 });
 
-describe("a kept answer", () => {
-  test("is given at once and without the registry, in any case, with EDNS or without, over UDP and TCP", async () => {
+describe("a cached answer", () => {
+  test("is served without the registry, in any letter case, with or without EDNS, over UDP and TCP", async () => {
     const { discovery, responder } = setUp();
     fill(discovery, 3);
     await ask(responder, { name: SERVERS, type: "SRV" });
@@ -138,7 +138,7 @@ describe("a kept answer", () => {
     expect(discovery.reads).toHaveLength(length);
   });
 
-  test("is not changed by what a client does to its reply", async () => {
+  test("is not affected by changes to an earlier reply's buffer", async () => {
     const { discovery, responder } = setUp();
     fill(discovery, 3);
     const first = await ask(responder, { name: SERVERS, type: "SRV" });
@@ -147,7 +147,7 @@ describe("a kept answer", () => {
     expect(await ask(responder, { name: SERVERS, type: "SRV" })).toEqual(copy);
   });
 
-  test("of one cluster survives what happens to others", async () => {
+  test("for one cluster survives changes to other clusters", async () => {
     const { discovery, responder } = setUp();
     fill(discovery, 1);
     await ask(responder, { name: SERVERS, type: "SRV" });
@@ -156,7 +156,7 @@ describe("a kept answer", () => {
   });
 });
 
-describe("size", () => {
+describe("an SRV answer", () => {
   const sizes = async (members: number, size: number | undefined): Promise<string> => {
     const { discovery, responder } = setUp();
     fill(discovery, members);
@@ -169,14 +169,18 @@ describe("size", () => {
     return `${answers.length}+${additionals.filter(({ type }) => type === "A").length}${tc ? " tc" : ""}`;
   };
 
-  test("everything, while there is room", async () => expect(await sizes(3, undefined)).toBe("3+3"));
-  test("the additional section goes first", async () => expect(await sizes(5, undefined)).toBe("5+0"));
-  test("then the answer, and TC says so", async () => expect(await sizes(6, undefined)).toBe("0+0 tc"));
-  test("with EDNS there is more room", async () => expect(await sizes(9, 1232)).toBe("9+9"));
-  test("1232 at most, whatever the client takes", async () => expect(await sizes(20, 65_535)).toBe("0+0 tc"));
-  test("less than 512 counts as 512", async () => expect(await sizes(3, 0)).toBe("3+3"));
+  test("has all records if they fit in 512 bytes", async () => expect(await sizes(3, undefined)).toBe("3+3"));
+  test("drops the additional section first when it is too large", async () =>
+    expect(await sizes(5, undefined)).toBe("5+0"));
+  test("is empty with TC set if the answer section does not fit", async () =>
+    expect(await sizes(6, undefined)).toBe("0+0 tc"));
+  test("may exceed 512 bytes with EDNS", async () => expect(await sizes(9, 1232)).toBe("9+9"));
+  test("is at most 1232 bytes over UDP, whatever size the client advertises", async () =>
+    expect(await sizes(20, 65_535)).toBe("0+0 tc"));
+  test("may have 512 bytes even if the client advertises less", async () =>
+    expect(await sizes(3, 0)).toBe("3+3"));
 
-  test("over TCP it is whole", async () => {
+  test("is complete over TCP", async () => {
     const { discovery, responder } = setUp();
     fill(discovery, 100);
     const {
@@ -187,7 +191,7 @@ describe("size", () => {
     expect([answers?.length, additionals?.length, tc]).toEqual([100, 100, false]);
   });
 
-  test("a cluster too large for any message gets SERVFAIL, not half a peer list", async () => {
+  test("that is too large for any message becomes SERVFAIL, not a partial peer list", async () => {
     const { discovery, responder } = setUp();
     fill(discovery, 900);
     expect(replyText(await ask(responder, { name: SERVERS, type: "SRV" }, TCP))).toMatch(/^SERVFAIL/);
@@ -195,7 +199,7 @@ describe("size", () => {
 });
 
 describe("when the registry cannot be read", () => {
-  test("the promise rejects, and nothing is kept", async () => {
+  test("the response promise rejects, and the failure is not cached", async () => {
     const { discovery, responder } = setUp();
     fill(discovery, 1);
     discovery.failure = new Error("disk");
@@ -204,7 +208,7 @@ describe("when the registry cannot be read", () => {
     expect(answersIn(await ask(responder, { name: SERVERS, type: "SRV" }))).toBe(1);
   });
 
-  test("questions do not pile up: beyond a limit they get SERVFAIL at once", async () => {
+  test("queries beyond the limit on pending ones get SERVFAIL at once", async () => {
     const { discovery, responder } = setUp();
     let open = (): void => {};
     discovery.gate = new Promise((resolve) => {
@@ -230,7 +234,7 @@ test("the registry is not asked about names that no cluster can have", async () 
   expect(discovery.reads).toEqual([]);
 });
 
-test("a deep name asks for three domains and no more", async () => {
+test("a name with 112 labels causes only four registry reads", async () => {
   const { discovery, responder } = setUp();
   await ask(responder, { name: `${"a.".repeat(110)}example.com`, type: "A" });
   expect(discovery.reads).toHaveLength(4);
@@ -245,14 +249,14 @@ test("a NOTIFY is acknowledged, and a response to one is ignored", async () => {
   ).toBeUndefined();
 });
 
-test("closing ends the subscription", () => {
+test("closing the responder unsubscribes it from the registry", () => {
   const { discovery, responder } = setUp();
   expect(discovery.listeners).toBe(1);
   responder.close();
   expect(discovery.listeners).toBe(0);
 });
 
-test("a custom token has its names too, where it can be a label", async () => {
+test("a custom token has DNS names if its name is a valid lower-case label", async () => {
   const { discovery, responder } = setUp();
   for (const token of ["discovery/blue", "discovery/Red", "other/green"]) {
     discovery.create(token, { size: 1, kind: "custom" });
@@ -267,7 +271,7 @@ test("a custom token has its names too, where it can be a label", async () => {
   ]);
 });
 
-describe("all records of a zone", () => {
+describe("the records of a zone transfer", () => {
   const linesOf = async (responder: Responder, name: string): Promise<string[]> => {
     const zone = responder.zoneNamed(name);
     if (zone === undefined) throw new Error(`no zone ${name}`);
@@ -276,7 +280,7 @@ describe("all records of a zone", () => {
     return lines;
   };
 
-  test("are what questions are answered with", async () => {
+  test("match the answers to ordinary queries", async () => {
     const { discovery, responder } = setUp();
     fill(discovery, 3);
     discovery.create("f".repeat(32), { size: 2, domain: "a.example.com" });
@@ -291,7 +295,7 @@ describe("all records of a zone", () => {
     }
   });
 
-  test("come in pieces that fit a message", async () => {
+  test("are split into sets that fit in a message", async () => {
     const { discovery, responder } = setUp();
     fill(discovery, 250);
     const zone = responder.zoneNamed(ZONE.toUpperCase());
@@ -301,7 +305,7 @@ describe("all records of a zone", () => {
     expect(srv).toEqual([100, 100, 50, 100, 100, 50]);
   });
 
-  test("a zone of ours below is delegated by its parent, once, and keeps its names", async () => {
+  test("delegate a child zone once, and leave out the child's names", async () => {
     const { discovery, responder } = setUp({ zones: ["d.example.com", "x.d.example.com"] });
     expect(await linesOf(responder, "example.com")).toEqual([
       "example.com. 300 IN NS ns.example.com.",

@@ -90,7 +90,7 @@ class Session {
     const transport: Transport = plain.includes("tcp") ? "tcp" : "udp";
     const reply = await this.#current.respond(message, transport);
     const again = await this.#current.respond(message, transport);
-    if (again?.toString("hex") !== reply?.toString("hex")) throw new Error("the kept answer differs");
+    if (again?.toString("hex") !== reply?.toString("hex")) throw new Error("the cached answer differs");
     return reply;
   }
 

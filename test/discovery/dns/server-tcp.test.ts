@@ -55,7 +55,7 @@ test("a query that comes byte by byte is answered", async () => {
   expect(await client.next()).toEqual(numbered(7));
 });
 
-test("answers may overtake each other", async () => {
+test("answers may be sent out of order", async () => {
   const slow = Promise.withResolvers<Buffer>();
   const { open } = await serve((query) => (query[3] === 1 ? slow.promise : query));
   const client = await open();
@@ -65,7 +65,7 @@ test("answers may overtake each other", async () => {
   expect(await client.next()).toEqual(numbered(1));
 });
 
-test("after a half-close everything asked is still answered, then the server closes", async () => {
+test("after a half-close, the server answers the pending queries and then closes", async () => {
   const slow = Promise.withResolvers<Buffer>();
   const { open } = await serve((query) => (query[3] === 1 ? slow.promise : query));
   const client = await open();
@@ -81,7 +81,7 @@ test("after a half-close everything asked is still answered, then the server clo
 test.each([
   ["an empty message", Buffer.of(0, 0)],
   ["a message shorter than a header", withLength(Buffer.alloc(11))],
-])("%s ends the connection, after the answers before it", async (_name, garbage) => {
+])("%s closes the connection after the earlier queries are answered", async (_name, garbage) => {
   const { open } = await serve(echo);
   const client = await open();
   client.socket.write(Buffer.concat([withLength(numbered(1)), garbage, withLength(numbered(2))]));
@@ -90,14 +90,14 @@ test.each([
   expect(await client.ended).toBe("end");
 });
 
-test("HTTP spoken to the wrong port ends with the idle time, and is not answered", async () => {
+test("an HTTP request to the DNS port gets no answer, and is closed at the idle timeout", async () => {
   const { open } = await serve(echo, { idleMs: 50 });
   const client = await open();
   client.socket.write("GET / HTTP/1.1\r\nHost: localhost\r\n\r\n");
   expect(await client.next()).toBeUndefined();
 });
 
-test("what deserves no answer gets none, and the next query its own", async () => {
+test("an ignored query gets no answer, and the next query is still answered", async () => {
   const { open } = await serve((query) => (query[3] === 1 ? undefined : query));
   const client = await open();
   client.write(numbered(1), numbered(2));
@@ -115,7 +115,7 @@ test("a connection without a whole query is closed, also when bytes keep trickli
   expect(tcp.connections).toBe(0);
 });
 
-test("a connection that is used stays open beyond the idle time", async () => {
+test("an active connection stays open beyond the idle timeout", async () => {
   stopClock("setInterval", "clearInterval");
   const { open } = await serve(echo, { idleMs: 300 });
   const client = await open();
@@ -126,7 +126,7 @@ test("a connection that is used stays open beyond the idle time", async () => {
   }
 });
 
-test("who does not read is not read from any more, and is closed in the end", async () => {
+test("the server applies back-pressure to a client that does not read, and closes it eventually", async () => {
   stopClock();
   const asked = Promise.withResolvers<void>();
   let answered = 0;
@@ -151,7 +151,7 @@ test("who does not read is not read from any more, and is closed in the end", as
   expect(answered).toBeLessThan(queries / 10);
 });
 
-test("queries that wait for answers are bounded, and all are answered in the end", async () => {
+test("the number of queries in flight is bounded, and all are answered eventually", async () => {
   const waiting: (() => void)[] = [];
   const { open } = await serve(
     (query) =>
@@ -173,7 +173,7 @@ test("queries that wait for answers are bounded, and all are answered in the end
   }
 });
 
-test("one client has a bounded number of connections", async () => {
+test("a connection beyond the per-client limit is closed, until the client closes another", async () => {
   const { tcp, open } = await serve(echo, { connectionsPerClientMax: 3 });
   const clients = [await open(), await open(), await open()];
   for (const client of clients) expect(await client.ask(numbered(1))).toEqual(numbered(1));
@@ -185,7 +185,7 @@ test("one client has a bounded number of connections", async () => {
   expect(await (await open()).ask(numbered(2))).toEqual(numbered(2));
 });
 
-test("when there are too many connections, the quietest makes room", async () => {
+test("at the connection limit, the least recently used connection is closed for a new one", async () => {
   const { tcp, open } = await serve(echo, { connectionsMax: 2 });
   const first = await open();
   await first.ask(numbered(1));
@@ -199,7 +199,7 @@ test("when there are too many connections, the quietest makes room", async () =>
   expect(tcp.connections).toBe(2);
 });
 
-test("a stream of messages keeps to the pace of its reader, and ends when he goes", async () => {
+test("a streamed answer applies back-pressure, and stops when the client disconnects", async () => {
   let sent = 0;
   const returned = Promise.withResolvers<void>();
   async function* endless(): AsyncGenerator<Uint8Array> {
@@ -228,7 +228,7 @@ test("a stream of messages keeps to the pace of its reader, and ends when he goe
   expect(errors).toEqual([]);
 });
 
-test("a stream that fails breaks the connection, and is reported", async () => {
+test("a streamed answer that fails closes the connection, and the error is reported", async () => {
   async function* failing(): AsyncGenerator<Uint8Array> {
     yield await Promise.resolve(numbered(1));
     throw new Error("disk on fire");
@@ -240,7 +240,7 @@ test("a stream that fails breaks the connection, and is reported", async () => {
   expect(errors).toEqual([new Error("disk on fire")]);
 });
 
-test("closing answers what is in flight, and cuts off who does not go", async () => {
+test("closing the server answers the queries in flight, and closes idle connections", async () => {
   const slow = Promise.withResolvers<Buffer>();
   const asked = Promise.withResolvers<void>();
   const { tcp, open } = await serve(() => {

@@ -11,8 +11,8 @@ async function serve(host: string, answer: UdpHandler): Promise<{ udp: UdpServer
   return { udp, client };
 }
 
-describe.each(["127.0.0.1", "::1"])("on %s", (host) => {
-  test("immediate and delayed replies reach their client, and an ignored message gets no reply", async () => {
+describe.each(["127.0.0.1", "::1"])("the UDP server on %s", (host) => {
+  test("delivers immediate and delayed replies, and sends none for an ignored message", async () => {
     const { udp, client } = await serve(host, (query, from) => {
       expect(from).toBe(host);
       if (query[0] === 0) return undefined;
@@ -25,7 +25,7 @@ describe.each(["127.0.0.1", "::1"])("on %s", (host) => {
     expect(client.waiting).toBe(0);
   });
 
-  test("a burst from two clients is answered in batches, and every reply reaches its own client", async () => {
+  test("answers a burst from two clients in batches, each reply to its own client", async () => {
     const senders = new Set<string>();
     const { udp, client } = await serve(host, (query, from) => {
       senders.add(from);
@@ -59,7 +59,7 @@ describe.each(["127.0.0.1", "::1"])("on %s", (host) => {
   });
 });
 
-test("closing sends what is being answered", async () => {
+test("closing the UDP server waits for the answers in flight", async () => {
   const slow = Promise.withResolvers<Buffer>();
   const asked = Promise.withResolvers<void>();
   const { udp, client } = await serve("127.0.0.1", () => {
@@ -74,7 +74,7 @@ test("closing sends what is being answered", async () => {
   expect(String(await client.next())).toBe("answer");
 });
 
-test("an answer that comes after the end is dropped", async () => {
+test("an answer that is ready only after close is dropped", async () => {
   const slow = Promise.withResolvers<Buffer>();
   const asked = Promise.withResolvers<void>();
   const { udp, client } = await serve("127.0.0.1", () => {
@@ -89,14 +89,14 @@ test("an answer that comes after the end is dropped", async () => {
   expect(client.waiting).toBe(0);
 });
 
-test("a datagram that says it comes from port 0 is not answered, and does no harm", async () => {
+test("a datagram from port 0 is ignored, and the server keeps answering", async () => {
   const { udp, client } = await serve("127.0.0.1", (query) => query);
   onTestFinished(() => udp.close(0));
   udp.socket.emit("message", Buffer.of(9), { address: "127.0.0.1", family: "IPv4", port: 0, size: 1 });
   expect([...(await client.ask(Buffer.of(1)))]).toEqual([1]);
 });
 
-test("an answer too large for a datagram is lost, and the next one is not", async () => {
+test("an answer too large for a datagram is dropped, and the next one is delivered", async () => {
   const { udp, client } = await serve("127.0.0.1", (query) =>
     query[0] === 1 ? Buffer.alloc(65_535) : query,
   );

@@ -70,7 +70,7 @@ test.each(["127.0.0.1", "::1"])("UDP and TCP on %s share a port", async (host) =
   expect(dns.stats).toMatchObject({ udpQueries: 1, tcpQueries: 1, tcpConnections: 1 });
 });
 
-test("several addresses are served, and a name that stands for several", async () => {
+test("the server listens on several addresses, including those of a host name", async () => {
   const { dns } = await start({
     listen: [
       { host: "localhost", port: 0 },
@@ -82,7 +82,7 @@ test("several addresses are served, and a name that stands for several", async (
     expect(addressesIn(await udp(at).ask(queryFor("infra2.example.com", "A")))).toEqual(["10.0.1.12"]);
 });
 
-test("an answer is never older than a change that was announced", async () => {
+test("an answer reflects every registration that the registry has announced", async () => {
   const { registry, at } = await start();
   const token = "f".repeat(32);
   registry.create(token, 100);
@@ -95,7 +95,7 @@ test("an answer is never older than a change that was announced", async () => {
   }
 });
 
-test("what the registry cannot say is SERVFAIL, one line in the log, and over when it is over", async () => {
+test("a registry failure gives SERVFAIL and one log line, and answers resume when it recovers", async () => {
   stopClock();
   const log: Record<string, unknown>[] = [];
   const { registry, at } = await start({
@@ -109,14 +109,14 @@ test("what the registry cannot say is SERVFAIL, one line in the log, and over wh
   expect(addressesIn(await client.ask(queryFor("infra0.example.com", "A")))).toEqual(["10.0.1.10"]);
 });
 
-test("a registry that fails in a transfer breaks it off", async () => {
+test("a registry failure aborts a zone transfer", async () => {
   const { registry, at } = await start({ allowTransfer: ["127.0.0.1"] });
   registry.broken = new EnvironmentError("EIO", "disk on fire");
   const client = await tcp(at);
   expect(await client.ask(queryFor("example.com", "AXFR"))).toBeUndefined();
 });
 
-test("beyond the rate UDP answers are empty and truncated, and TCP is as ever", async () => {
+test("beyond the rate limit, UDP answers are empty and truncated, and TCP is unaffected", async () => {
   stopClock("Date");
   const { dns, at } = await start({ rateLimit: 5 });
   const client = udp(at);
@@ -135,7 +135,7 @@ test("beyond the rate UDP answers are empty and truncated, and TCP is as ever", 
   expect(addressesIn(await (await tcp(at)).ask(queryFor("infra0.example.com", "A")))).toEqual(["10.0.1.10"]);
 });
 
-test("a limited query with EDNS gets a reply with EDNS, and a malformed one gets its error", async () => {
+test("a rate-limited query with EDNS gets a reply with EDNS, and a malformed one gets FORMERR", async () => {
   stopClock("Date");
   const { at } = await start({ rateLimit: 1 });
   const client = udp(at);
@@ -179,7 +179,7 @@ describe("NOTIFY", () => {
     expect((answer.readUInt16BE(2) >> 11) & 31).toBe(16 + 4);
   });
 
-  test("secondaries are notified of all zones at the start, and of changes", async () => {
+  test("is sent to secondaries for all zones at the start, and for a zone that changes", async () => {
     const secondary = createSocket("udp4");
     secondary.bind(0, "127.0.0.1");
     await once(secondary, "listening");
@@ -204,8 +204,8 @@ describe("NOTIFY", () => {
   });
 });
 
-describe("addresses that cannot be listened on", () => {
-  test("a port in use by TCP alone", async () => {
+describe("the DNS server fails to start", () => {
+  test("when only the TCP port is in use", async () => {
     const other = createServer();
     // Another program may hold the UDP port with the number of an ephemeral TCP port.
     const port = await freePort();
@@ -220,7 +220,7 @@ describe("addresses that cannot be listened on", () => {
     await expect(starting).rejects.toThrow(`--listen-dns 127.0.0.1:${port} (TCP): the port is in use`);
   });
 
-  test("a port in use by another server; the first address is given back", async () => {
+  test("when its second address is in use, and releases the first", async () => {
     const { at } = await start();
     const registry = new MemoryRegistry();
     const starting = DnsServer.start(
@@ -234,7 +234,7 @@ describe("addresses that cannot be listened on", () => {
     await next.close();
   });
 
-  test("an address of another machine", async () => {
+  test("on an address that this machine does not have", async () => {
     const starting = DnsServer.start(
       optionsFor(new MemoryRegistry(), { listen: [{ host: "192.0.2.1", port: 0 }] }),
     );
@@ -243,7 +243,7 @@ describe("addresses that cannot be listened on", () => {
     );
   });
 
-  test("a name that nobody knows", async () => {
+  test("on a host name that does not resolve", async () => {
     const starting = DnsServer.start(
       optionsFor(new MemoryRegistry(), { listen: [{ host: "no-such-host.invalid", port: 0 }] }),
     );
@@ -253,7 +253,7 @@ describe("addresses that cannot be listened on", () => {
   });
 });
 
-test("any datagrams whatever: those after them are answered", { timeout: 120_000 }, async () => {
+test("the server keeps answering after random datagrams", { timeout: 120_000 }, async () => {
   const { at } = await start();
   const client = udp(at);
   const valid = queryFor("infra0.example.com", "A", 0xbeef);
@@ -287,7 +287,7 @@ test("any datagrams whatever: those after them are answered", { timeout: 120_000
   expect(sent).toBe(30_000);
 });
 
-test("any bytes whatever over TCP: other connections are served", async () => {
+test("the server keeps answering after random bytes over TCP", async () => {
   const { at, dns } = await start();
   for (const bytes of fc.sample(fc.uint8Array({ minLength: 1, maxLength: 3000 }), 500)) {
     const client = await TcpClient.open(at);
@@ -300,7 +300,7 @@ test("any bytes whatever over TCP: other connections are served", async () => {
   expect(dns.stats.tcpConnections).toBe(1);
 });
 
-test("closing ends everything: sockets, the registry's listeners, and it can start again on the same port", async () => {
+test("closing releases the sockets and registry listeners, so that the port can be used again", async () => {
   const registry = new MemoryRegistry();
   const listen = [{ host: "127.0.0.1", port: await freePort() }];
   const first = await DnsServer.start(optionsFor(registry, { listen }));

@@ -83,7 +83,7 @@ test("an AXFR has the SOA first and last, and every record between", async () =>
   ]);
 });
 
-test("a large zone comes in several messages, each with the id, the question in the first", async () => {
+test("a large zone is sent in several messages, all with the id and only the first with the question", async () => {
   const { registry, transfers } = primary();
   const clusters = 400;
   for (let i = 0; i < clusters; i++) registry.textbook(i.toString(16).padStart(32, "0"), 3);
@@ -103,7 +103,7 @@ test("a large zone comes in several messages, each with the id, the question in 
   expect(records.at(-1)?.type).toBe("SOA");
 });
 
-test("one name with a thousand members fits, in pieces", async () => {
+test("a cluster with a thousand members is transferred completely", async () => {
   const { registry, transfers } = primary();
   const token = "f".repeat(32);
   registry.create(token, 1000);
@@ -117,7 +117,7 @@ test("one name with a thousand members fits, in pieces", async () => {
   );
 });
 
-test("what is registered during a transfer is in the next one", async () => {
+test("a registration during a transfer raises the serial of the next transfer only", async () => {
   const { registry, transfers } = primary();
   registry.textbook("a".repeat(32), 1);
   registry.textbook("b".repeat(32), 1);
@@ -134,8 +134,8 @@ test("what is registered during a transfer is in the next one", async () => {
   expect(next.at(0)).toBe("discovery.internal SOA 6");
 });
 
-describe("who may transfer", () => {
-  test("strangers are refused, and the log says what would let them", () => {
+describe("a zone transfer", () => {
+  test("is refused to an unlisted address, and the log names --dns-allow-transfer", () => {
     const { transfers, log } = primary();
     const refused = messageOf(transfers.answer(queryFor("example.com", "AXFR"), "198.51.100.1"));
     expect(rcodeOf(refused)).toBe(5);
@@ -149,24 +149,24 @@ describe("who may transfer", () => {
     ]);
   });
 
-  test("strangers cannot find out which zones there are", () => {
+  test("of an unknown zone is also refused to an unlisted address, which hides the list of zones", () => {
     const { transfers } = primary();
     expect(rcodeOf(messageOf(transfers.answer(queryFor("other.example", "AXFR"), "198.51.100.1")))).toBe(5);
   });
 
-  test.each(["other.example", "below.example.com", "com", "."])("there is no zone %s", (name) => {
+  test.each(["other.example", "below.example.com", "com", "."])("of the non-zone %s gets NOTAUTH", (name) => {
     const { transfers } = primary();
     expect(rcodeOf(messageOf(transfers.answer(queryFor(name, "AXFR"), SECONDARY)))).toBe(9);
   });
 
-  test("a label that holds a dot is not two labels", () => {
+  test("gets NOTAUTH for a single label that contains a dot", () => {
     const { transfers } = primary();
     const query = queryFor("example-com", "AXFR");
     query[12 + 1 + "example".length] = ".".charCodeAt(0);
     expect(rcodeOf(messageOf(transfers.answer(query, SECONDARY)))).toBe(9);
   });
 
-  test("there is a bound on transfers at a time, and it is lifted when one ends", async () => {
+  test("beyond the concurrency limit gets SERVFAIL until another transfer ends", async () => {
     const { transfers } = primary();
     const query = queryFor("example.com", "AXFR");
     const running = Array.from({ length: 10 }, () => {
@@ -181,7 +181,7 @@ describe("who may transfer", () => {
   });
 });
 
-test("with EDNS in the query there is EDNS in every message", async () => {
+test("a transfer requested with EDNS has an OPT record in every message", async () => {
   const { transfers } = primary();
   const query = dnsPacket.encode({
     type: "query",
@@ -207,7 +207,7 @@ test("with EDNS in the query there is EDNS in every message", async () => {
   expect(recordsOf(messages)).toHaveLength(3);
 });
 
-describe("IXFR", () => {
+describe("on IXFR,", () => {
   const ixfr = (serial: number): Buffer =>
     dnsPacket.encode({
       type: "query",
@@ -225,7 +225,7 @@ describe("IXFR", () => {
   test.each([
     ["the same serial", 4],
     ["a later serial", 5],
-  ])("a client with %s learns that it is current", (_name, serial) => {
+  ])("a client with %s gets only the current SOA", (_name, serial) => {
     const { registry, transfers } = primary();
     registry.textbook(TOKEN, 2, "example.com");
     const answers = decode(messageOf(transfers.answer(ixfr(serial), SECONDARY))).answers ?? [];
@@ -234,7 +234,7 @@ describe("IXFR", () => {
 
   test.each([
     ["an earlier serial", ixfr(3)],
-    ["a serial beyond the middle of the circle", ixfr(0x9000_0000)],
+    ["a serial that is earlier by wrap-around", ixfr(0x9000_0000)],
     ["no serial", queryFor("example.com", "IXFR")],
   ])("a client with %s gets the whole zone", async (_name, query) => {
     const { registry, transfers } = primary();
@@ -242,7 +242,7 @@ describe("IXFR", () => {
     expect(recordsOf(await messagesOf(transfers.answer(query, SECONDARY)))).toHaveLength(10);
   });
 
-  test("an SOA that ends before its serial is ignored", async () => {
+  test("an SOA that is cut off before its serial is ignored, and the whole zone is sent", async () => {
     const { transfers } = primary();
     // Owner and both names are the root, and one byte follows.
     const soa = Buffer.of(0, 0, 6, 0, 1, 0, 0, 0, 0, 0, 3, 0, 0, 9);
@@ -255,7 +255,7 @@ describe("IXFR", () => {
 test.each([
   ["an ordinary question", queryFor("example.com", "SOA")],
   ["a malformed message", queryFor("example.com", "AXFR").subarray(0, 20)],
-  ["no message", Buffer.alloc(0)],
+  ["an empty message", Buffer.alloc(0)],
 ])("%s is not a transfer", (_name, message) => {
   expect(primary().transfers.answer(message, SECONDARY)).toBeUndefined();
 });

@@ -1,4 +1,4 @@
-/** Several threads answer UDP as one: nobody can tell, least of all by a stale answer. */
+/** Several threads answer UDP. Clients must not notice, and never get a stale answer. */
 import { expect, onTestFinished, test } from "vitest";
 import { type DnsOptions, DnsServer } from "#discovery/dns/server.ts";
 import { EnvironmentError } from "#lib/errors.ts";
@@ -10,7 +10,7 @@ import { decode, isTruncated, queryFor, rcodeOf, TcpClient, UdpClient } from "./
 import { MemoryRegistry } from "./support/memory-registry.ts";
 
 const TOKEN = "0123456789abcdef0123456789abcdef";
-/** From as many ports that no thread is left out. */
+/** Enough source ports to reach every thread. */
 const CLIENTS = 16;
 
 async function optionsFor(registry: MemoryRegistry, changed: Partial<DnsOptions> = {}): Promise<DnsOptions> {
@@ -52,7 +52,7 @@ async function start(changed: Partial<DnsOptions> = {}): Promise<Running> {
   return { registry, dns, at, clients };
 }
 
-test("no thread gives an answer older than a change that was announced", async () => {
+test("every thread's answer reflects every registration that the registry has announced", async () => {
   const { registry, clients } = await start();
   for (let round = 0; round < 50; round++) {
     const token = round.toString(16).padStart(32, "0");
@@ -68,7 +68,7 @@ test("no thread gives an answer older than a change that was announced", async (
   }
 });
 
-test("the serial is everywhere the last event's", async () => {
+test("every thread answers with the serial of the latest change", async () => {
   const { registry, clients } = await start();
   for (let i = 0; i < 20; i++) {
     registry.create((0xa000 + i).toString(16).padStart(32, "0"), 3);
@@ -80,7 +80,7 @@ test("the serial is everywhere the last event's", async () => {
   }
 });
 
-test("what the registry cannot say is SERVFAIL, with a line in the log, and over when it is over", async () => {
+test("a registry failure gives SERVFAIL on every thread and one log line, until it recovers", async () => {
   stopClock();
   const log: Record<string, unknown>[] = [];
   const logger = createLogger("error", (line) => log.push(JSON.parse(line) as Record<string, unknown>));
@@ -95,7 +95,7 @@ test("what the registry cannot say is SERVFAIL, with a line in the log, and over
   expect(found.map(rcodeOf)).toEqual(clients.map(() => 0));
 });
 
-test("a client network has one rate, whichever thread it reaches", async () => {
+test("a client network has one rate limit across all threads", async () => {
   const { dns, clients } = await start({ rateLimit: 10 });
   const startedAt = Date.now();
   let whole = 0;
@@ -112,13 +112,13 @@ test("a client network has one rate, whichever thread it reaches", async () => {
   expect(dns.stats).toMatchObject({ udpQueries: 10 * CLIENTS, rateLimited: 10 * CLIENTS - whole });
 });
 
-test("a port in use is found out, though threads share theirs", async () => {
+test("a port in use is detected, although the threads share their own port", async () => {
   const { at } = await start();
   const second = DnsServer.start(await optionsFor(new MemoryRegistry(), { listen: [at] }));
   await expect(second).rejects.toThrow(`--listen-dns 127.0.0.1:${at.port} (UDP): the port is in use`);
 });
 
-test("closing ends the threads: the port is free again, and so is the registry", async () => {
+test("closing stops the threads, and releases the port and the registry listeners", async () => {
   const registry = new MemoryRegistry();
   const first = await DnsServer.start(await optionsFor(registry));
   const at = first.addresses[0] ?? { host: "", port: 0 };

@@ -15,8 +15,8 @@ const zones = (options: Partial<Parameters<typeof zonesOf>[0]>): readonly Zone[]
   zonesOf({ zones: [], allowedDomains: [], nameServers: [], nameServerAddresses: [], ...options });
 const linesOf = (zone: Zone | undefined): string[] => (zone?.records ?? []).flatMap(setLines);
 
-describe("what a zone holds besides clusters", () => {
-  test("a name server of its own, with the addresses that are known", () => {
+describe("a zone", () => {
+  test("has a default name server with the configured addresses", () => {
     const [zone] = zones({
       zones: ["Discovery.Internal."],
       nameServerAddresses: ["192.0.2.1", "2001:DB8:0::1"],
@@ -28,7 +28,7 @@ describe("what a zone holds besides clusters", () => {
     ]);
   });
 
-  test("configured name servers: addresses only for those inside", () => {
+  test("lists the configured name servers, with addresses only for those inside it", () => {
     const [zone] = zones({
       zones: ["d.example"],
       nameServers: ["ns1.d.example", "ns2.example"],
@@ -44,14 +44,14 @@ describe("what a zone holds besides clusters", () => {
     ]);
   });
 
-  test("one zone for a name that is both", () => {
+  test("holds both tokens and domains if both flags name it", () => {
     expect(zones({ zones: ["a.b"], allowedDomains: ["A.B"] })).toMatchObject([
       { name: "a.b", holdsTokens: true, holdsDomains: true },
     ]);
   });
 });
 
-test("a name belongs to the longest zone it is in", () => {
+test("a name belongs to the most specific zone that contains it", () => {
   const all = zones({ zones: ["d.example.com"], allowedDomains: ["example.com"] });
   const of = (name: string): string | undefined => zoneOf(all, name)?.name;
   expect([of("x.d.example.com"), of("d.example.com"), of("example.com"), of("xd.example.com")]).toEqual([
@@ -63,14 +63,14 @@ test("a name belongs to the longest zone it is in", () => {
   expect([of("com"), of(""), of("xexample.com")]).toEqual([undefined, undefined, undefined]);
 });
 
-test("what forms, and what is absent, is forgotten within seconds", () => {
+test("incomplete clusters and negative answers have a TTL of 1 to 5 seconds", () => {
   for (const ttl of [FORMING_TTL_SECONDS, NEGATIVE_TTL_SECONDS]) {
     expect(ttl).toBeGreaterThanOrEqual(1);
     expect(ttl).toBeLessThanOrEqual(5);
   }
 });
 
-test("serials go forward around the circle of 32 bits (RFC 1982)", () => {
+test("serials keep increasing across the 32-bit wrap-around (RFC 1982)", () => {
   const isNewer = (a: number, b: number): boolean => a !== b && (a - b) >>> 0 < 2 ** 31;
   for (const index of [1, 2 ** 31 - 1, 2 ** 31, 2 ** 32 - 2, 2 ** 32 - 1, 2 ** 32, 2 ** 40]) {
     expect(isNewer(serialOf(index + 1), serialOf(index))).toBe(true);
@@ -78,7 +78,7 @@ test("serials go forward around the circle of 32 bits (RFC 1982)", () => {
   }
 });
 
-describe("names that cannot be zones", () => {
+describe("an invalid zone setting", () => {
   test.each([
     ["--dns-zone", { zones: [""] }],
     ["--dns-zone", { zones: ["a..b"] }],
@@ -90,7 +90,7 @@ describe("names that cannot be zones", () => {
     ["--dns-name-server-address", { nameServerAddresses: ["ns.example"] }],
     ["--dns-name-server-address", { nameServerAddresses: ["10.1"] }],
     ["--dns-name-server-address", { nameServerAddresses: ["fe80::1%eth0"] }],
-  ])("%s %j", (flag, options) => {
+  ])("is a usage error that names %s: %j", (flag, options) => {
     expect(() => zones(options)).toThrow(UsageError);
     expect(() => zones(options)).toThrow(flag);
   });

@@ -29,7 +29,7 @@ test.each([
   [PROXIES, "10.9.0.1", "6.6.6.6, 1.2.3.4", "1.2.3.4"],
   [PROXIES, "10.9.0.1", "6.6.6.6, 1.2.3.4, 192.0.2.7, 10.9.3.3", "1.2.3.4"],
   [PROXIES, "10.9.0.1", "10.9.0.5, 10.9.0.6", "10.9.0.5"],
-  // Nonsense ends the walk where it stands.
+  // An invalid entry ends the walk at the previous address.
   [PROXIES, "10.9.0.1", "1.2.3.4, unknown, 10.9.0.2", "10.9.0.2"],
   [PROXIES, "10.9.0.1", "evil\u0000", "10.9.0.1"],
   [PROXIES, "10.9.0.1", "1.2.3.4:5678", "1.2.3.4"],
@@ -37,11 +37,11 @@ test.each([
   [PROXIES, "10.9.0.1", "::ffff:1.2.3.4", "1.2.3.4"],
   [[], "::ffff:10.0.0.1", undefined, "10.0.0.1"],
   [[], "fe80::1%eth0", undefined, "fe80::1"],
-])("proxies %j, socket %s, X-Forwarded-For %j: %s", (trusted, socket, header, client) => {
+])("proxies %j, socket %s, X-Forwarded-For %j give client %s", (trusted, socket, header, client) => {
   expect(addressOf(trusted, socket, header)).toBe(client);
 });
 
-test("a client on this machine is one machine, by whichever address it came", async () => {
+test("a local client is recorded as 127.0.0.1, whichever of the server's addresses it connects from", async () => {
   const { newToken, server, discovery } = await openServer(
     {},
     { listen: ["127.0.0.1", "127.0.0.2"].map((host) => ({ scheme: "http", host, port: 0 })) },
@@ -68,7 +68,7 @@ test("a client on this machine is one machine, by whichever address it came", as
   expect(members.map(({ from }) => from)).toEqual(["127.0.0.1", "127.0.0.1", "127.0.0.1", "127.0.0.3"]);
 });
 
-test("a trusted proxy on this machine speaks for its clients", () => {
+test("X-Forwarded-For is honoured from a trusted proxy on the same machine", () => {
   const own = connectionFrom("10.9.0.1", { "x-forwarded-for": "1.2.3.4" }, "10.9.0.1");
   const asked = (trusted: readonly string[]): string =>
     new ClientAddresses(trusted).addressOf({ env: own } as unknown as HttpContext);
@@ -76,7 +76,7 @@ test("a trusted proxy on this machine speaks for its clients", () => {
   expect(asked([])).toBe("127.0.0.1");
 });
 
-test("a chain without end is not walked", () => {
+test("an overlong X-Forwarded-For chain is not followed to its start", () => {
   const chain = ["1.2.3.4", ...Array.from({ length: 40 }, () => "10.9.0.2")].join(", ");
   expect(addressOf(PROXIES, "10.9.0.1", chain)).toBe("10.9.0.2");
 });

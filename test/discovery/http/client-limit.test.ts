@@ -28,7 +28,7 @@ async function ask(socket: Socket): Promise<string | undefined> {
   });
 }
 
-test("a client that has all its connections gets no more until it closes one; others do", async () => {
+test("a client at its connection limit is rejected until it closes one, and others are unaffected", async () => {
   const { port } = await openServer({ clientLimit: 2 });
   const first = connectFrom("127.0.0.2", port);
   expect(await ask(first)).toBe("HTTP/1.1 200 OK");
@@ -39,7 +39,7 @@ test("a client that has all its connections gets no more until it closes one; ot
   await expect.poll(() => ask(connectFrom("127.0.0.2", port)), { interval: 5 }).toBe("HTTP/1.1 200 OK");
 });
 
-test("a trusted proxy has as many as it needs; those behind it are counted", async () => {
+test("a trusted proxy is exempt from --client-limit, but the clients behind it are not", async () => {
   const harness = await openServer({ clientLimit: 1, trustProxy: ["127.0.0.2"] });
   for (const socket of [1, 2, 3].map(() => connectFrom("127.0.0.2", harness.port)))
     expect(await ask(socket)).toBe("HTTP/1.1 200 OK");
@@ -64,7 +64,7 @@ test("a trusted proxy has as many as it needs; those behind it are counted", asy
   expect((await poll("192.0.2.7")).status).toBe(200);
 });
 
-test("a poll whose event has come is answered, however many wait", async () => {
+test("a long poll whose event already exists is answered even at the client limit", async () => {
   const { app, newToken, put } = await openHarness({ clientLimit: 1 });
   const path = await newToken();
   const from = connectionFrom("10.0.0.1");
@@ -74,7 +74,7 @@ test("a poll whose event has come is answered, however many wait", async () => {
   expect([own.status, await own.text()]).toEqual([200, expect.stringContaining("m1=")]);
 });
 
-test("requests over HTTP/2 count as connections do, on however many they come", async () => {
+test("HTTP/2 requests count against the client limit across all of a client's connections", async () => {
   const { url, port } = await openServer({ clientLimit: 3 });
   const [one, two] = [1, 2].map(() =>
     openClient(url, { createConnection: () => connectFrom("127.0.0.2", port) }),
@@ -88,7 +88,7 @@ test("requests over HTTP/2 count as connections do, on however many they come", 
   expect((await two?.ask("GET", "/version"))?.status).toBe(200);
 });
 
-test("a watch too many ends as if the service had stopped, and not at once", async () => {
+test("a watch beyond the client limit ends with UNAVAILABLE", async () => {
   const harness = await openServer({ clientLimit: 1, trustProxy: ["127.0.0.1"] });
   const client = new FaceClient(harness.url);
   const folder = `/_etcd/registry${await harness.newToken()}`;
@@ -103,7 +103,7 @@ test("a watch too many ends as if the service had stopped, and not at once", asy
   expect(await second.ended).toMatch(/^14 too many long polls and watches from your address/);
 });
 
-test("a page too many ends at once, and asks again by itself", async () => {
+test("a page's event stream beyond the client limit ends at once", async () => {
   const { app, newToken, polls } = await openHarness({ clientLimit: 1 });
   const path = await newToken();
   const look = async (): Promise<Response> =>
@@ -115,7 +115,7 @@ test("a page too many ends at once, and asks again by itself", async () => {
   expect(polls.size).toBe(0);
 });
 
-test("new members beyond an hour's allowance get 429, or RESOURCE_EXHAUSTED; those that are known come again", async () => {
+test("new members beyond --registration-limit get 429 or RESOURCE_EXHAUSTED, but retries succeed", async () => {
   const harness = await openServer({ registrationLimit: 2 });
   const path = await harness.newToken("?size=5");
   const put = async (n: number, from = "127.0.0.1"): Promise<Response> =>

@@ -1,4 +1,4 @@
-/** Simulated etcd members over real HTTP: all of a cluster agree, and who is too many becomes a proxy. */
+/** Simulated etcd members over real HTTP: the members of a cluster agree, and extra nodes become proxies. */
 import { expect, test } from "vitest";
 import { byStore } from "#test/support/test-store.ts";
 import { discover, type EtcdMember, type EtcdOutcome, etcdMemberId } from "./etcd-client.ts";
@@ -31,14 +31,14 @@ function agreement(outcomes: readonly EtcdOutcome[]): {
   };
 }
 
-test("the ids are etcd's own", () => {
+test("the simulated etcd computes the same member ids as the real one", () => {
   // Observed with etcd 3.4.23 and 3.5.16.
   const url = "http://127.0.0.1:31000/v2/keys/discovery/tok1";
   expect(etcdMemberId(["http://127.0.0.1:31111"], url)).toBe("8221479552246d7b");
   expect(etcdMemberId(["http://127.0.0.1:31112"], url)).toBe("507b662c76f3659f");
 });
 
-test("100 clusters of 3 to 7, with extras, registering at once", async () => {
+test("100 clusters of 3 to 7 members form concurrently, and extra nodes become proxies", async () => {
   const harness = await openServer();
   const plans = Array.from({ length: 100 }, (_unused, at) => ({ size: 3 + (at % 5), extras: at % 3 }));
   const clusters = await Promise.all(
@@ -77,7 +77,7 @@ const formed = (size: number): object => ({
   clusters: expect.objectContaining({ size: 1 }) as unknown,
 });
 
-test("one after another, each waiting for the next", async () => {
+test("members that register one after another form a cluster, despite long poll timeouts", async () => {
   const harness = await openServer({ waitTimeoutMs: 30 });
   const url = await newToken(harness, 3);
   const joined: Promise<EtcdOutcome>[] = [];
@@ -90,7 +90,7 @@ test("one after another, each waiting for the next", async () => {
   expect(await discover(member(url, 4))).toMatchObject({ type: "proxy" });
 });
 
-test("the custom form", async () => {
+test("a cluster forms with a custom token", async () => {
   const harness = await openServer();
   const url = `${harness.url}/v2/keys/_etcd/registry/my-cluster`;
   const made = await fetch(`${url}/_config/size`, { method: "PUT", body: form({ value: "3" }) });
@@ -98,12 +98,12 @@ test("the custom form", async () => {
   expect(await join(url, 3)).toMatchObject(formed(3));
 });
 
-test.each(["/", "?x=1", "/?x=1&y=%20"])("a discovery URL that ends in %j", async (suffix) => {
+test.each(["/", "?x=1", "/?x=1&y=%20"])("a cluster forms with the URL suffix %j", async (suffix) => {
   const harness = await openServer();
   expect(await join((await newToken(harness, 3)) + suffix, 3)).toMatchObject(formed(3));
 });
 
-test("requests are etcd's, in etcd's order", async () => {
+test("the simulated etcd sends the same requests as the real one, in the same order", async () => {
   const harness = await openServer();
   const url = await newToken(harness, 1);
   const { pathname } = new URL(url);
@@ -120,7 +120,7 @@ test("requests are etcd's, in etcd's order", async () => {
   ]);
 });
 
-test("what etcd prints when it exits", async () => {
+test("etcd exits with a useful message for an unknown token, or a duplicate name, URL or id", async () => {
   const harness = await openServer();
   const url = await newToken(harness, 3);
   const exit = async (m: EtcdMember): Promise<string> => {
@@ -142,7 +142,7 @@ test("what etcd prints when it exits", async () => {
   expect(await exit(member(url, 2))).toBe("discovery: found duplicate id");
 });
 
-test("a member deleted before the seal: the others reread the token and go on", async () => {
+test("if a member is deleted before the token is complete, the others reread it and form a cluster", async () => {
   const harness = await openServer();
   const url = await newToken(harness, 3);
   const { pathname } = new URL(url);
@@ -158,7 +158,7 @@ test("a member deleted before the seal: the others reread the token and go on", 
   expect((await doomed).type).not.toBe("member");
 });
 
-test("no well-behaved cluster meets the rate limit", async () => {
+test("a well-behaved cluster forms without hitting the rate limit", async () => {
   const harness = await openServer({ rateLimit: 1 });
   const url = await newToken(harness, 7);
   expect(await join(url, 7)).toMatchObject(formed(7));

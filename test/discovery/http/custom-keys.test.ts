@@ -6,7 +6,7 @@ import { connectionFrom, form, json, openHarness, refusal } from "./harness.ts";
 const BASE = "/v2/keys/discovery/my-cluster";
 const M1 = "m1=http://10.0.0.1:2380";
 
-test("a size makes the token; keys in answers are relative to /v2/keys", async () => {
+test("setting a size creates a custom token, whose keys are relative to /v2/keys", async () => {
   const { app, put } = await openHarness();
   const response = await put(`${BASE}/_config/size`, "3");
   expect(response.status).toBe(201);
@@ -30,7 +30,7 @@ test("a size makes the token; keys in answers are relative to /v2/keys", async (
 });
 
 test.each(["/v2/keys/one", "/v2/keys/_etcd/registry/my%20token", "/v2/keys/a/b/c/d", "//v2//keys//x//y"])(
-  "%s is also a token",
+  "%s works as a custom token",
   async (base) => {
     const { app, put } = await openHarness();
     expect((await put(`http://h${base}/_config/size`, "1")).status).toBe(201);
@@ -39,7 +39,7 @@ test.each(["/v2/keys/one", "/v2/keys/_etcd/registry/my%20token", "/v2/keys/a/b/c
   },
 );
 
-test("a token that looks like a member of another one is still itself", async () => {
+test("a custom token whose path looks like a member's key is read as a token", async () => {
   const { app, put } = await openHarness();
   await put("/v2/keys/discovery/abc/_config/size", "1");
   expect((await json(app.request("/v2/keys/discovery/abc"))).node?.dir).toBe(true);
@@ -59,7 +59,7 @@ test.each([
   expect(answer.cause).toContain(words);
 });
 
-test("without a value, with prevExist, and as a member of nothing", async () => {
+test("setting a size needs a value and honours prevExist, and registering needs an existing token", async () => {
   const { app, put } = await openHarness();
   const size = `${BASE}/_config/size`;
   expect((await refusal(app.request(size, { method: "PUT" }))).cause).toContain("the size is missing");
@@ -71,7 +71,7 @@ test("without a value, with prevExist, and as a member of nothing", async () => 
   expect((await app.request(`${BASE}-2/_config/size?value=3`, { method: "PUT" })).status).toBe(201);
 });
 
-test("the shape of a minted token, and names without end, are not given to callers", async () => {
+test("a custom token's name may have 255 characters, but must not look like a generated token", async () => {
   const { app, newToken, put } = await openHarness();
   const minted = await newToken();
   expect((await app.request(`/v2/keys${minted}`)).status).toBe(404);
@@ -98,13 +98,13 @@ test.each([
   ["/v2/keys/_config/size", "the token has no name; expected /v2/keys/NAME/_config/size"],
   [`/v2/keys/${"x".repeat(256)}/_config/size`, "the token's name is too long; the limit is 255 characters"],
   [`/v2/keys/a/${"x".repeat(256)}/abc`, "the token's name is too long; the limit is 255 characters"],
-])("%s can be no token", async (path, cause) => {
+])("%s is rejected as a token name", async (path, cause) => {
   const { app, put } = await openHarness();
   for (const request of [put(path, "3"), app.request(path)])
     expect(await refusal(request)).toEqual({ status: 400, errorCode: 209, cause });
 });
 
-test("the operator can switch them off", async () => {
+test("with custom tokens disabled, requests get 404 with the flag's name", async () => {
   const { app, put } = await openHarness({ allowCustomTokens: false });
   for (const request of [put(`${BASE}/_config/size`, "3"), app.request(BASE), put(`${BASE}/abc`, M1)]) {
     const answer = await refusal(request);
@@ -113,7 +113,7 @@ test("the operator can switch them off", async () => {
   }
 });
 
-test("making tokens is limited, registering is not", async () => {
+test("creating custom tokens is rate-limited, and registering is not", async () => {
   stopClock("Date", "setTimeout", "clearTimeout");
   const { app, put } = await openHarness({ rateLimit: 1 });
   const env = connectionFrom("10.0.0.1");

@@ -23,7 +23,7 @@ test.each<[string, string | Buffer]>([
   await expect(wire.until(/[0-9a-f]{32}/)).rejects.toThrow("closed");
 });
 
-test("chunks also count after the response, and a few hundred are accepted", async () => {
+test("the chunk limit accepts a few hundred chunks, and still applies after the response is sent", async () => {
   const wire = await (await openServer()).connect();
   wire.write(`${chunked("POST /new")}${CHUNK.repeat(500)}${LAST_CHUNK}${chunked("GET /health")}`);
   await wire.until(/[0-9a-f]{32}.*OK$/s);

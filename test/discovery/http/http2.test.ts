@@ -34,7 +34,7 @@ const resetsIn = (wire: Wire): (readonly [stream: number, code: number])[] =>
     .map(({ stream, payload }) => [stream, payload.readUInt32BE()]);
 const openedWith = Buffer.concat([PREFACE, frame(FRAME.settings, 0, 0)]);
 
-test("a cluster's life on one connection", async () => {
+test("one HTTP/2 connection creates a token, registers a member and reads the status", async () => {
   const { client, url } = await open();
   const token = await client.ask("GET", "/new?size=1");
   expect(token.text).toMatch(new RegExp(`^${url}/[0-9a-f]{32}$`));
@@ -51,7 +51,7 @@ test("a cluster's life on one connection", async () => {
   });
 });
 
-test("HTTP/1.1 and HTTP/2 are distinguished however their bytes come", async () => {
+test("HTTP/1.1 and HTTP/2 are distinguished even when bytes arrive one at a time", async () => {
   const { connect, newToken } = await openServer();
   const inPieces = async (bytes: Buffer): Promise<Wire> => {
     const wire = await connect();
@@ -69,7 +69,7 @@ test("HTTP/1.1 and HTTP/2 are distinguished however their bytes come", async () 
   expect(await neither.until(/\}/)).toMatch(/^HTTP\/1\.1 400 Bad Request\r\n/);
 });
 
-test.each(["end", "resetAndDestroy"] as const)("a connection that goes before it speaks: %s", async (how) => {
+test.each(["end", "resetAndDestroy"] as const)("survives a client's %s() in mid-preface", async (how) => {
   const harness = await open();
   for (const bytes of ["", "PRI * HT"]) {
     const wire = await harness.connect();
@@ -82,10 +82,10 @@ test.each(["end", "resetAndDestroy"] as const)("a connection that goes before it
 
 test.each([
   ["no authority", {}],
-  ["a strange authority", { ":authority": "a b" }],
-  ["a strange host", { host: "q/../x" }],
-  ["an absolute path", { ":authority": "q", ":path": "http://q/version" }],
-])("%s is malformed", async (_what, request) => {
+  ["an invalid authority", { ":authority": "a b" }],
+  ["an invalid host", { host: "q/../x" }],
+  ["an absolute URL as its path", { ":authority": "q", ":path": "http://q/version" }],
+])("a request with %s is reset with PROTOCOL_ERROR", async (_what, request) => {
   const wire = await (await openServer()).connect();
   const whole = { ":method": "GET", ":scheme": "http", ":path": "/version", ...request };
   wire.socket.write(openedWith);
@@ -94,9 +94,9 @@ test.each([
 });
 
 test.each([
-  ["a scheme", { ":scheme": "ftp", ":authority": "q" }],
-  ["a path", { ":scheme": "http", ":authority": "q", ":path": "/a\\b" }],
-])("%s that is invalid is refused in JSON", async (_what, request) => {
+  ["scheme", { ":scheme": "ftp", ":authority": "q" }],
+  ["path", { ":scheme": "http", ":authority": "q", ":path": "/a\\b" }],
+])("a request with an invalid %s gets a JSON error", async (_what, request) => {
   const wire = await (await openServer()).connect();
   wire.socket.write(openedWith);
   const whole = { ":method": "GET", ":path": "/version", ...request };
@@ -104,7 +104,7 @@ test.each([
   expect(await wire.until(/\}/)).toContain('"errorCode":209');
 });
 
-test("Host stands in for the authority, OPTIONS * is answered, CONNECT is not", async () => {
+test("Host can replace :authority, OPTIONS * gets 204, and CONNECT gets 405", async () => {
   const { client, connect } = await open();
   const wire = await connect();
   const request = { ":method": "GET", ":scheme": "http", ":path": "/new", host: "d.test:99" };
@@ -122,8 +122,8 @@ test("Host stands in for the authority, OPTIONS * is answered, CONNECT is not", 
   expect(status).toBe(405);
 });
 
-describe("long polls", () => {
-  test("headers arrive before the event, on many polls of one connection", async () => {
+describe("a long poll over HTTP/2", () => {
+  test("gets its headers before the event, even with 50 polls on one connection", async () => {
     const harness = await open();
     const path = await harness.newToken();
     const polls = Array.from({ length: 50 }, () =>
@@ -137,14 +137,14 @@ describe("long polls", () => {
     }
   });
 
-  test("a quiet one ends empty", async () => {
+  test("ends as an empty 200 on timeout", async () => {
     const { client, newToken } = await open({ waitTimeoutMs: 20 });
     const answer = await client.ask("GET", `${await newToken()}?wait=true&waitIndex=3`);
     expect(answer).toMatchObject({ status: 200, text: "", resetCode: 0 });
   });
 
   test.each(["its stream", "its connection", "half of its connection"])(
-    "a client that ends %s",
+    "is released when the client closes %s",
     async (what) => {
       const harness = await open();
       const wire = await harness.connect();
@@ -159,7 +159,7 @@ describe("long polls", () => {
     },
   );
 
-  test("one that counted a member deleted since is cut off, and the others are not", async () => {
+  test("is cancelled if a member that it has seen is deleted, and other polls continue", async () => {
     const harness = await open();
     const path = await harness.newToken();
     await harness.put(`${path}/a1`, M1);
@@ -176,8 +176,8 @@ describe("long polls", () => {
   });
 });
 
-describe("an answer is lost", () => {
-  test.each(["cancelled", "closed", "half-closed"])("when it was %s before", async (how) => {
+describe("a registration's response", () => {
+  test.each(["cancelled", "closed", "half-closed"])("is lost if the request was %s first", async (how) => {
     const slow = slowRegistrations();
     const harness = await openServer({ wrap: slow.wrap });
     const path = await harness.newToken("?size=1");
@@ -196,7 +196,7 @@ describe("an answer is lost", () => {
     expect((await harness.put(`${path}/a1`, M1)).status).toBe(201);
   });
 
-  test("when its client never took it", async () => {
+  test("is lost if the client cancels without reading it", async () => {
     const slow = slowRegistrations();
     const harness = await openServer({ wrap: slow.wrap });
     slow.release();
@@ -209,7 +209,7 @@ describe("an answer is lost", () => {
     await expect.poll(() => slow.lost, { interval: 5 }).toEqual(["a1 3"]);
   });
 
-  test("but not when it went out, whatever comes afterwards", async () => {
+  test("is not lost if the client disconnects after receiving it", async () => {
     const slow = slowRegistrations();
     const harness = await openServer({ wrap: slow.wrap });
     slow.release();
@@ -223,8 +223,8 @@ describe("an answer is lost", () => {
   });
 });
 
-describe("bounds", () => {
-  test("headers: their bytes and their number", async () => {
+describe("the HTTP/2 server", () => {
+  test("resets a request with too many or too large headers", async () => {
     const { client } = await open();
     const refused = { status: 0, resetCode: constants.NGHTTP2_ENHANCE_YOUR_CALM };
     expect(await client.ask("GET", "/version", undefined, { long: "x".repeat(17_000) })).toMatchObject(
@@ -235,7 +235,7 @@ describe("bounds", () => {
     expect((await client.ask("GET", "/version")).status).toBe(200);
   });
 
-  test("bodies: a long one is refused and does not hold up the next request", async () => {
+  test("answers 413 to an oversized body, which does not block later requests", async () => {
     const { client, newToken } = await open();
     const path = await newToken();
     for (const headers of [{ "content-length": "200000" }, {}] as Record<string, string>[]) {
@@ -249,7 +249,7 @@ describe("bounds", () => {
     expect((await client.ask("PUT", `${path}/a1`, valueOf(M1))).status).toBe(201);
   });
 
-  test("requests at once: more than a hundred are refused, and end the connection of who knew", async () => {
+  test("refuses a 101st stream, and closes the connection if the client had acknowledged the limit", async () => {
     const harness = await openServer();
     const path = `${await harness.newToken()}?wait=true&waitIndex=9`;
     const many = Buffer.concat(Array.from({ length: 101 }, (_value, n) => get(2 * n + 1, path)));
@@ -269,7 +269,7 @@ describe("bounds", () => {
     await untilWaiting(harness, 0);
   });
 
-  test("rapid resets end the connection, and only it", async () => {
+  test("closes only the offending connection on rapid resets", async () => {
     const { connect, client, discovery, newToken } = await open();
     const wire = await connect();
     const path = `${await newToken()}?wait=true&waitIndex=9`;
@@ -289,7 +289,7 @@ describe("bounds", () => {
       Buffer.concat([openedWith, frame(FRAME.headers, 0, 1, fields({ ":method": "GET" }))]),
     ],
     ["settings and pings without end", openedWith],
-  ])("a client that sends %s is sent away", async (what, bytes) => {
+  ])("disconnects a client that sends %s", async (what, bytes) => {
     const { connect } = await openServer({}, { timeouts: { headersMs: 50, requestMs: 60_000, checkMs: 10 } });
     const wire = await connect();
     wire.socket.write(bytes);
@@ -304,7 +304,7 @@ describe("bounds", () => {
     expect(wire.text()).not.toContain("HTTP/1.1");
   });
 
-  test("a body without end is cancelled; its connection lives", async () => {
+  test("cancels a request whose body times out, and keeps the connection", async () => {
     stopClock("setTimeout", "clearTimeout");
     const { client, newToken, discovery } = await open(
       {},
@@ -351,7 +351,7 @@ describe("bounds", () => {
     return { port: (server.address() as AddressInfo).port, accepted };
   }
 
-  test("requests of all connections together: more are refused until some have ended", async () => {
+  test("refuses requests beyond the limit for all connections, until one ends", async () => {
     const { port } = await bare({ requestsMax: 2, onRequest: () => undefined });
     const [one, two] = [await openWire(port), await openWire(port)];
     one.socket.write(Buffer.concat([openedWith, get(1, "/"), get(3, "/")]));
@@ -365,7 +365,7 @@ describe("bounds", () => {
     expect(resetsIn(two)).toHaveLength(1);
   });
 
-  test("nothing is kept of a TLS client that has not chosen HTTP/2", async () => {
+  test("keeps no state for a TLS client that did not negotiate HTTP/2", async () => {
     const begun: Socket[] = [];
     const slotsOf = (socket: Socket): undefined => void begun.push(socket);
     let connections = 0;
@@ -382,7 +382,7 @@ describe("bounds", () => {
     expect(begun).toHaveLength(1);
   });
 
-  test("an idle connection gets a GOAWAY, and is closed although its client does not", async () => {
+  test("sends GOAWAY on an idle connection, and closes it even if the client does not", async () => {
     const { port, accepted } = await bare({ keepAliveMs: 30 });
     const wire = await openWire(port);
     wire.socket.allowHalfOpen = true;
@@ -393,7 +393,7 @@ describe("bounds", () => {
     expect(framesFrom(wire).at(-1)?.type).toBe(FRAME.goaway);
   });
 
-  test("an answer that is not taken is broken off; its connection lives", async () => {
+  test("cancels a response that the client does not read, and keeps the connection", async () => {
     const { port } = await bare({ stalledMs: 30 });
     const wire = await openWire(port);
     const window = Buffer.from([0, 4, 0, 0, 0, 10]);
@@ -404,7 +404,7 @@ describe("bounds", () => {
 });
 
 describe("shutdown", () => {
-  test("ends polls, answers what is in flight, takes no more", async () => {
+  test("ends long polls, answers requests in flight, and closes idle connections", async () => {
     const slow = slowRegistrations();
     const harness = await openServer({ wrap: slow.wrap });
     const path = await harness.newToken();
@@ -426,7 +426,7 @@ describe("shutdown", () => {
     await closed;
   });
 
-  test("cuts what does not end by the deadline", async () => {
+  test("aborts requests that are still in flight at the deadline", async () => {
     const slow = slowRegistrations();
     const harness = await openServer({ wrap: slow.wrap });
     const client = openClient(harness.url);
@@ -438,8 +438,8 @@ describe("shutdown", () => {
   });
 });
 
-describe.skipIf(!HAS_OPENSSL)("under TLS (needs openssl)", () => {
-  test("the client chooses by ALPN, and one that says nothing gets HTTP/1.1", async () => {
+describe.skipIf(!HAS_OPENSSL)("over TLS (needs openssl)", () => {
+  test("ALPN selects the protocol, and a client without ALPN gets HTTP/1.1", async () => {
     const authority = makeAuthority();
     const tls = await openServerTls(
       { files: authority.issue("one"), trustedCaFile: undefined },
@@ -461,7 +461,7 @@ describe.skipIf(!HAS_OPENSSL)("under TLS (needs openssl)", () => {
     }
   });
 
-  test("--client-cert-auth holds", async () => {
+  test("--client-cert-auth is enforced for HTTP/2", async () => {
     const [authority, stranger] = [makeAuthority(), makeAuthority()];
     const files = authority.issue("server");
     const tls = await openServerTls(
@@ -487,7 +487,7 @@ describe.skipIf(!HAS_OPENSSL)("under TLS (needs openssl)", () => {
   });
 });
 
-test("X-Forwarded-For of a trusted proxy counts", async () => {
+test("X-Forwarded headers from a trusted proxy are honoured over HTTP/2", async () => {
   const { client, newToken } = await open({ trustProxy: ["127.0.0.1"] });
   const path = await newToken();
   await client.ask("PUT", `${path}/a1`, valueOf(M1), { "x-forwarded-for": "192.0.2.7" });

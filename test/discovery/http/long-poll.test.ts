@@ -13,7 +13,7 @@ async function untilWaiting({ discovery }: Harness, count: number): Promise<void
   await expect.poll(() => discovery.waiting, { interval: 2 }).toBe(count);
 }
 
-test("an event in the history is answered at once, in one piece", async () => {
+test("a long poll for a past event is answered at once", async () => {
   const { app, newToken, put } = await openHarness();
   const path = await newToken();
   await put(`${path}/a1`, M1);
@@ -37,7 +37,7 @@ test("a front end that lost its store rejects a wait for an unknown member, so t
   expect((await app.request(`${path}/a2?wait=true&waitIndex=4`)).status).toBe(503);
 });
 
-test("headers come first, the event when it happens", async () => {
+test("a long poll sends its headers at once, and the event when it happens", async () => {
   const harness = await openHarness();
   const { app, newToken, put } = harness;
   const path = await newToken();
@@ -54,7 +54,7 @@ test("headers come first, the event when it happens", async () => {
   expect(harness.polls.size).toBe(0);
 });
 
-test("waitIndex 0, and none, wait for the next event from now", async () => {
+test("a long poll with waitIndex 0 or without one waits for the next event", async () => {
   const harness = await openHarness();
   const { app, newToken, put } = harness;
   const path = await newToken();
@@ -68,7 +68,7 @@ test("waitIndex 0, and none, wait for the next event from now", async () => {
   for (const response of responses) expect((await json(response)).node?.key).toBe(`${path}/a2`);
 });
 
-test("a repeated registration and a surplus one: the first is no event, the second is", async () => {
+test("a repeated registration does not wake a long poll, and a new one does", async () => {
   const harness = await openHarness();
   const { app, newToken, put } = harness;
   const path = await newToken("?size=2");
@@ -81,13 +81,13 @@ test("a repeated registration and a surplus one: the first is no event, the seco
   expect((await json(response)).node?.key).toBe(`${path}/a2`);
 });
 
-test("a quiet poll ends as an empty 200", async () => {
+test("a long poll that times out ends as an empty 200", async () => {
   const { app, newToken } = await openHarness({ waitTimeoutMs: 20 });
   const response = await app.request(`${await newToken()}?wait=true&waitIndex=3`);
   expect([response.status, await response.text()]).toEqual([200, ""]);
 });
 
-test("a stopping service ends its polls as quiet ones, and later ones at once", async () => {
+test("on shutdown, open and later long polls end as an empty 200", async () => {
   const harness = await openHarness();
   const path = await harness.newToken();
   const response = await harness.app.request(`${path}?wait=true&waitIndex=3`);
@@ -99,7 +99,7 @@ test("a stopping service ends its polls as quiet ones, and later ones at once", 
   expect(harness.discovery.waiting).toBe(0);
 });
 
-test("a client that goes takes its wait along", async () => {
+test("a long poll is released when its client disconnects", async () => {
   const harness = await openHarness();
   const path = await harness.newToken();
   const response = await harness.app.request(`${path}?wait=true&waitIndex=3`);
@@ -109,7 +109,7 @@ test("a client that goes takes its wait along", async () => {
   expect(harness.polls.size).toBe(0);
 });
 
-test("a token deleted under its polls ends them empty; the next request gets the error", async () => {
+test("deleting a token ends its long polls with an empty body, and the next request gets the error", async () => {
   const harness = await openHarness();
   const { app, newToken } = harness;
   const path = await newToken();
@@ -129,13 +129,13 @@ test.each(["x", "-1", "3.5", "", "123456789012345678901"])("the waitIndex %j is 
   expect(answer.cause).toContain("expected a whole number");
 });
 
-test("an index of the far future waits", async () => {
+test("a long poll with the largest waitIndex waits until it times out", async () => {
   const { app, newToken } = await openHarness({ waitTimeoutMs: 20 });
   const response = await app.request(`${await newToken()}?wait=true&waitIndex=18446744073709551615`);
   expect([response.status, await response.text()]).toEqual([200, ""]);
 });
 
-test("nothing is to be waited for below _config", async () => {
+test("a long poll below _config is rejected", async () => {
   const { app, newToken } = await openHarness();
   const path = await newToken();
   for (const below of ["_config", "_config/size"]) {
@@ -160,7 +160,7 @@ function waiting(
     });
 }
 
-test("a registry that cannot be read makes a quiet poll, not a 5xx, nor a hot loop", async () => {
+test("if the registry cannot be read, a long poll stays open and ends empty, without a 5xx", async () => {
   const harness = await openHarness({
     wrap: waiting(() => Promise.reject(new EnvironmentError("disk", "disk gone"))),
   });

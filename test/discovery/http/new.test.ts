@@ -1,4 +1,4 @@
-/** `/new`: a token's URL for whoever asks, and a plain sentence for what cannot be. */
+/** `/new` answers with a token's URL, or with a plain sentence if the request is invalid. */
 import { expect, test } from "vitest";
 import { stopClock } from "#test/support/stop-clock.ts";
 import { connectionFrom, json, openHarness } from "./harness.ts";
@@ -12,7 +12,7 @@ test.each(["GET", "PUT", "POST"])("%s /new answers a URL as text without a newli
   expect(await response.text()).toMatch(/^http:\/\/quorate\.test:8087\/[0-9a-f]{32}$/);
 });
 
-test.each(["HEAD", "DELETE", "OPTIONS", "PATCH", "TRACER"])("%s /new makes no token", async (method) => {
+test.each(["HEAD", "DELETE", "OPTIONS", "PATCH", "TRACER"])("%s /new creates no token", async (method) => {
   const { app, discovery } = await openHarness();
   const response = await app.request("/new", { method });
   expect(response.status).toBe(method === "OPTIONS" ? 204 : 405);
@@ -61,13 +61,13 @@ test.each([
   expect((await discovery.stats()).clusters).toBe(0);
 });
 
-test("the largest size is the operator's", async () => {
+test("--max-size limits the size of a new token", async () => {
   const { app } = await openHarness({ maxSize: 5 });
   expect((await app.request("/new?size=5")).status).toBe(200);
   expect(await (await app.request("/new?size=6")).text()).toContain("from 1 to 5");
 });
 
-test("an even size is warned of", async () => {
+test("an even size gets a warning header", async () => {
   const { app } = await openHarness();
   expect((await app.request("/new?size=4")).headers.get("x-quorate-warning")).toContain(
     "an even size adds no fault tolerance",
@@ -75,7 +75,7 @@ test("an even size is warned of", async () => {
   expect((await app.request("/new?size=3")).headers.get("x-quorate-warning")).toBeNull();
 });
 
-test("members can be declared, under a domain of their own", async () => {
+test("/new declares members under a domain, and rejects a domain that is taken or not allowed", async () => {
   const { app, newToken } = await openHarness({ allowedDomains: ["example.com"] });
   const members = [1, 2, 3].map((n) => `member=infra${n}%3Dhttp://10.0.1.1${n}:2380`).join("&");
   const path = await newToken(`?size=3&${members}&domain=etcd.example.com`);
@@ -98,7 +98,7 @@ test("a client beyond its rate gets 429 with Retry-After, another one does not",
   expect((await ask("10.0.0.2")).status).toBe(200);
 });
 
-test("an IPv6 client is its /64", async () => {
+test("the rate limit treats an IPv6 /64 as one client", async () => {
   stopClock("Date", "setTimeout", "clearTimeout");
   const { app } = await openHarness({ rateLimit: 1 });
   const ask = async (address: string): Promise<number> =>
@@ -108,7 +108,7 @@ test("an IPv6 client is its /64", async () => {
   expect(await ask("2001:db8:0:2::1")).toBe(200);
 });
 
-test("a body of another type, a broken one and a huge one are refused", async () => {
+test("/new rejects a body that is not a form, is malformed, or is too large", async () => {
   const { app } = await openHarness();
   const post = async (body: string, type?: string): Promise<Response> =>
     app.request("/new", {
@@ -124,7 +124,7 @@ test("a body of another type, a broken one and a huge one are refused", async ()
   expect((await post(`x=${"x".repeat(70_000)}`, urlencoded)).status).toBe(413);
 });
 
-test("the URL is --public-url where there is one", async () => {
+test("the discovery URL uses --public-url if it is set", async () => {
   const { app } = await openHarness({ publicUrl: "https://discovery.example.com" });
   const response = await app.request("http://10.0.0.1:8087/new");
   expect(await response.text()).toMatch(/^https:\/\/discovery\.example\.com\/[0-9a-f]{32}$/);
@@ -143,7 +143,7 @@ test.each([
   expect((await response.text()).slice(0, -32)).toBe(base);
 });
 
-test("X-Forwarded-Host and -Proto count from a trusted proxy only", async () => {
+test("X-Forwarded-Host and -Proto are honoured only from a trusted proxy", async () => {
   const { app } = await openHarness({ trustProxy: ["10.9.0.0/16"] });
   const headers = {
     host: "inner:8087",

@@ -32,7 +32,7 @@ test("/health says OK, or 503 with the reason", async () => {
   expect([ill.status, await ill.text()]).toEqual([503, "registrations cannot be stored: the disk is full\n"]);
 });
 
-test("the health check runs once a second, however many ask", async () => {
+test("the health check runs at most once a second, and concurrent callers share it", async () => {
   let checks = 0;
   let now = 1000;
   const { discovery } = await openHarness();
@@ -50,7 +50,7 @@ test("the health check runs once a second, however many ask", async () => {
   expect(checks).toBe(2);
 });
 
-test("/metrics is made once for all that ask at the same time, and again for whoever asks later", async () => {
+test("concurrent /metrics requests share one collection, and a later request gets a new one", async () => {
   let made = 0;
   const stats = (): Promise<StoreStats> => {
     made++;
@@ -99,7 +99,7 @@ test("/metrics has discovery.etcd.io's names and ours", async () => {
   expect(lines.some((line) => line.startsWith("process_cpu_seconds_total"))).toBe(true);
 });
 
-test("version, robots and the front page", async () => {
+test("/version, /robots.txt and / are served, and the informational paths allow HEAD but not POST", async () => {
   const { app } = await openHarness();
   expect(await (await app.request("/version")).json()).toMatchObject({
     quorate: expect.stringMatching(/^\d+\.\d+/) as string,
@@ -140,7 +140,7 @@ test("a storage failure is reported with a 4xx to a member, with 503 to everyone
   expect(await json(read)).toMatchObject({ errorCode: 300, cause: "the disk is full" });
 });
 
-test("a full disk, which every request meets, is logged once a second", async () => {
+test("a full disk is not logged for every failed request", async () => {
   const { app, logged } = await openHarness({ wrap: but({ create: diskFull }) });
   for (let n = 0; n < 20; n++) expect((await app.request("/new")).status).toBe(503);
   const failures = logged.filter((line) => line.includes("a request failed"));
@@ -149,7 +149,7 @@ test("a full disk, which every request meets, is logged once a second", async ()
   expect(failures[0]).toContain('"code":"disk_full"');
 });
 
-test("an error nobody thought of is logged with its stack and told without it", async () => {
+test('an unexpected error is logged in full, and the client gets only "internal error"', async () => {
   const broken = await openHarness({
     wrap: but({ find: () => Promise.reject(new TypeError("x is undefined")) }),
   });
@@ -158,7 +158,7 @@ test("an error nobody thought of is logged with its stack and told without it", 
   expect(broken.logged.join("")).toContain("TypeError: x is undefined");
 });
 
-test("reads beyond the bound are put off with 503; polls and registrations never", async () => {
+test("reads beyond the concurrency limit get 503, but long polls and registrations do not", async () => {
   let release = (): void => undefined;
   const gate = new Promise<void>((resolve) => {
     release = resolve;

@@ -78,7 +78,7 @@ async function open(query = "size=1", requireOwnerKey = false, options: HarnessO
   };
 }
 
-test("a stranger cannot win the first report, even behind the founders' NAT or as a registered proxy", async () => {
+test("a stranger cannot send the first report, even behind the founders' NAT or as a registered proxy", async () => {
   const { register, sign, send, logged } = await open();
   await register(1, NAT);
   await register(2, "10.0.0.2", OTHER_KEY);
@@ -104,7 +104,7 @@ test("a cluster that started through DNS reports, and its declaration can no lon
   expect(await register(1, FOUNDER, FOUNDER_KEY, id)).toBe(403);
 });
 
-test("after the first report, only the report key proves a report", async () => {
+test("after the first report, only the report key can sign reports", async () => {
   const { register, sign, send } = await open();
   await register(1);
   expect(await send(await sign())).toBe(200);
@@ -115,7 +115,7 @@ test("after the first report, only the report key proves a report", async () => 
   expect(await send(signed, NAT)).toBe(200);
 });
 
-test("replayed and delayed reports do not roll the list back, although no time passes", async () => {
+test("replayed and delayed reports do not roll the member list back, even if the clock stands still", async () => {
   const { register, sign, send, status } = await open();
   await register(1);
   await send(await sign());
@@ -192,7 +192,7 @@ test("a flood of large reports is refused before they are parsed", async () => {
   expect(await flood(500)).not.toContain(429);
 });
 
-test("a resize needs a key and a complete token, and opens no place for a founder", async () => {
+test("a resize needs a key and a complete token, and does not admit more founders", async () => {
   const { app, path, register, sign, send, resize, status, ownerKey } = await open("size=2", true);
   await register(1);
   expect((await resize(5, ownerKey)).cause).toContain("only 1 of 2");
@@ -222,7 +222,7 @@ test("a slow founder reads the founders' list until the voting members change", 
   expect([await register(1), await register(3), await register(4)]).toEqual([403, 403, 403]);
 });
 
-test("the page, the admin list and DNS show today's members", async () => {
+test("the page, the admin list and DNS show the members of the latest report", async () => {
   const { app, path, register, sign, send, discovery } = await open();
   await register(1);
   const members = [

@@ -29,7 +29,7 @@ test("a poll's headers arrive before its event", async () => {
   expect(await wire.until(/\r\n0\r\n\r\n$/)).toContain('"value":"m1=http://10.0.0.1:2380"');
 });
 
-test("a quiet poll ends empty and the connection lives on", async () => {
+test("a long poll that times out ends empty and keeps its connection", async () => {
   const harness = await openServer({ waitTimeoutMs: 20 });
   const path = await harness.newToken();
   const wire = await harness.connect();
@@ -39,7 +39,7 @@ test("a quiet poll ends empty and the connection lives on", async () => {
   expect(await wire.until(/"value":"3"/)).toContain("Content-Length");
 });
 
-test("a client that hangs up ends its poll", async () => {
+test("a long poll is released when its client disconnects", async () => {
   const harness = await openServer();
   const path = await harness.newToken();
   const wire = await harness.connect();
@@ -51,7 +51,7 @@ test("a client that hangs up ends its poll", async () => {
   expect(harness.polls.size).toBe(0);
 });
 
-test("a poll that counted a member deleted since is cut off", async () => {
+test("a long poll is aborted if a member that it has seen is deleted", async () => {
   const harness = await openServer();
   const path = await harness.newToken();
   await harness.put(`${path}/a1`, M1);
@@ -66,7 +66,7 @@ test("a poll that counted a member deleted since is cut off", async () => {
   expect(await late.closed).toBe("");
 });
 
-test("absolute-form, doubled slashes, OPTIONS *, HTTP/1.0 without Host", async () => {
+test("absolute URLs, doubled slashes, OPTIONS * and HTTP/1.0 without Host are served", async () => {
   const harness = await openServer();
   const path = await harness.newToken();
   const ask = async (request: string): Promise<string> => {
@@ -94,7 +94,7 @@ test("absolute-form, doubled slashes, OPTIONS *, HTTP/1.0 without Host", async (
   );
 });
 
-test("HEAD gets GET's headers, spelling and length, and no body, on every path", async () => {
+test("HEAD gets the same headers as GET, and no body, on every path", async () => {
   const harness = await openServer();
   const token = await harness.newToken();
   await harness.put(`${token}/a1`, M1);
@@ -163,7 +163,7 @@ test.each([
     "431 Request Header Fields Too Large",
     TOO_LONG,
   ],
-])("%j is refused in JSON", async (bytes, status, cause) => {
+])("the malformed request %j gets a JSON error", async (bytes, status, cause) => {
   const harness = await openServer();
   const wire = await harness.connect();
   wire.write(bytes);
@@ -173,7 +173,7 @@ test.each([
   expect(body).toMatchObject({ errorCode: 209, index: 1, cause });
 });
 
-test("CONNECT is answered, even when its client has gone", async () => {
+test("CONNECT gets 405, and a client that resets during CONNECT does not harm the server", async () => {
   const harness = await openServer();
   const wire = await harness.connect();
   wire.write("CONNECT example.com:443 HTTP/1.1\r\nHost: example.com:443\r\n\r\n");
@@ -189,7 +189,7 @@ test("CONNECT is answered, even when its client has gone", async () => {
   expect(await (await fetch(`${harness.url}/health`)).text()).toBe("OK");
 });
 
-test("a huge body is refused before it is read, declared or not", async () => {
+test("an oversized body gets 413 before it is fully read, with or without Content-Length", async () => {
   const harness = await openServer();
   const path = await harness.newToken();
   const head = `PUT ${path}/abc HTTP/1.1\r\nHost: q\r\nContent-Type: application/x-www-form-urlencoded\r\n`;
@@ -203,7 +203,7 @@ test("a huge body is refused before it is read, declared or not", async () => {
   await chunked.closed;
 });
 
-test("a body in chunks registers", async () => {
+test("a registration with a chunked body succeeds", async () => {
   const harness = await openServer();
   const path = await harness.newToken();
   const wire = await harness.connect();
@@ -232,7 +232,7 @@ test("pipelined requests are answered in their order", async () => {
   ]);
 });
 
-test("32 requests may be pipelined, again and again; one more without an answer closes the connection", async () => {
+test("32 unanswered requests may be pipelined, and a 33rd closes the connection", async () => {
   const slow = slowRegistrations();
   const harness = await openServer({ wrap: slow.wrap });
   const path = await harness.newToken("?size=3");
@@ -253,7 +253,7 @@ test("32 requests may be pipelined, again and again; one more without an answer 
 });
 
 test.each(["closed", "reset", "half-closed"])(
-  "an answer is lost when the connection was %s before it",
+  "a registration's response counts as lost if the connection was %s before it was sent",
   async (how) => {
     const slow = slowRegistrations();
     const harness = await openServer({ wrap: slow.wrap });
@@ -276,7 +276,7 @@ test.each(["closed", "reset", "half-closed"])(
   },
 );
 
-test("an answer that went out is not lost, whatever the client does afterwards", async () => {
+test("a registration's response does not count as lost if the client resets after receiving it", async () => {
   const slow = slowRegistrations();
   const harness = await openServer({ wrap: slow.wrap });
   const path = await harness.newToken("?size=1");
@@ -302,7 +302,7 @@ test("a connection that breaks inside a registration's body stores nothing", asy
   expect(harness.logged.filter((line) => line.includes('"level":"error"'))).toEqual([]);
 });
 
-test("shutdown ends polls, answers what is in flight, and takes no more", async () => {
+test("shutdown ends long polls, answers requests in flight, and refuses new connections", async () => {
   const slow = slowRegistrations();
   const harness = await openServer({ wrap: slow.wrap });
   const path = await harness.newToken();
@@ -326,7 +326,7 @@ test("shutdown ends polls, answers what is in flight, and takes no more", async 
   await closed;
 });
 
-test("shutdown cuts what does not end by the deadline", async () => {
+test("shutdown aborts requests that are still in flight at the deadline", async () => {
   const slow = slowRegistrations();
   const harness = await openServer({ wrap: slow.wrap });
   const path = await harness.newToken();
@@ -338,7 +338,7 @@ test("shutdown cuts what does not end by the deadline", async () => {
   slow.release();
 });
 
-test("a port in use, an address that is not ours, and a bad name are said in one line", async () => {
+test("a listen error says that the port is in use, or that the address is not local", async () => {
   const taken = createServer().listen(0, "127.0.0.1");
   await new Promise((resolve) => {
     taken.once("listening", resolve);
@@ -355,7 +355,7 @@ test("a port in use, an address that is not ours, and a bad name are said in one
   taken.close();
 });
 
-test("when one of several addresses fails, none is left open", async () => {
+test("when one of several listen addresses fails, none is left open", async () => {
   const harness = await openServer();
   const port = await freePort();
   await expect(
@@ -396,7 +396,7 @@ test("several addresses serve one registry, including IPv6", async () => {
   expect((await fetch(`${v4}${new URL(url).pathname}`)).status).toBe(200);
 });
 
-test("Expect: 100-continue is obeyed", async () => {
+test("a request with Expect: 100-continue gets the interim response and succeeds", async () => {
   const harness = await openServer();
   const path = await harness.newToken();
   const status = await new Promise<number | undefined>((resolve, reject) => {
@@ -419,7 +419,7 @@ test.each([
   ["half a line", "GET /ver"],
   ["headers without end", "GET /version HTTP/1.1\r\nHost: q\r\n"],
   ["a body without end", "POST /new HTTP/1.1\r\nHost: q\r\nContent-Length: 9\r\n\r\nsize="],
-])("a client that sends %s is sent away", async (_what, bytes) => {
+])("a client that sends %s is disconnected after the timeout", async (_what, bytes) => {
   const harness = await openServer({}, { timeouts: { headersMs: 30, requestMs: 60, checkMs: 10 } });
   const wire = await harness.connect();
   wire.write(bytes);

@@ -63,7 +63,7 @@ test.each<[string, string | Buffer]>([
   ],
   ["a gRPC stream with large headers", http2(headers(1, grpcHeaders("Stuck", "x", FILLER)))],
   ["an unread HTTP response beside gRPC", http2(call(1, "Never"), get(3, "/large"))],
-])("%s costs its client the connection, and others are served", async (_name, bytes) => {
+])("%s beyond the budget closes its connection, and other clients are served", async (_name, bytes) => {
   const { connect, url, budget, dropped } = await serve();
   const { socket, closed } = await connect();
   socket.pause().write(bytes);
@@ -74,7 +74,7 @@ test.each<[string, string | Buffer]>([
   expect(await (await fetch(url)).text()).toBe("small");
 });
 
-test("requests that have been answered leave no debt", async () => {
+test("answered requests no longer count against the slow-client budget", async () => {
   const { connect, budget } = await serve();
   const wire = await connect();
   for (let count = 1; count <= 5; count++) {

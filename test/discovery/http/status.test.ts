@@ -5,7 +5,7 @@ import { connectionFrom, openHarness } from "./harness.ts";
 
 const ACCEPT = { headers: { Accept: "application/vnd.quorate+json" } };
 
-test("from empty to complete, with an extra", async () => {
+test("the status follows a token from empty to complete, and lists a proxy", async () => {
   const { app, clock, newToken, put } = await openHarness({ tokenTtlMs: 3_600_000 });
   const path = await newToken("?size=2");
   const status = async (): Promise<TokenStatus> =>
@@ -65,7 +65,7 @@ test("from empty to complete, with an extra", async () => {
   expect(complete.warnings.join()).toContain("mix http");
 });
 
-test("it is asked for by ?status or by Accept, and etcd is never given it", async () => {
+test("the status is served only for ?status or its Accept type, so etcd never gets it", async () => {
   const { app, newToken } = await openHarness();
   const path = await newToken();
   const type = async (query: string, accept?: string): Promise<string | null> =>
@@ -82,7 +82,7 @@ test("it is asked for by ?status or by Accept, and etcd is never given it", asyn
   expect(await type("/_config/size?status")).toBe("application/json");
 });
 
-test("declared members wait for nobody until they have come", async () => {
+test("a declared member counts as registered, but is not listed as waiting", async () => {
   const { app, newToken } = await openHarness({ allowedDomains: ["example.com"] });
   const path = await newToken("?size=3&member=a%3Dhttp://10.0.0.1:2380&domain=e.example.com");
   const status = (await (await app.request(`${path}?status`)).json()) as TokenStatus;

@@ -26,7 +26,7 @@ async function shownName(harness: ServerHarness, authority: TestAuthority): Prom
 }
 
 describe.skipIf(!HAS_OPENSSL)("with certificates (needs openssl)", () => {
-  test("requests and URLs are https", async () => {
+  test("the service serves HTTPS and returns https discovery URLs", async () => {
     const authority = makeAuthority();
     const { tls } = await open(authority.issue("one"));
     const harness = await openServer({}, { tls });
@@ -38,7 +38,7 @@ describe.skipIf(!HAS_OPENSSL)("with certificates (needs openssl)", () => {
     expect(harness.url).toMatch(/^https:/);
   });
 
-  test("a renewed certificate is used for new connections, and old ones live on", async () => {
+  test("a renewed certificate is used for new connections, and existing connections stay open", async () => {
     const authority = makeAuthority();
     const [one, two] = [authority.issue("one"), authority.issue("two")];
     const { tls, lines } = await open(one);
@@ -59,7 +59,7 @@ describe.skipIf(!HAS_OPENSSL)("with certificates (needs openssl)", () => {
     expect(lines).toHaveLength(before);
   });
 
-  test("a symlink that is swapped, as Kubernetes updates a secret", async () => {
+  test("the certificate is reloaded when its symlink is swapped, as Kubernetes updates a secret", async () => {
     const authority = makeAuthority();
     const at = (...parts: string[]): string => join(authority.folder, ...parts);
     for (const name of ["one", "two"]) {
@@ -79,7 +79,7 @@ describe.skipIf(!HAS_OPENSSL)("with certificates (needs openssl)", () => {
     expect(await shownName(harness, authority)).toBe("two");
   });
 
-  test("files that vanish, or become nonsense, leave the old certificate in use", async () => {
+  test("a missing or invalid certificate file leaves the old certificate in use", async () => {
     const authority = makeAuthority();
     const one = authority.issue("one");
     const { tls, lines } = await open(one);
@@ -91,7 +91,7 @@ describe.skipIf(!HAS_OPENSSL)("with certificates (needs openssl)", () => {
     expect(lines.filter((line) => line.includes('"level":"error"'))).toHaveLength(2);
   });
 
-  test("--client-cert-auth: only clients of the trusted authority are heard", async () => {
+  test("--client-cert-auth accepts only clients with a certificate from the trusted CA", async () => {
     const [authority, stranger] = [makeAuthority(), makeAuthority()];
     const { tls } = await open({ ...authority.issue("server"), trustedCaFile: authority.caFile });
     const harness = await openServer({}, { tls });
@@ -109,7 +109,7 @@ describe.skipIf(!HAS_OPENSSL)("with certificates (needs openssl)", () => {
     expect(await ask(stranger.issue("client"))).toBe("");
   });
 
-  test("plain HTTP on the TLS port harms nobody", async () => {
+  test("plain HTTP on the TLS port closes only that connection", async () => {
     const authority = makeAuthority();
     const { tls } = await open(authority.issue("one"));
     const harness = await openServer({}, { tls });
@@ -119,7 +119,7 @@ describe.skipIf(!HAS_OPENSSL)("with certificates (needs openssl)", () => {
     expect(await shownName(harness, authority)).toBe("one");
   });
 
-  test("a certificate and a key that do not fit are refused at the start", async () => {
+  test("a certificate and a key that do not match are rejected at the start", async () => {
     const authority = makeAuthority();
     const [one, two] = [authority.issue("one"), authority.issue("two")];
     await expect(open({ certFile: one.certFile, keyFile: two.keyFile })).rejects.toThrow(EnvironmentError);
@@ -128,7 +128,7 @@ describe.skipIf(!HAS_OPENSSL)("with certificates (needs openssl)", () => {
     );
   });
 
-  test("a file without a certificate or key is refused at the start: nobody could connect", async () => {
+  test("an empty certificate, key or CA file is rejected at the start", async () => {
     const { issue, folder } = makeAuthority();
     const one = issue("one");
     const empty = join(folder, "empty.pem");
@@ -140,7 +140,7 @@ describe.skipIf(!HAS_OPENSSL)("with certificates (needs openssl)", () => {
     );
   });
 
-  test("a file that is found empty, in the middle of being written, changes nothing", async () => {
+  test("a certificate file that is empty during a rewrite leaves the old certificate in use", async () => {
     const authority = makeAuthority();
     const one = authority.issue("one");
     const { tls, lines } = await open(one);
@@ -150,14 +150,14 @@ describe.skipIf(!HAS_OPENSSL)("with certificates (needs openssl)", () => {
     expect(lines.join("")).toContain("the old ones stay in use");
   });
 
-  test("a certificate that has expired is served, and the log says so", async () => {
+  test("an expired certificate is loaded, and the log says that it has expired", async () => {
     const authority = makeAuthority();
     const { lines } = await open(authority.issue("late", -1));
     expect(lines.join("")).toMatch(/the certificate has expired or is not yet valid.*"not-after":"\d{4}-/);
   });
 });
 
-test("a certificate file that is not there is named", async () => {
+test("the error for a missing certificate file names the file", async () => {
   await expect(open({ certFile: "/nowhere/cert.pem", keyFile: "/nowhere/key.pem" })).rejects.toThrow(
     "cannot read a certificate file: ENOENT: no such file or directory, open '/nowhere/cert.pem'",
   );

@@ -23,7 +23,7 @@ test("a new token is an empty directory with a size", async () => {
   expect((await json(app.request(`${path}/_config`))).node?.nodes).toEqual([size]);
 });
 
-test("a registration is a creation, listed in the order of registration", async () => {
+test("a registration creates a key, and keys are listed in registration order unless sorted", async () => {
   const { app, newToken, put } = await openHarness();
   const path = await newToken();
   const response = await put(`${path}/ff?prevExist=false`, M1);
@@ -41,7 +41,7 @@ test("a registration is a creation, listed in the order of registration", async 
 });
 
 test.each(["/", "//", "?x=1", "/?quorum=true&recursive=true&sorted=1&x=%zz", "#fragment"])(
-  "the directory with %j at its end is the same one",
+  "a token's path with the suffix %j returns the same directory",
   async (suffix) => {
     const { app, newToken } = await openHarness();
     const path = await newToken();
@@ -59,7 +59,7 @@ test("slashes may be doubled everywhere, also in a registration", async () => {
   expect((await json(app.request(`${path}/%61b`))).node?.key).toBe(`${path}/ab`);
 });
 
-test("HEAD answers like GET and never waits", async () => {
+test("HEAD on a token answers like GET, and never waits", async () => {
   const { app, newToken } = await openHarness();
   const path = await newToken();
   for (const query of ["", "?wait=true&waitIndex=99"]) {
@@ -77,7 +77,7 @@ test("the advice for a missing token uses --public-url", async () => {
   expect(cause).toContain('curl "https://example.com/discovery/new?size=3"');
 });
 
-test("every miss has the same shape", async () => {
+test("every unknown token or path gets the same 404 error", async () => {
   const { app, newToken, put } = await openHarness();
   await newToken();
   const cause =
@@ -113,7 +113,7 @@ test("every miss has the same shape", async () => {
   });
 });
 
-test("a key that is not there below a token that is", async () => {
+test("a missing key below an existing token gets 404 with the key as the cause", async () => {
   const { app, newToken } = await openHarness();
   const path = await newToken();
   for (const [below, method] of [
@@ -133,7 +133,7 @@ test("a key that is not there below a token that is", async () => {
   }
 });
 
-test("an expired token says since when, and so does a deleted one", async () => {
+test("the error for an expired or deleted token says when that happened", async () => {
   const { app, newToken, clock, put } = await openHarness({ tokenTtlMs: 3_600_000 });
   const path = await newToken();
   const other = await newToken();
@@ -149,7 +149,7 @@ test("an expired token says since when, and so does a deleted one", async () => 
   }
 });
 
-test("before the seal the same registration has its success again; after it, 105", async () => {
+test("a repeated registration succeeds until the token is complete, and then gets error 105", async () => {
   const { newToken, put } = await openHarness();
   const path = await newToken("?size=2");
   const first = await json(put(`${path}/a1?prevExist=false`, M1));
@@ -164,7 +164,7 @@ test("before the seal the same registration has its success again; after it, 105
   expect((await put(`${path}/a3?prevExist=false`, M3)).status).toBe(201);
 });
 
-test("prevExist=true finds what is there, prevExist may be left out, and in the body", async () => {
+test("prevExist is optional, may be in the body, and requires an existing member if it is true", async () => {
   const { app, newToken, put } = await openHarness();
   const path = await newToken();
   expect(await refusal(put(`${path}/a1?prevExist=true`, M1))).toMatchObject({ status: 404, errorCode: 100 });
@@ -196,7 +196,7 @@ test.each([
   expect(answer.cause).toContain(words);
 });
 
-test.each(["ABC", "xyz", "00112233445566778", "a.b"])("%s is no member id", async (id) => {
+test.each(["ABC", "xyz", "00112233445566778", "a.b"])("%s is rejected as a member id", async (id) => {
   const { newToken, put } = await openHarness();
   const answer = await refusal(put(`${await newToken()}/${id}`, M1));
   expect(answer).toEqual({
@@ -207,7 +207,7 @@ test.each(["ABC", "xyz", "00112233445566778", "a.b"])("%s is no member id", asyn
 });
 
 test.each(["ttl=5", "prevValue=x", "prevIndex=3", "dir=true", "refresh=true"])(
-  "a registration with %s is refused, not half understood",
+  "a registration with the unsupported parameter %s is rejected",
   async (parameter) => {
     const { app, newToken, put } = await openHarness();
     const path = await newToken();
@@ -218,7 +218,7 @@ test.each(["ttl=5", "prevValue=x", "prevIndex=3", "dir=true", "refresh=true"])(
   },
 );
 
-test("a surplus registration is accepted, and is no member", async () => {
+test("a registration beyond the token's size is accepted and listed", async () => {
   const { app, newToken, put } = await openHarness();
   const path = await newToken("?size=1");
   await put(`${path}/a1`, M1);
@@ -226,7 +226,7 @@ test("a surplus registration is accepted, and is no member", async () => {
   expect((await json(app.request(path))).node?.nodes).toHaveLength(2);
 });
 
-test("a member can be deleted until the seal", async () => {
+test("a member can be deleted until the token is complete", async () => {
   const { app, newToken, put } = await openHarness();
   const path = await newToken("?size=2");
   await put(`${path}/a1`, M1);
@@ -246,7 +246,7 @@ test("a member can be deleted until the seal", async () => {
   });
 });
 
-test("a token can be deleted by whoever holds it", async () => {
+test("by default, deleting a token needs only its URL", async () => {
   const { app, newToken } = await openHarness();
   const path = await newToken();
   const answer = await json(app.request(path, { method: "DELETE" }));
@@ -254,7 +254,7 @@ test("a token can be deleted by whoever holds it", async () => {
   expect((await app.request(path)).status).toBe(404);
 });
 
-test("the size, and directories, cannot be changed", async () => {
+test("a token's size and directories cannot be changed", async () => {
   const { app, newToken, put } = await openHarness();
   const path = await newToken();
   for (const request of [
@@ -268,7 +268,7 @@ test("the size, and directories, cannot be changed", async () => {
   }
 });
 
-test("other methods get 405 with Allow, in JSON", async () => {
+test("unsupported methods get 405 with Allow and a JSON error", async () => {
   const { app, newToken } = await openHarness();
   const path = await newToken();
   for (const method of ["POST", "PATCH", "TRACER"]) {
@@ -283,7 +283,7 @@ test("other methods get 405 with Allow, in JSON", async () => {
   expect([options.status, options.headers.get("allow")]).toEqual([204, "GET, PUT, DELETE, HEAD, OPTIONS"]);
 });
 
-test("bodies that are no form are refused in JSON", async () => {
+test("an invalid, oversized or compressed body, or a badly escaped path, gets a JSON error", async () => {
   const { app, newToken } = await openHarness();
   const path = await newToken();
   const put = async (body: string, type = "application/x-www-form-urlencoded"): Promise<Response> =>
@@ -305,7 +305,7 @@ test("bodies that are no form are refused in JSON", async () => {
   expect(await refusal(app.request(`${path}/%c0%80`))).toMatchObject({ status: 400, errorCode: 209 });
 });
 
-test.each(["wait", "sorted"])("%s is a Go boolean", async (name) => {
+test.each(["wait", "sorted"])("the parameter %s is parsed as a Go boolean", async (name) => {
   const { app, newToken } = await openHarness();
   const path = await newToken();
   for (const no of ["false", "0", "f", "F", "FALSE", "False"]) {
@@ -319,7 +319,7 @@ test.each(["wait", "sorted"])("%s is a Go boolean", async (name) => {
   }
 });
 
-test("the member's address and possible discovery URLs reach the rules", async () => {
+test("the handler passes the member's address and candidate discovery URLs to register()", async () => {
   const asked: { from: string; discoveryUrls: readonly string[] }[] = [];
   const { newToken, put } = await openHarness({
     publicUrl: "https://d.example.com",
@@ -351,7 +351,7 @@ test("the member's address and possible discovery URLs reach the rules", async (
   ]);
 });
 
-test("what is unwise is said in a header that any client can read", async () => {
+test("a registration's warnings are sent in an ASCII-only header", async () => {
   const { newToken, put } = await openHarness();
   const path = await newToken("?size=2");
   const response = await put(`${path}/abc`, "mé1=http://10.0.0.1:2380");

@@ -101,8 +101,8 @@ function upTo(length: number): number[] {
   return Array.from({ length }, (_, n) => n);
 }
 
-describe("reading", () => {
-  test("a new registry is ready and empty, even after a health check", async () => {
+describe("reading the registry", () => {
+  test("finds a new one ready and empty, even after a health check", async () => {
     const { registry } = await open();
     const { index } = registry;
     registry.checkReady();
@@ -112,7 +112,7 @@ describe("reading", () => {
     expect(await listOf(registry.all())).toEqual([]);
   });
 
-  test("a current read includes every acknowledged change, and the next event has a higher index", async () => {
+  test("in current mode includes every acknowledged change, and the next event has a higher index", async () => {
     const { registry, peer } = await open();
     const { token } = await mint(registry, { declared: [{ name: "first", peerUrl: urlOf(99) }], size: 1 });
     for (const n of upTo(3)) {
@@ -123,7 +123,7 @@ describe("reading", () => {
     }
   });
 
-  test("tokens, counts, the time and the serial survive a restart", async () => {
+  test("after a restart returns the same tokens, counts, time and serial", async () => {
     const { registry, restart } = await open();
     const { token } = await mint(registry, { domain: "example.com", clientPort: 4001 });
     await createCustom(registry);
@@ -144,7 +144,7 @@ describe("reading", () => {
     ]);
   });
 
-  test("similar and odd names are separate tokens, which all expire", async () => {
+  test("keeps similar and unusual names apart, in the full list and in the list of expired tokens", async () => {
     const { registry, peer } = await open();
     const tokens = ["a", "A", "a/b", "a0", "../meta", "é", "\uFEFFa", "😀", "%_", "a\0b"] as Token[];
     await Promise.all(tokens.map((token) => createCustom(registry, token)));
@@ -155,7 +155,7 @@ describe("reading", () => {
       expect(listed?.map(({ token }) => token).toSorted()).toEqual(tokens.toSorted());
   });
 
-  test("all clusters are listed as they were at one moment, without tombstones", async () => {
+  test("lists all clusters from one snapshot, without tombstones", async () => {
     const { registry, peer } = await open();
     await retire(registry, (await mint(registry)).token);
     const many = await Promise.all(upTo(210).map(() => mint(registry)));
@@ -172,8 +172,8 @@ describe("reading", () => {
   });
 });
 
-describe("updating", () => {
-  test("concurrent updates keep each caller's order, and never share a rank or an index", async () => {
+describe("updating the registry", () => {
+  test("concurrently keeps each caller's order, and never reuses a rank or an index", async () => {
     const { registry, peer } = await open();
     const { token, createdIndex } = await mint(registry);
     const ranks = await Promise.all(
@@ -188,7 +188,7 @@ describe("updating", () => {
     });
   });
 
-  test("a refusal and a repetition use no index and do not affect their neighbours", async () => {
+  test("uses no index for a rejected or repeated registration, and leaves other updates unaffected", async () => {
     const { registry } = await open();
     const { token, createdIndex } = await mint(registry);
     expect(
@@ -206,7 +206,7 @@ describe("updating", () => {
     ]);
   });
 
-  test("megabytes of concurrent changes are all stored when the registry has settled", async () => {
+  test("with megabytes of concurrent changes stores them all before settled() resolves", async () => {
     const { registry, peer } = await open();
     const clusters = await Promise.all(upTo(6).map(() => mint(registry, { size: 1 })));
     const updates = clusters.flatMap(({ token }) =>
@@ -217,7 +217,7 @@ describe("updating", () => {
     await Promise.all(updates);
   });
 
-  test("listeners get each change once and in order, with a growing serial that all front ends share", async () => {
+  test("notifies listeners once and in order, with a growing serial that all front ends share", async () => {
     const { registry, peer } = await open();
     const [heard, serials]: [unknown[], number[]] = [[], [peer.index]];
     peer.listeners.add(({ before, after }, index) => heard.push([before, after, index]));
@@ -238,8 +238,8 @@ describe("updating", () => {
   });
 });
 
-describe("domains", () => {
-  test("one of several concurrent claims wins, and deleting its token frees the domain", async () => {
+describe("a domain", () => {
+  test("goes to one of several concurrent claims, and is freed when its token is deleted", async () => {
     const { registry, peer } = await open();
     const domain = "example.com";
     const outcomes = await Promise.allSettled(
@@ -255,7 +255,7 @@ describe("domains", () => {
     expect((await mint(peer, { domain })).token).toBe(await registry.ownerOf(domain));
   });
 
-  test("a domain is below another only by whole labels", async () => {
+  test("is below another domain only at a label boundary", async () => {
     const { registry, peer } = await open();
     await mint(registry, { domain: "a.b-c.example.com" });
     for (const above of ["com", "b-c.example.com"])
@@ -266,7 +266,7 @@ describe("domains", () => {
 });
 
 describe("housekeeping", () => {
-  test("clusters are due from the millisecond of their expiry, oldest first, unless they own a domain", async () => {
+  test("lists clusters from the millisecond they expire, oldest first, unless they own a domain", async () => {
     const { registry } = await open();
     const [young, old] = [await mint(registry, {}, NOW + 1), await mint(registry)];
     await mint(registry, { domain: "example.com" });
@@ -280,7 +280,7 @@ describe("housekeeping", () => {
     ]);
   });
 
-  test("due tombstones are forgotten up to the limit, but a token that was created again stays", async () => {
+  test("removes due tombstones up to the limit, and keeps a token that was created again", async () => {
     const { registry, restart } = await open();
     const tokens = [CUSTOM, "b", "c", "d"] as Token[];
     for (const step of [createCustom, retire])
@@ -299,7 +299,7 @@ describe("housekeeping", () => {
     ]);
   });
 
-  test("a forgotten custom token continues above its earlier indexes", async () => {
+  test("removes a custom token's tombstone without letting its indexes be reused", async () => {
     const { registry, restart } = await open();
     await createCustom(registry);
     const { index } = await retire(registry, CUSTOM);
@@ -307,7 +307,7 @@ describe("housekeeping", () => {
     expect((await createCustom(await restart())).result.createdIndex).toBeGreaterThan(index);
   });
 
-  test("only one front end works at a time, and a failure does not block the next run", async () => {
+  test("runs on one front end at a time, and a failure does not block the next run", async () => {
     const { registry, peer } = await open();
     const other = () => sweep(peer, () => Promise.resolve("ran"));
     expect(await sweep(registry, other)).toBe(registry.isShared ? undefined : "ran");

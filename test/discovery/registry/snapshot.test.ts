@@ -23,11 +23,11 @@ function threeClusters(): MemoryRegistry {
   return registry;
 }
 
-test("nothing changes", async () => {
+test("a snapshot of an unchanged registry lists every cluster", async () => {
   expect(await read(threeClusters(), "", () => {})).toEqual(["a:2", "b:2", "c:2"]);
 });
 
-test("a registration ahead of the reader is not seen", async () => {
+test("a snapshot omits a later registration in a cluster that it has not reached yet", async () => {
   const registry = threeClusters();
   expect(await read(registry, "b", () => registry.register("c", "late", "http://10.0.1.99:2380"))).toEqual([
     "a:2",
@@ -36,7 +36,7 @@ test("a registration ahead of the reader is not seen", async () => {
   ]);
 });
 
-test("several changes of one cluster go back to the first", async () => {
+test("a snapshot shows a cluster as it was before the first of several later changes", async () => {
   const registry = threeClusters();
   const change = (): void => {
     registry.register("c", "late", "http://10.0.1.99:2380");
@@ -46,7 +46,7 @@ test("several changes of one cluster go back to the first", async () => {
   expect(await read(registry, "b", change)).toEqual(["a:2", "b:2", "c:2"]);
 });
 
-test("a change behind the reader is not seen twice", async () => {
+test("a snapshot does not repeat a cluster that changes after it was read", async () => {
   const registry = threeClusters();
   expect(await read(registry, "c", () => registry.register("a", "late", "http://10.0.1.99:2380"))).toEqual([
     "a:2",
@@ -55,7 +55,7 @@ test("a change behind the reader is not seen twice", async () => {
   ]);
 });
 
-test("a cluster created meanwhile is not seen, nor one created and retired", async () => {
+test("a snapshot omits clusters that are created during the read", async () => {
   const registry = threeClusters();
   const change = (): void => {
     registry.create("d", 1);
@@ -65,12 +65,12 @@ test("a cluster created meanwhile is not seen, nor one created and retired", asy
   expect(await read(registry, "b", change)).toEqual(["a:2", "b:2", "c:2"]);
 });
 
-test("a cluster retired ahead of the reader is still seen", async () => {
+test("a snapshot includes a cluster that is deleted before the read reaches it", async () => {
   const registry = threeClusters();
   expect(await read(registry, "a", () => registry.retire("b"))).toEqual(["a:2", "c:2", "b:2"]);
 });
 
-test("a domain that changes its owner meanwhile has one owner only", async () => {
+test("a snapshot shows only the old owner of a domain that changes hands during the read", async () => {
   const registry = new MemoryRegistry();
   registry.textbook("a", 1);
   registry.textbook("old", 3, "example.com");
@@ -81,7 +81,7 @@ test("a domain that changes its owner meanwhile has one owner only", async () =>
   expect(await read(registry, "old", change)).toEqual(["a:1", "old:3"]);
 });
 
-test("whoever stops reading is not told of changes any more", async () => {
+test("a snapshot removes its listener when the reader stops early", async () => {
   const registry = threeClusters();
   for await (const cluster of snapshotOf(registry)) {
     expect(show(cluster)).toBe("a:2");

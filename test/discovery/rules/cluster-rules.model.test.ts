@@ -163,7 +163,7 @@ test("the rules agree with the model on any sequence of requests", () => {
  * A client as etcd's: reads, then waits from the index of its read, then from after each event it got; starts over
  * when it is cut off. It counts every event as one more peer.
  */
-test("a client that reads and waits counts exactly the members there are, whenever it reads", () => {
+test("a client that reads and then long-polls ends up with exactly the current members", () => {
   fc.assert(
     fc.property(
       fc.array(few, { maxLength: 30 }),
@@ -197,7 +197,7 @@ test("a client that reads and waits counts exactly the members there are, whenev
           }
           const n = events.next().value;
           if (n === undefined || isSealed(cluster)) continue;
-          // A node that is there leaves, one that is not comes.
+          // A registered node is deleted, and any other node registers.
           const present = cluster.members.some(({ id }) => id === idOf(n));
           const moment = { now: NOW, nextIndex: index + 1 };
           cluster = present

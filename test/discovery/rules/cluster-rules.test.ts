@@ -45,8 +45,8 @@ function register(cluster: Cluster, next: RegisterRequest) {
   return registerMember(cluster, next, { now: NOW, nextIndex: nextIndexOf(cluster) });
 }
 
-describe("creating", () => {
-  test("a token has its size, its first index, and an end", () => {
+describe("creating a token", () => {
+  test("sets its size, first index and expiry time", () => {
     expect(newCluster(3)).toEqual({
       token: TOKEN,
       kind: "minted",
@@ -61,17 +61,17 @@ describe("creating", () => {
     });
   });
 
-  test.each([0, -1, 101, 1.5, Number.NaN, Number.POSITIVE_INFINITY])("size %d is refused", (size) => {
+  test.each([0, -1, 101, 1.5, Number.NaN, Number.POSITIVE_INFINITY])("rejects size %d", (size) => {
     const error = refusalOf(() => newCluster(size));
     expect(error.code).toBe("size_out_of_range");
     expect(error.message).toContain("from 1 to 100");
   });
 
-  test("sizes 1 and the greatest are taken", () => {
+  test("accepts the sizes 1 and 100", () => {
     expect([newCluster(1).size, newCluster(100).size]).toEqual([1, 100]);
   });
 
-  test("a cluster that owns a domain does not expire", () => {
+  test("with a domain gives it no expiry time", () => {
     const cluster = newCluster(3, { domain: "Infra.Example.com." });
     expect(cluster.domain).toBe("infra.example.com");
     expect(cluster.expiresAt).toBeUndefined();
@@ -79,7 +79,7 @@ describe("creating", () => {
   });
 
   test.each(["example.org", "badexample.com", "com.example", "x.example.co"])(
-    "a domain outside the allowed ones is refused: %s",
+    "rejects a domain outside the allowed ones: %s",
     (domain) => {
       const error = refusalOf(() => newCluster(3, { domain }));
       expect(error.code).toBe("domain_not_allowed");
@@ -88,7 +88,7 @@ describe("creating", () => {
   );
 
   test.each(["", "example", "a..b.example.com", "a b.example.com"])(
-    "what is no domain is refused: %j",
+    "rejects an invalid domain: %j",
     (domain) => {
       expect(refusalOf(() => newCluster(3, { domain })).code).toBe("bad_domain");
     },
@@ -105,16 +105,16 @@ describe("members declared at creation", () => {
     expect(members.map(({ answered, from }) => [answered, from])).toEqual(declared.map(() => [false, ""]));
   });
 
-  test("the discovery URL is the same with and without a final slash of the base", () => {
+  test("are the same with and without a trailing slash on the base URL", () => {
     expect(newCluster(3, { declared, baseUrl: `${BASE_URL}/` })).toEqual(newCluster(3, { declared }));
   });
 
-  test("as many as the size seal the token", () => {
+  test("complete the token when their number equals its size", () => {
     expect(newCluster(3, { declared }).sealedIndex).toBe(5);
     expect(newCluster(4, { declared }).sealedIndex).toBeUndefined();
   });
 
-  test("each may come once, also after the seal, and is answered with its success", () => {
+  test("can each register once, even after the token is complete", () => {
     const cluster = newCluster(3, { declared });
     const first = register(cluster, request(1, { value: `infra1=${urlOf(1)}` }));
     expect(first).toMatchObject({ created: false, rank: 0, role: "member" });
@@ -128,13 +128,13 @@ describe("members declared at creation", () => {
     [3, [{ name: "a", peerUrl: "http://10.0.0.1" }], "has no port"],
     [3, [{ name: "", peerUrl: urlOf(1) }], "no name"],
     [3, [{ name: "a", peerUrl: `${urlOf(1)},a=${urlOf(2)}` }], "more than one peer URL"],
-  ])("size %d with %j is refused", (size, members, sentence) => {
+  ])("are rejected for size %d and %j", (size, members, sentence) => {
     const error = refusalOf(() => newCluster(size, { declared: members }));
     expect(error.code).toBe("bad_declaration");
     expect(error.message).toContain(sentence);
   });
 
-  test("two under one name, or with one URL, are refused", () => {
+  test("are rejected if two share a name or a URL", () => {
     const [one, two] = [
       { name: "a", peerUrl: urlOf(1) },
       { name: "b", peerUrl: urlOf(2) },
@@ -147,7 +147,7 @@ describe("members declared at creation", () => {
     );
   });
 
-  test("one on loopback beside a reachable one is refused with what its declarer can do", () => {
+  test("are rejected with advice if one is on loopback and another is not", () => {
     const members = [
       { name: "a", peerUrl: "http://localhost:2380" },
       { name: "b", peerUrl: urlOf(1) },
@@ -157,7 +157,7 @@ describe("members declared at creation", () => {
     expect(error.message).toContain("; declare it with an address that the others can reach");
   });
 
-  test("below a domain, a name must be a host label", () => {
+  test("need names that are host labels if the token has a domain", () => {
     const members = [{ name: "infra_0", peerUrl: urlOf(1) }];
     expect(newCluster(3, { declared: members }).members).toHaveLength(1);
     const error = refusalOf(() => newCluster(3, { declared: members, domain: "example.com" }));
@@ -166,7 +166,7 @@ describe("members declared at creation", () => {
   });
 });
 
-describe("a token of the caller's choice", () => {
+describe("a custom token", () => {
   const token = "discovery/my-cluster" as Token;
   const make = (size: number, existing?: Cluster): Cluster =>
     createCustomCluster(rules(), token, size, existing, { now: NOW, nextIndex: 7 });
@@ -181,22 +181,22 @@ describe("a token of the caller's choice", () => {
     });
   });
 
-  test("the same size again changes nothing", () => {
+  test("is unchanged when created again with the same size", () => {
     const existing = make(3);
     expect(make(3, existing)).toBe(existing);
   });
 
-  test("another size is refused", () => {
+  test("cannot be created again with another size", () => {
     expect(refusalOf(() => make(5, make(3))).code).toBe("size_fixed");
   });
 
-  test("its size has the same bounds", () => {
+  test("rejects a size that is out of range", () => {
     expect(refusalOf(() => make(0)).code).toBe("size_out_of_range");
   });
 });
 
-describe("rank, role, seal", () => {
-  test("members are ranked by creation order; the one that fills the last place seals the token", () => {
+describe("registering", () => {
+  test("ranks members in order of creation, and the last member completes the token", () => {
     const two = registered(newCluster(3), request(1), request(2));
     expect(isSealed(two)).toBe(false);
     expect(initialCluster(two)).toBeUndefined();
@@ -208,14 +208,14 @@ describe("rank, role, seal", () => {
     );
   });
 
-  test("a surplus registration is recorded and is a proxy", () => {
+  test("after the token is complete records the node as a proxy", () => {
     const extra = register(sealed(3), request(4));
     expect(extra).toMatchObject({ created: true, rank: 3, role: "proxy" });
     expect(extra.cluster.sealedIndex).toBe(sealed(3).sealedIndex);
     expect(initialCluster(extra.cluster)).toBe(initialCluster(sealed(3)));
   });
 
-  test("a surplus registration is not refused for its name, URL or address, only for a malformed value", () => {
+  test("as a proxy is rejected for a malformed value, but not for its name, URL or address", () => {
     const cluster = sealed(3);
     expect(register(cluster, request(4, { value: `m1=${urlOf(4)}` })).role).toBe("proxy");
     expect(register(cluster, request(4, { value: `m4=${urlOf(1)}` })).role).toBe("proxy");
@@ -223,7 +223,7 @@ describe("rank, role, seal", () => {
     expect(refusalOf(() => register(cluster, request(4, { value: "m4" }))).code).toBe("value_malformed");
   });
 
-  test("the number of surplus registrations is bounded", () => {
+  test("is rejected beyond the limit on the number of proxies", () => {
     const cluster = sealed(1);
     const extras = Array.from({ length: EXTRAS_MAX }, (_extra, at) => at + 2);
     const full = registered(cluster, ...extras.map((n) => request(n)));
@@ -231,7 +231,7 @@ describe("rank, role, seal", () => {
     expect(refusalOf(() => register(full, request(5000))).code).toBe("too_many_members");
   });
 
-  test("so is the length of all values together", () => {
+  test("is rejected beyond the limit on the total length of values", () => {
     const urlsOf = (n: number): string =>
       Array.from({ length: 16 }, (_, at) => `m${n}=http://h${n}-${at}.${"x".repeat(60)}.example:2380`).join(
         ",",
@@ -246,7 +246,7 @@ describe("rank, role, seal", () => {
     ]);
   });
 
-  test("a malformed value is refused at every rank and changes nothing", () => {
+  test("a malformed value is rejected and changes nothing", () => {
     const cluster = newCluster(3);
     expect(refusalOf(() => register(cluster, request(1, { value: "http://10.0.0.1:2380" }))).code).toBe(
       "value_malformed",
@@ -255,8 +255,8 @@ describe("rank, role, seal", () => {
   });
 });
 
-describe("the same id again", () => {
-  test("same value before the seal: its success again, with the original index and no event", () => {
+describe("registering the same id again", () => {
+  test("with the same value before completion succeeds, with the original index and no change", () => {
     const cluster = registered(newCluster(3), request(1), request(2));
     const again = register(cluster, request(1));
     expect(again).toMatchObject({ created: false, rank: 0, role: "member" });
@@ -264,19 +264,19 @@ describe("the same id again", () => {
     expect(again.cluster).toBe(cluster);
   });
 
-  test("same value from another address before the seal: the machine has rebooted, its success again", () => {
+  test("with the same value from another address succeeds before completion, as after a reboot", () => {
     const cluster = registered(newCluster(3), request(1));
     expect(register(cluster, request(1, { from: "10.9.9.9" })).created).toBe(false);
   });
 
-  test("same value after the seal: refused", () => {
+  test("with the same value after completion is rejected", () => {
     const error = refusalOf(() => register(sealed(3), request(2)));
     expect(error.code).toBe("member_exists");
     expect(error.message).toContain('member "m2"');
     expect(error.message).toContain("registered from 10.0.0.2");
   });
 
-  test("after the seal, once, when the answer is known to be lost", () => {
+  test("after completion succeeds once if the first response is known to be lost", () => {
     const cluster = sealed(3);
     const member = cluster.members[2];
     const lost = markResponseLost(cluster, idOf(3), member?.createdIndex ?? 0);
@@ -290,20 +290,20 @@ describe("the same id again", () => {
   test.each([
     ["a new member", newCluster(1)],
     ["a declared member", newCluster(1, { declared: [{ name: "m1", peerUrl: urlOf(1) }] })],
-  ])("after the seal, %s can retry only on the same connection", (_who, empty) => {
+  ])("after completion succeeds for %s only on the same connection", (_who, empty) => {
     const cluster = registered(empty, request(1, { connection: "a" }));
     expect(register(cluster, request(1, { connection: "a" })).cluster).toBe(cluster);
     for (const connection of ["b", undefined])
       expect(refusalOf(() => register(cluster, request(1, { connection }))).code).toBe("member_exists");
   });
 
-  test("a lost answer of an earlier registration under the same id is not taken for this one's", () => {
+  test("is not enabled by a lost response to a different registration", () => {
     const cluster = sealed(3);
     expect(markResponseLost(cluster, idOf(3), 999)).toBeUndefined();
     expect(markResponseLost(cluster, idOf(9), 3)).toBeUndefined();
   });
 
-  test("a lost answer that is repeated before the seal is no second chance after it", () => {
+  test("after completion is rejected if the lost response was already retried before", () => {
     const first = registered(newCluster(2), request(1));
     const lost = markResponseLost(first, idOf(1), 3) ?? first;
     const complete = registered(lost, request(1), request(2));
@@ -313,14 +313,14 @@ describe("the same id again", () => {
   test.each([
     ["before", registered(newCluster(3), request(1))],
     ["after", sealed(3)],
-  ])("another value %s the seal: refused, naming who holds the id", (_when, cluster) => {
+  ])("with another value %s completion is rejected, naming the member that has the id", (_when, cluster) => {
     const error = refusalOf(() => register(cluster, request(1, { value: "other=http://10.0.0.1:2380" })));
     expect(error.code).toBe("member_exists");
     expect(error.message).toContain('member "m1"');
     expect(error.message).toContain('"m1=http://10.0.0.1:2380"');
   });
 
-  test("a proxy is always answered with its success again", () => {
+  test("always succeeds for a proxy", () => {
     const cluster = registered(sealed(3), request(4));
     const again = register(cluster, request(4));
     expect(again).toMatchObject({ created: false, rank: 3, role: "proxy" });
@@ -328,17 +328,17 @@ describe("the same id again", () => {
   });
 });
 
-describe("what can never work is refused, naming both nodes", () => {
+describe("a new registration", () => {
   const one = registered(newCluster(3), request(1));
 
-  test("a name that another member has", () => {
+  test("is rejected for another member's name, naming both nodes", () => {
     const error = refusalOf(() => register(one, request(2, { value: `m1=${urlOf(2)}` })));
     expect(error.code).toBe("name_taken");
     expect(error.message).toContain('"m1" (from 10.0.0.2)');
     expect(error.message).toContain("registered from 10.0.0.1");
   });
 
-  test.each(["http://10.0.0.1:2380", "HTTP://10.0.0.1:02380"])("a URL that another member has: %s", (url) => {
+  test.each(["http://10.0.0.1:2380", "HTTP://10.0.0.1:02380"])("is rejected for a taken URL: %s", (url) => {
     const error = refusalOf(() => register(one, request(2, { value: `m2=${url}` })));
     expect(error.code).toBe("url_taken");
     expect(error.message).toContain('"m2" (from 10.0.0.2)');
@@ -346,7 +346,7 @@ describe("what can never work is refused, naming both nodes", () => {
   });
 
   test.each(["http://localhost:2380", "http://127.0.0.1:2380", "http://0.0.0.0:2380", "http://[::]:2380"])(
-    "%s when another member advertises a real address",
+    "is rejected for %s when another member advertises a routable address",
     (url) => {
       const error = refusalOf(() => register(one, request(2, { value: `m2=${url}`, from: addressOf(1) })));
       expect(error.code).toBe("loopback_url");
@@ -354,7 +354,7 @@ describe("what can never work is refused, naming both nodes", () => {
     },
   );
 
-  test("a loopback address when another member comes from another machine", () => {
+  test("is rejected for a loopback URL when another member is on another machine", () => {
     const named = registered(newCluster(3), request(1, { value: "m1=http://node1.example:2380" }));
     const error = refusalOf(() => register(named, request(2, { value: "m2=http://localhost:2380" })));
     expect(error.code).toBe("loopback_url");
@@ -362,9 +362,9 @@ describe("what can never work is refused, naming both nodes", () => {
   });
 
   test.each([
-    ["a real address", `m2=${urlOf(2)}`],
+    ["a routable address", `m2=${urlOf(2)}`],
     ["another machine's name", "m2=http://node2.example:2380"],
-  ])("%s when an earlier member advertises loopback", (_what, value) => {
+  ])("is rejected for %s when an earlier member advertises loopback", (_what, value) => {
     const local = registered(newCluster(3), request(1, { value: "m1=http://localhost:2380" }));
     const error = refusalOf(() => register(local, request(2, { value })));
     expect(error.code).toBe("loopback_url");
@@ -372,14 +372,14 @@ describe("what can never work is refused, naming both nodes", () => {
     expect(error.message).toContain("delete that member");
   });
 
-  test("loopback addresses of one machine are a cluster", () => {
+  test("is accepted for a loopback URL when all members are on one machine", () => {
     const requests = [1, 2, 3].map((n) =>
       request(n, { value: `m${n}=http://127.0.0.1:238${n}`, from: n === 1 ? "::1" : "127.0.0.1" }),
     );
     expect(isSealed(registered(newCluster(3), ...requests))).toBe(true);
   });
 
-  test("a name proves nothing: on one machine it goes with loopback addresses", () => {
+  test("is accepted for a loopback URL beside a member with a host name on the same machine", () => {
     const from = "127.0.0.1";
     const cluster = registered(
       newCluster(2),
@@ -389,7 +389,7 @@ describe("what can never work is refused, naming both nodes", () => {
     expect(isSealed(cluster)).toBe(true);
   });
 
-  test("a defaulted peer URL from a second machine: both would be one member", () => {
+  test("is rejected for the default peer URL from a second machine, which yields the same id", () => {
     const value = "default=http://localhost:2380";
     const first = registered(newCluster(3), request(1, { value, id: "abc" as MemberId }));
     const error = refusalOf(() => register(first, request(2, { value, id: "abc" as MemberId })));
@@ -399,7 +399,7 @@ describe("what can never work is refused, naming both nodes", () => {
     expect(register(first, request(1, { value, id: "abc" as MemberId })).created).toBe(false);
   });
 
-  test("a discovery URL spelled differently, where the id shows it", () => {
+  test("is rejected if its id shows that it spells the discovery URL differently", () => {
     const spelling = `${BASE_URL}/${TOKEN}/`;
     const id = memberIdOf([urlOf(2)], spelling);
     const error = refusalOf(() => register(one, request(2, { id, discoveryUrls: [spelling] })));
@@ -408,17 +408,17 @@ describe("what can never work is refused, naming both nodes", () => {
     expect(error.message).toContain(`with ${BASE_URL}/${TOKEN};`);
   });
 
-  test("the spelling that others used is tried too, when the request gives no candidates", () => {
+  test("is matched against the other members' discovery URL if the request suggests none", () => {
     expect(register(one, request(2, { discoveryUrls: [] })).member.discoveryUrl).toBe(`${BASE_URL}/${TOKEN}`);
   });
 
-  test("an id that shows no spelling is taken", () => {
+  test("is accepted if its id matches no known spelling of the discovery URL", () => {
     expect(register(one, request(2, { id: "beef" as MemberId })).member.discoveryUrl).toBeUndefined();
   });
 });
 
-describe("leaving", () => {
-  test("a member can be deleted until the seal, and its place is free again", () => {
+describe("deleting a member", () => {
+  test("before the token is complete frees its place", () => {
     const cluster = registered(newCluster(3), request(1), request(2));
     const { cluster: after, member } = removeMember(cluster, idOf(1), { now: NOW, nextIndex: 5 });
     expect(member.name).toBe("m1");
@@ -429,7 +429,7 @@ describe("leaving", () => {
     expect(again.member.createdIndex).toBe(6);
   });
 
-  test("not after the seal, proxies neither", () => {
+  test("after the token is complete is rejected, even for a proxy", () => {
     const cluster = registered(sealed(3), request(4));
     for (const n of [1, 4])
       expect(refusalOf(() => removeMember(cluster, idOf(n), { now: NOW, nextIndex: 99 })).code).toBe(
@@ -437,13 +437,13 @@ describe("leaving", () => {
       );
   });
 
-  test("an unknown member cannot", () => {
+  test("is rejected for an unknown id", () => {
     expect(refusalOf(() => removeMember(newCluster(3), idOf(1), { now: NOW, nextIndex: 3 })).code).toBe(
       "member_unknown",
     );
   });
 
-  test("the number of deletions that a token remembers is bounded", () => {
+  test("is rejected beyond the limit on deletions per token", () => {
     const removed = Array.from({ length: REMOVALS_MAX }, (_removal, at) => ({
       id: idOf(1),
       createdIndex: 3 + 2 * at,
@@ -456,11 +456,11 @@ describe("leaving", () => {
   });
 });
 
-describe("the end of a token", () => {
+describe("a token", () => {
   const cluster = newCluster(3);
   const end = NOW + HOUR_MS;
 
-  test("it expires in the very millisecond", () => {
+  test("expires at the exact millisecond of its expiry time", () => {
     expect(stateAt(rules(), cluster, end - 1)).toBe(cluster);
     expect(stateAt(rules(), cluster, end)).toEqual({
       token: TOKEN,
@@ -470,18 +470,18 @@ describe("the end of a token", () => {
     });
   });
 
-  test("that it expired is remembered for as long again, collected or not", () => {
+  test("is remembered as expired for one more lifetime, whether or not it was collected", () => {
     expect(isCluster(stateAt(rules(), cluster, end + HOUR_MS - 1))).toBe(false);
     expect(stateAt(rules(), cluster, end + HOUR_MS - 1)).toBeDefined();
     expect(stateAt(rules(), cluster, end + HOUR_MS)).toBeUndefined();
     expect(stateAt(rules(), tombstoneOf(rules(), cluster, end), end + HOUR_MS)).toBeUndefined();
   });
 
-  test("one deleted before its time is remembered as that", () => {
+  test("that is deleted before it expires is remembered as deleted", () => {
     expect(tombstoneOf(rules(), cluster, NOW + 5)).toMatchObject({ reason: "deleted", at: NOW + 5 });
   });
 
-  test("a late member learns what happened, and when", () => {
+  test("that is gone rejects a late member with the reason, and the time if it expired", () => {
     const expired = refusalOf(() => refuseGone(tombstoneOf(rules(), cluster, end)));
     expect(expired.code).toBe("token_expired");
     expect(expired.message).toContain("2030-01-01T01:00:00.000Z");
@@ -490,29 +490,29 @@ describe("the end of a token", () => {
   });
 });
 
-describe("by the other protocol", () => {
+describe("mixing v2 and v3 discovery", () => {
   const v3 = (n: number, changes: Partial<RegisterRequest> = {}): RegisterRequest =>
     request(n, { protocol: "v3", id: memberIdOf([urlOf(n)], TOKEN), discoveryUrls: [], ...changes });
 
-  test("nobody joins members that came by one", () => {
+  test("rejects a member whose protocol differs from the earlier members'", () => {
     const v2First = registered(newCluster(3), request(1));
     expect(refusalOf(() => register(v2First, v3(2))).code).toBe("protocol_mismatch");
     const v3First = registered(newCluster(3), v3(1));
     expect(refusalOf(() => register(v3First, request(2))).code).toBe("protocol_mismatch");
   });
 
-  test("the same machine is the same member, and refused until it comes as it came first", () => {
+  test("rejects a registered member that returns with the other protocol", () => {
     const cluster = registered(newCluster(3), request(1));
     expect(refusalOf(() => register(cluster, v3(1))).code).toBe("protocol_mismatch");
     expect(register(cluster, request(1)).created).toBe(false);
   });
 
-  test("a surplus node may come: it is no member", () => {
+  test("accepts a proxy with the other protocol", () => {
     const cluster = registered(newCluster(1), v3(1));
     expect(register(cluster, request(2))).toMatchObject({ created: true, role: "proxy" });
   });
 
-  test("a declared member becomes what it comes by, keeps its place, and decides for the others", () => {
+  test("lets the first declared member that registers choose the protocol, and keep its rank", () => {
     const declared = [1, 2].map((n) => ({ name: `m${n}`, peerUrl: urlOf(n) }));
     const cluster = newCluster(2, { declared });
     const { cluster: after, member, created, rank } = register(cluster, v3(1));
@@ -523,7 +523,7 @@ describe("by the other protocol", () => {
     expect(warningsOf(after).filter((text) => text.includes("discovery URL"))).toEqual([]);
   });
 
-  test("members of v3 are not deleted", () => {
+  test("does not allow a v3 member to be deleted", () => {
     const cluster = registered(newCluster(3), v3(1));
     expect(refusalOf(() => removeMember(cluster, v3(1).id, { now: NOW, nextIndex: 9 })).code).toBe(
       "waited_for",

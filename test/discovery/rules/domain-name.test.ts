@@ -4,30 +4,30 @@ import { isWithin, labelOfToken, normalDomain, tokenOfLabel } from "#discovery/r
 
 const minted = "0123456789abcdef0123456789abcdef";
 
-describe("a token and its label in the DNS", () => {
+describe("DNS labels of tokens", () => {
   test.each([
     [minted, minted],
     [`${minted}01234567`, `${minted}01234567`],
     ["discovery/my-cluster", "my-cluster"],
-  ])("%s: %s", (token, label) => {
+  ])("map %s to %s and back", (token, label) => {
     expect(labelOfToken(token as Token)).toBe(label);
     expect(tokenOfLabel(label.toUpperCase())).toBe(token);
   });
 
   test.each([
-    ["discovery/My-Cluster", "the DNS cannot tell it from my-cluster"],
-    [`discovery/${minted}`, "it would answer for the minted token"],
+    ["discovery/My-Cluster", "DNS cannot distinguish it from my-cluster"],
+    [`discovery/${minted}`, "it would collide with a generated token"],
     ["discovery/a/b", "two folders"],
     ["discovery/a.b", "two labels"],
     ["discovery/-a", "not a host label"],
     [`discovery/${"a".repeat(64)}`, "too long"],
     ["_etcd/registry/a", "another folder"],
     ["discovery/", "no name"],
-  ])("%s has none: %s", (token) => {
+  ])("do not exist for %s: %s", (token) => {
     expect(labelOfToken(token as Token)).toBeUndefined();
   });
 
-  test("a label that cannot be a host's stands for nothing", () => {
+  test("map to no token if they are not host labels", () => {
     expect(tokenOfLabel("a_b")).toBeUndefined();
     expect(tokenOfLabel("")).toBeUndefined();
   });
@@ -46,11 +46,11 @@ describe("a domain", () => {
     [`${"a".repeat(64)}.example`, undefined],
     [`${"a.".repeat(126)}ab`, undefined],
     ["*.example.com", undefined],
-  ])("%j: %s", (text, domain) => {
+  ])("%j is normalized to %s", (text, domain) => {
     expect(normalDomain(text)).toBe(domain);
   });
 
-  test("is within itself and what it ends in, by labels", () => {
+  test("is within itself and its parent domains, at label boundaries only", () => {
     expect(isWithin("example.com", "example.com")).toBe(true);
     expect(isWithin("a.example.com", "example.com")).toBe(true);
     expect(isWithin("badexample.com", "example.com")).toBe(false);

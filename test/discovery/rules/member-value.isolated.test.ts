@@ -11,7 +11,7 @@ import { canonicalUrl, parsePeerUrl, type Reach } from "#discovery/rules/peer-ur
 import { RefusedError } from "#lib/errors.ts";
 import { refusalOf } from "../support/make.ts";
 
-test("one name, one URL", () => {
+test("NAME=URL is parsed into a name and one peer URL", () => {
   const { name, peerUrls } = parseMemberValue("infra0=http://10.0.1.10:2380");
   expect(name).toBe("infra0");
   expect(peerUrls).toEqual([
@@ -30,7 +30,7 @@ test("the first = ends the name", () => {
   );
 });
 
-describe("what no member can use is refused, saying what is wrong", () => {
+describe("an invalid member value", () => {
   test.each([
     ["", "empty"],
     ["m", 'has no "="'],
@@ -75,14 +75,14 @@ describe("what no member can use is refused, saying what is wrong", () => {
       Array.from({ length: MEMBER_URLS_MAX + 1 }, (_url, port) => `m=http://10.0.0.1:${port + 1}`).join(","),
       `more than ${MEMBER_URLS_MAX}`,
     ],
-  ])("%j", (value, sentence) => {
+  ])("is rejected with the reason: %j", (value, sentence) => {
     const error = refusalOf(() => parseMemberValue(value));
     expect(error.code).toBe("value_malformed");
     expect(error.message).toContain(sentence);
   });
 });
 
-test("as many URLs and as long a name as allowed are read", () => {
+test("the longest allowed name with the most allowed URLs is accepted", () => {
   const name = "n".repeat(NAME_LENGTH_MAX);
   const value = Array.from(
     { length: MEMBER_URLS_MAX },
@@ -91,7 +91,7 @@ test("as many URLs and as long a name as allowed are read", () => {
   expect(parseMemberValue(value.join(",")).peerUrls).toHaveLength(MEMBER_URLS_MAX);
 });
 
-describe("how far an address reaches", () => {
+describe("the reach of a peer URL", () => {
   test.each<[string, Reach]>([
     ["127.0.0.1", "loopback"],
     ["127.8.8.8", "loopback"],
@@ -115,17 +115,17 @@ describe("how far an address reaches", () => {
     ["infra0.example.com", "name"],
     ["node_1", "name"],
     ["notlocalhost", "name"],
-  ])("%s: %s", (host, reach) => {
+  ])("with the host %s is %s", (host, reach) => {
     expect(parsePeerUrl(`http://${host}:2380`).reach).toBe(reach);
   });
 });
 
-describe("two spellings of one listener are equal", () => {
+describe("canonicalUrl", () => {
   test.each([
     ["http://A.example:2380", "HTTP://a.EXAMPLE.:2380"],
     ["http://[2A00:0::1]:2380", "http://[2a00::1]:02380"],
     ["http://[::ffff:10.0.0.1]:1", "http://10.0.0.1:1"],
-  ])("%s and %s", (a, b) => {
+  ])("treats %s and %s as equal", (a, b) => {
     expect(canonicalUrl(parsePeerUrl(a))).toBe(canonicalUrl(parsePeerUrl(b)));
   });
 
@@ -133,12 +133,12 @@ describe("two spellings of one listener are equal", () => {
     ["http://a:1", "https://a:1"],
     ["http://a:1", "http://a:2"],
     ["http://a:1", "http://b:1"],
-  ])("%s and %s are not", (a, b) => {
+  ])("treats %s and %s as different", (a, b) => {
     expect(canonicalUrl(parsePeerUrl(a))).not.toBe(canonicalUrl(parsePeerUrl(b)));
   });
 });
 
-test("any text is read or refused with a sentence, and what was read is read again from its pieces", () => {
+test("any text is either rejected with a reason, or parsed into pieces that reproduce it", () => {
   const piece = fc.oneof(
     fc.string(),
     fc.webUrl(),
@@ -163,7 +163,7 @@ test("any text is read or refused with a sentence, and what was read is read aga
   );
 });
 
-test("a second zone cannot carry unchecked text", () => {
+test("an IPv6 address with a second zone is rejected, so that it cannot carry unchecked text", () => {
   expect(() => parseMemberValue("m=http://[fe80::1%25a%25 \u001Bc $(id)]:2380")).toThrow(
     "neither a name nor an address",
   );

@@ -48,7 +48,7 @@ test("a flood of refusals causes few writes, and the last ten survive a restart"
   expect(await (await open()).find(token)).toMatchObject({ cluster: { refusals } });
 });
 
-test("long text is cut and control characters are replaced", () => {
+test("a recorded refusal has long text truncated and control characters replaced", () => {
   const hostile = request(1, { value: `\u001b${"n".repeat(9000)}=x` });
   expect([refusedRegistration(hostile, "r".repeat(9000), NOW)]).toMatchObject([
     { name: `\uFFFD${"n".repeat(254)}…`, reason: `${"r".repeat(1000)}…` },

@@ -11,26 +11,26 @@ function clusterOf(values: readonly string[], size = 3): Cluster {
   );
 }
 
-test("a plain cluster of three has none", () => {
+test("a sound cluster of 3, 5 or 7 members has no warnings", () => {
   expect(warningsOf(sealed(3))).toEqual([]);
   expect(warningsOf(sealed(5))).toEqual([]);
   expect(warningsOf(sealed(7))).toEqual([]);
 });
 
-describe("sizes", () => {
+describe("a cluster size", () => {
   test.each([
     [1, "no fault tolerance"],
     [2, "2 members tolerate 0 failures, the same as 1; use 3"],
     [4, "4 members tolerate 1 failure, the same as 3; use 3 or 5"],
     [9, "wait for 5 of them"],
-  ])("%d", (size, sentence) => {
+  ])("of %d gets a warning", (size, sentence) => {
     const warnings = warningsOf(newCluster(size));
     expect(warnings).toHaveLength(1);
     expect(warnings[0]).toContain(sentence);
   });
 });
 
-describe("members", () => {
+describe("warnings about members", () => {
   test.each<[string, readonly string[], readonly string[]]>([
     ["mixed schemes", ["a=http://a.example:1", "b=https://b.example:1"], ["mix http"]],
     ["loopback", ["a=http://127.0.0.1:1", "b=http://127.0.0.1:2"], ["loopback or unspecified"]],
@@ -38,7 +38,11 @@ describe("members", () => {
     ["an IP address under https", ["a=https://10.0.0.1:1"], ["subject alternative name"]],
     ["a public address without TLS", ["a=http://8.8.8.8:1"], ["without TLS"]],
     ["a link-local address", ["a=http://169.254.1.1:1"], ["link-local"]],
-    ["one host for two", ["a=http://a.example:1", "b=http://a.example:2"], ["share the host a.example"]],
+    [
+      "two members on one host",
+      ["a=http://a.example:1", "b=http://a.example:2"],
+      ["share the host a.example"],
+    ],
     [
       "one port for two schemes",
       ["a=http://a.example:1", "b=https://a.example:1"],
@@ -46,7 +50,7 @@ describe("members", () => {
     ],
     ["the default name", ["default=http://a.example:1"], ['named "default"']],
     ["white space in a name", ["a b=http://a.example:1"], ["white space"]],
-  ])("%s", (_what, values, sentences) => {
+  ])("report %s", (_what, values, sentences) => {
     const warnings = warningsOf(clusterOf(values));
     expect(warnings).toHaveLength(sentences.length);
     for (const [at, sentence] of sentences.entries()) expect(warnings[at]).toContain(sentence);
@@ -58,11 +62,11 @@ describe("members", () => {
     [["a=https://10.0.0.1:1"], '"a" advertises IP addresses with https'],
     [["a=http://8.8.8.8:1"], '"a" advertises public addresses'],
     [["a=http://169.254.1.1:1", "b=http://169.254.1.2:1"], '"a", "b" advertise link-local'],
-  ])("%j: one advertises, several advertise", (values, sentence) => {
+  ])("use the right singular or plural for %j", (values, sentence) => {
     expect(warningsOf(clusterOf(values))[0]).toContain(sentence);
   });
 
-  test("ids that do not come from the discovery URL of the others", () => {
+  test("report ids that do not match the other members' discovery URL", () => {
     const one = registered(newCluster(3), request(1), request(2, { id: "beef" as MemberId }));
     expect(warningsOf(one)).toEqual([
       expect.stringMatching(/^the id of "m2" does not match .* unless it was .*, that member was started/),
@@ -73,18 +77,18 @@ describe("members", () => {
     ]);
   });
 
-  test("proxies are not looked at", () => {
+  test("ignore proxies", () => {
     const cluster = registered(sealed(3), request(4, { value: "M1=https://8.8.8.8:1" }));
     expect(warningsOf(cluster)).toEqual([]);
   });
 });
 
-test("a token without a name in the DNS", () => {
+test("a token that has no DNS name gets a warning", () => {
   const cluster = { ...newCluster(3), kind: "custom", token: "discovery/A" as Token } as const;
   expect(warningsOf(cluster)).toEqual([expect.stringContaining("no name in the DNS")]);
 });
 
-test("a name that cannot be a host below the cluster's domain", () => {
+test("a member name that is not a valid host label below the cluster's domain gets a warning", () => {
   const one = registered(
     newCluster(3, { domain: "example.com" }),
     request(1, { value: "infra_1=http://10.0.0.1:2380" }),

@@ -32,7 +32,7 @@ async function start(jump = 0, folder = temporaryFolder()) {
   };
 }
 
-test("a jump forward expires a token only after it has lasted an hour", async () => {
+test("a forward clock jump expires a token only after the jump has lasted an hour", async () => {
   const { clock, create, survivesCollection } = await start();
   const old = await create();
   clock.jump = 10 * DAY_MS;
@@ -43,7 +43,7 @@ test("a jump forward expires a token only after it has lasted an hour", async ()
   expect([await survivesCollection(old), await survivesCollection(young)]).toEqual([false, true]);
 });
 
-test("short jumps do not add up", async () => {
+test("clock jumps shorter than an hour do not add up to expire a token", async () => {
   const { clock, create, survivesCollection } = await start();
   const token = await create();
   for (const days of [10, 0, 10, 20, -10, 10]) {
@@ -53,7 +53,7 @@ test("short jumps do not add up", async () => {
   }
 });
 
-test("a token created during a jump backward gets its full lifetime", async () => {
+test("a token created during a backward clock jump gets its full lifetime", async () => {
   const { clock, create, survivesCollection } = await start();
   clock.jump = -10 * DAY_MS;
   const token = await create();

@@ -66,7 +66,7 @@ test("expired tokens are collected in batches, and listeners are notified", asyn
   });
 });
 
-test("what is alive, and what owns a domain, stays", async () => {
+test("the collector keeps a token that has not expired yet", async () => {
   const { discovery, clock } = await setUp();
   const old = await discovery.create({ size: 3, baseUrl: BASE_URL });
   const collected = gone(discovery, 1);
@@ -81,10 +81,10 @@ function holding(tokens: ExpiredTokens): Pick<Registry, "housekeep"> {
   return { housekeep: (work) => work(tokens) };
 }
 
-describe("the collector", () => {
+describe("the expiry collector", () => {
   const clusters = Array.from({ length: 70 }, () => newCluster(3));
 
-  test("takes slices, with a turn of the event loop between them, then forgets tombstones in slices", async () => {
+  test("removes tokens and then tombstones in batches, and yields to the event loop in between", async () => {
     const order: string[] = [];
     let [left, tombstones] = [70, 60];
     const collector = new ExpiryCollector({
@@ -110,7 +110,7 @@ describe("the collector", () => {
     expect(order).toEqual(["request served, 20 left", "forgot 50", "forgot 10"]);
   });
 
-  test("tries again next time what the disk refuses now, and says so", async () => {
+  test("logs a disk error, and retries on the next run", async () => {
     const lines: string[] = [];
     let [left, works] = [1, false];
     const collector = new ExpiryCollector({
@@ -134,7 +134,7 @@ describe("the collector", () => {
     expect(lines.at(-1)).toContain('"retired":1');
   });
 
-  test("runs once at a time, and stops after its slice", async () => {
+  test("runs only once at a time, and stops after the current batch", async () => {
     let runs = 0;
     const collector = new ExpiryCollector({
       intervalMs: 0,

@@ -39,7 +39,7 @@ async function openPair() {
   return { current: await open(), lagging, clock, logged, catchUp: gate.resolve };
 }
 
-test.each(["deleted", "expired"])("a poll survives the %s earlier life of its token", async (end) => {
+test.each(["deleted", "expired"])("a poll on a recreated token ignores the %s one", async (end) => {
   const { current, lagging, clock, catchUp } = await openPair();
   await current.createCustom(token, 3);
   await lagging.find(token);

@@ -13,7 +13,7 @@ import { FaceClient, utf8 } from "../v3/client.ts";
 const BUG = new InvariantError("planted");
 const STACK = /Error: planted.{1,10} at /;
 
-test("a failed assertion is the error of one HTTP or gRPC request", async () => {
+test("a failed assertion fails only its own HTTP or gRPC request", async () => {
   const { app, url, discovery, newToken, logged } = await openServer();
   const [path, client] = [await newToken(), new FaceClient(url)];
   const key = utf8(`/_etcd/registry${path}/_config/size`);

@@ -105,8 +105,8 @@ const SQLITE_BATCHES = "only SQLite commits one batch at a time, as a whole";
 
 const diskFull = new EnvironmentError("disk_full", "the disk is full");
 
-describe("one turn, one batch", () => {
-  test("everything that arrives in one turn is one batch, with indexes in order", async () => {
+describe("batching", () => {
+  test("commits all requests of one event loop turn together, with indexes in order", async () => {
     const { discovery, store } = await setUp();
     const clusters = await Promise.all(Array.from({ length: 50 }, () => create(discovery)));
     expect(store.batches).toHaveLength(1);
@@ -117,12 +117,12 @@ describe("one turn, one batch", () => {
     expectSharedIndex(discovery, 51);
   });
 
-  test("tokens are 32 lower-case hex digits", async () => {
+  test("gives a new token 32 lower-case hex digits", async () => {
     const { discovery } = await setUp();
     expect((await create(discovery)).token).toMatch(/^[0-9a-f]{32}$/);
   });
 
-  test("what arrives during a commit gathers for the next; commits never overlap", async ({ skip }) => {
+  test("queues requests during a commit for the next, so commits never overlap", async ({ skip }) => {
     skip(STORE !== "sqlite", SQLITE_BATCHES);
     const { discovery, store } = await setUp();
     store.holding = true;
@@ -143,7 +143,7 @@ describe("one turn, one batch", () => {
     expect(store.mostOpen).toBe(1);
   });
 
-  test("a refusal changes nothing and commits nothing", async () => {
+  test("commits nothing for a rejected request", async () => {
     const { discovery, store } = await setUp();
     expect((await rejectionOf(create(discovery, 0))).code).toBe("size_out_of_range");
     expect((await rejectionOf(joinAs(discovery, "a".repeat(32) as Token, 1))).code).toBe("token_unknown");
@@ -152,8 +152,8 @@ describe("one turn, one batch", () => {
   });
 });
 
-describe("acknowledged means durable", () => {
-  test("nobody is answered, and nothing is seen, before the commit", async () => {
+describe("durability:", () => {
+  test("a registration is neither acknowledged nor visible before its commit", async () => {
     const { discovery, store } = await setUp();
     const { token } = await create(discovery);
     store.holding = true;
@@ -169,7 +169,7 @@ describe("acknowledged means durable", () => {
     expect(await discovery.find(token)).toMatchObject({ index: 3, cluster: { members: [{ id: idOf(1) }] } });
   });
 
-  test("a repeated success waits for the commit of the first", async () => {
+  test("a repeated registration waits for the commit of the first", async () => {
     const { discovery, store } = await setUp();
     const { token } = await create(discovery);
     store.holding = true;
@@ -183,7 +183,7 @@ describe("acknowledged means durable", () => {
     expect((await again).member).toEqual((await first).member);
   });
 
-  test("so does a refusal that rests on what is not durable yet", async () => {
+  test("a rejection that depends on an uncommitted change waits for that commit", async () => {
     const { discovery, store } = await setUp();
     const { token } = await create(discovery);
     store.holding = true;
@@ -198,7 +198,7 @@ describe("acknowledged means durable", () => {
     await first;
   });
 
-  test("decisions are made on the newest state: ranks are never given twice in one batch", async () => {
+  test("registrations in one batch see each other, so no rank is given twice", async () => {
     const { discovery } = await setUp();
     const { token } = await create(discovery);
     const all = await Promise.all([1, 2, 3, 4, 5].map((n) => joinAs(discovery, token, n)));
@@ -211,7 +211,7 @@ describe("acknowledged means durable", () => {
     ]);
   });
 
-  test("also on a token that must be read from the store first, which is read once", async () => {
+  test("concurrent registrations for an uncached token load it once and get distinct ranks", async () => {
     const { discovery, folder, store } = await setUp();
     const { token } = await create(discovery);
     await discovery.close();
@@ -222,7 +222,7 @@ describe("acknowledged means durable", () => {
     expect(store.loads).toEqual([]);
   });
 
-  test("listeners run after the commit and before anyone is answered, and see it themselves", async () => {
+  test("listeners run after the commit and before any response, and can read the change", async () => {
     const { discovery } = await setUp();
     const { token } = await create(discovery);
     const order: string[] = [];
@@ -248,7 +248,7 @@ describe("acknowledged means durable", () => {
     expect(order.toSorted()).toEqual(["caller", "found 1", "listener 0 1 3", "waiter"]);
   });
 
-  test("a listener that has ended its subscription hears nothing more", async () => {
+  test("a listener that has unsubscribed gets no more changes", async () => {
     const { discovery } = await setUp();
     const heard: ClusterChange[] = [];
     const end = discovery.onChange((change) => heard.push(change));
@@ -259,8 +259,8 @@ describe("acknowledged means durable", () => {
   });
 });
 
-describe("a disk that fails", () => {
-  test("rejects everyone in the batch, keeps nothing, and the service goes on when it is well", async () => {
+describe("a disk failure", () => {
+  test("fails the whole batch and keeps none of it, and the service recovers afterwards", async () => {
     const { discovery, store } = await setUp();
     const { token } = await create(discovery);
     store.failure = diskFull;
@@ -284,7 +284,7 @@ describe("a disk that fails", () => {
     expect(await discovery.createCustom("discovery/a" as Token, 5)).toMatchObject({ created: true });
   });
 
-  test("says so once a second in the log, which may be on the same disk", async ({ skip }) => {
+  test("is not logged for every batch, because the log may be on the same disk", async ({ skip }) => {
     skip(STORE !== "sqlite", "only SQLite can share a disk with the log");
     const lines: string[] = [];
     const { discovery, store } = await setUp({ logger: createLogger("info", (line) => lines.push(line)) });
@@ -296,7 +296,7 @@ describe("a disk that fails", () => {
     expect(failures[0]).toContain("the disk is full");
   });
 
-  test("no index is given twice, though nobody saw the lost ones", async ({ skip }) => {
+  test("does not lead to reuse of the lost batch's indexes", async ({ skip }) => {
     skip(STORE !== "sqlite", "only SQLite shares its indexes between tokens");
     const { discovery, store } = await setUp();
     store.failure = diskFull;
@@ -306,7 +306,7 @@ describe("a disk that fails", () => {
     expectSharedIndex(discovery, 4);
   });
 
-  test("what was decided on top of a lost batch is lost with it", async () => {
+  test("also fails the requests that were decided on top of the lost batch", async () => {
     const { discovery, store } = await setUp();
     const { token } = await create(discovery, 1);
     store.holding = true;
@@ -324,7 +324,7 @@ describe("a disk that fails", () => {
     expect(await joinAs(discovery, token, 2)).toMatchObject({ created: true, rank: 0, role: "member" });
   });
 
-  test("waiters hear nothing of what was lost", async () => {
+  test("does not wake long polls with a lost registration", async () => {
     const { discovery, store } = await setUp();
     const { token } = await create(discovery);
     const waiting = wait(discovery, token);
@@ -336,7 +336,7 @@ describe("a disk that fails", () => {
     expect(await waiting).toMatchObject({ type: "event", member: { id: idOf(2) } });
   });
 
-  test("a domain of a failed creation is free again", async () => {
+  test("during a token's creation leaves its domain free", async () => {
     const { discovery, store } = await setUp();
     store.failure = diskFull;
     const wanted = { size: 3, baseUrl: BASE_URL, domain: "example.com" };
@@ -346,8 +346,8 @@ describe("a disk that fails", () => {
   });
 });
 
-describe("long polls", () => {
-  test("history answers at once, from the index asked for", async () => {
+describe("a long poll", () => {
+  test("for a past index is answered at once from the history", async () => {
     const { discovery } = await setUp();
     const { token } = await create(discovery);
     for (const n of [1, 2, 3]) await joinAs(discovery, token, n);
@@ -363,7 +363,7 @@ describe("long polls", () => {
     });
   });
 
-  test("history still answers after a restart", async () => {
+  test("is answered from the history after a restart", async () => {
     const { discovery, folder } = await setUp();
     const { token } = await create(discovery);
     await joinAs(discovery, token, 1);
@@ -373,7 +373,7 @@ describe("long polls", () => {
     expect(await wait(again.discovery, token, { waitIndex: 3 })).toMatchObject({ member: { id: idOf(1) } });
   });
 
-  test("between a read and a wait from its index no registration is lost", async () => {
+  test("from a read's index misses no registration made since the read", async () => {
     const { discovery } = await setUp();
     const { token } = await create(discovery);
     const { index } = await discovery.find(token);
@@ -385,7 +385,7 @@ describe("long polls", () => {
     });
   });
 
-  test("an event wakes all polls of its token that want it, and no others", async () => {
+  test("is woken only by an event that matches its token, member and index", async () => {
     const { discovery } = await setUp();
     const [a, b] = await Promise.all([create(discovery), create(discovery)]);
     const next = byStore({ sqlite: 4, etcd: 3 });
@@ -403,7 +403,7 @@ describe("long polls", () => {
     expect(discovery.waiting).toBe(3);
   });
 
-  test("the last events of one batch are not lost to who asks for the first only", async () => {
+  test("that gets a batch's first event can fetch the later ones afterwards", async () => {
     const { discovery } = await setUp();
     const { token } = await create(discovery);
     const first = wait(discovery, token);
@@ -414,7 +414,7 @@ describe("long polls", () => {
     expect(await wait(discovery, token, { waitIndex: 5 })).toMatchObject({ member: { createdIndex: 5 } });
   });
 
-  test("repeated successes and lost answers are no events", async () => {
+  test("is not woken by a repeated registration or a lost response", async () => {
     const { discovery, store, settled } = await setUp();
     const { token } = await create(discovery);
     const { member } = await joinAs(discovery, token, 1);
@@ -429,7 +429,7 @@ describe("long polls", () => {
     expectSharedIndex(discovery, 3);
   });
 
-  test("a poll that may have counted a deleted member is cut off, open or new", async () => {
+  test("that may have seen a deleted member ends as stale, whether it is open or new", async () => {
     const { discovery } = await setUp();
     const { token } = await create(discovery);
     await joinAs(discovery, token, 1);
@@ -441,14 +441,14 @@ describe("long polls", () => {
     expect(await settledNow(wait(discovery, token, { waitIndex: 5 }))).toBe(false);
   });
 
-  test("a quiet one ends with its time, and leaves nothing behind", async () => {
+  test("that times out ends as quiet, and is released", async () => {
     const { discovery } = await setUp();
     const { token } = await create(discovery);
     expect(await wait(discovery, token, { timeoutMs: 5 })).toEqual({ type: "quiet", index: 2 });
     expect(discovery.waiting).toBe(0);
   });
 
-  test("an unknown token is gone", async () => {
+  test("on an unknown token ends as gone", async () => {
     const { discovery } = await setUp();
     expect(await wait(discovery, "f".repeat(32) as Token)).toEqual({
       type: "gone",
@@ -457,7 +457,7 @@ describe("long polls", () => {
     });
   });
 
-  test("a retired token ends them with its tombstone", async () => {
+  test("ends with the tombstone when its token is deleted", async () => {
     const { discovery } = await setUp();
     const { token } = await create(discovery);
     const waiting = wait(discovery, token);
@@ -472,7 +472,7 @@ describe("long polls", () => {
     expect((await rejectionOf(joinAs(discovery, token, 1))).code).toBe("token_retired");
   });
 
-  test("an expiring token ends them in time, without waiting for a collection", async () => {
+  test("ends when its token expires, without waiting for the collector", async () => {
     const { discovery, clock } = await setUp();
     const { token } = await create(discovery);
     clock.now = NOW + HOUR_MS - 3;
@@ -487,7 +487,7 @@ describe("long polls", () => {
     });
   });
 
-  test("the client that has gone is forgotten at once, along with its listener", async () => {
+  test("is released at once when its client aborts", async () => {
     const { discovery } = await setUp();
     const { token } = await create(discovery);
     const client = new AbortController();
@@ -500,7 +500,7 @@ describe("long polls", () => {
     expect(await wait(discovery, token, { signal: client.signal })).toMatchObject({ type: "quiet" });
   });
 
-  test("beyond the bound the oldest is ended quietly", async () => {
+  test("ends as quiet if it is the oldest when the limit on polls is exceeded", async () => {
     const { discovery } = await setUp({ maxWaits: 2 });
     const { token } = await create(discovery);
     const polls = [wait(discovery, token), wait(discovery, token), wait(discovery, token)];
@@ -511,7 +511,7 @@ describe("long polls", () => {
     expect(await polls[2]).toMatchObject({ type: "event" });
   });
 
-  test("beyond 2000 on one token its oldest is ended quietly, and no other token's", async () => {
+  test("ends as quiet if it is the oldest of over 2000 on its token, and other tokens are unaffected", async () => {
     const { discovery } = await setUp();
     const [other, { token }] = [await create(discovery), await create(discovery)];
     const elsewhere = wait(discovery, other.token);
@@ -528,8 +528,8 @@ describe("long polls", () => {
   });
 });
 
-describe("the end of a token", () => {
-  test("it answers as gone from the very millisecond, before any collection", async () => {
+describe("token expiry", () => {
+  test("takes effect at the exact millisecond, before the collector runs", async () => {
     const { discovery, clock, store } = await setUp();
     const { token } = await create(discovery);
     clock.now = NOW + HOUR_MS - 1;
@@ -547,7 +547,7 @@ describe("the end of a token", () => {
     expect(store.batches).toHaveLength(1);
   });
 
-  test("a custom token that has expired can be created again, collected or not", async () => {
+  test("lets a custom token be created again, before the collector runs", async () => {
     const { discovery, clock, settled } = await setUp();
     const token = "discovery/a" as Token;
     const first = await discovery.createCustom(token, 3);
@@ -567,8 +567,8 @@ describe("the end of a token", () => {
   });
 });
 
-describe("lost answers", () => {
-  test("the exception after the seal is durable, and good for one more time", async () => {
+describe("a lost response", () => {
+  test("allows one retry after the token is complete, even across a restart", async () => {
     const { discovery, store, folder } = await setUp();
     const { token } = await create(discovery, 1);
     const { member } = await joinAs(discovery, token, 1);
@@ -581,7 +581,7 @@ describe("lost answers", () => {
     expect((await rejectionOf(joinAs(again.discovery, token, 1))).code).toBe("member_exists");
   });
 
-  test("one that cannot be noted harms nobody", async () => {
+  test("that cannot be stored allows no retry, and the service continues", async () => {
     const { discovery, store, settled } = await setUp();
     const { token } = await create(discovery, 1);
     const { member } = await joinAs(discovery, token, 1);
@@ -595,7 +595,7 @@ describe("lost answers", () => {
   });
 });
 
-describe("names in the DNS", () => {
+describe("DNS data:", () => {
   test("a cluster is found by its label, in any case, and by its domain", async () => {
     const { discovery } = await setUp();
     const minted = await create(discovery);
@@ -611,7 +611,7 @@ describe("names in the DNS", () => {
     expect(await discovery.domainBelow("a.example.com")).toBe(false);
   });
 
-  test("one domain, one cluster: also between requests of one moment, and free after its end", async () => {
+  test("a domain has one owner, even with concurrent claims, and is free after the owner is deleted", async () => {
     const { discovery } = await setUp();
     const wanted = { size: 3, baseUrl: BASE_URL, domain: "example.com" };
     const outcomes = await Promise.allSettled([discovery.create(wanted), discovery.create(wanted)]);
@@ -622,7 +622,7 @@ describe("names in the DNS", () => {
     expect((await discovery.create(wanted)).domain).toBe("example.com");
   });
 
-  test("declared members are there from the start, and their indexes are used", async () => {
+  test("declared members exist from the token's creation, and each uses an index", async () => {
     const { discovery } = await setUp();
     const declared = [1, 2, 3].map((n) => ({ name: `infra${n}`, peerUrl: urlOf(n) }));
     const cluster = await discovery.create({ size: 3, baseUrl: BASE_URL, declared });
@@ -637,7 +637,7 @@ describe("names in the DNS", () => {
   });
 });
 
-test("all clusters are walked page by page", async () => {
+test("all() lists every cluster across several pages", async () => {
   const { discovery } = await setUp();
   const made = await Promise.all(Array.from({ length: 450 }, () => create(discovery)));
   const seen = await listOf(discovery.all());
@@ -645,14 +645,14 @@ test("all clusters are walked page by page", async () => {
   expect(seen.map(({ token }) => token)).toEqual(byStore({ sqlite: tokens, etcd: tokens.toSorted() }));
 });
 
-test("warnings come with the registration", async () => {
+test("a registration's result includes the token's warnings", async () => {
   const { discovery } = await setUp();
   const { token } = await create(discovery, 2);
   expect((await joinAs(discovery, token, 1)).warnings).toEqual([expect.stringContaining("even size")]);
 });
 
-describe("closing", () => {
-  test("answers what is in flight, ends the polls quietly, then refuses", async () => {
+describe("closing the service", () => {
+  test("finishes requests in flight, ends long polls as quiet, and rejects new requests", async () => {
     const { discovery, store, folder } = await setUp();
     const { token } = await create(discovery);
     const waiting = wait(discovery, token, { waitIndex: 99 });
@@ -680,7 +680,7 @@ describe("closing", () => {
   });
 });
 
-test("a change that the store rejects fails only with the later changes of its token", async ({ skip }) => {
+test("a change that the store rejects takes only its token's later changes with it", async ({ skip }) => {
   skip(STORE !== "sqlite", SQLITE_BATCHES);
   const first = await setUp();
   const [a, b] = [(await create(first.discovery)).token, (await create(first.discovery)).token];

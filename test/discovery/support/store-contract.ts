@@ -57,14 +57,14 @@ export function storeContract(name: string, makePlace: () => Promise<Place>): vo
       }
     };
 
-    test("an empty registry's last index is 1, so that members have 2 or more", async () => {
+    test("starts with the last index 1, so that members get 2 or more", async () => {
       expect(await store.lastIndex()).toBe(1);
       expect(await store.load(token(1))).toBeUndefined();
       expect(await everything()).toEqual([]);
       expect(await store.stats()).toMatchObject({ clusters: 0, members: 0 });
     });
 
-    test("a cluster comes back as it was, also after a restart", async () => {
+    test("loads a cluster unchanged, before and after a restart", async () => {
       const first = registered(newCluster(3), request(1), request(2, { from: "", discoveryUrls: [] }));
       const lost = markResponseLost(first, idOf(1), 3) ?? first;
       const { cluster: two } = removeMember(lost, idOf(2), { now: NOW, nextIndex: 5 });
@@ -77,7 +77,7 @@ export function storeContract(name: string, makePlace: () => Promise<Place>): vo
       expect(await store.lastIndex()).toBe(8);
     });
 
-    test("how a member came is kept, also of one that was declared and came later by v3", async () => {
+    test("keeps a member's protocol, including that of a declared member that registers with v3", async () => {
       const declared = newCluster(2, { declared: [{ name: "m1", peerUrl: urlOf(1) }] });
       await store.commit([save(declared)], 3);
       const v3 = (n: number): RegisterRequest =>
@@ -95,7 +95,7 @@ export function storeContract(name: string, makePlace: () => Promise<Place>): vo
       expect(await store.load(declared.token)).toEqual(complete);
     });
 
-    test("each kind of change is kept: registration, lost and repeated answer, deletion, seal, surplus", async () => {
+    test("keeps registrations, lost responses, retries, deletions, completion and proxies", async () => {
       const steps: ((cluster: Cluster) => Cluster)[] = [
         (cluster) => registered(cluster, request(1)),
         (cluster) => registered(cluster, request(2)),
@@ -118,14 +118,14 @@ export function storeContract(name: string, makePlace: () => Promise<Place>): vo
       expect(await store.stats()).toMatchObject({ clusters: 1, members: 4 });
     });
 
-    test("several changes of one cluster in one batch are made in order", async () => {
+    test("applies several changes to one cluster in one batch in order", async () => {
       const [one, two, three] = [newCluster(3), registered(newCluster(3), request(1)), undefined];
       const last = registered(two, request(2));
       await store.commit([save(one, three), save(two, one), save(last, two)], 4);
       expect(await store.load(one.token)).toEqual(last);
     });
 
-    test("a batch that cannot be kept leaves nothing behind, and the store goes on", async () => {
+    test("rolls a failed batch back completely, and accepts the next one", async () => {
       const [a, b] = [make(1, 2), make(2, 2)];
       // Two clusters with one index: no rule makes that, and no store may keep half of it.
       await expect(store.commit([save(a), save(b)], 2)).rejects.toBeInstanceOf(Error);
@@ -136,7 +136,7 @@ export function storeContract(name: string, makePlace: () => Promise<Place>): vo
       expect(await store.load(a.token)).toEqual(a);
     });
 
-    test("the index that was recorded last is kept, also when everything is gone", async () => {
+    test("keeps its last index even when all tokens are gone", async () => {
       const cluster = make(1, 2);
       await store.commit([save(cluster)], 2);
       await store.commit([retire(cluster, NOW)], 3);
@@ -146,7 +146,7 @@ export function storeContract(name: string, makePlace: () => Promise<Place>): vo
       expect(await everything()).toEqual([]);
     });
 
-    test("a retired cluster leaves its tombstone, until it is forgotten", async () => {
+    test("keeps a deleted cluster's tombstone until it is due for removal", async () => {
       const cluster = registered(newCluster(3), request(1));
       await store.commit([save(cluster)], 3);
       await store.commit([retire(cluster, NOW + 5)], 4);
@@ -162,7 +162,7 @@ export function storeContract(name: string, makePlace: () => Promise<Place>): vo
       expect(await store.load(cluster.token)).toBeUndefined();
     });
 
-    test("a custom token comes back after its end, and its old tombstone takes nothing with it", async () => {
+    test("keeps a recreated custom token when its old tombstone is removed", async () => {
       const chosen = "discovery/a" as Token;
       const custom = (createdIndex: number): Cluster =>
         createCustomCluster(rules(), chosen, 3, undefined, { now: NOW, nextIndex: createdIndex });
@@ -176,7 +176,7 @@ export function storeContract(name: string, makePlace: () => Promise<Place>): vo
       expect(await everything()).toEqual([custom(4)]);
     });
 
-    test("what has expired is listed oldest first, and no more than asked for", async () => {
+    test("lists expired clusters oldest first, up to the limit", async () => {
       const clusters = [
         make(1, 2, NOW + 30),
         make(2, 3, NOW + 10),
@@ -197,7 +197,7 @@ export function storeContract(name: string, makePlace: () => Promise<Place>): vo
       expect(await at(NOW + HOUR_MS + 30, 10)).toEqual([token(3), token(1)]);
     });
 
-    test("tombstones are forgotten no more than asked for at once", async () => {
+    test("removes at most the requested number of tombstones at once", async () => {
       const clusters = [1, 2, 3].map((n) => make(n, n + 1));
       await store.commit(
         clusters.map((cluster) => save(cluster)),
@@ -212,7 +212,7 @@ export function storeContract(name: string, makePlace: () => Promise<Place>): vo
       expect(await store.forget(NOW + HOUR_MS, 2)).toBe(0);
     });
 
-    test("all clusters are listed by creation, page by page, without tombstones", async () => {
+    test("pages through all clusters in creation order, without tombstones", async () => {
       const clusters = [5, 4, 3, 2, 1].map((n, at) => make(n, at + 2));
       await store.commit(
         clusters.map((cluster) => save(cluster)),
@@ -223,7 +223,7 @@ export function storeContract(name: string, makePlace: () => Promise<Place>): vo
       expect(await everything(100)).toEqual(await everything(1));
     });
 
-    test("large clusters make small pages, and none is left out", async () => {
+    test("omits no cluster when paging through large ones", async () => {
       const nodes = Array.from({ length: 1000 }, (_node, at) => request(at + 1, { discoveryUrls: [] }));
       const full = registered({ ...newCluster(1) }, ...nodes);
       // The same thousand nodes under three tokens, each with indexes of its own.
@@ -244,7 +244,7 @@ export function storeContract(name: string, makePlace: () => Promise<Place>): vo
       expect((await store.expired(NOW + HOUR_MS, 100)).length).toBeGreaterThan(0);
     });
 
-    test("a cluster is found by its domain, and what lies below one is known", async () => {
+    test("finds a cluster by its domain, and reports whether one exists below a domain", async () => {
       const own = (n: number, domain: string): Cluster => ({
         ...make(n, n + 1),
         domain,
@@ -269,7 +269,7 @@ export function storeContract(name: string, makePlace: () => Promise<Place>): vo
       expect(await store.loadByDomain("example.com")).toEqual(upper);
     });
 
-    test("asking whether it can be written leaves no trace that a client could see", async () => {
+    test("changes nothing visible in checkWritable", async () => {
       const cluster = make(1, 2);
       await store.commit([save(cluster)], 2);
       await store.checkWritable();
@@ -278,7 +278,7 @@ export function storeContract(name: string, makePlace: () => Promise<Place>): vo
       expect(await store.stats()).toMatchObject({ clusters: 1, members: 0 });
     });
 
-    test("odd characters in names and values survive", async () => {
+    test("preserves unusual characters in names and values", async () => {
       const value = "ä'\"\\ 🚀;--=http://10.0.0.1:2380";
       const cluster = registered(newCluster(3), request(1, { value }));
       await store.commit([save(cluster)], 3);

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { FirstRequests } from "#discovery/v3/first-request.ts";
 
-test("each client's first of two questions, and no memory without end", () => {
+test("isFirst is true for the first of each client's two requests, and old clients are evicted", () => {
   const missing = new FirstRequests();
   const asked = ["a", "b", "a", "a", "b"].map((client) => missing.isFirst(client));
   expect(asked).toEqual([true, true, false, true, false]);

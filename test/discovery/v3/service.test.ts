@@ -64,8 +64,8 @@ function events(face: Face, { events: list }: WatchResponse): string[] {
   );
 }
 
-describe("keys", () => {
-  test("a token of /new has its size at once, and its members in the order of their keys", async () => {
+describe("a v3 range", () => {
+  test("returns a new token's size, and its members in key order", async () => {
     const face = await openFace();
     const { client, folder, keyOf } = face;
     await face.join(1);
@@ -77,7 +77,7 @@ describe("keys", () => {
     expect(all).toMatchObject({ count: 3, more: false, header: { revision: 4, raftTerm: 1 } });
   });
 
-  test("every option of a range", async () => {
+  test("supports sorting, revisions, filters, limit, keysOnly and countOnly", async () => {
     const face = await openFace();
     for (const n of [1, 2, 3]) await face.join(n);
     const range = async (fields: object): Promise<string[]> =>
@@ -104,7 +104,7 @@ describe("keys", () => {
     );
   });
 
-  test("nothing beyond one token can be read", async () => {
+  test("outside a single token is denied", async () => {
     const { client, folder, token } = await openFace();
     for (const [key, rangeEnd] of [
       ["foo", ""],
@@ -125,7 +125,7 @@ describe("keys", () => {
     expect(await client.refusal(client.range({}))).toBe("3 etcdserver: key is not provided");
   });
 
-  test("the first request for a missing token's size gets an error, and the second an empty result", async () => {
+  test("for a missing token's size gets an error the first time, and an empty result the second", async () => {
     const { client, token, discovery } = await openFace();
     await discovery.retire(token);
     const names: readonly (readonly [name: string, why: RegExp])[] = [
@@ -148,8 +148,8 @@ describe("keys", () => {
   });
 });
 
-describe("a registration", () => {
-  test("again with the same value is a success until the seal, and not after it", async () => {
+describe("a v3 registration", () => {
+  test("can be repeated with the same value only until the token is complete", async () => {
     const face = await openFace(2);
     await face.join(1);
     expect(await face.client.put(face.keyOf(1), `m1=${urlOf(1)}`, { prevKv: true })).toMatchObject({
@@ -160,7 +160,7 @@ describe("a registration", () => {
     expect(await face.client.refusal(face.join(1))).toMatch(/^6 .*etcdctl member remove/);
   });
 
-  test("is repeated after the seal where its answer was lost", async () => {
+  test("can be repeated once after the token is complete if its response was lost", async () => {
     const face = await openFace(1);
     await face.join(1);
     face.discovery.responseLost(face.token, memberIdOf([urlOf(1)], face.token), 3);
@@ -168,13 +168,13 @@ describe("a registration", () => {
     expect(await face.client.refusal(face.join(1))).toMatch(/^6 /);
   });
 
-  test("beyond the size is recorded, never refused", async () => {
+  test("beyond the token's size is recorded, not rejected", async () => {
     const face = await openFace(1);
     for (const n of [1, 2, 3]) await face.join(n);
     expect((await face.client.range(members(face))).count).toBe(3);
   });
 
-  test("is refused with what to do", async () => {
+  test("that is invalid is rejected with a status code and the reason", async () => {
     const face = await openFace();
     const { client, folder } = face;
     await face.join(1);
@@ -197,7 +197,7 @@ describe("a registration", () => {
     expect(await refusal("", "x")).toBe("3 etcdserver: key is not provided");
   });
 
-  test("a token that is gone has no keys, and says why it takes none", async () => {
+  test("for a deleted token is rejected with the reason, and the token has no keys", async () => {
     const face = await openFace();
     await face.discovery.retire(face.token);
     expect((await face.client.range(members(face))).count).toBe(0);
@@ -205,12 +205,12 @@ describe("a registration", () => {
   });
 });
 
-describe("one token, two protocols", () => {
+describe("with v2 and v3 on one token,", () => {
   const v2Url = ({ token }: Face): string => `http://quorate.test/${token}`;
   const v2Join = (face: Face, n: number): Promise<Response> =>
     face.put(`${v2Url(face)}/${memberIdOf([urlOf(n)], v2Url(face))}`, `v${n}=${urlOf(n)}`);
 
-  test("members of the two cannot be one cluster: the second is refused", async () => {
+  test("a member is rejected if its protocol differs from the first member's", async () => {
     const v3First = await openFace();
     await v3First.join(1);
     const refused = await v2Join(v3First, 2);
@@ -230,7 +230,7 @@ describe("one token, two protocols", () => {
     );
   });
 
-  test("each sees what the other wrote", async () => {
+  test("each protocol can read the other's registrations", async () => {
     const face = await openFace();
     await face.join(1);
     const id = face.keyOf(1).split("/").at(-1);
@@ -244,7 +244,7 @@ describe("one token, two protocols", () => {
     ]);
   });
 
-  test("a declared member may come either way, and then the others must use the same protocol", async () => {
+  test("a declared member may use either, and then the others must use the same protocol", async () => {
     const face = await openFace();
     const query = [1, 2].map((n) => `member=m${n}=${urlOf(n)}`).join("&");
     const token = (await face.newToken(`?size=2&${query}`)).slice(1) as Token;
@@ -262,7 +262,7 @@ describe("one token, two protocols", () => {
     await put(2);
   });
 
-  test("members of v3 cannot be deleted, since those who wait could not be told", async () => {
+  test("a v3 member cannot be deleted through v2", async () => {
     const face = await openFace();
     await face.join(1);
     const id = face.keyOf(1).split("/").at(-1);
@@ -272,11 +272,11 @@ describe("one token, two protocols", () => {
   });
 });
 
-describe("a token of one's own name", () => {
+describe("a custom v3 token", () => {
   const NAME = "D4C6-MY/TOKEN";
   const KEY = `/_etcd/registry/${NAME}/_config/size`;
 
-  test("is prepared by its size, which stays; v2 finds it at the same path", async () => {
+  test("is created by putting its size, which cannot change, and is readable through v2", async () => {
     const { client, app } = await openFace();
     await client.put(KEY, "+2");
     await client.put(KEY, "2");
@@ -288,14 +288,14 @@ describe("a token of one's own name", () => {
   });
 
   test.each(["0", "-1", "abc", "1.5", " 2", "0x2", "1000000", "99999999999999999999"])(
-    "not with a size of %j",
+    "is rejected with a size of %j",
     async (size) => {
       const { client } = await openFace();
       expect(await client.refusal(client.put(KEY, size))).toMatch(/^3 /);
     },
   );
 
-  test("which is not one of /new's, where that is allowed, and not too many at once", async () => {
+  test("is rejected if its name is all hex, custom tokens are off, or the rate limit is reached", async () => {
     const { client, folder } = await openFace();
     const config = `${folder}/_config/size`;
     await client.put(config, "3");
@@ -317,8 +317,8 @@ describe("a token of one's own name", () => {
   });
 });
 
-describe("a watch", () => {
-  test("says that it is there, tells what has been, and then what comes, in order", async () => {
+describe("a v3 watch", () => {
+  test("confirms its creation, then sends past events and new events in order", async () => {
     const face = await openFace();
     await face.join(1);
     await face.join(2);
@@ -332,7 +332,7 @@ describe("a watch", () => {
     expect(face.v3.watching).toBe(1);
   });
 
-  test("from now on, from a revision to come, of one key, of a token that is not there yet", async () => {
+  test("can start now or at a future revision, and cover one key or a token that is created later", async () => {
     const face = await openFace();
     await face.join(1);
     const fromNow = watchOf(face);
@@ -352,7 +352,7 @@ describe("a watch", () => {
     expect(events(face, await early.next())[0]).toMatch(byStore({ sqlite: /=3@6$/, etcd: /=3@2$/ }));
   });
 
-  test("several on one stream, cancelled one by one; progress; filters", async () => {
+  test("shares a stream with others, and supports ids, filters, progress requests and cancellation", async () => {
     const face = await openFace();
     const watching = watchOf(face, { watchId: 7 });
     expect(await watching.next()).toMatchObject({ created: true, watchId: 7 });
@@ -373,13 +373,13 @@ describe("a watch", () => {
     expect(face.v3.watching).toBe(1);
   });
 
-  test("not of more than one token", async () => {
+  test("over more than one token is cancelled", async () => {
     const face = await openFace();
     const watching = watchOf(face, { key: utf8("/_etcd/registry/"), rangeEnd: utf8("/_etcd/registry0") });
     expect(await watching.next()).toMatchObject({ created: true, canceled: true, watchId: -1 });
   });
 
-  test("tells of the end of a token", async () => {
+  test("gets DELETE events when its token is deleted", async () => {
     const face = await openFace();
     await face.join(1);
     const watching = watchOf(face, { prevKv: true });
@@ -390,7 +390,7 @@ describe("a watch", () => {
     expect(told.events[0]).toMatchObject({ kv: { modRevision: 4 }, prevKv: { createRevision: 3 } });
   });
 
-  test("more events than one message has, and a client that reads slowly", async () => {
+  test("delivers a history too large for one message completely and in order", async () => {
     const face = await openFace(1);
     const long = "x".repeat(240);
     for (let n = 0; n < 250; n++) {
@@ -412,7 +412,7 @@ describe("a watch", () => {
     );
   });
 
-  test("ends with the service, so that its client connects again", async () => {
+  test("ends with UNAVAILABLE on shutdown, so that its client reconnects", async () => {
     const face = await openFace();
     const watching = watchOf(face);
     await watching.next();
@@ -420,7 +420,7 @@ describe("a watch", () => {
     expect(await watching.ended).toMatch(/^14 etcdserver: server stopped/);
   });
 
-  test("too many: the oldest ends as if the service had stopped", () => {
+  test('ends with "server stopped" if it is the oldest when the limit is exceeded', () => {
     const watches = trackWatches({ onChange: () => () => {} }, 2);
     const ended: string[] = [];
     const watch = (name: string): Parameters<Watches["add"]>[0] => {
@@ -441,7 +441,7 @@ describe("a watch", () => {
   });
 });
 
-test("other methods say what this is", async () => {
+test("unsupported gRPC methods get an explanatory error, and the health check succeeds", async () => {
   const { client } = await openFace();
   const ask = (method: string): Promise<string> =>
     client.refusal(client.call(method, new Uint8Array(), (bytes) => bytes));
@@ -454,7 +454,7 @@ test("other methods say what this is", async () => {
   ]);
 });
 
-test("a client's address: its own, or what a trusted proxy says", () => {
+test("a gRPC client's address is the socket's, or the one that a trusted proxy forwards", () => {
   const clients = new ClientAddresses(["10.0.0.0/8"]);
   const from = (remoteAddress: string, ...forwarded: string[]): string =>
     clients.addressOfCall({ remoteAddress, metadataAll: () => forwarded });

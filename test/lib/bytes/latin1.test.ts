@@ -2,7 +2,7 @@ import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { bytesOfLatin1, latin1Of } from "#lib/bytes/latin1.ts";
 
-test("bytes come back as they were, whatever their number", () => {
+test("bytes of any length survive a round trip through Latin-1", () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 80 }), (bytes) => {
       const text = latin1Of(bytes);
@@ -20,7 +20,7 @@ test("bytes come back as they were, whatever their number", () => {
   expect(bytesOfLatin1(latin1Of(many))).toEqual(many);
 });
 
-test("texts compare as their bytes do", () => {
+test("Latin-1 strings sort in the same order as their bytes", () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 6 }), fc.uint8Array({ maxLength: 6 }), (a, b) => {
       const [left, right] = [latin1Of(a), latin1Of(b)];

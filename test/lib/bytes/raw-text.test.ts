@@ -4,7 +4,7 @@ import { rawOfText, textOfRaw } from "#lib/bytes/raw-text.ts";
 import { utf8Encode } from "#lib/bytes/utf8.ts";
 import { codePoint } from "#test/support/code-point.ts";
 
-test("any bytes come back as they were", () => {
+test("any bytes survive a round trip through textOfRaw and rawOfText", () => {
   const pieces = fc.array(
     fc.oneof(fc.uint8Array({ maxLength: 6 }), fc.string({ unit: codePoint, maxLength: 4 }).map(utf8Encode)),
   );
@@ -17,12 +17,12 @@ test("any bytes come back as they were", () => {
   );
 });
 
-test("what is UTF-8 is the text that it says, also U+FFFD", () => {
+test("valid UTF-8 is decoded normally, including U+FFFD", () => {
   for (const text of ["", "root", "a\ufffdb", "é€😀", "\ufeffa", "\udbff\udcff"])
     expect(textOfRaw(utf8Encode(text))).toBe(text);
 });
 
-test("what is not stands for its bytes, one by one", () => {
+test("each invalid UTF-8 byte becomes one lone surrogate", () => {
   expect(textOfRaw(Uint8Array.of(0x75, 0xff))).toBe("u\udcff");
   // A half of a surrogate pair in UTF-8, and a character that is cut off.
   expect(textOfRaw(Uint8Array.of(0xed, 0xb2, 0x80))).toBe("\udced\udcb2\udc80");
@@ -30,21 +30,21 @@ test("what is not stands for its bytes, one by one", () => {
   expect(textOfRaw(Uint8Array.of(0x61, 0xff, 0x62), 1, 2)).toBe("\udcff");
 });
 
-test("one that is too long, or beyond Unicode, is no character", () => {
+test("overlong encodings and code points beyond Unicode are treated as invalid bytes", () => {
   for (const hex of ["c080", "c1bf", "e08080", "f0808080", "f4908080", "f8888080", "80"]) {
     const bytes = new Uint8Array(Buffer.from(hex, "hex"));
     expect(textOfRaw(bytes)).toBe([...bytes].map((byte) => String.fromCharCode(0xdc00 + byte)).join(""));
   }
 });
 
-test("text and invalid bytes may stand side by side", () => {
+test("valid text is decoded on both sides of an invalid byte", () => {
   const bytes = new Uint8Array(
     Buffer.concat([Buffer.from("é😀\ufffd"), Uint8Array.of(0xff), Buffer.from("€a")]),
   );
   expect(textOfRaw(bytes)).toBe("é😀\ufffd\udcff€a");
 });
 
-test("other halves of surrogate pairs become U+FFFD", () => {
+test("lone surrogates that do not represent a byte are encoded as U+FFFD", () => {
   expect([...rawOfText("\ud800\udc00\udcff")]).toEqual([0xf0, 0x90, 0x80, 0x80, 0xff]);
   expect([...rawOfText("\udc7f\udcff")]).toEqual([0xef, 0xbf, 0xbd, 0xff]);
 });

@@ -16,7 +16,7 @@ async function answerOf(...pieces: readonly string[]): Promise<IncomingMessage> 
   return answer;
 }
 
-test("an answer is read to its end, however many pieces it has, and no further than it may be long", async () => {
+test("readBody joins all chunks of a response, and rejects one beyond the limit", async () => {
   expect(String(await readBody(await answerOf("one ", "two"), 7))).toBe("one two");
   await expect(readBody(await answerOf("one ", "two"), 6)).rejects.toThrow(
     "the response is longer than 6 bytes",

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { filesEnding } from "#lib/files/files-ending.ts";
 
-test("files are found by the end of their names, and none where there is no folder", () => {
+test("filesEnding finds files by suffix, and returns none for a missing folder", () => {
   const folder = mkdtempSync(join(tmpdir(), "quorate-files-"));
   onTestFinished(() => rmSync(folder, { recursive: true }));
   for (const name of ["1.snap", "1.snap.db", "2.snap"]) writeFileSync(join(folder, name), "");

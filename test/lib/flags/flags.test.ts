@@ -43,7 +43,7 @@ const refusal = (argv: readonly string[], environment: Record<string, string> = 
   throw new Error(`${argv.join(" ")} was accepted`);
 };
 
-test("without anything, every flag has its default", () => {
+test("without arguments or variables, every flag has its default", () => {
   expect(parse([])).toEqual({
     values: {
       data: "./data",
@@ -61,9 +61,9 @@ test("without anything, every flag has its default", () => {
   });
 });
 
-describe("syntax is that of Go's flag package", () => {
+describe("as in Go's flag package,", () => {
   test.each([["--max-size", "7"], ["-max-size", "7"], ["--max-size=7"], ["-max-size=7"]])(
-    "%s %s",
+    "%s %s sets the flag",
     (...argv) => {
       const { values, given } = parse(argv.filter((word) => word !== undefined));
       expect(values.maxSize).toBe(7);
@@ -71,13 +71,13 @@ describe("syntax is that of Go's flag package", () => {
     },
   );
 
-  test("a value may begin with a dash, hold =, or be empty", () => {
+  test("a value may begin with a dash, contain =, or be empty", () => {
     expect(parse(["--data", "-x"]).values.data).toBe("-x");
     expect(parse(["--data=a=b"]).values.data).toBe("a=b");
     expect(parse(["--data="]).values.data).toBe("");
   });
 
-  test("a boolean stands alone or has =true and =false, and takes no next word", () => {
+  test("a boolean flag takes a value only after =, never from the next argument", () => {
     expect(parse(["--quiet"]).values.quiet).toBe(true);
     expect(parse(["--quiet=false", "--allow-custom=f"]).values).toMatchObject({
       quiet: false,
@@ -86,22 +86,22 @@ describe("syntax is that of Go's flag package", () => {
     expect(parse(["--quiet", "false"])).toMatchObject({ values: { quiet: true }, rest: ["false"] });
   });
 
-  test("-- ends the flags; other words are left", () => {
+  test("-- ends the flags, and other arguments are returned as positional", () => {
     expect(parse(["a", "--quiet", "-", "--", "--max-size", "7"])).toMatchObject({
       values: { quiet: true, maxSize: 100 },
       rest: ["a", "-", "--max-size", "7"],
     });
   });
 
-  test("of a repeated flag the last counts, but a list grows", () => {
+  test("the last value of a repeated flag wins, but a list accumulates", () => {
     expect(parse(["--max-size=1", "--max-size=2"]).values.maxSize).toBe(2);
     expect(parse(["--trust-port=1, 2,", "--trust-port", "3"]).values.trustPort).toEqual([1, 2, 3]);
     expect(parse(["--listen-http="]).values.listenHttp).toEqual([]);
   });
 });
 
-describe("variables", () => {
-  test("a flag wins over its variable, which wins over the default", () => {
+describe("an environment variable", () => {
+  test("overrides the default, and is overridden by its flag", () => {
     const environment = { QUORATE_MAX_SIZE: "8", QUORATE_LISTEN_HTTP: "http://a:1,http://b:1" };
     expect(parse([], environment).values).toMatchObject({
       maxSize: 8,
@@ -114,11 +114,11 @@ describe("variables", () => {
     expect(parse([], environment).given).toEqual(new Set(["max-size", "listen-http"]));
   });
 
-  test("an empty one counts as absent", () => {
+  test("counts as unset if it is empty", () => {
     expect(parse([], { QUORATE_MAX_SIZE: "" }).values.maxSize).toBe(100);
   });
 
-  test("another prefix reads others", () => {
+  test("is read only with the configured prefix", () => {
     expect(
       parseFlags(GROUPS, [], { ETCD_QUIET: "true", QUORATE_MAX_SIZE: "8" }, "ETCD_").values,
     ).toMatchObject({
@@ -129,7 +129,7 @@ describe("variables", () => {
   });
 });
 
-describe("what is wrong is said with the flag or variable, the value, and what was expected", () => {
+describe("a usage error names the problem", () => {
   test.each([
     [["--max-size=0"], 'bad value "0" for --max-size: expected a whole number from 1 to 1000'],
     [["--max-size=1001"], 'bad value "1001" for --max-size: expected a whole number from 1 to 1000'],
@@ -146,11 +146,11 @@ describe("what is wrong is said with the flag or variable, the value, and what w
     [["--max-sise=3"], "unknown flag --max-sise; did you mean --max-size?"],
     [["--maxsize=3"], "unknown flag --maxsize; did you mean --max-size?"],
     [["--constructor"], "unknown flag --constructor; --help lists the flags"],
-  ])("%j", (argv, message) => {
+  ])("for the arguments %j", (argv, message) => {
     expect(refusal(argv)).toBe(message);
   });
 
-  test("a variable", () => {
+  test("for a bad value in an environment variable", () => {
     expect(refusal([], { QUORATE_QUIET: "maybe" })).toBe(
       'bad value "maybe" for QUORATE_QUIET: expected true or false',
     );
@@ -159,14 +159,14 @@ describe("what is wrong is said with the flag or variable, the value, and what w
 
 describe("--help", () => {
   test.each([["--help"], ["-h"], ["-help"], ["--max-size=0", "--help"], ["--help", "--no-such"]])(
-    "%j %j asks for help, and nothing else is checked",
+    "is recognized in %j %j, and skips validation",
     (...argv) => {
       const words = argv.filter((word) => word !== undefined);
       expect(parse(words, { QUORATE_MAX_SIZE: "x" })).toMatchObject({ help: true, values: { maxSize: 100 } });
     },
   );
 
-  test("after -- it is a word", () => {
+  test("is a positional argument after --", () => {
     expect(parse(["--", "--help"])).toMatchObject({ help: false, rest: ["--help"] });
   });
 
@@ -184,7 +184,7 @@ describe("--help", () => {
     expect(lines).toContain("  --store sqlite|etcd");
   });
 
-  test("long sentences are wrapped and lose no word", () => {
+  test("wraps long descriptions without losing words", () => {
     const sentence = Array.from({ length: 60 }, (_, i) => `word${i}`).join(" ");
     const lines = describeFlags({ A: { x: text(sentence) } }).split("\n");
     expect(Math.max(...lines.map((line) => line.length))).toBeLessThanOrEqual(100);
@@ -197,7 +197,7 @@ describe("--help", () => {
   });
 });
 
-describe("durations", () => {
+describe("the duration", () => {
   test.each([
     ["1500ms", 1500],
     ["90s", 90_000],
@@ -213,7 +213,7 @@ describe("durations", () => {
     [1, "1ms"],
     [5_400_000, "1h30m"],
     [90_061_001, "25h1m1s1ms"],
-  ])("%i ms is written %s", (ms, written) => {
+  ])("%i ms is formatted as %s", (ms, written) => {
     expect(formatDuration(ms)).toBe(written);
   });
 });

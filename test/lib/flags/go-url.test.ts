@@ -17,11 +17,11 @@ test.each([
   ["unix://localhost:2379", { scheme: "unix", host: "localhost:2379", port: 0 }],
   ["unixs:///run/etcd.sock", { scheme: "unixs", host: "/run/etcd.sock", port: 0 }],
   ["unix://run/etcd.sock", { scheme: "unix", host: "run/etcd.sock", port: 0 }],
-])("%s", (text, parts) => {
+])("parseUrl accepts %s", (text, parts) => {
   expect(parseUrl(text)).toEqual({ text, ...parts });
 });
 
-describe("what etcd refuses, in its words", () => {
+describe("parseUrl", () => {
   test.each([
     ["", "URL scheme must be http, https, unix, or unixs: "],
     ["foo", "URL scheme must be http, https, unix, or unixs: foo"],
@@ -40,12 +40,12 @@ describe("what etcd refuses, in its words", () => {
     ["://a:1", 'parse "://a:1": missing protocol scheme'],
     ["http://a:1\n", 'parse "http://a:1\\n": net/url: invalid control character in URL'],
     ["http://user@a:1", 'parse "http://user@a:1": URL must not contain a user name'],
-  ])("%j", (text, message) => {
+  ])("rejects %j with etcd's message", (text, message) => {
     expect(() => parseUrl(text)).toThrow(message);
   });
 });
 
-test("a list is sorted by text, each once, blanks around them do not count", () => {
+test("parseUrls sorts, deduplicates and trims its URLs, and rejects an empty item", () => {
   expect(parseUrls("http://b:1, http://a:2,http://b:1,http://a:10").map(({ text }) => text)).toEqual([
     "http://a:10",
     "http://a:2",
@@ -54,8 +54,8 @@ test("a list is sorted by text, each once, blanks around them do not count", () 
   expect(() => parseUrls("http://a:1,")).toThrow("URL scheme must be");
 });
 
-describe("names and URLs", () => {
-  test("a repeated name has several, sorted", () => {
+describe("parseUrlsMap", () => {
+  test("collects and sorts the URLs of a repeated name", () => {
     const map = parseUrlsMap("b=http://h:2,a=http://h:9,b=http://h:1,,");
     expect([...map]).toEqual([
       ["b", ["http://h:1", "http://h:2"]],
@@ -64,11 +64,11 @@ describe("names and URLs", () => {
     expect(formatUrlsMap(map)).toBe("a=http://h:9,b=http://h:1,b=http://h:2");
   });
 
-  test("nothing is an empty map", () => {
+  test("returns an empty map for an empty string", () => {
     expect([...parseUrlsMap("")]).toEqual([]);
   });
 
-  test.each(["a", "a=", "=x", "a=b=http://h:1"])("%s is refused", (text) => {
+  test.each(["a", "a=", "=x", "a=b=http://h:1"])("rejects %s", (text) => {
     expect(() => parseUrlsMap(text)).toThrow(/URL scheme must be|first path segment/);
   });
 });

@@ -3,7 +3,7 @@ import { boolean, text } from "#lib/flags/flags.ts";
 import { goChoice, goDuration, goInteger, goList, goOrigins, goUrls } from "#lib/flags/go-values.ts";
 import { formatGoDuration, parseGoDuration } from "#lib/go/duration.ts";
 
-describe("whole numbers are Go's, with its prefixes", () => {
+describe("as a Go integer flag,", () => {
   test.each([
     ["0", 0],
     ["42", 42],
@@ -19,7 +19,7 @@ describe("whole numbers are Go's, with its prefixes", () => {
   });
 
   test.each(["", "-1", "+1", "1.5", "abc", "08", "1__0", "1_", "_1", "0x", "1e3", " 1", "½"])(
-    "%j is invalid without a sign",
+    "%j is an invalid unsigned value",
     (given) => {
       expect(() => goInteger("", 1, "uint").parse(given)).toThrow(/^parse error$/);
     },
@@ -30,18 +30,18 @@ describe("whole numbers are Go's, with its prefixes", () => {
     ["+1", 1],
     ["-0x10", -16],
     ["-9223372036854775808", -Number.MAX_SAFE_INTEGER],
-  ])("%s is %d with a sign", (given, value) => {
+  ])("the signed value %s is %d", (given, value) => {
     expect(goInteger("", 1, "int64").parse(given)).toBe(value);
   });
 
   test.each([
     ["uint", "18446744073709551616"],
     ["int", "9223372036854775808"],
-  ] as const)("%s ends before %s", (kind, given) => {
+  ] as const)("%s rejects %s as out of range", (kind, given) => {
     expect(() => goInteger("", 1, kind).parse(given)).toThrow(/^value out of range$/);
   });
 
-  test("the one kind that etcd reads itself has strconv's sentences", () => {
+  test("uint32 fails with strconv's messages, as in etcd", () => {
     const flag = goInteger("", 1, "uint32");
     expect(flag.parse("4294967295")).toBe(4_294_967_295);
     expect(() => flag.parse("4294967296")).toThrow(
@@ -51,7 +51,7 @@ describe("whole numbers are Go's, with its prefixes", () => {
   });
 });
 
-test("booleans", () => {
+test("a boolean flag accepts Go's spellings and rejects others", () => {
   const flag = boolean("");
   expect(["1", "t", "T", "true", "TRUE", "True"].map(flag.parse)).toEqual(Array(6).fill(true));
   expect(["0", "f", "F", "false", "FALSE", "False"].map(flag.parse)).toEqual(Array(6).fill(false));
@@ -59,7 +59,7 @@ test("booleans", () => {
     expect(() => flag.parse(given)).toThrow("expected true or false");
 });
 
-describe("durations", () => {
+describe("the Go duration", () => {
   test.each([
     ["0", 0],
     ["-0", -0],
@@ -103,7 +103,7 @@ describe("durations", () => {
     [0.1, "100µs"],
     [1e-6, "1ns"],
     [-5000, "-5s"],
-  ])("%d ms is shown as %s", (ms, given) => {
+  ])("%d ms is formatted as %s", (ms, given) => {
     expect(formatGoDuration(ms)).toBe(given);
   });
 });
@@ -115,21 +115,21 @@ test("an invalid choice lists the valid ones", () => {
   expect(() => flag.parse("")).toThrow("invalid value");
 });
 
-test("texts", () => {
+test("a text flag may be empty, and a list flag keeps its order unless it is unique", () => {
   expect(text("", "x").parse("")).toBe("");
   expect(goList("", [], { dropsEmpty: true }).parse("b,a,b, c")).toEqual(["b", "a", "b", " c"]);
   expect(goList("", ["*"], { unique: true, dropsEmpty: true }).parse("b,a,b")).toEqual(["a", "b"]);
   expect(goList("", ["*"], { unique: true, dropsEmpty: true }).parse("")).toEqual([]);
 });
 
-test("an empty list of URLs is as if it was not given", () => {
+test("an empty list of URLs falls back to the default", () => {
   const flag = goUrls("", "http://localhost:2380");
   expect(flag.parse("").map((url) => url.text)).toEqual(["http://localhost:2380"]);
   expect(flag.parse("http://b:1,http://a:1").map((url) => url.text)).toEqual(["http://a:1", "http://b:1"]);
   expect(goUrls("").parse("")).toEqual([]);
 });
 
-test("origins", () => {
+test("an origins flag accepts * or URLs, and rejects an empty value", () => {
   expect(goOrigins("").parse("*")).toEqual(["*"]);
   expect(goOrigins("").parse("https://b:1,http://a:2")).toEqual(["http://a:2", "https://b:1"]);
   expect(() => goOrigins("").parse("")).toThrow("URL scheme must be");

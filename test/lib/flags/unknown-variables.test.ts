@@ -1,4 +1,4 @@
-/** A misspelt variable is noticed; what is another command's, or an orchestrator's, is not. */
+/** A misspelt variable is reported. Variables of other commands and of Kubernetes are not. */
 import { describe, expect, test } from "vitest";
 import { integer, text } from "#lib/flags/flags.ts";
 import { unknownVariables, unknownVariableWarning } from "#lib/flags/unknown-variables.ts";
@@ -9,7 +9,7 @@ const NEW = { Token: { size: integer("members", 3, 1, 1000) } };
 const unknown = (environment: Record<string, string>): readonly string[] =>
   unknownVariables(environment, [SERVE, NEW]);
 
-test("every command's variables are known, and only ours are looked at", () => {
+test("only QUORATE_ variables that no command defines are reported as unknown", () => {
   expect(unknown({ QUORATE_DATA: "x", QUORATE_MAX_SIZE: "0", QUORATE_SIZE: "x", PATH: "/bin" })).toEqual([]);
   expect(unknown({ QUORATE_MAX_SISE: "5", ETCD_MAX_SISE: "5", QUORATE_: "x" })).toEqual([
     "QUORATE_MAX_SISE",
@@ -18,11 +18,11 @@ test("every command's variables are known, and only ours are looked at", () => {
   expect(unknownVariables({ QUORATE_SIZE: "5" }, [SERVE])).toEqual(["QUORATE_SIZE"]);
 });
 
-test("one that is set to nothing is as if unset", () => {
+test("an empty unknown variable is not reported", () => {
   expect(unknown({ QUORATE_MAX_SISE: "" })).toEqual([]);
 });
 
-describe("what Kubernetes sets beside a service named quorate or quorate-dns", () => {
+describe("for a Kubernetes Service named quorate or quorate-dns,", () => {
   test.each([
     ["QUORATE_SERVICE_HOST", "10.0.0.11"],
     ["QUORATE_SERVICE_PORT", "8087"],
@@ -32,7 +32,7 @@ describe("what Kubernetes sets beside a service named quorate or quorate-dns", (
     ["QUORATE_PORT_8087_TCP_PROTO", "tcp"],
     ["QUORATE_DNS_SERVICE_HOST", "10.0.0.12"],
     ["QUORATE_DNS_PORT_53_UDP_ADDR", "10.0.0.12"],
-  ])("%s", (name, value) => {
+  ])("the variable %s is not reported as unknown", (name, value) => {
     expect(unknown({ [name]: value })).toEqual([]);
   });
 });
@@ -41,6 +41,6 @@ test.each([
   ["QUORATE_MAX_SISE", "; did you mean QUORATE_MAX_SIZE?"],
   ["QUORATE_SIZES", "; did you mean QUORATE_SIZE?"],
   ["QUORATE_COLOUR", ""],
-])("%s is named%s", (name, nearest) => {
+])("the warning for %s suggests a similar variable if there is one", (name, nearest) => {
   expect(unknownVariableWarning(name, [SERVE, NEW])).toBe(`ignoring unknown variable ${name}${nearest}`);
 });

@@ -13,6 +13,6 @@ test.for([
   [3_723_500, "1h2m3.5s"],
   [360_000_000, "100h0m0s"],
   [1_234.567891, "1.234567891s"],
-] as const)("%d ms is %s", ([ms, text]) => {
+] as const)("%d ms is formatted as %s", ([ms, text]) => {
   expect(formatGoDuration(ms)).toBe(text);
 });

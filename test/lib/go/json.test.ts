@@ -22,7 +22,7 @@ test.each([
   expect(goString(padding + text).replace(padding, "")).toBe(json);
 });
 
-test("every string can be read again", () => {
+test("JSON.parse reads back every string that goString writes", () => {
   fc.assert(
     fc.property(fc.string({ unit: codePoint }), (text) => {
       expect(JSON.parse(goString(text))).toBe(text.toWellFormed());
@@ -39,7 +39,7 @@ test.each([
   [9_223_372_036_854_775_807n, "2262-04-11T23:47:16.854775807Z"],
   [-9_223_372_036_854_775_808n, "1677-09-21T00:12:43.145224192Z"],
   [-62_135_596_800_000_000_000n, "0001-01-01T00:00:00Z"],
-])("%d ns are %s", (at, text) => {
+])("%d ns is formatted as %s and parsed back", (at, text) => {
   expect(goTime(at)).toBe(text);
   expect(parseGoTime(text)).toBe(at);
 });

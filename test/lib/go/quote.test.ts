@@ -12,7 +12,7 @@ test.each([
   expect(quoted(text)).toBe(expected);
 });
 
-test("a byte that is not UTF-8 is escaped by its number", () => {
+test("a byte that is not valid UTF-8 is quoted as a hex escape", () => {
   expect(quoted(textOfRaw(Uint8Array.of(0x61, 0xff, 0x80, 0xc3, 0xa9)))).toBe('"a\\xff\\x80é"');
 });
 

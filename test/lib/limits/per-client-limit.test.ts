@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { clientKey, PerClientLimit } from "#lib/limits/per-client-limit.ts";
 
-test("a client takes what it may have, and what it has left can be taken again", () => {
+test("a client can take slots up to its limit, and take a released slot again", () => {
   const slots = new PerClientLimit(2);
   const one = slots.of("10.0.0.1");
   expect([one.take(), one.take(), one.isFull, one.take()]).toEqual([true, true, true, false]);
@@ -12,12 +12,12 @@ test("a client takes what it may have, and what it has left can be taken again",
   expect([one.isFull, one.take(), one.take()]).toEqual([false, true, false]);
 });
 
-test("0 is no limit", () => {
+test("a per-client limit of 0 means unlimited", () => {
   const client = new PerClientLimit(0).of("10.0.0.1");
   expect(Array.from({ length: 100 }, () => client.take())).not.toContain(false);
 });
 
-test("an IPv4 client is its address, an IPv6 one its /64", () => {
+test("clientKey is the address for IPv4, and the /64 for IPv6", () => {
   expect(clientKey("10.0.0.1")).toBe("10.0.0.1");
   expect(clientKey("::ffff:10.0.0.1")).toBe("10.0.0.1");
   expect(clientKey("2001:db8::1")).toBe(clientKey("2001:db8:0:0:ffff::2"));

@@ -37,24 +37,24 @@ class Debtor extends EventEmitter {
 const closed = (debtors: readonly Debtor[]): number[] =>
   debtors.filter(({ destroyed }) => destroyed).map(({ megabytes }) => megabytes);
 
-test("above the hard limit, the largest debtor is closed at once", () => {
+test("above the hard limit, the connection that buffers the most is closed at once", () => {
   expect(closed([20, 60, 10, 30].map((size, at) => new Debtor(`192.0.2.${at}`, size)))).toEqual([60]);
   expect(budget.bytes).toBe(60 * MB);
 });
 
-test("a client cannot hide its debt in many connections, or in many addresses of its IPv6 network", () => {
+test("a client's buffered bytes are summed over its connections and its IPv6 network", () => {
   const honest = new Debtor("192.0.2.1", 30);
   const many = Array.from({ length: 15 }, (_, at) => new Debtor(`2001:db8::${at + 1}`, 5));
   expect(closed([honest, ...many])).toEqual([5, 5, 5, 5, 5, 5]);
 });
 
-test("bytes that have left since they were measured close no connection", () => {
+test("bytes that have drained since they were measured close no connection", () => {
   const first = new Debtor("192.0.2.1", 90);
   first.megabytes = 0;
   expect(closed([first, new Debtor("192.0.2.2", 70)])).toEqual([]);
 });
 
-test("above the soft limit, only stalled connections with a real debt are closed", () => {
+test("above the soft limit, only stalled connections with large buffers are closed", () => {
   const busy = new Debtor("192.0.2.1", 50);
   const trickling = new Debtor("192.0.2.1", 3);
   const all = [busy, trickling, ...[2, 2, 2, 2, 0.001].map((size) => new Debtor("192.0.2.1", size))];
@@ -68,7 +68,7 @@ test("above the soft limit, only stalled connections with a real debt are closed
   expect(closed(all)).toEqual([3, 2, 2, 2, 2]);
 });
 
-test("below the soft limit a connection may stall, and its debt ends with it", () => {
+test("below the soft limit a connection may stall, and closing it frees its share of the budget", () => {
   const debtor = new Debtor("192.0.2.1", 9);
   vi.advanceTimersByTime(60_000);
   expect(debtor.destroyed).toBe(false);
@@ -76,7 +76,7 @@ test("below the soft limit a connection may stall, and its debt ends with it", (
   expect([budget.bytes, vi.getTimerCount()]).toEqual([0, 0]);
 });
 
-test("a client that has lost a connection is restricted for a minute, and no other client is", () => {
+test("a client whose connection was closed for slowness is restricted for a minute, and others are not", () => {
   expect(new Debtor("192.0.2.1", 200).destroyed).toBe(true);
   const accounts = ["192.0.2.1", "192.0.2.2"].map((address) => budget.open(new Debtor(address, 0) as never));
   expect(accounts.map((account) => budget.restricts(account))).toEqual([true, false]);

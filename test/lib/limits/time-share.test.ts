@@ -1,4 +1,4 @@
-/** Long answers: in slices, one after the other, and no faster than they are taken. */
+/** Long responses are produced in time slices, in order, and no faster than the client reads them. */
 import { connect } from "node:net";
 import { setImmediate } from "node:timers/promises";
 import { expect, onTestFinished, test } from "vitest";
@@ -15,7 +15,7 @@ function spin(ms: number): void {
   while (performance.now() < end);
 }
 
-test("a turn of the loop has one slice; what is left waits for the next ones, in order", async () => {
+test("work beyond one turn's time slice runs in later turns, in order", async () => {
   const share = new TimeShare();
   const done: number[] = [];
   for (const number of [1, 2, 3]) {
@@ -37,7 +37,7 @@ test("a turn of the loop has one slice; what is left waits for the next ones, in
   expect(share.hasTime).toBe(true);
 });
 
-test("what took long uses up the slice of its turn, what is short does not count", async () => {
+test("long work uses up the turn's time slice, and short work is not counted", async () => {
   const share = new TimeShare();
   for (let i = 0; i < 1_000; i += 1) share.spent(0.1);
   expect(share.hasTime).toBe(true);
@@ -48,7 +48,7 @@ test("what took long uses up the slice of its turn, what is short does not count
   expect(share.hasTime).toBe(true);
 });
 
-test("a long listing is what it was at one moment, to the byte, and chunked", async () => {
+test("a long listing is chunked, and is unaffected by changes made while it is sent", async () => {
   const { url, node } = await serveApi();
   for (let i = 0; i < KEYS; i += 1) node.store.set(`/1/d/k${i}`, false, VALUE, FOR_EVER, 0n);
   const long = await fetch(`${url}/v2/keys/d?sorted=true`);
@@ -66,7 +66,7 @@ test("a long listing is what it was at one moment, to the byte, and chunked", as
   expect(await (await fetch(`${url}/v2/keys/d`)).text()).toContain('"errorCode":100');
 });
 
-test("nothing is made for a client that does not take it, and HEAD makes nothing", async () => {
+test("a long listing applies back-pressure to a slow reader, and HEAD gets no body", async () => {
   const { url, node, port, server } = await serveApi();
   for (let i = 0; i < KEYS * 4; i += 1) node.store.set(`/1/d/k${i}`, false, VALUE, FOR_EVER, 0n);
   const head = await fetch(`${url}/v2/keys/d`, { method: "HEAD" });

@@ -14,7 +14,7 @@ function lines(level: LogThreshold = "debug") {
   return { log: createLogger(level, (line) => written.push(line)), written };
 }
 
-test("one line a message, with etcd's fields first and the message's own after them", () => {
+test("each message is one JSON line, with etcd's fields before its own", () => {
   const { log, written } = lines();
   log.named("http/server").info("ready", { "listen-http": ["http://127.0.0.1:1"], size: 3 });
   const [line = ""] = written;
@@ -24,7 +24,7 @@ test("one line a message, with etcd's fields first and the message's own after t
   expect(line.endsWith('"listen-http":["http://127.0.0.1:1"],"size":3}\n')).toBe(true);
 });
 
-test("what JSON cannot say is written all the same", () => {
+test("bigints and errors in fields are written as strings", () => {
   const { log, written } = lines();
   log.error("failed", {
     id: 2n ** 64n - 1n,
@@ -45,14 +45,14 @@ test("a message with newlines stays one line", () => {
   expect(written[0]?.split("\n")).toHaveLength(2);
 });
 
-test.each(LOG_LEVELS)("from level %s on", (level) => {
+test.each(LOG_LEVELS)("level %s logs messages of that level and above", (level) => {
   const { log, written } = lines(level);
   for (const each of LOG_LEVELS) log[each]("x");
   const logged = written.map((line) => (JSON.parse(line) as { level: string }).level);
   expect(logged).toEqual(LOG_LEVELS.slice(LOG_LEVELS.indexOf(level)));
 });
 
-test.each(["panic", "fatal"] as const)("at level %s only the last words are written", (level) => {
+test.each(["panic", "fatal"] as const)("level %s logs only fatal messages", (level) => {
   const { log, written } = lines(level);
   for (const each of LOG_LEVELS) log[each]("x");
   log.fatal("the end");
@@ -73,11 +73,11 @@ test("the level can change while the log is in use", () => {
   expect(LOG_THRESHOLDS).toContain(level);
 });
 
-test("the silent one takes everything", () => {
+test("the silent logger accepts messages without throwing", () => {
   expect(() => silentLogger.named("x").error("x")).not.toThrow();
 });
 
-test("long text is cut, in fields and in errors", () => {
+test("long text in fields and errors is truncated", () => {
   const { log, written } = lines();
   const long = "x".repeat(100_000);
   log.warn("rejected", { host: long, error: new Error(long) });
@@ -95,11 +95,11 @@ test.each([
   [AT, 0, "2026-11-21T04:05:06.000000Z"],
   [AT + 500_000, 60, "2026-11-21T05:05:06.500000+0100"],
   [AT + 500_000, -570, "2026-11-20T18:35:06.500000-0930"],
-])("%d with %d minutes is %s", (microseconds, offset, text) => {
+])("the time %d µs with an offset of %d minutes is formatted as %s", (microseconds, offset, text) => {
   expect(formatTimestamp(microseconds, offset)).toBe(text);
 });
 
-test("the zone is the machine's", () => {
+test("timestamps use the local time zone by default", () => {
   const offset = -new Date(AT / 1000).getTimezoneOffset();
   expect(formatTimestamp(AT)).toBe(formatTimestamp(AT, offset));
 });
@@ -110,7 +110,7 @@ function errorMicroseconds(): number {
   return Math.max(before - now, now - after);
 }
 
-test("the clock follows one that is set, to and fro", () => {
+test("the log's clock follows the system clock when it is set forward or back", () => {
   expect(errorMicroseconds()).toBeLessThanOrEqual(3000);
   vi.useFakeTimers({ toFake: ["Date"], now: Date.UTC(2031, 0, 1) });
   expect(formatTimestamp(clockMicroseconds(), 0)).toMatch(/^2031-01-01T00:00:00/);

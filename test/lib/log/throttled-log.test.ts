@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { throttledLog } from "#lib/log/throttled-log.ts";
 
-test("one line a second, which counts those that were left out before it", () => {
+test("at most one line is logged per second, with a count that includes the suppressed ones", () => {
   const lines: unknown[] = [];
   let now = 5;
   const log = throttledLog(

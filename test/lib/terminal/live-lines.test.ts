@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { LiveLines } from "#lib/terminal/live-lines.ts";
 import { screenOf } from "#test/support/screen.ts";
 
-test("notes scroll by above lines that are redrawn", () => {
+test("on a terminal, notes scroll above the live lines, which are redrawn in place", () => {
   let written = "";
   const screen = new LiveLines({ isTTY: true, columns: 8, rows: 3, write: (text) => (written += text) });
   screen.show(["a 1", "b 1"]);
@@ -16,7 +16,7 @@ test("notes scroll by above lines that are redrawn", () => {
   expect(screenOf(written)).toEqual(["news"]);
 });
 
-test("where nothing can be rewritten there are only notes", () => {
+test("without a terminal, only notes are printed", () => {
   let written = "";
   const screen = new LiveLines({ write: (text) => (written += text) });
   screen.show(["a 1"]);

@@ -15,7 +15,7 @@ afterEach(() => {
   vi.useRealTimers();
 });
 
-test("without a terminal: whole lines, and only what changed", () => {
+test("without a terminal, progress is printed as whole lines, and only when it changes", () => {
   const line = new ProgressLine({ write }, () => 0);
   line.show("1 of 3");
   line.show("1 of 3");
@@ -29,7 +29,7 @@ test("without a terminal: whole lines, and only what changed", () => {
 describe("on a terminal", () => {
   const terminal = { isTTY: true, columns: 30, write };
 
-  test("one line is rewritten, shows for how long it has been so, and is taken away", () => {
+  test("the progress line is rewritten with the elapsed time, and erased at the end", () => {
     const line = new ProgressLine(terminal, () => Date.now());
     line.show("1 of 3");
     line.show("1 of 3");
@@ -42,7 +42,7 @@ describe("on a terminal", () => {
     );
   });
 
-  test("what happened stays above it", () => {
+  test("a note is printed above the progress line", () => {
     const line = new ProgressLine(terminal, () => Date.now());
     line.show("1 of 3");
     line.note("refused");
@@ -54,7 +54,7 @@ describe("on a terminal", () => {
     [30, 20],
     // A terminal that does not know its width reports 0.
     [0, 70],
-  ])("it never wraps: with %d columns it has %d characters", (columns, length) => {
+  ])("with %d columns, the progress text is cut to %d characters", (columns, length) => {
     const line = new ProgressLine({ ...terminal, columns }, () => Date.now());
     line.show("x".repeat(100));
     line.end();

@@ -85,14 +85,14 @@ function makeWorld(seed: number): World {
   return { operations, log };
 }
 
-test("what one copy answers is possible", () => {
+test("the checker accepts the histories of a sequential store", () => {
   for (let seed = 0; seed < 200; seed++) {
     const { operations, log } = makeWorld(seed);
     expect({ seed, found: checkOperations(operations, log) }).toEqual({ seed, found: undefined });
   }
 });
 
-test("one revision more or less in one answer is found, unless that was also possible", () => {
+test("the checker detects most responses whose revision is off by one", () => {
   let found = 0;
   let tried = 0;
   for (let seed = 0; seed < 200; seed++) {
@@ -153,10 +153,10 @@ test.for<readonly [title: string, history: readonly Operation[], log: typeof LOG
     ["a stale read", [FIRST, SECOND, operation(GET, saw("1", 2), 4)], LOG, "began when another had ended"],
     ["a stale serializable read", [FIRST, SECOND, operation(GET, saw("1", 2), 4, true)], LOG, undefined],
     ["a lost write", [FIRST, SECOND], LOG.slice(0, 1), "is not in the log"],
-    ["a write from nowhere", [FIRST], LOG, "was made by nobody"],
+    ["a logged write that no client made", [FIRST], LOG, "was made by nobody"],
     ["an indeterminate write", [FIRST, operation(put("2"), { type: "unknown" }, 0)], LOG, undefined],
     [
-      "another value",
+      "a logged value that differs from the write",
       [FIRST, operation(put("x"), { ...PUT_DONE, revision: 3 }, 2)],
       LOG,
       "revision 3 should be",
@@ -168,13 +168,13 @@ test.for<readonly [title: string, history: readonly Operation[], log: typeof LOG
       "have one revision",
     ],
     [
-      "a value that never was",
+      "a read of a value that was never written",
       [FIRST, SECOND, operation(GET, saw("3", 3), 4)],
       LOG,
       "should have been answered",
     ],
     [
-      "a change before one that had ended",
+      "a write ordered before one that had already returned",
       [
         operation(put("1"), { ...PUT_DONE, revision: 2 }, 5),
         operation(put("2"), { ...PUT_DONE, revision: 3 }, 0),
@@ -183,13 +183,13 @@ test.for<readonly [title: string, history: readonly Operation[], log: typeof LOG
       "began when another had ended",
     ],
   ],
-)("%s", ([, history, log, found]) => {
+)("the checker gives the right verdict on %s", ([, history, log, found]) => {
   const verdict = checkOperations(history, log);
   expect(verdict === undefined).toBe(found === undefined);
   expect(verdict ?? "").toContain(found ?? "");
 });
 
-test("a watch receives every event once, in order", () => {
+test("checkWatch rejects missing, reordered and duplicate events", () => {
   const log = [...LOG, [{ key: "other", value: "x" }], [{ key: "k", value: undefined }]];
   const events = [
     { key: "k", value: "1", revision: 2 },
@@ -210,7 +210,7 @@ test("a watch receives every event once, in order", () => {
     );
 });
 
-test("a guest writes only during a grant, and is refused only outside one", () => {
+test("checkGrants rejects a write outside a grant, and a refusal during one", () => {
   const wrote = (...revisions: readonly number[]): Log =>
     Array.from({ length: 9 }, (_, at) =>
       revisions.includes(at + FIRST_REVISION) ? [{ key: `${GUARDED}a`, value: "v" }] : [],

@@ -6,13 +6,13 @@ import { JOIN_FAULTS, JOIN_STATES } from "./world.ts";
 /** A slice of what `npm run sim` runs. */
 const SEEDS = 60;
 
-test("the same seed gives the same run of replacements", async () => {
+test("the join simulation gives the same run for the same seed", async () => {
   const { hash } = await runJoinSeed(3);
   expect((await runJoinSeed(3, 10)).hash).toBe(hash);
   expect((await runJoinSeed(4)).hash).not.toBe(hash);
 });
 
-test(`${SEEDS} clusters heal and break no rule, with every fault and every state`, {
+test(`${SEEDS} simulated clusters heal without a violation, and cover every fault and state`, {
   timeout: 300_000,
 }, async () => {
   const report = new Report(JOIN_STATES, JOIN_FAULTS);

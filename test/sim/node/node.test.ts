@@ -6,7 +6,7 @@ import { runNodeSeed } from "./run.ts";
 /** A slice of what `npm run sim` runs. */
 const SEEDS = 150;
 
-test("the same seed gives the same run of whole nodes, to the last event", () => {
+test("the node simulation gives the same run for the same seed", () => {
   for (const seed of [3, 77_777]) {
     const once = runNodeSeed(seed);
     const again = runNodeSeed(seed, 10);
@@ -20,7 +20,7 @@ test("the same seed gives the same run of whole nodes, to the last event", () =>
 /** A minute is enough on an idle machine, but not while other tests run. */
 const TIMEOUT_MS = 300_000;
 
-test(`${SEEDS} worlds of whole nodes: nothing that must not happen, every fault and every state`, {
+test(`${SEEDS} node simulations have no violation, and cover every fault and state`, {
   timeout: TIMEOUT_MS,
 }, () => {
   const report = new Report(NODE_STATES);

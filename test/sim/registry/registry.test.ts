@@ -6,13 +6,13 @@ import { REGISTRY_FAULTS, REGISTRY_STATES } from "./world.ts";
 /** A slice of what `npm run sim` runs. */
 const SEEDS = 60;
 
-test("the same seed gives the same run of front ends", async () => {
+test("the registry simulation gives the same run for the same seed", async () => {
   const { hash } = await runRegistrySeed(3);
   expect((await runRegistrySeed(3, 10)).hash).toBe(hash);
   expect((await runRegistrySeed(4)).hash).not.toBe(hash);
 });
 
-test(`${SEEDS} shared registries break no rule, with every fault and every state`, {
+test(`${SEEDS} registry simulations have no violation, and cover every fault and state`, {
   timeout: 300_000,
 }, async () => {
   const report = new Report(REGISTRY_STATES, REGISTRY_FAULTS);

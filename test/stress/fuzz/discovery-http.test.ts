@@ -127,7 +127,7 @@ async function problemOf(response: Response, method: string, wait: boolean): Pro
     : `an error that etcd cannot read: ${answer}`;
 }
 
-test("requests made of everything", async () => {
+test("random requests never get a 5xx, or an error that etcd cannot parse", async () => {
   const { app, discovery, newToken, polls } = await openHarness({
     waitTimeoutMs: 1,
     allowedDomains: ["example.com"],
@@ -210,7 +210,7 @@ const nearlyHttp = fc
   })
   .map(({ line, headers, body }) => `${[line, ...headers].join("\r\n")}\r\n\r\n${body}`);
 
-test("bytes that nearly are HTTP", async () => {
+test("malformed HTTP/1.1 never causes a 5xx or a logged error", async () => {
   const harness = await openServer({ waitTimeoutMs: 1 });
   await fc.assert(
     fc.asyncProperty(nearlyHttp, async (bytes) => {
@@ -263,7 +263,7 @@ function nearlyFrames(path: string): fc.Arbitrary<Buffer> {
     .map(([first, pieces]) => Buffer.concat([PREFACE, first, ...pieces]));
 }
 
-test("bytes that nearly are HTTP/2", async () => {
+test("malformed HTTP/2 never causes a logged error or leaks a long poll", async () => {
   const harness = await openServer();
   await fc.assert(
     fc.asyncProperty(nearlyFrames(await harness.newToken()), fc.boolean(), async (bytes, isReset) => {
@@ -283,7 +283,7 @@ test("bytes that nearly are HTTP/2", async () => {
   expect(harness.logged.filter((line) => line.includes('"level":"error"'))).toEqual([]);
 }, 120_000);
 
-test("many polls and misses leave nothing behind", async () => {
+test("long polls whose clients disconnect leave no waiters behind", async () => {
   const harness = await openServer();
   const path = await harness.newToken();
   for (let round = 0; round < 20; round++) {

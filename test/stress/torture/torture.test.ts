@@ -10,13 +10,13 @@ import { torture } from "./torture.ts";
 const rounds = Number(process.env["QUORATE_TORTURE_ROUNDS"] ?? byStore({ sqlite: 20, etcd: 4 }));
 const TIMEOUT_MS = 60_000 + 5000 * rounds;
 
-test.concurrent("the service itself", { timeout: TIMEOUT_MS }, async () => {
+test.concurrent("SIGKILL loses no acknowledged change (direct calls)", { timeout: TIMEOUT_MS }, async () => {
   const summary = await torture({ start: startDirect, seed: SEED, rounds });
   expect(summary.kills).toBe(rounds);
   expect(summary.registrations).toBeGreaterThan(rounds);
 });
 
-test.concurrent("over HTTP, as users run it", { timeout: TIMEOUT_MS }, async () => {
+test.concurrent("SIGKILL loses no acknowledged change (over HTTP)", { timeout: TIMEOUT_MS }, async () => {
   const summary = await torture({ start: startOverHttp, seed: SEED + 1, rounds });
   expect(summary.kills).toBe(rounds);
   expect(summary.registrations).toBeGreaterThan(rounds);

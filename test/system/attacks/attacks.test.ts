@@ -16,7 +16,7 @@ const isFast = ({ quiet, attacked }: Measurement): boolean =>
 /** The omitted attacks make the ordinary client time out on an overloaded machine. `npm run attacks` runs them. */
 const NAMES = Object.keys(ATTACKS).filter((name) => !name.endsWith("-on-many-connections"));
 
-test.for(NAMES)("%s does not harm an ordinary client", async (name, context) => {
+test.for(NAMES)("the attack %s does not harm an ordinary client", async (name, context) => {
   if (process.platform !== "linux") context.skip("the attacks need Linux");
   const runs: Measurement[] = [];
   for (const seconds of SECONDS) {

@@ -45,7 +45,7 @@ const names = globSync("*/*.md", { cwd: join(import.meta.dirname, "../../../docs
   file.replace(/\.md$/, ""),
 );
 
-test("every page is reachable, and every link, anchor and picture exists", async (context) => {
+test("every documentation page is reachable, and every link, anchor and picture exists", async (context) => {
   const page = await visit(context, service.url);
   const { paths, problems } = await page.evaluate<{ paths: string[]; problems: string[] }>(CRAWL);
   expect(problems).toEqual([]);
@@ -57,7 +57,7 @@ test("every page is reachable, and every link, anchor and picture exists", async
   expect(await page.locator(".chapters [aria-current]").textContent()).toBe("Raft");
 });
 
-test("one page has all documents, and is legible on a phone in light and dark", async (context) => {
+test("/docs/all has every document; it and the 404 page are legible on a phone in light and dark mode", async (context) => {
   const page = await visit(context, `${service.url}/docs/all`, { viewport: SMALL });
   expect(await page.locator("section h1").count()).toBe(names.length);
   expect(await legibilityOf(page)).toEqual({ faint: [], width: SMALL.width });

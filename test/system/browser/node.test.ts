@@ -52,7 +52,7 @@ async function ask(url: string, method: string, request: Readonly<Record<string,
   if (!response.ok) throw new Error(`${method}: ${await response.text()}`);
 }
 
-test("status changes by itself, while somebody looks", async (context) => {
+test("the status page updates its revision live, and draws a chart of writes", async (context) => {
   const { http } = await node(context);
   const page = await visit(context, `${http}/ui`);
   await headline(page, "Healthy: 1 of 1 member, infra1 leads");
@@ -73,7 +73,7 @@ test("the documentation is served under /ui/", async (context) => {
   expect(page.url()).toBe(`${http}/ui/docs/internals/raft`);
 });
 
-test("without JavaScript keys are made, changed and deleted", async (context) => {
+test("the key browser creates, changes and deletes keys without JavaScript", async (context) => {
   const { http } = await node(context);
   const page = await visit(context, `${http}/ui/keys`, { javaScriptEnabled: false });
   await page.getByText("New key").click();
@@ -91,14 +91,14 @@ test("without JavaScript keys are made, changed and deleted", async (context) =>
   expect(await page.getByText("No keys found").isVisible()).toBe(true);
 });
 
-test("over TLS a browser comes by HTTP/2, and all of it is there", async (context) => {
+test("over TLS, the status page loads with HTTP/2 and updates live", async (context) => {
   const { https } = await node(context);
   const page = await visit(context, `${https}/ui/`, { ignoreHTTPSErrors: true });
   expect(await page.evaluate("performance.getEntriesByType('navigation')[0].nextHopProtocol")).toBe("h2");
   await page.getByRole("status").getByText("Updates live").waitFor();
 });
 
-test("text is readable by day and by night, on any screen", async (context) => {
+test("the node's pages are legible on a phone in light and dark mode", async (context) => {
   const { http } = await node(context);
   await ask(http, "kv/put", { key: btoa("/a/long/key/".repeat(9)), value: btoa("v".repeat(500)) });
   const page = await visit(context, `${http}/ui/`, { viewport: SMALL });
@@ -108,7 +108,7 @@ test("text is readable by day and by night, on any screen", async (context) => {
   }
 });
 
-test("where there are users, one signs in and out", async (context) => {
+test("with authentication enabled, a user signs in, edits a key and signs out", async (context) => {
   const { http } = await node(context);
   await ask(http, "auth/user/add", { name: "root", password: "secret" });
   await ask(http, "auth/role/add", { name: "root" });

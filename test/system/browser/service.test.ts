@@ -35,7 +35,7 @@ async function paste(lab: Lab, page: Page, program: string, name: string): Promi
   lab.start(name, "sh", ["-c", script.replace(/^(etcd|quorate)/m, "exec $1")], { env: { PATH: path } });
 }
 
-test("a cluster forms before one's eyes, by the commands that its page gives", async (context) => {
+test("the token page's commands start a cluster, and the page shows each registration live", async (context) => {
   const [lab] = openLab(context, both(chromiumFound, both(etcd34, quorateNode)));
   const page = await visit(context, await service.newToken("size=2"));
   await page.evaluate("window.isSameDocument = true");
@@ -53,7 +53,7 @@ test("a cluster forms before one's eyes, by the commands that its page gives", a
   expect(await page.evaluate("window.isSameDocument")).toBe(true);
 });
 
-test("without JavaScript a token is made and its page is read", async (context) => {
+test("a user creates a token and reads its page without JavaScript", async (context) => {
   const page = await visit(context, service.url, { javaScriptEnabled: false });
   await page.getByLabel("5 2 can fail").check();
   await page.getByRole("button", { name: "Create token" }).click();
@@ -66,7 +66,7 @@ test("without JavaScript a token is made and its page is read", async (context) 
   expect(await page.getByRole("button", { name: "Copy" }).count()).toBe(0);
 });
 
-test("all of it is done with the keyboard alone, and an update takes nothing out of its hand", async (context) => {
+test("the pages work with the keyboard alone, and a live update keeps the focus", async (context) => {
   const page = await visit(context, service.url, { permissions: ["clipboard-read"] });
   const focused = (): Promise<string> =>
     page.evaluate(
@@ -101,7 +101,7 @@ test("all of it is done with the keyboard alone, and an update takes nothing out
   await page.getByRole("status").getByText("Complete: 1 of 1 member registered").waitFor();
 });
 
-test("a screen reader finds its way", async (context) => {
+test("the token page has landmarks, headings and lists for a screen reader", async (context) => {
   const url = await service.newToken("size=2");
   await service.register(url, "infra1", 1);
   const page = await visit(context, url);
@@ -116,7 +116,7 @@ test("a screen reader finds its way", async (context) => {
   );
 });
 
-test("text is readable by day and by night, and a small screen shows all of a line", async (context) => {
+test("the service's pages are legible on a phone in light and dark mode", async (context) => {
   const url = await service.newToken("size=2");
   for (const at of [1, 2, 3]) await service.register(url, `infra${at}`, at);
   const declared = await service.newToken("size=2&domain=a.example.com&member=infra0=http://10.0.1.10:2380");
@@ -127,7 +127,7 @@ test("text is readable by day and by night, and a small screen shows all of a li
   }
 });
 
-test("a page finds the service again, after both have said farewell", async (context) => {
+test("the token page reconnects after a restart of the service, and keeps its content while offline", async (context) => {
   const port = await freePort();
   const flags = [`--listen-http=http://127.0.0.1:${port}`];
   const first = await startService(flags);
@@ -168,7 +168,7 @@ test("on a phone the discovery URL is above the fold, and commands scroll", asyn
   );
 });
 
-test("the form asks for a key, and shows the owner key once", async (context) => {
+test("the /new form asks for a key, and shows the owner key once", async (context) => {
   const [file, key] = [`${temporaryFolder()}/keys`, "0123456789abcdef"];
   writeFileSync(file, `team-a ${key}`);
   const guarded = await startService([`--new-key=${file}`, "--require-owner-key"]);

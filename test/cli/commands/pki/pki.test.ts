@@ -11,7 +11,7 @@ function folder(): { readonly dir: string; readonly pki: (...args: readonly stri
   return { dir, pki: (...args) => quorate(["pki", ...args], { env: { QUORATE_DIR: dir } }) };
 }
 
-test("from nothing to flags, and what they are about", async () => {
+test("pki creates a CA, issues certificates with their flags, and inspects, renews and revokes them", async () => {
   const { dir, pki } = folder();
   expect(await pki("peer", "--hosts", "10.0.1.11")).toMatchObject({
     code: 1,
@@ -57,7 +57,7 @@ test.each([
   [["client", "--name", "../root"], "expected up to 64 letters"],
   [["revoke"], "missing FILE"],
   [["sign"], 'unknown command "sign"'],
-])("%j is bad usage", async (args, message) => {
+])("pki %j is bad usage", async (args, message) => {
   const { code, stderr } = await folder().pki(...args);
   expect(code).toBe(2);
   expect(stderr).toContain(message);

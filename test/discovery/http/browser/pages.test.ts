@@ -7,7 +7,7 @@ import { connectionFrom, type Harness, openHarness } from "../harness.ts";
 
 const BROWSER = { Accept: "text/html,application/xhtml+xml,application/xml;q=0.9,*/*;q=0.8" };
 
-test("browsers get pages; everybody else gets what they always got", async () => {
+test("browsers get HTML pages, and other clients get JSON", async () => {
   const { app, newToken, put } = await openHarness();
   const path = await newToken();
   await put(`${path}/a1`, "m1=http://10.0.0.1:2380");
@@ -36,7 +36,7 @@ test("browsers get pages; everybody else gets what they always got", async () =>
   }
 });
 
-test("every path to a page leads to its files, also behind a proxy that has a folder for it", async () => {
+test("a page's stylesheet link resolves from every path, and unknown assets and documents get 404", async () => {
   const { app, newToken, put } = await openHarness();
   await put("/v2/keys/discovery/blue/_config/size", "3");
   const path = await newToken();
@@ -53,7 +53,7 @@ test("every path to a page leads to its files, also behind a proxy that has a fo
   expect((await app.request("/docs/absent")).status).toBe(404);
 });
 
-test("the form makes a token and leads to its page, or says why not", async () => {
+test("the form creates a token and redirects to its page, or shows the error", async () => {
   const { app } = await openHarness({ allowedDomains: ["example.com"], maxSize: 5 });
   const send = (fields: Readonly<Record<string, string>>): Response | Promise<Response> =>
     app.request("/new", { method: "POST", headers: BROWSER, body: new URLSearchParams(fields) });
@@ -75,7 +75,7 @@ test("the form makes a token and leads to its page, or says why not", async () =
   expect(text).not.toContain('value="7"');
 });
 
-test("what is gone says since when, and that a cluster that has formed is not harmed", async () => {
+test("the page of a deleted, expired or unknown token says that a running cluster is not affected", async () => {
   const { app, newToken, clock } = await openHarness({ tokenTtlMs: 1000 });
   const [expired, deleted] = [await newToken(), await newToken()];
   await app.request(deleted, { method: "DELETE" });
@@ -93,14 +93,14 @@ test("what is gone says since when, and that a cluster that has formed is not ha
   expect((await app.request(expired)).headers.get("content-type")).toBe("application/json");
 });
 
-test("what cannot be shown is refused in words", async () => {
+test("with custom tokens disabled, a browser gets a page that names --allow-custom-tokens", async () => {
   const { app } = await openHarness({ allowCustomTokens: false });
   const response = await app.request("/v2/keys/discovery/x", { headers: BROWSER });
   expect(response.headers.get("content-type")).toBe("text/html; charset=utf-8");
   expect(await response.text()).toContain("--allow-custom-tokens");
 });
 
-test("names that members give themselves are text", async () => {
+test("member names are HTML-escaped", async () => {
   const { app, newToken, put } = await openHarness();
   const path = await newToken();
   expect((await put(`${path}/a1`, "<script>alert(1)</script>=http://10.0.0.1:2380")).status).toBe(201);
@@ -108,7 +108,7 @@ test("names that members give themselves are text", async () => {
   expect(text).toContain("<b>&lt;script&gt;alert(1)&lt;/script&gt;</b>");
 });
 
-test("what members say of themselves runs nothing in the shell of who copies a command", async () => {
+test("member names and URLs are shell-quoted in the page's commands", async () => {
   const { app, newToken, put } = await openHarness();
   const path = await newToken("?size=2");
   const shown = async (): Promise<string> =>
@@ -126,7 +126,7 @@ test("what members say of themselves runs nothing in the shell of who copies a c
   );
 });
 
-test("a page hears of each change, and of the end", async () => {
+test("the page's event stream sends each change, and ends when the token is deleted", async () => {
   const { app, newToken, put } = await openHarness();
   const path = await newToken("?size=1");
   const response = await app.request(path, { headers: { Accept: "text/event-stream" } });
@@ -223,6 +223,6 @@ test("the page lists the last ten refusals, newest first, also after the token i
   expect((await pageOf(harness, path)).match(/(?<=<b>b)\d+/g)?.join(" ")).toBe("10 9 8 7 6 5 4 3 2 1");
 });
 
-test("a path that is unlike a token gets the general 404 page", async () => {
+test("a path that does not look like a token gets the general 404 page", async () => {
   expect(await pageOf(await openHarness(), "/no/such/page")).toContain("<h1>Page not found</h1>");
 });

@@ -13,7 +13,7 @@ const context = {
 const programs = (cluster: Cluster): string[] =>
   startCommands(cluster, context).map(({ program }) => program);
 
-test("one command fits every machine", () => {
+test("without declared members, one start command fits every machine", () => {
   expect(startCommands(newCluster(3), context)[1]).toEqual({
     program: "etcd 3.6 and newer",
     commands: [
@@ -32,7 +32,7 @@ etcd --name $(hostname) \
   });
 });
 
-test("the first member decides how the others have to come, and a complete cluster needs none", () => {
+test("the first member's protocol limits the commands offered, and a complete cluster gets none", () => {
   expect(programs(newCluster(3))).toEqual(["etcd 2 to 3.6", "etcd 3.6 and newer", "quorate node"]);
   expect(programs(registered(newCluster(3), request(1)))).toEqual(["etcd 2 to 3.6", "quorate node"]);
   const v3 = registered(newCluster(3), request(1, { protocol: "v3", id: "a1" as MemberId }));
@@ -41,7 +41,7 @@ test("the first member decides how the others have to come, and a complete clust
   expect(programs(registered(newCluster(1), request(1)))).toEqual([]);
 });
 
-test("members with https among them need certificates", () => {
+test("the commands use https and certificates if a registered member uses https", () => {
   const secure = registered(
     newCluster(3),
     request(1, { id: "a1" as MemberId, value: "m1=https://m1.test:2380" }),
@@ -51,7 +51,7 @@ test("members with https among them need certificates", () => {
   expect(text).toContain("--peer-client-cert-auth --peer-trusted-ca-file ca.pem");
 });
 
-test("each declared member has a command of its own, with the name that the DNS has for it", () => {
+test("each declared member has its own command, which uses its DNS name for SRV discovery", () => {
   const declared = [
     { name: "a", peerUrl: "http://a.test:2380" },
     { name: "b", peerUrl: "http://[fd00::2]:7001" },
@@ -82,7 +82,7 @@ test("each declared member has a command of its own, with the name that the DNS 
   expect(byUrl?.commands[1]?.text).toContain("--initial-advertise-peer-urls 'http://[fd00::2]:7001'");
 });
 
-test("what people have named cannot run anything in a shell", () => {
+test("member names and discovery URLs are shell-quoted in the commands", () => {
   const declared = [{ name: "it's $(reboot)", peerUrl: "http://10.0.0.1:2380" }];
   const discoveryUrl = `${BASE_URL}/v2/keys/discovery/$(reboot)`;
   const [offer] = startCommands(newCluster(3, { declared }), { ...context, discoveryUrl });
@@ -109,7 +109,7 @@ test("a token without a client port uses the service's default", () => {
   expect(offer?.commands[0]?.text).toContain("--advertise-client-urls http://$IP:4001");
 });
 
-test("the discovery URL comes with a way for etcd 3.7 that the token still allows", () => {
+test("the v2 command has a note for etcd 3.7 that suggests a method the token still allows", () => {
   expect(startCommands(newCluster(3), context)[0]?.note).toMatch(/ETCD_DISCOVERY.*--discovery-token/);
   expect(startCommands(registered(newCluster(3), request(1)), context)[0]?.note).toContain(
     "quorate discover",

@@ -88,9 +88,9 @@ async function expiredAt({ registry, machine }: FrontEnd, now: number): Promise<
   return found;
 }
 
-describe("batches", () => {
+describe("batching for etcd", () => {
   test(
-    "250 new tokens take three transactions",
+    "writes 250 new tokens in three transactions",
     simulated(async (a, _b, { etcd }) => {
       const before = etcd.revision;
       await times(250, () => create(a));
@@ -99,7 +99,7 @@ describe("batches", () => {
   );
 
   test(
-    "large tokens stay within etcd's request limit",
+    "keeps large tokens within etcd's request limit",
     simulated(async (a) => {
       const tokens = await times(8, () => create(a, 1));
       const fill = (token: Token) =>
@@ -109,7 +109,7 @@ describe("batches", () => {
   );
 
   test(
-    "two claims of one domain do not share a transaction",
+    "accepts only one of two concurrent claims of a domain",
     simulated(async ({ discovery }) => {
       const claim = () => outcomeOf(discovery.create({ size: 1, baseUrl: BASE_URL, domain: "example.com" }));
       expect(await times(2, claim)).toEqual(["ok", "domain_taken"]);
@@ -117,7 +117,7 @@ describe("batches", () => {
   );
 
   test(
-    "a flood of DNS names does not delay a member's read",
+    "does not let a flood of DNS lookups delay a member's read",
     simulated(async (a) => {
       const token = await create(a);
       let answered = 0;
@@ -128,7 +128,7 @@ describe("batches", () => {
   );
 
   test(
-    "a registry is listed as it was at one moment",
+    "lists the registry from one snapshot",
     simulated(async (a, b) => {
       const tokens = await times(450, () => create(a));
       const custom = (await a.discovery.createCustom("zone/last" as Token, 1)).cluster.token;
@@ -139,9 +139,9 @@ describe("batches", () => {
   );
 });
 
-describe("an outage", () => {
+describe("when the etcd store fails,", () => {
   test(
-    "complete tokens and DNS come from the cache for a bounded time",
+    "complete tokens and DNS answers are served from the cache for a bounded time",
     simulated(async (a, b, { time }) => {
       const { token } = await a.discovery.create({ size: 1, baseUrl: BASE_URL, domain: "example.com" });
       const incomplete = await create(a);
@@ -168,7 +168,7 @@ describe("an outage", () => {
   );
 
   test(
-    "a front end starts without its store, and a registration waits for it",
+    "a front end still starts, and a registration waits for the store",
     simulated(async (a, _b, site) => {
       const token = await create(a);
       const late = await site.start((machine) => (machine.cutUntil = site.time.now + 3000));
@@ -178,7 +178,7 @@ describe("an outage", () => {
   );
 
   test(
-    "an unknown outcome is reported within etcd's 5 s, and the member may try again once",
+    "an unknown outcome is reported within etcd's 5 s, and the member may retry once",
     simulated(async (a, b, { time }) => {
       const token = await create(a, 1);
       planWrites(a, { failsMs: 3000 });
@@ -203,7 +203,7 @@ describe("an outage", () => {
   );
 
   test(
-    "polls are answered even if no watch delivers anything",
+    "long polls are answered even if no watch delivers anything",
     simulated(async (a, b, { time }) => {
       const token = await create(a);
       const watch = b.machine.watch.bind(b.machine);
@@ -217,7 +217,7 @@ describe("an outage", () => {
   );
 
   test(
-    "a restore drops the caches, cuts off polls and raises the serial",
+    "a restore drops the caches, ends long polls as stale and raises the serial",
     simulated(async (a, b, { time, etcd }) => {
       const [complete, incomplete] = [await create(a, 1), await create(a)];
       const backup = etcd.revision;
@@ -238,7 +238,7 @@ describe("an outage", () => {
   );
 
   test(
-    "a restore is noticed although other users have raised the revision again",
+    "a restore is detected even after other clients have raised the revision again",
     simulated(async (a, _b, { time, etcd }) => {
       const [token, backup, resolve] = [await create(a, 1), etcd.revision, resolverOf(a)];
       await Promise.all([join(a, token, 1), time.sleep(100)]);
@@ -253,7 +253,7 @@ describe("an outage", () => {
   );
 
   test(
-    "a store that returns unusable is logged once more",
+    "a second error is logged if the store comes back unusable",
     simulated(async (_a, _b, site) => {
       site.etcd.write({ type: "put", key: LAYOUT.meta, value: "foreign" });
       const late = await site.start((machine) => (machine.cutUntil = site.time.now + 3000));
@@ -263,9 +263,9 @@ describe("an outage", () => {
   );
 });
 
-describe("stored values", () => {
+describe("in the etcd store,", () => {
   test(
-    "fields of a newer version survive a change",
+    "fields written by a newer version survive a change",
     simulated(async (a, b, { etcd, time }) => {
       const token = await create(a);
       await Promise.all([join(a, token, 1), time.sleep(100)]);
@@ -305,9 +305,9 @@ describe("stored values", () => {
   );
 });
 
-describe("housekeeping", () => {
+describe("in housekeeping,", () => {
   test(
-    "one front end works at a time",
+    "only one front end holds the lock at a time",
     simulated(async (a, b) => {
       expect(await Promise.all([expiredAt(a, 0), expiredAt(b, 0)])).toEqual([[], "locked"]);
       expect(await expiredAt(b, 0)).toEqual([]);
@@ -325,7 +325,7 @@ describe("housekeeping", () => {
   );
 
   test(
-    "all front ends report the same size",
+    "all front ends report the same counts of clusters and members",
     simulated(async (a, b, { time }) => {
       await join(b, await create(a), 1);
       await a.discovery.retire(await create(b));

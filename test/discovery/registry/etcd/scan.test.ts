@@ -4,7 +4,7 @@ import { readPage, scanTokens } from "#discovery/registry/etcd/scan.ts";
 import { listOf, newCluster } from "#test/discovery/support/make.ts";
 import { MemoryEtcd } from "#test/sim/registry/memory-etcd.ts";
 
-test("the spans of a large registry cover every token once", async () => {
+test("scanning or paging through a large registry returns every token once", async () => {
   const [etcd, layout] = [new MemoryEtcd(), new Layout("/")];
   const tokens = [
     "-",

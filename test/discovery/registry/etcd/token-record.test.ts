@@ -14,7 +14,7 @@ test("a record is read only under its own token and in a known format", () => {
   expect(parseRecord(TOKEN, JSON.stringify({ ...record, format: 2 }))).toBeUndefined();
 });
 
-test("a record with any value in any field is rejected or usable", () => {
+test("a record with a random value in any field is either rejected or safe to use", () => {
   const fields = fc.constantFrom("", ...(text.match(/\w+(?=":)/g) ?? []));
   const property = fc.property(fields, fc.jsonValue({ maxDepth: 2 }), (field, replacement) => {
     let isReplaced = false;

@@ -1,4 +1,4 @@
-/** The registry is copied while a service has it, and when none has: whole, or not at all. */
+/** Backups of the registry, with and without a running service. A backup is complete or absent. */
 import { createHash } from "node:crypto";
 import { existsSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
@@ -30,7 +30,7 @@ async function openPlace(): Promise<Place> {
 
 const digestOf = (path: string): string => createHash("sha256").update(readFileSync(path)).digest("hex");
 
-test("a file that is held stands still, whatever is written, and moves on when it is let go", async () => {
+test("a held registry file is unchanged by writes until it is released", async () => {
   const { registry, store } = await openPlace();
   const release = store.holdFile();
   const before = digestOf(registry);
@@ -42,7 +42,7 @@ test("a file that is held stands still, whatever is written, and moves on when i
   expect(digestOf(registry)).not.toBe(before);
 });
 
-test("a service that runs is copied through its backup socket, and goes on", async () => {
+test("a running service's registry is backed up through its socket, and stays writable", async () => {
   const { registry, target, store } = await openPlace();
   const listener = await openBackupSocket(store, registry, silentLogger);
   onTestFinished(() => listener.close());
@@ -63,7 +63,7 @@ test("a service that runs is copied through its backup socket, and goes on", asy
   expect(existsSync(backupSocketOf(registry))).toBe(false);
 });
 
-test("what an earlier copy left, that was killed as it changed its file, is not taken for this one's", async () => {
+test("a journal left by a killed backup is removed, and does not affect the next backup", async () => {
   const { registry, target, store } = await openPlace();
   const [part, journal] = [`${target}.part`, `${target}.part-journal`];
   const killed = new Database(part);
@@ -81,7 +81,7 @@ test("what an earlier copy left, that was killed as it changed its file, is not 
   expect(readdirSync(join(registry, "..")).filter((name) => name.includes("part"))).toEqual([]);
 });
 
-test("the registry is not replaced by its copy", async () => {
+test("a backup onto the registry itself is rejected", async () => {
   const { registry, store } = await openPlace();
   const listener = await openBackupSocket(store, registry, silentLogger);
   onTestFinished(() => listener.close());
@@ -93,7 +93,7 @@ test("the registry is not replaced by its copy", async () => {
   expect(statSync(registry).ino).toBe(ino);
 });
 
-test("what begins with a copy gives no index that was given since it was made", async () => {
+test("a restored backup skips a billion indexes, so that it reuses none", async () => {
   const { registry, target, store } = await openPlace();
   const copiedAt = await store.lastIndex();
   await store.close();
@@ -106,7 +106,7 @@ test("what begins with a copy gives no index that was given since it was made", 
   expect(leap).toBeLessThan(2 ** 31);
 });
 
-test("so is the registry of one that does not run", async () => {
+test("a stopped service's registry is backed up directly", async () => {
   const { registry, target, store } = await openPlace();
   await store.close();
   expect(await backUpSqlite(registry, target)).toEqual({ clusters: 1, members: 0 });
@@ -114,9 +114,9 @@ test("so is the registry of one that does not run", async () => {
 });
 
 test.each([
-  ["a service that stops meanwhile", "still\n", "the service stopped or canceled the backup; try again"],
-  ["one that is being copied already", "another backup is under way\n", "another backup is under way"],
-])("%s leaves the last copy as it was", async (_what, says, reason) => {
+  ["the service stops", "still\n", "the service stopped or canceled the backup; try again"],
+  ["another is running", "another backup is under way\n", "another backup is under way"],
+])("a backup that fails because %s keeps the previous backup", async (_what, says, reason) => {
   const { registry, target } = await openPlace();
   writeFileSync(target, "the last one");
   const listener = createServer((socket) => {
@@ -136,7 +136,7 @@ test.each([
   expect(existsSync(`${target}.part`)).toBe(false);
 });
 
-test("the backup socket admits one at a time", async () => {
+test("the backup socket allows one backup at a time", async () => {
   const { registry, target, store } = await openPlace();
   const release = store.holdFile();
   let held = 0;
@@ -159,7 +159,7 @@ test("the backup socket admits one at a time", async () => {
   expect(held).toBe(1);
 });
 
-test("a failed copy is reported", async () => {
+test("a backup reports a missing registry or an unusable target path", async () => {
   const { registry, target, store } = await openPlace();
   await store.close();
   await expect(backUpSqlite(`${registry}x`, target)).rejects.toThrow(
@@ -171,7 +171,7 @@ test("a failed copy is reported", async () => {
   }
 });
 
-test("a path that is too long for a socket costs the backup, not the service", async () => {
+test("a path too long for a socket disables online backups with a log line, instead of failing", async () => {
   const { store } = await openPlace();
   const lines: string[] = [];
   const logger = createLogger("info", (line) => lines.push(line));

@@ -65,8 +65,8 @@ async function opened(path: string): Promise<Store> {
   return store;
 }
 
-describe("the file", () => {
-  test("is made with its folder, for the owner only: tokens are capabilities", async () => {
+describe("the registry file", () => {
+  test("is created with its folder, both accessible only to the owner", async () => {
     const path = join(temporaryFolder(), "deep/er/registry.db");
     const store = await opened(path);
     await store.commit([save(newCluster(3))], 2);
@@ -74,7 +74,7 @@ describe("the file", () => {
     expect(statSync(join(path, "..")).mode & 0o777).toBe(0o700);
   });
 
-  test("that others could read is closed to them, and the log says so", async () => {
+  test("is set to mode 0600 if others could read it, and the log says so", async () => {
     const path = join(temporaryFolder(), "registry.db");
     await (await openSqliteStore(path)).close();
     chmodSync(path, 0o644);
@@ -88,7 +88,7 @@ describe("the file", () => {
     expect(lines.join("")).toContain('"mode":"644"');
   });
 
-  test("is whole without its log after a clean end", async () => {
+  test("is complete without its WAL after a clean close", async () => {
     const path = join(temporaryFolder(), "registry.db");
     const store = await opened(path);
     const cluster = newCluster(3);
@@ -98,7 +98,7 @@ describe("the file", () => {
     expect(await (await opened(path)).load(cluster.token)).toEqual(cluster);
   });
 
-  test("is written with full sync, in WAL mode, locked, with foreign keys", () => {
+  test("is opened with full sync, WAL mode, an exclusive lock and foreign keys", () => {
     const db = openRegistryFile(join(temporaryFolder(), "registry.db"), silentLogger);
     onTestFinished(() => {
       db.close();
@@ -112,7 +112,7 @@ describe("the file", () => {
     expect(pragma("temp_store")).toBe(2);
   });
 
-  test("belongs to one quorate: a second one gets an error", async () => {
+  test("cannot be opened by a second process", async () => {
     const path = join(temporaryFolder(), "registry.db");
     await opened(path);
     const script = `
@@ -123,7 +123,7 @@ describe("the file", () => {
     expect(second.stdout).toContain("another process is using it");
   });
 
-  test("its log stays bounded under many writes", async () => {
+  test("keeps its WAL bounded under many writes", async () => {
     const path = join(temporaryFolder(), "registry.db");
     const store = await opened(path);
     let largest = 0;
@@ -137,10 +137,10 @@ describe("the file", () => {
   });
 });
 
-describe("a file that cannot be a registry", () => {
+describe("opening the registry fails", () => {
   test.each<[string, string, (path: string) => void]>([
     [
-      "not a database",
+      "a file that is not a database",
       "registry_not_a_database",
       (path) => writeFileSync(path, "This is a letter, not a database.".repeat(50)),
     ],
@@ -154,7 +154,7 @@ describe("a file that cannot be a registry", () => {
       },
     ],
     [
-      "a newer quorate's",
+      "a newer version's registry",
       "registry_newer",
       (path) => {
         const db = new Database(path);
@@ -164,7 +164,7 @@ describe("a file that cannot be a registry", () => {
       },
     ],
     ["a folder", "registry_unwritable", (path) => mkdirSync(path)],
-  ])("%s: %s", async (_what, code, make) => {
+  ])("on %s with %s", async (_what, code, make) => {
     const path = join(temporaryFolder(), "registry.db");
     make(path);
     const error = await environmentError(openSqliteStore(path));
@@ -172,7 +172,7 @@ describe("a file that cannot be a registry", () => {
     expect(error.message).toContain(`registry ${path}: `);
   });
 
-  test("another program's database is left as it was, mode and all", async () => {
+  test("on another program's database, and leaves its content and mode unchanged", async () => {
     const path = join(temporaryFolder(), "registry.db");
     const db = new Database(path);
     db.exec("CREATE TABLE letters (text)");
@@ -186,19 +186,19 @@ describe("a file that cannot be a registry", () => {
   });
 
   // Node's own recursive mkdir never returns there.
-  test.runIf(existsSync("/proc/self"))("in a folder that takes no folders", async () => {
+  test.runIf(existsSync("/proc/self"))("below /proc, where no folder can be created", async () => {
     const error = await environmentError(openSqliteStore("/proc/quorate/data/registry.db"));
     expect(error.code).toBe("registry_unwritable");
   });
 
-  test("below a file", async () => {
+  test("on a path below a regular file", async () => {
     const folder = temporaryFolder();
     writeFileSync(join(folder, "file"), "");
     const error = await environmentError(openSqliteStore(join(folder, "file", "registry.db")));
     expect(error.code).toBe("registry_unwritable");
   });
 
-  test("a newer format is refused and not touched", async () => {
+  test("on a newer format, and leaves the file unchanged", async () => {
     const path = join(temporaryFolder(), "registry.db");
     const db = new Database(path);
     migrate(db, path);
@@ -212,7 +212,7 @@ describe("a file that cannot be a registry", () => {
     expect(readFileSync(path)).toEqual(before);
   });
 
-  test("damaged pages are found at start", async () => {
+  test("on damaged pages", async () => {
     const path = join(temporaryFolder(), "registry.db");
     const store = await opened(path);
     await store.commit(
@@ -229,7 +229,7 @@ describe("a file that cannot be a registry", () => {
     expect(error.message).not.toContain("\n");
   });
 
-  test("a file cut short is found at start", async () => {
+  test("on a truncated file", async () => {
     const path = join(temporaryFolder(), "registry.db");
     const store = await opened(path);
     await store.commit(
@@ -241,7 +241,7 @@ describe("a file that cannot be a registry", () => {
     expect((await environmentError(openSqliteStore(path))).code).toBe("registry_corrupt");
   });
 
-  test("an index behind its own events is found at start", async () => {
+  test("if its last index is lower than an event that it contains", async () => {
     const path = join(temporaryFolder(), "registry.db");
     const store = await opened(path);
     await store.commit([save(numbered(9))], 10);
@@ -256,7 +256,7 @@ describe("a file that cannot be a registry", () => {
 });
 
 describe("migrations", () => {
-  test("all are applied or none", () => {
+  test("are rolled back together if one fails", () => {
     const path = join(temporaryFolder(), "registry.db");
     const db = new Database(path);
     onTestFinished(() => {
@@ -271,7 +271,7 @@ describe("migrations", () => {
     expect(db.pragma("user_version", { simple: true })).toBe(0);
   });
 
-  test("only what is missing is applied", () => {
+  test("that were already applied are skipped", () => {
     const path = join(temporaryFolder(), "registry.db");
     const db = new Database(path);
     onTestFinished(() => {
@@ -287,14 +287,14 @@ describe("migrations", () => {
     expect(db.pragma("user_version", { simple: true })).toBe(next.length);
   });
 
-  test("a gap in the numbers is our own mistake", () => {
+  test("with a gap in their numbers are rejected", () => {
     const folder = temporaryFolder();
     writeFileSync(join(folder, "0002_late.sql"), "");
     expect(() => readMigrations(folder)).toThrow("gap");
   });
 });
 
-describe("tokens are found while they are entered into the file's index", () => {
+describe("the SQLite token index", () => {
   /** A registry that grows by tokens, and what the file's index knows of them. */
   async function growing(path: string) {
     let store = await openSqliteStore(path);
@@ -334,7 +334,7 @@ describe("tokens are found while they are entered into the file's index", () => 
   }
 
   // 65,536 fill a generation, which is entered during the next 32,768.
-  test("in the course of later creations", async () => {
+  test("is built during later creations, and tokens can be found throughout", async () => {
     const registry = await growing(join(temporaryFolder(), "registry.db"));
     for (const count of [65_000, 1000, 15_000, 20_000, 30_000]) {
       await registry.create(count);
@@ -347,7 +347,7 @@ describe("tokens are found while they are entered into the file's index", () => 
     await registry.close();
   });
 
-  test("and over restarts at any moment, which may not put it off indefinitely", async () => {
+  test("makes progress across frequent restarts, and tokens can be found throughout", async () => {
     const registry = await growing(join(temporaryFolder(), "registry.db"));
     const states: (readonly [until: number, entered: number])[] = [];
     for (const count of [40_000, 30_000, 10_000, 10_000, 50_000, 10_000]) {
@@ -365,8 +365,8 @@ describe("tokens are found while they are entered into the file's index", () => 
   });
 });
 
-describe("a full disk", () => {
-  test("is an error that says so, loses nothing, and passes when there is room again", async ({ skip }) => {
+describe("the SQLite store", () => {
+  test("reports a full disk, loses nothing, and recovers when there is space again", async ({ skip }) => {
     const mount = temporaryFolder();
     const mounted = spawnSync("mount", ["-t", "tmpfs", "-o", "size=3m", "tmpfs", mount]).status === 0;
     skip(!mounted, "a real full disk needs a tmpfs, which only root can mount");
@@ -401,9 +401,7 @@ describe("a full disk", () => {
     expect(await again.stats()).toMatchObject({ clusters: kept + 1 });
   });
 
-  test("a file system that turns read-only is an error that says so, and the store recovers", async ({
-    skip,
-  }) => {
+  test("reports a read-only file system, and opens once it is writable again", async ({ skip }) => {
     const mount = temporaryFolder();
     const mounted = spawnSync("mount", ["-t", "tmpfs", "-o", "size=8m", "tmpfs", mount]).status === 0;
     skip(!mounted, "a read-only file system needs a tmpfs, which only root can mount");
