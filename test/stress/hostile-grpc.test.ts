@@ -60,7 +60,7 @@ async function servingCounted(streamsMax = 2 ** 32 - 1): Promise<Serving & { rea
   return { ...(await serve({ limits, methods: echoMethods((each) => begun.push(each)) })), begun };
 }
 
-test("rapid reset (CVE-2023-44487): resets free no place while handlers work", async () => {
+test("rapid reset (CVE-2023-44487): a reset frees no stream slot while its handler runs", async () => {
   const serving = await servingCounted(10);
   const client = await RawClient.connect(serving.port);
   for (let at = 0; at < 200; at++) client.send(call(odd(at), "Ignore"), rstStream(odd(at)));
@@ -70,7 +70,7 @@ test("rapid reset (CVE-2023-44487): resets free no place while handlers work", a
   await expectServed(serving);
 });
 
-test("rapid reset: whoever goes on is sent away", async () => {
+test("rapid reset: a client that keeps resetting streams gets GOAWAY", async () => {
   stopClock();
   const serving = await servingCounted();
   const client = await RawClient.connect(serving.port);
@@ -92,7 +92,7 @@ test("MadeYouReset (CVE-2025-8671): resets that the client provokes also count",
   await expectServed(serving);
 });
 
-test("streams without end: those beyond the limit are refused, and may be tried again", async () => {
+test("streams beyond the concurrency limit get REFUSED_STREAM until a slot is free", async () => {
   const serving = await servingCounted(5);
   const client = await RawClient.connect(serving.port);
   client.send(...Array.from({ length: 8 }, (_, at) => call(odd(at), "Never")));
@@ -107,7 +107,7 @@ test("streams without end: those beyond the limit are refused, and may be tried 
   expect(serving.begun).toHaveLength(6);
 });
 
-test("without a limit there is one all the same", async () => {
+test("concurrent streams are capped at 65,536 even without a configured limit", async () => {
   const serving = await servingCounted();
   const client = await RawClient.connect(serving.port);
   await client.settled();
@@ -124,7 +124,7 @@ test("without a limit there is one all the same", async () => {
   await expect.poll(() => serving.begun.every(({ isCanceled }) => isCanceled)).toBe(true);
 });
 
-test("CONTINUATION without end (CVE-2024-27316)", async () => {
+test("a CONTINUATION flood (CVE-2024-27316) gets GOAWAY", async () => {
   const serving = await serve();
   const client = await RawClient.connect(serving.port);
   const more = Array.from({ length: 100 }, () => frame(FrameType.continuation, 0, 1, "82"));
@@ -137,7 +137,7 @@ test("CONTINUATION without end (CVE-2024-27316)", async () => {
   await expectServed(serving);
 });
 
-test("an HPACK bomb and a long list of headers are refused, and the connection goes on", async () => {
+test("an HPACK bomb gets 431, and the connection stays usable", async () => {
   const serving = await serve();
   const client = await RawClient.connect(serving.port);
   const value = Buffer.alloc(3000, "x");
@@ -159,13 +159,10 @@ test.each([
   ["SETTINGS", () => settings([Setting.initialWindowSize, 1])],
   ["SETTINGS acknowledgements", () => frame(FrameType.settings, FrameFlag.ack)],
   ["PRIORITY", () => frame(FrameType.priority, 0, 1, "0000000000")],
-  ["frames of no kind", () => frame(200)],
+  ["frames of an unknown type", () => frame(200)],
   ["GOAWAY", () => frame(FrameType.goAway, 0, 0, "0000000000000000")],
-  [
-    "answers to pings that were never sent",
-    () => frame(FrameType.ping, FrameFlag.ack, 0, "0102030405060708"),
-  ],
-  ["resets of what is over", () => rstStream(1)],
+  ["unsolicited PING acknowledgements", () => frame(FrameType.ping, FrameFlag.ack, 0, "0102030405060708")],
+  ["resets of a closed stream", () => rstStream(1)],
   ["empty DATA", () => data(3, EMPTY, false)],
 ])("a flood of %s is stopped", async (_what, flood) => {
   stopClock();
@@ -179,7 +176,7 @@ test.each([
   await expectServed(serving);
 });
 
-test("empty frames that each end a call are no flood", async () => {
+test("empty DATA frames that each end a call do not count as a flood", async () => {
   const client = await RawClient.connect((await serve()).port);
   const list = block(grpcHeaders("Echo"));
   const ask = (id: number): Buffer =>
@@ -216,7 +213,7 @@ async function servingLarge(): Promise<Serving & { readonly begun: () => number 
   return { ...(await serve({ methods })), begun: () => begun };
 }
 
-test("a window that stays closed: few answers are made for it", async () => {
+test("few responses are built for a client whose window stays closed", async () => {
   const serving = await servingLarge();
   const client = await RawClient.connect(serving.port);
   client.send(settings([Setting.initialWindowSize, 0]));
@@ -230,7 +227,7 @@ test("a window that stays closed: few answers are made for it", async () => {
   expect(serving.begun()).toBe(200);
 });
 
-test("calls that are reset before they were begun leave no message behind", async () => {
+test("queued calls that are reset before they start release their messages", async () => {
   const serving = await servingLarge();
   const client = await RawClient.connect(serving.port);
   client.send(settings([Setting.initialWindowSize, 0]));
@@ -252,7 +249,7 @@ test("calls that are reset before they were begun leave no message behind", asyn
   expect((await bufferBytes()) - before).toBeLessThan(50 * MEBIBYTE);
 });
 
-test("a socket that is not read: few answers are made for it", async () => {
+test("few responses are built for a client that does not read its socket", async () => {
   const serving = await servingLarge();
   const client = await RawClient.connect(serving.port);
   const wide = settings([Setting.initialWindowSize, 2 ** 31 - 1]);
@@ -268,7 +265,7 @@ test("a socket that is not read: few answers are made for it", async () => {
   expect(await client.trailers(odd(299))).toMatchObject({ "grpc-status": "0" });
 });
 
-test("a handler that writes on and on to a client that does not read is broken off", async () => {
+test("a handler that keeps writing to a client that does not read is canceled", async () => {
   const begun: Call[] = [];
   let written = 0;
   const piece = new Uint8Array(MEBIBYTE);
@@ -291,7 +288,7 @@ test("a handler that writes on and on to a client that does not read is broken o
   expect(begun[0]?.isCanceled).toBe(true);
 });
 
-test("messages that nobody reads are held within the stream's window", async () => {
+test("unread messages do not reopen the stream's window", async () => {
   const serving = await servingCounted();
   const client = await RawClient.connect(serving.port);
   client.send(headers(1, grpcHeaders("Stuck")));
@@ -300,7 +297,7 @@ test("messages that nobody reads are held within the stream's window", async () 
   expect(client.of("windowUpdate", 1)).toEqual([]);
 });
 
-test("bodies that are never complete: what all of them hold has a bound", async () => {
+test("incomplete request bodies on one connection are limited to 64 MiB in total", async () => {
   const serving = await servingCounted();
   const client = await RawClient.connect(serving.port);
   const list = block(grpcHeaders("Stuck"));
@@ -319,7 +316,7 @@ test("bodies that are never complete: what all of them hold has a bound", async 
   await expectServed(serving);
 });
 
-test("a message of single bytes is a message", async () => {
+test("a message sent in one-byte DATA frames is reassembled", async () => {
   const serving = await serve();
   const client = await RawClient.connect(serving.port);
   const whole = message(Buffer.alloc(20_000, 5));
@@ -330,7 +327,7 @@ test("a message of single bytes is a message", async () => {
   expect(answer.equals(whole)).toBe(true);
 });
 
-test("a message that announces more than it may is refused before it comes", async () => {
+test("a message with an oversized length prefix is rejected before its body arrives", async () => {
   const client = await RawClient.connect((await serve()).port);
   client.send(headers(1, grpcHeaders("Echo")), data(1, Buffer.from("00ffffffff", "hex"), false));
   expect(await client.trailers(1)).toMatchObject({
@@ -340,7 +337,7 @@ test("a message that announces more than it may is refused before it comes", asy
   expect(client.of("windowUpdate", 1)).toEqual([]);
 });
 
-test("a decompression bomb goes off in a small room", async () => {
+test("a decompression bomb is rejected at the message size limit", async () => {
   const client = await RawClient.connect((await serve()).port);
   const bomb = gzipSync(Buffer.alloc(50 * MEBIBYTE));
   client.send(headers(1, grpcHeaders("Echo", "grpc-encoding", "gzip")));
@@ -354,7 +351,7 @@ test("a decompression bomb goes off in a small room", async () => {
   });
 });
 
-test("one that opens and says nothing, and one that says nothing more, hold up nobody", async () => {
+test("silent and stalled connections do not block other clients", async () => {
   const serving = await serve();
   await RawClient.connect(serving.port, EMPTY);
   await RawClient.connect(serving.port, HELLO.subarray(0, 30));
@@ -388,7 +385,7 @@ test("concurrent requests that are not gRPC are limited", async () => {
   expect(await client.trailers(odd(1000))).toEqual({ ":status": "503" });
 });
 
-test("a stream whose client is gone is cancelled", async () => {
+test("a call is canceled when its client resets the stream or disconnects", async () => {
   const lost: string[] = [];
   const methods: Methods = new Map([
     [
@@ -441,7 +438,7 @@ test("connections full of waiting HTTP requests neither delay nor lock out anoth
   expect(started).toBeLessThan(2000);
 });
 
-test("empty messages that nobody reads do not reopen the stream's window", async () => {
+test("unread empty messages do not reopen the stream's window", async () => {
   const client = await RawClient.connect((await serve()).port);
   client.send(headers(1, grpcHeaders("Stuck")));
   client.send(...Array.from({ length: 6 }, () => data(1, Buffer.alloc(10_000), false)));

@@ -1,4 +1,4 @@
-/** Peers that do not follow the rules, or not today: they never stop a member, and never fill its memory. */
+/** Faulty and hostile peers can neither stop a member nor exhaust its memory. */
 import { createServer, type RequestListener } from "node:http";
 import { describe, expect, test, vi } from "vitest";
 import type { PeerTransportOptions } from "#node/peer/ports.ts";
@@ -29,14 +29,14 @@ async function against(
 /** All that a stream can be fed with. */
 const POISON: readonly (readonly [name: string, bytes: Uint8Array])[] = [
   ["garbage", Buffer.alloc(4_096, 0xa5)],
-  ["a length beyond all bounds", Buffer.from(`01${"f".repeat(32)}`, "hex")],
-  ["a length just beyond the bound", Buffer.from("0200000000001000010a", "hex")],
-  ["a text", Buffer.from("HTTP/1.1 200 OK\r\n\r\n".repeat(100))],
+  ["a huge length", Buffer.from(`01${"f".repeat(32)}`, "hex")],
+  ["a length just over the limit", Buffer.from("0200000000001000010a", "hex")],
+  ["plain text", Buffer.from("HTTP/1.1 200 OK\r\n\r\n".repeat(100))],
   ["half a frame", Buffer.from("020000000000000100aa", "hex")],
 ];
 
 describe("a peer whose streams carry", () => {
-  test.for(POISON)("%s is asked again, ten times a second at the most", async ([, bytes]) => {
+  test.for(POISON)("%s is redialed at most ten times a second", async ([, bytes]) => {
     const startedAt = performance.now();
     const { wire, requests } = await against(
       (_request, response) => {
@@ -51,7 +51,7 @@ describe("a peer whose streams carry", () => {
     expect(wire.sink.delivered).toEqual([]);
   });
 
-  test("endless frames within their bounds takes no memory", async () => {
+  test("endless frames within the size limit does not exhaust memory", async () => {
     const frame = Buffer.concat([Buffer.from("020000000000100000", "hex"), Buffer.alloc(MIB, 0)]);
     let sent = 0;
     const before = process.memoryUsage().arrayBuffers;
@@ -75,7 +75,7 @@ describe("a peer whose streams carry", () => {
     expect(most).toBeLessThan(24 * MIB);
   });
 
-  test("nothing at all is given up on", async () => {
+  test("no data is disconnected and redialed", async () => {
     const { wire, requests } = await against(
       (_request, response) => {
         response.writeHead(200, STREAM_HEAD);
@@ -89,7 +89,7 @@ describe("a peer whose streams carry", () => {
   });
 });
 
-describe("a peer that answers", () => {
+describe("a peer that answers a stream request", () => {
   test("with a redirect is not followed", async () => {
     const elsewhere = vi.fn<() => void>();
     const { wire, requests } = await against((request, response) => {
@@ -108,7 +108,7 @@ describe("a peer that answers", () => {
     [412, "cluster ID mismatch"],
     [412, "x".repeat(100_000)],
     [500, ""],
-  ] as const)("%i %s is asked again, and this member goes on", async ([status, text]) => {
+  ] as const)("with %i %s is redialed, and this member keeps running", async ([status, text]) => {
     const { wire, requests } = await against((_request, response) => {
       response.writeHead(status, STREAM_HEAD).end(`${text}\n`);
     });
@@ -117,7 +117,7 @@ describe("a peer that answers", () => {
     expect(wire.transport.activeSince(2n)).toBeUndefined();
   });
 
-  test("as a version that is too old for streams gets none", async () => {
+  test("as a version too old for streams does not become active", async () => {
     const { wire, requests } = await against((_request, response) => {
       response.writeHead(200).end();
     });
@@ -125,7 +125,7 @@ describe("a peer that answers", () => {
     expect(wire.transport.activeSince(2n)).toBeUndefined();
   });
 
-  test("410 says that this member was removed", async () => {
+  test("with 410 tells this member that it was removed", async () => {
     const { wire } = await against((_request, response) => {
       response.writeHead(410, STREAM_HEAD).end("removed member\n");
     });
@@ -134,7 +134,7 @@ describe("a peer that answers", () => {
   });
 });
 
-test("a peer that accepts connections and never says a word is given up on, again and again", async () => {
+test("a peer that accepts connections but stays silent is redialed without leaking sockets", async () => {
   const wire = await openWire(1n, { readTimeoutMs: 120 });
   let connections = 0;
   const { port, sockets } = await listenTcp((socket) => {
@@ -148,7 +148,7 @@ test("a peer that accepts connections and never says a word is given up on, agai
   await expect.poll(() => sockets.size).toBeLessThanOrEqual(3);
 });
 
-test("a peer that flaps is a peer again each time", async () => {
+test("a peer that is repeatedly removed and added reconnects each time", async () => {
   const one = await openWire(1n);
   const two = await openWire(2n);
   one.transport.addPeer(2n, [two.url]);

@@ -34,7 +34,7 @@ function wrapped(etcd: EtcdBinaries, url: string, ...flags: string[]): EtcdBinar
   };
 }
 
-test("a founder resumes after a crash, becomes etcd itself, and never starts again without its data", async (context) => {
+test("a founder under join resumes after a crash, execs etcd, and never starts without its data", async (context) => {
   const [lab, plain] = openLab(context, etcd34);
   const url = await (await sharedService(lab)).newToken("size=2");
   const etcd = wrapped(plain, url);
@@ -69,7 +69,7 @@ test("a founder resumes after a crash, becomes etcd itself, and never starts aga
   expect(empty.program.output).not.toContain("starting etcd");
 });
 
-test("as process 1 it stays as etcd's parent, here with a configuration file", async (context) => {
+test("join as process 1 stays etcd's parent, and works with a configuration file", async (context) => {
   const [lab, [etcd]] = openLab(context, both(etcd35, namespaces));
   const url = await (await sharedService(lab)).newToken("size=1");
   const [peer, client] = [`http://127.0.0.1:${await freePort()}`, `http://127.0.0.1:${await freePort()}`];
@@ -93,7 +93,7 @@ test("as process 1 it stays as etcd's parent, here with a configuration file", a
   expect(container.output).toContain("closed etcd server");
 });
 
-test("with TLS and authentication, a restart finishes a promotion while the service is down", async (context) => {
+test("with TLS and auth, a restarted join finishes a promotion while the service is down", async (context) => {
   const [lab, plain] = openLab(context, etcd34);
   const url = await (await sharedService(lab)).newToken();
   const authority = await makeAuthority(lab);
@@ -139,7 +139,7 @@ test("with TLS and authentication, a restart finishes a promotion while the serv
   expect(learner.program.output + d.program.output).not.toContain("secret");
 });
 
-test("a forged member list leads to no other cluster, and gets no password", async (context) => {
+test("join neither follows a forged member list to another cluster nor sends it the password", async (context) => {
   const [lab, plain] = openLab(context, etcd34);
   const other = await startLoner(lab, plain, "other");
   const url = await (await sharedService(lab)).newToken("size=1");

@@ -35,7 +35,7 @@ async function openLink(lab: Lab): Promise<readonly [left: Place, right: Place]>
   return [left, right];
 }
 
-test("etcd and quorate form a cluster through a token, and ctl reaches both", async (context) => {
+test("etcd and quorate form a cluster over link-local addresses, and ctl reaches both", async (context) => {
   const [lab, [, [etcd, node]]] = openLab(context, both(namespaces, both(etcd35, quorateNode)));
   const [left, right] = await openLink(lab);
   const quorate = (line: string, api = "3"): Promise<string> =>

@@ -90,8 +90,8 @@ async function tokenStory(
   return names;
 }
 
-describe("by a token", () => {
-  test("three nodes, of our service", async (context) => {
+describe("bootstrap with a discovery token forms a cluster of", () => {
+  test("three nodes through quorate serve", async (context) => {
     const [lab, [etcd, node]] = openLab(context, both(etcd34, quorateNode));
     const service = await sharedService(lab);
     const discovery = await service.newToken("size=3");
@@ -99,14 +99,14 @@ describe("by a token", () => {
     expect(await service.status(discovery)).toMatchObject({ size: 3, missing: 0 });
   });
 
-  test("three nodes, of the v2 keys of an etcd", async (context) => {
+  test("three nodes through the v2 keys of an etcd", async (context) => {
     const [lab, [etcd, node]] = openLab(context, both(etcd34, quorateNode));
     const keeper = await startLoner(lab, etcd, "keeper");
     const discovery = await prepareCustomToken(lab, keeper.clientUrl, "my-cluster", 3);
     expect(await tokenStory(lab, etcd, discovery, [node, node, node], node)).toEqual(NAMES);
   });
 
-  test("three real etcds, of the v2 keys of a node", async (context) => {
+  test("three real etcd members through the v2 keys of a node", async (context) => {
     const [lab, [etcd, node]] = openLab(context, both(etcd34, quorateNode));
     const keeper = await startLoner(lab, node, "keeper");
     const discovery = await prepareCustomToken(lab, keeper.clientUrl, "my-cluster", 3);
@@ -120,7 +120,7 @@ describe("by a token", () => {
     ["etcd 3.4", etcd34],
     ["etcd 3.5", etcd35],
   ];
-  test.for(MIXED)("a node and two of %s", async ([_name, found], context) => {
+  test.for(MIXED)("a node and two members of %s", async ([_name, found], context) => {
     const [lab, [[etcd, theirs], node]] = openLab(context, both(both(etcd34, found), quorateNode));
     const service = await sharedService(lab);
     const discovery = await service.newToken("size=3");
@@ -128,7 +128,7 @@ describe("by a token", () => {
   });
 });
 
-describe("by DNS", () => {
+describe("bootstrap with DNS SRV forms a cluster of", () => {
   const NODES = [
     ["infra0", "10.0.1.10"],
     ["infra1", "10.0.1.11"],

@@ -13,7 +13,7 @@ function commandOf(page: string, program: string): string {
   return command.replaceAll("&#39;", "'").replaceAll("&quot;", '"').replaceAll("&amp;", "&");
 }
 
-test("a member starts by the names that its cluster's page gives, and another by the newer protocol", async (context) => {
+test("the DNS and v3 discovery commands on a cluster's page each start a member", async (context) => {
   const [lab, [, [etcd]]] = openLab(context, both(namespaces, both(etcd35, quorateNode)));
   const place = await openNamespace(lab, { addresses: ["10.0.1.10", "10.0.1.11"], nameserver: "127.0.0.1" });
   const flags = ["--dns-allow-domain", "example.com"];

@@ -132,7 +132,7 @@ async function namesListed(lab: Lab, place: Place, ...flags: readonly string[]):
   return members.map(({ name }) => name).toSorted();
 }
 
-test("etcd 3.5 boots from http names, as the etcd documents show", async (context) => {
+test("etcd 3.5 bootstraps from http SRV records, as etcd's documentation shows", async (context) => {
   const [lab, [etcd]] = openLab(context, withNamespace(etcd35));
   const site = await openSite(lab);
   await declare(site, "http", `&domain=${DOMAIN}`);
@@ -151,7 +151,7 @@ test("etcd 3.5 boots from http names, as the etcd documents show", async (contex
   expect(await namesFoundBy(lab, etcd, site, DOMAIN)).toEqual(NAMES);
 });
 
-test("etcd 3.5 boots from a token's own names, advertising addresses", async (context) => {
+test("etcd 3.5 bootstraps from a token's own domain while advertising IP addresses", async (context) => {
   const [lab, [etcd]] = openLab(context, withNamespace(etcd35));
   const site = await openSite(lab);
   const token = new URL(await declare(site, "http")).pathname.slice(1);
@@ -163,7 +163,7 @@ test("etcd 3.5 boots from a token's own names, advertising addresses", async (co
 test.for([
   ["3.6", etcd36],
   ["3.7", etcd37],
-] as const)("etcd %s and a quorate node boot together", async ([, found], context) => {
+] as const)("etcd %s and a quorate node bootstrap together from SRV records", async ([, found], context) => {
   const [lab, [[etcd, first]]] = openLab(context, withNamespace(both(found, quorateNode)));
   const site = await openSite(lab);
   await declare(site, "http", `&domain=${DOMAIN}`);
@@ -171,7 +171,7 @@ test.for([
   expect(await namesFoundBy(lab, first, site, DOMAIN)).toEqual(NAMES);
 });
 
-test("etcd 3.4 cannot boot from http names, and says so in its own words", async (context) => {
+test("etcd 3.4 cannot bootstrap from http SRV records, and exits with its own error", async (context) => {
   const [lab, [etcd]] = openLab(context, withNamespace(etcd34));
   const site = await openSite(lab);
   await declare(site, "http", `&domain=${DOMAIN}`);
@@ -188,7 +188,7 @@ test("etcd 3.4 cannot boot from http names, and says so in its own words", async
   expect(member.program.output).toMatch(/error querying DNS SRV records for _etcd-server-ssl/);
 });
 
-test("where both names have records, etcd 3.5 takes two URLs for one member; quorate refuses", async (context) => {
+test("with both http and https SRV records, etcd 3.5 merges them into one member; quorate refuses", async (context) => {
   const needed = both(both(etcd35, quorateNode), findProgram("dnsmasq"));
   const [lab, [[[etcd, quorate], dnsmasq]]] = openLab(context, withNamespace(needed));
   const [{ name, address }, { name: other }] = NODES;
@@ -224,7 +224,7 @@ test("where both names have records, etcd 3.5 takes two URLs for one member; quo
 });
 
 describe.concurrent.each(CLIENT_ETCDS)("%s", (_name, found) => {
-  test.for(["names", "addresses"])("boots from https names, advertising %s", async (advertised, context) => {
+  test.for(["names", "addresses"])("boots from https SRV, advertising %s", async (advertised, context) => {
     const [lab, [etcd]] = openLab(context, withNamespace(found));
     const site = await openSite(lab);
     await declare(site, "https", `&domain=${DOMAIN}`);
@@ -245,7 +245,7 @@ describe.concurrent.each(CLIENT_ETCDS)("%s", (_name, found) => {
   });
 
   test.for(["names", "addresses"])(
-    "a cluster that a token brought together is found by etcdctl --discovery-srv, advertising %s",
+    "bootstrapped with a token is found by etcdctl --discovery-srv, advertising %s",
     async (advertised, context) => {
       const [lab, [etcd]] = openLab(context, withNamespace(found));
       const site = await openSite(lab);

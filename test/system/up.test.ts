@@ -116,7 +116,7 @@ test("a local cluster behaves as its page shows, and Ctrl-C leaves no process", 
   await expect.poll(() => processesOf(lab)).toEqual([]);
 });
 
-test("members find each other by DNS, and who is not in it is a proxy", async (context) => {
+test("up --dns bootstraps members through DNS, and an undeclared member becomes a proxy", async (context) => {
   const [lab] = openLab(context, inNamespace(findProgram("curl")));
   const place = await openNamespace(lab, { nameserver: "127.0.0.1" });
   const up = start(lab, place, ["--size=1", "--extra=1", "--dns", "--rm"]);
@@ -127,7 +127,7 @@ test("members find each other by DNS, and who is not in it is a proxy", async (c
   expect(readdirSync(lab.dir)).not.toContain("quorate-up");
 });
 
-test("a real etcd runs as a member, and one that ends is shown with its last words", async (context) => {
+test("up runs a real etcd as a member, and shows the last log lines of one that exits", async (context) => {
   const [lab, etcd] = openLab(context, inNamespace(etcd34));
   const place = await openNamespace(lab, { nameserver: "127.0.0.1" });
   const failed = start(lab, place, [

@@ -13,7 +13,7 @@ async function quorate(lab: Lab, ...args: string[]): Promise<{ code: number | nu
   return { code, output: output.trim() };
 }
 
-test("a client shows its certificate and trusts the service's, or learns what is missing", async (context) => {
+test("new and discover work with mutual TLS, and explain a missing CA or certificate", async (context) => {
   const [lab] = openLab(context, findProgram("openssl"));
   const authority = await makeAuthority(lab);
   const own = await authority.issue("service", ["IP:127.0.0.1"]);

@@ -59,7 +59,7 @@ async function startByDiscover(
 }
 
 describe.concurrent.each(ETCDS)("%s", (_name, found) => {
-  test("a cluster boots by discover alone, in every form of its output", async (context) => {
+  test("bootstraps with quorate discover, in every output format", async (context) => {
     const [lab, etcd] = openLab(context, found);
     const service = await sharedService(lab);
     const token = await service.newToken("size=3");
@@ -88,7 +88,7 @@ describe.concurrent.each(ETCDS)("%s", (_name, found) => {
     await again.program.says(READY);
   });
 
-  test("members that use -discovery and members by discover are one cluster", async (context) => {
+  test("forms one cluster from members that use -discovery and members that use quorate discover", async (context) => {
     const [lab, etcd] = openLab(context, found);
     const service = await sharedService(lab);
     const token = await service.newToken("size=3");
@@ -102,7 +102,7 @@ describe.concurrent.each(ETCDS)("%s", (_name, found) => {
     expect(await memberNames(lab, etcd, second)).toEqual(["first", "second", "third"]);
   });
 
-  test("the token may live in a plain etcd 3.4", async (context) => {
+  test("bootstraps with quorate discover from a token stored in a plain etcd 3.4", async (context) => {
     const [lab, [etcd, backend]] = openLab(context, both(found, etcd34));
     const keeper = await startLoner(lab, backend, "keeper");
     const token = await prepareCustomToken(lab, keeper.clientUrl, "my-cluster", 3);
@@ -115,7 +115,7 @@ describe.concurrent.each(ETCDS)("%s", (_name, found) => {
     expect(await memberNames(lab, etcd, first)).toEqual(["first", "second", "third"]);
   });
 
-  test("a service that is killed and comes back between two registrations only delays it", async (context) => {
+  test("bootstraps with quorate discover although the service is killed between two registrations", async (context) => {
     const [lab, etcd] = openLab(context, found);
     const service = await Quorate.start(lab);
     const token = await service.newToken("size=2");

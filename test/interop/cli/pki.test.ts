@@ -33,7 +33,7 @@ async function servedBy({ port }: TlsMember, dir: string): Promise<string> {
   });
 }
 
-test("a cluster of all kinds works with them, and keeps on while they are renewed and revoked", async (context) => {
+test("a mixed cluster works with pki's certificates while they are renewed and revoked", async (context) => {
   const [lab, [[older, newer], ours]] = openLab(context, both(both(etcd34, etcd35), quorateNode));
   const dir = join(lab.dir, "pki");
   await pki(lab, "init");

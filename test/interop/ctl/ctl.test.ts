@@ -20,7 +20,7 @@ describe("etcdctl 3.5 against a quorate node", () => {
   compareScripts(etcd35, []);
 });
 
-test.concurrent.for(scripts)("$name", async (script, context) => {
+test.concurrent.for(scripts)("quorate ctl matches etcdctl on the script $name", async (script, context) => {
   const [lab, etcd] = openLab(context, etcd35);
   const [theirs, own] = await Promise.all([
     referenceTranscript(lab, etcd, script),

@@ -343,14 +343,14 @@ async function transcript(sides: readonly [Side, Side], steps: readonly Step[]):
 
 const SIZE: Step = { title: "the size is set", method: "PUT", path: "/_config/size", value: "4" };
 
-test("the life of a token is as in etcd, but for what is decided", async (context) => {
+test("a custom token behaves as in etcd from creation to deletion, except for the listed differences", async (context) => {
   const sides = await bothSides(...openLab(context, etcd34));
   for (const side of sides) await side.begin("life");
   const { ours, expected } = await transcript(sides, LIFE);
   expect(ours).toEqual(expected);
 });
 
-test("what etcd does and quorate refuses", async (context) => {
+test("quorate deliberately differs from etcd on invalid registrations and size changes", async (context) => {
   const sides = await bothSides(...openLab(context, etcd34));
   for (const [at, step] of REFUSED.entries()) {
     for (const side of sides) await side.begin(`refused-${at}`);
@@ -359,7 +359,7 @@ test("what etcd does and quorate refuses", async (context) => {
   }
 });
 
-test("a poll has its headers at once and its body with the event", async (context) => {
+test("a long poll sends its headers at once and its body with the event, as in etcd", async (context) => {
   const sides = await bothSides(...openLab(context, etcd34));
   const events = await Promise.all(
     sides.map(async (side) => {

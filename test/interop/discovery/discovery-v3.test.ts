@@ -80,8 +80,8 @@ const KINDS = [
   ["etcd 3.7", both(etcd35, etcd37)],
 ] as const;
 
-describe.concurrent("through this service", () => {
-  test.for(KINDS)("%s: three by a token of /new; a fourth is too late", async ([, found], context) => {
+describe.concurrent("v3 discovery through quorate serve", () => {
+  test.for(KINDS)("with %s, three members join and a fourth is rejected", async ([, found], context) => {
     const [lab, [etcd, node]] = openLab(context, found);
     const service = await sharedService(lab);
     const url = await service.newToken("size=3");
@@ -89,7 +89,7 @@ describe.concurrent("through this service", () => {
     expect(await service.status(url)).toMatchObject({ size: 3, missing: 0 });
   });
 
-  test.for(KINDS)("%s: the log says what is wrong with a token", async ([, found], context) => {
+  test.for(KINDS)("with %s, the log explains a URL given as the token", async ([, found], context) => {
     const [lab, [, node]] = openLab(context, found);
     const service = await sharedService(lab);
     const url = await service.newToken();
@@ -101,7 +101,7 @@ describe.concurrent("through this service", () => {
     );
   });
 
-  test("etcd 3.6's calls: size, members, put, watch from the next revision; a restart loses none", async (context) => {
+  test("serves etcd 3.6's calls, and a watch loses no event across a restart", async (context) => {
     const [lab, [etcd]] = openLab(context, needed);
     const service = await Quorate.start(lab);
     const ctl = async (...args: readonly string[]): Promise<string> =>
@@ -130,7 +130,7 @@ describe.concurrent("through this service", () => {
     expect(watching.output).not.toMatch(/m1=|compacted|canceled/);
   });
 
-  test("a member of each protocol: the second gets an error and stops", async (context) => {
+  test("rejects a member that uses another protocol than the first member", async (context) => {
     const [lab, [etcd, node]] = openLab(context, needed);
     const service = await sharedService(lab);
     const v3First = await service.newToken("size=2");
@@ -154,7 +154,7 @@ describe.concurrent("through this service", () => {
     expect(fourth.program.output).toContain("used a discovery URL (v2)");
   });
 
-  test("over TLS, with a certificate to show", async (context) => {
+  test("works over TLS, and requires a client certificate when configured to", async (context) => {
     const [lab, [etcd, node]] = openLab(context, needed);
     const authority = await makeAuthority(lab);
     const tls = { ...(await authority.issue("service", ["IP:127.0.0.1"])), ca: authority.ca };
@@ -176,8 +176,8 @@ describe.concurrent("through this service", () => {
 });
 
 // These tests do not use the service.
-describe.runIf(STORE === "sqlite").concurrent("through another", () => {
-  test("a real etcd, whose history is compacted while a node waits", async (context) => {
+describe.runIf(STORE === "sqlite").concurrent("v3 discovery through another server", () => {
+  test("works with a real etcd that compacts its history while a node waits", async (context) => {
     const [lab, [etcd, node]] = openLab(context, needed);
     const registry = await startLoner(lab, etcd, "registry");
     const ctl = async (...args: readonly string[]): Promise<string> =>
@@ -193,7 +193,7 @@ describe.runIf(STORE === "sqlite").concurrent("through another", () => {
     expect(log).toContain(IGNORED);
   });
 
-  test("a real etcd with users: a wrong password ends it at once", async (context) => {
+  test("works with a real etcd with auth, and a wrong password stops the node at once", async (context) => {
     const [lab, [etcd, node]] = openLab(context, needed);
     const registry = await startLoner(lab, etcd, "registry");
     const ctl = async (...args: readonly string[]): Promise<string> =>
@@ -220,7 +220,7 @@ describe.runIf(STORE === "sqlite").concurrent("through another", () => {
     await right.program.says(READY);
   });
 
-  test("a node of quorate, prepared by etcdctl", async (context) => {
+  test("works with a quorate node whose size key was set with etcdctl", async (context) => {
     const [lab, [etcd, node]] = openLab(context, needed);
     const registry = await startLoner(lab, node, "registry");
     await etcdctl(lab, etcd, [registry.clientUrl], "3", "put", `${folderOf("T")}/_config/size`, "3");

@@ -20,7 +20,7 @@ import { reportCluster } from "#wire/report/report-cluster.ts";
 
 const QUORATE = join(import.meta.dirname, "../../../bin/quorate");
 
-test("DNS, proxies and late founders find today's member after a full replacement", async (context) => {
+test("DNS, proxies and late founders find the current member after a full replacement", async (context) => {
   const [lab, [etcd, dig]] = openLab(context, both(etcd34, findProgram("dig")));
   const secondary = createSocket("udp4").bind(0, "127.0.0.1");
   lab.onClose(() => secondary.close());
@@ -112,7 +112,7 @@ test("DNS, proxies and late founders find today's member after a full replacemen
   expect(await service.curl(`${proxy.clientUrl}/v2/keys/k`)).toContain('"value":"v"');
 });
 
-test("a v3 founder that the cluster has moved cannot found it again", async (context) => {
+test("a v3 founder whose peer URL has changed cannot found the cluster again", async (context) => {
   const [lab, etcd] = openLab(context, etcd36);
   const service = await Quorate.start(lab);
   const url = await service.newToken("size=1");

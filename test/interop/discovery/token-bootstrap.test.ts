@@ -57,7 +57,7 @@ async function aClusterForms(lab: Lab, etcd: EtcdBinaries, discovery: string): P
 }
 
 describe.concurrent.each(CLIENT_ETCDS)("%s", (_name, found) => {
-  test("a minted token", async (context) => {
+  test("bootstraps with a token from /new", async (context) => {
     const [lab, etcd] = openLab(context, found);
     const service = await sharedService(lab);
     const discovery = await service.newToken("size=3");
@@ -66,7 +66,7 @@ describe.concurrent.each(CLIENT_ETCDS)("%s", (_name, found) => {
     expect(await service.status(discovery)).toMatchObject({ size: 3, missing: 0 });
   });
 
-  test("a token of the caller's choice below /v2/keys", async (context) => {
+  test("bootstraps with a custom token under /v2/keys", async (context) => {
     const [lab, etcd] = openLab(context, found);
     const service = await sharedService(lab);
     const discovery = await service.customToken(`my-cluster-${etcd.version.replaceAll(".", "-")}`, 3);
@@ -74,7 +74,7 @@ describe.concurrent.each(CLIENT_ETCDS)("%s", (_name, found) => {
     expect(await service.status(discovery)).toMatchObject({ size: 3, missing: 0 });
   });
 
-  test("a discovery URL with a final slash", async (context) => {
+  test("bootstraps with a discovery URL that has a trailing slash", async (context) => {
     const [lab, etcd] = openLab(context, found);
     const service = await sharedService(lab);
     const flags = ["-discovery", `${await service.newToken("size=2")}/`];
@@ -85,7 +85,7 @@ describe.concurrent.each(CLIENT_ETCDS)("%s", (_name, found) => {
     expect(await memberNames(lab, etcd, first)).toEqual(["first", "second"]);
   });
 
-  test("more nodes than places, all at once", async (context) => {
+  test("forms a cluster of the token's size when five nodes start at once, and the rest become proxies", async (context) => {
     const [lab, etcd] = openLab(context, found);
     const service = await sharedService(lab);
     const discovery = await service.newToken("size=3");
@@ -111,7 +111,7 @@ describe.concurrent.each(CLIENT_ETCDS)("%s", (_name, found) => {
 // These tests do not use the service.
 describe.runIf(STORE === "sqlite").concurrent.each(CLIENT_ETCDS)("the harness itself, %s", (_name, found) => {
   // The same scenario with the protocol's original backend. If this fails, the tests are wrong.
-  test("an etcd 3.4 keeps the token", async (context) => {
+  test("bootstraps with a token stored in etcd 3.4", async (context) => {
     const [lab, [etcd, backend]] = openLab(context, both(found, etcd34));
     const keeper = await startLoner(lab, backend, "keeper");
     const discovery = await prepareCustomToken(lab, keeper.clientUrl, "my-cluster", 3);

@@ -61,7 +61,7 @@ const ONE_MORE = /waiting for 1 more|"needed-peers":1\b/;
 const TWO_MORE = /waiting for 2 more|"needed-peers":2\b/;
 
 describe.concurrent.each(CLIENT_ETCDS)("%s", (_name, found) => {
-  test("two nodes under one name: the second learns who has it, and the token is not spoilt", async (context) => {
+  test("is rejected for a duplicate name, learns which member has it, and the cluster still forms", async (context) => {
     const [lab, etcd] = openLab(context, found);
     const started = await oneWaits(lab, etcd);
     const twin = await startMember(lab, etcd, { name: "first", flags: started.flags });
@@ -71,7 +71,7 @@ describe.concurrent.each(CLIENT_ETCDS)("%s", (_name, found) => {
     await twoJoin(lab, etcd, started);
   });
 
-  test("two nodes that advertise one URL: the second is a duplicate", async (context) => {
+  test("is rejected as a duplicate when it advertises another member's peer URL", async (context) => {
     const [lab, etcd] = openLab(context, found);
     const started = await oneWaits(lab, etcd);
     const advertised = ["--initial-advertise-peer-urls", started.first.peerUrl];
@@ -81,7 +81,7 @@ describe.concurrent.each(CLIENT_ETCDS)("%s", (_name, found) => {
     await twoJoin(lab, etcd, started);
   });
 
-  test("two machines with etcd's default peer URL: the second gets an error", async (context) => {
+  test("gets an explanation when two machines register the default peer URL", async (context) => {
     const [lab, [etcd]] = openLab(context, both(found, namespaces));
     const [here, there] = ["10.0.1.10", "10.0.1.11"];
     const place = await openNamespace(lab, { addresses: [here, there], nameserver: "127.0.0.1" });
@@ -101,7 +101,7 @@ describe.concurrent.each(CLIENT_ETCDS)("%s", (_name, found) => {
     expect((await service.status(discovery)).members).toHaveLength(1);
   });
 
-  test("a node that spells the discovery URL differently gets an error", async (context) => {
+  test("is rejected when it spells the discovery URL differently from the first member", async (context) => {
     const [lab, etcd] = openLab(context, found);
     const started = await oneWaits(lab, etcd);
     const flags = ["-discovery", `${started.discovery}/`];
@@ -110,7 +110,7 @@ describe.concurrent.each(CLIENT_ETCDS)("%s", (_name, found) => {
     await twoJoin(lab, etcd, started);
   });
 
-  test("a member wiped before the cluster is complete comes back", async (context) => {
+  test("registers again after losing its data before the cluster is complete", async (context) => {
     const [lab, etcd] = openLab(context, found);
     const started = await oneWaits(lab, etcd);
     await started.first.program.stop("SIGKILL");
@@ -122,7 +122,7 @@ describe.concurrent.each(CLIENT_ETCDS)("%s", (_name, found) => {
     expect((await started.service.status(started.discovery)).members).toHaveLength(3);
   });
 
-  test("a member wiped after that is a duplicate, and the cluster goes on", async (context) => {
+  test("is rejected as a duplicate after losing its data once the cluster is complete", async (context) => {
     const [lab, etcd] = openLab(context, found);
     const started = await oneWaits(lab, etcd);
     const [first, second, third] = await twoJoin(lab, etcd, started);
@@ -140,7 +140,7 @@ describe.concurrent.each(CLIENT_ETCDS)("%s", (_name, found) => {
     await dataGoesInAndOut(lab, etcd, [first, back]);
   });
 
-  test("a machine is lost before the cluster is complete: deleted, it makes room for another", async (context) => {
+  test("forms a cluster after a lost machine's registration is deleted to make room for another", async (context) => {
     const [lab, etcd] = openLab(context, found);
     const started = await oneWaits(lab, etcd);
     const { service, discovery, first, flags } = started;
@@ -157,7 +157,7 @@ describe.concurrent.each(CLIENT_ETCDS)("%s", (_name, found) => {
     expect(await memberNames(lab, etcd, members[2] ?? first)).toEqual(["first", "second", "third"]);
   });
 
-  test("a token that nobody made", async (context) => {
+  test("exits with Key not found for an unknown token", async (context) => {
     const [lab, etcd] = openLab(context, found);
     const service = await sharedService(lab);
     const flags = ["-discovery", `${service.url}/${"0123456789abcdef".repeat(2)}`];
@@ -165,7 +165,7 @@ describe.concurrent.each(CLIENT_ETCDS)("%s", (_name, found) => {
     expect(await lastWords(lost)).toMatch(/100: Key not found \(.+\) \[\d+\]/);
   });
 
-  test("a token that expired, under a waiting member and before a late one", async (context) => {
+  test("exits with an explanation when the token expires, whether it was waiting or starts later", async (context) => {
     const [lab, etcd] = openLab(context, found);
     const service = await Quorate.start(lab, { flags: ["--token-ttl", "8s", "--gc-interval", "1s"] });
     const flags = ["-discovery", await service.newToken("size=3")];
@@ -177,7 +177,7 @@ describe.concurrent.each(CLIENT_ETCDS)("%s", (_name, found) => {
     expect(await lastWords(late)).toMatch(expired);
   });
 
-  test("no discovery service at the end of the URL", async (context) => {
+  test("keeps retrying when the discovery service is unreachable", async (context) => {
     const [lab, etcd] = openLab(context, found);
     const flags = ["-discovery", `http://127.0.0.1:${await freePort()}/${"0".repeat(32)}`];
     const alone = await startMember(lab, etcd, { name: "alone", flags });

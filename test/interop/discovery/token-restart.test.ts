@@ -7,7 +7,7 @@ import { CLIENT_ETCDS, Quorate } from "#test/support/lab/quorate.ts";
 const SIGNALS = ["SIGTERM", "SIGKILL"] as const;
 
 describe.concurrent.each(CLIENT_ETCDS)("%s", (_name, found) => {
-  test.for(SIGNALS)("%s between registrations, while members wait", async (signal, context) => {
+  test.for(SIGNALS)("bootstraps across restarts of the service with %s", async (signal, context) => {
     const [lab, etcd] = openLab(context, found);
     const service = await Quorate.start(lab);
     const discovery = await service.newToken("size=3");
@@ -30,7 +30,7 @@ describe.concurrent.each(CLIENT_ETCDS)("%s", (_name, found) => {
     expect(listed).toEqual(["first", "second", "third"]);
   });
 
-  test("down while a node starts: it waits for the service and joins", async (context) => {
+  test("waits for a service that is down at its start, and then joins", async (context) => {
     const [lab, etcd] = openLab(context, found);
     const service = await Quorate.start(lab);
     const flags = ["-discovery", await service.newToken("size=1")];

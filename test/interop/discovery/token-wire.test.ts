@@ -30,7 +30,7 @@ async function behindAWire(
 }
 
 describe.concurrent.each(CLIENT_ETCDS)("%s", (_name, found) => {
-  test("three nodes behind --discovery-proxy", async (context) => {
+  test("bootstraps through --discovery-proxy", async (context) => {
     const [lab, etcd] = openLab(context, found);
     const service = await sharedService(lab);
     const discovery = await service.newToken("size=3");
@@ -45,7 +45,7 @@ describe.concurrent.each(CLIENT_ETCDS)("%s", (_name, found) => {
     expect(proxy.program.output.match(/request PUT http:\/\//g)).toHaveLength(3);
   });
 
-  test("over https, with the authority where Go looks for it", async (context) => {
+  test("bootstraps over https with the CA in SSL_CERT_FILE", async (context) => {
     const [lab, etcd] = openLab(context, found);
     const authority = await makeAuthority(lab);
     const { ca } = authority;
@@ -61,7 +61,7 @@ describe.concurrent.each(CLIENT_ETCDS)("%s", (_name, found) => {
     await dataGoesInAndOut(lab, etcd, [first, second]);
   });
 
-  test("quiet polls end, and members ask again", async (context) => {
+  test("polls again without backing off when a long poll times out", async (context) => {
     const [lab, etcd] = openLab(context, found);
     const service = await Quorate.start(lab, { flags: ["--wait-timeout", "1s"] });
     const discovery = await service.newToken("size=2");
@@ -78,7 +78,7 @@ describe.concurrent.each(CLIENT_ETCDS)("%s", (_name, found) => {
     expect(first.program.output).not.toMatch(/error #0|retry connecting|retrying in/);
   });
 
-  test("the answer to a registration is lost on its way: the node starts again and joins", async (context) => {
+  test("joins after a restart when the response to its registration was lost", async (context) => {
     const [lab, etcd] = openLab(context, found);
     const service = await sharedService(lab);
     const { token, wire, flags } = await behindAWire(lab, service);
@@ -95,7 +95,7 @@ describe.concurrent.each(CLIENT_ETCDS)("%s", (_name, found) => {
     await dataGoesInAndOut(lab, etcd, [again, second]);
   });
 
-  test("the wire breaks under the registration that completes the cluster: the node starts again and joins", async (context) => {
+  test("joins after a restart when the connection broke during the final registration", async (context) => {
     const [lab, etcd] = openLab(context, found);
     const service = await Quorate.start(lab);
     const { wire, flags } = await behindAWire(lab, service);

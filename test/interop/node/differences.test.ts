@@ -66,18 +66,18 @@ async function endsForGood(lab: Lab, etcd: EtcdBinaries, member: Member): Promis
   expect((await again.program.ends()).code).not.toBe(0);
 }
 
-describe("a request that ends a real etcd whenever it starts is refused", () => {
+describe("quorate rejects a request that crashes etcd at every start", () => {
   const delA = { requestDeleteRange: { key: b64("a"), rangeEnd: b64("\0") } };
   const keepA = { requestPut: { key: b64("a"), ignoreValue: true } };
   test.for([
     {
-      name: "a delete without an end, and a put that keeps what was there",
+      name: "an open-ended delete with an ignore_value put in one transaction",
       path: `${KV}/Txn`,
       message: { success: [delA, keepA] },
       refusal: "3 etcdserver: duplicate key given in txn request",
     },
     {
-      name: "an alarm of a kind that there is not",
+      name: "an alarm of an unknown type",
       path: ALARM,
       message: { action: ACTIVATE, memberID: "1", alarm: 7 },
       refusal: "3 etcdserver: invalid alarm",
@@ -97,7 +97,7 @@ describe("a request that ends a real etcd whenever it starts is refused", () => 
   });
 });
 
-describe("beside an etcd 3.4", () => {
+describe("in a cluster with etcd 3.4", () => {
   interface Pair {
     readonly older: ClusterMember;
     readonly client: RawClient;
@@ -111,7 +111,7 @@ describe("beside an etcd 3.4", () => {
     return { older, client: connect(lab, newer), oldClient: connect(lab, older) };
   }
 
-  test("asked whether auth is on, an etcd 3.5 ends it for good; quorate answers", async (context) => {
+  test("AuthStatus sent to etcd 3.5 crashes the older member permanently; sent to quorate it does not", async (context) => {
     const [lab, [old, etcd]] = openLab(context, both(etcd34, etcd35));
     // A second lab is needed, because the members of both clusters have the same name.
     const [other, quorate] = openLab(context, quorateNode);
@@ -122,7 +122,7 @@ describe("beside an etcd 3.4", () => {
     await endsForGood(lab, old, theirs.older);
   });
 
-  test("users of an etcd 3.5 have no password there; those of quorate have theirs", async (context) => {
+  test("a user added through etcd 3.5 has no password on the older member; through quorate it has", async (context) => {
     const [lab, [old, etcd]] = openLab(context, both(etcd34, etcd35));
     // A second lab is needed, because the members of both clusters have the same name.
     const [other, quorate] = openLab(context, quorateNode);
@@ -141,7 +141,7 @@ describe("beside an etcd 3.4", () => {
   });
 });
 
-test("during an alarm a member of etcd lets anybody turn auth off, for etcd's members and not for ours", async (context) => {
+test("during an alarm, an anonymous AuthDisable takes effect on etcd members but not on quorate", async (context) => {
   const [lab, [etcd, quorate]] = openLab(context, both(etcd35, quorateNode));
   const { members } = await Cluster.found(lab, [quorate, etcd]);
   const clients = members.map((member) => connect(lab, member));
@@ -159,7 +159,7 @@ test("during an alarm a member of etcd lets anybody turn auth off, for etcd's me
   expect(short(await our.ask(`${KV}/Range`, range))).toBe(nobody);
 });
 
-test("while a downgrade is enabled no etcd 3.5 starts; quorate does, and can cancel it", async (context) => {
+test("while a downgrade is enabled, etcd 3.5 cannot restart; quorate can, and can cancel it", async (context) => {
   const [lab, [etcd, quorate]] = openLab(context, both(etcd35, quorateNode));
   const restarted = async (kind: EtcdBinaries): Promise<Member> => {
     const member = await startLoner(lab, kind, kind.version.replaceAll(".", "-"));
@@ -182,7 +182,7 @@ test("while a downgrade is enabled no etcd 3.5 starts; quorate does, and can can
   await must(connect(lab, ours), DOWNGRADE, { action: CANCEL });
 });
 
-test("of two alarms at a time etcd forgets one with the other", async (context) => {
+test("when one of two alarms is cleared, etcd stops enforcing the other; quorate does not", async (context) => {
   const [lab, [etcd, quorate]] = openLab(context, both(etcd35, quorateNode));
   const putAfter = async (kind: EtcdBinaries): Promise<string> => {
     const client = connect(lab, await startLoner(lab, kind, kind.version.replaceAll(".", "-")));
@@ -198,7 +198,7 @@ test("of two alarms at a time etcd forgets one with the other", async (context) 
   ]);
 });
 
-test("a token of size 0 ends a member that asks for it; ours says so, and our service has none", async (context) => {
+test("a token of size 0 crashes etcd; a node reports it, and the service refuses to create it", async (context) => {
   const [lab, [etcd, quorate]] = openLab(context, both(etcd34, quorateNode));
   const registry = await startLoner(lab, etcd, "registry");
   const discovery = await prepareCustomToken(lab, registry.clientUrl, "none", 0);
@@ -214,7 +214,7 @@ test("a token of size 0 ends a member that asks for it; ours says so, and our se
 });
 
 describe.each(ETCDS)("%s", (_name, found) => {
-  test("a proxy because the token was full starts again as what it was; an etcd does not start", async (context) => {
+  test("cannot restart as a proxy after finding the cluster full; a quorate node can", async (context) => {
     const [lab, [etcd, quorate]] = openLab(context, both(found, quorateNode));
     const service = await Quorate.start(lab);
     const flags = ["-discovery", await service.newToken("size=1")];
@@ -232,7 +232,7 @@ describe.each(ETCDS)("%s", (_name, found) => {
   });
 });
 
-test("an RSA key of 1024 bits signs etcd's tokens, and not ours", async (context) => {
+test("etcd accepts a 1024-bit RSA key for JWTs; quorate rejects it", async (context) => {
   const [lab, [etcd, quorate]] = openLab(context, both(etcd35, quorateNode));
   const { publicKey, privateKey } = generateKeyPairSync("rsa", { modulusLength: 1024 });
   const [pub, priv] = [join(lab.dir, "pub"), join(lab.dir, "priv")];

@@ -9,7 +9,7 @@ import { Quorate } from "#test/support/lab/quorate.ts";
 
 const read = (file: string): string => readFileSync(join(import.meta.dirname, "../../..", file), "utf8");
 
-test("docs/reference/metrics.md lists what there is, and nothing else", async (context) => {
+test("docs/reference/metrics.md lists exactly the metrics that are exported", async (context) => {
   const [lab, node] = openLab(context, quorateNode);
   const { clientUrl } = await startLoner(lab, node, "m");
   const service = await Quorate.start(lab, { flags: ["--store=etcd", `--store-endpoints=${clientUrl}`] });

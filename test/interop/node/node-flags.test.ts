@@ -208,7 +208,7 @@ describe.each([
   ["a command line", LINES],
   ["a variable", VARIABLES],
   ["a file", FILES],
-])("%s", (_kind, cases) => {
+])("quorate node accepts or rejects %s as etcd does", (_kind, cases) => {
   test.for(cases.map((each) => ({ name: shown(each), each })))("$name", async ({ each }, context) => {
     const [lab, etcd] = openLab(context, etcd35);
     const argv = [...(each.argv ?? [])];

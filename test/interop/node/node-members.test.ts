@@ -13,7 +13,7 @@ import { freePort } from "#test/support/ports.ts";
 
 const REMOVED = /the member has been permanently removed from the cluster/;
 
-test("one member grows to three, and three shrink to one", async (context) => {
+test("a cluster grows from one member to three, and shrinks back to one", async (context) => {
   const [lab, node] = openLab(context, quorateNode);
   const cluster = await Cluster.found(lab, [node], {
     // The strict check would require connections to be 5 s old before each change.
@@ -102,7 +102,7 @@ test("a cluster that has lost its majority is rebuilt from one data directory", 
   expect(put.status).toBe(201);
 });
 
-test("the real etcdctl backs a node up, and etcd and quorate start from what it wrote", async (context) => {
+test("etcd and quorate both start from the real etcdctl's backup of a node", async (context) => {
   const [lab, [[etcd, newer], node]] = openLab(context, both(both(etcd34, etcd35), quorateNode));
   const member = await startLoner(lab, node, "m");
   const env = { ETCDCTL_API: "2" };

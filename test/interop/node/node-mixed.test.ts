@@ -84,12 +84,12 @@ async function aLifeTogether(
   return cluster.agreedTree();
 }
 
-test.concurrent("two of etcd, one of quorate", async (context) => {
+test.concurrent("two etcd 3.4 and a node keep equal trees through elections, lag, replacement and restarts", async (context) => {
   const [lab, [theirs, ours]] = openLab(context, both(etcd34, quorateNode));
   expect(await aLifeTogether(lab, theirs, ours, [theirs, theirs, ours])).toContain(LAST_WORDS);
 });
 
-test.concurrent("one of etcd, two of quorate", async (context) => {
+test.concurrent("an etcd 3.4 and two nodes keep equal trees through elections, lag, replacement and restarts", async (context) => {
   const [lab, [theirs, ours]] = openLab(context, both(etcd34, quorateNode));
   expect(await aLifeTogether(lab, theirs, ours, [theirs, ours, ours])).toContain(LAST_WORDS);
 });

@@ -16,7 +16,7 @@ function peerFlags({ cert, key }: Certificate, { ca }: Authority): string[] {
   return [...files, "--peer-client-cert-auth"];
 }
 
-test("certificates of one authority, with one name; and one with another name", async (context) => {
+test("a mixed cluster works with mutual TLS, and rejects a peer with the wrong common name", async (context) => {
   const [lab, [[older, newer], curl]] = openLab(context, both(both(etcd34, etcd35), findProgram("curl")));
   const authority = await makeAuthority(lab);
   const peer = await authority.issue("peer", ["IP:127.0.0.1"]);
@@ -54,7 +54,7 @@ test("certificates of one authority, with one name; and one with another name", 
   );
 });
 
-test("automatic certificates, and http and https on one port", async (context) => {
+test("a mixed cluster works with automatic certificates, and a node serves http and https on one port", async (context) => {
   const [lab, [[older, newer], curl]] = openLab(context, both(both(etcd34, etcd35), findProgram("curl")));
   const commands = [[QUORATE, "node"], [older.etcd], [newer.etcd]];
   const members = await startTlsCluster(lab, commands, () => ["--auto-tls", "--peer-auto-tls"]);

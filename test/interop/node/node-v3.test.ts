@@ -48,7 +48,7 @@ class Client {
   }
 }
 
-test("a node of its own keeps what a v3 client was told, over a kill", async (context) => {
+test("a single node keeps its keys, leases and compaction across a kill", async (context) => {
   const [lab, [etcd, quorate]] = openLab(context, both(etcd35, quorateNode));
   const cluster = await Cluster.found(lab, [quorate], { flags: FLAGS });
   const [member] = cluster.members;
@@ -71,7 +71,7 @@ test("a node of its own keeps what a v3 client was told, over a kill", async (co
   );
 });
 
-test("an etcd 3.6, an etcd 3.5 and a node are one cluster, whoever leads", async (context) => {
+test("etcd 3.6, etcd 3.5 and a node keep equal hashes under each of them as leader", async (context) => {
   const [lab, [[older, newer], quorate]] = openLab(context, both(both(etcd35, etcd36), quorateNode));
   const flags = ["--discovery", await (await Quorate.start(lab)).newToken()];
   const members = await Promise.all(

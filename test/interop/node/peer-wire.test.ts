@@ -69,8 +69,8 @@ async function whileLeading(
   }
 }
 
-describe.concurrent.each(ETCDS)("%s", (_name, found) => {
-  test("streams come up, our acknowledgements commit, our vote elects, and we lead", async (context) => {
+describe.concurrent.each(ETCDS)("our Raft core and transport in a cluster of %s", (_name, found) => {
+  test("open streams, acknowledge entries, vote and lead", async (context) => {
     const [lab, etcd] = openLab(context, found);
     const mixed = await startTwo(lab, etcd);
     const [a, b] = mixed.etcds;
@@ -112,7 +112,7 @@ describe.concurrent.each(ETCDS)("%s", (_name, found) => {
     expect(ours.stats.counters(ours.idOf("b")).sentBytes).toBeGreaterThan(0);
   });
 
-  test("a snapshot comes in, goes out to one who lost everything, and a removed member learns it", async (context) => {
+  test("receive a snapshot, send it to a wiped member, and learn of their removal", async (context) => {
     const [lab, etcd] = openLab(context, found);
     // The strict check would reject the removal for 5 s after b has started.
     const mixed = await startTwo(lab, etcd, ["--snapshot-count", "5", "--strict-reconfig-check=false"]);

@@ -95,7 +95,7 @@ function copyOfDatabase(path: string): Buffer {
 }
 
 describe.each(ETCDS)("%s", (_name, found) => {
-  test("goes on with a log, a snapshot and a database that we wrote, and we with its", async (context) => {
+  test("starts from a log, snapshot and database that quorate wrote, and quorate continues its log", async (context) => {
     const [lab, etcd] = openLab(context, found);
     const killed = await killedMember(lab, etcd);
     const dataDir = await rewritten(lab, killed.dataDir);
@@ -175,7 +175,7 @@ describe.each(ETCDS)("%s", (_name, found) => {
   });
 });
 
-test("a full disk ends the log with a clear error, and takes nothing that was acknowledged", async (context) => {
+test("a full disk fails the WAL with a clear error, without losing acknowledged entries", async (context) => {
   const [lab] = openLab(context, namespaces);
   const disk = join(lab.dir, "disk");
   mkdirSync(disk);

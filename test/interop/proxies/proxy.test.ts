@@ -54,7 +54,7 @@ async function v2(url: string, path: string, init?: RequestInit): Promise<{ stat
 }
 
 describe.each(ETCDS)("%s", (_name, found) => {
-  test("both APIs through the proxy, while members die and come back", async (context) => {
+  test("serves v2 and v3 through the proxy while members die and come back", async (context) => {
     const [lab, etcd] = openLab(context, found);
     const { members, flags } = await startCluster(lab, etcd);
     const quick = ["--proxy-failure-wait", "500", "--proxy-refresh-interval", "500"];
@@ -110,7 +110,7 @@ describe.each(ETCDS)("%s", (_name, found) => {
     expect(await etcdctl(lab, etcd, [again.url], "2", DIRECT, "get", "/a")).toBe("two");
   });
 
-  test("members with TLS that ask for certificates; and a proxy that only reads", async (context) => {
+  test("is reached over TLS by the proxy, and a read-only proxy rejects writes", async (context) => {
     const [lab, etcd] = openLab(context, found);
     const authority = await makeAuthority(lab);
     const { cert, key } = await authority.issue("member", ["IP:127.0.0.1"]);

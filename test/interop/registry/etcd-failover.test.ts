@@ -14,7 +14,7 @@ import type { Txn } from "#wire/etcd/keyspace.ts";
 const KEY = { key: "key" };
 const PUT: Txn = { compare: [], success: [{ type: "put", ...KEY, value: "value" }] };
 
-test("calls and watches leave a member that fails, but never for another cluster", async (context) => {
+test("the etcd client fails over from a faulty member, but never to another cluster", async (context) => {
   const [lab, etcd] = openLab(context, etcd35);
   const [cluster, stranger] = await Promise.all([
     Cluster.found(lab, [etcd, etcd, etcd], { flags: [] }),

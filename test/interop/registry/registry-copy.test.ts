@@ -37,7 +37,7 @@ const storeUrl = shared(async (lab) =>
   etcd35.type === "found" ? (await startLoner(lab, etcd35.value, "store")).clientUrl : "",
 );
 
-test("a copy carries labels, key names, owner keys and refusals both ways", async (context) => {
+test("a registry copy carries labels, key names, owner keys and refusals both ways", async (context) => {
   const [lab] = openLab(context, etcd35);
   const [store, key] = [await storeUrl(lab), "0123456789abcdef"];
   await lab.ok("sh", ["-c", `echo team-a ${key} > keys`]);
@@ -178,7 +178,7 @@ async function openPlace(context: TestContext) {
   return { lab, keyspace, prefix, place, fill, put };
 }
 
-test("an interrupted copy is neither served nor copied, and can be repeated", async (context) => {
+test("an interrupted registry copy is neither served nor copied, and can be repeated", async (context) => {
   const { keyspace, prefix, place, fill } = await openPlace(context);
   await expect(openEtcdSource(place)).rejects.toThrow("there is no registry");
   await expect(fill(tombstones(400, () => Promise.reject(new Error("killed"))))).rejects.toThrow("killed");
@@ -189,14 +189,14 @@ test("an interrupted copy is neither served nor copied, and can be repeated", as
   expect((await again.place.range({ key: `${prefix}forget/`, end: `${prefix}forget0` })).count).toBe(3);
 });
 
-test("a copy stops when a front end or a second copy writes to its target", async (context) => {
+test("a registry copy stops when a front end or a second copy writes to its target", async (context) => {
   const { place, fill, put } = await openPlace(context);
   await expect(fill(tombstones(400, () => put(place.layout.updated)))).rejects.toThrow("wrote to the target");
   await expect(fill(tombstones(400, () => fill(tombstones(3))))).rejects.toThrow("wrote to the target");
   expect((await openEtcdSource(place)).count).toBe(3);
 });
 
-test("the verification finds a changed field", async (context) => {
+test("a registry copy's verification finds a changed field", async (context) => {
   const { prefix, place, fill, put } = await openPlace(context);
   const key = `${prefix}tokens/token-0`;
   const damage = async () =>
@@ -204,7 +204,7 @@ test("the verification finds a changed field", async (context) => {
   await expect(fill(tombstones(400, damage))).rejects.toThrow("differs from its source");
 });
 
-test("a copy survives the loss of each write's first response", async (context) => {
+test("a registry copy survives the loss of each write's first response", async (context) => {
   const { keyspace, place, fill } = await openPlace(context);
   const [send, sent] = [keyspace.txn.bind(keyspace), new Set()];
   keyspace.txn = async (txn, timeoutMs) => {
@@ -217,7 +217,7 @@ test("a copy survives the loss of each write's first response", async (context) 
   expect(await openEtcdSource(place)).toMatchObject({ count: 400, indexFloor: 6 });
 });
 
-test("a source that changes is refused, or with --live copied as it was", async (context) => {
+test("a registry copy rejects a changing source, or with --live copies it as it was", async (context) => {
   const { lab, prefix, place, fill, put } = await openPlace(context);
   await fill(tombstones(3));
   const [source, file] = [await openEtcdSource(place), join(lab.dir, "registry.db")];

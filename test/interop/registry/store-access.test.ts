@@ -82,7 +82,7 @@ async function startSecured(lab: Lab, etcd: EtcdBinaries) {
   return { ctl, flags, connect, clientUrl };
 }
 
-test.concurrent.for(STORES)("a secured %s as the store", async ([, found], context) => {
+test.concurrent.for(STORES)("the store can be %s with mutual TLS and auth", async ([, found], context) => {
   const [lab, etcd] = openLab(context, found);
   const { ctl, flags, connect, clientUrl } = await startSecured(lab, etcd);
   const mistakes = [

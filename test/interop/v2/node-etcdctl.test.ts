@@ -133,7 +133,7 @@ function masked(output: string, { clientUrl, peerUrl }: Member, id: string): str
     .replaceAll(/"ttl":\d+/g, '"ttl":N');
 }
 
-test("every v2 command of etcdctl prints what it prints with etcd", async (context) => {
+test("every v2 command of etcdctl prints the same with a node as with etcd", async (context) => {
   const [lab, [etcd, node]] = openLab(context, both(etcd34, quorateNode));
   const expected = await transcript(lab, etcd, etcd.etcdctl);
   expect(await transcript(lab, node, etcd.etcdctl)).toEqual(expected);

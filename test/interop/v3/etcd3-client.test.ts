@@ -58,8 +58,8 @@ async function told(watcher: Watcher, count: number): Promise<readonly string[]>
   });
 }
 
-describe.concurrent.each(KINDS)("%s", (_name, found) => {
-  test("keys, ranges, conditions and namespaces", async (context) => {
+describe.concurrent.each(KINDS)("the etcd3 npm client with %s", (_name, found) => {
+  test("reads and writes keys and ranges, with conditions and namespaces", async (context) => {
     const { client } = await settingFor(context, found);
     for (const key of ["b/2", "b/1", "a", "c"]) await client.put(key).value(`of ${key}`);
     expect(await client.get("a").string()).toBe("of a");
@@ -88,7 +88,7 @@ describe.concurrent.each(KINDS)("%s", (_name, found) => {
     expect(await client.get("a").string()).toBe("swapped");
   });
 
-  test("leases: kept alive, revoked, lost", async (context) => {
+  test("renews and revokes leases, and notices expired and lost ones", async (context) => {
     const { client } = await settingFor(context, found);
     const lease = client.lease(60);
     await lease.put("leased").value("x");
@@ -117,7 +117,7 @@ describe.concurrent.each(KINDS)("%s", (_name, found) => {
     expect(why).toBeInstanceOf(EtcdLeaseInvalidError);
   });
 
-  test("locks: one at a time, and free again when the holder lets go", async (context) => {
+  test("holds a lock exclusively until it is released", async (context) => {
     const { client, connect } = await settingFor(context, found);
     const other = connect();
     const lock = await client.lock("mutex").ttl(10).acquire();
@@ -127,7 +127,7 @@ describe.concurrent.each(KINDS)("%s", (_name, found) => {
     expect(await client.getAll().prefix("mutex").count()).toBe(0);
   });
 
-  test("elections: who leads, who is next, and what observers see", async (context) => {
+  test("elects candidates in order, and observes each leader", async (context) => {
     const { client, connect } = await settingFor(context, found);
     const election = client.election("singers", 60);
     const first = await election.campaign("ann").wait();
@@ -153,7 +153,7 @@ describe.concurrent.each(KINDS)("%s", (_name, found) => {
     await second.resign();
   });
 
-  test("transactions in memory: none of forty increments is lost", async (context) => {
+  test("loses none of forty concurrent increments in software transactions", async (context) => {
     const { client } = await settingFor(context, found);
     await client.put("counter").value(0);
     const increment = (): Promise<void> =>
@@ -165,7 +165,7 @@ describe.concurrent.each(KINDS)("%s", (_name, found) => {
     expect(await client.get("counter").number()).toBe(40);
   });
 
-  test("a watch goes on where it was when the server is killed and comes back", async (context) => {
+  test("resumes a watch after the server is killed and restarted", async (context) => {
     const { lab, kind, member, client } = await settingFor(context, found);
     const watcher = await client.watch().prefix("w/").create();
     const events = told(watcher, 5);
@@ -192,7 +192,7 @@ describe.concurrent.each(KINDS)("%s", (_name, found) => {
     await watcher.cancel();
   });
 
-  test("users and roles", async (context) => {
+  test("manages users and roles, whose permissions are enforced", async (context) => {
     const { client, connect } = await settingFor(context, found);
     await client.put("r/a").value("readable");
     await client.role("root").create();

@@ -60,7 +60,7 @@ function asReleased(transcript: string): string {
   return lines.join("\n").replaceAll(RELEASE, '"version":"3.5.16"');
 }
 
-test.for(readdirSync(folder))("etcd 3.5 and a node of ours answer as in %s", async (name, context) => {
+test.for(readdirSync(folder))("etcd 3.5's gateway and a node's respond as in %s", async (name, context) => {
   const [lab, [etcd, quorate]] = openLab(context, both(etcd35, quorateNode));
   const file = join(folder, name);
   const [said = "", ours] = await Promise.all(

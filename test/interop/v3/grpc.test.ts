@@ -75,7 +75,7 @@ async function curl(lab: Lab, program: string, ...args: string[]): Promise<strin
   return lab.ok(program, ["-sS", "--max-time", "20", ...args]);
 }
 
-test("curl asks for plain pages over HTTP/2, and gets them", async (context) => {
+test("curl gets plain HTTP responses from the gRPC server over HTTP/2", async (context) => {
   const [lab, program] = openLab(context, findProgram("curl"));
   const { address } = await serve({ fallback: describe });
   const ask = (...args: string[]): Promise<string> => curl(lab, program, "--http2-prior-knowledge", ...args);
@@ -95,7 +95,7 @@ test("curl asks for plain pages over HTTP/2, and gets them", async (context) => 
   expect(head).toMatch(/^HTTP\/2 200 \r\nx-first: 1\r\n/);
 });
 
-test("curl learns what gRPC wants, where nothing else is served", async (context) => {
+test("curl gets 415 or 405 from a server that serves only gRPC", async (context) => {
   const [lab, program] = openLab(context, findProgram("curl"));
   const { address } = await serve();
   const ask = (...args: string[]): Promise<string> =>
@@ -107,7 +107,7 @@ test("curl learns what gRPC wants, where nothing else is served", async (context
   expect(get).toMatch(/^HTTP\/2 405 \r\n[\s\S]*grpc-message: Received a HEADERS frame with :method "GET"/);
 });
 
-test("nghttp and h2load find nothing wrong", async (context) => {
+test("nghttp and h2load complete their gRPC calls without errors", async (context) => {
   const [lab, [nghttp, h2load]] = openLab(context, both(findProgram("nghttp"), findProgram("h2load")));
   const { address } = await serve({ fallback: describe });
   const body = join(lab.dir, "message");
@@ -137,7 +137,7 @@ const WHO: Methods = new Map([
   ],
 ]);
 
-test("over TLS, gRPC and plain pages share a listener, and certificates tell who asks", async (context) => {
+test("over TLS, gRPC and plain HTTP share a listener, and the certificate identifies the caller", async (context) => {
   const openssl: Found<string> = HAS_OPENSSL
     ? findProgram("curl")
     : { type: "missing", reason: "openssl is not installed" };

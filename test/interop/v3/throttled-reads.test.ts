@@ -19,7 +19,7 @@ async function receivesValue(body: AsyncIterable<Uint8Array> | null): Promise<bo
   return false;
 }
 
-test("ranges and watches on many connections all complete", async (context) => {
+test("large ranges and watches on many connections all complete despite throttling", async (context) => {
   const [lab, node] = openLab(context, quorateNode);
   const { clientUrl } = await startLoner(lab, node, "a");
   const post = (path: string, request: object): Promise<Response> =>

@@ -52,7 +52,7 @@ async function addUsers(client: RawClient, random: Random): Promise<readonly str
   return (await Promise.all(answers)).map(({ token }) => String(token));
 }
 
-test("all members allow the same", async (context) => {
+test("etcd and quorate make the same permission decisions for ranges that end before they begin", async (context) => {
   const [lab, [etcd, quorate]] = openLab(context, both(etcd35, quorateNode));
   const { members } = await Cluster.found(lab, [etcd, quorate], { flags: [...STEADY, "--bcrypt-cost=4"] });
   const clients = members.map(({ clientPort }) => new RawClient(`127.0.0.1:${clientPort}`));

@@ -118,7 +118,7 @@ async function hashesOf(
 }
 
 test.for(ETCDS)(
-  "we count as %s: hashes at every revision, before and after compactions",
+  "our database hashes equal those of %s at every revision, before and after compactions",
   async ([, found], context) => {
     const [lab, etcd] = openLab(context, found);
     const history = new History(lab, etcd, await startLoner(lab, etcd, "alone"));
@@ -141,7 +141,7 @@ test.for(ETCDS)(
   },
 );
 
-test.for(ETCDS)("%s goes on from what we made of its data directory", async ([, found], context) => {
+test.for(ETCDS)("%s restarts on a data directory that quorate exported", async ([, found], context) => {
   const [lab, etcd] = openLab(context, found);
   const peerPort = await freePort();
   const flags = ["--initial-cluster", `alone=http://127.0.0.1:${peerPort}`];
@@ -171,7 +171,7 @@ test.for(ETCDS)("%s goes on from what we made of its data directory", async ([, 
   await theirs.close();
 });
 
-test.for(ETCDS)("a snapshot that we exported is one for %s", async ([, found], context) => {
+test.for(ETCDS)("%s restores a snapshot that quorate exported", async ([, found], context) => {
   const [lab, etcd] = openLab(context, found);
   const history = new History(lab, etcd, await startLoner(lab, etcd, "alone"));
   const revision = await history.write();
@@ -200,7 +200,7 @@ test.for(ETCDS)("a snapshot that we exported is one for %s", async ([, found], c
   expect(await new History(lab, etcd, restored).hashKv(revision)).toEqual(before);
 });
 
-test.for(ETCDS)("%s starts from what we restored of its snapshot", async ([, found], context) => {
+test.for(ETCDS)("%s starts from its own snapshot restored by quorate ctl", async ([, found], context) => {
   const [lab, etcd] = openLab(context, found);
   const history = new History(lab, etcd, await startLoner(lab, etcd, "alone"));
   const revision = await history.write();
@@ -253,7 +253,7 @@ test("a cluster of one goes from etcd 3.5 to quorate, back, and to quorate again
   expect(await last.ask("get", "last", "--print-value-only")).toBe("quorate again");
 });
 
-test("a snapshot goes from quorate by etcdutl to etcd 3.5, and from there to quorate", async (context) => {
+test("a snapshot moves from quorate to etcd 3.5 with etcdutl, and back to quorate", async (context) => {
   const [lab, [[etcd, quorate], utl]] = openLab(context, both(both(etcd35, quorateNode), etcdutl));
   let history = new History(lab, etcd, await startLoner(lab, quorate, "first"));
   const revision = await history.write();
@@ -283,7 +283,7 @@ test("a snapshot goes from quorate by etcdutl to etcd 3.5, and from there to quo
   }
 });
 
-test("etcd 3.5 finds the revision that we bumped, compacted", async (context) => {
+test("etcd 3.5 starts at the bumped, compacted revision of a snapshot restored by quorate ctl", async (context) => {
   const [lab, etcd] = openLab(context, etcd35);
   const history = new History(lab, etcd, await startLoner(lab, etcd, "alone"));
   const revision = await history.write();
@@ -314,7 +314,7 @@ test("etcd 3.5 finds the revision that we bumped, compacted", async (context) =>
   );
 });
 
-test("a full disk stops the database, and takes nothing of what was durable", async (context) => {
+test("a full disk stops the database without losing durable data", async (context) => {
   const [lab] = openLab(context, smallDisks);
   const disk = await openSmallDisk(lab, "100m");
   const program = join(import.meta.dirname, "../../node/storage/backend/support/window-program.ts");

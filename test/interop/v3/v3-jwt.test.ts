@@ -64,7 +64,7 @@ function tokensOf(authToken: string): JwtTokens {
 }
 
 describe.each(ETCDS)("%s", (_, found) => {
-  test.for(["RS256", "PS384", "ES384", "HS256"])("%s", async (method, context) => {
+  test.for(["RS256", "PS384", "ES384", "HS256"])("exchanges %s JWTs with us", async (method, context) => {
     const [lab, etcd] = openLab(context, found);
     const authToken = flagOf(method, lab.dir);
     const member = await startWithUsers(lab, etcd, authToken);

@@ -9,7 +9,7 @@ import { RawClient } from "./errors/client.ts";
 /** On a busy machine, a read can arrive after the election or time out before it. */
 const MISSED_ELECTION = /^OK |^4 |request timed out/;
 
-test("followers refuse the reads that a lost leader was to confirm", async (context) => {
+test("followers fail pending reads with 'leader changed' when the leader is lost", async (context) => {
   const [lab, [etcd, quorate]] = openLab(context, both(etcd35, quorateNode));
   // Whichever member is lost, a quorate node remains.
   const cluster = await Cluster.found(lab, [etcd, quorate, quorate], { flags: [] });

@@ -73,7 +73,7 @@ async function measured(lab: Lab, binaries: EtcdBinaries): Promise<ReadonlyMap<s
 
 const isListed = (list: typeof NOT_OURS, name: string): boolean => list.some(([names]) => names.test(name));
 
-test("a node tells what an etcd tells, by the same names, labels and buckets", async (context) => {
+test("a node exports etcd 3.5's metrics, with the same names, labels and buckets", async (context) => {
   const [lab, [etcd, node]] = openLab(context, both(etcd35, quorateNode));
   const [theirs, ours] = await Promise.all([measured(lab, etcd), measured(lab, node)]);
   const common = [...theirs].filter(([name]) => !isListed(NOT_OURS, name));

@@ -15,7 +15,7 @@ import { replace, shareLife } from "#test/system/v3-faults/shared-life.ts";
 /** The scenario is long, and machines may be slow. */
 const TIMEOUT_MS = 600_000;
 
-test("a cluster of etcd becomes one of quorate, member by member, and an etcd's again", {
+test("an etcd cluster is replaced member by member with quorate nodes under load, and back", {
   timeout: TIMEOUT_MS,
 }, async (context) => {
   const [lab, [theirs, ours]] = openLab(context, both(etcd35, quorateNode));

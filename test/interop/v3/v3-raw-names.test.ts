@@ -56,7 +56,7 @@ async function founded(lab: Lab, kinds: readonly EtcdBinaries[]): Promise<readon
   });
 }
 
-test("names of any bytes are the same on all members, whoever was asked", async (context) => {
+test("user and role names that are not UTF-8 are stored identically by etcd and quorate", async (context) => {
   const [lab, [etcd, node]] = openLab(context, both(etcd35, quorateNode));
   const [theirs, ours] = await founded(lab, [etcd, node]);
   if (theirs === undefined || ours === undefined) throw new Error("two members were founded");
@@ -71,7 +71,7 @@ test("names of any bytes are the same on all members, whoever was asked", async 
   ).toEqual(all);
 });
 
-test("a password is right by all of its bytes, on any member", async (context) => {
+test("a password that is not UTF-8 is compared byte for byte on every member", async (context) => {
   const [lab, [etcd, node]] = openLab(context, both(etcd35, quorateNode));
   const clients = await founded(lab, [etcd, node]);
   const root = Buffer.from("root");

@@ -252,7 +252,7 @@ function replay({ dataDir }: Member): MemoryBackend {
 }
 
 describe.each(ETCDS)("%s", (_, found) => {
-  test("its log leaves its database", async (context) => {
+  test("has the same database as our state machines get by replaying its log", async (context) => {
     const [lab, etcd] = openLab(context, found);
     const member = await startLoner(lab, etcd, "replayed");
     await makeHistory(member, hasPatch(etcd, 28));

@@ -46,7 +46,7 @@ async function enableAuth(client: RawClient): Promise<string> {
   return String(message?.["token"]);
 }
 
-test("a transaction whose read fails: etcd's members differ for good, ours stay equal", async (context) => {
+test("a transaction whose read fails makes etcd's members diverge, but not when sent to quorate", async (context) => {
   const [etcdLab, etcd] = openLab(context, etcd35);
   const [otherLab, quorate] = openLab(context, quorateNode);
   const failing = { success: [put("b"), { requestRange: { key: b64("a"), revision: 1000 } }] };
@@ -65,7 +65,7 @@ test("a transaction whose read fails: etcd's members differ for good, ours stay 
   expect([ours.length, ours[0]]).toEqual([2, ours[1]]);
 });
 
-test("what single requests do to a real etcd", async (context) => {
+test("quorate rejects requests that bypass etcd's permission checks or crash it", async (context) => {
   const [lab, etcd] = openLab(context, etcd35);
   const [, quorate] = openLab(context, quorateNode);
   const [theirs, ours] = await Promise.all([loner(lab, etcd, "etcd"), loner(lab, quorate, "quorate")]);

@@ -82,7 +82,7 @@ async function listen(
   return heard.map(meant);
 }
 
-test("streams and calls by WebSocket, and how they end", async (context) => {
+test("the WebSocket gateway's streams, calls and close codes match etcd's", async (context) => {
   const [lab, [etcd, ours]] = openLab(context, both(etcd35, quorateNode));
   const opened = ({ socket }: WebSocketClient): void => lab.onClose(() => socket.terminate());
   const [real, node] = [await startLoner(lab, etcd, "a"), await startLoner(lab, ours, "b")];

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { TokenBucket } from "#lib/limits/token-bucket.ts";
 
-test("allows a burst and then a steady rate", () => {
+test("TokenBucket allows a burst and then a steady rate", () => {
   const bucket = new TokenBucket(3, 2, 1000);
   expect([1, 2, 3, 4].map(() => bucket.take(1000))).toEqual([true, true, true, false]);
   // Refused attempts also cost tokens, so a client that keeps trying stays blocked.
@@ -10,7 +10,7 @@ test("allows a burst and then a steady rate", () => {
   expect([1, 2, 3, 4].map(() => bucket.take(1_000_000))).toEqual([true, true, true, false]);
 });
 
-test("what costs more uses up more", () => {
+test("TokenBucket charges a weighted request its full cost", () => {
   const bucket = new TokenBucket(10, 1, 0);
   expect(bucket.take(0, 10)).toBe(true);
   expect(bucket.take(0)).toBe(false);

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { PlainHistogram } from "#lib/plain-histogram.ts";
 import { registerPlainHistograms } from "#node/api/computed-metrics.ts";
 
-test("buckets hold what is below them, too, and every set of labels has its own", async () => {
+test("histogram buckets are cumulative and separate for each label set", async () => {
   const registry = new Registry();
   const histogram = new PlainHistogram([1, 2]);
   for (const value of [1, 1.5, 5]) histogram.add(value);

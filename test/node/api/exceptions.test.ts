@@ -83,7 +83,7 @@ test.each([
   expect(await received(1)).toEqual([expect.stringContaining(INTERNAL)]);
 });
 
-test("the gateway starts a method with one request once, however many values the body has", async () => {
+test("the gateway calls a single-request method once, even if the body has several JSON values", async () => {
   const { url, node } = await serveGateway();
   const snapshot = vi.spyOn(node, "snapshot");
   await outcomeOf(`${url}/v3/maintenance/snapshot`, { method: "POST", body: "{}{}{}" });

@@ -7,14 +7,14 @@ import { openPasswords, REFUSALS } from "./support/passwords.ts";
 /** The hash of `b`, made by etcd 3.4.23. */
 const ETCD_HASH = "$2a$10$vWPZaSOttoZ6SvS5.FCqTeFuIZstNPDHC/0BrligU5Sn2N5lP1jn.";
 
-test("a hash that etcd made is checked", async () => {
+test("passwords are verified against a bcrypt hash made by etcd", async () => {
   const passwords = openPasswords();
   expect(await passwords.matches("b", ETCD_HASH)).toBe(true);
   expect(await passwords.matches("c", ETCD_HASH)).toBe(false);
   expect(await passwords.matches("b", "no hash")).toBe(false);
 });
 
-test("a password that was right is remembered, and only for its hash", async () => {
+test("a verified password is cached, but only for the hash that it matched", async () => {
   const passwords = openPasswords();
   await passwords.matches("b", ETCD_HASH);
   expect(passwords.matches("b", ETCD_HASH)).toBe(true);
@@ -26,18 +26,18 @@ test("a password that was right is remembered, and only for its hash", async () 
   expect(await again).toBe(true);
 });
 
-test("our hashes look like etcd's", async () => {
+test("password hashes have etcd's bcrypt format", async () => {
   const passwords = openPasswords();
   const hash = await passwords.hash("pässword");
   expect(hash).toMatch(/^\$2a\$10\$[./A-Za-z0-9]{53}$/);
   expect(await passwords.matches("pässword", hash)).toBe(true);
 });
 
-test("the cost of a hash is what it was asked for", async () => {
+test("password hashes use the configured bcrypt cost", async () => {
   expect(await openPasswords(4).hash("x")).toMatch(/^\$2a\$04\$/);
 });
 
-test("more than can be checked are refused, and those that wait when it closes", async () => {
+test("password checks are rejected when the queue is full, and queued checks fail on close", async () => {
   const passwords = new Passwords(DEFAULT_COST, REFUSALS);
   const all = Array.from({ length: 200 }, async (_, at) => passwords.matches(`guess ${at}`, ETCD_HASH));
   const closed = passwords.close();

@@ -71,7 +71,7 @@ test("the gateway delays the rejection of a very large body, but not of a small 
   expect(await large).toMatchObject([{ statusCode: 400 }]);
 });
 
-test("the gateway lets others run between the many requests of one body", async () => {
+test("the gateway yields to the event loop between the many requests of one body", async () => {
   let count = 0;
   let countAtNextTurn = 0;
   const counting: Method = {

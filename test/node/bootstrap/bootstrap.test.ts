@@ -33,11 +33,11 @@ function tools(client: ClusterClient = NOBODY, names: NameResolver = zone({}, {}
 const A = "http://a:2380";
 const B = "http://b:2380";
 
-describe("a founding member, as given", () => {
+describe("static bootstrap", () => {
   const given = (...argv: string[]) =>
     config("--name=a", `--initial-advertise-peer-urls=${A}`, `--initial-cluster=a=${A},b=${B}`, ...argv);
 
-  test("has etcd's ids, by URLs and token", async () => {
+  test("derives member and cluster IDs from peer URLs and the cluster token, as etcd does", async () => {
     const found = await bootstrap(given("--initial-cluster-token=t"), tools());
     const ids = [memberId([A], "t"), memberId([B], "t")];
     expect(found).toEqual({
@@ -49,7 +49,7 @@ describe("a founding member, as given", () => {
     });
   });
 
-  test("that the cluster knows as one that ran is refused", async () => {
+  test("rejects a member that the running cluster has already seen start", async () => {
     const id = memberId([A], "etcd-cluster");
     const known = { clusterId: 1n, members: [member(id, [A], "a", ["http://a:2379"])] };
     await expect(bootstrap(given(), tools(running({ [B]: known })))).rejects.toThrow(
@@ -58,16 +58,16 @@ describe("a founding member, as given", () => {
   });
 
   test.each([
-    ["that never started", { clusterId: 1n, members: [member(memberId([A], "etcd-cluster"), [A], "a")] }],
-    ["of another cluster", { clusterId: 1n, members: [member(9n, ["http://x:1"], "x", ["http://x:2"])] }],
-  ])("%s is let in", async (_what, known) => {
+    ["lists it as unstarted", { clusterId: 1n, members: [member(memberId([A], "etcd-cluster"), [A], "a")] }],
+    ["is in another cluster", { clusterId: 1n, members: [member(9n, ["http://x:1"], "x", ["http://x:2"])] }],
+  ])("accepts the member if a peer %s", async (_what, known) => {
     expect(await bootstrap(given(), tools(running({ [B]: known })))).toMatchObject({
       type: "member",
       isNew: true,
     });
   });
 
-  test("that is not in the list, or is elsewhere in it, is refused", async () => {
+  test("rejects an --initial-cluster that lacks the member, gives it another URL or repeats a URL", async () => {
     await expect(bootstrap(config("--name=c", `--initial-cluster=a=${A}`), tools())).rejects.toThrow(
       `couldn't find local name "c" in the initial cluster configuration`,
     );
@@ -81,7 +81,7 @@ describe("a founding member, as given", () => {
   });
 });
 
-test("by DNS: the same members have the same ids on all of them", async () => {
+test("members that bootstrap through DNS SRV derive the same cluster ID", async () => {
   const names = zone(
     { "_etcd-server._tcp.d.test": ["a.d.test.:2380", "b.d.test.:2380"] },
     { "a.d.test": ["192.0.2.1"], "b.d.test": ["192.0.2.2"] },
@@ -101,7 +101,7 @@ test("by DNS: the same members have the same ids on all of them", async () => {
   expect(a.type === "member" && a.memberId).toBe(memberId(["http://a.d.test:2380"], "etcd-cluster"));
 });
 
-describe("by token", () => {
+describe("bootstrap with a discovery URL", () => {
   const by = (tokenUrl: string, name: string, ...argv: string[]) =>
     config(
       `--name=${name}`,
@@ -110,7 +110,7 @@ describe("by token", () => {
       ...argv,
     );
 
-  test("the whole URL is hashed, the cluster token does not count", async () => {
+  test("derives the member ID from the whole URL and ignores --initial-cluster-token", async () => {
     const { tokenUrl } = await startTokenService(1);
     const own = by(tokenUrl, "a", "--initial-cluster-token=ignored");
     const found = await bootstrap(own, tools());
@@ -119,11 +119,11 @@ describe("by token", () => {
       isNew: true,
       memberId: memberId(["http://a:2380"], tokenUrl),
     });
-    // Until there is a log.
+    // The mark stays until the member has a log.
     expect(existsSync(join(own.dataDir, "discovery-registration"))).toBe(true);
   });
 
-  test("one too many becomes a proxy of the members", async () => {
+  test("turns an extra member into a proxy when the cluster is full", async () => {
     const service = await startTokenService(2);
     service.register("b");
     service.register("a");
@@ -135,7 +135,7 @@ describe("by token", () => {
     expect(lines.map(({ msg }) => msg)).toContain("discovery cluster is full, falling back to proxy");
   });
 
-  test("or is refused, if it was told to", async () => {
+  test("rejects an extra member with --discovery-fallback=exit", async () => {
     const service = await startTokenService(1);
     service.register("a");
     await expect(bootstrap(by(service.tokenUrl, "c", "--discovery-fallback=exit"), tools())).rejects.toThrow(
@@ -143,14 +143,14 @@ describe("by token", () => {
     );
   });
 
-  test("does not go with a cluster that runs", async () => {
+  test("rejects --initial-cluster-state=existing", async () => {
     await expect(
       bootstrap(by("http://d/t", "a", "--initial-cluster-state=existing"), tools()),
     ).rejects.toThrow("discovery URL should not be set when joining existing initial cluster");
   });
 });
 
-test("one that joins a running cluster is who the cluster says", async () => {
+test("a member that joins a running cluster takes its IDs and member list from that cluster", async () => {
   const known = {
     clusterId: 77n,
     members: [member(5n, [A], "x", ["http://a:2379"]), member(6n, [B])],
@@ -170,8 +170,8 @@ test("one that joins a running cluster is who the cluster says", async () => {
   });
 });
 
-describe("a proxy finds its members", () => {
-  test("as given, whether it is one of them or not", async () => {
+describe("a proxy finds the peer URLs", () => {
+  test("in --initial-cluster, which need not list the proxy", async () => {
     const urls = await proxyPeerUrls(
       config("--proxy=on", "--name=x", `--initial-cluster=b=${B},a=${A}`),
       tools(),
@@ -179,14 +179,14 @@ describe("a proxy finds its members", () => {
     expect(urls).toEqual([A, B]);
   });
 
-  test("by token, when all have registered", async () => {
+  test("through a discovery URL, once all members have registered", async () => {
     const service = await startTokenService(1);
     const urls = proxyPeerUrls(config("--proxy=on", `--discovery=${service.tokenUrl}`), tools());
     service.register("a");
     expect(await urls).toEqual(["http://a:2380"]);
   });
 
-  test("by DNS", async () => {
+  test("through DNS SRV", async () => {
     const names = zone(
       { "_etcd-server-ssl._tcp.d.test": ["b.test:1"] },
       { "b.test": ["192.0.2.2"], localhost: ["127.0.0.1"] },

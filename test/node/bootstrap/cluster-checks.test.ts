@@ -5,19 +5,22 @@ import { recordingLogger, zone } from "./support.ts";
 
 const cluster = (text: string) => staticCluster(text, "t");
 
-test("names and URLs, in etcd's order", () => {
+test("--initial-cluster is sorted by name and URL, as in etcd", () => {
   const found = cluster("b=http://h:2,a=http://h:3,b=http://h:1");
   expect(found).toMatchObject({ text: "a=http://h:3,b=http://h:1,b=http://h:2", token: "t" });
   expect(found.members.get("b")).toEqual(["http://h:1", "http://h:2"]);
 });
 
-test.each(["a", "a=foo", "a=http://h", "a=http://h:1/x"])("%s is refused with the flag", (text) => {
-  expect(() => cluster(text)).toThrow(
-    /^error setting up initial cluster: .*--initial-cluster must be NAME=URL/,
-  );
-});
+test.each(["a", "a=foo", "a=http://h", "a=http://h:1/x"])(
+  "--initial-cluster=%s is rejected with an error that names the flag",
+  (text) => {
+    expect(() => cluster(text)).toThrow(
+      /^error setting up initial cluster: .*--initial-cluster must be NAME=URL/,
+    );
+  },
+);
 
-test("the own name must be among them", () => {
+test("--initial-cluster must contain the member's own name", () => {
   expect(ownUrls(cluster("a=http://h:1"), "a")).toEqual(["http://h:1"]);
   expect(() => ownUrls(cluster("a=http://h:1"), "b")).toThrow(
     `couldn't find local name "b" in the initial cluster configuration; it has a (--name, --initial-cluster)`,
@@ -25,21 +28,21 @@ test("the own name must be among them", () => {
   expect(() => ownUrls(cluster(""), "b")).toThrow("it has no names");
 });
 
-test("no URL twice", () => {
+test("--initial-cluster must not contain a URL twice", () => {
   expect(() => checkUnique(cluster("a=http://h:1,b=http://h:1"))).toThrow(
     "initial cluster a=http://h:1,b=http://h:1 has duplicate url: http://h:1 of a and of b",
   );
   expect(() => checkUnique(cluster("a=http://h:1,b=http://h:2"))).not.toThrow();
 });
 
-describe("what is advertised must be what is listed", () => {
+describe("the check of advertised peer URLs against --initial-cluster", () => {
   const check = (text: string, advertised: string[]) => {
     const names = zone({}, { h: ["192.0.2.1"], alias: ["192.0.2.1"] });
     const resolver = new RetryingResolver(names, recordingLogger().logger, new AbortController().signal, 0);
     return checkAdvertised(cluster(text), "a", advertised, resolver);
   };
 
-  test("by text or by address", async () => {
+  test("accepts URLs that are equal or resolve to the same address", async () => {
     await expect(check("a=http://h:1,b=http://x:1", ["http://h:1"])).resolves.toBeUndefined();
     await expect(check("a=http://alias:1", ["http://h:1"])).resolves.toBeUndefined();
   });
@@ -60,7 +63,7 @@ describe("what is advertised must be what is listed", () => {
       ["http://h:1"],
       "--initial-cluster has a=http://nowhere:1 but missing from --initial-advertise-peer-urls=http://h:1 (failed to resolve",
     ],
-  ])("%s is not %j", async (text, advertised, message) => {
+  ])("rejects %s when the member advertises %j", async (text, advertised, message) => {
     await expect(check(text, advertised)).rejects.toThrow(message);
   });
 });

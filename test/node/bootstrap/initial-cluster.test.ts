@@ -1,11 +1,11 @@
 import { describe, expect, test } from "vitest";
 import { initialCluster, memberValue, readMemberValue } from "#node/bootstrap/initial-cluster.ts";
 
-test("a member's value has its URLs sorted, whatever order they were given in", () => {
+test("a registration value lists the member's peer URLs in sorted order", () => {
   expect(memberValue("m", ["http://b:1", "http://a:1"])).toBe("m=http://a:1,m=http://b:1");
 });
 
-test("a cluster is the values in order, and its members by name", () => {
+test("the initial cluster keeps the order of registrations and groups URLs by member name", () => {
   const cluster = initialCluster(["b=http://b:1,b=http://c:1", "a=https://[::1]:2380"], "http://d/t");
   expect(cluster.text).toBe("b=http://b:1,b=http://c:1,a=https://[::1]:2380");
   expect(cluster.token).toBe("http://d/t");
@@ -15,11 +15,11 @@ test("a cluster is the values in order, and its members by name", () => {
   ]);
 });
 
-test("a value is split at its first =, and blanks around a URL are cut, as in etcd", () => {
+test("a registration value is split at the first = and its URL is trimmed, as in etcd", () => {
   expect(readMemberValue("a= unix://x=y ")).toEqual([{ name: "a", url: "unix://x=y" }]);
 });
 
-describe("what would stop every etcd that reads it is refused in etcd's words", () => {
+describe("registrations that would stop etcd are rejected with etcd's message", () => {
   test.each([
     [
       "duplicate_name",

@@ -27,7 +27,7 @@ async function join(at: Record<string, Running>, text = TEXT, name = "c") {
   };
 }
 
-test("ids, members and the cluster's id are those of the cluster; the token does not count", async () => {
+test("a joining member takes the IDs and member list from the running cluster, not from the token", async () => {
   const { result, client } = await join({ [A]: CLUSTER, [B]: CLUSTER });
   expect(result).toEqual({ clusterId: 77n, memberId: 3n, members: MEMBERS });
   expect(client.asked[0]).toBe(`${A}/members`);
@@ -36,7 +36,7 @@ test("ids, members and the cluster's id are those of the cluster; the token does
   expect(client.asked.filter((asked) => asked.endsWith("/downgrade/enabled"))).toEqual([]);
 });
 
-test("the first that answers counts", async () => {
+test("a joining member skips an unreachable peer and asks the next one", async () => {
   const { result, lines } = await join({ [B]: CLUSTER });
   expect(result.memberId).toBe(3n);
   expect(lines).toContainEqual(
@@ -44,35 +44,35 @@ test("the first that answers counts", async () => {
   );
 });
 
-test("URLs also match by their addresses", async () => {
+test("a joining member matches peer URLs by resolved address", async () => {
   const { result } = await join({ [A]: CLUSTER }, `a=${A},b=${B},c=http://192.0.2.3:2380`);
   expect(result.memberId).toBe(3n);
 });
 
-describe("refused", () => {
+describe("joining an existing cluster fails", () => {
   test.each([
     [
-      "nobody answers",
+      "no peer answers",
       {},
       TEXT,
       /^cannot fetch cluster info from peer urls: could not retrieve cluster information .*none of http:\/\/a:2380, http:\/\/b:2380 answers/,
     ],
-    ["nobody else is known", {}, `c=${C}`, /lists no other members/],
-    ["the own name is not there", { [A]: CLUSTER }, `a=${A}`, /couldn't find local name "c"/],
-    ["a URL is there twice", { [A]: CLUSTER }, `a=${A},c=${A}`, /has duplicate url/],
+    ["--initial-cluster lists no other member", {}, `c=${C}`, /lists no other members/],
+    ["--initial-cluster lacks the member's name", { [A]: CLUSTER }, `a=${A}`, /couldn't find local name "c"/],
+    ["--initial-cluster repeats a URL", { [A]: CLUSTER }, `a=${A},c=${A}`, /has duplicate url/],
     [
-      "one more is known here",
+      "--initial-cluster has more members than the cluster",
       { [A]: CLUSTER },
       `${TEXT},d=http://d:1`,
       /^error validating peerURLs \{1=http:\/\/a:2380 .*member count is unequal: the cluster has 3, --initial-cluster has 4.*etcdctl member add/,
     ],
     [
-      "a member is elsewhere",
+      "a member's peer URL differs from the cluster's",
       { [A]: CLUSTER },
       `a=${A},b=http://192.0.2.9:1,c=${C}`,
       /PeerURLs: no match found for existing member \(2, \[http:\/\/b:2380\]\), last resolver error/,
     ],
-  ])("%s", async (_what, at, text, message) => {
+  ])("when %s", async (_what, at, text, message) => {
     await expect(join(at, text)).rejects.toThrow(message);
   });
 
@@ -81,13 +81,13 @@ describe("refused", () => {
     ["3.6.0", false],
     ["3.7.0", true],
     ["4.0.0", false],
-  ])("a cluster of version %s", async (cluster, downgrade) => {
+  ])("when the cluster has the incompatible version %s", async (cluster, downgrade) => {
     await expect(join({ [A]: { ...CLUSTER, cluster, downgrade } })).rejects.toThrow(
       `incompatible with current running cluster: member 1 reports version ${cluster}, but this member supports 3.0.0 to 3.5.0`,
     );
   });
 
-  test("a cluster that has not decided on its version", async () => {
+  test("when the cluster has not decided on its version", async () => {
     await expect(join({ [A]: { ...CLUSTER, cluster: "not_decided" } })).rejects.toThrow(
       "incompatible with current running cluster: no member reported the cluster version",
     );
@@ -98,7 +98,7 @@ test.each([
   ["3.0.0", false],
   ["3.4.0", false],
   ["3.6.0", true],
-])("a cluster of version %s is fine (downgrade: %j)", async (cluster, downgrade) => {
+])("a member can join a cluster of version %s (downgrade: %j)", async (cluster, downgrade) => {
   const { result } = await join({ [A]: { ...CLUSTER, cluster, downgrade } });
   expect(result.memberId).toBe(3n);
 });

@@ -7,7 +7,7 @@ import { registrationMark, removeRegistrationMark } from "#node/bootstrap/regist
 
 const fresh = (): string => join(mkdtempSync(join(tmpdir(), "mark-")), "data");
 
-test("it is there from put to remove, for this token and id alone", () => {
+test("the registration mark exists from put to remove, and only for its token and member ID", () => {
   const dataDir = fresh();
   const mark = registrationMark(dataDir, "http://d/t", 1n);
   expect(mark.exists()).toBe(false);
@@ -21,7 +21,7 @@ test("it is there from put to remove, for this token and id alone", () => {
   expect(() => removeRegistrationMark(dataDir)).not.toThrow();
 });
 
-test("a data directory that cannot be is refused with its flag", () => {
+test("the registration mark's error names --data-dir when the directory cannot be created", () => {
   const file = fresh();
   writeFileSync(file, "");
   const mark = registrationMark(file, "http://d/t", 1n);

@@ -27,7 +27,7 @@ test.each([
     ["unix://x:1", "http://a:1"],
     ["unix://x:1", "http://alias:1"],
   ],
-])("%j are the places of %j", async (some, others) => {
+])("the URLs %j are equivalent to %j", async (some, others) => {
   expect(await difference(some, others)).toBeUndefined();
 });
 
@@ -42,11 +42,11 @@ test.each([
     'resolved urls: "http://localhost:1" != "http://127.0.0.1:1"',
   ],
   [["http://a:1"], ["http://c:1"], 'failed to resolve "http://c:1" (lookup c: no such host)'],
-])("%j are not those of %j", async (some, others, why) => {
+])("the URLs %j differ from %j", async (some, others, why) => {
   expect(await difference(some, others)).toBe(why);
 });
 
-test("ended waiting is no difference", async () => {
+test("an aborted URL comparison rejects instead of reporting a difference", async () => {
   const controller = new AbortController();
   const patient = new RetryingResolver(HOSTS, recordingLogger().logger, controller.signal);
   const asked = differenceOfUrls(["http://a:1"], ["http://c:1"], patient);

@@ -34,7 +34,7 @@ async function find(services: Record<string, string[]>, request: Partial<SrvRequ
 
 const THREE = ["c.d.test.:2380", "a.d.test.:2380", "b.d.test.:2380"];
 
-test("only the plain name, which etcd 3.4 cannot boot from", async () => {
+test("SRV bootstrap works with only _etcd-server records, unlike etcd 3.4", async () => {
   const { text, lines } = await find({ [HTTP]: THREE });
   expect(text).toBe("0=http://b.d.test:2380,1=http://c.d.test:2380,me=http://a.d.test:2380");
   expect(lines.filter(({ msg }) => msg.startsWith("get cluster for"))).toMatchObject([
@@ -43,25 +43,25 @@ test("only the plain name, which etcd 3.4 cannot boot from", async () => {
   ]);
 });
 
-test("only the name with TLS", async () => {
+test("SRV bootstrap works with only _etcd-server-ssl records", async () => {
   const { text } = await find({ [HTTPS]: THREE }, { advertisePeerUrls: ["https://a.d.test:2380"] });
   expect(text).toBe("0=https://b.d.test:2380,1=https://c.d.test:2380,me=https://a.d.test:2380");
 });
 
-test("a suffix of the service", async () => {
+test("SRV bootstrap appends the configured suffix to the service name", async () => {
   const services = { "_etcd-server-blue._tcp.d.test": ["a.d.test:1", "b.d.test:1"] };
   const { text } = await find(services, { suffix: "blue", advertisePeerUrls: ["http://a.d.test:1"] });
   expect(text).toBe("0=http://b.d.test:1,me=http://a.d.test:1");
 });
 
-test("the own entry is found by its address, whatever it is called", async () => {
+test("SRV bootstrap finds the member's own record by address, not by host name", async () => {
   const { text } = await find({ [HTTP]: THREE }, { advertisePeerUrls: ["http://alias-of-a:2380"] });
   expect(text).toContain("me=http://a.d.test:2380");
   const six = await find({ [HTTP]: THREE }, { advertisePeerUrls: ["http://[2001:db8::3]:2380"] });
   expect(six.text).toContain("me=http://c.d.test:2380");
 });
 
-test("targets keep their spelling, and addresses their brackets", async () => {
+test("SRV bootstrap keeps IP targets as written and puts IPv6 addresses in brackets", async () => {
   const { text } = await find(
     { [HTTP]: ["192.0.2.1:1", "2001:db8::9:1"] },
     { advertisePeerUrls: ["http://a.d.test:1"] },
@@ -69,31 +69,31 @@ test("targets keep their spelling, and addresses their brackets", async () => {
   expect(text).toBe("0=http://[2001:db8::9]:1,me=http://192.0.2.1:1");
 });
 
-test("several own URLs are one member's; a record that is there twice counts once", async () => {
+test("SRV bootstrap groups the member's own URLs and ignores duplicate records", async () => {
   const services = { [HTTP]: ["a.d.test:1", "a.d.test:2", "b.d.test:1", "b.d.test:1"] };
   const { text } = await find(services, { advertisePeerUrls: ["http://a.d.test:1", "http://a.d.test:2"] });
   expect(text).toBe("0=http://b.d.test:1,me=http://a.d.test:1,me=http://a.d.test:2");
 });
 
-test("no other gets the own name, even if it is a number", async () => {
+test("SRV bootstrap does not reuse the member's numeric name for a peer", async () => {
   const { text } = await find({ [HTTP]: THREE }, { name: "0" });
   expect(text).toBe("0=http://a.d.test:2380,1=http://b.d.test:2380,2=http://c.d.test:2380");
 });
 
-test("a proxy need not be among them", async () => {
+test("SRV bootstrap does not require a record for a proxy", async () => {
   const { text } = await find({ [HTTP]: ["b.d.test:1"] }, { role: "proxy" });
   expect(text).toBe("0=http://b.d.test:1");
 });
 
-describe("refused", () => {
-  test("no record at all", async () => {
+describe("SRV bootstrap fails", () => {
+  test("when there are no records", async () => {
     await expect(find({})).rejects.toThrow(
       "error setting up initial cluster: error querying DNS SRV records for _etcd-server-ssl lookup " +
         `${HTTPS}: no such host; error querying DNS SRV records for _etcd-server lookup ${HTTP}: no such host`,
     );
   });
 
-  test("the own entry is not there", async () => {
+  test("when no record matches the member", async () => {
     await expect(find({ [HTTP]: ["b.d.test:2380"] })).rejects.toThrow(
       'error setting up initial cluster: cannot find local etcd member "me" in SRV records; they have http://b.d.test:2380',
     );
@@ -102,20 +102,20 @@ describe("refused", () => {
     );
   });
 
-  test("the own entry is of the other scheme", async () => {
+  test("when the member's record has the other scheme", async () => {
     const found = find({ [HTTPS]: ["a.d.test:2380"] });
     await expect(found).rejects.toThrow(
       "bootstrap at https://a.d.test:2380 from DNS for etcd-server-ssl has scheme mismatch with expected peer http://a.d.test:2380",
     );
   });
 
-  test("both names have records", async () => {
+  test("when both _etcd-server and _etcd-server-ssl have records", async () => {
     await expect(find({ [HTTP]: THREE, [HTTPS]: ["b.d.test:2380"] })).rejects.toThrow(
       /both _etcd-server-ssl and _etcd-server have records for d\.test .*remove one of the two record sets/,
     );
   });
 
-  test("an own URL without an address", async () => {
+  test("when the member's advertised host does not resolve", async () => {
     const found = find({ [HTTP]: THREE }, { advertisePeerUrls: ["http://gone.d.test:2380"] });
     await expect(found).rejects.toThrow(RefusedError);
     await expect(found).rejects.toThrow(
@@ -123,7 +123,7 @@ describe("refused", () => {
     );
   });
 
-  test("a target without an address: a smaller cluster would be another one", async () => {
+  test("when a target does not resolve, instead of forming a smaller cluster", async () => {
     await expect(find({ [HTTP]: [...THREE, "gone.d.test:2380"] })).rejects.toThrow(
       /lookup gone\.d\.test: no such host; every SRV target must resolve/,
     );

@@ -100,8 +100,8 @@ const failure = (step: Step): string => {
   return `${step.error.code}: ${step.error.message}`;
 };
 
-describe("the order of questions is etcd's", () => {
-  test("the first member registers, sees itself, and waits from the index after the list", () => {
+describe("a v2 discovery join sends requests in etcd's order", () => {
+  test("the first member registers, sees its own key, and watches from the index after the list", () => {
     const service = new Service(2);
     const join = new TokenJoin(request("a"));
     expect(join.progress).toBeUndefined();
@@ -133,8 +133,8 @@ describe("the order of questions is etcd's", () => {
   });
 });
 
-describe("a full cluster", () => {
-  test("is seen before registering", () => {
+describe("a v2 discovery join detects a full cluster", () => {
+  test("before registering", () => {
     const service = new Service(1);
     service.put("b");
     const { asked, step } = drive(new TokenJoin(request("a")), service);
@@ -144,7 +144,7 @@ describe("a full cluster", () => {
     );
   });
 
-  test("is seen after a race for the last place was lost", () => {
+  test("after losing the race for the last slot", () => {
     const service = new Service(1);
     const join = new TokenJoin(request("a"));
     let step = join.start();
@@ -155,22 +155,22 @@ describe("a full cluster", () => {
   });
 });
 
-describe("a member that comes again", () => {
-  test("while others are missing: waits without registering twice", () => {
+describe("a member that repeats its v2 discovery join", () => {
+  test("waits for the missing members without registering twice", () => {
     const service = new Service(2);
     service.put("a");
     const { asked } = drive(new TokenJoin(request("a")), service);
     expect(asked).toEqual(["size", "list", "watchPeers 12"]);
   });
 
-  test("after completion: gets the same cluster, and learns that it had registered before", () => {
+  test("gets the same complete cluster and learns that it registered before", () => {
     const service = new Service(2);
     service.put("a");
     service.put("b");
     expect(drive(new TokenJoin(request("a")), service).step).toMatchObject({ type: "joined", before: true });
   });
 
-  test("under another name: the id is taken", () => {
+  test("fails with duplicate_id if its name has changed", () => {
     const service = new Service(2);
     service.put("a", "other=http://a:2380");
     expect(failure(drive(new TokenJoin(request("a")), service).step)).toMatch(
@@ -179,10 +179,10 @@ describe("a member that comes again", () => {
   });
 });
 
-describe("a member that may not have come before", () => {
+describe("a v2 discovery join that forbids an earlier registration", () => {
   const strict = (name: string) => new TokenJoin({ ...request(name), earlierRegistration: "refused" });
 
-  test.each([1, 2])("is refused if it did, with %d registered of 2", (registered) => {
+  test.each([1, 2])("rejects a member that registered before, with %d of 2 registered", (registered) => {
     const service = new Service(2);
     service.put("a");
     if (registered > 1) service.put("b");
@@ -191,7 +191,7 @@ describe("a member that may not have come before", () => {
     );
   });
 
-  test("is not refused for what it did itself, even if the answer was lost", () => {
+  test("accepts its own registration when the response was lost", () => {
     const service = new Service(2);
     service.put("b");
     const join = strict("a");
@@ -204,10 +204,10 @@ describe("a member that may not have come before", () => {
   });
 });
 
-describe("an observer", () => {
+describe("a v2 discovery observer", () => {
   const observer = () => new TokenJoin({ tokenUrl, name: "", peerUrls: [], role: "observer" });
 
-  test("waits for the members without taking a place", () => {
+  test("waits for the members without registering", () => {
     const service = new Service(2);
     service.put("a");
     const join = observer();
@@ -222,7 +222,7 @@ describe("an observer", () => {
     expect(service.entries).toHaveLength(2);
   });
 
-  test("of a full cluster has its members at once", () => {
+  test("gets the members of a full cluster at once", () => {
     const service = new Service(1);
     service.put("a");
     service.put("late");
@@ -230,7 +230,7 @@ describe("an observer", () => {
   });
 });
 
-test("a node that finds the cluster full gets the members, in order", () => {
+test("a node that finds the cluster full gets the members in registration order", () => {
   const service = new Service(2);
   service.put("b");
   service.put("a");
@@ -239,8 +239,8 @@ test("a node that finds the cluster full gets the members, in order", () => {
   expect(step.type === "failed" && step.error).toBeInstanceOf(ClusterFullError);
 });
 
-describe("lost answers", () => {
-  test("a registration that was stored is found in the list, and is not an earlier one", () => {
+describe("after a failed request, a v2 discovery join", () => {
+  test("finds its stored registration in the list and does not take it for an earlier one", () => {
     const service = new Service(1);
     const join = new TokenJoin(request("a"));
     let step = join.start();
@@ -252,7 +252,7 @@ describe("lost answers", () => {
     expect(drive(join, service, join.resumed()).step).toMatchObject({ type: "joined", before: false });
   });
 
-  test("a registration that was not stored is made again", () => {
+  test("registers again if its registration was not stored", () => {
     const service = new Service(1);
     const join = new TokenJoin(request("a"));
     let step = join.start();
@@ -263,7 +263,7 @@ describe("lost answers", () => {
     expect(asked).toEqual(["size", "list", "register", "watchSelf 11", "size", "list"]);
   });
 
-  test("pauses double up to half a minute, are spread by the random number, and start over after a success", () => {
+  test("backs off exponentially up to 30 s, with jitter, and resets the delay after a success", () => {
     const join = new TokenJoin(request("a"));
     join.start();
     const pauses = Array.from({ length: 8 }, () => {
@@ -278,7 +278,7 @@ describe("lost answers", () => {
     expect(join.answered(unavailable, 1)).toMatchObject({ ms: 1000 });
   });
 
-  test("a service that cannot store now (300) is asked again", () => {
+  test("retries if the service could not store the request (error 300)", () => {
     const join = new TokenJoin(request("a"));
     join.start();
     const refused: TokenResponse = { type: "refused", errorCode: 300, sentence: "300: disk full", cause: "" };
@@ -286,21 +286,21 @@ describe("lost answers", () => {
   });
 });
 
-describe("polls", () => {
+describe("a v2 discovery join that waits for peers", () => {
   const waiting = (): TokenJoin => {
     const join = new TokenJoin(request("a"));
     drive(join, new Service(2));
     return join;
   };
 
-  test("one that ended quietly is asked again at once, from the same index", () => {
+  test("repeats a timed-out long poll at once, from the same index", () => {
     expect(waiting().answered({ type: "quiet", afterMs: 50_000 }, 0)).toEqual({
       type: "request",
       request: { type: "watchPeers", waitIndex: 12 },
     });
   });
 
-  test("one that ends at once does not become a loop", () => {
+  test("pauses after a long poll that ended immediately", () => {
     const join = waiting();
     expect(join.answered({ type: "quiet", afterMs: 3 }, 0)).toEqual({
       type: "pause",
@@ -312,8 +312,8 @@ describe("polls", () => {
 
   test.each([
     ["a deletion", { action: "delete", id: "b" }],
-    ["a member counted already", { action: "set", id: idOf("a") }],
-  ])("%s is no new member: the list is read again", (_what, { action, id }) => {
+    ["an event for a known member", { action: "set", id: idOf("a") }],
+  ])("reads the list again after %s", (_what, { action, id }) => {
     const node = { id, value: "", createdIndex: 11, modifiedIndex: 13 };
     const join = waiting();
     expect(join.answered({ type: "node", action, node, children: [], index: 13 }, 0)).toEqual({
@@ -322,12 +322,12 @@ describe("polls", () => {
     });
   });
 
-  test("history that the service no longer has is read from the list", () => {
+  test("reads the list again when the event history was cleared", () => {
     const cleared: TokenResponse = { type: "refused", errorCode: 401, sentence: "401: cleared", cause: "" };
     expect(waiting().answered(cleared, 0)).toEqual({ type: "request", request: { type: "size" } });
   });
 
-  test("without X-Etcd-Index the wait begins after the newest member of the list", () => {
+  test("watches from after the newest member when X-Etcd-Index is missing", () => {
     const join = new TokenJoin(request("a"));
     const { step } = drive(join, new Service(2));
     expect(step.type).toBe("request");
@@ -342,14 +342,14 @@ describe("polls", () => {
   });
 });
 
-describe("what cannot go on says why", () => {
+describe("a v2 discovery join fails with an explanation", () => {
   const refusedAtStart = (answer: TokenResponse): string => {
     const join = new TokenJoin(request("a"));
     join.start();
     return failure(join.answered(answer, 0));
   };
 
-  test("an unknown token, with the service's reason", () => {
+  test("for an unknown token, and quotes the service's reason", () => {
     const answer = parseTokenResponse(
       404,
       undefined,
@@ -361,13 +361,13 @@ describe("what cannot go on says why", () => {
     );
   });
 
-  test("something else that answers", () => {
+  test("when the endpoint is not a discovery service", () => {
     expect(refusedAtStart(parseTokenResponse(200, undefined, "<html>hello", 0))).toMatch(
       /^bad_endpoint: discovery: bad discovery endpoint: it answered 200 without .*: <html>hello/,
     );
   });
 
-  test.each(["0", "-1", "abc", "", "3.0", " 3"])("the size %j", (size) => {
+  test.each(["0", "-1", "abc", "", "3.0", " 3"])("for the invalid size %j", (size) => {
     expect(failure(drive(new TokenJoin(request("a")), new Service(size)).step)).toMatch(
       /^size_bad: discovery: size key is bad/,
     );
@@ -376,7 +376,7 @@ describe("what cannot go on says why", () => {
   test.each([
     ["duplicate_name", "a=http://elsewhere:2380"],
     ["duplicate_url", "b=http://a:2380,b=http://b:2380"],
-  ])("%s, before the token is spoilt", (code, value) => {
+  ])("for a %s, before it registers", (code, value) => {
     const service = new Service(3);
     service.put("b", value);
     const { step, asked } = drive(new TokenJoin(request("a")), service);
@@ -384,7 +384,7 @@ describe("what cannot go on says why", () => {
     expect(asked).not.toContain("register");
   });
 
-  test("a registration that was deleted", () => {
+  test("when its registration was deleted", () => {
     const service = new Service(2);
     const join = new TokenJoin(request("a"));
     drive(join, service);
@@ -394,7 +394,7 @@ describe("what cannot go on says why", () => {
     expect(failure(drive(join, service, step).step)).toMatch(/^member_removed/);
   });
 
-  test("a refusal in the service's words", () => {
+  test("when the service rejects a request, and quotes the service's message", () => {
     const refused: TokenResponse = {
       type: "refused",
       errorCode: 209,
@@ -405,7 +405,7 @@ describe("what cannot go on says why", () => {
   });
 });
 
-test("any number of members in any order, with answers lost before or after their effect: all agree, extras are refused", () => {
+test("in any order and with lost responses, members agree on the cluster and extra members are rejected", () => {
   fc.assert(
     fc.property(
       fc.integer({ min: 1, max: 7 }),

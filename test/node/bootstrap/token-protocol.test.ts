@@ -30,8 +30,8 @@ async function join(tokenUrl: string, name: string, proxy = "", registration = m
   return { cluster, lines, calls: registration.calls };
 }
 
-describe("members", () => {
-  test("find each other, and the log tells it in etcd's words", async () => {
+describe("members that bootstrap with a v2 token", () => {
+  test("find each other and log their progress with etcd's messages", async () => {
     const service = await startTokenService(2);
     const [a, b] = await Promise.all([join(service.tokenUrl, "a"), join(service.tokenUrl, "b")]);
     expect(a.cluster.text).toBe(b.cluster.text);
@@ -46,7 +46,7 @@ describe("members", () => {
     );
   });
 
-  test("that registered before and lost their data are refused; the mark is not put for them", async () => {
+  test("are rejected, and get no registration mark, if they registered before and lost their data", async () => {
     const service = await startTokenService(2);
     service.register("a");
     const registration = mark();
@@ -56,7 +56,7 @@ describe("members", () => {
     expect(registration.calls).toEqual([]);
   });
 
-  test("that were stopped while they waited go on", async () => {
+  test("resume after a restart if they have a registration mark", async () => {
     const service = await startTokenService(2);
     service.register("a");
     service.register("b");
@@ -95,7 +95,7 @@ describe("members", () => {
   });
 });
 
-test("an observer waits without registering", async () => {
+test("a v2 discovery observer gets the cluster from the service without registering", async () => {
   const service = await startTokenService(1);
   const observed = clusterByToken(
     v2Protocol(service.tokenUrl, "", "observer"),
@@ -107,7 +107,7 @@ test("an observer waits without registering", async () => {
   expect(service.names()).toEqual(["a"]);
 });
 
-describe("a proxy on the way", () => {
+describe("--discovery-proxy", () => {
   /** Forwards absolute-form requests as Go sends them, and notes them. */
   async function startProxy() {
     const seen: string[] = [];
@@ -143,7 +143,7 @@ describe("a proxy on the way", () => {
     return { at: `127.0.0.1:${address.port}`, seen };
   }
 
-  test("sees whole URLs, and the password; a scheme is not needed; the log does not have the password", async () => {
+  test("sends absolute URLs and credentials, needs no scheme, and keeps the password out of the log", async () => {
     const [service, proxy] = [await startTokenService(1), await startProxy()];
     const { cluster, lines } = await join(service.tokenUrl, "a", `http://me:secret@${proxy.at}`);
     expect(cluster.text).toBe("a=http://a:2380");
@@ -155,7 +155,7 @@ describe("a proxy on the way", () => {
     expect(proxy.seen.at(-1)).toBe("GET -");
   });
 
-  test.each(["http://", "a b", "://"])("%j is invalid", async (text) => {
+  test.each(["http://", "a b", "://"])("rejects the address %j", async (text) => {
     await expect(join("http://127.0.0.1:1/t", "a", text)).rejects.toThrow(
       /^invalid proxy address .*--discovery-proxy/,
     );

@@ -4,8 +4,8 @@ import { excerpt, parseTokenResponse } from "#node/bootstrap/token-response.ts";
 
 const read = (status: number, body: string, index?: string) => parseTokenResponse(status, index, body, 7);
 
-describe("a key", () => {
-  test("the size", () => {
+describe("a v2 discovery response with a key is parsed", () => {
+  test("for the size key", () => {
     const body =
       '{"action":"get","node":{"key":"/discovery/t/_config/size","value":"3","modifiedIndex":4,"createdIndex":4}}';
     expect(read(200, body, "9")).toEqual({
@@ -17,7 +17,7 @@ describe("a key", () => {
     });
   });
 
-  test("a directory, without its hidden keys and whatever is no key", () => {
+  test("for a directory, skipping hidden keys and malformed entries", () => {
     const body = JSON.stringify({
       action: "get",
       node: {
@@ -40,11 +40,11 @@ describe("a key", () => {
   });
 });
 
-test("a poll that ended without an event", () => {
+test("an empty 200 response is parsed as a long poll that ended without an event", () => {
   expect(read(200, "")).toEqual({ type: "quiet", afterMs: 7 });
 });
 
-test("an error of etcd's", () => {
+test("an etcd v2 error response is parsed into its code, message and cause", () => {
   const body = '{"errorCode":105,"message":"Key already exists","cause":"/t/ab","index":12}';
   expect(read(412, body)).toEqual({
     type: "refused",
@@ -54,7 +54,7 @@ test("an error of etcd's", () => {
   });
 });
 
-test.each([408, 429, 500, 502, 503, 504])("%i is worth another try", (status) => {
+test.each([408, 429, 500, 502, 503, 504])("status %i from the discovery service is retryable", (status) => {
   expect(read(status, "<html>busy\n now</html>")).toEqual({
     type: "unavailable",
     reason: `it answered ${status}: <html>busy now</html>`,
@@ -72,11 +72,11 @@ test.each([
   [404, "404 page not found", undefined],
   [404, '{"message":"x"}', undefined],
   [204, "", undefined],
-])("%i %j with index %j is no discovery service's", (status, body, index) => {
+])("the response %i %j with index %j is not from a discovery service", (status, body, index) => {
   expect(read(status, body, index).type).toBe("foreign");
 });
 
-test("a long body is shown by its beginning", () => {
+test("a long response body is truncated in error messages", () => {
   expect(excerpt("x".repeat(500))).toBe(`: ${"x".repeat(120)}…`);
   expect(excerpt(" \n ")).toBe("");
 });

@@ -36,7 +36,7 @@ const json = (response: ServerResponse, status: number, body: object): void => {
 };
 const watcher = { progress: () => {}, retry: () => {} };
 
-test("requests are those that etcd's client sends, below a path of any depth, with its query kept", async () => {
+test("a v2 discovery join sends the same requests as etcd, and keeps the URL's path and query", async () => {
   let own = {};
   const { url, lines } = await serve((request, response) => {
     if (request.url?.includes("_config")) return json(response, 200, { node: { value: "1" } });
@@ -85,10 +85,10 @@ test("an unreachable service is reported and retried", async () => {
   expect(retries).toEqual(["it answered 503: starting"]);
 });
 
-describe("an abort ends it, with what it was aborted with", () => {
+describe("an aborted v2 discovery join rejects with the abort reason", () => {
   const stopped = new Error("stopped");
 
-  test("in a poll", async () => {
+  test("during a long poll", async () => {
     const controller = new AbortController();
     const { url } = await serve((request, response) => {
       if (request.url?.includes("_config")) json(response, 200, { node: { value: "2" } });
@@ -104,7 +104,7 @@ describe("an abort ends it, with what it was aborted with", () => {
     await expect(join).rejects.toBe(stopped);
   });
 
-  test("in a pause", async () => {
+  test("during a retry delay", async () => {
     const controller = new AbortController();
     const { url } = await serve((_request, response) => response.writeHead(503).end());
     const join = joinByToken(
@@ -117,7 +117,7 @@ describe("an abort ends it, with what it was aborted with", () => {
 });
 
 describe("a discovery URL", () => {
-  test("goes on the wire without user and fragment, as etcd sends it", () => {
+  test("is sent without user info and fragment, as etcd sends it", () => {
     expect(parseTokenUrl("http://u:p@d:1//a//t/?x=1#f").href).toBe("http://d:1/a/t/?x=1");
   });
 
@@ -127,7 +127,7 @@ describe("a discovery URL", () => {
     ["http://d", /no token after the host/],
     ["http://d//", /no token after the host/],
     ["http://d/new?size=3", /creates a new token on each request/],
-  ])("%s is refused", (given, message) => {
+  ])("is rejected if it is %s", (given, message) => {
     expect(() => parseTokenUrl(given)).toThrow(message);
   });
 });

@@ -1,4 +1,4 @@
-/** The order of calls, and what becomes of each answer; with a registry in memory that fails on demand. */
+/** The order of calls and the handling of responses, with an in-memory registry that fails on demand. */
 
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { describe, expect, test } from "vitest";
@@ -115,8 +115,8 @@ async function refusalOf({ cluster }: Joining): Promise<RefusedError> {
   throw new Error(`it was not refused: ${String(error)}`);
 }
 
-describe("the calls", () => {
-  test("of the first member: check, put, check, watch from the revision after the list", async () => {
+describe("a v3 discovery join", () => {
+  test("of the first member reads, registers, reads again, and watches from the next revision", async () => {
     const registry = new Registry();
     registry.watches.push([
       { type: "put", key: keyOf(2), value: valueOf(2), createRevision: 4 },
@@ -135,7 +135,7 @@ describe("the calls", () => {
     expect(joining.marks).toEqual(["put"]);
   });
 
-  test("of the last one: no watch; members in the order of their creation, the first of them", async () => {
+  test("of the last member needs no watch, and orders the members by creation", async () => {
     const registry = new Registry("+2");
     registry.store(keyOf(2), valueOf(2));
     registry.failures.set("put", []);
@@ -145,11 +145,11 @@ describe("the calls", () => {
   });
 });
 
-describe("what fails is tried again", () => {
+describe("a v3 discovery join retries", () => {
   const failures = (count: number, code: Code = UNAVAILABLE, text = "down"): RpcError[] =>
     Array.from({ length: count }, () => new RpcError(code, text));
 
-  test("the check from its beginning, the put by itself; 2 s, 4 s … 256 s, and reset after a success", async () => {
+  test("reads from the start and puts alone, backing off from 2 s to 256 s, with a reset after a success", async () => {
     const registry = new Registry("1");
     registry.failures.set("size", failures(9));
     registry.failures.set("members", failures(1));
@@ -170,7 +170,7 @@ describe("what fails is tried again", () => {
     ]);
   });
 
-  test("a watch that ends: the list is read again, and nobody is missed or counted twice", async () => {
+  test("a broken watch by reading the list again, without missing or repeating a member", async () => {
     const registry = new Registry("2");
     const joining = join(registry);
     registry.watches.push([]);
@@ -181,7 +181,7 @@ describe("what fails is tried again", () => {
     expect((await cluster).text).toBe([1, 2].map(valueOf).join(","));
   });
 
-  test("a member that was deleted is counted no more", async () => {
+  test("by reading the list again after a member is deleted", async () => {
     const registry = new Registry("3");
     registry.store(keyOf(2), valueOf(2));
     registry.watches.push([{ type: "delete", key: keyOf(2), value: "", createRevision: 0 }]);
@@ -207,12 +207,12 @@ describe("what fails is tried again", () => {
   });
 });
 
-describe("what cannot be", () => {
-  test.each(["0", "-1", "abc", "1.5", "0x2", "", "99999999999"])("a size of %j", async (size) => {
+describe("a v3 discovery join fails", () => {
+  test.each(["0", "-1", "abc", "1.5", "0x2", "", "99999999999"])("for the invalid size %j", async (size) => {
     expect((await refusalOf(join(new Registry(size)))).message).toMatch(/^discovery: size key is bad/);
   });
 
-  test("a token that nobody prepared", async () => {
+  test("when the token has no size key", async () => {
     const registry = new Registry();
     registry.pairs = [];
     expect((await refusalOf(join(registry))).message).toMatch(
@@ -220,7 +220,7 @@ describe("what cannot be", () => {
     );
   });
 
-  test("a token that the discovery service says is not there", async () => {
+  test("when the discovery service reports the token as not found", async () => {
     const registry = new Registry();
     registry.failures.set("size", [new RpcError(5, "this token expired")]);
     expect(await refusalOf(join(registry))).toMatchObject({
@@ -229,14 +229,14 @@ describe("what cannot be", () => {
     });
   });
 
-  test("a token that is full: it registers nothing", async () => {
+  test("without registering when the cluster is full", async () => {
     const registry = new Registry("1");
     registry.store(keyOf(2), valueOf(2));
     expect(await refusalOf(join(registry))).toBeInstanceOf(ClusterFullError);
     expect(registry.calls).toEqual(["size", "members"]);
   });
 
-  test("a race that is lost", async () => {
+  test("when it loses the race for the last slot", async () => {
     const registry = new Registry("1");
     const put = registry.put.bind(registry);
     registry.put = async (key, value) => {
@@ -246,7 +246,7 @@ describe("what cannot be", () => {
     expect((await refusalOf(join(registry))).message).toMatch(/^discovery: cluster is full/);
   });
 
-  test("a name or URL that another member has", async () => {
+  test("when another member has the same name or URL", async () => {
     const sameName = new Registry();
     sameName.store(keyOf(2), `m1=${urlOf(2)}`);
     expect((await refusalOf(join(sameName))).code).toBe("duplicate_name");
@@ -256,7 +256,7 @@ describe("what cannot be", () => {
     expect(sameUrl.calls).not.toContain("put");
   });
 
-  test("a put that the rules of a discovery service refuse", async () => {
+  test("when the discovery service rejects the registration", async () => {
     const registry = new Registry();
     registry.failures.set("put", [new RpcError(9, 'member "m9" used a discovery URL (v2)')]);
     expect(await refusalOf(join(registry))).toMatchObject({
@@ -266,21 +266,21 @@ describe("what cannot be", () => {
   });
 });
 
-describe("a member that has registered before", () => {
+describe("a member whose ID is already registered with a v3 token", () => {
   const registered = (size: string): Registry => {
     const registry = new Registry(size);
     registry.store(keyOf(1), valueOf(1));
     return registry;
   };
 
-  test("goes on where it stopped, if its data directory says so", async () => {
+  test("resumes if its data directory has the registration mark", async () => {
     const registry = registered("1");
     const joining = join(registry, { marked: true });
     expect((await joining.cluster).text).toBe(valueOf(1));
     expect(registry.calls).toEqual(["size", "members"]);
   });
 
-  test("registers again while the cluster is not complete, and not once it is: it may have voted", async () => {
+  test("registers again if the cluster is incomplete, and is rejected once it is complete", async () => {
     const waiting = registered("2");
     const joining = join(waiting, { abortAfter: 1 });
     await expect(joining.cluster).rejects.toThrow("told to stop");
@@ -288,13 +288,13 @@ describe("a member that has registered before", () => {
     expect((await refusalOf(join(registered("1")))).message).toMatch(/^discovery: found duplicate id/);
   });
 
-  test("is another one's, if the value is", async () => {
+  test("fails with duplicate_id if the registered value differs", async () => {
     const registry = new Registry();
     registry.store(keyOf(1), `other=${urlOf(1)}`);
     expect((await refusalOf(join(registry))).code).toBe("duplicate_id");
   });
 
-  test("and was deleted", async () => {
+  test("fails with member_removed if the registration is then deleted", async () => {
     const registry = new Registry();
     const put = registry.put.bind(registry);
     registry.put = async (key, value) => {

@@ -4,7 +4,7 @@ import { type Message, MessageType, message } from "#raft/message.ts";
 
 const of = (type: Message["type"], to: bigint, index = 0): Message => message(type, 1n, to, 1, { index });
 
-test("appends have their own stream, everything else the other; without streams there are requests", () => {
+test("appends use the msgapp stream, other messages the message stream, and the pipeline is the fallback", () => {
   const both = { msgapp: true, message: true };
   const none = { msgapp: false, message: false };
   const app = of(MessageType.app, 2n);
@@ -16,7 +16,7 @@ test("appends have their own stream, everything else the other; without streams 
   expect(channelFor(app, none)).toBe("pipeline");
 });
 
-test("of several acknowledgements to a member the last leaves, in its place", () => {
+test("only the last append response to each member in a batch is sent", () => {
   const batch = [
     of(MessageType.appResp, 2n, 5),
     of(MessageType.heartbeatResp, 2n),
@@ -26,7 +26,7 @@ test("of several acknowledgements to a member the last leaves, in its place", ()
   expect(messagesToSend(batch, 1n)).toEqual([batch[1], batch[2], batch[3]]);
 });
 
-test("what has no receiver, no place on the wire or a way of its own does not leave", () => {
+test("local messages, snapshots and messages without a remote recipient are dropped from a batch", () => {
   const batch = [
     of(MessageType.heartbeat, 0n),
     of(MessageType.heartbeat, 1n),

@@ -26,7 +26,7 @@ const saying = (body: string, status = 200, headers: Record<string, string> = {}
     response.writeHead(status, headers).end(body);
   });
 
-test("members come with ids that no double can hold, and the id of their cluster", async () => {
+test("getMembers returns the cluster ID and 64-bit member IDs without loss", async () => {
   const url = await saying(`[${MEMBER}]\n`, 200, { "X-Etcd-Cluster-Id": "be21e09352c3c38" });
   expect(await getMembers(url, OPTIONS)).toEqual({
     clusterId: 0xbe21e09352c3c38n,
@@ -43,11 +43,11 @@ test("members come with ids that no double can hold, and the id of their cluster
 });
 
 test.for([
-  ["no JSON", "hello", "is not a list of members"],
+  ["not JSON", "hello", "is not a list of members"],
   ["an object", MEMBER, "is not a list of members"],
-  ["nobody", "[]", "lists no members"],
+  ["an empty list", "[]", "lists no members"],
   ["a member without an id", '[{"peerURLs":[]}]', "lists no members"],
-] as const)("%s is not a list of members", async ([, body, why]) => {
+] as const)("getMembers rejects a response that is %s", async ([, body, why]) => {
   const url = await saying(body, 200, { "X-Etcd-Cluster-Id": "1" });
   await expect(getMembers(url, OPTIONS)).rejects.toMatchObject({
     code: "peer_answer",
@@ -55,11 +55,11 @@ test.for([
   });
 });
 
-test("a list without the id of the cluster is of no use", async () => {
+test("getMembers rejects a response without X-Etcd-Cluster-Id", async () => {
   await expect(getMembers(await saying(`[${MEMBER}]`), OPTIONS)).rejects.toThrow("has no X-Etcd-Cluster-Id");
 });
 
-test("versions come as they were sent", async () => {
+test("getVersion returns the versions as sent, and rejects malformed responses", async () => {
   const url = await saying('{"etcdserver":"3.4.23","etcdcluster":"not_decided"}');
   expect(await getVersion(url, OPTIONS)).toEqual({ server: "3.4.23", cluster: "not_decided" });
   for (const body of ["", "null", "[]", '{"etcdserver":"3.4.23"}']) {
@@ -67,7 +67,7 @@ test("versions come as they were sent", async () => {
   }
 });
 
-test("whether a downgrade is under way; members before 3.5 know nothing of it", async () => {
+test("getDowngradeEnabled parses true and false, and takes the 404 of etcd 3.4 as false", async () => {
   expect(await getDowngradeEnabled(await saying("true"), OPTIONS)).toBe(true);
   expect(await getDowngradeEnabled(await saying("false"), OPTIONS)).toBe(false);
   expect(await getDowngradeEnabled(await saying("404 page not found\n", 404), OPTIONS)).toBe(false);
@@ -84,7 +84,7 @@ test.for([
   [412, "something else", "failed"],
   [500, '{"message":"Internal Server Error"}', "failed"],
   [200, "no JSON", "failed"],
-] as const)("a promotion answered with %i %s: %s", async ([status, body, type]) => {
+] as const)("promoteMember maps the response %i %s to %s", async ([status, body, type]) => {
   const asked: string[] = [];
   const url = await served((request, response) => {
     asked.push(`${request.method} ${request.url} by ${request.headers.authorization}`);
@@ -94,11 +94,11 @@ test.for([
   expect(asked).toEqual(["POST /members/promote/10501334649042878790 by aToken.7"]);
 });
 
-test("a promotion that nobody answers has failed, for now", async () => {
+test("promoteMember reports a failure when the peer is unreachable", async () => {
   expect(await promoteMember("http://127.0.0.1:1", 5n, undefined, OPTIONS)).toMatchObject({ type: "failed" });
 });
 
-test("redirects are not followed, and long answers not read", async () => {
+test("requests to peers do not follow redirects, and reject oversized responses", async () => {
   const url = await served((request, response) => {
     if (request.url === "/version") response.writeHead(307, { Location: "/elsewhere" }).end();
     else if (request.url === "/members") response.end("x".repeat(5 * 1024 * 1024));
@@ -116,9 +116,9 @@ test.for([
     /no answer within 0.15 s/,
   ],
   ["a port that is closed", () => Promise.resolve("http://127.0.0.1:1"), /ECONNREFUSED/],
-  ["what is no URL", () => Promise.resolve("127.0.0.1:2380"), /expected a peer URL such as http/],
+  ["an invalid URL", () => Promise.resolve("127.0.0.1:2380"), /expected a peer URL such as http/],
   ["a member that hangs up", () => served((request) => void request.socket.destroy()), /socket hang up/],
-] as const)("%s cannot be asked", async ([, url, why]) => {
+] as const)("getMembers fails with peer_unreachable for %s", async ([, url, why]) => {
   const timeoutMs = why.source.startsWith("no answer") ? 150 : 60_000;
   const asked = getMembers(await url(), { tls: undefined, timeoutMs });
   await expect(asked).rejects.toMatchObject({

@@ -20,7 +20,7 @@ test("the commit of an occasional write is announced at once", () => {
     for (const m of [entryAfter(index), notice(index + 1)]) expect(notices.offer(m, index * 10)).toEqual([m]);
 });
 
-test("in a run of writes, the next append replaces the notice", () => {
+test("in a run of writes, the next append replaces the commit notice", () => {
   const notices = inRun();
   for (let index = 3; index < 6; index += 1) {
     expect(notices.offer(notice(index), index)).toEqual([]);
@@ -33,20 +33,20 @@ test.each([
   ["a heartbeat", heartbeat(LEADER, FOLLOWER)],
   ["an append of another term", { ...entryAfter(3), term: 2 }],
   ["an append at another index", entryAfter(4)],
-])("%s does not overtake a waiting notice", (_name, m) => {
+])("%s does not overtake a pending commit notice", (_name, m) => {
   const notices = inRun();
   notices.offer(notice(3), 2);
   expect(notices.offer(m, 2)).toEqual([notice(3), m]);
 });
 
-test("a notice that replaces a waiting one does not wait again", () => {
+test("a commit notice that replaces a pending one is sent at once", () => {
   const notices = inRun();
   notices.offer({ ...notice(3), commit: 2 }, 2);
   expect(notices.offer(notice(3), 2)).toEqual([notice(3)]);
 });
 
 test.each([MessageType.prop, MessageType.readIndex])(
-  "a follower that forwards type %i gets notices at once",
+  "a follower that forwards messages of type %i gets commit notices at once",
   (type) => {
     const notices = inRun();
     notices.received(message(type, FOLLOWER.id, LEADER.id, 1), 1);

@@ -2,7 +2,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { createLogger } from "#lib/log/logger.ts";
 import { debouncedLog } from "#node/peer/debounced-log.ts";
 
-test("the first line at once, then the last of each second", () => {
+test("the debounced log writes the first line at once, then the last line of each second", () => {
   vi.useFakeTimers();
   onTestFinished(() => void vi.useRealTimers());
   const lines: unknown[] = [];

@@ -1,4 +1,4 @@
-/** Hashes of keyspaces between members, both sides, and what stands between them. */
+/** Keyspace hashes between members: the client, the handler and the wire format. */
 import { createServer } from "node:http";
 import { expect, test } from "vitest";
 import { EnvironmentError } from "#lib/errors.ts";
@@ -20,7 +20,7 @@ test.each<KeyspaceHash>([
   { type: "hash", revision: 1, hash: 0, compactRevision: 0 },
   { type: "compacted" },
   { type: "futureRevision" },
-])("%j is understood", async (hash) => {
+])("getHashKv receives the peer's result %j", async (hash) => {
   const asked: number[] = [];
   const url = await servePeers({
     hashKv: (revision) => {
@@ -32,7 +32,7 @@ test.each<KeyspaceHash>([
   expect(asked).toEqual([17]);
 });
 
-test("the answer is etcd's to the byte", async () => {
+test("/members/hashkv responds with the same bytes as etcd", async () => {
   const hash = { type: "hash", revision: 4, hash: 3_868_739_120, compactRevision: -1 } as const;
   const url = await servePeers({ hashKv: () => Promise.resolve(hash) });
   const body = new TextEncoder().encode('{"revision":4}');
@@ -47,13 +47,13 @@ test("the answer is etcd's to the byte", async () => {
   expect(answer.headers).toMatchObject({ "content-type": "application/json", "x-etcd-cluster-id": "c1a5" });
 });
 
-test("another cluster's member is refused", async () => {
+test("/members/hashkv rejects a member of another cluster with 412", async () => {
   const url = await servePeers();
   await expect(getHashKv(url, 0, 0xbadn, OPTIONS)).rejects.toThrow("status 412");
 });
 
 test.each(["", "x", "[]", '{"revision":"4"}', '{"revision":1.5}', "null"])(
-  "%j is no question",
+  "/members/hashkv rejects the body %j with 400",
   async (body) => {
     const url = await servePeers();
     const bytes = new TextEncoder().encode(body);
@@ -68,7 +68,7 @@ test.each(["", "x", "[]", '{"revision":"4"}', '{"revision":1.5}', "null"])(
   },
 );
 
-test("a database that cannot be read is reported", async () => {
+test("/members/hashkv answers 500 when the database cannot be read", async () => {
   const url = await servePeers({
     hashKv: () => Promise.reject(new EnvironmentError("disk_error", "broken")),
   });
@@ -76,7 +76,7 @@ test("a database that cannot be read is reported", async () => {
 });
 
 test.each(["", "{", "[]", "1", '{"hash":"1"}', '{"header":{"revision":"4"}}'])(
-  "%j is no hash",
+  "getHashKv rejects the response %j",
   async (body) => {
     const server = createServer((_request, response) => void response.end(body));
     const url = `http://127.0.0.1:${await listen(server)}`;

@@ -1,4 +1,4 @@
-/** Leases between members, both sides, and what stands between them. */
+/** Lease requests between members: the client, the handler and the wire format. */
 import { createServer } from "node:http";
 import { expect, test } from "vitest";
 import { leaseState, renewLease } from "#node/peer/lease-http.ts";
@@ -15,7 +15,7 @@ const refusing = (type: LeaseRefusal): LeaseKeeper => ({
   timeToLive: () => Promise.resolve({ type }),
 });
 
-test("a lease is renewed by its leader", async () => {
+test("renewLease forwards a renewal to the leader and returns the TTL", async () => {
   const asked: bigint[] = [];
   const renew = (id: bigint): Promise<{ readonly type: "renewed"; readonly ttl: number }> => {
     asked.push(id);
@@ -26,7 +26,7 @@ test("a lease is renewed by its leader", async () => {
   expect(asked).toEqual([LEASE]);
 });
 
-test.each([true, false])("the state of a lease, with keys: %s", async (withKeys) => {
+test.each([true, false])("leaseState gets a lease's TTL from the leader (keys: %s)", async (withKeys) => {
   const keys = [new Uint8Array([0, 255]), new Uint8Array([1])];
   const url = await servePeers({
     leases: {
@@ -47,7 +47,7 @@ test.each([
   ["notFound", 404, "lease not found\n"],
   ["notPrimary", 400, "not a primary lessor\n"],
   ["behind", 408, "waiting for node to catch up its applied index has timed out\n"],
-] as const)("%s is reported by status and text", async (type, status, text) => {
+] as const)("the lease error %s crosses the peer API as a status and a text", async (type, status, text) => {
   const url = await servePeers({ leases: refusing(type) });
   expect(await renewLease(url, 7n, OPTIONS)).toEqual({ type });
   expect(await leaseState(url, 7n, false, OPTIONS)).toEqual({ type });
@@ -55,7 +55,7 @@ test.each([
   expect([answer.status, await answer.text()]).toEqual([status, text]);
 });
 
-test("what is no question is refused", async () => {
+test("/leases and /leases/internal reject malformed and oversized bodies with 400", async () => {
   const url = await servePeers();
   for (const path of ["/leases", "/leases/internal"]) {
     const answer = await fetch(`${url}${path}`, { method: "POST", body: new Uint8Array([255]) });
@@ -66,16 +66,16 @@ test("what is no question is refused", async () => {
 });
 
 test.each([
-  ["another lease", 200, new Uint8Array([16, 9, 24, 60])],
-  ["nothing that can be read", 200, new Uint8Array([255])],
-  ["that it failed", 500, new Uint8Array([16, 7, 24, 60])],
-])("an answer that says %s tells nothing", async (_, status, body) => {
+  ["another lease's ID", 200, new Uint8Array([16, 9, 24, 60])],
+  ["a malformed body", 200, new Uint8Array([255])],
+  ["status 500", 500, new Uint8Array([16, 7, 24, 60])],
+])("a forwarded lease request fails if the response has %s", async (_, status, body) => {
   const server = createServer((_request, response) => void response.writeHead(status).end(body));
   const url = `http://127.0.0.1:${await listen(server)}`;
   expect(await renewLease(url, 7n, OPTIONS)).toEqual({ type: "failed" });
   expect(await leaseState(url, 7n, false, OPTIONS)).toEqual({ type: "failed" });
 });
 
-test("nor does nobody", async () => {
+test("a forwarded lease renewal fails if the leader is unreachable", async () => {
   expect(await renewLease("http://127.0.0.1:1", 7n, OPTIONS)).toEqual({ type: "failed" });
 });

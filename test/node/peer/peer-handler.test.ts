@@ -38,13 +38,13 @@ async function served(options: Partial<PeerHandlerOptions> = {}): Promise<{ read
   return { port: await listen(server) };
 }
 
-test("GET /members: by id, with the cluster's id", async () => {
+test("GET /members on the peer port lists the members by ID, with the cluster ID", async () => {
   const answer = await ask(await served(), "GET", "/members");
   expect([answer.status, answer.body]).toEqual([200, LIST]);
   expect(answer.headers).toMatchObject({ "content-type": "application/json", "x-etcd-cluster-id": "c1a5" });
 });
 
-test("GET /version, also before the cluster has agreed on one", async () => {
+test("GET /version on the peer port works before and after the cluster version is decided", async () => {
   expect((await ask(await served(), "GET", "/version")).body).toBe(
     '{"etcdserver":"3.5.16","etcdcluster":"3.5.0"}',
   );
@@ -75,7 +75,7 @@ test.for([
     404,
     "member 18446744073709551616 not found in cluster\n",
   ],
-] as const)("%s %s: %i %s", async ([method, path, status, body]) => {
+] as const)("the peer port answers %s %s with %i %s", async ([method, path, status, body]) => {
   const answer = await ask(await served(), method, path);
   expect([answer.status, answer.body]).toEqual([status, body]);
 });
@@ -92,7 +92,7 @@ test.for([
   ],
   ["failed", { type: "failed", message: "not leader" }, 500, '{"message":"Internal Server Error"}'],
 ] as const satisfies readonly (readonly [string, PromoteResult, number, string])[])(
-  "a promotion that ends with %s",
+  "/members/promote maps the result %s to etcd's status and body",
   async ([, result, status, body]) => {
     const asked: bigint[] = [];
     const service = await served({
@@ -107,7 +107,7 @@ test.for([
   },
 );
 
-test("what the transport takes is not answered here", async () => {
+test("the peer handler leaves Raft requests to the transport", async () => {
   const service = await served({
     transport: {
       handle: (request, response) => {

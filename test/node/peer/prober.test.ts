@@ -26,7 +26,7 @@ async function probing(body: () => string): Promise<Probed> {
 const saying = (lines: readonly string[], text: string): string[] =>
   lines.filter((line) => line.includes(text));
 
-test("round trips are measured every four seconds", async () => {
+test("the prober measures the round-trip time every four seconds", async () => {
   const { wire, lines } = await probing(() => `{"OK":true,"Now":"${new Date().toISOString()}"}\n`);
   const { roundTripSeconds } = wire.stats.counters(2n);
   for (const count of [1, 2]) {
@@ -37,7 +37,7 @@ test("round trips are measured every four seconds", async () => {
   expect(saying(lines, "prober")).toEqual([]);
 });
 
-test("Go writes its time with nanoseconds and a zone; a clock that is off is logged, but not each time", async () => {
+test("the prober parses Go's timestamps, and logs clock drift once for two probes", async () => {
   const { wire, lines } = await probing(() => '{"OK":true,"Now":"2020-01-02T03:04:05.123456789+01:00"}\n');
   const { roundTripSeconds } = wire.stats.counters(2n);
   for (const count of [1, 2]) {
@@ -48,7 +48,7 @@ test("Go writes its time with nanoseconds and a zone; a clock that is off is log
 });
 
 test.for(["", "{}", '{"OK":true,"Now":"soon"}', "x".repeat(10_000)])(
-  "an answer of %j is logged as a failure",
+  "the prober logs the response %j as unhealthy",
   async (body) => {
     const { lines } = await probing(() => body);
     vi.advanceTimersByTime(4_000);

@@ -12,12 +12,12 @@ const STREAM = "/raft/stream/message/3";
 const bytesOf = (from: bigint, to = OWN, type: Message["type"] = MessageType.heartbeat): Uint8Array =>
   encodeMessage(message(type, from, to, 1));
 
-describe("before anything else", () => {
+describe("the Raft handler", () => {
   test.for([
     ["GET", "/raft", "POST"],
     ["PUT", "/raft/snapshot", "POST"],
     ["POST", STREAM, "GET"],
-  ] as const)("%s %s: 405, and only %s is allowed", async ([method, path, allowed]) => {
+  ] as const)("answers %s %s with 405 and allows only %s", async ([method, path, allowed]) => {
     const wire = await openWire(OWN);
     const { status, headers, body } = await ask(wire, method, path, {});
     expect([status, headers.allow, body]).toEqual([405, allowed, "Method Not Allowed\n"]);
@@ -27,10 +27,10 @@ describe("before anything else", () => {
   test.for([
     ["an older minor version", { ...GOOD, "X-Server-Version": "2.3.8" }],
     ["no version", without("X-Server-Version")],
-    ["no minimum, as etcd 2.0, of a member that old", without("X-Server-Version", "X-Min-Cluster-Version")],
+    ["no version headers, as from etcd 2.0", without("X-Server-Version", "X-Min-Cluster-Version")],
     ["a minimum above our version", { ...GOOD, "X-Min-Cluster-Version": "3.6.0" }],
-    ["no version number", { ...GOOD, "X-Server-Version": "three" }],
-  ] as const)("%s: 412 incompatible version", async ([, headers]) => {
+    ["a malformed version", { ...GOOD, "X-Server-Version": "three" }],
+  ] as const)("answers 412 incompatible version to a request with %s", async ([, headers]) => {
     const wire = await openWire(OWN);
     for (const [method, path] of [
       ["POST", "/raft"],
@@ -44,17 +44,17 @@ describe("before anything else", () => {
   });
 
   test.for([
-    ["another cluster's", { ...GOOD, "X-Etcd-Cluster-Id": "c1a6" }],
-    ["its own with a zero before it", { ...GOOD, "X-Etcd-Cluster-Id": "0c1a5" }],
+    ["another cluster's ID", { ...GOOD, "X-Etcd-Cluster-Id": "c1a6" }],
+    ["a leading zero in the cluster ID", { ...GOOD, "X-Etcd-Cluster-Id": "0c1a5" }],
     ["no cluster id", without("X-Etcd-Cluster-Id")],
-  ] as const)("%s: 412 cluster ID mismatch, and the sender stays unknown", async ([, headers]) => {
+  ] as const)("answers 412 cluster ID mismatch to a request with %s", async ([, headers]) => {
     const wire = await openWire(OWN);
     const answer = await ask(wire, "POST", "/raft", headers, bytesOf(3n));
     expect([answer.status, answer.body]).toEqual([412, "cluster ID mismatch\n"]);
     expect(wire.sink.delivered).toEqual([]);
   });
 
-  test("unknown paths below /raft", async () => {
+  test("answers 404 for unknown paths under /raft", async () => {
     const wire = await openWire(OWN);
     for (const path of ["/raft/", "/raft/nothing", "/raft/stream"]) {
       expect(await ask(wire, "GET", path)).toMatchObject({ status: 404, body: "404 page not found\n" });
@@ -62,7 +62,7 @@ describe("before anything else", () => {
     expect(await ask(wire, "GET", "/raftx")).toMatchObject({ status: 404, body: "" });
   });
 
-  test("a probe is answered with the time, to anybody", async () => {
+  test("answers a probe from any client with the current time", async () => {
     const wire = await openWire(OWN);
     const { status, body, headers } = await ask(wire, "GET", "/raft/probing", {});
     expect(status).toBe(200);
@@ -74,7 +74,7 @@ describe("before anything else", () => {
 });
 
 describe("POST /raft", () => {
-  test("a message is delivered, and 204 says so", async () => {
+  test("delivers the message and answers 204", async () => {
     const wire = await openWire(OWN);
     const answer = await ask(wire, "POST", "/raft?x", GOOD, bytesOf(3n));
     expect([answer.status, answer.body, answer.headers["x-etcd-cluster-id"]]).toEqual([204, "", "c1a5"]);
@@ -82,7 +82,7 @@ describe("POST /raft", () => {
     expect(wire.stats.counters(3n).receivedBytes).toBe(bytesOf(3n).length);
   });
 
-  test("an append counts in the statistics", async () => {
+  test("counts an append in the statistics", async () => {
     const wire = await openWire(OWN);
     await ask(wire, "POST", "/raft", GOOD, bytesOf(3n, OWN, MessageType.app));
     expect(JSON.parse(wire.stats.selfJson(Date.now()))).toMatchObject({
@@ -91,7 +91,7 @@ describe("POST /raft", () => {
     });
   });
 
-  test("what is no message: 400", async () => {
+  test("answers 400 to a malformed message", async () => {
     const wire = await openWire(OWN);
     const answer = await ask(wire, "POST", "/raft", GOOD, Uint8Array.of(0xff, 0xff));
     expect([answer.status, answer.body]).toEqual([400, "error unmarshalling raft message\n"]);
@@ -100,10 +100,10 @@ describe("POST /raft", () => {
   test.for([
     ["a removed member", bytesOf(0xdeadn)],
     ["this member itself", bytesOf(OWN)],
-    ["nobody", bytesOf(0n)],
-    ["the thread that writes", bytesOf(0xffff_ffff_ffff_ffffn)],
-    ["the thread that applies", bytesOf(0xffff_ffff_ffff_fffen)],
-  ] as const)("from %s: 500, never 403, and the connection ends", async ([, body]) => {
+    ["member ID 0", bytesOf(0n)],
+    ["the local append thread's ID", bytesOf(0xffff_ffff_ffff_ffffn)],
+    ["the local apply thread's ID", bytesOf(0xffff_ffff_ffff_fffen)],
+  ] as const)("answers a message from %s with 500, never 403, and disconnects", async ([, body]) => {
     const wire = await openWire(OWN);
     wire.sink.removed.add(0xdeadn);
     const answer = await ask(wire, "POST", "/raft", { ...GOOD, Connection: "keep-alive" }, body);
@@ -112,21 +112,21 @@ describe("POST /raft", () => {
     expect(wire.sink.delivered).toEqual([]);
   });
 
-  test("for another member, or a snapshot without its database: 500", async () => {
+  test("answers 500 to a message for another member, or a snapshot without its database", async () => {
     const wire = await openWire(OWN);
     expect((await ask(wire, "POST", "/raft", GOOD, bytesOf(3n, 2n))).status).toBe(500);
     expect((await ask(wire, "POST", "/raft", GOOD, bytesOf(3n, OWN, MessageType.snap))).status).toBe(500);
     expect(wire.sink.delivered).toEqual([]);
   });
 
-  test("a body beyond the bound is refused as it comes, and what is left of it is not read", async () => {
+  test("rejects an oversized body and closes the connection", async () => {
     const wire = await openWire(OWN, { messageBytesMax: MIB });
     const answer = await ask(wire, "POST", "/raft", GOOD, new Uint8Array(2 * MIB));
     expect([answer.status, answer.body]).toEqual([400, "error reading raft message\n"]);
     expect(answer.headers.connection).toBe("close");
   });
 
-  test("a sender that falls silent is cut off", async () => {
+  test("disconnects a sender that stalls in the middle of the body", async () => {
     const wire = await openWire(OWN, { readTimeoutMs: 150 });
     const headers = { ...GOOD, "Content-Length": "100" };
     const options = { host: "127.0.0.1", port: wire.port, method: "POST", path: "/raft", headers };
@@ -136,7 +136,7 @@ describe("POST /raft", () => {
     expect(error.message).toMatch(/hang up|ECONNRESET/);
   });
 
-  test("many half-sent messages together have a bound", async () => {
+  test("limits the total size of partly received messages", async () => {
     const wire = await openWire(OWN, { messageBytesMax: MIB, readTimeoutMs: 60_000 });
     const headers = { ...GOOD, "Content-Length": String(MIB) };
     const statuses: number[] = [];
@@ -151,14 +151,14 @@ describe("POST /raft", () => {
       outgoing.write(new Uint8Array(MIB - 1));
       return outgoing;
     });
-    // Twice one message is what may be under way.
+    // The limit is twice the maximum size of a message.
     await wire.sink.until("refusals", () => statuses.length === 6);
     expect(statuses).toEqual([503, 503, 503, 503, 503, 503]);
     for (const sender of senders) sender.destroy();
   });
 });
 
-describe("streams", () => {
+describe("a Raft stream request", () => {
   test.for([
     ["/raft/stream/other/3", 404, "invalid path\n"],
     ["/raft/stream/3", 404, "invalid path\n"],
@@ -167,7 +167,7 @@ describe("streams", () => {
     ["/raft/stream/message/10000000000000000", 404, "invalid from\n"],
     ["/raft/stream/message/dead", 410, "removed member\n"],
     ["/raft/stream/message/4", 404, "error sender not found\n"],
-  ] as const)("%s: %i %s", async ([path, status, body]) => {
+  ] as const)("for %s gets %i %s", async ([path, status, body]) => {
     const wire = await openWire(OWN);
     wire.sink.removed.add(0xdeadn);
     const answer = await ask(wire, "GET", path);
@@ -175,7 +175,7 @@ describe("streams", () => {
     expect(answer.headers["x-server-version"]).toBe("3.5.16");
   });
 
-  test("for another member, or without a recipient: 412", async () => {
+  test("for another member, or without a recipient, gets 412", async () => {
     const wire = await openWire(OWN);
     wire.transport.addPeer(3n, ["http://127.0.0.1:1"]);
     for (const headers of [{ ...GOOD, "X-Raft-To": "2" }, without("X-Raft-To")]) {
@@ -186,7 +186,7 @@ describe("streams", () => {
     }
   });
 
-  test("a peer gets its stream: the head at once, then heartbeats of the link", async () => {
+  test("from a peer gets the headers at once, then link heartbeats", async () => {
     const wire = await openWire(OWN, { readTimeoutMs: 150 });
     wire.transport.addPeer(3n, ["http://127.0.0.1:1"]);
     const response = await open(wire, "GET", "/raft/stream/msgapp/3");
@@ -198,7 +198,7 @@ describe("streams", () => {
   });
 });
 
-test("whoever sends something is known from then on, so that it can be answered", async () => {
+test("the transport learns an unknown sender's URLs from its request, so that it can reply", async () => {
   const wire = await openWire(OWN);
   const other = await openWire(4n);
   const headers = { ...GOOD, "X-Server-From": "4", "X-Peerurls": `not a url,${other.url}` };
@@ -208,7 +208,7 @@ test("whoever sends something is known from then on, so that it can be answered"
   expect(other.sink.delivered[0]).toMatchObject({ type: MessageType.appResp, from: OWN });
 });
 
-test("of strangers that are only to be answered there are at most 64, the latest", async () => {
+test("the transport remembers only the latest 64 unknown senders", async () => {
   const wire = await openWire(OWN);
   const other = await openWire(0x41n);
   for (let id = 2; id <= 0x42; id += 1) {

@@ -1,14 +1,14 @@
 import { expect, test } from "vitest";
 import { RateWindow } from "#node/peer/stats.ts";
 
-test("rates are over the last 200 messages", () => {
+test("RateWindow computes rates over the last 200 messages", () => {
   const window = new RateWindow();
   for (let at = 0; at < 300; at += 1) window.add(at < 100 ? 1_000_000 : 10, at * 10);
   // 200 messages of 10 bytes, the first of them 1.99 s before the last.
   expect(window.rates(3_000)).toEqual({ messagesPerSecond: 200 / 1.99, bytesPerSecond: 2_000 / 1.99 });
 });
 
-test("after a second of silence there is no rate, and the past does not come back", () => {
+test("RateWindow resets after a second without messages", () => {
   const window = new RateWindow();
   window.add(10, 0);
   window.add(10, 500);
@@ -19,7 +19,7 @@ test("after a second of silence there is no rate, and the past does not come bac
   expect(window.rates(2_100).messagesPerSecond).toBeCloseTo(20);
 });
 
-test("one message, or several at once, have no rate", () => {
+test("RateWindow reports zero for one message, or several at the same instant", () => {
   const window = new RateWindow();
   window.add(10, 5);
   expect(window.rates(5).messagesPerSecond).toBe(0);

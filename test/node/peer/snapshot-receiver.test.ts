@@ -44,7 +44,7 @@ async function receiving(sink: Recorder): Promise<{ readonly port: number; reado
   return { port: await listen(server), begun: () => begun };
 }
 
-test("a database without end does not fill the disk", async () => {
+test("the snapshot receiver rejects a database over the size limit", async () => {
   const sink = new Recorder();
   const service = await receiving(sink);
   const most = Buffer.concat([FRAME, new Uint8Array(1024 * 1024)]);
@@ -57,7 +57,7 @@ test("a database without end does not fill the disk", async () => {
   expect(sink.delivered).toHaveLength(1);
 });
 
-test("a fifth concurrent transfer is refused", async () => {
+test("the snapshot receiver rejects a fifth concurrent transfer", async () => {
   const sink = new Recorder();
   const service = await receiving(sink);
   const senders = Array.from({ length: 4 }, () => {

@@ -24,7 +24,7 @@ async function* databaseOf(...chunks: readonly Uint8Array[]): AsyncGenerator<Uin
 const snapshotsIn = ({ sink }: Wire): Message[] =>
   sink.delivered.filter(({ type }) => type === MessageType.snap);
 
-test("the database is kept, then the message delivered, then the sender told", async () => {
+test("a snapshot transfer stores the database, delivers the message and reports success", async () => {
   const [one, two] = await openPair();
   const m = snapshotOf(1n, 2n, 7, 3 * MIB);
   const chunks = Array.from({ length: 40 }, (_, at) => new Uint8Array(100_000).fill(at));
@@ -39,7 +39,7 @@ test("the database is kept, then the message delivered, then the sender told", a
   expect(two.stats.counters(1n).snapshotReceiveSeconds.count).toBe(1);
 });
 
-test("nobody has to wait while a large database is put together: no receiver does for long", async () => {
+test("the snapshot request starts only when the database's first chunk is ready", async () => {
   const [one, two] = await openPair();
   let waiting = Number.NaN;
   async function* large(): AsyncGenerator<Uint8Array> {
@@ -53,14 +53,14 @@ test("nobody has to wait while a large database is put together: no receiver doe
   expect([one.sink.snapshots, waiting]).toEqual([["2 finished"], 0]);
 });
 
-test("an empty database is transferred", async () => {
+test("a snapshot with an empty database is transferred", async () => {
   const [one, two] = await openPair();
   one.transport.sendSnapshot(snapshotOf(1n, 2n), () => databaseOf());
   await one.sink.until("its end", () => one.sink.snapshots.length > 0);
   expect(two.sink.databases.get(7)).toHaveLength(0);
 });
 
-test("it counts as on its way for 30 s more, unless it has failed", async () => {
+test("a sent snapshot counts as in flight for 30 s more, and a failed one does not", async () => {
   const [one] = await openPair();
   vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
   onTestFinished(() => void vi.useRealTimers());
@@ -76,7 +76,7 @@ test("it counts as on its way for 30 s more, unless it has failed", async () => 
   expect(one.transport.snapshotsInFlight).toBe(0);
 });
 
-test("a receiver whose disk is full says so", async () => {
+test("a snapshot transfer fails when the receiver's disk is full", async () => {
   const [one, two] = await openPair();
   two.sink.diskError = new Error("no space left on device");
   one.transport.sendSnapshot(snapshotOf(1n, 2n), () =>
@@ -89,7 +89,7 @@ test("a receiver whose disk is full says so", async () => {
   expect(two.stats.counters(1n).snapshotReceiveFailures).toBe(1);
 });
 
-test("a database that cannot be read to its end is not taken for a whole one", async () => {
+test("a snapshot transfer fails and stores nothing when reading the database fails midway", async () => {
   const [one, two] = await openPair();
   async function* broken(): AsyncGenerator<Uint8Array> {
     yield await Promise.resolve(new Uint8Array(1_000));
@@ -102,7 +102,7 @@ test("a database that cannot be read to its end is not taken for a whole one", a
   expect(snapshotsIn(two)).toEqual([]);
 });
 
-test("a receiver that refuses before the end is sent no more", async () => {
+test("the snapshot sender stops once the receiver has rejected the transfer", async () => {
   const [one, two] = await openPair();
   two.sink.removed.add(1n);
   let sent = 0;
@@ -118,7 +118,7 @@ test("a receiver that refuses before the end is sent no more", async () => {
   expect(sent).toBeLessThan(64 * MIB);
 });
 
-test("to nobody, to one who is gone, and to too many at a time, it fails", async () => {
+test("a snapshot fails for an unknown or removed peer, and beyond 16 concurrent transfers", async () => {
   const [one] = await openPair();
   one.transport.sendSnapshot(snapshotOf(1n, 5n), () => databaseOf());
   await one.sink.until("its end", () => one.sink.snapshots.includes("5 failed"));
@@ -136,40 +136,45 @@ test("to nobody, to one who is gone, and to too many at a time, it fails", async
 });
 
 test.for([
-  ["no message", Uint8Array.of(0, 0, 0, 0, 0, 0, 0, 2, 0xff, 0xff), 400, "failed to decode raft message"],
+  [
+    "a malformed message",
+    Uint8Array.of(0, 0, 0, 0, 0, 0, 0, 2, 0xff, 0xff),
+    400,
+    "failed to decode raft message",
+  ],
   [
     "half a message",
     Uint8Array.of(0, 0, 0, 0, 0, 0, 0, 9, 8, 7),
     400,
     "failed to decode raft message (unexpected EOF)",
   ],
-  ["nothing", new Uint8Array(0), 400, "failed to decode raft message (unexpected EOF)"],
-  ["a length beyond all bounds", new Uint8Array(8).fill(0xff), 400, "failed to decode raft message"],
+  ["an empty body", new Uint8Array(0), 400, "failed to decode raft message (unexpected EOF)"],
+  ["a huge length", new Uint8Array(8).fill(0xff), 400, "failed to decode raft message"],
   [
-    "another message",
+    "a message of another type",
     frameOf(new MessageEncoder(), message(MessageType.heartbeat, 3n, 1n, 1)),
     400,
     "wrong raft message type",
   ],
   [
-    "one for another member",
+    "a snapshot for another member",
     frameOf(new MessageEncoder(), snapshotOf(3n, 2n)),
     500,
     "failed to process raft message",
   ],
   [
-    "one of a removed member",
+    "a snapshot from a removed member",
     frameOf(new MessageEncoder(), snapshotOf(0xdeadn, 1n)),
     500,
     "failed to process raft message",
   ],
   [
-    "one of its own",
+    "a snapshot from this member itself",
     frameOf(new MessageEncoder(), snapshotOf(1n, 1n)),
     500,
     "failed to process raft message",
   ],
-] as const)("a body with %s is refused", async ([, body, status, text]) => {
+] as const)("POST /raft/snapshot rejects %s", async ([, body, status, text]) => {
   const wire = await openWire(1n);
   wire.sink.removed.add(0xdeadn);
   const answer = await ask(wire, "POST", "/raft/snapshot", GOOD, body);
@@ -179,7 +184,7 @@ test.for([
   expect([...wire.sink.databases]).toEqual([]);
 });
 
-test("a sender that falls silent in the middle is cut off", async () => {
+test("POST /raft/snapshot disconnects a sender that stalls midway", async () => {
   const wire = await openWire(1n, { readTimeoutMs: 150 });
   const frame = frameOf(new MessageEncoder(), snapshotOf(3n, 1n));
   const headers = { ...GOOD, "Content-Length": String(frame.length + 100) };

@@ -4,7 +4,7 @@ import { PeerStats } from "#node/peer/stats.ts";
 const START = Date.UTC(2026, 0, 2, 3, 4, 5, 60);
 const START_TEXT = "2026-01-02T03:04:05.06Z";
 
-test("a member that has heard nothing", () => {
+test("peer statistics start as a follower without a leader", () => {
   const stats = new PeerStats(0xabcn, "<m1>", START);
   expect(stats.selfJson(START + 6_360)).toBe(
     `{"name":"\\u003cm1\\u003e","id":"abc","state":"StateFollower","startTime":"${START_TEXT}",` +
@@ -14,7 +14,7 @@ test("a member that has heard nothing", () => {
   expect(stats.leaderJson()).toBe('{"leader":"abc","followers":{}}');
 });
 
-test("appends say who leads, since when, and how much comes in", () => {
+test("received appends set the leader, its uptime and the receive rates in the statistics", () => {
   const stats = new PeerStats(1n, "m", START);
   stats.receivedAppend(0xf00n, 100, START + 1_000);
   stats.receivedAppend(0xf00n, 300, START + 1_500);
@@ -27,7 +27,7 @@ test("appends say who leads, since when, and how much comes in", () => {
   });
 });
 
-test("whoever sends appends leads, from the first on", () => {
+test("the first sent append makes the statistics report this member as leader", () => {
   const stats = new PeerStats(1n, "m", START);
   stats.receivedAppend(2n, 1, START);
   stats.sentAppend(50, START + 1_000);
@@ -44,7 +44,7 @@ test("whoever sends appends leads, from the first on", () => {
   expect(self).not.toHaveProperty("recvPkgRate", 0);
 });
 
-test("the leader's view of its followers, by their ids", () => {
+test("leader statistics list each follower's latency and counts, sorted by ID", () => {
   const stats = new PeerStats(1n, "m", START);
   stats.addPeer(0xbn).failed();
   const a = stats.addPeer(0xan);
@@ -58,7 +58,7 @@ test("the leader's view of its followers, by their ids", () => {
   expect(Object.keys((JSON.parse(stats.leaderJson()) as { followers: object }).followers)).toEqual(["b"]);
 });
 
-test("strangers can make up ids, and are counted for together", () => {
+test("peer statistics count all unknown sender IDs together under ID 0", () => {
   const stats = new PeerStats(1n, "m", START);
   stats.addPeer(2n);
   for (let id = 2n; id <= 2_000n; id += 1n) stats.counters(id).receivedBytes += 1;
@@ -68,7 +68,7 @@ test("strangers can make up ids, and are counted for together", () => {
   ]);
 });
 
-test("a peer that comes back is counted for from where it was", () => {
+test("a peer that is removed and added again keeps its counters", () => {
   const stats = new PeerStats(1n, "m", START);
   stats.addPeer(2n);
   stats.counters(2n).sentBytes += 5;

@@ -16,7 +16,7 @@ function appendsIn(delivered: readonly Message[]): Message[] {
   return delivered.filter(({ type, index }) => type === MessageType.app && index > 0);
 }
 
-test("what is sent in one go arrives whole and in order, in both directions", async () => {
+test("a batch of appends arrives complete and in order, in both directions", async () => {
   const [one, two] = await openPair();
   for (const [from, to] of [
     [one, two],
@@ -29,7 +29,7 @@ test("what is sent in one go arrives whole and in order, in both directions", as
   }
 });
 
-test("large and small appends keep their order, also where the connection has to wait", async () => {
+test("large and small appends keep their order under back-pressure", async () => {
   const [one, two] = await openPair();
   const sizes = [10, 2 * MIB, 10, 3 * MIB, 10, 2 * MIB, 10];
   for (const [at, size] of sizes.entries()) one.transport.send([append(one, two, at + 1, 1, size)]);
@@ -47,7 +47,7 @@ test("the last commit notice of a run of writes arrives without a further messag
   expect(appendsIn(two.sink.delivered).at(-1)).toEqual(last);
 });
 
-test("an entry that came in is plain bytes, not node's Buffer", async () => {
+test("a received entry's data is a Uint8Array, not a Buffer", async () => {
   const [one, two] = await openPair();
   one.transport.send([append(one, two, 7, 1, 5)]);
   await two.sink.until("it", () => two.sink.delivered.some(({ index }) => index === 7));
@@ -55,7 +55,7 @@ test("an entry that came in is plain bytes, not node's Buffer", async () => {
   expect(Buffer.isBuffer(data)).toBe(false);
 });
 
-test("broken connections are reopened, and the peer works in between and after", async () => {
+test("the transport reopens broken connections to a peer", async () => {
   const [one, two] = await openPair();
   const since = one.transport.activeSince(2n);
   expect(since).toBeLessThanOrEqual(performance.now());
@@ -69,7 +69,7 @@ test("broken connections are reopened, and the peer works in between and after",
   expect(one.stats.counters(2n).disconnected).toBeGreaterThan(0);
 });
 
-test("a peer whose URLs could not be used is one as soon as it has others", async () => {
+test("a peer with invalid URLs connects once its URLs are updated", async () => {
   const one = await openWire(1n);
   const two = await openWire(2n);
   one.transport.addPeer(2n, ["http://someone@two:2380"]);
@@ -79,7 +79,7 @@ test("a peer whose URLs could not be used is one as soon as it has others", asyn
   await expect.poll(() => one.transport.activeSince(2n)).toBeDefined();
 });
 
-test("a peer that asks for a stream again gets it in place of the one before", async () => {
+test("a peer's second stream request replaces its first stream", async () => {
   const one = await openWire(1n);
   // Asks for streams, but never answers: its port is closed.
   one.transport.addPeer(3n, ["http://127.0.0.1:1"]);
@@ -94,7 +94,7 @@ test("a peer that asks for a stream again gets it in place of the one before", a
   second.destroy();
 });
 
-test("without streams, and without a listener, messages to a peer go by requests, and their loss is reported", async () => {
+test("without streams, messages go by POST, and lost messages are reported", async () => {
   const one = await openWire(1n);
   const two = await openWire(2n);
   // Two does not know one as a peer: it gives no stream, but takes requests.
@@ -112,7 +112,7 @@ test("without streams, and without a listener, messages to a peer go by requests
   expect(one.transport.activeSince(9n)).toBeUndefined();
 });
 
-test("more than 64 waiting requests are dropped, and told once a turn, after the turn", async () => {
+test("messages beyond 64 queued requests are dropped, and reported once, asynchronously", async () => {
   const one = await openWire(1n);
   const { port } = await listenTcp((socket) => socket.resume());
   one.transport.addPeer(9n, [`http://127.0.0.1:${port}`]);
@@ -123,7 +123,7 @@ test("more than 64 waiting requests are dropped, and told once a turn, after the
   expect(one.stats.counters(9n).sentFailures).toBe(100 - 64 - 4);
 });
 
-test("what waited for a peer that did not answer is lost after an election, and does not come late", async () => {
+test("messages queued too long for an unresponsive peer are dropped, not delivered late", async () => {
   const one = await openWire(1n, { dialTimeoutMs: 60_000 });
   const held: ServerResponse[] = [];
   const port = await listen(
@@ -145,7 +145,7 @@ test("what waited for a peer that did not answer is lost after an election, and 
 });
 
 test.for([1, 500])(
-  "a peer that asks for a stream and does not read takes bounded memory, and is given up on: %i at a time",
+  "a peer that never reads its stream uses bounded memory and is disconnected (batches of %i)",
   async (count) => {
     const one = await openWire(1n, { readTimeoutMs: 300, writeTimeoutMs: 300 });
     one.transport.addPeer(3n, ["http://127.0.0.1:1"]);
@@ -173,7 +173,7 @@ test.for([1, 500])(
   },
 );
 
-test("a peer moves to another address", async () => {
+test("the transport reconnects to a peer that moves to another address", async () => {
   const [one, two] = await openPair();
   const moved = await openWire(2n);
   moved.transport.addPeer(1n, [one.url]);
@@ -185,7 +185,7 @@ test("a peer moves to another address", async () => {
   expect(one.transport.activeSince(2n)).toBeDefined();
 });
 
-test("of several URLs, one that works is found", async () => {
+test("the transport finds the working URL among a peer's several URLs", async () => {
   const one = await openWire(1n);
   const two = await openWire(2n);
   two.transport.addPeer(1n, [one.url]);
@@ -194,7 +194,7 @@ test("of several URLs, one that works is found", async () => {
   expect(one.transport.activeSince(2n)).toBeDefined();
 });
 
-test("a peer that is removed is connected to no more, and learns it from whoever still knows", async () => {
+test("a removed peer is sent no more messages, and learns of its removal", async () => {
   const [one, two] = await openPair();
   one.sink.removed.add(2n);
   one.transport.removePeer(2n);
@@ -207,7 +207,7 @@ test("a peer that is removed is connected to no more, and learns it from whoever
   expect(one.stats.leaderJson()).toContain('"followers":{}');
 });
 
-test("all peers go and come back, as with a snapshot", async () => {
+test("peers reconnect after all were removed and added again, as after a snapshot", async () => {
   const [one, two] = await openPair();
   one.transport.removeAllPeers();
   expect(one.transport.activeSince(2n)).toBeUndefined();
@@ -217,7 +217,7 @@ test("all peers go and come back, as with a snapshot", async () => {
   expect(one.transport.activeSince(2n)).toBeDefined();
 });
 
-test("itself is never its own peer or remote", async () => {
+test("the transport never adds its own member as a peer or remote", async () => {
   const one = await openWire(1n);
   one.transport.addPeer(1n, [one.url]);
   one.transport.addRemote(1n, [one.url]);
@@ -226,7 +226,7 @@ test("itself is never its own peer or remote", async () => {
   expect([...one.stats.allCounters().keys()]).toEqual([0n]);
 });
 
-test("after its end nothing is taken up again", async () => {
+test("a closed transport ignores new peers and messages", async () => {
   const [one, two] = await openPair();
   await one.transport.close();
   one.transport.addPeer(3n, [two.url]);
@@ -236,7 +236,7 @@ test("after its end nothing is taken up again", async () => {
   await one.transport.close();
 });
 
-test("requests say who sends them, where it is, and what it can do, in the case of Go's headers", async () => {
+test("peer requests carry the sender's ID, URLs and versions, in Go's header capitalization", async () => {
   const one = await openWire(0xabcn);
   const seen = new Map<string, readonly string[]>();
   const port = await listen(

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { UrlPicker } from "#node/peer/url-picker.ts";
 
-test("the next URL comes into use when the one in use fails, and after the last the first", () => {
+test("UrlPicker moves to the next URL when the current one fails, and wraps around", () => {
   const picker = new UrlPicker(["a", "b", "c"]);
   expect(picker.pick()).toBe("a");
   picker.unreachable("a");
@@ -14,7 +14,7 @@ test("the next URL comes into use when the one in use fails, and after the last 
   expect(picker.pick()).toBe("a");
 });
 
-test("new URLs are tried from the first on", () => {
+test("UrlPicker starts from the first URL after an update", () => {
   const picker = new UrlPicker(["a", "b"]);
   picker.unreachable("a");
   picker.update(["c", "d"]);

@@ -16,11 +16,11 @@ test.for([
   ["3.5", "3.0.0", false],
   ["garbage", "3.0.0", false],
   ["3.5.16", "1e9.0.0", false],
-] as const)("a member of %s that asks for at least %s: %s", ([server, minimum, isWelcome]) => {
+] as const)("a peer of version %s, minimum %s, is compatible: %s", ([server, minimum, isWelcome]) => {
   expect(isCompatible(server, minimum)).toBe(isWelcome);
 });
 
-test("members from 2.1 on have streams", () => {
+test("peers of version 2.1 or newer support streams", () => {
   expect(["3.5.16", "3.4.23", "2.1.0"].map(hasStreams)).toEqual([true, true, true]);
   expect(["2.0.9", undefined, "nonsense"].map(hasStreams)).toEqual([false, false, false]);
 });

@@ -11,7 +11,7 @@ function newFolder(): string {
   return join(folder, "proxy");
 }
 
-test("as etcd writes it, readable by nobody else", async () => {
+test("the proxy's cluster file has etcd's format and mode 0600", async () => {
   const folder = newFolder();
   const file = new ClusterFile(folder);
   expect(file.read()).toBeUndefined();
@@ -23,7 +23,7 @@ test("as etcd writes it, readable by nobody else", async () => {
   expect(new ClusterFile(folder).read()).toEqual(["http://a:1", "http://b:1"]);
 });
 
-test("what it holds already is not written again", async () => {
+test("the proxy's cluster file is not rewritten when the URLs are unchanged", async () => {
   const folder = newFolder();
   const file = new ClusterFile(folder);
   await file.write(["http://a:1"]);
@@ -35,7 +35,7 @@ test("what it holds already is not written again", async () => {
 });
 
 test.each(["", "nonsense", "null", "{}", '{"PeerURLs":[]}', '{"PeerURLs":[1]}', '{"PeerURLs":"http://a:1"}'])(
-  "what is no list of URLs is refused, and what to do is said: %s",
+  "a cluster file that contains '%s' is rejected with advice to remove it",
   (text) => {
     const folder = newFolder();
     const file = new ClusterFile(folder);
@@ -44,7 +44,7 @@ test.each(["", "nonsense", "null", "{}", '{"PeerURLs":[]}', '{"PeerURLs":[1]}', 
   },
 );
 
-test("what cannot be written is named", async () => {
+test("a failed write of the cluster file names the path", async () => {
   const folder = newFolder();
   const file = new ClusterFile(folder);
   mkdirSync(`${file.path}.bak`);

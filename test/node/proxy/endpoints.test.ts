@@ -42,7 +42,7 @@ async function open(options: Partial<EndpointsOptions> = {}): Promise<{
 
 const urlsOf = (endpoints: Endpoints): string[] => endpoints.available().map(({ url }) => url.text);
 
-test("members are shuffled at each refresh", async () => {
+test("the proxy shuffles its endpoints at each refresh", async () => {
   const numbers = [0.999, 0.999, 0, 0];
   const { endpoints, asked } = await open({ random: () => numbers.shift() ?? 0 });
   expect(urlsOf(endpoints)).toEqual(M);
@@ -52,7 +52,7 @@ test("members are shuffled at each refresh", async () => {
   endpoints.close();
 });
 
-test("one that failed is passed over for a while, and no longer after a refresh", async () => {
+test("the proxy skips a failed endpoint until the failure wait ends or it refreshes", async () => {
   const lines: string[] = [];
   const logger = createLogger("info", (line) => lines.push((JSON.parse(line) as { msg: string }).msg));
   const { endpoints } = await open({ logger });
@@ -75,7 +75,7 @@ test("one that failed is passed over for a while, and no longer after a refresh"
   endpoints.close();
 });
 
-test("without endpoints, it refreshes every second unless a short interval is set", async () => {
+test("without endpoints, the proxy refreshes every second unless a short interval is set", async () => {
   for (const [refreshIntervalMs, times] of [
     [30_000, 4],
     [20_000, 1],
@@ -94,7 +94,7 @@ test("without endpoints, it refreshes every second unless a short interval is se
   }
 });
 
-test("when nobody can be asked, what was known stays", async () => {
+test("the proxy keeps its endpoints when a refresh fails", async () => {
   const { endpoints, answer } = await open();
   answer(undefined);
   await vi.advanceTimersByTimeAsync(60_000);
@@ -102,7 +102,7 @@ test("when nobody can be asked, what was known stays", async () => {
   endpoints.close();
 });
 
-test("what is no URL is left out", async () => {
+test("the proxy logs and skips invalid endpoint URLs", async () => {
   const lines: string[] = [];
   const { endpoints } = await open({
     fetchUrls: () => Promise.resolve(["", "http://nowhere", ...M]),
@@ -113,7 +113,7 @@ test("what is no URL is left out", async () => {
   endpoints.close();
 });
 
-test("closed, it asks no more", async () => {
+test("closed proxy endpoints leave no timer and stop refreshing", async () => {
   const { endpoints, asked } = await open();
   endpoints.available()[0]?.fail();
   endpoints.close();

@@ -16,8 +16,8 @@ async function counters({ metrics }: TestProxy): Promise<string[]> {
   return text.split("\n").filter((line) => /^etcd_proxy_(?!.*(bucket|_sum))/.test(line));
 }
 
-describe("own pages", () => {
-  test("/v2/config/local/proxy", async () => {
+describe("the proxy itself", () => {
+  test("lists its endpoints at /v2/config/local/proxy", async () => {
     const dead = await deadUrl();
     const { url } = await openProxy([dead, "http://10.0.0.1:1"]);
     const answer = await fetch(`${url}/v2/config/local/proxy`);
@@ -36,7 +36,7 @@ describe("own pages", () => {
     expect(await none.text()).toBe('{"endpoints":[]}\n');
   });
 
-  test("/metrics are the proxy's", async () => {
+  test("serves its own metrics at /metrics", async () => {
     const member = await openMember((_incoming, outgoing) => outgoing.writeHead(201).end("made"));
     const proxy = await openProxy([await deadUrl(), member.url]);
     await fetch(`${proxy.url}/v2/keys/a`, { method: "PUT", body: "value=1" });
@@ -51,13 +51,13 @@ describe("own pages", () => {
     expect(member.seen).toHaveLength(1);
   });
 
-  test("OPTIONS is answered for the members", async () => {
+  test("answers OPTIONS with CORS headers", async () => {
     const answer = await fetch(`${(await openProxy([])).url}/v2/keys/a`, { method: "OPTIONS" });
     expect([answer.status, await answer.text()]).toEqual([200, ""]);
     expect(Object.fromEntries(answer.headers)).toMatchObject(CORS);
   });
 
-  test("a path that is not clean is answered with the clean one", async () => {
+  test("redirects an unclean path to the clean one", async () => {
     const { port } = await openProxy([]);
     const text = await exchange(
       port,
@@ -68,14 +68,14 @@ describe("own pages", () => {
     expect(text).toContain('<a href="/v2/keys/a?x=1">Moved Permanently</a>.\n\n');
   });
 
-  test("what is no target is refused", async () => {
+  test("rejects a malformed request target with 400", async () => {
     const { port } = await openProxy([]);
     const text = await exchange(port, "GET /a%zz HTTP/1.1\r\nHost: q\r\nConnection: close\r\n\r\n");
     expect(text).toMatch(/^HTTP\/1\.1 400 Bad Request\r\n/);
   });
 });
 
-test("read-only: all but GET is not implemented", async () => {
+test("a read-only proxy answers 501 to every method except GET", async () => {
   const member = await openMember((_incoming, outgoing) => outgoing.end("got"));
   const { url } = await openProxy([member.url], { isReadonly: true });
   expect(await (await fetch(`${url}/v2/keys/a`)).text()).toBe("got");
@@ -86,8 +86,8 @@ test("read-only: all but GET is not implemented", async () => {
   expect(member.seen).toHaveLength(1);
 });
 
-describe("forwarding", () => {
-  test("the request as it came, but for what a proxy changes; and the answer likewise", async () => {
+describe("the proxy", () => {
+  test("forwards requests and responses unchanged, except for hop-by-hop and forwarding headers", async () => {
     const member = await openMember((_incoming, outgoing) => {
       outgoing.writeHead(412, "Not Now", ["X-Etcd-Index", "7", "x-ODD", "a", "x-ODD", "b"]);
       outgoing.end("some body");
@@ -118,7 +118,7 @@ describe("forwarding", () => {
     expect(member.seen[0]?.headers.join("|")).toContain("Content-Length|7");
   });
 
-  test("a target that is a whole URL", async () => {
+  test("splits an absolute request target into path and Host", async () => {
     const member = await openMember((_incoming, outgoing) => outgoing.end("got"));
     const { port } = await openProxy([member.url]);
     await exchange(port, "GET http://x.test:9/v2/keys/a?b HTTP/1.1\r\nHost: q\r\nConnection: close\r\n\r\n");
@@ -126,7 +126,7 @@ describe("forwarding", () => {
     expect(member.seen[0]?.headers.slice(0, 2)).toEqual(["Host", "x.test:9"]);
   });
 
-  test("CORS headers are there twice, as in etcd", async () => {
+  test("repeats the member's CORS headers beside its own, as etcd does", async () => {
     const member = await openMember((_incoming, outgoing) => {
       outgoing.writeHead(200, { "Access-Control-Allow-Origin": "*" }).end();
     });
@@ -135,7 +135,7 @@ describe("forwarding", () => {
     expect(text.match(/Access-Control-Allow-Origin: \*/g)).toHaveLength(2);
   });
 
-  test("HEAD, and answers without a body", async () => {
+  test("relays HEAD and 204 responses without a body", async () => {
     const member = await openMember((incoming, outgoing) => {
       outgoing.writeHead(incoming.method === "HEAD" ? 200 : 204, { "X-Etcd-Index": "3" }).end();
     });
@@ -153,7 +153,7 @@ describe("forwarding", () => {
     }
   });
 
-  test("the next member is asked when one does not answer, even about a write", async () => {
+  test("tries the next member when one does not respond, even for a write", async () => {
     const [dead, breaking] = [await deadUrl(), await openMember((incoming) => incoming.socket.destroy())];
     const member = await openMember((_incoming, outgoing) => outgoing.end("got"));
     const proxy = await openProxy([dead, breaking.url, member.url]);
@@ -164,14 +164,14 @@ describe("forwarding", () => {
     expect(proxy.failed).toEqual([dead, breaking.url]);
   });
 
-  test("any status is an answer", async () => {
+  test("relays an error status without marking the member as failed", async () => {
     const member = await openMember((_incoming, outgoing) => outgoing.writeHead(503).end("no leader"));
     const proxy = await openProxy([member.url, await deadUrl()]);
     expect((await fetch(`${proxy.url}/a`)).status).toBe(503);
     expect(proxy.failed).toEqual([]);
   });
 
-  test("nobody answers: 502, and then 503", async () => {
+  test("answers 502 when all members fail, and then 503", async () => {
     const proxy = await openProxy([await deadUrl(), await deadUrl()]);
     const ask = async (): Promise<unknown[]> => {
       const answer = await fetch(`${proxy.url}/a`);
@@ -195,7 +195,7 @@ describe("forwarding", () => {
     );
   });
 
-  test("an idle connection that the member has closed says nothing of the member", async () => {
+  test("retries on a stale idle connection without marking the member as failed", async () => {
     let requests = 0;
     const server = createServer((socket) => {
       socket.on("error", () => undefined);
@@ -217,7 +217,7 @@ describe("forwarding", () => {
     expect(proxy.failed).toEqual([]);
   });
 
-  test("a member that is silent for longer than it may is passed over", async () => {
+  test("tries the next member after the read timeout", async () => {
     stopClock("setInterval", "clearInterval");
     const silent = await openMember(() => void vi.advanceTimersByTime(600));
     const member = await openMember((_incoming, outgoing) => outgoing.end("got"));
@@ -226,7 +226,7 @@ describe("forwarding", () => {
     expect(proxy.failed).toEqual([silent.url]);
   });
 
-  test("a watch's headers come before its event, and its end ends the member's", async () => {
+  test("relays a watch's headers before its event, and ends the watch when the client leaves", async () => {
     const ended = Promise.withResolvers<void>();
     let send: (() => void) | undefined;
     const member = await openMember((incoming, outgoing) => {
@@ -246,7 +246,7 @@ describe("forwarding", () => {
     await ended.promise;
   });
 
-  test("an answer that breaks off does not look whole", async () => {
+  test("aborts its response when the member's response is truncated", async () => {
     const member = await openMember((incoming, outgoing) => {
       outgoing.write("half");
       setImmediate(() => incoming.socket.destroy());
@@ -255,7 +255,7 @@ describe("forwarding", () => {
     await expect((await fetch(`${url}/a`)).text()).rejects.toThrow(/terminated/);
   });
 
-  test("a client that leaves before an answer came takes its request with it, and nobody is blamed", async () => {
+  test("cancels the request of a client that leaves, without marking the member as failed", async () => {
     const arrived = Promise.withResolvers<void>();
     const ended = Promise.withResolvers<void>();
     const member = await openMember((incoming) => {
@@ -272,13 +272,13 @@ describe("forwarding", () => {
   });
 });
 
-describe("bodies", () => {
+describe("the proxy does not forward a request body", () => {
   const put = async (url: string, bytes: number): Promise<unknown[]> => {
     const answer = await fetch(`${url}/v2/keys/a`, { method: "PUT", body: "x".repeat(bytes) });
     return [answer.status, await answer.text()];
   };
 
-  test("one that is too long is refused, and nothing is sent on", async () => {
+  test("that is too long, and answers 413", async () => {
     const member = await openMember((_incoming, outgoing) => outgoing.end("got"));
     const { url } = await openProxy([member.url]);
     expect(await put(url, BODY_BYTES_MAX)).toEqual([200, "got"]);
@@ -289,7 +289,7 @@ describe("bodies", () => {
     expect(member.seen).toHaveLength(1);
   });
 
-  test("one that breaks off is not sent on", async () => {
+  test("that is truncated", async () => {
     const member = await openMember((_incoming, outgoing) => outgoing.end("got"));
     const { port, url } = await openProxy([member.url]);
     const socket = connect(port, "127.0.0.1");

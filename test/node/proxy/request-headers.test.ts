@@ -11,7 +11,7 @@ const pass = (rawHeaders: string[], more = {}): string[] =>
     ...more,
   });
 
-test("spelling, order and repetitions stay; what is about the connection goes", () => {
+test("the proxy keeps header case, order and repeats, and drops hop-by-hop headers", () => {
   const raw = [
     "host",
     "q",
@@ -31,23 +31,23 @@ test("spelling, order and repetitions stay; what is about the connection goes", 
   expect(pass(hops.flatMap((name) => [name, "x"]))).toEqual(["Host", "m1:2379"]);
 });
 
-test("the client is added to those that the request came through", () => {
+test("the proxy appends the client's address to X-Forwarded-For", () => {
   const clientAddress = "10.0.0.1";
   expect(pass([], { clientAddress })).toEqual(["Host", "m1:2379", "X-Forwarded-For", "10.0.0.1"]);
   const raw = ["X-Forwarded-For", "1.1.1.1", "x-forwarded-for", "2.2.2.2, 3.3.3.3"];
   expect(pass(raw, { clientAddress })).toContain("1.1.1.1, 2.2.2.2, 3.3.3.3, 10.0.0.1");
 });
 
-test("the length is that of the body that was read", () => {
+test("the proxy sets Content-Length to the length of the body that it read", () => {
   expect(pass(["Content-Length", "9"], { bodyBytes: 4 })).toEqual(["Host", "m1:2379", "Content-Length", "4"]);
   expect(pass(["Content-Length", "9"])).toEqual(["Host", "m1:2379"]);
 });
 
-test("of two hosts the first counts", () => {
+test("the proxy forwards only the first Host header", () => {
   expect(pass(["Host", "a", "Host", "b"])).toEqual(["Host", "a"]);
 });
 
-test("answers keep their length", () => {
+test("the proxy keeps a response's Content-Length and drops its hop-by-hop headers", () => {
   const raw = ["Content-Length", "4", "Connection", "keep-alive", "Set-Cookie", "a", "Set-Cookie", "b"];
   expect(responseHeaders(raw)).toEqual(["Content-Length", "4", "Set-Cookie", "a", "Set-Cookie", "b"]);
 });

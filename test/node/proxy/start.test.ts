@@ -61,7 +61,7 @@ async function openCluster(answer = "got"): Promise<FakeMember> {
 const text = async (proxy: Proxy, path = "/v2/keys/a"): Promise<string> =>
   (await fetch(`${proxy.clientUrls[0]}${path}`)).text();
 
-test("it finds the members by one that lives, and remembers where they are", async () => {
+test("the proxy finds the members through any live peer, and saves their URLs", async () => {
   const member = await openCluster();
   const proxy = await start([await deadUrl(), member.url]);
   expect(await text(proxy)).toBe("got");
@@ -80,7 +80,7 @@ test("it finds the members by one that lives, and remembers where they are", asy
   }
 });
 
-test("what it remembers wins over what its flags say", async () => {
+test("the proxy prefers its saved peer URLs to its flags", async () => {
   const member = await openCluster();
   const first = await start([member.url]);
   await first.close(0);
@@ -93,7 +93,7 @@ test("what it remembers wins over what its flags say", async () => {
   );
 });
 
-test("it starts without a member that answers, and finds one that comes later", async () => {
+test("the proxy starts while no member responds, and finds one that starts later", async () => {
   const member = await openCluster();
   let isUp = false;
   const [listener] = member.server.listeners("request");
@@ -108,7 +108,7 @@ test("it starts without a member that answers, and finds one that comes later", 
   await expect.poll(() => text(proxy), { interval: 20 }).toBe("got");
 });
 
-test("a list of members that cannot be kept is used all the same", async () => {
+test("the proxy works even if it cannot write its cluster file", async () => {
   const member = await openCluster();
   const dataDir = newDataDir();
   mkdirSync(join(dataDir, "proxy", "cluster.bak"), { recursive: true });
@@ -131,7 +131,7 @@ test("a truncated body gets the same error as from etcd's proxy", async () => {
   expect(answer).toContain('{"message":"httpproxy: failed to read request body: unexpected EOF"}');
 });
 
-test("it stops, and leaves nothing open", async () => {
+test("a closed proxy stops listening and closes its connections to the members", async () => {
   const member = await openCluster();
   const proxy = await start([member.url]);
   await text(proxy);
@@ -140,7 +140,7 @@ test("it stops, and leaves nothing open", async () => {
   await expect.poll(() => member.sockets.size, { interval: 5 }).toBe(0);
 });
 
-test("an address in use is named", async () => {
+test("the proxy reports a listen port that is in use", async () => {
   const member = await openCluster();
   const first = await start([member.url]);
   await expect(start([member.url], [`--listen-client-urls=${first.clientUrls[0]}`])).rejects.toThrow(
@@ -148,7 +148,7 @@ test("an address in use is named", async () => {
   );
 });
 
-test("bytes that nearly are requests harm nobody", async () => {
+test("malformed requests neither stop the proxy nor mark a member as failed", async () => {
   const member = await openCluster();
   const proxy = await start([member.url]);
   const port = Number(new URL(proxy.clientUrls[0] ?? "").port);
@@ -190,7 +190,7 @@ test("bytes that nearly are requests harm nobody", async () => {
   expect(proxy.lines.join("")).not.toContain("marked endpoint unavailable");
 });
 
-test.skipIf(!HAS_OPENSSL)("https in front; a client that speaks both HTTPs gets HTTP/1.1", async () => {
+test.skipIf(!HAS_OPENSSL)("the proxy serves TLS, and prefers HTTP/1.1 to HTTP/2", async () => {
   const authority = makeAuthority();
   const { certFile, keyFile } = authority.issue("proxy");
   const member = await openCluster();

@@ -26,7 +26,7 @@ async function openRawMember(): Promise<{ readonly url: string; readonly accepte
   return { url: `http://127.0.0.1:${(server.address() as AddressInfo).port}`, accepted };
 }
 
-test("to the first member that lives; the others are passed over", async () => {
+test("the proxy tunnels HTTP/2 to the first live member", async () => {
   const dead = await deadUrl();
   const proxy = await openProxy([dead, await openHttp2Member()]);
   const session = connectHttp2(proxy.url);
@@ -36,7 +36,7 @@ test("to the first member that lives; the others are passed over", async () => {
   expect(proxy.failed).toEqual([dead]);
 });
 
-test("without a member, and in front of a read-only proxy, the connection ends without a word", async () => {
+test("the proxy closes an HTTP/2 connection if no member is reachable or it is read-only", async () => {
   expect(await exchange((await openProxy([])).port, PREFACE)).toBe("");
   const proxy = await openProxy([await deadUrl()]);
   expect(await exchange(proxy.port, PREFACE)).toBe("");
@@ -46,7 +46,7 @@ test("without a member, and in front of a read-only proxy, the connection ends w
   expect(readonly.failed).toEqual([]);
 });
 
-test("either side's end is the other's", async () => {
+test("a tunnel closes the client when the member ends, and both sides when the proxy closes", async () => {
   const one = await openRawMember();
   const asked = exchange((await openProxy([one.url])).port, PREFACE);
   const member = await one.accepted;
@@ -64,7 +64,7 @@ test("either side's end is the other's", async () => {
   await ended;
 });
 
-test("no more is taken from one side than the other takes", async () => {
+test("a tunnel applies back-pressure when the member does not read", async () => {
   const one = await openRawMember();
   const { port } = await openProxy([one.url]);
   const client = connect(port, "127.0.0.1");

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { Print } from "./print.ts";
 
-test("a print is what the page says, but for what it leaves open", () => {
+test("Print matches documented output literally, except for ellipses, dates and IDs", () => {
   const print = new Print();
   expect(print.matches("a.b", "a.b")).toBe(true);
   expect(print.matches("axb", "a.b")).toBe(false);

@@ -12,7 +12,7 @@ import { deployed, MEMBERS, startMembers } from "./files.ts";
 
 const inNamespace = <T>(found: Found<T>): Found<T> => (namespaces.type === "missing" ? namespaces : found);
 
-test("HAProxy gives each member its turn, and leaves out the one that is gone", async (context) => {
+test("HAProxy balances over all members in turn, and skips one that is down", async (context) => {
   const [lab, [haproxy, node]] = openLab(context, inNamespace(both(findProgram("haproxy"), quorateNode)));
   const front = "10.0.1.5:2379";
   const place = await openNamespace(lab, { addresses: [...MEMBERS, "10.0.1.5"], nameserver: "127.0.0.1" });
@@ -56,7 +56,7 @@ test("HAProxy gives each member its turn, and leaves out the one that is gone", 
   await eventually("the other two answer in turn", async () => (await whoAnswers()).size === 2 || undefined);
 });
 
-test("nginx puts TLS before the service, for both protocols of discovery", async (context) => {
+test("nginx terminates TLS in front of the service, for v2 and v3 discovery", async (context) => {
   const [lab, [nginx, etcd]] = openLab(context, inNamespace(both(findProgram("nginx"), etcd34)));
   const name = "discovery.example.com";
   const place = await openNamespace(lab, { nameserver: "127.0.0.1", hosts: [`127.0.0.1 ${name}`] });

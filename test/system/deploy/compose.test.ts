@@ -34,11 +34,11 @@ function listOf(pattern: RegExp): readonly string[] {
   return JSON.parse(pattern.exec(dockerfile)?.[1] ?? "[]") as string[];
 }
 
-test("the Dockerfile has no mistakes", () => {
+test("the Dockerfile passes the linter", () => {
   expect(validate(dockerfile)).toEqual([]);
 });
 
-test.for(["compose.yaml", "compose-ha.yaml"])("Docker Compose understands %s", async (name, context) => {
+test.for(["compose.yaml", "compose-ha.yaml"])("Docker Compose accepts %s", async (name, context) => {
   const [lab, tool] = openLab(context, findProgram("docker-compose"));
   // Debian 12's docker-compose does not support a project name.
   const file = deployed(lab, `container/${name}`, { "\nname: ": "\n# " });
@@ -46,7 +46,7 @@ test.for(["compose.yaml", "compose-ha.yaml"])("Docker Compose understands %s", a
   expect(await lab.ok(tool, ["--file", file, "config", "--quiet"], { env })).toBe("");
 });
 
-test("compose.yaml brings three members together by a token", async (context) => {
+test("compose.yaml forms a cluster of three members with a discovery token", async (context) => {
   const [lab] = openLab(context, namespaces.type === "missing" ? namespaces : quorateNode);
   const services = servicesOf("compose.yaml").map(([name, service], i) => ({
     ...service,

@@ -176,7 +176,7 @@ test.for([bind, unbound, dnsmasq, resolved])("etcd boots through $program", asyn
   }
 });
 
-test("Knot refers to quorate whoever asks for what is below the delegation", async (context) => {
+test("Knot refers queries for the delegated zone to quorate", async (context) => {
   const [lab, [knotd]] = openLab(context, inNamespace(both(findProgram("knotd"), dig)));
   const zone = deployed(lab, "dns/example.com.zone");
   const file = deployed(lab, "dns/knot-zone.conf", { "/etc/knot/example.com.zone": zone });

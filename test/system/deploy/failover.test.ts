@@ -28,7 +28,7 @@ function grpcPut(token: string): Buffer {
 }
 
 test.for(BALANCERS)(
-  "$name hides a failing front end, and believes no client's headers",
+  "$name fails over from a faulty front end, and ignores forged client headers",
   async ({ name, file, start }, context) => {
     const [lab, [, [program, etcd]]] = openLab(context, both(namespaces, both(findProgram(name), etcd34)));
     const place = await openNamespace(lab, { addresses: FRONT_ENDS, nameserver: "127.0.0.1" });

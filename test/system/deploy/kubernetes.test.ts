@@ -64,7 +64,7 @@ interface Pod {
   };
 }
 
-test("Kubernetes takes the manifests strictly, and its controllers make the pods that are meant", async (context) => {
+test("Kubernetes accepts the manifests under strict validation, and creates the intended pods", async (context) => {
   const needed = namespaces.type === "missing" ? namespaces : both(quorateNode, kubernetes);
   const [lab, [node, programs]] = openLab(context, needed);
   const place = await openNamespace(lab, { nameserver: "127.0.0.1" });
@@ -145,7 +145,7 @@ function resolved(
   return { args: container.args.map(fill), env };
 }
 
-test("the pods wait for each other's names, form a cluster by them, and serve a front end", async (context) => {
+test("the pods wait for each other's DNS records, form a cluster, and serve a front end", async (context) => {
   const [lab] = openLab(context, namespaces.type === "missing" ? namespaces : quorateNode);
   const set = manifestsOf("cluster.yaml").find(({ kind }) => kind === "StatefulSet");
   const { initContainers = [], containers = [] } = set?.spec.template.spec ?? {};

@@ -43,7 +43,7 @@ const API = "http://127.0.0.1:9090/api/v1";
 /** These expressions have no data, because no call fails in this test. */
 const QUIET = /grpc_code!="OK"/;
 
-test("every panel of the dashboard shows something, and every alert can be judged", async (context) => {
+test("every dashboard panel has data, and every alert rule evaluates without an error", async (context) => {
   const needed = both(both(findProgram("prometheus"), findProgram("promtool")), quorateNode);
   const [lab, [[prometheus], node]] = openLab(context, namespaces.type === "missing" ? namespaces : needed);
   deployed(lab, "prometheus/alerts.yml");
@@ -97,7 +97,7 @@ test("every panel of the dashboard shows something, and every alert can be judge
   expect(asked.filter((name) => !counted.includes(`"${name}"`))).toEqual([]);
 });
 
-test("the alerts are raised by the numbers that call for them, and are those of docs/cluster/monitor.md", async (context) => {
+test("the alerts fire in their test cases, and match the list in docs/cluster/monitor.md", async (context) => {
   const [lab, promtool] = openLab(context, findProgram("promtool"));
   const rules = deployed(lab, "prometheus/alerts.yml");
   const cases = deployed(lab, "../test/system/deploy/alert-cases.yml", { RULES: rules });

@@ -20,7 +20,7 @@ s.bind(sys.argv[1])
 print("listening", flush=True)
 while True: print(s.recv(4096).decode(), flush=True)`;
 
-test("systemd understands the units, and finds them little exposed", async (context) => {
+test("systemd verifies the units, and rates their exposure as low", async (context) => {
   const [lab, analyze] = openLab(context, findProgram("systemd-analyze"));
   const root = join(lab.dir, "units");
   cpSync(join(DEPLOY, "systemd"), root, { recursive: true });
@@ -44,7 +44,7 @@ test("systemd understands the units, and finds them little exposed", async (cont
 });
 
 // The commands of docs/discovery/high-availability.md run etcd and the front ends with the settings beside this file.
-test("systemd understands the additions to etcd's unit", async (context) => {
+test("systemd verifies the drop-in for etcd's unit", async (context) => {
   const [lab, analyze] = openLab(context, findProgram("systemd-analyze"));
   const unit = join(lab.dir, "etcd.service");
   writeFileSync(unit, `[Service]\nType=notify\nExecStart=${process.execPath}\n`);
@@ -52,7 +52,7 @@ test("systemd understands the additions to etcd's unit", async (context) => {
   expect(await lab.ok(analyze, ["verify", "--man=no", unit])).toBe("");
 });
 
-test("the user and the folders come as they are declared", async (context) => {
+test("systemd-sysusers and systemd-tmpfiles create the declared user and directories", async (context) => {
   const [lab, [sysusers, tmpfiles]] = openLab(
     context,
     both(findProgram("systemd-sysusers"), findProgram("systemd-tmpfiles")),
@@ -65,7 +65,7 @@ test("the user and the folders come as they are declared", async (context) => {
   expect(readdirSync(join(root, "var"))).toEqual(["backups", "lib"]);
 });
 
-test("the service says when it is ready, that it lives, and when it stops", async (context) => {
+test("the service notifies systemd when it is ready and when it stops, and feeds the watchdog", async (context) => {
   const [lab, [python]] = openLab(context, both(findProgram("python3"), findProgram("systemd-notify")));
   const socket = join(lab.dir, "notify");
   const listener = lab.start("listener", python, ["-c", LISTENER, socket]);
@@ -82,7 +82,7 @@ test("the service says when it is ready, that it lives, and when it stops", asyn
   expect(await service.ends()).toEqual({ code: 0, signal: null });
 });
 
-test("of backups the last ones stay, and an old one only goes for a new one", async (context) => {
+test("quorate-backup keeps the newest backups, and deletes an old one only after a success", async (context) => {
   const [lab, node] = openLab(context, quorateNode);
   const folder = join(lab.dir, "backups");
   mkdirSync(folder);

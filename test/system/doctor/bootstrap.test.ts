@@ -41,7 +41,7 @@ function commandOf(name: string, host: string, dataDir: string, ...flags: readon
   ];
 }
 
-test("a token", async (context) => {
+test("doctor diagnoses each stage and fault of a token bootstrap", async (context) => {
   const [lab, etcd] = openLab(context, needed);
   const place = await openNamespace(lab, { addresses: ADDRESSES, nameserver: "127.0.0.1" });
   const service = await Quorate.start(lab, { place });
@@ -122,7 +122,7 @@ test("a token", async (context) => {
   });
 });
 
-test("a token stored in an etcd, which accepts conflicting registrations", async (context) => {
+test("doctor finds conflicting and unreachable registrations in a token stored in etcd", async (context) => {
   const [lab, etcd] = openLab(context, etcd35);
   const registry = await startLoner(lab, etcd, "registry");
   const twins = await prepareCustomToken(lab, registry.clientUrl, "twins", 3);
@@ -170,7 +170,7 @@ async function startResolver(lab: Lab, place: Place, dnsmasq: string): Promise<v
   await program.says(/started, version/);
 }
 
-test("DNS", async (context) => {
+test("doctor diagnoses missing, failing, mismatched and stale records of a DNS bootstrap", async (context) => {
   const tools = both(needed, findProgram("dnsmasq"));
   const [lab, [etcd, dnsmasq]] = openLab(context, tools);
   const place = await openNamespace(lab, { addresses: ADDRESSES, nameserver: "127.0.0.1" });

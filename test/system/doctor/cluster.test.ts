@@ -90,7 +90,7 @@ async function fill({ clientUrl }: ClusterMember): Promise<void> {
   });
 }
 
-test("a mixed cluster with a removed member and an unstarted member", async (context) => {
+test("doctor finds clock skew, a removed member and an unstarted member in a mixed cluster", async (context) => {
   const kinds = both(both(etcd34, etcd35), quorateNode);
   const [lab, [[older, newer], ours]] = openLab(context, kinds);
   const cluster = await Cluster.found(lab, [older, newer, ours]);
@@ -130,7 +130,7 @@ test("a mixed cluster with a removed member and an unstarted member", async (con
   await control("member", "remove", id);
 });
 
-test("a cluster that loses its leader, a member, its space and its majority", async (context) => {
+test("doctor finds leader changes, a cut-off member, a full database and lost quorum", async (context) => {
   const [lab, [[older, newer], ours]] = openLab(context, both(both(etcd34, etcd35), quorateNode));
   const flags = [...STEADY, `--quota-backend-bytes=${QUOTA_BYTES}`];
   const cluster = await Cluster.found(lab, [older, newer, ours], { flags });
@@ -187,7 +187,7 @@ test("a cluster that loses its leader, a member, its space and its majority", as
   });
 });
 
-test("a member's settings conflict with the running cluster", async (context) => {
+test("doctor finds a member's settings and data that conflict with the running cluster", async (context) => {
   const [lab, etcd] = openLab(context, etcd35);
   const [one, two] = [await startLoner(lab, etcd, "one"), await startLoner(lab, etcd, "two")];
   const own = `http://127.0.0.1:${await freePort()}`;
@@ -253,7 +253,7 @@ async function makePair(
   return join(lab.dir, dir, `${name}-peer`);
 }
 
-test("certificates of members", async (context) => {
+test("doctor finds misnamed, expired and untrusted peer certificates", async (context) => {
   const [lab, etcd] = openLab(context, etcd35);
   const [good, misnamed, expired, foreign] = [
     await makePair(lab, "pki", ["--hosts=127.0.0.1"]),

@@ -25,7 +25,7 @@ function probe(): Found<undefined> {
   return { type: "missing", reason: `strace does not run here (${error?.message ?? stderr.trim()})` };
 }
 
-test("on a slow disk", async (context) => {
+test("doctor reports a disk that is too slow for the election timeout", async (context) => {
   const [lab] = openLab(context, probe());
   const place = {
     wrap: (command: string, args: readonly string[]): [string, string[]] => [
@@ -38,14 +38,14 @@ test("on a slow disk", async (context) => {
   });
 });
 
-test("on a disk that is full", async (context) => {
+test("doctor reports a full disk", async (context) => {
   const [lab] = openLab(context, smallDisks);
   const disk = await openSmallDisk(lab, "64k");
   await disk.fill();
   expect(await findingsOf(lab, [disk.dir], disk)).toEqual({ disk_full: containing("is full") });
 });
 
-test("a world-readable directory with member and proxy data", async (context) => {
+test("doctor reports a world-readable data directory with both member and proxy data", async (context) => {
   const [lab] = openLab(context, { type: "found", value: undefined });
   const dir = join(lab.dir, "data");
   mkdirSync(join(dir, "member"), { recursive: true, mode: 0o755 });

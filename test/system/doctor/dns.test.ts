@@ -28,7 +28,7 @@ const ON_KNOT = { ...BOTH, split: child([2480]) };
 const EARLIER = { stale: child([2380]), late: child([]), moved: child([2380], "10.0.0.1") };
 const DELEGATED = ["good", "stale", "late", "moved", "split", "half", "lame"];
 
-test("each name server of a zone is asked directly", async (context) => {
+test("doctor queries each name server directly, and finds stale, split and lame zones", async (context) => {
   const programs = both(
     both(findProgram("named"), findProgram("knotd")),
     both(findProgram("unbound"), findProgram("dig")),

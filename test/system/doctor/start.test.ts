@@ -13,7 +13,7 @@ import { containing, QUORATE } from "./examine.ts";
 
 const codes = async (command: readonly string[]): Promise<string[]> => codesOf(await examine([], command));
 
-test("a complete token shows only the refusals since its completion", async (context) => {
+test("doctor shows only the refusals since a token became complete", async (context) => {
   const [lab] = openLab(context, etcd35);
   const service = await Quorate.start(lab);
   const [url, peerUrl] = [await service.newToken("size=1"), await freeUrl()];
@@ -24,7 +24,7 @@ test("a complete token shows only the refusals since its completion", async (con
   ]);
 });
 
-test("an old data directory or a refusal is named before the incomplete token", async (context) => {
+test("doctor reports an old data directory or a refusal before an incomplete token", async (context) => {
   const [lab, etcd] = openLab(context, etcd35);
   const [service, member] = await Promise.all([Quorate.start(lab), startLoner(lab, etcd, "a")]);
   const url = await service.newToken();
@@ -57,7 +57,7 @@ test("an old data directory or a refusal is named before the incomplete token", 
   expect(await codes(commandOf(member))).toEqual(["database_unusable"]);
 });
 
-test("a discovery service that cannot write is named first", async (context) => {
+test("doctor first reports a discovery service that cannot write", async (context) => {
   const [lab] = openLab(context, smallDisks);
   const disk = await openSmallDisk(lab, "2m");
   const base = await freeUrl();
@@ -91,7 +91,7 @@ test("a discovery service that cannot write is named first", async (context) => 
   ).toEqual(["service_unhealthy", "token_incomplete"]);
 });
 
-test("a running member is recognised, also under http_proxy", async (context) => {
+test("doctor recognizes a running member, even with http_proxy set", async (context) => {
   const [lab, etcd] = openLab(context, etcd35);
   const member = await startLoner(lab, etcd, "a");
   vi.stubEnv("http_proxy", await freeUrl()).stubEnv("no_proxy", "");
@@ -118,7 +118,7 @@ test("a running member is recognised, also under http_proxy", async (context) =>
   ).toContain("data_dir_in_use");
 });
 
-test("after `member add` has cost the quorum, the advice needs no quorum", async (context) => {
+test("doctor's advice needs no quorum after `member add` has cost the quorum", async (context) => {
   const [lab, etcd] = openLab(context, etcd35);
   const first = await startLoner(lab, etcd, "a");
   const second = {

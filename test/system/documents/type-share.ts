@@ -10,7 +10,7 @@ export function typeShare(testFile: string): void {
   const files = globSync("share-*.test.ts", { cwd: import.meta.dirname }).toSorted();
   const share = findSessions().filter((_, at) => files[at % files.length] === basename(testFile));
   for (const { name, text } of share) {
-    test.concurrent(`${name}: its commands print what it shows`, async (context) => {
+    test.concurrent(`${name}: its commands print the documented output`, async (context) => {
       expect(await typeDocument(context, text)).toBeUndefined();
     });
   }

@@ -12,14 +12,14 @@ import { runFaults } from "./run.ts";
 const FLAGS = ["--snapshot-count", "300"];
 const RUN = { seed: 1, seconds: 15, operationsMin: 1500, clients: 6, keys: 4 };
 
-test.concurrent("three nodes of quorate", async (context) => {
+test.concurrent("three quorate nodes stay linearizable under v2 load with kills, pauses and partitions", async (context) => {
   const [lab, node] = openLab(context, quorateNode);
   const cluster = await Cluster.found(lab, [node, node, node], { flags: FLAGS });
   const { operations } = await runFaults(cluster, RUN);
   expect(operations).toBeGreaterThan(1000);
 });
 
-test.concurrent("two nodes of quorate and an etcd", async (context) => {
+test.concurrent("two quorate nodes and an etcd stay linearizable under v2 load with faults", async (context) => {
   const [lab, [etcd, node]] = openLab(context, both(etcd34, quorateNode));
   const cluster = await Cluster.found(lab, [node, node, etcd], { flags: FLAGS });
   const { operations } = await runFaults(cluster, { ...RUN, seed: 2 });

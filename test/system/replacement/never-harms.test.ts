@@ -43,7 +43,7 @@ async function open(context: TestContext) {
   return { lab, etcd, fleet, leader, victim, other, before, settleWith };
 }
 
-test("a paused member stays", async (context) => {
+test("a newcomer does not replace a paused member", async (context) => {
   const { etcd, fleet, leader, victim, before, settleWith } = await open(context);
   victim.program.kill("SIGSTOP");
   const newcomer = await fleet.boot(etcd, HASTY);
@@ -53,7 +53,7 @@ test("a paused member stays", async (context) => {
   await settleWith(victim);
 });
 
-test("a member that runs for a tenth of the time, and that only its peers reach, stays", async (context) => {
+test("a newcomer does not replace a member that runs a tenth of the time and only its peers reach", async (context) => {
   const { etcd, fleet, leader, victim, before, settleWith } = await open(context);
   const newcomer = await fleet.provision(etcd, "1m");
   await newcomer.dropFrom([victim]);
@@ -69,7 +69,7 @@ test("a member that runs for a tenth of the time, and that only its peers reach,
   await settleWith(victim);
 });
 
-test("a follower or a leader that is cut off from the newcomer alone stays", async (context) => {
+test("a newcomer does not replace a follower or leader that it alone cannot reach", async (context) => {
   const { etcd, fleet, leader, victim, before } = await open(context);
   const exits = [victim, leader].map(async (hidden) => {
     const newcomer = await fleet.provision(etcd, HASTY);
@@ -80,7 +80,7 @@ test("a follower or a leader that is cut off from the newcomer alone stays", asy
   expect(await fleet.members(leader)).toEqual(before);
 });
 
-test("a restarted member stays, even if the newcomer's clock is a year ahead and races", async (context) => {
+test("a newcomer whose clock is a year ahead and fast does not replace a restarted member", async (context) => {
   const [, faketime] = openLab(context, findProgram("faketime"));
   const { lab, etcd, fleet, leader, victim, before, settleWith } = await open(context);
   const LD_PRELOAD = await lab.ok(faketime, ["-m", "now", "printenv", "LD_PRELOAD"]);
@@ -151,7 +151,7 @@ test("newcomers that die after the removal, the addition and the start do not bl
   expect(await fleet.etcdctl([leader], "get", "--prefix", "/_quorate/join/")).toBe("");
 });
 
-test("doctor follows the token to today's members, and predicts the decision of `quorate join`", async (context) => {
+test("doctor follows the token to the current members, and predicts the decision of `quorate join`", async (context) => {
   const { lab, etcd, fleet, victim, settleWith } = await open(context);
   const diagnose = (host: Host): Promise<object> =>
     findingsOf(lab, ["--", "quorate", ...host.args], { place: host });

@@ -20,7 +20,7 @@ async function underFaults(cluster: Cluster, seed: number): Promise<FaultReport>
   return runV3Faults(cluster, { seed, clients: 6 }, () => faults.run(AbortSignal.timeout(SECONDS * 1000)));
 }
 
-test.concurrent("three nodes of quorate under faults", async (context) => {
+test.concurrent("three quorate nodes stay linearizable under v3 load with kills, pauses and partitions", async (context) => {
   const [lab, node] = openLab(context, quorateNode);
   const { operations } = await underFaults(
     await Cluster.found(lab, [node, node, node], { flags: flagsOf }),
@@ -29,7 +29,7 @@ test.concurrent("three nodes of quorate under faults", async (context) => {
   expect(operations).toBeGreaterThanOrEqual(OPERATIONS_MIN);
 });
 
-test.concurrent("two nodes of quorate and an etcd under faults", async (context) => {
+test.concurrent("two quorate nodes and an etcd stay linearizable under v3 load with faults", async (context) => {
   const [lab, [etcd, node]] = openLab(context, both(etcd35, quorateNode));
   const { operations } = await underFaults(
     await Cluster.found(lab, [node, node, etcd], { flags: flagsOf }),
@@ -38,7 +38,7 @@ test.concurrent("two nodes of quorate and an etcd under faults", async (context)
   expect(operations).toBeGreaterThanOrEqual(OPERATIONS_MIN);
 });
 
-test.concurrent("a node of its own that is killed again and again", async (context) => {
+test.concurrent("a single node stays linearizable under v3 load while it is killed repeatedly", async (context) => {
   const [lab, node] = openLab(context, quorateNode);
   const cluster = await Cluster.found(lab, [node], { flags: flagsOf });
   const { operations } = await runV3Faults(cluster, { seed: 3, clients: 3 }, async () => {
@@ -48,7 +48,7 @@ test.concurrent("a node of its own that is killed again and again", async (conte
   expect(operations).toBeGreaterThanOrEqual(OPERATIONS_MIN);
 });
 
-test.concurrent("a node whose disk is full stops and says why; the others go on, and it catches up when there is room", async (context) => {
+test.concurrent("a node with a full disk stops with a clear error, and catches up once there is space", async (context) => {
   const [lab, [node]] = openLab(context, both(quorateNode, smallDisks));
   // The first log segment preallocates 64 MB, so it is a snapshot or the database that runs out of space.
   const disk = await openSmallDisk(lab, "90m");

@@ -47,28 +47,28 @@ test.for([
   ['HTTP/1.1 200 OK\r\n\r\n[{"id":1}]', "HERE is a peer port: use the client port (usually 2379)"],
   ["-ERR unknown command\r\n", "HERE is not an etcd server; check --endpoints"],
   ["\x15\x03\x01\0\x02\x02\x46", "HERE requires TLS: use --endpoints=https://HERE with --cacert=FILE"],
-] as const)("somebody who answers %j", async ([answer, hint]) => {
+] as const)("ctl diagnoses a server that responds with %j", async ([answer, hint]) => {
   expect(await told("http", answering(answer))).toBe(hint);
 });
 
-test("a port where nobody listens", async () => {
+test("ctl's hint says that nothing listens on a closed port", async () => {
   const port = await freePort();
   const asked = { tls: await openTls(NO_FILES), flags: FLAGS, environment: {} };
   expect(await diagnose(`http://127.0.0.1:${port}`, asked)).toContain(`nothing listens on 127.0.0.1:${port}`);
 });
 
-test("somebody who accepts connections but does not respond", async () => {
+test("ctl's hint reports a server that accepts connections but does not respond", async () => {
   const silent = createServer((socket) => socket.once("data", () => vi.advanceTimersByTime(1000)));
   expect(await told("http", silent)).toContain("HERE accepts connections but does not respond");
 });
 
-test("a proxy on the way is named", async () => {
+test("ctl's hint names the proxy from HTTPS_PROXY", async () => {
   const environment = { HTTPS_PROXY: "http://proxy.example:3128" };
   const asked = { tls: await openTls(NO_FILES), flags: FLAGS, environment };
   expect(await diagnose("http://10.0.0.1:2379", asked)).toContain("the proxy proxy.example:3128");
 });
 
-test.skipIf(!HAS_OPENSSL)("what TLS can have against us", async () => {
+test.skipIf(!HAS_OPENSSL)("ctl's hints explain each kind of TLS misconfiguration", async () => {
   const authority = makeAuthority();
   const { certFile, keyFile } = authority.issue("server");
   const own = { cert: readFileSync(certFile), key: readFileSync(keyFile) };

@@ -19,7 +19,7 @@ const read = (line: string): unknown => {
   return { args, ...Object.fromEntries(given) };
 };
 
-test("flags stand anywhere, long and short, with their value behind a blank, a = or nothing", () => {
+test("ctl accepts long and short flags anywhere, with the value after a space, after = or attached", () => {
   expect(read("a --prefix b --limit 5 c")).toEqual({ args: ["a", "b", "c"], prefix: true, limit: 5 });
   expect(read("--limit=-5 --prefix=false")).toEqual({ args: [], prefix: false, limit: -5 });
   for (const short of ["-w json", "-w=json", "-wjson", "-iwjson", "-i -w json", "-write-out json"])
@@ -28,14 +28,14 @@ test("flags stand anywhere, long and short, with their value behind a blank, a =
   expect(read("a -- --prefix -- b")).toEqual({ args: ["a", "--prefix", "--", "b"] });
 });
 
-test("a list grows, of another flag the last counts", () => {
+test("a repeated ctl list flag accumulates, and for other flags the last value wins", () => {
   expect(read("--endpoints a,b --endpoints c --timeout 1s --timeout 1m")).toMatchObject({
     endpoints: ["a", "b", "c"],
     timeout: 60_000,
   });
 });
 
-test("what is not given has its default, under its camel-case name", () => {
+test("an omitted ctl flag has its default, under its camel-case name", () => {
   const { given } = readFlags(FLAGS, ["--keys-only"]);
   expect(valuesOf(FLAGS, given)).toEqual({
     prefix: false,
@@ -48,7 +48,7 @@ test("what is not given has its default, under its camel-case name", () => {
   });
 });
 
-test("help is asked for before anything is checked", () => {
+test("ctl recognizes --help before it validates later flags", () => {
   for (const line of ["--help", "-h", "a --help --nonsense"])
     expect(readFlags(FLAGS, line.split(" ")).isHelp).toBe(true);
 });
@@ -68,6 +68,6 @@ test.each([
     'invalid argument "x" for "-i, --interactive" flag: strconv.ParseBool: parsing "x": invalid syntax',
   ],
   ["--timeout 5", 'invalid argument "5" for "--timeout" flag: time: missing unit in duration "5"'],
-])("%s is refused in the words of etcdctl's library: %s", (line, message) => {
+])("ctl rejects %s with etcdctl's message: %s", (line, message) => {
   expect(() => read(line)).toThrow(expect.objectContaining({ name: "FlagError", message }));
 });

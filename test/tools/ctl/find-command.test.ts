@@ -26,7 +26,7 @@ test.each([
   // Unambiguous prefixes are accepted.
   ["g a", "get", "a"],
   ["mem l", "member list", ""],
-])("%s is %s with %s", (line, words, rest) => {
+])("findCommand resolves '%s' to '%s' with the arguments '%s'", (line, words, rest) => {
   expect(findCommand(ROOT, FLAGS, line.split(" "))).toMatchObject({
     words: words.split(" "),
     entry: leaf,
@@ -34,7 +34,7 @@ test.each([
   });
 });
 
-test("a line that ends early names a group, and one that goes wrong the word that did", () => {
+test("findCommand returns the group for an incomplete command, and reports an unknown word", () => {
   expect(findCommand(ROOT, FLAGS, ["member", "--help"])).toMatchObject({
     words: ["member"],
     rest: ["--help"],

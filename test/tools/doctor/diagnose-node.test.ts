@@ -56,18 +56,18 @@ test.each<[title: string, flags: string[], codes: string[]]>([
     ["--feature-gates", "LeaseCheckpoint=true", "--watch-progress-notify-interval=5s"],
     ["setting_newer", "setting_newer"],
   ],
-])("a command line with %s", async (_title, flags, codes) => {
+])("doctor checks a command line with %s", async (_title, flags, codes) => {
   expect(codesOf(await examine([], command(...flags)))).toEqual(codes);
 });
 
-test("a misspelt variable is an error that names the right one", async () => {
+test("doctor reports a misspelt variable as an error and suggests the right name", async () => {
   const [finding] = await examine([], command(), { ETCD_DISCOVERY_PASWORD: "secret" });
   expect(finding?.severity).toBe("error");
   expect(finding?.what).toContain("did you mean ETCD_DISCOVERY_PASSWORD?");
   expect(finding?.what).not.toContain("secret");
 });
 
-test("a port that another program holds is an error", async () => {
+test("doctor reports a port that another program holds", async () => {
   const server = createServer((socket) => socket.destroy()).listen(
     Number(new URL(clientUrl).port),
     "127.0.0.1",
@@ -189,7 +189,7 @@ test.each<[title: string, files: Record<string, string>, codes: string[]]>([
     { "etcd.yaml": pod("--trusted-ca-file=/pki/ca") },
     ["certificate_not_visible"],
   ],
-])("%s", async (_title, files, codes) => {
+])("doctor checks %s", async (_title, files, codes) => {
   expect(codesOf(await examine([join(folderWith(files), Object.keys(files)[0] ?? "")]))).toEqual(codes);
 });
 
@@ -205,13 +205,13 @@ test.each([
   "#cloud-config\npackages: [etcd]\n",
   "[Service]\nExecStart=docker run etcd\n",
   "[Service]\nExecStart=sh -c 'etcd --name $(hostname)'\n",
-])("the file %j is not understood", async (text) => {
+])("doctor reports the file %j as not understood", async (text) => {
   expect(await examine([join(folderWith({ file: text }), "file")])).toMatchObject([
     { code: "file_not_understood", severity: "error" },
   ]);
 });
 
-test("a directory of other files is not a data directory", async () => {
+test("doctor does not take a directory of other files for a data directory", async () => {
   expect(codesOf(await examine([folderWith({ "etcd.yml": YAML })]))).toEqual(["not_a_data_dir"]);
 });
 
@@ -233,7 +233,7 @@ test.each<[flags: string, codes: string[]]>([
     "--initial-cluster=a=http://a:2380,b=http://bb:2380,c=http://c:2380",
     ["peer_nameless", "clusters_differ"],
   ],
-])("a compose file whose third member has the flags %j", async (flags, codes) => {
+])("doctor checks a compose file whose third member has the flags %j", async (flags, codes) => {
   const service = (name: string): string => `
   ${name}:
     image: etcd
@@ -249,7 +249,7 @@ test.each<[flags: string, codes: string[]]>([
 test.each([
   ["coreos/etcd", true],
   ["bitnami/etcd", false],
-])("the published port of %s leads nowhere by default: %s", async (image, isWrong) => {
+])("doctor reports the published port of %s as not served by default: %s", async (image, isWrong) => {
   const folder = folderWith({ file: `services: { etcd: { image: ${image}, ports: ["2379:2379"] } }` });
   expect(codesOf(await examine([join(folder, "file")])).includes("advertised_not_served")).toBe(isWrong);
 });

@@ -11,7 +11,7 @@ test.each([
   [`quorate join -- /opt/store --discovery ${URL}`, {}],
   [`quorate join --discovery ${URL} -- etcd --discovery http://other/token`, {}],
   ["/usr/bin/quorate join -- quorate node", { QUORATE_DISCOVERY: URL }],
-])("%s", (line, environment) => {
+])("doctor finds the member's settings in %s", (line, environment) => {
   for (const command of [`${line} --data-dir /d`.split(" "), ["sh", "-c", `exec ${line} --data-dir /d`]])
     expect(readSubject([], command, environment).nodes).toMatchObject([
       { config: { ...JOINING, dataDir: "/d" }, findings: [] },
@@ -24,12 +24,12 @@ test.each([
   [`--discovery ${URL} --replace-afer 1m -- etcd`, "--replace-after"],
   [`--discovery ${URL} --dry-run -- etcd`, "does not start etcd"],
   [`--discovery ${URL} -- etcd --initial-cluster a=http://a:2380`, "multiple discovery"],
-])("quorate join %s is refused", (line, problem) => {
+])("doctor reports quorate join %s as invalid", (line, problem) => {
   const [node] = readSubject([], `quorate join ${line}`.split(" "), {}).nodes;
   expect(node?.findings.find(({ code }) => code === "flags_refused")?.what).toContain(problem);
 });
 
-test("the unit in the user data of deploy/", () => {
+test("doctor finds the quorate join unit in deploy/cloud-init/user-data.yaml", () => {
   const file = join(import.meta.dirname, "../../../deploy/cloud-init/user-data.yaml");
   expect(readSubject([file], undefined, {}).nodes).toMatchObject([{ config: JOINING, findings: [] }]);
 });

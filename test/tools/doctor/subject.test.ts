@@ -18,7 +18,7 @@ test.each<[thing: string, what: Partial<Subject>]>([
   ["10.0.1.11", { endpoints: ["http://10.0.1.11:2379"] }],
   ["[::1]:2379", { endpoints: ["http://[::1]:2379"] }],
   [tmpdir(), { dataDirs: [tmpdir()] }],
-])("%s", (thing, what) => {
+])("doctor classifies the argument %s", (thing, what) => {
   expect(readSubject([thing], undefined, { ETCD_NAME: "of this shell" })).toEqual({ ...NOTHING, ...what });
 });
 
@@ -34,7 +34,7 @@ test("without arguments, doctor uses ETCD_ variables or the default endpoint", (
   });
 });
 
-test("a node, by its command line, its file, or a file of its variables", () => {
+test("doctor reads a node from a command line, a YAML file or an environment file", () => {
   const folder = mkdtempSync(join(tmpdir(), "quorate-subject-"));
   onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
   const file = (name: string, text: string): string => {
@@ -56,7 +56,7 @@ test("a node, by its command line, its file, or a file of its variables", () => 
   expect(readSubject([], ["etcd", "--nmae", "x"], {}).nodes[0]?.findings[0]?.what).toContain("-nmae");
 });
 
-test("an argument of no known form is bad usage", () => {
+test("doctor rejects an argument of unknown form", () => {
   expect(() => readSubject(["infra1"], undefined, {})).toThrow(
     /"infra1" is not a discovery URL, domain, endpoint/,
   );

@@ -11,7 +11,7 @@ const STATE = { "initial-cluster-state": "existing" };
 const command = (line: string, environment = {}, discovery = TOKEN_URL): EtcdCommand =>
   new EtcdCommand({ argv: line.split(" "), environment }, discovery);
 
-test("settings come from flags and variables, between those of unknown releases", () => {
+test("join reads etcd's settings from flags and variables, skipping unknown flags", () => {
   const { config } = command("etcd --new-switch -name a --max-learners 2 --v2-deprecation=new", {
     ETCD_DATA_DIR: "/d",
   });
@@ -32,7 +32,7 @@ test("etcd gets no discovery settings, and no flag that shadows a variable", () 
   expect(etcd.forRestart().environment).toEqual({ HOME: "/" });
 });
 
-test("a configuration file hides the flags, and is changed only in a copy", () => {
+test("join prefers etcd's configuration file to flags, and changes only a copy of it", () => {
   const folder = temporaryFolder();
   const [file, copy] = [join(folder, "etcd.yaml"), join(folder, "first-start.yaml")];
   const kept = 'name: "no"\nfuture-setting: 9223372036854775807\n';
@@ -50,11 +50,11 @@ test.for([
   ["--initial-cluster a=http://a:1", "multiple discovery or bootstrap flags"],
   ["--version", "would not start with --version"],
   ["--config-file /missing", "no such file"],
-])("%s is refused", ([flags, message]) => {
+])("join rejects the etcd flags %s", ([flags, message]) => {
   expect(() => command(`etcd ${flags}`)).toThrow(message);
 });
 
-test("unknown words reach etcd unchanged", () => {
+test("join passes unknown arguments to etcd unchanged", () => {
   const word = fc
     .tuple(fc.constantFrom("x", "-x", "--x", "--x=", "---"), fc.string())
     .map((parts) => parts.join(""));

@@ -16,7 +16,7 @@ function statuses(...state: readonly ProcessState[]): readonly ProcessStatus[] {
 
 const healthy = statuses(member("1", "1", 2), member("2", "1", 2), member("3", "1", 2));
 
-test("an election is reported from the loss of the leader to the next one", () => {
+test("up reports an election from the loss of the leader to the next leader", () => {
   const without = statuses(killed, member("2", "0", 2), member("3", "0", 2));
   const next = statuses(killed, member("2", "2", 3), member("3", "2", 3));
   expect(describeChanges([], healthy, FOUNDERS)).toEqual(["a leads in term 2"]);
@@ -28,18 +28,18 @@ test("an election is reported from the loss of the leader to the next one", () =
   expect(describeChanges(without, next, FOUNDERS)).toEqual(["b leads in term 3"]);
 });
 
-test("of two that think they lead, the later term counts", () => {
+test("up reports the leader with the higher term when two members claim to lead", () => {
   const split = statuses(member("1", "1", 2), member("2", "2", 3), member("3", "2", 3));
   expect(describeChanges(healthy, split, FOUNDERS)).toEqual(["b leads in term 3"]);
 });
 
-test("without a quorum it says how many are needed", () => {
+test("up reports how many members a quorum needs when it is lost", () => {
   expect(describeChanges(healthy, statuses(killed, killed, member("3", "0", 2)), FOUNDERS).at(-1)).toBe(
     "no leader: 1 of 3 members responding, quorum is 2",
   );
 });
 
-test("one member's ways: halted, silent, dead with its last words, and back", () => {
+test("up reports a member that pauses, stops responding, resumes, exits and restarts", () => {
   const failed: ProcessState = { type: "ended", reason: "exit code 1", errorLines: ["no space left"] };
   const ways: readonly ProcessState[] = [
     { type: "starting" },
@@ -65,12 +65,12 @@ test("one member's ways: halted, silent, dead with its last words, and back", ()
   ]);
 });
 
-test("one that has ended before anybody looked", () => {
+test("up reports a member that exited before the first status check", () => {
   const failed: ProcessState = { type: "ended", reason: "spawn /nope ENOENT", errorLines: [] };
   expect(describeChanges([], statuses(failed), FOUNDERS)).toEqual(["a exited: spawn /nope ENOENT"]);
 });
 
-test("the table has a line for each, and says how far behind one is", () => {
+test("up's status table has one row per member, with its lag", () => {
   const state = [member("10", "10", 12), member("2", "10", 12, 7), killed];
   expect(tableOf(statuses(...state))).toEqual([
     "NAME  ROLE      TERM  INDEX  LAG  ADDRESS",

@@ -24,7 +24,7 @@ async function occupy(port: number): Promise<void> {
   onTestFinished(() => void server.close());
 }
 
-test("a taken port is passed over, unless it was asked for", async () => {
+test("up skips a port that is in use, and fails if --port named it", async () => {
   const port = await freePorts(PLAN_PORTS);
   await occupy(port + 1);
   const { members } = await openPlan(newFolder(), { ...OPTIONS, size: 1, port }, new Set());
@@ -37,7 +37,7 @@ test("a taken port is passed over, unless it was asked for", async () => {
   );
 });
 
-test("a folder goes on with its cluster, and with no other", async () => {
+test("up resumes the cluster of its directory, and rejects a different size or a port in use", async () => {
   const folder = newFolder();
   const plan = await openPlan(folder, { ...OPTIONS, port: await freePorts(PLAN_PORTS) }, new Set());
   expect(await openPlan(folder, { ...OPTIONS, size: 3 }, new Set())).toEqual(plan);
@@ -51,7 +51,7 @@ test("a folder goes on with its cluster, and with no other", async () => {
   );
 });
 
-test("a folder of something else is left alone", async () => {
+test("up rejects a directory with files that it did not create", async () => {
   const folder = newFolder();
   writeFileSync(join(folder.path, "thesis.txt"), "");
   await expect(openPlan(folder, OPTIONS, new Set())).rejects.toThrow(
@@ -59,7 +59,7 @@ test("a folder of something else is left alone", async () => {
   );
 });
 
-test("a folder is taken whose first plan was only half written", async () => {
+test("up accepts a directory whose first plan was only half written", async () => {
   const folder = newFolder();
   writeFileSync(join(folder.path, "up.json.new"), "{");
   expect((await openPlan(folder, { ...OPTIONS, port: await freePorts(PLAN_PORTS) }, new Set())).size).toBe(2);

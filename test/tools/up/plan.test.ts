@@ -19,7 +19,7 @@ function flagsOf(of: Plan, at: number): readonly string[] {
   return memberFlags(of, member, "up/data", ["--more"]);
 }
 
-test("members by token have addresses, and all the same URL", () => {
+test("up starts token members with their own addresses and the same discovery URL", () => {
   expect(newTokenPath(plan)).toBe("/new?size=2");
   expect(flagsOf(plan, 1)).toEqual([
     "--name=infra2",
@@ -34,7 +34,7 @@ test("members by token have addresses, and all the same URL", () => {
   expect(memberVariables(plan)).toEqual({});
 });
 
-test("members by DNS are declared by a name, and those it does not name are proxies", () => {
+test("up declares DNS members by host name, and starts undeclared ones as proxies", () => {
   const declared = new URL(newTokenPath(byDns), "http://service").searchParams.getAll("member");
   expect(declared).toEqual(["infra1=http://localhost:2380", "infra2=http://localhost:2390"]);
   expect(flagsOf(byDns, 1)).toContain("--initial-advertise-peer-urls=http://localhost:2390");
@@ -43,7 +43,7 @@ test("members by DNS are declared by a name, and those it does not name are prox
   expect(memberVariables(byDns)).toEqual({ QUORATE_NAME_SERVER: "127.0.0.1:8053" });
 });
 
-test("hints name the members, and the folder where it is not the usual one", () => {
+test("up's hints list the endpoints, repeat a custom directory, and omit --kill for two members", () => {
   const hints = hintsFor({ ...plan, size: 3 }, "bin/quorate", " --data x");
   expect(hints).toContain("  export ETCDCTL_ENDPOINTS=127.0.0.1:2379,127.0.0.1:2389,127.0.0.1:2399");
   expect(hints).toContain("  bin/quorate up --data x --kill leader");

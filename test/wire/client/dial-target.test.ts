@@ -10,7 +10,7 @@ test.for([
   ["http://[fd00::1]:80", { secure: false, host: "fd00::1", port: 80, socketPath: undefined }],
   ["unix://localhost:2380", { secure: false, host: "", port: 0, socketPath: "localhost:2380" }],
   ["unixs:///run/etcd.sock", { secure: true, host: "", port: 0, socketPath: "/run/etcd.sock" }],
-] as const)("%s", ([text, parts]) => {
+] as const)("dialTarget parses %s", ([text, parts]) => {
   expect(dialTarget(text)).toEqual({ text, ...parts });
 });
 
@@ -28,6 +28,6 @@ test.for([
   "http://a\r\nX: y:2380",
   "ftp://10.0.1.10:21",
   "unix://",
-])("%j is invalid", (text) => {
+])("dialTarget rejects %j", (text) => {
   expect(dialTarget(text)).toBeUndefined();
 });

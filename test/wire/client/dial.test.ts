@@ -22,7 +22,7 @@ function folder(): string {
   return path;
 }
 
-test("by TLS, with the certificates of the moment", async () => {
+test("peers are dialed over TLS with certificates loaded for each request", async () => {
   const files = await selfSigned(folder(), ["127.0.0.1"], 1, silentLogger);
   const cert = readFileSync(files.certFile);
   const key = readFileSync(files.keyFile);
@@ -43,7 +43,7 @@ test("by TLS, with the certificates of the moment", async () => {
   );
 });
 
-test.for(["unix", "unixs"] as const)("by a socket file, %s", async (scheme) => {
+test.for(["unix", "unixs"] as const)("peers are dialed through a %s socket file", async (scheme) => {
   const dir = folder();
   const path = join(dir, "localhost:2380");
   const files = await selfSigned(dir, ["localhost"], 1, silentLogger);
@@ -62,7 +62,7 @@ test.for(["unix", "unixs"] as const)("by a socket file, %s", async (scheme) => {
   });
 });
 
-test("a handshake that does not go on is given up on in time", async () => {
+test("a stalled TLS handshake with a peer fails at the dial timeout", async () => {
   const lines: string[] = [];
   const logger = createLogger("debug", (line) => lines.push(line));
   const one = await openWire(1n, { dialTimeoutMs: 150, logger });
@@ -73,7 +73,7 @@ test("a handshake that does not go on is given up on in time", async () => {
   expect(lines.join("")).toContain(`no connection to https://127.0.0.1:${port} within 150 ms`);
 });
 
-test("a kept connection that the other side has closed meanwhile costs no message", async () => {
+test("a message is sent again when the peer has closed the reused connection", async () => {
   const one = await openWire(1n);
   const seen: string[] = [];
   const port = await listen(
@@ -107,7 +107,7 @@ test("a kept connection that the other side has closed meanwhile costs no messag
   }
 });
 
-test("a proposal is not sent again: who broke off may have taken it, and it would be applied twice", async () => {
+test("a proposal is not sent again after a broken connection, since it could be applied twice", async () => {
   const one = await openWire(1n);
   let taken = 0;
   const port = await listen(

@@ -57,7 +57,7 @@ function framed(text: string): Buffer {
   return Buffer.concat([Buffer.of(0, 0, 0, 0, text.length), Buffer.from(text)]);
 }
 
-test("an answer that comes byte by byte", async () => {
+test("the gRPC client reassembles a response that arrives byte by byte", async () => {
   const client = await clientOf((stream) => {
     stream.respond(HEAD, { waitForTrailers: true });
     stream.on("wantTrailers", () => stream.sendTrailers({ "grpc-status": "0" }));
@@ -69,7 +69,7 @@ test("an answer that comes byte by byte", async () => {
 
 test.for<[string, (stream: ServerHttp2Stream) => void, string, number]>([
   [
-    "a refusal without a message",
+    "a trailers-only error",
     (stream) =>
       stream.respond({ ...HEAD, "grpc-status": "5", "grpc-message": "n%C3%B6 %25" }, { endStream: true }),
     "nö %",
@@ -95,7 +95,7 @@ test.for<[string, (stream: ServerHttp2Stream) => void, string, number]>([
     13,
   ],
   ["a connection that breaks", (stream) => stream.session?.destroy(), "error reading from server: EOF", 14],
-])("%s", async ([, answer, message, code]) => {
+])("the gRPC client reports the status and message for %s", async ([, answer, message, code]) => {
   await expect(call(await clientOf(answer))).rejects.toMatchObject({ message, code });
 });
 
@@ -118,7 +118,7 @@ test("a refused stream is retried even if the method is not repeatable", async (
   expect(await call(client)).toBe("hello");
 });
 
-test("a client that is closed ends its streams, and begins none", async () => {
+test("closing the gRPC client cancels its open and pending streams", async () => {
   const client = await clientOf((stream) => {
     stream.respond(HEAD);
     stream.on("data", (bytes: Buffer) => stream.write(bytes));
@@ -134,7 +134,7 @@ test("a client that is closed ends its streams, and begins none", async () => {
   await expect(late).rejects.toThrow("context canceled");
 });
 
-test("a stream that is cancelled fails for its reader", async () => {
+test("canceling a client stream rejects its pending read", async () => {
   const client = await clientOf((stream) => stream.respond(HEAD));
   const open = await client.stream(BIDI);
   const next = open[Symbol.asyncIterator]().next();

@@ -12,6 +12,6 @@ test.for([
   ["unix:///run/etcd", true, { socketPath: "/run/etcd", host: "", secure: false }],
   ["unix:/run/etcd", false, { text: "unix:///run/etcd", socketPath: "/run/etcd" }],
   ["unixs://etcd.sock:1", false, { socketPath: "etcd.sock:1", host: "", secure: true }],
-] as const)("%s, with TLS by default: %s", ([endpoint, isSecure, target]) => {
+] as const)("grpcTarget parses %s (TLS by default: %s)", ([endpoint, isSecure, target]) => {
   expect(grpcTarget(endpoint, isSecure)).toMatchObject(target);
 });

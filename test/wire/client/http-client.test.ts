@@ -34,7 +34,7 @@ async function reasonOf(request: Promise<unknown>): Promise<string> {
   return error.reason;
 }
 
-test("a form is sent as etcd sends one, and status, headers and body come back", async () => {
+test("HttpClient sends a form and returns the status, headers and body", async () => {
   const url = await serve((request, response) => {
     let body = "";
     request.on("data", (chunk: Buffer) => {
@@ -95,19 +95,19 @@ test("credentials follow a redirect only within their origin", async () => {
   expect((await client().request(url, { method: "GET" })).body).toBe(`Basic ${btoa("me:")}`);
 });
 
-describe("no answer", () => {
-  test("nobody listens", async () => {
+describe("HttpClient explains the failure", () => {
+  test("when the connection is refused", async () => {
     const url = new URL(`http://127.0.0.1:${await freePort()}/`);
     const request = client().request(url, { method: "GET", timeoutMs: 5000 });
     expect(await reasonOf(request)).toBe("connection refused; is the service running there?");
   });
 
-  test("a port is like any other, whatever browsers refuse", async () => {
+  test("of a refused connection even on a port that browsers block", async () => {
     const request = client().request(new URL("http://127.0.0.1:1/"), { method: "GET", timeoutMs: 5000 });
     expect(await reasonOf(request)).toBe("connection refused; is the service running there?");
   });
 
-  test("no such host", async () => {
+  test("when the host does not exist", async () => {
     const request = client().request(new URL("http://no-such-host.invalid/"), {
       method: "GET",
       timeoutMs: 5000,
@@ -115,7 +115,7 @@ describe("no answer", () => {
     expect(await reasonOf(request)).toMatch(/no such host|name server does not answer/);
   });
 
-  test("the time is up, also in the middle of a body", async () => {
+  test("when the request times out in the middle of the body", async () => {
     const url = await serve((_request, response) => {
       response.writeHead(200, { "Content-Length": "10" });
       response.write("half");
@@ -124,7 +124,7 @@ describe("no answer", () => {
     await expect(request).rejects.toMatchObject({ timedOut: true, reason: "no answer within 0.05s" });
   });
 
-  test("the connection closes before the whole answer is there", async () => {
+  test("when the connection closes before the response is complete", async () => {
     const url = await serve((_request, response) => {
       response.writeHead(200, { "Content-Length": "10" });
       response.write("half", () => response.destroy());
@@ -133,7 +133,7 @@ describe("no answer", () => {
     expect(await reasonOf(request)).toBe("the connection closed before the response was complete");
   });
 
-  test("an answer without end is cut off", async () => {
+  test("when the response exceeds the size limit", async () => {
     const url = await serve((_request, response) => {
       const chunk = "x".repeat(1 << 20);
       const more = (): boolean => {
@@ -147,7 +147,7 @@ describe("no answer", () => {
     expect(await reasonOf(request)).toMatch(/^the response is longer than \d+ bytes$/);
   });
 
-  test("something answers that is not TLS", async () => {
+  test("when the server does not use TLS", async () => {
     const url = await listen(createTcpServer((socket) => socket.end("hello\n")));
     const request = client().request(new URL(url.href.replace("http:", "https:")), {
       method: "GET",
@@ -157,7 +157,7 @@ describe("no answer", () => {
   });
 });
 
-test("an abort comes through as what it was aborted with", async () => {
+test("an aborted HttpClient request rejects with the abort reason", async () => {
   const url = await serve(() => {});
   const stopped = new Error("stopped");
   const controller = new AbortController();
@@ -166,7 +166,7 @@ test("an abort comes through as what it was aborted with", async () => {
   await expect(request).rejects.toBe(stopped);
 });
 
-test("a file that cannot be read is named", () => {
+test("HttpClient names a CA file that it cannot read", () => {
   expect(() => HttpClient.fromFiles({ ...NO_TLS, caFile: "/no/such/ca.pem" })).toThrow(
     expect.objectContaining({
       code: "file_unreadable",

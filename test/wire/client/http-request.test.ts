@@ -30,8 +30,8 @@ async function bodyOf(url: string, route: { tls?: { ca: Buffer }; proxyUrl: URL 
   return (await client.request(new URL(url), { method: "PUT", body: "value=x", timeoutMs: 5000 })).body;
 }
 
-describe("through a proxy", () => {
-  test("it gets the whole URL, whose host it is for, and who asks", async () => {
+describe("HttpClient with a proxy", () => {
+  test("sends the absolute URL, the Host header and the proxy credentials", async () => {
     const proxy = createServer((request, response) => {
       const { host, authorization = "", "proxy-authorization": user } = request.headers;
       response.end([request.method, request.url, host, user, authorization].join(" "));
@@ -42,7 +42,7 @@ describe("through a proxy", () => {
     );
   });
 
-  test("it gets a name and a port only where the service speaks TLS", async () => {
+  test("tunnels HTTPS requests with CONNECT, and reports a refused tunnel", async () => {
     const folder = mkdtempSync(join(tmpdir(), "quorate-proxy-"));
     onTestFinished(() => rmSync(folder, { recursive: true }));
     const files = await selfSigned(folder, ["discovery.internal"], 1, silentLogger);

@@ -26,11 +26,11 @@ test.for([
   ["11.0.0.1", { ...PROXY, NO_PROXY: "10.0.0.0/8" }, "proxy.example:3128"],
   ["fd00::1", { ...PROXY, NO_PROXY: "fd00::/8,10.0.0.0/8" }, undefined],
   ["fd00::1", { ...PROXY, NO_PROXY: "fd00::1" }, undefined],
-] as const)("to %s, where the environment is %j", ([host, environment, proxy]) => {
+] as const)("proxyFor chooses the route to %s with the environment %j", ([host, environment, proxy]) => {
   expect(proxyFor(host, 2379, environment)?.host).toBe(proxy);
 });
 
-test("a tunnel goes to the member, and sends the credentials to the proxy", async () => {
+test("dial tunnels through a proxy with CONNECT, and sends the proxy's credentials", async () => {
   const asked: unknown[] = [];
   const proxy = createServer().on("connect", ({ url, headers }, socket) => {
     asked.push(url, headers["proxy-authorization"]);

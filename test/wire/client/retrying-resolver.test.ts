@@ -19,7 +19,7 @@ function failing(times: number, code = "ENOTFOUND"): NameResolver & { asked: num
   return resolver;
 }
 
-test("a host is asked for once", async () => {
+test("RetryingResolver caches a resolved host", async () => {
   const names = failing(0);
   const resolver = new RetryingResolver(names, recordingLogger().logger, NEVER);
   expect(await resolver.addresses("a")).toEqual(["192.0.2.1"]);
@@ -27,7 +27,7 @@ test("a host is asked for once", async () => {
   expect(names.asked).toBe(1);
 });
 
-test("one that has no address yet is asked for again, and the log says so", async () => {
+test("RetryingResolver retries a host that does not resolve yet, and logs it", async () => {
   const { logger, lines } = recordingLogger();
   const resolver = new RetryingResolver(failing(1), logger, NEVER);
   expect(await resolver.addresses("a")).toEqual(["192.0.2.1"]);
@@ -43,14 +43,14 @@ test.each([
   ["ESERVFAIL", "lookup a: server misbehaving"],
   ["EAI_AGAIN", "lookup a: i/o timeout"],
   ["EOTHER", "lookup a: x"],
-])("when the time is up it says why, as Go does: %s", async (code, message) => {
+])("RetryingResolver gives up on %s with Go's error message", async (code, message) => {
   const { logger, lines } = recordingLogger();
   const resolver = new RetryingResolver(failing(Number.POSITIVE_INFINITY, code), logger, NEVER, 0);
   await expect(resolver.addresses("a")).rejects.toThrow(message);
   expect(lines.map(({ msg }) => msg)).toEqual(["failed to resolve URL Host; returning"]);
 });
 
-test("waiting ends with the signal", async () => {
+test("RetryingResolver stops waiting when its signal aborts", async () => {
   const controller = new AbortController();
   const resolver = new RetryingResolver(zone({}, {}), recordingLogger().logger, controller.signal);
   const asked = resolver.addresses("a");

@@ -14,7 +14,7 @@ test.each([
   [RPC_ERRORS.leaderChanged, "unknown"],
   [RPC_ERRORS.noSpace, "unknown"],
   [DEADLINE_EXCEEDED, "unknown"],
-])("a write that fails with %s is %s", (error, outcome) => {
+])("a write that fails with %s has the outcome %s", (error, outcome) => {
   expect(toEtcdError(error, false).outcome).toBe(outcome);
 });
 

@@ -2,7 +2,7 @@ import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { decodeBinary } from "#wire/grpc/binary-metadata.ts";
 
-test("base64 comes back as bytes, padded or not", () => {
+test("binary metadata is decoded from base64, with or without padding", () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 40 }), (bytes) => {
       const padded = Buffer.from(bytes).toString("base64");
@@ -12,6 +12,9 @@ test("base64 comes back as bytes, padded or not", () => {
   );
 });
 
-test.each(["a", "aaaaa", "a b=", "ab-_", "ab=", "=", "===="])("%j is no base64", (text) => {
-  expect(decodeBinary(text)).toBeUndefined();
-});
+test.each(["a", "aaaaa", "a b=", "ab-_", "ab=", "=", "===="])(
+  "the binary metadata %j is rejected as invalid base64",
+  (text) => {
+    expect(decodeBinary(text)).toBeUndefined();
+  },
+);

@@ -22,31 +22,31 @@ test.each([
   ["half a message", [headers(1, grpcHeaders("Echo")), data(1, one.subarray(0, 6))], "13", "unexpected EOF"],
   ["half a prefix", [headers(1, grpcHeaders("Chat")), data(1, one.subarray(0, 3))], "13", "unexpected EOF"],
   [
-    "a message too many",
+    "a second message",
     [headers(1, grpcHeaders("Echo")), data(1, Buffer.concat([one, one]))],
     "13",
     "grpc: received a second message, but the method accepts only one",
   ],
   [
-    "a compressed message without a word of it",
+    "a compressed message without grpc-encoding",
     [headers(1, grpcHeaders("Echo")), data(1, message(gzipSync("x"), 1))],
     "13",
     "grpc: compressed flag set with identity or empty encoding",
   ],
   [
-    "a message of another kind",
+    "an unknown payload format",
     [headers(1, grpcHeaders("Echo")), data(1, message(NOTHING, 2))],
     "13",
     "grpc: received unexpected payload format 2",
   ],
   [
-    "a compression that is not known",
+    "an unknown compression",
     [headers(1, grpcHeaders("Echo", "grpc-encoding", "snappy")), data(1, message(NOTHING, 1))],
     "12",
     'grpc: Decompressor is not installed for grpc-encoding "snappy"',
   ],
   [
-    "no deadline to meet",
+    "an expired deadline",
     [headers(1, grpcHeaders("Echo", "grpc-timeout", "0m")), data(1, one)],
     "4",
     "context deadline exceeded",
@@ -57,7 +57,7 @@ test.each([
     "13",
     'malformed grpc-timeout: transport: timeout unit is not recognized: "5x"',
   ],
-])("%s", async (_what, frames, code, text) => {
+])("a gRPC call with %s fails with grpc-go's status", async (_what, frames, code, text) => {
   const client = await connect();
   client.send(...frames);
   const trailers = await client.trailers(1);
@@ -66,7 +66,7 @@ test.each([
   expect(client.of("headers", 1)).toHaveLength(1);
 });
 
-test("what is no gzip is said to be none", async () => {
+test("a gRPC message with invalid gzip data fails with a decompression error", async () => {
   const client = await connect();
   client.send(
     headers(1, grpcHeaders("Echo", "grpc-encoding", "gzip")),
@@ -77,7 +77,7 @@ test("what is no gzip is said to be none", async () => {
   );
 });
 
-test("an answer is compressed for who sends it so and takes it so", async () => {
+test("a gRPC response is compressed only if the client both sends and accepts gzip", async () => {
   const client = await connect();
   const body = Buffer.alloc(5000, "x");
   const ask = (id: number, ...more: string[]): void =>
@@ -95,7 +95,7 @@ test("an answer is compressed for who sends it so and takes it so", async () => 
   expect(client.of("data", 3)[0]?.payload.length).toBe(5005);
 });
 
-test("the answer has the content type of the question", async () => {
+test("a gRPC response has the content type of its request", async () => {
   const client = await connect();
   const list = grpcHeaders("Echo").with(9, "application/grpc+proto");
   client.send(headers(1, list), data(1, one));
@@ -141,7 +141,7 @@ test("a failed call gets one header block, with its message percent-encoded", as
   });
 });
 
-test("a stream that is paused hands on nothing, and its end comes last", async () => {
+test("a paused gRPC stream delivers nothing until resumed, and delivers its end last", async () => {
   const seen: string[] = [];
   let go: (() => void) | undefined;
   const methods: Methods = new Map([
@@ -171,7 +171,7 @@ test("a stream that is paused hands on nothing, and its end comes last", async (
   expect(await client.trailers(1)).toMatchObject({ "grpc-status": "0" });
 });
 
-test("listeners may come late, and throw", async () => {
+test("a message listener added late gets buffered messages, and its exception fails the call", async () => {
   let listen: (() => void) | undefined;
   const methods: Methods = new Map([
     [
@@ -193,7 +193,7 @@ test("listeners may come late, and throw", async () => {
   expect(await client.reset(1)).toBe("noError");
 });
 
-test("pings that follow what was sent are no offence: clients measure by them", async () => {
+test("client pings that follow sent data do not count as too many pings", async () => {
   let say: (() => void) | undefined;
   const methods: Methods = new Map([
     [
@@ -215,7 +215,7 @@ test("pings that follow what was sent are no offence: clients measure by them", 
   expect(client.of("goAway")).toEqual([]);
 });
 
-test("what a handler does once its client is gone has no effect", async () => {
+test("a handler's writes have no effect after the client has reset the stream", async () => {
   const done: boolean[] = [];
   let finish: (() => void) | undefined;
   const methods: Methods = new Map([

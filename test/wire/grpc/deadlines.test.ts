@@ -8,7 +8,7 @@ afterEach(() => {
   vi.useRealTimers();
 });
 
-test("calls end when their time has come, not before and hardly after", () => {
+test("call deadlines expire on time, and a deleted deadline never expires", () => {
   const deadlines = new CallDeadlines();
   const ended: string[] = [];
   const add = (name: string, ms: number): { readonly deadline: number; expired(): void } => {
@@ -35,7 +35,7 @@ test("calls end when their time has come, not before and hardly after", () => {
   expect(ended).toEqual(["soon", "late", "again"]);
 });
 
-test("a call that comes when its time is over ends all the same", () => {
+test("a call that is added after its deadline still expires", () => {
   const deadlines = new CallDeadlines();
   const ended: string[] = [];
   const add = (name: string, deadline: number): void =>

@@ -24,7 +24,7 @@ function recorder(lengthMax = Number.POSITIVE_INFINITY): {
   return { seen, reader };
 }
 
-test("messages come out as they went in, however they are cut", () => {
+test("MessageReader yields the same messages however the input is chunked", () => {
   const lengths = fc.array(fc.oneof(fc.nat(5), fc.nat(20_000)), { minLength: 1, maxLength: 5 });
   fc.assert(
     fc.property(lengths, fc.array(fc.nat(), { maxLength: 12 }), (all, cuts) => {
@@ -42,7 +42,7 @@ test("messages come out as they went in, however they are cut", () => {
   );
 });
 
-test("a long message that is announced costs what has come of it", () => {
+test("MessageReader counts only the bytes received, not the announced length", () => {
   const { reader } = recorder();
   const bytes = message(0, 2_000_000);
   reader.read(bytes, 0, 5);
@@ -51,7 +51,7 @@ test("a long message that is announced costs what has come of it", () => {
   expect(reader.partialBytes).toBe(6);
 });
 
-test("one that is not wanted ends the reading", () => {
+test("MessageReader stops reading after a rejected message", () => {
   const { seen, reader } = recorder(10);
   const bytes = Buffer.concat([message(0, 1), message(0, 11), message(0, 2)]);
   reader.read(bytes, 0, bytes.length);
@@ -60,7 +60,7 @@ test("one that is not wanted ends the reading", () => {
   expect(reader.partialBytes).toBe(0);
 });
 
-test("lengths have no sign", () => {
+test("MessageReader reads the length prefix as unsigned", () => {
   const lengths: number[] = [];
   const reader = new MessageReader({
     begins(length) {

@@ -5,7 +5,7 @@ const base = [":method", "POST", ":scheme", "http", ":path", "/a.B/C", ":authori
 const grpc = (...fields: string[]): ReturnType<typeof readHead> =>
   readHead([...base, "content-type", "application/grpc", ...fields]);
 
-test("a gRPC request", () => {
+test("readHead parses a gRPC request's method, path, timeout and encodings", () => {
   const head = grpc(
     "te",
     "trailers",
@@ -44,18 +44,18 @@ test.each([
 
 /** RFC 9113 §8.2, §8.3. */
 test.each([
-  ["a capital in a name", [...base, "X-A", "1"]],
+  ["an upper-case header name", [...base, "X-A", "1"]],
   ["a space in a name", [...base, "x a", "1"]],
   ["an empty name", [...base, "", "1"]],
   ["a line break in a value", [...base, "x-a", "1\r\n2"]],
   ["a NUL in a value", [...base, "x-a", "\0"]],
   ["a space before a value", [...base, "x-a", " 1"]],
-  ["a header of HTTP/1.1's connections", [...base, "connection", "close"]],
-  ["another te than trailers", [...base, "te", "gzip"]],
-  ["a pseudo-header behind others", [...base.slice(0, 6), "x-a", "1", ":authority", "h"]],
-  ["a pseudo-header twice", [...base, ":path", "/"]],
-  ["one of an answer", [...base, ":status", "200"]],
-  ["one that nobody knows", [...base, ":protocol", "websocket"]],
+  ["a connection-specific header", [...base, "connection", "close"]],
+  ["a te other than trailers", [...base, "te", "gzip"]],
+  ["a pseudo-header after a regular header", [...base.slice(0, 6), "x-a", "1", ":authority", "h"]],
+  ["a repeated pseudo-header", [...base, ":path", "/"]],
+  ["a response pseudo-header", [...base, ":status", "200"]],
+  ["an unknown pseudo-header", [...base, ":protocol", "websocket"]],
   ["no method", base.slice(2)],
   ["no scheme", [":method", "GET", ":path", "/"]],
   ["no path", [":method", "GET", ":scheme", "http"]],
@@ -63,7 +63,7 @@ test.each([
   ["CONNECT with a path", [":method", "CONNECT", ":authority", "h", ":path", "/"]],
   ["two lengths", [...base, "content-length", "1", "content-length", "2"]],
   ["an invalid length", [...base, "content-length", "-1"]],
-])("malformed: %s", (_what, headers) => {
+])("readHead rejects a request with %s", (_what, headers) => {
   expect(readHead(headers)).toBeUndefined();
 });
 
@@ -71,11 +71,11 @@ test.each([
   [["grpc-timeout", "5"], "400", 'malformed grpc-timeout: transport: timeout string is too short: "5"'],
   [["x-bin", "*"], "400", 'malformed binary metadata "*" in header "x-bin"'],
   [["host", "a", "host", "b"], "400", "num values of host: 2, must only have 1 value as per HTTP/2 spec"],
-])("refused: %j", (fields, httpStatus, message) => {
+])("readHead rejects the gRPC headers %j with grpc-go's message", (fields, httpStatus, message) => {
   expect(grpc(...fields)?.grpc?.refusal).toMatchObject({ httpStatus, message });
 });
 
-test("gRPC is asked for by POST", () => {
+test("a gRPC request with a method other than POST gets 405", () => {
   const head = readHead([":method", "GET", ...base.slice(2), "content-type", "application/grpc"]);
   expect(head?.grpc?.refusal).toMatchObject({
     httpStatus: "405",
@@ -83,7 +83,7 @@ test("gRPC is asked for by POST", () => {
   });
 });
 
-test("a Host header stands in for :authority", () => {
+test("readHead uses the Host header when :authority is missing", () => {
   expect(readHead([...base.slice(0, 6), "host", "h"])?.authority).toBe("h");
   expect(readHead([":method", "CONNECT", ":authority", "h"])?.authority).toBe("h");
 });

@@ -12,7 +12,7 @@ const HOUR_MS = 3_600_000;
 
 const bytes = (length: number, fill = 7): Uint8Array => new Uint8Array(length).fill(fill);
 
-test("a message comes back, whatever its length", async () => {
+test("the gRPC server echoes messages of any length up to the limit", async () => {
   const client = new EchoClient((await serve()).address);
   for (const length of [0, 1, 16_379, 16_380, 65_531, 70_000, 1_500_000, RECEIVE_BYTES_MAX]) {
     const { message } = await client.ask("Echo", bytes(length));
@@ -22,7 +22,7 @@ test("a message comes back, whatever its length", async () => {
   expect((await client.ask("Later", bytes(3))).message).toHaveLength(3);
 });
 
-test("many calls at once, long and short, are each answered with their own", async () => {
+test("concurrent long and short gRPC calls each get their own response", async () => {
   const client = new EchoClient((await serve()).address);
   const lengths = Array.from({ length: 60 }, (_, at) => (at % 3 === 0 ? 1_000_000 + at : at));
   const answers = await Promise.all(lengths.map((length) => client.ask("Echo", bytes(length))));
@@ -38,7 +38,7 @@ test("metadata reaches the handler", async () => {
   expect(String(answer.message)).toBe("one+one+two");
 });
 
-test("streams of all kinds", async () => {
+test("server, client and bidirectional streams work with grpc-js", async () => {
   const client = new EchoClient((await serve()).address);
   const many = await client.many(bytes(10_000));
   expect(many).toHaveLength(MANY);
@@ -50,7 +50,7 @@ test("streams of all kinds", async () => {
   );
 });
 
-test("refusals say what grpc-go says", async () => {
+test("gRPC errors have grpc-go's codes and messages", async () => {
   const client = new EchoClient((await serve()).address);
   const refusal = (method: string, length: number): Promise<unknown> =>
     client.ask(method, bytes(length)).catch(({ code, details }) => [code, details]);
@@ -66,7 +66,7 @@ test("refusals say what grpc-go says", async () => {
   ]);
 });
 
-test("gzip, when the client sends it", async () => {
+test("the gRPC server accepts gzip, and limits the decompressed size", async () => {
   const { address } = await serve();
   const client = new EchoClient(address, {
     "grpc.default_compression_algorithm": compressionAlgorithms.gzip,
@@ -82,7 +82,7 @@ test("gzip, when the client sends it", async () => {
   );
 });
 
-test("a deadline also ends a call for its handler", async () => {
+test("an expired deadline also cancels the call's handler", async () => {
   stopClock();
   const never: Call[] = [];
   const client = new EchoClient((await serve({ methods: echoMethods((call) => never.push(call)) })).address);
@@ -94,7 +94,7 @@ test("a deadline also ends a call for its handler", async () => {
   expect(never[0]?.signal.aborted).toBe(true);
 });
 
-test("a close lets calls in flight end, and takes no new ones", async () => {
+test("closing the gRPC server waits for calls in flight", async () => {
   stopClock();
   const waiting: Call[] = [];
   const { server, address } = await serve({ methods: echoMethods((call) => waiting.push(call)) });
@@ -107,7 +107,7 @@ test("a close lets calls in flight end, and takes no new ones", async () => {
   await closing;
 });
 
-test("a close cuts what is open at its end", async () => {
+test("closing the gRPC server cancels the calls still open after the grace period", async () => {
   const waiting: Call[] = [];
   const { server, address } = await serve({ methods: echoMethods((call) => waiting.push(call)) });
   const pending = new EchoClient(address).ask("Never", bytes(1)).catch(({ code }) => code);
@@ -117,7 +117,7 @@ test("a close cuts what is open at its end", async () => {
   expect(waiting[0]?.isCanceled).toBe(true);
 });
 
-test("each call is counted, from its start to its status", async () => {
+test("metrics record each call's start, messages and status", async () => {
   const seen: string[] = [];
   const metrics = (path: string): MethodMetrics => ({
     started: () => seen.push(`${path} started`),

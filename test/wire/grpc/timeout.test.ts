@@ -9,7 +9,7 @@ test.each([
   ["5000u", 5],
   ["99999999n", 99.999999],
   ["0S", 0],
-])("%s is %d ms", (text, ms) => {
+])("grpc-timeout %s is %d ms", (text, ms) => {
   expect(parseTimeout(text)).toBeCloseTo(ms, 9);
 });
 
@@ -18,6 +18,6 @@ test.each([
   ["123456789S", 'transport: timeout string is too long: "123456789S"'],
   ["12s", 'transport: timeout unit is not recognized: "12s"'],
   ["-1S", 'strconv.ParseUint: parsing "-1": invalid syntax'],
-])("%s is refused as grpc-go does", (text, message) => {
+])("grpc-timeout %s is rejected with grpc-go's message", (text, message) => {
   expect(parseTimeout(text)).toBe(message);
 });

@@ -60,7 +60,7 @@ const only = (file: string): X509Certificate => {
   return certificate;
 };
 
-test("a pair is signed, for its hosts and usages, and its key is nobody else's to read", () => {
+test("an issued certificate is signed by the CA, names its hosts, and has a key with mode 0600", () => {
   const folder = join(emptyFolder(), "pki");
   const { certFile, keyFile } = issue(authorityIn(folder), folder, "infra1");
   const certificate = only(certFile);
@@ -77,7 +77,7 @@ test("a pair is signed, for its hosts and usages, and its key is nobody else's t
   expect(certificateFiles(folder)).toEqual([join(folder, "ca.pem"), certFile]);
 });
 
-test("nothing takes the place of another", () => {
+test("the CA never overwrites an existing certificate or key", () => {
   const folder = emptyFolder();
   const authority = authorityIn(folder);
   const { certFile, keyFile } = issue(authority, folder, "infra1");
@@ -91,7 +91,7 @@ test("nothing takes the place of another", () => {
   expect(() => authorityIn(keyFile)).toThrow(/cannot write \S+infra1\.key\/ca\.key: EEXIST/);
 });
 
-test("beside the list of an old authority none is made", () => {
+test("a new CA is not created beside an old CA's revocation list", () => {
   const folder = emptyFolder();
   const { crlFile, caFile } = authorityIn(folder);
   rmSync(caFile);
@@ -100,7 +100,7 @@ test("beside the list of an old authority none is made", () => {
   expect(existsSync(caFile)).toBe(false);
 });
 
-test("a certificate is renewed for as long as it was made for, with its names, key, owner and mode", () => {
+test("a renewed certificate keeps its validity period, names, key and file mode", () => {
   const folder = emptyFolder();
   const authority = authorityIn(folder);
   const { certFile } = issue(authority, folder, "infra1");
@@ -127,7 +127,7 @@ test("a certificate is renewed for as long as it was made for, with its names, k
   );
 });
 
-test("a key in the file of its certificate is still there when that is renewed", () => {
+test("renewal keeps a private key that is stored in the certificate's file", () => {
   const folder = emptyFolder();
   const authority = authorityIn(folder);
   const { certFile, keyFile } = issue(authority, folder, "infra1");
@@ -137,7 +137,7 @@ test("a key in the file of its certificate is still there when that is renewed",
   expect(readFileSync(certFile, "utf8")).toBe(String(renewed) + key);
 });
 
-test("nothing outlives its authority; that is renewed, and what it had signed still counts", () => {
+test("no certificate outlives its CA, and a renewed CA still verifies earlier certificates", () => {
   const folder = emptyFolder();
   const authority = authorityIn(folder, 5);
   const { certFile } = issue(authority, folder, "infra1");
@@ -152,7 +152,7 @@ test("nothing outlives its authority; that is renewed, and what it had signed st
   issue(openAuthority(folder), folder, "infra2", 1, later);
 });
 
-test("revoked certificates stay on the list when others come", () => {
+test("revoked certificates stay on the revocation list when more are added", () => {
   const folder = emptyFolder();
   const authority = authorityIn(folder);
   const [one, two] = ["one", "two"].map((name) => only(issue(authority, folder, name).certFile));
@@ -174,7 +174,7 @@ test("revoked certificates stay on the list when others come", () => {
   expect(listed()).toEqual(serials.slice(1));
 });
 
-test("with a certificate those are revoked that it was renewed from", () => {
+test("revoking a certificate also revokes the ones that it was renewed from", () => {
   const folder = emptyFolder();
   const authority = authorityIn(folder);
   const { certFile } = issue(authority, folder, "infra1");
@@ -202,7 +202,7 @@ test("with a certificate those are revoked that it was renewed from", () => {
   expect(revokedSerials({ path, content: readFileSync(path) }).size).toBe(3);
 });
 
-test("what was revoked is not renewed, and a list is only for what its authority has signed", () => {
+test("a revoked certificate cannot be renewed, and a CA revokes only certificates that it issued", () => {
   const [folder, other] = [emptyFolder(), emptyFolder()];
   const authority = authorityIn(folder);
   const { certFile } = issue(authority, folder, "infra1");
@@ -216,7 +216,7 @@ test("what was revoked is not renewed, and a list is only for what its authority
   expect(only(certFile).raw).toEqual(certificate.raw);
 });
 
-test("what is no authority is named", () => {
+test("openAuthority explains a missing CA, a mismatched key and a non-CA certificate", () => {
   const folder = emptyFolder();
   expect(() => openAuthority(folder)).toThrow(/no CA found in .*create one with `quorate pki init`/);
   const authority = authorityIn(folder);
@@ -229,7 +229,7 @@ test("what is no authority is named", () => {
   expect(() => openAuthority(folder)).toThrow(/is not a CA certificate \(subject CN=infra1/);
 });
 
-test("writes the revocation list as DER, the only format that etcd 3.6 reads", () => {
+test("the CA writes its revocation list as DER, the only format that etcd 3.6 reads", () => {
   const folder = emptyFolder();
   const authority = authorityIn(folder);
   const sequenceTag = 0x30;
@@ -238,7 +238,7 @@ test("writes the revocation list as DER, the only format that etcd 3.6 reads", (
   expect(readFileSync(authority.crlFile)[0]).toBe(sequenceTag);
 });
 
-test("carries the entries of a crl.pem over to crl.der, and keeps both current", () => {
+test("the CA carries the entries of a crl.pem over to crl.der, and keeps both current", () => {
   const folder = emptyFolder();
   const authority = authorityIn(folder);
   const first = only(issue(authority, folder, "first").certFile);
@@ -259,7 +259,7 @@ describe.skipIf(!HAS_OPENSSL)("with openssl", () => {
   const openssl = (folder: string, ...args: string[]): string =>
     execFileSync("openssl", args, { cwd: folder, encoding: "utf8", stdio: "pipe" });
 
-  test("certificates and lists pass its strictest checks", () => {
+  test("certificates and revocation lists pass strict verification", () => {
     const folder = emptyFolder();
     const now = new Date();
     const authority = authorityIn(folder, 100, now);
@@ -272,7 +272,7 @@ describe.skipIf(!HAS_OPENSSL)("with openssl", () => {
     expect(() => openssl(folder, ...strict, "bad.pem")).toThrow(/certificate revoked/);
   });
 
-  test("an authority from elsewhere, RSA, below another one, signs as well", () => {
+  test("an external RSA intermediate CA issues certificates that verify against its root", () => {
     const folder = emptyFolder();
     const rsa = ["-newkey", "rsa:2048", "-nodes"];
     openssl(

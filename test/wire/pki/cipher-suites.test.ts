@@ -6,17 +6,17 @@ import { opensslCiphers } from "#wire/pki/cipher-suites.ts";
 
 const TLS13 = "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256";
 
-test("no list is the library's own", () => {
+test("an empty --cipher-suites leaves the TLS library's default", () => {
   expect(opensslCiphers([])).toBeUndefined();
 });
 
-test("the order is kept, and TLS 1.3 has its suites whatever the list says", () => {
+test("--cipher-suites keeps its order, and the TLS 1.3 suites are always enabled", () => {
   const names = ["TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384", "TLS_RSA_WITH_AES_128_CBC_SHA"];
   expect(opensslCiphers(names)).toBe(`${TLS13}:ECDHE-RSA-AES256-GCM-SHA384:AES128-SHA`);
   expect(opensslCiphers(["TLS_AES_128_GCM_SHA256"])).toBe(TLS13);
 });
 
-test("all that can be had are suites that OpenSSL takes", () => {
+test("every supported Go cipher suite maps to a name that OpenSSL accepts", () => {
   const names = [
     "TLS_RSA_WITH_AES_128_CBC_SHA",
     "TLS_RSA_WITH_AES_256_CBC_SHA",
@@ -41,7 +41,7 @@ test("all that can be had are suites that OpenSSL takes", () => {
   expect(() => createSecureContext({ ciphers })).not.toThrow();
 });
 
-test("a name that Go does not know is refused in etcd's words", () => {
+test("an unknown cipher suite is rejected with etcd's message", () => {
   expect(() => opensslCiphers(["TLS_NONE"])).toThrow(UsageError);
   expect(() => opensslCiphers(["ECDHE-RSA-AES128-SHA"])).toThrow(
     'unexpected TLS cipher suite "ECDHE-RSA-AES128-SHA"',
@@ -49,6 +49,6 @@ test("a name that Go does not know is refused in etcd's words", () => {
   expect(() => opensslCiphers(["__proto__"])).toThrow("unexpected TLS cipher suite");
 });
 
-test("a suite that Go has and OpenSSL has no more is refused", () => {
+test("a weak cipher suite that OpenSSL has dropped is rejected", () => {
   expect(() => opensslCiphers(["TLS_RSA_WITH_RC4_128_SHA"])).toThrow(/is too weak.*remove it/);
 });

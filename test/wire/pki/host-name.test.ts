@@ -10,8 +10,8 @@ function certificate(name: string, names: string): X509Certificate {
   return new X509Certificate(readFileSync(makeAuthority().issue(name, 1, names).certFile));
 }
 
-describe.skipIf(!HAS_OPENSSL)("with certificates (needs openssl)", () => {
-  test("names, wildcards and addresses", () => {
+describe.skipIf(!HAS_OPENSSL)("host name matching (needs openssl)", () => {
+  test("accepts a certificate's DNS names, wildcards and IP addresses, and no others", () => {
     const one = certificate("c", "DNS:a.test,DNS:*.b.test,IP:10.0.0.1,IP:fd00::1");
     const hosts = ["a.test", "A.TEST", "x.b.test", "10.0.0.1", "fd00::1", "[fd00::1]", "fd00:0::1"];
     expect(hosts.filter((host) => matchesHost(one, host))).toEqual(hosts);
@@ -23,24 +23,24 @@ describe.skipIf(!HAS_OPENSSL)("with certificates (needs openssl)", () => {
     });
   });
 
-  test("the common name does not count, not even where there is no other", () => {
+  test("ignores the common name, even without alternative names", () => {
     const one = certificate("a.test", "");
     expect(matchesHost(one, "a.test")).toBe(false);
     expect(alternativeNames(one)).toEqual({ dns: [], ip: [] });
   });
 
-  test("a star counts for a whole label only", () => {
+  test("accepts a wildcard only as a whole label", () => {
     expect(matchesHost(certificate("c", "DNS:a*.b.test"), "ax.b.test")).toBe(false);
   });
 
-  test("a name that would look like two is one", () => {
+  test("does not take text inside a URI name for a DNS name", () => {
     const names = certificate("c", "@all\n[all]\nURI.1=u://x/, DNS:evil.test\nDNS.1=a.test");
     expect(names.subjectAltName).toContain("DNS:evil.test");
     expect(alternativeNames(names).dns).toEqual(["a.test"]);
   });
 });
 
-test("ignores the zone of a link-local address", () => {
+test("host name matching ignores the zone of a link-local address", () => {
   const { privateKey: key } = generateKeyPairSync("ec", { namedCurve: "prime256v1" });
   const dates = { notBefore: new Date(), notAfter: new Date() };
   const issued = new X509Certificate(

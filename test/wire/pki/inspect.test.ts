@@ -42,7 +42,7 @@ function make(): Made {
 const codes = (file: string, now = NOW): string[] =>
   inspectFile(file, now).flatMap(({ faults }) => faults.map(({ code }) => code));
 
-test("nothing is wrong with what was just made", () => {
+test("inspectFile finds no fault in a new certificate or its CA", () => {
   const { authority, issue } = make();
   const peer = issue("infra1-peer");
   expect([peer, authority.caFile].flatMap((file) => codes(file))).toEqual([]);
@@ -56,7 +56,7 @@ test("nothing is wrong with what was just made", () => {
   ]);
 });
 
-test("dates", () => {
+test("inspectFile reports a certificate that is expiring, expired or not yet valid", () => {
   const file = make().issue("infra1");
   expect(codes(file, after(69))).toEqual([]);
   expect(codes(file, after(70.5))).toEqual(["expires_soon"]);
@@ -64,7 +64,7 @@ test("dates", () => {
   expect(codes(file, after(-1))).toEqual(["not_yet_valid"]);
 });
 
-test("usages and hosts", () => {
+test("certificate inspection reports a missing usage or host name", () => {
   const { issue } = make();
   expect(codes(issue("infra1-peer", ["server"]))).toEqual(["usage_missing"]);
   const [certificate] = readCertificates(issue("infra2"));
@@ -75,7 +75,7 @@ test("usages and hosts", () => {
   ]);
 });
 
-test("the key beside it", () => {
+test("inspectFile reports a key that is world-readable or does not match", () => {
   const { folder, issue } = make();
   const [one, two] = [issue("one"), issue("two")];
   copyFileSync(join(folder, "one.key"), join(folder, "two.key"));
@@ -83,7 +83,7 @@ test("the key beside it", () => {
   expect([codes(one), codes(two)]).toEqual([["key_readable"], ["key_differs"]]);
 });
 
-test("the authority and the list beside it", () => {
+test("inspectFile reports a revoked certificate, a foreign CA and a malformed revocation list", () => {
   const { folder, authority, issue } = make();
   const revoked = issue("revoked");
   revoke(authority, readCertificates(revoked), NOW);

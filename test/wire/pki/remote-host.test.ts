@@ -18,12 +18,12 @@ function dns(reverse: Record<string, string[]>, forward: Record<string, string[]
 
 const nobody = dns({});
 
-describe.skipIf(!HAS_OPENSSL)("with certificates (needs openssl)", () => {
-  test("without alternative names, from anywhere", async () => {
+describe.skipIf(!HAS_OPENSSL)("the check of a peer's address against its certificate (needs openssl)", () => {
+  test("accepts any address if the certificate has no alternative names", async () => {
     await expect(checkRemoteHost(certificate(""), "10.0.0.1", nobody)).resolves.toBeUndefined();
   });
 
-  test("by address, and an IPv4 client of an IPv6 socket is the same", async () => {
+  test("matches IP addresses, including IPv4-mapped IPv6 addresses", async () => {
     const one = certificate("IP:10.0.0.1");
     await checkRemoteHost(one, "10.0.0.1", nobody);
     await checkRemoteHost(one, "::ffff:10.0.0.1", nobody);
@@ -32,7 +32,7 @@ describe.skipIf(!HAS_OPENSSL)("with certificates (needs openssl)", () => {
     );
   });
 
-  test("by the names of the address, with a star for any number of labels", async () => {
+  test("matches reverse DNS names, with a wildcard for any number of labels", async () => {
     const one = certificate("DNS:a.test,DNS:*.b.test");
     await checkRemoteHost(one, "10.0.0.1", dns({ "10.0.0.1": ["other.test", "a.test."] }));
     await checkRemoteHost(one, "10.0.0.1", dns({ "10.0.0.1": ["x.y.b.test"] }));
@@ -41,7 +41,7 @@ describe.skipIf(!HAS_OPENSSL)("with certificates (needs openssl)", () => {
     ).rejects.toThrow('tls: "10.0.0.1" does not match any of DNSNames ["a.test" "*.b.test"]');
   });
 
-  test("by the addresses of its names, when the address has none", async () => {
+  test("resolves the certificate's names when reverse DNS fails", async () => {
     const one = certificate("IP:10.0.0.9,DNS:a.test");
     await checkRemoteHost(one, "10.0.0.1", dns({}, { "a.test": ["10.0.0.2", "10.0.0.1"] }));
     await expect(checkRemoteHost(one, "10.0.0.1", nobody)).rejects.toThrow(
@@ -49,7 +49,7 @@ describe.skipIf(!HAS_OPENSSL)("with certificates (needs openssl)", () => {
     );
   });
 
-  test("this machine's own names are found", async () => {
+  test("resolves localhost with the system resolver", async () => {
     await expect(checkRemoteHost(certificate("DNS:localhost"), "127.0.0.1")).resolves.toBeUndefined();
   });
 });

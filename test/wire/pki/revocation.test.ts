@@ -9,8 +9,8 @@ import { openRevocations, refuseRevoked } from "#wire/pki/revocation.ts";
 
 const read = ({ certFile }: Issued): X509Certificate => new X509Certificate(readFileSync(certFile));
 
-describe.skipIf(!HAS_OPENSSL)("with certificates (needs openssl)", () => {
-  test("in PEM and in DER, and who is not listed is let in", async () => {
+describe.skipIf(!HAS_OPENSSL)("a revocation list (needs openssl)", () => {
+  test("in PEM or DER rejects only the listed certificates", async () => {
     const authority = makeAuthority();
     const [good, bad] = [authority.issue("good"), authority.issue("bad")];
     const { pem, der } = authority.revoke(bad);
@@ -23,13 +23,13 @@ describe.skipIf(!HAS_OPENSSL)("with certificates (needs openssl)", () => {
     }
   });
 
-  test("a list that nobody is on", async () => {
+  test("may be empty", async () => {
     const authority = makeAuthority();
     const revoked = await openRevocations(authority.revoke().pem, silentLogger);
     expect(revoked().size).toBe(0);
   });
 
-  test("a new list counts at once; a broken one does not", async () => {
+  test("is reloaded when its file changes, and kept if the new file is malformed", async () => {
     const authority = makeAuthority();
     const one = authority.issue("one");
     const file = join(authority.folder, "used.pem");
@@ -42,7 +42,7 @@ describe.skipIf(!HAS_OPENSSL)("with certificates (needs openssl)", () => {
     expect(revoked().size).toBe(1);
   });
 
-  test("an authority that is on the list takes its certificates with it", () => {
+  test("that lists a CA also rejects the certificates that the CA issued", () => {
     const authority = makeAuthority();
     const leaf = read(authority.issue("leaf"));
     const above = new X509Certificate(readFileSync(authority.caFile));
@@ -50,7 +50,7 @@ describe.skipIf(!HAS_OPENSSL)("with certificates (needs openssl)", () => {
     expect(() => refuseRevoked(new Set([BigInt(`0x${above.serialNumber}`)]), chained)).toThrow("revoked");
   });
 
-  test("what is no list is named", async () => {
+  test("that is malformed fails with an error that names the file", async () => {
     const authority = makeAuthority();
     await expect(openRevocations(authority.caFile, silentLogger)).rejects.toThrow(
       /ca\.pem: expected a certificate revocation list/,
@@ -58,6 +58,6 @@ describe.skipIf(!HAS_OPENSSL)("with certificates (needs openssl)", () => {
   });
 });
 
-test("a list that is not there is named", async () => {
+test("a missing revocation list fails with an error that names the file", async () => {
   await expect(openRevocations("/nowhere/crl.pem", silentLogger)).rejects.toThrow("/nowhere/crl.pem");
 });

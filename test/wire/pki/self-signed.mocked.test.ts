@@ -23,7 +23,7 @@ function emptyFolder(): string {
 
 const DAY_MS = 24 * 3_600_000;
 
-test("a pair that browsers understand, for its hosts, signed by itself, and nobody else's to read", async () => {
+test("--auto-tls creates a self-signed P-256 certificate for its hosts, with a key of mode 0600", async () => {
   const folder = join(emptyFolder(), "fixtures", "peer");
   const lines: string[] = [];
   const logger = createLogger("info", (line) => lines.push(line));
@@ -53,7 +53,7 @@ test("a pair that browsers understand, for its hosts, signed by itself, and nobo
   ]);
 });
 
-test("a pair that is there is used again; half a pair is replaced", async () => {
+test("--auto-tls reuses an existing pair, and replaces an incomplete one", async () => {
   const folder = emptyFolder();
   const { certFile, keyFile } = await selfSigned(folder, ["127.0.0.1"], 1, silentLogger);
   const first = readFileSync(certFile);
@@ -66,7 +66,7 @@ test("a pair that is there is used again; half a pair is replaced", async () => 
   expect(pair.checkPrivateKey(createPrivateKey(readFileSync(keyFile)))).toBe(true);
 });
 
-test("syncs both files and their directory", async () => {
+test("--auto-tls syncs both files and their directory", async () => {
   const folder = emptyFolder();
   vi.mocked(writeFileSync).mockClear();
   await selfSigned(folder, [], 1, silentLogger);
@@ -78,7 +78,7 @@ test("syncs both files and their directory", async () => {
 });
 
 test.each(["certFile", "keyFile"] as const)(
-  "replaces a pair whose %s is empty after a power failure",
+  "--auto-tls replaces a pair whose %s is empty after a power failure",
   async (file) => {
     const folder = emptyFolder();
     const files = await selfSigned(folder, [], 1, silentLogger);
@@ -89,12 +89,12 @@ test.each(["certFile", "keyFile"] as const)(
   },
 );
 
-test("without a host it is for none", async () => {
+test("a self-signed certificate without hosts has no alternative names", async () => {
   const { certFile } = await selfSigned(emptyFolder(), [], 1, silentLogger);
   expect(new X509Certificate(readFileSync(certFile)).subjectAltName).toBeUndefined();
 });
 
-test("a folder that cannot be made is named", async () => {
+test("--auto-tls names the directory that it cannot create", async () => {
   const file = join(emptyFolder(), "file");
   writeFileSync(file, "");
   await expect(selfSigned(join(file, "peer"), [], 1, silentLogger)).rejects.toThrow(

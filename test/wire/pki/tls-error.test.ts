@@ -20,6 +20,6 @@ test.each([
     "x509: certificate has expired or is not yet valid",
   ],
   [new Error("something else"), "something else"],
-])("%s", (error, text) => {
+])("the TLS failure %s is reported in Go's wording", (error, text) => {
   expect(tlsErrorText(error)).toBe(text);
 });

@@ -175,7 +175,7 @@ test("there is a codec for every message", () => {
 });
 
 test.each(all.map((codec) => [codec.type.fullName, codec] as const))(
-  "%s",
+  "%s encodes as protobufjs does, and decodes back",
   (_name, { type, encode, decode }) => {
     fc.assert(
       fc.property(messages(type), ({ ours, theirs }) => {
@@ -192,7 +192,7 @@ test.each(all.map((codec) => [codec.type.fullName, codec] as const))(
 
 const hex = (text: string): Uint8Array => new Uint8Array(Buffer.from(text.replaceAll(" ", ""), "hex"));
 
-test("of a field that comes twice the last counts, but messages are put together", () => {
+test("for a protobuf field that appears twice, the last scalar wins and messages are merged", () => {
   expect(decodePutRequest(hex("0a0161 0a0162 1805 1807"))).toMatchObject({ key: hex("62"), lease: 7n });
   const response = decodePutResponse(hex("0a02 0801 0a02 1802"));
   expect(response.header).toEqual(newResponseHeader({ clusterId: 1n, revision: 2 }));
@@ -201,7 +201,7 @@ test("of a field that comes twice the last counts, but messages are put together
   expect(decodeTxnResponse(hex("1a00 1a00")).responses).toHaveLength(2);
 });
 
-test("of a oneof the last counts, whole", () => {
+test("the last member of a protobuf oneof wins, without merging", () => {
   expect(decodeCompare(hex("2005 2806"))).toEqual(newCompare({ createRevision: 6 }));
   expect(decodeCompare(hex("2000"))).toEqual(newCompare({ version: 0 }));
   expect(decodeRequestOp(hex("0a03 0a0161 1203 0a0162"))).toEqual(
@@ -212,7 +212,7 @@ test("of a oneof the last counts, whole", () => {
   );
 });
 
-test("what is not known is passed over: a field, a member of a oneof, a number of an enum", () => {
+test("unknown fields and oneof members are skipped, and unknown enum values are kept", () => {
   expect(decodePutRequest(hex("0a0161 f80101 fa0103616263 fd0101020304 f9010102030405060708"))).toEqual(
     newPutRequest({ key: hex("61") }),
   );
@@ -220,7 +220,7 @@ test("what is not known is passed over: a field, a member of a oneof, a number o
   expect(decodeRangeRequest(hex("2863")).sortOrder).toBe(99);
 });
 
-test("numbers in one field and in many are the same list", () => {
+test("packed and unpacked repeated numbers decode to the same list", () => {
   const filters = [1, 0, 1];
   expect(decodeWatchCreateRequest(hex("2a03010001")).filters).toEqual(filters);
   expect(decodeWatchCreateRequest(hex("2801 2800 2801")).filters).toEqual(filters);
@@ -228,14 +228,14 @@ test("numbers in one field and in many are the same list", () => {
   expect(() => decodeWatchCreateRequest(hex("2a0180 01"))).toThrow("field 5 ends within a number");
 });
 
-test("a number beyond the safe integers is the last of them", () => {
+test("a 64-bit count is clamped to the safe integer range", () => {
   expect(decodeRangeRequest(hex("20 ffffffffffffffff7f")).revision).toBe(Number.MAX_SAFE_INTEGER);
   expect(decodeRangeRequest(hex("20 80808080808080808001")).revision).toBe(Number.MIN_SAFE_INTEGER);
   expect(decodeRangeRequest(hex("20 ffffffffffffffffff01")).revision).toBe(-1);
   expect(decodeStatusResponse(hex("28 ffffffffffffffffff01")).raftIndex).toBe(Number.MAX_SAFE_INTEGER);
 });
 
-test("a key value that is given as its bytes goes out as they are", () => {
+test("a pre-encoded KeyValue yields the same bytes as a decoded one", () => {
   const kv = newKeyValue({ key: hex("61"), value: new Uint8Array(300), version: 1 });
   const given = { encoded: encodeKeyValue(kv) };
   const both = (value: KeyValue | Encoded): Uint8Array =>
@@ -246,7 +246,7 @@ test("a key value that is given as its bytes goes out as they are", () => {
   expect(Buffer.from(list(given))).toEqual(Buffer.from(list(kv)));
 });
 
-test("a long list of key values is written into memory that is large enough from the start, and not copied", () => {
+test("a large range response is encoded into a buffer of the right size, without a copy", () => {
   const kv = newKeyValue({ key: hex("61"), value: new Uint8Array(500_000).fill(7) });
   const header = newResponseHeader({
     clusterId: 2n ** 64n - 1n,
@@ -271,7 +271,7 @@ function nested(depth: number): TxnRequest {
   return txn;
 }
 
-test("transactions lie in each other as deep as any that etcd takes, not deeper than the stack is", () => {
+test("nested transactions decode to a depth of 300, and deeper ones are rejected", () => {
   expect(decodeTxnRequest(encodeTxnRequest(nested(300)))).toEqual(nested(300));
   expect(() => decodeTxnRequest(encodeTxnRequest(nested(302)))).toThrow(RefusedError);
   let bytes: Uint8Array = new Uint8Array(0);
@@ -285,7 +285,7 @@ test("transactions lie in each other as deep as any that etcd takes, not deeper 
   expect(() => decodeTxnRequest(bytes)).toThrow("messages are nested 600 deep");
 });
 
-test("any bytes are read or refused, never anything else", () => {
+test("the generated decoders either decode arbitrary bytes or throw RefusedError", () => {
   const read = (decode: Codec["decode"], bytes: Uint8Array): unknown => {
     try {
       return decode(bytes);

@@ -26,7 +26,7 @@ const lines = readFileSync(join(import.meta.dirname, "golden/etcd-3.5.16.txt"), 
   .split("\n");
 
 test.each(lines.map((line, at) => [at + 1, ...(line.split(" ") as [string, string])] as const))(
-  "line %i, of %s",
+  "golden line %i (%s) of etcd 3.5.16 survives decoding and encoding",
   (_at, kind, hex) => {
     const bytes = new Uint8Array(Buffer.from(hex, "hex"));
     expect(Buffer.from(again[kind]?.(bytes) ?? []).toString("hex")).toBe(hex);

@@ -14,11 +14,11 @@ import { anyRequest, request } from "./support/requests.ts";
 
 const bytes = (text: string): Uint8Array => new Uint8Array(Buffer.from(text.replaceAll(" ", ""), "hex"));
 
-test("no data is nothing to do", () => {
+test("an entry without data decodes as an empty payload", () => {
   expect(decodePayload(new Uint8Array(0))).toEqual({ type: "empty" });
 });
 
-test("a bare request and one inside of a raft request are the same", () => {
+test("a v2 request decodes the same bare and inside an InternalRaftRequest", () => {
   fc.assert(
     fc.property(anyRequest, fc.bigInt({ min: 0n, max: 2n ** 64n - 1n }), (given, id) => {
       const bare = encodeRequest(given);
@@ -33,7 +33,7 @@ test("a bare request and one inside of a raft request are the same", () => {
   );
 });
 
-test("requests of the v3 API are named, and read", () => {
+test("a v3 payload decodes with its request ID and operation name", () => {
   // etcdctl put a b, as etcd 3.4.23 logs it: put{key a, value b}, header{ID}
   const put = bytes("22060a0161120162 a2060b 08c2f881e6c7bfe8bed401");
   const given = newInternalRaftRequest({
@@ -57,7 +57,7 @@ test("requests of the v3 API are named, and read", () => {
   expect(decodePayload(bytes("a206020801"))).toMatchObject({ type: "v3", id: 1n, name: "" });
 });
 
-test("any bytes are read or refused, never anything else", () => {
+test("decodePayload either decodes arbitrary bytes or throws RefusedError", () => {
   const read = (data: Uint8Array): unknown => {
     try {
       return decodePayload(data);

@@ -8,8 +8,8 @@ import { anyRequest, request } from "./support/requests.ts";
 const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString("hex");
 const bytes = (text: string): Uint8Array => new Uint8Array(Buffer.from(text.replaceAll(" ", ""), "hex"));
 
-describe("requests", () => {
-  test("every field is written, but the two that are not set", () => {
+describe("the v2 request codec", () => {
+  test("writes every field, except prevExist and refresh when they are unset", () => {
     const put = request({ id: 5n, method: "PUT", path: "/1/a", val: "b" });
     const written =
       "0805 1203505554 1a042f312f61 220162 2800 3200 3800 4800 5000 5800 6000 6800 7000 7800 800100";
@@ -20,7 +20,7 @@ describe("requests", () => {
     expect(hex(encodeRequest(update))).toBe(more.replaceAll(" ", ""));
   });
 
-  test("what is written is read again", () => {
+  test("round-trips any request", () => {
     fc.assert(
       fc.property(anyRequest, (given) => {
         expect(decodeRequest(encodeRequest(given))).toEqual(given);
@@ -28,24 +28,24 @@ describe("requests", () => {
     );
   });
 
-  test("what is absent is zero, and fields of later versions are skipped", () => {
+  test("defaults absent fields to zero and skips unknown fields", () => {
     expect(decodeRequest(bytes("120453594e43 a20602abcd"))).toEqual(request({ method: "SYNC" }));
   });
 
-  test("a request without a method that there is, is refused", () => {
+  test("rejects an unknown or missing method", () => {
     expect(() => decodeRequest(bytes("1204464c4950"))).toThrow('unknown method "FLIP"');
     expect(() => decodeRequest(bytes(""))).toThrow(RefusedError);
   });
 });
 
-describe("metadata", () => {
-  test("both numbers are always written", () => {
+describe("the WAL metadata codec", () => {
+  test("always writes both IDs", () => {
     expect(hex(encodeMetadata({ nodeId: 0n, clusterId: 0n }))).toBe("08001000");
     const ids = { nodeId: 11_284_524_104_395_314_301n, clusterId: 1n };
     expect(decodeMetadata(encodeMetadata(ids))).toEqual(ids);
   });
 
-  test("later fields are skipped", () => {
+  test("skips unknown fields", () => {
     expect(decodeMetadata(bytes("1a0101 0807"))).toEqual({ nodeId: 7n, clusterId: 0n });
   });
 });

@@ -15,7 +15,7 @@ test("only reads, keep-alives and sign-ins may be retried", () => {
   expect(names((method) => method.isRepeatable && method.changesData)).toBe("LeaseKeepAlive Authenticate");
 });
 
-test("streaming methods have their type", () => {
+test("streaming methods are marked as server or bidirectional streams", () => {
   expect(names(({ type }) => type === "server_stream")).toBe("RangeStream Snapshot Observe");
   expect(names(({ type }) => type === "bidi_stream")).toBe("Watch LeaseKeepAlive");
 });

@@ -2,7 +2,7 @@ import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { Slab } from "#wire/proto/slab.ts";
 
-test("copies are what was copied, whatever comes after", () => {
+test("Slab copies stay intact when later copies are made", () => {
   fc.assert(
     fc.property(fc.array(fc.uint8Array({ maxLength: 40 })), (given) => {
       const slab = new Slab(128);
@@ -15,7 +15,7 @@ test("copies are what was copied, whatever comes after", () => {
   );
 });
 
-test("short copies share memory, long ones do not", () => {
+test("short Slab copies share a buffer, and long ones get their own", () => {
   const slab = new Slab(128);
   const [a, b] = [slab.copy(new Uint8Array(16)), slab.copy(new Uint8Array(16))];
   expect(a.buffer).toBe(b.buffer);

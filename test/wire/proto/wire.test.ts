@@ -22,8 +22,8 @@ function first(text: string | Uint8Array): Reader {
   return reader;
 }
 
-describe("numbers", () => {
-  test("take seven bits a byte, the lowest first", () => {
+describe("protobuf varints", () => {
+  test("take seven bits per byte, lowest first", () => {
     const writer = new Writer();
     writer.uint(1, 300);
     writer.uint(16, 0);
@@ -35,7 +35,7 @@ describe("numbers", () => {
     );
   });
 
-  test("safe integers go there and back, in as many bytes as were foretold", () => {
+  test("round-trip any safe integer, in the size that varintSize predicts", () => {
     fc.assert(
       fc.property(safe, (value) => {
         const writer = new Writer();
@@ -46,7 +46,7 @@ describe("numbers", () => {
     );
   });
 
-  test("numbers of 64 bits go there and back, with a sign and without", () => {
+  test("round-trip any signed or unsigned 64-bit number", () => {
     fc.assert(
       fc.property(uint64, (value) => {
         const writer = new Writer();
@@ -60,14 +60,14 @@ describe("numbers", () => {
     );
   });
 
-  test("one that is no safe integer is refused where it would count something", () => {
+  test("beyond 2^53 are rejected when read as a number", () => {
     expect(first("08ffffffffffffff0f").uint()).toBe(Number.MAX_SAFE_INTEGER);
     expect(() => first("088080808080808010").uint()).toThrow("field 1 is beyond 2^53");
   });
 });
 
-describe("text and bytes", () => {
-  test("carry their length", () => {
+describe("length-delimited protobuf fields", () => {
+  test("start with their length", () => {
     const writer = new Writer();
     writer.string(1, "testing");
     writer.bytes(2, bytes("00ff"));
@@ -75,7 +75,7 @@ describe("text and bytes", () => {
     expect(hex(writer.finish())).toBe(plain("0a0774657374696e67 120200ff 1a00"));
   });
 
-  test("text of any length and script goes there and back", () => {
+  test("round-trip any Unicode text", () => {
     fc.assert(
       fc.property(fc.string({ unit: "grapheme", maxLength: 400 }), fc.nat(200), (text, field) => {
         const writer = new Writer(1);
@@ -89,14 +89,14 @@ describe("text and bytes", () => {
     );
   });
 
-  test("a message in a message ends where its length says", () => {
+  test("end a nested message at its stated length", () => {
     const reader = first("0a02 0805 1001");
     const inner = reader.message("inner");
     expect([inner.next(), inner.uint(), inner.next()]).toEqual([true, 5, false]);
     expect([reader.next(), reader.field, reader.uint(), reader.next()]).toEqual([true, 2, 1, false]);
   });
 
-  test("a writer that begins again forgets what it wrote, also after a large message", () => {
+  test("do not leak into the next message when a Writer is reused", () => {
     const writer = new Writer();
     writer.bytes(1, new Uint8Array(3_000_000));
     expect(writer.finish()).toHaveLength(3_000_005);
@@ -107,7 +107,7 @@ describe("text and bytes", () => {
   });
 });
 
-describe("what is no message is refused, and says why", () => {
+describe("the protobuf reader rejects", () => {
   const all = (text: string): (() => void) => {
     return () => {
       const reader = new Reader(bytes(text), "test");
@@ -116,13 +116,13 @@ describe("what is no message is refused, and says why", () => {
   };
 
   test.each([
-    ["ends within a number", "08", "it ends within a number"],
-    ["ends within a number of many bytes", "08ff", "it ends within a number"],
-    ["ends within a field", "0a05aa", "it ends within a field"],
-    ["ends within a fixed field", "0901020304050607", "it ends within a field"],
-    ["ends within a short fixed field", "0d010203", "it ends within a field"],
-    ["a length beyond all memory", "0affffffffffffffffff01", "it ends within a field"],
-    ["a number without end", "08ffffffffffffffffffff01", "more than ten bytes"],
+    ["a truncated varint", "08", "it ends within a number"],
+    ["a truncated multi-byte varint", "08ff", "it ends within a number"],
+    ["a truncated length-delimited field", "0a05aa", "it ends within a field"],
+    ["a truncated 64-bit field", "0901020304050607", "it ends within a field"],
+    ["a truncated 32-bit field", "0d010203", "it ends within a field"],
+    ["a huge length", "0affffffffffffffffff01", "it ends within a field"],
+    ["a varint of more than ten bytes", "08ffffffffffffffffffff01", "more than ten bytes"],
     ["field 0", "0001", "invalid field number 0"],
     ["a field with too high a number", "808080801001", "invalid field number 536870912"],
     ["a group", "0b0c", "unknown wire type 3"],
@@ -133,14 +133,14 @@ describe("what is no message is refused, and says why", () => {
     expect(all(text)).toThrow(reason);
   });
 
-  test("a field of another kind", () => {
+  test("a field of the wrong wire type", () => {
     expect(() => first("0a00").uint()).toThrow("field 1 is not a number");
     expect(() => first("0a00").bool()).toThrow("field 1 is not a number");
     expect(() => first("0800").bytes()).toThrow("field 1 is not bytes");
     expect(() => first("0900").string()).toThrow("field 1 is not bytes");
   });
 
-  test("nothing outside of the part that is read is looked at", () => {
+  test("a field that extends past the reader's range", () => {
     const reader = new Reader(bytes("0a05 aabbccddee"), "test", 0, 4);
     reader.next();
     expect(() => reader.bytes()).toThrow("it ends within a field");

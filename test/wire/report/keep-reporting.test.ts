@@ -3,7 +3,7 @@ import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { createLogger } from "#lib/log/logger.ts";
 import { keepReporting } from "#wire/report/keep-reporting.ts";
 
-test("reports continue through an outage, which is logged once, and end at a foreign service", async () => {
+test("reports continue through an outage, which is logged once, and stop if the service is not quorate", async () => {
   const down = new EnvironmentError("unreachable", "down");
   const outcomes = [undefined, down, down, undefined, undefined, new RefusedError("no_status", "foreign")];
   const report = (): Promise<void> => {

@@ -4,7 +4,7 @@ import { connectionLimit } from "#wire/server/connection-limit.ts";
 const limits = (soft: string): string =>
   `Limit                     Soft Limit           Hard Limit           Units\nMax open files            ${soft}                 1048576              files\n`;
 
-test("what the system allows, less what else is open", () => {
+test("the connection limit is the open-file limit less a reserve, or 20,000 if there is none", () => {
   expect(connectionLimit(limits("1024"))).toBe(874);
   expect(connectionLimit(limits("100"))).toBe(1);
   expect(connectionLimit(limits("unlimited"))).toBe(20_000);

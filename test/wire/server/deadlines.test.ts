@@ -21,7 +21,7 @@ async function pair(): Promise<{ readonly here: Socket; readonly there: Socket }
 
 const failure = (socket: Socket): Promise<Error> => new Promise((resolve) => socket.once("error", resolve));
 
-test("what is written and never taken ends the connection, though more is written all the time", async () => {
+test("the write deadline closes a connection that the peer does not read, even as writes continue", async () => {
   const { here, there } = await pair();
   there.pause();
   holdToDeadlines(here, { writeMs: 50, readMs: 0, reading: () => false });
@@ -31,7 +31,7 @@ test("what is written and never taken ends the connection, though more is writte
   clearInterval(writing);
 });
 
-test("silence ends the connection, but only while somebody waits for bytes", async () => {
+test("the read deadline closes a silent connection only while a read is pending", async () => {
   const { here, there } = await pair();
   let isReading = false;
   holdToDeadlines(here, { writeMs: 0, readMs: 30, reading: () => isReading });
@@ -46,7 +46,7 @@ test("silence ends the connection, but only while somebody waits for bytes", asy
   expect((await failure(here)).message).toBe("read: i/o timeout");
 });
 
-test("without deadlines there is no watch", async () => {
+test("holdToDeadlines installs nothing when both deadlines are 0", async () => {
   const { here } = await pair();
   const before = here.listenerCount("close");
   holdToDeadlines(here, { writeMs: 0, readMs: 0, reading: () => true });

@@ -43,26 +43,26 @@ test.each([
   ["\x16\x03\x01\x02\x00", "tls"],
   ["\x16", "tls"],
   ["\x00\xff", "http1"],
-] as const)("%j is %s, and nothing of it is lost", async (bytes, protocol) => {
+] as const)("%j is detected as %s, and no byte is consumed", async (bytes, protocol) => {
   const { client, known } = await open(60_000);
   client.write(bytes, "latin1");
   expect(await known).toEqual({ protocol, seen: bytes });
 });
 
-test("a preface in pieces", async () => {
+test("the HTTP/2 preface is detected when it arrives byte by byte", async () => {
   const { client, known } = await open(60_000);
   for (const byte of PREFACE) await new Promise((resolve) => client.write(byte, resolve));
   expect((await known).protocol).toBe("http2");
 });
 
-test.each(["", "PRI * HT"])("one that says no more than %j is sent away", async (bytes) => {
+test.each(["", "PRI * HT"])("protocol detection times out on a client that sends only %j", async (bytes) => {
   const { client, gone } = await open(20);
   client.write(bytes);
   await gone;
   expect(client.destroyed).toBe(true);
 });
 
-test.each(["", "PRI * HT"])("one that closes after %j is let go", async (bytes) => {
+test.each(["", "PRI * HT"])("protocol detection closes a socket that ends after %j", async (bytes) => {
   const { client, gone } = await open(60_000);
   client.end(bytes);
   await gone;

@@ -66,7 +66,7 @@ test.each([
   ["grpc", CALL],
   ["http", headers(1, [...GET])],
   ["http", headers(1, [...GET, "content-type", "application/grpcx"])],
-] as const)("a client that asks at once is given to %s, with all that it sent", async (by, request) => {
+] as const)("an immediate HTTP/2 request goes to the %s server with all its bytes", async (by, request) => {
   const { client, taken } = await open();
   const { socket, received } = await client();
   const sent = Buffer.concat([HELLO, request]);
@@ -77,7 +77,7 @@ test.each([
   expect(received()).toHaveLength(0);
 });
 
-test("a client that waits for SETTINGS is sent empty ones; their acknowledgement is not the next server's", async () => {
+test("a client that waits for SETTINGS gets empty ones, and its acknowledgement is not forwarded", async () => {
   const { client, taken } = await open();
   const { socket, received } = await client();
   socket.write(HELLO);
@@ -92,7 +92,7 @@ test.each([
   ["gRPC", CALL],
   ["another request", headers(1, [...GET])],
 ])(
-  "%s that crosses our SETTINGS is answered by who passes over the acknowledgement",
+  "%s that crosses our SETTINGS goes to the gRPC server, which ignores the acknowledgement",
   async (_what, request) => {
     const { client, taken } = await open();
     const { socket, received } = await client();
@@ -106,7 +106,7 @@ test.each([
   },
 );
 
-test("headers that come byte by byte", async () => {
+test("the HTTP/2 splitter routes a request whose headers arrive byte by byte", async () => {
   const { client, taken } = await open();
   const { socket, received } = await client();
   socket.setNoDelay(true);
@@ -120,7 +120,7 @@ test.each([
   ["a PING", PING],
   ["a frame that is too long", Buffer.from([0xff, 0xff, 0xff, 0, 0, 0, 0, 0, 0])],
   ["a header block that cannot be decoded", Buffer.from([0, 0, 1, 1, 5, 0, 0, 0, 1, 0xff])],
-])("%s before any request is HTTP's", async (_what, bytes) => {
+])("%s before any request routes the connection to the HTTP server", async (_what, bytes) => {
   const { client, taken } = await open();
   const { socket } = await client();
   const sent = Buffer.concat([HELLO, bytes]);
@@ -130,7 +130,7 @@ test.each([
   await expect.poll(() => to.bytes()).toEqual(sent);
 });
 
-test("who asks nothing is sent away with a GOAWAY, after a while or when the server closes", async () => {
+test("a client that sends no request gets GOAWAY after a timeout or when the server closes", async () => {
   const { client, close } = await open(50);
   const late = await client();
   late.socket.write(HELLO);
@@ -150,7 +150,7 @@ test("who asks nothing is sent away with a GOAWAY, after a while or when the ser
   expect(waiting.received().at(12)).toBe(7);
 });
 
-test("a client of another make finds nothing wrong with two SETTINGS", async () => {
+test("Node's HTTP/2 client accepts the splitter's extra SETTINGS frame", async () => {
   const { createServer: createHttp2Server } = await import("node:http2");
   const http2 = createHttp2Server((_incoming, outgoing) => outgoing.end("hello"));
   const split = new Http2Splitter({

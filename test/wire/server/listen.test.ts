@@ -24,14 +24,14 @@ function emptyFolder(): string {
   return folder;
 }
 
-test("IPv4, IPv6, and a name, of which the IPv4 address counts", async () => {
+test("listen binds IPv4 and IPv6 addresses, and prefers IPv4 for a host name", async () => {
   expect(boundTo(await open({ host: "127.0.0.1", port: 0 }))).toMatch(/^127\.0\.0\.1:\d+$/);
   expect(boundTo(await open({ host: "::1", port: 0 }))).toMatch(/^\[::1\]:\d+$/);
   expect(boundTo(await open({ host: "localhost", port: 0 }))).toMatch(/^127\.0\.0\.1:\d+$/);
   expect([joinHostPort("::", 1), joinHostPort("a.test", 1)]).toEqual(["[::]:1", "a.test:1"]);
 });
 
-test("what is in the way is named, with the way out", async () => {
+test("listen explains a port in use, a foreign address and an unknown host", async () => {
   const port = portOf(await open({ host: "127.0.0.1", port: 0 }));
   await expect(open({ host: "127.0.0.1", port })).rejects.toThrow(
     "cannot listen on --flag URL: the port is in use; stop the program that uses it, or choose another port",
@@ -44,13 +44,13 @@ test("what is in the way is named, with the way out", async () => {
   );
 });
 
-test("a port can be shared by those who say so", async () => {
+test("a port can be shared only if every listener sets reusePort", async () => {
   const port = portOf(await open({ host: "127.0.0.1", port: 0 }, true));
   await open({ host: "127.0.0.1", port }, true);
   await expect(open({ host: "127.0.0.1", port })).rejects.toThrow("the port is in use");
 });
 
-test("a socket file is there while it is listened on, and a stale one is replaced", async () => {
+test("a socket file is removed on close, and a stale one is replaced", async () => {
   const path = join(emptyFolder(), "localhost:2379");
   const first = await open({ path });
   expect(boundTo(first)).toBe(path);
@@ -66,7 +66,7 @@ test("a socket file is there while it is listened on, and a stale one is replace
   await open({ path });
 });
 
-test("a file that is no socket is left alone, and so is a folder that is not there", async () => {
+test("listen rejects a socket path that is a regular file or lies in a missing directory", async () => {
   const folder = emptyFolder();
   const path = join(folder, "data");
   writeFileSync(path, "precious");

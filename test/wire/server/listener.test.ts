@@ -89,8 +89,8 @@ const secureWire = ({ port }: Opened, options: ConnectionOptions): Wire =>
 const GET = "GET /a HTTP/1.1\r\nHost: q\r\n\r\n";
 const PREFACE = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 
-describe("plain", () => {
-  test("HTTP/1.1 is served, and HTTP/2 is handed over with all its bytes", async () => {
+describe("a listener without TLS", () => {
+  test("serves HTTP/1.1, and hands over HTTP/2 connections with all their bytes", async () => {
     const taken = Promise.withResolvers<string>();
     const listener = await open({
       onHttp2: (socket) => {
@@ -104,7 +104,7 @@ describe("plain", () => {
     expect(await taken.promise).toBe(`${PREFACE}and more`);
   });
 
-  test("whoever speaks what is not served is closed", async () => {
+  test("closes a connection that speaks a protocol that is not enabled", async () => {
     const http1 = wire(await open());
     http1.socket.write(PREFACE);
     expect(await http1.closed).toBe("");
@@ -124,7 +124,7 @@ describe("plain", () => {
       "PUT / HTTP/1.1\r\nHost: q\r\nContent-Length: 9\r\n\r\nabc",
       "400 Bad Request",
     ],
-  ])("%s is answered as Go's server does", async (what, bytes, status) => {
+  ])("answers %s as Go's server does", async (what, bytes, status) => {
     const listener = await open({
       onRequest: what.includes("body") ? (incoming) => incoming.resume() : undefined,
     });
@@ -138,13 +138,13 @@ describe("plain", () => {
     expect(text).toContain("Content-Type: text/plain; charset=utf-8\r\n");
   });
 
-  test("HTTP/1.0 needs no Host", async () => {
+  test("accepts HTTP/1.0 without a Host header", async () => {
     const one = wire(await open());
     one.socket.write("GET /old HTTP/1.0\r\n\r\n");
     expect(await one.closed).toContain("served GET /old");
   });
 
-  test("who says nothing, or too slowly, is sent away", async () => {
+  test("times out a client that is silent or sends its headers too slowly", async () => {
     // Only the wait for the first bytes stops. node:http times the headers with its own clock.
     stopClock("setTimeout", "clearTimeout");
     const listener = await open({ limits: { ...LIMITS, headersMs: 50 } });
@@ -156,7 +156,7 @@ describe("plain", () => {
     vi.useRealTimers();
   });
 
-  test("a body that does not go on ends its connection; one that nobody reads does not", async () => {
+  test("closes a connection whose body stalls, unless the handler has paused reading", async () => {
     const limits = { ...LIMITS, readMs: 60 };
     const waiting = wire(await open({ limits, onRequest: (incoming) => incoming.resume() }));
     const body = "PUT / HTTP/1.1\r\nHost: q\r\nContent-Length: 1000000\r\n\r\n";
@@ -182,7 +182,7 @@ describe("plain", () => {
     expect(await unread.until(/read at last/)).toContain("200 OK");
   });
 
-  test("an answer that is not taken ends its connection, though more of it comes", async () => {
+  test("closes a connection whose response is not read, even as writes continue", async () => {
     const gone = Promise.withResolvers<boolean>();
     const listener = await open({
       limits: { ...LIMITS, writeMs: 60 },
@@ -200,7 +200,7 @@ describe("plain", () => {
     expect(await gone.promise).toBe(false);
   });
 
-  test("connections above the limit are closed, and the log says so", async () => {
+  test("closes connections above the limit and logs a warning", async () => {
     const lines: string[] = [];
     const logger = createLogger("warn", (line) => lines.push(line));
     const listener = await open({ limits: { ...LIMITS, connectionsMax: 1 }, logger });
@@ -211,7 +211,7 @@ describe("plain", () => {
     expect(lines.join("")).toContain("too many open connections; rejecting new connections");
   });
 
-  test("a socket file", async () => {
+  test("serves HTTP on a socket file", async () => {
     const { folder } = HAS_OPENSSL ? makeAuthority() : { folder: process.cwd() };
     const path = join(folder, "listener.sock");
     const listener = await open({ address: { path } });
@@ -226,7 +226,7 @@ describe("plain", () => {
   });
 });
 
-test("what a connection asks for is done in its order, one after the other", async () => {
+test("pipelined requests run one at a time, in order, and not after the client disconnects", async () => {
   const begun: (string | undefined)[] = [];
   const answers: (() => void)[] = [];
   const listener = await open({
@@ -245,7 +245,7 @@ test("what a connection asks for is done in its order, one after the other", asy
   await expect.poll(() => begun).toEqual(["/1", "/a", "/2"]);
   answers[2]?.();
   await expect.poll(() => begun).toEqual(["/1", "/a", "/2", "/3"]);
-  // Who has gone gets nothing done.
+  // The queued requests of a disconnected client are dropped.
   const gone = wire(listener);
   gone.socket.write(GET + GET.replace("/a", "/never"));
   await expect.poll(() => begun.length).toBe(5);
@@ -257,8 +257,8 @@ test("what a connection asks for is done in its order, one after the other", asy
   expect(begun).not.toContain("/never");
 });
 
-describe("close", () => {
-  test("answers what is in flight, and ends what is idle or silent at once", async () => {
+describe("closing a listener", () => {
+  test("finishes requests in flight, and closes idle and silent connections at once", async () => {
     let release: (() => void) | undefined;
     const arrived = new Promise<void>((resolve) => {
       release = resolve;
@@ -285,7 +285,7 @@ describe("close", () => {
     await closed;
   });
 
-  test("cuts what is open at the deadline", async () => {
+  test("drops the connections still open at the deadline", async () => {
     const arrived = Promise.withResolvers<void>();
     const listener = await open({ onRequest: () => arrived.resolve() });
     const one = wire(listener);
@@ -296,7 +296,7 @@ describe("close", () => {
   });
 });
 
-describe.skipIf(!HAS_OPENSSL)("TLS (needs openssl)", () => {
+describe.skipIf(!HAS_OPENSSL)("a listener with TLS (needs openssl)", () => {
   async function secured(
     options: Partial<ListenerOptions> = {},
     more: Partial<ServerTlsOptions> & { readonly mutual?: boolean } = {},
@@ -315,7 +315,7 @@ describe.skipIf(!HAS_OPENSSL)("TLS (needs openssl)", () => {
     return { listener, authority, ca: readFileSync(authority.caFile) };
   }
 
-  test("http and https on one port", async () => {
+  test("serves http and https on one port", async () => {
     const { listener, ca } = await secured({ plain: true });
     expect(listener.urls.map((url) => url.replace(/\d+$/, ""))).toEqual([
       "http://127.0.0.1:",
@@ -327,7 +327,7 @@ describe.skipIf(!HAS_OPENSSL)("TLS (needs openssl)", () => {
     }
   });
 
-  test("HTTP/2 by ALPN", async () => {
+  test("negotiates HTTP/2 with ALPN", async () => {
     const http2 = new Http2Server({
       onRequest: (incoming, outgoing) => outgoing.end(`second ${incoming.url}`),
       requestsMax: 10,
@@ -351,7 +351,7 @@ describe.skipIf(!HAS_OPENSSL)("TLS (needs openssl)", () => {
     expect(text).toBe("second /b");
   });
 
-  test("HTTP/2 by its preface, for those that know nothing of ALPN", async () => {
+  test("detects HTTP/2 by its preface when the client does not use ALPN", async () => {
     const taken = Promise.withResolvers<string>();
     const onHttp2 = (socket: Socket): void => {
       socket.once("data", (chunk: Buffer) => taken.resolve(chunk.toString())).resume();
@@ -364,7 +364,7 @@ describe.skipIf(!HAS_OPENSSL)("TLS (needs openssl)", () => {
   test.each([
     [undefined, "h2"],
     [true, "http/1.1"],
-  ])("of both, a client without a wish gets one (preferHttp1: %s)", async (preferHttp1, chosen) => {
+  ])("chooses the protocol when the client offers both (preferHttp1: %s)", async (preferHttp1, chosen) => {
     const { listener, ca } = await secured({
       onHttp2: (socket) => socket.destroy(),
       ...(preferHttp1 === undefined ? {} : { preferHttp1 }),
@@ -374,7 +374,7 @@ describe.skipIf(!HAS_OPENSSL)("TLS (needs openssl)", () => {
     expect(socket.alpnProtocol).toBe(chosen);
   });
 
-  test("a rejected client is logged with etcd's fields", async () => {
+  test("logs a rejected client with etcd's fields", async () => {
     const { listener, authority, ca } = await secured(
       {},
       { mutual: true, allowed: { commonNames: ["good"], hostnames: [] } },
@@ -418,7 +418,7 @@ describe.skipIf(!HAS_OPENSSL)("TLS (needs openssl)", () => {
     for (const { "remote-addr": address } of listener.rejected) expect(address).toMatch(/^127\.0\.0\.1:\d+$/);
   });
 
-  test("half a handshake, and none", async () => {
+  test("times out a partial or missing handshake", async () => {
     const { listener } = await secured({ limits: { ...LIMITS, headersMs: 50 } });
     const [half, silent] = [wire(listener), wire(listener)];
     half.socket.write("\x16\x03\x01\x02\x00\x01", "latin1");
@@ -429,7 +429,7 @@ describe.skipIf(!HAS_OPENSSL)("TLS (needs openssl)", () => {
     ]);
   });
 
-  test("a body that does not go on under TLS", async () => {
+  test("closes a connection whose body stalls", async () => {
     const { listener, ca } = await secured({
       limits: { ...LIMITS, readMs: 60 },
       onRequest: (incoming) => incoming.resume(),
@@ -439,7 +439,7 @@ describe.skipIf(!HAS_OPENSSL)("TLS (needs openssl)", () => {
     expect(await one.closed).toBe("");
   });
 
-  test("close ends what has shaken hands and said no more", async () => {
+  test("closes a connection that is idle after its handshake when the listener closes", async () => {
     const { listener, ca } = await secured();
     const quiet = secureWire(listener, { ca });
     await new Promise((resolve) => quiet.socket.once("secureConnect", resolve));
@@ -448,7 +448,7 @@ describe.skipIf(!HAS_OPENSSL)("TLS (needs openssl)", () => {
   });
 });
 
-test("a body may have any number of short messages, but not of single bytes", async () => {
+test("a chunked body may have many short chunks, but not a flood of one-byte chunks", async () => {
   const listener = await open({
     onRequest: (incoming, outgoing) => incoming.resume().on("end", () => outgoing.end("read")),
   });

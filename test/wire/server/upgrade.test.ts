@@ -46,15 +46,15 @@ async function tell(text: string): Promise<string> {
 const asking = (path: string, protocol: string, more = ""): string =>
   `GET ${path} HTTP/1.1\r\nHost: q\r\nConnection: Upgrade${more}\r\nUpgrade: ${protocol}\r\n\r\n`;
 
-test("whoever serves the request may take its connection, or just answer", async () => {
+test("a handler may take over a WebSocket upgrade or answer it normally", async () => {
   expect(await tell(`${asking("/taken", "WebSocket")}more`)).toBe("taken with more");
   expect(await tell(asking("/other", "websocket"))).toMatch(/^HTTP\/1\.1 200 OK[^]*served \/other$/);
 });
 
-test("who asks for something else is served as if it had not", async () => {
+test("an upgrade to a protocol other than WebSocket is served as a normal request", async () => {
   expect(await tell(asking("/taken", "h2c", ", close"))).toMatch(/^HTTP\/1\.1 200 OK[^]*served \/taken$/);
 });
 
-test("a connection on which answers are due is not given away", async () => {
+test("a WebSocket upgrade closes a connection that has responses pending", async () => {
   expect(await tell(`GET /never HTTP/1.1\r\nHost: q\r\n\r\n${asking("/taken", "websocket")}`)).toBe("");
 });

@@ -13,6 +13,6 @@ test.for([
   ["text/html;q=0", "data"],
   ["TEXT/HTML", "data"],
   [`text/html${",a/b".repeat(1000)}`, "data"],
-] as const)("Accept: %s wants %s", ([accept, wanted]) => {
+] as const)("the header Accept: %s selects %s", ([accept, wanted]) => {
   expect(wantedBy(accept)).toBe(wanted);
 });

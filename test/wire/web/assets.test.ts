@@ -2,7 +2,7 @@ import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { assetName, findAsset } from "#wire/web/assets.ts";
 
-test("a file is cacheable indefinitely, under a name with its content hash", () => {
+test("an asset is cacheable indefinitely, under a name with its content hash", () => {
   const name = assetName("page.css");
   expect(name).toMatch(/^page\.[0-9a-f]{8}\.css$/);
   const asset = findAsset(name);
@@ -13,7 +13,7 @@ test("a file is cacheable indefinitely, under a name with its content hash", () 
   });
 });
 
-test("nothing else is served: not without its hash, nor with another's", () => {
+test("an asset is not served without its hash or with a wrong one", () => {
   for (const name of ["page.css", "page.00000000.css", "../package.json", ""])
     expect(findAsset(name)).toBeUndefined();
   expect(() => assetName("absent.css")).toThrow("there is no public/absent.css");

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { DOCUMENTS } from "#wire/web/documents.ts";
 
-test("pages are found by name, and no other files are", () => {
+test("documentation pages are found by name, and no other files are", () => {
   for (const name of ["", "reference/protocol"]) expect(String(DOCUMENTS.get(name))).toMatch(/^# /);
   for (const name of ["absent", "../package.json", "../CONTRIBUTING", "architecture"])
     expect(DOCUMENTS.has(name)).toBe(false);

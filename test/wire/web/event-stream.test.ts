@@ -39,7 +39,7 @@ function changeable(content: string): { now: View; looks: number; look: () => Pr
 const event = (content: string, name = "view"): string =>
   `event: ${name}\ndata: ${JSON.stringify(content)}\n\n`;
 
-test("a page gets the current view and then each change, and a view is made once for all pages", async () => {
+test("an event stream sends the current view and each change, rendered once for all subscribers", async () => {
   const streams = new EventStreams(options);
   const view = changeable("one\nline");
   const pages = [1, 2, 3].map(() => reading(streams.open("t", "", view.look, unnoticed)));
@@ -53,7 +53,7 @@ test("a page gets the current view and then each change, and a view is made once
   expect(view.looks - before).toBe(1);
 });
 
-test("what will never change again is the last news", async () => {
+test("an event stream ends after a final view", async () => {
   const streams = new EventStreams(options);
   const view = changeable("gone");
   view.now = { content: "gone", over: true };
@@ -63,7 +63,7 @@ test("what will never change again is the last news", async () => {
   expect(streams.size).toBe(0);
 });
 
-test("a quiet stream shows that it lives, and time that has passed", async () => {
+test("an idle event stream sends keep-alive comments and refreshes its view periodically", async () => {
   const streams = new EventStreams({ ...options, refreshMs: 1 });
   const view = changeable("a minute ago");
   const next = reading(streams.open("t", "", view.look, unnoticed));
@@ -74,7 +74,7 @@ test("a quiet stream shows that it lives, and time that has passed", async () =>
   expect(view.looks).toBeGreaterThan(1);
 });
 
-test("nothing is looked at when nobody looks", async () => {
+test("a view is not rendered after its last subscriber has left", async () => {
   const streams = new EventStreams({ ...options, refreshMs: 1 });
   const view = changeable("x");
   const { body } = streams.open("t", "", view.look, unnoticed);
@@ -89,7 +89,7 @@ test("nothing is looked at when nobody looks", async () => {
   expect([view.looks - looks, streams.size]).toEqual([0, 0]);
 });
 
-test("who reads slowly gets the newest, not all", async () => {
+test("a slow event stream reader skips to the newest view", async () => {
   const streams = new EventStreams(options);
   const view = changeable("0");
   const next = reading(streams.open("t", "", view.look, unnoticed));
@@ -104,7 +104,7 @@ test("who reads slowly gets the newest, not all", async () => {
   expect(await next()).toBe(event("5"));
 });
 
-test("beyond the bounds the oldest stream ends, and all of them end when the service stops", async () => {
+test("the oldest event stream ends when a limit is reached, and all end when the service stops", async () => {
   const ends = new Set<() => void>();
   const opened = (end: () => void): (() => void) => {
     ends.add(end);
@@ -127,7 +127,7 @@ test("beyond the bounds the oldest stream ends, and all of them end when the ser
   expect([streams.size, ends.size]).toEqual([0, 0]);
 });
 
-test("a view that cannot be made leaves its pages as they are until it can", async () => {
+test("an event stream stays open when rendering fails, and resumes after the next change", async () => {
   const errors: unknown[] = [];
   const streams = new EventStreams({ ...options, onError: (error) => errors.push(error) });
   let broken = true;

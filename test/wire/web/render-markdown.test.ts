@@ -3,7 +3,7 @@ import { renderMarkdown } from "#wire/web/render-markdown.ts";
 
 const OPTIONS = { idPrefix: "", urlOf: (target: string) => (target === "a.md" ? "a" : undefined) };
 
-test("headings get GitHub's anchors", async () => {
+test("Markdown headings get GitHub's anchors", async () => {
   const source = "# Use `--data-dir`, *now*!\n## etcd 3.6\n## etcd 3.6\n## `a: … <b>` & c's";
   const { headings } = await renderMarkdown(source, OPTIONS);
   expect(headings.map(({ id }) => id)).toEqual(["use---data-dir-now", "etcd-36", "etcd-36-1", "a--b--cs"]);
@@ -23,7 +23,7 @@ test.for([
     "```console\n$ a \\\n>   b\nc\n> d\n```",
     '<pre tabindex="0"><code><samp><kbd>a \\\n  b</kbd>\nc\n&gt; d</samp></code></pre>',
   ],
-] as const)("%s", async ([, source, expected]) => {
+] as const)("in rendered Markdown, %s", async ([, source, expected]) => {
   const { content } = await renderMarkdown(source, OPTIONS);
   expect(String(await content).trim()).toBe(expected);
 });

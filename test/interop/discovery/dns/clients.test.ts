@@ -91,7 +91,7 @@ describe("dig", () => {
     setting = await settingFor(context, dig);
   });
 
-  test("prints the example of etcd's documents", async () => {
+  test("prints the SRV example of etcd's documentation", async () => {
     expect(lines(await setting.ask("+noall", "+answer", "SRV", SRV))).toEqual([
       "_etcd-server._tcp.example.com. 300 IN SRV 0 0 2380 infra0.example.com.",
       "_etcd-server._tcp.example.com. 300 IN SRV 0 0 2380 infra1.example.com.",
@@ -105,7 +105,7 @@ describe("dig", () => {
     );
   });
 
-  test("sees authority, our name in the case it typed, and no recursion", async () => {
+  test("gets an authoritative answer that keeps the question's case and offers no recursion", async () => {
     const output = await setting.ask("SRV", "_ETCD-Server._TCP.Example.COM");
     expect(output).toMatch(/status: NOERROR/);
     expect(output).toMatch(/;; flags: qr aa rd;/);
@@ -114,7 +114,7 @@ describe("dig", () => {
     expect(output).not.toMatch(/malformed|extra bytes|mismatch/i);
   });
 
-  test("goes on over TCP when an answer does not fit", async () => {
+  test("retries over TCP when an answer is truncated", async () => {
     const output = await setting.ask("+noedns", "SRV", setting.large);
     expect(output).toContain(";; Truncated, retrying in TCP mode.");
     expect(output).toMatch(/ANSWER: 9,/);
@@ -122,23 +122,23 @@ describe("dig", () => {
   });
 
   test.each([
-    ["a size that holds it", ["+bufsize=4096"], /ANSWER: 9,/],
-    ["a size that does not", ["+bufsize=512", "+ignore"], /flags: qr aa tc rd;/],
-    ["a size smaller than all must take", ["+bufsize=100", "+ignore"], /flags: qr aa tc rd;/],
-    ["an option nobody knows", ["+ednsopt=65001:abcdef"], /ANSWER: 9,/],
+    ["a buffer that fits the answer", ["+bufsize=4096"], /ANSWER: 9,/],
+    ["a buffer that is too small", ["+bufsize=512", "+ignore"], /flags: qr aa tc rd;/],
+    ["a buffer size below 512", ["+bufsize=100", "+ignore"], /flags: qr aa tc rd;/],
+    ["an unknown option", ["+ednsopt=65001:abcdef"], /ANSWER: 9,/],
     ["a client subnet", ["+subnet=192.0.2.0/24"], /ANSWER: 9,/],
     ["a cookie", ["+cookie=0123456789abcdef"], /ANSWER: 9,/],
-    ["DO", ["+dnssec"], /EDNS: version: 0, flags: do; udp: 1232/],
-    ["an EDNS version to come", ["+edns=1", "+noednsneg"], /status: BADVERS/],
-    ["an EDNS version to come, negotiated", ["+edns=1"], /status: NOERROR/],
-    ["a flag to come", ["+ednsflags=0x40"], /EDNS: version: 0, flags:; udp: 1232/],
-  ])("EDNS: %s", async (_name, flags, expected) => {
+    ["the DO flag", ["+dnssec"], /EDNS: version: 0, flags: do; udp: 1232/],
+    ["an unknown EDNS version", ["+edns=1", "+noednsneg"], /status: BADVERS/],
+    ["an unknown EDNS version, with negotiation", ["+edns=1"], /status: NOERROR/],
+    ["an unknown flag", ["+ednsflags=0x40"], /EDNS: version: 0, flags:; udp: 1232/],
+  ])("gets the right EDNS response for %s", async (_name, flags, expected) => {
     const output = await setting.ask(...flags, "SRV", setting.large);
     expect(output).toMatch(expected);
     expect(output).toMatch(/EDNS: version: 0/);
   });
 
-  test("without EDNS gets none", async () => {
+  test("gets no EDNS record when its query has none", async () => {
     expect(await setting.ask("+noedns", "SRV", SRV)).not.toContain("EDNS");
   });
 
@@ -154,22 +154,22 @@ describe("dig", () => {
       ["_tcp.example.com"],
       /status: NOERROR.*ANSWER: 0, AUTHORITY: 1/s,
     ],
-    ["a type nobody knows", ["TYPE65280", "infra0.example.com"], /status: NOERROR.*ANSWER: 0, AUTHORITY: 1/s],
-    ["all types", ["ANY", "infra0.example.com"], /status: NOERROR.*ANSWER: 1,/s],
-    ["another's name", ["www.example.org"], /status: REFUSED/],
-    ["the root", ["NS", "."], /status: REFUSED/],
-    ["the server's version", ["CH", "TXT", "version.bind"], /status: REFUSED/],
-    ["another opcode", ["+opcode=status", "example.com"], /status: NOTIMP/],
+    ["an unknown type", ["TYPE65280", "infra0.example.com"], /status: NOERROR.*ANSWER: 0, AUTHORITY: 1/s],
+    ["the type ANY", ["ANY", "infra0.example.com"], /status: NOERROR.*ANSWER: 1,/s],
+    ["a name outside the zones", ["www.example.org"], /status: REFUSED/],
+    ["the root name", ["NS", "."], /status: REFUSED/],
+    ["the name version.bind", ["CH", "TXT", "version.bind"], /status: REFUSED/],
+    ["an unsupported opcode", ["+opcode=status", "example.com"], /status: NOTIMP/],
     ["no question", ["+header-only"], /status: FORMERR/],
-    ["a transfer", ["AXFR", "example.com"], /Transfer failed/],
-    ["the zone", ["SOA", "example.com"], /ANSWER: 1,/],
-  ])("asks for %s", async (_name, question, expected) => {
+    ["the type AXFR", ["AXFR", "example.com"], /Transfer failed/],
+    ["the type SOA", ["SOA", "example.com"], /ANSWER: 1,/],
+  ])("gets the right response to a query with %s", async (_name, question, expected) => {
     const output = await setting.ask(...question);
     expect(output).toMatch(expected);
     expect(output).not.toMatch(/malformed|extra bytes|mismatch|timed out/i);
   });
 
-  test("asks several questions on one connection", async () => {
+  test("sends several queries over one TCP connection", async () => {
     const output = await setting.ask(
       "+tcp",
       "+keepopen",
@@ -183,7 +183,7 @@ describe("dig", () => {
   });
 });
 
-test("dig over IPv6", async (context) => {
+test("dig gets answers over IPv6, with UDP and TCP", async (context) => {
   const setting = await settingFor(context, dig, "[::1]");
   for (const transport of ["+notcp", "+tcp"]) {
     const output = await setting.ask("-6", transport, "+noall", "+answer", "infra0.example.com");
@@ -197,13 +197,13 @@ describe("kdig", () => {
     setting = await settingFor(context, kdig);
   });
 
-  test("keeps a connection open for its questions", async () => {
+  test("sends twenty queries over one TCP connection", async () => {
     const questions = Array.from({ length: 20 }, (_value, i) => `infra${i % 3}.example.com`);
     const output = await setting.ask("+tcp", "+keepopen", "+noall", "+answer", ...questions);
     expect(lines(output)).toHaveLength(20);
   });
 
-  test("falls back to TCP, pads, and understands everything it gets", async () => {
+  test("falls back to TCP, sends padded queries, and parses every response without warnings", async () => {
     const truncated = await setting.ask("+noedns", "+noadditional", "SRV", setting.large);
     expect(lines(truncated)).toHaveLength(9);
     const padded = await setting.ask("+edns", "+padding", "+nsid", "+noadditional", "SRV", setting.large);
@@ -212,7 +212,7 @@ describe("kdig", () => {
       expect(output).not.toMatch(/WARNING: (malformed|.*trailing|.*mismatch)/i);
   });
 
-  test("is refused a transfer", async () => {
+  test("is refused a zone transfer", async () => {
     const { output } = await setting.lab.run("kdig", [
       PATIENT,
       "@127.0.0.1",
@@ -246,7 +246,7 @@ async function overHttps(
   return { lab, binary, ca: authority.ca, plain, secure };
 }
 
-test("nghttp and h2load, with prior knowledge", async (context) => {
+test("nghttp and h2load reach the service over HTTP/2 with prior knowledge", async (context) => {
   const { lab, binary, plain } = await overHttps(context, findProgram("nghttp"));
   const url = `http://127.0.0.1:${plain}`;
   expect(await lab.ok(binary, [`${url}/health`])).toBe("OK");
@@ -254,7 +254,7 @@ test("nghttp and h2load, with prior knowledge", async (context) => {
   expect(output).toContain("400 succeeded, 0 failed, 0 errored, 0 timeout");
 });
 
-test("curl, by ALPN, by prior knowledge, and told to upgrade", async (context) => {
+test("curl gets HTTP/2 with ALPN or prior knowledge, and HTTP/1.1 when it asks to upgrade", async (context) => {
   const { lab, binary, ca, plain, secure } = await overHttps(context, findProgram("curl"));
   const version = async (...args: string[]): Promise<string> =>
     lab.ok(binary, ["-sS", "-o", "/dev/null", "-w", "%{response_code} %{http_version}", ...args]);

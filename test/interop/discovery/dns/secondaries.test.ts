@@ -135,7 +135,7 @@ async function register(service: Quorate, discovery: string, i: number): Promise
   );
 }
 
-describe.each([knot, bind])("$program", (kind) => {
+describe.each([knot, bind])("$program as a secondary", (kind) => {
   const needed: Found<readonly [string, string]> = both(findProgram(kind.program), dig);
 
   test("transfers both zones, and follows registrations, also after a restart of the primary", async (context) => {
@@ -200,7 +200,7 @@ describe.each([knot, bind])("$program", (kind) => {
     expect(secondary.program.output).not.toMatch(/REFUSED|NOTAUTH|FORMERR|SERVFAIL|malformed/);
   });
 
-  test("is refused where it is not named", async (context) => {
+  test("is refused a zone transfer when it is not allowed one", async (context) => {
     const [lab, [binary, digBinary]] = openLab(context, needed);
     const port = await freePort();
     const service = await Quorate.start(lab, { dns: `127.0.0.1:${await freePort()}` });

@@ -75,23 +75,23 @@ const scriptNamed = (folder: string, name: string): Script =>
 describe.for([
   ["3.6", etcd36, scriptNamed("scripts-36", "additions")],
   ["3.7", etcd37, scriptNamed("scripts-37", "range-stream")],
-] as const)("%s", ([minor, etcd, script]) => {
+] as const)("version %s", ([minor, etcd, script]) => {
   test.for([
     ["etcd", etcd],
     ["quorate", quorateAs(minor)],
-  ] as const)("the gateway and metrics of %s", async ([source, found], context) => {
+  ] as const)("the gateway and metrics of %s match the recording", async ([source, found], context) => {
     const [lab, kind] = openLab(context, found);
     for (const [name, text] of Object.entries(await askGateway(lab, kind, minor)))
       expect(text).toBe(recorded(`${name}-${minor}`, source === "etcd" ? text : undefined));
   });
 
-  test("etcdctl against etcd", async (context) => {
+  test("etcdctl's output against etcd matches the recording", async (context) => {
     const [lab, real] = openLab(context, etcd);
     const typed = await typeScript(lab, "real", real, real.etcdctl, { ...script, variables: {} });
     expect(shown(typed)).toBe(recorded(`etcdctl-${minor}`, shown(typed)));
   });
 
-  test("quorate ctl against a node, for RangeStream through a gRPC proxy", async (context) => {
+  test("quorate ctl's output against a node matches the recording", async (context) => {
     const [lab, [node, quorate]] = openLab(context, both(quorateAs(minor), quorateNode));
     const proxy = async (endpoints: readonly string[]): Promise<string> =>
       (await startGrpcProxy(lab, quorate, endpoints)).url;

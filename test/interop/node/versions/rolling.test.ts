@@ -7,7 +7,7 @@ import { agreedState, serves, V3Cluster } from "./v3-cluster.ts";
 
 const LOAD = { seed: 1, clients: 1 };
 
-test("etcd goes from 3.4 to 3.5 next to quorate", LONG, async (context) => {
+test("etcd is upgraded from 3.4 to 3.5 in a cluster with quorate", LONG, async (context) => {
   const [lab, quorate, from, to] = openReleases(context, "quorate", "3.4", "3.5");
   const cluster = await V3Cluster.found(lab, [quorate, from, from]);
   for (const member of cluster.members.slice(1)) {

@@ -23,13 +23,13 @@ async function compare(
   return runDifferential(servers, { seed: SEED, requests, known });
 }
 
-test("two etcd 3.4 answer alike", async (context) => {
+test("the v2 differential test finds no difference between two etcd 3.4", async (context) => {
   const [lab, etcd] = openLab(context, etcd34);
   const { compared } = await compare(lab, [etcd, etcd], 600, []);
   expect(compared).toBeGreaterThan(2000);
 });
 
-test("what etcd 3.5 does otherwise is found", async (context) => {
+test("the v2 differential test detects a known difference of etcd 3.5", async (context) => {
   const [lab, etcds] = openLab(context, both(etcd34, etcd35));
   const failure = await compare(lab, etcds, 3000, ETCD_35).catch((error: unknown) => error);
   // etcd 3.5 has a regression that prevents updating a directory.
@@ -37,7 +37,7 @@ test("what etcd 3.5 does otherwise is found", async (context) => {
   expect(failure).toMatchObject({ difference: { field: "status", actual: "500 Internal Server Error" } });
 });
 
-test("a node of quorate answers as etcd 3.4 does", async (context) => {
+test("a quorate node answers generated v2 requests as etcd 3.4 does", async (context) => {
   const [lab, servers] = openLab(context, both(etcd34, quorateNode));
   const { compared, met } = await compare(lab, servers, 3000, QUORATE);
   expect(compared).toBeGreaterThan(4000);

@@ -10,13 +10,13 @@ import { ask } from "./rpcs.ts";
 import { DifferenceError, runGenerated } from "./run.ts";
 import { openPair } from "./servers.ts";
 
-test("two etcd 3.5 answer alike", async (context) => {
+test("the v3 differential test finds no difference between two etcd 3.5", async (context) => {
   const [lab, etcd] = openLab(context, etcd35);
   const { servers } = await openPair(lab, [etcd, etcd]);
   expect(await runGenerated(servers, { seed: 1, requests: 700 })).toBeGreaterThan(600);
 });
 
-test("a value that is another one is found", async (context) => {
+test("the v3 differential test detects a planted wrong value", async (context) => {
   const [lab, etcd] = openLab(context, etcd35);
   const { servers } = await openPair(lab, [etcd, etcd]);
   let puts = 0;
@@ -34,7 +34,7 @@ test("a value that is another one is found", async (context) => {
   expect(failure).toBeInstanceOf(DifferenceError);
 });
 
-test.for([1, 2, 3])("quorate answers as etcd 3.5 does: seed %i", async (seed, context) => {
+test.for([1, 2, 3])("quorate answers v3 requests as etcd 3.5 does (seed %i)", async (seed, context) => {
   const [lab, [etcd, node]] = openLab(context, both(etcd35, quorateNode));
   const { servers } = await openPair(lab, [etcd, node]);
   expect(await runGenerated(servers, { seed, requests: 800 })).toBeGreaterThan(700);
@@ -43,7 +43,7 @@ test.for([1, 2, 3])("quorate answers as etcd 3.5 does: seed %i", async (seed, co
 test.for([
   ["3.6", etcd36],
   ["3.7", etcd37],
-] as const)("quorate answers as etcd %s does", async ([minor, found], context) => {
+] as const)("quorate answers generated v3 requests as etcd %s does", async ([minor, found], context) => {
   const [lab, kinds] = openLab(context, both(found, quorateAs(minor)));
   for (const seed of [1, 2, 3]) {
     const pair = await openPair(lab, kinds);

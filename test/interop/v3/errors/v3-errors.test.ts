@@ -34,7 +34,7 @@ async function play(
   return session.lines;
 }
 
-test("etcd 3.5 and quorate refuse alike", async (context) => {
+test("etcd 3.5 and quorate return the same error codes and messages", async (context) => {
   const [lab, etcd] = openLab(context, etcd35);
   const [, quorate] = openLab(context, quorateNode);
   const parts = PARTS.filter((part) => part !== script.strangers || hasPatch(etcd, 30));

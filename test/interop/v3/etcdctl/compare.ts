@@ -25,7 +25,7 @@ export async function referenceTranscript(
 
 /** Declares a test for each script. @param known The allowed differences. */
 export function compareScripts(found: Found<EtcdBinaries>, known: readonly Known[]): void {
-  test.concurrent.for(scripts)("$name", async (script, context) => {
+  test.concurrent.for(scripts)("quorate matches etcd on etcdctl script $name", async (script, context) => {
     const [lab, [real, ours]] = openLab(context, both(found, quorateNode));
     const [theirs, own] = await Promise.all([
       referenceTranscript(lab, real, script),

@@ -38,9 +38,9 @@ function comparable(typed: Typed): Typed {
 describe.for([
   ["3.6", etcd36, SCRIPTS_36],
   ["3.7", etcd37, [...SCRIPTS_36, ...scriptsIn("scripts-37")]],
-] as const)("%s", ([minor, found, all]) => {
+] as const)("version %s", ([minor, found, all]) => {
   describe("node", () => {
-    test.concurrent.for(all)("$name", async (script, context) => {
+    test.concurrent.for(all)("matches etcd on the etcdctl script $name", async (script, context) => {
       const [lab, [etcd, node]] = openLab(context, both(found, quorateAs(minor)));
       const [theirs, own] = await Promise.all([
         referenceTranscript(lab, etcd, withTools(script, etcd)),
@@ -52,7 +52,7 @@ describe.for([
   });
 
   describe("ctl", () => {
-    test.concurrent.for(all)("$name", async (script, context) => {
+    test.concurrent.for(all)("prints the same as etcdctl for the script $name", async (script, context) => {
       const [lab, etcd] = openLab(context, found);
       const pinned = withTools(script, etcd, { ETCDCTL_OUTPUT_VERSION: minor });
       const [theirs, own] = await Promise.all([

@@ -28,7 +28,7 @@ function ends(text: string, pieces: readonly number[] = []): readonly number[] |
   }
 }
 
-test("values stand one after the other", () => {
+test("the JSON splitter finds the end of each of several consecutive values", () => {
   expect(ends('{"a":[1,{}]}{} []')).toEqual([12, 14, 17]);
   expect(ends('"a"true 12 -0.5e+7 ')).toEqual([3, 7, 10, 18]);
   expect(ends("  ")).toEqual([]);
@@ -36,7 +36,7 @@ test("values stand one after the other", () => {
   expect(ends("12")).toEqual([]);
 });
 
-test("it does not matter in which pieces they come", () => {
+test("the JSON splitter gives the same result however the input is chunked", () => {
   const lengths = fc.array(fc.nat({ max: 5 }), { maxLength: 40 });
   const text = fc.array(fc.json(), { maxLength: 4 }).map((values) => values.join(" "));
   fc.assert(
@@ -46,7 +46,7 @@ test("it does not matter in which pieces they come", () => {
   );
 });
 
-test("a piece may end anywhere in an escape", () => {
+test("the JSON splitter handles a chunk boundary inside an escape", () => {
   const text = String.raw`["\\","\"]"]`;
   for (let cut = 0; cut < text.length; cut++) expect(ends(text, [cut, 0, 1])).toEqual([text.length]);
 });
@@ -69,11 +69,11 @@ test.each([
   "[1 2",
   '{"a":1:',
   "]",
-])("%j is rejected without waiting for more input", (text) =>
+])("the JSON splitter rejects %j without waiting for more input", (text) =>
   expect(ends(text)).toMatch(/^invalid JSON: unexpected /),
 );
 
-test("the limit on values applies to each top-level value, and keys do not count", () => {
+test("the JSON splitter's value limit applies to each top-level value and ignores keys", () => {
   const splitter = new JsonSplitter(4);
   const four = utf8Encode('{"a":[1],"b":"c"}');
   expect([splitter.scan(four), splitter.scan(four)]).toEqual([four.length, four.length]);

@@ -12,7 +12,7 @@ const filesOf = ({ certFile, keyFile }: Issued): { cert: Buffer; key: Buffer } =
 });
 
 test.runIf(HAS_OPENSSL)(
-  "a client's certificate comes first among the names of its chain, also when it has none",
+  "certificateNames lists the client's common name first, even when it is empty",
   async () => {
     const authority = makeAuthority();
     const ca = readFileSync(authority.caFile);
@@ -39,7 +39,7 @@ test.runIf(HAS_OPENSSL)(
   },
 );
 
-test("the body of a client that has gone is lost, and not waited for", async () => {
+test("readBody fails with BodyLostError when the client has disconnected", async () => {
   const server = createPlainServer();
   onTestFinished(() => void server.close());
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { History, SAMPLES_MAX } from "#node/api/ui/history.ts";
 
-test("rates are of the time between two looks", () => {
+test("the status history computes rates over the time between two samples", () => {
   const history = new History();
   history.add({ at: 0, size: 10, changes: 100, reads: 0 });
   // Another page opens at nearly the same time.
@@ -11,7 +11,7 @@ test("rates are of the time between two looks", () => {
   expect(history.rates()).toEqual({ size: [10, 20, 30], changes: [5, 0], reads: [2, 0] });
 });
 
-test("it is forgotten when nobody has looked for a while, and never grows beyond what is shown", () => {
+test("the status history is bounded, and resets after a long gap between samples", () => {
   const history = new History();
   for (let n = 0; n < 500; n++) history.add({ at: n * 2000, size: n, changes: n, reads: n });
   expect(history.rates().changes).toHaveLength(SAMPLES_MAX);

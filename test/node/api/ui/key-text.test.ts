@@ -2,7 +2,7 @@ import { assert, property, string, uint8Array } from "fast-check";
 import { expect, test } from "vitest";
 import { keyOfText, textOfKey, textOfValue } from "#node/api/ui/key-text.ts";
 
-test("any key comes back from its text", () => {
+test("any key survives a round trip through its display text", () => {
   assert(
     property(uint8Array(), (key) => {
       expect(keyOfText(textOfKey(key))).toEqual(key);
@@ -10,7 +10,7 @@ test("any key comes back from its text", () => {
   );
 });
 
-test("what people type is taken as it is, unless it is an escape", () => {
+test("a typed key is taken literally, except for escapes", () => {
   assert(
     property(
       string({ unit: "grapheme" }).filter((text) => !text.includes("\\")),
@@ -31,7 +31,7 @@ test.for([
   ["\u001b[31m", false],
   [Buffer.from([0xff, 0xfe]), false],
   [Buffer.from([0x61, 0xc3]), false],
-] as const)("%j is text: %s", ([value, isText]) => {
+] as const)("the key browser shows the value %j as text: %s", ([value, isText]) => {
   const bytes = new Uint8Array(Buffer.from(value));
   expect(textOfValue(bytes)).toBe(isText ? value : undefined);
 });

@@ -36,7 +36,7 @@ async function all(
   }
 }
 
-test("a folder costs one question, however much is in it", async () => {
+test("listing a level costs one range request per folder, however many keys the folder has", async () => {
   const many = Array.from({ length: 500 }, (_, at) => `/registry/pods/p${at}`);
   const { ask, asked } = keyspace([...many, "/registry/nodes/n1", "/registry/x", "config"]);
   const names = async (prefix: string): Promise<string[]> =>
@@ -47,7 +47,7 @@ test("a folder costs one question, however much is in it", async () => {
   expect(asked()).toBeLessThan(15);
 });
 
-test("each key is below one entry of its level, whatever the keys and the size of a page are", async () => {
+test("a listing covers each key with exactly one entry, for any keys and page size", async () => {
   const character = constantFrom("/", "a", "b", "\0", "\xff");
   const keys = array(array(character, { minLength: 1, maxLength: 6 }), { maxLength: 20 });
   await assert(

@@ -72,7 +72,7 @@ async function serveUi(
 
 const root = { name: "root", password: "r" };
 
-test("status, and what it says first when something is wrong", async () => {
+test("the status page's headline reports health, unreachable members, alarms and a missing leader", async () => {
   const { get, node } = await serveUi();
   expect((await get("/ui/"))[2]).toContain('<section id="trouble" aria-label="What to do" hidden></section>');
   const title = async (): Promise<string> => (await get("/ui"))[1];
@@ -92,7 +92,7 @@ test("status, and what it says first when something is wrong", async () => {
   expect((await get("/ui/keys"))[2]).toContain("<strong>No leader");
 });
 
-test("an open page hears of the member", async () => {
+test("the status page streams its content as server-sent events", async () => {
   const { url } = await serveUi();
   const { body } = await fetch(`${url}/ui/`, { headers: { Accept: "text/event-stream" } });
   const reader = (body ?? new ReadableStream()).getReader();
@@ -102,7 +102,7 @@ test("an open page hears of the member", async () => {
   await reader.cancel();
 });
 
-test("keys are read, and changed only where the node allows it", async () => {
+test("the key browser changes keys only if writes are enabled, and detects conflicting edits", async () => {
   const { get, post, v3 } = await serveUi();
   expect((await post("/ui/keys", { key: "a", revision: "0", value: "1" })).status).toBe(403);
   expect(await valueOf(v3.api, "a")).toBeUndefined();
@@ -123,14 +123,14 @@ test("keys are read, and changed only where the node allows it", async () => {
   expect((await open.get("/ui/keys?key=a/b"))[0]).toBe(404);
 });
 
-test("a form without a revision that there can be changes nothing", async () => {
+test("the key browser rejects a form with an invalid revision", async () => {
   const { post, v3 } = await serveUi({ mayWrite: true });
   for (const revision of ["Infinity", "1e99", "1.5", "-1", "x"])
     expect((await post("/ui/keys", { key: "a", revision, value: "1" })).status).toBe(400);
   expect(await valueOf(v3.api, "a")).toBeUndefined();
 });
 
-test("another site can make no change in somebody's name", async () => {
+test("the key browser rejects forms from another origin", async () => {
   const { post, url, v3 } = await serveUi({ mayWrite: true });
   const fields = { key: "a", revision: "0", value: "1" };
   for (const Origin of ["http://evil.example", "null", url.replace("http", "https").replace(/\d+$/, "1")])
@@ -139,7 +139,7 @@ test("another site can make no change in somebody's name", async () => {
   expect(await valueOf(v3.api, "a")).toBeUndefined();
 });
 
-test("with users, people sign in and see what they may", async () => {
+test("with auth enabled, the key browser requires sign-in and enforces the user's permissions", async () => {
   const { get, post, url, v3 } = await serveUi({ mayWrite: true });
   await enableAuth(v3.api);
   expect((await get("/ui/keys?folder=a")).slice(0, 2)).toEqual([401, "Sign in"]);
@@ -165,12 +165,12 @@ test("with users, people sign in and see what they may", async () => {
 
   const out = await post("/ui/sign-out", {}, alice);
   expect(out.headers.get("set-cookie")).toContain("Max-Age=0");
-  // Nobody is sent elsewhere by a form that somebody else has filled in.
+  // The form cannot redirect to another site.
   const elsewhere = await post("/ui/sign-in", { ...root, place: "//evil.example" });
   expect(elsewhere.headers.get("location")).toBe("keys");
 });
 
-test("the v2 tree is read and changed by its own rules", async () => {
+test("the v2 key browser reads and changes keys, keeps TTLs, and enforces v2 auth", async () => {
   const { get, post, node, url } = await serveUi({ mayWrite: true });
   expect((await post("/ui/v2", { key: "/app/one", revision: "0", value: "1" })).status).toBe(303);
   expect((await get("/ui/v2"))[2]).toContain('href="?folder=%2Fapp%2F"');
@@ -199,7 +199,7 @@ test("the v2 tree is read and changed by its own rules", async () => {
   expect((await get("/ui/keys"))[2]).toContain('href="v2"');
 });
 
-test("the v2 page leads to users' keys only, and to no other than it says", async () => {
+test("the v2 key browser normalizes .. in paths, so internal and forbidden keys stay hidden", async () => {
   const { get, post, node, url } = await serveUi({ mayWrite: true });
   expect((await get("/ui/v2?key=/../0/version"))[0]).toBe(404);
   expect((await get("/ui/v2?folder=/../0/"))[2]).not.toContain("members");
@@ -236,7 +236,7 @@ test("over HTTP/2 a page's forms pass the origin check", async () => {
   expect([await signOutFrom(url), await signOutFrom("http://evil.example")]).toEqual([303, 403]);
 });
 
-test("the rules of the client port also apply to pages", async () => {
+test("the host whitelist, CORS and --enable-v2 also apply to the UI pages", async () => {
   const { url } = await serveUi({}, { hostWhitelist: ["good.example"], cors: ["http://a.example:80"] });
   expect((await fetch(`${url}/ui/`)).status).toBe(421);
   const allowed = await serveUi({}, { cors: ["http://a.example:80"], enableV2: false });
@@ -271,7 +271,7 @@ test("a failed assertion in a page answers 500", async () => {
   expect((await get("/ui/v2"))[0]).toBe(500);
 });
 
-test("a browser at / is led to the status page, and other clients get etcd's 404", async () => {
+test("a browser at / gets the status page, and other clients get etcd's 404", async () => {
   const { get } = await serveUi();
   expect((await get("/"))[1]).toMatch(/^Healthy/);
   expect(await get("/", { Accept: "*/*" })).toEqual([404, "", "404 page not found\n"]);

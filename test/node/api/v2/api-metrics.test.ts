@@ -5,7 +5,7 @@ import { createNodeMetrics } from "#node/member/node-metrics.ts";
 import { stopClock } from "#test/support/stop-clock.ts";
 import { serveApi } from "./support/serve.ts";
 
-test("what was asked and what the node is like, by etcd's names", async () => {
+test("/metrics reports v2 requests and the node's state under etcd's metric names", async () => {
   stopClock();
   const { url, node } = await serveApi();
   const put = (value: string): Promise<Response> =>
@@ -51,7 +51,7 @@ test("what was asked and what the node is like, by etcd's names", async () => {
   }
 });
 
-test("without a leader or a version of the cluster it says so", async () => {
+test("/metrics and /version report a missing leader and an undecided cluster version", async () => {
   const { url, node } = await serveApi();
   node.leader = 0n;
   node.clusterVersion = undefined;
@@ -64,7 +64,7 @@ test("without a leader or a version of the cluster it says so", async () => {
   );
 });
 
-test("what the node measures is printed with the rest", async () => {
+test("the node's Raft, disk and apply metrics are exported under etcd's names", async () => {
   const registry = new Registry();
   const metrics = createNodeMetrics(registry);
   metrics.leaderChanged();

@@ -27,7 +27,7 @@ function corsOf(response: Response): Record<string, string> {
   return Object.fromEntries([...response.headers].filter(([name]) => name.startsWith("access-control")));
 }
 
-test("every answer may be read by any page unless origins are listed", async () => {
+test("CORS allows every origin by default", async () => {
   const { url } = await serveApi();
   for (const path of ["/version", "/v2/keys/none", "/nope", "/v2/keys//x"]) {
     expect(corsOf(await fetch(`${url}${path}`, { redirect: "manual" }))).toEqual(CORS);
@@ -36,7 +36,7 @@ test("every answer may be read by any page unless origins are listed", async () 
   expect([options.status, options.headers.get("content-length"), corsOf(options)]).toEqual([200, "0", CORS]);
 });
 
-test("with listed origins only those pages get the headers", async () => {
+test("CORS headers are sent only to the listed origins", async () => {
   const { url } = await serveApi({ cors: ["http://a.example:80"] });
   const from = (Origin: string): Promise<Response> => fetch(`${url}/version`, { headers: { Origin } });
   expect(corsOf(await from("http://a.example:80"))).toEqual({
@@ -47,7 +47,7 @@ test("with listed origins only those pages get the headers", async () => {
   expect(corsOf(await fetch(`${url}/version`))).toEqual({});
 });
 
-test("a host that is not listed is refused, with what to do about it", async () => {
+test("a host outside --host-whitelist gets 421 with a message that names the flag", async () => {
   const { port, url, logged } = await serveApi({ hostWhitelist: ["good.example", "::1"] });
   const as = (host: string): Promise<string> =>
     exchange(port, `GET /version HTTP/1.1\r\nHost: ${host}\r\nConnection: close\r\n\r\n`);
@@ -66,7 +66,7 @@ test("a host that is not listed is refused, with what to do about it", async () 
   expect((await fetch(url)).status).toBe(421);
 });
 
-test("a target that cannot be read ends the connection as Go ends it", async () => {
+test("a malformed request target gets 400 and a closed connection, as from Go's server", async () => {
   const { port } = await serveApi();
   const answer = await exchange(port, "GET /v2/keys/%zz HTTP/1.1\r\nHost: x\r\n\r\n");
   expect(answer).toBe(
@@ -76,7 +76,7 @@ test("a target that cannot be read ends the connection as Go ends it", async () 
   expect(await star("OPTIONS")).toMatch(/^HTTP\/1\.1 200 OK/);
 });
 
-test("a connection that stays is not mentioned, unless it is one of HTTP/1.0", async () => {
+test("Connection: keep-alive is sent to HTTP/1.0 clients only", async () => {
   const { port } = await serveApi();
   const request = (version: string, connection: string): string =>
     `GET /version HTTP/${version}\r\nHost: x\r\nConnection: ${connection}\r\n\r\n`;
@@ -94,7 +94,7 @@ test("a v2 client learns that the v2 API is disabled, and the log says so once",
   expect(logged).toEqual([expect.stringContaining("the v2 API is disabled")]);
 });
 
-test("without the v2 API its paths are not there, and the health pages of 3.5 are", async () => {
+test("with the v2 API disabled, /v2 paths answer 404 and the health endpoints still work", async () => {
   const { url } = await serveApi({ enableV2: false });
   const status = async (path: string): Promise<number> => (await fetch(`${url}${path}`)).status;
   for (const path of [
@@ -120,7 +120,7 @@ test("the metrics listener serves metrics and health only", async () => {
   }
 });
 
-test("over HTTP/2 the answers are the same", async () => {
+test("the v2 API gives the same responses over HTTP/2", async () => {
   const { api } = await serveApi();
   const server = createHttp2Server(api.listener).listen(0, "127.0.0.1");
   await once(server, "listening");
@@ -175,8 +175,8 @@ const VALUES = [
   ";",
 ];
 
-/** Nothing here waits: whatever is asked has an answer, and none of them is a failure of ours. */
-test("whatever is asked is answered, and never by a failure of ours", async () => {
+/** The parameters omit `wait`, so every request gets a response at once. */
+test("random v2 requests all get a response, and no internal error that etcd would not give", async () => {
   const served: Served = await serveApi();
   const word = constantFrom(
     "a",

@@ -1,4 +1,4 @@
-/** `/health`, `/livez` and `/readyz`: what each says of each trouble. */
+/** `/health`, `/livez` and `/readyz`: the response of each to each kind of failure. */
 import { expect, test } from "vitest";
 import { ApiError } from "#node/replica/api-error.ts";
 import { type Served, serveApi } from "./support/serve.ts";
@@ -12,13 +12,13 @@ const TEXT = "text/plain; charset=utf-8";
 const GOOD = [200, '{"health":"true","reason":""}', TEXT];
 const bad = (reason: string): unknown[] => [503, `{"health":"false","reason":"${reason}"}\n`, TEXT];
 
-test("a healthy node reads through the log", async () => {
+test("/health checks the node with a quorum read", async () => {
   const served = await serveApi();
   expect(await ask(served, "/health")).toEqual(GOOD);
   expect(served.node.proposed).toEqual(["QGET "]);
 });
 
-test("a node that may write nothing of v2 to the log is healthy without", async () => {
+test("/health succeeds without a v2 proposal when such proposals would stop other members", async () => {
   const served = await serveApi();
   served.node.propose = () => Promise.reject(new ApiError("endsMembers", "member b runs etcd 3.6.14"));
   expect(await ask(served, "/health")).toEqual(GOOD);
@@ -26,7 +26,7 @@ test("a node that may write nothing of v2 to the log is healthy without", async 
   expect(await ask(served, "/health")).toEqual(bad("QGET ERROR:etcdserver: no leader"));
 });
 
-test.each([true, false])("each trouble has its reason (v2: %s)", async (enableV2) => {
+test.each([true, false])("/health reports the reason for each kind of failure (v2: %s)", async (enableV2) => {
   const served = await serveApi({ enableV2 });
   const { node } = served;
   node.failure = new ApiError("timeout", "etcdserver: request timed out");
@@ -44,7 +44,7 @@ test.each([true, false])("each trouble has its reason (v2: %s)", async (enableV2
   expect(served.logged.at(-1)).toContain('"msg":"/health error"');
 });
 
-test("checks are reported one by one, as etcd 3.5 does without the v2 API", async () => {
+test("/livez and /readyz report each check separately, as etcd 3.5 does", async () => {
   const served = await serveApi({ enableV2: false });
   const { node } = served;
   expect(await ask(served, "/livez")).toEqual([200, "ok\n", TEXT]);

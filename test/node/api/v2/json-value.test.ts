@@ -22,11 +22,11 @@ function isReadAlike(text: string): boolean {
   return isDeepStrictEqual(result, expected.value);
 }
 
-test("any JSON is read as it is", () => {
+test("the v2 JSON reader parses valid JSON as JSON.parse does", () => {
   expect(() => assert(property(json(), isReadAlike), { numRuns: 300 })).not.toThrow();
 });
 
-test("JSON with a mistake in it is refused", () => {
+test("the v2 JSON reader agrees with JSON.parse on corrupted JSON", () => {
   const broken = tuple(
     json(),
     nat(),
@@ -40,18 +40,18 @@ test("JSON with a mistake in it is refused", () => {
   expect(() => assert(isAlike, { numRuns: 2000 })).not.toThrow();
 });
 
-test("what stands behind the first value is left", () => {
+test("firstJsonValue ignores text after the first value", () => {
   expect(firstJsonValue(' {"a":1} rest')).toEqual({ a: 1 });
 });
 
-test("values within values have an end", () => {
+test("the v2 JSON reader limits nesting to 10,000 levels", () => {
   const nested = (depth: number): string => "[".repeat(depth) + "]".repeat(depth);
   expect(onlyJsonValue(nested(10_000)) instanceof JsonError).toBe(false);
   expect(onlyJsonValue(nested(10_001))).toEqual(new JsonError("exceeded max depth"));
   expect(onlyJsonValue("[".repeat(1_000_000))).toBeInstanceOf(JsonError);
 });
 
-test("a field is found in any case, and the last one counts", () => {
+test("fieldOf matches names case-insensitively, and the last match wins", () => {
   expect(fieldOf({ Name: "a", name: "b" }, "name")).toBe("b");
   expect(fieldOf({ name: "b", NAME: "a" }, "name")).toBe("a");
   expect(fieldOf({ other: 1 }, "name")).toBeUndefined();

@@ -57,7 +57,7 @@ async function whenUnwatched(served: Served): Promise<void> {
   }
 }
 
-test("the headers leave at once, the event when there is one, and then it is over", async () => {
+test("a v2 watch sends its headers at once and ends after the first event", async () => {
   const served = await serveApi();
   const wire = new Wire(served.port);
   wire.ask("/a?wait=true");
@@ -77,7 +77,7 @@ test("the headers leave at once, the event when there is one, and then it is ove
   await wire.until(/"value":"this"/);
 });
 
-test("a stream goes on with a line for each event, in order", async () => {
+test("a streaming v2 watch sends one line per event, in order", async () => {
   const served = await serveApi();
   const wire = new Wire(served.port);
   wire.ask("/dir?wait=true&stream=true&recursive=true");
@@ -94,7 +94,7 @@ test("a stream goes on with a line for each event, in order", async () => {
   expect(watchersOf(served)).toBe(1);
 });
 
-test("a client that goes takes its watch with it", async () => {
+test("a v2 watch is removed when its client disconnects", async () => {
   const served = await serveApi();
   const wires = [1, 2, 3].map(() => new Wire(served.port));
   for (const [at, wire] of wires.entries()) {
@@ -106,7 +106,7 @@ test("a client that goes takes its watch with it", async () => {
   await whenUnwatched(served);
 });
 
-test("a client that goes while its password is checked leaves no watch behind", async () => {
+test("a v2 client that disconnects during its password check leaves no watch", async () => {
   const served = await serveApi();
   const body = JSON.stringify({ user: "root", password: "r" });
   await fetch(`${served.url}/v2/auth/users/root`, { method: "PUT", body });
@@ -121,7 +121,7 @@ test("a client that goes while its password is checked leaves no watch behind", 
   expect(watchersOf(served)).toBe(0);
 });
 
-test("a stream whose reader is too far behind is ended, and its memory freed", async () => {
+test("a streaming v2 watch is ended when its reader falls too far behind", async () => {
   const served = await serveApi();
   const wire = new Wire(served.port);
   wire.ask("/a?wait=true&stream=true");
@@ -137,7 +137,7 @@ test("a stream whose reader is too far behind is ended, and its memory freed", a
   await wire.until(/\r\n0\r\n\r\n$/);
 });
 
-test("a reader that catches up misses nothing", async () => {
+test("a slow reader of a streaming v2 watch misses no event", async () => {
   const served = await serveApi();
   const wire = new Wire(served.port);
   wire.ask("/a?wait=true&stream=true");
@@ -151,7 +151,7 @@ test("a reader that catches up misses nothing", async () => {
   ).toEqual(Array.from({ length: 60 }, (_, at) => at));
 });
 
-test("watches end when the tree is replaced", async () => {
+test("v2 watches end when the store is restored from a snapshot", async () => {
   const served = await serveApi();
   const first = new Wire(served.port);
   first.ask("/a?wait=true");
@@ -175,7 +175,7 @@ test("a stopping node breaks the connections of open watches and of watches that
   await whenUnwatched(served);
 });
 
-test("history that is gone is said to be gone", async () => {
+test("a v2 watch from a cleared index fails with error 401", async () => {
   const served = await serveApi();
   for (let at = 0; at < 1100; at++) set(served, "/a", "v");
   const response = await fetch(`${served.url}/v2/keys/a?wait=true&waitIndex=5`);
@@ -188,7 +188,7 @@ test("history that is gone is said to be gone", async () => {
   });
 });
 
-test("a client that goes in the middle of its body is forgotten", async () => {
+test("a v2 write is not proposed if the client disconnects in the middle of the body", async () => {
   const served = await serveApi();
   const socket = connect(served.port, "127.0.0.1");
   socket.write("PUT /v2/keys/a HTTP/1.1\r\nHost: x\r\nContent-Length: 100\r\nContent-Type: ");

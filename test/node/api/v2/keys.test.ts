@@ -10,7 +10,7 @@ test.each([
   ["stopped", "etcdserver: server stopped", "unexpected v2 response error"],
   ["tooManyRequests", "etcdserver: too many requests", "unexpected v2 response error"],
   ["tooLarge", "etcdserver: request is too large", "unexpected v2 response error"],
-] as const)("%s: %s", async (reason, message, line) => {
+] as const)("/v2/keys reports the node error %s (%s) as error 300", async (reason, message, line) => {
   const { url, node, logged } = await serveApi();
   node.failure = new ApiError(reason, message);
   const response = await fetch(`${url}/v2/keys/a`, {
@@ -28,7 +28,7 @@ test.each([
   expect((await fetch(`${url}/v2/keys/none?quorum=true`)).status).toBe(500);
 });
 
-test("a time to live is counted from now, by seconds", async () => {
+test("a v2 TTL counts in seconds from now, and overflows as in etcd", async () => {
   const { url, node } = await serveApi();
   const put = async (ttl: string): Promise<{ node: { ttl?: number; expiration?: string } }> => {
     const body = new URLSearchParams({ value: "1", ttl });

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import type { LogLevel } from "#lib/log/logger.ts";
 import { serveApi } from "./support/serve.ts";
 
-test("the log level is set to what stands nearest", async () => {
+test("/config/local/log maps each of etcd's log levels to the nearest one", async () => {
   const levels: LogLevel[] = [];
   const { url } = await serveApi({ setLogLevel: (level) => levels.push(level) });
   for (const Level of ["CRITICAL", "error", "Warning", "NOTICE", "I", "DEBUG", "5"]) {

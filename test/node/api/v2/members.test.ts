@@ -22,7 +22,7 @@ test.each<Row>([
   ["idRemoved", "DELETE", "/1a", 410, "Member permanently removed: 1a"],
   ["unhealthy", "DELETE", "/1a", 500, INTERNAL],
   ["notEnoughStarted", "DELETE", "/1a", 500, INTERNAL],
-])("%s to %s %s is %i", async (reason, method, path, status, message) => {
+])("the node error %s on %s /v2/members%s gives status %i", async (reason, method, path, status, message) => {
   const { url, node, logged } = await serveApi();
   node.failure = new ApiError(reason, status === 409 ? message : `etcdserver: ${reason}`);
   const response = await fetch(`${url}/v2/members${path}`, {
@@ -35,7 +35,7 @@ test.each<Row>([
   expect(logged.some((line) => line.includes(`etcdserver: ${reason}`))).toBe(message === INTERNAL);
 });
 
-test("a member comes, moves and goes", async () => {
+test("/v2/members adds, updates, lists and removes a member", async () => {
   const { url } = await serveApi();
   const ask = async (method: string, path: string, peerURLs?: string[]): Promise<[number, string]> => {
     const response = await fetch(`${url}/v2/members${path}`, {
@@ -59,7 +59,7 @@ test("a member comes, moves and goes", async () => {
   expect((await ask("GET", ""))[1]).not.toContain('"1"');
 });
 
-test("the leader, or its absence, is reported", async () => {
+test("/v2/members/leader answers 503 while no known member leads", async () => {
   const { url, node } = await serveApi();
   node.leader = 0n;
   const during = await fetch(`${url}/v2/members/leader`);
@@ -70,7 +70,7 @@ test("the leader, or its absence, is reported", async () => {
   expect((await fetch(`${url}/v2/stats/leader`)).status).toBe(403);
 });
 
-test("a body of endless JSON is refused", async () => {
+test("/v2/members rejects an oversized JSON body", async () => {
   const { url } = await serveApi();
   const body = `{"peerURLs":["${"x".repeat(1024 * 1024)}"]}`;
   const headers = { "Content-Type": "application/json" };

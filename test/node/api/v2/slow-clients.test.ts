@@ -28,14 +28,14 @@ async function putTenKeys({ url }: Served): Promise<void> {
   for (let at = 0; at < 10; at++) await (await fetch(`${url}/v2/keys/${at}`, { method: "PUT", body })).text();
 }
 
-test("events that wait for an unread watch are counted", async () => {
+test("unsent events of a v2 watch count against the slow-client budget", async () => {
   const served = await serveApi();
   const debt = await leaveUnread(served, "/v2/keys/?wait=true&stream=true&recursive=true");
   await putTenKeys(served);
   expect(debt()).toBeGreaterThan(900_000);
 });
 
-test("the nodes of an unread listing are counted", async () => {
+test("unsent nodes of a v2 listing count against the slow-client budget", async () => {
   const served = await serveApi();
   await putTenKeys(served);
   const debt = await leaveUnread(served, "/v2/keys/");
@@ -43,7 +43,7 @@ test("the nodes of an unread listing are counted", async () => {
 });
 
 test.each(["", "?wait=true&waitIndex=1"])(
-  "a long value is escaped only as GET /a%s reads it",
+  "a long value is escaped only as fast as the client of GET /a%s reads it",
   async (query) => {
     const served = await serveApi();
     const [url, value] = [`${served.url}/v2/keys/a`, "<".repeat(1_000_000)];

@@ -16,7 +16,7 @@ import { bytes, callOf, enableAuth, openApi, ROOT_PASSWORD, valueOf } from "./su
 
 const line = ({ code, message }: RpcError): string => `${code} ${message}`;
 
-test("who gives the right password gets a token that lets them in", async () => {
+test("Authenticate returns a working token for the right password and rejects a wrong one", async () => {
   const { api, node, logged } = openApi();
   expect(await refusalOf(ask(api, AUTHENTICATE, { name: "root", password: "r" }))).toBe(
     line(RPC_ERRORS.authNotEnabled),
@@ -38,7 +38,7 @@ test("who gives the right password gets a token that lets them in", async () => 
   expect(roles).toEqual(["ofA"]);
 });
 
-test("a password that changes while it is looked at is looked at again", async () => {
+test("Authenticate checks the password again if the auth revision changes meanwhile", async () => {
   const { api, node } = openApi();
   await enableAuth(api);
   node.beforeApply = () => {
@@ -50,7 +50,7 @@ test("a password that changes while it is looked at is looked at again", async (
   expect(await valueOf(api, "a", new TestCall("", { token }))).toBeUndefined();
 });
 
-test("a user without a password does not log in by one", async () => {
+test("a user created without a password cannot authenticate with one", async () => {
   const { api } = openApi();
   await ask(api, USER_ADD, {
     name: "none",
@@ -64,7 +64,7 @@ test("a user without a password does not log in by one", async () => {
   );
 });
 
-test("a token that another member gave is good, though this one has not heard of it yet", async () => {
+test("a token issued by another member is accepted once this member has caught up", async () => {
   const { api, node } = openApi();
   await enableAuth(api);
   // Like etcd 3.5, the token carries the index of the entry before the one that assigns it.
@@ -85,7 +85,7 @@ test("malformed and unknown tokens are refused", async () => {
   expect(logged.join("")).not.toContain("x.1");
 });
 
-test("a certificate names its user, who may have a token instead, unless a gateway shows it", async () => {
+test("a client certificate identifies the user, unless the call has a token or comes from a gateway", async () => {
   const { api } = openApi({ clientCertAuth: true });
   await enableAuth(api);
   expect(await valueOf(api, "a", new TestCall("", {}, "alice"))).toBeUndefined();
@@ -104,7 +104,7 @@ test("a certificate names its user, who may have a token instead, unless a gatew
   expect(await refusalOf(ask(other, RANGE, request, named))).toBe(line(RPC_ERRORS.userEmpty));
 });
 
-test("tokens that are signed are checked by their keys", async () => {
+test("JWTs are issued and verified by the provider, and rejected after the auth revision changes", async () => {
   const jwt = {
     sign: (username: string, revision: number) => Promise.resolve(`${username}/${revision}`),
     callerOf(token: string) {
@@ -125,7 +125,7 @@ test("tokens that are signed are checked by their keys", async () => {
   expect(await refusalOf(ask(api, RANGE, request, alice()))).toBe(line(RPC_ERRORS.authOldRevision));
 });
 
-test("without any kind of token nobody logs in", async () => {
+test("Authenticate fails when no token provider is configured", async () => {
   const { api } = openApi({ tokens: { simple: undefined, jwt: undefined } });
   await enableAuth(api);
   expect(await refusalOf(ask(api, AUTHENTICATE, { name: "root", password: ROOT_PASSWORD }))).toBe(
@@ -133,7 +133,7 @@ test("without any kind of token nobody logs in", async () => {
   );
 });
 
-test("passwords get into the log as hashes, and as themselves only where old members need them", async () => {
+test("passwords are proposed as hashes, and in plain text only in a 3.4 cluster", async () => {
   const { api, node } = openApi();
   const user = (name: string, password: string): Promise<unknown> =>
     ask(api, USER_ADD, { name, password, options: undefined, hashedPassword: "" });
@@ -150,7 +150,7 @@ test("passwords get into the log as hashes, and as themselves only where old mem
   expect(await refusalOf(user("c", "ä".repeat(37)))).toBe("2 bcrypt: password length exceeds 72 bytes");
 });
 
-test("the status of auth is asked of the log, and where an old member would die of it, of this one", async () => {
+test("AuthStatus goes through Raft, but is answered locally if the cluster may have 3.4 members", async () => {
   const { api, node } = openApi();
   await enableAuth(api);
   const root = await callOf(api, "root", ROOT_PASSWORD);

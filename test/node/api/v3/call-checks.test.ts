@@ -9,7 +9,7 @@ import { bytes, openApi } from "./support/open.ts";
 const put = newPutRequest({ key: bytes("a") });
 const range = newRangeRequest({ key: bytes("a") });
 
-test("a learner serves its own state only", async () => {
+test("a learner serves only serializable reads, status and snapshots", async () => {
   const { api, node } = openApi();
   node.isLearner = true;
   const refusal = `14 ${RPC_ERRORS.learnerUnsupported.message}`;
@@ -25,7 +25,7 @@ test("a learner serves its own state only", async () => {
   expect(snapshot.status).toBe("ok");
 });
 
-test("a client that needs a leader gets an error without one", async () => {
+test("a call that requires a leader fails when there is none", async () => {
   const { api, node } = openApi();
   node.leader = 0n;
   const needy = (): TestCall => new TestCall("", { hasleader: "true" });
@@ -34,13 +34,13 @@ test("a client that needs a leader gets an error without one", async () => {
   await ask(api, STATUS, {}, new TestCall("", { hasleader: "false" }));
 });
 
-test.each([undefined, "3.0.0", "3.5.0"])("a cluster of version %s is served", async (version) => {
+test.each([undefined, "3.0.0", "3.5.0"])("the v3 API is served at cluster version %s", async (version) => {
   const { api, node } = openApi();
   node.clusterVersion = version;
   expect((await ask(api, STATUS, {})).isLearner).toBe(false);
 });
 
-test.each(["3.6.0", "2.3.0", "4.0.0"])("a cluster of version %s is not served", async (version) => {
+test.each(["3.6.0", "2.3.0", "4.0.0"])("the v3 API is refused at cluster version %s", async (version) => {
   const { api, node } = openApi();
   node.clusterVersion = version;
   expect(await refusalOf(ask(api, STATUS, {}))).toBe(`14 ${RPC_ERRORS.notCapable.message}`);

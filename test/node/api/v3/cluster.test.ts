@@ -7,7 +7,7 @@ import { callOf, enableAuth, openApi, ROOT_PASSWORD } from "./support/open.ts";
 
 const URLS = ["http://127.0.0.1:2", " http://127.0.0.1:1"];
 
-test("members are added, changed, promoted, removed and listed, by their ids, without a revision", async () => {
+test("the Cluster service adds, updates, promotes and removes members, with no revision in the header", async () => {
   const { api, node } = openApi();
   const added = await ask(api, MEMBER_ADD, { peerUrls: URLS, isLearner: true });
   const peerUrls = ["http://127.0.0.1:1", "http://127.0.0.1:2"];
@@ -26,7 +26,7 @@ test("members are added, changed, promoted, removed and listed, by their ids, wi
   expect(await refusalOf(ask(api, MEMBER_REMOVE, { id: 5n }))).toBe("5 etcdserver: member not found");
 });
 
-test("a list is this member's, or linearizable", async () => {
+test("MemberList is served locally unless the request is linearizable", async () => {
   const { api, node } = openApi();
   expect((await ask(api, MEMBER_LIST, { linearizable: false })).members).toHaveLength(1);
   expect(node.linearized).toBe(0);
@@ -40,14 +40,14 @@ test.each([
   [["http://127.0.0.1"]],
   [["http://127.0.0.1:1/x"]],
   [["http://127.0.0.1:1", "ftp://127.0.0.1:1"]],
-])("URLs that other members could not use are refused: %j", async (peerUrls) => {
+])("MemberAdd and MemberUpdate reject the invalid peer URLs %j", async (peerUrls) => {
   const { api } = openApi();
   const refusal = "3 etcdserver: given member URLs are invalid";
   expect(await refusalOf(ask(api, MEMBER_ADD, { peerUrls, isLearner: false }))).toBe(refusal);
   expect(await refusalOf(ask(api, MEMBER_UPDATE, { id: 5n, peerUrls }))).toBe(refusal);
 });
 
-test("only root changes members", async () => {
+test("only root may change the membership", async () => {
   const { api, node } = openApi();
   await enableAuth(api);
   const alice = await callOf(api, "alice", "a");

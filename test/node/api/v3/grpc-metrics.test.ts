@@ -18,7 +18,7 @@ async function lines(registry: Registry, pattern: RegExp): Promise<readonly stri
   return (await registry.metrics()).split("\n").filter((line) => pattern.test(line) && !line.startsWith("#"));
 }
 
-test("methods are counted from the start, by what became of their calls", async () => {
+test("gRPC metrics start at zero and count calls by status code", async () => {
   const { registry, ofMethod } = open();
   const put = ofMethod("/etcdserverpb.KV/Put", "unary");
   const labels = 'grpc_method="Put",grpc_service="etcdserverpb.KV",grpc_type="unary"';
@@ -44,7 +44,7 @@ test("methods are counted from the start, by what became of their calls", async 
   expect(await lines(registry, /handling_seconds/)).toEqual([]);
 });
 
-test("a call that takes long is worth a line, a stream is not", () => {
+test("slow unary calls are logged at a limited rate, and long streams are not logged", () => {
   const { logged, ofMethod } = open();
   ofMethod("/etcdserverpb.Watch/Watch", "bidi_stream").handled(Code.ok, 100);
   expect(logged).toEqual([]);
@@ -59,13 +59,13 @@ test("a call that takes long is worth a line, a stream is not", () => {
   });
 });
 
-test("how long calls take is reported with extensive metrics", async () => {
+test("call durations are reported with extensive metrics", async () => {
   const { registry, ofMethod } = open(true);
   ofMethod("/etcdserverpb.KV/Put", "unary").handled(Code.ok, 0.1);
   expect(await lines(registry, /grpc_server_handling_seconds_count/)).toHaveLength(1);
 });
 
-test("clients are counted by their versions, up to a limit", async () => {
+test("client requests are counted by API version, with a limit on distinct versions", async () => {
   const { registry, ...metrics } = open();
   metrics.countRequest("unary", "3.5");
   metrics.countRequest("unary", undefined);

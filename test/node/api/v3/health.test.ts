@@ -34,7 +34,7 @@ function watch({ api }: Opened, service = ""): TestStream {
 const told = (stream: TestStream): ServingStatus[] =>
   stream.written.map((message) => decodeHealthCheckResponse(message).status);
 
-test("the server serves, and knows no other service", () => {
+test("the gRPC health check reports SERVING, and NotFound for a named service", () => {
   const opened = openApi();
   expect(check(opened)).toBe(ServingStatus.serving);
   expect(() => check(opened, "etcdserverpb.KV")).toThrow(
@@ -42,7 +42,7 @@ test("the server serves, and knows no other service", () => {
   );
 });
 
-test("it serves while it defragments, unless configured not to", () => {
+test("the gRPC health check reports SERVING during defragmentation, unless configured not to", () => {
   const opened = openApi();
   opened.node.isDefragmenting = true;
   expect(check(opened)).toBe(ServingStatus.serving);
@@ -51,7 +51,7 @@ test("it serves while it defragments, unless configured not to", () => {
   expect(check(strict)).toBe(ServingStatus.notServing);
 });
 
-test("a watcher gets each change, until it leaves or the server ends", async () => {
+test("a gRPC health watch gets each change until it is canceled or the server stops", async () => {
   vi.useFakeTimers();
   try {
     const opened = openApi({ stopsOnDefragment: true });
@@ -72,7 +72,7 @@ test("a watcher gets each change, until it leaves or the server ends", async () 
   }
 });
 
-test("a service that is not known may be watched for", () => {
+test("a gRPC health watch of an unknown service reports SERVICE_UNKNOWN and stays open", () => {
   const stream = watch(openApi(), "other");
   expect(told(stream)).toEqual([ServingStatus.serviceUnknown]);
   expect(stream.status).toBeUndefined();

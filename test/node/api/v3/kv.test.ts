@@ -23,19 +23,19 @@ const get = (key: string, revision = 0): RequestOp =>
 const nested = (...success: RequestOp[]): RequestOp =>
   newRequestOp({ requestTxn: newTxnRequest({ success }) });
 
-test("answers say which cluster, member, term and revision they are of", async () => {
+test("KV response headers carry the cluster ID, member ID, term and current revision", async () => {
   const { api, node } = openApi();
   const { header } = await ask(api, PUT, newPutRequest({ key: bytes("a"), value: bytes("1") }));
   const { clusterId, memberId } = node;
   expect(header).toEqual({ clusterId, memberId, revision: 2, raftTerm: 2 });
   const range = await ask(api, RANGE, newRangeRequest({ key: bytes("a"), revision: 1 }));
-  // The current one, whatever was asked for.
+  // The header has the current revision, not the requested one.
   expect([range.header?.revision, range.count]).toEqual([2, 0]);
   const deleted = await ask(api, DELETE, newDeleteRangeRequest({ key: bytes("none") }));
   expect([deleted.header?.revision, deleted.deleted]).toEqual([2, 0]);
 });
 
-test("a read is linearizable, unless it is asked for as a serializable one", async () => {
+test("a range is linearizable unless the request is serializable", async () => {
   const { api, node } = openApi();
   node.catchUp = () => {
     node.applyNow("put", newPutRequest({ key: bytes("a"), value: bytes("new") }));
@@ -47,7 +47,7 @@ test("a read is linearizable, unless it is asked for as a serializable one", asy
   expect(node.linearized).toBe(1);
 });
 
-test("a transaction that only reads does not go through the log", async () => {
+test("a read-only transaction is not proposed to Raft, unless it is nested", async () => {
   const { api, node } = openApi();
   const ranges = newTxnRequest({ success: [get("a")] });
   await ask(api, TXN, ranges);
@@ -63,20 +63,20 @@ test("a transaction that only reads does not go through the log", async () => {
 test.each([
   ["a range without a key", RANGE, newRangeRequest(), RPC_ERRORS.emptyKey],
   [
-    "a range sorted by nothing that is known",
+    "a range with an unknown sort target",
     RANGE,
     newRangeRequest({ key: bytes("a"), sortTarget: 5 }),
     RPC_ERRORS.invalidSortOption,
   ],
   ["a put without a key", PUT, newPutRequest(), RPC_ERRORS.emptyKey],
   [
-    "a put of a value that is to be kept",
+    "a put with both a value and ignore_value",
     PUT,
     newPutRequest({ key: bytes("a"), value: bytes("1"), ignoreValue: true }),
     RPC_ERRORS.valueProvided,
   ],
   [
-    "a put with a lease that is to be kept",
+    "a put with both a lease and ignore_lease",
     PUT,
     newPutRequest({ key: bytes("a"), lease: 1n, ignoreLease: true }),
     RPC_ERRORS.leaseProvided,
@@ -114,7 +114,7 @@ test.each([
   expect([node.proposed.length, node.linearized]).toEqual([0, 0]);
 });
 
-test("a transaction whose read must fail is not proposed: the others would do its writes", async () => {
+test("a transaction that reads a future or compacted revision is rejected before it is proposed", async () => {
   const { api, node } = openApi();
   await ask(api, PUT, newPutRequest({ key: bytes("a"), value: bytes("1") }));
   const future = newTxnRequest({ success: [put("b"), get("a", 10)] });
@@ -141,7 +141,7 @@ test("a member that is behind catches up before it rejects a future revision", a
   expect(responses[0]?.responseRange?.count).toBe(1);
 });
 
-test("what is over the quota is refused, and told to all members", async () => {
+test("a put over the quota is rejected and raises the NOSPACE alarm", async () => {
   const { api, node } = openApi({ quotaBytes: 2000 });
   await ask(api, PUT, newPutRequest({ key: bytes("a"), value: new Uint8Array(1000) }));
   const error = `${RPC_ERRORS.noSpace.code} ${RPC_ERRORS.noSpace.message}`;
@@ -149,12 +149,12 @@ test("what is over the quota is refused, and told to all members", async () => {
   expect(await refusalOf(ask(api, PUT, large))).toBe(error);
   expect(node.proposed.map(({ kind }) => kind)).toEqual(["put", "alarm"]);
   expect(node.machine.alarms.get(0)).toEqual([{ memberId: node.memberId, alarm: 1 }]);
-  // From now on also what would have room.
+  // During the alarm, even a put that would fit is rejected.
   expect(await refusalOf(ask(api, PUT, newPutRequest({ key: bytes("b") })))).toBe(error);
   await ask(api, DELETE, newDeleteRangeRequest({ key: bytes("a") }));
 });
 
-test("a physical compaction is answered when it is done", async () => {
+test("a physical compaction is answered only after it has finished", async () => {
   const { api, node } = openApi();
   for (const value of ["1", "2", "3"])
     await ask(api, PUT, newPutRequest({ key: bytes("a"), value: bytes(value) }));
@@ -167,7 +167,7 @@ test("a physical compaction is answered when it is done", async () => {
   );
 });
 
-test("a long range is read in slices, of one revision, while others go on", async () => {
+test("a long range is read in slices at one revision, while writes continue", async () => {
   const { api, node } = openApi();
   const keys = 30_000;
   for (let at = 0; at < keys; at += 1)
@@ -184,7 +184,7 @@ test("a long range is read in slices, of one revision, while others go on", asyn
   expect((await lost).kvs).toEqual([]);
 });
 
-test("of long ranges that are asked for together one is answered in a turn: what is short goes in between", async () => {
+test("concurrent long ranges are answered one per event loop turn", async () => {
   const { api, node } = openApi();
   const value = new Uint8Array(600_000);
   for (const key of ["k1", "k2", "k3"]) node.machine.kv.put(newPutRequest({ key: bytes(key), value }));
@@ -200,7 +200,7 @@ test("of long ranges that are asked for together one is answered in a turn: what
   expect(counts).toEqual([3, 3, 3, 3, 3]);
 });
 
-test("who may not read or write is refused, nested or not, before it is proposed", async () => {
+test("a KV request without permission, even a nested one, is rejected before it is proposed", async () => {
   const { api, node } = openApi();
   await enableAuth(api);
   const alice = await callOf(api, "alice", "a");
@@ -227,7 +227,7 @@ test("who may not read or write is refused, nested or not, before it is proposed
   );
 });
 
-test("a member that is behind catches up before it denies, and before it allows what only it looks at", async () => {
+test("a lagging member catches up before it denies a request or allows a nested transaction", async () => {
   const { api, node } = openApi();
   await enableAuth(api);
   const alice = await callOf(api, "alice", "a");

@@ -20,7 +20,7 @@ function said(stream: TestStream): readonly string[] {
   });
 }
 
-test("a lease gets a name where it has none, and lives as long as it is granted for", async () => {
+test("LeaseGrant generates a missing ID, raises a short TTL to the minimum, and rejects a duplicate ID", async () => {
   const { api } = openApi();
   const { id, ttl, header } = await ask(api, GRANT, { id: 0n, ttl: 100 });
   expect([id > 0n, ttl, header?.revision]).toEqual([true, 100, 1]);
@@ -51,7 +51,7 @@ test("the remaining TTL is reported, with the keys for users who may read them",
   expect(await refusalOf(ask(api, REVOKE, { id: 7n }, alice()))).toBe(denied);
 });
 
-test("leases are for users: of those with keys for who may read them, or keep them alive", async () => {
+test("with auth enabled, lease calls need a user, and listing or renewing needs access to the keys", async () => {
   const { api } = openApi();
   for (const [id, key] of [
     [7n, "a"],
@@ -87,7 +87,7 @@ test("leases are for users: of those with keys for who may read them, or keep th
   expect(await renewals(root())).toEqual(["7: 100 @3", "8: 100 @3", false]);
 });
 
-test("keys are withheld if permissions change during the call", async () => {
+test("LeaseTimeToLive withholds the keys if permissions change during the call", async () => {
   const { api, node } = openApi();
   await enableAuth(api);
   await node.propose("leaseGrant", { id: 7n, ttl: 100 });
@@ -100,7 +100,7 @@ test("keys are withheld if permissions change during the call", async () => {
   );
 });
 
-test("keep-alives are answered in their order, of the revision when they came", async () => {
+test("keep-alives are answered in order, each with the revision at its arrival", async () => {
   const { api, node } = openApi();
   await ask(api, GRANT, { id: 7n, ttl: 100 });
   const stream = openStream(api, KEEP_ALIVE);
@@ -113,7 +113,7 @@ test("keep-alives are answered in their order, of the revision when they came", 
   expect([said(stream), stream.status]).toEqual([["7: 100 @1", "8: 0 @1", "7: 100 @2"], "ok"]);
 });
 
-test("an answer that comes late holds up those behind it", async () => {
+test("a slow keep-alive response delays the later ones on its stream", async () => {
   const { api, node } = openApi();
   const later: (() => void)[] = [];
   node.leaseKeepAlive = (id) => new Promise((resolve) => later.push(() => resolve(Number(id))));
@@ -128,7 +128,7 @@ test("an answer that comes late holds up those behind it", async () => {
   expect(said(stream)).toEqual(["1: 1 @1", "2: 2 @1", "3: 3 @1"]);
 });
 
-test("a client with many keep-alives under way, or that reads slowly, is not asked for more", async () => {
+test("a keep-alive stream is paused while too many renewals are pending or the client reads slowly", async () => {
   const { api, node } = openApi();
   const later: (() => void)[] = [];
   node.leaseKeepAlive = () => new Promise((resolve) => later.push(() => resolve(1)));
@@ -146,7 +146,7 @@ test("a client with many keep-alives under way, or that reads slowly, is not ask
   expect(stream.written.length).toBe(300);
 });
 
-test("a keep-alive that fails ends the stream, after the answers before it", async () => {
+test("a failed keep-alive ends the stream after the earlier responses", async () => {
   const { api, node } = openApi();
   node.leaseKeepAlive = async (id) => {
     await turns(1);

@@ -19,7 +19,7 @@ import { bytes, callOf, enableAuth, openApi, ROOT_PASSWORD } from "./support/ope
 
 const NOTHING = new Uint8Array(0);
 
-test("the status is what this member knows", async () => {
+test("Status reports the member's version, indexes, database size, leader and alarms", async () => {
   const { api, node } = openApi();
   await ask(api, PUT, newPutRequest({ key: bytes("a") }));
   node.leader = 0n;
@@ -41,7 +41,7 @@ test("the status is what this member knows", async () => {
   });
 });
 
-test("no alarm gets into the log that would end an etcd which applies it", async () => {
+test("Alarm rejects an unknown action or type, which would crash etcd, before it is proposed", async () => {
   const { api, node } = openApi();
   for (const request of [
     { action: AlarmAction.activate, memberId: 7n, alarm: 3 },
@@ -54,7 +54,7 @@ test("no alarm gets into the log that would end an etcd which applies it", async
   expect(node.proposed).toEqual([]);
 });
 
-test("anybody may look at alarms, and only root may raise and end them", async () => {
+test("any client may list alarms, but only root may activate or deactivate them", async () => {
   const { api } = openApi();
   const raised = { action: AlarmAction.activate, memberId: 7n, alarm: AlarmType.nospace };
   expect((await ask(api, ALARM, raised)).alarms).toEqual([{ memberId: 7n, alarm: AlarmType.nospace }]);
@@ -75,7 +75,7 @@ test("anybody may look at alarms, and only root may raise and end them", async (
   expect((await ask(api, ALARM, all)).alarms).toEqual([]);
 });
 
-test("hashes are of the database, and of the keys up to a revision", async () => {
+test("HashKV covers the keys up to a revision, and differs from the database Hash", async () => {
   const { api } = openApi();
   await ask(api, PUT, newPutRequest({ key: bytes("a"), value: bytes("1") }));
   const before = await ask(api, HASH_KV, { revision: 0 });
@@ -86,7 +86,7 @@ test("hashes are of the database, and of the keys up to a revision", async () =>
   expect([hash === now.hash, header?.revision]).toEqual([false, 3]);
 });
 
-test("what only root may ask for is refused in the words that etcd has for it", async () => {
+test("Hash, HashKV, Defragment and Snapshot reject non-root callers with etcd's messages", async () => {
   const { api, logged } = openApi();
   await enableAuth(api);
   const alice = await callOf(api, "alice", "a");
@@ -110,7 +110,7 @@ test("what only root may ask for is refused in the words that etcd has for it", 
   expect(logged.filter((each) => each.includes("defragment"))).toHaveLength(2);
 });
 
-test("only root hands leadership over, or has the cluster go back to an older version", async () => {
+test("only root may call MoveLeader and Downgrade", async () => {
   const { api, node } = openApi();
   await enableAuth(api);
   const alice = await callOf(api, "alice", "a");
@@ -127,7 +127,7 @@ test("only root hands leadership over, or has the cluster go back to an older ve
   expect((await ask(api, DOWNGRADE, { action: 0, version: "3.4" }, root())).version).toBe("3.5.0");
 });
 
-test("leadership is handed over by the leader alone", async () => {
+test("MoveLeader succeeds only on the leader", async () => {
   const { api, node } = openApi();
   expect(await ask(api, MOVE_LEADER, { targetId: 7n })).toEqual({ header: undefined });
   expect(node.transfers).toEqual([7n]);
@@ -135,7 +135,7 @@ test("leadership is handed over by the leader alone", async () => {
   expect(await refusalOf(ask(api, MOVE_LEADER, { targetId: 7n }))).toBe("9 etcdserver: not leader");
 });
 
-test("a downgrade is the node's, and answered with the cluster's version", async () => {
+test("Downgrade responds with the cluster version", async () => {
   const { api } = openApi();
   const { version, header } = await ask(api, DOWNGRADE, { action: 0, version: "3.4" });
   expect([version, header?.revision]).toEqual(["3.5.0", 1]);
@@ -154,7 +154,7 @@ async function over(stream: TestStream): Promise<void> {
   await expect.poll(() => stream.status).toBeDefined();
 }
 
-test("a snapshot is sent in blobs of 32 KiB, and its hash behind it", async () => {
+test("a snapshot is sent in blobs of 32 KiB, followed by its SHA-256 hash", async () => {
   const { api, node } = openApi();
   for (const sizes of [[100_000], [10, 40_000, 1, 65_536, 20_000], [32_768, 32_768], [5]]) {
     const size = sizes.reduce((sum, each) => sum + each);
@@ -179,7 +179,7 @@ test("a snapshot is sent in blobs of 32 KiB, and its hash behind it", async () =
   }
 });
 
-test("a snapshot waits for a client that reads slowly, and is let go with one that goes away", async () => {
+test("Snapshot applies back-pressure to a slow reader, and is released when the client cancels", async () => {
   const { api, node } = openApi();
   let isOpen = true;
   async function* endless(): AsyncGenerator<Uint8Array, void> {

@@ -46,7 +46,7 @@ const merged = (parts: readonly RangeResponse[]) => ({
   kvs: parts.flatMap(({ kvs }) => kvs),
 });
 
-test("the messages add up to the response of Range", async () => {
+test("RangeStream's messages add up to the response of Range", async () => {
   const { api, open } = withKeys(10_050);
   const ends = ["", "\0", "a", "a100", "a1001"].map((end) => ({
     key: bytes("a10"),
@@ -65,18 +65,18 @@ test("the messages add up to the response of Range", async () => {
   }
 });
 
-test("messages double as in etcd, and only the last has a header and a count", async () => {
+test("RangeStream's messages double in size as in etcd, and only the last has a header and a count", async () => {
   const parts = await partsOf(withKeys(75).open(ALL));
   expect(parts.map(({ kvs }) => kvs.length)).toEqual([10, 20, 40, 5]);
   expect(parts.filter(({ header, count }) => header !== undefined || count > 0)).toEqual(parts.slice(-1));
 });
 
-test("large values end a message early", async () => {
+test("RangeStream ends a message early when values are large", async () => {
   const parts = await partsOf(withKeys(5, 600_000).open(ALL));
   expect(parts.map(({ kvs }) => kvs.length)).toEqual([2, 2, 1]);
 });
 
-test("a slow client sees the revision of the start, unless that is compacted", async () => {
+test("RangeStream gives a slow client the starting revision, and fails if that is compacted", async () => {
   const { api, put, stall } = withKeys(40);
   const before = await ask(api, KV.Range, ALL);
   const [first, second] = [await stall(), await stall()];
@@ -88,7 +88,7 @@ test("a slow client sees the revision of the start, unless that is compacted", a
   expect(second.status).toBe(RPC_ERRORS.compacted);
 });
 
-test("nothing more is sent after a permission is revoked", async () => {
+test("RangeStream stops sending after the caller's role is revoked", async () => {
   const { api, stall } = withKeys(40);
   await enableAuth(api);
   const stream = await stall((await callOf(api, "alice", "a"))());
@@ -102,7 +102,7 @@ test("nothing more is sent after a permission is revoked", async () => {
   expect(stream.status).toBe(RPC_ERRORS.authOldRevision);
 });
 
-test("nothing is sent while the client's other responses fill its budget", async () => {
+test("RangeStream sends nothing while the client's other responses fill its budget", async () => {
   let hasRoom = false;
   const stream = withKeys(1).open(ALL, Object.assign(new TestCall(), { flow: { checkRoom: () => hasRoom } }));
   await turns(20);
@@ -111,7 +111,7 @@ test("nothing is sent while the client's other responses fill its budget", async
   expect(await partsOf(stream)).toHaveLength(1);
 });
 
-test("a stream ends when its client leaves or the server stops", async () => {
+test("RangeStream ends when its client cancels or the server stops", async () => {
   const { api, stall } = withKeys(40);
   const [left, stayed] = [await stall(), await stall()];
   left.call.cancel();
@@ -120,7 +120,7 @@ test("a stream ends when its client leaves or the server stops", async () => {
   expect([left.written.length, left.status, stayed.status]).toEqual([1, undefined, RPC_ERRORS.stopped]);
 });
 
-test("a sort target without an order is refused", async () => {
+test("RangeStream rejects a sort target without an order", async () => {
   const stream = withKeys(1).open({ ...ALL, sortTarget: SortTarget.value });
   expect(await partsOf(stream)).toEqual([]);
   expect(stream.status).toMatchObject({ code: Code.unimplemented });

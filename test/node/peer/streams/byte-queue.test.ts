@@ -2,7 +2,7 @@ import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { ByteQueue } from "#node/peer/streams/byte-queue.ts";
 
-test("what is taken is what was pushed, however it was cut", () => {
+test("ByteQueue returns the pushed bytes in order, however they are chunked", () => {
   fc.assert(
     fc.property(
       fc.array(fc.uint8Array({ maxLength: 20 })),
@@ -20,7 +20,7 @@ test("what is taken is what was pushed, however it was cut", () => {
   );
 });
 
-test("pushing goes on between the takes", () => {
+test("ByteQueue allows pushes between takes", () => {
   const queue = new ByteQueue();
   queue.push(Uint8Array.of(1, 2));
   expect(queue.takeByte()).toBe(1);
@@ -31,7 +31,7 @@ test("pushing goes on between the takes", () => {
   expect(queue.takeAll()).toEqual([Uint8Array.of(6)]);
 });
 
-test("numbers are big-endian, and those that cannot be a length are at least not small", () => {
+test("ByteQueue reads uint64 as big-endian, and a huge value stays above the safe integer range", () => {
   const queue = new ByteQueue();
   queue.push(Uint8Array.of(0, 0, 0, 1, 0, 0, 0));
   queue.push(Uint8Array.of(2, 255, 255, 255, 255, 255, 255, 255, 255));
@@ -39,14 +39,14 @@ test("numbers are big-endian, and those that cannot be a length are at least not
   expect(queue.takeUint64()).toBeGreaterThan(Number.MAX_SAFE_INTEGER);
 });
 
-test("what came in one piece is not copied", () => {
+test("ByteQueue does not copy bytes that lie in one chunk", () => {
   const queue = new ByteQueue();
   const chunk = new Uint8Array(10);
   queue.push(chunk);
   expect(queue.take(4).buffer).toBe(chunk.buffer);
 });
 
-test("asking for more than there is, is a mistake of the caller", () => {
+test("ByteQueue throws when asked for more bytes than it holds", () => {
   const queue = new ByteQueue();
   expect(() => queue.takeByte()).toThrow("cannot read a byte");
   expect(() => queue.take(1)).toThrow("1 bytes from a queue of 0");

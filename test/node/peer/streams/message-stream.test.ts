@@ -8,21 +8,21 @@ const MIB = 1024 * 1024;
 /** The frame that an idle stream of etcd 3.4.23 and 3.5.16 carries every 5/3 s. */
 const LINK_HEARTBEAT = "000000000000001e08081000180020002800300040004a0a12080a0228001000180050005800";
 
-test("the heartbeat of the link is etcd's to the byte, and nobody hears of it", () => {
+test("the message stream's link heartbeat has etcd's bytes, and the decoder drops it", () => {
   expect(Buffer.from(heartbeatOf(new MessageEncoder())).toString("hex")).toBe(LINK_HEARTBEAT);
   const decoder = new MessageDecoder(MIB);
   decoder.push(Buffer.from(LINK_HEARTBEAT.repeat(2), "hex"));
   expect(decoder.next()).toBeUndefined();
 });
 
-test("a frame is a length and a message", () => {
+test("a message stream frame is a length followed by the message", () => {
   const m = message(MessageType.heartbeat, 0x7bn, 0x1c8n, 5, { commit: 6 });
   const frame = Buffer.from(frameOf(new MessageEncoder(), m)).toString("hex");
   const envelope = "0810c803187b2005280030004006";
   expect(frame).toBe(`000000000000001f08${envelope}4a0a12080a0228001000180050005800`);
 });
 
-test("messages come out as they went in, however the bytes are cut", () => {
+test("messages survive a round trip through the message stream, however it is chunked", () => {
   fc.assert(
     fc.property(fc.array(anyMessage, { maxLength: 8 }), fc.array(fc.nat(60)), (messages, cuts) => {
       const encoder = new MessageEncoder();
@@ -39,7 +39,7 @@ test("messages come out as they went in, however the bytes are cut", () => {
 });
 
 test.for(["0000000000100001", "ffffffffffffffff", "8000000000000000"])(
-  "a length of 0x%s ends the stream before anything is kept for it",
+  "the message decoder rejects a length of 0x%s before buffering the frame",
   (length) => {
     const decoder = new MessageDecoder(MIB);
     decoder.push(Buffer.from(length, "hex"));
@@ -47,7 +47,7 @@ test.for(["0000000000100001", "ffffffffffffffff", "8000000000000000"])(
   },
 );
 
-test("whatever comes, it is messages, a wait for more, or a refusal", () => {
+test("the message decoder decodes, waits or rejects cleanly on random input", () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 300 }), fc.nat(40), (bytes, length) => {
       const decoder = new MessageDecoder(MIB);

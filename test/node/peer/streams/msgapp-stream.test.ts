@@ -21,7 +21,7 @@ function append(index: number, entries: readonly Entry[], fields: Partial<Messag
 
 const decoderOf = (): MsgAppDecoder => new MsgAppDecoder(LOCAL, REMOTE, MIB);
 
-test("the first append is a whole message; those that follow from it name only their entries and the commit", () => {
+test("msgapp sends the first append in full, and only entries and commit index for consecutive ones", () => {
   const encoder = new MsgAppEncoder();
   const first = append(6, [entry(7)]);
   expect(hex(frameOf(encoder, first))).toBe(`020000000000000026${hex(encodeMessage(first))}`);
@@ -34,16 +34,16 @@ test("the first append is a whole message; those that follow from it name only t
 });
 
 test.for([
-  ["an index that does not follow", append(9, [])],
+  ["a gap in the indexes", append(9, [])],
   ["a later term", append(7, [], { term: 4 })],
-  ["an entry before it of another term", append(7, [], { logTerm: 2 })],
-] as const)("a whole message again after %s", ([, m]) => {
+  ["a change of the log term", append(7, [], { logTerm: 2 })],
+] as const)("msgapp sends a full message again after %s", ([, m]) => {
   const encoder = new MsgAppEncoder();
   frameOf(encoder, append(6, [entry(7)]));
   expect(frameOf(encoder, m)[0]).toBe(2);
 });
 
-test("the very first entry of a log needs no whole message: both ends begin at term 0, index 0", () => {
+test("msgapp needs no full message for a log's first entry, since both ends start at term 0, index 0", () => {
   const m = message(MessageType.app, REMOTE, LOCAL, 0, { entries: [entry(1, NO_BYTES, 0)] });
   const frame = frameOf(new MsgAppEncoder(), m);
   expect(frame[0]).toBe(1);
@@ -77,7 +77,7 @@ const anyAppends = fc
     });
   });
 
-test("appends come out as they went in, however the bytes are cut", () => {
+test("appends survive a round trip through the msgapp stream, however it is chunked", () => {
   fc.assert(
     fc.property(anyAppends, fc.array(fc.nat(40)), (appends, cuts) => {
       const encoder = new MsgAppEncoder();
@@ -94,25 +94,25 @@ test("appends come out as they went in, however the bytes are cut", () => {
 });
 
 test.for([
-  ["an unknown kind", "03", /unknown frame kind 3/],
+  ["an unknown frame kind", "03", /unknown frame kind 3/],
   ["more entries than an append can have", "010000000000040001", /262145 entries in one append/],
-  ["entries without end", "01ffffffffffffffff", /entries in one append/],
+  ["a huge entry count", "01ffffffffffffffff", /entries in one append/],
   ["an entry that is too long", "0100000000000000010000000000100000", /a message of 1048584 bytes/],
-  ["a length without end", "02ffffffffffffffff", /a message of \d+ bytes/],
+  ["a huge message length", "02ffffffffffffffff", /a message of \d+ bytes/],
   ["an invalid entry", "010000000000000001000000000000000108", /malformed entry/],
-  ["a commit index beyond all", `01${"0".repeat(16)}ffffffffffffffff`, /commit index/],
+  ["a huge commit index", `01${"0".repeat(16)}ffffffffffffffff`, /commit index/],
   [
     "a message of another type",
     `02000000000000001e${hex(encodeMessage(message(8, 1n, 2n, 1)))}`,
     /type 8 in an append stream/,
   ],
-] as const)("%s ends the stream", ([, bytes, why]) => {
+] as const)("the msgapp decoder rejects %s", ([, bytes, why]) => {
   const decoder = decoderOf();
   decoder.push(Buffer.from(bytes, "hex"));
   expect(() => take(decoder)).toThrow(why);
 });
 
-test("the bound on bytes is one on all entries of an append together", () => {
+test("the msgapp decoder's size limit applies to all entries of an append together", () => {
   const decoder = new MsgAppDecoder(LOCAL, REMOTE, 100);
   const encoder = new MsgAppEncoder();
   frameOf(encoder, append(6, [entry(7)]));
@@ -120,7 +120,7 @@ test("the bound on bytes is one on all entries of an append together", () => {
   expect(() => take(decoder)).toThrow("exceeds the limit of 100");
 });
 
-test("whatever comes, it is appends, a wait for more, or a refusal", () => {
+test("the msgapp decoder decodes, waits or rejects cleanly on random input", () => {
   const kinds = fc.constantFrom(0, 1, 2, 3);
   const small = fc.constantFrom([0, 0, 0, 0, 0, 0, 0, 1], [0, 0, 0, 0, 0, 0, 0, 6], [0, 0, 0, 0, 0, 4, 0, 0]);
   const anyBytes = fc

@@ -12,12 +12,12 @@ const entry: Entry = { type: 0, term: 0, index: 0, data: NO_BYTES };
 const appendOf = (count: number): Uint8Array =>
   encodeMessage(message(MessageType.app, 1n, 2n, 1, { entries: Array.from({ length: count }, () => entry) }));
 
-test("as many entries as an append can have are read; one more is refused before they take memory", () => {
+test("decodeBounded accepts the maximum number of entries, and rejects one more", () => {
   expect(decodeBounded(appendOf(ENTRIES_MAX)).entries).toHaveLength(ENTRIES_MAX);
   expect(() => decodeBounded(appendOf(ENTRIES_MAX + 1))).toThrow("more than 262144 entries in one message");
 });
 
-test("a configuration of more members than there can be is refused", () => {
+test("decodeBounded rejects a snapshot with an oversized configuration", () => {
   const snapshotOf = (voters: number): Uint8Array => {
     const confState = {
       voters: Array.from({ length: voters }, (_, at) => BigInt(at + 1)),
@@ -33,7 +33,7 @@ test("a configuration of more members than there can be is refused", () => {
   expect(() => decodeBounded(snapshotOf(40_000))).toThrow("a configuration of more than 65536 bytes");
 });
 
-test("only what comes from nobody, for nobody, is a heartbeat of the link", () => {
+test("only a heartbeat without sender and recipient is a link heartbeat", () => {
   expect(isLinkHeartbeat(LINK_HEARTBEAT)).toBe(true);
   expect(isLinkHeartbeat(message(MessageType.heartbeat, 1n, 2n, 1))).toBe(false);
   expect(isLinkHeartbeat(message(MessageType.app, 0n, 0n, 0))).toBe(false);

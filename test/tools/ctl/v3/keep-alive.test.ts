@@ -26,7 +26,7 @@ class FakeClient {
   }
 }
 
-test("a lease outlives the token that it was renewed with", async () => {
+test("ctl's lease keep-alive opens a new stream when its auth token is rejected", async () => {
   const client = new FakeClient();
   client.refusals.push(RPC_ERRORS.invalidAuthToken, RPC_ERRORS.authOldRevision);
   const renewals = keepAlive(client as unknown as GrpcClient, 1n);

@@ -10,7 +10,7 @@ test.each([
   ["A='a\\\nb'", "a\\\nb"],
   ["A=a # b", "a # b"],
   ["A=1\n; A=2\nexport A=3", "1"],
-])("%j sets A to %j", (text, value) => {
+])("the environment file %j sets A to %j", (text, value) => {
   expect(readEnvironmentFile("file", text, true).variables).toEqual({ A: value });
 });
 
@@ -20,6 +20,6 @@ test.each([
   ['ETCD_NAME="a\nETCD_DATA_DIR=/b', "value_overruns"],
   ["ETCD_NAME=$(hostname)", "value_not_expanded"],
   ["# old \\\nETCD_NAME=a", "comment_continued"],
-])("%j is reported as %s", (text, code) => {
+])("the environment file %j is reported as %s", (text, code) => {
   expect(readEnvironmentFile("file", text, true).findings).toMatchObject([{ code }]);
 });

@@ -78,7 +78,7 @@ test.each<[text: string, launch: Partial<Launch>]>([
     { argv: ["--name", "a"] },
   ],
   ["runcmd: [systemctl stop etcd, etcd --name a &]", { argv: ["--name", "a"] }],
-])("a cloud-config with %s", (text, launch) => {
+])("doctor finds the member in a cloud-config with %s", (text, launch) => {
   expect(read({ data: `#cloud-config\n${text}\n` })).toMatchObject({
     ...launch,
     site: { network: "remote" },

@@ -24,7 +24,7 @@ const FACTS: DnsFacts = {
 const codes = (facts: Partial<DnsFacts>, url = "http://10.0.0.1:2380"): string[] =>
   judgeDns({ ...FACTS, ...facts }, { name: "infra1", urls: [url] }).findings.map(({ code }) => code);
 
-test("both names have records", () => {
+test("doctor reports SRV records under both the http and the https name", () => {
   expect(codes({})).toEqual([]);
   expect(
     codes({
@@ -34,7 +34,7 @@ test("both names have records", () => {
   ).toEqual(["srv_mixed"]);
 });
 
-test("a member whose own name has no address, or a loopback one by /etc/hosts", () => {
+test("doctor reports a member whose host name has no address, or only a loopback one", () => {
   const own = (addresses: readonly string[]): string[] =>
     codes({ addresses: new Map([...FACTS.addresses, ["host", addresses]]) }, "http://host:2380");
   expect(own([])).toEqual(["own_host_unknown"]);
@@ -42,7 +42,7 @@ test("a member whose own name has no address, or a loopback one by /etc/hosts", 
   expect(own(["10.0.0.1"])).toEqual([]);
 });
 
-test("a name server that knows nothing of a private zone does not make the resolver wrong", () => {
+test("doctor does not call the resolver stale when the name server lacks a private zone", () => {
   expect(judgeDns({ ...FACTS, zone: zoneWith([]) }, undefined).findings).toMatchObject([
     { code: "records_private", severity: "unchecked" },
   ]);

@@ -42,11 +42,11 @@ test.for<[connection: ProbeResult, ...parts: string[]]>([
     "endpoint_failed: the connection to infra1",
     "failed: broken pipe",
   ],
-])("%j", ([connection, ...parts]) => {
+])("doctor explains the connection result %j", ([connection, ...parts]) => {
   for (const part of parts) expect(findingText(connection)).toContain(part);
 });
 
-test("a server that is not a member's client endpoint", () => {
+test("doctor explains a server that is not a member's client endpoint", () => {
   expect(findingText(CONNECTED, "unknown service etcdserverpb.Maintenance")).toContain(
     "endpoint_foreign: http://10.0.0.1:2379 is not an etcd endpoint",
   );

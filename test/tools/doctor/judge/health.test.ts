@@ -34,7 +34,7 @@ const codes = (one: EndpointFacts): string[] =>
     isAutoTls: false,
   }).findings.map(({ code }) => code);
 
-test("a CORRUPT alarm", () => {
+test("doctor reports a CORRUPT alarm, with or without a member ID", () => {
   expect(codes(endpoint([]))).toEqual([]);
   expect(codes(endpoint(["memberID:7 alarm:CORRUPT "]))).toEqual(["alarm_corrupt"]);
   // This alarm names no member.
@@ -86,7 +86,7 @@ const ofThree = (...statuses: readonly Partial<StatusResponse>[]): string[] =>
     isAutoTls: false,
   }).findings.map(({ code }) => code);
 
-test("members that have no leader or lag", () => {
+test("doctor reports a member that is cut off or lags, and a cluster without a leader", () => {
   expect(ofThree({}, {}, {})).toEqual([]);
   expect(ofThree({}, {}, { leader: 0n, raftIndex: 5, raftAppliedIndex: 5 })).toEqual([
     "member_cut_off",
@@ -95,7 +95,7 @@ test("members that have no leader or lag", () => {
   expect(ofThree({ leader: 0n })).toEqual(["no_leader"]);
 });
 
-test("a database that is nearly full, and one that is", () => {
+test("doctor reports a database at 80 percent of its quota, and a NOSPACE alarm once", () => {
   const question = { members: [], now: NOW, isAutoTls: false };
   const { findings } = judgeHealth({ ...question, endpoints: [endpoint(["memberID:7 alarm:NOSPACE "])] });
   expect(findings.find(({ code }) => code === "alarm_nospace")?.fix).toContain("`etcdctl compact 42`");
@@ -120,7 +120,7 @@ test("only frequent leader changes are reported", () => {
   expect(changes(200, 24)).toEqual(["leader_changes"]);
 });
 
-test("a member list, metrics or a peer port that cannot be seen are reported", () => {
+test("doctor reports a missing member list, missing metrics and a closed peer port", () => {
   const { findings } = judgeHealth({
     endpoints: [{ ...endpoint([]), metrics: new Map() }],
     members: [],

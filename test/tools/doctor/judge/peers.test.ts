@@ -44,7 +44,7 @@ test("versions may be one minor apart, while a cluster is upgraded", () => {
   });
 });
 
-test("an election takes ten round trips at least", () => {
+test("doctor reports an election timeout shorter than ten round trips", () => {
   expect(findings(peer("near", { roundTripMs: 100 }))).toEqual({});
   expect(findings(peer("near", {}), peer("far", { roundTripMs: 180 }))).toEqual({
     election_timeout_short: expect.stringContaining("far (http://far:2380) takes 180 ms") as string,

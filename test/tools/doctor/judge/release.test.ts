@@ -16,7 +16,7 @@ async function findingsOf(command: readonly string[], environment = {}) {
   return findings.filter(({ code }) => /_removed|_newer|flags_refused|node_warning/.test(code));
 }
 
-test("a discovery URL for etcd 3.7 leads to the flags that replace it", async () => {
+test("doctor rejects a discovery URL for etcd 3.7 and suggests the flags that replace it", async () => {
   const fix = expect.stringContaining(`--discovery-token ${TOKEN} --discovery-endpoints ${SERVICE},`);
   expect(await findingsOf([binaryOf("3.7.1")], TRAP)).toMatchObject([
     { code: "discovery_removed", severity: "error", fix },
@@ -25,7 +25,7 @@ test("a discovery URL for etcd 3.7 leads to the flags that replace it", async ()
   expect(await findingsOf(["quorate", "node"], TRAP)).toEqual([]);
 });
 
-test("the URL is also found in a configuration file, and the release in an image's tag", async () => {
+test("doctor finds the discovery URL in a configuration file, and the release in an image tag", async () => {
   const folder = folderWith({
     "etcd.yaml": `discovery: ${TRAP.ETCD_DISCOVERY}\n`,
     "compose.yaml": JSON.stringify({
@@ -45,14 +45,14 @@ test.each([
   ["3.6.14", "--experimental-corrupt-check-time=1h", []],
   ["3.7.1", "--experimental-corrupt-check-time=1h", ["setting_removed"]],
   ["3.7.1", "--feature-gates=A=true", ["flags_refused"]],
-])("etcd %s with %s", async (version, flag, codes) => {
+])("doctor knows whether etcd %s accepts %s", async (version, flag, codes) => {
   expect(codesOf(await findingsOf([binaryOf(version), flag]))).toEqual(codes);
 });
 
 test.for([
   ["3.6", etcd36, []],
   ["3.7", etcd37, ["discovery_removed"]],
-] as const)("a real etcd %s is recognized", async ([, found, codes], { skip }) => {
+] as const)("doctor recognizes the release of a real etcd %s binary", async ([, found, codes], { skip }) => {
   const { etcd } = found.type === "found" ? found.value : skip(found.reason);
   expect(codesOf(await findingsOf([etcd], TRAP))).toEqual(codes);
 });

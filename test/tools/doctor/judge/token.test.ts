@@ -8,36 +8,41 @@ const codes = (size: string, ...values: readonly string[]): string[] => {
 };
 
 test.each<[why: string, size: string, values: readonly string[], codes: readonly string[]]>([
-  ["one machine", "3", ["a=http://127.0.0.1:1", "b=http://127.0.0.1:2", "c=http://localhost:3"], []],
   [
-    "one of several is on loopback",
+    "all members on loopback",
+    "3",
+    ["a=http://127.0.0.1:1", "b=http://127.0.0.1:2", "c=http://localhost:3"],
+    [],
+  ],
+  [
+    "one of several members on loopback",
     "3",
     ["a=http://10.0.0.1:1", "b=http://127.0.0.1:2", "c=http://10.0.0.3:1"],
     ["address_unreachable"],
   ],
-  ["an address to listen on", "1", ["a=http://0.0.0.0:1"], []],
+  ["a single member on 0.0.0.0", "1", ["a=http://0.0.0.0:1"], []],
   [
-    "the same, with others",
+    "one of several members on 0.0.0.0",
     "3",
     ["a=http://0.0.0.0:1", "b=http://10.0.0.2:1", "c=http://10.0.0.3:1"],
     ["address_unreachable"],
   ],
   [
-    "etcd's default, and others are missing",
+    "etcd's default URL and missing members",
     "3",
     ["a=http://localhost:2380"],
     ["address_unreachable", "token_incomplete"],
   ],
-  ["one URL of two", "3", ["a=http://h:1", "b=http://h:1", "c=http://h:2"], ["duplicate_url"]],
-  ["no URL", "1", ["a"], ["token_value"]],
-  ["no size", "-1", ["a=http://h:1"], ["token_size"]],
+  ["one URL for two members", "3", ["a=http://h:1", "b=http://h:1", "c=http://h:2"], ["duplicate_url"]],
+  ["a value without a URL", "1", ["a"], ["token_value"]],
+  ["an invalid size", "-1", ["a=http://h:1"], ["token_size"]],
   ["an even size", "2", ["a=http://h:1", "b=http://h:2"], ["even_size"]],
-  ["some too many", "1", ["a=http://h:1", "a=http://h:1"], []],
-])("%s", (_why, size, values, expected) => {
+  ["more registrations than its size", "1", ["a=http://h:1", "a=http://h:1"], []],
+])("doctor checks a token with %s", (_why, size, values, expected) => {
   expect(codes(size, ...values)).toEqual(expected);
 });
 
-test("a cloud-config needs a token that is not used up", () => {
+test("doctor reports a full token in a cloud-config for new machines", () => {
   const forNew = (...values: readonly string[]): unknown =>
     judgeToken("", { type: "found", size: "1", values }, undefined, { isForNewMachines: true }).findings;
   expect(forNew()).toEqual([]);

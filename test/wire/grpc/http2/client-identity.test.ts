@@ -7,7 +7,7 @@ test.each([
   ["the last of several common names, as in etcd", ["root", "bob"], true, "bob"],
   ["no common name", undefined, true, undefined],
   ["an unverified certificate", "root", false, undefined],
-])("the user of a certificate: %s", (_name, CN, authorized, expected) => {
+])("the client identity is derived from %s", (_name, CN, authorized, expected) => {
   const socket = {
     authorized,
     getPeerX509Certificate: () => undefined,

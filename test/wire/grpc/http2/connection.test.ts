@@ -26,7 +26,7 @@ const budgetOf = (softBytes: number): SlowClientBudget =>
   new SlowClientBudget({ softBytes, hardBytes: 10_000_000 }, silentLogger);
 const kinds = (pipe: Pipe): string[] => pipe.seen.map(({ type, streamId }) => `${type} ${streamId}`);
 
-test("the answers of one turn leave in one write", async () => {
+test("the responses of one event loop turn are sent in one write", async () => {
   const pipe = new Pipe({ accept });
   pipe.receive(HELLO);
   await pipe.settled();
@@ -38,7 +38,7 @@ test("the answers of one turn leave in one write", async () => {
   expect(pipe.seen.filter(({ type, isLast }) => type === "headers" && isLast)).toHaveLength(50);
 });
 
-test("an answer that comes later is three frames, and two of them a few bytes", async () => {
+test("a repeated response is three frames, with headers and trailers compressed to a few bytes", async () => {
   const pipe = new Pipe({ accept });
   pipe.receive(HELLO, call(1, "Echo"));
   await pipe.settled();
@@ -53,7 +53,7 @@ test("an answer that comes later is three frames, and two of them a few bytes", 
   expect(trailers?.payload.toString("hex")).toBe("be");
 });
 
-test("a client that does not read what it has us say is read no further, until it does", async () => {
+test("a connection stops reading while the client leaves its control frames unread", async () => {
   const pipe = new Pipe({ accept, streamsMax: 0 });
   pipe.receive(HELLO);
   await pipe.settled();
@@ -77,7 +77,7 @@ test("a client that does not read what it has us say is read no further, until i
   expect(pipe.failures).toEqual([]);
 });
 
-test("a client that reads is read on, though word of what has left always comes late, as with TLS", async () => {
+test("a connection keeps reading from a client that reads, even if writes complete late as with TLS", async () => {
   const pipe = new Pipe({ accept, streamsMax: 0 });
   pipe.receive(HELLO);
   await pipe.settled();
@@ -96,7 +96,7 @@ test("a client that reads is read on, though word of what has left always comes 
   }
 });
 
-test("a message of half a window has room, wherever in the window it begins", async () => {
+test("a message of half a window can complete, wherever in the window it begins", async () => {
   const pipe = new Pipe({ accept });
   const send = (bytes: Buffer): void => {
     for (let at = 0; at < bytes.length; at += 16_384) {
@@ -111,7 +111,7 @@ test("a message of half a window has room, wherever in the window it begins", as
   expect(kinds(pipe)).toContain("windowUpdate 1");
 });
 
-test("one that never says what it allows is given up after ten seconds", () => {
+test("a connection without a SETTINGS frame is closed after ten seconds", () => {
   const pipe = new Pipe({}, 1000);
   pipe.connection.tick(10_999);
   expect(pipe.failures).toEqual([]);
@@ -119,7 +119,7 @@ test("one that never says what it allows is given up after ten seconds", () => {
   expect(pipe.failures).toEqual(["no SETTINGS frame received"]);
 });
 
-test("a silent one is pinged, and closed when it does not answer", async () => {
+test("an idle connection is pinged, and closed when the ping is not acknowledged", async () => {
   const start = performance.now();
   const pipe = new Pipe({ keepalive: { minTimeMs: 0, intervalMs: 1000, timeoutMs: 500 } }, start);
   pipe.receive(HELLO);
@@ -138,7 +138,7 @@ test("a silent one is pinged, and closed when it does not answer", async () => {
   expect(pipe.isClosed).toBe(true);
 });
 
-test("a drain: no new calls from when the client has heard of it, and the end with the last answer", async () => {
+test("a draining connection ignores calls after the final GOAWAY, and ends with the last response", async () => {
   const pipe = new Pipe({ accept });
   pipe.receive(HELLO, headers(1, grpcHeaders("Chat")));
   await pipe.settled();
@@ -164,7 +164,7 @@ test("a drain: no new calls from when the client has heard of it, and the end wi
   expect(pipe.connection.socket.writableEnded).toBe(true);
 });
 
-test("what comes of streams that a drain has cut off is read past", async () => {
+test("a draining connection ignores frames of streams opened after the final GOAWAY", async () => {
   const pipe = new Pipe({ accept });
   pipe.receive(HELLO, headers(1, grpcHeaders("Chat")));
   await pipe.settled();
@@ -182,7 +182,7 @@ test("what comes of streams that a drain has cut off is read past", async () => 
   expect(kinds(pipe).filter((kind) => kind.endsWith(" 3"))).toEqual([]);
 });
 
-test("DATA beyond the connection's window ends it", async () => {
+test("DATA beyond the connection's window ends the connection", async () => {
   const pipe = new Pipe({ accept });
   // A single chunk keeps the window from being refilled in between. Data of refused streams also counts.
   const flood = Array.from({ length: 260 }, () => data(1, Buffer.alloc(16_384), false));
@@ -194,7 +194,7 @@ test("DATA beyond the connection's window ends it", async () => {
   expect(end === undefined ? "" : codeOf(end)).toBe("flowControlError");
 });
 
-test("what a lost connection held is given back", async () => {
+test("a lost connection releases its budget bytes and its streams", async () => {
   const budget = budgetOf(1_000_000);
   const open = { streams: 0, streamsMax: 1000 };
   const pipe = new Pipe({ accept, budget, open });

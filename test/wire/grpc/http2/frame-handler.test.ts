@@ -24,14 +24,14 @@ test.each([
   ["SETTINGS on a stream (§6.5)", frame(FrameType.settings, 0, 1), "protocolError"],
   ["SETTINGS of an odd length (§6.5)", frame(FrameType.settings, 0, 0, "00"), "frameSizeError"],
   [
-    "an answer to SETTINGS with a payload (§6.5)",
+    "a SETTINGS acknowledgement with a payload (§6.5)",
     frame(FrameType.settings, FrameFlag.ack, 0, "000100000000"),
     "frameSizeError",
   ],
   ["SETTINGS_ENABLE_PUSH of 2 (§6.5.2)", settings([Setting.enablePush, 2]), "protocolError"],
   ["a window beyond 2^31-1 (§6.5.2)", settings([Setting.initialWindowSize, 2 ** 31]), "flowControlError"],
-  ["frames below 2^14 (§6.5.2)", settings([Setting.maxFrameSize, 16_383]), "protocolError"],
-  ["frames beyond 2^24-1 (§6.5.2)", settings([Setting.maxFrameSize, 2 ** 24]), "protocolError"],
+  ["a maximum frame size below 2^14 (§6.5.2)", settings([Setting.maxFrameSize, 16_383]), "protocolError"],
+  ["a maximum frame size above 2^24-1 (§6.5.2)", settings([Setting.maxFrameSize, 2 ** 24]), "protocolError"],
   ["PING on a stream (§6.7)", frame(FrameType.ping, 0, 1, "0000000000000000"), "protocolError"],
   ["PING of seven bytes (§6.7)", frame(FrameType.ping, 0, 0, "00000000000000"), "frameSizeError"],
   ["GOAWAY on a stream (§6.8)", frame(FrameType.goAway, 0, 1, "0000000000000000"), "protocolError"],
@@ -81,7 +81,7 @@ test.each([
     "protocolError",
   ],
   [
-    "CONTINUATION of nothing (§6.10)",
+    "CONTINUATION without HEADERS (§6.10)",
     frame(FrameType.continuation, FrameFlag.endHeaders, 1, "82"),
     "protocolError",
   ],
@@ -103,9 +103,12 @@ test.each([
 
 test.each([
   ["another protocol", Buffer.from("GET / HTTP/1.1\r\n\r\n")],
-  ["something else than SETTINGS", Buffer.concat([Buffer.from(PREFACE), windowUpdate(0, 1)])],
+  ["a frame other than SETTINGS", Buffer.concat([Buffer.from(PREFACE), windowUpdate(0, 1)])],
   ["DATA", Buffer.concat([Buffer.from(PREFACE), data(1, Buffer.alloc(1))])],
-  ["an answer to SETTINGS", Buffer.concat([Buffer.from(PREFACE), frame(FrameType.settings, FrameFlag.ack)])],
+  [
+    "a SETTINGS acknowledgement",
+    Buffer.concat([Buffer.from(PREFACE), frame(FrameType.settings, FrameFlag.ack)]),
+  ],
 ])("a connection that begins with %s is ended (§3.4)", async (_what, hello) => {
   const { port } = await serve();
   expect((await (await RawClient.connect(port, hello)).goAway())[0]).toBe("protocolError");
@@ -119,12 +122,12 @@ test.each([
     "flowControlError",
   ],
   [
-    "headers in the middle of a body (§8.1)",
+    "HEADERS in the middle of a body (§8.1)",
     Buffer.concat([open(1), headers(1, ["a", "b"])]),
     "protocolError",
   ],
   [
-    "DATA behind the end (§5.1)",
+    "DATA after END_STREAM (§5.1)",
     Buffer.concat([
       headers(1, grpcHeaders("Never")),
       data(1, message(Buffer.alloc(0))),
@@ -133,7 +136,7 @@ test.each([
     "streamClosed",
   ],
   [
-    "headers behind the end (§5.1)",
+    "HEADERS after END_STREAM (§5.1)",
     Buffer.concat([call(1, "Never"), headers(1, ["a", "b"], true)]),
     "streamClosed",
   ],
@@ -146,14 +149,14 @@ test.each([
     "protocolError",
   ],
   [
-    "no body where content-length says so (§8.1.1)",
+    "a missing body despite content-length (§8.1.1)",
     whole(grpcHeaders("Echo", "content-length", "5")),
     "protocolError",
   ],
-  ["a capital in a name (§8.2.1)", whole(grpcHeaders("Echo", "Upper", "1")), "protocolError"],
+  ["an upper-case header name (§8.2.1)", whole(grpcHeaders("Echo", "Upper", "1")), "protocolError"],
   ["a Connection header (§8.2.2)", whole(grpcHeaders("Echo", "connection", "close")), "protocolError"],
-  ["no path (§8.3.1)", whole([":method", "GET", ":scheme", "http"]), "protocolError"],
-])("%s ends the stream, and only that", async (_what, bytes, code) => {
+  ["a missing :path (§8.3.1)", whole([":method", "GET", ":scheme", "http"]), "protocolError"],
+])("%s resets only its stream", async (_what, bytes, code) => {
   const { port } = await serve();
   const client = await RawClient.connect(port);
   client.send(bytes, call(3, "Echo"));
@@ -161,7 +164,7 @@ test.each([
   expect(await client.trailers(3)).toMatchObject({ "grpc-status": "0" });
 });
 
-test("frames and settings that nobody knows are passed over (§4.1, §6.5.2)", async () => {
+test("unknown frames and settings are ignored (§4.1, §6.5.2)", async () => {
   const client = await RawClient.connect((await serve()).port);
   client.send(
     frame(99, 255, 7, "01"),
@@ -172,7 +175,7 @@ test("frames and settings that nobody knows are passed over (§4.1, §6.5.2)", a
   expect(await client.trailers(1)).toMatchObject({ "grpc-status": "0" });
 });
 
-test("padding and priority are read past (§6.1, §6.2)", async () => {
+test("padding and priority fields are skipped (§6.1, §6.2)", async () => {
   const client = await RawClient.connect((await serve()).port);
   const list = block(grpcHeaders("Echo"));
   const padded = Buffer.concat([
@@ -189,7 +192,7 @@ test("padding and priority are read past (§6.1, §6.2)", async () => {
   expect(client.of("data", 1)[0]?.payload.subarray(5).toString()).toBe("hello");
 });
 
-test("a header block may come in pieces, and trailers end a body (§6.10, §8.1)", async () => {
+test("a header block may span CONTINUATION frames, and trailers end a body (§6.10, §8.1)", async () => {
   const client = await RawClient.connect((await serve()).port);
   const list = block(grpcHeaders("Echo"));
   client.send(
@@ -202,14 +205,14 @@ test("a header block may come in pieces, and trailers end a body (§6.10, §8.1)
   expect(await client.trailers(1)).toMatchObject({ "grpc-status": "0" });
 });
 
-test("PING comes back as it was sent (§6.7)", async () => {
+test("PING is acknowledged with the same payload (§6.7)", async () => {
   const client = await RawClient.connect((await serve()).port);
   client.send(frame(FrameType.ping, 0, 0, "0102030405060708"));
   const answer = await client.until(({ type }) => type === "ping");
   expect(answer.payload.toString("hex")).toBe("0102030405060708");
 });
 
-test("what is sent to a stream that was just reset is no mistake (§5.1)", async () => {
+test("frames for a stream that was just reset are ignored (§5.1)", async () => {
   const client = await RawClient.connect((await serve()).port);
   // The request is refused before its body arrives.
   client.send(
@@ -224,7 +227,7 @@ test("what is sent to a stream that was just reset is no mistake (§5.1)", async
   expect(client.of("rstStream")).toHaveLength(1);
 });
 
-test("DATA of a stream that ended long ago is refused", async () => {
+test("DATA on a closed stream is rejected with STREAM_CLOSED", async () => {
   const client = await RawClient.connect((await serve()).port);
   client.send(call(1, "Echo"));
   await client.trailers(1);
@@ -232,7 +235,7 @@ test("DATA of a stream that ended long ago is refused", async () => {
   expect(await client.reset(1)).toBe("streamClosed");
 });
 
-test("an answer flows as the windows open, and not a byte more (§5.2)", async () => {
+test("a response never exceeds the stream's flow-control window (§5.2)", async () => {
   const client = await RawClient.connect((await serve()).port);
   const sent = (): number => client.of("data", 1).reduce((sum, { payload }) => sum + payload.length, 0);
   client.send(settings([Setting.initialWindowSize, 10]), headers(1, grpcHeaders("Echo")));
@@ -252,7 +255,7 @@ test("an answer flows as the windows open, and not a byte more (§5.2)", async (
   expect(sent()).toBe(16_005);
 });
 
-test("the connection's window holds for all streams together (§6.9.1)", async () => {
+test("the connection's window limits all streams together (§6.9.1)", async () => {
   const client = await RawClient.connect((await serve()).port);
   const sent = (): number => client.of("data").reduce((sum, { payload }) => sum + payload.length, 0);
   client.send(...[1, 3, 5, 7, 9, 11].map((id) => call(id, "Echo", Buffer.alloc(16_000, 1))));
@@ -264,7 +267,7 @@ test("the connection's window holds for all streams together (§6.9.1)", async (
   expect(sent()).toBe(6 * 16_005);
 });
 
-test("a client that sends more than its windows is stopped (§6.9)", async () => {
+test("a stream that overruns its window is reset with FLOW_CONTROL_ERROR (§6.9)", async () => {
   const { port } = await serve();
   const client = await RawClient.connect(port);
   // The handler reads nothing, so the window is not refilled.
@@ -273,7 +276,7 @@ test("a client that sends more than its windows is stopped (§6.9)", async () =>
   expect(await client.reset(1)).toBe("flowControlError");
 });
 
-test("answers are as many frames as the client wants (§4.2)", async () => {
+test("responses are split at the client's maximum frame size (§4.2)", async () => {
   const client = await RawClient.connect((await serve()).port);
   client.send(
     settings([Setting.maxFrameSize, 20_000], [Setting.initialWindowSize, 1_000_000]),

@@ -44,7 +44,7 @@ const expected = [
   "200 255 7 00",
 ];
 
-test("frames come out as they went in, however they are cut", () => {
+test("FrameReader yields the same frames however the input is chunked", () => {
   fc.assert(
     fc.property(fc.array(fc.integer({ min: 0, max: stream.length }), { maxLength: 20 }), (cuts) => {
       const { seen, reader } = recorder();
@@ -63,7 +63,7 @@ test.each([
   ["a frame that is too long", Buffer.from("004001000000000001", "hex"), "a frame of 16385 bytes"],
   ["more padding than payload", frame(0, 8, 1, "0300 00"), "padding exceeds the frame"],
   ["padding without its length", frame(0, 8, 1, ""), "a padded DATA frame is empty"],
-])("%s is refused", (_what, bytes, message) => {
+])("FrameReader rejects %s", (_what, bytes, message) => {
   const { reader } = recorder();
   const isFrame = bytes[0] !== 0x47;
   if (isFrame) reader.read(Buffer.from(PREFACE));

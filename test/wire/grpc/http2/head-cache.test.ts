@@ -9,7 +9,7 @@ encoder.limitTable(0);
 encoder.encode([]);
 const block = (headers: readonly string[]): Buffer => Buffer.from(encoder.encode(headers));
 
-test("the same block gives the same head, as long as it means the same", () => {
+test("HeadCache reuses the head of an identical block until the HPACK table changes", () => {
   const cache = new HeadCache(65_536);
   const same = block([...base, "user-agent", "x/1"]);
   const first = cache.read(same);
@@ -21,7 +21,7 @@ test("the same block gives the same head, as long as it means the same", () => {
   expect(later).toEqual(first);
 });
 
-test("bytes that are used again do not change what is known", () => {
+test("HeadCache is not affected when the caller reuses a block's buffer", () => {
   const cache = new HeadCache(65_536);
   const bytes = block(base);
   cache.read(block(base));
@@ -30,7 +30,7 @@ test("bytes that are used again do not change what is known", () => {
   expect(cache.read(block(base))).toBe(first);
 });
 
-test("what is no request is never kept", () => {
+test("HeadCache rejects a malformed or oversized block each time", () => {
   const cache = new HeadCache(200);
   const bad = block([":method", "POST"]);
   expect([cache.read(bad), cache.read(bad)]).toEqual(["malformed", "malformed"]);

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { HeaderTable } from "#wire/grpc/http2/header-table.ts";
 
-test("the fixed table (RFC 7541 Appendix A)", () => {
+test("HeaderTable has the static table of RFC 7541 Appendix A", () => {
   const table = new HeaderTable(4096);
   const at = (index: number): (string | undefined)[] => [table.nameAt(index), table.valueAt(index)];
   expect(at(1)).toEqual([":authority", ""]);
@@ -16,7 +16,7 @@ test("the fixed table (RFC 7541 Appendix A)", () => {
   ]);
 });
 
-test("the newest has the lowest number, and the oldest goes first", () => {
+test("HeaderTable gives the newest entry the lowest index, and evicts the oldest first", () => {
   const table = new HeaderTable(100);
   table.add("a", "1");
   table.add("b", "2");

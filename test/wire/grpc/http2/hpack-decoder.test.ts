@@ -23,7 +23,7 @@ test.each([
       "8287 85bf 4088 25a8 49e9 5ba9 7d7f 8925 a849 e95b b8e8 b4bf",
     ],
   ],
-])("requests of one connection, %s", (_how, blocks) => {
+])("HpackDecoder decodes the example requests of RFC 7541 (%s)", (_how, blocks) => {
   const heads = decoder();
   const target = [":method", "GET", ":scheme"];
   const host = [":authority", "www.example.com"];
@@ -34,14 +34,14 @@ test.each([
   expect(heads.decode(hex(blocks[2] ?? ""))).toEqual(custom);
 });
 
-test("headers that are not kept, and those that never may be, are headers as well", () => {
+test("HpackDecoder returns unindexed and never-indexed headers without adding them to the table", () => {
   const block = hex("040c 2f73 616d 706c 652f 7061 7468 1008 7061 7373 776f 7264 0673 6563 7265 74");
   const heads = decoder();
   expect(heads.decode(block)).toEqual([":path", "/sample/path", "password", "secret"]);
   expect(() => heads.decode(hex("be"))).toThrow("invalid header index 62");
 });
 
-test("a smaller table forgets the oldest", () => {
+test("HpackDecoder evicts the oldest entries when the table shrinks", () => {
   const heads = decoder();
   heads.decode(hex("4001 6101 31 4001 6201 32"));
   expect(heads.decode(hex("be bf"))).toEqual(["b", "2", "a", "1"]);
@@ -49,7 +49,7 @@ test("a smaller table forgets the oldest", () => {
   expect(() => heads.decode(hex("bf"))).toThrow(ConnectionError);
 });
 
-test("the generation moves on whenever a block may mean something else", () => {
+test("HpackDecoder's generation increases whenever the table changes", () => {
   const heads = decoder();
   const { generation } = heads;
   heads.decode(hex("82"));
@@ -72,11 +72,11 @@ test.each([
   ["00 81 00 00", "a string in a header block has invalid Huffman coding"],
   ["82 20", "a table size update follows a header"],
   ["3f e2 1f", "a table of 4097 bytes exceeds the advertised limit"],
-])("%s: %s", (block, message) => {
+])("HpackDecoder rejects %s: %s", (block, message) => {
   expect(() => decoder().decode(hex(block))).toThrow(message);
 });
 
-test("of too many headers nothing is kept, but the table stays right", () => {
+test("HpackDecoder drops an oversized header list, but keeps its table in sync", () => {
   const heads = decoder(200);
   // One long header enters the table, and each reference to it takes one byte.
   const bomb = Buffer.concat([hex("40 01 61 7f 01"), Buffer.alloc(128, "x"), Buffer.alloc(16_000, 0xbe)]);

@@ -5,7 +5,7 @@ import { HpackEncoder } from "#wire/grpc/http2/hpack-encoder.ts";
 
 const hex = (block: Uint8Array): string => Buffer.from(block).toString("hex");
 
-test("what comes again is a byte a header", () => {
+test("HpackEncoder encodes repeated headers in one byte each", () => {
   const encoder = new HpackEncoder();
   const head = Object.freeze([":status", "200", "content-type", "application/grpc"]);
   const trailers = Object.freeze(["grpc-status", "0"]);
@@ -17,7 +17,7 @@ test("what comes again is a byte a header", () => {
   expect(encoder.encodeConstant(head)).toBe(encoder.encodeConstant(head));
 });
 
-test("a list that is known is encoded again when another one has moved the table", () => {
+test("HpackEncoder encodes a cached list again after the table has changed", () => {
   const encoder = new HpackEncoder();
   const decoder = new HpackDecoder(65_536);
   const lists = ["application/grpc", "application/grpc+proto", "application/grpc+json"].map((type) =>
@@ -43,7 +43,7 @@ const step = fc.oneof(
   { weight: 1, arbitrary: fc.constantFrom(0, 33, 64, 100, 4096, 100_000) },
 );
 
-test("a decoder of any size reads what is encoded for it", () => {
+test("headers survive an HPACK round trip at any table size", () => {
   fc.assert(
     fc.property(fc.array(step, { maxLength: 30 }), (steps) => {
       const encoder = new HpackEncoder();
@@ -67,7 +67,7 @@ test("a table that shrinks and grows between two blocks announces both sizes (RF
   expect(hex(encoder.encode([":status", "200"]))).toBe("88");
 });
 
-test("a client that keeps no table is sent none", () => {
+test("HpackEncoder indexes nothing when the client's table size is 0", () => {
   const encoder = new HpackEncoder();
   encoder.limitTable(0);
   const head = Object.freeze(["content-type", "application/grpc"]);

@@ -17,12 +17,12 @@ test.each([
   ["custom-value", "25a849e95bb8e8b4bf"],
   ["302", "6402"],
   ["Mon, 21 Oct 2013 20:13:21 GMT", "d07abe941054d444a8200595040b8166e082a62d1bff"],
-])("%s as in the RFC", (text, hex) => {
+])("the Huffman code of %s matches RFC 7541", (text, hex) => {
   expect(Buffer.from(encode(text)).toString("hex")).toBe(hex);
   expect(decode(Buffer.from(hex, "hex"))).toBe(text);
 });
 
-test("any bytes come back", () => {
+test("any bytes survive a Huffman round trip", () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 300 }), (bytes) => {
       const text = Buffer.from(bytes).toString("latin1");
@@ -33,7 +33,7 @@ test("any bytes come back", () => {
   expect(decode(encode(long))).toBe(long);
 });
 
-test("whatever decodes is what its text encodes to", () => {
+test("any bytes that Huffman-decode are the encoding of their text", () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 12 }), (bytes) => {
       const text = decode(bytes);
@@ -43,7 +43,7 @@ test("whatever decodes is what its text encodes to", () => {
   );
 });
 
-test("filling that is too long, or no filling, is refused (RFC 7541 §5.2)", () => {
+test("overlong or invalid Huffman padding is rejected (RFC 7541 §5.2)", () => {
   const a = encode("a");
   expect(decode(a)).toBe("a");
   expect(decode(Uint8Array.of(...a, 0xff))).toBeUndefined();

@@ -3,7 +3,7 @@ import { Keepalive } from "#wire/grpc/http2/keepalive.ts";
 
 const times = { minTimeMs: 5000, intervalMs: 60_000, timeoutMs: 20_000 };
 
-test("a silent client is pinged, and given up when it does not answer", () => {
+test("keepalive pings an idle client, and closes the connection without a reply", () => {
   const keepalive = new Keepalive(times, 0);
   expect(keepalive.due(59_999)).toBe("nothing");
   expect(keepalive.due(60_000)).toBe("ping");
@@ -14,7 +14,7 @@ test("a silent client is pinged, and given up when it does not answer", () => {
   expect(keepalive.due(159_999)).toBe("close");
 });
 
-test("pings of a client with calls may come every five seconds; two strikes are forgiven", () => {
+test("keepalive lets a client with calls ping every five seconds, and tolerates two early pings", () => {
   const keepalive = new Keepalive(times, 0);
   const inTime = [0, 5000, 10_000, 15_000].map((now) => keepalive.clientPinged(now, true, false));
   expect(inTime).toEqual([true, true, true, true]);
@@ -25,19 +25,19 @@ test("pings of a client with calls may come every five seconds; two strikes are 
   ]);
 });
 
-test("without calls it is two hours", () => {
+test("keepalive rejects frequent pings from a client without calls", () => {
   const keepalive = new Keepalive(times, 0);
   const pings = [0, 100_000, 200_000, 300_000].map((now) => keepalive.clientPinged(now, false, false));
   expect(pings).toEqual([true, true, true, false]);
 });
 
-test("what was sent to the client forgives all", () => {
+test("keepalive resets the count of early pings when data is sent to the client", () => {
   const keepalive = new Keepalive(times, 0);
   const pings = Array.from({ length: 100 }, (_, now) => keepalive.clientPinged(now, true, now % 3 === 0));
   expect(pings).not.toContain(false);
 });
 
-test("0 is what grpc-go takes by itself", () => {
+test("a keepalive setting of 0 selects grpc-go's default", () => {
   const keepalive = new Keepalive({ minTimeMs: 0, intervalMs: 0, timeoutMs: 20_000 }, 0);
   expect(keepalive.due(7_199_999)).toBe("nothing");
   expect(keepalive.due(7_200_000)).toBe("ping");

@@ -3,7 +3,7 @@ import { type LongMessage, ReceiveBudget } from "#wire/grpc/http2/receive-budget
 
 const MEBIBYTE = 1024 * 1024;
 
-test("the bytes that one connection holds are limited", () => {
+test("ReceiveBudget limits the bytes that one connection holds", () => {
   const budget = new ReceiveBudget();
   expect(budget.hold(64 * MEBIBYTE)).toBe(true);
   expect(budget.hold(1)).toBe(false);
@@ -11,7 +11,7 @@ test("the bytes that one connection holds are limited", () => {
   expect(budget.hold(1)).toBe(true);
 });
 
-test("long messages have their turn one after the other, and none is passed over", () => {
+test("ReceiveBudget admits long messages in arrival order", () => {
   const budget = new ReceiveBudget();
   const granted: string[] = [];
   const begin = (name: string, mebibytes: number): LongMessage =>
@@ -26,7 +26,7 @@ test("long messages have their turn one after the other, and none is passed over
   expect(granted).toEqual(["a", "b", "c", "d"]);
 });
 
-test("one that is not wanted any more has no turn, and one that is larger than all room is let in alone", () => {
+test("ReceiveBudget skips a canceled long message, and admits one larger than the budget alone", () => {
   const budget = new ReceiveBudget();
   const granted: string[] = [];
   const begin = (name: string, mebibytes: number): LongMessage =>

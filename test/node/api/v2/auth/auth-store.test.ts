@@ -17,7 +17,7 @@ const valueOf = (node: OneMemberNode, path: string): string | undefined => {
   return found instanceof V2Error ? undefined : found.node.value;
 };
 
-test("the same requests as etcd's go through the log", async () => {
+test("v2 auth changes propose the same Raft requests as etcd", async () => {
   const { url, node } = await serveApi();
   await put(url, "users/bob", { user: "bob", password: "b" });
   await put(url, "roles/r", { role: "r", permissions: { kv: { read: ["/<a>"] } } });
@@ -38,7 +38,7 @@ test("the same requests as etcd's go through the log", async () => {
   );
 });
 
-test("the value of a role is etcd's JSON", async () => {
+test("a v2 role is stored in etcd's JSON format", async () => {
   const { url, node } = await serveApi();
   await put(url, "roles/r", { role: "r", permissions: { kv: { read: ["/<a>"] } } });
   expect(valueOf(node, "/2/roles/r")).toBe(
@@ -46,7 +46,7 @@ test("the value of a role is etcd's JSON", async () => {
   );
 });
 
-test("a user that etcd wrote can log in here", async () => {
+test("a v2 user stored in etcd's format can log in", async () => {
   const node = createOneMemberNode();
   const passwords = openPasswords();
   const forever = { expiration: undefined, refresh: false };
@@ -61,7 +61,7 @@ test("a user that etcd wrote can log in here", async () => {
   expect((await as("x")).status).toBe(401);
 });
 
-test("a log that takes nothing is an internal error, and said in the log", async () => {
+test("a failed v2 auth proposal answers 500 and is logged", async () => {
   const { url, node, logged } = await serveApi();
   node.failure = new ApiError("timeout", "etcdserver: request timed out");
   const response = await put(url, "roles/r", { role: "r" });
@@ -70,7 +70,7 @@ test("a log that takes nothing is an internal error, and said in the log", async
   expect((await put(url, "enable")).status).toBe(409);
 });
 
-test("a record that is no JSON is nobody's", async () => {
+test("a v2 auth record with invalid JSON is treated as missing", async () => {
   const { url, node, logged } = await serveApi();
   const forever = { expiration: undefined, refresh: false };
   node.store.create("/2/users/bob", false, "{", false, forever, 0n);
@@ -81,7 +81,7 @@ test("a record that is no JSON is nobody's", async () => {
   expect(logged.join("")).toContain("internal bookkeeping value for enabled isn't valid JSON");
 });
 
-test("nobody becomes a user by a key that anybody may write", async () => {
+test("a v2 user name with .. cannot point at a record in the writable keyspace", async () => {
   const node = createOneMemberNode();
   const forever = { expiration: undefined, refresh: false };
   const password = await openPasswords().hash("r");

@@ -39,7 +39,7 @@ function from(names: readonly string[], authorization = "", method = "GET"): Api
 
 const basic = (text: string): string => `Basic ${Buffer.from(text).toString("base64")}`;
 
-test("a certificate says who sends no password", async () => {
+test("v2 auth uses the certificate's common name when the request has no password", async () => {
   const authorizer = await open(true);
   expect(authorizer.mayAccessKey(from(["bob"]), "/a/b", true)).toBe(true);
   expect(authorizer.mayAccessKey(from(["bob"]), "/b", false)).toBe(false);
@@ -55,13 +55,13 @@ test("a certificate says who sends no password", async () => {
   expect(await authorizer.isRoot(from(["bob"], basic("root:p")))).toBe(true);
 });
 
-test("without --client-cert-auth a certificate is no name", async () => {
+test("v2 auth ignores client certificates without --client-cert-auth", async () => {
   const authorizer = await open(false);
   expect(authorizer.mayAccessKey(from(["root"]), "/b", false)).toBe(false);
   expect(authorizer.isRoot(from(["root"]))).toBe(false);
 });
 
-test("what is no user and password is refused at once", async () => {
+test("v2 auth denies malformed credentials, unknown users and wrong passwords", async () => {
   const authorizer = await open(true);
   for (const header of ["Bearer x", "Basic", "Basic ", "Basic %%%", "Basic Ym9i", basic("nobody:p")]) {
     expect(authorizer.mayAccessKey(from(["root"], header), "/open", false)).toBe(false);

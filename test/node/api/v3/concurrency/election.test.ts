@@ -28,7 +28,7 @@ async function leaderOf({ api }: Opened): Promise<string> {
   return `${text(kv.key)}=${text(kv.value)}`;
 }
 
-test("one leads, says what it has to say, resigns, and the next one leads", async () => {
+test("an election's leader can proclaim and resign, and the next candidate then leads", async () => {
   const opened = await openLeases(10n, 11n);
   const { api } = opened;
   expect(await refusalOf(ask(api, LEADER, { name }))).toBe("2 election: no leader");
@@ -49,14 +49,14 @@ test("one leads, says what it has to say, resigns, and the next one leads", asyn
   expect((await ask(api, RESIGN, { leader: first })).header?.revision).toBe(5);
 });
 
-test("who stands already with another value proclaims the new one", async () => {
+test("a second campaign with the same lease proclaims the new value", async () => {
   const opened = await openLeases(10n);
   const first = await campaign(opened, 10n, "1");
   expect(await campaign(opened, 10n, "2")).toEqual(first);
   expect(await leaderOf(opened)).toBe("e/a=2");
 });
 
-test("who goes away while waiting resigns", async () => {
+test("a candidate that cancels its campaign is removed from the election", async () => {
   const opened = await openLeases(10n, 11n);
   await campaign(opened, 10n, "1");
   const call = new TestCall(CAMPAIGN.path);
@@ -67,7 +67,7 @@ test("who goes away while waiting resigns", async () => {
   await expect.poll(() => valueOf(opened.api, "e/b")).toBeUndefined();
 });
 
-test("a leader has to be named, and its lease must be there", async () => {
+test("Proclaim and Resign require a leader key, and Proclaim requires an existing lease", async () => {
   const opened = await openLeases(10n);
   const { api } = opened;
   const missing = '2 "leader" field must be provided';
@@ -121,7 +121,7 @@ test("an observer gets the leader at once, and then every change", async () => {
   expect([late.status, node.watches.watchCount]).toEqual([RPC_ERRORS.stopped, 0]);
 });
 
-test("who observes for long keeps nothing of the leaders that are gone", async () => {
+test("an election observer does not leak listeners as leaders change", async () => {
   const opened = await openLeases(10n);
   const stream = openServerStream(opened.api, OBSERVE, encodeLeaderRequest({ name }));
   const counts: number[] = [];
@@ -150,7 +150,7 @@ test("a slow observer gets its updates later", async () => {
   expect(said(stream).at(-1)).toBe("e/a=3@4");
 });
 
-test("an observer that needs a leader ends without one, and leaves no watch", async () => {
+test("an election observer that requires a Raft leader ends without one, and leaves no watch", async () => {
   const opened = await openLeases(10n);
   const { api, node } = opened;
   await campaign(opened, 10n, "1");

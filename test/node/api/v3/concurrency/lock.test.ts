@@ -14,7 +14,7 @@ async function openLeases(...ids: readonly bigint[]): Promise<Opened> {
 
 const name = bytes("l");
 
-test("who comes first has the lock, and the others wait in their order", async () => {
+test("a lock is granted to waiters in the order of their requests", async () => {
   const { api } = await openLeases(10n, 11n, 12n);
   const { key, header } = await ask(api, LOCK, { name, lease: 10n });
   expect([text(key), header?.revision]).toEqual(["l/a", 2]);
@@ -38,7 +38,7 @@ test("who comes first has the lock, and the others wait in their order", async (
   expect(order).toEqual(["l/b@5", "l/c@6"]);
 });
 
-test("who goes away while waiting does not stand in the way", async () => {
+test("a canceled Lock call removes its key and its watch", async () => {
   const { api, node } = await openLeases(10n, 11n);
   await ask(api, LOCK, { name, lease: 10n });
   const call = new TestCall(LOCK.path);
@@ -50,7 +50,7 @@ test("who goes away while waiting does not stand in the way", async () => {
   expect([await valueOf(api, "l/b"), node.watches.watchCount]).toEqual([undefined, 0]);
 });
 
-test("a waiter gets a retryable error when the server stops", async () => {
+test("a lock waiter gets a retryable error when the server stops", async () => {
   const { api, node } = await openLeases(10n, 11n);
   await ask(api, LOCK, { name, lease: 10n });
   const waiting = refusalOf(ask(api, LOCK, { name, lease: 11n }));
@@ -59,7 +59,7 @@ test("a waiter gets a retryable error when the server stops", async () => {
   expect(await waiting).toBe(`14 ${RPC_ERRORS.stopped.message}`);
 });
 
-test("a lock whose own key is gone when its turn comes is not taken", async () => {
+test("Lock fails if the waiter's lease is revoked before its turn", async () => {
   const { api, node } = await openLeases(10n, 11n);
   const { key } = await ask(api, LOCK, { name, lease: 10n });
   const waiting = refusalOf(ask(api, LOCK, { name, lease: 11n }));
@@ -69,7 +69,7 @@ test("a lock whose own key is gone when its turn comes is not taken", async () =
   expect(await waiting).toBe("2 mutex: session is expired");
 });
 
-test("without a lease one is granted that ends after the call", async () => {
+test("Lock without a lease grants a 60-second lease", async () => {
   const { api, node } = openApi();
   const { key } = await ask(api, LOCK, { name, lease: 0n });
   const [lease = 0n] = node.machine.lessor.list();
@@ -77,7 +77,7 @@ test("without a lease one is granted that ends after the call", async () => {
   expect(node.machine.lessor.timeToLive(lease, performance.now())?.grantedTtl).toBe(60);
 });
 
-test("refusals are passed on without their codes, in the name of the caller", async () => {
+test("Lock runs with the caller's permissions and reports errors with code Unknown", async () => {
   const { api } = openApi();
   expect(await refusalOf(ask(api, LOCK, { name, lease: 77n }))).toBe(
     "2 etcdserver: requested lease not found",
@@ -93,7 +93,7 @@ test("refusals are passed on without their codes, in the name of the caller", as
   expect(text((await ask(api, LOCK, { name: bytes("a"), lease: 7n }, alice())).key)).toBe("a/7");
 });
 
-test("a lock waits for all keys below its name, whoever put them", async () => {
+test("Lock waits for every earlier key under its prefix, even one from a plain put", async () => {
   const { api } = await openLeases(10n);
   await ask(api, PUT, newPutRequest({ key: bytes("l/other") }));
   let isTaken = false;
@@ -104,7 +104,7 @@ test("a lock waits for all keys below its name, whoever put them", async () => {
   await waiting;
 });
 
-test("a lease that was granted for a call lives as long as the call waits", async () => {
+test("the lease that Lock grants is renewed only while the call waits", async () => {
   const { api, node } = await openLeases(10n);
   const { key } = await ask(api, LOCK, { name, lease: 10n });
   vi.useFakeTimers({ toFake: ["setInterval", "clearInterval"] });

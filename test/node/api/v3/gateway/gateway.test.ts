@@ -76,7 +76,7 @@ const message = (stream: ServerStream<WatchRequest, WatchResponse>): Promise<Wat
     stream.onMessage(resolve);
   });
 
-test("a client that leaves cancels its call", async () => {
+test("the gateway cancels a call when its client disconnects", async () => {
   const { methods, called } = heldRange();
   const { port, counted } = await serveGateway({}, methods);
   const asked = post(port, "/v3/kv/range");
@@ -90,7 +90,7 @@ test("a client that leaves cancels its call", async () => {
   expect(counted.get(RANGE)).toEqual({ started: 1, received: 1, sent: 0, handled: [Code.canceled] });
 });
 
-test("a call ends at its deadline", async () => {
+test("the gateway answers 504 when a call's Grpc-Timeout expires", async () => {
   const { methods, called, answer } = heldRange();
   const { url, counted } = await serveGateway({}, methods);
   const asked = fetch(`${url}/v3/kv/range`, {
@@ -109,7 +109,7 @@ test("a call ends at its deadline", async () => {
   expect(counted.get(RANGE)?.handled).toEqual([Code.deadlineExceeded]);
 });
 
-test("a deadline that is further away than any timer goes has not passed", async () => {
+test("the gateway does not expire a deadline that exceeds the timer range", async () => {
   const { methods, called, answer } = heldRange();
   const { url } = await serveGateway({}, methods);
   const headers = { "Grpc-Timeout": "1000H" };
@@ -122,7 +122,7 @@ test("a deadline that is further away than any timer goes has not passed", async
   expect((await asked).status).toBe(200);
 });
 
-test("a handler sees the client's headers as metadata", async () => {
+test("the gateway passes the client's headers to the handler as metadata", async () => {
   const { methods, called, answer } = heldRange();
   const { port, url } = await serveGateway({}, methods);
   const asked = fetch(`${url}/v3/kv/range`, {
@@ -158,7 +158,7 @@ test.each([
   ["GET", "/v3/nope", 404, "Not Found"],
   ["GET", "/v3/kv/range", 405, "Method Not Allowed"],
   ["PUT", "/v3/kv/range", 405, "Method Not Allowed"],
-])("%s %s is refused in plain text: %i", async (method, path, status, text) => {
+])("the gateway rejects %s %s in plain text with status %i", async (method, path, status, text) => {
   const { url } = await serveGateway();
   const answer = await fetch(`${url}${path}`, { method });
   expect([answer.status, answer.headers.get("content-type"), await answer.text()]).toEqual([
@@ -168,7 +168,7 @@ test.each([
   ]);
 });
 
-test("a message is as long as gRPC allows, and its JSON not much longer", async () => {
+test("the gateway applies gRPC's message size limit, and also bounds the JSON body", async () => {
   const { url, node } = await serveGateway({ receiveBytesMax: 1000 });
   const put = async (value: string): Promise<[number, string]> => {
     const answer = await fetch(`${url}/v3/kv/put`, {
@@ -187,7 +187,7 @@ test("a message is as long as gRPC allows, and its JSON not much longer", async 
   expect(node.machine.kv.revision).toBe(2);
 });
 
-test("whose certificate has a name is refused while auth is on, since it would not count", () => {
+test("with auth enabled, the gateway rejects a client certificate that has a common name", () => {
   const { api } = openApi();
   let isAuthEnabled = true;
   const gateway = new Gateway({
@@ -209,7 +209,7 @@ test("whose certificate has a name is refused while auth is on, since it would n
   expect(gateway.refuseNames(["root"])).toBeUndefined();
 });
 
-test("all clients share the places of one connection, and wait for one", async () => {
+test("gateway clients share one limit on concurrent streams, and wait for a free slot", async () => {
   const { methods, opened } = heldWatch();
   const { port, url, counted } = await serveGateway({ concurrentStreamsMax: 1 }, methods);
   post(port, "/v3/watch").end("{}");
@@ -231,7 +231,7 @@ test("all clients share the places of one connection, and wait for one", async (
   expect(counted.get(RANGE)?.received).toBe(2);
 });
 
-test("messages of a stream come in any pieces, and each is answered at once", async () => {
+test("the gateway reads stream messages across chunk boundaries and answers each at once", async () => {
   const { methods, opened } = heldWatch();
   const { port } = await serveGateway({}, methods);
   const asked = post(port, "/v3/watch");
@@ -264,7 +264,7 @@ test("messages of a stream come in any pieces, and each is answered at once", as
   expect(await textOf(incoming)).toBe([1, 2, 3].map((id) => `{"result":{"watch_id":"${id}"}}\n`).join(""));
 });
 
-test("while a stream is paused, no more of its messages are read", async () => {
+test("the gateway delivers no more messages while a stream is paused", async () => {
   const { methods, opened } = heldWatch();
   const { port } = await serveGateway({}, methods);
   const asked = post(port, "/v3/watch");
@@ -299,7 +299,7 @@ test("while a stream is paused, no more of its messages are read", async () => {
 const NO_LEADER =
   '{"error":{"grpc_code":14,"http_code":503,"message":"etcdserver: no leader","http_status":"Service Unavailable"}}';
 
-test("a stream whose first message cannot be read is refused; later ones are as good as none", async () => {
+test("the gateway rejects a malformed first stream message, and treats a later one as end of input", async () => {
   const { methods, opened } = heldWatch();
   const { port } = await serveGateway({}, methods);
   const asked = post(port, "/v3/watch");
@@ -325,7 +325,7 @@ test("a stream whose first message cannot be read is refused; later ones are as 
   expect([answer.statusCode, await textOf(answer)]).toEqual([503, NO_LEADER]);
 });
 
-test("an error after the first line is the last line", async () => {
+test("the gateway sends a stream's error as the last line once the response has begun", async () => {
   const { methods, opened } = heldWatch();
   const { port, counted } = await serveGateway({}, methods);
   const asked = post(port, "/v3/watch");
@@ -339,7 +339,7 @@ test("an error after the first line is the last line", async () => {
   expect(counted.get(WATCH)).toMatchObject({ started: 1, sent: 1, handled: [Code.unavailable] });
 });
 
-test("a stream ends with its client", async () => {
+test("the gateway cancels a stream when its client disconnects", async () => {
   const { methods, opened } = heldWatch();
   const { port } = await serveGateway({}, methods);
   const asked = post(port, "/v3/watch");
@@ -352,7 +352,7 @@ test("a stream ends with its client", async () => {
   expect(stream.write(newWatchResponse())).toBe(true);
 });
 
-test("who does not read is waited for", async () => {
+test("the gateway applies back-pressure to a slow reader", async () => {
   const opened = Promise.withResolvers<ServerStream<never, SnapshotResponse>>();
   const method = serverStream(
     decodeSnapshotRequest,

@@ -67,7 +67,7 @@ function messages(descriptor: MessageDescriptor, depth = 0): fc.Arbitrary<object
 const read = (json: string, descriptor: MessageDescriptor): object =>
   descriptor.create(fieldsOfJson(utf8Encode(json), descriptor));
 
-test("all methods have their messages and a route", () => {
+test("every gRPC method has message descriptors and, except RangeStream, a gateway route", () => {
   expect(METHODS).toHaveLength(49);
   const routed = METHODS.filter(({ path }) => !path.endsWith("/RangeStream"));
   expect(new Set(Object.values(GATEWAY_ROUTES))).toEqual(new Set(routed));
@@ -76,7 +76,7 @@ test("all methods have their messages and a route", () => {
 });
 
 test.each(Object.values(MESSAGES).map((descriptor) => [descriptor.name, descriptor] as const))(
-  "%s is the same after it was JSON, and after it was bytes",
+  "%s survives a round trip through JSON and through protobuf",
   (_name, descriptor) => {
     fc.assert(
       fc.property(messages(descriptor), (message) => {
@@ -90,14 +90,14 @@ test.each(Object.values(MESSAGES).map((descriptor) => [descriptor.name, descript
   },
 );
 
-test("text is written as Go's encoding/json does", () => {
+test("gateway JSON escapes strings as Go's encoding/json does", () => {
   const cancelReason = "<a> & \u2028 é\u0001";
   expect(
     resultLine(newWatchResponse({ canceled: true, cancelReason }), of("etcdserverpb.WatchResponse")),
   ).toBe('{"result":{"canceled":true,"cancel_reason":"\\u003ca\\u003e \\u0026 \\u2028 é\\u0001"}}\n');
 });
 
-test("errors are a code, and what there is to say", () => {
+test("gateway errors are encoded with their code and, if there is one, their message", () => {
   expect(errorJson(new RpcError(Code.notFound, 'no "x"'))).toBe(
     '{"error":"no \\"x\\"","code":5,"message":"no \\"x\\""}',
   );
@@ -118,7 +118,7 @@ function complaint(json: string | Uint8Array): string {
   }
 }
 
-test("invalid Unicode is replaced", () => {
+test("invalid Unicode in gateway JSON is replaced with U+FFFD", () => {
   const name = (json: string | Uint8Array): unknown =>
     fieldsOfJson(typeof json === "string" ? utf8Encode(json) : json, of("etcdserverpb.AuthRoleAddRequest"));
   const notUtf8 = Buffer.concat([Buffer.from('{"name":"a'), Buffer.from([0xff]), Buffer.from('"}')]);
@@ -135,18 +135,18 @@ test.each([
   ["YQ==\nYQ==", 5],
   ["YWI=\r\nx", 6],
   ["\nYWJjY", 5],
-])("%j is no base64 from byte %i on", (key, at) => {
+])("the invalid base64 %j is reported at byte %i", (key, at) => {
   expect(complaint(JSON.stringify({ key }))).toBe(`illegal base64 data at input byte ${at}`);
 });
 
 test.each(["01", "1.", "-", "1e", "tru", "nulll", '"\\q"', '"\\u12"', '{"\\q":1}'])(
-  "%s is rejected even in an unknown field",
+  "the invalid JSON %s is rejected even in an unknown field",
   (value) => {
     expect(complaint(`{"x":${value}}`)).toMatch(/^invalid JSON: /);
   },
 );
 
-test("line breaks in base64 are passed over", () => {
+test("line breaks in base64 are ignored", () => {
   const json = JSON.stringify({ key: "\nYW\r\nI\n=\n" });
   expect(read(json, of("etcdserverpb.PutRequest"))).toMatchObject({ key: utf8Encode("ab") });
 });
@@ -159,11 +159,11 @@ test.each([
   ["true", "json: cannot unmarshal bool into Go value of type int64"],
   [" 7\t", ""],
   ["null", ""],
-])("a number in quotes is read as if there were none: %j", (lease, said) => {
+])("the quoted int64 %j is parsed as if it were unquoted", (lease, said) => {
   expect(complaint(`{"lease":"${lease}"}`)).toEqual(said);
 });
 
-test("messages lie in each other only so deep", () => {
+test("gateway JSON limits the nesting depth of messages", () => {
   const nested = (depth: number): Uint8Array =>
     utf8Encode(`${'{"success":[{"request_txn":'.repeat(depth)}{}${"}]}".repeat(depth)}`);
   const descriptor = of("etcdserverpb.TxnRequest");

@@ -9,15 +9,18 @@ import { serveGateway } from "./support/serve.ts";
 const folder = join(import.meta.dirname, "transcripts");
 
 // cluster.txt needs a real cluster, so only the interop test replays it.
-test.each(["auth.txt", "json.txt", "kv.txt", "lease.txt", "../messages.txt"])("%s", async (file) => {
-  const { node, port } = await serveGateway();
-  const transcript = readFileSync(join(folder, file), "utf8");
-  const place = gatewayPlace({
-    port,
-    clusterId: String(node.clusterId),
-    memberId: String(node.memberId),
-    peerUrl: "http://localhost:2380",
-    clientUrl: "http://localhost:2379",
-  });
-  expect(await replay(transcript, place)).toBe(transcript);
-});
+test.each(["auth.txt", "json.txt", "kv.txt", "lease.txt", "../messages.txt"])(
+  "the gateway reproduces etcd 3.5's responses in %s",
+  async (file) => {
+    const { node, port } = await serveGateway();
+    const transcript = readFileSync(join(folder, file), "utf8");
+    const place = gatewayPlace({
+      port,
+      clusterId: String(node.clusterId),
+      memberId: String(node.memberId),
+      peerUrl: "http://localhost:2380",
+      clientUrl: "http://localhost:2379",
+    });
+    expect(await replay(transcript, place)).toBe(transcript);
+  },
+);

@@ -25,7 +25,7 @@ async function connect(
 
 const WATCH = JSON.stringify({ create_request: { key: "YQ==" } });
 
-test("messages are the request's body, and the answer's lines are messages", async () => {
+test("WebSocket messages form the request body, and each response line is sent as a message", async () => {
   const gateway = await serveGateway();
   const { socket, received } = await connect(gateway, "/v3/watch");
   // A value may go on in the next message, but not in the middle of a word: there is a newline between them.
@@ -40,7 +40,7 @@ test("messages are the request's body, and the answer's lines are messages", asy
 test.each([
   ["/v3/kv/range", /^\{"header":\{[^}]*\}\}$/],
   ["/v3/nothing", /^Not Found$/],
-])("a call with one answer ends with it: %s", async (path, answer) => {
+])("a WebSocket to %s closes after the single response", async (path, answer) => {
   const { socket, received, closed } = await connect(await serveGateway(), path);
   socket.send('{"key":"YQ=="}');
   expect(await received(1)).toEqual([expect.stringMatching(answer)]);
@@ -49,9 +49,9 @@ test.each([
 });
 
 test.each([
-  ["the protocol", { protocols: ["Bearer", "abc.12"] }, "Bearer"],
+  ["the subprotocol", { protocols: ["Bearer", "abc.12"] }, "Bearer"],
   ["a cookie", { headers: { cookie: 'a=b; token="abc.12"' } }, ""],
-])("a browser gives its token by %s", async (_where, options, protocol) => {
+])("a WebSocket client can send its auth token in %s", async (_where, options, protocol) => {
   const opened = Promise.withResolvers<Call>();
   const method = bidiStream(decodeWatchRequest, encodeWatchResponse, ({ call }) => opened.resolve(call));
   const gateway = await serveGateway({}, new Map([["/etcdserverpb.Watch/Watch", method]]));
@@ -60,7 +60,7 @@ test.each([
   expect((await opened.promise).metadata("authorization")).toBe("abc.12");
 });
 
-test("a client that leaves cancels its call", async () => {
+test("a WebSocket client that disconnects cancels its call", async () => {
   const opened = Promise.withResolvers<ServerStream<WatchRequest, WatchResponse>>();
   const method = bidiStream(
     decodeWatchRequest,
@@ -76,13 +76,13 @@ test("a client that leaves cancels its call", async () => {
   expect(await closed).toBe(1000);
 });
 
-test("who says too much at once is left", async () => {
+test("the WebSocket gateway closes with 1009 on an oversized message", async () => {
   const { socket, closed } = await connect(await serveGateway({ receiveBytesMax: 100 }), "/v3/watch");
   socket.send("x".repeat(401));
   expect(await closed).toBe(1009);
 });
 
-test("who does not read is waited for", async () => {
+test("the WebSocket gateway applies back-pressure to a slow reader", async () => {
   const opened = Promise.withResolvers<ServerStream<never, SnapshotResponse>>();
   const method = serverStream(
     decodeSnapshotRequest,

@@ -58,7 +58,7 @@ function opened(options: Parameters<typeof openApi>[0] = {}): Opened & { readonl
   return { ...api, stream: openStream(api.api, WATCH) };
 }
 
-test("watches are named from 0 on, or as they ask to be", () => {
+test("watch IDs count from 0 unless the client chooses one; duplicate IDs and empty ranges are rejected", () => {
   const { stream } = opened();
   create(stream, "a");
   create(stream, "a", { watchId: 1 });
@@ -83,7 +83,7 @@ test("watches are named from 0 on, or as they ask to be", () => {
   ]);
 });
 
-test("events are sent as they happen, and past events after the watch is created", () => {
+test("a watch gets new events as they happen, and past events after its created response", () => {
   const { stream, node } = opened();
   put(node, "a", "1");
   put(node, "a", "2");
@@ -102,7 +102,7 @@ test("events are sent as they happen, and past events after the watch is created
   expect(said(stream)).toEqual(["2@6 created", "3@6 created", "2@6 -a", "3@6 a=1 a=2 a=3"]);
 });
 
-test("a watch of what is compacted says so, and keeps its name until it is cancelled", () => {
+test("a watch of a compacted revision reports the compaction, and keeps its ID until canceled", () => {
   const { stream, node } = opened();
   put(node, "a", "1");
   put(node, "a", "2");
@@ -118,7 +118,7 @@ test("a watch of what is compacted says so, and keeps its name until it is cance
   expect(said(stream)).toEqual(["0@3 canceled", "-1@3"]);
 });
 
-test("progress is sent when all watches of the stream have seen all there is", () => {
+test("a progress request is answered only when all watches of the stream have caught up", () => {
   const { stream, node } = opened();
   askProgress(stream);
   expect(said(stream)).toEqual([]);
@@ -131,7 +131,7 @@ test("progress is sent when all watches of the stream have seen all there is", (
   expect(said(stream)).toEqual(["0@2 a=1", "-1@2"]);
 });
 
-test("a watch from before the first revision is refused as compacted", () => {
+test("a watch with a negative start revision is rejected as compacted", () => {
   const { stream } = opened();
   create(stream, "a", { startRevision: -1 });
   expect(said(stream)).toEqual([
@@ -139,7 +139,7 @@ test("a watch from before the first revision is refused as compacted", () => {
   ]);
 });
 
-test("a watch of a later revision has no progress before that", () => {
+test("a watch of a future revision gets no progress response before that revision", () => {
   const { stream, node } = opened();
   create(stream, "a", { startRevision: 3 });
   askProgress(stream);
@@ -160,7 +160,7 @@ test("progress notifications are sent only while a watch is idle", () => {
   create(stream, "a", { progressNotify: true });
   create(stream, "a");
   put(node, "b");
-  // With a tenth that is drawn by lot.
+  // The interval has up to a tenth of random jitter.
   vi.advanceTimersByTime(1100);
   put(node, "a");
   expect(said(stream)).toEqual(["0@1 created", "1@1 created", "0@2", "0@3 a=", "1@3 a="]);
@@ -173,8 +173,8 @@ test("progress notifications are sent only while a watch is idle", () => {
   expect(said(stream)).toEqual(["0@3 canceled"]);
 });
 
-test("large responses are fragmented only on request", () => {
-  // 512 KiB are taken beyond it.
+test("large watch responses are fragmented only on request", () => {
+  // Responses may exceed the request limit by 512 KiB.
   const { stream, node } = opened({ maxRequestBytes: 0 });
   const value = "x".repeat(200 * 1024);
   const requestPut = (key: string): object => newPutRequest({ key: bytes(key), value: bytes(value) });
@@ -199,7 +199,7 @@ test("large responses are fragmented only on request", () => {
   expect(said(stream).map((answer) => answer.slice(0, 14))).toEqual(["0@3 a1=yyyyyyy", "1@3 a1=yyyyyyy"]);
 });
 
-test("a client that reads slowly gets all events later, and its requests are paused meanwhile", () => {
+test("a slow watch client gets all events later, and its requests are paused meanwhile", () => {
   const { stream, node } = opened();
   create(stream, "a");
   said(stream);
@@ -216,7 +216,7 @@ test("a client that reads slowly gets all events later, and its requests are pau
   expect(said(stream)).toEqual(["1@5 created", "0@5 a=3 a=4"]);
 });
 
-test("only who may read keys may watch them, and all of them", async () => {
+test("a watch requires read permission for its whole range", async () => {
   const { api, node, stream } = opened();
   await enableAuth(api);
   create(stream, "a");
@@ -241,7 +241,7 @@ test("only who may read keys may watch them, and all of them", async () => {
   ]);
 });
 
-test("requests wait while it is not known who asks, and keep their order", async () => {
+test("watch requests are paused until the caller's token has been checked", async () => {
   const { api, node } = openApi();
   await enableAuth(api);
   // About an entry that this member has not applied.
@@ -253,7 +253,7 @@ test("requests wait while it is not known who asks, and keep their order", async
   expect(said(stream).map((answer) => answer.split(" ")[0])).toEqual(["-1@1", "-1@1"]);
 });
 
-test("a stream that ends takes its watches with it", async () => {
+test("a watch stream's watches are removed when the stream ends", async () => {
   const { api, node, stream, registry } = opened();
   create(stream, "a");
   create(stream, "b");
@@ -274,7 +274,7 @@ test("a stream that ends takes its watches with it", async () => {
   );
 });
 
-test("a client that needs a leader is let go when there has been none for a while", async () => {
+test("a watch stream that requires a leader is closed after a period without one", async () => {
   const { api, node } = openApi();
   const patient = openStream(api, WATCH);
   const needy = openStream(api, WATCH, new TestCall(WATCH, { hasleader: "true" }));

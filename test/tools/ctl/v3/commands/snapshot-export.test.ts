@@ -24,7 +24,7 @@ async function dataDirWith(filling: (backend: Backend) => void): Promise<string>
 const exported = async (...args: readonly string[]): ReturnType<typeof quorate> =>
   quorate(["ctl", "snapshot", "export", ...args]);
 
-test("for an etcd: the same file as of the same data in memory", async () => {
+test("snapshot export writes the data directory's database as a bbolt file for etcd", async () => {
   const dataDir = await dataDirWith(fill(300, 40));
   const db = join(dataDir, "member/snap/db");
   const { code, stdout, stderr } = await exported("--data-dir", dataDir);
@@ -36,7 +36,7 @@ test("for an etcd: the same file as of the same data in memory", async () => {
   expect((await exported("--data-dir", dataDir)).code).toBe(0);
 });
 
-test("a database that an etcd has gone on with is not overwritten", async () => {
+test("snapshot export does not overwrite a database that etcd has since advanced", async () => {
   const dataDir = await dataDirWith(fill(300, 40));
   const db = join(dataDir, "member/snap/db");
   await writeBbolt(db, fill(301, 41));
@@ -47,7 +47,7 @@ test("a database that an etcd has gone on with is not overwritten", async () => 
   expect(readFileSync(db)).toEqual(before);
 });
 
-test("as a snapshot, with its hash", async () => {
+test("snapshot export to a file writes a restorable snapshot with a hash, and never overwrites", async () => {
   const dataDir = await dataDirWith(fill(300, 40));
   const file = join(dataDir, "saved");
   expect((await exported("--data-dir", dataDir, file)).code).toBe(0);
@@ -61,7 +61,7 @@ test("as a snapshot, with its hash", async () => {
   ]);
 });
 
-test("not while somebody works on the directory", async () => {
+test("snapshot export fails while the data directory is in use", async () => {
   const dataDir = await dataDirWith(fill(300, 40));
   const lock = lockDataDir(dataDir);
   onTestFinished(() => lock.release());
@@ -71,7 +71,7 @@ test("not while somebody works on the directory", async () => {
   expect(readdirSync(join(dataDir, "member/snap"))).not.toContain("db");
 });
 
-test("a directory without a database, or none", async () => {
+test("snapshot export explains a missing --data-dir or database", async () => {
   const dataDir = mkdtempSync(join(tmpdir(), "quorate-export-"));
   onTestFinished(() => rmSync(dataDir, { recursive: true, force: true }));
   expect((await exported("--data-dir", dataDir)).stderr).toContain(

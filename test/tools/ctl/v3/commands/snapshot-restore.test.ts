@@ -73,7 +73,7 @@ const TWO = [
   "a",
 ];
 
-test("a member of a new cluster", async () => {
+test("snapshot restore creates the data directory of a member of a new cluster", async () => {
   const dataDir = newDir();
   const { code, stdout, stderr } = await restore(snapshot, "--data-dir", dataDir, ...TWO);
   expect(code).toBe(0);
@@ -108,7 +108,7 @@ test("a member of a new cluster", async () => {
   expect(Buffer.from(saved.data).toString()).toContain("http://127.0.0.1:2");
 });
 
-test("all members get the same database", async () => {
+test("snapshot restore gives all members the same database, and honours --wal-dir", async () => {
   const [one, other] = [newDir(), newDir()];
   await restore(snapshot, "--data-dir", one, ...TWO);
   const b = ["--name", "b", "--initial-advertise-peer-urls", "http://127.0.0.1:2"];
@@ -118,7 +118,7 @@ test("all members get the same database", async () => {
   expect(existsSync(join(other, "member/wal"))).toBe(false);
 });
 
-test("revisions that are passed over, and compacted", async () => {
+test("snapshot restore --bump-revision --mark-compacted raises the revision and compacts to it", async () => {
   const dataDir = newDir();
   const bump = ["--bump-revision", "1000", "--mark-compacted"];
   const { stdout } = await restore(snapshot, "--data-dir", dataDir, ...bump);
@@ -128,7 +128,7 @@ test("revisions that are passed over, and compacted", async () => {
   expect(newest).toEqual(["00000000000003f15f0000000000000000 0"]);
 });
 
-test("a copy of a database, which has no hash", async () => {
+test("snapshot restore needs --skip-hash-check for a database copy without a hash", async () => {
   const dataDir = newDir();
   const { code, stderr } = await restore(bare, "--data-dir", dataDir);
   expect(code).toBe(1);
@@ -157,7 +157,7 @@ test.each<[string, (bytes: Buffer) => Buffer, readonly string[], RegExp]>([
     ["--skip-hash-check"],
     /the bbolt file .* is damaged/,
   ],
-])("a snapshot that is %s leaves nothing behind", async (name, damage, flags, message) => {
+])("snapshot restore leaves nothing if the snapshot is %s", async (name, damage, flags, message) => {
   const path = join(all, name);
   writeFileSync(path, damage(readFileSync(snapshot)));
   const dataDir = newDir();
@@ -167,7 +167,7 @@ test.each<[string, (bytes: Buffer) => Buffer, readonly string[], RegExp]>([
   expect(existsSync(dataDir)).toBe(false);
 });
 
-test("a directory that is used is left alone", async () => {
+test("snapshot restore rejects a data or WAL directory that is not empty", async () => {
   const dataDir = newDir();
   mkdirSync(dataDir);
   writeFileSync(join(dataDir, "mine"), "");
@@ -179,11 +179,11 @@ test("a directory that is used is left alone", async () => {
 });
 
 test.each<[string, readonly string[], number, string]>([
-  ["no file", [], 128, "snapshot restore requires exactly one argument"],
-  ["a file that is not there", [join(all, "none")], 1, "no such file"],
+  ["a missing argument", [], 128, "snapshot restore requires exactly one argument"],
+  ["a missing file", [join(all, "none")], 1, "no such file"],
   ["a name that is not in the cluster", [snapshot, "--name", "x"], 1, `couldn't find local name "x"`],
   [
-    "another URL than the cluster has",
+    "a peer URL that differs from the cluster's",
     [snapshot, "--initial-advertise-peer-urls", "http://127.0.0.9:1"],
     1,
     "--initial-cluster has",
@@ -195,13 +195,18 @@ test.each<[string, readonly string[], number, string]>([
     "error setting up initial cluster",
   ],
   [
-    "one half of a bump",
+    "--bump-revision alone",
     [snapshot, "--bump-revision", "5"],
     128,
     "--mark-compacted required if --bump-revision > 0",
   ],
-  ["the other half", [snapshot, "--mark-compacted"], 128, "--mark-compacted required if --bump-revision > 0"],
-])("%s is refused", async (_, args, code, message) => {
+  [
+    "--mark-compacted alone",
+    [snapshot, "--mark-compacted"],
+    128,
+    "--mark-compacted required if --bump-revision > 0",
+  ],
+])("snapshot restore rejects %s", async (_, args, code, message) => {
   const dataDir = newDir();
   const outcome = await restore(...args, "--data-dir", dataDir);
   expect([outcome.code, outcome.stdout]).toEqual([code, ""]);

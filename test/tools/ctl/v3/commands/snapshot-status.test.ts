@@ -21,13 +21,13 @@ const PRINTED: Readonly<Record<string, string>> = {
   fields: '"Hash" : 1419793321\n"Revision" : 2\n"Keys" : 7\n"Size" : 20480\n',
 };
 
-describe("what etcd's tools print", () => {
-  test.each(Object.entries(PRINTED))("%s", async (format, text) => {
+describe("snapshot status prints the same as etcdctl", () => {
+  test.each(Object.entries(PRINTED))("in the %s format", async (format, text) => {
     expect(await status("-w", format, golden)).toMatchObject({ code: 0, stdout: text, stderr: "" });
     expect((await status(`--write-out=${format}`, golden)).stdout).toBe(text);
   });
 
-  test("simple, if nothing is said", async () => {
+  test("in the simple format by default", async () => {
     expect((await status(golden)).stdout).toBe(PRINTED["simple"]);
   });
 });
@@ -41,12 +41,12 @@ test.each([
   [21_500, "22 kB"],
   [1_234_567, "1.2 MB"],
   [2_147_483_648, "2.1 GB"],
-])("%d bytes are %s", (bytes, text) => {
+])("humanBytes formats %d bytes as %s", (bytes, text) => {
   expect(humanBytes(bytes)).toBe(text);
 });
 
-describe("a file that cannot be used", () => {
-  test("is damaged", async () => {
+describe("snapshot status fails", () => {
+  test("for a damaged file", async () => {
     const path = join(all, "damaged");
     const bytes = readFileSync(golden);
     bytes[4096 * 2] = 0xff;
@@ -56,12 +56,12 @@ describe("a file that cannot be used", () => {
     expect(stderr).toContain(`the bbolt file ${path} is damaged`);
   });
 
-  test("is not there", async () => {
+  test("for a missing file", async () => {
     const { code, stderr } = await status(join(all, "none"));
     expect([code, stderr]).toEqual([1, `Error: open ${join(all, "none")}: no such file or directory\n`]);
   });
 
-  test("is not named, or more than one is", async () => {
+  test("without exactly one argument", async () => {
     for (const args of [[], [golden, golden]])
       expect(await status(...args)).toMatchObject({
         code: 128,
@@ -69,12 +69,12 @@ describe("a file that cannot be used", () => {
       });
   });
 
-  test("is not printed in a format that has no form for it", async () => {
+  test("for the protobuf output format", async () => {
     expect(await status("-w", "protobuf", golden)).toMatchObject({ code: 4, stdout: "" });
   });
 });
 
-test("flags of all commands may stand ahead, as in everybody's notes", async () => {
+test("ctl accepts global flags before the command", async () => {
   const { stdout } = await quorate(["ctl", "--write-out=table", "snapshot", "status", golden]);
   expect(stdout).toBe(PRINTED["table"]);
 });

@@ -25,7 +25,7 @@ function dataDir(change: (bytes: Buffer) => Buffer = (bytes) => bytes): {
 const dump = async (...args: readonly string[]): ReturnType<typeof quorate> =>
   quorate(["ctl", "wal", "dump", ...args]);
 
-test("the whole log, record by record", async () => {
+test("wal dump prints every record of the log", async () => {
   const { dir, path } = dataDir();
   const { code, stdout, stderr } = await dump(dir);
   expect([code, stderr]).toEqual([0, ""]);
@@ -49,7 +49,7 @@ test("the whole log, record by record", async () => {
   expect((await dump(join(dir, "member/wal"))).stdout).toBe(stdout);
 });
 
-test("some entries of it", async () => {
+test("wal dump filters entries by --start-index and --entry-type", async () => {
   const { dir } = dataDir();
   const { stdout } = await dump("--start-index=20", "--entry-type=v3,empty", dir);
   expect(stdout.split("\n").slice(1, -2)).toEqual([
@@ -61,8 +61,8 @@ test("some entries of it", async () => {
   );
 });
 
-describe("errors are reported after the readable records", () => {
-  test("a last write that was cut off", async () => {
+describe("wal dump", () => {
+  test("prints the readable records and exits with 3 after a torn last write", async () => {
     const { dir, path } = dataDir((bytes) => bytes.subarray(0, 4700));
     const { code, stdout } = await dump(dir);
     expect(code).toBe(3);
@@ -74,7 +74,7 @@ describe("errors are reported after the readable records", () => {
     );
   });
 
-  test("damage", async () => {
+  test("prints the readable records and exits with 1 at a damaged record", async () => {
     const { dir, path } = dataDir((bytes) => bytes.fill(7, 2040, 2041));
     const { code, stdout, stderr } = await dump(dir);
     expect(code).toBe(1);
@@ -83,7 +83,7 @@ describe("errors are reported after the readable records", () => {
     expect(stderr).toMatch(new RegExp(`^Error: the log is damaged: ${path} at offset \\d+: the checksum is`));
   });
 
-  test("no log, no folder, a kind of entry that there is not", async () => {
+  test("rejects a directory without a log, wrong arguments and an unknown entry type", async () => {
     const empty = mkdtempSync(join(all, "empty-"));
     expect(await dump(empty)).toMatchObject({
       code: 1,
@@ -101,7 +101,7 @@ describe("errors are reported after the readable records", () => {
   });
 });
 
-test("--help says what the exit codes mean", async () => {
+test("wal dump --help explains the exit codes", async () => {
   const { code, stdout } = await dump("--help");
   expect(code).toBe(0);
   expect(stdout).toMatch(
