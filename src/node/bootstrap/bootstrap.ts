@@ -17,9 +17,9 @@ import { checkAdvertised, checkUnique, ownUrls, staticCluster } from "./cluster-
 import type { ClusterClient } from "./cluster-client.ts";
 import { type InitialCluster, initialCluster } from "./initial-cluster.ts";
 import { joinExisting } from "./join-existing.ts";
-import { type RegistrationMark, registrationMark, removeRegistrationMark } from "./registration-mark.ts";
+import { registrationMark, removeRegistrationMark } from "./registration-mark.ts";
 import { srvCluster } from "./srv.ts";
-import { clusterByToken, type TokenProtocol } from "./token-protocol.ts";
+import { clusterByToken, type RegistrationMark, type TokenProtocol } from "./token-protocol.ts";
 import { ClusterFullError } from "./token-rules.ts";
 
 export type Bootstrap =

@@ -3,20 +3,15 @@
  * ID registered, but only the first may continue, because it has never voted. This file is written before registering
  * and removed when the WAL is created. etcd has no such file, and refuses both.
  */
+
 import { closeSync, fsyncSync, openSync, readFileSync, rmSync, writeSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { EnvironmentError, messageOf } from "#lib/errors.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import { formatId } from "#wire/proto/member-id.ts";
+import type { RegistrationMark } from "./token-protocol.ts";
 
 const FILE = "discovery-registration";
-
-export interface RegistrationMark {
-  /** True if this node registered with the same token and ID, and has not become a member yet. */
-  exists(): boolean;
-  /** Durable when it returns. @throws EnvironmentError data_dir. */
-  put(): void;
-}
 
 export function registrationMark(dataDir: string, tokenUrl: string, memberId: bigint): RegistrationMark {
   const file = join(dataDir, FILE);

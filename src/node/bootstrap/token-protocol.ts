@@ -3,7 +3,6 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { LogFields, Logger } from "#lib/log/logger.ts";
 import { formatId, memberId } from "#wire/proto/member-id.ts";
 import type { InitialCluster } from "./initial-cluster.ts";
-import type { RegistrationMark } from "./registration-mark.ts";
 import type { JoinProgress, Registrant } from "./token-rules.ts";
 
 export interface TokenProtocol {
@@ -21,6 +20,14 @@ export interface TokenProtocol {
     context: JoinContext,
     progress: (progress: JoinProgress) => void,
   ): Promise<InitialCluster>;
+}
+
+/** A durable note that this machine has registered. It tells an interrupted start from a member that lost its data. */
+export interface RegistrationMark {
+  /** True if this node registered with the same token and ID, and has not become a member yet. */
+  exists(): boolean;
+  /** Durable when it returns. @throws EnvironmentError data_dir. */
+  put(): void;
 }
 
 export interface JoinContext {

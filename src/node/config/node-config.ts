@@ -1,8 +1,8 @@
 /** A node's validated configuration, with all defaults applied. `readNodeConfig` builds it once. Pure. */
 
+import type { DiscoveryV3Config } from "#client/v3/config.ts";
 import type { ListenUrl } from "#lib/flags/go-url.ts";
 import type { MinorVersion } from "#wire/proto/etcd-version.ts";
-import type { DiscoveryV3Config } from "./discovery-v3.ts";
 import type { V3Config } from "./v3-config.ts";
 
 /** The TLS flags for either clients or peers. A path is empty if it is not set. */

@@ -7,12 +7,8 @@ import type { Logger } from "#lib/log/logger.ts";
 import type { TlsFiles } from "#wire/client/http-client.ts";
 import { memberId } from "#wire/proto/member-id.ts";
 import { type InitialCluster, initialCluster, memberValue } from "../bootstrap/initial-cluster.ts";
-import {
-  type RegistrationMark,
-  registrationMark,
-  removeRegistrationMark,
-} from "../bootstrap/registration-mark.ts";
-import { clusterByToken, pause } from "../bootstrap/token-protocol.ts";
+import { registrationMark, removeRegistrationMark } from "../bootstrap/registration-mark.ts";
+import { clusterByToken, pause, type RegistrationMark } from "../bootstrap/token-protocol.ts";
 import { ClusterFullError, type Registrant } from "../bootstrap/token-rules.ts";
 import type { NodeConfig } from "../config/node-config.ts";
 import { foundCluster } from "../membership/founding.ts";

@@ -1,4 +1,6 @@
 /** Reads a token of either protocol without registering. */
+
+import type { DiscoveryV3Config } from "#client/v3/config.ts";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { HttpClient, type TlsFiles } from "#wire/client/http-client.ts";
 import { RpcError } from "#wire/proto/rpc-error.ts";
@@ -9,7 +11,6 @@ import type { TokenResponse } from "../bootstrap/token-response.ts";
 import { parseProxy, parseTokenUrl, sendTokenRequest, v2Protocol } from "../bootstrap/token-v2.ts";
 import { v3Protocol } from "../bootstrap/token-v3.ts";
 import { openDiscoveryRpc, readRegistry } from "../bootstrap/token-v3-rpc.ts";
-import type { DiscoveryV3Config } from "../config/discovery-v3.ts";
 import type { NodeConfig } from "../config/node-config.ts";
 
 export interface Founders {

@@ -1,7 +1,7 @@
 /** A client of the v3 face on a real port: the node's own calls, and what else a test asks. */
 import { Client, credentials, Metadata, type ServiceError } from "@grpc/grpc-js";
 import { onTestFinished } from "vitest";
-import type { DiscoveryV3Config } from "#node/config/discovery-v3.ts";
+import type { DiscoveryV3Config } from "#client/v3/config.ts";
 import {
   decodePutResponse,
   decodeRangeResponse,

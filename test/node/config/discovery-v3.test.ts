@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
+import type { DiscoveryV3Config } from "#client/v3/config.ts";
 import { silentLogger } from "#lib/log/logger.ts";
-import type { DiscoveryV3Config } from "#node/config/discovery-v3.ts";
 import { readNodeFile } from "#node/config/node-file.ts";
 import { readNodeConfig } from "#node/config/read-node-config.ts";
 
