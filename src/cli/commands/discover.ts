@@ -4,6 +4,10 @@
  * members started either way compute the same IDs and can form one cluster.
  */
 
+import type { InitialCluster } from "#client/registration/initial-cluster.ts";
+import type { JoinProgress } from "#client/registration/rules.ts";
+import { joinByToken, parseTokenUrl } from "#client/v2/protocol.ts";
+import type { JoinRequest } from "#client/v2/registration.ts";
 import { parseMemberValue } from "#discovery/rules/member-value.ts";
 import { EnvironmentError, RefusedError, UsageError } from "#lib/errors.ts";
 import {
@@ -18,10 +22,6 @@ import {
 } from "#lib/flags/flags.ts";
 import { plural } from "#lib/plural.ts";
 import { ProgressLine } from "#lib/terminal/progress-line.ts";
-import type { InitialCluster } from "#node/bootstrap/initial-cluster.ts";
-import type { JoinRequest } from "#node/bootstrap/token-join.ts";
-import type { JoinProgress } from "#node/bootstrap/token-rules.ts";
-import { joinByToken, parseTokenUrl } from "#node/bootstrap/token-v2.ts";
 import { HttpClient } from "#wire/client/http-client.ts";
 import { clientTls, ENDPOINTS_FLAG, TLS_FLAGS } from "../support/client-flags.ts";
 import { type Command, defineCommand, EXIT_FULL, printNote } from "../support/command.ts";

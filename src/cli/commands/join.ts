@@ -1,6 +1,7 @@
 /** `quorate join`: one command for a machine's first start, its restarts and its replacement. */
 import { accessSync, constants, readdirSync, rmdirSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
+import { founderKey } from "#client/registration/founder-key.ts";
 import { UsageError } from "#lib/errors.ts";
 import { filesEnding } from "#lib/files/files-ending.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
@@ -14,7 +15,6 @@ import { finishJoin, Joiner, type JoinerOptions } from "#node/replace/joiner.ts"
 import { EtcdCommand } from "#tools/join/etcd-command.ts";
 import { JOIN_FLAGS, type JoinValues, joiningConfig } from "#tools/join/join-flags.ts";
 import { findProgram, runEtcd, runIfSideProcess, type SideTask } from "#tools/join/run-etcd.ts";
-import { founderKey } from "#wire/report/founder-key.ts";
 import { type Command, defineCommand, EXIT_FULL, printNote } from "../support/command.ts";
 import { endBySignal } from "../support/stop-signal.ts";
 

@@ -1,9 +1,9 @@
 /** `quorate new`: gets a token and prints its discovery URL, alone on standard output. */
 
 import { existsSync, writeFileSync } from "node:fs";
+import { excerpt } from "#client/v2/response.ts";
 import { messageOf, RefusedError, UsageError } from "#lib/errors.ts";
 import { integer, list, text } from "#lib/flags/flags.ts";
-import { excerpt } from "#node/bootstrap/token-response.ts";
 import type { HttpResponse } from "#wire/client/http-client.ts";
 import { ZonedUrl } from "#wire/client/zoned-url.ts";
 import { type Command, defineCommand, printNote } from "../support/command.ts";

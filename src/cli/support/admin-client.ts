@@ -1,5 +1,7 @@
 /** A client of the discovery service's admin API. */
 
+import { askToken } from "#client/http/token-service.ts";
+import { type TokenView, viewOf } from "#client/http/token-status.ts";
 import { decodePath } from "#discovery/http/key-path.ts";
 import type { TokenDetails, TokenList, TokenSummary } from "#discovery/http/token-summary.ts";
 import { PAGE_TOKENS_MAX } from "#discovery/rules/admin-parameters.ts";
@@ -7,8 +9,6 @@ import { isMintedToken } from "#discovery/rules/domain-name.ts";
 import { RefusedError, UsageError } from "#lib/errors.ts";
 import { parseJsonObject } from "#lib/json-object.ts";
 import { ZonedUrl } from "#wire/client/zoned-url.ts";
-import { type TokenView, viewOf } from "#wire/report/read-token.ts";
-import { askToken } from "#wire/report/token-service.ts";
 import { type ServiceClient, type ServiceValues, serviceClient, serviceRefusal } from "./service-client.ts";
 
 type Method = "GET" | "PATCH" | "DELETE";

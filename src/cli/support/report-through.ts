@@ -1,12 +1,13 @@
 /** Sends one report for `quorate discover --report` and `quorate token resize`. */
+
+import type { TokenService } from "#client/http/token-service.ts";
+import { readToken, type TokenView } from "#client/http/token-status.ts";
+import { type ReportOptions, reportCluster } from "#client/reports/report-cluster.ts";
 import { EnvironmentError, UsageError } from "#lib/errors.ts";
 import { clientAccess, credentialsIn } from "#node/replace/cluster-access.ts";
 import { EtcdClient } from "#wire/etcd/etcd-client.ts";
 import { EtcdError } from "#wire/etcd/etcd-error.ts";
-import { readToken, type TokenView } from "#wire/report/read-token.ts";
-import { type ReportOptions, reportCluster } from "#wire/report/report-cluster.ts";
 import { REPORT_KEY_PATH } from "#wire/report/report-key.ts";
-import type { TokenService } from "#wire/report/token-service.ts";
 
 /** Uses etcdctl's variables as credentials. @param given Client URLs. Without any, the token's members are used. */
 export async function reportThrough(

@@ -1,4 +1,6 @@
 /** The flags and the connection that `quorate new` and `quorate token` share. */
+
+import { excerpt } from "#client/v2/response.ts";
 import { RefusedError, UsageError } from "#lib/errors.ts";
 import {
   duration,
@@ -8,7 +10,6 @@ import {
   text,
   withAlias,
 } from "#lib/flags/flags.ts";
-import { excerpt } from "#node/bootstrap/token-response.ts";
 import { HttpClient, type HttpRequest, type HttpResponse } from "#wire/client/http-client.ts";
 import { ZonedUrl } from "#wire/client/zoned-url.ts";
 import { readFileOf } from "#wire/pki/reloading.ts";

@@ -4,6 +4,14 @@
  * `server/etcdmain/etcd.go`.
  */
 
+import { type InitialCluster, initialCluster } from "#client/registration/initial-cluster.ts";
+import { ClusterFullError } from "#client/registration/rules.ts";
+import {
+  clusterByToken,
+  type RegistrationMark,
+  type TokenProtocol,
+} from "#client/registration/token-protocol.ts";
+import { srvCluster } from "#client/srv.ts";
 import { RefusedError } from "#lib/errors.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import type { NameResolver } from "#wire/client/resolver.ts";
@@ -15,12 +23,8 @@ import type { Member } from "../membership/member.ts";
 import { newestSupported } from "../membership/presented-version.ts";
 import { checkAdvertised, checkUnique, ownUrls, staticCluster } from "./cluster-checks.ts";
 import type { ClusterClient } from "./cluster-client.ts";
-import { type InitialCluster, initialCluster } from "./initial-cluster.ts";
 import { joinExisting } from "./join-existing.ts";
 import { registrationMark, removeRegistrationMark } from "./registration-mark.ts";
-import { srvCluster } from "./srv.ts";
-import { clusterByToken, type RegistrationMark, type TokenProtocol } from "./token-protocol.ts";
-import { ClusterFullError } from "./token-rules.ts";
 
 export type Bootstrap =
   | {
@@ -103,8 +107,8 @@ export async function proxyPeerUrls(config: NodeConfig, tools: BootstrapTools): 
 /** The clients are loaded on demand, because only a node's first start needs one. */
 async function loadProtocol(config: NodeConfig, role?: "observer"): Promise<TokenProtocol> {
   return config.discoveryV3 === undefined || role === "observer"
-    ? (await import("./token-v2.ts")).v2Protocol(config.discovery, config.discoveryProxy, role)
-    : (await import("./token-v3.ts")).v3Protocol(config.discoveryV3);
+    ? (await import("#client/v2/protocol.ts")).v2Protocol(config.discovery, config.discoveryProxy, role)
+    : (await import("#client/v3/protocol.ts")).v3Protocol(config.discoveryV3);
 }
 
 function givenCluster(

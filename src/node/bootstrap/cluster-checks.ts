@@ -3,10 +3,10 @@
  * (VerifyBootstrap, VerifyJoinExisting).
  */
 
+import type { InitialCluster } from "#client/registration/initial-cluster.ts";
 import { messageOf, RefusedError } from "#lib/errors.ts";
 import { formatUrlsMap, parseUrlsMap } from "#lib/flags/go-url.ts";
 import type { AddressResolver } from "#wire/client/resolver.ts";
-import type { InitialCluster } from "./initial-cluster.ts";
 import { differenceOfUrls } from "./same-urls.ts";
 
 /** Parses `--initial-cluster`. @throws RefusedError initial_cluster */

@@ -2,6 +2,8 @@
  * Joins a running cluster to which this member has been added (`--initial-cluster-state existing`). Source: etcd
  * `server/etcdserver/cluster_util.go`, `membership/cluster.go` (ValidateClusterAndAssignIDs).
  */
+
+import type { InitialCluster } from "#client/registration/initial-cluster.ts";
 import { RefusedError } from "#lib/errors.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import type { AddressResolver } from "#wire/client/resolver.ts";
@@ -10,7 +12,6 @@ import { formatId } from "#wire/proto/member-id.ts";
 import type { Member } from "../membership/member.ts";
 import { checkUnique, ownUrls } from "./cluster-checks.ts";
 import type { ClusterClient } from "./cluster-client.ts";
-import type { InitialCluster } from "./initial-cluster.ts";
 import { differenceOfUrls, sameTexts } from "./same-urls.ts";
 
 /** Source: etcd `cluster_util.go` (GetClusterFromRemotePeers). */

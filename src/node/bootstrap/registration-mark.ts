@@ -6,10 +6,10 @@
 
 import { closeSync, fsyncSync, openSync, readFileSync, rmSync, writeSync } from "node:fs";
 import { dirname, join } from "node:path";
+import type { RegistrationMark } from "#client/registration/token-protocol.ts";
 import { EnvironmentError, messageOf } from "#lib/errors.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import { formatId } from "#wire/proto/member-id.ts";
-import type { RegistrationMark } from "./token-protocol.ts";
 
 const FILE = "discovery-registration";
 

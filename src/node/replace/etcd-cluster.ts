@@ -1,4 +1,8 @@
 /** Implements RunningCluster with etcd's peer, metrics and v3 APIs. */
+
+import type { TokenService } from "#client/http/token-service.ts";
+import type { TokenView } from "#client/http/token-status.ts";
+import { reportCluster } from "#client/reports/report-cluster.ts";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { EtcdClient } from "#wire/etcd/etcd-client.ts";
 import { EtcdError } from "#wire/etcd/etcd-error.ts";
@@ -7,9 +11,6 @@ import type { Operation } from "#wire/etcd/keyspace.ts";
 import { MemberConnection } from "#wire/etcd/member-connection.ts";
 import { Cluster } from "#wire/proto/gen/rpc.ts";
 import { formatId } from "#wire/proto/member-id.ts";
-import type { TokenView } from "#wire/report/read-token.ts";
-import { reportCluster } from "#wire/report/report-cluster.ts";
-import type { TokenService } from "#wire/report/token-service.ts";
 import type { Member } from "../membership/member.ts";
 import type { ClusterAccess } from "./cluster-access.ts";
 import { votersOf } from "./decide-join.ts";

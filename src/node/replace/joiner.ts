@@ -1,15 +1,15 @@
 /** Takes a machine from an empty disk to a voting member, for both `quorate join` and `quorate node --discovery-replace`. */
 import { setMaxListeners } from "node:events";
+import { type InitialCluster, initialCluster, memberValue } from "#client/registration/initial-cluster.ts";
+import { ClusterFullError, type Registrant } from "#client/registration/rules.ts";
+import { clusterByToken, pause, type RegistrationMark } from "#client/registration/token-protocol.ts";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { formatDuration } from "#lib/flags/flags.ts";
 import { logBug } from "#lib/log/log-bug.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import type { TlsFiles } from "#wire/client/http-client.ts";
 import { memberId } from "#wire/proto/member-id.ts";
-import { type InitialCluster, initialCluster, memberValue } from "../bootstrap/initial-cluster.ts";
 import { registrationMark, removeRegistrationMark } from "../bootstrap/registration-mark.ts";
-import { clusterByToken, pause, type RegistrationMark } from "../bootstrap/token-protocol.ts";
-import { ClusterFullError, type Registrant } from "../bootstrap/token-rules.ts";
 import type { NodeConfig } from "../config/node-config.ts";
 import { foundCluster } from "../membership/founding.ts";
 import { type ClusterAccess, type Credentials, clusterAccess } from "./cluster-access.ts";

@@ -1,9 +1,11 @@
 /** Connects `quorate node --discovery-replace` to the Joiner. */
 
+import { founderKey } from "#client/registration/founder-key.ts";
+import { pause } from "#client/registration/token-protocol.ts";
+import { keepReporting } from "#client/reports/keep-reporting.ts";
+import { NO_TLS } from "#client/v2/protocol.ts";
 import { RefusedError } from "#lib/errors.ts";
 import type { Logger } from "#lib/log/logger.ts";
-import { founderKey } from "#wire/report/founder-key.ts";
-import { keepReporting } from "#wire/report/keep-reporting.ts";
 import {
   type Bootstrap,
   type BootstrapTools,
@@ -11,8 +13,6 @@ import {
   checkJoinsWithoutToken,
   founded,
 } from "../bootstrap/bootstrap.ts";
-import { pause } from "../bootstrap/token-protocol.ts";
-import { NO_TLS } from "../bootstrap/token-v2.ts";
 import type { NodeConfig } from "../config/node-config.ts";
 import { credentialsIn } from "./cluster-access.ts";
 import { finishJoin, Joiner, type JoinerOptions, logUnfinished } from "./joiner.ts";

@@ -2,9 +2,10 @@
  * Performs the steps that `decideJoin` chooses. Each step starts from a new survey, so a crash at any point needs no
  * recovery. Pure: the simulator runs this class with its own cluster and clock.
  */
+
+import type { Registrant } from "#client/registration/rules.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { formatId } from "#wire/proto/member-id.ts";
-import type { Registrant } from "../bootstrap/token-rules.ts";
 import type { Member } from "../membership/member.ts";
 import {
   awaitLearner,

@@ -1,16 +1,16 @@
 /** Reads a token of either protocol without registering. */
 
+import { type TokenService, urlOfV3Token } from "#client/http/token-service.ts";
+import { readToken, type TokenView } from "#client/http/token-status.ts";
+import type { TokenProtocol } from "#client/registration/token-protocol.ts";
+import { parseProxy, parseTokenUrl, sendTokenRequest, v2Protocol } from "#client/v2/protocol.ts";
+import type { TokenResponse } from "#client/v2/response.ts";
 import type { DiscoveryV3Config } from "#client/v3/config.ts";
+import { v3Protocol } from "#client/v3/protocol.ts";
+import { openDiscoveryRpc, readRegistry } from "#client/v3/rpc.ts";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { HttpClient, type TlsFiles } from "#wire/client/http-client.ts";
 import { RpcError } from "#wire/proto/rpc-error.ts";
-import { readToken, type TokenView } from "#wire/report/read-token.ts";
-import { type TokenService, urlOfV3Token } from "#wire/report/token-service.ts";
-import type { TokenProtocol } from "../bootstrap/token-protocol.ts";
-import type { TokenResponse } from "../bootstrap/token-response.ts";
-import { parseProxy, parseTokenUrl, sendTokenRequest, v2Protocol } from "../bootstrap/token-v2.ts";
-import { v3Protocol } from "../bootstrap/token-v3.ts";
-import { openDiscoveryRpc, readRegistry } from "../bootstrap/token-v3-rpc.ts";
 import type { NodeConfig } from "../config/node-config.ts";
 
 export interface Founders {

@@ -1,5 +1,6 @@
 /** The proof and the order of reports, and what a token shows afterwards. */
 import { expect, test } from "vitest";
+import { bearer } from "#client/http/token-service.ts";
 import { clusterRecords } from "#discovery/dns/cluster-records.ts";
 import type { TokenStatus } from "#discovery/http/status.ts";
 import { tokenSummary } from "#discovery/http/token-summary.ts";
@@ -12,7 +13,6 @@ import {
   SIGNATURE_HEADER,
 } from "#wire/report/report.ts";
 import { newKey, publicKeyOf, signatureOf } from "#wire/report/report-key.ts";
-import { bearer } from "#wire/report/token-service.ts";
 import { connectionFrom, form, type HarnessOptions, json, openHarness, refusal } from "./harness.ts";
 
 const [KEY, FOUNDER_KEY, OTHER_KEY] = [newKey(), newKey(), newKey()];

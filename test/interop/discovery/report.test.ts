@@ -5,7 +5,9 @@ import { once } from "node:events";
 import { writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { expect, test } from "vitest";
-import { joinByToken, NO_TLS } from "#node/bootstrap/token-v2.ts";
+import { founderKey } from "#client/registration/founder-key.ts";
+import { reportCluster } from "#client/reports/report-cluster.ts";
+import { joinByToken, NO_TLS } from "#client/v2/protocol.ts";
 import { both, etcd34, etcd36, etcd37, findProgram } from "#test/support/lab/binaries.ts";
 import { makeAuthority } from "#test/support/lab/certificates.ts";
 import { etcdctl, PROXY_READY, READY, startAgain, startLoner, startMember } from "#test/support/lab/etcd.ts";
@@ -15,8 +17,6 @@ import { Quorate } from "#test/support/lab/quorate.ts";
 import { freePort } from "#test/support/ports.ts";
 import { HttpClient } from "#wire/client/http-client.ts";
 import { EtcdClient } from "#wire/etcd/etcd-client.ts";
-import { founderKey } from "#wire/report/founder-key.ts";
-import { reportCluster } from "#wire/report/report-cluster.ts";
 
 const QUORATE = join(import.meta.dirname, "../../../bin/quorate");
 

@@ -7,10 +7,10 @@ import { bootstrap, proxyPeerUrls } from "#node/bootstrap/bootstrap.ts";
 import type { ClusterClient } from "#node/bootstrap/cluster-client.ts";
 import type { NodeConfig } from "#node/config/node-config.ts";
 import { readNodeConfig } from "#node/config/read-node-config.ts";
+import { startTokenService } from "#test/client/token-service.ts";
 import type { NameResolver } from "#wire/client/resolver.ts";
 import { clusterId, memberId } from "#wire/proto/member-id.ts";
 import { member, NOBODY, recordingLogger, running, zone } from "./support.ts";
-import { startTokenService } from "./token-service.ts";
 
 const dataDir = (): string => join(mkdtempSync(join(tmpdir(), "bootstrap-")), "data");
 

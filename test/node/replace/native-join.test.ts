@@ -1,6 +1,6 @@
 import { afterEach, expect, test, vi } from "vitest";
+import { NO_TLS } from "#client/v2/protocol.ts";
 import { silentLogger } from "#lib/log/logger.ts";
-import { NO_TLS } from "#node/bootstrap/token-v2.ts";
 import { credentialsIn } from "#node/replace/cluster-access.ts";
 import { finishJoin, Joiner } from "#node/replace/joiner.ts";
 import { finishNativeJoin } from "#node/replace/native-join.ts";

@@ -4,11 +4,11 @@ import { AdminClient } from "#cli/support/admin-client.ts";
 import { clientTls, ENDPOINTS_FLAG } from "#cli/support/client-flags.ts";
 import { type Command, defineCommand } from "#cli/support/command.ts";
 import { SERVICE_FLAGS, type ServiceValues } from "#cli/support/service-client.ts";
+import type { TokenView } from "#client/http/token-status.ts";
+import { parseTokenUrl } from "#client/v2/protocol.ts";
 import { UsageError } from "#lib/errors.ts";
 import { plural } from "#lib/plural.ts";
-import { parseTokenUrl } from "#node/bootstrap/token-v2.ts";
 import { HttpClient } from "#wire/client/http-client.ts";
-import type { TokenView } from "#wire/report/read-token.ts";
 
 const HELP = `quorate token resize: let more machines join a running cluster
 

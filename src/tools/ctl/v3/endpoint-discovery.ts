@@ -1,8 +1,8 @@
 /** Finds endpoints through SRV records (`--discovery-srv`) or the cluster's discovery token (`--discovery-url`). */
 
+import { parseTokenUrl } from "#client/v2/protocol.ts";
+import { parseTokenResponse } from "#client/v2/response.ts";
 import { EnvironmentError, messageOf, RefusedError } from "#lib/errors.ts";
-import { parseTokenResponse } from "#node/bootstrap/token-response.ts";
-import { parseTokenUrl } from "#node/bootstrap/token-v2.ts";
 import { HttpClient } from "#wire/client/http-client.ts";
 import { ZonedUrl } from "#wire/client/zoned-url.ts";
 import { ExitCode, Failure } from "../exit.ts";

@@ -1,11 +1,11 @@
 /** Reads a token from a discovery service without registering. */
 
+import { parseProxy, parseTokenUrl } from "#client/v2/protocol.ts";
+import { parseTokenResponse, type TokenResponse } from "#client/v2/response.ts";
 import type { DiscoveryV3Config } from "#client/v3/config.ts";
+import { openDiscoveryRpc, readRegistry } from "#client/v3/rpc.ts";
 import { tokenOfV3Name } from "#discovery/rules/v3-name.ts";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
-import { parseTokenResponse, type TokenResponse } from "#node/bootstrap/token-response.ts";
-import { parseProxy, parseTokenUrl } from "#node/bootstrap/token-v2.ts";
-import { openDiscoveryRpc, readRegistry } from "#node/bootstrap/token-v3-rpc.ts";
 import { HttpClient, type TlsFiles, UnreachableError } from "#wire/client/http-client.ts";
 import { probeConnection } from "#wire/client/probe-connection.ts";
 import { ZonedUrl } from "#wire/client/zoned-url.ts";

@@ -1,8 +1,8 @@
 /** Finds the reasons why a discovery token cannot form a cluster. Pure. */
 
+import { readMemberValue } from "#client/registration/initial-cluster.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { plural } from "#lib/plural.ts";
-import { readMemberValue } from "#node/bootstrap/initial-cluster.ts";
 import {
   error,
   type Finding,

@@ -4,12 +4,12 @@ import { unreachable } from "#lib/assert.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { HttpClient, type TlsFiles, UnreachableError } from "#wire/client/http-client.ts";
 import { ZonedUrl } from "#wire/client/zoned-url.ts";
-import { founderHeader } from "#wire/report/founder-key.ts";
-import type { InitialCluster } from "./initial-cluster.ts";
-import { type JoinRequest, TokenJoin, type TokenRequest } from "./token-join.ts";
-import { pause, type TokenProtocol } from "./token-protocol.ts";
-import { parseTokenResponse, type TokenResponse } from "./token-response.ts";
-import { type JoinProgress } from "./token-rules.ts";
+import { founderHeader } from "../registration/founder-key.ts";
+import type { InitialCluster } from "../registration/initial-cluster.ts";
+import { type JoinProgress } from "../registration/rules.ts";
+import { pause, type TokenProtocol } from "../registration/token-protocol.ts";
+import { type JoinRequest, TokenJoin, type TokenRequest } from "./registration.ts";
+import { parseTokenResponse, type TokenResponse } from "./response.ts";
 
 export interface JoinWatcher {
   /** Called for the first member list, and whenever the members or the size change. */

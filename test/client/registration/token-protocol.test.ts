@@ -2,11 +2,11 @@ import { once } from "node:events";
 import { request as ask, createServer } from "node:http";
 import { connect } from "node:net";
 import { describe, expect, onTestFinished, test } from "vitest";
-import type { RegistrationMark } from "#node/bootstrap/registration-mark.ts";
-import { clusterByToken } from "#node/bootstrap/token-protocol.ts";
-import { v2Protocol } from "#node/bootstrap/token-v2.ts";
-import { recordingLogger } from "./support.ts";
-import { startTokenService } from "./token-service.ts";
+import type { RegistrationMark } from "#client/registration/token-protocol.ts";
+import { clusterByToken } from "#client/registration/token-protocol.ts";
+import { v2Protocol } from "#client/v2/protocol.ts";
+import { recordingLogger } from "#test/node/bootstrap/support.ts";
+import { startTokenService } from "../token-service.ts";
 
 const NEVER = new AbortController().signal;
 

@@ -2,8 +2,8 @@
  * The secret that links this process's registration to the cluster's first report. The registration carries its public
  * half, and the report reveals it. It is worthless afterwards, so it is never stored.
  */
-import { FOUNDER_HEADER } from "./report.ts";
-import { newKey, publicKeyOf } from "./report-key.ts";
+import { FOUNDER_HEADER } from "#wire/report/report.ts";
+import { newKey, publicKeyOf } from "#wire/report/report-key.ts";
 
 let key: string | undefined;
 

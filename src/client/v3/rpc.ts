@@ -6,7 +6,6 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path/posix";
 import { createSecureContext } from "node:tls";
-import type { DiscoveryV3Config } from "#client/v3/config.ts";
 import { utf8Decode, utf8Encode } from "#lib/bytes/utf8.ts";
 import { EnvironmentError, messageOf, RefusedError } from "#lib/errors.ts";
 import { KEEPALIVE_MS_MIN } from "#wire/client/grpc-channel.ts";
@@ -25,7 +24,8 @@ import {
 } from "#wire/proto/gen/rpc.ts";
 import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import type { Encoded } from "#wire/proto/wire.ts";
-import { founderHeader } from "#wire/report/founder-key.ts";
+import { founderHeader } from "../registration/founder-key.ts";
+import type { DiscoveryV3Config } from "./config.ts";
 
 export interface RegistryPair {
   readonly key: string;

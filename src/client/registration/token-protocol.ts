@@ -3,7 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { LogFields, Logger } from "#lib/log/logger.ts";
 import { formatId, memberId } from "#wire/proto/member-id.ts";
 import type { InitialCluster } from "./initial-cluster.ts";
-import type { JoinProgress, Registrant } from "./token-rules.ts";
+import type { JoinProgress, Registrant } from "./rules.ts";
 
 export interface TokenProtocol {
   /** The text that is hashed into member IDs. */

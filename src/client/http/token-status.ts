@@ -1,6 +1,6 @@
 /** Reads a token's current members from its status. */
 import { isJsonObject, type JsonObject } from "#lib/json-object.ts";
-import type { ReportedMember } from "./report.ts";
+import type { ReportedMember } from "#wire/report/report.ts";
 import { askToken, noStatus, type TokenService } from "./token-service.ts";
 
 export interface TokenView {

@@ -7,8 +7,7 @@
 import { unreachable } from "#lib/assert.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { formatId, memberId } from "#wire/proto/member-id.ts";
-import { type InitialCluster, initialCluster, memberValue } from "./initial-cluster.ts";
-import type { TokenNode, TokenResponse } from "./token-response.ts";
+import { type InitialCluster, initialCluster, memberValue } from "../registration/initial-cluster.ts";
 import {
   ClusterFullError,
   checkNoConflict,
@@ -16,7 +15,8 @@ import {
   type JoinProgress,
   memberRemoved,
   progressOf,
-} from "./token-rules.ts";
+} from "../registration/rules.ts";
+import type { TokenNode, TokenResponse } from "./response.ts";
 
 export type TokenRequest =
   | { readonly type: "size" }

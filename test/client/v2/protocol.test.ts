@@ -1,7 +1,7 @@
 import { once } from "node:events";
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
 import { afterEach, describe, expect, test } from "vitest";
-import { joinByToken, parseTokenUrl } from "#node/bootstrap/token-v2.ts";
+import { joinByToken, parseTokenUrl } from "#client/v2/protocol.ts";
 
 const NO_TLS = { caFile: "", certFile: "", keyFile: "" };
 const NEVER = new AbortController().signal;

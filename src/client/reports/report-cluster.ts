@@ -2,14 +2,20 @@
 
 import { utf8Decode, utf8Encode } from "#lib/bytes/utf8.ts";
 import { RefusedError } from "#lib/errors.ts";
-import type { EtcdClient } from "../etcd/etcd-client.ts";
-import * as rpc from "../proto/gen/rpc.ts";
-import { formatId } from "../proto/member-id.ts";
-import { decoded } from "../proto/wire.ts";
-import { readToken, type TokenView, viewOf } from "./read-token.ts";
-import { encodeReport, type Report, type ReportedMember, SIGNATURE_HEADER, sameMembers } from "./report.ts";
-import { isKey, newKey, publicKeyOf, REPORT_KEY_PATH, signatureOf } from "./report-key.ts";
-import { askToken, bearer, noStatus, type TokenService } from "./token-service.ts";
+import type { EtcdClient } from "#wire/etcd/etcd-client.ts";
+import * as rpc from "#wire/proto/gen/rpc.ts";
+import { formatId } from "#wire/proto/member-id.ts";
+import { decoded } from "#wire/proto/wire.ts";
+import {
+  encodeReport,
+  type Report,
+  type ReportedMember,
+  SIGNATURE_HEADER,
+  sameMembers,
+} from "#wire/report/report.ts";
+import { isKey, newKey, publicKeyOf, REPORT_KEY_PATH, signatureOf } from "#wire/report/report-key.ts";
+import { askToken, bearer, noStatus, type TokenService } from "../http/token-service.ts";
+import { readToken, type TokenView, viewOf } from "../http/token-status.ts";
 
 export interface ReportOptions extends Pick<Report, "size" | "takeOver"> {
   /** A founder key, the owner key or an admin key. Only the first report, or the first with a new report key, needs one. */

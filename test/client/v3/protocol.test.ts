@@ -2,11 +2,11 @@
 
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { describe, expect, test } from "vitest";
+import type { InitialCluster } from "#client/registration/initial-cluster.ts";
+import { ClusterFullError } from "#client/registration/rules.ts";
+import { joinByTokenV3 } from "#client/v3/protocol.ts";
+import { type DiscoveryRpc, type RegistryEvent, type RegistryPair } from "#client/v3/rpc.ts";
 import { RefusedError } from "#lib/errors.ts";
-import type { InitialCluster } from "#node/bootstrap/initial-cluster.ts";
-import { ClusterFullError } from "#node/bootstrap/token-rules.ts";
-import { joinByTokenV3 } from "#node/bootstrap/token-v3.ts";
-import { type DiscoveryRpc, type RegistryEvent, type RegistryPair } from "#node/bootstrap/token-v3-rpc.ts";
 import { formatId, memberId } from "#wire/proto/member-id.ts";
 import { type Code, RpcError } from "#wire/proto/rpc-error.ts";
 

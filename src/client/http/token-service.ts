@@ -1,8 +1,8 @@
 /** Requests to a token's `?status`, `?report` and `?resize`. */
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { type JsonObject, parseJsonObject } from "#lib/json-object.ts";
-import type { HttpClient, HttpRequest } from "../client/http-client.ts";
-import { ZonedUrl } from "../client/zoned-url.ts";
+import type { HttpClient, HttpRequest } from "#wire/client/http-client.ts";
+import { ZonedUrl } from "#wire/client/zoned-url.ts";
 
 export interface TokenService {
   /** The discovery URL. */

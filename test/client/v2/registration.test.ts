@@ -1,9 +1,9 @@
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
+import { ClusterFullError } from "#client/registration/rules.ts";
+import { type JoinRequest, type Step, TokenJoin, type TokenRequest } from "#client/v2/registration.ts";
+import { parseTokenResponse, type TokenResponse } from "#client/v2/response.ts";
 import { unreachable } from "#lib/assert.ts";
-import { type JoinRequest, type Step, TokenJoin, type TokenRequest } from "#node/bootstrap/token-join.ts";
-import { parseTokenResponse, type TokenResponse } from "#node/bootstrap/token-response.ts";
-import { ClusterFullError } from "#node/bootstrap/token-rules.ts";
 import { formatId, memberId } from "#wire/proto/member-id.ts";
 
 const tokenUrl = "http://d/t";

@@ -13,7 +13,7 @@ import { joinHostPort } from "#lib/host-port.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import type { AddressResolver } from "#wire/client/resolver.ts";
 import { lookupFailure, type NameResolver, type ServiceRecord } from "#wire/client/resolver.ts";
-import type { InitialCluster } from "./initial-cluster.ts";
+import type { InitialCluster } from "./registration/initial-cluster.ts";
 
 export interface SrvRequest {
   readonly domain: string;

@@ -1,8 +1,8 @@
 import { describe, expect, test } from "vitest";
+import { type SrvRequest, srvCluster } from "#client/srv.ts";
 import { RefusedError } from "#lib/errors.ts";
-import { type SrvRequest, srvCluster } from "#node/bootstrap/srv.ts";
 import { RetryingResolver } from "#wire/client/retrying-resolver.ts";
-import { recordingLogger, zone } from "./support.ts";
+import { recordingLogger, zone } from "../node/bootstrap/support.ts";
 
 const HTTP = "_etcd-server._tcp.d.test";
 const HTTPS = "_etcd-server-ssl._tcp.d.test";

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
+import { keepReporting } from "#client/reports/keep-reporting.ts";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { createLogger } from "#lib/log/logger.ts";
-import { keepReporting } from "#wire/report/keep-reporting.ts";
 
 test("reports continue through an outage, which is logged once, and stop if the service is not quorate", async () => {
   const down = new EnvironmentError("unreachable", "down");

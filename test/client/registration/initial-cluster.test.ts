@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { initialCluster, memberValue, readMemberValue } from "#node/bootstrap/initial-cluster.ts";
+import { initialCluster, memberValue, readMemberValue } from "#client/registration/initial-cluster.ts";
 
 test("a registration value lists the member's peer URLs in sorted order", () => {
   expect(memberValue("m", ["http://b:1", "http://a:1"])).toBe("m=http://a:1,m=http://b:1");

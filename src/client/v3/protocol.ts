@@ -4,13 +4,11 @@
  * etcd `server/etcdserver/api/v3discovery/discovery.go@release-3.6`.
  */
 
-import type { DiscoveryV3Config } from "#client/v3/config.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { formatGoDuration } from "#lib/go/duration.ts";
 import { formatId, memberId } from "#wire/proto/member-id.ts";
 import { Code, RpcError } from "#wire/proto/rpc-error.ts";
-import { type InitialCluster, initialCluster, memberValue } from "./initial-cluster.ts";
-import { pause, type RegistrationMark, type TokenProtocol } from "./token-protocol.ts";
+import { type InitialCluster, initialCluster, memberValue } from "../registration/initial-cluster.ts";
 import {
   ClusterFullError,
   checkNoConflict,
@@ -18,7 +16,9 @@ import {
   type JoinProgress,
   memberRemoved,
   progressOf,
-} from "./token-rules.ts";
+} from "../registration/rules.ts";
+import { pause, type RegistrationMark, type TokenProtocol } from "../registration/token-protocol.ts";
+import type { DiscoveryV3Config } from "./config.ts";
 import {
   type DiscoveryRpc,
   folderOf,
@@ -26,7 +26,7 @@ import {
   openDiscoveryRpc,
   type RegistryPair,
   readRegistry,
-} from "./token-v3-rpc.ts";
+} from "./rpc.ts";
 
 export interface TokenV3Request {
   /** Exactly as given: it is hashed into every id. */
