@@ -3,12 +3,12 @@
 import { askToken } from "#client/http/token-service.ts";
 import { type TokenView, viewOf } from "#client/http/token-status.ts";
 import { decodePath } from "#discovery/http/key-path.ts";
-import type { TokenDetails, TokenList, TokenSummary } from "#discovery/http/token-summary.ts";
-import { PAGE_TOKENS_MAX } from "#discovery/rules/admin-parameters.ts";
 import { isMintedToken } from "#discovery/rules/domain-name.ts";
 import { RefusedError, UsageError } from "#lib/errors.ts";
 import { parseJsonObject } from "#lib/json-object.ts";
 import { ZonedUrl } from "#wire/client/zoned-url.ts";
+import type { TokenDetails, TokenList, TokenSummary } from "#wire/discovery/admin-api.ts";
+import { PAGE_TOKENS_MAX } from "#wire/discovery/admin-api.ts";
 import { type ServiceClient, type ServiceValues, serviceClient, serviceRefusal } from "./service-client.ts";
 
 type Method = "GET" | "PATCH" | "DELETE";

@@ -1,8 +1,10 @@
 /** Requests to a token's `?status`, `?report` and `?resize`. */
+
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { type JsonObject, parseJsonObject } from "#lib/json-object.ts";
 import type { HttpClient, HttpRequest } from "#wire/client/http-client.ts";
 import { ZonedUrl } from "#wire/client/zoned-url.ts";
+import { MINTED_TOKEN } from "#wire/discovery/minted-token.ts";
 
 export interface TokenService {
   /** The discovery URL. */
@@ -19,7 +21,7 @@ const REFUSALS: Readonly<Record<number, string>> = { 404: "token_unknown", 409: 
 /** Returns the URL at which quorate serves a `--discovery-token`. @param endpoint A URL of the service. */
 export function urlOfV3Token(endpoint: string, token: string): URL {
   const path = token.split("/").filter(Boolean).map(encodeURIComponent).join("/");
-  const folder = /^(?:[0-9a-f]{32}|[0-9a-f]{40})$/.test(path) ? "" : "v2/keys/_etcd/registry/";
+  const folder = MINTED_TOKEN.test(path) ? "" : "v2/keys/_etcd/registry/";
   return new ZonedUrl(`${endpoint.replace(/\/+$/, "")}/${folder}${path}`);
 }
 

@@ -1,8 +1,10 @@
 /** The admin API: `/admin/tokens` and `/admin/tokens/TOKEN`. Results are JSON, and errors are plain text. */
+
 import { messageOf, RefusedError } from "#lib/errors.ts";
 import { type FlagTable, type FlagValues, integer, text } from "#lib/flags/flags.ts";
 import { valuesOf } from "#lib/flags/parse.ts";
-import { EXTENSION, optional, PAGE_TOKENS_MAX, TOKEN_FILTERS } from "../rules/admin-parameters.ts";
+import { PAGE_TOKENS_MAX, type TokenDetails, type TokenList } from "#wire/discovery/admin-api.ts";
+import { EXTENSION, optional, TOKEN_FILTERS } from "../rules/admin-parameters.ts";
 import type { Cluster, Token } from "../rules/cluster.ts";
 import { refuseGone } from "../rules/cluster-rules.ts";
 import type { Caller } from "../rules/requests.ts";
@@ -15,7 +17,7 @@ import { parametersOf } from "./new.ts";
 import { queryOf, quote } from "./parameters.ts";
 import type { HttpServices } from "./services.ts";
 import { statusOf } from "./status.ts";
-import { type TokenDetails, type TokenList, tokenSummary } from "./token-summary.ts";
+import { tokenSummary } from "./token-summary.ts";
 import { JSON_TYPE } from "./v2-error.ts";
 
 const ROOT = "/admin/tokens";

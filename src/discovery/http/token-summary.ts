@@ -1,34 +1,12 @@
 /** A token as the admin API describes it. */
 
 import { plural } from "#lib/plural.ts";
+import type { TokenSummary } from "#wire/discovery/admin-api.ts";
 import { type Cluster, hasRegistered, isSealed, stateOf, votersOf } from "../rules/cluster.ts";
 import { openRefusals } from "../rules/refused-registrations.ts";
 import { isFollowed, vacanciesOf, wantedSizeOf } from "../rules/reports/current-members.ts";
 import { tokenHash } from "../rules/token-hash.ts";
-import { registeredCount, type TokenStatus } from "./status.ts";
-
-export interface TokenSummary
-  extends Pick<TokenStatus, "label" | "state" | "size" | "registered" | "created_at" | "expires_at"> {
-  /** The name of the token in the log. */
-  readonly hash: string;
-  readonly token: string;
-  /** The name of the key that created the token. */
-  readonly created_by?: string | undefined;
-  /** The time of the cluster's last report. RFC 3339. */
-  readonly reported_at?: string | undefined;
-  /** Why the cluster does not form, as far as the service knows. */
-  readonly problem?: string | undefined;
-}
-
-export interface TokenList {
-  readonly tokens: readonly TokenSummary[];
-  /** The `cursor` for the next request. Absent at the end. */
-  readonly next?: string | undefined;
-}
-
-export interface TokenDetails extends TokenSummary, TokenStatus {
-  readonly url: string;
-}
+import { registeredCount } from "./status.ts";
 
 export function tokenSummary(cluster: Cluster): TokenSummary {
   return {

@@ -3,9 +3,6 @@ import { boolean, choice, duration, type Flag, text } from "#lib/flags/flags.ts"
 import type { ClusterState } from "./cluster.ts";
 import { LIFETIME_MS_MAX } from "./extend-cluster.ts";
 
-/** The most tokens in one response. */
-export const PAGE_TOKENS_MAX = 500;
-
 export const TOKEN_FILTERS: {
   readonly label: Flag<string | undefined>;
   readonly "created-by": Flag<string | undefined>;

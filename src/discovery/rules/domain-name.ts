@@ -1,4 +1,5 @@
 /** The rules for host names and domains, and the mapping between tokens and DNS labels. Pure. */
+import { MINTED_TOKEN } from "#wire/discovery/minted-token.ts";
 import type { Token } from "./cluster.ts";
 
 /** The longest name, without its trailing dot (RFC 1035 §2.3.4). */
@@ -6,7 +7,6 @@ export const DOMAIN_LENGTH_MAX = 253;
 
 /** RFC 1123 §2.1, plus the underscore, which is common in container networks. */
 const LABEL = /^\w(?:[\w-]{0,61}\w)?$/;
-const MINTED = /^(?:[0-9a-f]{32}|[0-9a-f]{40})$/;
 const CUSTOM_FOLDER = "discovery/";
 
 /** Returns whether the text is a host name label, in any case (RFC 1123 §2.1). */
@@ -27,9 +27,8 @@ export function normalHostName(text: string): string | undefined {
   return name === undefined || /(?:^|\.)\d+$/.test(name) ? undefined : name;
 }
 
-/** Accepts 32 lower-case hex digits, or 40 as in the examples of etcd's documentation. */
 export function isMintedToken(text: string): text is Token {
-  return MINTED.test(text);
+  return MINTED_TOKEN.test(text);
 }
 
 /** Normalises a domain that a cluster wants to own. Returns undefined if it is invalid or has only one label. */
@@ -48,7 +47,7 @@ export function isWithin(domain: string, parent: string): boolean {
  * has no label if it contains upper case or looks like a minted token, because it could collide with another token.
  */
 export function labelOfToken(token: Token): string | undefined {
-  if (MINTED.test(token)) return token;
+  if (MINTED_TOKEN.test(token)) return token;
   const label = token.startsWith(CUSTOM_FOLDER) ? token.slice(CUSTOM_FOLDER.length) : "";
   return isHostLabel(label) && label === label.toLowerCase() && !isMintedToken(label) ? label : undefined;
 }

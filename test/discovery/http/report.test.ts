@@ -2,9 +2,9 @@
 import { expect, test } from "vitest";
 import { bearer } from "#client/http/token-service.ts";
 import { clusterRecords } from "#discovery/dns/cluster-records.ts";
-import type { TokenStatus } from "#discovery/http/status.ts";
 import { tokenSummary } from "#discovery/http/token-summary.ts";
 import type { Token } from "#discovery/rules/cluster.ts";
+import type { TokenStatus } from "#wire/discovery/token-status.ts";
 import {
   encodeReport,
   FOUNDER_HEADER,

@@ -1,6 +1,6 @@
 /** The state of a token in words and numbers. */
 import { expect, test } from "vitest";
-import type { TokenStatus } from "#discovery/http/status.ts";
+import type { TokenStatus } from "#wire/discovery/token-status.ts";
 import { connectionFrom, openHarness } from "./harness.ts";
 
 const ACCEPT = { headers: { Accept: "application/vnd.quorate+json" } };

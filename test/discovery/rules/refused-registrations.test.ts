@@ -1,9 +1,9 @@
 import { expect, onTestFinished, test } from "vitest";
-import type { TokenStatus } from "#discovery/http/status.ts";
 import { refusedRegistration } from "#discovery/rules/refused-registrations.ts";
 import { createDiscovery } from "#discovery/service/service.ts";
 import { temporaryFolder } from "#test/support/temporary-folder.ts";
 import { openTestStore } from "#test/support/test-store.ts";
+import type { TokenStatus } from "#wire/discovery/token-status.ts";
 import { connectionFrom, refusal } from "../http/harness.ts";
 import { openServer } from "../http/socket.ts";
 import { NOW, rejectionOf, request } from "../support/make.ts";

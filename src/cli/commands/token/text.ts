@@ -1,6 +1,7 @@
 /** Formats the output of `quorate token` for people. */
-import type { TokenDetails, TokenSummary } from "#discovery/http/token-summary.ts";
+
 import { alignColumns } from "#lib/terminal/align-columns.ts";
+import type { TokenDetails, TokenSummary } from "#wire/discovery/admin-api.ts";
 
 const UNITS = [
   ["d", 86_400_000],

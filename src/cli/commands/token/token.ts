@@ -4,9 +4,9 @@ import { AdminClient } from "#cli/support/admin-client.ts";
 import { type Command, defineCommand, printNote } from "#cli/support/command.ts";
 import { commandGroup } from "#cli/support/command-group.ts";
 import { SERVICE_FLAGS } from "#cli/support/service-client.ts";
-import type { TokenSummary } from "#discovery/http/token-summary.ts";
 import { EXTENSION, TOKEN_FILTERS } from "#discovery/rules/admin-parameters.ts";
 import { boolean, formatDuration, integer } from "#lib/flags/flags.ts";
+import type { TokenSummary } from "#wire/discovery/admin-api.ts";
 import { resize } from "./resize.ts";
 import { detailsText, listText } from "./text.ts";
 

@@ -1,7 +1,9 @@
 /** Finds settings that the member's release of etcd does not have. `quorate node` accepts those of all releases. */
+
 import { variableName } from "#lib/flags/flags.ts";
 import { ETCD_PREFIX } from "#node/config/etcd-dialect.ts";
 import { NODE_FLAGS } from "#node/config/node-flags.ts";
+import { MINTED_TOKEN } from "#wire/discovery/minted-token.ts";
 import { isAtLeast } from "#wire/proto/etcd-version.ts";
 import type { Launch } from "../files/launch.ts";
 import { error, type Finding, unchecked, warning } from "../finding.ts";
@@ -67,8 +69,8 @@ function settingsOf({ argv, environment }: Launch): ReadonlyMap<string, string> 
 }
 
 function tokenFlags(discoveryUrl: string): string {
-  const [, service = "URL", token = "TOKEN"] =
-    /^(https?:\/\/[^/@]+)\/([\da-f]{32})\/?$/.exec(discoveryUrl) ?? [];
-  const port = service === "URL" || /:\d+$/.test(service) ? "" : service.startsWith("https") ? ":443" : ":80";
+  const [, service = "", token = ""] = /^(https?:\/\/[^/@]+)\/(\w+)\/?$/.exec(discoveryUrl) ?? [];
+  if (!MINTED_TOKEN.test(token)) return "--discovery-token TOKEN --discovery-endpoints URL";
+  const port = /:\d+$/.test(service) ? "" : service.startsWith("https") ? ":443" : ":80";
   return `--discovery-token ${token} --discovery-endpoints ${service}${port}`;
 }

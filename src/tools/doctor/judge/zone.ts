@@ -1,4 +1,5 @@
 /** Compares a zone's name servers with each other and with this machine's resolver. Pure. */
+import { MINTED_TOKEN } from "#wire/discovery/minted-token.ts";
 import { error, type Finding, unchecked, warning } from "../finding.ts";
 import { isLoopback } from "../hosts.ts";
 
@@ -93,7 +94,8 @@ function* judgeResolver(zone: string, server: NameServer, resolver: ResolverView
   const { domain, srvName, failure, urls } = resolver;
   const flush = `flush the resolver's cache (\`resolvectl flush-caches\`, \`unbound-control flush_zone ${zone}\` or \`rndc flushtree ${zone}\`)`;
   if (server.urls.length === 0) {
-    const [, tokenZone = zone] = /^[\da-f]{32}\.(.+?)\.?$/.exec(domain.toLowerCase()) ?? [];
+    const [, label = "", parent = zone] = /^(\w+)\.(.+?)\.?$/.exec(domain.toLowerCase()) ?? [];
+    const tokenZone = MINTED_TOKEN.test(label) ? parent : zone;
     if (urls.length > 0)
       yield unchecked(
         "records_private",

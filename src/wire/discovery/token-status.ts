@@ -1,0 +1,65 @@
+/** The JSON of `GET /TOKEN?status`. Pure. */
+
+export interface StatusMember {
+  readonly id: string;
+  readonly name: string;
+  readonly peer_urls: readonly string[];
+  readonly rank: number;
+  readonly role: "member" | "learner" | "proxy";
+  /** Present for a reported member. Empty until that member has started. */
+  readonly client_urls?: readonly string[];
+  /** RFC 3339. Absent for a reported member. */
+  readonly registered_at?: string;
+  /** The client's address. Absent for a declared member that has not registered yet. */
+  readonly from?: string;
+}
+
+export interface StatusRefusal {
+  /** RFC 3339. */
+  readonly time: string;
+  /** Empty if the value contained no name. */
+  readonly name: string;
+  readonly address: string;
+  readonly reason: string;
+}
+
+export interface StatusReport {
+  /** The value that the next report must quote. */
+  readonly challenge: string;
+  /** Whether the cluster should report even if nothing has changed. */
+  readonly due: boolean;
+  /** RFC 3339. Absent before the first report, like the fields below. */
+  readonly time?: string;
+  readonly public_key?: string;
+  /** The values that the founders registered. A client can compute the original cluster ID from them. */
+  readonly founders?: readonly string[];
+}
+
+export interface TokenStatus {
+  /** `waiting` until `size` members have registered, then `complete`. */
+  readonly state: "waiting" | "complete";
+  readonly label?: string | undefined;
+  /** The state as a human-readable phrase. */
+  readonly summary: string;
+  readonly size: number;
+  readonly registered: number;
+  readonly missing: number;
+  /** The members of the last report, or else the registrations. */
+  readonly members: readonly StatusMember[];
+  /** The members that are waiting for the missing ones. */
+  readonly waiting: readonly { readonly name: string; readonly since: string }[];
+  readonly warnings: readonly string[];
+  /** The last ten refused registrations, oldest first. */
+  readonly refusals: readonly StatusRefusal[];
+  /** The value for etcd's `--initial-cluster`; absent while incomplete. */
+  readonly initial_cluster?: string;
+  readonly domain?: string;
+  /** The port in the client SRV records and the start commands. */
+  readonly client_port: number;
+  readonly created_at: string;
+  /** Absent if the token never expires. */
+  readonly expires_at?: string;
+  readonly cluster_id?: string | undefined;
+  /** Absent while incomplete. */
+  readonly report?: StatusReport;
+}
