@@ -1,6 +1,9 @@
 /** `quorate serve`: starts the discovery service's registry, DNS and HTTP, and stops them in order. */
 
 import { Access } from "#discovery/access/access.ts";
+import { ClientAddresses } from "#discovery/access/client-address.ts";
+import { OpenPolls } from "#discovery/access/open-polls.ts";
+import { PublicUrls } from "#discovery/access/public-url.ts";
 import {
   describeServeFlags,
   readServeOptions,
@@ -10,15 +13,12 @@ import {
 import { DnsServer } from "#discovery/dns/server.ts";
 import { createAccessLog } from "#discovery/http/access-log.ts";
 import { createApp } from "#discovery/http/app.ts";
-import { ClientAddresses } from "#discovery/http/client-address.ts";
 import { clientLimitReporter, createTokenRateLimiter } from "#discovery/http/limits.ts";
-import { HttpMetrics } from "#discovery/http/metrics.ts";
-import { OpenPolls } from "#discovery/http/open-polls.ts";
-import { PublicUrls } from "#discovery/http/public-url.ts";
 import { HttpServer } from "#discovery/http/server.ts";
 import { type OpenedStore, openStore } from "#discovery/registry/open-store.ts";
 import type { Discovery } from "#discovery/service/discovery-port.ts";
 import { EventLog } from "#discovery/service/event-log.ts";
+import { HttpMetrics } from "#discovery/service/metrics.ts";
 import { createDiscovery } from "#discovery/service/service.ts";
 import { createV3Service } from "#discovery/v3/service.ts";
 import { saveCodeCache } from "#lib/code-cache.ts";

@@ -8,11 +8,11 @@
 import ipaddr from "ipaddr.js";
 import type { ReportedMember } from "#wire/report/report.ts";
 import { type Cluster, isSealed, type Scheme } from "../rules/cluster.ts";
+import type { RRset, Srv } from "../rules/dns-records.ts";
 import { isHostLabel } from "../rules/domain-name.ts";
 import { isLocalOnly, knownPeerUrls } from "../rules/peer-url.ts";
 import { currentMembers, currentVoters, wantedSizeOf } from "../rules/reports/current-members.ts";
 import { isName } from "./name.ts";
-import type { RRset, Srv } from "./records.ts";
 import { addressSets, FORMING_TTL_SECONDS, STABLE_TTL_SECONDS } from "./zone.ts";
 
 /** Where and how a cluster is published. */

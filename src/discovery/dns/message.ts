@@ -6,9 +6,9 @@
  */
 import ipaddr from "ipaddr.js";
 import { assert, unreachable } from "#lib/assert.ts";
+import type { RRset } from "../rules/dns-records.ts";
 import { CLASS, HEADER_BYTES, MESSAGE_BYTES_MAX, TYPE } from "./protocol.ts";
 import { questionLabels, UNUSABLE_LABEL, uint16 } from "./query.ts";
-import type { RRset } from "./records.ts";
 
 export type Section = "answer" | "authority" | "additional";
 

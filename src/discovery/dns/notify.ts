@@ -7,11 +7,11 @@ import { createSocket, type Socket } from "node:dgram";
 import { isIPv6 } from "node:net";
 import { type HostPort, joinHostPort } from "#lib/host-port.ts";
 import type { Logger } from "#lib/log/logger.ts";
+import type { RRset } from "../rules/dns-records.ts";
 import { isLoopbackAddress } from "../rules/peer-url.ts";
 import { MessageWriter } from "./message.ts";
 import { FLAG, HEADER_BYTES, OPCODE, RCODE, TYPE, UDP_BYTES_CLASSIC } from "./protocol.ts";
 import { uint16 } from "./query.ts";
-import type { RRset } from "./records.ts";
 
 export interface NotifyTimes {
   /** The minimum time between NOTIFY messages for the same secondary and zone. */

@@ -2,6 +2,7 @@
 import { getRandomValues } from "node:crypto";
 import type { ClusterChange } from "../registry/change-listeners.ts";
 import type { Cluster } from "../rules/cluster.ts";
+import type { RRset } from "../rules/dns-records.ts";
 import { isWithin, labelOfToken } from "../rules/domain-name.ts";
 import type { Discovery } from "../service/discovery-port.ts";
 import { AnswerCache, createScopes, type Scopes, UNCHANGING } from "./answer-cache.ts";
@@ -12,7 +13,6 @@ import { childLabel, parentOf } from "./name.ts";
 import { FLAG, MESSAGE_BYTES_MAX, OPCODE, OPT_BYTES, RCODE, type Rcode, TYPE } from "./protocol.ts";
 import { type Query, questionLabels, readQuery, refusalOf, UNUSABLE_LABEL } from "./query.ts";
 import { RecordCache } from "./record-cache.ts";
-import type { RRset } from "./records.ts";
 import { bareReply, type DnsAnswer, type DnsReply, replyBytesMax, replyWith } from "./reply.ts";
 import { negativeSoaOf, serialOf, soaOf, type Zone, type ZoneOptions, zoneOf, zonesOf } from "./zone.ts";
 

@@ -10,13 +10,13 @@ import { throttledLog } from "#lib/log/throttled-log.ts";
 import { Networks } from "#lib/networks.ts";
 import { isOutage } from "../registry/store.ts";
 import type { Cluster } from "../rules/cluster.ts";
+import type { RRset } from "../rules/dns-records.ts";
 import { isWithin } from "../rules/domain-name.ts";
 import { isLoopbackAddress } from "../rules/peer-url.ts";
 import { createScopes } from "./answer-cache.ts";
 import { addressesOf, bindTcp, probeUdp } from "./bind.ts";
 import { Notifier, type NotifyOptions, notifyMessage } from "./notify.ts";
 import { createRateTable } from "./rate-limit.ts";
-import type { RRset } from "./records.ts";
 import {
   Responder,
   type ResponderOptions,

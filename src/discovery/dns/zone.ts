@@ -1,9 +1,9 @@
 /** Our authoritative zones and their fixed records: SOA, NS and name server addresses. Pure. */
 import ipaddr from "ipaddr.js";
 import { UsageError } from "#lib/errors.ts";
+import type { RRset } from "../rules/dns-records.ts";
 import { DOMAIN_LENGTH_MAX, isWithin } from "../rules/domain-name.ts";
 import { isBelow, isName } from "./name.ts";
-import type { RRset } from "./records.ts";
 
 export interface Zone {
   /** Lower case, no trailing dot. */

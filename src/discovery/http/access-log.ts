@@ -1,7 +1,7 @@
 /** Logs one line per request at debug level. Tokens are secrets, so only their hashes appear. */
 import type { Logger } from "#lib/log/logger.ts";
+import type { ClientAddresses } from "../access/client-address.ts";
 import { tokenHash } from "../rules/token-hash.ts";
-import type { ClientAddresses } from "./client-address.ts";
 import type { HttpContext } from "./context.ts";
 import { keyNamesOf, pathOf } from "./key-path.ts";
 

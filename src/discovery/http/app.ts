@@ -1,6 +1,7 @@
 /** The route table. It does not depend on sockets, so tests can call `app.request("/new")`. */
 import { Hono } from "hono";
 import { wantedBy } from "#wire/web/accept.ts";
+import type { EndpointLabel } from "../service/metrics.ts";
 import type { AccessLog } from "./access-log.ts";
 import { createAdminRoutes } from "./admin.ts";
 import { type HandlersByMethod, methods, refuseMethod } from "./allowed-methods.ts";
@@ -9,7 +10,6 @@ import type { HttpContext, HttpHandler, NodeBindings } from "./context.ts";
 import { plainFailure, tokenFailure } from "./error-response.ts";
 import { createHealthCheck } from "./health.ts";
 import { pathOf } from "./key-path.ts";
-import type { EndpointLabel } from "./metrics.ts";
 import { createNew } from "./new.ts";
 import { asset, health, home, metricsPage, readiness, robots, version } from "./pages.ts";
 import type { HttpServices } from "./services.ts";

@@ -8,7 +8,7 @@ import { RateLimiterMemory, type RateLimiterRes } from "rate-limiter-flexible";
 import { clientKey } from "#lib/limits/per-client-limit.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { throttledLog } from "#lib/log/throttled-log.ts";
-import type { HttpMetrics } from "./metrics.ts";
+import type { HttpMetrics } from "../service/metrics.ts";
 
 /** The largest request body. A registration has a few hundred bytes, and 100 declared members a few thousand. */
 export const BODY_BYTES_MAX = 65_536;

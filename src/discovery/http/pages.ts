@@ -3,10 +3,10 @@ import { VERSION } from "#lib/version.ts";
 import { findAsset } from "#wire/web/assets.ts";
 import { clientMessageOf } from "../registry/store.ts";
 import type { Discovery } from "../service/discovery-port.ts";
+import type { HttpMetrics } from "../service/metrics.ts";
 import type { HttpContext, HttpHandler } from "./context.ts";
 import type { HealthCheck } from "./health.ts";
 import { pathOf } from "./key-path.ts";
-import type { HttpMetrics } from "./metrics.ts";
 import { plainError } from "./v2-error.ts";
 
 const PLAIN = { "Content-Type": "text/plain; charset=utf-8", "Cache-Control": "no-store" };

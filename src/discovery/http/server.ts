@@ -18,12 +18,12 @@ import { Http2Server } from "#wire/server/http2.ts";
 import { Http2Splitter } from "#wire/server/http2-split.ts";
 import { Listener, type ListenerLimits } from "#wire/server/listener.ts";
 import { type HttpRefusal, type RefusalReason, statusOf } from "#wire/server/refusal.ts";
+import type { ClientAddresses } from "../access/client-address.ts";
+import type { OpenPolls } from "../access/open-polls.ts";
 import type { HttpAddress } from "../config/serve-flags.ts";
 import type { V3Service } from "../v3/service.ts";
 import type { App } from "./app.ts";
-import type { ClientAddresses } from "./client-address.ts";
 import type { NodeBindings } from "./context.ts";
-import type { OpenPolls } from "./open-polls.ts";
 import { JSON_TYPE, type V2RefusalName, v2Error, v2ErrorBody } from "./v2-error.ts";
 
 /** The size limit of the request line and headers together. */

@@ -2,15 +2,15 @@
 
 import type { Logger } from "#lib/log/logger.ts";
 import type { Access } from "../access/access.ts";
-import type { RRset } from "../dns/records.ts";
+import type { ClientAddresses } from "../access/client-address.ts";
+import type { OpenPolls } from "../access/open-polls.ts";
+import type { PublicUrls } from "../access/public-url.ts";
 import type { Cluster } from "../rules/cluster.ts";
+import type { RRset } from "../rules/dns-records.ts";
 import type { Discovery } from "../service/discovery-port.ts";
+import type { HttpMetrics } from "../service/metrics.ts";
 import type { TokenLimits } from "./browser/home-page.ts";
-import type { ClientAddresses } from "./client-address.ts";
 import type { TokenRateLimiter } from "./limits.ts";
-import type { HttpMetrics } from "./metrics.ts";
-import type { OpenPolls } from "./open-polls.ts";
-import type { PublicUrls } from "./public-url.ts";
 
 export interface HttpServices {
   readonly access: Access;

@@ -1,7 +1,7 @@
 /** DNS messages as text: queries from a line of words, answers as zone-file text, read by dns-packet, not by us. */
 import dnsPacket from "dns-packet";
 import { FLAG, TYPE } from "#discovery/dns/protocol.ts";
-import type { RRset } from "#discovery/dns/records.ts";
+import type { RRset } from "#discovery/rules/dns-records.ts";
 import { typeNumber } from "./types.ts";
 
 const RCODES = ["NOERROR", "FORMERR", "SERVFAIL", "NXDOMAIN", "NOTIMP", "REFUSED", "6", "7", "8", "NOTAUTH"];

@@ -1,5 +1,5 @@
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { ClientAddresses } from "#discovery/http/client-address.ts";
+import { ClientAddresses } from "#discovery/access/client-address.ts";
 import type { MemberId, Token } from "#discovery/rules/cluster.ts";
 import { memberIdOf } from "#discovery/rules/member-id.ts";
 import { trackWatches, type Watches } from "#discovery/v3/watch-stream.ts";

@@ -1,7 +1,6 @@
 /** The page of a cluster: registered and missing members, warnings and the next commands to run. */
 
 import { html } from "hono/html";
-import type { RRset } from "#discovery/dns/records.ts";
 import {
   type Cluster,
   hasRegistered,
@@ -11,6 +10,7 @@ import {
   type RefusedRegistration,
   votersOf,
 } from "#discovery/rules/cluster.ts";
+import type { RRset } from "#discovery/rules/dns-records.ts";
 import { openRefusals } from "#discovery/rules/refused-registrations.ts";
 import {
   currentMembers,

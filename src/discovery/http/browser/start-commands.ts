@@ -3,7 +3,6 @@
  * undeclared machine fills in its own name and address.
  */
 
-import type { RRset } from "#discovery/dns/records.ts";
 import {
   type Cluster,
   hasRegistered,
@@ -12,6 +11,7 @@ import {
   type Scheme,
   votersOf,
 } from "#discovery/rules/cluster.ts";
+import type { RRset } from "#discovery/rules/dns-records.ts";
 import { v3NameOf } from "#discovery/rules/v3-name.ts";
 
 export interface StartCommand {

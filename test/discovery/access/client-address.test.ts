@@ -2,11 +2,11 @@
 import { once } from "node:events";
 import { request as httpRequest, type IncomingMessage } from "node:http";
 import { expect, test } from "vitest";
-import { ClientAddresses } from "#discovery/http/client-address.ts";
+import { ClientAddresses } from "#discovery/access/client-address.ts";
 import type { HttpContext } from "#discovery/http/context.ts";
 import type { Token } from "#discovery/rules/cluster.ts";
-import { connectionFrom } from "./harness.ts";
-import { openServer } from "./socket.ts";
+import { connectionFrom } from "../http/harness.ts";
+import { openServer } from "../http/socket.ts";
 
 function addressOf(trusted: readonly string[], socket: string, forwardedFor?: string): string {
   const headers = forwardedFor === undefined ? {} : { "x-forwarded-for": forwardedFor };

@@ -4,7 +4,7 @@ import { networkInterfaces } from "node:os";
 import ipaddr from "ipaddr.js";
 import { Networks } from "#lib/networks.ts";
 import type { Call } from "#wire/grpc/service.ts";
-import { bindingsOf, type HttpContext, type NodeBindings } from "./context.ts";
+import { bindingsOf, type HttpContext, type NodeBindings } from "../http/context.ts";
 
 /** The most X-Forwarded-For entries examined, counting from the right. */
 const PROXY_CHAIN_MAX = 32;

@@ -3,8 +3,8 @@
  * different spellings reject each other.
  */
 import type { Call } from "#wire/grpc/service.ts";
+import { bindingsOf, type HttpContext } from "../http/context.ts";
 import type { ClientAddresses } from "./client-address.ts";
-import { bindingsOf, type HttpContext } from "./context.ts";
 
 /** A host name or a bracketed IPv6 address, with an optional port. */
 const HOST = /^(?:[a-z0-9_](?:[a-z0-9._-]{0,253}[a-z0-9_.])?|\[[0-9a-f:.]{2,45}\])(?::\d{1,5})?$/;

@@ -6,7 +6,7 @@
 import { Counter, collectDefaultMetrics, Gauge, Histogram, Registry } from "#lib/prom-client.ts";
 import type { DnsStats } from "../dns/server.ts";
 import type { MemberRole } from "../rules/cluster.ts";
-import type { Discovery } from "../service/discovery-port.ts";
+import type { Discovery } from "./discovery-port.ts";
 
 export type EndpointLabel = "new" | "token" | "health";
 
