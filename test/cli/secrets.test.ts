@@ -3,10 +3,10 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { startServing } from "#cli/commands/serve.ts";
 import { readServeOptions } from "#discovery/config/serve-flags.ts";
 import type { Token } from "#discovery/rules/cluster.ts";
 import { tokenHash } from "#discovery/rules/token-hash.ts";
+import { startServing } from "#discovery/server.ts";
 import { createLogger } from "#lib/log/logger.ts";
 
 test("a token never appears in the log", async () => {

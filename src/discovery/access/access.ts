@@ -126,6 +126,14 @@ export class Access {
   }
 }
 
+/** Reads an Authorization header: `Bearer KEY` or HTTP basic, where the key is the password, or the user if the password is empty. */
+export function keyIn(authorization: string | undefined): string | undefined {
+  const [, scheme, value] = /^(bearer|basic) +(\S+)$/i.exec(authorization ?? "") ?? [];
+  if (value === undefined || scheme?.toLowerCase() === "bearer") return value;
+  const pair = Buffer.from(value, "base64").toString();
+  return pair.slice(pair.indexOf(":") + 1) || pair.slice(0, -1);
+}
+
 function isOwnerKey(hash: string | undefined, key: string | undefined): boolean {
   return hash !== undefined && key !== undefined && timingSafeEqual(digestOf(key), Buffer.from(hash, "hex"));
 }

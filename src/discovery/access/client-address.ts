@@ -1,14 +1,23 @@
 /** Determines a client's address. Anyone can forge X-Forwarded-* headers, so they count only from `--trust-proxy`. */
+import type { IncomingMessage } from "node:http";
+import type { Http2ServerRequest } from "node:http2";
 import type { Socket } from "node:net";
 import { networkInterfaces } from "node:os";
 import ipaddr from "ipaddr.js";
 import { Networks } from "#lib/networks.ts";
 import type { Call } from "#wire/grpc/service.ts";
-import { bindingsOf, type HttpContext, type NodeBindings } from "../http/context.ts";
 
 /** The most X-Forwarded-For entries examined, counting from the right. */
 const PROXY_CHAIN_MAX = 32;
 const LOOPBACK = "127.0.0.1";
+
+type Incoming = IncomingMessage | Http2ServerRequest;
+
+/** The parts of hono's context that tell where a request came from. Without a socket, as in tests, it has no `env`. */
+export interface HttpOrigin {
+  readonly req: { readonly url: string };
+  readonly env: { readonly incoming?: Incoming } | undefined;
+}
 
 export class ClientAddresses {
   readonly #proxies: Networks | undefined;
@@ -22,8 +31,8 @@ export class ClientAddresses {
    * Returns the normalised address, or an empty string without a socket. Every client on the service's own machine is
    * `127.0.0.1`, so that the rules do not mistake them for different machines.
    */
-  addressOf(c: HttpContext): string {
-    const incoming = bindingsOf(c)?.incoming;
+  addressOf(c: HttpOrigin): string {
+    const incoming = c.env?.incoming;
     if (incoming === undefined) return "";
     const address = normalise(incoming.socket.remoteAddress ?? "");
     if (!this.#isTrusted(address)) return isOwn(incoming, address) ? LOOPBACK : address;
@@ -44,8 +53,8 @@ export class ClientAddresses {
   }
 
   /** Returns the host and scheme that the outermost proxy saw, if the request came through a trusted proxy. */
-  forwarded(c: HttpContext): Record<"host" | "proto", string | undefined> | undefined {
-    const incoming = bindingsOf(c)?.incoming;
+  forwarded(c: HttpOrigin): Record<"host" | "proto", string | undefined> | undefined {
+    const incoming = c.env?.incoming;
     if (incoming === undefined || this.directClientOf(incoming.socket) !== undefined) return undefined;
     return {
       host: firstOf(incoming.headers["x-forwarded-host"]),
@@ -71,7 +80,7 @@ export class ClientAddresses {
 }
 
 /** A connection to one of the machine's own addresses has that address as its source. */
-function isOwn({ socket }: NodeBindings["incoming"], address: string): boolean {
+function isOwn({ socket }: Incoming, address: string): boolean {
   return address !== "" && address === normalise(socket.localAddress ?? "");
 }
 

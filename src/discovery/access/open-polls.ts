@@ -1,6 +1,10 @@
 /** Applies `--client-limit` to long polls, watches and live pages, and ends all of them at shutdown. */
 import { PerClientLimit } from "#lib/limits/per-client-limit.ts";
 
+/** The error for a client with too many open polls, watches and live pages. */
+export const TOO_MANY_WAIT =
+  "too many long polls and watches from your address (--client-limit); try again later";
+
 export class OpenPolls {
   readonly #open = new Set<() => void>();
   readonly #clients: PerClientLimit;

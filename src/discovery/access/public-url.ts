@@ -3,8 +3,8 @@
  * different spellings reject each other.
  */
 import type { Call } from "#wire/grpc/service.ts";
-import { bindingsOf, type HttpContext } from "../http/context.ts";
-import type { ClientAddresses } from "./client-address.ts";
+
+import type { ClientAddresses, HttpOrigin } from "./client-address.ts";
 
 /** A host name or a bracketed IPv6 address, with an optional port. */
 const HOST = /^(?:[a-z0-9_](?:[a-z0-9._-]{0,253}[a-z0-9_.])?|\[[0-9a-f:.]{2,45}\])(?::\d{1,5})?$/;
@@ -28,7 +28,7 @@ export class PublicUrls {
   }
 
   /** Returns the canonical base URL for a request, without a trailing slash. */
-  baseOf(c: HttpContext): string {
+  baseOf(c: HttpOrigin): string {
     if (this.publicUrl !== undefined) return this.publicUrl;
     const [scheme, host] = this.#schemeAndHost(c);
     const origin = `${scheme}://${host}`;
@@ -42,7 +42,7 @@ export class PublicUrls {
   }
 
   /** Lists the discovery URLs that a member may have been started with, given the token's path and query. */
-  candidates(c: HttpContext, path: string, query: string): readonly string[] {
+  candidates(c: HttpOrigin, path: string, query: string): readonly string[] {
     const [, host] = this.#schemeAndHost(c);
     const bases = [`http://${host}`, `https://${host}`];
     if (this.publicUrl !== undefined) bases.push(this.publicUrl);
@@ -51,12 +51,12 @@ export class PublicUrls {
       .filter((url) => url.length <= DISCOVERY_URL_LENGTH_MAX);
   }
 
-  #schemeAndHost(c: HttpContext): [scheme: string, host: string] {
-    const url = c.req.raw.url;
+  #schemeAndHost(c: HttpOrigin): [scheme: string, host: string] {
+    const url = c.req.url;
     const scheme = url.startsWith("https:") ? "https" : "http";
     const forwarded = this.#clients.forwarded(c);
     const proto = forwarded?.proto === "https" || forwarded?.proto === "http" ? forwarded.proto : scheme;
-    const given = bindingsOf(c)?.incoming.headers.host;
+    const given = c.env?.incoming?.headers.host;
     return [proto, forwarded?.host ?? given ?? url.slice(scheme.length + 3, url.indexOf("/", 8))];
   }
 }

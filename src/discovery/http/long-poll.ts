@@ -3,12 +3,12 @@
  * is alive. A poll that times out ends with an empty body, and the client polls again immediately.
  */
 import { setTimeout as delay, setImmediate as nextTurn } from "node:timers/promises";
+import { TOO_MANY_WAIT } from "../access/open-polls.ts";
 import type { WaitOutcome, WaitRequest } from "../service/discovery-port.ts";
 import { logFailure } from "../service/log-failure.ts";
 import { abortResponse } from "./connection-loss.ts";
 import { bindingsOf, type HttpContext } from "./context.ts";
 import type { KeyName } from "./key-path.ts";
-import { TOO_MANY_WAIT } from "./limits.ts";
 import { quote } from "./parameters.ts";
 import type { HttpServices } from "./services.ts";
 import { V2Refusal, v2Response } from "./v2-error.ts";

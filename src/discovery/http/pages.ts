@@ -3,7 +3,7 @@ import { VERSION } from "#lib/version.ts";
 import { findAsset } from "#wire/web/assets.ts";
 import { clientMessageOf } from "../registry/store.ts";
 import type { Discovery } from "../service/discovery-port.ts";
-import type { HttpMetrics } from "../service/metrics.ts";
+import type { ServiceMetrics } from "../service/metrics.ts";
 import type { HttpContext, HttpHandler } from "./context.ts";
 import type { HealthCheck } from "./health.ts";
 import { pathOf } from "./key-path.ts";
@@ -34,7 +34,7 @@ export function readiness(discovery: Pick<Discovery, "checkReady">): HttpHandler
 }
 
 /** Concurrent requests share one rendering, because it takes a millisecond and one packet can hold 1,500 requests. */
-export function metricsPage({ registry }: HttpMetrics): HttpHandler {
+export function metricsPage({ registry }: ServiceMetrics): HttpHandler {
   let rendering: Promise<string> | undefined;
   return async () => {
     rendering ??= registry.metrics().finally(() => {

@@ -4,9 +4,10 @@ import { parseGoBool } from "#lib/go/bool.ts";
 import { truncate } from "#lib/truncate.ts";
 import { closeAfterResponse } from "./connection-loss.ts";
 import { bindingsOf, type HttpContext } from "./context.ts";
-import { BODY_BYTES_MAX } from "./limits.ts";
 import { V2Refusal } from "./v2-error.ts";
 
+/** The largest request body. A registration has a few hundred bytes, and 100 declared members a few thousand. */
+export const BODY_BYTES_MAX = 65_536;
 const FORM_TYPE = "application/x-www-form-urlencoded";
 const BROKEN_ESCAPE = /%(?![0-9a-f]{2})/i;
 const NO_PARAMETERS: URLSearchParams = new URLSearchParams();

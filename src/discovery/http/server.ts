@@ -12,6 +12,7 @@ import { type ClientSlots, PerClientLimit } from "#lib/limits/per-client-limit.t
 import type { SlowClientBudget } from "#lib/limits/slow-client-budget.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { GrpcServer } from "#wire/grpc/server.ts";
+import type { Methods } from "#wire/grpc/service.ts";
 import type { ServerTls } from "#wire/pki/tls.ts";
 import { connectionLimit, warnOfLowConnectionLimit } from "#wire/server/connection-limit.ts";
 import { Http2Server } from "#wire/server/http2.ts";
@@ -21,7 +22,6 @@ import { type HttpRefusal, type RefusalReason, statusOf } from "#wire/server/ref
 import type { ClientAddresses } from "../access/client-address.ts";
 import type { OpenPolls } from "../access/open-polls.ts";
 import type { HttpAddress } from "../config/serve-flags.ts";
-import type { V3Service } from "../v3/service.ts";
 import type { App } from "./app.ts";
 import type { NodeBindings } from "./context.ts";
 import { JSON_TYPE, type V2RefusalName, v2Error, v2ErrorBody } from "./v2-error.ts";
@@ -59,8 +59,7 @@ export interface HttpServerOptions {
   readonly clientLimit: number;
   /** Called for each connection that exceeds `clientLimit`. */
   readonly onClientLimit: (client: string) => void;
-  /** The gRPC service, if any. */
-  readonly v3: V3Service | undefined;
+  readonly grpcMethods: Methods;
   readonly waitTimeoutMs: number;
   readonly timeouts?: RequestTimeouts;
   /** Returns the registry index for error responses that are sent before routing. */
@@ -116,7 +115,7 @@ export class HttpServer {
       logger,
     });
     this.#grpc = new GrpcServer({
-      methods: options.v3?.methods ?? new Map(),
+      methods: options.grpcMethods,
       limits: { receiveBytesMax: MESSAGE_BYTES_MAX, concurrentStreamsMax: CALLS_MAX, rejectsGzip: true },
       keepalive: GRPC_KEEPALIVE,
       slotsOf,

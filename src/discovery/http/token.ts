@@ -21,7 +21,6 @@ import { credentialsOf } from "./credentials.ts";
 import { customTokensRefusal, putSize, unknownCustomTokenRefusal } from "./custom-keys.ts";
 import { refusalOf } from "./error-response.ts";
 import { customNameProblem, type KeyName, keyNamesOf, pathOf } from "./key-path.ts";
-import { READS_IN_FLIGHT_MAX } from "./limits.ts";
 import { answerPoll } from "./long-poll.ts";
 import { booleanParameter, formOf, optionalBoolean, queryOf, queryText, quote } from "./parameters.ts";
 import { answerReportOrResize, isReportOrResize } from "./report.ts";
@@ -31,6 +30,8 @@ import { V2Refusal, v2Error, v2Response } from "./v2-error.ts";
 import { configNode, directoryNode, eventBody, memberNode, sizeNode, type V2Node } from "./v2-node.ts";
 import { warningHeader } from "./warning-header.ts";
 
+/** The most concurrent reads. Further reads get a 503, which etcd retries. After a 429, it would exit. */
+export const READS_IN_FLIGHT_MAX = 10_000;
 /** Parameters of etcd's v2 API that would change what a registration means, and are not part of discovery. */
 const UNSUPPORTED = ["ttl", "prevValue", "prevIndex", "dir", "refresh"] as const;
 

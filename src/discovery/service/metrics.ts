@@ -4,7 +4,6 @@
  */
 
 import { Counter, collectDefaultMetrics, Gauge, Histogram, Registry } from "#lib/prom-client.ts";
-import type { DnsStats } from "../dns/server.ts";
 import type { MemberRole } from "../rules/cluster.ts";
 import type { Discovery } from "./discovery-port.ts";
 
@@ -15,7 +14,7 @@ const METHODS: ReadonlySet<string> = new Set(["GET", "HEAD", "PUT", "POST", "DEL
 
 const SECONDS = [0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5];
 
-export class HttpMetrics {
+export class ServiceMetrics {
   readonly registry: Registry = new Registry();
   readonly lostResponses: Counter = this.#counter(
     "quorate_registration_answers_lost_total",
@@ -54,14 +53,12 @@ export class HttpMetrics {
   /** Resolving labels costs more than counting, so the few combinations are cached. */
   readonly #requestCounters = new Map<string, { inc(): void }>();
 
-  /** @param dns Returns the DNS server's statistics, if DNS is enabled. */
-  constructor(discovery: Discovery, dns?: () => DnsStats) {
+  constructor(discovery: Discovery) {
     collectDefaultMetrics(this.registry);
     for (const kind of ["connections", "polls"]) this.clientLimitRefusals.inc({ of: kind }, 0);
     this.#collectGauge("quorate_long_polls_open", "Long polls waiting for an event", () => discovery.waiting);
     this.#collectGauge("quorate_registry_index", "Index of the last durable event", () => discovery.index);
     this.#collectSize(discovery);
-    if (dns !== undefined) this.#collectDns(dns);
   }
 
   /** Adds the metrics that another component keeps. */
@@ -126,43 +123,6 @@ export class HttpMetrics {
         this.set({ state: "complete" }, complete);
       },
     });
-  }
-
-  #collectDns(dns: () => DnsStats): void {
-    const total = (name: string, help: string, label: string, read: () => Record<string, number>): void => {
-      void new Counter({
-        name,
-        help,
-        labelNames: [label],
-        registers: [this.registry],
-        collect() {
-          this.reset();
-          for (const [value, count] of Object.entries(read())) this.inc({ [label]: value }, count);
-        },
-      });
-    };
-    total("quorate_dns_queries_total", "DNS queries that were answered", "transport", () => ({
-      udp: dns().udpQueries,
-      tcp: dns().tcpQueries,
-    }));
-    total("quorate_dns_answer_cache_total", "DNS answers by source", "result", () => ({
-      hit: dns().cache.hits,
-      miss: dns().cache.misses,
-    }));
-    total("quorate_dns_limited_total", "UDP queries redirected to TCP by the rate limit", "action", () => ({
-      truncated: dns().rateLimited,
-    }));
-    total("quorate_dns_transfers_total", "Zone transfers served", "type", () => ({ axfr: dns().transfers }));
-    this.#collectGauge(
-      "quorate_dns_tcp_connections",
-      "Open DNS connections over TCP",
-      () => dns().tcpConnections,
-    );
-    this.#collectGauge(
-      "quorate_dns_answer_cache_bytes",
-      "Size of cached DNS answers in bytes",
-      () => dns().cache.bytes,
-    );
   }
 
   #counter(name: string, help: string, labelNames: readonly string[] = []): Counter {

@@ -8,9 +8,8 @@ import type { PutRequest, PutResponse, RangeRequest, RangeResponse } from "#wire
 import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import { FOUNDER_HEADER } from "#wire/report/report.ts";
 import { asKey } from "#wire/report/report-key.ts";
+import { keyIn } from "../access/access.ts";
 import { isLarge, pacer } from "../access/pacer.ts";
-import { keyIn } from "../http/credentials.ts";
-import type { HttpServices } from "../http/services.ts";
 import type { MemberId, Token } from "../rules/cluster.ts";
 import { refuseGone } from "../rules/cluster-rules.ts";
 import { CONNECTION_HEADER, connectionNameOf } from "../rules/connection-name.ts";
@@ -20,23 +19,11 @@ import { listingOf } from "../rules/reports/current-members.ts";
 import { v3NameOf } from "../rules/v3-name.ts";
 import type { Registration, TokenLookup } from "../service/discovery-port.ts";
 import { logFailure } from "../service/log-failure.ts";
+import type { ProtocolServices } from "../service/protocol-services.ts";
 import { FirstRequests } from "./first-request.ts";
 import { headerAt, keyNameOf, keyValueOf, pairsIn, tokenRangeOf } from "./keys.ts";
 import { answerRange } from "./range.ts";
 import { NOT_WRITABLE, OUTSIDE, rpcErrorOf } from "./refusals.ts";
-
-export type V3Services = Pick<
-  HttpServices,
-  | "access"
-  | "discovery"
-  | "logger"
-  | "clients"
-  | "limiter"
-  | "metrics"
-  | "polls"
-  | "urls"
-  | "allowCustomTokens"
->;
 
 type PutResult = Pick<Registration, "cluster" | "created" | "index">;
 
@@ -44,10 +31,10 @@ type PutResult = Pick<Registration, "cluster" | "created" | "index">;
 const SIZE = /^[+-]?\d+$/;
 
 export class RegistryKv {
-  readonly #services: V3Services;
+  readonly #services: ProtocolServices;
   readonly #missing = new FirstRequests();
 
-  constructor(services: V3Services) {
+  constructor(services: ProtocolServices) {
     this.#services = services;
   }
 

@@ -5,10 +5,11 @@ import { Health, newHealthCheckResponse, ServingStatus } from "#wire/proto/gen/h
 import { Auth, KV, Watch, type WatchRequest, type WatchResponse } from "#wire/proto/gen/rpc.ts";
 import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import { isKey } from "../access/key-file.ts";
-import { TOO_MANY_WAIT } from "../http/limits.ts";
+import { TOO_MANY_WAIT } from "../access/open-polls.ts";
 import { logFailure } from "../service/log-failure.ts";
+import type { ProtocolServices } from "../service/protocol-services.ts";
 import { headerAt } from "./keys.ts";
-import { RegistryKv, type V3Services } from "./kv.ts";
+import { RegistryKv } from "./kv.ts";
 import { ONLY_DISCOVERY } from "./refusals.ts";
 import { TokenWatchStream, trackWatches, type Watches } from "./watch-stream.ts";
 
@@ -23,7 +24,7 @@ const TOO_MANY = new RpcError(Code.unavailable, TOO_MANY_WAIT);
 const REJECT_DELAY_MS = 2000;
 const UNKNOWN_SERVICE = new RpcError(Code.notFound, "unknown service");
 
-export function createV3Service(services: V3Services): V3Service {
+export function createV3Service(services: ProtocolServices): V3Service {
   const kv = new RegistryKv(services);
   const watches = trackWatches(services.discovery);
 
@@ -72,7 +73,7 @@ export function createV3Service(services: V3Services): V3Service {
 
 function serveWatch(
   stream: ServerStream<WatchRequest, WatchResponse>,
-  services: V3Services,
+  services: ProtocolServices,
   watches: Watches,
 ): void {
   const { discovery, clients, polls } = services;

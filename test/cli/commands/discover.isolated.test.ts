@@ -4,8 +4,8 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { type RunningService, startServing } from "#cli/commands/serve.ts";
 import { readServeOptions } from "#discovery/config/serve-flags.ts";
+import { type RunningService, startServing } from "#discovery/server.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { type Outcome, quorate, type RunOptions, serveHttp } from "../support/command.ts";
 

@@ -43,7 +43,7 @@ test.each(["Accept: */*", "Expect: other"])("parsing stops at the pipelining lim
 });
 
 test("compressed gRPC calls are rejected", async () => {
-  const { port } = await openServer({}, { v3: { methods: echoMethods(), watching: 0 } });
+  const { port } = await openServer({}, { grpcMethods: echoMethods() });
   const client = await RawClient.connect(port);
   client.send(headers(1, grpcHeaders("Chat", "grpc-encoding", "gzip"), true));
   expect(await client.trailers(1)).toMatchObject({ "grpc-status": "12" });

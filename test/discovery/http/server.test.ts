@@ -370,7 +370,7 @@ test("when one of several listen addresses fails, none is left open", async () =
       clients: harness.clients,
       clientLimit: 0,
       onClientLimit: () => undefined,
-      v3: harness.v3,
+      grpcMethods: harness.v3.methods,
       waitTimeoutMs: 1000,
       index: () => 1,
       logger: silentLogger,

@@ -43,7 +43,7 @@ async function serve(): Promise<
     return new Response(path === "/large" ? LARGE : "small");
   };
   const methods = new Map([...echoMethods(), [`${ECHO}/Large`, unary(same, same, () => LARGE)]]);
-  const server = await openServer({}, { budget, app: { fetch }, v3: { methods, watching: 0 } });
+  const server = await openServer({}, { budget, app: { fetch }, grpcMethods: methods });
   return { ...server, budget, dropped, paths };
 }
 

@@ -36,7 +36,7 @@ export async function openServer(
     clients: harness.clients,
     clientLimit: options.clientLimit ?? 0,
     onClientLimit: () => undefined,
-    v3: harness.v3,
+    grpcMethods: harness.v3.methods,
     waitTimeoutMs: options.waitTimeoutMs ?? 50_000,
     index: () => harness.discovery.index,
     logger: createLogger("debug", (line) => harness.logged.push(line)),

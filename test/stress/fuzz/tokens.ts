@@ -16,7 +16,7 @@ import { memberIdOf } from "#discovery/rules/member-id.ts";
 import { tokenOfV3Name } from "#discovery/rules/v3-name.ts";
 import type { Discovery } from "#discovery/service/discovery-port.ts";
 import { EventLog } from "#discovery/service/event-log.ts";
-import { HttpMetrics } from "#discovery/service/metrics.ts";
+import { ServiceMetrics } from "#discovery/service/metrics.ts";
 import { createDiscovery } from "#discovery/service/service.ts";
 import { RegistryKv } from "#discovery/v3/kv.ts";
 import { createLogger, type Logger } from "#lib/log/logger.ts";
@@ -101,7 +101,7 @@ function serviceOf(discovery: Discovery, logger: Logger): Service {
     discovery,
     logger,
     clients,
-    metrics: new HttpMetrics(discovery),
+    metrics: new ServiceMetrics(discovery),
     urls: new PublicUrls(undefined, clients, BASE_URL),
     limiter: undefined,
     polls: new OpenPolls(0, () => {}),

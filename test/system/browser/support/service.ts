@@ -2,8 +2,8 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { startServing } from "#cli/commands/serve.ts";
 import { readServeOptions } from "#discovery/config/serve-flags.ts";
+import { startServing } from "#discovery/server.ts";
 import { must } from "#lib/assert.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { storeFlags } from "#test/support/test-store.ts";

@@ -1,0 +1,205 @@
+/** Assembles the discovery service: a registry, the service on top of it, and DNS, HTTP and gRPC in front. */
+
+import { joinHostPort } from "#lib/host-port.ts";
+import { DISCOVERY_LIMITS, SlowClientBudget } from "#lib/limits/slow-client-budget.ts";
+import type { Logger } from "#lib/log/logger.ts";
+import { throttledLog } from "#lib/log/throttled-log.ts";
+import { VERSION } from "#lib/version.ts";
+import { openServerTls } from "#wire/pki/server-tls.ts";
+import type { ServerTls } from "#wire/pki/tls.ts";
+import { Access } from "./access/access.ts";
+import { ClientAddresses } from "./access/client-address.ts";
+import { OpenPolls } from "./access/open-polls.ts";
+import { PublicUrls } from "./access/public-url.ts";
+import { createTokenRateLimiter } from "./access/token-rate-limit.ts";
+import type { ServeOptions } from "./config/serve-flags.ts";
+import { dnsMetrics } from "./dns/metrics.ts";
+import { DnsServer } from "./dns/server.ts";
+import { createAccessLog } from "./http/access-log.ts";
+import { createApp } from "./http/app.ts";
+import { HttpServer } from "./http/server.ts";
+import { openStore } from "./registry/open-store.ts";
+import type { Discovery } from "./service/discovery-port.ts";
+import { EventLog } from "./service/event-log.ts";
+import { ServiceMetrics } from "./service/metrics.ts";
+import type { ProtocolServices } from "./service/protocol-services.ts";
+import { createDiscovery } from "./service/service.ts";
+import { createV3Service } from "./v3/service.ts";
+
+/** The time that requests in flight get to finish at shutdown. */
+export const SHUTDOWN_DEADLINE_MS = 10_000;
+
+export interface RunningService {
+  /** The bound addresses, as URLs. */
+  readonly httpAddresses: readonly string[];
+  /** The bound addresses, as `HOST:PORT`. */
+  readonly dnsAddresses: readonly string[];
+  /** Finishes the requests in flight and closes everything. */
+  close(): Promise<void>;
+}
+
+/** The parts that exist before the first port is opened. */
+interface Core {
+  readonly tls: ServerTls | undefined;
+  readonly access: Access;
+  readonly discovery: Discovery;
+  readonly metrics: ServiceMetrics;
+  readonly budget: SlowClientBudget;
+  readonly logger: Logger;
+}
+
+/**
+ * Starts everything, or nothing.
+ * @throws EnvironmentError for a folder, file, port or certificate that cannot be used.
+ */
+export async function startServing(options: ServeOptions, logger: Logger): Promise<RunningService> {
+  const closers: (() => Promise<void>)[] = [];
+  const close = async (): Promise<void> => {
+    for (const closer of closers.toReversed()) await closer();
+  };
+  try {
+    const tls = await openTls(options, logger);
+    const access = new Access(options.access, logger.named("discovery/access"), new EventLog(logger));
+
+    const store = await openStore(options, logger);
+    const discovery = await createDiscovery({
+      store: store.store,
+      maxSize: options.maxSize,
+      tokenTtlMs: options.tokenTtlMs,
+      reportTtlMs: options.reportTtlMs,
+      gcIntervalMs: options.gcIntervalMs,
+      registrationLimit: options.registrationLimit,
+      storeWriteLimit: options.storeWriteLimit,
+      allowedDomains: options.dnsAllowedDomains,
+      logger: logger.named("discovery"),
+    });
+    closers.push(() => discovery.close());
+    const backups = await store.serveBackups?.();
+    if (backups !== undefined) closers.push(() => backups.close());
+
+    const metrics = new ServiceMetrics(discovery);
+    if (store.metrics !== undefined) metrics.include(store.metrics);
+    const budget = new SlowClientBudget(DISCOVERY_LIMITS, logger);
+    const core: Core = { tls, access, discovery, metrics, budget, logger };
+
+    const dns = options.listenDns.length === 0 ? undefined : await startDns(options, core);
+    if (dns !== undefined) closers.push(() => dns.close());
+    const http = await startHttpAndGrpc(options, core, dns);
+    closers.push(() => http.close(SHUTDOWN_DEADLINE_MS));
+
+    const dnsAddresses = (dns?.addresses ?? []).map(({ host, port }) => joinHostPort(host, port));
+    logger.info("ready to serve discovery requests", {
+      version: VERSION,
+      "listen-http": http.addresses,
+      "listen-dns": dnsAddresses,
+      "dns-zones": dns === undefined ? [] : options.dnsZones,
+      registry: store.location,
+      try: `curl '${options.publicUrl ?? reachable(http.addresses[0] ?? "")}/new?size=3'`,
+    });
+    return { httpAddresses: http.addresses, dnsAddresses, close };
+  } catch (error) {
+    await close();
+    throw error;
+  }
+}
+
+async function openTls({ tls }: ServeOptions, logger: Logger): Promise<ServerTls | undefined> {
+  if (tls === undefined) return undefined;
+  const { trustedCaFile, crlFile } = tls;
+  return openServerTls({ files: tls, trustedCaFile, crlFile }, logger.named("http/tls"));
+}
+
+async function startDns(
+  options: ServeOptions,
+  { discovery, metrics, budget, logger }: Core,
+): Promise<DnsServer> {
+  const dns = await DnsServer.start({
+    listen: options.listenDns,
+    zones: options.dnsZones,
+    allowedDomains: options.dnsAllowedDomains,
+    clientPort: options.dnsClientPort,
+    rateLimit: options.dnsRateLimit,
+    udpThreads: options.dnsThreads,
+    secondaries: options.dnsSecondaries,
+    allowTransfer: options.dnsAllowTransfer,
+    nameServers: options.dnsNameServers,
+    nameServerAddresses: options.dnsNameServerAddresses,
+    discovery,
+    budget,
+    logger: logger.named("dns"),
+  });
+  metrics.include(dnsMetrics(dns));
+  return dns;
+}
+
+/** The two protocols share their ports and their limits. */
+function startHttpAndGrpc(
+  options: ServeOptions,
+  core: Core,
+  dns: DnsServer | undefined,
+): Promise<HttpServer> {
+  const { tls, access, discovery, metrics, budget } = core;
+  const { listenHttp, clientLimit, waitTimeoutMs } = options;
+  const logger = core.logger.named("http");
+  const clients = new ClientAddresses(options.trustProxy);
+  const onClientLimit = clientLimitReporter(clientLimit, metrics, logger);
+  const polls = new OpenPolls(clientLimit, (client) => onClientLimit("polls", client));
+  const { scheme = "http", host = "127.0.0.1", port = 0 } = listenHttp[0] ?? {};
+  const services: ProtocolServices = {
+    access,
+    discovery,
+    logger,
+    metrics,
+    clients,
+    polls,
+    urls: new PublicUrls(options.publicUrl, clients, `${scheme}://${joinHostPort(host, port)}`),
+    limiter: createTokenRateLimiter(options.rateLimit),
+    allowCustomTokens: options.allowCustomTokens,
+  };
+  const app = createApp({
+    services: {
+      ...services,
+      waitTimeoutMs,
+      tokenLimits: {
+        needsKey: access.newKeys !== undefined,
+        maxSize: options.maxSize,
+        allowedDomains: options.dnsAllowedDomains,
+        clientPort: options.dnsClientPort,
+      },
+      recordsOf: (cluster) => dns?.recordsOf(cluster) ?? [],
+    },
+    accessLog: options.logLevel === "debug" ? createAccessLog(logger, clients) : undefined,
+  });
+  return HttpServer.start({
+    app,
+    grpcMethods: createV3Service({ ...services, logger: core.logger.named("grpc") }).methods,
+    listen: listenHttp,
+    tls,
+    budget,
+    polls,
+    clients,
+    clientLimit,
+    onClientLimit: (client) => onClientLimit("connections", client),
+    waitTimeoutMs,
+    index: () => discovery.baseIndex,
+    logger,
+  });
+}
+
+/** Returns a function that logs and counts each time a client exceeds `--client-limit`. */
+function clientLimitReporter(clientLimit: number, metrics: ServiceMetrics, logger: Logger) {
+  const warn = throttledLog((msg, fields) => logger.warn(msg, fields));
+  return (resource: "connections" | "polls", client: string): void => {
+    metrics.clientLimitRefusals.inc({ of: resource });
+    warn("a client reached --client-limit; rejecting its new connections or requests", {
+      "remote-addr": client,
+      of: resource,
+      "client-limit": clientLimit,
+    });
+  };
+}
+
+/** Replaces a wildcard address with one that a local client can connect to. */
+function reachable(url: string): string {
+  return url.replace("//0.0.0.0:", "//127.0.0.1:").replace("//[::]:", "//127.0.0.1:");
+}

@@ -1,0 +1,23 @@
+/** The dependencies and settings that the HTTP routes and the gRPC methods share. */
+
+import type { Logger } from "#lib/log/logger.ts";
+import type { Access } from "../access/access.ts";
+import type { ClientAddresses } from "../access/client-address.ts";
+import type { OpenPolls } from "../access/open-polls.ts";
+import type { PublicUrls } from "../access/public-url.ts";
+import type { TokenRateLimiter } from "../access/token-rate-limit.ts";
+import type { Discovery } from "./discovery-port.ts";
+import type { ServiceMetrics } from "./metrics.ts";
+
+export interface ProtocolServices {
+  readonly access: Access;
+  readonly discovery: Discovery;
+  readonly logger: Logger;
+  readonly metrics: ServiceMetrics;
+  readonly clients: ClientAddresses;
+  readonly urls: PublicUrls;
+  /** Undefined if there is no rate limit. */
+  readonly limiter: TokenRateLimiter | undefined;
+  readonly polls: OpenPolls;
+  readonly allowCustomTokens: boolean;
+}
