@@ -48,7 +48,11 @@ export interface Member {
 }
 
 /** Starts one etcd, with the v2 API enabled unless it is a 3.6 or 3.7. */
-export async function startMember(lab: Lab, etcd: EtcdBinaries, options: MemberOptions): Promise<Member> {
+export async function startMember(
+  lab: Lab,
+  etcd: Omit<EtcdBinaries, "etcdctl">,
+  options: MemberOptions,
+): Promise<Member> {
   const { name, host = "127.0.0.1", scheme = "http", place, env = {}, flags } = options;
   const clientPort = options.clientPort ?? (await freePort());
   const peerPort = options.peerPort ?? (await freePort());

@@ -1,0 +1,79 @@
+/** The main job with real processes, and no program but quorate. The interop and system tiers repeat it with etcd and dig. */
+import { Resolver } from "node:dns/promises";
+import { expect, test } from "vitest";
+import { QUORATE } from "./support/lab/binaries.ts";
+import { acrossElections, allReady, type Member, PROXY_READY, startMember } from "./support/lab/etcd.ts";
+import { openLab } from "./support/lab/lab.ts";
+import { Quorate } from "./support/lab/quorate.ts";
+import { freePort } from "./support/ports.ts";
+
+const NODE = { type: "found", value: { version: "quorate", etcd: QUORATE, command: ["node"] } } as const;
+const NAMES = ["m1", "m2", "m3"];
+
+/** @returns The response's body. @throws Error with the body if the request fails. */
+async function send(url: string, init?: RequestInit): Promise<string> {
+  return acrossElections(async () => {
+    const response = await fetch(url, init);
+    const body = await response.text();
+    if (!response.ok) throw new Error(`${url}: ${response.status} ${body}`);
+    return body;
+  });
+}
+
+/** Writes through `entry`, and expects each member to read the value and to list exactly `members`. */
+async function expectOneCluster(entry: Member | undefined, members: readonly Member[]): Promise<void> {
+  const key = btoa("greeting");
+  const value = btoa(`through ${entry?.name}`);
+  await send(`${entry?.clientUrl}/v3/kv/put`, { method: "POST", body: JSON.stringify({ key, value }) });
+  for (const { clientUrl } of members) {
+    const range = await send(`${clientUrl}/v3/kv/range`, { method: "POST", body: JSON.stringify({ key }) });
+    expect(JSON.parse(range)).toMatchObject({ kvs: [{ value }] });
+    const list = JSON.parse(await send(`${clientUrl}/v2/members`)) as { members: { peerURLs: string[] }[] };
+    expect(list.members.flatMap(({ peerURLs }) => peerURLs).toSorted()).toEqual(
+      members.map(({ peerUrl }) => peerUrl).toSorted(),
+    );
+  }
+}
+
+test("three nodes form a cluster with a token, and a fourth becomes a proxy", async (context) => {
+  const [lab, node] = openLab(context, NODE);
+  const service = await Quorate.start(lab);
+  const url = await send(`${service.url}/new?size=3`);
+  expect(url).toMatch(/\/[0-9a-f]{32}$/);
+
+  const flags = ["--discovery", url];
+  const members = await Promise.all(NAMES.map((name) => startMember(lab, node, { name, flags })));
+  await allReady(members);
+  await expectOneCluster(members[0], members);
+
+  const proxy = await startMember(lab, node, { name: "m4", flags });
+  await proxy.program.says(PROXY_READY);
+  await expectOneCluster(proxy, members);
+  const status = await send(`${url}?status`);
+  expect(JSON.parse(status)).toMatchObject({ missing: 0, members: NAMES.map(() => ({ role: "member" })) });
+});
+
+test("three nodes form a cluster from the service's SRV records", async (context) => {
+  const [lab, node] = openLab(context, NODE);
+  const service = await Quorate.start(lab, { dns: `127.0.0.1:${await freePort()}` });
+  // Only SRV queries go to the service, so the members use a host name that every machine resolves.
+  const peers = await Promise.all(NAMES.map(async (name) => ({ name, peerPort: await freePort() })));
+  const declared = peers.map(({ name, peerPort }) => `member=${name}=http://localhost:${peerPort}`);
+  const url = await send(`${service.url}/new?size=3&${declared.join("&")}`);
+  const domain = `${new URL(url).pathname.slice(1)}.discovery.internal`;
+
+  const resolver = new Resolver();
+  resolver.setServers([service.dns]);
+  expect(await resolver.resolveSrv(`_etcd-server._tcp.${domain}`)).toMatchObject(
+    peers.map(({ peerPort }) => ({ name: "localhost", port: peerPort })),
+  );
+
+  const options = {
+    advertised: "localhost",
+    flags: ["--discovery-srv", domain],
+    env: { QUORATE_NAME_SERVER: service.dns },
+  };
+  const members = await Promise.all(peers.map((peer) => startMember(lab, node, { ...peer, ...options })));
+  await allReady(members);
+  await expectOneCluster(members[0], members);
+});
