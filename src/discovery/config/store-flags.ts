@@ -1,6 +1,6 @@
 /** The flags that locate a registry in an etcd cluster. `serve`, `backup` and `registry copy` share them. */
 import { UsageError } from "#lib/errors.ts";
-import { choice, type Flag, type FlagValues, list, text } from "#lib/flags/flags.ts";
+import { choice, type FlagValues, list, text } from "#lib/flags/flags.ts";
 import { dialTarget } from "#wire/client/dial-target.ts";
 import { normalName } from "../rules/domain-name.ts";
 
@@ -18,22 +18,9 @@ export interface EtcdStoreOptions {
     | undefined;
 }
 
-type AccessFlags = Readonly<
-  Record<
-    `store-${"prefix" | "cacert" | "cert" | "key" | "user" | "password-file" | "password"}`,
-    Flag<string>
-  >
->;
+export type StoreAccess = FlagValues<typeof STORE_ACCESS_FLAGS>;
 
-type StoreFlags = AccessFlags & {
-  readonly store: Flag<"sqlite" | "etcd">;
-  readonly "store-endpoints": Flag<readonly string[]>;
-  readonly "store-srv": Flag<string>;
-};
-
-export type StoreAccess = FlagValues<AccessFlags>;
-
-export const STORE_ACCESS_FLAGS: AccessFlags = {
+export const STORE_ACCESS_FLAGS = {
   "store-prefix": {
     ...text("prefix of the registry's keys in etcd", "/quorate/", "PREFIX"),
     parse: parsePrefix,
@@ -50,7 +37,7 @@ export const STORE_ACCESS_FLAGS: AccessFlags = {
   ),
 };
 
-export const STORE_FLAGS: StoreFlags = {
+export const STORE_FLAGS = {
   store: choice(
     "where the registry is kept: in --data-dir, or in an etcd cluster",
     ["sqlite", "etcd"],
@@ -66,7 +53,7 @@ export const STORE_FLAGS: StoreFlags = {
  * @returns undefined for SQLite. @throws UsageError
  */
 export function readStoreOptions(
-  values: FlagValues<StoreFlags>,
+  values: FlagValues<typeof STORE_FLAGS>,
   given: ReadonlySet<string>,
 ): EtcdStoreOptions | undefined {
   const { store, storeEndpoints, storeSrv } = values;

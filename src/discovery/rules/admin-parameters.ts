@@ -1,17 +1,8 @@
 /** The parameters of the admin API, which are also the flags of `quorate token`. Pure. */
 import { boolean, choice, duration, type Flag, text } from "#lib/flags/flags.ts";
-import type { ClusterState } from "./cluster.ts";
 import { LIFETIME_MS_MAX } from "./extend-cluster.ts";
 
-export const TOKEN_FILTERS: {
-  readonly label: Flag<string | undefined>;
-  readonly "created-by": Flag<string | undefined>;
-  readonly domain: Flag<string | undefined>;
-  readonly state: Flag<ClusterState | undefined>;
-  readonly refused: Flag<boolean>;
-  readonly "older-than": Flag<number | undefined>;
-  readonly "newer-than": Flag<number | undefined>;
-} = {
+export const TOKEN_FILTERS = {
   label: optional(text("only tokens with this label", "", "LABEL")),
   "created-by": optional(text("only tokens created with the key of this name", "", "NAME")),
   domain: optional(text("only the token that owns this domain", "", "DOMAIN")),
@@ -21,12 +12,7 @@ export const TOKEN_FILTERS: {
   "newer-than": optional(duration("only tokens created less than this long ago", "0s", 0, LIFETIME_MS_MAX)),
 };
 
-export const EXTENSION: Flag<number> = duration(
-  "time to add to the token's lifetime",
-  "7d",
-  1000,
-  LIFETIME_MS_MAX,
-);
+export const EXTENSION = duration("time to add to the token's lifetime", "7d", 1000, LIFETIME_MS_MAX);
 
 export function optional<T>(flag: Flag<T>): Flag<T | undefined> {
   return { ...flag, fallback: undefined, shown: "" };

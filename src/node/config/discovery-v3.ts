@@ -1,6 +1,6 @@
 /** The part of `NodeConfig` for bootstrapping with `--discovery-token`. Pure. */
 import type { DiscoveryV3Config } from "#client/v3/config.ts";
-import type { NodeSettings } from "./node-settings.ts";
+import type { NodeSettings } from "./node-flags.ts";
 
 /** Returns undefined if no token is set. */
 export function discoveryV3Config(settings: NodeSettings, serverName: string): DiscoveryV3Config | undefined {

@@ -3,10 +3,10 @@
  * is not delegated yet. Host names still go to the system's resolver.
  */
 import { Resolver, setServers } from "node:dns/promises";
-import { type Flag, list } from "#lib/flags/flags.ts";
+import { list } from "#lib/flags/flags.ts";
 import { type Environment, parseFlags } from "#lib/flags/parse.ts";
 
-export const NAME_SERVER_FLAGS: { readonly DNS: { readonly "name-server": Flag<readonly string[]> } } = {
+export const NAME_SERVER_FLAGS = {
   DNS: {
     "name-server": list("DNS servers for SRV lookups, instead of the system's", {
       placeholder: "ADDRESS[:PORT]",

@@ -4,14 +4,13 @@
  * Source: etcd `server/etcdmain/{config,help}.go`, `server/embed/config.go`.
  */
 
-import { boolean, type FlagGroups, flagsOf, text, withAlias } from "#lib/flags/flags.ts";
+import { boolean, type FlagGroups, type FlagValues, flagsOf, text, withAlias } from "#lib/flags/flags.ts";
 import { goChoice, goDuration, goInteger, goList, goOrigins, goUrls } from "#lib/flags/go-values.ts";
 import { type GivenFlags, valuesOf } from "#lib/flags/parse.ts";
 import { isAtLeast } from "#wire/proto/etcd-version.ts";
-import { FEATURE_GATES_FLAG, resolveFeatures } from "./feature-gates.ts";
+import { FEATURE_GATES_FLAG, type Features, resolveFeatures } from "./feature-gates.ts";
 import { formerFlags, withCurrentNames } from "./former-flags.ts";
 import { extension, type NodeFlag, noEffect, OBSOLETE, refused, withNote } from "./node-flag.ts";
-import type { NodeSettings } from "./node-settings.ts";
 import { CLUSTER_ID_FLAG, REPLACE_AFTER_FLAG } from "./replace-flags.ts";
 
 export const DEFAULT_NAME = "default";
@@ -350,6 +349,13 @@ export const NODE_FLAG_GROUPS: FlagGroups = { ...GROUPS, "Names before etcd 3.6"
 export const NODE_FLAGS: Readonly<Record<string, NodeFlag<unknown>>> = { ...FLAGS, ...FORMER_FLAGS };
 
 const SNAPSHOT_COUNT_SINCE_36 = 10_000;
+
+/** The values of the flags. Each flag's help text gives its unit, and a Go duration is in milliseconds. */
+export type NodeSettings = FlagValues<typeof FLAGS> & {
+  /** The state of every gate, while `featureGates` has only those that the flag lists. */
+  readonly features: Features;
+  readonly snapshotCountSince36: number;
+};
 
 /** Applies the defaults of the flags that are not in `given`. */
 export function nodeSettings(given: GivenFlags): NodeSettings {

@@ -18,6 +18,7 @@ import { checkNodeSettings } from "./node-checks.ts";
 import type { NodeConfig, TlsFlags } from "./node-config.ts";
 import { type FileOnly, NO_FILE, readNodeFile } from "./node-file.ts";
 import { withNotesInHelp } from "./node-flag.ts";
+import type { NodeSettings } from "./node-flags.ts";
 import {
   DEFAULT_CLIENT_URL,
   DEFAULT_LOG_OUTPUT,
@@ -27,7 +28,6 @@ import {
   NODE_FLAGS,
   nodeSettings,
 } from "./node-flags.ts";
-import type { NodeSettings } from "./node-settings.ts";
 import { v3Config } from "./v3-config.ts";
 
 export type NodeCommand =

@@ -3,7 +3,7 @@
 import { parseGoDuration } from "#lib/go/duration.ts";
 import { timerMs } from "#lib/timer-ms.ts";
 import type { Features } from "./feature-gates.ts";
-import type { NodeSettings } from "./node-settings.ts";
+import type { NodeSettings } from "./node-flags.ts";
 
 const QUOTA_DEFAULT_BYTES = 2 * 1024 ** 3;
 const BATCH_INTERVAL_DEFAULT_MS = 100;

@@ -11,12 +11,7 @@ import { openClientTls } from "#wire/pki/client-tls.ts";
 import type { ClientTls } from "#wire/pki/tls.ts";
 import type { NodeConfig, TlsFlags } from "../config/node-config.ts";
 
-type AccessFlags = Readonly<
-  Record<"cacert" | "cert" | "key" | "user" | "password", Flag<string>> &
-    Record<"insecure-transport" | "insecure-skip-tls-verify", Flag<boolean>>
->;
-
-export const ACCESS_FLAGS: AccessFlags = {
+export const ACCESS_FLAGS = {
   cacert: etcdctl(text("CA bundle to verify the members' client URLs with (PEM)", "", "FILE")),
   cert: etcdctl(text("client certificate for the member API (PEM)", "", "FILE")),
   key: etcdctl(text("private key for --cert (PEM)", "", "FILE")),
@@ -30,7 +25,7 @@ function etcdctl<T>(flag: Flag<T>): Flag<T> {
   return { ...flag, variablePrefix: "ETCDCTL_" };
 }
 
-export type Credentials = FlagValues<AccessFlags>;
+export type Credentials = FlagValues<typeof ACCESS_FLAGS>;
 
 export interface ClusterAccess extends ConnectionOptions {
   readonly tls: ClientTls;

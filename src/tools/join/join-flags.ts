@@ -1,25 +1,13 @@
 /** The flags of `quorate join`, which `quorate doctor` also reads. */
 import { UsageError } from "#lib/errors.ts";
-import { boolean, choice, type Flag, type FlagValues, type MergedGroups, text } from "#lib/flags/flags.ts";
+import { boolean, choice, type FlagValues, type MergedGroups, text } from "#lib/flags/flags.ts";
 import type { NodeConfig } from "#node/config/node-config.ts";
 import { CLUSTER_ID_FLAG, REPLACE_AFTER_FLAG } from "#node/config/replace-flags.ts";
 import { ACCESS_FLAGS } from "#node/replace/cluster-access.ts";
 
-type JoinFlags = {
-  Joining: {
-    discovery: Flag<string>;
-    "replace-after": Flag<number>;
-    "discovery-fallback": Flag<"exit" | "proxy">;
-    "cluster-id": Flag<string>;
-    "dry-run": Flag<boolean>;
-  };
-  "Member API": typeof ACCESS_FLAGS;
-  "Discovery service": Record<`discovery-${"cacert" | "cert" | "key"}`, Flag<string>>;
-};
+export type JoinValues = FlagValues<MergedGroups<typeof JOIN_FLAGS>>;
 
-export type JoinValues = FlagValues<MergedGroups<JoinFlags>>;
-
-export const JOIN_FLAGS: JoinFlags = {
+export const JOIN_FLAGS = {
   Joining: {
     discovery: text("discovery URL; defaults to etcd's own --discovery or --discovery-token", "", "URL"),
     "replace-after": REPLACE_AFTER_FLAG,
