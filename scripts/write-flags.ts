@@ -3,7 +3,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { COMMANDS } from "#cli/run.ts";
 import { commandPage } from "./reference/command-page.ts";
-import { ctlPage, ctlV2Page } from "./reference/ctl-page.ts";
+import { ctlPage } from "./reference/ctl-page.ts";
 import { nodePage } from "./reference/node-page.ts";
 import { root } from "./tools.ts";
 
@@ -14,7 +14,6 @@ export async function referencePages(): Promise<ReadonlyMap<string, string>> {
   const pages: Record<string, string[]> = {
     node: nodePage(),
     ctl: await ctlPage(),
-    "ctl-v2": await ctlV2Page(),
   };
   for (const [name, { load }] of Object.entries(COMMANDS)) pages[name] ??= commandPage(await load());
   return new Map(

@@ -18,7 +18,7 @@ export const PROTO_FILES: readonly string[] = [
   "health",
 ];
 
-/** The files that declare etcd's own services. The JSON gateway and the gRPC proxy serve exactly these. */
+/** The files that declare etcd's own services. The JSON gateway serves exactly these. */
 export const ETCD_API_FILES: ReadonlySet<string> = new Set(["rpc", "lock", "election"]);
 
 /** Returns the full name without protobufjs's leading dot. */

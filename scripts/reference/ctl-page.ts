@@ -1,6 +1,5 @@
-/** Builds the reference pages of `quorate ctl`, as lists of Markdown blocks. */
+/** Builds the reference page of `quorate ctl`, as a list of Markdown blocks. */
 import type { Commands } from "#tools/ctl/command.ts";
-import { V2_COMMAND_TABLE } from "#tools/ctl/v2/command-table.ts";
 import { V3_COMMAND_TABLE } from "#tools/ctl/v3/command-table.ts";
 import { code, flagTable, prose, sentence, unindent } from "./markdown.ts";
 
@@ -11,20 +10,10 @@ Each global flag overrides an environment variable: \`--endpoints\` is \`ETCDCTL
 export async function ctlPage(): Promise<string[]> {
   return [
     "# quorate ctl",
-    "Commands for the v3 API. See also the [introduction](../develop/ctl.md) and the [v2 commands](ctl-v2.md).",
+    "Commands for the v3 API. See also the [introduction](../develop/ctl.md).",
     GLOBAL_FLAGS,
     flagTable(V3_COMMAND_TABLE.flags),
     ...(await commandBlocks(V3_COMMAND_TABLE.commands)),
-  ];
-}
-
-export async function ctlV2Page(): Promise<string[]> {
-  return [
-    "# quorate ctl (v2)",
-    "Set `ETCDCTL_API=2` to use these commands. The cluster must serve [the v2 API](../cluster/v2-api.md).",
-    GLOBAL_FLAGS,
-    flagTable(V2_COMMAND_TABLE.flags),
-    ...(await commandBlocks(V2_COMMAND_TABLE.commands)),
   ];
 }
 

@@ -5,6 +5,7 @@
 import { EnvironmentError, RefusedError, UsageError } from "#lib/errors.ts";
 import { unknownVariables, unknownVariableWarning } from "#lib/flags/unknown-variables.ts";
 import { suggestion } from "#lib/suggestion.ts";
+import { refuseRemoved } from "#tools/removed-commands.ts";
 import { type Command, expandHelp, needsHelp, printHelp, printNote } from "./support/command.ts";
 
 /** Commands are loaded on demand, so `quorate new` does not wait for the service's modules. */
@@ -36,14 +37,6 @@ export const COMMANDS: CommandLoaders = {
   node: {
     summary: "run an etcd-compatible cluster member or proxy",
     load: async () => (await import("./commands/node.ts")).node,
-  },
-  gateway: {
-    summary: "forward TCP connections to the members of a cluster",
-    load: async () => (await import("./commands/gateway.ts")).gateway,
-  },
-  "grpc-proxy": {
-    summary: "proxy the v3 API, caching reads and merging watches",
-    load: async () => (await import("./commands/grpc-proxy.ts")).grpcProxy,
   },
   new: {
     summary: "create a discovery token and print its URL",
@@ -111,6 +104,7 @@ export async function runCli(argv: readonly string[], commands: CommandLoaders =
       process.stdout.write(`quorate ${VERSION}\n`);
       return 0;
     }
+    refuseRemoved(`quorate ${name}`);
     const command = Object.hasOwn(commands, name) ? commands[name] : undefined;
     if (command === undefined)
       throw new UsageError(

@@ -48,7 +48,7 @@ test.each([
   expect(help.stdout).toMatch(/\n {2}--\S+/);
   // A node refuses in etcd's words: node.test.ts.
   if (name === "node") return;
-  const words = ["gateway", "grpc-proxy"].includes(name) ? [name, "start"] : name.split(" ");
+  const words = name.split(" ");
   const unknown = await quorate([...words, "--no-such-flag"]);
   expect(unknown).toMatchObject({ code: 2, stdout: "" });
   expect(unknown.stderr).toMatch(/^quorate: unknown flag --no-such-flag[^\n]*\n$/);
@@ -104,7 +104,6 @@ describe("a command that throws", () => {
 test.each([
   ["serve", "Usage: quorate serve "],
   ["pki peer", "Usage: quorate pki peer "],
-  ["gateway start", "Usage: quorate gateway start "],
   ["ctl member add", "quorate ctl member add - "],
 ])("help %s prints that command's help", async (words, expected) => {
   const { code, stdout } = await quorate(["help", ...words.split(" ")]);

@@ -13,10 +13,7 @@ const root = join(import.meta.dirname, "../../src");
 const ROWS: Readonly<Record<string, readonly (readonly string[])[]>> = {
   ".": [["."], ["cli"], ["tools"], ["discovery", "node"], ["client", "raft"], ["wire"], ["lib"]],
   cli: [["."], ["commands"], ["support"]],
-  tools: [
-    ["doctor", "up"],
-    ["ctl", "join", "proxy"],
-  ],
+  tools: [["doctor", "up"], ["ctl", "join"], ["."]],
   discovery: [["."], ["http", "v3", "dns"], ["service"], ["registry"], ["config"], ["access"], ["rules"]],
   node: [
     ["."],

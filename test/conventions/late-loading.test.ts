@@ -10,7 +10,6 @@ const AT_START = [
   "src/cli/commands/discover.ts",
   "src/cli/commands/join.ts",
   "src/node/start.ts",
-  "src/cli/commands/node.ts",
   "src/cli/run.ts",
   "src/cli/commands/token/resize.ts",
   "src/discovery/registry/sqlite/migrations.ts",

@@ -38,8 +38,7 @@ async function openLink(lab: Lab): Promise<readonly [left: Place, right: Place]>
 test("etcd and quorate form a cluster over link-local addresses, and ctl reaches both", async (context) => {
   const [lab, [, [etcd, node]]] = openLab(context, both(namespaces, both(etcd35, quorateNode)));
   const [left, right] = await openLink(lab);
-  const quorate = (line: string, api = "3"): Promise<string> =>
-    lab.ok(node.etcd, line.split(" "), { place: right, env: { ETCDCTL_API: api } });
+  const quorate = (line: string): Promise<string> => lab.ok(node.etcd, line.split(" "), { place: right });
   const service = await Quorate.start(lab, { place: left, host: LEFT });
   const token = /^http.*/m.exec(await quorate(`new --size=2 --server=${service.url}`))?.[0] ?? "";
   expect(token).toContain(service.url);
@@ -59,9 +58,8 @@ test("etcd and quorate form a cluster over link-local addresses, and ctl reaches
   expect(
     await quorate(`ctl --dial-timeout=60s --discovery-url=${token} --endpoints= endpoint status`),
   ).toContain(theirs.clientUrl);
-  expect(
-    await quorate(`ctl --timeout=60s --total-timeout=60s --endpoints=${ours.clientUrl} set k v`, "2"),
-  ).toBe("v");
+  const setInV2 = ["-sS", "-X", "PUT", "-d", "value=v", `${ours.clientUrl}/v2/keys/k`];
+  expect(await lab.ok("curl", setInV2, { place: right })).toContain('"value":"v"');
   const doctor = await lab.run(node.etcd, ["doctor", token], { place: right });
   expect(doctor.output).toContain("2 of 2 members answer");
   expect(doctor.output).not.toMatch(/ERROR|NOT CHECKED/);

@@ -18,6 +18,7 @@ import type { StopReason } from "#node/member/engine.ts";
 import { NodeLog } from "#node/node-log.ts";
 import { startMember } from "#node/start.ts";
 import { logStartFailure } from "#node/start-failure.ts";
+import { refuseRemoved } from "#tools/removed-commands.ts";
 import { systemResolver } from "#wire/client/resolver.ts";
 import { ETCD_VERSION } from "#wire/proto/etcd-version.ts";
 import { type Command, EXIT_FULL } from "../support/command.ts";
@@ -39,11 +40,8 @@ export const node: Command = {
   // The other flags have ETCD_ variables, which `readNodeConfig` checks.
   flags: NAME_SERVER_FLAGS,
   async run(argv, warnings) {
+    refuseRemoved(`quorate node ${argv[0]}`);
     const early = createLogger("info").named("etcdmain/config.go");
-    const [first = "", ...rest] = argv;
-    // etcd has these two subcommands, and `quorate node` is a drop-in replacement for etcd.
-    if (first === "gateway") return (await import("./gateway.ts")).gateway.run(rest, warnings);
-    if (first === "grpc-proxy") return (await import("./grpc-proxy.ts")).grpcProxy.run(rest, warnings);
     for (const warning of warnings) early.warn(warning);
     useNameServers(process.env);
     const config = readConfig(argv, early);

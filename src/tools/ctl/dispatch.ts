@@ -5,6 +5,7 @@ import { type Environment, valuesOf, withVariables } from "#lib/flags/parse.ts";
 import { unknownVariables, unknownVariableWarning } from "#lib/flags/unknown-variables.ts";
 import { quoted } from "#lib/go/quote.ts";
 import { suggestion } from "#lib/suggestion.ts";
+import { RemovedCommandError, refuseRemoved } from "../removed-commands.ts";
 import type { CommandGroup, CommandTable, Explanation } from "./command.ts";
 import { ETCDCTL_DIALECT, FlagError, readFlags } from "./etcdctl-dialect.ts";
 import { CallFailure, ExitCode, Failure, type FailureStyle } from "./exit.ts";
@@ -42,6 +43,7 @@ export async function dispatch<S>(
   const { prefix } = table;
   if ("commands" in entry) {
     if (unknown !== undefined) {
+      refuseRemoved(`${name} ${unknown}`);
       const near = suggestion("", unknown, Object.keys(entry.commands));
       return fail(prefix, table.unknownCommandCode, {
         message: `unknown command ${quoted(unknown)} for ${quoted(name)}`,
@@ -81,6 +83,7 @@ async function runIn<S>(table: CommandTable<S>, session: S, run: () => Promise<v
   } catch (error) {
     const { cause, style }: { readonly cause?: unknown; readonly style: FailureStyle } =
       error instanceof CallFailure ? error : { cause: error, style: { exitCode: ExitCode.error } };
+    if (cause instanceof RemovedCommandError) throw cause;
     if (cause instanceof Failure) return fail(table.prefix, cause.exitCode, cause);
     const explanation = (await table.explain(session, cause)) ?? explainSystemError(cause);
     if (explanation === undefined) throw error;

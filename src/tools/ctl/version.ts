@@ -3,16 +3,12 @@ import { ETCD_VERSION } from "#wire/proto/etcd-version.ts";
 import { type Command, command } from "./command.ts";
 import { write } from "./output.ts";
 
-export const versionOfV2: Command<unknown> = version("2");
-export const versionOfV3: Command<unknown> = version(ETCD_VERSION.split(".").slice(0, 2).join("."));
-
-function version(api: string): Command<unknown> {
-  return command({
-    usage: "version",
-    flags: {},
-    // oxlint-disable-next-line require-await -- commands are async
-    async run() {
-      write(`etcdctl version: ${ETCD_VERSION}\nAPI version: ${api}\n`);
-    },
-  });
-}
+export const version: Command<unknown> = command({
+  usage: "version",
+  flags: {},
+  // oxlint-disable-next-line require-await -- commands are async
+  async run() {
+    const api = ETCD_VERSION.split(".").slice(0, 2).join(".");
+    write(`etcdctl version: ${ETCD_VERSION}\nAPI version: ${api}\n`);
+  },
+});

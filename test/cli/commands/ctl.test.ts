@@ -51,11 +51,11 @@ test("put with an unquoted value prints a hint about the ignored words", async (
 test.each(["4", "constructor"])("ctl rejects the unknown API version %s", async (api) => {
   expect(await quorate(["ctl", "get", "x"], { env: { ETCDCTL_API: api } })).toMatchObject({
     code: 1,
-    stderr: `unsupported API version: ${api}\nhint: ETCDCTL_API must be 2 or 3, not "${api}"\n`,
+    stderr: `unsupported API version: ${api}\nhint: ETCDCTL_API must be 3, not "${api}"\n`,
   });
 });
 
-test("file commands are also available with the v2 API", async () => {
+test("commands that read files also work with ETCDCTL_API=2", async () => {
   for (const line of [
     ["snapshot", "status", "absent.db"],
     ["wal", "dump", "absent.etcd"],
@@ -108,11 +108,9 @@ test("bash completes ctl's commands and flags", async () => {
     'quorate() { "$QUORATE" "$@"; }',
     "COMP_WORDS=(quorate ctl member l) COMP_CWORD=3; _quorate_ctl; echo ${COMPREPLY[*]}",
     "COMP_WORDS=(quorate ctl get --pri) COMP_CWORD=3; _quorate_ctl; echo ${COMPREPLY[*]}",
-    "export ETCDCTL_API=2",
-    "COMP_WORDS=(quorate ctl exec) COMP_CWORD=2; _quorate_ctl; echo ${COMPREPLY[*]}",
   ];
   expect(await run("bash", ["-c", typed.join("\n")], { env: { QUORATE } })).toMatchObject({
     code: 0,
-    stdout: "list\n--print-value-only\nexec-watch\n",
+    stdout: "list\n--print-value-only\n",
   });
 });

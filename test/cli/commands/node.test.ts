@@ -310,19 +310,6 @@ describe("the node's command line", () => {
     expect(stderr).toContain("Usage: quorate node [FLAGS]");
   });
 
-  test.each(["gateway", "grpc-proxy"])("has the subcommand %s, as etcd does", async (word) => {
-    const { code, stdout } = await quorate(["node", word, "start", "--help"]);
-    expect(code).toBe(0);
-    expect(stdout).toContain(`Usage: quorate ${word} start [FLAGS]`);
-  });
-
-  test.each(["gateway", "grpc-proxy"])("accepts the flags of %s before the word start", async (word) => {
-    const flags = ["--endpoints=127.0.0.1:1", "--listen-addr", "nowhere"];
-    const { code, stderr } = await quorate([word, ...flags, "start"]);
-    expect(code).toBe(2);
-    expect(stderr).toContain("nowhere");
-  });
-
   test("rejects a flag that is also set by its environment variable", async () => {
     const { code, stderr } = await run(join(ROOT, "bin/quorate"), ["node", "--name=x"], {
       env: { ETCD_NAME: "x" },

@@ -2,9 +2,6 @@ import { expect, test } from "vitest";
 import { clientTls, TLS_FLAGS } from "#cli/support/client-flags.ts";
 import { UsageError } from "#lib/errors.ts";
 import { parseFlags, refuseArguments } from "#lib/flags/parse.ts";
-import { readFlags } from "#tools/ctl/etcdctl-dialect.ts";
-import { V2_COMMAND_TABLE } from "#tools/ctl/v2/command-table.ts";
-import { readGatewayOptions } from "#tools/proxy/gateway-flags.ts";
 
 test("--cert and --key must be set together", () => {
   const both = { cacert: "", cert: "c.pem", key: "k.pem" };
@@ -30,13 +27,4 @@ test("the former TLS flags and variables work, except for the server's own certi
     cert: "x",
     key: "y",
   });
-});
-
-test.each(["--cacert", "--trusted-ca-file"])("the gateway takes %s", (flag) => {
-  expect(readGatewayOptions([flag, "a"], {})).toMatchObject({ srv: { trustedCaFile: "a" } });
-});
-
-test("ctl accepts the v3 TLS flags with the v2 API", () => {
-  const { given } = readFlags(V2_COMMAND_TABLE.flags, ["--cacert=a", "--cert", "c", "--key=k"]);
-  expect(Object.fromEntries(given)).toEqual({ "ca-file": "a", "cert-file": "c", "key-file": "k" });
 });

@@ -1,19 +1,30 @@
+import type { ChildProcess } from "node:child_process";
 import { expect, test } from "vitest";
 import { freePort } from "#test/support/ports.ts";
+import { temporaryFolder } from "#test/support/temporary-folder.ts";
 import { quorate } from "./command.ts";
 
-/** Throws from a callback as soon as the program waits for its stop signal. */
-const PLANTED = `process.on("newListener", (name) => {
-  if (name === "SIGTERM") setImmediate(() => { throw new Error("a planted bug"); });
-});`;
+const PLANTED = `process.on("SIGUSR2", () => { throw new Error("a planted bug"); });`;
 
 test("a proxy logs an uncaught exception and runs until it is stopped", async () => {
+  const sent = new Set<NodeJS.Signals>();
+  const send = (name: NodeJS.Signals, child: ChildProcess): void => {
+    if (!sent.has(name)) child.kill(name);
+    sent.add(name);
+  };
   const { signal, stderr } = await quorate(
-    ["gateway", "start", `--listen-addr=127.0.0.1:${await freePort()}`],
+    [
+      "node",
+      "--proxy=on",
+      `--data-dir=${temporaryFolder()}`,
+      `--listen-client-urls=http://127.0.0.1:${await freePort()}`,
+      "--initial-cluster=m=http://127.0.0.1:1",
+    ],
     {
       env: { NODE_OPTIONS: `--import=data:text/javascript,${encodeURIComponent(PLANTED)}` },
       onStderr(text, child) {
-        if (text.includes("please report it") && !child.killed) child.kill("SIGTERM");
+        if (text.includes("please report it")) send("SIGTERM", child);
+        else if (text.includes("ready to proxy client requests")) send("SIGUSR2", child);
       },
     },
   );

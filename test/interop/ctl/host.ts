@@ -5,7 +5,7 @@ import type { Lab } from "#test/support/lab/lab.ts";
 
 const QUORATE = join(import.meta.dirname, "../../../bin/quorate");
 /** These commands need a real process, because they get signals, start programs or use relative paths. */
-const REAL = ["watch", "exec-watch", "lock", "elect", "keep-alive", "make-mirror", "snapshot", "backup"];
+const REAL = ["watch", "lock", "elect", "keep-alive", "snapshot"];
 
 /** @returns the path of a shell script that stands in for the command while `host-program.ts` runs it. */
 export async function hostedCtl(lab: Lab): Promise<string> {

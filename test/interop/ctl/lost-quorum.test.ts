@@ -7,16 +7,13 @@ import { openLab } from "#test/support/lab/lab.ts";
 test("ctl warns when a new member costs the quorum, and its advice works without one", async (context) => {
   const [lab, node] = openLab(context, quorateNode);
   const member = await startLoner(lab, node, "n1");
-  const ctl = (line: string, api = "3"): ReturnType<typeof lab.run> => {
-    // By default, the v2 commands wait only 2 s for a response.
-    const flags = [`--endpoints=${member.clientUrl}`, ...(api === "2" ? ["--timeout=5s"] : [])];
-    return lab.run(node.etcd, ["ctl", ...flags, ...line.split(" ")], { env: { ETCDCTL_API: api } });
-  };
+  const endpoints = `--endpoints=${member.clientUrl}`;
+  const ctl = (line: string): ReturnType<typeof lab.run> =>
+    lab.run(node.etcd, ["ctl", endpoints, ...line.split(" ")]);
   const warning = /warning: the cluster has no quorum until n2 starts.*--force-new-cluster.*--learner/;
 
   const taken = { code: 1, output: expect.stringContaining('is already named "n1"') };
   expect(await ctl("member add n1 --peer-urls=http://127.0.0.1:2")).toMatchObject(taken);
-  expect(await ctl("member add n1 http://127.0.0.1:2", "2")).toMatchObject(taken);
 
   expect((await ctl("member list")).output).not.toContain("warning");
   expect((await ctl("member add n3 --learner --peer-urls=http://127.0.0.1:3")).output).not.toContain(
@@ -28,17 +25,17 @@ test("ctl warns when a new member costs the quorum, and its advice works without
     ctl("put k v"),
     ctl("member list"),
     ctl("endpoint status --cluster"),
-    ctl("member list", "2"),
+    fetch(`${member.clientUrl}/v2/members`).then((response) => response.text()),
   ]);
   expect.soft(put.output).toMatch(/'member list'.*--force-new-cluster/);
   expect.soft(listed.code).toBe(0);
   expect.soft(listed.output).toMatch(/may be out of date[^]*unstarted, , http:\/\/127\.0\.0\.1:2,/);
   expect.soft(status.code).toBe(0);
-  expect(listedInV2.output).toContain("[unstarted]: peerURLs=http://127.0.0.1:2");
+  expect(listedInV2).toContain('"name":"","peerURLs":["http://127.0.0.1:2"]');
   await member.program.says(/no quorum until the new member starts/);
 
   const alone = await startAgain(lab, node, member, { flags: ["--force-new-cluster"] });
   await alone.program.says(READY);
   expect(await ctl("put k v")).toMatchObject({ code: 0, output: "OK\n" });
-  expect((await ctl("member add n2 http://127.0.0.1:4", "2")).output).toMatch(warning);
+  expect((await ctl("member add n2 --peer-urls=http://127.0.0.1:4")).output).toMatch(warning);
 });

@@ -136,7 +136,7 @@ test.for([
   },
 );
 
-test.each(["discovery", "node", "proxy"])("the %s unit has no limit on restarts", (name) => {
+test.each(["discovery", "node"])("the %s unit has no limit on restarts", (name) => {
   const [unitSection] = readFileSync(join(DEPLOY, `systemd/quorate-${name}.service`), "utf8").split(
     "[Service]",
   );

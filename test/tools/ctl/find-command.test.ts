@@ -9,7 +9,7 @@ const ROOT: CommandGroup<undefined> = {
   commands: {
     get: leaf,
     member: { summary: "", commands: { add: leaf, list: leaf } },
-    "make-mirror": leaf,
+    "move-leader": leaf,
   },
 };
 const FLAGS = { endpoints: text(""), "write-out": withShort("w", text("")), hex: boolean("") };

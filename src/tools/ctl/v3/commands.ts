@@ -5,7 +5,6 @@ import type { V3Session } from "./session.ts";
 
 const alarm = async () => import("./commands/alarm.ts");
 const auth = async () => import("./commands/auth.ts");
-const check = async () => import("./commands/check.ts");
 const downgrade = async () => import("./commands/downgrade.ts");
 const endpoint = async () => import("./commands/endpoint.ts");
 const lease = async () => import("./commands/lease.ts");
@@ -104,6 +103,11 @@ export const COMMANDS: Commands<V3Session> = {
       ),
     },
   },
+  backup: from(
+    async () => import("./commands/backup.ts"),
+    "backup",
+    "copy a stopped member's v2 and v3 keys for a new cluster",
+  ),
   wal: {
     summary: "inspect the write-ahead log",
     commands: {
@@ -114,11 +118,6 @@ export const COMMANDS: Commands<V3Session> = {
       ),
     },
   },
-  "make-mirror": from(
-    async () => import("./commands/make-mirror.ts"),
-    "makeMirror",
-    "continuously copy keys to another cluster",
-  ),
   user: {
     summary: "manage users",
     commands: {
@@ -150,13 +149,6 @@ export const COMMANDS: Commands<V3Session> = {
       status: from(auth, "authStatus", "show whether authentication is enabled"),
     },
   },
-  check: {
-    summary: "run load tests",
-    commands: {
-      perf: from(check, "checkPerf", "test write throughput and latency"),
-      datascale: from(check, "checkDatascale", "measure the memory that a number of keys needs"),
-    },
-  },
   completion: COMPLETION,
-  version: from(async () => import("../version.ts"), "versionOfV3", "print the compatible etcdctl version"),
+  version: from(async () => import("../version.ts"), "version", "print the compatible etcdctl version"),
 };

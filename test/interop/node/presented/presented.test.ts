@@ -7,16 +7,8 @@ import { common } from "#test/interop/v3/etcdctl/compare.ts";
 import { type Script, scriptsIn, type Typed, typeScript } from "#test/interop/v3/etcdctl/session.ts";
 import { replay } from "#test/node/api/v2/support/transcript.ts";
 import { gatewayPlace } from "#test/node/api/v3/gateway/support/place.ts";
-import {
-  both,
-  type EtcdBinaries,
-  etcd36,
-  etcd37,
-  quorateAs,
-  quorateNode,
-} from "#test/support/lab/binaries.ts";
+import { type EtcdBinaries, etcd36, etcd37, quorateAs } from "#test/support/lab/binaries.ts";
 import { startLoner } from "#test/support/lab/etcd.ts";
-import { startGrpcProxy } from "#test/support/lab/grpc-proxy.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
 import { shared } from "#test/support/lab/shared.ts";
 
@@ -92,18 +84,9 @@ describe.for([
   });
 
   test("quorate ctl's output against a node matches the recording", async (context) => {
-    const [lab, [node, quorate]] = openLab(context, both(quorateAs(minor), quorateNode));
-    const proxy = async (endpoints: readonly string[]): Promise<string> =>
-      (await startGrpcProxy(lab, quorate, endpoints)).url;
+    const [lab, node] = openLab(context, quorateAs(minor));
     const pinned = { ...script, variables: { ETCDCTL_OUTPUT_VERSION: minor } };
-    const typed = await typeScript(
-      lab,
-      "ours",
-      node,
-      await sharedCtl(lab),
-      pinned,
-      minor === "3.7" ? proxy : undefined,
-    );
+    const typed = await typeScript(lab, "ours", node, await sharedCtl(lab), pinned);
     expect(shown(typed)).toBe(recorded(`etcdctl-${minor}`));
   });
 });

@@ -8,7 +8,6 @@
  * - `later NAME etcdctl …` runs in the background, with its output in the file NAME.
  * - `until_has NAME TEXT [COUNT]` waits until that file has one or COUNT lines with the text.
  * - `until_watched COUNT` waits until the first member has COUNT watches.
- * - `until_prints TEXT …` waits until etcdctl prints the text, with its lines joined.
  * - `ended NAME` interrupts the background command, waits for its exit even in a pipeline, and prints its file. An
  *   interrupt can cut off a watch's output, so wait for the last line first.
  * - `hex` dumps its input, and `by_rank` sorts lines by member instead of by port.
@@ -27,7 +26,6 @@ etcdctl() { if [ -p /dev/stdin ]; then ./etcdctl-binary "$@"; else ./etcdctl-bin
 later() { local name=$1; shift 2; : >$name; env --default-signal=INT ./etcdctl-binary "$@" >$name 2>&1 & eval "pid_$name=$!"; }
 until_has() { local tries=0; until [ "$(grep -cF -- "$2" $1)" -ge \${3:-1} ]; do sleep 0.05; tries=$((tries+1)); [ $tries -lt 1200 ] || { echo "$1 has not: $2"; cat $1; return 1; }; done; }
 until_watched() { until curl -s $E1/metrics | grep -qx "etcd_debugging_mvcc_watcher_total $1"; do sleep 0.05; done; }
-until_prints() { local text=$1 tries=0; shift; until [ "$(./etcdctl-binary "$@" | tr -d '\\n')" = "$text" ]; do sleep 0.05; tries=$((tries+1)); [ $tries -lt 1200 ] || { echo "never printed: $text"; return 1; }; done; }
 ended() { local pid; eval "pid=\\$pid_$1"; kill -INT $pid 2>/dev/null; wait $pid 2>/dev/null; while kill -0 $pid 2>/dev/null; do sleep 0.02; done; cat $1; }
 by_rank() { sed "s#$E1#E1#g; s#$E2#E2#g; s#$E3#E3#g" | sort; }
 hex() { od -An -v -tx1 | tr -d ' \\n'; echo; }

@@ -17,16 +17,15 @@ import { type Entry, EntryType, NO_BYTES } from "#raft/message.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import { decodePayload } from "#wire/proto/payload.ts";
 
-/** @param hasV3 Whether to keep changes to v3 keys. */
-export function translateEntry(entry: Entry, hasV3: boolean): Entry {
-  return isKept(entry, hasV3) ? entry : { ...entry, type: EntryType.normal, data: NO_BYTES };
+export function translateEntry(entry: Entry): Entry {
+  return isKept(entry) ? entry : { ...entry, type: EntryType.normal, data: NO_BYTES };
 }
 
-function isKept({ type, data }: Entry, hasV3: boolean): boolean {
+function isKept({ type, data }: Entry): boolean {
   if (type !== EntryType.normal) return false;
   const payload = decodePayload(data);
   if (payload.type === "empty") return true;
-  if (payload.type === "v3") return hasV3 && payload.name !== "cluster_member_attr_set";
+  if (payload.type === "v3") return payload.name !== "cluster_member_attr_set";
   const { method, path } = payload.request;
   return method !== "PUT" || attributesOwner(path) === undefined;
 }
@@ -40,18 +39,12 @@ export function translateTree(tree: Uint8Array, clusterId: bigint, member: Membe
   return store.save();
 }
 
-/** @param from Undefined if the backup has no v3 keys. */
-export function translateBuckets(
-  from: BboltDatabase | undefined,
-  member: Member,
-  meta: readonly BboltItem[],
-): BboltBucket[] {
+export function translateBuckets(from: BboltDatabase, member: Member): BboltBucket[] {
   const replaced: Readonly<Record<string, readonly BboltItem[]>> = {
     cluster: [],
     members: [{ key: utf8Encode(formatId(member.id)), value: encodeMemberContext(member) }],
     members_removed: [],
-    ...(from === undefined && { meta }),
   };
-  const names = new Set([...Object.keys(replaced), ...(from?.bucketNames() ?? [])]);
-  return [...names].map((name) => ({ name, items: () => replaced[name] ?? from?.items(name) ?? [] }));
+  const names = new Set([...Object.keys(replaced), ...from.bucketNames()]);
+  return [...names].map((name) => ({ name, items: () => replaced[name] ?? from.items(name) }));
 }

@@ -1,0 +1,24 @@
+/** Commands that quorate no longer has, because etcd's own programs do the same job against quorate nodes. */
+import { UsageError } from "#lib/errors.ts";
+
+const REPLACEMENTS: ReadonlyMap<string, string> = new Map([
+  ["quorate gateway", "etcd gateway"],
+  ["quorate grpc-proxy", "etcd grpc-proxy"],
+  ["quorate node gateway", "etcd gateway"],
+  ["quorate node grpc-proxy", "etcd grpc-proxy"],
+  ["quorate ctl backup without --with-v3", "ETCDCTL_API=2 etcdctl backup"],
+  ["quorate ctl check", "etcdctl check"],
+  ["quorate ctl make-mirror", "etcdctl make-mirror"],
+  ["ETCDCTL_API=2 quorate ctl", "ETCDCTL_API=2 etcdctl"],
+]);
+
+export class RemovedCommandError extends UsageError {}
+
+/** @throws RemovedCommandError that names the replacement, if the command was removed. */
+export function refuseRemoved(command: string): void {
+  const replacement = REPLACEMENTS.get(command);
+  if (replacement !== undefined)
+    throw new RemovedCommandError(
+      `${command} was removed; use etcd's own \`${replacement}\`, which works with quorate`,
+    );
+}

@@ -1,0 +1,76 @@
+/** Backups that contain v2 keys, and their restore with `--force-new-cluster`. */
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { both, ETCDS, etcd34, etcd35, QUORATE, quorateNode } from "#test/support/lab/binaries.ts";
+import { Cluster, STEADY } from "#test/support/lab/cluster.ts";
+import { etcdctl, READY, startAgain, startLoner, startMember } from "#test/support/lab/etcd.ts";
+import { openLab } from "#test/support/lab/lab.ts";
+
+const V2 = { env: { ETCDCTL_API: "2" } };
+
+test.for(ETCDS)(
+  "the etcdctl of %s backs up a running node that has snapshots, and restores it as a healthy cluster of one",
+  async ([, found], context) => {
+    const [lab, [etcd, node]] = openLab(context, both(found, quorateNode));
+    const cluster = await Cluster.found(lab, [node, node, node], {
+      flags: [...STEADY, "--snapshot-count=5"],
+    });
+    const leader = await cluster.leader();
+    const ctl = (url: string, ...args: readonly string[]) =>
+      etcdctl(lab, etcd, [url], "2", "--no-sync", ...args);
+    // A backup may lack the last write, because a member saves its commit index with the next one.
+    for (let at = 0; at <= 20; at++) await ctl(leader.clientUrl, "set", `/k${at}`, `${at}`);
+    const dataDir = join(lab.dir, "backup");
+    await lab.ok(etcd.etcdctl, ["backup", "--data-dir", leader.dataDir, "--backup-dir", dataDir], V2);
+    for (const { program } of cluster.members) await program.stop("SIGKILL");
+
+    const { program, clientUrl, peerUrl } = await startMember(lab, node, {
+      name: "restored",
+      dataDir,
+      flags: ["--force-new-cluster"],
+    });
+    await program.says(READY);
+    const [id = ""] = (await ctl(clientUrl, "member", "list")).split(":");
+    await ctl(clientUrl, "member", "update", id, peerUrl);
+    expect(await ctl(clientUrl, "member", "list")).toBe(
+      `${id}: name=restored peerURLs=${peerUrl} clientURLs=${clientUrl} isLeader=true`,
+    );
+    expect(await ctl(clientUrl, "get", "/k19")).toBe("19");
+    await expect.poll(() => ctl(clientUrl, "cluster-health")).toContain("cluster is healthy");
+  },
+);
+
+// If this fails, `quorate ctl backup` is no longer needed.
+test("etcdctl backup --with-v3 cannot read a node's v3 database", async (context) => {
+  const [lab, [etcd, node]] = openLab(context, both(etcd35, quorateNode));
+  const { program, dataDir } = await startLoner(lab, node, "m");
+  await program.stop("SIGTERM");
+  const flags = ["--with-v3", "--data-dir", dataDir, "--backup-dir", "copy"];
+  const { code, output } = await lab.run(etcd.etcdctl, ["backup", ...flags], V2);
+  expect(code).not.toBe(0);
+  expect(output).toContain("member/snap/db");
+});
+
+test.for([
+  ["a quorate node", quorateNode],
+  ["etcd 3.4", etcd34],
+] as const)(
+  "%s starts with both kinds of keys from quorate ctl backup --with-v3",
+  async ([, found], context) => {
+    const [lab, kind] = openLab(context, found);
+    const member = await startLoner(lab, kind, "m");
+    const ctl = (api: "2" | "3", ...args: readonly string[]) =>
+      etcdctl(lab, kind, [member.clientUrl], api, ...args);
+    await ctl("2", "set", "/kept", "old");
+    await ctl("3", "put", "kept", "new");
+    await member.program.stop("SIGTERM");
+    const dataDir = join(lab.dir, "copy");
+    const flags = ["--with-v3", "--data-dir", member.dataDir, "--backup-dir", dataDir];
+    expect(await lab.ok(QUORATE, ["ctl", "backup", ...flags], V2)).toBe("");
+
+    const again = await startAgain(lab, kind, member, { flags: ["--force-new-cluster"], dataDir });
+    await again.program.says(READY);
+    expect(await ctl("2", "get", "/kept")).toBe("old");
+    expect(await ctl("3", "get", "kept")).toBe("kept\nnew");
+  },
+);

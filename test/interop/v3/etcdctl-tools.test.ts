@@ -1,0 +1,68 @@
+/** The commands of etcdctl that `quorate ctl` does not have, against quorate nodes. */
+import { expect, test } from "vitest";
+import { both, etcd35, quorateNode } from "#test/support/lab/binaries.ts";
+import { etcdctl, startLoner } from "#test/support/lab/etcd.ts";
+import { eventually } from "#test/support/lab/eventually.ts";
+import { openLab } from "#test/support/lab/lab.ts";
+
+const V3 = { env: { ETCDCTL_API: "3" } };
+
+// A whole run always takes a minute, and its verdict is about the machine's speed.
+test("etcdctl check perf writes to a node, and deletes its keys when it is interrupted", async (context) => {
+  const [lab, [etcd, node]] = openLab(context, both(etcd35, quorateNode));
+  const { clientUrl } = await startLoner(lab, node, "m");
+  const keys = async (): Promise<number> => {
+    const printed = await etcdctl(
+      lab,
+      etcd,
+      [clientUrl],
+      "3",
+      "get",
+      "load/",
+      "--prefix",
+      "--limit=1",
+      "-w",
+      "json",
+    );
+    return (JSON.parse(printed) as { count?: number }).count ?? 0;
+  };
+  const check = lab.start(
+    "check",
+    etcd.etcdctl,
+    [`--endpoints=${clientUrl}`, "check", "perf", "--prefix=load/"],
+    V3,
+  );
+  await eventually("the check has written 300 keys", async () => (await keys()) >= 300 || undefined);
+  await check.stop("SIGINT");
+  expect(check.output).not.toMatch(/FAIL|Error/);
+  expect(await keys()).toBe(0);
+});
+
+test("etcdctl check datascale fills a node and reads its memory use", async (context) => {
+  const [lab, [etcd, node]] = openLab(context, both(etcd35, quorateNode));
+  const { clientUrl } = await startLoner(lab, node, "m");
+  expect(await lab.ok(etcd.etcdctl, [`--endpoints=${clientUrl}`, "check", "datascale"], V3)).toMatch(
+    /PASS: Approximate system memory used : -?[\d.]+ MB/,
+  );
+});
+
+test("etcdctl make-mirror copies existing keys, puts and deletions from one node to another", async (context) => {
+  const [lab, [etcd, node]] = openLab(context, both(etcd35, quorateNode));
+  const [from, to] = await Promise.all([startLoner(lab, node, "from"), startLoner(lab, node, "to")]);
+  const change = (...args: readonly string[]) => etcdctl(lab, etcd, [from.clientUrl], "3", ...args);
+  const copied = (expected: string) =>
+    eventually(
+      `the mirror has ${JSON.stringify(expected)}`,
+      async () =>
+        (await etcdctl(lab, etcd, [to.clientUrl], "3", "get", "", "--prefix")) === expected || undefined,
+    );
+  await change("put", "app/a", "1");
+  await change("put", "other", "0");
+
+  const mirror = ["make-mirror", "--prefix=app/", "--dest-prefix=copy/", to.clientUrl];
+  lab.start("mirror", etcd.etcdctl, [`--endpoints=${from.clientUrl}`, ...mirror], V3);
+  await copied("copy/a\n1");
+  await change("put", "app/b", "2");
+  await change("del", "app/a");
+  await copied("copy/b\n2");
+});
