@@ -69,8 +69,10 @@ test("the proxy skips a failed endpoint until the failure wait ends or it refres
     "marked endpoint unavailable",
     "marked endpoint available, to retest connectivity",
   ]);
+  await vi.advanceTimersByTimeAsync(24_000);
   endpoints.available()[1]?.fail();
-  await vi.advanceTimersByTimeAsync(25_000);
+  expect(urlsOf(endpoints)).toHaveLength(2);
+  await vi.advanceTimersByTimeAsync(1_000);
   expect(urlsOf(endpoints)).toEqual(M);
   endpoints.close();
 });
