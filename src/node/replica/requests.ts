@@ -20,7 +20,7 @@ import type { PendingRequests } from "./pending-requests.ts";
 import type { ProposalQueue } from "./proposal-queue.ts";
 import type { RequestIds } from "./request-ids.ts";
 
-/** ProposalQueue are rejected while more committed entries are unapplied (etcd maxGapBetweenApplyAndCommitIndex). */
+/** Proposals are rejected while more committed entries are unapplied (etcd maxGapBetweenApplyAndCommitIndex). */
 const APPLY_GAP_MAX = 5_000;
 
 /** Larger proposals are rejected, because etcd 3.4 cannot read a WAL record of 10 MiB. */

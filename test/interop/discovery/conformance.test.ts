@@ -41,30 +41,30 @@ const invalid = (index: number): unknown => error(209, "Invalid field", index);
 
 /** The life of a token, in order. No step causes an event on one side only. */
 const LIFE: readonly Step[] = [
-  { title: "a token that nobody made", path: READ },
-  { title: "its size", path: `/_config/size${READ}` },
-  { title: "HEAD of it", method: "HEAD", path: "" },
-  { title: "the size is set", method: "PUT", path: "/_config/size", value: "4" },
-  { title: "an empty token", path: READ },
-  { title: "with a final slash", path: `/${READ}` },
-  { title: "HEAD", method: "HEAD", path: "" },
-  { title: "its size", path: `/_config/size${READ}` },
+  { title: "GET of an unknown token", path: READ },
+  { title: "GET of an unknown token's size", path: `/_config/size${READ}` },
+  { title: "HEAD of an unknown token", method: "HEAD", path: "" },
+  { title: "PUT of the size", method: "PUT", path: "/_config/size", value: "4" },
+  { title: "GET of an empty token", path: READ },
+  { title: "GET of a token with a final slash", path: `/${READ}` },
+  { title: "HEAD of a token", method: "HEAD", path: "" },
+  { title: "GET of the size", path: `/_config/size${READ}` },
   { title: "HEAD of the size", method: "HEAD", path: "/_config/size" },
-  { title: "its hidden folder", path: "/_config" },
-  { title: "what is not in there", path: "/_config/colour" },
+  { title: "GET of _config", path: "/_config" },
+  { title: "GET of an unknown key in _config", path: "/_config/colour" },
   {
-    title: "a registration",
+    title: "the first registration",
     method: "PUT",
     path: `/${FIRST}?prevExist=false`,
     value: "m1=http://127.0.0.1:1",
   },
   {
-    title: "the same again, while the cluster is not complete",
+    title: "a repeated registration in an incomplete cluster",
     method: "PUT",
     path: `/${FIRST}?prevExist=false`,
     value: "m1=http://127.0.0.1:1",
     decided: {
-      why: "the answer was lost, or the machine rebooted: its success again",
+      why: "the response was lost or the machine rebooted, so the success is repeated",
       answer: {
         status: 201,
         index: 2,
@@ -81,7 +81,7 @@ const LIFE: readonly Step[] = [
     },
   },
   {
-    title: "the same id with another value",
+    title: "a registration of the same ID with another value",
     method: "PUT",
     path: `/${FIRST}?prevExist=false`,
     value: "m1=http://127.0.0.1:99",
@@ -92,21 +92,21 @@ const LIFE: readonly Step[] = [
     path: `/${SECOND}?prevExist=false`,
     value: "m2=http://127.0.0.1:2,m2=http://127.0.0.2:2",
   },
-  { title: "both", path: READ },
-  { title: "both, with everything below", path: "?recursive=true" },
-  { title: "both, sorted by key", path: "?sorted=true" },
-  { title: "one member", path: `/${SECOND}${READ}` },
-  { title: "HEAD of it", method: "HEAD", path: `/${SECOND}` },
-  { title: "a member that is not there", path: "/9" },
-  { title: "the event of one member", path: `/${FIRST}?recursive=false&wait=true&waitIndex=$2` },
-  { title: "the next event of the token", path: "?recursive=true&wait=true&waitIndex=$2" },
-  { title: "and the one after", path: "?recursive=true&wait=true&waitIndex=$3" },
-  { title: "with a final slash", path: "/?recursive=true&wait=true&waitIndex=$3" },
+  { title: "GET of two members", path: READ },
+  { title: "recursive GET of two members", path: "?recursive=true" },
+  { title: "sorted GET of two members", path: "?sorted=true" },
+  { title: "GET of one member", path: `/${SECOND}${READ}` },
+  { title: "HEAD of one member", method: "HEAD", path: `/${SECOND}` },
+  { title: "GET of an unknown member", path: "/9" },
+  { title: "a poll for one member", path: `/${FIRST}?recursive=false&wait=true&waitIndex=$2` },
+  { title: "a poll for the first registration", path: "?recursive=true&wait=true&waitIndex=$2" },
+  { title: "a poll for the second registration", path: "?recursive=true&wait=true&waitIndex=$3" },
+  { title: "a poll with a final slash", path: "/?recursive=true&wait=true&waitIndex=$3" },
   {
-    title: "events from the creation on",
+    title: "a poll from the token's creation",
     path: "?recursive=true&wait=true&waitIndex=$1",
     decided: {
-      why: "a client counts every event as one more peer: members only",
+      why: "a client counts every event as a peer, so only members are events",
       answer: {
         status: 200,
         body: {
@@ -122,9 +122,12 @@ const LIFE: readonly Step[] = [
     },
   },
   {
-    title: "an invalid index",
+    title: "a poll with an invalid index",
     path: "?recursive=true&wait=true&waitIndex=zz",
-    decided: { why: "one code for what cannot be read", answer: { status: 400, index: 3, body: invalid(3) } },
+    decided: {
+      why: "all invalid parameters share one error code",
+      answer: { status: 400, index: 3, body: invalid(3) },
+    },
   },
   ...["wait=maybe", "sorted=maybe"].map((parameter) => ({
     title: parameter,
@@ -145,23 +148,23 @@ const LIFE: readonly Step[] = [
     },
   },
   {
-    title: "a change of what is not there",
+    title: "an update of an unknown member",
     method: "PUT",
     path: `/${THIRD}?prevExist=true`,
     value: "m3=http://127.0.0.1:3",
   },
-  { title: "a member leaves", method: "DELETE", path: `/${FIRST}` },
-  { title: "it has left", method: "DELETE", path: `/${FIRST}` },
-  { title: "it is not listed", path: READ },
+  { title: "DELETE of a member", method: "DELETE", path: `/${FIRST}` },
+  { title: "DELETE of a deleted member", method: "DELETE", path: `/${FIRST}` },
+  { title: "GET after a member's deletion", path: READ },
   {
-    title: "it comes back at the end of the order",
+    title: "a deleted member's new registration",
     method: "PUT",
     path: `/${FIRST}?prevExist=false`,
     value: "m1=http://127.0.0.1:1",
   },
-  { title: "the order", path: READ },
+  { title: "GET after the new registration", path: READ },
   {
-    title: "a method that there is not",
+    title: "an unsupported method",
     method: "PATCH",
     path: "",
     decided: {
@@ -169,9 +172,9 @@ const LIFE: readonly Step[] = [
       answer: { status: 405, type: "application/json", index: 5, body: error(0, "Method Not Allowed", 5) },
     },
   },
-  { title: "a folder is deleted with all in it", method: "DELETE", path: "?recursive=true" },
+  { title: "recursive DELETE of the token", method: "DELETE", path: "?recursive=true" },
   {
-    title: "it is gone",
+    title: "GET of a deleted token",
     path: READ,
   },
 ];
@@ -182,7 +185,7 @@ const OTHER_INDEX = byStore({ sqlite: 1, etcd: 0 });
 /** Requests that etcd accepts and quorate refuses. Each runs on a new token of size 4. */
 const REFUSED: readonly Step[] = [
   {
-    title: "the same size again",
+    title: "PUT of the same size",
     method: "PUT",
     path: "/_config/size",
     value: "4",
@@ -199,7 +202,7 @@ const REFUSED: readonly Step[] = [
     },
   },
   {
-    title: "a value that every member of the cluster would choke on",
+    title: "a malformed member value",
     method: "PUT",
     path: `/${FIRST}?prevExist=false`,
     value: "no member at all",
@@ -209,7 +212,7 @@ const REFUSED: readonly Step[] = [
     },
   },
   {
-    title: "no value",
+    title: "a registration without a value",
     method: "PUT",
     path: `/${FIRST}?prevExist=false`,
     decided: {
@@ -218,17 +221,17 @@ const REFUSED: readonly Step[] = [
     },
   },
   {
-    title: "a key that is no member id",
+    title: "a key that is not a member ID",
     method: "PUT",
     path: "/machine-1?prevExist=false",
     value: "m1=http://127.0.0.1:1",
     decided: {
-      why: "members make the string of all ids",
+      why: "members build their initial cluster from all keys",
       answer: { status: 400, index: 1, body: invalid(1) },
     },
   },
   {
-    title: "another size",
+    title: "PUT of another size",
     method: "PUT",
     path: "/_config/size",
     value: "5",
@@ -238,7 +241,7 @@ const REFUSED: readonly Step[] = [
     },
   },
   {
-    title: "a size of 0, which kills etcd",
+    title: "a size of 0, which crashes etcd",
     method: "PUT",
     path: "-other/_config/size",
     value: "0",
@@ -248,7 +251,7 @@ const REFUSED: readonly Step[] = [
     },
   },
   {
-    title: "a key of the service's choice",
+    title: "POST, which lets the server choose the key",
     method: "POST",
     path: "",
     value: "m1=http://127.0.0.1:1",
@@ -341,7 +344,7 @@ async function transcript(sides: readonly [Side, Side], steps: readonly Step[]):
   return { ours, expected };
 }
 
-const SIZE: Step = { title: "the size is set", method: "PUT", path: "/_config/size", value: "4" };
+const SIZE: Step = { title: "PUT of the size", method: "PUT", path: "/_config/size", value: "4" };
 
 test("a custom token behaves as in etcd from creation to deletion, except for the listed differences", async (context) => {
   const sides = await bothSides(...openLab(context, etcd34));

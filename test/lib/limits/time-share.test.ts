@@ -5,7 +5,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { TimeShare } from "#lib/limits/time-share.ts";
 import { serveApi } from "#test/node/api/v2/support/serve.ts";
 
-const FOR_EVER = { expiration: undefined, refresh: false };
+const FOREVER = { expiration: undefined, refresh: false };
 const KEYS = 3_000;
 const VALUE = "v".repeat(1_000);
 
@@ -50,7 +50,7 @@ test("long work uses up the turn's time slice, and short work is not counted", a
 
 test("a long listing is chunked, and is unaffected by changes made while it is sent", async () => {
   const { url, node } = await serveApi();
-  for (let i = 0; i < KEYS; i += 1) node.store.set(`/1/d/k${i}`, false, VALUE, FOR_EVER, 0n);
+  for (let i = 0; i < KEYS; i += 1) node.store.set(`/1/d/k${i}`, false, VALUE, FOREVER, 0n);
   const long = await fetch(`${url}/v2/keys/d?sorted=true`);
   expect([long.status, long.headers.get("content-length"), long.headers.get("x-etcd-index")]).toEqual([
     200,
@@ -68,7 +68,7 @@ test("a long listing is chunked, and is unaffected by changes made while it is s
 
 test("a long listing applies back-pressure to a slow reader, and HEAD gets no body", async () => {
   const { url, node, port, server } = await serveApi();
-  for (let i = 0; i < KEYS * 4; i += 1) node.store.set(`/1/d/k${i}`, false, VALUE, FOR_EVER, 0n);
+  for (let i = 0; i < KEYS * 4; i += 1) node.store.set(`/1/d/k${i}`, false, VALUE, FOREVER, 0n);
   const head = await fetch(`${url}/v2/keys/d`, { method: "HEAD" });
   expect([head.status, await head.text()]).toEqual([200, ""]);
 

@@ -44,9 +44,9 @@ class Wire {
 }
 
 const watchersOf = ({ node }: Served): number => node.store.metrics.watchers;
-const FOR_EVER = { expiration: undefined, refresh: false };
+const FOREVER = { expiration: undefined, refresh: false };
 const set = ({ node }: Served, path: string, value: string): void => {
-  node.store.set(`/1${path}`, false, value, FOR_EVER, 0n);
+  node.store.set(`/1${path}`, false, value, FOREVER, 0n);
 };
 
 /** The end of a watch is heard of in a later turn of the event loop. */

@@ -4,7 +4,7 @@ import { describe, expect, test } from "vitest";
 import { utf8Decode } from "#lib/bytes/utf8.ts";
 import { TreeStore } from "#node/state/v2store/tree-store.ts";
 
-const FOR_EVER = { expiration: undefined, refresh: false };
+const FOREVER = { expiration: undefined, refresh: false };
 
 type Change = (store: TreeStore) => unknown;
 
@@ -66,7 +66,7 @@ describe("a chunked save of the v2 store", () => {
   function big(): TreeStore {
     const store = new TreeStore();
     for (const dir of ["a", "b", "c"]) {
-      for (let n = 0; n < 5; n += 1) store.set(`/1/${dir}/${n}`, false, value(n), FOR_EVER, 0n);
+      for (let n = 0; n < 5; n += 1) store.set(`/1/${dir}/${n}`, false, value(n), FOREVER, 0n);
     }
     return store;
   }
@@ -76,10 +76,10 @@ describe("a chunked save of the v2 store", () => {
     const expected = [utf8Decode(store.save())];
     const one = store.saveChunks();
     const first = one.next().value ?? new Uint8Array();
-    store.set("/1/c/0", false, "second", FOR_EVER, 0n);
+    store.set("/1/c/0", false, "second", FOREVER, 0n);
     expected.push(utf8Decode(store.save()));
     const other = store.saveChunks();
-    store.set("/1/c/0", false, "third", FOR_EVER, 0n);
+    store.set("/1/c/0", false, "third", FOREVER, 0n);
     expect([textOf([first, ...one]), textOf(other)]).toEqual(expected);
   });
 
@@ -87,33 +87,33 @@ describe("a chunked save of the v2 store", () => {
     const store = big();
     const given = store.saveChunks();
     given.next();
-    store.set("/1/c/0", false, "second", FOR_EVER, 0n);
+    store.set("/1/c/0", false, "second", FOREVER, 0n);
     given.return?.();
     expect([...given]).toEqual([]);
-    store.set("/1/c/1", false, "third", FOR_EVER, 0n);
+    store.set("/1/c/1", false, "third", FOREVER, 0n);
     const twin = big();
-    twin.set("/1/c/0", false, "second", FOR_EVER, 0n);
-    twin.set("/1/c/1", false, "third", FOR_EVER, 0n);
+    twin.set("/1/c/0", false, "second", FOREVER, 0n);
+    twin.set("/1/c/1", false, "third", FOREVER, 0n);
     const next = store.saveChunks();
     const first = next.next().value ?? new Uint8Array();
-    for (const n of [0, 1]) store.set(`/1/c/${n}`, false, "fourth", FOR_EVER, 0n);
+    for (const n of [0, 1]) store.set(`/1/c/${n}`, false, "fourth", FOREVER, 0n);
     expect(textOf([first, ...next])).toBe(utf8Decode(twin.save()));
   });
 
   test("is unaffected when the store is replaced", () => {
     const store = new TreeStore();
-    for (let n = 0; n < 20; n += 1) store.set(`/1/${n}`, false, value(n), FOR_EVER, 0n);
+    for (let n = 0; n < 20; n += 1) store.set(`/1/${n}`, false, value(n), FOREVER, 0n);
     const expected = utf8Decode(store.save());
     const pieces = store.saveChunks();
     const first = pieces.next().value ?? new Uint8Array();
     store.recover(new TreeStore().save());
-    store.set("/1/0", false, "new", FOR_EVER, 0n);
+    store.set("/1/0", false, "new", FOREVER, 0n);
     expect(textOf([first, ...pieces])).toBe(expected);
   });
 
   test("yields chunks of bounded size", () => {
     const store = new TreeStore();
-    for (let n = 0; n < 5_000; n += 1) store.set(`/1/${n}`, false, "x", FOR_EVER, 0n);
+    for (let n = 0; n < 5_000; n += 1) store.set(`/1/${n}`, false, "x", FOREVER, 0n);
     const sizes = [...store.saveChunks()].map(({ length }) => length);
     expect(sizes.length).toBeGreaterThan(5);
     expect(Math.max(...sizes)).toBeLessThan(70_000);
@@ -136,11 +136,11 @@ test("a recovered v2 store saves the same bytes and expires the same keys", () =
 
 test("children are saved sorted by name, but in insertion order in a very large directory", () => {
   const store = new TreeStore();
-  for (const name of ["b", "😀", "a", "\ufffc", "B"]) store.set(`/1/${name}`, false, "", FOR_EVER, 0n);
+  for (const name of ["b", "😀", "a", "\ufffc", "B"]) store.set(`/1/${name}`, false, "", FOREVER, 0n);
   const order = [...utf8Decode(store.save()).matchAll(/"Path":"\/1\/([^"]+)"/g)].map((match) => match[1]);
   expect(order).toEqual(["B", "a", "b", "\ufffc", "😀"]);
   const big = new TreeStore();
-  for (let n = 20_001; n > 0; n -= 1) big.set(`/1/${n}`, false, "", FOR_EVER, 0n);
+  for (let n = 20_001; n > 0; n -= 1) big.set(`/1/${n}`, false, "", FOREVER, 0n);
   expect(utf8Decode(big.save())).toContain(
     '"1":{"Path":"/1","CreatedIndex":0,"ModifiedIndex":0,"ExpireTime":"0001-01-01T00:00:00Z","Value":"","Children":{"20001":',
   );

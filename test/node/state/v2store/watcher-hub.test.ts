@@ -5,7 +5,7 @@ import { TreeStore } from "#node/state/v2store/tree-store.ts";
 import { V2Error } from "#node/state/v2store/v2-error.ts";
 import type { V2Watch, WatchRequest } from "#node/state/v2store/watcher-hub.ts";
 
-const FOR_EVER = { expiration: undefined, refresh: false };
+const FOREVER = { expiration: undefined, refresh: false };
 
 interface Told {
   readonly lines: string[];
@@ -27,7 +27,7 @@ function watch(store: TreeStore, request: Partial<WatchRequest>): Told {
   return { lines, watch: begun };
 }
 
-const put = (store: TreeStore, key: string): unknown => store.set(`/1/${key}`, false, "", FOR_EVER, 0n);
+const put = (store: TreeStore, key: string): unknown => store.set(`/1/${key}`, false, "", FOREVER, 0n);
 
 describe("a v2 watch", () => {
   test("that does not stream ends after one event, even one from the history", () => {
@@ -113,7 +113,7 @@ describe("a v2 watch callback", () => {
     again();
     put(store, "a");
     put(store, "a");
-    store.update("/1/a", "x", FOR_EVER, 0n);
+    store.update("/1/a", "x", FOREVER, 0n);
     expect(lines).toEqual(["1 of 1", "2 of 2", "3 of 3"]);
   });
 
