@@ -1,11 +1,10 @@
 /** Starts the server that all tests of a vitest project share as their store: etcd if it is installed, or else a quorate node. */
 import { join } from "node:path";
 import type { TestProject } from "vitest/node";
-import { findProgram } from "./lab/binaries.ts";
+import { findProgram, QUORATE } from "./lab/binaries.ts";
 import { Lab } from "./lab/lab.ts";
 import { freePort } from "./ports.ts";
 
-const QUORATE = join(import.meta.dirname, "../../bin/quorate");
 /** A Unix socket is reachable from every network namespace. etcd requires a name with a port. */
 const SOCKET = "store:0";
 

@@ -2,7 +2,7 @@
 import { existsSync, readlinkSync, realpathSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { both, type EtcdBinaries, etcd34, etcd35 } from "../support/lab/binaries.ts";
+import { both, type EtcdBinaries, etcd34, etcd35, QUORATE } from "../support/lab/binaries.ts";
 import { makeAuthority } from "../support/lab/certificates.ts";
 import {
   allReady,
@@ -21,7 +21,6 @@ import { Quorate } from "../support/lab/quorate.ts";
 import { shared } from "../support/lab/shared.ts";
 import { freePort } from "../support/ports.ts";
 
-const QUORATE = join(import.meta.dirname, "../../bin/quorate");
 const REPORTED = /reported the members/;
 const PROMOTED = /promoted the learner/;
 const sharedService = shared((lab) => Quorate.start(lab));

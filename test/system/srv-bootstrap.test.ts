@@ -13,6 +13,7 @@ import {
   etcd37,
   type Found,
   findProgram,
+  QUORATE,
   quorateNode,
 } from "../support/lab/binaries.ts";
 import { makeAuthority } from "../support/lab/certificates.ts";
@@ -22,7 +23,6 @@ import { type Lab, openLab, type Place } from "../support/lab/lab.ts";
 import { namespaces, openNamespace } from "../support/lab/namespace.ts";
 import { CLIENT_ETCDS, Quorate } from "../support/lab/quorate.ts";
 
-const QUORATE = join(import.meta.dirname, "../../bin/quorate");
 const DOMAIN = "example.com";
 const ELSEWHERE = "elsewhere.test";
 const NODES = [

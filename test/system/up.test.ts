@@ -5,7 +5,7 @@
 import { readdirSync, readFileSync, readlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { etcd34, type Found, findProgram } from "../support/lab/binaries.ts";
+import { etcd34, type Found, findProgram, QUORATE } from "../support/lab/binaries.ts";
 import { eventually } from "../support/lab/eventually.ts";
 import { type Lab, openLab, type Place } from "../support/lab/lab.ts";
 import { namespaces, openNamespace } from "../support/lab/namespace.ts";
@@ -15,7 +15,6 @@ import { TERMINAL_PAGE, typedIn } from "../support/lab/typed.ts";
 import { screenOf } from "../support/screen.ts";
 
 const ROOT = join(import.meta.dirname, "../..");
-const QUORATE = join(ROOT, "bin/quorate");
 const PAGE = readFileSync(join(ROOT, TERMINAL_PAGE), "utf8");
 /** Long timeouts keep a busy machine from causing elections. */
 const STEADY = ["--", "--election-timeout=3000", "--heartbeat-interval=300"];

@@ -1,12 +1,10 @@
 /** `quorate new` and `quorate discover` at a service with a private authority that admits only its own clients. */
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { findProgram } from "#test/support/lab/binaries.ts";
+import { findProgram, QUORATE } from "#test/support/lab/binaries.ts";
 import { makeAuthority } from "#test/support/lab/certificates.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
 import { freePort } from "#test/support/ports.ts";
-
-const QUORATE = join(import.meta.dirname, "../../../bin/quorate");
 
 async function quorate(lab: Lab, ...args: string[]): Promise<{ code: number | null; output: string }> {
   const { code, output } = await lab.run(QUORATE, args);

@@ -4,7 +4,7 @@
  */
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
-import { both, ETCDS, type EtcdBinaries, etcd34 } from "#test/support/lab/binaries.ts";
+import { both, ETCDS, type EtcdBinaries, etcd34, QUORATE } from "#test/support/lab/binaries.ts";
 import {
   allReady,
   dataGoesInAndOut,
@@ -21,8 +21,6 @@ import { shared } from "#test/support/lab/shared.ts";
 import { freePort } from "#test/support/ports.ts";
 
 const sharedService = shared((lab) => Quorate.start(lab));
-
-const QUORATE = join(import.meta.dirname, "../../../bin/quorate");
 
 /** The ways in which a user would pass the output to etcd in a shell. */
 const FORMS = {

@@ -5,13 +5,11 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { connect } from "node:tls";
 import { expect, test } from "vitest";
-import { both, etcd34, etcd35, findProgram, quorateNode } from "#test/support/lab/binaries.ts";
+import { both, etcd34, etcd35, findProgram, QUORATE, quorateNode } from "#test/support/lab/binaries.ts";
 import { etcdctl, READY } from "#test/support/lab/etcd.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
 import { startTlsCluster, type TlsMember } from "#test/support/lab/tls-cluster.ts";
 import { freePort } from "#test/support/ports.ts";
-
-const QUORATE = join(import.meta.dirname, "../../../bin/quorate");
 
 /** @returns the flags that it prints. */
 async function pki(lab: Lab, ...args: readonly string[]): Promise<string[]> {

@@ -1,9 +1,9 @@
 /** `quorate ctl` as a program that starts at once: for tests that type many lines. */
 import { chmodSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { QUORATE } from "#test/support/lab/binaries.ts";
 import type { Lab } from "#test/support/lab/lab.ts";
 
-const QUORATE = join(import.meta.dirname, "../../../bin/quorate");
 /** These commands need a real process, because they get signals, start programs or use relative paths. */
 const REAL = ["watch", "lock", "elect", "keep-alive", "snapshot"];
 

@@ -8,7 +8,7 @@ import { expect, test } from "vitest";
 import { founderKey } from "#client/registration/founder-key.ts";
 import { reportCluster } from "#client/reports/report-cluster.ts";
 import { joinByToken, NO_TLS } from "#client/v2/protocol.ts";
-import { both, etcd34, etcd36, etcd37, findProgram } from "#test/support/lab/binaries.ts";
+import { both, etcd34, etcd36, etcd37, findProgram, QUORATE } from "#test/support/lab/binaries.ts";
 import { makeAuthority } from "#test/support/lab/certificates.ts";
 import { etcdctl, PROXY_READY, READY, startAgain, startLoner, startMember } from "#test/support/lab/etcd.ts";
 import { eventually } from "#test/support/lab/eventually.ts";
@@ -17,8 +17,6 @@ import { Quorate } from "#test/support/lab/quorate.ts";
 import { freePort } from "#test/support/ports.ts";
 import { HttpClient } from "#wire/client/http-client.ts";
 import { EtcdClient } from "#wire/etcd/etcd-client.ts";
-
-const QUORATE = join(import.meta.dirname, "../../../bin/quorate");
 
 test("DNS, proxies and late founders find the current member after a full replacement", async (context) => {
   const [lab, [etcd, dig]] = openLab(context, both(etcd34, findProgram("dig")));

@@ -1,15 +1,12 @@
 /** Members of both kinds in one cluster under TLS: certificates by name, automatic ones, and one that is refused. */
 import { execFile } from "node:child_process";
-import { join } from "node:path";
 import { promisify } from "node:util";
 import { expect, test } from "vitest";
-import { both, etcd34, etcd35, findProgram } from "#test/support/lab/binaries.ts";
+import { both, etcd34, etcd35, findProgram, QUORATE } from "#test/support/lab/binaries.ts";
 import { type Authority, type Certificate, makeAuthority } from "#test/support/lab/certificates.ts";
 import { acrossElections, READY } from "#test/support/lab/etcd.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { startTlsCluster, type TlsMember } from "#test/support/lab/tls-cluster.ts";
-
-const QUORATE = join(import.meta.dirname, "../../../bin/quorate");
 
 function peerFlags({ cert, key }: Certificate, { ca }: Authority): string[] {
   const files = ["--peer-cert-file", cert, "--peer-key-file", key, "--peer-trusted-ca-file", ca];

@@ -2,14 +2,13 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
-import { ETCDS, type EtcdBinaries } from "#test/support/lab/binaries.ts";
+import { ETCDS, type EtcdBinaries, QUORATE } from "#test/support/lab/binaries.ts";
 import { makeAuthority } from "#test/support/lab/certificates.ts";
 import { allReady, etcdctl, type Member, startAgain, startMember } from "#test/support/lab/etcd.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
 import type { Program } from "#test/support/lab/program.ts";
 import { freePort } from "#test/support/ports.ts";
 
-const QUORATE = join(import.meta.dirname, "../../../bin/quorate");
 const SERVES = /v2 proxy started listening on client requests/;
 
 /** Without this flag, etcdctl would list the members and bypass the proxy. */

@@ -14,7 +14,7 @@ import { EtcdTarget } from "#discovery/registry/copy/etcd-target.ts";
 import { SqliteTarget } from "#discovery/registry/copy/sqlite-target.ts";
 import { EtcdRegistry } from "#discovery/registry/etcd/etcd-registry.ts";
 import type { Token } from "#discovery/rules/cluster.ts";
-import { both, etcd35, findProgram } from "#test/support/lab/binaries.ts";
+import { both, etcd35, findProgram, QUORATE } from "#test/support/lab/binaries.ts";
 import {
   allReady,
   type Member,
@@ -32,7 +32,6 @@ import { EtcdError } from "#wire/etcd/etcd-error.ts";
 import { EtcdKeyspace } from "#wire/etcd/etcd-keyspace.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 
-const QUORATE = join(import.meta.dirname, "../../../bin/quorate");
 const storeUrl = shared(async (lab) =>
   etcd35.type === "found" ? (await startLoner(lab, etcd35.value, "store")).clientUrl : "",
 );

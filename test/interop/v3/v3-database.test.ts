@@ -7,7 +7,15 @@ import { generationPath } from "#node/storage/backend/generations.ts";
 import { importBbolt } from "#node/storage/backend/import-bbolt.ts";
 import { openBackend } from "#node/storage/backend/open-backend.ts";
 import { SqliteBackend } from "#node/storage/backend/sqlite-backend.ts";
-import { both, ETCDS, type EtcdBinaries, etcd35, etcdutl, quorateNode } from "#test/support/lab/binaries.ts";
+import {
+  both,
+  ETCDS,
+  type EtcdBinaries,
+  etcd35,
+  etcdutl,
+  QUORATE,
+  quorateNode,
+} from "#test/support/lab/binaries.ts";
 import { etcdctl, type Member, READY, startAgain, startLoner, startMember } from "#test/support/lab/etcd.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
 import { maintenanceHash } from "#test/support/lab/maintenance.ts";
@@ -16,7 +24,6 @@ import { openSmallDisk, smallDisks } from "#test/support/lab/small-disk.ts";
 import { freePort } from "#test/support/ports.ts";
 import { type Message, RawClient } from "./errors/client.ts";
 
-const QUORATE = join(import.meta.dirname, "../../../bin/quorate");
 /** Like the IDs that etcd chooses, this one exceeds the safe integers. */
 const LEASE = "7587862078911312901";
 

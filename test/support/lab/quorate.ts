@@ -2,12 +2,11 @@
 import { join } from "node:path";
 import { freePort } from "../ports.ts";
 import { byStore, storeFlags } from "../test-store.ts";
-import { ETCDS } from "./binaries.ts";
+import { ETCDS, QUORATE } from "./binaries.ts";
 import type { Certificate } from "./certificates.ts";
 import type { Lab, Place } from "./lab.ts";
 import type { Program } from "./program.ts";
 
-const QUORATE = join(import.meta.dirname, "../../../bin/quorate");
 const SERVING = /ready to serve discovery requests/;
 
 /** The etcd versions that register with the service. Their differences do not reach the store, so one store covers them. */

@@ -2,7 +2,7 @@
 import { cpSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { both, findProgram, quorateNode } from "#test/support/lab/binaries.ts";
+import { both, findProgram, QUORATE, quorateNode } from "#test/support/lab/binaries.ts";
 import { startLoner } from "#test/support/lab/etcd.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { freePort } from "#test/support/ports.ts";
@@ -11,7 +11,6 @@ import { DEPLOY } from "./files.ts";
 /** The limit on systemd-analyze's exposure score, which goes up to 10. A unit without hardening scores 9.6. */
 const EXPOSURE_MAX = 2;
 const COMMANDS = ["quorate", "quorate-backup"];
-const QUORATE = join(DEPLOY, "../bin/quorate");
 
 /** Stands in for systemd and prints the notifications that it receives. */
 const LISTENER = `import socket, sys

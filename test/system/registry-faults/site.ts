@@ -1,6 +1,7 @@
 /** The system under test: two load balancers, three front ends and three etcd members, each on its own machine. */
-import { join } from "node:path";
+
 import type { EtcdBinaries } from "#test/support/lab/binaries.ts";
+import { QUORATE } from "#test/support/lab/binaries.ts";
 import type { Certificate } from "#test/support/lab/certificates.ts";
 import { startMember } from "#test/support/lab/etcd.ts";
 import { eventually } from "#test/support/lab/eventually.ts";
@@ -10,7 +11,6 @@ import type { Program } from "#test/support/lab/program.ts";
 import { BALANCERS, FRONT_ENDS } from "../deploy/balancers.ts";
 import { MEMBERS } from "../deploy/files.ts";
 
-const QUORATE = join(import.meta.dirname, "../../../bin/quorate");
 const PROBE_TIMEOUT_MS = 2000;
 export const BALANCER_ADDRESSES: readonly string[] = BALANCERS.map((_, at) => `10.0.3.${10 + at}`);
 export const DOMAIN = "example.com";
