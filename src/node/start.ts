@@ -3,9 +3,9 @@
  * Source: etcd `server/embed/etcd.go` (StartEtcd, Close), `serve.go`.
  */
 
+import { Registry } from "prom-client";
 import { KEYSPACE_LIMITS, SlowClientBudget } from "#lib/limits/slow-client-budget.ts";
 import type { Logger } from "#lib/log/logger.ts";
-import { Registry } from "#lib/prom-client.ts";
 import { VERSION } from "#lib/version.ts";
 import type { ConnectTls } from "#wire/client/dial.ts";
 import { systemResolver } from "#wire/client/resolver.ts";

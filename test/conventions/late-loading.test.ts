@@ -25,13 +25,13 @@ const AT_START = [
   "src/wire/web/documents.ts",
 ];
 
-/** `threadStarter` itself, and `up`, which starts whole processes and reports a start that fails. */
+/** `startThread` itself, and `up`, which starts whole processes and reports a start that fails. */
 const GUARDED = ["src/cli/commands/up.ts", "src/lib/start-thread.ts"];
 
 const LOADS =
   /(?<!typeof |loadLate\(\(\) => )\bimport\((?!"node:)|createRequire\(|new Worker\(|\(PACKAGE_FOLDER/;
 
-test("a server loads its files at the start, or with loadLate or threadStarter", () => {
+test("a server loads its files at the start, or with loadLate or startThread", () => {
   const loading = tracked.filter(
     (file) =>
       /^src\/.*\.ts$/.test(file) && !SHORT_LIVED.test(file) && linesMatching([file], LOADS).length > 0,

@@ -3,7 +3,7 @@
  * etcd's. Source: etcd `server/etcdmain/etcd.go`.
  */
 
-import { saveCodeCache } from "#lib/code-cache.ts";
+import { flushCompileCache } from "node:module";
 import { EnvironmentError, RefusedError, UsageError } from "#lib/errors.ts";
 import { loadLate } from "#lib/load-late.ts";
 import { createLogger, type Logger } from "#lib/log/logger.ts";
@@ -107,7 +107,8 @@ export async function runNode(config: NodeConfig, log: NodeLog): Promise<number>
   }
   const systemd = new SystemdNotifier(process.env, logger.named("etcdmain/main.go"));
   await systemd.notify("READY=1");
-  saveCodeCache();
+  // Otherwise the compile cache is written only if the process exits normally.
+  flushCompileCache();
 
   const first = await Promise.race([signalled, serving.stopped]);
   await systemd.notify("STOPPING=1");

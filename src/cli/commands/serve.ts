@@ -1,8 +1,8 @@
 /** `quorate serve`: runs the discovery service until a signal arrives. */
 
+import { flushCompileCache } from "node:module";
 import { describeServeFlags, readServeOptions, SERVE_FLAGS } from "#discovery/config/serve-flags.ts";
 import { SHUTDOWN_DEADLINE_MS, startServing } from "#discovery/server.ts";
-import { saveCodeCache } from "#lib/code-cache.ts";
 import { batchedWrite } from "#lib/log/batched-write.ts";
 import { createLogger } from "#lib/log/logger.ts";
 import type { Command } from "../support/command.ts";
@@ -33,7 +33,8 @@ export const serve: Command = {
     const serving = await startServing(options, logger);
     const systemd = new SystemdNotifier(process.env, logger);
     await systemd.notify("READY=1");
-    saveCodeCache();
+    // Otherwise the compile cache is written only if the process exits normally.
+    flushCompileCache();
     const signal = await stopping;
     logger.info("stopping: finishing requests in flight", { signal, "deadline-ms": SHUTDOWN_DEADLINE_MS });
     await systemd.notify("STOPPING=1");

@@ -1,5 +1,5 @@
 /** The Prometheus metrics of the DNS server. Each scrape reads them from its statistics. */
-import { Counter, Gauge, Registry as MetricRegistry } from "#lib/prom-client.ts";
+import { Counter, Gauge, Registry as MetricRegistry } from "prom-client";
 import type { DnsServer } from "./server.ts";
 
 export function dnsMetrics(dns: Pick<DnsServer, "stats">): MetricRegistry {

@@ -3,7 +3,6 @@
  */
 import { createSocket, type RemoteInfo, type Socket } from "node:dgram";
 import { isIPv6 } from "node:net";
-import { type BatchHandler, DatagramBatch } from "./datagram-batch.ts";
 import type { DnsReply } from "./reply.ts";
 
 /** Absorbs bursts while the event loop is busy. The kernel may apply a lower limit. */
@@ -15,9 +14,7 @@ export type UdpHandler = (query: Buffer, from: string) => DnsReply | Promise<Dns
 export class UdpServer {
   /** The caller must bind this socket. */
   readonly socket: Socket;
-  readonly #handler: BatchHandler;
-  /** Opened at the first query. Undefined if the system has no batches. */
-  #batch: DatagramBatch | undefined;
+  readonly #answer: UdpHandler;
   readonly #inFlight = new Set<Promise<void>>();
   #isClosed = false;
 
@@ -27,7 +24,7 @@ export class UdpServer {
    */
   constructor(address: string, answer: UdpHandler, reusePort = false) {
     const family = isIPv6(address) ? 6 : 4;
-    this.#handler = { answer, later: (reply, send) => this.#sendLater(reply, send) };
+    this.#answer = answer;
     this.socket = createSocket({
       type: family === 6 ? "udp6" : "udp4",
       ipv6Only: family === 6,
@@ -37,14 +34,7 @@ export class UdpServer {
       // Node's default lookup costs a tick for every destination, even an IP address.
       lookup: (host, _options, callback) => callback(null, host, family),
     });
-    this.socket.once("message", () => {
-      this.#batch = DatagramBatch.open(this.socket);
-    });
-    this.socket.on("message", (query, from) => {
-      this.#receive(query, from);
-      // Node has reported one datagram. Under load, more are waiting.
-      this.#batch?.serve(this.#handler);
-    });
+    this.socket.on("message", (query, from) => this.#receive(query, from));
   }
 
   /** Waits up to `graceMs` for pending replies, then closes the socket. */
@@ -61,14 +51,14 @@ export class UdpServer {
   #receive(query: Buffer, from: RemoteInfo): void {
     // Only a forged datagram has port 0, and `send` would throw on it.
     if (from.port === 0) return;
-    const reply = this.#handler.answer(query, from.address);
-    if (reply instanceof Promise) this.#sendLater(reply, (late) => this.#send(late, from));
+    const reply = this.#answer(query, from.address);
+    if (reply instanceof Promise) this.#sendLater(reply, from);
     else if (reply !== undefined) this.#send(reply, from);
   }
 
-  #sendLater(reply: Promise<DnsReply>, send: (reply: Buffer) => void): void {
+  #sendLater(reply: Promise<DnsReply>, to: RemoteInfo): void {
     const sent = reply
-      .then((late) => (late === undefined || this.#isClosed ? undefined : send(late)))
+      .then((late) => (late === undefined || this.#isClosed ? undefined : this.#send(late, to)))
       .finally(() => this.#inFlight.delete(sent));
     this.#inFlight.add(sent);
   }

@@ -8,6 +8,7 @@ import { logBug } from "#lib/log/log-bug.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { throttledLog } from "#lib/log/throttled-log.ts";
 import { Networks } from "#lib/networks.ts";
+import { isUpgraded } from "#lib/start-thread.ts";
 import { isOutage } from "../registry/store.ts";
 import type { Cluster } from "../rules/cluster.ts";
 import type { RRset } from "../rules/dns-records.ts";
@@ -161,7 +162,7 @@ export class DnsServer {
     const udp = { listen: this.addresses, rate, closeGraceMs: CLOSE_GRACE_MS };
     const threads = CAN_SHARE_PORTS ? udpThreads : Math.min(udpThreads, 1);
     this.#udp =
-      threads > 0
+      threads > 0 && !isUpgraded()
         ? await startUdpThreads({ threads, udp, settings: this.#settings, discovery, onError })
         : await serveUdp(udp, this.#respond, createStats(), onError);
 

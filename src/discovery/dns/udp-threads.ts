@@ -6,13 +6,11 @@
  */
 import type { Worker } from "node:worker_threads";
 import { EnvironmentError } from "#lib/errors.ts";
-import { threadStarter } from "#lib/start-thread.ts";
+import { startThread } from "#lib/start-thread.ts";
 import { answerCall, type RegistryCall, type RegistryResult } from "./registry-port.ts";
 import type { ClusterSource, ResponderSettings } from "./responder.ts";
 import { createStats, type UdpService, type UdpSettings } from "./serving.ts";
 import { serialOf } from "./zone.ts";
-
-const startThread = threadStarter(import.meta.url, "udp-thread");
 
 /** Only Linux distributes datagrams among sockets that share a port. */
 export const CAN_SHARE_PORTS: boolean = process.platform === "linux";
@@ -86,7 +84,7 @@ function listenOnThread(
   discovery: ClusterSource,
   onError: (error: unknown) => void,
 ): Thread {
-  const worker = startThread({ workerData, name: "dns-udp" });
+  const worker = startThread(import.meta.url, "udp-thread", { workerData, name: "dns-udp" });
   const listening = Promise.withResolvers<void>();
   const ended = new Promise<void>((resolve) => {
     worker.once("exit", () => resolve());

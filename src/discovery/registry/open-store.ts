@@ -1,7 +1,7 @@
 /** Opens the store that `--store` names. Only `--store etcd` loads the etcd client. */
 import { join } from "node:path";
+import type { Registry as MetricRegistry } from "prom-client";
 import type { Logger } from "#lib/log/logger.ts";
-import type { Registry as MetricRegistry } from "#lib/prom-client.ts";
 import { REGISTRY_FILE, type ServeOptions } from "../config/serve-flags.ts";
 import { storeLocation } from "../config/store-flags.ts";
 import type { Registry } from "./registry.ts";

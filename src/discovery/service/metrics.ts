@@ -3,7 +3,8 @@
  * dashboards keep working. Our own metrics begin with `quorate_`.
  */
 
-import { Counter, collectDefaultMetrics, Gauge, Histogram, Registry } from "#lib/prom-client.ts";
+import { Counter, Gauge, Histogram, Registry } from "prom-client";
+import { registerProcessMetrics } from "#lib/process-metrics.ts";
 import type { MemberRole } from "../rules/cluster.ts";
 import type { Discovery } from "./discovery-port.ts";
 
@@ -54,7 +55,7 @@ export class ServiceMetrics {
   readonly #requestCounters = new Map<string, { inc(): void }>();
 
   constructor(discovery: Discovery) {
-    collectDefaultMetrics(this.registry);
+    registerProcessMetrics(this.registry);
     for (const kind of ["connections", "polls"]) this.clientLimitRefusals.inc({ of: kind }, 0);
     this.#collectGauge("quorate_long_polls_open", "Long polls waiting for an event", () => discovery.waiting);
     this.#collectGauge("quorate_registry_index", "Index of the last durable event", () => discovery.index);

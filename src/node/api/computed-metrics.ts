@@ -1,7 +1,7 @@
 /** Metrics whose values are read at scrape time, so that hot paths only update plain numbers. */
-import type { MetricObjectWithValues, MetricValueWithName } from "prom-client";
+
+import { Counter, Gauge, type Metric, type MetricValueWithName, type Registry } from "prom-client";
 import type { PlainHistogram } from "#lib/plain-histogram.ts";
-import { Counter, Gauge, Histogram, type Registry } from "#lib/prom-client.ts";
 
 type Register = (name: string, help: string, value: () => number) => void;
 
@@ -44,32 +44,16 @@ export interface HistogramSource {
   readonly histograms: () => Iterable<LabelledHistogram>;
 }
 
-export function registerPlainHistograms(registry: Registry, metric: HistogramSource): void {
-  registry.registerMetric(new ComputedHistogram(metric));
-}
-
-type Values = MetricObjectWithValues<MetricValueWithName<string>>;
-
-class ComputedHistogram extends Histogram {
-  readonly #metric: HistogramSource;
-
-  constructor(metric: HistogramSource) {
-    super({ name: metric.name, help: metric.help, registers: [] });
-    this.#metric = metric;
-  }
-
-  override get(): Promise<Values> {
-    const values = [...this.#metric.histograms()].flatMap((each) => lines(this.#metric.name, each));
-    const { name, help } = this.#metric;
-    // The library declares this type as an enum that does not exist at run time.
-    const type = "histogram" as unknown as Values["type"];
-    return Promise.resolve({ name, help, type, values, aggregator: "sum", collect: () => undefined });
-  }
-
-  /** prom-client internal: a registry calls this method instead of `get`. computed-metrics.test.ts checks the output. */
-  getForPromString(): Promise<Values> {
-    return this.get();
-  }
+/** prom-client's `Histogram` can only observe single values, so this registers a metric with its own `get`. */
+export function registerPlainHistograms(
+  registry: Registry,
+  { name, help, histograms }: HistogramSource,
+): void {
+  const get = (): Promise<object> => {
+    const values = [...histograms()].flatMap((each) => lines(name, each));
+    return Promise.resolve({ name, help, type: "histogram", values, aggregator: "sum" });
+  };
+  registry.registerMetric({ name, help, type: "histogram", get, reset: () => {} } as unknown as Metric);
 }
 
 function lines(name: string, { labels, histogram }: LabelledHistogram): MetricValueWithName<string>[] {

@@ -1,5 +1,5 @@
 /** The state of the feature gates as a metric. Source: etcd 3.6 `server/etcdserver/metrics.go`. */
-import { Gauge, type Registry } from "#lib/prom-client.ts";
+import { Gauge, type Registry } from "prom-client";
 import { FEATURE_GATES, FEATURES, type Features } from "../config/feature-gates.ts";
 
 export function registerFeatureMetrics(registry: Registry, features: Features): void {

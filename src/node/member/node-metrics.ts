@@ -3,8 +3,8 @@
  * `server/wal/metrics.go`, `server/mvcc/metrics.go`, `server/etcdserver/api/snap/metrics.go`.
  */
 
+import { Counter, Gauge, type Registry } from "prom-client";
 import { exponentialBounds, PlainHistogram } from "#lib/plain-histogram.ts";
-import { Counter, Gauge, type Registry } from "#lib/prom-client.ts";
 import { computedGauges, type LabelledHistogram, registerPlainHistograms } from "../api/computed-metrics.ts";
 
 export interface NodeMetrics {

@@ -3,8 +3,8 @@
  * metrics off the transport's hot path. Source: etcd `server/etcdserver/api/rafthttp/metrics.go`.
  */
 
+import { Counter, Gauge, type Registry } from "prom-client";
 import type { PlainHistogram } from "#lib/plain-histogram.ts";
-import { Counter, Gauge, type Registry } from "#lib/prom-client.ts";
 import { NONE, type NodeId } from "#raft/message.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import { registerPlainHistograms } from "../api/computed-metrics.ts";

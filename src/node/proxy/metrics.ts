@@ -1,5 +1,6 @@
 /** The proxy's metrics, with etcd's names. Source: etcd `server/proxy/httpproxy/metrics.go`. */
-import { Counter, collectDefaultMetrics, exponentialBuckets, Histogram, Registry } from "#lib/prom-client.ts";
+import { Counter, exponentialBuckets, Histogram, Registry } from "prom-client";
+import { registerProcessMetrics } from "#lib/process-metrics.ts";
 
 export type DropReason = "zero_endpoints" | "failed_sending_request" | "failed_getting_response";
 
@@ -13,7 +14,7 @@ export interface ProxyMetrics {
 export function createProxyMetrics(): ProxyMetrics {
   const registry = new Registry();
   const registers = [registry];
-  collectDefaultMetrics(registry);
+  registerProcessMetrics(registry);
   const requests = new Counter({
     name: "etcd_proxy_requests_total",
     help: "Counter requests incoming by method.",

@@ -25,7 +25,7 @@ describe.each(["127.0.0.1", "::1"])("the UDP server on %s", (host) => {
     expect(client.waiting).toBe(0);
   });
 
-  test("answers a burst from two clients in batches, each reply to its own client", async () => {
+  test("answers a burst from two clients with each reply to its own client", async () => {
     const senders = new Set<string>();
     const { udp, client } = await serve(host, (query, from) => {
       senders.add(from);
@@ -37,8 +37,6 @@ describe.each(["127.0.0.1", "::1"])("the UDP server on %s", (host) => {
     onTestFinished(() => other.close());
     onTestFinished(() => udp.close(0));
     await Promise.all([client, other].map((each) => each.ask(Buffer.of(0, 2))));
-    let unbatched = 0;
-    udp.socket.on("message", () => (unbatched += 1));
 
     const queries = Array.from({ length: 80 }, (_, at) => {
       const query = Buffer.alloc(at === 42 ? 60_000 : 2 + at);
@@ -55,7 +53,6 @@ describe.each(["127.0.0.1", "::1"])("the UDP server on %s", (host) => {
       expect(replies.map(String).toSorted()).toEqual(expected.toSorted());
     }
     expect([...senders]).toEqual([host]);
-    expect(unbatched < queries.length / 2).toBe(process.platform === "linux");
   });
 });
 

@@ -3,9 +3,9 @@
  * unexpected exception. The member must keep running, and must have the same keys after a restart.
  */
 import { deepStrictEqual } from "node:assert";
+import { Registry } from "prom-client";
 import { must } from "#lib/assert.ts";
 import { createLogger } from "#lib/log/logger.ts";
-import { Registry } from "#lib/prom-client.ts";
 import { createV3Api } from "#node/api/v3/api.ts";
 import { messageJson } from "#node/api/v3/gateway/message-json.ts";
 import type { RunningNode } from "#node/member/start.ts";

@@ -1,6 +1,7 @@
 /** A registry in an etcd cluster, shared by any number of front ends. See docs/internals/registry.md. */
 import { LRUCache } from "lru-cache";
 import { nanoid } from "nanoid";
+import type { Registry as MetricRegistry } from "prom-client";
 import type { Tombstone } from "#discovery/rules/cluster.ts";
 import { type Cluster, isSealed, lastIndexOfNew, type Token } from "#discovery/rules/cluster.ts";
 import type { TokenQuery } from "#discovery/rules/requests.ts";
@@ -8,7 +9,6 @@ import { tokenHash } from "#discovery/rules/token-hash.ts";
 import { codeOf } from "#lib/errors.ts";
 import { logBug } from "#lib/log/log-bug.ts";
 import { type Logger, silentLogger } from "#lib/log/logger.ts";
-import type { Registry as MetricRegistry } from "#lib/prom-client.ts";
 import { type KeyEvent, type Keyspace, prefixSpan, type RangeQuery } from "#wire/etcd/keyspace.ts";
 import { ChangeListeners } from "../change-listeners.ts";
 import type {

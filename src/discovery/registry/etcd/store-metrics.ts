@@ -1,5 +1,5 @@
 /** The Prometheus metrics of a front end's use of its etcd cluster. */
-import { Counter, exponentialBuckets, Gauge, Histogram, Registry } from "#lib/prom-client.ts";
+import { Counter, exponentialBuckets, Gauge, Histogram, Registry } from "prom-client";
 
 export class StoreMetrics {
   readonly registry: Registry = new Registry();

@@ -13,8 +13,6 @@ export type HeaderList = readonly string[];
 export interface ApiResponse {
   readonly status: number;
   readonly headers: HeaderList;
-  /** True if no header contains client input, so that the headers need no validation. */
-  readonly hasTrustedHeaders?: boolean;
   readonly body: string;
 }
 

@@ -4,7 +4,6 @@ import type { Http2ServerResponse } from "node:http2";
 import type { Writable } from "node:stream";
 import { Http1Meter } from "#lib/limits/http1-meter.ts";
 import type { TimeShare } from "#lib/limits/time-share.ts";
-import { http } from "#lib/node-http.ts";
 import type { ApiResponse, HeaderList, LongResponse, StreamResponse } from "./response.ts";
 
 export type Outgoing = ServerResponse | Http2ServerResponse;
@@ -19,10 +18,6 @@ const KNOWN_LENGTH_MAX = 2048;
 export function sendResponse(outgoing: Outgoing, response: ApiResponse, extra: HeaderList): void {
   const { status, headers, body } = response;
   const bytes = Buffer.byteLength(body);
-  if (response.hasTrustedHeaders === true && bytes <= KNOWN_LENGTH_MAX && canBypassWriteHead(outgoing)) {
-    sendWithRawHead(outgoing, response, bytes, extra);
-    return;
-  }
   const isHead = outgoing.req.method === "HEAD";
   const all = [...extra, ...headers];
   // Go omits the length for HEAD if the handler wrote nothing.
@@ -32,64 +27,6 @@ export function sendResponse(outgoing: Outgoing, response: ApiResponse, extra: H
   writeHead(outgoing, status, all);
   if (bytes === 0 || isHead) outgoing.end();
   else outgoing.end(body);
-}
-
-/** Node's private field for the serialized response head. It is null until `writeHead` runs. */
-interface WithHead extends ServerResponse {
-  _header: string | null;
-}
-
-/** True for an HTTP/1.1 keep-alive response with a body, provided that this version of Node has `_header`. */
-function canBypassWriteHead(outgoing: Outgoing): outgoing is WithHead {
-  if (isHttp2(outgoing)) return false;
-  const { method, httpVersionMinor } = outgoing.req;
-  return (
-    outgoing.shouldKeepAlive &&
-    httpVersionMinor === 1 &&
-    method !== "HEAD" &&
-    "_header" in outgoing &&
-    outgoing._header === null
-  );
-}
-
-/**
- * Sends the same bytes as `writeHead` and `end`, but skips Node's validation of each header by setting the private
- * `_header`. This saves about 7 % of the CPU time of a v2 GET (43.5 instead of 46.9 µs with 100 connections on Node 26).
- * `test/node/api/http/send.test.ts` fails if Node changes the field.
- */
-function sendWithRawHead(outgoing: WithHead, response: ApiResponse, bytes: number, extra: HeaderList): void {
-  const { status, headers, body } = response;
-  let head = `HTTP/1.1 ${status} ${http.STATUS_CODES[status]}\r\n${linesOf(extra)}`;
-  for (let at = 0; at < headers.length; at += 2) head += `${headers[at]}: ${headers[at + 1]}\r\n`;
-  head += `Content-Length: ${bytes}\r\nDate: ${httpDate()}\r\n\r\n`;
-  outgoing.statusCode = status;
-  outgoing._header = head;
-  outgoing.end(body, bytes === body.length ? "latin1" : "utf8");
-}
-
-let linesFor: HeaderList = [];
-let lines = "";
-
-/** Caches the last result, because the CORS headers rarely differ between responses. */
-function linesOf(headers: HeaderList): string {
-  if (headers === linesFor) return lines;
-  linesFor = headers;
-  lines = "";
-  for (let at = 0; at < headers.length; at += 2) lines += `${headers[at]}: ${headers[at + 1]}\r\n`;
-  return lines;
-}
-
-let second = 0;
-let date = "";
-
-/** Returns the value of the `Date` header, which is formatted once per second. */
-function httpDate(): string {
-  const now = Date.now();
-  if (now < second || now >= second + 1000) {
-    second = now - (now % 1000);
-    date = new Date(now).toUTCString();
-  }
-  return date;
 }
 
 /** Sends the pieces one by one, limited by the time share and by how fast the client reads. */

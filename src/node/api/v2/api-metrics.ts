@@ -4,8 +4,9 @@
  */
 
 import { existsSync, readdirSync, readFileSync } from "node:fs";
+import { Counter, Gauge, type Registry } from "prom-client";
 import { exponentialBounds, PlainHistogram } from "#lib/plain-histogram.ts";
-import { Counter, collectDefaultMetrics, Gauge, type Registry } from "#lib/prom-client.ts";
+import { registerProcessMetrics } from "#lib/process-metrics.ts";
 import type { OperationCount, StoreMetrics } from "#node/state/v2store/statistics.ts";
 import { computedCounters, computedGauges, registerPlainHistograms } from "../computed-metrics.ts";
 import { isLearner, type NodePort } from "./node-port.ts";
@@ -21,7 +22,7 @@ export interface ApiMetrics {
 
 export function createApiMetrics(registry: Registry, node: NodePort): ApiMetrics {
   const registers = [registry];
-  collectDefaultMetrics(registry);
+  registerProcessMetrics(registry);
   registerNodeGauges(registry, node);
   registerStoreMetrics(registry, node);
   registerFiles(registry);

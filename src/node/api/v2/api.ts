@@ -4,10 +4,10 @@
  */
 
 import { RegExpRouter } from "hono/router/reg-exp-router";
+import type { Registry } from "prom-client";
 import { TimeShare } from "#lib/limits/time-share.ts";
 import type { Logger, LogLevel } from "#lib/log/logger.ts";
 import { throttledLog } from "#lib/log/throttled-log.ts";
-import type { Registry } from "#lib/prom-client.ts";
 import { storageVersion } from "#node/membership/presented-version.ts";
 import { ApiError } from "#node/replica/api-error.ts";
 import { DEFAULT_COST } from "#node/state/auth/bcrypt.ts";

@@ -178,7 +178,6 @@ export class KeysHandler {
     return {
       status,
       headers,
-      hasTrustedHeaders: true,
       body: isShort ? `{"action":"${result.action}"}\n` : `${renderEvent(result)}\n`,
     };
   }

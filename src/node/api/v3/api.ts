@@ -3,8 +3,8 @@
  * `server/etcdserver/api/v3rpc/grpc.go`, `server/embed/serve.go`.
  */
 
+import type { Registry } from "prom-client";
 import type { Logger } from "#lib/log/logger.ts";
-import type { Registry } from "#lib/prom-client.ts";
 import type { AuthTokens } from "#node/state/auth/auth-tokens.ts";
 import type { Methods } from "#wire/grpc/service.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";

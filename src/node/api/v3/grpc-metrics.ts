@@ -4,9 +4,9 @@
  * `interceptor.go`.
  */
 
+import { Counter, Histogram, type Registry } from "prom-client";
 import type { Logger } from "#lib/log/logger.ts";
 import { throttledLog } from "#lib/log/throttled-log.ts";
-import { Counter, Histogram, type Registry } from "#lib/prom-client.ts";
 import { SLOW_CALL_DEFAULT_MS } from "#node/config/v3-config.ts";
 import type { MethodMetrics } from "#wire/grpc/metrics.ts";
 import type { MethodType } from "#wire/grpc/service.ts";

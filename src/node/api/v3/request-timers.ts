@@ -2,8 +2,9 @@
  * The duration histograms that etcd 3.6 and 3.7 added. They time the hottest paths, so they record only while the node
  * presents a version that has them. Source: etcd 3.7 `server/etcdserver/{,txn/,api/v3rpc/}metrics.go`.
  */
+
+import type { Registry } from "prom-client";
 import { exponentialBounds, PlainHistogram } from "#lib/plain-histogram.ts";
-import type { Registry } from "#lib/prom-client.ts";
 import { isAtLeast } from "#wire/proto/etcd-version.ts";
 import { type LabelledHistogram, registerPlainHistograms } from "../computed-metrics.ts";
 import type { MemberStatus } from "../member-status.ts";

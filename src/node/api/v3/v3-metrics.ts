@@ -3,7 +3,7 @@
  * etcd `server/mvcc/metrics.go`, `server/lease/metrics.go`, `server/auth/metrics.go`, `server/etcdserver/metrics.go`,
  * `server/mvcc/backend/metrics.go`.
  */
-import { exponentialBuckets, Histogram, type Registry } from "#lib/prom-client.ts";
+import { exponentialBuckets, Histogram, type Registry } from "prom-client";
 import { computedCounters, computedGauges, registerPlainHistograms } from "../computed-metrics.ts";
 import type { DatabasePort, V3NodePort } from "./node-port.ts";
 

@@ -10,9 +10,9 @@ import { attempt, configureWriter, createEmpty, openFile, PAGE_BYTES } from "./s
 import { FileWriter } from "./sqlite-writer.ts";
 import {
   BARRIER,
-  BARRIER_GENERATION,
   BARRIER_STATE,
   BARRIER_WAIT_MS,
+  markReady,
   NUMBER,
   WORD,
   type WriterCommand,
@@ -163,11 +163,7 @@ export class BackendWriter {
   }
 
   #waitForView(barrier: Int32Array): void {
-    barrier[BARRIER_GENERATION] = this.#generation;
-    if (
-      Atomics.compareExchange(barrier, BARRIER_STATE, BARRIER.requested, BARRIER.ready) !== BARRIER.requested
-    )
-      return;
+    if (!markReady(barrier, this.#generation)) return;
     Atomics.notify(barrier, BARRIER_STATE);
     if (Atomics.wait(barrier, BARRIER_STATE, BARRIER.ready, BARRIER_WAIT_MS) === "timed-out")
       Atomics.compareExchange(barrier, BARRIER_STATE, BARRIER.ready, BARRIER.ended);

@@ -7,6 +7,7 @@ import type Database from "better-sqlite3";
 import { assert } from "#lib/assert.ts";
 import { bytesOfLatin1 } from "#lib/bytes/latin1.ts";
 import { type EnvironmentError, RefusedError } from "#lib/errors.ts";
+import { isUpgraded } from "#lib/start-thread.ts";
 import type { Backend, BackendView, Bucket, BucketEntry, RevisionId, StoredRevision } from "./backend.ts";
 import { BatchWriter } from "./batch.ts";
 import { CONSISTENT_INDEX, readConsistentIndex, TERM } from "./consistent-index.ts";
@@ -19,7 +20,16 @@ import { SqliteView } from "./sqlite-view.ts";
 import { ThreadCalls } from "./thread-calls.ts";
 import { ValueCache } from "./value-cache.ts";
 import { WriterHost } from "./writer-host.ts";
-import { createBarrier, createSharedState, NUMBER, WORD, type WriterMessage } from "./writer-protocol.ts";
+import {
+  BARRIER,
+  BARRIER_STATE,
+  createBarrier,
+  createSharedState,
+  markReady,
+  NUMBER,
+  WORD,
+  type WriterMessage,
+} from "./writer-protocol.ts";
 
 /** The two caches and the unwritten changes make up the backend's memory use. */
 const REVISION_CACHE_BYTES = 32 * 1024 * 1024;
@@ -249,7 +259,7 @@ export class SqliteBackend implements Backend {
     this.#batches.push(this.#batch);
     this.#batch = newBatch(this.#batch.number + 1);
     this.#releaseCommitted();
-    this.#waitForDisk();
+    this.#waitForDisk(UNWRITTEN_BYTES_MAX);
   }
 
   async makeDurable(): Promise<number> {
@@ -272,9 +282,18 @@ export class SqliteBackend implements Backend {
       );
     this.commit();
     const barrier = createBarrier();
-    const view: SqliteView = new SqliteView(this.#options.folder, barrier, () => this.#views.delete(view));
+    const thread = isUpgraded() ? "main" : "own";
+    if (thread === "main") {
+      // Only this thread sends writes, so the writer need not pause once it has committed them all.
+      this.#releaseCommitted();
+      this.#waitForDisk(0);
+      if (this.#unwritten === 0) markReady(new Int32Array(barrier), this.#generation);
+      else new Int32Array(barrier)[BARRIER_STATE] = BARRIER.ended;
+    }
+    const data = { folder: this.#options.folder, barrier };
+    const view: SqliteView = new SqliteView(data, thread, () => this.#views.delete(view));
     this.#views.add(view);
-    this.#writer.send({ type: "view", barrier });
+    if (thread === "own") this.#writer.send({ type: "view", barrier });
     return view;
   }
 
@@ -374,9 +393,9 @@ export class SqliteBackend implements Backend {
     this.#unwritten -= bytes;
   }
 
-  #waitForDisk(): void {
+  #waitForDisk(unwrittenMax: number): void {
     const { words } = this.#shared;
-    while (this.#unwritten > UNWRITTEN_BYTES_MAX && Atomics.load(words, WORD.failed) === 0) {
+    while (this.#unwritten > unwrittenMax && Atomics.load(words, WORD.failed) === 0) {
       const [oldest] = this.#batches;
       Atomics.wait(words, WORD.committed, (oldest?.number ?? 0) - 1, DISK_WAIT_MS);
       this.#releaseCommitted();

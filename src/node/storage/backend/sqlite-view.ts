@@ -1,40 +1,47 @@
-/** The main thread's handle to a view of an SQLite backend. Each view reads on its own thread. */
+/** The main thread's handle to a view of an SQLite backend. Each view reads on its own thread, except after an upgrade. */
 
 import { open, rm } from "node:fs/promises";
 import { join } from "node:path";
-import type { Worker } from "node:worker_threads";
 import { nanoid } from "nanoid";
 import { EnvironmentError } from "#lib/errors.ts";
-import { threadStarter } from "#lib/start-thread.ts";
+import { startThread } from "#lib/start-thread.ts";
 import type { BackendView, BboltStream } from "./backend.ts";
 import { sqliteFailure } from "./sqlite-failure.ts";
 import { ThreadCalls, type ThreadReply } from "./thread-calls.ts";
-import type { ViewCommand, ViewData, ViewRequest } from "./view-thread.ts";
+import { type ViewCommand, type ViewData, ViewReader, type ViewRequest } from "./view-reader.ts";
 import { BARRIER, BARRIER_STATE } from "./writer-protocol.ts";
-
-const startThread = threadStarter(import.meta.url, "view-thread");
 
 const CHUNK_BYTES = 64 * 1024;
 
 export class SqliteView implements BackendView {
   readonly #folder: string;
   readonly #barrier: Int32Array;
-  readonly #worker: Worker;
+  readonly #send: (command: ViewCommand) => void;
   readonly #calls = new ThreadCalls<number>();
   readonly #onClose: () => void;
   #isClosed = false;
   #failure: EnvironmentError | undefined;
 
-  /** @param barrier The writer pauses at it until the view has started its read transaction. */
-  constructor(folder: string, barrier: SharedArrayBuffer, onClose: () => void) {
-    this.#folder = folder;
-    this.#barrier = new Int32Array(barrier);
+  /**
+   * @param data The writer pauses at its barrier until the view has started its read transaction.
+   * @param thread For "main", the barrier must already be ready or ended.
+   */
+  constructor(data: ViewData, thread: "own" | "main", onClose: () => void) {
+    this.#folder = data.folder;
+    this.#barrier = new Int32Array(data.barrier);
     this.#onClose = onClose;
-    const workerData: ViewData = { folder, barrier };
-    this.#worker = startThread({ workerData, name: "v3-view" });
-    this.#worker.on("message", (reply: ThreadReply<number>) => this.#calls.settle(reply));
+    const settle = (reply: ThreadReply<number>): void => this.#calls.settle(reply);
+    if (thread === "main") {
+      const reader = new ViewReader(data, settle);
+      this.#send = (command) => reader.handle(command);
+      return;
+    }
+    const worker = startThread(import.meta.url, "view-thread", { workerData: data, name: "v3-view" });
+    // oxlint-disable-next-line unicorn/require-post-message-target-origin -- a thread, not a window
+    this.#send = (command) => worker.postMessage(command);
+    worker.on("message", settle);
     // A view only reads, so the node can continue without it. Closing it releases the writer from the barrier.
-    this.#worker.on("error", (cause) => {
+    worker.on("error", (cause) => {
       this.#failure = new EnvironmentError("view_failed", `cannot read the v3 database: ${cause.message}`, {
         cause,
       });
@@ -93,11 +100,6 @@ export class SqliteView implements BackendView {
   #call(request: ViewRequest): Promise<number> {
     if (this.#isClosed) return Promise.reject(this.#failure ?? closed());
     return this.#calls.start((call) => this.#send({ ...request, call }));
-  }
-
-  #send(command: ViewCommand): void {
-    // oxlint-disable-next-line unicorn/require-post-message-target-origin -- a thread, not a window
-    this.#worker.postMessage(command);
   }
 }
 

@@ -3,14 +3,13 @@
  * which is far more than the few small commits of a start.
  *
  * A thread that cannot start, for example for lack of file descriptors, leaves its work to the main thread.
+ * After an upgrade, no thread is started.
  */
 import type { Worker } from "node:worker_threads";
 import { messageOf } from "#lib/errors.ts";
-import { canStartThreadsLate, threadStarter } from "#lib/start-thread.ts";
+import { isUpgraded, startThread } from "#lib/start-thread.ts";
 import { BackendWriter } from "./backend-writer.ts";
 import type { WriterCommand, WriterData, WriterMessage } from "./writer-protocol.ts";
-
-const startThread = threadStarter(import.meta.url, "writer-thread");
 
 /** The thread starts after this many transactions, which is long before SQLite's log needs a checkpoint. */
 const INLINE_TRANSACTIONS_MAX = 100;
@@ -33,7 +32,6 @@ export class WriterHost {
     this.#data = data;
     this.#onMessage = onMessage;
     this.#inline = new BackendWriter(data, (message) => queueMicrotask(() => onMessage(message)));
-    if (!canStartThreadsLate()) this.#startThread();
   }
 
   /** A chunk's buffer belongs to the writer afterwards. */
@@ -41,7 +39,7 @@ export class WriterHost {
     // A failed writer keeps refusing commands, because a new one would write after the lost transaction.
     const mayStart =
       this.#worker === undefined && !this.#isInTransaction && this.#inline.failure === undefined;
-    if (mayStart && !this.#staysInline(command)) this.#startThread();
+    if (mayStart && !this.#staysInline(command) && !isUpgraded()) this.#startThread();
     this.#isInTransaction = command.type === "chunk";
     if (this.#worker === undefined) {
       this.#handleInline(command, "the system has no resources for it");
@@ -60,9 +58,12 @@ export class WriterHost {
     return command.type === "close";
   }
 
-  /** Views and defragmentation could block the main thread for many seconds, so they fail without a thread. */
+  /**
+   * Views and defragmentation could block the main thread for many seconds, so they fail without a thread. After an
+   * upgrade, a retry would not help, so defragmentation runs anyway.
+   */
   #handleInline(command: WriterCommand, reason: string): void {
-    if (command.type === "view" || command.type === "defragment") {
+    if (command.type === "view" || (command.type === "defragment" && !isUpgraded())) {
       const message = `cannot start the database's thread: ${reason}; check the limits on files and threads, and try again`;
       this.#inline.refuse(command, this.#inline.failure ?? { code: "thread_failed", message });
     } else this.#inline.handle(command);
@@ -70,7 +71,10 @@ export class WriterHost {
 
   #startThread(): void {
     try {
-      this.#worker = startThread({ workerData: this.#data, name: "v3-writer" });
+      this.#worker = startThread(import.meta.url, "writer-thread", {
+        workerData: this.#data,
+        name: "v3-writer",
+      });
     } catch {
       // The next transaction tries again.
       return;

@@ -70,5 +70,13 @@ export const BARRIER_GENERATION = 1;
 
 export const createBarrier = (): SharedArrayBuffer => new SharedArrayBuffer(2 * Int32Array.BYTES_PER_ELEMENT);
 
+/** Tells the view which generation to open. @returns false if the view is already closed. */
+export function markReady(barrier: Int32Array, generation: number): boolean {
+  barrier[BARRIER_GENERATION] = generation;
+  return (
+    Atomics.compareExchange(barrier, BARRIER_STATE, BARRIER.requested, BARRIER.ready) === BARRIER.requested
+  );
+}
+
 /** The writer abandons a view that takes longer to start. */
 export const BARRIER_WAIT_MS = 30_000;
