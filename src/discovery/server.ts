@@ -11,7 +11,7 @@ import { Access } from "./access/access.ts";
 import { ClientAddresses } from "./access/client-address.ts";
 import { OpenPolls } from "./access/open-polls.ts";
 import { PublicUrls } from "./access/public-url.ts";
-import { createTokenRateLimiter } from "./access/token-rate-limit.ts";
+import { RateLimit } from "./access/rate-limit.ts";
 import type { ServeOptions } from "./config/serve-flags.ts";
 import { dnsMetrics } from "./dns/metrics.ts";
 import { DnsServer } from "./dns/server.ts";
@@ -69,7 +69,8 @@ export async function startServing(options: ServeOptions, logger: Logger): Promi
       reportTtlMs: options.reportTtlMs,
       gcIntervalMs: options.gcIntervalMs,
       registrationLimit: options.registrationLimit,
-      storeWriteLimit: options.storeWriteLimit,
+      // SQLite keeps no old versions of a token, so the other limits are enough for it.
+      storeWriteLimit: options.etcd === undefined ? 0 : options.storeWriteLimit,
       allowedDomains: options.dnsAllowedDomains,
       logger: logger.named("discovery"),
     });
@@ -153,7 +154,7 @@ function startHttpAndGrpc(
     clients,
     polls,
     urls: new PublicUrls(options.publicUrl, clients, `${scheme}://${joinHostPort(host, port)}`),
-    limiter: createTokenRateLimiter(options.rateLimit),
+    rateLimit: new RateLimit(options.rateLimit),
     allowCustomTokens: options.allowCustomTokens,
   };
   const app = createApp({

@@ -37,7 +37,7 @@ export async function putSize(
   prevExist: boolean | undefined,
   label: string | undefined,
 ): Promise<Response> {
-  const { access, discovery, limiter, clients } = services;
+  const { access, discovery, rateLimit, clients } = services;
   if (key.kind === "minted") {
     throw new V2Refusal("readOnly", "the size of a token cannot be changed; get a new token instead");
   }
@@ -45,14 +45,7 @@ export async function putSize(
     const given = value === null ? "is missing" : `is ${quote(value)}`;
     throw new V2Refusal("invalidField", `the size ${given}; expected value=N, the number of members`);
   }
-  const retryAfter = await limiter?.take(clients.addressOf(c));
-  if (retryAfter !== undefined) {
-    throw new V2Refusal(
-      "tooManyRequests",
-      `too many new tokens from your address; try again in ${retryAfter} s`,
-      { "Retry-After": String(retryAfter) },
-    );
-  }
+  rateLimit.admit(clients.addressOf(c), "new tokens");
   const caller = access.creator(credentialsOf(services, c), SEND_KEY);
   if (prevExist !== undefined) {
     const exists = (await discovery.find(key.token)).type === "live";

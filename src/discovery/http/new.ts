@@ -13,7 +13,6 @@ import type { HttpContext, HttpHandler } from "./context.ts";
 import { credentialsOf, OWNER_KEY_HEADER } from "./credentials.ts";
 import { formOf, queryOf, queryText, quote } from "./parameters.ts";
 import type { HttpServices } from "./services.ts";
-import { plainError } from "./v2-error.ts";
 import { warningHeader } from "./warning-header.ts";
 
 const DEFAULT_SIZE = 3;
@@ -25,19 +24,12 @@ const ONLY_SIZE = /^size=([1-9]\d{0,8})$/;
 const HEADERS = { "Content-Type": "text/plain; charset=utf-8", "Cache-Control": "no-store" };
 
 export function createNew(services: HttpServices): HttpHandler {
-  const { access, discovery, limiter, clients, urls } = services;
+  const { access, discovery, rateLimit, clients, urls } = services;
   return async (c) => {
-    if (limiter !== undefined) {
-      const retryAfter = await limiter.take(clients.addressOf(c));
-      if (retryAfter !== undefined) {
-        return plainError(429, `too many new tokens from your address; try again in ${retryAfter} s`, {
-          "Retry-After": String(retryAfter),
-        });
-      }
-    }
+    const from = clients.addressOf(c);
+    rateLimit.admit(from, "new tokens");
     const baseUrl = urls.baseOf(c);
-    const caller =
-      access.newKeys === undefined ? { from: clients.addressOf(c) } : await creatorOf(services, c);
+    const caller = access.newKeys === undefined ? { from } : await creatorOf(services, c);
     const owner = access.mintOwnerKey();
     const cluster = await discovery.create({
       caller,

@@ -34,7 +34,8 @@ export async function answerReportOrResize(
 
 async function report(services: HttpServices, c: HttpContext, token: Token): Promise<Changed> {
   const body = await bodyText(c);
-  if (body.length > SMALL_REPORT_LENGTH_MAX) await limitRate(services, c);
+  if (body.length > SMALL_REPORT_LENGTH_MAX)
+    services.rateLimit.admit(services.clients.addressOf(c), "large reports");
   const parsed = parseReport(body);
   if (!isSignedBy(parsed.publicKey, body, c.req.header(SIGNATURE_HEADER) ?? ""))
     refuse(
@@ -42,16 +43,6 @@ async function report(services: HttpServices, c: HttpContext, token: Token): Pro
       `the ${SIGNATURE_HEADER} header does not match the body and its public_key; use \`quorate discover --report\``,
     );
   return services.discovery.report(token, parsed, services.access.reporter(credentialsOf(services, c)));
-}
-
-async function limitRate({ limiter, clients }: HttpServices, c: HttpContext): Promise<void> {
-  const retryAfter = await limiter?.take(clients.addressOf(c));
-  if (retryAfter === undefined) return;
-  throw new V2Refusal(
-    "tooManyRequests",
-    `too many large reports from your address (--rate-limit); try again in ${retryAfter} s`,
-    { "Retry-After": String(retryAfter) },
-  );
 }
 
 function resize(services: HttpServices, c: HttpContext, token: Token, size: string): Promise<Changed> {

@@ -57,6 +57,7 @@ const BY_CODE: Readonly<Record<RefusalCode, V2RefusalName>> = {
   discovery_url_mismatch: "invalidField",
   protocol_mismatch: "invalidField",
   too_many_members: "readOnly",
+  too_many_requests: "tooManyRequests",
   too_many_writes: "tooManyRequests",
   too_many_registrations: "tooManyRequests",
   member_unknown: "keyNotFound",

@@ -38,7 +38,7 @@ import type { CreateRequest, Declaration, Ownership, RegisterRequest } from "./r
 export const EXTRAS_MAX = 1000;
 /**
  * The most characters in all member values of one token, enough for 1,000 members with two long host names each. Every
- * parsed returns all values, so without this limit a short request could produce megabytes.
+ * read returns all values, so without this limit a short request could produce megabytes.
  */
 export const VALUES_LENGTH_MAX = 262_144;
 /** The most member deletions that a token records. Further deletions fail with too_many_removals. */

@@ -6,6 +6,8 @@ import { RefusedError } from "#lib/errors.ts";
 
 const REFUSAL_CODES = [
   // creating a token
+  /** The client has reached `--rate-limit`, which also applies to large reports. */
+  "too_many_requests",
   "size_out_of_range",
   "bad_declaration",
   "bad_domain",

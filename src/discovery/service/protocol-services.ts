@@ -5,7 +5,7 @@ import type { Access } from "../access/access.ts";
 import type { ClientAddresses } from "../access/client-address.ts";
 import type { OpenPolls } from "../access/open-polls.ts";
 import type { PublicUrls } from "../access/public-url.ts";
-import type { TokenRateLimiter } from "../access/token-rate-limit.ts";
+import type { RateLimit } from "../access/rate-limit.ts";
 import type { Discovery } from "./discovery-port.ts";
 import type { ServiceMetrics } from "./metrics.ts";
 
@@ -16,8 +16,7 @@ export interface ProtocolServices {
   readonly metrics: ServiceMetrics;
   readonly clients: ClientAddresses;
   readonly urls: PublicUrls;
-  /** Undefined if there is no rate limit. */
-  readonly limiter: TokenRateLimiter | undefined;
+  readonly rateLimit: RateLimit;
   readonly polls: OpenPolls;
   readonly allowCustomTokens: boolean;
 }

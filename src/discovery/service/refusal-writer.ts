@@ -3,7 +3,8 @@
  * each, so the writes have a budget. Beyond it, tokens take turns, and the refusals of one token share a write.
  */
 
-import type { WriteLimit } from "../access/write-limit.ts";
+import { TokenBucket } from "#lib/limits/token-bucket.ts";
+import type { Quotas } from "../access/quotas.ts";
 import type { Registry } from "../registry/registry.ts";
 import { estimateBytes } from "../registry/token-cache.ts";
 import type { Cluster, RefusedRegistration, Token } from "../rules/cluster.ts";
@@ -27,16 +28,16 @@ interface Unwritten {
 
 export class RefusalWriter {
   readonly #registry: Pick<Registry, "update">;
-  readonly #limit: WriteLimit;
+  readonly #quotas: Quotas;
   readonly #monotonicNow: () => number;
   readonly #waiting = new Map<Token, Unwritten>();
-  /** When the budget will have paid for all writes so far. */
-  #paidAt = Number.NEGATIVE_INFINITY;
+  readonly #budget: TokenBucket;
   #timer: NodeJS.Timeout | undefined;
 
-  constructor(registry: Pick<Registry, "update">, limit: WriteLimit, monotonicNow: () => number) {
+  constructor(registry: Pick<Registry, "update">, quotas: Quotas, monotonicNow: () => number) {
     this.#registry = registry;
-    this.#limit = limit;
+    this.#quotas = quotas;
+    this.#budget = new TokenBucket(BURST_BYTES, BYTES_PER_SECOND, monotonicNow());
     this.#monotonicNow = monotonicNow;
   }
 
@@ -55,7 +56,7 @@ export class RefusalWriter {
       structuredClone(refusal),
     );
     const after = { ...cluster, refusals: [...stored, ...refusals] };
-    if (!this.#limit.chargeIfSpare(refusal.address, after)) return;
+    if (!this.#quotas.chargeIfSpare(refusal.address, after)) return;
     const bytes = Math.max(WRITE_BYTES_MIN, estimateBytes(after));
     this.#waiting.set(token, { createdIndex, refusals, bytes });
     await this.#drain();
@@ -71,8 +72,8 @@ export class RefusalWriter {
     const now = this.#monotonicNow();
     const writes: Promise<void>[] = [];
     for (const [token, unwritten] of this.#waiting) {
-      if (this.#paidAt - now > costMs(BURST_BYTES)) break;
-      this.#paidAt = Math.max(this.#paidAt, now) + costMs(unwritten.bytes);
+      if (this.#budget.tokensAt(now) < 0) break;
+      this.#budget.take(now, unwritten.bytes);
       writes.push(this.#write(token, unwritten));
     }
     clearTimeout(this.#timer);
@@ -92,8 +93,4 @@ export class RefusalWriter {
       // The member must get its own reason, not the store's. The log has the refusal.
     }
   }
-}
-
-function costMs(bytes: number): number {
-  return (1000 * bytes) / BYTES_PER_SECOND;
 }

@@ -8,8 +8,7 @@ import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { ExpiryClock } from "#lib/expiry-clock.ts";
 import { type Logger, silentLogger } from "#lib/log/logger.ts";
 import type { Report } from "#wire/report/report.ts";
-import { RegistrationLimit } from "../access/registration-limit.ts";
-import { WriteLimit } from "../access/write-limit.ts";
+import { type QuotaOptions, Quotas } from "../access/quotas.ts";
 import type { ChangeListener, SyncListeners } from "../registry/change-listeners.ts";
 import { LocalRegistry } from "../registry/local-registry.ts";
 import type { ClusterPage, Decision, Freshness, Registry, Updated } from "../registry/registry.ts";
@@ -60,7 +59,7 @@ import { listTokens } from "./list-tokens.ts";
 import { LongPolls } from "./long-polls.ts";
 import { RefusalWriter } from "./refusal-writer.ts";
 
-export interface DiscoveryOptions {
+export interface DiscoveryOptions extends QuotaOptions {
   /** A store that only this process uses, or a registry that it shares with other front ends. */
   readonly store: Store | Registry;
   /** Milliseconds since 1970. Default: the system's clock. */
@@ -76,10 +75,6 @@ export interface DiscoveryOptions {
   readonly maxSize?: number;
   /** Domains that clusters may own, including subdomains. Default: none. */
   readonly allowedDomains?: readonly string[];
-  /** New members per client and hour. Default: 0, which means no limit. */
-  readonly registrationLimit?: number;
-  /** MiB per client and day, if the registry is shared. Default: 0, which means no limit. */
-  readonly storeWriteLimit?: number;
   /** The most open long polls. Beyond this number, the oldest ends without an event. Default: 100,000. */
   readonly maxWaits?: number;
   /** How often to delete expired tokens. 0 disables it. Default: 5 minutes. */
@@ -118,8 +113,7 @@ class DiscoveryService implements Discovery {
   readonly #mintToken: () => Token;
   readonly #logger: Logger;
   readonly #polls: LongPolls;
-  readonly #registrations: RegistrationLimit;
-  readonly #writes: WriteLimit;
+  readonly #quotas: Quotas;
   readonly #collector: ExpiryCollector;
   readonly #events: EventLog;
   readonly #refusals: RefusalWriter;
@@ -137,8 +131,8 @@ class DiscoveryService implements Discovery {
     this.#logger = logger;
     const { monotonicNow = () => performance.now() } = options;
     this.#events = new EventLog(logger);
-    this.#writes = new WriteLimit(registry.isShared ? (options.storeWriteLimit ?? 0) : 0, monotonicNow);
-    this.#refusals = new RefusalWriter(registry, this.#writes, monotonicNow);
+    this.#quotas = new Quotas(options, monotonicNow);
+    this.#refusals = new RefusalWriter(registry, this.#quotas, monotonicNow);
     this.#clock = new ExpiryClock({
       systemNow: options.now ?? Date.now,
       monotonicNow,
@@ -152,7 +146,6 @@ class DiscoveryService implements Discovery {
         ),
     });
     this.#saveTimer = setInterval(() => void this.saveTime(), SAVE_TIME_INTERVAL_MS).unref();
-    this.#registrations = new RegistrationLimit(options.registrationLimit ?? 0);
     this.#polls = new LongPolls({
       registry,
       rules: this.#rules,
@@ -204,12 +197,12 @@ class DiscoveryService implements Discovery {
   // ---- creating
 
   async create(request: CreateRequest): Promise<Cluster> {
-    const charge = this.#writes.chargeFor(request.caller?.from);
+    const charge = this.#quotas.chargeFor(request.caller?.from);
     try {
       const cluster = await this.#registry.insert((nextIndex) => {
         this.#refuseWhenClosing();
         const built = createCluster(this.#rules, this.#mintToken(), request, this.#moment(nextIndex));
-        charge(built, CREATION_WRITES);
+        charge(built, { writes: CREATION_WRITES });
         return built;
       });
       this.#events.created(cluster, request.caller);
@@ -224,7 +217,7 @@ class DiscoveryService implements Discovery {
     size: number,
     ownership?: Ownership,
   ): ReturnType<Discovery["createCustom"]> {
-    const charge = this.#writes.chargeFor(ownership?.caller?.from);
+    const charge = this.#quotas.chargeFor(ownership?.caller?.from);
     let expired: Cluster | undefined;
     const { result, index } = await this.#update(token, (stored, moment) => {
       const now = this.#now();
@@ -233,7 +226,7 @@ class DiscoveryService implements Discovery {
       expired = existing === undefined && isCluster(stored) ? stored : undefined;
       const cluster = createCustomCluster(this.#rules, token, size, existing, moment, ownership);
       if (cluster === existing) return { result: { cluster, created: false } };
-      charge(cluster, CREATION_WRITES);
+      charge(cluster, { writes: CREATION_WRITES });
       const ended = expired === undefined ? [] : [tombstoneOf(this.#rules, expired, now)];
       return { result: { cluster, created: true }, states: [...ended, cluster], events: 1 };
     }).catch((error: unknown) => this.#events.rethrow("token refused", token, ownership?.caller, error));
@@ -250,17 +243,14 @@ class DiscoveryService implements Discovery {
    */
   async register(request: RegisterRequest): Promise<Registration> {
     const { isShared } = this.#registry;
-    const charge = this.#writes.chargeFor(request.from);
+    const charge = this.#quotas.chargeFor(request.from);
     let cluster: Cluster | undefined;
-    let isCounted = false;
     try {
       const { result, index } = await this.#update(request.token, (stored, moment) => {
         cluster = this.#mustBeLive(stored);
         const plan = registerMember(cluster, request, moment);
-        if (plan.created && !isCounted) this.#registrations.add(request.from, moment.now);
-        isCounted ||= plan.created;
         if (plan.cluster === cluster) return { result: plan };
-        charge(plan.cluster, REGISTRATION_WRITES[plan.role]);
+        charge(plan.cluster, { writes: REGISTRATION_WRITES[plan.role], registrations: plan.created ? 1 : 0 });
         const unsent = isShared
           ? markResponseLost(plan.cluster, plan.member.id, plan.member.createdIndex)
           : undefined;
@@ -307,7 +297,7 @@ class DiscoveryService implements Discovery {
   }
 
   async remove(token: Token, id: MemberId, caller?: Caller): ReturnType<Discovery["remove"]> {
-    const charge = this.#writes.chargeFor(caller?.from);
+    const charge = this.#quotas.chargeFor(caller?.from);
     const { result } = await this.#update(token, (stored, moment) => {
       const removal = removeMember(this.#mustBeLive(stored, caller), id, moment);
       charge(removal.cluster);
@@ -346,14 +336,11 @@ class DiscoveryService implements Discovery {
     caller: Caller,
     rule: (cluster: Cluster, now: number) => Cluster,
   ): Promise<Changed> {
-    const charge = this.#writes.chargeFor(caller.from);
-    let isCounted = false;
+    const charge = this.#quotas.chargeFor(caller.from);
     const { result, index } = await this.#update(token, (stored, { now }) => {
       const before = this.#mustBeLive(stored, caller);
       const after = rule(before, now);
-      if (!isCounted) this.#registrations.add(caller.from, now, registrationsFor(before, after, now));
-      isCounted = true;
-      charge(after);
+      charge(after, { registrations: registrationsFor(before, after, now) });
       return { result: { before, after }, states: [after], events: 1 };
     });
     this.#events.followed(result.before, result.after, caller);

@@ -92,7 +92,7 @@ export class RegistryKv {
 
   /** Creates a custom token in the way that etcd's documentation describes. */
   async #putSize(token: Token, value: string, call: Call): Promise<PutResult> {
-    const { access, discovery, limiter, clients, urls, allowCustomTokens } = this.#services;
+    const { access, discovery, rateLimit, clients, urls, allowCustomTokens } = this.#services;
     const size = Number(value);
     if (!SIZE.test(value) || !Number.isSafeInteger(size)) {
       throw new RpcError(
@@ -115,18 +115,10 @@ export class RegistryKv {
         "custom tokens are disabled (--allow-custom-tokens); get a token from /new",
       );
     }
-    const retryAfter = await limiter?.take(clients.addressOfCall(call));
-    if (retryAfter !== undefined) {
-      throw new RpcError(
-        Code.resourceExhausted,
-        `too many new tokens from your address; try again in ${retryAfter} s`,
-      );
-    }
+    const from = clients.addressOfCall(call);
+    rateLimit.admit(from, "new tokens");
     const key = call.metadata("token") ?? keyIn(call.metadata("authorization"));
-    const caller = access.creator(
-      { from: clients.addressOfCall(call), key },
-      "pass it to etcdctl as --user NAME:KEY",
-    );
+    const caller = access.creator({ from, key }, "pass it to etcdctl as --user NAME:KEY");
     // etcdctl could not show an owner key, so the token gets none.
     return discovery.createCustom(token, size, { caller });
   }

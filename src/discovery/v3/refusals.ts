@@ -24,6 +24,7 @@ const BY_CODE: Readonly<Record<RefusalCode, Code>> = {
   discovery_url_mismatch: Code.failedPrecondition,
   protocol_mismatch: Code.failedPrecondition,
   too_many_members: Code.resourceExhausted,
+  too_many_requests: Code.resourceExhausted,
   too_many_writes: Code.resourceExhausted,
   too_many_registrations: Code.resourceExhausted,
   member_unknown: Code.notFound,

@@ -13,9 +13,14 @@ export class TokenBucket {
     this.#updatedAt = now;
   }
 
+  /** Returns the tokens that are left. The number is negative if more were taken than there were. */
+  tokensAt(now: number): number {
+    return Math.min(this.#burst, this.#tokens + (now - this.#updatedAt) * this.#perMs);
+  }
+
   /** @returns false if there were too few tokens. The cost is deducted in either case. */
   take(now: number, cost = 1): boolean {
-    this.#tokens = Math.min(this.#burst, this.#tokens + (now - this.#updatedAt) * this.#perMs) - cost;
+    this.#tokens = this.tokensAt(now) - cost;
     this.#updatedAt = now;
     return this.#tokens >= 0;
   }

@@ -14,9 +14,9 @@ import {
 } from "node:http2";
 import type { Socket } from "node:net";
 import { LRUCache } from "lru-cache";
+import { ClientBuckets } from "#lib/limits/client-buckets.ts";
 import { type ClientSlots, clientKey } from "#lib/limits/per-client-limit.ts";
 import { shareAccount } from "#lib/limits/slow-client-budget.ts";
-import { TokenBucket } from "#lib/limits/token-bucket.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { INITIAL_WINDOW } from "../grpc/http2/http2.ts";
 import { headerListBytes } from "../grpc/request-head.ts";
@@ -30,9 +30,9 @@ const SESSION_MEGABYTES_MAX = 4;
  * Requests that one client may abandon, on all its connections: at once, and per second. node:http2 builds a stream for
  * each, and its own limit starts again with every connection.
  */
-const ABANDONED = { burst: 500, perSecond: 50 } as const;
-/** The clients whose abandoned requests are counted, and how long one over the limit is remembered. */
-const CLIENTS = { max: 10_000, ttl: 60_000 } as const;
+const ABANDONED = { burst: 500, perSecond: 50, clientsMax: 10_000 };
+/** How many clients over that limit are remembered, and for how many milliseconds. */
+const FLOODERS = { max: 10_000, ttl: 60_000 };
 /** How long a client has to close its connection after GOAWAY. */
 const LINGER_MS = 2000;
 
@@ -64,8 +64,8 @@ export class Http2Server {
   /** This server never listens. Connections are passed to it. */
   readonly #server: NodeServer;
   readonly #connections = new WeakMap<Http2Session, { socket: Socket; slots: ClientSlots | undefined }>();
-  readonly #abandoned = new LRUCache<string, TokenBucket>(CLIENTS);
-  readonly #flooders = new LRUCache<string, true>(CLIENTS);
+  readonly #abandoned = new ClientBuckets(ABANDONED);
+  readonly #flooders = new LRUCache<string, true>(FLOODERS);
   readonly #closers = new Set<() => void>();
   #requests = 0;
   #isClosing = false;
@@ -143,10 +143,7 @@ export class Http2Server {
 
   /** @returns false if the client has abandoned too many requests. */
   #countAbandoned(client: string): boolean {
-    const now = performance.now();
-    const bucket = this.#abandoned.get(client) ?? new TokenBucket(ABANDONED.burst, ABANDONED.perSecond, now);
-    this.#abandoned.set(client, bucket);
-    if (bucket.take(now)) return true;
+    if (this.#abandoned.take(client, performance.now()) === 0) return true;
     this.#flooders.set(client, true);
     return false;
   }

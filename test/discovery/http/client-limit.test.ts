@@ -122,7 +122,7 @@ test("new members beyond --registration-limit get 429 or RESOURCE_EXHAUSTED, but
     harness.put(`${path}/a${n}`, `m${n}=http://10.0.0.${n}:2380`, connectionFrom(from));
   expect([(await put(1)).status, (await put(2)).status]).toEqual([201, 201]);
   const third = await put(3);
-  expect(third.headers.get("retry-after")).toBe("3600");
+  expect(third.headers.get("retry-after")).toBe("1800");
   expect(await refusal(third)).toMatchObject({
     status: 429,
     cause: expect.stringContaining("--registration-limit"),

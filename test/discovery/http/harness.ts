@@ -8,7 +8,7 @@ import { Access, type AccessOptions } from "#discovery/access/access.ts";
 import { ClientAddresses } from "#discovery/access/client-address.ts";
 import { OpenPolls } from "#discovery/access/open-polls.ts";
 import { PublicUrls } from "#discovery/access/public-url.ts";
-import { createTokenRateLimiter } from "#discovery/access/token-rate-limit.ts";
+import { RateLimit } from "#discovery/access/rate-limit.ts";
 import { type AccessLog, createAccessLog } from "#discovery/http/access-log.ts";
 import { type App, createApp } from "#discovery/http/app.ts";
 import type { Discovery } from "#discovery/service/discovery-port.ts";
@@ -76,7 +76,7 @@ export async function openHarness(options: HarnessOptions = {}): Promise<Harness
   const clients = new ClientAddresses(options.trustProxy ?? []);
   const polls = new OpenPolls(options.clientLimit ?? 0, () => undefined);
   const accessLog: AccessLog = createAccessLog(logger, clients);
-  const limiter = createTokenRateLimiter(options.rateLimit ?? 0);
+  const rateLimit = new RateLimit(options.rateLimit ?? 0, () => clock.now);
   const metrics = new ServiceMetrics(discovery);
   const allowCustomTokens = options.allowCustomTokens ?? true;
   const urls = new PublicUrls(options.publicUrl, clients, "http://127.0.0.1:8087");
@@ -87,7 +87,7 @@ export async function openHarness(options: HarnessOptions = {}): Promise<Harness
     logger,
     discovery,
     clients,
-    limiter,
+    rateLimit,
     metrics,
     allowCustomTokens,
     polls,
@@ -100,7 +100,7 @@ export async function openHarness(options: HarnessOptions = {}): Promise<Harness
       metrics,
       clients,
       urls,
-      limiter,
+      rateLimit,
       polls,
       waitTimeoutMs: options.waitTimeoutMs ?? 50_000,
       allowCustomTokens,

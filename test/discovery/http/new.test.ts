@@ -1,6 +1,5 @@
 /** `/new` answers with a token's URL, or with a plain sentence if the request is invalid. */
 import { expect, test } from "vitest";
-import { stopClock } from "#test/support/stop-clock.ts";
 import { connectionFrom, json, openHarness } from "./harness.ts";
 
 test.each(["GET", "PUT", "POST"])("%s /new answers a URL as text without a newline", async (method) => {
@@ -88,7 +87,6 @@ test("/new declares members under a domain, and rejects a domain that is taken o
 });
 
 test("a client beyond its rate gets 429 with Retry-After, another one does not", async () => {
-  stopClock("Date", "setTimeout", "clearTimeout");
   const { app } = await openHarness({ rateLimit: 2 });
   const ask = async (address: string): Promise<Response> => app.request("/new", {}, connectionFrom(address));
   const statuses = [];
@@ -99,7 +97,6 @@ test("a client beyond its rate gets 429 with Retry-After, another one does not",
 });
 
 test("the rate limit treats an IPv6 /64 as one client", async () => {
-  stopClock("Date", "setTimeout", "clearTimeout");
   const { app } = await openHarness({ rateLimit: 1 });
   const ask = async (address: string): Promise<number> =>
     (await app.request("/new", {}, connectionFrom(address))).status;

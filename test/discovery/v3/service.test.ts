@@ -1,4 +1,4 @@
-import { describe, expect, onTestFinished, test, vi } from "vitest";
+import { describe, expect, test } from "vitest";
 import { ClientAddresses } from "#discovery/access/client-address.ts";
 import type { MemberId, Token } from "#discovery/rules/cluster.ts";
 import { memberIdOf } from "#discovery/rules/member-id.ts";
@@ -306,11 +306,6 @@ describe("a custom v3 token", () => {
     const closed = await openFace(3, { allowCustomTokens: false });
     expect(await closed.client.refusal(closed.client.put(KEY, "3"))).toMatch(/^7 .*--allow-custom-tokens/);
     const limited = await openFace(3, { rateLimit: 1 });
-    // Connecting needs real timers.
-    await limited.client.range(members(limited));
-    // `stopClock` would also set `performance.now()` back, which trips the flood guard of an open connection.
-    vi.useFakeTimers({ toFake: ["Date", "setTimeout", "clearTimeout"] });
-    onTestFinished(() => void vi.useRealTimers());
     const create = (name: string) => limited.client.put(`/_etcd/registry/${name}/_config/size`, "3");
     await create("A");
     expect(await limited.client.refusal(create("B"))).toMatch(/^8 too many new tokens/);

@@ -10,6 +10,7 @@ import { Access } from "#discovery/access/access.ts";
 import { ClientAddresses } from "#discovery/access/client-address.ts";
 import { OpenPolls } from "#discovery/access/open-polls.ts";
 import { PublicUrls } from "#discovery/access/public-url.ts";
+import { RateLimit } from "#discovery/access/rate-limit.ts";
 import { type App, createApp } from "#discovery/http/app.ts";
 import { isSealed, type Token, votersOf } from "#discovery/rules/cluster.ts";
 import { memberIdOf } from "#discovery/rules/member-id.ts";
@@ -103,7 +104,7 @@ function serviceOf(discovery: Discovery, logger: Logger): Service {
     clients,
     metrics: new ServiceMetrics(discovery),
     urls: new PublicUrls(undefined, clients, BASE_URL),
-    limiter: undefined,
+    rateLimit: new RateLimit(0),
     polls: new OpenPolls(0, () => {}),
     waitTimeoutMs: 1,
     allowCustomTokens: true,

@@ -1,16 +1,69 @@
-/** One client repeats each kind of request that writes, and a simulated etcd counts the bytes. */
+/** For the write limit, one client repeats each kind of request that writes, and a simulated etcd counts the bytes. */
 import { expect, onTestFinished, test } from "vitest";
+import { Quotas } from "#discovery/access/quotas.ts";
 import type { Token } from "#discovery/rules/cluster.ts";
 import type { Discovery } from "#discovery/service/discovery-port.ts";
 import { codeOf } from "#lib/errors.ts";
 import { Deployment } from "#test/sim/registry/deployment.ts";
 import { writesOf } from "#test/sim/registry/memory-etcd.ts";
-import { BASE_URL, HOUR_MS, idOf, longValueOf, request } from "../support/make.ts";
+import { BASE_URL, HOUR_MS, idOf, longValueOf, newCluster, request } from "../support/make.ts";
 
 const MIB = 1024 * 1024;
 const token = "discovery/a" as Token;
 const from = "2001:db8::1";
 const caller = { from };
+
+function registrar(registrationLimit: number) {
+  const clock = { now: 0 };
+  const quotas = new Quotas({ registrationLimit }, () => clock.now);
+  const register = (address: string): void => quotas.chargeFor(address)(newCluster(3), { registrations: 1 });
+  return { clock, quotas, register };
+}
+
+test("a client beyond the hourly registration limit is rejected with the time to retry", () => {
+  const { clock, register } = registrar(2);
+  for (const address of ["10.0.0.1", "10.0.0.1", "10.0.0.2", "10.0.0.2"]) register(address);
+  clock.now = 30_000;
+  expect(() => register("10.0.0.1")).toThrow(
+    expect.objectContaining({
+      code: "too_many_registrations",
+      message:
+        "2 new members registered or reported from 10.0.0.1 within an hour, which reaches --registration-limit; try again in 30 min",
+      retryAfterSeconds: 1770,
+    }),
+  );
+  clock.now = HOUR_MS / 2;
+  register("10.0.0.1");
+});
+
+test("a registration whose decision runs several times is counted once", () => {
+  const { quotas, register } = registrar(2);
+  const charge = quotas.chargeFor(from);
+  for (let n = 0; n < 3; n++) charge(newCluster(3), { registrations: 1 });
+  register(from);
+  expect(() => register(from)).toThrow("--registration-limit");
+});
+
+test("setting the system clock back does not lock a client out", async () => {
+  const site = new Deployment();
+  onTestFinished(() => site.stop());
+  const { time } = site;
+  const clock = { elapsedMs: 0, jumpMs: 0 };
+  const monotonicNow = (): number => time.now + clock.elapsedMs;
+  const now = (): number => monotonicNow() + clock.jumpMs;
+  const { discovery } = await time.run(site.start(undefined, { registrationLimit: 1, now, monotonicNow }));
+  await time.run(discovery.createCustom(token, 3));
+  await time.run(discovery.register(request(1, { token, from })));
+  Object.assign(clock, { elapsedMs: HOUR_MS, jumpMs: -100 * HOUR_MS });
+  expect(await time.run(discovery.register(request(2, { token, from })))).toMatchObject({ created: true });
+});
+
+test("a registration limit of 0 means unlimited", () => {
+  const { register } = registrar(0);
+  expect(() => {
+    for (let n = 0; n < 100; n++) register("10.0.0.1");
+  }).not.toThrow();
+});
 
 type Attack = (discovery: Discovery, n: number) => Promise<unknown>;
 

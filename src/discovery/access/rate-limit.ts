@@ -1,0 +1,29 @@
+/** Applies `--rate-limit` to the requests that are costly before the service sees them: new tokens and large reports. */
+import { ClientBuckets } from "#lib/limits/client-buckets.ts";
+import { RetryLaterError } from "../rules/refusal.ts";
+
+/** A bucket is full again after a second, so only the clients of the last second matter. */
+const CLIENTS_MAX = 10_000;
+
+export class RateLimit {
+  readonly #buckets: ClientBuckets;
+  readonly #monotonicNow: () => number;
+
+  /** @param perSecond The rate for each client, and also its burst. 0 disables the limit. */
+  constructor(perSecond: number, monotonicNow: () => number = () => performance.now()) {
+    this.#buckets = new ClientBuckets({ burst: perSecond, perSecond, clientsMax: CLIENTS_MAX });
+    this.#monotonicNow = monotonicNow;
+  }
+
+  /** Counts a request. @throws RetryLaterError too_many_requests. */
+  admit(from: string, kind: "new tokens" | "large reports"): void {
+    const seconds = this.#buckets.take(from, this.#monotonicNow());
+    if (seconds === 0) return;
+    const flag = kind === "new tokens" ? "" : " (--rate-limit)";
+    throw new RetryLaterError(
+      "too_many_requests",
+      `too many ${kind} from your address${flag}; try again in ${seconds} s`,
+      seconds,
+    );
+  }
+}
