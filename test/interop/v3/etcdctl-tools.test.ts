@@ -7,8 +7,8 @@ import { openLab } from "#test/support/lab/lab.ts";
 
 const V3 = { env: { ETCDCTL_API: "3" } };
 
-// A whole run always takes a minute, and its verdict is about the machine's speed.
-test("etcdctl check perf writes to a node, and deletes its keys when it is interrupted", async (context) => {
+// A whole run takes a minute. An interrupted one also prints a verdict, which depends on the machine's speed.
+test("etcdctl check perf loads a node without errors, and then deletes its keys", async (context) => {
   const [lab, [etcd, node]] = openLab(context, both(etcd35, quorateNode));
   const { clientUrl } = await startLoner(lab, node, "m");
   const keys = async (): Promise<number> => {
@@ -34,7 +34,8 @@ test("etcdctl check perf writes to a node, and deletes its keys when it is inter
   );
   await eventually("the check has written 300 keys", async () => (await keys()) >= 300 || undefined);
   await check.stop("SIGINT");
-  expect(check.output).not.toMatch(/FAIL|Error/);
+  expect(check.output).toMatch(/Throughput (?:is|too low:) \d+ writes\/s/);
+  expect(check.output).not.toContain("too many errors");
   expect(await keys()).toBe(0);
 });
 
