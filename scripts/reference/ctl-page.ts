@@ -1,6 +1,6 @@
 /** Builds the reference page of `quorate ctl`, as a list of Markdown blocks. */
 import type { Commands } from "#tools/ctl/command.ts";
-import { V3_COMMAND_TABLE } from "#tools/ctl/v3/command-table.ts";
+import { V3_COMMAND_TABLE } from "#tools/ctl/global-flags.ts";
 import { code, flagTable, prose, sentence, unindent } from "./markdown.ts";
 
 const GLOBAL_FLAGS = `## Global flags

@@ -1,7 +1,7 @@
 /** The `completion` group of both APIs. The scripts complete the commands of the API that `ETCDCTL_API` selects. */
 import { type CommandGroup, from } from "./command.ts";
 
-const scripts = async () => import("./completion.ts");
+const scripts = async () => import("./commands/completion.ts");
 
 export const COMPLETION: CommandGroup<unknown> = {
   summary: "print a shell completion script",

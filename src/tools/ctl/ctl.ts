@@ -5,7 +5,7 @@ import { quoted } from "#lib/go/quote.ts";
 import { refuseRemoved } from "../removed-commands.ts";
 import { dispatch } from "./dispatch.ts";
 import { ExitCode } from "./exit.ts";
-import { V3_COMMAND_TABLE } from "./v3/command-table.ts";
+import { V3_COMMAND_TABLE } from "./global-flags.ts";
 
 /** These commands ignore `ETCDCTL_API`, because a member's files serve both APIs. */
 const FILE_COMMANDS: readonly string[] = ["backup", "snapshot", "wal"];

@@ -7,9 +7,9 @@ import { quoted } from "#lib/go/quote.ts";
 import { suggestion } from "#lib/suggestion.ts";
 import { RemovedCommandError, refuseRemoved } from "../removed-commands.ts";
 import type { CommandGroup, CommandTable, Explanation } from "./command.ts";
-import { ETCDCTL_DIALECT, FlagError, readFlags } from "./etcdctl-dialect.ts";
+import { ETCDCTL_DIALECT, FlagError, readFlags } from "./command-line/etcdctl-dialect.ts";
+import { findCommand } from "./command-line/find-command.ts";
 import { CallFailure, ExitCode, Failure, type FailureStyle } from "./exit.ts";
-import { findCommand } from "./find-command.ts";
 import { exitOnOutputError, write } from "./output.ts";
 import { systemErrorText } from "./system-error.ts";
 
@@ -31,7 +31,7 @@ export async function dispatch<S>(
     commands: table.commands,
   };
   if (argv[0] === COMPLETE) {
-    const { candidates } = await import("./complete.ts");
+    const { candidates } = await import("./command-line/complete.ts");
     for (const [word, description] of await candidates(root, table.flags, argv.slice(1)))
       write(`${word}\t${description}\n`);
     return 0;
@@ -50,7 +50,7 @@ export async function dispatch<S>(
         hint: `${near.slice(2)} Run '${name} --help' for usage.`.trim(),
       });
     }
-    const { groupHelp } = await import("./help.ts");
+    const { groupHelp } = await import("./command-line/help.ts");
     write(groupHelp(name, entry, table.flags));
     return 0;
   }
@@ -59,7 +59,7 @@ export async function dispatch<S>(
     const flags = { ...table.flags, ...command.flags };
     const read = readFlags(flags, rest);
     if (read.isHelp || isHelp) {
-      const { commandHelp } = await import("./help.ts");
+      const { commandHelp } = await import("./command-line/help.ts");
       write(commandHelp(name, entry.summary, command, table.flags));
       return 0;
     }

@@ -1,0 +1,158 @@
+/** All commands for the v3 API. */
+import { type Commands, from } from "./command.ts";
+import { COMPLETION } from "./completion-group.ts";
+import type { V3Session } from "./session.ts";
+
+const alarm = async () => import("./commands/alarm.ts");
+const auth = async () => import("./commands/auth.ts");
+const downgrade = async () => import("./commands/downgrade.ts");
+const endpoint = async () => import("./commands/endpoint.ts");
+const lease = async () => import("./commands/lease.ts");
+const member = async () => import("./commands/member.ts");
+const role = async () => import("./commands/role.ts");
+const user = async () => import("./commands/user.ts");
+
+export const COMMANDS: Commands<V3Session> = {
+  get: from(async () => import("./commands/get.ts"), "get", "print a key, or a range of keys"),
+  put: from(async () => import("./commands/put.ts"), "put", "set the value of a key"),
+  del: from(async () => import("./commands/del.ts"), "del", "delete a key, or a range of keys"),
+  txn: from(async () => import("./commands/txn.ts"), "txn", "run a conditional transaction"),
+  watch: from(async () => import("./commands/watch.ts"), "watch", "watch keys for changes"),
+  compaction: from(
+    async () => import("./commands/compaction.ts"),
+    "compaction",
+    "discard the history before a revision",
+  ),
+  lease: {
+    summary: "manage leases",
+    commands: {
+      grant: from(lease, "leaseGrant", "create a lease"),
+      revoke: from(lease, "leaseRevoke", "revoke a lease"),
+      timetolive: from(lease, "leaseTimeToLive", "show a lease's remaining time"),
+      list: from(lease, "leaseList", "list all leases"),
+      "keep-alive": from(lease, "leaseKeepAlive", "keep renewing a lease"),
+    },
+  },
+  lock: from(async () => import("./commands/lock.ts"), "lock", "hold a lock while a program runs"),
+  elect: from(async () => import("./commands/elect.ts"), "elect", "campaign in an election, or observe it"),
+  member: {
+    summary: "manage cluster members",
+    commands: {
+      list: from(member, "memberList", "list the members"),
+      add: from(member, "memberAdd", "add a member"),
+      remove: from(member, "memberRemove", "remove a member"),
+      update: from(member, "memberUpdate", "change a member's peer URLs"),
+      promote: from(member, "memberPromote", "promote a learner to a voting member"),
+    },
+  },
+  endpoint: {
+    summary: "inspect individual members",
+    commands: {
+      health: from(endpoint, "endpointHealth", "check the health of each endpoint"),
+      status: from(endpoint, "endpointStatus", "show the status of each endpoint"),
+      hashkv: from(endpoint, "endpointHashKv", "print a hash of the keys and their history"),
+    },
+  },
+  "move-leader": from(
+    async () => import("./commands/move-leader.ts"),
+    "moveLeader",
+    "transfer leadership to another member",
+  ),
+  alarm: {
+    summary: "manage alarms",
+    commands: {
+      list: from(alarm, "alarmList", "list the alarms"),
+      disarm: from(alarm, "alarmDisarm", "disarm all alarms"),
+    },
+  },
+  defrag: from(
+    async () => import("./commands/defrag.ts"),
+    "defrag",
+    "release unused database space to the file system",
+  ),
+  downgrade: {
+    summary: "lower the cluster version",
+    commands: {
+      validate: from(downgrade, "downgradeValidate", "check that the cluster can be downgraded"),
+      enable: from(downgrade, "downgradeEnable", "start a downgrade"),
+      cancel: from(downgrade, "downgradeCancel", "cancel a downgrade"),
+    },
+  },
+  snapshot: {
+    summary: "back up and restore the database",
+    commands: {
+      save: from(
+        async () => import("./commands/snapshot-save.ts"),
+        "snapshotSave",
+        "save a snapshot of a member's database",
+      ),
+      status: from(
+        async () => import("./commands/snapshot-status.ts"),
+        "snapshotStatus",
+        "check a snapshot and print its statistics",
+      ),
+      restore: from(
+        async () => import("./commands/snapshot-restore.ts"),
+        "snapshotRestore",
+        "create a data directory for a new cluster from a snapshot",
+      ),
+      export: from(
+        async () => import("./commands/snapshot-export.ts"),
+        "snapshotExport",
+        "export a stopped member's database in etcd's format",
+      ),
+    },
+  },
+  backup: from(
+    async () => import("./commands/backup.ts"),
+    "backup",
+    "copy a stopped member's v2 and v3 keys for a new cluster",
+  ),
+  wal: {
+    summary: "inspect the write-ahead log",
+    commands: {
+      dump: from(
+        async () => import("./commands/wal-dump.ts"),
+        "walDump",
+        "print the write-ahead log of a quorate or etcd member",
+      ),
+    },
+  },
+  user: {
+    summary: "manage users",
+    commands: {
+      add: from(user, "userAdd", "create a user"),
+      delete: from(user, "userDelete", "delete a user"),
+      get: from(user, "userGet", "list the roles of a user"),
+      list: from(user, "userList", "list the users"),
+      passwd: from(user, "userPasswd", "change a user's password"),
+      "grant-role": from(user, "userGrantRole", "grant a role to a user"),
+      "revoke-role": from(user, "userRevokeRole", "revoke a role from a user"),
+    },
+  },
+  role: {
+    summary: "manage roles and permissions",
+    commands: {
+      add: from(role, "roleAdd", "create a role"),
+      delete: from(role, "roleDelete", "delete a role"),
+      get: from(role, "roleGet", "show a role's permissions"),
+      list: from(role, "roleList", "list the roles"),
+      "grant-permission": from(role, "roleGrantPermission", "grant a permission to a role"),
+      "revoke-permission": from(role, "roleRevokePermission", "revoke a permission from a role"),
+    },
+  },
+  auth: {
+    summary: "manage authentication",
+    commands: {
+      enable: from(auth, "authEnable", "enable authentication"),
+      disable: from(auth, "authDisable", "disable authentication"),
+      status: from(auth, "authStatus", "show whether authentication is enabled"),
+    },
+  },
+  completion: COMPLETION,
+  version: from(
+    async () => import("./commands/version.ts"),
+    "version",
+    "print the compatible etcdctl version",
+  ),
+};

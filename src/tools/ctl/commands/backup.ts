@@ -1,0 +1,132 @@
+/**
+ * `backup --with-v3`: copies a member's data for a new cluster. etcdctl cannot do this for a quorate node, because it
+ * looks for the v3 keys in a bbolt file. Source: etcd `etcdctl/ctlv2/command/backup_command.go@v3.4.23`.
+ */
+import { randomBytes } from "node:crypto";
+import { existsSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { makeDirectory } from "#lib/files/make-directory.ts";
+import { boolean, text } from "#lib/flags/flags.ts";
+import { silentLogger } from "#lib/log/logger.ts";
+import type { Member } from "#node/membership/member.ts";
+import { exportDatabase } from "#node/storage/backend/export-backend.ts";
+import { newestGeneration } from "#node/storage/backend/generations.ts";
+import { BboltReader } from "#node/storage/bbolt/reader.ts";
+import { layOutFile } from "#node/storage/bbolt/writer.ts";
+import { lockDataDir } from "#node/storage/snap/data-dir-lock.ts";
+import { decodeSnapFile } from "#node/storage/snap/snap-file.ts";
+import { SnapshotFolder } from "#node/storage/snap/snapshot-folder.ts";
+import { writeFileDurably } from "#node/storage/snap/write-file.ts";
+import { readContents } from "#node/storage/wal/contents.ts";
+import { createWal, validMarks } from "#node/storage/wal/wal.ts";
+import { EMPTY_CONF_STATE } from "#raft/conf.ts";
+import type { Snapshot } from "#raft/message.ts";
+import { refuseRemoved } from "#tools/removed-commands.ts";
+import { type Command, command } from "../command.ts";
+import { refuse } from "../exit.ts";
+import type { V3Session } from "../session.ts";
+import { translateBuckets, translateEntry, translateTree } from "../translate-backup.ts";
+
+export const backup: Command<V3Session> = command({
+  usage: "backup --with-v3 --data-dir=<dir> --backup-dir=<dir> [options]",
+  more: "Stop the member first. To restore, start a member on the backup with --force-new-cluster.",
+  flags: {
+    "data-dir": text("data directory of a quorate or etcd member"),
+    "wal-dir": text("write-ahead log directory, if separate from the data directory"),
+    "backup-dir": text("directory to write the backup to"),
+    "backup-wal-dir": text("separate directory for the backup's write-ahead log"),
+    "with-v3": boolean("required; for the v2 keys alone, use etcdctl's backup command"),
+  },
+  async run(_session, _args, { dataDir, walDir, backupDir, backupWalDir, withV3 }) {
+    if (!withV3) refuseRemoved("quorate ctl backup without --with-v3");
+    if (dataDir === "" || backupDir === "") refuse("--data-dir and --backup-dir are required");
+    const from = folders(dataDir, walDir);
+    const to = folders(backupDir, backupWalDir);
+    for (const folder of [to.snapshots, to.log]) refuseUsed(folder);
+    try {
+      const lock = lockDataDir(dataDir, walDir === "" ? undefined : walDir);
+      try {
+        await copy(from, to);
+      } finally {
+        lock.release();
+      }
+    } catch (error) {
+      for (const folder of [to.snapshots, to.log]) rmSync(folder, { recursive: true, force: true });
+      throw error;
+    }
+  },
+});
+
+interface Folders {
+  readonly snapshots: string;
+  readonly log: string;
+}
+
+const folders = (dataDir: string, walDir: string): Folders => ({
+  snapshots: join(dataDir, "member/snap"),
+  log: walDir === "" ? join(dataDir, "member/wal") : walDir,
+});
+
+/** @throws Failure */
+function refuseUsed(folder: string): void {
+  if (existsSync(folder) && readdirSync(folder).length > 0)
+    refuse(`${folder} is not empty: choose another directory`);
+}
+
+/** Writes the log last, because a directory without a log does not count as a member's. */
+async function copy(from: Folders, to: Folders): Promise<void> {
+  const [id, clusterId] = [randomId(), randomId()];
+  const member: Member = {
+    id,
+    name: "backup",
+    peerUrls: ["http://use-flag--force-new-cluster:2380"],
+    clientUrls: [],
+    isLearner: false,
+  };
+  const snapshot = newestSnapshot(from);
+  const { index, term } = snapshot ?? { index: 0, term: 0 };
+  const { hardState, entries } = readContents(from.log, { index, term }).contents;
+  const confState = { ...EMPTY_CONF_STATE, voters: [id] };
+
+  for (const folder of [to.snapshots, dirname(to.log)]) makeDirectory(folder);
+  if (snapshot !== undefined) {
+    const data = translateTree(snapshot.data, clusterId, member);
+    const saved = await SnapshotFolder.open(to.snapshots, silentLogger);
+    await saved.save({ index, term, confState, data });
+  }
+  await copyDatabase(from.snapshots, to.snapshots, member);
+  const wal = await createWal({ directory: to.log, logger: silentLogger }, { nodeId: id, clusterId });
+  try {
+    if (snapshot !== undefined) await wal.mark({ index, term, confState });
+    const kept = entries.map(translateEntry);
+    await wal.append([{ entries: kept, hardState }], true);
+  } finally {
+    await wal.close();
+  }
+}
+
+function newestSnapshot({ snapshots, log }: Folders): Snapshot | undefined {
+  const marks = validMarks(log);
+  const names = readdirSync(snapshots).filter((name) => /^[0-9a-f]{16}-[0-9a-f]{16}\.snap$/.test(name));
+  for (const name of names.toSorted().toReversed()) {
+    const snapshot = decodeSnapFile(readFileSync(join(snapshots, name)));
+    if (marks.some(({ index, term }) => index === snapshot.index && term === snapshot.term)) return snapshot;
+  }
+  return undefined;
+}
+
+async function copyDatabase(from: string, to: string, member: Member): Promise<void> {
+  const target = join(to, "db");
+  const isOurs = newestGeneration(from) > 0;
+  const source = isOurs ? `${target}.exported` : join(from, "db");
+  if (isOurs) await exportDatabase(from, source);
+  const reader = BboltReader.open(source);
+  try {
+    await writeFileDurably(target, 0o600, layOutFile(translateBuckets(reader, member), 1).chunks());
+  } finally {
+    reader.close();
+    if (isOurs) rmSync(source);
+  }
+}
+
+const randomId = (): bigint => randomBytes(8).readBigUInt64BE() | 1n;

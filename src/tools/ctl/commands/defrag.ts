@@ -1,0 +1,52 @@
+/** `defrag`: returns free database space to the file system. Source: etcd `etcdctl/ctlv3/command/defrag_command.go`. */
+
+import { boolean, text } from "#lib/flags/flags.ts";
+import { formatGoDuration } from "#lib/go/duration.ts";
+import { humanBytes } from "#lib/go/human-bytes.ts";
+import { Maintenance } from "#wire/proto/gen/rpc.ts";
+import { type Command, command } from "../command.ts";
+import { endpointsOf } from "../connection/endpoints.ts";
+import { ExitCode, Failure } from "../exit.ts";
+import { textOf } from "../explain.ts";
+import { write } from "../output.ts";
+import { printsAs36 } from "../printers/output-style.ts";
+import { withProgress } from "../progress.ts";
+import type { V3Session } from "../session.ts";
+
+export const defrag: Command<V3Session> = command({
+  usage: "defrag",
+  more: "Defragments one member at a time. An etcd member blocks requests meanwhile, so defragment the leader last.",
+  flags: {
+    cluster: boolean("use all members of the cluster, not only --endpoints"),
+    "data-dir": text("defragment this data directory of a stopped member"),
+  },
+  async run(session, _args, { cluster, dataDir }) {
+    if (dataDir !== "") return defragmentStopped(dataDir);
+    const { client } = await session.connect();
+    let failures = 0;
+    for (const endpoint of await endpointsOf(session, cluster)) {
+      const options = { timeoutMs: session.timeoutMs, endpoint };
+      const begin = performance.now();
+      const took = (end = ""): string =>
+        printsAs36(session.values) ? `. took ${formatGoDuration(performance.now() - begin)}${end}` : "";
+      try {
+        await withProgress(`defragmenting ${endpoint}`, client.call(Maintenance.Defragment, {}, options));
+        write(`Finished defragmenting etcd member[${endpoint}]${took()}\n`);
+      } catch (error) {
+        process.stderr.write(
+          `Failed to defragment etcd member[${endpoint}]${took(".")} (${textOf(error)})\n`,
+        );
+        failures += 1;
+      }
+    }
+    if (failures > 0) throw new Failure(ExitCode.error, "");
+  },
+});
+
+async function defragmentStopped(dataDir: string): Promise<void> {
+  const { defragmentFile } = await import("#node/storage/backend/defragment-file.ts");
+  const { withStoppedMember } = await import("../stopped-member.ts");
+  const work = withStoppedMember({ dataDir, walDir: "" }, defragmentFile);
+  const { bytesBefore, bytes } = await withProgress(`defragmenting ${dataDir}`, work);
+  write(`Finished defragmenting ${dataDir}: from ${humanBytes(bytesBefore)} to ${humanBytes(bytes)}\n`);
+}

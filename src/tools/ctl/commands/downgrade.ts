@@ -1,0 +1,44 @@
+/** `downgrade …`: lowers the cluster version. Source: etcd `etcdctl/ctlv3/command/downgrade_command.go`. */
+
+import { DowngradeAction, Maintenance } from "#wire/proto/gen/rpc.ts";
+import { type Command, command } from "../command.ts";
+import { refuse } from "../exit.ts";
+import type { V3Session } from "../session.ts";
+
+export const downgradeValidate: Command<V3Session> = command({
+  usage: "validate <TARGET_VERSION>",
+  flags: {},
+  run: async (session, args) => downgrade(session, "validate", targetOf(args)),
+});
+
+export const downgradeEnable: Command<V3Session> = command({
+  usage: "enable <TARGET_VERSION>",
+  more: "The target must be one minor version below the cluster version.",
+  flags: {},
+  run: async (session, args) => downgrade(session, "enable", targetOf(args)),
+});
+
+export const downgradeCancel: Command<V3Session> = command({
+  usage: "cancel",
+  flags: {},
+  run: async (session) => downgrade(session, "cancel", ""),
+});
+
+async function downgrade(
+  session: V3Session,
+  action: keyof typeof DowngradeAction,
+  version: string,
+): Promise<void> {
+  const { client, show } = await session.connect();
+  const request = { action: DowngradeAction[action], version };
+  show("downgrade", { action, response: await client.call(Maintenance.Downgrade, request, session) });
+}
+
+/** @throws Failure */
+function targetOf([target, ...more]: readonly string[]): string {
+  const hint = "give one version, such as 3.6";
+  if (target === undefined) refuse("TARGET_VERSION not provided", hint);
+  if (more.length > 0) refuse("too many arguments", hint);
+  if (target === "") refuse("target version not provided", hint);
+  return target;
+}

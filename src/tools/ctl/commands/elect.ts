@@ -1,0 +1,61 @@
+/** `elect`: campaigns in an election or observes it. Source: etcd `etcdctl/ctlv3/command/elect_command.go`. */
+
+import { rawOfText } from "#lib/bytes/raw-text.ts";
+import { boolean, withShort } from "#lib/flags/flags.ts";
+import { Election } from "#wire/proto/gen/election.ts";
+import { newRangeResponse } from "#wire/proto/gen/rpc.ts";
+import { type Command, command } from "../command.ts";
+import { ExitCode, Failure, refuse } from "../exit.ts";
+import { holdWithLease } from "../hold-with-lease.ts";
+import { onInterrupt } from "../interruption.ts";
+import type { Connected, V3Session } from "../session.ts";
+
+// A retry is safe here, because the same lease means the same candidate.
+const CAMPAIGN = { ...Election.Campaign, isRepeatable: true };
+const RESIGN = { ...Election.Resign, isRepeatable: true };
+const TTL_SECONDS = 60;
+
+export const elect: Command<V3Session> = command({
+  usage: "elect <election-name> [proposal]",
+  more: "Waits to be elected, prints the proposal, and stays leader until interrupted.",
+  flags: { listen: withShort("l", boolean("print each new leader instead of campaigning")) },
+  async run(session, args, { listen }) {
+    const [name, proposal, ...more] = args;
+    if (name === undefined || more.length > 0)
+      refuse("elect takes one election name argument and an optional proposal argument");
+    if (proposal === undefined && !listen) refuse("no proposal argument but -l not set");
+    if (proposal !== undefined && listen) refuse("proposal given but -l is set");
+    const connected = await session.connect();
+    const election = rawOfText(name);
+    if (proposal === undefined) await observe(connected, election);
+    else await campaign(session, connected, election, rawOfText(proposal));
+  },
+});
+
+async function observe({ client, show }: Connected, name: Uint8Array): Promise<void> {
+  const { signal } = onInterrupt();
+  try {
+    const stream = await client.stream(Election.Observe, { signal });
+    stream.write({ name });
+    stream.end();
+    for await (const { header, kv } of stream)
+      show("get", { response: newRangeResponse({ header, kvs: kv === undefined ? [] : [kv] }) });
+  } catch (error) {
+    if (!signal.aborted) throw error;
+  }
+  if (!signal.aborted) throw new Failure(ExitCode.error, "elect: observer lost");
+}
+
+async function campaign(
+  session: V3Session,
+  connected: Connected,
+  name: Uint8Array,
+  value: Uint8Array,
+): Promise<void> {
+  const { client } = connected;
+  await holdWithLease(connected, TTL_SECONDS, async ({ lease, signal, keep }) => {
+    const { leader } = await client.call(CAMPAIGN, { name, lease, value }, { signal });
+    await keep(leader?.key ?? new Uint8Array(), "elect: session expired");
+    await client.call(RESIGN, { leader }, session);
+  });
+}

@@ -1,0 +1,122 @@
+/** `get`: prints a key or a range of keys. Source: etcd `etcdctl/ctlv3/command/get_command.go`. */
+
+import { boolean, type FlagValues, text } from "#lib/flags/flags.ts";
+import { goDecimal } from "#lib/flags/go-values.ts";
+import { valuesOf } from "#lib/flags/parse.ts";
+import {
+  KV,
+  newRangeRequest,
+  RANGE_RESPONSE,
+  type RangeRequest,
+  type RangeResponse,
+  SortOrder,
+  SortTarget,
+} from "#wire/proto/gen/rpc.ts";
+import { type Command, command } from "../command.ts";
+import { readFlags } from "../command-line/etcdctl-dialect.ts";
+import { CONSISTENCY, isSerializable } from "../consistency.ts";
+import { ExitCode, Failure, refuse } from "../exit.ts";
+import { parseKeyRange } from "../key-range.ts";
+import type { Connected, V3Session } from "../session.ts";
+
+const FLAGS = {
+  consistency: CONSISTENCY,
+  order: text("sort order: ASCEND or DESCEND"),
+  "sort-by": text("sort field: CREATE, KEY, MODIFY, VALUE or VERSION"),
+  limit: goDecimal("maximum number of keys; 0 for all"),
+  prefix: boolean("match all keys with this prefix"),
+  "from-key": boolean("match this key and all later keys, in byte order"),
+  rev: goDecimal("revision to read; 0 means the latest"),
+  "keys-only": boolean("print only the keys"),
+  "count-only": boolean("print only the number of keys; needs --write-out=fields"),
+  "print-value-only": boolean("print only the values; needs --write-out=simple"),
+  "min-create-rev": goDecimal("skip keys created before this revision"),
+  "max-create-rev": goDecimal("skip keys created after this revision; 0 skips none"),
+  "min-mod-rev": goDecimal("skip keys last changed before this revision"),
+  "max-mod-rev": goDecimal("skip keys last changed after this revision; 0 skips none"),
+  stream: boolean("receive the keys in several messages; needs etcd 3.7 or quorate"),
+};
+
+const ORDERS = { "": SortOrder.none, ASCEND: SortOrder.ascend, DESCEND: SortOrder.descend };
+const TARGETS = {
+  "": SortTarget.key,
+  KEY: SortTarget.key,
+  CREATE: SortTarget.create,
+  MODIFY: SortTarget.mod,
+  VALUE: SortTarget.value,
+  VERSION: SortTarget.version,
+};
+
+export const get: Command<V3Session> = command({
+  usage: "get [options] <key> [range_end]",
+  flags: FLAGS,
+  async run(session, args, flags) {
+    const request = getRequest(args, flags);
+    const { client, show } = await session.connect();
+    const response = flags.stream
+      ? await streamRange(client, request, session)
+      : await client.call(KV.Range, request, session);
+    const { writeOut } = session.values;
+    if (flags.countOnly && writeOut !== "fields") refuse("--count-only is only for `--write-out=fields`");
+    if (flags.printValueOnly && writeOut !== "simple")
+      refuse("print-value-only is only for `--write-out=simple`");
+    show("get", { response, isValueOnly: flags.printValueOnly });
+  },
+});
+
+/** Merges the messages, so that a failed stream prints no partial result. @throws RpcError */
+async function streamRange(
+  client: Connected["client"],
+  request: RangeRequest,
+  session: V3Session,
+): Promise<RangeResponse> {
+  const stream = await client.stream(KV.RangeStream, session);
+  stream.write(request);
+  stream.end();
+  const parts: RangeResponse[] = [];
+  for await (const { rangeResponse = RANGE_RESPONSE } of stream) parts.push(rangeResponse);
+  return { ...RANGE_RESPONSE, ...parts.at(-1), kvs: parts.flatMap(({ kvs }) => kvs) };
+}
+
+/** Parses a `get` line of a transaction. @throws Failure, FlagError */
+export function readGet(argv: readonly string[]): RangeRequest {
+  const { args, given } = readFlags(FLAGS, argv);
+  return getRequest(args, valuesOf(FLAGS, given));
+}
+
+/** @throws Failure */
+function getRequest(args: readonly string[], flags: FlagValues<typeof FLAGS>): RangeRequest {
+  if (args.length === 0)
+    refuse(
+      "get command needs one argument as key and an optional argument as range_end",
+      "to get all keys: get '' --prefix",
+    );
+  const { consistency, keysOnly, countOnly } = flags;
+  const range = parseKeyRange(args, flags);
+  if (keysOnly && countOnly)
+    refuse("`--keys-only` and `--count-only` cannot be set at the same time, choose one");
+  return newRangeRequest({
+    ...range,
+    serializable: isSerializable(consistency),
+    limit: flags.limit,
+    revision: Math.max(0, flags.rev),
+    sortOrder: oneOf(ORDERS, flags.order, "order"),
+    sortTarget: oneOf(TARGETS, flags.sortBy, "target"),
+    minModRevision: flags.minModRev,
+    maxModRevision: flags.maxModRev,
+    minCreateRevision: flags.minCreateRev,
+    maxCreateRevision: flags.maxCreateRev,
+    keysOnly,
+    countOnly,
+  });
+}
+
+/** @throws Failure */
+function oneOf(table: Readonly<Record<string, number>>, given: string, what: string): number {
+  const found = Object.hasOwn(table, given.toUpperCase()) ? table[given.toUpperCase()] : undefined;
+  if (found !== undefined) return found;
+  const hint = `one of ${Object.keys(table)
+    .filter((name) => name !== "")
+    .join(", ")}`;
+  throw new Failure(ExitCode.badFeature, `bad sort ${what} ${given}`, { hint });
+}

@@ -1,0 +1,42 @@
+/** `lock`: holds a lock while a program runs, or until it is interrupted. Source: etcd `etcdctl/ctlv3/command/lock_command.go`. */
+
+import { rawOfText, textOfRaw } from "#lib/bytes/raw-text.ts";
+import { goDecimal } from "#lib/flags/go-values.ts";
+import { Lock } from "#wire/proto/gen/lock.ts";
+import { type Command, command } from "../command.ts";
+import { Failure, refuse } from "../exit.ts";
+import { holdWithLease } from "../hold-with-lease.ts";
+import { runProgram } from "../run-program.ts";
+import type { V3Session } from "../session.ts";
+
+// A retry is safe here, because the same lease keeps the same position in the queue.
+const LOCK = { ...Lock.Lock, isRepeatable: true };
+const UNLOCK = { ...Lock.Unlock, isRepeatable: true };
+
+export const lock: Command<V3Session> = command({
+  usage: "lock <lockname> [exec-command arg1 arg2 ...]",
+  more: "The command receives ETCD_LOCK_KEY and ETCD_LOCK_REV. Its exit code is passed on.",
+  flags: { ttl: goDecimal("seconds until the lock is released if this process dies", 10) },
+  async run(session, args, { ttl }) {
+    const [name, ...program] = args;
+    if (name === undefined) refuse("lock takes a lock name argument and an optional command to execute");
+    const connected = await session.connect();
+    const { client } = connected;
+    await holdWithLease(connected, ttl, async ({ lease, signal, keep }) => {
+      const request = { name: rawOfText(name), lease };
+      const { key, header } = await client.call(LOCK, request, { signal });
+      if (program.length === 0) {
+        await keep(key, "session expired");
+        await client.call(UNLOCK, { key }, session);
+        return;
+      }
+      const failed = await runProgram(program, {
+        ETCD_LOCK_KEY: textOfRaw(key),
+        ETCD_LOCK_REV: String(header?.revision ?? 0),
+        ...session.environment,
+      });
+      await client.call(UNLOCK, { key }, session);
+      if (failed !== undefined) throw new Failure(failed.exitCode, failed.message);
+    });
+  },
+});

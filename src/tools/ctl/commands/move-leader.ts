@@ -1,0 +1,36 @@
+/** `move-leader`: transfers leadership. Source: etcd `etcdctl/ctlv3/command/move_leader_command.go`. */
+
+import { quoted } from "#lib/go/quote.ts";
+import { Maintenance } from "#wire/proto/gen/rpc.ts";
+import { type Command, command } from "../command.ts";
+import { refuse, singleArgument } from "../exit.ts";
+import { parseMemberId } from "../hex-ids.ts";
+import type { V3Session } from "../session.ts";
+
+export const moveLeader: Command<V3Session> = command({
+  usage: "move-leader <transferee-member-id>",
+  more: "--endpoints must include the current leader.",
+  flags: {},
+  async run(session, args) {
+    const id = singleArgument(
+      args,
+      "move-leader command needs 1 argument",
+      "'member list' shows the member IDs",
+    );
+    const to = parseMemberId(id, (why) => why);
+    const { client, show } = await session.connect();
+    for (const endpoint of client.endpoints) {
+      const options = { timeoutMs: session.timeoutMs, endpoint };
+      const { leader, header } = await client.call(Maintenance.Status, {}, options);
+      if (leader !== header?.memberId) continue;
+      show("moveLeader", {
+        response: await client.call(Maintenance.MoveLeader, { targetId: to }, options),
+        from: leader,
+        to,
+      });
+      return;
+    }
+    const hint = `the leader is not among ${quoted(client.endpoints.join(","))}; find it with 'endpoint status --cluster'`;
+    refuse(`no leader endpoint given at [${client.endpoints.join(" ")}]`, hint);
+  },
+});

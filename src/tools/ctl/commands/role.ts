@@ -1,0 +1,108 @@
+/** `role …`: manages roles and their permissions. Source: etcd `etcdctl/ctlv3/command/role_command.go`. */
+
+import { rawOfText, textOfRaw } from "#lib/bytes/raw-text.ts";
+import { boolean } from "#lib/flags/flags.ts";
+import { PermissionType } from "#wire/proto/gen/auth.ts";
+import { Auth } from "#wire/proto/gen/rpc.ts";
+import { prefixEnd } from "#wire/proto/prefix-end.ts";
+import { type Command, command } from "../command.ts";
+import { refuse, singleArgument } from "../exit.ts";
+import { type RequestedKeyRange } from "../key-range.ts";
+import { NO_TIMEOUT, type V3Session } from "../session.ts";
+
+const RANGE_FLAGS = {
+  prefix: boolean("match all keys with this prefix"),
+  "from-key": boolean("match this key and all later keys, in byte order"),
+};
+const TYPES: Readonly<Record<string, PermissionType>> = PermissionType;
+
+export const roleAdd: Command<V3Session> = command({
+  usage: "add <role name>",
+  flags: {},
+  async run(session, args) {
+    const role = singleArgument(args, "role add command requires role name as its argument");
+    const { client, show } = await session.connect();
+    show("roleAdd", { response: await client.call(Auth.RoleAdd, { name: role }, NO_TIMEOUT), role });
+  },
+});
+
+export const roleDelete: Command<V3Session> = command({
+  usage: "delete <role name>",
+  flags: {},
+  async run(session, args) {
+    const role = singleArgument(args, "role delete command requires role name as its argument");
+    const { client, show } = await session.connect();
+    show("roleDelete", { response: await client.call(Auth.RoleDelete, { role }, NO_TIMEOUT), role });
+  },
+});
+
+export const roleGet: Command<V3Session> = command({
+  usage: "get <role name>",
+  flags: {},
+  async run(session, args) {
+    const role = singleArgument(args, "role get command requires role name as its argument");
+    const { client, show } = await session.connect();
+    show("roleGet", { response: await client.call(Auth.RoleGet, { role }, NO_TIMEOUT), role });
+  },
+});
+
+export const roleList: Command<V3Session> = command({
+  usage: "list",
+  flags: {},
+  async run(session, args) {
+    if (args.length > 0) refuse("role list command requires no arguments");
+    const { client, show } = await session.connect();
+    show("roleList", { response: await client.call(Auth.RoleList, {}, NO_TIMEOUT) });
+  },
+});
+
+export const roleGrantPermission: Command<V3Session> = command({
+  usage: "grant-permission [options] <role name> <permission type> <key> [endkey]",
+  more: "The type is read, write or readwrite.",
+  flags: RANGE_FLAGS,
+  async run(session, args, flags) {
+    const [role = "", type = "", ...keys] = args;
+    if (keys.length === 0)
+      refuse("role grant command requires role name, permission type, and key [endkey] as its argument");
+    const permType = Object.hasOwn(TYPES, type.toLowerCase()) ? TYPES[type.toLowerCase()] : undefined;
+    if (permType === undefined) refuse(`invalid permission type: ${type}`, "read, write or readwrite");
+    const perm = { permType, ...permissionRange(keys, flags) };
+    const { client, show } = await session.connect();
+    show("roleGrant", {
+      response: await client.call(Auth.RoleGrantPermission, { name: role, perm }, NO_TIMEOUT),
+      role,
+    });
+  },
+});
+
+export const roleRevokePermission: Command<V3Session> = command({
+  usage: "revoke-permission <role name> <key> [endkey]",
+  flags: RANGE_FLAGS,
+  async run(session, args, flags) {
+    const [role = "", ...keys] = args;
+    const [key] = keys;
+    if (key === undefined)
+      refuse("role revoke-permission command requires role name and key [endkey] as its argument");
+    const range = permissionRange(keys, flags);
+    const { client, show } = await session.connect();
+    const response = await client.call(Auth.RoleRevokePermission, { role, ...range }, NO_TIMEOUT);
+    show("roleRevoke", { response, role, key, rangeEnd: textOfRaw(range.rangeEnd) });
+  },
+});
+
+const ZERO = Uint8Array.of(0);
+const NONE = new Uint8Array();
+
+/** Like `parseKeyRange`, except that an empty key alone means the key `\0`. @throws Failure */
+function permissionRange(
+  [first = "", end]: readonly string[],
+  { prefix, fromKey }: { readonly prefix: boolean; readonly fromKey: boolean },
+): RequestedKeyRange {
+  if (prefix && fromKey) refuse("--from-key and --prefix flags are mutually exclusive");
+  if (first === "") return { key: ZERO, rangeEnd: prefix || fromKey ? ZERO : NONE };
+  const key = rawOfText(first);
+  if (end !== undefined && prefix) refuse("unexpected endkey argument with --prefix flag");
+  if (end !== undefined && fromKey) refuse("unexpected endkey argument with --from-key flag");
+  if (end !== undefined) return { key, rangeEnd: rawOfText(end) };
+  return { key, rangeEnd: prefix ? prefixEnd(key) : fromKey ? ZERO : NONE };
+}

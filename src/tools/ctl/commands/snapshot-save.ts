@@ -1,0 +1,106 @@
+/** `snapshot save`: saves a member's database to a file. Source: etcd `client/v3/snapshot/v3_snapshot.go`. */
+
+import { type FileHandle, open, rename, rm } from "node:fs/promises";
+import { dirname } from "node:path";
+import { syncDirectory } from "#lib/files/sync-directory.ts";
+import { humanBytes } from "#lib/go/human-bytes.ts";
+import { progressBar } from "#lib/terminal/progress-bar.ts";
+import type { CallOptions, GrpcClient } from "#wire/client/grpc-client.ts";
+import { Maintenance } from "#wire/proto/gen/rpc.ts";
+import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
+import { type Command, command } from "../command.ts";
+import { ExitCode, Failure, failingWith, singleArgument } from "../exit.ts";
+import { onInterrupt } from "../interruption.ts";
+import { write } from "../output.ts";
+import { printsAs36 } from "../printers/output-style.ts";
+import { progress } from "../progress.ts";
+import type { V3Session } from "../session.ts";
+import { systemErrorText } from "../system-error.ts";
+
+/** A snapshot consists of pages, whose size is a multiple of 512 bytes, followed by a SHA-256 hash. */
+const SECTOR = 512;
+const HASH_BYTES = 32;
+const PRIVATE = 0o600;
+
+export const snapshotSave: Command<V3Session> = command({
+  usage: "save <filename>",
+  more: `Uses the first of --endpoints that answers and has a leader, or else any that answers. The transfer has no time limit
+  unless --command-timeout is given.`,
+  flags: {},
+  async run(session, args) {
+    const placeholder = printsAs36(session.values) ? " <filename>" : "";
+    const path = singleArgument(args, `snapshot save expects one argument${placeholder}`);
+    const { client } = await session.connect();
+    const endpoint = await failingWith({ exitCode: ExitCode.interrupted }, chooseEndpoint(client, session));
+    // Closing the client fails the transfer, which removes the partial file.
+    void onInterrupt().received.then(() => client.close());
+    const timeoutMs = session.given.has("command-timeout") ? session.timeoutMs : undefined;
+    const part = `${path}.part`;
+    let version: string;
+    try {
+      const file = await open(part, "w", PRIVATE).catch((error: unknown) => {
+        throw new Failure(ExitCode.interrupted, `could not open ${part} (${systemErrorText(error)})`);
+      });
+      version = await failingWith(
+        { exitCode: ExitCode.interrupted },
+        receive(client, { endpoint, timeoutMs }, file),
+      );
+      await rename(part, path);
+      await syncDirectory(dirname(path));
+    } finally {
+      await rm(part, { force: true });
+    }
+    write(`Snapshot saved at ${path}\n`);
+    if (version !== "" && printsAs36(session.values, true)) write(`Server version ${version}\n`);
+  },
+});
+
+/** Prefers a member with a leader, because a partitioned member has old data. @throws RpcError */
+async function chooseEndpoint(client: GrpcClient, { timeoutMs }: CallOptions): Promise<string> {
+  let fallback: string | undefined;
+  let failure: unknown;
+  const chosen = Promise.withResolvers<string>();
+  const probes = client.endpoints.map(async (endpoint) => {
+    try {
+      const { leader, isLearner } = await client.call(Maintenance.Status, {}, { timeoutMs, endpoint });
+      if (isLearner) failure ??= RPC_ERRORS.learnerUnsupported;
+      else if (leader === 0n) fallback ??= endpoint;
+      else chosen.resolve(endpoint);
+    } catch (error) {
+      failure ??= error;
+    }
+  });
+  const current = await Promise.race([chosen.promise, Promise.all(probes).then(() => undefined)]);
+  if (current !== undefined) return current;
+  if (fallback === undefined) throw failure;
+  process.stderr.write(`warning: ${fallback} has no leader, so its snapshot may lack recent writes\n`);
+  return fallback;
+}
+
+/** @returns The storage version, which is empty before etcd 3.6. */
+async function receive(client: GrpcClient, options: CallOptions, file: FileHandle): Promise<string> {
+  const line = progress("requesting a snapshot");
+  try {
+    const stream = await client.stream(Maintenance.Snapshot, options);
+    stream.write({});
+    stream.end();
+    let size = 0;
+    let storageVersion = "";
+    for await (const { blob, remainingBytes, version } of stream) {
+      storageVersion = version;
+      // Unlike `writeFile`, `write` may stop halfway on a nearly full disk.
+      await file.writeFile(blob);
+      size += blob.length;
+      line.show(
+        `snapshot ${progressBar(size, size + remainingBytes)} of ${humanBytes(size + remainingBytes)}`,
+      );
+    }
+    if (size % SECTOR !== HASH_BYTES)
+      throw new Failure(ExitCode.interrupted, `sha256 checksum not found [bytes: ${size}]`);
+    await file.sync();
+    return storageVersion;
+  } finally {
+    line.end();
+    await file.close();
+  }
+}

@@ -1,0 +1,83 @@
+/** `txn`: reads a transaction from standard input. Source: etcd `etcdctl/ctlv3/command/txn_command.go`. */
+
+import { boolean, withShort } from "#lib/flags/flags.ts";
+import { quoted } from "#lib/go/quote.ts";
+import { type Compare, KV, newRequestOp, type RequestOp } from "#wire/proto/gen/rpc.ts";
+import { type Command, command } from "../command.ts";
+import { FlagError } from "../command-line/etcdctl-dialect.ts";
+import { readCompare } from "../compare.ts";
+import { ExitCode, Failure, refuse } from "../exit.ts";
+import { inputLines } from "../input.ts";
+import { write } from "../output.ts";
+import { NO_TIMEOUT, type V3Session } from "../session.ts";
+import { splitWords } from "../split-words.ts";
+import { readDel } from "./del.ts";
+import { readGet } from "./get.ts";
+import { readPut } from "./put.ts";
+
+const MORE = `Reads three lists from standard input: comparisons, requests on success, and requests on failure.
+  End each list with an empty line. A comparison looks like \`value("KEY") = "TEXT"\`.
+  It can also test version, create, mod or lease, and use \`!=\`, \`<\` or \`>\`.
+  A request is a get, put or del command with its flags.`;
+
+export const txn: Command<V3Session> = command({
+  usage: "txn [options]",
+  more: MORE,
+  flags: { interactive: withShort("i", boolean("prompt for each list")) },
+  async run(session, args, { interactive }) {
+    if (args.length > 0) refuse("txn command does not accept argument");
+    const { client, show } = await session.connect();
+    const lines = inputLines();
+    const prompt = (text: string): void => {
+      if (interactive) write(`${text}\n`);
+    };
+    prompt("compares:");
+    const compare = await untilEmpty(lines, readCompare);
+    prompt("success requests (get, put, del):");
+    const success = await untilEmpty(lines, readOperation);
+    prompt("failure requests (get, put, del):");
+    const failure = await untilEmpty(lines, readOperation);
+    await lines.return();
+    const response = await client.call(KV.Txn, { compare, success, failure }, NO_TIMEOUT);
+    show("txn", { response });
+  },
+});
+
+/** Parses lines up to the next empty one. @throws Failure if the input ends first. */
+async function untilEmpty<T extends Compare | RequestOp>(
+  lines: AsyncGenerator<string, void, void>,
+  read: (line: string) => T | Promise<T>,
+): Promise<readonly T[]> {
+  const all: T[] = [];
+  for (;;) {
+    const { done, value } = await lines.next();
+    if (done === true)
+      throw new Failure(ExitCode.invalidInput, "EOF", {
+        hint: "each of the three lists ends with an empty line",
+      });
+    const line = value.trim();
+    if (line === "") return all;
+    all.push(await read(line));
+  }
+}
+
+const VERBS: Readonly<Record<string, (argv: readonly string[]) => Promise<RequestOp> | RequestOp>> = {
+  get: (argv) => newRequestOp({ requestRange: readGet(argv) }),
+  put: async (argv) => newRequestOp({ requestPut: await readPut(argv) }),
+  del: (argv) => newRequestOp({ requestDeleteRange: readDel(argv) }),
+};
+
+/** @throws Failure */
+async function readOperation(line: string): Promise<RequestOp> {
+  const [verb = "", ...argv] = splitWords(line);
+  if (argv.length === 0) throw new Failure(ExitCode.invalidInput, `invalid txn compare request: ${line}`);
+  const read = Object.hasOwn(VERBS, verb) ? VERBS[verb] : undefined;
+  const invalid = (hint: string): Failure =>
+    new Failure(ExitCode.invalidInput, `invalid txn request: ${line}`, { hint });
+  if (read === undefined) throw invalid(`${quoted(verb)} is not one of get, put, del`);
+  try {
+    return await read(argv);
+  } catch (error) {
+    throw error instanceof FlagError ? invalid(error.message) : error;
+  }
+}

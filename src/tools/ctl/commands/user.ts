@@ -1,0 +1,119 @@
+/** `user …`: manages users. Source: etcd `etcdctl/ctlv3/command/user_command.go`. */
+
+import { boolean, text } from "#lib/flags/flags.ts";
+import { Auth, newAuthUserAddRequest, newAuthUserChangePasswordRequest } from "#wire/proto/gen/rpc.ts";
+import { type Command, command } from "../command.ts";
+import { readCredentials } from "../connection/credentials.ts";
+import { refuse, singleArgument } from "../exit.ts";
+import { nextLine, promptPassword } from "../input.ts";
+import { write } from "../output.ts";
+import { NO_TIMEOUT, type V3Session } from "../session.ts";
+
+const INTERACTIVE = boolean("prompt for the password; false reads it from standard input", true);
+
+export const userAdd: Command<V3Session> = command({
+  usage: "add <user name or user:password> [options]",
+  flags: {
+    interactive: INTERACTIVE,
+    "new-user-password": text("password for the new user"),
+    "no-password": boolean("create a user that can log in only with a certificate"),
+  },
+  async run(session, args, { interactive, newUserPassword, noPassword }) {
+    const name = singleArgument(args, "user add command requires user name as its argument");
+    const { name: user, password } =
+      noPassword || newUserPassword !== ""
+        ? { name, password: noPassword ? "" : newUserPassword }
+        : await readCredentials(name, () => passwordOf(name, interactive));
+    if (user === "" && name !== "") refuse("empty user name is not allowed");
+    const { client, show } = await session.connect();
+    const request = newAuthUserAddRequest({ name: user, password, options: { noPassword } });
+    show("userAdd", { response: await client.call(Auth.UserAdd, request, NO_TIMEOUT), user });
+  },
+});
+
+export const userDelete: Command<V3Session> = command({
+  usage: "delete <user name>",
+  flags: {},
+  async run(session, args) {
+    const user = singleArgument(args, "user delete command requires user name as its argument");
+    const { client, show } = await session.connect();
+    show("userDelete", { response: await client.call(Auth.UserDelete, { name: user }, NO_TIMEOUT), user });
+  },
+});
+
+export const userGet: Command<V3Session> = command({
+  usage: "get <user name> [options]",
+  flags: { detail: boolean("also show the permissions of the user's roles") },
+  async run(session, args, { detail }) {
+    const user = singleArgument(args, "user get command requires user name as its argument");
+    const { client, show } = await session.connect();
+    const response = await client.call(Auth.UserGet, { name: user }, NO_TIMEOUT);
+    if (!detail) {
+      show("userGet", { response, user });
+      return;
+    }
+    write(`User: ${user}\n`);
+    for (const role of response.roles) {
+      write("\n");
+      show("roleGet", { response: await client.call(Auth.RoleGet, { role }, NO_TIMEOUT), role });
+    }
+  },
+});
+
+export const userList: Command<V3Session> = command({
+  usage: "list",
+  flags: {},
+  async run(session, args) {
+    if (args.length > 0) refuse("user list command requires no arguments");
+    const { client, show } = await session.connect();
+    show("userList", { response: await client.call(Auth.UserList, {}, NO_TIMEOUT) });
+  },
+});
+
+export const userPasswd: Command<V3Session> = command({
+  usage: "passwd <user name> [options]",
+  flags: { interactive: INTERACTIVE },
+  async run(session, args, { interactive }) {
+    const name = singleArgument(args, "user passwd command requires user name as its argument");
+    const password = await passwordOf(name, interactive);
+    const { client, show } = await session.connect();
+    const request = newAuthUserChangePasswordRequest({ name, password });
+    show("userPasswd", { response: await client.call(Auth.UserChangePassword, request, NO_TIMEOUT) });
+  },
+});
+
+export const userGrantRole: Command<V3Session> = command({
+  usage: "grant-role <user name> <role name>",
+  flags: {},
+  async run(session, args) {
+    const [user = "", role = ""] = args;
+    if (args.length !== 2) refuse("user grant command requires user name and role name as its argument");
+    const { client, show } = await session.connect();
+    show("userGrantRole", {
+      response: await client.call(Auth.UserGrantRole, { user, role }, NO_TIMEOUT),
+      user,
+      role,
+    });
+  },
+});
+
+export const userRevokeRole: Command<V3Session> = command({
+  usage: "revoke-role <user name> <role name>",
+  flags: {},
+  async run(session, args) {
+    const [user = "", role = ""] = args;
+    if (args.length !== 2) refuse("user revoke-role requires user name and role name as its argument");
+    const { client, show } = await session.connect();
+    const response = await client.call(Auth.UserRevokeRole, { name: user, role }, NO_TIMEOUT);
+    show("userRevokeRole", { response, user, role });
+  },
+});
+
+/** @throws Failure */
+async function passwordOf(name: string, isInteractive: boolean): Promise<string> {
+  if (!isInteractive) return /^\s*(\S*)/.exec(await nextLine())?.[1] ?? "";
+  const password = await promptPassword(`Password of ${name}: `);
+  if (password === "") refuse("empty password");
+  const again = await promptPassword(`Type password of ${name} again for confirmation: `);
+  return password === again ? password : refuse("given passwords are different");
+}

@@ -1,0 +1,14 @@
+/** `version`: prints the etcdctl version that this tool is compatible with. `quorate version` prints quorate's. */
+import { ETCD_VERSION } from "#wire/proto/etcd-version.ts";
+import { type Command, command } from "../command.ts";
+import { write } from "../output.ts";
+
+export const version: Command<unknown> = command({
+  usage: "version",
+  flags: {},
+  // oxlint-disable-next-line require-await -- commands are async
+  async run() {
+    const api = ETCD_VERSION.split(".").slice(0, 2).join(".");
+    write(`etcdctl version: ${ETCD_VERSION}\nAPI version: ${api}\n`);
+  },
+});

@@ -1,0 +1,122 @@
+/** `wal dump`: prints the log of a quorate or etcd member, record by record, without changing it. */
+
+import { once } from "node:events";
+import { join } from "node:path";
+import { RefusedError } from "#lib/errors.ts";
+import { boolean, type Flag, integer, list } from "#lib/flags/flags.ts";
+import { plural } from "#lib/plural.ts";
+import { decoded } from "#node/storage/wal/contents.ts";
+import { describeEntry, describeRecord, ENTRY_KINDS, type EntryKind } from "#node/storage/wal/describe.ts";
+import { type LogEnd, listSegments, readRecords, selectSegments } from "#node/storage/wal/log-reader.ts";
+import { RecordType } from "#node/storage/wal/record.ts";
+import { decodeEntry } from "#raft/raftpb.ts";
+import { type Command, command } from "../command.ts";
+import { Failure, singleArgument } from "../exit.ts";
+import type { V3Session } from "../session.ts";
+
+/** Values are cut to this length unless `--full` is given. */
+const VALUE_CHARS = 200;
+
+/** The exit code for a readable log whose last write is torn. */
+const EXIT_TORN = 3;
+
+export const walDump: Command<V3Session> = command({
+  usage: "dump [options] <directory>",
+  more: `Give a data directory or a write-ahead log directory. The exit code is 1 if the log is damaged or missing.
+  It is 3 if only the last write is incomplete, which the member repairs at startup.`,
+  flags: {
+    "start-index": integer("skip entries before this index", 0, 0, Number.MAX_SAFE_INTEGER),
+    "entry-type": list("print only entries of these types: conf, empty, v2, v3, unreadable", {
+      each: parseKind,
+    }) satisfies Flag<readonly EntryKind[]>,
+    full: boolean("do not truncate long values"),
+  },
+  async run(_session, args, values) {
+    const given = singleArgument(args, "wal dump requires exactly one argument");
+    const directory = findLog(given);
+    const kinds: ReadonlySet<EntryKind> = new Set(
+      values.entryType.length === 0 ? ENTRY_KINDS : values.entryType,
+    );
+    const valueChars = values.full ? Number.POSITIVE_INFINITY : VALUE_CHARS;
+    const output = new Output();
+    const isFiltered = values.entryType.length > 0;
+    const records = readRecords(
+      directory,
+      selectSegments(directory, firstIndex(directory, values.startIndex)),
+    );
+    let path = "";
+    let lastIndex = 0;
+    let shown = 0;
+    try {
+      for (;;) {
+        const step = records.next();
+        if (step.done === true) {
+          await output.line(describeEnd(step.value, shown));
+          if (step.value.torn) throw new Failure(EXIT_TORN, "");
+          return;
+        }
+        const record = step.value;
+        if (record.path !== path) await output.line(`segment   ${record.path}`);
+        ({ path } = record);
+        if (record.type !== RecordType.entry) {
+          if (!isFiltered) await output.line(decoded(record, () => describeRecord(record)));
+          continue;
+        }
+        const described = describeEntry(decoded(record, decodeEntry), valueChars);
+        const { index } = described.entry;
+        const replaced = index <= lastIndex ? ` (replaces ${index} to ${lastIndex})` : "";
+        lastIndex = index;
+        if (index < values.startIndex || !kinds.has(described.kind)) continue;
+        shown += 1;
+        await output.line(`${described.text}${replaced}`);
+      }
+    } finally {
+      await output.flush();
+    }
+  },
+});
+
+function describeEnd({ path, offset, size, torn }: LogEnd, shown: number): string {
+  const end = `end       ${path} at offset ${offset} of ${size} bytes; ${plural(shown, "entry", "entries")} shown`;
+  return torn
+    ? `${end}\ntorn      the last write is incomplete after offset ${offset}; the member truncates it at startup`
+    : end;
+}
+
+/** @throws RefusedError no_log */
+function findLog(given: string): string {
+  for (const directory of [join(given, "member/wal"), join(given, "wal"), given])
+    if (listSegments(directory).length > 0) return directory;
+  throw new RefusedError(
+    "no_log",
+    `no write-ahead log in ${given}: give a data directory, or a directory with *.wal files`,
+  );
+}
+
+/** The log may begin after the requested index, because old segments are removed. */
+function firstIndex(directory: string, requested: number): number {
+  return Math.max(requested, listSegments(directory)[0]?.index ?? 0);
+}
+
+function parseKind(text: string): EntryKind {
+  const kind = ENTRY_KINDS.find((each) => each === text);
+  if (kind === undefined) throw new Error(`expected one or more of ${ENTRY_KINDS.join(", ")}`);
+  return kind;
+}
+
+/** Buffered standard output that respects backpressure. */
+class Output {
+  static readonly #chars = 64 * 1024;
+  #buffer = "";
+
+  async line(text: string): Promise<void> {
+    this.#buffer += `${text}\n`;
+    if (this.#buffer.length >= Output.#chars) await this.flush();
+  }
+
+  async flush(): Promise<void> {
+    const text = this.#buffer;
+    this.#buffer = "";
+    if (!process.stdout.write(text)) await once(process.stdout, "drain");
+  }
+}

@@ -1,0 +1,172 @@
+/** `watch`: prints changes to keys as they happen. Source: etcd `etcdctl/ctlv3/command/watch_command.go`. */
+
+import { textOfRaw } from "#lib/bytes/raw-text.ts";
+import { messageOf } from "#lib/errors.ts";
+import { boolean, type FlagValues, withShort } from "#lib/flags/flags.ts";
+import { goDecimal } from "#lib/flags/go-values.ts";
+import { valuesOf } from "#lib/flags/parse.ts";
+import { quoted } from "#lib/go/quote.ts";
+import { EventType } from "#wire/proto/gen/kv.ts";
+import type { WatchResponse } from "#wire/proto/gen/rpc.ts";
+import { decoded } from "#wire/proto/wire.ts";
+import { type Command, command } from "../command.ts";
+import { FlagError, readFlags } from "../command-line/etcdctl-dialect.ts";
+import { ExitCode, Failure, refuse } from "../exit.ts";
+import { inputLines } from "../input.ts";
+import { parseKeyRange } from "../key-range.ts";
+import { write } from "../output.ts";
+import { cancelReasonOf, ResumingWatch } from "../resuming-watch.ts";
+import { runProgram } from "../run-program.ts";
+import type { Connected, V3Session } from "../session.ts";
+import { splitWords } from "../split-words.ts";
+
+const FLAGS = {
+  interactive: withShort("i", boolean("read 'watch KEY' and 'progress' commands from standard input")),
+  prefix: boolean("match all keys with this prefix"),
+  rev: goDecimal("revision to start from; 0 watches only new changes"),
+  "prev-kv": boolean("also print the previous key and value"),
+  "progress-notify": boolean("print periodic progress notifications"),
+};
+type Values = FlagValues<typeof FLAGS>;
+
+const ARGS = "bad number of arguments";
+
+export const watch: Command<V3Session> = command({
+  usage: "watch [options] [key or prefix] [range_end] [--] [exec-command arg1 arg2 ...]",
+  more: `The command after -- runs for each event. It receives ETCD_WATCH_REVISION, ETCD_WATCH_EVENT_TYPE,
+  ETCD_WATCH_KEY and ETCD_WATCH_VALUE.
+  You can also set the range with ETCDCTL_WATCH_KEY and ETCDCTL_WATCH_RANGE_END.`,
+  flags: FLAGS,
+  async run(session, args, flags, afterDashes) {
+    if (flags.interactive) {
+      await interactive(session);
+      return;
+    }
+    const [keys, program] = split(session, args, afterDashes);
+    const connected = await session.connect();
+    const watcher = createWatcher(connected, keys, flags);
+    await follow(session, connected, watcher, program);
+    throw new Failure(ExitCode.interrupted, "watch is canceled by the server");
+  },
+});
+
+type Split = readonly [keys: readonly string[], program: readonly string[]];
+
+/** @throws Failure */
+function split(
+  { environment }: V3Session,
+  args: readonly string[],
+  program: readonly string[] | undefined,
+): Split {
+  const { ETCDCTL_WATCH_KEY: key = "", ETCDCTL_WATCH_RANGE_END: end = "" } = environment;
+  if (key === "" && end !== "")
+    refuse(`ETCDCTL_WATCH_KEY is empty but got ETCDCTL_WATCH_RANGE_END=${quoted(end)}`);
+  if (program?.length === 0) refuse(`${ARGS} (found separator --, but no commands)`);
+  const named = args.slice(0, args.length - (program?.length ?? 0));
+  if (key !== "" && named.length > 0)
+    refuse(`${ARGS} (found conflicting environment key)`, "unset ETCDCTL_WATCH_KEY");
+  const keys = key === "" ? named : [key, ...(end === "" ? [] : [end])];
+  if (keys.length === 0) refuse(ARGS, "give a key, or watch all keys: watch '' --prefix");
+  return [keys, program ?? []];
+}
+
+/** @throws Failure */
+function createWatcher({ client }: Connected, keys: readonly string[], flags: Values): ResumingWatch {
+  if (keys.length > 1 && flags.prefix) refuse("`range_end` and `--prefix` are mutually exclusive");
+  const { key, rangeEnd } = parseKeyRange(keys, { prefix: flags.prefix, fromKey: false });
+  return new ResumingWatch(client, {
+    // etcd has no empty key. The smallest key is a zero byte.
+    key: key.length === 0 ? Uint8Array.of(0) : key,
+    rangeEnd,
+    startRevision: flags.rev,
+    prevKv: flags.prevKv,
+    progressNotify: flags.progressNotify,
+    needsLeader: true,
+  });
+}
+
+async function follow(
+  session: V3Session,
+  { show }: Connected,
+  watcher: ResumingWatch,
+  program: readonly string[],
+): Promise<void> {
+  for await (const response of watcher.responses()) {
+    const { canceled, events, header } = response;
+    if (canceled) process.stderr.write(`watch was canceled (${cancelReasonOf(response)})\n`);
+    else if (events.length === 0) write(`progress notify: ${header?.revision ?? 0}\n`);
+    show("watch", { response });
+    if (program.length > 0) await runForEach(session, response, program);
+  }
+}
+
+/** @throws Failure with the first program that fails. */
+async function runForEach(
+  { environment }: V3Session,
+  { header, events }: WatchResponse,
+  program: readonly string[],
+): Promise<void> {
+  for (const { type, kv } of events) {
+    const { key, value } = decoded(kv) ?? { key: new Uint8Array(), value: new Uint8Array() };
+    const failed = await runProgram(program, {
+      ...environment,
+      ETCD_WATCH_REVISION: String(header?.revision ?? 0),
+      ETCD_WATCH_EVENT_TYPE: quoted(type === EventType.delete ? "DELETE" : "PUT"),
+      ETCD_WATCH_KEY: quoted(textOfRaw(key)),
+      ETCD_WATCH_VALUE: quoted(textOfRaw(value)),
+    });
+    if (failed === undefined) continue;
+    const words = `[${program.map(quoted).join(" ")}]`;
+    process.stderr.write(`command ${words} error (${failed.message})\n`);
+    throw new Failure(ExitCode.error, "");
+  }
+}
+
+/** Starts a concurrent watch for each input line, until the input ends. */
+async function interactive(session: V3Session): Promise<never> {
+  const connected = await session.connect();
+  const watchers: ResumingWatch[] = [];
+  const printInvalid = (line: string, why: string): void => {
+    process.stderr.write(`Invalid command ${line} (${why})\n`);
+  };
+  const failure = Promise.withResolvers<never>();
+  const reading = (async (): Promise<never> => {
+    for await (const line of inputLines()) {
+      const [verb, ...argv] = splitWords(line);
+      if (verb === undefined)
+        process.stderr.write(`Invalid command: ${line} (watch and progress supported)\n`);
+      else if (verb === "progress") for (const each of watchers) each.requestProgress();
+      else if (verb !== "watch") printInvalid(line, "only support watch");
+      else if (argv.length === 0 && session.environment["ETCDCTL_WATCH_KEY"] === undefined)
+        printInvalid(line, "command type or key is not provided");
+      else {
+        const [keys, program, flags] = readWatch(session, argv);
+        try {
+          const watcher = createWatcher(connected, keys, flags);
+          watchers.push(watcher);
+          follow(session, connected, watcher, program).catch(failure.reject);
+        } catch (error) {
+          printInvalid(line, messageOf(error));
+        }
+      }
+    }
+    throw new Failure(ExitCode.invalidInput, "error reading watch request line: EOF");
+  })();
+  try {
+    return await Promise.race([reading, failure.promise]);
+  } finally {
+    // An open standard input would keep the process running after a failure.
+    process.stdin.destroy();
+  }
+}
+
+/** @throws Failure */
+function readWatch(session: V3Session, argv: readonly string[]): readonly [...Split, Values] {
+  try {
+    const { args, given, afterDashes } = readFlags(FLAGS, argv);
+    return [...split(session, args, afterDashes), valuesOf(FLAGS, given)];
+  } catch (error) {
+    if (error instanceof FlagError) refuse(error.message);
+    throw error;
+  }
+}

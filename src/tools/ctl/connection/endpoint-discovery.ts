@@ -1,0 +1,56 @@
+/** Finds endpoints through SRV records (`--discovery-srv`) or the cluster's discovery token (`--discovery-url`). */
+
+import { parseTokenUrl } from "#client/v2/protocol.ts";
+import { parseTokenResponse } from "#client/v2/response.ts";
+import { EnvironmentError, messageOf, RefusedError } from "#lib/errors.ts";
+import { HttpClient } from "#wire/client/http-client.ts";
+import { ZonedUrl } from "#wire/client/zoned-url.ts";
+import { ExitCode, Failure } from "../exit.ts";
+import type { GlobalValues } from "../global-values.ts";
+import { srvEndpoints } from "./srv-endpoints.ts";
+
+/** @throws Failure */
+export async function discoverEndpoints(values: GlobalValues): Promise<readonly string[]> {
+  try {
+    return await (values.discoveryUrl === "" ? srvEndpoints(values) : byToken(values));
+  } catch (error) {
+    if (error instanceof EnvironmentError || error instanceof RefusedError)
+      throw new Failure(ExitCode.error, error.message, {
+        hint: "set --endpoints=HOST:PORT",
+      });
+    throw error;
+  }
+}
+
+/** A token lists only peer URLs, so this fetches the client URLs from one of the peers. */
+async function byToken(values: GlobalValues): Promise<readonly string[]> {
+  const { discoveryUrl, cacert: caFile, cert: certFile, key: keyFile, dialTimeout: timeoutMs } = values;
+  const http = HttpClient.fromFiles({ caFile, certFile, keyFile });
+  const url = parseTokenUrl(discoveryUrl);
+  const { status, body, headers } = await http.request(url, { method: "GET", timeoutMs });
+  const result = parseTokenResponse(status, headers["x-etcd-index"], body, 0);
+  if (result.type !== "node")
+    throw new Failure(ExitCode.error, `no cluster found at ${url.href}`, {
+      hint: "reason" in result ? result.reason : "use the discovery URL that the members were started with",
+    });
+  const peers = result.children.flatMap(({ value }) =>
+    value.split(",").map((pair) => pair.replace(/^.*?=/, "")),
+  );
+  const failures: string[] = [];
+  for (const peer of peers) {
+    try {
+      const members = await http.request(new ZonedUrl("/members", new ZonedUrl(peer)), {
+        method: "GET",
+        timeoutMs,
+      });
+      const urls = (
+        JSON.parse(members.body) as readonly Partial<Record<"clientURLs", readonly string[]>>[]
+      ).flatMap(({ clientURLs = [] }) => clientURLs);
+      if (urls.length > 0) return urls;
+    } catch (error) {
+      failures.push(messageOf(error));
+    }
+  }
+  const hint = peers.length === 0 ? "no member has registered there yet" : failures.join("; ");
+  throw new Failure(ExitCode.error, `no member of ${url.href} reported its client URLs`, { hint });
+}

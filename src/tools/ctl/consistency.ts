@@ -1,0 +1,13 @@
+/** The `--consistency` flag. */
+import { type Flag, text } from "#lib/flags/flags.ts";
+import { ExitCode, Failure } from "./exit.ts";
+
+export const CONSISTENCY: Flag<string> = text("l (linearizable), or s (serializable, may be stale)", "l");
+
+/** @throws Failure */
+export function isSerializable(consistency: string): boolean {
+  if (consistency === "l" || consistency === "s") return consistency === "s";
+  throw new Failure(ExitCode.badFeature, `unknown consistency flag "${consistency}"`, {
+    hint: "use l (linearizable) or s (serializable)",
+  });
+}

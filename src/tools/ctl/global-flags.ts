@@ -1,0 +1,57 @@
+/** The command table of the v3 API. Flag names and defaults are etcdctl's. */
+
+import { boolean, choice, text, withShort } from "#lib/flags/flags.ts";
+import { goDecimal, goDuration, goList } from "#lib/flags/go-values.ts";
+import { valuesOf } from "#lib/flags/parse.ts";
+import type { CommandTable } from "./command.ts";
+import { COMMANDS } from "./commands.ts";
+import { ExitCode } from "./exit.ts";
+import { OUTPUT_VERSIONS } from "./printers/output-style.ts";
+import { V3Session } from "./session.ts";
+
+const FLAGS = {
+  endpoints: goList("client endpoints, as HOST:PORT or URLs", ["127.0.0.1:2379"]),
+  "discovery-srv": withShort("d", text("domain whose SRV records list the client endpoints")),
+  "discovery-srv-name": text("suffix of the SRV service name: _etcd-client-NAME._tcp"),
+  "discovery-url": text("find the endpoints from the cluster's discovery URL"),
+  "insecure-discovery": boolean("accept endpoints without TLS from SRV records", true),
+  "write-out": withShort("w", text("output format: simple, json, fields, table or protobuf", "simple")),
+  hex: boolean("print keys, values and IDs in hexadecimal"),
+  "output-version": choice(
+    "etcdctl release to print like; auto is 3.5, plus the fields that newer members send",
+    OUTPUT_VERSIONS,
+    "auto",
+  ),
+  "max-request-bytes": goDecimal("maximum size of a request, in bytes; 0 means 2 MiB"),
+  "max-recv-bytes": goDecimal("maximum size of a response, in bytes; 0 is unlimited"),
+  "command-timeout": goDuration("timeout for a command, except long-running ones such as watch", "5s"),
+  "dial-timeout": goDuration("timeout for logging in", "2s"),
+  "keepalive-time": goDuration("how often to ping an idle connection", "2s"),
+  "keepalive-timeout": goDuration("how long to wait for a ping response before disconnecting", "6s"),
+  cacert: text("CA bundle to verify members with, instead of the system's (PEM)"),
+  cert: text("client certificate (PEM)"),
+  key: text("private key for --cert (PEM)"),
+  "insecure-transport": boolean("allow plaintext to endpoints without a scheme", true),
+  "insecure-skip-tls-verify": boolean("do not verify the members' certificates (for testing only)"),
+  user: text("NAME:PASSWORD, or NAME to prompt for the password"),
+  password: text("password for --user"),
+  "auth-jwt-token": text("auth token to send instead of logging in with --user"),
+  debug: boolean("no effect; accepted for compatibility with etcdctl"),
+};
+
+export const V3_COMMAND_TABLE: CommandTable<V3Session> = {
+  flags: FLAGS,
+  variables: ["ETCDCTL_WATCH_KEY", "ETCDCTL_WATCH_RANGE_END"],
+  commands: COMMANDS,
+  open: (given, environment) => new V3Session(valuesOf(FLAGS, given), new Set(given.keys()), environment),
+  close: (session) => session.close(),
+  prefix: "Error: ",
+  unknownCommandCode: ExitCode.error,
+  async explain(session, error) {
+    const { RpcError } = await import("#wire/proto/rpc-error.ts");
+    if (!(error instanceof RpcError)) return undefined;
+    const { hintFor, textOf } = await import("./explain.ts");
+    const message = textOf(error);
+    return { message, hint: await hintFor(session, message) };
+  },
+};

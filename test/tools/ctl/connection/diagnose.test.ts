@@ -1,0 +1,98 @@
+/** The hints for a wrong address, port or protocol. */
+import { once } from "node:events";
+import { readFileSync } from "node:fs";
+import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
+import { createServer as createTlsServer, type TlsOptions } from "node:tls";
+import { beforeEach, expect, onTestFinished, test, vi } from "vitest";
+import { HAS_OPENSSL, makeAuthority } from "#test/support/certificates.ts";
+import { freePort } from "#test/support/ports.ts";
+import { stopClock } from "#test/support/stop-clock.ts";
+import { diagnose } from "#tools/ctl/connection/diagnose.ts";
+import { type ClientTlsFlags, openTls } from "#tools/ctl/connection/tls.ts";
+
+const NO_FILES: ClientTlsFlags = {
+  cert: "",
+  key: "",
+  cacert: "",
+  insecureSkipTlsVerify: false,
+  serverName: "",
+};
+const FLAGS = { authority: "--cacert=FILE", certificate: "--cert=FILE --key=FILE" };
+
+// A probe gives up after one second, which a busy machine can exceed.
+beforeEach(() => stopClock("setTimeout", "clearTimeout"));
+
+/** @returns the hint, with HERE instead of the server's address. */
+async function told(
+  scheme: string,
+  server: Server,
+  files: Partial<ClientTlsFlags> = {},
+): Promise<string | undefined> {
+  server.on("connection", (socket: Socket) => socket.on("error", () => undefined)).listen(0, "127.0.0.1");
+  await once(server, "listening");
+  onTestFinished(() => void server.close());
+  const here = `127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const tls = await openTls({ ...NO_FILES, ...files });
+  return (await diagnose(`${scheme}://${here}`, { tls, flags: FLAGS, environment: {} }))?.replaceAll(
+    here,
+    "HERE",
+  );
+}
+
+const answering = (answer: string): Server =>
+  createServer((socket) => socket.once("data", () => socket.end(answer)));
+
+test.for([
+  ["HTTP/1.1 404 Not Found\r\n\r\n", undefined],
+  ['HTTP/1.1 200 OK\r\n\r\n[{"id":1}]', "HERE is a peer port: use the client port (usually 2379)"],
+  ["-ERR unknown command\r\n", "HERE is not an etcd server; check --endpoints"],
+  ["\x15\x03\x01\0\x02\x02\x46", "HERE requires TLS: use --endpoints=https://HERE with --cacert=FILE"],
+] as const)("ctl diagnoses a server that responds with %j", async ([answer, hint]) => {
+  expect(await told("http", answering(answer))).toBe(hint);
+});
+
+test("ctl's hint says that nothing listens on a closed port", async () => {
+  const port = await freePort();
+  const asked = { tls: await openTls(NO_FILES), flags: FLAGS, environment: {} };
+  expect(await diagnose(`http://127.0.0.1:${port}`, asked)).toContain(`nothing listens on 127.0.0.1:${port}`);
+});
+
+test("ctl's hint reports a server that accepts connections but does not respond", async () => {
+  const silent = createServer((socket) => socket.once("data", () => vi.advanceTimersByTime(1000)));
+  expect(await told("http", silent)).toContain("HERE accepts connections but does not respond");
+});
+
+test("ctl's hint names the proxy from HTTPS_PROXY", async () => {
+  const environment = { HTTPS_PROXY: "http://proxy.example:3128" };
+  const asked = { tls: await openTls(NO_FILES), flags: FLAGS, environment };
+  expect(await diagnose("http://10.0.0.1:2379", asked)).toContain("the proxy proxy.example:3128");
+});
+
+test.skipIf(!HAS_OPENSSL)("ctl's hints explain each kind of TLS misconfiguration", async () => {
+  const authority = makeAuthority();
+  const { certFile, keyFile } = authority.issue("server");
+  const own = { cert: readFileSync(certFile), key: readFileSync(keyFile) };
+  const https = (options: TlsOptions = {}): Server =>
+    createTlsServer({ ...own, ...options }, (socket) => {
+      socket.on("error", () => undefined).once("data", () => socket.end("\0\0\0\x04"));
+    });
+  const cacert = authority.caFile;
+  expect(await told("https", https(), { cacert })).toBeUndefined();
+  expect(await told("https", https(), { insecureSkipTlsVerify: true })).toBeUndefined();
+  expect(await told("https", https())).toContain("signed by an unknown CA: set --cacert=FILE");
+  expect(await told("https", answering("HTTP/1.1 400 Bad Request\r\n\r\n"), { cacert })).toBe(
+    "HERE does not use TLS: use --endpoints=http://HERE, without --cacert=FILE and --cert=FILE --key=FILE",
+  );
+  // Like etcd's client port, this server silently closes connections with an unknown protocol.
+  const curt = createServer((socket) =>
+    socket.once("data", (bytes) => {
+      if (bytes[0] === 0x16) socket.destroy();
+      else socket.end("HTTP/1.1 404 Not Found\r\n\r\n");
+    }),
+  );
+  expect(await told("https", curt, { cacert })).toContain("HERE does not use TLS");
+  const strict = https({ ca: readFileSync(cacert), requestCert: true, rejectUnauthorized: true });
+  expect(await told("https", strict, { cacert })).toBe(
+    "HERE requires a client certificate from a CA that it trusts: set --cert=FILE --key=FILE",
+  );
+});
