@@ -5,9 +5,9 @@
  */
 
 import type { InitialCluster } from "#client/registration/initial-cluster.ts";
-import type { JoinProgress } from "#client/registration/rules.ts";
-import { joinByToken, parseTokenUrl } from "#client/v2/protocol.ts";
-import type { JoinRequest } from "#client/v2/registration.ts";
+import type { RegistrationProgress } from "#client/registration/rules.ts";
+import { parseTokenUrl, registerV2 } from "#client/v2/protocol.ts";
+import type { RegistrationRequest } from "#client/v2/registration.ts";
 import { parseMemberValue } from "#discovery/rules/member-value.ts";
 import { EnvironmentError, RefusedError, UsageError } from "#lib/errors.ts";
 import {
@@ -91,14 +91,18 @@ export const discover: Command = defineCommand({
       throw new UsageError("--token-url is missing: set it to the URL that `quorate new` printed");
     if (values.report) return report(values);
     if (values.takeOver) throw new UsageError("--take-over needs --report");
-    const request: JoinRequest = { tokenUrl: values.tokenUrl, name: values.name, peerUrls: values.peerUrl };
+    const request: RegistrationRequest = {
+      tokenUrl: values.tokenUrl,
+      name: values.name,
+      peerUrls: values.peerUrl,
+    };
     checkRequest(request);
     const tls = clientTls(values);
     const line = new ProgressLine(process.stderr, () => performance.now());
     let registration: keyof typeof AFTER_TIMEOUT = "none";
     const stop = abortOnSignalOrTimeout(values.timeout, () => AFTER_TIMEOUT[registration]);
     try {
-      const { cluster, before } = await joinByToken(
+      const { cluster, before } = await registerV2(
         { ...request, tls },
         {
           registering: () => {
@@ -139,7 +143,10 @@ async function report(values: FlagValues<MergedGroups<typeof FLAGS>>): Promise<n
   return 0;
 }
 
-function variablesOf({ name, peerUrls }: JoinRequest, cluster: InitialCluster): Record<string, string> {
+function variablesOf(
+  { name, peerUrls }: RegistrationRequest,
+  cluster: InitialCluster,
+): Record<string, string> {
   return {
     ETCD_NAME: name,
     ETCD_INITIAL_ADVERTISE_PEER_URLS: peerUrls.join(","),
@@ -150,7 +157,7 @@ function variablesOf({ name, peerUrls }: JoinRequest, cluster: InitialCluster): 
 }
 
 /** @throws UsageError for a registration that the service or etcd would reject. */
-function checkRequest({ tokenUrl, name, peerUrls }: JoinRequest): void {
+function checkRequest({ tokenUrl, name, peerUrls }: RegistrationRequest): void {
   if (name === "") throw new UsageError("--name is missing: give this member a unique name");
   // etcd accepts spaces, but a shell would split the output at them. "=" and "," are separators in --initial-cluster.
   if (/[\s\p{C}=,]/u.test(name))
@@ -174,7 +181,7 @@ function noteEarlierRegistration(line: ProgressLine, name: string): void {
   );
 }
 
-function describeProgress({ size, names }: JoinProgress): string {
+function describeProgress({ size, names }: RegistrationProgress): string {
   const missing = size - names.length;
   const listed = names.length === 0 ? "" : ` (${names.join(", ")})`;
   return `${names.length} of ${plural(size, "member")} registered${listed}${missing > 0 ? `, waiting for ${missing} more` : ""}`;

@@ -29,13 +29,13 @@ export class ClusterFullError extends RefusedError {
   }
 }
 
-export interface JoinProgress {
+export interface RegistrationProgress {
   readonly size: number;
   /** Names of the members registered so far, in order. */
   readonly names: readonly string[];
 }
 
-export function progressOf(size: number, members: readonly Registration[]): JoinProgress {
+export function progressOf(size: number, members: readonly Registration[]): RegistrationProgress {
   return {
     size,
     names: members.slice(0, size).map(({ value }) => value.slice(0, Math.max(0, value.indexOf("=")))),

@@ -3,7 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { LogFields, Logger } from "#lib/log/logger.ts";
 import { formatId, memberId } from "#wire/proto/member-id.ts";
 import type { InitialCluster } from "./initial-cluster.ts";
-import type { JoinProgress, Registrant } from "./rules.ts";
+import type { Registrant, RegistrationProgress } from "./rules.ts";
 
 export interface TokenProtocol {
   /** The text that is hashed into member IDs. */
@@ -15,10 +15,10 @@ export interface TokenProtocol {
    * Registers the member and waits, without a time limit, until the cluster is complete.
    * @throws ClusterFullError, another RefusedError, or the abort reason of the signal.
    */
-  join(
+  register(
     member: Registrant,
-    context: JoinContext,
-    progress: (progress: JoinProgress) => void,
+    context: RegistrationContext,
+    progress: (progress: RegistrationProgress) => void,
   ): Promise<InitialCluster>;
 }
 
@@ -30,7 +30,7 @@ export interface RegistrationMark {
   put(): void;
 }
 
-export interface JoinContext {
+export interface RegistrationContext {
   readonly mark: RegistrationMark;
   readonly logger: Logger;
   readonly signal: AbortSignal;
@@ -39,7 +39,7 @@ export interface JoinContext {
 export function clusterByToken(
   protocol: TokenProtocol,
   member: Registrant,
-  context: JoinContext,
+  context: RegistrationContext,
 ): Promise<InitialCluster> {
   const { token, logFields, hint } = protocol;
   const info = (msg: string, fields: LogFields): void =>
@@ -47,7 +47,7 @@ export function clusterByToken(
   const self = formatId(memberId(member.peerUrls, token));
   const logged = new Set<string>();
   let previous = "";
-  return protocol.join(member, context, ({ size, names }) => {
+  return protocol.register(member, context, ({ size, names }) => {
     const current = JSON.stringify([size, names]);
     if (current === previous) return;
     previous = current;

@@ -1,4 +1,4 @@
-/** The v2 discovery client: performs the requests and pauses that `TokenJoin` decides on. */
+/** The v2 discovery client: performs the requests and pauses that `V2Registration` decides on. */
 
 import { unreachable } from "#lib/assert.ts";
 import { RefusedError } from "#lib/errors.ts";
@@ -6,21 +6,21 @@ import { HttpClient, type TlsFiles, UnreachableError } from "#wire/client/http-c
 import { ZonedUrl } from "#wire/client/zoned-url.ts";
 import { founderHeader } from "../registration/founder-key.ts";
 import type { InitialCluster } from "../registration/initial-cluster.ts";
-import { type JoinProgress } from "../registration/rules.ts";
+import { type RegistrationProgress } from "../registration/rules.ts";
 import { pause, type TokenProtocol } from "../registration/token-protocol.ts";
-import { type JoinRequest, TokenJoin, type TokenRequest } from "./registration.ts";
+import { type RegistrationRequest, type TokenRequest, V2Registration } from "./registration.ts";
 import { parseTokenResponse, type TokenResponse } from "./response.ts";
 
-export interface JoinWatcher {
+export interface RegistrationWatcher {
   /** Called for the first member list, and whenever the members or the size change. */
-  readonly progress: (progress: JoinProgress) => void;
+  readonly progress: (progress: RegistrationProgress) => void;
   /** A request failed and will be retried after `ms`. */
   readonly retry: (reason: string, ms: number) => void;
   /** Called before each attempt to register. */
   readonly registering?: () => void;
 }
 
-export interface Joined {
+export interface Registered {
   readonly cluster: InitialCluster;
   /** The member had registered before this call, and maybe ran already. */
   readonly before: boolean;
@@ -46,7 +46,7 @@ export function v2Protocol(
     token: tokenUrl,
     logFields,
     hint: `start the other members with --discovery=${tokenUrl}, or open ${tokenUrl} to see which have registered`,
-    async join(member, { mark, logger, signal }, progress) {
+    async register(member, { mark, logger, signal }, progress) {
       const proxyUrl = proxy === "" ? undefined : parseProxy(proxy);
       if (proxyUrl !== undefined)
         logger.info("running proxy with discovery", { "proxy-url": redacted(proxyUrl) });
@@ -60,7 +60,7 @@ export function v2Protocol(
       };
       const earlier = mark.exists() ? {} : ({ earlierRegistration: "refused" } as const);
       const request = { ...member, tokenUrl, tls, proxyUrl, ...(role ? { role } : earlier) };
-      return (await joinByToken(request, { progress, retry, registering: () => mark.put() }, signal)).cluster;
+      return (await registerV2(request, { progress, retry, registering: () => mark.put() }, signal)).cluster;
     },
   };
 }
@@ -75,32 +75,35 @@ function redacted(url: URL): string {
  * Registers and waits, without a time limit, until the cluster is complete.
  * @throws RefusedError such as cluster_full, duplicate_id or token_unknown, or the abort reason of `signal`.
  */
-export async function joinByToken(
-  request: JoinRequest & { readonly tls: TlsFiles; readonly proxyUrl?: URL | undefined },
-  watcher: JoinWatcher,
+export async function registerV2(
+  request: RegistrationRequest & { readonly tls: TlsFiles; readonly proxyUrl?: URL | undefined },
+  watcher: RegistrationWatcher,
   signal: AbortSignal,
-): Promise<Joined> {
+): Promise<Registered> {
   const base = parseTokenUrl(request.tokenUrl);
   const client = HttpClient.fromFiles(request.tls, request.proxyUrl);
-  const join = new TokenJoin(request);
-  let step = join.start();
+  const registration = new V2Registration(request);
+  let step = registration.start();
   let reported = "";
   for (;;) {
-    const { progress } = join;
+    const { progress } = registration;
     const now = JSON.stringify(progress ?? "");
     if (progress !== undefined && now !== reported) watcher.progress(progress);
     reported = now;
     switch (step.type) {
       case "request":
         if (step.request.type === "register") watcher.registering?.();
-        step = join.answered(await sendTokenRequest(client, base, step.request, signal), Math.random());
+        step = registration.answered(
+          await sendTokenRequest(client, base, step.request, signal),
+          Math.random(),
+        );
         break;
       case "pause":
         if (step.reason !== undefined) watcher.retry(step.reason, step.ms);
         await pause(step.ms, signal);
-        step = join.resumed();
+        step = registration.resumed();
         break;
-      case "joined":
+      case "complete":
         return { cluster: step.cluster, before: step.before };
       case "failed":
         throw step.error;

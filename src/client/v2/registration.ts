@@ -12,9 +12,9 @@ import {
   ClusterFullError,
   checkNoConflict,
   duplicateId,
-  type JoinProgress,
   memberRemoved,
   progressOf,
+  type RegistrationProgress,
 } from "../registration/rules.ts";
 import type { TokenNode, TokenResponse } from "./response.ts";
 
@@ -30,10 +30,10 @@ export type Step =
   /** Wait, then call `resumed`. `reason` is undefined if the pause is not worth reporting. */
   | { readonly type: "pause"; readonly ms: number; readonly reason: string | undefined }
   /** `before` is true if an earlier process registered this member, which may already have run. */
-  | { readonly type: "joined"; readonly cluster: InitialCluster; readonly before: boolean }
+  | { readonly type: "complete"; readonly cluster: InitialCluster; readonly before: boolean }
   | { readonly type: "failed"; readonly error: RefusedError };
 
-export interface JoinRequest {
+export interface RegistrationRequest {
   /** Exactly as given: it is hashed into every id. */
   readonly tokenUrl: string;
   readonly name: string;
@@ -60,8 +60,8 @@ const NODE_EXISTS = 105;
 const RAFT_INTERNAL = 300;
 const EVENT_INDEX_CLEARED = 401;
 
-export class TokenJoin {
-  readonly #request: JoinRequest;
+export class V2Registration {
+  readonly #request: RegistrationRequest;
   readonly #id: string;
   readonly #value: string;
   #pending: TokenRequest = { type: "size" };
@@ -76,14 +76,14 @@ export class TokenJoin {
   #before = false;
   #pauses = 0;
 
-  constructor(request: JoinRequest) {
+  constructor(request: RegistrationRequest) {
     this.#request = request;
     this.#id = formatId(memberId(request.peerUrls, request.tokenUrl));
     this.#value = memberValue(request.name, request.peerUrls);
   }
 
   /** Undefined until the service has listed the members. */
-  get progress(): JoinProgress | undefined {
+  get progress(): RegistrationProgress | undefined {
     if (this.#size === undefined || !this.#listed) return undefined;
     return progressOf(this.#size, this.#nodes);
   }
@@ -199,7 +199,7 @@ export class TokenJoin {
         voters.map((node) => node.value),
       );
     }
-    if (voters.length >= size) return this.#joined();
+    if (voters.length >= size) return this.#complete();
     const listedIndex = response.index ?? Math.max(0, ...this.#nodes.map((node) => node.modifiedIndex));
     if (observes) return this.#send({ type: "watchPeers", waitIndex: listedIndex + 1 });
     // Never register twice: some services count a second PUT as another member.
@@ -218,14 +218,14 @@ export class TokenJoin {
     // A known member changed, so reload the list. etcd would count the event as another member.
     if (known || !["set", "create", "update"].includes(action)) return this.#send({ type: "size" });
     if (node.id !== "" && !node.id.startsWith("_")) this.#nodes = [...this.#nodes, node];
-    if (this.#voters().length >= (this.#size ?? 0)) return this.#joined();
+    if (this.#voters().length >= (this.#size ?? 0)) return this.#complete();
     return this.#send({ type: "watchPeers", waitIndex: node.modifiedIndex + 1 });
   }
 
-  #joined(): Step {
+  #complete(): Step {
     const values = this.#voters().map((node) => node.value);
     return {
-      type: "joined",
+      type: "complete",
       cluster: initialCluster(values, this.#request.tokenUrl),
       before: this.#before,
     };

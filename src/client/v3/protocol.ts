@@ -13,9 +13,9 @@ import {
   ClusterFullError,
   checkNoConflict,
   duplicateId,
-  type JoinProgress,
   memberRemoved,
   progressOf,
+  type RegistrationProgress,
 } from "../registration/rules.ts";
 import { pause, type RegistrationMark, type TokenProtocol } from "../registration/token-protocol.ts";
 import type { DiscoveryV3Config } from "./config.ts";
@@ -41,7 +41,7 @@ export interface TokenV3Tools {
   /** Rejects with the abort reason of `signal`. */
   readonly sleep: (ms: number) => Promise<void>;
   readonly signal: AbortSignal;
-  readonly progress: (progress: JoinProgress) => void;
+  readonly progress: (progress: RegistrationProgress) => void;
   readonly retry: (during: "cluster status check" | "register member", reason: string, ms: number) => void;
 }
 
@@ -64,7 +64,7 @@ export function v3Protocol(config: DiscoveryV3Config): TokenProtocol {
   return {
     token,
     logFields,
-    async join(member, { mark, logger, signal }, progress) {
+    async register(member, { mark, logger, signal }, progress) {
       const retry: TokenV3Tools["retry"] = (reason, error, ms) => {
         const action =
           reason === "register member"
@@ -79,7 +79,7 @@ export function v3Protocol(config: DiscoveryV3Config): TokenProtocol {
       };
       const rpc = await openDiscoveryRpc(config);
       const tools: TokenV3Tools = { rpc, mark, signal, progress, retry, sleep: (ms) => pause(ms, signal) };
-      return joinByTokenV3({ ...member, token }, tools).finally(() => rpc.close());
+      return registerV3({ ...member, token }, tools).finally(() => rpc.close());
     },
   };
 }
@@ -88,8 +88,8 @@ export function v3Protocol(config: DiscoveryV3Config): TokenProtocol {
  * @throws ClusterFullError; RefusedError size_missing, size_bad, duplicate_id, duplicate_name, duplicate_url,
  * refused_by_service, member_removed; the reason of `signal`.
  */
-export function joinByTokenV3(request: TokenV3Request, tools: TokenV3Tools): Promise<InitialCluster> {
-  return new TokenV3Join(request, tools).run();
+export function registerV3(request: TokenV3Request, tools: TokenV3Tools): Promise<InitialCluster> {
+  return new V3Registration(request, tools).run();
 }
 
 interface List {
@@ -99,7 +99,7 @@ interface List {
   readonly members: readonly RegistryPair[];
 }
 
-class TokenV3Join {
+class V3Registration {
   readonly #request: TokenV3Request;
   readonly #tools: TokenV3Tools;
   readonly #folder: string;

@@ -19,7 +19,7 @@ function mark(there = false): RegistrationMark & { readonly calls: string[] } {
   };
 }
 
-async function join(tokenUrl: string, name: string, proxy = "", registration = mark()) {
+async function register(tokenUrl: string, name: string, proxy = "", registration = mark()) {
   const { logger, lines } = recordingLogger();
   const peerUrls = [`http://${name}:2380`];
   const cluster = await clusterByToken(
@@ -33,7 +33,7 @@ async function join(tokenUrl: string, name: string, proxy = "", registration = m
 describe("members that bootstrap with a v2 token", () => {
   test("find each other and log their progress with etcd's messages", async () => {
     const service = await startTokenService(2);
-    const [a, b] = await Promise.all([join(service.tokenUrl, "a"), join(service.tokenUrl, "b")]);
+    const [a, b] = await Promise.all([register(service.tokenUrl, "a"), register(service.tokenUrl, "b")]);
     expect(a.cluster.text).toBe(b.cluster.text);
     expect([...a.cluster.members.keys()].toSorted()).toEqual(["a", "b"]);
     expect(a.calls).toEqual(["put"]);
@@ -50,7 +50,7 @@ describe("members that bootstrap with a v2 token", () => {
     const service = await startTokenService(2);
     service.register("a");
     const registration = mark();
-    await expect(join(service.tokenUrl, "a", "", registration)).rejects.toThrow(
+    await expect(register(service.tokenUrl, "a", "", registration)).rejects.toThrow(
       "discovery: found duplicate id",
     );
     expect(registration.calls).toEqual([]);
@@ -60,7 +60,7 @@ describe("members that bootstrap with a v2 token", () => {
     const service = await startTokenService(2);
     service.register("a");
     service.register("b");
-    const { cluster } = await join(service.tokenUrl, "a", "", mark(true));
+    const { cluster } = await register(service.tokenUrl, "a", "", mark(true));
     expect(cluster.text).toBe("a=http://a:2380,b=http://b:2380");
   });
 
@@ -69,7 +69,7 @@ describe("members that bootstrap with a v2 token", () => {
     const controller = new AbortController();
     const service = await startTokenService(1);
     await service.close();
-    const joined = clusterByToken(
+    const waiting = clusterByToken(
       v2Protocol(service.tokenUrl, ""),
       { name: "a", peerUrls: ["http://a:2380"] },
       {
@@ -84,7 +84,7 @@ describe("members that bootstrap with a v2 token", () => {
         signal: controller.signal,
       },
     );
-    await expect(joined).rejects.toThrow(/abort/i);
+    await expect(waiting).rejects.toThrow(/abort/i);
     expect(lines).toMatchObject([
       {
         msg: "failed to connect to discovery service",
@@ -145,18 +145,18 @@ describe("--discovery-proxy", () => {
 
   test("sends absolute URLs and credentials, needs no scheme, and keeps the password out of the log", async () => {
     const [service, proxy] = [await startTokenService(1), await startProxy()];
-    const { cluster, lines } = await join(service.tokenUrl, "a", `http://me:secret@${proxy.at}`);
+    const { cluster, lines } = await register(service.tokenUrl, "a", `http://me:secret@${proxy.at}`);
     expect(cluster.text).toBe("a=http://a:2380");
     const basic = `Basic ${Buffer.from("me:secret").toString("base64")}`;
     expect(new Set(proxy.seen)).toEqual(new Set([`GET ${basic}`, `PUT ${basic}`]));
     expect(JSON.stringify(lines)).not.toContain("secret");
     const other = await startTokenService(1);
-    await join(other.tokenUrl, "b", proxy.at);
+    await register(other.tokenUrl, "b", proxy.at);
     expect(proxy.seen.at(-1)).toBe("GET -");
   });
 
   test.each(["http://", "a b", "://"])("rejects the address %j", async (text) => {
-    await expect(join("http://127.0.0.1:1/t", "a", text)).rejects.toThrow(
+    await expect(register("http://127.0.0.1:1/t", "a", text)).rejects.toThrow(
       /^invalid proxy address .*--discovery-proxy/,
     );
   });

@@ -1,7 +1,7 @@
 import { once } from "node:events";
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
 import { afterEach, describe, expect, test } from "vitest";
-import { joinByToken, parseTokenUrl } from "#client/v2/protocol.ts";
+import { parseTokenUrl, registerV2 } from "#client/v2/protocol.ts";
 
 const NO_TLS = { caFile: "", certFile: "", keyFile: "" };
 const NEVER = new AbortController().signal;
@@ -36,7 +36,7 @@ const json = (response: ServerResponse, status: number, body: object): void => {
 };
 const watcher = { progress: () => {}, retry: () => {} };
 
-test("a v2 discovery join sends the same requests as etcd, and keeps the URL's path and query", async () => {
+test("a v2 registration sends the same requests as etcd, and keeps the URL's path and query", async () => {
   let own = {};
   const { url, lines } = await serve((request, response) => {
     if (request.url?.includes("_config")) return json(response, 200, { node: { value: "1" } });
@@ -50,7 +50,7 @@ test("a v2 discovery join sends the same requests as etcd, and keeps the URL's p
     });
   });
   const tokenUrl = `${url}/v2/keys//discovery/t/?x=1`;
-  const { cluster } = await joinByToken(
+  const { cluster } = await registerV2(
     { tokenUrl, name: "m", peerUrls: ["http://a:1"], tls: NO_TLS },
     watcher,
     NEVER,
@@ -76,16 +76,16 @@ test("an unreachable service is reported and retried", async () => {
     else json(response, 404, { errorCode: 100, message: "Key not found", cause: "gone", index: 1 });
   });
   const retries: string[] = [];
-  const join = joinByToken(
+  const registration = registerV2(
     { tokenUrl: `${url}/t`, name: "m", peerUrls: ["http://a:1"], tls: NO_TLS },
     { progress: () => {}, retry: (reason) => retries.push(reason) },
     NEVER,
   );
-  await expect(join).rejects.toMatchObject({ code: "token_unknown" });
+  await expect(registration).rejects.toMatchObject({ code: "token_unknown" });
   expect(retries).toEqual(["it answered 503: starting"]);
 });
 
-describe("an aborted v2 discovery join rejects with the abort reason", () => {
+describe("an aborted v2 registration rejects with the abort reason", () => {
   const stopped = new Error("stopped");
 
   test("during a long poll", async () => {
@@ -96,23 +96,23 @@ describe("an aborted v2 discovery join rejects with the abort reason", () => {
       else if (request.method === "PUT") json(response, 201, { node: { key: "/t/a", createdIndex: 12 } });
       else json(response, 200, { node: { key: "/t" } });
     });
-    const join = joinByToken(
+    const registration = registerV2(
       { tokenUrl: `${url}/t`, name: "m", peerUrls: ["http://a:1"], tls: NO_TLS },
       watcher,
       controller.signal,
     );
-    await expect(join).rejects.toBe(stopped);
+    await expect(registration).rejects.toBe(stopped);
   });
 
   test("during a retry delay", async () => {
     const controller = new AbortController();
     const { url } = await serve((_request, response) => response.writeHead(503).end());
-    const join = joinByToken(
+    const registration = registerV2(
       { tokenUrl: `${url}/t`, name: "m", peerUrls: ["http://a:1"], tls: NO_TLS },
       { progress: () => {}, retry: () => controller.abort(stopped) },
       controller.signal,
     );
-    await expect(join).rejects.toBe(stopped);
+    await expect(registration).rejects.toBe(stopped);
   });
 });
 

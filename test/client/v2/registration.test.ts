@@ -1,13 +1,22 @@
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { ClusterFullError } from "#client/registration/rules.ts";
-import { type JoinRequest, type Step, TokenJoin, type TokenRequest } from "#client/v2/registration.ts";
+import {
+  type RegistrationRequest,
+  type Step,
+  type TokenRequest,
+  V2Registration,
+} from "#client/v2/registration.ts";
 import { parseTokenResponse, type TokenResponse } from "#client/v2/response.ts";
 import { unreachable } from "#lib/assert.ts";
 import { formatId, memberId } from "#wire/proto/member-id.ts";
 
 const tokenUrl = "http://d/t";
-const request = (name: string): JoinRequest => ({ tokenUrl, name, peerUrls: [`http://${name}:2380`] });
+const request = (name: string): RegistrationRequest => ({
+  tokenUrl,
+  name,
+  peerUrls: [`http://${name}:2380`],
+});
 const idOf = (name: string): string => formatId(memberId(request(name).peerUrls, tokenUrl));
 const unavailable: TokenResponse = { type: "unavailable", reason: "connection refused" };
 
@@ -80,9 +89,9 @@ class Service {
 
 /** Lets one member ask until it waits for others, pauses, or ends. */
 function drive(
-  join: TokenJoin,
+  registration: V2Registration,
   service: Service,
-  from: Step = join.start(),
+  from: Step = registration.start(),
 ): { step: Step; asked: string[] } {
   const asked: string[] = [];
   let step = from;
@@ -90,7 +99,7 @@ function drive(
     asked.push(`${step.request.type}${"waitIndex" in step.request ? ` ${step.request.waitIndex}` : ""}`);
     const answer = service.answer(step.request);
     if (answer === undefined) break;
-    step = join.answered(answer, 0);
+    step = registration.answered(answer, 0);
   }
   return { step, asked };
 }
@@ -100,18 +109,18 @@ const failure = (step: Step): string => {
   return `${step.error.code}: ${step.error.message}`;
 };
 
-describe("a v2 discovery join sends requests in etcd's order", () => {
+describe("a v2 registration sends requests in etcd's order", () => {
   test("the first member registers, sees its own key, and watches from the index after the list", () => {
     const service = new Service(2);
-    const join = new TokenJoin(request("a"));
-    expect(join.progress).toBeUndefined();
-    const { asked, step } = drive(join, service);
+    const registration = new V2Registration(request("a"));
+    expect(registration.progress).toBeUndefined();
+    const { asked, step } = drive(registration, service);
     expect(asked).toEqual(["size", "list", "register", "watchSelf 11", "size", "list", "watchPeers 12"]);
-    expect(join.progress).toEqual({ size: 2, names: ["a"] });
+    expect(registration.progress).toEqual({ size: 2, names: ["a"] });
 
     service.put("b");
-    expect(drive(join, service, step).step).toEqual({
-      type: "joined",
+    expect(drive(registration, service, step).step).toEqual({
+      type: "complete",
       before: false,
       cluster: {
         text: "a=http://a:2380,b=http://b:2380",
@@ -127,17 +136,17 @@ describe("a v2 discovery join sends requests in etcd's order", () => {
   test("the last member does not wait", () => {
     const service = new Service(2);
     service.put("b");
-    const { asked, step } = drive(new TokenJoin(request("a")), service);
+    const { asked, step } = drive(new V2Registration(request("a")), service);
     expect(asked).toEqual(["size", "list", "register", "watchSelf 12", "size", "list"]);
-    expect(step).toMatchObject({ type: "joined", cluster: { text: "b=http://b:2380,a=http://a:2380" } });
+    expect(step).toMatchObject({ type: "complete", cluster: { text: "b=http://b:2380,a=http://a:2380" } });
   });
 });
 
-describe("a v2 discovery join detects a full cluster", () => {
+describe("a v2 registration detects a full cluster", () => {
   test("before registering", () => {
     const service = new Service(1);
     service.put("b");
-    const { asked, step } = drive(new TokenJoin(request("a")), service);
+    const { asked, step } = drive(new V2Registration(request("a")), service);
     expect(asked).toEqual(["size", "list"]);
     expect(failure(step)).toMatch(
       /^cluster_full: discovery: cluster is full: the token is for 1 member, and b=/,
@@ -146,20 +155,20 @@ describe("a v2 discovery join detects a full cluster", () => {
 
   test("after losing the race for the last slot", () => {
     const service = new Service(1);
-    const join = new TokenJoin(request("a"));
-    let step = join.start();
+    const registration = new V2Registration(request("a"));
+    let step = registration.start();
     for (let i = 0; i < 2 && step.type === "request"; i++)
-      step = join.answered(service.answer(step.request) ?? unavailable, 0);
+      step = registration.answered(service.answer(step.request) ?? unavailable, 0);
     service.put("b");
-    expect(failure(drive(join, service, step).step)).toMatch(/^cluster_full/);
+    expect(failure(drive(registration, service, step).step)).toMatch(/^cluster_full/);
   });
 });
 
-describe("a member that repeats its v2 discovery join", () => {
+describe("a member that repeats its v2 registration", () => {
   test("waits for the missing members without registering twice", () => {
     const service = new Service(2);
     service.put("a");
-    const { asked } = drive(new TokenJoin(request("a")), service);
+    const { asked } = drive(new V2Registration(request("a")), service);
     expect(asked).toEqual(["size", "list", "watchPeers 12"]);
   });
 
@@ -167,20 +176,23 @@ describe("a member that repeats its v2 discovery join", () => {
     const service = new Service(2);
     service.put("a");
     service.put("b");
-    expect(drive(new TokenJoin(request("a")), service).step).toMatchObject({ type: "joined", before: true });
+    expect(drive(new V2Registration(request("a")), service).step).toMatchObject({
+      type: "complete",
+      before: true,
+    });
   });
 
   test("fails with duplicate_id if its name has changed", () => {
     const service = new Service(2);
     service.put("a", "other=http://a:2380");
-    expect(failure(drive(new TokenJoin(request("a")), service).step)).toMatch(
+    expect(failure(drive(new V2Registration(request("a")), service).step)).toMatch(
       /^duplicate_id: discovery: found duplicate id: .* other=http:\/\/a:2380 has that ID/,
     );
   });
 });
 
-describe("a v2 discovery join that forbids an earlier registration", () => {
-  const strict = (name: string) => new TokenJoin({ ...request(name), earlierRegistration: "refused" });
+describe("a v2 registration that forbids an earlier registration", () => {
+  const strict = (name: string) => new V2Registration({ ...request(name), earlierRegistration: "refused" });
 
   test.each([1, 2])("rejects a member that registered before, with %d of 2 registered", (registered) => {
     const service = new Service(2);
@@ -194,28 +206,31 @@ describe("a v2 discovery join that forbids an earlier registration", () => {
   test("accepts its own registration when the response was lost", () => {
     const service = new Service(2);
     service.put("b");
-    const join = strict("a");
-    let step = join.start();
+    const registration = strict("a");
+    let step = registration.start();
     while (step.type === "request" && step.request.type !== "register")
-      step = join.answered(service.answer(step.request) ?? unavailable, 0);
+      step = registration.answered(service.answer(step.request) ?? unavailable, 0);
     if (step.type === "request") service.answer(step.request);
-    join.answered(unavailable, 1);
-    expect(drive(join, service, join.resumed()).step).toMatchObject({ type: "joined", before: false });
+    registration.answered(unavailable, 1);
+    expect(drive(registration, service, registration.resumed()).step).toMatchObject({
+      type: "complete",
+      before: false,
+    });
   });
 });
 
 describe("a v2 discovery observer", () => {
-  const observer = () => new TokenJoin({ tokenUrl, name: "", peerUrls: [], role: "observer" });
+  const observer = () => new V2Registration({ tokenUrl, name: "", peerUrls: [], role: "observer" });
 
   test("waits for the members without registering", () => {
     const service = new Service(2);
     service.put("a");
-    const join = observer();
-    const { asked, step } = drive(join, service);
+    const registration = observer();
+    const { asked, step } = drive(registration, service);
     expect(asked).toEqual(["size", "list", "watchPeers 12"]);
     service.put("b");
-    expect(drive(join, service, step).step).toMatchObject({
-      type: "joined",
+    expect(drive(registration, service, step).step).toMatchObject({
+      type: "complete",
       before: false,
       cluster: { text: "a=http://a:2380,b=http://b:2380" },
     });
@@ -234,63 +249,66 @@ test("a node that finds the cluster full gets the members in registration order"
   const service = new Service(2);
   service.put("b");
   service.put("a");
-  const { step } = drive(new TokenJoin(request("c")), service);
+  const { step } = drive(new V2Registration(request("c")), service);
   expect(step).toMatchObject({ type: "failed", error: { values: ["b=http://b:2380", "a=http://a:2380"] } });
   expect(step.type === "failed" && step.error).toBeInstanceOf(ClusterFullError);
 });
 
-describe("after a failed request, a v2 discovery join", () => {
+describe("after a failed request, a v2 registration", () => {
   test("finds its stored registration in the list and does not take it for an earlier one", () => {
     const service = new Service(1);
-    const join = new TokenJoin(request("a"));
-    let step = join.start();
+    const registration = new V2Registration(request("a"));
+    let step = registration.start();
     while (step.type === "request" && step.request.type !== "register")
-      step = join.answered(service.answer(step.request) ?? unavailable, 0);
+      step = registration.answered(service.answer(step.request) ?? unavailable, 0);
     if (step.type === "request") service.answer(step.request);
-    step = join.answered(unavailable, 1);
+    step = registration.answered(unavailable, 1);
     expect(step).toEqual({ type: "pause", ms: 1000, reason: "connection refused" });
-    expect(drive(join, service, join.resumed()).step).toMatchObject({ type: "joined", before: false });
+    expect(drive(registration, service, registration.resumed()).step).toMatchObject({
+      type: "complete",
+      before: false,
+    });
   });
 
   test("registers again if its registration was not stored", () => {
     const service = new Service(1);
-    const join = new TokenJoin(request("a"));
-    let step = join.start();
+    const registration = new V2Registration(request("a"));
+    let step = registration.start();
     while (step.type === "request" && step.request.type !== "register")
-      step = join.answered(service.answer(step.request) ?? unavailable, 0);
-    join.answered(unavailable, 1);
-    const { asked } = drive(join, service, join.resumed());
+      step = registration.answered(service.answer(step.request) ?? unavailable, 0);
+    registration.answered(unavailable, 1);
+    const { asked } = drive(registration, service, registration.resumed());
     expect(asked).toEqual(["size", "list", "register", "watchSelf 11", "size", "list"]);
   });
 
   test("backs off exponentially up to 30 s, with jitter, and resets the delay after a success", () => {
-    const join = new TokenJoin(request("a"));
-    join.start();
+    const registration = new V2Registration(request("a"));
+    registration.start();
     const pauses = Array.from({ length: 8 }, () => {
-      const step = join.answered(unavailable, 1);
-      join.resumed();
+      const step = registration.answered(unavailable, 1);
+      registration.resumed();
       return step.type === "pause" ? step.ms : 0;
     });
     expect(pauses).toEqual([1000, 2000, 4000, 8000, 16_000, 30_000, 30_000, 30_000]);
-    expect(join.answered(unavailable, 0)).toMatchObject({ ms: 15_000 });
-    join.resumed();
-    join.answered(new Service(1).answer({ type: "size" }) ?? unavailable, 0);
-    expect(join.answered(unavailable, 1)).toMatchObject({ ms: 1000 });
+    expect(registration.answered(unavailable, 0)).toMatchObject({ ms: 15_000 });
+    registration.resumed();
+    registration.answered(new Service(1).answer({ type: "size" }) ?? unavailable, 0);
+    expect(registration.answered(unavailable, 1)).toMatchObject({ ms: 1000 });
   });
 
   test("retries if the service could not store the request (error 300)", () => {
-    const join = new TokenJoin(request("a"));
-    join.start();
+    const registration = new V2Registration(request("a"));
+    registration.start();
     const refused: TokenResponse = { type: "refused", errorCode: 300, sentence: "300: disk full", cause: "" };
-    expect(join.answered(refused, 0)).toMatchObject({ type: "pause", reason: "300: disk full" });
+    expect(registration.answered(refused, 0)).toMatchObject({ type: "pause", reason: "300: disk full" });
   });
 });
 
-describe("a v2 discovery join that waits for peers", () => {
-  const waiting = (): TokenJoin => {
-    const join = new TokenJoin(request("a"));
-    drive(join, new Service(2));
-    return join;
+describe("a v2 registration that waits for peers", () => {
+  const waiting = (): V2Registration => {
+    const registration = new V2Registration(request("a"));
+    drive(registration, new Service(2));
+    return registration;
   };
 
   test("repeats a timed-out long poll at once, from the same index", () => {
@@ -301,13 +319,16 @@ describe("a v2 discovery join that waits for peers", () => {
   });
 
   test("pauses after a long poll that ended immediately", () => {
-    const join = waiting();
-    expect(join.answered({ type: "quiet", afterMs: 3 }, 0)).toEqual({
+    const registration = waiting();
+    expect(registration.answered({ type: "quiet", afterMs: 3 }, 0)).toEqual({
       type: "pause",
       ms: 1000,
       reason: undefined,
     });
-    expect(join.resumed()).toEqual({ type: "request", request: { type: "watchPeers", waitIndex: 12 } });
+    expect(registration.resumed()).toEqual({
+      type: "request",
+      request: { type: "watchPeers", waitIndex: 12 },
+    });
   });
 
   test.each([
@@ -315,8 +336,8 @@ describe("a v2 discovery join that waits for peers", () => {
     ["an event for a known member", { action: "set", id: idOf("a") }],
   ])("reads the list again after %s", (_what, { action, id }) => {
     const node = { id, value: "", createdIndex: 11, modifiedIndex: 13 };
-    const join = waiting();
-    expect(join.answered({ type: "node", action, node, children: [], index: 13 }, 0)).toEqual({
+    const registration = waiting();
+    expect(registration.answered({ type: "node", action, node, children: [], index: 13 }, 0)).toEqual({
       type: "request",
       request: { type: "size" },
     });
@@ -328,25 +349,25 @@ describe("a v2 discovery join that waits for peers", () => {
   });
 
   test("watches from after the newest member when X-Etcd-Index is missing", () => {
-    const join = new TokenJoin(request("a"));
-    const { step } = drive(join, new Service(2));
+    const registration = new V2Registration(request("a"));
+    const { step } = drive(registration, new Service(2));
     expect(step.type).toBe("request");
-    join.answered({ type: "refused", errorCode: 401, sentence: "", cause: "" }, 0);
+    registration.answered({ type: "refused", errorCode: 401, sentence: "", cause: "" }, 0);
     const own = { id: idOf("a"), value: "a=http://a:2380", createdIndex: 20, modifiedIndex: 20 };
     const plain = { type: "node", action: "get", index: undefined } as const;
-    join.answered({ ...plain, node: { ...own, value: "2" }, children: [] }, 0);
-    expect(join.answered({ ...plain, node: own, children: [own] }, 0)).toEqual({
+    registration.answered({ ...plain, node: { ...own, value: "2" }, children: [] }, 0);
+    expect(registration.answered({ ...plain, node: own, children: [own] }, 0)).toEqual({
       type: "request",
       request: { type: "watchPeers", waitIndex: 21 },
     });
   });
 });
 
-describe("a v2 discovery join fails with an explanation", () => {
+describe("a v2 registration fails with an explanation", () => {
   const refusedAtStart = (answer: TokenResponse): string => {
-    const join = new TokenJoin(request("a"));
-    join.start();
-    return failure(join.answered(answer, 0));
+    const registration = new V2Registration(request("a"));
+    registration.start();
+    return failure(registration.answered(answer, 0));
   };
 
   test("for an unknown token, and quotes the service's reason", () => {
@@ -368,7 +389,7 @@ describe("a v2 discovery join fails with an explanation", () => {
   });
 
   test.each(["0", "-1", "abc", "", "3.0", " 3"])("for the invalid size %j", (size) => {
-    expect(failure(drive(new TokenJoin(request("a")), new Service(size)).step)).toMatch(
+    expect(failure(drive(new V2Registration(request("a")), new Service(size)).step)).toMatch(
       /^size_bad: discovery: size key is bad/,
     );
   });
@@ -379,19 +400,19 @@ describe("a v2 discovery join fails with an explanation", () => {
   ])("for a %s, before it registers", (code, value) => {
     const service = new Service(3);
     service.put("b", value);
-    const { step, asked } = drive(new TokenJoin(request("a")), service);
+    const { step, asked } = drive(new V2Registration(request("a")), service);
     expect(failure(step)).toMatch(new RegExp(`^${code}: discovery`));
     expect(asked).not.toContain("register");
   });
 
   test("when its registration was deleted", () => {
     const service = new Service(2);
-    const join = new TokenJoin(request("a"));
-    drive(join, service);
+    const registration = new V2Registration(request("a"));
+    drive(registration, service);
     service.entries.pop();
     service.index++;
-    const step = join.answered({ type: "refused", errorCode: 401, sentence: "", cause: "" }, 0);
-    expect(failure(drive(join, service, step).step)).toMatch(/^member_removed/);
+    const step = registration.answered({ type: "refused", errorCode: 401, sentence: "", cause: "" }, 0);
+    expect(failure(drive(registration, service, step).step)).toMatch(/^member_removed/);
   });
 
   test("when the service rejects a request, and quotes the service's message", () => {
@@ -415,26 +436,26 @@ test("in any order and with lost responses, members agree on the cluster and ext
         const choose = (bound: number): number => (choices.next().value ?? 0) % bound;
         const service = new Service(size);
         const running = Array.from({ length: size + extras }, (_, i) => {
-          const join = new TokenJoin(request(`m${i}`));
-          return { join, step: join.start() };
+          const registration = new V2Registration(request(`m${i}`));
+          return { registration, step: registration.start() };
         });
         let faults = 40;
         for (let turn = 0; turn < 5000; turn++) {
           const open = running.filter(({ step }) => step.type === "request" || step.type === "pause");
           const one = open[choose(Math.max(1, open.length))];
           if (one === undefined) break;
-          if (one.step.type === "pause") one.step = one.join.resumed();
+          if (one.step.type === "pause") one.step = one.registration.resumed();
           if (one.step.type !== "request") continue;
           const fault = faults > 0 ? choose(6) : 5;
           if (fault < 2) faults--;
           const answer = fault === 0 ? unavailable : service.answer(one.step.request);
-          if (fault === 1) one.step = one.join.answered(unavailable, 0.5);
-          else if (answer !== undefined) one.step = one.join.answered(answer, 0.5);
+          if (fault === 1) one.step = one.registration.answered(unavailable, 0.5);
+          else if (answer !== undefined) one.step = one.registration.answered(answer, 0.5);
         }
-        const joined = running.flatMap(({ step }) => (step.type === "joined" ? [step.cluster.text] : []));
+        const complete = running.flatMap(({ step }) => (step.type === "complete" ? [step.cluster.text] : []));
         const refused = running.flatMap(({ step }) => (step.type === "failed" ? [step.error.code] : []));
-        expect(joined).toHaveLength(size);
-        expect(new Set(joined).size).toBe(1);
+        expect(complete).toHaveLength(size);
+        expect(new Set(complete).size).toBe(1);
         expect(refused).toEqual(Array.from({ length: extras }, () => "cluster_full"));
       },
     ),

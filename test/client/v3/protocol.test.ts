@@ -4,7 +4,7 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { describe, expect, test } from "vitest";
 import type { InitialCluster } from "#client/registration/initial-cluster.ts";
 import { ClusterFullError } from "#client/registration/rules.ts";
-import { joinByTokenV3 } from "#client/v3/protocol.ts";
+import { registerV3 } from "#client/v3/protocol.ts";
 import { type DiscoveryRpc, type RegistryEvent, type RegistryPair } from "#client/v3/rpc.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { formatId, memberId } from "#wire/proto/member-id.ts";
@@ -73,20 +73,20 @@ class Registry implements DiscoveryRpc {
   }
 }
 
-interface Joining {
+interface Registration {
   readonly cluster: Promise<InitialCluster>;
   readonly waited: number[];
   readonly marks: string[];
 }
 
-function join(
+function register(
   registry: Registry,
   options: { readonly marked?: boolean; readonly abortAfter?: number } = {},
-): Joining {
+): Registration {
   const waited: number[] = [];
   const marks: string[] = [];
   const controller = new AbortController();
-  const cluster = joinByTokenV3(
+  const cluster = registerV3(
     { token: TOKEN, name: "m1", peerUrls: [urlOf(1)] },
     {
       rpc: registry,
@@ -106,7 +106,7 @@ function join(
   return { cluster, waited, marks };
 }
 
-async function refusalOf({ cluster }: Joining): Promise<RefusedError> {
+async function refusalOf({ cluster }: Registration): Promise<RefusedError> {
   const error: unknown = await cluster.then(
     () => undefined,
     (reason: unknown) => reason,
@@ -115,7 +115,7 @@ async function refusalOf({ cluster }: Joining): Promise<RefusedError> {
   throw new Error(`it was not refused: ${String(error)}`);
 }
 
-describe("a v3 discovery join", () => {
+describe("a v3 registration", () => {
   test("of the first member reads, registers, reads again, and watches from the next revision", async () => {
     const registry = new Registry();
     registry.watches.push([
@@ -126,26 +126,26 @@ describe("a v3 discovery join", () => {
       { type: "put", key: `${FOLDER}/members/78`, value: "nothing", createRevision: 6 },
       { type: "put", key: keyOf(3), value: valueOf(3), createRevision: 7 },
     ]);
-    const joining = join(registry);
-    expect(await joining.cluster).toMatchObject({
+    const registration = register(registry);
+    expect(await registration.cluster).toMatchObject({
       text: [1, 2, 3].map(valueOf).join(","),
       token: TOKEN,
     });
     expect(registry.calls).toEqual(["size", "members", "put", "size", "members", "watch 4"]);
-    expect(joining.marks).toEqual(["put"]);
+    expect(registration.marks).toEqual(["put"]);
   });
 
   test("of the last member needs no watch, and orders the members by creation", async () => {
     const registry = new Registry("+2");
     registry.store(keyOf(2), valueOf(2));
     registry.failures.set("put", []);
-    const joining = join(registry);
-    expect((await joining.cluster).text).toBe([2, 1].map(valueOf).join(","));
+    const registration = register(registry);
+    expect((await registration.cluster).text).toBe([2, 1].map(valueOf).join(","));
     expect(registry.calls).toEqual(["size", "members", "put", "size", "members"]);
   });
 });
 
-describe("a v3 discovery join retries", () => {
+describe("a v3 registration retries", () => {
   const failures = (count: number, code: Code = UNAVAILABLE, text = "down"): RpcError[] =>
     Array.from({ length: count }, () => new RpcError(code, text));
 
@@ -154,9 +154,9 @@ describe("a v3 discovery join retries", () => {
     registry.failures.set("size", failures(9));
     registry.failures.set("members", failures(1));
     registry.failures.set("put", failures(2, 3, "etcdserver: user name is empty"));
-    const joining = join(registry);
-    await joining.cluster;
-    expect(joining.waited).toEqual([2, 4, 8, 16, 32, 64, 128, 256, 256, 256, 2, 4].map((s) => s * 1000));
+    const registration = register(registry);
+    await registration.cluster;
+    expect(registration.waited).toEqual([2, 4, 8, 16, 32, 64, 128, 256, 256, 256, 2, 4].map((s) => s * 1000));
     expect(registry.calls.slice(9)).toEqual([
       "size",
       "members",
@@ -172,10 +172,10 @@ describe("a v3 discovery join retries", () => {
 
   test("a broken watch by reading the list again, without missing or repeating a member", async () => {
     const registry = new Registry("2");
-    const joining = join(registry);
+    const registration = register(registry);
     registry.watches.push([]);
     registry.failures.set("watch 4", [new RpcError(1, "the watch was cancelled: history is compacted")]);
-    const { cluster } = joining;
+    const { cluster } = registration;
     await expect.poll(() => registry.calls.includes("watch 4")).toBe(true);
     registry.store(keyOf(2), valueOf(2));
     expect((await cluster).text).toBe([1, 2].map(valueOf).join(","));
@@ -185,8 +185,8 @@ describe("a v3 discovery join retries", () => {
     const registry = new Registry("3");
     registry.store(keyOf(2), valueOf(2));
     registry.watches.push([{ type: "delete", key: keyOf(2), value: "", createRevision: 0 }]);
-    const joining = join(registry, { abortAfter: 1 });
-    await expect(joining.cluster).rejects.toThrow("told to stop");
+    const registration = register(registry, { abortAfter: 1 });
+    await expect(registration.cluster).rejects.toThrow("told to stop");
     expect(registry.calls).toEqual([
       "size",
       "members",
@@ -203,19 +203,19 @@ describe("a v3 discovery join retries", () => {
   test("until it is canceled", async () => {
     const registry = new Registry();
     registry.failures.set("size", failures(9));
-    await expect(join(registry, { abortAfter: 3 }).cluster).rejects.toThrow("told to stop");
+    await expect(register(registry, { abortAfter: 3 }).cluster).rejects.toThrow("told to stop");
   });
 });
 
-describe("a v3 discovery join fails", () => {
+describe("a v3 registration fails", () => {
   test.each(["0", "-1", "abc", "1.5", "0x2", "", "99999999999"])("for the invalid size %j", async (size) => {
-    expect((await refusalOf(join(new Registry(size)))).message).toMatch(/^discovery: size key is bad/);
+    expect((await refusalOf(register(new Registry(size)))).message).toMatch(/^discovery: size key is bad/);
   });
 
   test("when the token has no size key", async () => {
     const registry = new Registry();
     registry.pairs = [];
-    expect((await refusalOf(join(registry))).message).toMatch(
+    expect((await refusalOf(register(registry))).message).toMatch(
       /^discovery: size key not found: .*etcdctl put/,
     );
   });
@@ -223,7 +223,7 @@ describe("a v3 discovery join fails", () => {
   test("when the discovery service reports the token as not found", async () => {
     const registry = new Registry();
     registry.failures.set("size", [new RpcError(5, "this token expired")]);
-    expect(await refusalOf(join(registry))).toMatchObject({
+    expect(await refusalOf(register(registry))).toMatchObject({
       code: "refused_by_service",
       message: "discovery: this token expired",
     });
@@ -232,7 +232,7 @@ describe("a v3 discovery join fails", () => {
   test("without registering when the cluster is full", async () => {
     const registry = new Registry("1");
     registry.store(keyOf(2), valueOf(2));
-    expect(await refusalOf(join(registry))).toBeInstanceOf(ClusterFullError);
+    expect(await refusalOf(register(registry))).toBeInstanceOf(ClusterFullError);
     expect(registry.calls).toEqual(["size", "members"]);
   });
 
@@ -243,23 +243,23 @@ describe("a v3 discovery join fails", () => {
       registry.store(keyOf(2), valueOf(2));
       await put(key, value);
     };
-    expect((await refusalOf(join(registry))).message).toMatch(/^discovery: cluster is full/);
+    expect((await refusalOf(register(registry))).message).toMatch(/^discovery: cluster is full/);
   });
 
   test("when another member has the same name or URL", async () => {
     const sameName = new Registry();
     sameName.store(keyOf(2), `m1=${urlOf(2)}`);
-    expect((await refusalOf(join(sameName))).code).toBe("duplicate_name");
+    expect((await refusalOf(register(sameName))).code).toBe("duplicate_name");
     const sameUrl = new Registry();
     sameUrl.store(keyOf(2), `m2=${urlOf(1)}`);
-    expect((await refusalOf(join(sameUrl))).code).toBe("duplicate_url");
+    expect((await refusalOf(register(sameUrl))).code).toBe("duplicate_url");
     expect(sameUrl.calls).not.toContain("put");
   });
 
   test("when the discovery service rejects the registration", async () => {
     const registry = new Registry();
     registry.failures.set("put", [new RpcError(9, 'member "m9" used a discovery URL (v2)')]);
-    expect(await refusalOf(join(registry))).toMatchObject({
+    expect(await refusalOf(register(registry))).toMatchObject({
       code: "refused_by_service",
       message: 'discovery: member "m9" used a discovery URL (v2)',
     });
@@ -275,23 +275,23 @@ describe("a member whose ID is already registered with a v3 token", () => {
 
   test("resumes if its data directory has the registration mark", async () => {
     const registry = registered("1");
-    const joining = join(registry, { marked: true });
-    expect((await joining.cluster).text).toBe(valueOf(1));
+    const registration = register(registry, { marked: true });
+    expect((await registration.cluster).text).toBe(valueOf(1));
     expect(registry.calls).toEqual(["size", "members"]);
   });
 
   test("registers again if the cluster is incomplete, and is rejected once it is complete", async () => {
     const waiting = registered("2");
-    const joining = join(waiting, { abortAfter: 1 });
-    await expect(joining.cluster).rejects.toThrow("told to stop");
+    const registration = register(waiting, { abortAfter: 1 });
+    await expect(registration.cluster).rejects.toThrow("told to stop");
     expect(waiting.calls).toContain("put");
-    expect((await refusalOf(join(registered("1")))).message).toMatch(/^discovery: found duplicate id/);
+    expect((await refusalOf(register(registered("1")))).message).toMatch(/^discovery: found duplicate id/);
   });
 
   test("fails with duplicate_id if the registered value differs", async () => {
     const registry = new Registry();
     registry.store(keyOf(1), `other=${urlOf(1)}`);
-    expect((await refusalOf(join(registry))).code).toBe("duplicate_id");
+    expect((await refusalOf(register(registry))).code).toBe("duplicate_id");
   });
 
   test("fails with member_removed if the registration is then deleted", async () => {
@@ -301,6 +301,6 @@ describe("a member whose ID is already registered with a v3 token", () => {
       await put(key, value);
       registry.pairs = registry.pairs.filter((pair) => pair.key !== key);
     };
-    expect((await refusalOf(join(registry))).code).toBe("member_removed");
+    expect((await refusalOf(register(registry))).code).toBe("member_removed");
   });
 });

@@ -7,7 +7,7 @@ import { dirname, join } from "node:path";
 import { expect, test } from "vitest";
 import { founderKey } from "#client/registration/founder-key.ts";
 import { reportCluster } from "#client/reports/report-cluster.ts";
-import { joinByToken, NO_TLS } from "#client/v2/protocol.ts";
+import { NO_TLS, registerV2 } from "#client/v2/protocol.ts";
 import { both, etcd34, etcd36, etcd37, findProgram, QUORATE } from "#test/support/lab/binaries.ts";
 import { makeAuthority } from "#test/support/lab/certificates.ts";
 import { etcdctl, PROXY_READY, READY, startAgain, startLoner, startMember } from "#test/support/lab/etcd.ts";
@@ -140,7 +140,7 @@ test("a founder behind NAT proves itself with its key, and a member without a qu
   const [service, member] = await Promise.all([Quorate.start(lab), startLoner(lab, etcd, "a")]);
   const tokenUrl = await service.newToken("size=1");
   const request = { tokenUrl, name: "a", peerUrls: ["http://10.0.0.1:2380"], tls: NO_TLS };
-  await joinByToken(request, { progress: () => {}, retry: () => {} }, context.signal);
+  await registerV2(request, { progress: () => {}, retry: () => {} }, context.signal);
   await service.restart("SIGKILL");
   const token = { url: new URL(tokenUrl), http: HttpClient.fromFiles(NO_TLS) };
   const client = new EtcdClient({ endpoints: [member.clientUrl], probeKey: "k" });
