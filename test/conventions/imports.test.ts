@@ -15,6 +15,7 @@ const ROWS: Readonly<Record<string, readonly (readonly string[])[]>> = {
   cli: [["."], ["commands"], ["support"]],
   tools: [["doctor", "up"], ["ctl", "join"], ["."]],
   discovery: [["."], ["http", "v3", "dns"], ["service"], ["registry"], ["config"], ["access"], ["rules"]],
+  client: [["."], ["reports", "v2", "v3"], ["http", "registration"]],
   node: [
     ["."],
     ["proxy", "replace"],

@@ -4,9 +4,11 @@
  * members started either way compute the same IDs and can form one cluster.
  */
 
+import { tokenService } from "#client/http/token-service.ts";
+import { parseTokenUrl } from "#client/http/token-url.ts";
 import type { InitialCluster } from "#client/registration/initial-cluster.ts";
 import type { RegistrationProgress } from "#client/registration/rules.ts";
-import { parseTokenUrl, registerV2 } from "#client/v2/protocol.ts";
+import { registerV2 } from "#client/v2/protocol.ts";
 import type { RegistrationRequest } from "#client/v2/registration.ts";
 import { parseMemberValue } from "#discovery/rules/member-value.ts";
 import { EnvironmentError, RefusedError, UsageError } from "#lib/errors.ts";
@@ -22,11 +24,10 @@ import {
 } from "#lib/flags/flags.ts";
 import { plural } from "#lib/plural.ts";
 import { ProgressLine } from "#lib/terminal/progress-line.ts";
-import { HttpClient } from "#wire/client/http-client.ts";
 import { clientTls, ENDPOINTS_FLAG, TLS_FLAGS } from "../support/client-flags.ts";
 import { type Command, defineCommand, EXIT_FULL, printNote } from "../support/command.ts";
 import { FORMATS, formatEnvironment } from "../support/environment-format.ts";
-import { readKey } from "../support/service-client.ts";
+import { readKey } from "../support/service-flags.ts";
 
 /** Timers hold 31 bits of milliseconds; 500 h is below that. */
 const TIMEOUT_MAX_MS = 500 * 3_600_000;
@@ -134,7 +135,7 @@ export const discover: Command = defineCommand({
 
 async function report(values: FlagValues<MergedGroups<typeof FLAGS>>): Promise<number> {
   const { tokenUrl, endpoints, accessKeyFile, takeOver } = values;
-  const service = { url: parseTokenUrl(tokenUrl), http: HttpClient.fromFiles(clientTls(values)) };
+  const service = tokenService(tokenUrl, clientTls(values));
   const credential = accessKeyFile === "" ? undefined : readKey(accessKeyFile, "--access-key-file");
   const { reportThrough } = await import("../support/report-through.ts");
   const { members } = await reportThrough(service, endpoints, { credential, takeOver });

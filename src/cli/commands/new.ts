@@ -1,13 +1,10 @@
 /** `quorate new`: gets a token and prints its discovery URL, alone on standard output. */
 
 import { existsSync, writeFileSync } from "node:fs";
-import { excerpt } from "#client/v2/response.ts";
-import { messageOf, RefusedError, UsageError } from "#lib/errors.ts";
+import { messageOf, UsageError } from "#lib/errors.ts";
 import { integer, list, text } from "#lib/flags/flags.ts";
-import type { HttpResponse } from "#wire/client/http-client.ts";
-import { ZonedUrl } from "#wire/client/zoned-url.ts";
 import { type Command, defineCommand, printNote } from "../support/command.ts";
-import { SERVICE_FLAGS, serviceClient, serviceRefusal } from "../support/service-client.ts";
+import { SERVICE_FLAGS, serviceClient } from "../support/service-flags.ts";
 
 const FLAGS = {
   Token: {
@@ -45,23 +42,21 @@ export const newToken: Command = defineCommand({
   flags: FLAGS,
   help: HELP,
   async run(values) {
-    const request = serviceClient(values);
+    const service = serviceClient(values);
     if (existsSync(values.ownerKeyFile))
       throw new UsageError(
         `--owner-key-file ${values.ownerKeyFile} exists and may hold another token's key; choose a new file`,
       );
-    const url = new ZonedUrl(`${values.server}/new`);
-    url.searchParams.set("size", String(values.size));
-    for (const member of values.member) url.searchParams.append("member", member);
-    if (values.label !== "") url.searchParams.set("label", values.label);
-    if (values.domain !== "") url.searchParams.set("domain", values.domain);
-    if (values.clientPort !== 0) url.searchParams.set("client-port", String(values.clientPort));
-    const response = await request("POST", url);
-    const { headers } = response;
-    const warning = headers["x-quorate-warning"];
+    const { url, warning, ownerKey } = await service.create({
+      size: values.size,
+      members: values.member,
+      label: values.label || undefined,
+      domain: values.domain || undefined,
+      clientPort: values.clientPort || undefined,
+    });
     if (warning !== undefined) printNote(`warning: ${warning}`);
-    process.stdout.write(`${url.addZone(readUrl(url, response))}\n`);
-    return saveOwnerKey(headers["x-quorate-owner-key"], values.ownerKeyFile);
+    process.stdout.write(`${url}\n`);
+    return saveOwnerKey(ownerKey, values.ownerKeyFile);
   },
 });
 
@@ -81,19 +76,4 @@ function saveOwnerKey(key: string | undefined, file: string): number {
     printNote(`cannot write --owner-key-file: ${messageOf(error)}; ${shown}`);
     return 1;
   }
-}
-
-/** @throws RefusedError with the service's message, or with an excerpt if the server is not a discovery service. */
-function readUrl(requested: URL, response: HttpResponse): string {
-  const { status, body } = response;
-  const answer = body.trim();
-  if (status === 200 && /^https?:\/\/\S+$/.test(answer)) return answer;
-  if (status === 200 || status === 404 || (status >= 300 && status < 400)) {
-    throw new RefusedError(
-      "not_a_service",
-      `${requested.origin} is not a discovery service, or the path in --server is wrong: ` +
-        `${requested.pathname} answered ${status}${excerpt(answer)}`,
-    );
-  }
-  throw serviceRefusal(response);
 }

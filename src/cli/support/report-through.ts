@@ -1,7 +1,7 @@
 /** Sends one report for `quorate discover --report` and `quorate token resize`. */
 
 import type { TokenService } from "#client/http/token-service.ts";
-import { readToken, type TokenView } from "#client/http/token-status.ts";
+import { requestView, type TokenView } from "#client/http/token-status.ts";
 import { type ReportOptions, reportCluster } from "#client/reports/report-cluster.ts";
 import { EnvironmentError, UsageError } from "#lib/errors.ts";
 import { clientAccess, credentialsIn } from "#node/replace/cluster-access.ts";
@@ -24,7 +24,7 @@ export async function reportThrough(
   const scheme = credentials.cacert === "" && credentials.cert === "" ? "http" : "https";
   const endpoints =
     given.length === 0
-      ? clientUrlsOf(await readToken(service))
+      ? clientUrlsOf(await requestView(service))
       : given.map((url) => (/^(?:https?|unixs?):/.test(url) ? url : `${scheme}://${url}`));
   const client = new EtcdClient({ ...access, endpoints, probeKey: REPORT_KEY_PATH });
   try {

@@ -1,68 +1,91 @@
-/** Requests to a token's `?status`, `?report` and `?resize`. */
-
+/** Sends the client's HTTP requests, and turns the service's refusals into errors. */
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
-import { type JsonObject, parseJsonObject } from "#lib/json-object.ts";
-import type { HttpClient, HttpRequest } from "#wire/client/http-client.ts";
+import { HttpClient, type HttpRequest, type HttpResponse, type TlsFiles } from "#wire/client/http-client.ts";
 import { ZonedUrl } from "#wire/client/zoned-url.ts";
-import { MINTED_TOKEN } from "#wire/discovery/minted-token.ts";
+import { excerpt } from "./excerpt.ts";
+import { parseProxy, parseTokenUrl } from "./token-url.ts";
 
 export interface TokenService {
-  /** The discovery URL. */
+  /** A discovery URL, or the base URL of the service. */
   readonly url: URL;
   readonly http: Pick<HttpClient, "request">;
-  /** The limit for each request. */
+  /** An access key, an owner key or a founder key. */
+  readonly key?: string | undefined;
+  /** The limit for each request; 10 s by default. */
   readonly timeoutMs?: number | undefined;
   readonly signal?: AbortSignal | undefined;
 }
 
-const TIMEOUT_MS = 10_000;
-const REFUSALS: Readonly<Record<number, string>> = { 404: "token_unknown", 409: "report_stale" };
+/** A list repeats the parameter, and `undefined` leaves it out. */
+export type Query = Readonly<Record<string, string | number | boolean | readonly string[] | undefined>>;
 
-/** Returns the URL at which quorate serves a `--discovery-token`. @param endpoint A URL of the service. */
-export function urlOfV3Token(endpoint: string, token: string): URL {
-  const path = token.split("/").filter(Boolean).map(encodeURIComponent).join("/");
-  const folder = MINTED_TOKEN.test(path) ? "" : "v2/keys/_etcd/registry/";
-  return new ZonedUrl(`${endpoint.replace(/\/+$/, "")}/${folder}${path}`);
+export interface ServiceRequest extends Pick<HttpRequest, "method" | "headers" | "body"> {
+  /** Appended to the URL's path. */
+  readonly path?: string;
+  /** Added to the URL's own query, which may be meant for a proxy. A string is added as it is. */
+  readonly query?: Query | string;
 }
 
+/** Like etcd, a node trusts the system's authorities and presents no certificate. */
+export const NO_TLS: TlsFiles = { caFile: "", certFile: "", keyFile: "" };
+
+const TIMEOUT_MS = 10_000;
+/** A longer text, such as the error page of a proxy, is cut. */
+const REFUSAL_LENGTH_MAX = 300;
+
 /**
- * @returns the token's status.
- * @throws RefusedError token_unknown, report_stale, refused_by_service, or no_status for another kind of service.
- * @throws EnvironmentError if a retry may help.
+ * @param proxy `--discovery-proxy`, or empty.
+ * @throws RefusedError token_url, discovery_proxy; EnvironmentError file_unreadable.
  */
-export async function askToken(
-  { url, http, signal, timeoutMs = TIMEOUT_MS }: TokenService,
-  query: string,
-  request: Pick<HttpRequest, "method" | "headers" | "body">,
-): Promise<JsonObject> {
-  const target = new ZonedUrl(url.href, url);
-  // The query of a discovery URL may be meant for a proxy.
-  target.search = url.search === "" ? query : `${url.search}&${query}`;
-  const { status, body } = await http.request(target, {
+export function tokenService(tokenUrl: string, tls: TlsFiles, proxy = ""): TokenService {
+  return { url: parseTokenUrl(tokenUrl), http: HttpClient.fromFiles(tls, parseProxy(proxy)) };
+}
+
+/** @throws UnreachableError, or the abort reason of the signal. */
+export function send(
+  { url: base, http, key, signal, timeoutMs = TIMEOUT_MS }: TokenService,
+  { path, query = {}, headers, ...request }: ServiceRequest,
+): Promise<HttpResponse> {
+  const url = new ZonedUrl(base.href, base);
+  if (path !== undefined) url.pathname = `${url.pathname.replace(/\/+$/, "")}/${path}`;
+  if (typeof query === "string") url.search = url.search === "" ? query : `${url.search}&${query}`;
+  else {
+    for (const [name, values] of Object.entries(query)) {
+      url.searchParams.delete(name);
+      for (const value of [values ?? []].flat()) url.searchParams.append(name, String(value));
+    }
+  }
+  return http.request(url, {
     ...request,
+    headers: { ...headers, ...bearer(key) },
     timeoutMs,
     ...(signal && { signal }),
   });
-  const json = parseJsonObject(body);
-  if (status === 200 && Array.isArray(json?.["members"])) return json;
-  const cause = typeof json?.["cause"] === "string" ? json["cause"] : undefined;
-  if (status >= 500 || status === 429)
-    throw new EnvironmentError(
-      "service_unavailable",
-      `${url.origin} is unavailable: ${cause ?? `HTTP ${status}`}`,
-    );
-  throw cause === undefined
-    ? noStatus(url)
-    : new RefusedError(REFUSALS[status] ?? "refused_by_service", cause);
-}
-
-export function noStatus(url: URL): RefusedError {
-  return new RefusedError(
-    "no_status",
-    `${url.origin} does not accept reports from clusters; use a token from a current \`quorate serve\``,
-  );
 }
 
 export function bearer(key: string | undefined): Record<string, string> {
   return key === undefined ? {} : { authorization: `Bearer ${key}` };
+}
+
+export function isTemporary({ status }: HttpResponse): boolean {
+  return status >= 500 || status === 429;
+}
+
+/**
+ * Returns an EnvironmentError if a retry may help, and a RefusedError otherwise.
+ * @param message Replaces the quoted response.
+ */
+export function refusalOf(
+  response: HttpResponse,
+  message: string = quoted(response),
+  code = "refused_by_service",
+): RefusedError | EnvironmentError {
+  return isTemporary(response)
+    ? new EnvironmentError("service_unavailable", message)
+    : new RefusedError(code, message);
+}
+
+function quoted({ status, headers, body }: HttpResponse): string {
+  const later = headers["retry-after"] === undefined ? "" : ` (Retry-After: ${headers["retry-after"]})`;
+  return `the service refused with ${status}${excerpt(body, REFUSAL_LENGTH_MAX)}${later}`;
 }

@@ -1,7 +1,8 @@
-/** Reads a token's current members from its status. */
-import { isJsonObject, type JsonObject } from "#lib/json-object.ts";
+/** A token's `?status`, `?report` and `?resize`, which only quorate serves. Each answers with the token's status. */
+import { RefusedError } from "#lib/errors.ts";
+import { isJsonObject, type JsonObject, parseJsonObject } from "#lib/json-object.ts";
 import type { ReportedMember } from "#wire/report/report.ts";
-import { askToken, noStatus, type TokenService } from "./token-service.ts";
+import { isTemporary, refusalOf, type ServiceRequest, send, type TokenService } from "./token-service.ts";
 
 export interface TokenView {
   readonly isComplete: boolean;
@@ -23,14 +24,41 @@ export interface TokenView {
   readonly isReportDue: boolean;
 }
 
-/** @throws the errors of `askToken`. */
-export async function readToken(service: TokenService): Promise<TokenView> {
-  return viewOf(await askToken(service, "status", { method: "GET" }), service.url);
+const REFUSALS: Readonly<Record<number, string>> = { 404: "token_unknown", 409: "report_stale" };
+const STATUS: ServiceRequest = { method: "GET", query: "status" };
+
+/**
+ * @throws RefusedError token_unknown, report_stale, refused_by_service, or no_status for another kind of service.
+ * @throws EnvironmentError if a retry may help.
+ */
+export async function requestStatus(
+  service: TokenService,
+  request: ServiceRequest = STATUS,
+): Promise<JsonObject> {
+  const response = await send(service, request);
+  const json = parseJsonObject(response.body);
+  if (response.status === 200 && Array.isArray(json?.["members"])) return json;
+  const cause = textOf(json?.["cause"]);
+  if (isTemporary(response))
+    throw refusalOf(response, `${service.url.origin} is unavailable: ${cause ?? `HTTP ${response.status}`}`);
+  throw cause === undefined ? noStatus(service.url) : refusalOf(response, cause, REFUSALS[response.status]);
 }
 
-export function viewOf(status: JsonObject, url: URL): TokenView {
+export function noStatus(url: URL): RefusedError {
+  return new RefusedError(
+    "no_status",
+    `${url.origin} does not accept reports from clusters; use a token from a current \`quorate serve\``,
+  );
+}
+
+/** @throws the errors of `requestStatus`. */
+export async function requestView(
+  service: TokenService,
+  request: ServiceRequest = STATUS,
+): Promise<TokenView> {
+  const status = await requestStatus(service, request);
   const { size, client_port: clientPort } = status;
-  if (typeof size !== "number" || typeof clientPort !== "number") throw noStatus(url);
+  if (typeof size !== "number" || typeof clientPort !== "number") throw noStatus(service.url);
   const report = isJsonObject(status["report"]) ? status["report"] : {};
   return {
     isComplete: status["state"] === "complete",

@@ -14,8 +14,8 @@ import {
   sameMembers,
 } from "#wire/report/report.ts";
 import { isKey, newKey, publicKeyOf, REPORT_KEY_PATH, signatureOf } from "#wire/report/report-key.ts";
-import { askToken, bearer, noStatus, type TokenService } from "../http/token-service.ts";
-import { readToken, type TokenView, viewOf } from "../http/token-status.ts";
+import type { TokenService } from "../http/token-service.ts";
+import { noStatus, requestView, type TokenView } from "../http/token-status.ts";
 
 export interface ReportOptions extends Pick<Report, "size" | "takeOver"> {
   /** A founder key, the owner key or an admin key. Only the first report, or the first with a new report key, needs one. */
@@ -32,7 +32,7 @@ const KEY = utf8Encode(REPORT_KEY_PATH);
 /**
  * Needs a quorum, and permission to read `REPORT_KEY_PATH`. The first report also writes that key.
  * @returns the token after the report.
- * @throws EtcdError, or the errors of `askToken`.
+ * @throws EtcdError, or the errors of `requestStatus`.
  */
 export async function reportCluster(
   service: TokenService,
@@ -50,7 +50,7 @@ export async function reportCluster(
 }
 
 async function reportOnce(service: TokenService, client: Client, options: ReportOptions): Promise<TokenView> {
-  const token = await readToken(service);
+  const token = await requestView(service);
   const { challenge } = token;
   if (!token.isComplete)
     throw new RefusedError(
@@ -64,12 +64,9 @@ async function reportOnce(service: TokenService, client: Client, options: Report
     token.publicKey === publicKey && token.clusterId === clusterId && sameMembers(token.members, members);
   if (isKnown && !token.isReportDue && options.size === undefined) return token;
   const body = encodeReport({ ...options, challenge, publicKey, clusterId, members });
-  const headers = {
-    "content-type": "application/json",
-    [SIGNATURE_HEADER]: signatureOf(body, key),
-    ...(token.publicKey === publicKey ? {} : bearer(options.credential)),
-  };
-  return viewOf(await askToken(service, "report", { method: "POST", headers, body }), service.url);
+  const headers = { "content-type": "application/json", [SIGNATURE_HEADER]: signatureOf(body, key) };
+  const credential = token.publicKey === publicKey ? undefined : options.credential;
+  return requestView({ ...service, key: credential }, { method: "POST", query: "report", headers, body });
 }
 
 /** etcd 3.4 lists members without asking a quorum. A linearizable read at the same member first brings it up to date. */

@@ -4,6 +4,7 @@
  * watch peers. etcd exits after a lost response, but we retry. That is safe because the member list shows whether the
  * registration succeeded.
  */
+
 import { unreachable } from "#lib/assert.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { formatId, memberId } from "#wire/proto/member-id.ts";
@@ -16,11 +17,19 @@ import {
   progressOf,
   type RegistrationProgress,
 } from "../registration/rules.ts";
-import type { TokenNode, TokenResponse } from "./response.ts";
+import {
+  badEndpoint,
+  EMPTY_RESPONSE,
+  ErrorCode,
+  type Listing,
+  type NodeResponse,
+  type TokenNode,
+  type TokenResponse,
+} from "./response.ts";
 
 export type TokenRequest =
-  | { readonly type: "size" }
-  | { readonly type: "list" }
+  /** The size, and then the members. */
+  | { readonly type: "read" }
   | { readonly type: "register"; readonly id: string; readonly value: string }
   | { readonly type: "watchSelf"; readonly id: string; readonly waitIndex: number }
   | { readonly type: "watchPeers"; readonly waitIndex: number };
@@ -54,20 +63,14 @@ const PAUSE_LAST_MS = 30_000;
 /** A poll that ends sooner without an event is followed by a pause, because some services never hold polls open. */
 const QUIET_SHORTEST_MS = 1000;
 
-/** etcd `etcdserver/api/v2error/error.go`. */
-const KEY_NOT_FOUND = 100;
-const NODE_EXISTS = 105;
-const RAFT_INTERNAL = 300;
-const EVENT_INDEX_CLEARED = 401;
-
 export class V2Registration {
   readonly #request: RegistrationRequest;
   readonly #id: string;
   readonly #value: string;
-  #pending: TokenRequest = { type: "size" };
-  #size: number | undefined;
+  #pending: TokenRequest = { type: "read" };
+  /** 0 until the service has listed the members. */
+  #size = 0;
   #nodes: readonly TokenNode[] = [];
-  #listed = false;
   /** The index of the registration that this process made. */
   #registeredIndex: number | undefined;
   /** A registration got no response, so it may have been stored. */
@@ -84,12 +87,11 @@ export class V2Registration {
 
   /** Undefined until the service has listed the members. */
   get progress(): RegistrationProgress | undefined {
-    if (this.#size === undefined || !this.#listed) return undefined;
-    return progressOf(this.#size, this.#nodes);
+    return this.#size === 0 ? undefined : progressOf(this.#size, this.#nodes);
   }
 
   start(): Step {
-    return this.#send({ type: "size" });
+    return this.#send({ type: "read" });
   }
 
   /** Call this after a pause. */
@@ -104,7 +106,7 @@ export class V2Registration {
         case "unavailable":
           return this.#tryAgain(response.reason, random);
         case "foreign":
-          throw new RefusedError("bad_endpoint", `discovery: bad discovery endpoint: ${response.reason}`);
+          throw badEndpoint(response.reason);
         case "refused":
           return this.#refused(response, random);
         case "quiet":
@@ -112,6 +114,9 @@ export class V2Registration {
         case "node":
           this.#pauses = 0;
           return this.#succeeded(response);
+        case "listing":
+          this.#pauses = 0;
+          return this.#list(response);
         default:
           return unreachable(response);
       }
@@ -129,21 +134,21 @@ export class V2Registration {
   /** Restarts from the size, as etcd does. The member list then shows the effect of any lost request. */
   #tryAgain(reason: string, random: number): Step {
     if (this.#pending.type === "register") this.#mayHaveRegistered = true;
-    this.#pending = { type: "size" };
+    this.#pending = { type: "read" };
     const ms = Math.min(PAUSE_LAST_MS, PAUSE_FIRST_MS * 2 ** this.#pauses++);
     return { type: "pause", ms: Math.round(ms * (0.5 + random / 2)), reason };
   }
 
   #quiet(afterMs: number, random: number): Step {
     if (this.#pending.type !== "watchSelf" && this.#pending.type !== "watchPeers")
-      return this.#tryAgain("it sent an empty response", random);
+      return this.#tryAgain(EMPTY_RESPONSE, random);
     if (afterMs >= QUIET_SHORTEST_MS) return this.#send(this.#pending);
     return { type: "pause", ms: QUIET_SHORTEST_MS, reason: undefined };
   }
 
   #refused(response: TokenResponse & { readonly type: "refused" }, random: number): Step {
     const { errorCode, sentence } = response;
-    if (errorCode === KEY_NOT_FOUND) {
+    if (errorCode === ErrorCode.keyNotFound) {
       throw new RefusedError(
         "token_unknown",
         `${sentence}: the token does not exist or has expired; get a new one with \`quorate new\` for all ` +
@@ -151,39 +156,26 @@ export class V2Registration {
       );
     }
     // The service cannot store anything right now, for example because its disk is full or it has no leader.
-    if (errorCode === RAFT_INTERNAL) return this.#tryAgain(sentence, random);
-    if (errorCode === EVENT_INDEX_CLEARED) return this.#send({ type: "size" });
-    if (errorCode !== NODE_EXISTS || this.#pending.type !== "register")
+    if (errorCode === ErrorCode.raftInternal) return this.#tryAgain(sentence, random);
+    if (errorCode === ErrorCode.eventIndexCleared) return this.#send({ type: "read" });
+    if (errorCode !== ErrorCode.nodeExists || this.#pending.type !== "register")
       throw new RefusedError("refused_by_service", sentence);
     // An earlier attempt probably succeeded although its response was lost. The list will show it.
-    if (this.#mayHaveRegistered) return this.#send({ type: "size" });
+    if (this.#mayHaveRegistered) return this.#send({ type: "read" });
     throw duplicateId(this.#id, response.cause === "" ? sentence : response.cause);
   }
 
-  #succeeded(response: TokenResponse & { readonly type: "node" }): Step {
-    const pending = this.#pending;
-    switch (pending.type) {
-      case "size":
-        this.#size = readSize(response.node.value);
-        return this.#send({ type: "list" });
-      case "list":
-        return this.#list(response);
-      case "register":
-        this.#registeredIndex = response.node.createdIndex;
-        return this.#send({ type: "watchSelf", id: pending.id, waitIndex: this.#registeredIndex });
-      case "watchSelf":
-        return this.#send({ type: "size" });
-      case "watchPeers":
-        return this.#event(response);
-      default:
-        return unreachable(pending);
-    }
+  #succeeded(response: NodeResponse): Step {
+    if (this.#pending.type === "watchPeers") return this.#event(response);
+    if (this.#pending.type !== "register") return this.#send({ type: "read" });
+    this.#registeredIndex = response.node.createdIndex;
+    return this.#send({ type: "watchSelf", id: this.#id, waitIndex: this.#registeredIndex });
   }
 
-  #list(response: TokenResponse & { readonly type: "node" }): Step {
-    this.#nodes = response.children.toSorted((a, b) => a.createdIndex - b.createdIndex);
-    this.#listed = true;
-    const size = this.#size ?? 0;
+  #list(response: Listing): Step {
+    const size = readSize(response.size);
+    this.#size = size;
+    this.#nodes = response.members;
     const own = this.#nodes.find((node) => node.id === this.#id);
     if (own !== undefined && own.value !== this.#value)
       throw duplicateId(this.#id, `${own.value} has that ID`);
@@ -213,12 +205,12 @@ export class V2Registration {
     return this.#send({ type: "watchPeers", waitIndex: listedIndex + 1 });
   }
 
-  #event({ action, node }: TokenResponse & { readonly type: "node" }): Step {
+  #event({ action, node }: NodeResponse): Step {
     const known = this.#nodes.some((other) => other.id === node.id);
     // A known member changed, so reload the list. etcd would count the event as another member.
-    if (known || !["set", "create", "update"].includes(action)) return this.#send({ type: "size" });
+    if (known || !["set", "create", "update"].includes(action)) return this.#send({ type: "read" });
     if (node.id !== "" && !node.id.startsWith("_")) this.#nodes = [...this.#nodes, node];
-    if (this.#voters().length >= (this.#size ?? 0)) return this.#complete();
+    if (this.#voters().length >= this.#size) return this.#complete();
     return this.#send({ type: "watchPeers", waitIndex: node.modifiedIndex + 1 });
   }
 
@@ -232,7 +224,7 @@ export class V2Registration {
   }
 
   #voters(): readonly TokenNode[] {
-    return this.#nodes.slice(0, this.#size ?? this.#nodes.length);
+    return this.#nodes.slice(0, this.#size);
   }
 }
 

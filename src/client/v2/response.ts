@@ -2,7 +2,9 @@
  * Parses the responses of a discovery service, which have the format of etcd's v2 API. Pure. Source: etcd
  * `client/v2/keys.go` (unmarshalHTTPResponse), `etcdserver/api/v2error/error.go`.
  */
+import { RefusedError } from "#lib/errors.ts";
 import { parseJsonObject } from "#lib/json-object.ts";
+import { excerpt } from "../http/excerpt.ts";
 
 /** A registered member as the service lists it. */
 export interface TokenNode {
@@ -13,16 +15,27 @@ export interface TokenNode {
   readonly modifiedIndex: number;
 }
 
-export type TokenResponse =
-  | {
-      readonly type: "node";
-      readonly action: string;
-      readonly node: TokenNode;
-      /** The directory's members; empty for a single key. Hidden keys (`_config`) are left out, as etcd does. */
-      readonly children: readonly TokenNode[];
-      /** `X-Etcd-Index`: the response reflects every event up to this index. */
-      readonly index: number | undefined;
-    }
+export interface NodeResponse {
+  readonly type: "node";
+  readonly action: string;
+  readonly node: TokenNode;
+  /** The directory's members; empty for a single key. Hidden keys (`_config`) are left out, as etcd does. */
+  readonly children: readonly TokenNode[];
+  /** `X-Etcd-Index`: the response reflects every event up to this index. */
+  readonly index: number | undefined;
+}
+
+/** A token's size and members, which take two requests. */
+export interface Listing {
+  readonly type: "listing";
+  /** The stored text, which may not be a number. */
+  readonly size: string;
+  /** In the order of registration, including those beyond the size. */
+  readonly members: readonly TokenNode[];
+  readonly index: number | undefined;
+}
+
+export type Failure =
   /** A long poll that ended without an event. `afterMs`: how long it lasted. */
   | { readonly type: "quiet"; readonly afterMs: number }
   /** An etcd v2 error. */
@@ -32,10 +45,31 @@ export type TokenResponse =
       readonly sentence: string;
       readonly cause: string;
     }
-  /** A temporary failure that is worth a retry. A write may or may not have been applied. */
-  | { readonly type: "unavailable"; readonly reason: string }
+  /** A temporary failure, after which a write may or may not have been applied. `error` is set if no response came. */
+  | { readonly type: "unavailable"; readonly reason: string; readonly error?: Error }
   /** The server is not a discovery service. */
   | { readonly type: "foreign"; readonly reason: string };
+
+export type TokenResponse = NodeResponse | Listing | Failure;
+
+export const ErrorCode = {
+  keyNotFound: 100,
+  nodeExists: 105,
+  raftInternal: 300,
+  eventIndexCleared: 401,
+} as const;
+
+/** The reason for a `quiet` response to a request that is not a long poll. */
+export const EMPTY_RESPONSE = "it sent an empty response";
+
+export function listingOf(size: NodeResponse, { children, index }: NodeResponse): Listing {
+  const members = children.toSorted((a, b) => a.createdIndex - b.createdIndex);
+  return { type: "listing", size: size.node.value, members, index };
+}
+
+export function badEndpoint(reason: string): RefusedError {
+  return new RefusedError("bad_endpoint", `discovery: bad discovery endpoint: ${reason}`);
+}
 
 /** @param etcdIndex The `X-Etcd-Index` header. */
 export function parseTokenResponse(
@@ -43,7 +77,7 @@ export function parseTokenResponse(
   etcdIndex: string | undefined,
   body: string,
   afterMs: number,
-): TokenResponse {
+): NodeResponse | Failure {
   if (status >= 500 || status === 429 || status === 408)
     return { type: "unavailable", reason: `it answered ${status}${excerpt(body)}` };
   const json = parseJsonObject(body);
@@ -69,7 +103,7 @@ export function parseTokenResponse(
   };
 }
 
-function readRefusal(status: number, json: Record<string, unknown> | undefined, body: string): TokenResponse {
+function readRefusal(status: number, json: Record<string, unknown> | undefined, body: string): Failure {
   const { errorCode, message, cause, index } = json ?? {};
   if (typeof errorCode !== "number" || typeof message !== "string")
     return { type: "foreign", reason: `it answered ${status}${excerpt(body)}` };
@@ -97,13 +131,4 @@ function readNode(value: unknown): TokenNode | undefined {
 function readVisibleChild(value: unknown): TokenNode[] {
   const node = readNode(value);
   return node === undefined || node.id === "" || node.id.startsWith("_") ? [] : [node];
-}
-
-const EXCERPT_LENGTH = 120;
-
-/** The start of a body on one line, for error messages. */
-export function excerpt(body: string, lengthMax: number = EXCERPT_LENGTH): string {
-  const line = body.replaceAll(/\s+/g, " ").trim();
-  if (line === "") return "";
-  return `: ${line.length > lengthMax ? `${line.slice(0, lengthMax)}…` : line}`;
 }

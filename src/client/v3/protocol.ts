@@ -19,14 +19,8 @@ import {
 } from "../registration/rules.ts";
 import { pause, type RegistrationMark, type TokenProtocol } from "../registration/token-protocol.ts";
 import type { DiscoveryV3Config } from "./config.ts";
-import {
-  type DiscoveryRpc,
-  folderOf,
-  isMember,
-  openDiscoveryRpc,
-  type RegistryPair,
-  readRegistry,
-} from "./rpc.ts";
+import { folderOf, isMember, readRegistry, type V3Listing } from "./registry.ts";
+import { type DiscoveryRpc, openDiscoveryRpc, type RegistryPair } from "./rpc.ts";
 
 export interface TokenV3Request {
   /** Exactly as given: it is hashed into every id. */
@@ -92,12 +86,7 @@ export function registerV3(request: TokenV3Request, tools: TokenV3Tools): Promis
   return new V3Registration(request, tools).run();
 }
 
-interface List {
-  readonly size: number;
-  readonly revision: number;
-  /** Sorted by create revision. */
-  readonly members: readonly RegistryPair[];
-}
+type List = Omit<V3Listing, "size"> & { readonly size: number };
 
 class V3Registration {
   readonly #request: TokenV3Request;

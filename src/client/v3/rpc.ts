@@ -4,7 +4,6 @@
  */
 
 import { readFileSync } from "node:fs";
-import { join } from "node:path/posix";
 import { createSecureContext } from "node:tls";
 import { utf8Decode, utf8Encode } from "#lib/bytes/utf8.ts";
 import { EnvironmentError, messageOf, RefusedError } from "#lib/errors.ts";
@@ -216,23 +215,3 @@ function readPem(file: string): Buffer | undefined {
     throw new EnvironmentError("file_unreadable", message, { cause: error });
   }
 }
-
-/** Reads a token's size and members. @returns undefined if the size key is missing. */
-export async function readRegistry(
-  rpc: Pick<DiscoveryRpc, "range">,
-  token: string,
-): Promise<{ size: string; revision: number; members: readonly RegistryPair[] } | undefined> {
-  const folder = folderOf(token);
-  const [size] = (await rpc.range(`${folder}/_config/size`)).pairs;
-  if (size === undefined) return undefined;
-  const { revision, pairs } = await rpc.range(`${folder}/members`, `${folder}/membert`);
-  const members = pairs
-    .filter((pair) => isMember(folder, pair))
-    .toSorted((a, b) => a.createRevision - b.createRevision);
-  return { size: size.value, revision, members };
-}
-
-export const folderOf = (token: string): string => join("/_etcd/registry", token);
-
-export const isMember = (folder: string, { key, value }: RegistryPair): boolean =>
-  key.startsWith(`${folder}/members/`) && value.includes("=");

@@ -3,6 +3,7 @@ import { setMaxListeners } from "node:events";
 import { type InitialCluster, initialCluster, memberValue } from "#client/registration/initial-cluster.ts";
 import { ClusterFullError, type Registrant } from "#client/registration/rules.ts";
 import { clusterByToken, pause, type RegistrationMark } from "#client/registration/token-protocol.ts";
+import { TokenClient } from "#client/token-client.ts";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { formatDuration } from "#lib/flags/flags.ts";
 import { logBug } from "#lib/log/log-bug.ts";
@@ -26,7 +27,6 @@ import { existingCluster } from "./existing-cluster.ts";
 import { PeerProbe } from "./peer-probe.ts";
 import { POLL_MS, Replacement } from "./replacement.ts";
 import type { Admission } from "./survey.ts";
-import { TokenReader } from "./token-reader.ts";
 import { type JoinClock, waitLog } from "./wait-log.ts";
 
 export interface JoinerOptions {
@@ -75,7 +75,7 @@ export class Joiner {
   readonly #options: JoinerOptions;
   readonly #self: Registrant;
   readonly #access: ClusterAccess;
-  readonly #token: TokenReader;
+  readonly #token: TokenClient;
   readonly #probe: PeerProbe;
   readonly #mark: RegistrationMark;
   readonly #founderId: bigint;
@@ -89,7 +89,7 @@ export class Joiner {
     this.#options = options;
     this.#self = { name: config.name, peerUrls };
     this.#access = clusterAccess(config, options.credentials);
-    this.#token = new TokenReader(config, options.serviceTls, signal);
+    this.#token = new TokenClient(config, options.serviceTls, signal);
     this.#probe = new PeerProbe(config, this.#access, options.listens ? peerUrls : [], signal);
     this.#founderId = memberId(peerUrls, this.#token.protocol.token);
     this.#mark = registrationMark(options.markDir, this.#token.protocol.token, this.#founderId);

@@ -3,9 +3,9 @@
  * then the extra members, which become proxies.
  */
 
+import { ServiceClient } from "#client/service-client.ts";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { plural } from "#lib/plural.ts";
-import { requestMember } from "#wire/client/http-client.ts";
 import { Child } from "./child.ts";
 import type { ControlAction } from "./control-socket.ts";
 import type { ClusterFolder } from "./folder.ts";
@@ -15,7 +15,7 @@ import {
   foundersOf,
   memberFlags,
   memberVariables,
-  newTokenPath,
+  newTokenOf,
   type Plan,
   type PlannedMember,
   SERVICE,
@@ -28,7 +28,6 @@ import { Reaper } from "./reaper.ts";
 
 /** A process that still runs this long after SIGTERM gets SIGKILL. */
 const STOP_GRACE_MS = 10_000;
-const TOKEN_TIMEOUT_MS = 10_000;
 
 export interface LocalClusterOptions {
   readonly plan: Plan;
@@ -159,14 +158,8 @@ export class LocalCluster {
 
   async #getToken(): Promise<void> {
     if (this.#plan.discoveryUrl !== "") return;
-    const question = { method: "POST", path: newTokenPath(this.#plan) } as const;
-    const { status, body } = await requestMember(serviceUrl(this.#plan), question, {
-      tls: undefined,
-      timeoutMs: TOKEN_TIMEOUT_MS,
-    });
-    if (status !== 200)
-      throw new EnvironmentError("no_token", `the discovery service did not create a token: ${body.trim()}`);
-    this.#plan = { ...this.#plan, discoveryUrl: body.trim() };
+    const { url } = await new ServiceClient(serviceUrl(this.#plan)).create(newTokenOf(this.#plan));
+    this.#plan = { ...this.#plan, discoveryUrl: url };
     this.#options.folder.write(this.#plan);
   }
 

@@ -1,4 +1,5 @@
 /** The processes of a local cluster and their command lines. Pure. */
+import type { NewToken } from "#client/service-client.ts";
 
 export interface PlannedMember {
   readonly name: string;
@@ -33,12 +34,10 @@ export const serviceUrl = ({ servicePort }: Plan): string => `http://127.0.0.1:$
 export const foundersOf = ({ members, size }: Plan): readonly PlannedMember[] => members.slice(0, size);
 export const extrasOf = ({ members, size }: Plan): readonly PlannedMember[] => members.slice(size);
 
-/** Returns the request path for a new token. DNS bootstrap needs the members to be declared in advance. */
-export function newTokenPath(plan: Plan): string {
-  const declared = foundersOf(plan).map(
-    (member) => `&member=${encodeURIComponent(`${member.name}=${peerUrl(plan, member)}`)}`,
-  );
-  return `/new?size=${plan.size}${plan.bootstrap === "dns" ? declared.join("") : ""}`;
+/** DNS bootstrap needs the members to be declared in advance. */
+export function newTokenOf(plan: Plan): NewToken {
+  const declared = plan.bootstrap === "dns" ? foundersOf(plan) : [];
+  return { size: plan.size, members: declared.map((member) => `${member.name}=${peerUrl(plan, member)}`) };
 }
 
 export function serviceArguments(plan: Plan, dataDir: string): readonly string[] {

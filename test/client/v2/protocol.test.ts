@@ -1,7 +1,8 @@
 import { once } from "node:events";
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
 import { afterEach, describe, expect, test } from "vitest";
-import { parseTokenUrl, registerV2 } from "#client/v2/protocol.ts";
+import { parseTokenUrl } from "#client/http/token-url.ts";
+import { registerV2 } from "#client/v2/protocol.ts";
 
 const NO_TLS = { caFile: "", certFile: "", keyFile: "" };
 const NEVER = new AbortController().signal;

@@ -1,5 +1,5 @@
 import * as fc from "fast-check";
-import { describe, expect, test } from "vitest";
+import { assert, describe, expect, test } from "vitest";
 import { ClusterFullError } from "#client/registration/rules.ts";
 import {
   type RegistrationRequest,
@@ -7,7 +7,7 @@ import {
   type TokenRequest,
   V2Registration,
 } from "#client/v2/registration.ts";
-import { parseTokenResponse, type TokenResponse } from "#client/v2/response.ts";
+import { listingOf, parseTokenResponse, type TokenResponse } from "#client/v2/response.ts";
 import { unreachable } from "#lib/assert.ts";
 import { formatId, memberId } from "#wire/proto/member-id.ts";
 
@@ -45,13 +45,15 @@ class Service {
   /** Undefined: a poll with nothing to say yet. */
   answer(ask: TokenRequest): TokenResponse | undefined {
     switch (ask.type) {
-      case "size":
-        return this.#answer(200, { action: "get", node: { key: "/t/_config/size", value: this.size } });
-      case "list":
-        return this.#answer(200, {
+      case "read": {
+        const size = this.#answer(200, { action: "get", node: { key: "/t/_config/size", value: this.size } });
+        const list = this.#answer(200, {
           action: "get",
           node: { key: "/t", dir: true, nodes: this.entries.map((entry) => this.#node(entry)).toReversed() },
         });
+        assert(size.type === "node" && list.type === "node");
+        return listingOf(size, list);
+      }
       case "register": {
         if (this.entries.some(({ id }) => id === ask.id))
           return this.#answer(412, {
@@ -115,7 +117,7 @@ describe("a v2 registration sends requests in etcd's order", () => {
     const registration = new V2Registration(request("a"));
     expect(registration.progress).toBeUndefined();
     const { asked, step } = drive(registration, service);
-    expect(asked).toEqual(["size", "list", "register", "watchSelf 11", "size", "list", "watchPeers 12"]);
+    expect(asked).toEqual(["read", "register", "watchSelf 11", "read", "watchPeers 12"]);
     expect(registration.progress).toEqual({ size: 2, names: ["a"] });
 
     service.put("b");
@@ -137,7 +139,7 @@ describe("a v2 registration sends requests in etcd's order", () => {
     const service = new Service(2);
     service.put("b");
     const { asked, step } = drive(new V2Registration(request("a")), service);
-    expect(asked).toEqual(["size", "list", "register", "watchSelf 12", "size", "list"]);
+    expect(asked).toEqual(["read", "register", "watchSelf 12", "read"]);
     expect(step).toMatchObject({ type: "complete", cluster: { text: "b=http://b:2380,a=http://a:2380" } });
   });
 });
@@ -147,7 +149,7 @@ describe("a v2 registration detects a full cluster", () => {
     const service = new Service(1);
     service.put("b");
     const { asked, step } = drive(new V2Registration(request("a")), service);
-    expect(asked).toEqual(["size", "list"]);
+    expect(asked).toEqual(["read"]);
     expect(failure(step)).toMatch(
       /^cluster_full: discovery: cluster is full: the token is for 1 member, and b=/,
     );
@@ -157,8 +159,7 @@ describe("a v2 registration detects a full cluster", () => {
     const service = new Service(1);
     const registration = new V2Registration(request("a"));
     let step = registration.start();
-    for (let i = 0; i < 2 && step.type === "request"; i++)
-      step = registration.answered(service.answer(step.request) ?? unavailable, 0);
+    if (step.type === "request") step = registration.answered(service.answer(step.request) ?? unavailable, 0);
     service.put("b");
     expect(failure(drive(registration, service, step).step)).toMatch(/^cluster_full/);
   });
@@ -169,7 +170,7 @@ describe("a member that repeats its v2 registration", () => {
     const service = new Service(2);
     service.put("a");
     const { asked } = drive(new V2Registration(request("a")), service);
-    expect(asked).toEqual(["size", "list", "watchPeers 12"]);
+    expect(asked).toEqual(["read", "watchPeers 12"]);
   });
 
   test("gets the same complete cluster and learns that it registered before", () => {
@@ -227,7 +228,7 @@ describe("a v2 discovery observer", () => {
     service.put("a");
     const registration = observer();
     const { asked, step } = drive(registration, service);
-    expect(asked).toEqual(["size", "list", "watchPeers 12"]);
+    expect(asked).toEqual(["read", "watchPeers 12"]);
     service.put("b");
     expect(drive(registration, service, step).step).toMatchObject({
       type: "complete",
@@ -278,7 +279,7 @@ describe("after a failed request, a v2 registration", () => {
       step = registration.answered(service.answer(step.request) ?? unavailable, 0);
     registration.answered(unavailable, 1);
     const { asked } = drive(registration, service, registration.resumed());
-    expect(asked).toEqual(["size", "list", "register", "watchSelf 11", "size", "list"]);
+    expect(asked).toEqual(["read", "register", "watchSelf 11", "read"]);
   });
 
   test("backs off exponentially up to 30 s, with jitter, and resets the delay after a success", () => {
@@ -292,7 +293,7 @@ describe("after a failed request, a v2 registration", () => {
     expect(pauses).toEqual([1000, 2000, 4000, 8000, 16_000, 30_000, 30_000, 30_000]);
     expect(registration.answered(unavailable, 0)).toMatchObject({ ms: 15_000 });
     registration.resumed();
-    registration.answered(new Service(1).answer({ type: "size" }) ?? unavailable, 0);
+    registration.answered(new Service(1).answer({ type: "read" }) ?? unavailable, 0);
     expect(registration.answered(unavailable, 1)).toMatchObject({ ms: 1000 });
   });
 
@@ -339,13 +340,13 @@ describe("a v2 registration that waits for peers", () => {
     const registration = waiting();
     expect(registration.answered({ type: "node", action, node, children: [], index: 13 }, 0)).toEqual({
       type: "request",
-      request: { type: "size" },
+      request: { type: "read" },
     });
   });
 
   test("reads the list again when the event history was cleared", () => {
     const cleared: TokenResponse = { type: "refused", errorCode: 401, sentence: "401: cleared", cause: "" };
-    expect(waiting().answered(cleared, 0)).toEqual({ type: "request", request: { type: "size" } });
+    expect(waiting().answered(cleared, 0)).toEqual({ type: "request", request: { type: "read" } });
   });
 
   test("watches from after the newest member when X-Etcd-Index is missing", () => {
@@ -354,9 +355,9 @@ describe("a v2 registration that waits for peers", () => {
     expect(step.type).toBe("request");
     registration.answered({ type: "refused", errorCode: 401, sentence: "", cause: "" }, 0);
     const own = { id: idOf("a"), value: "a=http://a:2380", createdIndex: 20, modifiedIndex: 20 };
-    const plain = { type: "node", action: "get", index: undefined } as const;
-    registration.answered({ ...plain, node: { ...own, value: "2" }, children: [] }, 0);
-    expect(registration.answered({ ...plain, node: own, children: [own] }, 0)).toEqual({
+    expect(
+      registration.answered({ type: "listing", size: "2", members: [own], index: undefined }, 0),
+    ).toEqual({
       type: "request",
       request: { type: "watchPeers", waitIndex: 21 },
     });

@@ -1,6 +1,8 @@
 /** Answers of etcd 3.4.23, of today's public discovery server, and of things that are neither. */
+
 import { describe, expect, test } from "vitest";
-import { excerpt, parseTokenResponse } from "#client/v2/response.ts";
+import { excerpt } from "#client/http/excerpt.ts";
+import { parseTokenResponse } from "#client/v2/response.ts";
 
 const read = (status: number, body: string, index?: string) => parseTokenResponse(status, index, body, 7);
 

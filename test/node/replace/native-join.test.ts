@@ -1,5 +1,5 @@
 import { afterEach, expect, test, vi } from "vitest";
-import { NO_TLS } from "#client/v2/protocol.ts";
+import { NO_TLS } from "#client/http/token-service.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { credentialsIn } from "#node/replace/cluster-access.ts";
 import { finishJoin, Joiner } from "#node/replace/joiner.ts";

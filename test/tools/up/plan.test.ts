@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { hintsFor } from "#tools/up/hints.ts";
-import { memberFlags, memberNames, memberVariables, newTokenPath, type Plan } from "#tools/up/plan.ts";
+import { memberFlags, memberNames, memberVariables, newTokenOf, type Plan } from "#tools/up/plan.ts";
 
 const plan: Plan = {
   size: 2,
@@ -20,7 +20,7 @@ function flagsOf(of: Plan, at: number): readonly string[] {
 }
 
 test("up starts token members with their own addresses and the same discovery URL", () => {
-  expect(newTokenPath(plan)).toBe("/new?size=2");
+  expect(newTokenOf(plan)).toEqual({ size: 2, members: [] });
   expect(flagsOf(plan, 1)).toEqual([
     "--name=infra2",
     "--data-dir=up/data",
@@ -35,7 +35,7 @@ test("up starts token members with their own addresses and the same discovery UR
 });
 
 test("up declares DNS members by host name, and starts undeclared ones as proxies", () => {
-  const declared = new URL(newTokenPath(byDns), "http://service").searchParams.getAll("member");
+  const declared = newTokenOf(byDns).members;
   expect(declared).toEqual(["infra1=http://localhost:2380", "infra2=http://localhost:2390"]);
   expect(flagsOf(byDns, 1)).toContain("--initial-advertise-peer-urls=http://localhost:2390");
   expect(flagsOf(byDns, 1).slice(-2)).toEqual(["--discovery-srv=abc.discovery.internal", "--more"]);

@@ -1,14 +1,12 @@
 /** `quorate token resize`. The proof is either a key for the service or a report from the cluster. */
 
-import { AdminClient } from "#cli/support/admin-client.ts";
 import { clientTls, ENDPOINTS_FLAG } from "#cli/support/client-flags.ts";
 import { type Command, defineCommand } from "#cli/support/command.ts";
-import { SERVICE_FLAGS, type ServiceValues } from "#cli/support/service-client.ts";
+import { SERVICE_FLAGS, type ServiceValues, serviceClient } from "#cli/support/service-flags.ts";
+import { tokenService } from "#client/http/token-service.ts";
 import type { TokenView } from "#client/http/token-status.ts";
-import { parseTokenUrl } from "#client/v2/protocol.ts";
 import { UsageError } from "#lib/errors.ts";
 import { plural } from "#lib/plural.ts";
-import { HttpClient } from "#wire/client/http-client.ts";
 
 const HELP = `quorate token resize: let more machines join a running cluster
 
@@ -29,7 +27,7 @@ export const resize: Command = defineCommand({
       );
     const { size, members } = await (values.accessKeyFile === ""
       ? resizeByReport(values, url, Number(given))
-      : new AdminClient(values).resize(url, Number(given)));
+      : serviceClient(values).resize(url, Number(given)));
     const room = size - members.filter(({ isLearner }) => !isLearner).length;
     const next = room > 0 ? `; start ${plural(room, "more machine")} with \`quorate join\`` : "";
     process.stdout.write(`The token is now for ${plural(size, "member")}${next}\n`);
@@ -42,11 +40,7 @@ async function resizeByReport(
   url: string,
   size: number,
 ): Promise<TokenView> {
-  const service = {
-    url: parseTokenUrl(url),
-    http: HttpClient.fromFiles(clientTls(values)),
-    timeoutMs: values.timeout,
-  };
+  const service = { ...tokenService(url, clientTls(values)), timeoutMs: values.timeout };
   const { reportThrough } = await import("#cli/support/report-through.ts");
   return reportThrough(service, values.endpoints, { size });
 }

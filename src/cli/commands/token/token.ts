@@ -1,10 +1,11 @@
 /** `quorate token`: the operator's commands for the tokens of a discovery service. */
 
-import { AdminClient } from "#cli/support/admin-client.ts";
 import { type Command, defineCommand, printNote } from "#cli/support/command.ts";
 import { commandGroup } from "#cli/support/command-group.ts";
-import { SERVICE_FLAGS } from "#cli/support/service-client.ts";
+import { SERVICE_FLAGS, type ServiceValues, serviceClient } from "#cli/support/service-flags.ts";
+import type { ServiceClient } from "#client/service-client.ts";
 import { EXTENSION, TOKEN_FILTERS } from "#discovery/rules/admin-parameters.ts";
+import { UsageError } from "#lib/errors.ts";
 import { boolean, formatDuration, integer } from "#lib/flags/flags.ts";
 import type { TokenSummary } from "#wire/discovery/admin-api.ts";
 import { resize } from "./resize.ts";
@@ -53,7 +54,7 @@ const list = defineCommand({
       "older-than": older,
       "newer-than": newer,
     };
-    const found = await new AdminClient(values).list(filters, limit + 1);
+    const found = await adminClient(values).list(filters, limit + 1);
     const tokens = found
       .slice(0, limit)
       .toSorted((a, b) => Date.parse(a.created_at) - Date.parse(b.created_at));
@@ -68,8 +69,8 @@ const show = defineCommand({
   flags: COMMON_FLAGS,
   help: helpOf("show"),
   argumentsMax: 1,
-  async run(values, [name]) {
-    const details = await new AdminClient(values).token("GET", name);
+  async run(values, [name = ""]) {
+    const details = await adminClient(values).show(name);
     print(values, details, detailsText(details));
     return 0;
   },
@@ -79,8 +80,8 @@ const extend = defineCommand({
   flags: { Lifetime: { by: EXTENSION }, ...COMMON_FLAGS },
   help: helpOf("extend"),
   argumentsMax: 1,
-  async run(values, [name]) {
-    const details = await new AdminClient(values).token("PATCH", name, { extend: formatDuration(values.by) });
+  async run(values, [name = ""]) {
+    const details = await adminClient(values).extend(name, formatDuration(values.by));
     print(values, details, `Token ${nameOf(details)} now expires at ${details.expires_at}`);
     return 0;
   },
@@ -90,8 +91,8 @@ const remove = defineCommand({
   flags: COMMON_FLAGS,
   help: helpOf("delete"),
   argumentsMax: 1,
-  async run(values, [name]) {
-    const details = await new AdminClient(values).token("DELETE", name);
+  async run(values, [name = ""]) {
+    const details = await adminClient(values).delete(name);
     print(values, details, `Token ${nameOf(details)} deleted`);
     return 0;
   },
@@ -104,6 +105,12 @@ export const token: Command = commandGroup("token", HELP, {
   resize: { command: resize },
   delete: { command: remove },
 });
+
+function adminClient(values: ServiceValues): ServiceClient {
+  if (values.accessKeyFile === "")
+    throw new UsageError("missing --key-file; it needs a key from the service's --admin-key file");
+  return serviceClient(values);
+}
 
 function helpOf(name: keyof typeof SUMMARIES, args = " HASH|TOKEN|URL"): string {
   return `quorate token ${name}: ${SUMMARIES[name]}\n\nUsage: quorate token ${name}${args} --key-file FILE [FLAGS]\n`;

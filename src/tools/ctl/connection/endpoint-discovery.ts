@@ -1,9 +1,8 @@
 /** Finds endpoints through SRV records (`--discovery-srv`) or the cluster's discovery token (`--discovery-url`). */
 
-import { parseTokenUrl } from "#client/v2/protocol.ts";
-import { parseTokenResponse } from "#client/v2/response.ts";
+import { tokenService } from "#client/http/token-service.ts";
+import { readV2 } from "#client/v2/requests.ts";
 import { EnvironmentError, messageOf, RefusedError } from "#lib/errors.ts";
-import { HttpClient } from "#wire/client/http-client.ts";
 import { ZonedUrl } from "#wire/client/zoned-url.ts";
 import { ExitCode, Failure } from "../exit.ts";
 import type { GlobalValues } from "../global-values.ts";
@@ -25,15 +24,14 @@ export async function discoverEndpoints(values: GlobalValues): Promise<readonly 
 /** A token lists only peer URLs, so this fetches the client URLs from one of the peers. */
 async function byToken(values: GlobalValues): Promise<readonly string[]> {
   const { discoveryUrl, cacert: caFile, cert: certFile, key: keyFile, dialTimeout: timeoutMs } = values;
-  const http = HttpClient.fromFiles({ caFile, certFile, keyFile });
-  const url = parseTokenUrl(discoveryUrl);
-  const { status, body, headers } = await http.request(url, { method: "GET", timeoutMs });
-  const result = parseTokenResponse(status, headers["x-etcd-index"], body, 0);
-  if (result.type !== "node")
+  const { url, http } = tokenService(discoveryUrl, { caFile, certFile, keyFile });
+  const result = await readV2({ url, http, timeoutMs });
+  if (result.type === "unavailable" && result.error !== undefined) throw result.error;
+  if (result.type !== "listing")
     throw new Failure(ExitCode.error, `no cluster found at ${url.href}`, {
       hint: "reason" in result ? result.reason : "use the discovery URL that the members were started with",
     });
-  const peers = result.children.flatMap(({ value }) =>
+  const peers = result.members.flatMap(({ value }) =>
     value.split(",").map((pair) => pair.replace(/^.*?=/, "")),
   );
   const failures: string[] = [];

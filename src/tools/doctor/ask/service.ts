@@ -1,30 +1,31 @@
 /** Asks a discovery service for its health and a token's refused registrations. Other services may offer neither. */
 
-import { type HttpClient, UnreachableError } from "#wire/client/http-client.ts";
+import { send, type TokenService } from "#client/http/token-service.ts";
+import { requestStatus } from "#client/http/token-status.ts";
+import { UnreachableError } from "#wire/client/http-client.ts";
 import { ZonedUrl } from "#wire/client/zoned-url.ts";
 import { formatId, memberId } from "#wire/proto/member-id.ts";
 import { listAt, textAt, textsAt } from "../files/yaml-values.ts";
 import type { ReportedRefusal, ServiceFacts } from "../judge/service.ts";
+import { expectedFailure } from "../node-messages.ts";
 
 /** A longer text, such as a proxy's error page, is cut. */
 const REASON_LENGTH_MAX = 300;
 
 /** @param spelling The token exactly as the member has it, which is hashed into every member ID. */
-export async function askService(
-  token: URL,
-  spelling: string,
-  client: HttpClient,
-  timeoutMs: number,
-): Promise<ServiceFacts> {
-  const healthUrl = token.origin + token.pathname.replace(/\/v2\/keys\/.*|\/[^/]*\/*$/, "/health");
-  const get = (url: string): ReturnType<HttpClient["request"]> =>
-    client.request(new ZonedUrl(url, token), { method: "GET", timeoutMs });
+export async function askService(token: TokenService, spelling: string): Promise<ServiceFacts> {
+  const healthUrl = token.url.origin + token.url.pathname.replace(/\/v2\/keys\/.*|\/[^/]*\/*$/, "/health");
   try {
-    const [health, status] = await Promise.all([get(healthUrl), get("?status")]);
-    const isOurs = status.headers["content-type"]?.includes("quorate") === true;
+    const [health, parsed] = await Promise.all([
+      send({ ...token, url: new ZonedUrl(healthUrl, token.url) }, { method: "GET" }),
+      requestStatus(token).catch((failure: unknown) => {
+        if (expectedFailure(failure) instanceof UnreachableError) throw failure;
+        return undefined;
+      }),
+    ]);
+    const isOurs = parsed !== undefined;
     const reason = `${health.status} ${health.body.trim().slice(0, REASON_LENGTH_MAX)}`;
     const state = health.status >= 500 ? "failing" : isOurs && health.status !== 200 ? "unknown" : "ok";
-    const parsed: unknown = isOurs ? JSON.parse(status.body) : undefined;
     // A declared member that has not started yet has no `from`, and its ID is provisional.
     const otherSpelling = listAt(parsed, "members")
       .filter(
@@ -43,7 +44,7 @@ export async function askService(
       otherSpelling,
     };
   } catch (failure) {
-    if (!(failure instanceof UnreachableError || failure instanceof SyntaxError)) throw failure;
+    if (!(failure instanceof UnreachableError)) throw failure;
     return { healthUrl, state: "unknown", reason: failure.message, refusals: [], otherSpelling: [] };
   }
 }

@@ -1,12 +1,12 @@
 /** Reads a token from a discovery service without registering. */
 
-import { parseProxy, parseTokenUrl } from "#client/v2/protocol.ts";
-import { parseTokenResponse, type TokenResponse } from "#client/v2/response.ts";
+import { type TokenService, tokenService } from "#client/http/token-service.ts";
+import { readV2 } from "#client/v2/requests.ts";
+import { ErrorCode, type Failure } from "#client/v2/response.ts";
 import type { DiscoveryV3Config } from "#client/v3/config.ts";
-import { openDiscoveryRpc, readRegistry } from "#client/v3/rpc.ts";
-import { tokenOfV3Name } from "#discovery/rules/v3-name.ts";
+import { httpUrlsOf, readV3 } from "#client/v3/registry.ts";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
-import { HttpClient, type TlsFiles, UnreachableError } from "#wire/client/http-client.ts";
+import { HttpClient, type TlsFiles } from "#wire/client/http-client.ts";
 import { probeConnection } from "#wire/client/probe-connection.ts";
 import { ZonedUrl } from "#wire/client/zoned-url.ts";
 import { Code, RpcError } from "#wire/proto/rpc-error.ts";
@@ -17,9 +17,6 @@ import { expectedFailure } from "../node-messages.ts";
 import { openTlsFiles } from "../open-tls-files.ts";
 import { askService } from "./service.ts";
 
-/** etcd `etcdserver/api/v2error/error.go`. */
-const KEY_NOT_FOUND = 100;
-
 /** @param proxy The value of `--discovery-proxy`. */
 export async function askToken(
   tokenUrl: string,
@@ -27,46 +24,26 @@ export async function askToken(
   timeoutMs: number,
   proxy = "",
 ): Promise<TokenFacts> {
-  let base: URL;
-  let client: HttpClient;
+  let token: TokenService;
   try {
-    base = parseTokenUrl(tokenUrl);
-    client = HttpClient.fromFiles(tls, proxy === "" ? undefined : parseProxy(proxy));
+    token = { ...tokenService(tokenUrl, tls, proxy), timeoutMs };
   } catch (failure) {
     return { type: "invalid", reason: expectedFailure(failure).message };
   }
-  if (/^\/new\/?$/.test(base.pathname))
+  if (/^\/new\/?$/.test(token.url.pathname))
     return { type: "invalid", reason: `${tokenUrl} creates tokens and is not a discovery URL` };
-  const get = async (subpath: string): Promise<TokenResponse> => {
-    const url = new ZonedUrl(base.href, base);
-    url.pathname = `${url.pathname.replace(/\/+$/, "")}${subpath}`;
-    const { status, headers, body } = await client.request(url, { method: "GET", timeoutMs });
-    return parseTokenResponse(status, headers["x-etcd-index"], body, 0);
-  };
-  try {
-    const size = await get("/_config/size");
-    if (size.type !== "node") return failureOf(size);
-    const list = await get("");
-    if (list.type !== "node") return failureOf(list);
-    const values = list.children
-      .toSorted((a, b) => a.createdIndex - b.createdIndex)
-      .map(({ value }) => value);
-    return {
-      type: "found",
-      size: size.node.value,
-      values,
-      service: await askService(base, tokenUrl, client, timeoutMs),
-    };
-  } catch (failure) {
-    if (!(failure instanceof UnreachableError)) throw failure;
-    return { type: "unreachable", reason: failure.message, obstacle: await obstacleAt(base, tls, timeoutMs) };
+  const answer = await readV2(token);
+  if (answer.type === "listing") {
+    const values = answer.members.map(({ value }) => value);
+    return { type: "found", size: answer.size, values, service: await askService(token, tokenUrl) };
   }
+  if (answer.type !== "unavailable") return failureOf(answer);
+  const obstacle = answer.error && (await obstacleAt(token.url, tls, timeoutMs));
+  return { type: "unreachable", reason: answer.reason, obstacle };
 }
 
-function failureOf(answer: Exclude<TokenResponse, { readonly type: "node" }>): TokenFacts {
+function failureOf(answer: Exclude<Failure, { readonly type: "unavailable" }>): TokenFacts {
   switch (answer.type) {
-    case "unavailable":
-      return { type: "unreachable", reason: answer.reason, obstacle: undefined };
     case "quiet":
       return { type: "foreign", reason: "empty response" };
     case "foreign":
@@ -75,7 +52,7 @@ function failureOf(answer: Exclude<TokenResponse, { readonly type: "node" }>): T
         ? { type: "unknown" }
         : { type: "foreign", reason: answer.reason };
     case "refused":
-      return answer.errorCode === KEY_NOT_FOUND
+      return answer.errorCode === ErrorCode.keyNotFound
         ? { type: "unknown" }
         : { type: "foreign", reason: answer.sentence };
     default:
@@ -86,19 +63,10 @@ function failureOf(answer: Exclude<TokenResponse, { readonly type: "node" }>): T
 /** Reads a `--discovery-token` with the node's own v3 discovery client. */
 export async function askTokenV3(config: DiscoveryV3Config, timeoutMs: number): Promise<TokenFacts> {
   try {
-    const rpc = await openDiscoveryRpc({ ...config, dialTimeoutMs: timeoutMs, requestTimeoutMs: timeoutMs });
-    try {
-      const found = await readRegistry(rpc, config.token);
-      if (found === undefined) return { type: "unknown" };
-      return {
-        type: "found",
-        size: found.size,
-        values: found.members.map(({ value }) => value),
-        service: await askServiceOfV3(config, timeoutMs),
-      };
-    } finally {
-      rpc.close();
-    }
+    const found = await readV3({ ...config, dialTimeoutMs: timeoutMs, requestTimeoutMs: timeoutMs });
+    if (found === undefined) return { type: "unknown" };
+    const values = found.members.map(({ value }) => value);
+    return { type: "found", size: found.size, values, service: await askServiceOfV3(config, timeoutMs) };
   } catch (failure) {
     const facts = failure instanceof RpcError ? failureOfRpc(failure) : undefined;
     if (facts?.type === "unreachable") {
@@ -119,17 +87,12 @@ export async function askTokenV3(config: DiscoveryV3Config, timeoutMs: number): 
   }
 }
 
-/** The service answers HTTP on the port of its v3 protocol. */
 async function askServiceOfV3(
   config: DiscoveryV3Config,
   timeoutMs: number,
 ): Promise<ServiceFacts | undefined> {
-  const [endpoint = ""] = config.endpoints;
-  const token: string = tokenOfV3Name(config.token);
-  const base = endpoint.includes("://") ? endpoint : `${config.useTls ? "https" : "http"}://${endpoint}`;
-  if (!/^https?:/.test(base) || !ZonedUrl.canParse(base)) return undefined;
-  const url = new ZonedUrl(token === config.token ? `/${token}` : `/v2/keys/${token}`, new ZonedUrl(base));
-  return askService(url, config.token, HttpClient.fromFiles(config), timeoutMs);
+  const [url] = httpUrlsOf(config);
+  return url && (await askService({ url, http: HttpClient.fromFiles(config), timeoutMs }, config.token));
 }
 
 function failureOfRpc({ code, message: reason }: RpcError): TokenFacts {

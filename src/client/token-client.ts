@@ -1,17 +1,24 @@
-/** Reads a token of either protocol without registering. */
-
-import { type TokenService, urlOfV3Token } from "#client/http/token-service.ts";
-import { readToken, type TokenView } from "#client/http/token-status.ts";
-import type { TokenProtocol } from "#client/registration/token-protocol.ts";
-import { parseProxy, parseTokenUrl, sendTokenRequest, v2Protocol } from "#client/v2/protocol.ts";
-import type { TokenResponse } from "#client/v2/response.ts";
-import type { DiscoveryV3Config } from "#client/v3/config.ts";
-import { v3Protocol } from "#client/v3/protocol.ts";
-import { openDiscoveryRpc, readRegistry } from "#client/v3/rpc.ts";
+/** One token of either protocol: reads it without registering, and reaches its status and reports. */
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { HttpClient, type TlsFiles } from "#wire/client/http-client.ts";
 import { RpcError } from "#wire/proto/rpc-error.ts";
-import type { NodeConfig } from "../config/node-config.ts";
+import type { TokenService } from "./http/token-service.ts";
+import { requestView, type TokenView } from "./http/token-status.ts";
+import { parseProxy, parseTokenUrl } from "./http/token-url.ts";
+import type { TokenProtocol } from "./registration/token-protocol.ts";
+import { v2Protocol } from "./v2/protocol.ts";
+import { readV2 } from "./v2/requests.ts";
+import { badEndpoint, EMPTY_RESPONSE, ErrorCode, type Failure, type Listing } from "./v2/response.ts";
+import type { DiscoveryV3Config } from "./v3/config.ts";
+import { v3Protocol } from "./v3/protocol.ts";
+import { httpUrlsOf, readV3 } from "./v3/registry.ts";
+
+/** The values of etcd's `--discovery…` flags. */
+export interface TokenSettings {
+  readonly discovery: string;
+  readonly discoveryProxy: string;
+  readonly discoveryV3: DiscoveryV3Config | undefined;
+}
 
 export interface Founders {
   readonly size: number;
@@ -19,13 +26,11 @@ export interface Founders {
   readonly values: readonly string[];
 }
 
-/** etcd's v2 error code for a missing key. */
-const KEY_NOT_FOUND = 100;
 /** After more failed status requests, the endpoints of a v3 token are assumed to speak only gRPC. */
 const STATUS_FAILURES_MAX = 3;
 
 /** Its methods throw EnvironmentError if a retry may help, and RefusedError otherwise. */
-export class TokenReader {
+export class TokenClient {
   readonly protocol: TokenProtocol;
   readonly #v3: DiscoveryV3Config | undefined;
   readonly #http: HttpClient;
@@ -35,17 +40,14 @@ export class TokenReader {
 
   /** @param tls For a discovery URL. A v3 token has its own settings. */
   constructor(
-    { discovery, discoveryProxy, discoveryV3: v3 }: NodeConfig,
+    { discovery, discoveryProxy, discoveryV3: v3 }: TokenSettings,
     tls: TlsFiles,
     signal: AbortSignal,
   ) {
     this.protocol = v3 === undefined ? v2Protocol(discovery, discoveryProxy, undefined, tls) : v3Protocol(v3);
     this.#v3 = v3;
-    this.#http = HttpClient.fromFiles(
-      v3 ?? tls,
-      discoveryProxy === "" ? undefined : parseProxy(discoveryProxy),
-    );
-    this.#urls = v3 === undefined ? [parseTokenUrl(discovery)] : v3Urls(v3);
+    this.#http = HttpClient.fromFiles(v3 ?? tls, parseProxy(discoveryProxy));
+    this.#urls = v3 === undefined ? [parseTokenUrl(discovery)] : httpUrlsOf(v3);
     this.#signal = signal;
   }
 
@@ -59,11 +61,13 @@ export class TokenReader {
 
   async #list(): Promise<Founders> {
     const found = await (this.#v3 === undefined
-      ? this.ask(({ url }) => this.#readV2(url))
-      : readV3(this.#v3));
+      ? this.ask(readV2).then(listingIn)
+      : readV3(this.#v3).catch((error: unknown) => {
+          throw error instanceof RpcError ? unavailable(error.message) : error;
+        }));
     const size = Number(found?.size);
     if (found !== undefined && Number.isInteger(size) && size > 0)
-      return { size, values: found.values.slice(0, size) };
+      return { size, values: found.members.slice(0, size).map(({ value }) => value) };
     throw new RefusedError(
       "token_unknown",
       `the token ${this.protocol.token} does not exist, has expired or has no valid size; for a new cluster, get a token with \`quorate new\``,
@@ -73,7 +77,7 @@ export class TokenReader {
   /** Today's size and members. @returns undefined if the service is not quorate, and so knows only the founders. */
   async current(): Promise<TokenView | undefined> {
     try {
-      return await this.ask(readToken);
+      return await this.ask(requestView);
     } catch (error) {
       const isGrpcOnly =
         this.#v3 !== undefined && error instanceof EnvironmentError && ++this.#failures > STATUS_FAILURES_MAX;
@@ -95,48 +99,16 @@ export class TokenReader {
     }
     throw failure;
   }
-
-  async #readV2(url: URL): Promise<Listing | undefined> {
-    const size = nodeOf(await sendTokenRequest(this.#http, url, { type: "size" }, this.#signal));
-    const list = size && nodeOf(await sendTokenRequest(this.#http, url, { type: "list" }, this.#signal));
-    if (size === undefined || list === undefined) return undefined;
-    const members = list.children.toSorted((a, b) => a.createdIndex - b.createdIndex);
-    return { size: size.node.value, values: members.map(({ value }) => value) };
-  }
 }
 
-interface Listing {
-  readonly size: string;
-  readonly values: readonly string[];
-}
-
-function nodeOf(response: TokenResponse): (TokenResponse & { readonly type: "node" }) | undefined {
-  if (response.type === "node") return response;
-  if (response.type === "foreign")
-    throw new RefusedError("bad_endpoint", `discovery: bad discovery endpoint: ${response.reason}`);
+/** @returns undefined for an unknown token. */
+function listingIn(response: Listing | Failure): Listing | undefined {
+  if (response.type === "listing") return response;
+  if (response.type === "foreign") throw badEndpoint(response.reason);
   if (response.type !== "refused")
-    throw unavailable(response.type === "quiet" ? "it sent an empty response" : response.reason);
-  if (response.errorCode === KEY_NOT_FOUND) return undefined;
+    throw unavailable(response.type === "quiet" ? EMPTY_RESPONSE : response.reason);
+  if (response.errorCode === ErrorCode.keyNotFound) return undefined;
   throw new RefusedError("refused_by_service", response.sentence);
-}
-
-async function readV3(config: DiscoveryV3Config): Promise<Listing | undefined> {
-  const rpc = await openDiscoveryRpc(config);
-  try {
-    const found = await readRegistry(rpc, config.token);
-    return found && { size: found.size, values: found.members.map(({ value }) => value) };
-  } catch (error) {
-    throw error instanceof RpcError ? unavailable(error.message) : error;
-  } finally {
-    rpc.close();
-  }
-}
-
-function v3Urls({ endpoints, useTls, token }: DiscoveryV3Config): readonly URL[] {
-  return endpoints
-    .map((endpoint) => (endpoint.includes("://") ? endpoint : `${useTls ? "https" : "http"}://${endpoint}`))
-    .filter((url) => url.startsWith("http") && URL.canParse(url))
-    .map((url) => urlOfV3Token(url, token));
 }
 
 function unavailable(reason: string): EnvironmentError {

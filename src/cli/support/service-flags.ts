@@ -1,7 +1,7 @@
-/** The flags and the connection that `quorate new` and `quorate token` share. */
+/** The flags, and the client made from them, that `quorate new` and `quorate token` share. */
 
-import { excerpt } from "#client/v2/response.ts";
-import { RefusedError, UsageError } from "#lib/errors.ts";
+import { ServiceClient } from "#client/service-client.ts";
+import { UsageError } from "#lib/errors.ts";
 import {
   duration,
   type Flag,
@@ -10,7 +10,6 @@ import {
   text,
   withAlias,
 } from "#lib/flags/flags.ts";
-import { HttpClient, type HttpRequest, type HttpResponse } from "#wire/client/http-client.ts";
 import { ZonedUrl } from "#wire/client/zoned-url.ts";
 import { readFileOf } from "#wire/pki/reloading.ts";
 import { clientTls, TLS_FLAGS } from "./client-flags.ts";
@@ -35,31 +34,16 @@ export const SERVICE_FLAGS: {
   TLS: { ...TLS_FLAGS, key: text(TLS_FLAGS.key.help, "", "FILE") },
 };
 
-/** A longer text, such as the error page of a proxy, is cut. */
-const REFUSAL_LENGTH_MAX = 300;
-
 export type ServiceValues = FlagValues<MergedGroups<typeof SERVICE_FLAGS>>;
-export type ServiceClient = (method: HttpRequest["method"], url: ZonedUrl) => Promise<HttpResponse>;
 
 export function serviceClient(values: ServiceValues): ServiceClient {
   // --key-file is also the former name of --key, and keeps that meaning if the certificate has no other key.
   const isTlsKey = values.cert !== "" && values.key === "";
-  const client = HttpClient.fromFiles(
-    clientTls(isTlsKey ? { ...values, key: values.accessKeyFile } : values),
-  );
-  const headers =
-    isTlsKey || values.accessKeyFile === ""
-      ? {}
-      : { Authorization: `Bearer ${readKey(values.accessKeyFile)}` };
-  return (method, url) => client.request(url, { method, headers, timeoutMs: values.timeout });
-}
-
-export function serviceRefusal({ status, headers, body }: HttpResponse): RefusedError {
-  const later = headers["retry-after"] === undefined ? "" : ` (Retry-After: ${headers["retry-after"]})`;
-  return new RefusedError(
-    "refused_by_service",
-    `the service refused with ${status}${excerpt(body, REFUSAL_LENGTH_MAX)}${later}`,
-  );
+  return new ServiceClient(values.server, {
+    tls: clientTls(isTlsKey ? { ...values, key: values.accessKeyFile } : values),
+    key: isTlsKey || values.accessKeyFile === "" ? undefined : readKey(values.accessKeyFile),
+    timeoutMs: values.timeout,
+  });
 }
 
 export function readKey(file: string, flag = "--key-file"): string {

@@ -1,0 +1,49 @@
+/** The addresses of tokens, and of the proxy that leads to them. */
+import { unescape as decode } from "node:querystring";
+import { RefusedError } from "#lib/errors.ts";
+import { ZonedUrl } from "#wire/client/zoned-url.ts";
+import { MINTED_TOKEN } from "#wire/discovery/minted-token.ts";
+
+/** Normalizes a discovery URL as etcd does: drops credentials and fragment, and keeps the query. */
+export function parseTokenUrl(text: string): URL {
+  const refuse = (what: string): never => {
+    throw new RefusedError(
+      "token_url",
+      `${JSON.stringify(text)} is not a discovery URL: ${what}; get one with \`quorate new\``,
+    );
+  };
+  const url = ZonedUrl.canParse(text) ? new ZonedUrl(text) : refuse("it is not a URL");
+  if (url.protocol !== "http:" && url.protocol !== "https:") refuse("its scheme is not http or https");
+  if (/^\/*$/.test(url.pathname)) refuse("it has no token after the host");
+  if (url.pathname === "/new") refuse("it creates a new token on each request");
+  url.pathname = url.pathname.replaceAll(/\/{2,}/g, "/");
+  url.username = "";
+  url.password = "";
+  url.hash = "";
+  return url;
+}
+
+/** Returns the URL at which quorate serves a token. @param folder The keys below which a custom token lies. */
+export function urlOfToken(server: string, token: string, folder = ""): URL {
+  const path = token.split("/").filter(Boolean).map(encodeURIComponent).join("/");
+  return new ZonedUrl(
+    `${server.replace(/\/+$/, "")}/${MINTED_TOKEN.test(path) ? "" : `v2/keys/${folder}`}${path}`,
+  );
+}
+
+/** The inverse of `urlOfToken`. Text that is not a URL is returned unchanged. */
+export function tokenIn(text: string): string {
+  if (!/^https?:\/\//.test(text) || !ZonedUrl.canParse(text)) return text;
+  return decode(new ZonedUrl(text).pathname.replace(/\/+$/, "").replace(/^.*?\/v2\/keys\/|^.*\//, ""));
+}
+
+/** Empty text means no proxy. The default scheme is http, as in etcd. @throws RefusedError discovery_proxy */
+export function parseProxy(text: string): URL | undefined {
+  if (text === "") return undefined;
+  const url = text.includes("://") ? text : `http://${text}`;
+  if (/^https?:\/\/./i.test(url) && URL.canParse(url)) return new URL(url);
+  throw new RefusedError(
+    "discovery_proxy",
+    `invalid proxy address ${JSON.stringify(text)}: expected http://HOST:PORT (--discovery-proxy)`,
+  );
+}

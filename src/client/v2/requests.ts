@@ -1,0 +1,67 @@
+/** The requests of the v2 discovery protocol, with the same parameters as etcd's client sends. */
+import { unreachable } from "#lib/assert.ts";
+import { UnreachableError } from "#wire/client/http-client.ts";
+import { type ServiceRequest, send, type TokenService } from "../http/token-service.ts";
+import { founderHeader } from "../registration/founder-key.ts";
+import type { TokenRequest } from "./registration.ts";
+import {
+  type Failure,
+  type Listing,
+  listingOf,
+  type NodeResponse,
+  parseTokenResponse,
+  type TokenResponse,
+} from "./response.ts";
+
+/** etcd's limit for requests other than long polls. */
+const REQUEST_TIMEOUT_MS = 5000;
+/** A long poll is restarted after this time, because a NAT or proxy may have dropped the connection silently. */
+const POLL_TIMEOUT_MS = 120_000;
+const READ = { method: "GET", query: { quorum: false, recursive: false, sorted: false } } as const;
+
+/** Reads a token's size and members. Like `sendV2`, it rejects only with the abort reason of the signal. */
+export async function readV2(service: TokenService): Promise<Listing | Failure> {
+  const size = await exchange(service, { ...READ, path: "_config/size" });
+  if (size.type !== "node") return size;
+  const list = await exchange(service, READ);
+  return list.type === "node" ? listingOf(size, list) : list;
+}
+
+export function sendV2(service: TokenService, request: TokenRequest): Promise<TokenResponse> {
+  switch (request.type) {
+    case "read":
+      return readV2(service);
+    case "register":
+      return exchange(service, {
+        method: "PUT",
+        path: request.id,
+        query: { prevExist: false },
+        headers: { "Content-Type": "application/x-www-form-urlencoded", ...founderHeader() },
+        body: new URLSearchParams({ value: request.value }).toString(),
+      });
+    case "watchSelf":
+    case "watchPeers": {
+      const query = { recursive: request.type === "watchPeers", wait: true, waitIndex: request.waitIndex };
+      return exchange(service, { method: "GET", query, ...("id" in request && { path: request.id }) }, true);
+    }
+    default:
+      return unreachable(request);
+  }
+}
+
+async function exchange(
+  service: TokenService,
+  request: ServiceRequest,
+  isPoll = false,
+): Promise<NodeResponse | Failure> {
+  const timeoutMs = isPoll ? POLL_TIMEOUT_MS : (service.timeoutMs ?? REQUEST_TIMEOUT_MS);
+  const started = performance.now();
+  try {
+    const { status, headers, body } = await send({ ...service, timeoutMs }, request);
+    return parseTokenResponse(status, headers["x-etcd-index"], body, performance.now() - started);
+  } catch (error) {
+    if (!(error instanceof UnreachableError)) throw error;
+    if (isPoll && error.timedOut) return { type: "quiet", afterMs: performance.now() - started };
+    return { type: "unavailable", reason: error.message, error };
+  }
+}

@@ -1,0 +1,48 @@
+/** A token's keys in the v3 protocol, and its addresses for the requests that quorate adds over HTTP. */
+import { join } from "node:path/posix";
+import { ZonedUrl } from "#wire/client/zoned-url.ts";
+import { urlOfToken } from "../http/token-url.ts";
+import type { DiscoveryV3Config } from "./config.ts";
+import { type DiscoveryRpc, openDiscoveryRpc, type RegistryPair } from "./rpc.ts";
+
+export interface V3Listing {
+  /** The stored text, which may not be a number. */
+  readonly size: string;
+  readonly revision: number;
+  /** In the order of registration, including those beyond the size. */
+  readonly members: readonly RegistryPair[];
+}
+
+/** Runs `readRegistry` on a connection of its own. @throws RpcError, or the errors of `openDiscoveryRpc`. */
+export async function readV3(config: DiscoveryV3Config): Promise<V3Listing | undefined> {
+  const rpc = await openDiscoveryRpc(config);
+  return readRegistry(rpc, config.token).finally(() => rpc.close());
+}
+
+/** Reads a token's size and members. @returns undefined if the size key is missing. */
+export async function readRegistry(
+  rpc: Pick<DiscoveryRpc, "range">,
+  token: string,
+): Promise<V3Listing | undefined> {
+  const folder = folderOf(token);
+  const [size] = (await rpc.range(`${folder}/_config/size`)).pairs;
+  if (size === undefined) return undefined;
+  const { revision, pairs } = await rpc.range(`${folder}/members`, `${folder}/membert`);
+  const members = pairs
+    .filter((pair) => isMember(folder, pair))
+    .toSorted((a, b) => a.createRevision - b.createRevision);
+  return { size: size.value, revision, members };
+}
+
+export const folderOf = (token: string): string => join("/_etcd/registry", token);
+
+export const isMember = (folder: string, { key, value }: RegistryPair): boolean =>
+  key.startsWith(`${folder}/members/`) && value.includes("=");
+
+/** quorate answers HTTP on the port of its v3 protocol. Unix sockets are left out. */
+export function httpUrlsOf({ endpoints, useTls, token }: DiscoveryV3Config): readonly URL[] {
+  return endpoints
+    .map((endpoint) => (endpoint.includes("://") ? endpoint : `${useTls ? "https" : "http"}://${endpoint}`))
+    .filter((url) => /^https?:/.test(url) && ZonedUrl.canParse(url))
+    .map((url) => urlOfToken(url, token, "_etcd/registry/"));
+}
