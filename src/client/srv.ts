@@ -11,8 +11,12 @@ import { messageOf, RefusedError } from "#lib/errors.ts";
 import { formatUrlsMap, parseUrl } from "#lib/flags/go-url.ts";
 import { joinHostPort } from "#lib/host-port.ts";
 import type { Logger } from "#lib/log/logger.ts";
-import type { AddressResolver } from "#wire/client/resolver.ts";
-import { lookupFailure, type NameResolver, type ServiceRecord } from "#wire/client/resolver.ts";
+import {
+  type AddressResolver,
+  lookupFailure,
+  type NameResolver,
+  type ServiceRecord,
+} from "#wire/client/resolver.ts";
 import type { InitialCluster } from "./registration/initial-cluster.ts";
 
 export interface SrvRequest {
@@ -41,6 +45,9 @@ const SERVICES = [
   ["https", "etcd-server-ssl"],
   ["http", "etcd-server"],
 ] as const;
+const TARGET_ADVICE = "every SRV target must resolve, so publish its address or remove its record";
+const OWN_ADVICE =
+  "publish an address for this host of --initial-advertise-peer-urls, or advertise the name of the SRV record";
 
 /** @throws RefusedError srv_lookup, srv_mixed, srv_without_self */
 export async function srvCluster(request: SrvRequest, tools: SrvTools): Promise<InitialCluster> {
@@ -71,13 +78,10 @@ function clusterOf(
   failures: readonly string[],
   request: SrvRequest,
 ): InitialCluster {
-  const refuse = (code: string, message: string): never => {
-    throw new RefusedError(code, `error setting up initial cluster: ${message}`);
-  };
-  if (entries.length === 0) refuse("srv_lookup", failures.join("; "));
+  if (entries.length === 0) throw refusal("srv_lookup", failures.join("; "));
   const schemes = new Set(entries.map(({ url }) => parseUrl(url).scheme));
   if (schemes.size > 1) {
-    refuse(
+    throw refusal(
       "srv_mixed",
       `both _etcd-server-ssl and _etcd-server have records for ${request.domain} (${entries.map(({ url }) => url).join(", ")}); remove one of the two ` +
         "record sets, or the members will compute different IDs",
@@ -86,7 +90,7 @@ function clusterOf(
   const members = new Map<string, readonly string[]>();
   for (const { name, url } of entries) members.set(name, [...(members.get(name) ?? []), url].toSorted());
   if (request.role === "member" && !members.has(request.name)) {
-    refuse(
+    throw refusal(
       "srv_without_self",
       `cannot find local etcd member ${JSON.stringify(request.name)} in SRV records; they have ` +
         `${entries.map(({ url }) => url).join(", ")}, and none of these has the address of ` +
@@ -96,12 +100,7 @@ function clusterOf(
   return { text: formatUrlsMap(members), token: request.token, members };
 }
 
-interface Found {
-  readonly entries: readonly Entry[];
-  /** The reason why entries are missing. */
-  readonly failure: string | undefined;
-}
-
+/** `failure` is the reason why entries are missing. */
 async function entriesOf(
   scheme: "http" | "https",
   service: string,
@@ -109,34 +108,20 @@ async function entriesOf(
   own: ReadonlyMap<string, string>,
   names: Iterator<string, never>,
   { names: resolver, addresses }: SrvTools,
-): Promise<Found> {
+): Promise<{ readonly entries: readonly Entry[]; readonly failure: string | undefined }> {
   const owner = `_${service}._tcp.${request.domain}`;
-  const failed = (why: string): Found => ({
-    entries: [],
-    failure: `error querying DNS SRV records for _${service} ${why}`,
-  });
+  const failed = (why: string): string => `error querying DNS SRV records for _${service} ${why}`;
   let records: readonly ServiceRecord[];
   try {
     records = unique(await resolver.services(owner));
   } catch (error) {
-    return failed(lookupFailure(owner, error));
+    return { entries: [], failure: failed(lookupFailure(owner, error)) };
   }
   const entries: Entry[] = [];
   let mismatch: string | undefined;
   for (const { target, port } of records) {
     const host = target.replace(/\.$/, "");
-    let resolved: readonly string[];
-    try {
-      resolved = await addresses.addresses(host);
-    } catch (error) {
-      if (error instanceof Error && error.name === "AbortError") throw error;
-      throw new RefusedError(
-        "srv_lookup",
-        `error setting up initial cluster: ${failed(messageOf(error)).failure}; every SRV target must resolve, so publish its ` +
-          "address or remove its record",
-        { cause: error },
-      );
-    }
+    const resolved = await resolve(host, addresses, (why) => `${failed(why)}; ${TARGET_ADVICE}`);
     const url = `${scheme}://${joinHostPort(host, port)}`;
     const ownUrl = resolved
       .map((address) => own.get(addressKey(address, port)))
@@ -147,9 +132,7 @@ async function entriesOf(
       mismatch = `bootstrap at ${url} from DNS for ${service} has scheme mismatch with expected peer ${ownUrl}`;
     }
   }
-  return mismatch === undefined
-    ? { entries, failure: undefined }
-    : { entries, failure: failed(mismatch).failure };
+  return { entries, failure: mismatch && failed(mismatch) };
 }
 
 /** Removes duplicates and sorts, so that all members see the same order. */
@@ -169,23 +152,27 @@ async function urlsByAddress(
   for (const text of urls) {
     const { host, port, scheme } = parseUrl(text);
     if (scheme === "unix" || scheme === "unixs") continue;
-    for (const address of await ownAddresses(host, resolver)) resolved.set(addressKey(address, port), text);
+    for (const address of await resolve(host, resolver, (why) => `${why}; ${OWN_ADVICE}`))
+      resolved.set(addressKey(address, port), text);
   }
   return resolved;
 }
 
-async function ownAddresses(host: string, resolver: AddressResolver): Promise<readonly string[]> {
+async function resolve(
+  host: string,
+  resolver: AddressResolver,
+  explain: (why: string) => string,
+): Promise<readonly string[]> {
   try {
     return await resolver.addresses(host);
-  } catch (error) {
-    if (error instanceof Error && error.name === "AbortError") throw error;
-    throw new RefusedError(
-      "srv_lookup",
-      `error setting up initial cluster: ${messageOf(error)}; publish an address for this host of ` +
-        "--initial-advertise-peer-urls, or advertise the name of the SRV record",
-      { cause: error },
-    );
+  } catch (cause) {
+    if (cause instanceof Error && cause.name === "AbortError") throw cause;
+    throw refusal("srv_lookup", explain(messageOf(cause)), { cause });
   }
+}
+
+function refusal(code: string, message: string, options?: ErrorOptions): RefusedError {
+  return new RefusedError(code, `error setting up initial cluster: ${message}`, options);
 }
 
 function addressKey(address: string, port: number): string {

@@ -18,10 +18,11 @@ export class ClusterFullError extends RefusedError {
   /** The members' values in registration order: `NAME=URL[,NAME=URL…]`. */
   readonly values: readonly string[];
 
-  constructor(size: number, values: readonly string[]) {
+  constructor(voters: readonly Registration[]) {
+    const values = voters.map(({ value }) => value);
     super(
       "cluster_full",
-      `discovery: cluster is full: the token is for ${plural(size, "member")}, and ${values.join(",")} registered first; to grow the ` +
+      `discovery: cluster is full: the token is for ${plural(values.length, "member")}, and ${values.join(",")} registered first; to grow the ` +
         "running cluster use `etcdctl member add`; for a new cluster get a new token with `quorate " +
         "new`; to replace a dead member use `quorate join` (docs/cluster/replace.md)",
     );

@@ -5,7 +5,7 @@ import type { TlsFiles } from "#wire/client/http-client.ts";
 import { NO_TLS, tokenService } from "../http/token-service.ts";
 import { parseProxy } from "../http/token-url.ts";
 import type { InitialCluster } from "../registration/initial-cluster.ts";
-import { type RegistrationProgress } from "../registration/rules.ts";
+import type { RegistrationProgress } from "../registration/rules.ts";
 import { pause, type TokenProtocol } from "../registration/token-protocol.ts";
 import { type RegistrationRequest, V2Registration } from "./registration.ts";
 import { sendV2 } from "./requests.ts";

@@ -15,6 +15,7 @@ import {
   duplicateId,
   memberRemoved,
   progressOf,
+  type Registrant,
   type RegistrationProgress,
 } from "../registration/rules.ts";
 import {
@@ -42,13 +43,10 @@ export type Step =
   | { readonly type: "complete"; readonly cluster: InitialCluster; readonly before: boolean }
   | { readonly type: "failed"; readonly error: RefusedError };
 
-export interface RegistrationRequest {
+export interface RegistrationRequest extends Registrant {
   /** Exactly as given: it is hashed into every id. */
   readonly tokenUrl: string;
-  readonly name: string;
-  /** Empty only for an observer. */
-  readonly peerUrls: readonly string[];
-  /** An observer is a proxy: it waits for the members without registering. */
+  /** An observer is a proxy: it has no peer URLs, and waits for the members without registering. */
   readonly role?: "observer";
   /**
    * `refused` fails if this member is already registered. That registration belongs to another node, or to this node
@@ -185,12 +183,8 @@ export class V2Registration {
       throw duplicateId(this.#id, `${this.#value} registered before`);
     const voters = this.#voters();
     const observes = this.#request.role === "observer";
-    if (voters.length >= size && !observes && (own === undefined || !voters.includes(own))) {
-      throw new ClusterFullError(
-        size,
-        voters.map((node) => node.value),
-      );
-    }
+    if (voters.length >= size && !observes && (own === undefined || !voters.includes(own)))
+      throw new ClusterFullError(voters);
     if (voters.length >= size) return this.#complete();
     const listedIndex = response.index ?? Math.max(0, ...this.#nodes.map((node) => node.modifiedIndex));
     if (observes) return this.#send({ type: "watchPeers", waitIndex: listedIndex + 1 });

@@ -15,6 +15,7 @@ import {
   duplicateId,
   memberRemoved,
   progressOf,
+  type Registrant,
   type RegistrationProgress,
 } from "../registration/rules.ts";
 import { pause, type RegistrationMark, type TokenProtocol } from "../registration/token-protocol.ts";
@@ -22,11 +23,9 @@ import type { DiscoveryV3Config } from "./config.ts";
 import { folderOf, isMember, readRegistry, type V3Listing } from "./registry.ts";
 import { type DiscoveryRpc, openDiscoveryRpc, type RegistryPair } from "./rpc.ts";
 
-export interface TokenV3Request {
+export interface TokenV3Request extends Registrant {
   /** Exactly as given: it is hashed into every id. */
   readonly token: string;
-  readonly name: string;
-  readonly peerUrls: readonly string[];
 }
 
 export interface TokenV3Tools {
@@ -151,10 +150,7 @@ class V3Registration {
   #refuseFull({ size, members }: List): void {
     const voters = members.slice(0, size);
     if (voters.length < size || voters.some(({ key }) => key === this.#ownKey)) return;
-    throw new ClusterFullError(
-      size,
-      voters.map(({ value }) => value),
-    );
+    throw new ClusterFullError(voters);
   }
 
   /** @returns false if an earlier process of this node has already registered. */
