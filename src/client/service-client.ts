@@ -1,4 +1,5 @@
 /** Creates tokens at a discovery service, and manages them through its admin API. */
+
 import { RefusedError, UsageError } from "#lib/errors.ts";
 import { parseJsonObject } from "#lib/json-object.ts";
 import { HttpClient, type TlsFiles } from "#wire/client/http-client.ts";
@@ -20,26 +21,10 @@ import {
 } from "./http/token-service.ts";
 import { requestView, type TokenView } from "./http/token-status.ts";
 import { tokenIn, urlOfToken } from "./http/token-url.ts";
+import type { CreatedToken, NewToken } from "./new-token.ts";
 
 export interface ServiceOptions extends Pick<TokenService, "key" | "timeoutMs"> {
   readonly tls?: TlsFiles;
-}
-
-export interface NewToken {
-  readonly size: number;
-  /** `NAME=URL` of the members to declare for DNS bootstrap. */
-  readonly members?: readonly string[];
-  readonly label?: string | undefined;
-  readonly domain?: string | undefined;
-  readonly clientPort?: number | undefined;
-}
-
-export interface CreatedToken {
-  /** The discovery URL. */
-  readonly url: string;
-  /** Only from a service with `--require-owner-key`, which cannot repeat it. */
-  readonly ownerKey: string | undefined;
-  readonly warning: string | undefined;
 }
 
 /**
