@@ -18,6 +18,7 @@ const AT_START = [
   "src/main.ts",
   "src/node/bootstrap/bootstrap.ts",
   "src/node/config/node-file.ts",
+  "src/node/state/auth/bcrypt.ts",
   "src/node/state/auth/jwt-tokens.ts",
   "src/wire/pki/revocation.ts",
   "src/wire/pki/self-signed.ts",

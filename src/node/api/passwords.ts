@@ -5,6 +5,7 @@
 import { createHmac, randomBytes } from "node:crypto";
 import { LRUCache } from "lru-cache";
 import { rawOfText } from "#lib/bytes/raw-text.ts";
+import { EnvironmentError } from "#lib/errors.ts";
 import { hashPasswordAsync, isPassword } from "../state/auth/bcrypt.ts";
 
 /** The limit on queued hash operations. Further ones are rejected. */
@@ -19,6 +20,8 @@ export interface PasswordRefusals {
   readonly tooMany: () => Error;
   /** `close` was called. */
   readonly stopped: () => Error;
+  /** The bcrypt addon is missing. */
+  readonly noBcrypt: (message: string) => Error;
 }
 
 /** The end of the process's queue. Hashes run one at a time, because the log's writes share the thread pool. */
@@ -69,7 +72,9 @@ export class Passwords {
       this.#waiting.add(reject);
       queue = queue
         .then(() => (this.#isClosed ? undefined : work().then(resolve)))
-        .catch(reject)
+        .catch((error: unknown) =>
+          reject(error instanceof EnvironmentError ? this.#refusals.noBcrypt(error.message) : error),
+        )
         .finally(() => this.#waiting.delete(reject));
     });
   }

@@ -18,6 +18,7 @@ export type ApiErrorReason =
   | "learnerNotReady"
   | "notPermitted"
   | "endsMembers"
+  | "noBcrypt"
   | "raft";
 
 export class ApiError extends Error {

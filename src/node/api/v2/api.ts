@@ -87,6 +87,7 @@ export interface V2ApiOptions {
 const PASSWORD_REFUSALS: PasswordRefusals = {
   tooMany: () => new ApiError("tooManyRequests", "etcdserver: too many requests"),
   stopped: () => new ApiError("stopped", "etcdserver: server stopped"),
+  noBcrypt: (message) => new ApiError("noBcrypt", message),
 };
 
 /** Pairs of path and handler. A path that ends in `/*` also matches everything below it. */

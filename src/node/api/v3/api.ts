@@ -9,6 +9,7 @@ import type { AuthTokens } from "#node/state/auth/auth-tokens.ts";
 import type { Methods } from "#wire/grpc/service.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import { Passwords } from "../passwords.ts";
+import { rpcRefusal } from "./as-rpc.ts";
 import { Auth } from "./auth.ts";
 import { Authenticator } from "./authenticator.ts";
 import { CallChecks } from "./call-checks.ts";
@@ -84,6 +85,7 @@ export function createV3Api(options: V3ApiOptions): V3Api {
   const passwords = new Passwords(options.bcryptCost, {
     tooMany: () => RPC_ERRORS.tooManyRequests,
     stopped: () => RPC_ERRORS.stopped,
+    noBcrypt: (message) => rpcRefusal("noBcrypt", message),
   });
   const streams = new OpenStreams(node);
   const headers = new ResponseHeaders(node);

@@ -6,6 +6,7 @@ import { DEFAULT_COST } from "#node/state/auth/bcrypt.ts";
 export const REFUSALS: PasswordRefusals = {
   tooMany: () => new Error("etcdserver: too many requests"),
   stopped: () => new Error("etcdserver: server stopped"),
+  noBcrypt: (message) => new Error(message),
 };
 
 export function openPasswords(cost: number = DEFAULT_COST): Passwords {

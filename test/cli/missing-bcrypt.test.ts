@@ -1,0 +1,60 @@
+/** A node whose bcrypt addon does not load, as on a platform that has none. */
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+import { freePort } from "#test/support/ports.ts";
+import { QUORATE, ROOT, run } from "./support/command.ts";
+
+const NO_BCRYPT = "this member cannot hash or check passwords, because @node-rs/bcrypt did not load";
+const HIDE_ADDON = `
+  const { dlopen } = process;
+  process.dlopen = (module, file) => {
+    if (/bcrypt[^/]*$/.test(file)) throw new Error("no such file");
+    dlopen(module, file);
+  };`;
+
+test("a node without the bcrypt addon serves keys, and explains why it rejects a password", async () => {
+  const cwd = mkdtempSync(join(tmpdir(), "quorate-addon-"));
+  writeFileSync(join(cwd, "hide.cjs"), HIDE_ADDON);
+  const url = `http://127.0.0.1:${await freePort()}`;
+  const peerUrl = `http://127.0.0.1:${await freePort()}`;
+  const flags = [
+    `--listen-client-urls=${url}`,
+    `--advertise-client-urls=${url}`,
+    `--listen-peer-urls=${peerUrl}`,
+  ];
+  const env = { ...process.env, NODE_OPTIONS: "--require ./hide.cjs" };
+  const child = spawn(QUORATE, ["node", "--enable-v2", ...flags], { cwd, env });
+  const exited = once(child, "exit");
+  onTestFinished(async () => {
+    child.kill("SIGKILL");
+    await exited;
+    rmSync(cwd, { recursive: true });
+  });
+  let log = "";
+  child.stderr.on("data", (chunk: Buffer) => (log += chunk.toString()));
+  await expect.poll(() => log.includes("ready to serve") || child.exitCode !== null).toBe(true);
+  expect(log).toContain("ready to serve");
+
+  const send = (method: string, path: string, body: object): Promise<Response> =>
+    fetch(url + path, { method, body: JSON.stringify(body) });
+  const v3 = await send("POST", "/v3/auth/user/add", { name: "a", password: "p" });
+  expect(await v3.text()).toContain(NO_BCRYPT);
+  const v2 = await send("PUT", "/v2/auth/users/a", { user: "a", password: "p" });
+  expect(v2.status).toBe(500);
+  await expect.poll(() => log).toContain(`"internal-server-error":"${NO_BCRYPT}`);
+  expect((await send("POST", "/v3/kv/put", { key: "YQ==" })).status).toBe(200);
+});
+
+// The state machine turns only an RpcError into a refusal. Any other error stops the member before it can diverge.
+test("hashing a password of an etcd 3.4 proposal without the bcrypt addon throws an EnvironmentError", async () => {
+  const file = JSON.stringify(join(ROOT, "src/node/state/auth/bcrypt.ts"));
+  const { stderr } = await run(process.execPath, [
+    "-e",
+    `${HIDE_ADDON} require(${file}).hashPassword("p", 4)`,
+  ]);
+  expect(stderr).toContain(`EnvironmentError: ${NO_BCRYPT}`);
+});
