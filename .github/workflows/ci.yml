@@ -1,0 +1,71 @@
+name: CI
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+  workflow_call:
+
+permissions:
+  contents: read
+
+defaults:
+  run:
+    shell: bash
+
+jobs:
+  check:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 10
+    steps:
+      - uses: actions/checkout@v5
+      - uses: actions/setup-node@v5
+        with: { node-version-file: .nvmrc, cache: npm }
+      - run: npm ci
+      - run: npm run check
+
+  quick:
+    strategy:
+      fail-fast: false
+      matrix:
+        os: [ubuntu-24.04]
+        # 22.18 is the oldest version in "engines". Under 18, `npm test` fetches the pinned Node.
+        node: ["18", "22.18", "24", "26"]
+        include:
+          - { os: macos-15, node: "26" }
+    runs-on: ${{ matrix.os }}
+    timeout-minutes: 15
+    steps:
+      - uses: actions/checkout@v5
+      - uses: actions/setup-node@v5
+        with: { node-version: "${{ matrix.node }}", cache: npm }
+      - run: npm test
+
+  stress:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 20
+    steps:
+      - uses: actions/checkout@v5
+      - uses: actions/setup-node@v5
+        with: { node-version-file: .nvmrc, cache: npm }
+      - run: npm ci
+      - run: npm run test:stress
+
+  programs:
+    name: ${{ matrix.tier }}
+    strategy:
+      fail-fast: false
+      matrix:
+        tier: [interop, system]
+    runs-on: ubuntu-24.04
+    # These tiers need Debian 12's packages, and root to create namespaces.
+    container: { image: "node:26-bookworm", options: --privileged --init }
+    timeout-minutes: 40
+    steps:
+      # The upgrade tests build the previous release from the history.
+      - uses: actions/checkout@v5
+        with: { fetch-depth: 0 }
+      - run: git config --global --add safe.directory '*'
+      - run: bash .ci/install
+      - run: npm ci
+      - run: npm run test:${{ matrix.tier }}

@@ -1,0 +1,82 @@
+name: Weekly
+
+on:
+  schedule:
+    - cron: "17 3 * * 1"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+defaults:
+  run:
+    shell: bash
+
+jobs:
+  audit:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 10
+    steps:
+      - uses: actions/checkout@v5
+      - run: npm audit --omit=dev
+
+  mutants:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 120
+    steps:
+      - uses: actions/checkout@v5
+      - uses: actions/setup-node@v5
+        with: { node-version-file: .nvmrc, cache: npm }
+      - run: npm ci
+      - run: npm run sim:mutants
+
+  soak:
+    strategy:
+      fail-fast: false
+      matrix:
+        flags: [--api v2, --api v3, --of registry, --of replacement]
+    runs-on: ubuntu-24.04
+    container: { image: "node:26-bookworm", options: --privileged --init }
+    timeout-minutes: 120
+    steps:
+      - uses: actions/checkout@v5
+        with: { fetch-depth: 0 }
+      - run: git config --global --add safe.directory '*'
+      - run: bash .ci/install
+      - run: npm ci
+      # Each week tries other seeds.
+      - run: npm run soak -- ${{ matrix.flags }} --minutes 30 --seed "${GITHUB_RUN_NUMBER}000"
+      - if: failure()
+        uses: actions/upload-artifact@v4
+        with:
+          name: soak-${{ strategy.job-index }}
+          path: .cache/soak
+          include-hidden-files: true
+
+  newest-etcd:
+    strategy:
+      fail-fast: false
+      matrix:
+        tier: [interop, system]
+    runs-on: ubuntu-24.04
+    container: { image: "node:26-bookworm", options: --privileged --init }
+    timeout-minutes: 90
+    steps:
+      - uses: actions/checkout@v5
+        with: { fetch-depth: 0 }
+      - run: git config --global --add safe.directory '*'
+      - run: bash .ci/install
+      - name: Download the newest etcd 3.6 and 3.7
+        working-directory: /opt
+        run: |
+          etcd=https://github.com/etcd-io/etcd
+          for minor in 6 7; do
+            tag=$(git ls-remote --tags --refs "$etcd" | grep -oP "refs/tags/\Kv3\.$minor\.\d+$" | sort -V | tail -n 1)
+            name=etcd-$tag-linux-amd64
+            curl -fsSLO "$etcd/releases/download/$tag/$name.tar.gz"
+            curl -fsSL "$etcd/releases/download/$tag/SHA256SUMS" | sha256sum --check --ignore-missing
+            tar -xzf "$name.tar.gz" --no-same-owner
+            echo "ETCD_3$minor=$PWD/$name/etcd" >> "$GITHUB_ENV"
+          done
+      - run: npm ci
+      - run: npm run test:${{ matrix.tier }}
