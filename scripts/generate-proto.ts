@@ -1,6 +1,6 @@
 /**
  * Writes `src/wire/proto/gen/*.ts` from `src/wire/proto/*.proto`. Run it after a change to a `.proto` file:
- * `node scripts/with-node.cjs scripts/generate-proto.ts`. A convention test says when its output is out of date.
+ * `npm run generate:proto`. A convention test says when its output is out of date.
  */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";

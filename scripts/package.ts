@@ -1,5 +1,6 @@
 /** `npm run package`: writes the archive, the .deb and the container image for this machine's processor. */
 import { existsSync, mkdirSync, mkdtempSync, rmSync, statSync } from "node:fs";
+import { createRequire } from "node:module";
 import { join, resolve } from "node:path";
 import { UsageError } from "#lib/errors.ts";
 import { choice, describeFlags, integer, text } from "#lib/flags/flags.ts";
@@ -13,6 +14,8 @@ import { assembleImageRoot } from "./package/image-root.ts";
 import { assembleTree } from "./package/tree.ts";
 import { runMain } from "./run-main.ts";
 
+const { fetchNode } = createRequire(import.meta.url)("./setup/fetch-node.cjs") as { fetchNode: () => string };
+
 const PREFIX = "PACKAGE_";
 const FLAGS = {
   Packaging: {
@@ -23,6 +26,7 @@ const FLAGS = {
     ),
     output: text("The folder for the packages", "release", "DIR"),
     compression: integer("The gzip level; 0 is fastest", 6, 0, 9),
+    "node-folder": text("A Node installation to include instead of the pinned Node", "", "DIR"),
     "as-version": text("The version that the packages report", VERSION, "VERSION"),
   },
 } as const;
@@ -36,7 +40,7 @@ function main(argv: readonly string[]): number {
     return 0;
   }
   refuseArguments(rest);
-  const { only, output, compression, asVersion: version } = values;
+  const { only, output, compression, nodeFolder, asVersion: version } = values;
   if (!/^\d[\da-z.-]*$/.test(version))
     throw new UsageError(`invalid version "${version}"; use one like 1.2.3`);
   if (process.platform !== "linux")
@@ -48,7 +52,7 @@ function main(argv: readonly string[]): number {
   mkdirSync(output, { recursive: true });
   const stage = mkdtempSync(resolve(output, ".stage-"));
   process.on("exit", () => rmSync(stage, { recursive: true }));
-  const tree = assembleTree(join(stage, "tree"), version);
+  const tree = assembleTree(join(stage, "tree"), version, nodeFolder === "" ? fetchNode() : nodeFolder);
   if (only === "rootfs") assembleImageRoot(tree, cleared(join(output, "rootfs")));
   for (const [format, name, write] of [
     ["archive", `quorate-${version}-linux-${ARCHITECTURE}.tar.gz`, writeArchive],

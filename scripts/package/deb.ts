@@ -16,7 +16,9 @@ export function writeDeb(tree: Tree, stage: string, file: string, level: number)
     copy(join(systemd, unit), join(stage, "usr/lib/systemd/system", unit));
   for (const name of ["sysusers", "tmpfiles"])
     copy(join(systemd, `${name}.conf`), join(stage, `usr/lib/${name}.d/quorate.conf`));
-  const licenses = ["LICENSE", "THIRD-PARTY-LICENSES"].map((name) => readFileSync(join(tree.folder, name)));
+  const licenses = ["NOTICE", "LICENSE", "THIRD-PARTY-LICENSES"].map((name) =>
+    readFileSync(join(tree.folder, name)),
+  );
   write(join(stage, "usr/share/doc/quorate/copyright"), licenses.join("\n"));
 
   const values: Readonly<Record<string, string>> = {

@@ -1,10 +1,10 @@
 /** The self-contained installation that the archive, the .deb and the image share. */
-import { existsSync, globSync, readFileSync, statSync } from "node:fs";
+import { globSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { readLock } from "../complete-lock.ts";
 import { licenseOf } from "../license-of.ts";
 import { root } from "../tools.ts";
-import { copy, link, linkFolder, write } from "./files.ts";
+import { copy, link, linkFolder, run, write } from "./files.ts";
+import { unbundledFolders } from "./unbundled.ts";
 
 export interface Tree {
   readonly folder: string;
@@ -12,7 +12,7 @@ export interface Tree {
 }
 
 /** The place where `bin/quorate` looks for its Node. */
-export const RUNTIME = "node_modules/node/bin/node";
+export const RUNTIME = "node_modules/.bin/node";
 export const CURRENT = "/opt/quorate/current";
 
 const LOADABLE = /\.(?:[cm]?js|json|node)$/;
@@ -21,23 +21,25 @@ const UNUSED = new RegExp(
   `/(?:tests?|benchmarks?|examples?|deps|yaml/browser)/|-musl/|/prebuilds/(?!linux-${process.arch}\\.)`,
 );
 
-/** Copies the files that npm publishes, the code of their dependencies, and Node. */
-export function assembleTree(folder: string, version: string): Tree {
+/**
+ * Copies the files that npm publishes, the libraries that the build does not contain, and Node.
+ * @param nodeFolder A folder with Node's `bin/node` and `LICENSE`.
+ */
+export function assembleTree(folder: string, version: string, nodeFolder: string): Tree {
   const manifest = JSON.parse(readFileSync(join(root, "package.json"), "utf8")) as { files: string[] };
-  const dependencies = Object.entries(readLock().packages)
-    .filter(([path, { dev }]) => path !== "" && dev !== true && existsSync(join(root, path)))
-    .map(([path]) => path);
-  const code = filesIn(dependencies).filter((file) => LOADABLE.test(file) && !UNUSED.test(file));
-  for (const file of [...filesIn(manifest.files), ...code, RUNTIME])
-    copy(join(root, file), join(folder, file));
+  const libraries = unbundledFolders();
+  const code = filesIn(libraries).filter((file) => LOADABLE.test(file) && !UNUSED.test(file));
+  for (const file of [...filesIn(manifest.files), ...code]) copy(join(root, file), join(folder, file));
+  copy(join(nodeFolder, "bin/node"), join(folder, RUNTIME));
   write(join(folder, "package.json"), JSON.stringify({ ...manifest, version }, undefined, 2));
 
-  const runtime = `node_modules/node/node_modules/node-linux-${process.arch}`;
   const bundled = readFileSync(join(root, "dist/licenses.txt"), "utf8");
-  const copied = [...dependencies, runtime]
+  const copied = libraries
     .map((path) => licenseOf(join(root, path)))
     .filter((text) => !bundled.includes(text));
-  write(join(folder, "THIRD-PARTY-LICENSES"), [bundled, ...copied].join("\n"));
+  const nodeVersion = run(join(folder, RUNTIME), "--version");
+  const node = `== Node ${nodeVersion}\n\n${readFileSync(join(nodeFolder, "LICENSE"), "utf8")}`;
+  write(join(folder, "THIRD-PARTY-LICENSES"), [bundled, ...copied, node].join("\n"));
   return { folder, version };
 }
 

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { generate } from "#scripts/generate-proto.ts";
 import { read, tracked } from "./support/files.ts";
 
-// Where this fails, run: node scripts/with-node.cjs scripts/generate-proto.ts
+// Where this fails, run: npm run generate:proto
 test("generated code is what its .proto files say", () => {
   const generated = generate();
   expect(tracked.filter((file) => file.startsWith("src/wire/proto/gen/")).toSorted()).toEqual(

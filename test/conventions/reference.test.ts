@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { referencePages } from "#scripts/write-flags.ts";
 import { read } from "./support/files.ts";
 
-test("the command reference is current: run `node scripts/with-node.cjs scripts/write-flags.ts`", async () => {
+test("the command reference is current: run `npm run generate:reference`", async () => {
   const pages = await referencePages();
   expect(pages.get("docs/reference/node.md")).toMatch(/`--enable-pprof`.*No effect/);
   for (const [path, page] of pages) expect(read(path)).toBe(page);

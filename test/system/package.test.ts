@@ -18,7 +18,7 @@ const INSTALLED_BYTES_MAX = 45e6;
 const RUNTIME = `node-${process.platform}-${process.arch}`;
 
 const PUBLISHED =
-  /^package\/(LICENSE|CHANGELOG\.md|README\.md|package\.json|bin\/.+|deploy\/.+|dist\/[^/]+\.js|dist\/late-chunks\.json|dist\/licenses\.txt|docs\/.+\.(?:md|png)|migrations\/[^/]+\.sql|public\/.+)$/;
+  /^package\/(LICENSE|NOTICE|SECURITY\.md|CHANGELOG\.md|README\.md|package\.json|bin\/.+|deploy\/.+|dist\/[^/]+\.js|dist\/late-chunks\.json|dist\/licenses\.txt|docs\/.+\.(?:md|png)|migrations\/[^/]+\.sql|public\/.+)$/;
 /** npm's errors for an unreachable registry. */
 const OFFLINE = /^npm error code (ECONN\w+|ENOTFOUND|EAI_AGAIN|ENETUNREACH|EHOSTUNREACH|ETIMEDOUT)$/m;
 
@@ -59,7 +59,7 @@ test("a package installs in an empty folder and serves under Node 22 and 24", as
   expect(await lab.run(join(home, "bin/quorate"), ["version"], { env: under(TOO_OLD) })).toMatchObject({
     code: 1,
     output: expect.stringMatching(
-      /^quorate needs Node 22.18 or newer and this is v12\S+ install a newer .*\n$/,
+      /^quorate needs Node 22.18 or newer .* found v12\S+ install a newer .*\n$/,
     ) as string,
   });
 

@@ -3,7 +3,7 @@
  * namespace. Its PATH has `quorate`, `etcd`, `etcdctl`, `node` and the tools that `npm start` needs.
  */
 import { readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import type { TestContext } from "vitest";
 import { both, etcd34, etcd35, etcd36, etcd37, findProgram } from "./binaries.ts";
 import { kubernetes } from "./kubernetes.ts";
@@ -63,7 +63,7 @@ export async function typeDocument(context: TestContext, markdown: string): Prom
   symlinkSync(etcd.etcdctl, join(lab.dir, "etcdctl"));
   for (const name of ["node_modules", "package.json", "scripts", "bin", "deploy"])
     symlinkSync(join(ROOT, name), join(lab.dir, name));
-  const path = [lab.dir, join(ROOT, "bin"), join(ROOT, "node_modules/node/bin"), process.env["PATH"]];
+  const path = [lab.dir, join(ROOT, "bin"), dirname(process.execPath), process.env["PATH"]];
   const shell = new Shell(lab, place, { PATH: path.join(":"), NEWEST_ETCD });
   const surprise = await typeInto(shell, markdown);
   if (surprise !== undefined) console.error(lastWords(lab));

@@ -18,7 +18,7 @@ export interface Container {
 /** The programs on the image's PATH. */
 const IN_IMAGE: Readonly<Record<string, string>> = {
   quorate: join(DEPLOY, "../bin/quorate"),
-  node: join(DEPLOY, "../node_modules/node/bin/node"),
+  node: process.execPath,
 };
 const VOLUME = "/var/lib/quorate";
 

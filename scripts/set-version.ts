@@ -1,0 +1,37 @@
+/**
+ * `npm version X.Y.Z` runs this script after it has changed package.json and the lock file. The script sets the version
+ * in the documents, the deployment files and their tests, and gives the changelog's unreleased section its heading.
+ */
+import { execFileSync } from "node:child_process";
+import { readFileSync, writeFileSync } from "node:fs";
+import { UsageError } from "#lib/errors.ts";
+import { runMain } from "./run-main.ts";
+
+const PATHS = ["README.md", "docs", "deploy", "test/system/documents"];
+/** A whole version, and not a part of an address such as 10.0.2.0. */
+const VERSION = /(?<![\d.])\d+\.\d+\.\d+(?!\.?\d)/g;
+
+/** The upgrade examples go from the current version to this one. */
+const nextPatch = (version: string): string => version.replace(/\d+$/, (patch) => String(Number(patch) + 1));
+
+function edit(file: string, change: (text: string) => string): void {
+  writeFileSync(file, change(readFileSync(file, "utf8")));
+}
+
+await runMain("set-version", () => {
+  const { npm_old_version: from, npm_new_version: to } = process.env;
+  if (from === undefined || to === undefined)
+    throw new UsageError("no version is given; run npm version X.Y.Z");
+  if (!/^\d+\.\d+\.\d+$/.test(to))
+    throw new UsageError(`invalid version "${to}"; restore package.json and the lock file, and use X.Y.Z`);
+
+  const replacements = new Map([
+    [from, to],
+    [nextPatch(from), nextPatch(to)],
+  ]);
+  const search = ["grep", "-IlF", "-e", from, "-e", nextPatch(from), "--", ...PATHS];
+  for (const file of execFileSync("git", search, { encoding: "utf8" }).trim().split("\n"))
+    edit(file, (text) => text.replaceAll(VERSION, (version) => replacements.get(version) ?? version));
+  edit("CHANGELOG.md", (text) => text.replace(/^## Unreleased.*/m, `## ${to}`));
+  return 0;
+});

@@ -1,0 +1,32 @@
+// Chooses the Node that a clone runs under: the system's if it is new enough, and otherwise a fetched one.
+"use strict";
+const fs = require("node:fs");
+const path = require("node:path");
+const { DOWNLOADS, fetchNode } = require("./fetch-node.cjs");
+const { ROOT } = require("./run.cjs");
+
+/** Follows "engines" in package.json. Other versions cannot run TypeScript, or warn that it is experimental. */
+function isSupported(version) {
+  const [major, minor] = version.split(".").map(Number);
+  return (major === 22 && minor >= 18) || (major === 24 && minor >= 3) || major > 24;
+}
+
+const isFetched = (node) => node.startsWith(DOWNLOADS + path.sep);
+
+/** Returns the path of the Node. A fetched Node is replaced when the pinned version changes. */
+function chooseNode() {
+  if (isSupported(process.versions.node) && !isFetched(process.execPath)) return process.execPath;
+  return path.join(fetchNode(), "bin/node");
+}
+
+/** Links a fetched Node where npm scripts and bin/quorate look first. The link lasts until the next `npm ci`. */
+function linkNode(node) {
+  const link = path.join(ROOT, "node_modules/.bin/node");
+  if (!isFetched(node) || (fs.existsSync(link) && fs.realpathSync(link) === node)) return;
+  fs.mkdirSync(path.dirname(link), { recursive: true });
+  // Renaming replaces an older link in one step, even if two processes do it at once.
+  fs.symlinkSync(path.relative(fs.realpathSync(path.dirname(link)), node), `${link}.${process.pid}`);
+  fs.renameSync(`${link}.${process.pid}`, link);
+}
+
+module.exports = { chooseNode, isSupported, linkNode };

@@ -1,0 +1,65 @@
+/** Rules for package.json and the lock file. See "Dependencies" in CONTRIBUTING.md. */
+import { isBuiltin } from "node:module";
+import { expect, test } from "vitest";
+import { UNBUNDLED } from "#scripts/package/unbundled.ts";
+import { read, tracked } from "./support/files.ts";
+
+type Versions = Readonly<Record<string, string>>;
+
+interface LockEntry {
+  readonly integrity?: string;
+  readonly optionalDependencies?: Versions;
+  readonly gypfile?: boolean;
+}
+
+const { dependencies, devDependencies } = JSON.parse(read("package.json")) as {
+  dependencies: Versions;
+  devDependencies: Versions;
+};
+const { packages } = JSON.parse(read("package-lock.json")) as { packages: Record<string, LockEntry> };
+const locked = Object.entries(packages).filter(([path]) => path !== "");
+
+const IMPORT = /^(?:import|export) (?!type\b)(?:[^";]*\bfrom )?"([^"]+)"|(?<!typeof )\bimport\("([^"]+)"/gm;
+const REQUIRE = /(?:\brequire|createRequire\([\w.]+\))(?:\.resolve)?\("([^"]+)"/g;
+
+/** Returns the sorted names of the packages that `src` loads in this way. */
+function librariesLoadedBy(...patterns: readonly RegExp[]): string[] {
+  const specifiers = tracked
+    .filter((file) => /^src\/.*\.ts$/.test(file))
+    .map(read)
+    .flatMap((source) => patterns.flatMap((pattern) => [...source.matchAll(pattern)]))
+    .map(([, first, second]) => first ?? second ?? "")
+    .filter((specifier) => !isBuiltin(specifier));
+  return [...new Set(specifiers.flatMap((each) => /^(?:@[\w-]+\/)?\w[\w.-]*/.exec(each) ?? []))].toSorted();
+}
+
+test("`dependencies` lists exactly the libraries that src loads", () => {
+  expect(Object.keys(dependencies).toSorted()).toEqual(librariesLoadedBy(IMPORT, REQUIRE));
+});
+
+test("the release packages include each library that src loads with require", () => {
+  expect(librariesLoadedBy(REQUIRE).filter((name) => !UNBUNDLED.includes(name))).toEqual([]);
+  expect(UNBUNDLED.filter((name) => !Object.hasOwn(dependencies, name))).toEqual([]);
+});
+
+test("package.json has exact versions, so users install what was tested", () => {
+  const versions = Object.entries({ ...dependencies, ...devDependencies });
+  expect(versions.filter(([, version]) => !/^\d+\.\d+\.\d+$/.test(version))).toEqual([]);
+});
+
+test("every entry of the lock file has a hash", () => {
+  expect(locked.filter(([, { integrity }]) => integrity === undefined).map(([path]) => path)).toEqual([]);
+});
+
+// npm omits the packages that its registry does not serve, and `npm ci` then fails with a complete registry.
+test("the lock file has the optional packages of every platform", () => {
+  const missing = locked
+    .flatMap(([, entry]) => Object.keys(entry.optionalDependencies ?? {}))
+    .filter((name) => !locked.some(([path]) => path.endsWith(`node_modules/${name}`)));
+  expect(missing).toEqual([]);
+});
+
+test('better-sqlite3 has `"gypfile": false` in the lock file, so npm 9 and 10 do not run node-gyp', () => {
+  // `npm install` drops that line from package-lock.json. Put it back after the entry's "integrity".
+  expect(packages["node_modules/better-sqlite3"]?.gypfile).toBe(false);
+});
