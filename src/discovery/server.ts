@@ -18,7 +18,7 @@ import { DnsServer } from "./dns/server.ts";
 import { createAccessLog } from "./http/access-log.ts";
 import { createApp } from "./http/app.ts";
 import { HttpServer } from "./http/server.ts";
-import { openStore } from "./registry/open-store.ts";
+import { openRegistry } from "./registry/open-registry.ts";
 import type { Discovery } from "./service/discovery-port.ts";
 import { EventLog } from "./service/event-log.ts";
 import { ServiceMetrics } from "./service/metrics.ts";
@@ -61,9 +61,9 @@ export async function startServing(options: ServeOptions, logger: Logger): Promi
     const tls = await openTls(options, logger);
     const access = new Access(options.access, logger.named("discovery/access"), new EventLog(logger));
 
-    const store = await openStore(options, logger);
+    const store = await openRegistry(options, logger);
     const discovery = await createDiscovery({
-      store: store.store,
+      registry: store.registry,
       maxSize: options.maxSize,
       tokenTtlMs: options.tokenTtlMs,
       reportTtlMs: options.reportTtlMs,

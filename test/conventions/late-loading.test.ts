@@ -13,7 +13,7 @@ const AT_START = [
   "src/cli/run.ts",
   "src/cli/commands/token/resize.ts",
   "src/discovery/registry/sqlite/migrations.ts",
-  "src/discovery/registry/open-store.ts",
+  "src/discovery/registry/open-registry.ts",
   "src/lib/version.ts",
   "src/main.ts",
   "src/node/bootstrap/bootstrap.ts",

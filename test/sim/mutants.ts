@@ -334,9 +334,9 @@ export const REGISTRY_MUTANTS: readonly Mutant[] = [
   },
   {
     name: "registry: a response counts as delivered before it is sent",
-    file: "discovery/service/service.ts",
-    text: "unsent ?? plan.cluster",
-    replacement: "plan.cluster",
+    file: "discovery/registry/etcd/store-registration.ts",
+    text: "lost === undefined ? states : [lost]",
+    replacement: "states",
     seedsMax: 300,
   },
 ];

@@ -7,6 +7,7 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { RETRY_MS, type Timers } from "#discovery/registry/etcd/timers.ts";
 import type { Registry } from "#discovery/registry/registry.ts";
 import type { Store } from "#discovery/registry/store.ts";
+import { silentLogger } from "#lib/log/logger.ts";
 import type { Keyspace } from "#wire/etcd/keyspace.ts";
 
 const ENDPOINT = process.env["TEST_STORE_ENDPOINT"] ?? "";
@@ -32,13 +33,18 @@ export interface Intercept {
   readonly etcd?: (keyspace: Keyspace) => void;
 }
 
-/** Opens the `store` for `createDiscovery`. Only the code of that store is loaded. */
-export async function openTestStore(folder: string, intercept: Intercept = {}): Promise<Store | Registry> {
+/** Opens the `registry` for `createDiscovery`. Only the code of that store is loaded. @param logger For SQLite only. */
+export async function openTestRegistry(
+  folder: string,
+  intercept: Intercept = {},
+  logger = silentLogger,
+): Promise<Registry> {
   if (STORE === "sqlite") {
     const { openSqliteStore } = await import("#discovery/registry/sqlite/sqlite.ts");
     const store = await openSqliteStore(join(folder, "registry.db"));
     intercept.sqlite?.(store);
-    return store;
+    const { LocalRegistry } = await import("#discovery/registry/local-registry.ts");
+    return LocalRegistry.open(store, logger);
   }
   const { EtcdRegistry } = await import("#discovery/registry/etcd/etcd-registry.ts");
   const { patientKeyspace } = await import("./patient-keyspace.ts");

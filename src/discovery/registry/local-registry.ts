@@ -8,7 +8,7 @@ import type { Logger } from "#lib/log/logger.ts";
 import { throttledLog } from "#lib/log/throttled-log.ts";
 import type { Tombstone } from "../rules/cluster.ts";
 import { type Cluster, lastIndexOfNew, type Token } from "../rules/cluster.ts";
-import { isCluster, refuseTakenDomain } from "../rules/cluster-rules.ts";
+import { isCluster, type RegistrationPlan, refuseTakenDomain } from "../rules/cluster-rules.ts";
 import { refuseCursor } from "../rules/refusal.ts";
 import type { TokenQuery } from "../rules/requests.ts";
 import { ChangeListeners } from "./change-listeners.ts";
@@ -22,7 +22,6 @@ import { TokenCache, type TokenEntry } from "./token-cache.ts";
 const PAGE_CLUSTERS = 200;
 
 export class LocalRegistry implements Registry {
-  readonly isShared = false;
   readonly listeners: ChangeListeners;
   readonly #store: Store;
   readonly #commits: GroupCommit;
@@ -30,7 +29,12 @@ export class LocalRegistry implements Registry {
   /** The domains of new clusters that are not durable yet. */
   readonly #claimedDomains = new Set<string>();
 
-  constructor(store: Store, lastIndex: number, logger: Logger) {
+  /** The registry closes the store. @throws EnvironmentError if the store cannot be read. */
+  static async open(store: Store, logger: Logger): Promise<LocalRegistry> {
+    return new LocalRegistry(store, await store.lastIndex(), logger.named("discovery/registry"));
+  }
+
+  private constructor(store: Store, lastIndex: number, logger: Logger) {
     const logFailedBatch = throttledLog((msg, fields) => logger.error(msg, fields));
     this.listeners = new ChangeListeners(logger);
     this.#store = store;
@@ -99,6 +103,11 @@ export class LocalRegistry implements Registry {
       await this.#tokens.pendingCommit(token);
     }
     return { result, index: this.index };
+  }
+
+  /** One write is enough, because no other front end could receive the member's retry. */
+  register(token: Token, decide: Decide<RegistrationPlan>): Promise<Updated<RegistrationPlan>> {
+    return this.update(token, decide);
   }
 
   #stage(entry: TokenEntry, state: Cluster | Tombstone, lastIndex: number): void {

@@ -4,7 +4,7 @@
  */
 
 import type { Cluster, Token, Tombstone } from "../rules/cluster.ts";
-import type { TokenState } from "../rules/cluster-rules.ts";
+import type { RegistrationPlan, TokenState } from "../rules/cluster-rules.ts";
 import type { TokenQuery } from "../rules/requests.ts";
 import type { ChangeListeners } from "./change-listeners.ts";
 import type { Store } from "./store.ts";
@@ -45,8 +45,6 @@ export type ExpiredTokens = Pick<Store, "expired" | "forget">;
 
 export interface Registry
   extends Pick<Store, "domainBelow" | "savedTime" | "saveTime" | "checkWritable" | "stats" | "close"> {
-  /** Whether other front ends use the same registry. */
-  readonly isShared: boolean;
   /** See `Discovery.index`. */
   readonly index: number;
   /** See `Discovery.baseIndex`. */
@@ -58,6 +56,15 @@ export interface Registry
   insert(build: (nextIndex: number) => Cluster): Promise<Cluster>;
   /** Returns or refuses only when the state behind the decision is durable. Updates of one token keep their order. */
   update<T>(token: Token, decide: Decide<T>): Promise<Updated<T>>;
+  /**
+   * Like `update`, for a registration. If this front end dies before it responds, the member can retry at any other.
+   * @param stopping Aborted when the caller no longer reports lost responses.
+   */
+  register(
+    token: Token,
+    decide: Decide<RegistrationPlan>,
+    stopping: AbortSignal,
+  ): Promise<Updated<RegistrationPlan>>;
   /** Returns the token that owns exactly this domain. */
   ownerOf(domain: string): Promise<Token | undefined>;
   /** Yields the stored clusters as they were at one moment, including expired ones. */

@@ -237,6 +237,8 @@ function readDeclaration(value: string): MemberValue {
 export interface RegistrationPlan {
   /** False if the request repeats an existing registration, which creates no event. */
   readonly created: boolean;
+  /** Whether the member registers for the first time. A declared member exists before that. */
+  readonly isFirstContact: boolean;
   /** The resulting cluster. It is the input object itself if nothing needs to be stored. */
   readonly cluster: Cluster;
   readonly member: Member;
@@ -313,7 +315,7 @@ function addMember(
     members: [...cluster.members, member],
     sealedIndex: rank + 1 === cluster.size ? nextIndex : cluster.sealedIndex,
   };
-  return { created: true, cluster: after, member, rank, role };
+  return { created: true, isFirstContact: true, cluster: after, member, rank, role };
 }
 
 /** Finds the spelling of the discovery URL that hashes to the request's member ID. */
@@ -345,7 +347,7 @@ function repeatMember(
       "defaulted_url",
       `${JSON.stringify(parsed.name)} (from ${request.from}) and ${describeMember(existing)} both advertise ${existing.peerUrls.join(" and ")}, so etcd treats them as one member; set --initial-advertise-peer-urls and --name on each`,
     );
-  const plan = { created: false, rank, role } as const;
+  const plan = { created: false, isFirstContact: !hasRegistered(existing), rank, role };
   if (existing.answered) {
     // A front end that dies after its commit cannot record that the response was lost.
     const isRetry = request.connection !== undefined && request.connection === existing.connection;

@@ -4,7 +4,7 @@ import { RefusedError } from "#lib/errors.ts";
 import type { LogFields, Logger } from "#lib/log/logger.ts";
 import { truncate } from "#lib/truncate.ts";
 import { sameMembers } from "#wire/report/report.ts";
-import { type Cluster, hasRegistered, isSealed, type Token } from "../rules/cluster.ts";
+import { type Cluster, isSealed, type Token } from "../rules/cluster.ts";
 import type { RegistrationPlan } from "../rules/cluster-rules.ts";
 import type { Caller } from "../rules/requests.ts";
 import { tokenHash } from "../rules/token-hash.ts";
@@ -63,9 +63,8 @@ export class EventLog {
   }
 
   /** A repeated registration is no event, but the first contact of a declared member is. */
-  registered(before: Cluster | undefined, { cluster, member, rank, role, created }: RegistrationPlan): void {
-    const earlier = before?.members[rank];
-    if (earlier !== undefined && hasRegistered(earlier)) return;
+  registered({ cluster, member, role, created, isFirstContact }: RegistrationPlan): void {
+    if (!isFirstContact) return;
     const { name, id, protocol, from } = member;
     this.write(
       "member registered",

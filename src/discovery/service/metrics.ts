@@ -3,7 +3,7 @@
  * dashboards keep working. Our own metrics begin with `quorate_`.
  */
 
-import { Counter, Gauge, Histogram, Registry } from "prom-client";
+import { Counter, Gauge, Histogram, Registry as MetricRegistry } from "prom-client";
 import { registerProcessMetrics } from "#lib/process-metrics.ts";
 import type { MemberRole } from "../rules/cluster.ts";
 import type { Discovery } from "./discovery-port.ts";
@@ -16,7 +16,7 @@ const METHODS: ReadonlySet<string> = new Set(["GET", "HEAD", "PUT", "POST", "DEL
 const SECONDS = [0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5];
 
 export class ServiceMetrics {
-  readonly registry: Registry = new Registry();
+  readonly registry: MetricRegistry = new MetricRegistry();
   readonly lostResponses: Counter = this.#counter(
     "quorate_registration_answers_lost_total",
     "Registrations whose response was lost because the connection closed",
@@ -63,7 +63,7 @@ export class ServiceMetrics {
   }
 
   /** Adds the metrics that another component keeps. */
-  include(other: Registry): void {
+  include(other: MetricRegistry): void {
     for (const { name } of other.getMetricsAsArray()) {
       const metric = other.getSingleMetric(name);
       if (metric !== undefined) this.registry.registerMetric(metric);

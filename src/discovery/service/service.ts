@@ -1,5 +1,5 @@
 /**
- * The discovery service, which connects the rules (cluster-rules.ts) to a registry (registry.ts). It is the same for
+ * The discovery service, which connects the rules (../rules) to a registry (../registry). It is the same for
  * every store. Every result, even a refusal, waits until the state it was based on is durable.
  */
 
@@ -10,9 +10,8 @@ import { type Logger, silentLogger } from "#lib/log/logger.ts";
 import type { Report } from "#wire/report/report.ts";
 import { type QuotaOptions, Quotas } from "../access/quotas.ts";
 import type { ChangeListener, SyncListeners } from "../registry/change-listeners.ts";
-import { LocalRegistry } from "../registry/local-registry.ts";
-import type { ClusterPage, Decision, Freshness, Registry, Updated } from "../registry/registry.ts";
-import { isOutage, type Store, type StoreStats } from "../registry/store.ts";
+import type { ClusterPage, Decide, Decision, Freshness, Registry, Updated } from "../registry/registry.ts";
+import { isOutage, type StoreStats } from "../registry/store.ts";
 import type { Cluster, MemberId, Token } from "../rules/cluster.ts";
 import {
   createCluster,
@@ -22,7 +21,7 @@ import {
   isExpired,
   type Moment,
   markResponseLost,
-  markResponseSent,
+  type RegistrationPlan,
   type Rules,
   refuseGone,
   registerMember,
@@ -33,6 +32,7 @@ import {
 } from "../rules/cluster-rules.ts";
 import { labelOfToken, tokenOfLabel } from "../rules/domain-name.ts";
 import { extendCluster } from "../rules/extend-cluster.ts";
+import { TokenGoneError } from "../rules/refusal.ts";
 import { refusedRegistration } from "../rules/refused-registrations.ts";
 import { acceptReport, isReportDue, registrationsFor, resizeCluster } from "../rules/reports/report-rules.ts";
 import type {
@@ -60,8 +60,8 @@ import { LongPolls } from "./long-polls.ts";
 import { RefusalWriter } from "./refusal-writer.ts";
 
 export interface DiscoveryOptions extends QuotaOptions {
-  /** A store that only this process uses, or a registry that it shares with other front ends. */
-  readonly store: Store | Registry;
+  /** The service closes it. */
+  readonly registry: Registry;
   /** Milliseconds since 1970. Default: the system's clock. */
   readonly now?: () => number;
   /** Milliseconds on a clock that never jumps. Default: `performance.now`. */
@@ -97,10 +97,7 @@ const mintHex = customAlphabet("0123456789abcdef", 32);
 
 /** @throws EnvironmentError when the store cannot be read. */
 export async function createDiscovery(options: DiscoveryOptions): Promise<Discovery> {
-  const { store } = options;
-  const logger = (options.logger ?? silentLogger).named("discovery/service");
-  const registry = "update" in store ? store : new LocalRegistry(store, await store.lastIndex(), logger);
-  const service = new DiscoveryService(options, registry, await registry.savedTime(), logger);
+  const service = new DiscoveryService(options, await options.registry.savedTime());
   await service.saveTime();
   return service;
 }
@@ -117,9 +114,10 @@ class DiscoveryService implements Discovery {
   readonly #collector: ExpiryCollector;
   readonly #events: EventLog;
   readonly #refusals: RefusalWriter;
-  #closing = false;
+  readonly #closing = new AbortController();
 
-  constructor(options: DiscoveryOptions, registry: Registry, savedTime: number | undefined, logger: Logger) {
+  constructor(options: DiscoveryOptions, savedTime: number | undefined) {
+    const { registry, logger = silentLogger, monotonicNow = () => performance.now() } = options;
     this.#registry = registry;
     this.#rules = {
       maxSize: options.maxSize ?? 100,
@@ -128,8 +126,7 @@ class DiscoveryService implements Discovery {
       allowedDomains: options.allowedDomains ?? [],
     };
     this.#mintToken = options.mintToken ?? (() => mintHex() as Token);
-    this.#logger = logger;
-    const { monotonicNow = () => performance.now() } = options;
+    this.#logger = logger.named("discovery/service");
     this.#events = new EventLog(logger);
     this.#quotas = new Quotas(options, monotonicNow);
     this.#refusals = new RefusalWriter(registry, this.#quotas, monotonicNow);
@@ -157,7 +154,7 @@ class DiscoveryService implements Discovery {
       registry,
       now: () => this.#now(),
       intervalMs: options.gcIntervalMs ?? 5 * 60_000,
-      logger: options.logger ?? silentLogger,
+      logger,
       retire: (cluster) => this.#retireExpired(cluster),
     });
   }
@@ -218,81 +215,74 @@ class DiscoveryService implements Discovery {
     ownership?: Ownership,
   ): ReturnType<Discovery["createCustom"]> {
     const charge = this.#quotas.chargeFor(ownership?.caller?.from);
-    let expired: Cluster | undefined;
     const { result, index } = await this.#update(token, (stored, moment) => {
       const now = this.#now();
       const state = stateAt(this.#rules, stored, now);
       const existing = isCluster(state) ? state : undefined;
-      expired = existing === undefined && isCluster(stored) ? stored : undefined;
+      const expired = existing === undefined && isCluster(stored) ? stored : undefined;
       const cluster = createCustomCluster(this.#rules, token, size, existing, moment, ownership);
-      if (cluster === existing) return { result: { cluster, created: false } };
+      const outcome = { cluster, created: cluster !== existing, expired };
+      if (!outcome.created) return { result: outcome };
       charge(cluster, { writes: CREATION_WRITES });
       const ended = expired === undefined ? [] : [tombstoneOf(this.#rules, expired, now)];
-      return { result: { cluster, created: true }, states: [...ended, cluster], events: 1 };
+      return { result: outcome, states: [...ended, cluster], events: 1 };
     }).catch((error: unknown) => this.#events.rethrow("token refused", token, ownership?.caller, error));
+    const { cluster, created, expired } = result;
     if (expired !== undefined) this.#events.write("token expired", expired, undefined, progressOf(expired));
-    if (result.created) this.#events.created(result.cluster, ownership?.caller);
-    return { ...result, index };
+    if (created) this.#events.created(cluster, ownership?.caller);
+    return { cluster, created, index };
   }
 
   // ---- members
 
-  /**
-   * A shared registry first stores the response as lost, and corrects that once the response has left. If this front end
-   * dies in between, or cannot learn the outcome, the member may therefore register again at another one.
-   */
   async register(request: RegisterRequest): Promise<Registration> {
-    const { isShared } = this.#registry;
+    this.#refuseWhenClosing();
     const charge = this.#quotas.chargeFor(request.from);
-    let cluster: Cluster | undefined;
+    const decide: Decide<RegistrationPlan> = (stored, nextIndex) => {
+      const cluster = this.#mustBeLive(stored);
+      const plan = registerMember(cluster, request, this.#moment(nextIndex));
+      if (plan.cluster === cluster) return { result: plan };
+      const added = plan.created ? 1 : 0;
+      charge(plan.cluster, { registrations: added, writes: REGISTRATION_WRITES[plan.role] });
+      return { result: plan, states: [plan.cluster], events: added };
+    };
     try {
-      const { result, index } = await this.#update(request.token, (stored, moment) => {
-        cluster = this.#mustBeLive(stored);
-        const plan = registerMember(cluster, request, moment);
-        if (plan.cluster === cluster) return { result: plan };
-        charge(plan.cluster, { writes: REGISTRATION_WRITES[plan.role], registrations: plan.created ? 1 : 0 });
-        const unsent = isShared
-          ? markResponseLost(plan.cluster, plan.member.id, plan.member.createdIndex)
-          : undefined;
-        return { result: plan, states: [unsent ?? plan.cluster], events: plan.created ? 1 : 0 };
-      });
-      if (isShared && result.role === "member" && result.cluster !== cluster)
-        this.#recordResponse(markResponseSent, request.token, result.member.id, result.member.createdIndex);
-      this.#events.registered(cluster, result);
-      return { ...result, index, warnings: warningsOf(result.cluster) };
+      const { result: plan, index } = await this.#registry.register(
+        request.token,
+        decide,
+        this.#closing.signal,
+      );
+      this.#events.registered(plan);
+      return { ...plan, index, warnings: warningsOf(plan.cluster) };
     } catch (error) {
-      if (error instanceof RefusedError) await this.#recordRefusal(cluster, request, error);
+      if (error instanceof RefusedError) await this.#recordRefusal(request, error);
       throw error;
     }
   }
 
-  async #recordRefusal(
-    cluster: Cluster | undefined,
-    request: RegisterRequest,
-    { code, message }: RefusedError,
-  ): Promise<void> {
-    const refusal = refusedRegistration(request, message, this.#clock.read().latest);
+  /** Logs a refused registration, and stores it in the token for its status page. Never rejects. */
+  async #recordRefusal(request: RegisterRequest, error: RefusedError): Promise<void> {
+    const isGone = error instanceof TokenGoneError;
+    const cluster = isGone ? undefined : await this.#findLive(request.token).catch(() => undefined);
+    const refusal = refusedRegistration(request, error.message, this.#clock.read().latest);
     const { name, reason } = refusal;
-    this.#events.refused("registration refused", cluster ?? request, request, { name, code, reason });
-    if (cluster !== undefined && !this.#closing) await this.#refusals.add(cluster, refusal);
+    this.#events.refused("registration refused", cluster ?? request, request, {
+      name,
+      code: error.code,
+      reason,
+    });
+    if (cluster !== undefined && !this.#closing.signal.aborted) await this.#refusals.add(cluster, refusal);
   }
 
   responseLost(token: Token, id: MemberId, createdIndex: number): void {
-    this.#recordResponse(markResponseLost, token, id, createdIndex);
-  }
-
-  #recordResponse(mark: typeof markResponseLost, token: Token, id: MemberId, createdIndex: number): void {
-    if (this.#closing) return;
+    if (this.#closing.signal.aborted) return;
     this.#update(token, (stored) => {
-      const after = isCluster(stored) ? mark(stored, id, createdIndex) : undefined;
+      const after = isCluster(stored) ? markResponseLost(stored, id, createdIndex) : undefined;
       return { result: undefined, states: after === undefined ? [] : [after] };
     }).catch((error: unknown) => {
-      if (!isOutage(error))
-        this.#logger.warn("could not record whether a response was delivered", {
-          token: tokenHash(token),
-          id,
-          error,
-        });
+      if (isOutage(error)) return;
+      const fields = { token: tokenHash(token), id, error };
+      this.#logger.warn("could not record whether a response was delivered", fields);
     });
   }
 
@@ -394,18 +384,21 @@ class DiscoveryService implements Discovery {
       : { type: "gone", tombstone: state, index };
   }
 
-  async findByLabel(label: string): Promise<Cluster | undefined> {
-    const token = tokenOfLabel(label);
-    if (token === undefined || labelOfToken(token) === undefined) return undefined;
+  /** The result may lack the latest changes of other front ends. */
+  async #findLive(token: Token): Promise<Cluster | undefined> {
     const found = await this.#find(token, "watched");
     return found.type === "live" ? found.cluster : undefined;
   }
 
+  async findByLabel(label: string): Promise<Cluster | undefined> {
+    const token = tokenOfLabel(label);
+    if (token === undefined || labelOfToken(token) === undefined) return undefined;
+    return this.#findLive(token);
+  }
+
   async findByDomain(domain: string): Promise<Cluster | undefined> {
     const owner = await this.#registry.ownerOf(domain);
-    if (owner === undefined) return undefined;
-    const found = await this.#find(owner, "watched");
-    return found.type === "live" ? found.cluster : undefined;
+    return owner === undefined ? undefined : this.#findLive(owner);
   }
 
   domainBelow(domain: string): Promise<boolean> {
@@ -444,8 +437,8 @@ class DiscoveryService implements Discovery {
   }
 
   async close(): Promise<void> {
-    if (this.#closing) return;
-    this.#closing = true;
+    if (this.#closing.signal.aborted) return;
+    this.#closing.abort();
     clearInterval(this.#saveTimer);
     await this.#collector.stop();
     await this.#refusals.close();
@@ -456,7 +449,7 @@ class DiscoveryService implements Discovery {
 
   // ---- deciding
 
-  /** Every change to an existing token goes through here. `decide` may run several times (see `Decide`). */
+  /** Changes an existing token. `decide` may run several times (see `Decide`), so it must have no effect but its charge. */
   #update<T>(token: Token, decide: (stored: TokenState, moment: Moment) => Decision<T>): Promise<Updated<T>> {
     this.#refuseWhenClosing();
     return this.#registry.update(token, (stored, nextIndex) => decide(stored, this.#moment(nextIndex)));
@@ -471,7 +464,7 @@ class DiscoveryService implements Discovery {
   }
 
   #refuseWhenClosing(): void {
-    if (this.#closing)
+    if (this.#closing.signal.aborted)
       throw new EnvironmentError("stopping", "the service is stopping; try again in a moment");
   }
 }

@@ -17,7 +17,7 @@ import { ServiceMetrics } from "#discovery/service/metrics.ts";
 import { createDiscovery } from "#discovery/service/service.ts";
 import { createV3Service, type V3Service } from "#discovery/v3/service.ts";
 import { createLogger } from "#lib/log/logger.ts";
-import { openTestStore } from "#test/support/test-store.ts";
+import { openTestRegistry, STORE } from "#test/support/test-store.ts";
 
 export interface HarnessOptions {
   readonly access?: AccessOptions;
@@ -59,9 +59,9 @@ export async function openHarness(options: HarnessOptions = {}): Promise<Harness
   const clock = { now: Date.UTC(2026, 0, 2, 3, 4, 5) };
   const logged: string[] = [];
   const logger = createLogger("debug", (line) => logged.push(line));
-  const store = await openTestStore(folder);
+  const registry = await openTestRegistry(folder, {}, logger);
   const service = await createDiscovery({
-    store,
+    registry,
     now: () => clock.now,
     monotonicNow: () => clock.now,
     gcIntervalMs: 0,
@@ -135,7 +135,7 @@ export async function openHarness(options: HarnessOptions = {}): Promise<Harness
     async put(path, value, env) {
       const response = await app.request(path, { method: "PUT", body: form({ value }) }, env);
       // Without a socket, a member has no address. It then looks declared until etcd has recorded the response.
-      if (env === undefined && "settled" in store) await store.settled();
+      if (env === undefined && STORE === "etcd") await registry.settled();
       return response;
     },
   };

@@ -1,20 +1,19 @@
 /** The contract of `Registry`, which runs once for each store. */
 import { describe, expect, onTestFinished, test } from "vitest";
-import { LocalRegistry } from "#discovery/registry/local-registry.ts";
-import type { ExpiredTokens, Registry } from "#discovery/registry/registry.ts";
+import type { Decide, ExpiredTokens, Registry } from "#discovery/registry/registry.ts";
 import type { Cluster, Token } from "#discovery/rules/cluster.ts";
 import {
   createCluster,
   createCustomCluster,
   deletionOf,
   isCluster,
+  type RegistrationPlan,
   refuseGone,
   registerMember,
 } from "#discovery/rules/cluster-rules.ts";
 import type { CreateRequest, RegisterRequest } from "#discovery/rules/requests.ts";
-import { silentLogger } from "#lib/log/logger.ts";
 import { temporaryFolder } from "#test/support/temporary-folder.ts";
-import { openTestStore } from "#test/support/test-store.ts";
+import { openTestRegistry, STORE } from "#test/support/test-store.ts";
 import {
   BASE_URL,
   HOUR_MS,
@@ -33,12 +32,8 @@ let minted = 0;
 
 /** `peer` is a second front end. A registry that cannot be shared is its own peer. */
 async function open(folder = temporaryFolder()) {
-  const connect = async (): Promise<Registry> => {
-    const store = await openTestStore(folder);
-    return "update" in store ? store : new LocalRegistry(store, await store.lastIndex(), silentLogger);
-  };
-  const registry = await connect();
-  const peer = registry.isShared ? await connect() : registry;
+  const registry = await openTestRegistry(folder);
+  const peer = STORE === "etcd" ? await openTestRegistry(folder) : registry;
   const opened = [...new Set([registry, peer])];
   const close = async (): Promise<void> => {
     for (const each of opened.splice(0)) await each.close();
@@ -265,6 +260,24 @@ describe("a domain", () => {
   });
 });
 
+test.for([
+  ["keeps running", new AbortController().signal, true],
+  ["is stopping", AbortSignal.abort(), STORE !== "etcd"],
+] as const)(
+  "a response is recorded as sent, except in etcd during shutdown (the front end %s)",
+  async ([, stopping, answered]) => {
+    const { registry, peer } = await open();
+    const { token } = await mint(registry);
+    const decide: Decide<RegistrationPlan> = (state, nextIndex) => {
+      const plan = registerMember(state as Cluster, request(1, { token }), { now: NOW, nextIndex });
+      return { result: plan, states: [plan.cluster], events: 1 };
+    };
+    await registry.register(token, decide, stopping);
+    await registry.settled();
+    expect(await peer.read(token, "current")).toMatchObject({ state: { members: [{ answered }] } });
+  },
+);
+
 describe("housekeeping", () => {
   test("lists clusters from the millisecond they expire, oldest first, unless they own a domain", async () => {
     const { registry } = await open();
@@ -310,7 +323,7 @@ describe("housekeeping", () => {
   test("runs on one front end at a time, and a failure does not block the next run", async () => {
     const { registry, peer } = await open();
     const other = () => sweep(peer, () => Promise.resolve("ran"));
-    expect(await sweep(registry, other)).toBe(registry.isShared ? undefined : "ran");
+    expect(await sweep(registry, other)).toBe(STORE === "etcd" ? undefined : "ran");
     await expect(sweep(registry, () => Promise.reject(new Error("broken")))).rejects.toThrow("broken");
     expect(await other()).toBe("ran");
   });

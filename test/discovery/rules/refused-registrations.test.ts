@@ -2,7 +2,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { refusedRegistration } from "#discovery/rules/refused-registrations.ts";
 import { createDiscovery } from "#discovery/service/service.ts";
 import { temporaryFolder } from "#test/support/temporary-folder.ts";
-import { openTestStore } from "#test/support/test-store.ts";
+import { openTestRegistry } from "#test/support/test-store.ts";
 import type { TokenStatus } from "#wire/discovery/token-status.ts";
 import { connectionFrom, refusal } from "../http/harness.ts";
 import { openServer } from "../http/socket.ts";
@@ -26,7 +26,7 @@ test("a flood of refusals causes few writes, and the last ten survive a restart"
   const folder = temporaryFolder();
   const open = async () => {
     const discovery = await createDiscovery({
-      store: await openTestStore(folder),
+      registry: await openTestRegistry(folder),
       now: () => NOW,
       monotonicNow: () => 0,
     });

@@ -2,7 +2,7 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import type { Token } from "#discovery/rules/cluster.ts";
 import { createDiscovery } from "#discovery/service/service.ts";
-import { openTestStore } from "#test/support/test-store.ts";
+import { openTestRegistry } from "#test/support/test-store.ts";
 import { BASE_URL, HOUR_MS, NOW } from "../support/make.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 
@@ -10,10 +10,10 @@ const DAY_MS = 24 * HOUR_MS;
 
 async function start(jump = 0, folder = temporaryFolder()) {
   const clock = { elapsed: 0, jump };
-  const store = await openTestStore(folder);
-  const collect = "forget" in store ? vi.spyOn(store, "forget") : vi.spyOn(store, "housekeep");
+  const registry = await openTestRegistry(folder);
+  const collect = vi.spyOn(registry, "housekeep");
   const discovery = await createDiscovery({
-    store,
+    registry,
     now: () => NOW + clock.elapsed + clock.jump,
     monotonicNow: () => clock.elapsed,
     tokenTtlMs: DAY_MS,

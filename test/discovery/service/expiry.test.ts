@@ -18,7 +18,7 @@ async function setUp(): Promise<{ discovery: Discovery; store: HeldStore; clock:
   const store = new HeldStore();
   const clock = { now: NOW };
   const discovery = await createDiscovery({
-    store: await store.openIn(temporaryFolder()),
+    registry: await store.openIn(temporaryFolder()),
     now: () => clock.now,
     monotonicNow: () => clock.now,
     tokenTtlMs: HOUR_MS,

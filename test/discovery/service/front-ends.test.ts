@@ -4,7 +4,7 @@ import type { Token } from "#discovery/rules/cluster.ts";
 import { createDiscovery } from "#discovery/service/service.ts";
 import { createLogger } from "#lib/log/logger.ts";
 import { temporaryFolder } from "#test/support/temporary-folder.ts";
-import { type Intercept, openTestStore, STORE } from "#test/support/test-store.ts";
+import { type Intercept, openTestRegistry, STORE } from "#test/support/test-store.ts";
 import { HOUR_MS, idOf, NOW, rejectionOf, request } from "../support/make.ts";
 
 const token = "discovery/a" as Token;
@@ -18,7 +18,7 @@ async function openPair() {
   const now = (): number => clock.now;
   const open = async (intercept?: Intercept) => {
     const discovery = await createDiscovery({
-      store: await openTestStore(folder, intercept),
+      registry: await openTestRegistry(folder, intercept),
       now,
       monotonicNow: now,
       logger: createLogger("info", (line) => logged.push(line)),

@@ -36,10 +36,10 @@ interface Setup {
 
 async function setUp(options: Partial<DiscoveryOptions> = {}, folder = temporaryFolder()): Promise<Setup> {
   const store = new HeldStore();
-  const opened = await store.openIn(folder);
+  const registry = await store.openIn(folder, options.logger);
   const clock = { now: NOW };
   const discovery = await createDiscovery({
-    store: opened,
+    registry,
     now: () => clock.now,
     monotonicNow: () => clock.now,
     tokenTtlMs: HOUR_MS,
@@ -57,7 +57,7 @@ async function setUp(options: Partial<DiscoveryOptions> = {}, folder = temporary
     store,
     folder,
     clock,
-    settled: () => ("settled" in opened ? opened.settled() : nextTurn()),
+    settled: () => registry.settled(),
   };
 }
 

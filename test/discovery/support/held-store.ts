@@ -2,8 +2,8 @@
 
 import { Layout } from "#discovery/registry/etcd/layout.ts";
 import type { Registry } from "#discovery/registry/registry.ts";
-import type { Store } from "#discovery/registry/store.ts";
-import { openTestStore } from "#test/support/test-store.ts";
+import type { Logger } from "#lib/log/logger.ts";
+import { type Intercept, openTestRegistry } from "#test/support/test-store.ts";
 
 export class HeldStore {
   readonly #arrivals: (() => void)[] = [];
@@ -21,8 +21,8 @@ export class HeldStore {
   #gates: (() => void)[] = [];
 
   /** Opens the store under test. */
-  openIn(folder: string): Promise<Store | Registry> {
-    return openTestStore(folder, {
+  openIn(folder: string, logger?: Logger): Promise<Registry> {
+    const intercept: Intercept = {
       sqlite: (store) => {
         const [commit, load] = [store.commit.bind(store), store.load.bind(store)];
         store.commit = (changes, index) => this.#commit(changes, index, () => commit(changes, index));
@@ -43,7 +43,8 @@ export class HeldStore {
             : this.#commit(swaps, undefined, () => send(txn, timeoutMs));
         };
       },
-    });
+    };
+    return openTestRegistry(folder, intercept, logger);
   }
 
   /** Lets all held commits go. */

@@ -41,7 +41,7 @@ export class Deployment {
       logger,
     });
     const discovery = await createDiscovery({
-      store: registry,
+      registry,
       now: () => this.time.now,
       monotonicNow: () => this.time.now,
       mintToken: () => String(++this.#minted).padStart(32, "0") as Token,

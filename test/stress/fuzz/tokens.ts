@@ -12,6 +12,7 @@ import { OpenPolls } from "#discovery/access/open-polls.ts";
 import { PublicUrls } from "#discovery/access/public-url.ts";
 import { RateLimit } from "#discovery/access/rate-limit.ts";
 import { type App, createApp } from "#discovery/http/app.ts";
+import type { Store } from "#discovery/registry/store.ts";
 import { isSealed, type Token, votersOf } from "#discovery/rules/cluster.ts";
 import { memberIdOf } from "#discovery/rules/member-id.ts";
 import { tokenOfV3Name } from "#discovery/rules/v3-name.ts";
@@ -23,7 +24,7 @@ import { RegistryKv } from "#discovery/v3/kv.ts";
 import { createLogger, type Logger } from "#lib/log/logger.ts";
 import { BASE_URL, HOUR_MS, NOW } from "#test/discovery/support/make.ts";
 import { Random } from "#test/sim/random.ts";
-import { openTestStore } from "#test/support/test-store.ts";
+import { openTestRegistry } from "#test/support/test-store.ts";
 import type { Call } from "#wire/grpc/service.ts";
 import { newPutRequest, newRangeRequest } from "#wire/proto/gen/rpc.ts";
 import { RpcError } from "#wire/proto/rpc-error.ts";
@@ -52,11 +53,12 @@ export async function fuzzTokens(seed: number): Promise<number> {
   const problems: string[] = [];
   const logger = createLogger("warn", (line) => problems.push(line));
   let [time, minted] = [NOW, 0];
-  const store = await openTestStore(folder);
+  let file: Store | undefined;
+  const registry = await openTestRegistry(folder, { sqlite: (store) => (file = store) }, logger);
   // A second front end knows only what etcd has stored.
-  const witness = "load" in store ? store : await openTestStore(folder);
+  const witness = file ?? (await openTestRegistry(folder));
   const discovery = await createDiscovery({
-    store,
+    registry,
     logger,
     now: () => time,
     monotonicNow: () => time,
@@ -72,7 +74,7 @@ export async function fuzzTokens(seed: number): Promise<number> {
         await Promise.all(Array.from({ length: BATCH_OPERATIONS }, () => operate(service, random, name)));
         assert.deepEqual(problems, []);
         if (random.chance(30)) time += HOUR_MS;
-        if ("settled" in store) await store.settled();
+        await registry.settled();
         const found = await discovery.find(tokenOfV3Name(name));
         if (found.type !== "live") continue;
         const { cluster } = found;
@@ -89,7 +91,7 @@ export async function fuzzTokens(seed: number): Promise<number> {
     }
   } finally {
     await discovery.close();
-    if (witness !== store) await witness.close();
+    if (witness !== file) await witness.close();
     rmSync(folder, { recursive: true });
   }
   return TOKENS * BATCHES_PER_TOKEN * BATCH_OPERATIONS;

@@ -5,7 +5,7 @@ import type { MemberId, Token } from "#discovery/rules/cluster.ts";
 import type { Discovery } from "#discovery/service/discovery-port.ts";
 import { createDiscovery } from "#discovery/service/service.ts";
 import { RefusedError } from "#lib/errors.ts";
-import { openTestStore } from "#test/support/test-store.ts";
+import { openTestRegistry } from "#test/support/test-store.ts";
 import type { Listing } from "./service-under-test.ts";
 
 export type Call =
@@ -25,7 +25,7 @@ export interface Answered {
 }
 
 const discovery = await createDiscovery({
-  store: await openTestStore(process.argv[2] ?? ""),
+  registry: await openTestRegistry(process.argv[2] ?? ""),
 });
 
 // This program is killed, so it would otherwise strip its types again at every start.

@@ -46,12 +46,18 @@ export class Counts {
     if (this.#saving === undefined) this.#stored = parseCounts(pair);
   }
 
-  /** Never rejects, because the next call tries again. */
+  /** Starts a save or joins the running one. Never rejects, because the next call tries again. */
   save(): Promise<void> {
     this.#saving ??= this.#save(this.#unsaved).finally(() => {
       this.#saving = undefined;
     });
     return this.#saving;
+  }
+
+  /** Also saves the changes that the running save does not include. Never rejects. */
+  async flush(): Promise<void> {
+    await this.#saving;
+    await this.save();
   }
 
   async #save(changes: StoreStats): Promise<void> {

@@ -4,6 +4,7 @@ import { nanoid } from "nanoid";
 import type { Registry as MetricRegistry } from "prom-client";
 import type { Tombstone } from "#discovery/rules/cluster.ts";
 import { type Cluster, isSealed, lastIndexOfNew, type Token } from "#discovery/rules/cluster.ts";
+import type { RegistrationPlan } from "#discovery/rules/cluster-rules.ts";
 import type { TokenQuery } from "#discovery/rules/requests.ts";
 import { tokenHash } from "#discovery/rules/token-hash.ts";
 import { codeOf } from "#lib/errors.ts";
@@ -28,6 +29,7 @@ import { parseMeta } from "./meta.ts";
 import { PeerClocks } from "./peer-clocks.ts";
 import { cursorAfter, readPage, scanTokens } from "./scan.ts";
 import { StoreLink } from "./store-link.ts";
+import { storeRegistration } from "./store-registration.ts";
 import { Sweep } from "./sweep.ts";
 import { RETRY_MS, SYSTEM_TIMERS, type Timers } from "./timers.ts";
 import { isUnreadable, TokenReader, type TokenVersion } from "./token-reader.ts";
@@ -53,7 +55,6 @@ export interface EtcdRegistryOptions {
 }
 
 export class EtcdRegistry implements Registry {
-  readonly isShared = true;
   readonly baseIndex: number = BASE_INDEX;
   readonly listeners: ChangeListeners;
   readonly #link: StoreLink;
@@ -224,6 +225,14 @@ export class EtcdRegistry implements Registry {
 
   update<T>(token: Token, decide: Decide<T>): Promise<Updated<T>> {
     return this.#writer.update(token, decide);
+  }
+
+  register(
+    token: Token,
+    decide: Decide<RegistrationPlan>,
+    stopping: AbortSignal,
+  ): Promise<Updated<RegistrationPlan>> {
+    return storeRegistration(this.#writer, this.#link.logger, token, decide, stopping);
   }
 
   #deleteAbandoned(): void {
@@ -401,9 +410,7 @@ export class EtcdRegistry implements Registry {
     this.#isClosed = true;
     this.#cancelProbe?.();
     this.#feed.stop();
-    // The first call may only join a save that began before the last changes.
-    await this.#counts.save();
-    await this.#counts.save();
+    await this.#counts.flush();
     this.#link.keyspace.close();
   }
 }

@@ -1,8 +1,8 @@
 /** The Prometheus metrics of a front end's use of its etcd cluster. */
-import { Counter, exponentialBuckets, Gauge, Histogram, Registry } from "prom-client";
+import { Counter, exponentialBuckets, Gauge, Histogram, Registry as MetricRegistry } from "prom-client";
 
 export class StoreMetrics {
-  readonly registry: Registry = new Registry();
+  readonly registry: MetricRegistry = new MetricRegistry();
   readonly up: Gauge = new Gauge({
     name: "quorate_store_up",
     help: "Whether the registry's etcd cluster is reachable",

@@ -1,0 +1,58 @@
+/**
+ * Stores a registration in two writes. A complete token refuses a voting member that has already received its response,
+ * but a front end can die between the commit and that response. The first write therefore stores the response as lost,
+ * which lets the member retry at another front end. The second write corrects that once the response is on its way.
+ */
+import type { Token } from "#discovery/rules/cluster.ts";
+import {
+  isCluster,
+  markResponseLost,
+  markResponseSent,
+  type RegistrationPlan,
+} from "#discovery/rules/cluster-rules.ts";
+import { tokenHash } from "#discovery/rules/token-hash.ts";
+import type { Logger } from "#lib/log/logger.ts";
+import type { Decide, Decision, Updated } from "../registry.ts";
+import { isOutage } from "../store.ts";
+import type { TokenWriter } from "./token-writer.ts";
+
+/** Resolves after the first write. The parameters are those of `Registry.register`. */
+export async function storeRegistration(
+  writer: TokenWriter,
+  logger: Logger,
+  token: Token,
+  decide: Decide<RegistrationPlan>,
+  stopping: AbortSignal,
+): Promise<Updated<RegistrationPlan>> {
+  const { result, index } = await writer.update(token, (state, nextIndex) =>
+    asLost(decide(state, nextIndex)),
+  );
+  const { plan, needsCorrection } = result;
+  // During shutdown, the response may really be lost without anybody reporting it.
+  if (needsCorrection && !stopping.aborted) {
+    writer.update(token, asSent(plan)).catch((error: unknown) => {
+      if (isOutage(error)) return;
+      const fields = { token: tokenHash(token), id: plan.member.id, error };
+      logger.warn("could not record whether a response was delivered", fields);
+    });
+  }
+  return { result: plan, index };
+}
+
+/** Leaves a decision unchanged if it stores nothing, or if it registers a proxy, which may always retry. */
+function asLost(
+  decision: Decision<RegistrationPlan>,
+): Decision<{ plan: RegistrationPlan; needsCorrection: boolean }> {
+  const { result: plan, states = [] } = decision;
+  const { id, createdIndex } = plan.member;
+  const lost = states.length === 0 ? undefined : markResponseLost(plan.cluster, id, createdIndex);
+  const result = { plan, needsCorrection: lost !== undefined };
+  return { ...decision, result, states: lost === undefined ? states : [lost] };
+}
+
+function asSent({ member }: RegistrationPlan): Decide<undefined> {
+  return (state) => {
+    const sent = isCluster(state) ? markResponseSent(state, member.id, member.createdIndex) : undefined;
+    return { result: undefined, states: sent === undefined ? [] : [sent] };
+  };
+}
