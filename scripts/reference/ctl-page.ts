@@ -1,9 +1,10 @@
 /** Builds the reference page of `quorate ctl`, as a list of Markdown blocks. */
 import type { Commands } from "#tools/ctl/command.ts";
-import { V3_COMMAND_TABLE } from "#tools/ctl/global-flags.ts";
+import { COMMANDS } from "#tools/ctl/commands.ts";
+import { GLOBAL_FLAGS } from "#tools/ctl/global-flags.ts";
 import { code, flagTable, prose, sentence, unindent } from "./markdown.ts";
 
-const GLOBAL_FLAGS = `## Global flags
+const GLOBAL_FLAGS_INTRODUCTION = `## Global flags
 
 Each global flag overrides an environment variable: \`--endpoints\` is \`ETCDCTL_ENDPOINTS\`.`;
 
@@ -11,13 +12,13 @@ export async function ctlPage(): Promise<string[]> {
   return [
     "# quorate ctl",
     "Commands for the v3 API. See also the [introduction](../develop/ctl.md).",
-    GLOBAL_FLAGS,
-    flagTable(V3_COMMAND_TABLE.flags),
-    ...(await commandBlocks(V3_COMMAND_TABLE.commands)),
+    GLOBAL_FLAGS_INTRODUCTION,
+    flagTable(GLOBAL_FLAGS),
+    ...(await commandBlocks(COMMANDS)),
   ];
 }
 
-async function commandBlocks<S>(commands: Commands<S>, group = ""): Promise<string[]> {
+async function commandBlocks(commands: Commands, group = ""): Promise<string[]> {
   const blocks: string[] = [];
   for (const [name, entry] of Object.entries(commands)) {
     if (group === "") blocks.push(`## ${name}`);

@@ -1,10 +1,9 @@
-/** All commands for the v3 API. */
+/** All commands of `quorate ctl`. */
 import { type Commands, from } from "./command.ts";
-import { COMPLETION } from "./completion-group.ts";
-import type { V3Session } from "./session.ts";
 
 const alarm = async () => import("./commands/alarm.ts");
 const auth = async () => import("./commands/auth.ts");
+const completion = async () => import("./commands/completion.ts");
 const downgrade = async () => import("./commands/downgrade.ts");
 const endpoint = async () => import("./commands/endpoint.ts");
 const lease = async () => import("./commands/lease.ts");
@@ -12,7 +11,7 @@ const member = async () => import("./commands/member.ts");
 const role = async () => import("./commands/role.ts");
 const user = async () => import("./commands/user.ts");
 
-export const COMMANDS: Commands<V3Session> = {
+export const COMMANDS: Commands = {
   get: from(async () => import("./commands/get.ts"), "get", "print a key, or a range of keys"),
   put: from(async () => import("./commands/put.ts"), "put", "set the value of a key"),
   del: from(async () => import("./commands/del.ts"), "del", "delete a key, or a range of keys"),
@@ -149,7 +148,15 @@ export const COMMANDS: Commands<V3Session> = {
       status: from(auth, "authStatus", "show whether authentication is enabled"),
     },
   },
-  completion: COMPLETION,
+  completion: {
+    summary: "print a shell completion script",
+    commands: {
+      bash: from(completion, "completionBash", "print the completion script for bash"),
+      zsh: from(completion, "completionZsh", "print the completion script for zsh"),
+      fish: from(completion, "completionFish", "print the completion script for fish"),
+      powershell: from(completion, "completionPowershell", "print the completion script for PowerShell"),
+    },
+  },
   version: from(
     async () => import("./commands/version.ts"),
     "version",

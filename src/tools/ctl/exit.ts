@@ -49,7 +49,7 @@ export function singleArgument(args: readonly string[], message: string, hint?: 
 export interface FailureStyle {
   readonly exitCode: number;
   /** Wraps the error's text, which is printed unchanged by default. */
-  readonly message?: (why: string, error: unknown) => string;
+  readonly message?: (why: string) => string;
 }
 
 /** Wraps the error of a failed call, which becomes its `cause`. */

@@ -5,7 +5,7 @@ import { usesTls } from "./connection/connect.ts";
 import { openTls } from "./connection/tls.ts";
 import { CallFailure } from "./exit.ts";
 import { RESTORE_QUORUM } from "./quorum-advice.ts";
-import type { V3Session } from "./session.ts";
+import type { Session } from "./session.ts";
 
 const TEXTS: ReadonlySet<string> = new Set(
   Object.values(RPC_ERRORS)
@@ -66,7 +66,7 @@ const HINTS: Partial<Record<keyof typeof RPC_ERRORS, string>> = {
 
 /** @param text The result of `textOf`. @param endpoints The endpoints of the call, by default all. */
 export async function hintFor(
-  session: V3Session,
+  session: Session,
   text: string,
   endpoints?: readonly string[],
 ): Promise<string | undefined> {
@@ -76,7 +76,6 @@ export async function hintFor(
   const { diagnoseAll } = await import("./connection/diagnose.ts");
   const cluster = await session.cluster();
   const urls = (endpoints ?? cluster.endpoints).map((each) => grpcTarget(each, usesTls(cluster)).text);
-  const flags = { authority: "--cacert=FILE", certificate: "--cert=FILE --key=FILE" };
   const { environment } = session;
-  return diagnoseAll(urls, { tls: await openTls(cluster), flags, environment }, NO_MAJORITY);
+  return diagnoseAll(urls, { tls: await openTls(cluster), environment }, NO_MAJORITY);
 }

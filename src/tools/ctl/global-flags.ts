@@ -1,15 +1,11 @@
-/** The command table of the v3 API. Flag names and defaults are etcdctl's. */
+/** The flags that every command accepts. Their names and defaults are etcdctl's. */
 
-import { boolean, choice, text, withShort } from "#lib/flags/flags.ts";
+import { boolean, choice, type FlagValues, text, withShort } from "#lib/flags/flags.ts";
 import { goDecimal, goDuration, goList } from "#lib/flags/go-values.ts";
-import { valuesOf } from "#lib/flags/parse.ts";
-import type { CommandTable } from "./command.ts";
-import { COMMANDS } from "./commands.ts";
-import { ExitCode } from "./exit.ts";
 import { OUTPUT_VERSIONS } from "./printers/output-style.ts";
-import { V3Session } from "./session.ts";
 
-const FLAGS = {
+/** Each has an environment variable: `--write-out` is `ETCDCTL_WRITE_OUT`. */
+export const GLOBAL_FLAGS = {
   endpoints: goList("client endpoints, as HOST:PORT or URLs", ["127.0.0.1:2379"]),
   "discovery-srv": withShort("d", text("domain whose SRV records list the client endpoints")),
   "discovery-srv-name": text("suffix of the SRV service name: _etcd-client-NAME._tcp"),
@@ -39,19 +35,5 @@ const FLAGS = {
   debug: boolean("no effect; accepted for compatibility with etcdctl"),
 };
 
-export const V3_COMMAND_TABLE: CommandTable<V3Session> = {
-  flags: FLAGS,
-  variables: ["ETCDCTL_WATCH_KEY", "ETCDCTL_WATCH_RANGE_END"],
-  commands: COMMANDS,
-  open: (given, environment) => new V3Session(valuesOf(FLAGS, given), new Set(given.keys()), environment),
-  close: (session) => session.close(),
-  prefix: "Error: ",
-  unknownCommandCode: ExitCode.error,
-  async explain(session, error) {
-    const { RpcError } = await import("#wire/proto/rpc-error.ts");
-    if (!(error instanceof RpcError)) return undefined;
-    const { hintFor, textOf } = await import("./explain.ts");
-    const message = textOf(error);
-    return { message, hint: await hintFor(session, message) };
-  },
-};
+/** Times are in milliseconds. */
+export type GlobalValues = FlagValues<typeof GLOBAL_FLAGS>;

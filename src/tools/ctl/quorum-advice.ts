@@ -11,6 +11,6 @@ export function warnOfLostQuorum(name: string, voters: readonly { readonly name:
   process.stderr.write(
     `warning: the cluster has no quorum until ${name} starts, so writes and 'member remove' will fail. ` +
       "To undo this, restart one existing member once with --force-new-cluster. " +
-      "To keep writes going, use the v3 API's 'member add --learner', and then 'member promote'\n",
+      "To keep writes going, use 'member add --learner', and then 'member promote'\n",
   );
 }

@@ -16,23 +16,18 @@ import { RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import { decoded } from "#wire/proto/wire.ts";
 
 const RETRY_MS = 250;
-
-export interface ResumingWatchOptions extends Partial<WatchCreateRequest> {
-  /** Whether to end the watch when the member has no leader, instead of waiting on stale data. */
-  readonly needsLeader: boolean;
-}
+/** Ends the watch when the member has no leader, instead of waiting on stale data. */
+const NEEDS_LEADER = { hasleader: "true" };
 
 export class ResumingWatch {
   readonly #client: GrpcClient;
   readonly #request: Partial<WatchCreateRequest>;
-  readonly #metadata: Readonly<Record<string, string>>;
   #stream: GrpcClientStream<WatchRequest, WatchResponse> | undefined;
   #wantsProgress = false;
 
-  constructor(client: GrpcClient, { needsLeader, ...request }: ResumingWatchOptions) {
+  constructor(client: GrpcClient, request: Partial<WatchCreateRequest>) {
     this.#client = client;
     this.#request = request;
-    this.#metadata = needsLeader ? { hasleader: "true" } : {};
   }
 
   /**
@@ -42,7 +37,7 @@ export class ResumingWatch {
   async *responses(): AsyncGenerator<WatchResponse, void, void> {
     let { startRevision = 0 } = this.#request;
     for (;;) {
-      this.#stream = await this.#client.stream(Watch.Watch, { metadata: this.#metadata });
+      this.#stream = await this.#client.stream(Watch.Watch, { metadata: NEEDS_LEADER });
       try {
         const createRequest = newWatchCreateRequest({ ...this.#request, startRevision });
         this.#stream.write(newWatchRequest({ createRequest }));

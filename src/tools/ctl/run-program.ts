@@ -8,8 +8,6 @@ export interface ProgramFailure {
   readonly exitCode: number;
   /** The message in Go's wording. */
   readonly message: string;
-  /** True if the program could not be started. */
-  readonly isMissing: boolean;
 }
 
 /** @returns undefined if the program succeeded. */
@@ -22,10 +20,10 @@ export async function runProgram(
     const [code, signal] = (await once(child, "close")) as [number | null, NodeJS.Signals | null];
     if (code === 0) return undefined;
     const message = code === null ? `signal: ${signal}` : `exit status ${code}`;
-    return { exitCode: code ?? 1, message, isMissing: false };
+    return { exitCode: code ?? 1, message };
   } catch (error) {
     const isUnknown = codeOf(error) === "ENOENT";
     const message = isUnknown ? `exec: "${program}": executable file not found in $PATH` : messageOf(error);
-    return { exitCode: 1, message, isMissing: true };
+    return { exitCode: 1, message };
   }
 }

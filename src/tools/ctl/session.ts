@@ -1,11 +1,11 @@
-/** The context of a v3 command: global flags, the printer, and clients that connect on demand. */
+/** The context of a command: global flags, the printer, and clients that connect on demand. */
 
 import type { Environment } from "#lib/flags/parse.ts";
 import { quoted } from "#lib/go/quote.ts";
 import type { CallOptions, GrpcClient } from "#wire/client/grpc-client.ts";
 import type { ClusterFlags } from "./connection/connect.ts";
 import { ExitCode, Failure } from "./exit.ts";
-import type { GlobalValues } from "./global-values.ts";
+import type { GlobalValues } from "./global-flags.ts";
 import { write } from "./output.ts";
 import type { CommandResults, Printer } from "./printers/results.ts";
 
@@ -18,7 +18,7 @@ export interface Connected {
   readonly show: <K extends keyof CommandResults>(kind: K, result: CommandResults[K]) => void;
 }
 
-export class V3Session {
+export class Session {
   readonly values: GlobalValues;
   /** The names of the flags set on the command line or in the environment. */
   readonly given: ReadonlySet<string>;

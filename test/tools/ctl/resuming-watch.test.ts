@@ -15,7 +15,7 @@ test("a watch that needs a leader ends without a retry when the member has no le
     });
     return Promise.resolve(stream);
   };
-  const watching = new ResumingWatch({ stream: open } as unknown as GrpcClient, { needsLeader: true });
+  const watching = new ResumingWatch({ stream: open } as unknown as GrpcClient, {});
   const reasons: string[] = [];
   for await (const response of watching.responses()) reasons.push(cancelReasonOf(response));
   expect(reasons).toEqual(["etcdserver: no leader"]);

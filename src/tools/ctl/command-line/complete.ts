@@ -5,8 +5,8 @@ import type { CommandGroup } from "../command.ts";
 import { findCommand } from "./find-command.ts";
 
 /** @param line The words after `quorate ctl`. The last one is incomplete. */
-export async function candidates<S>(
-  root: CommandGroup<S>,
+export async function candidates(
+  root: CommandGroup,
   flags: FlagTable,
   line: readonly string[],
 ): Promise<readonly (readonly [word: string, description: string])[]> {

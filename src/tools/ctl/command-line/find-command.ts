@@ -3,10 +3,10 @@
 import { type FlagTable, isSwitch } from "#lib/flags/flags.ts";
 import type { CommandEntry, CommandGroup, Commands } from "../command.ts";
 
-export interface CommandMatch<S> {
+export interface CommandMatch {
   readonly words: readonly string[];
   /** A group if the line ends before it names a command. */
-  readonly entry: CommandEntry<S> | CommandGroup<S>;
+  readonly entry: CommandEntry | CommandGroup;
   /** The line without the command's words. */
   readonly rest: readonly string[];
   /** The word that matched no command of the group. */
@@ -14,12 +14,8 @@ export interface CommandMatch<S> {
 }
 
 /** @param flags The global flags, needed to know which of them take a value. */
-export function findCommand<S>(
-  root: CommandGroup<S>,
-  flags: FlagTable,
-  argv: readonly string[],
-): CommandMatch<S> {
-  let entry: CommandEntry<S> | CommandGroup<S> = root;
+export function findCommand(root: CommandGroup, flags: FlagTable, argv: readonly string[]): CommandMatch {
+  let entry: CommandEntry | CommandGroup = root;
   const words: string[] = [];
   const rest = [...argv];
   while ("commands" in entry) {
@@ -27,7 +23,7 @@ export function findCommand<S>(
     const typed: string | undefined = at === -1 ? undefined : rest[at];
     if (typed === undefined) return { words, entry, rest };
     const name: string | undefined = nameOf(entry.commands, typed);
-    const next: CommandEntry<S> | CommandGroup<S> | undefined =
+    const next: CommandEntry | CommandGroup | undefined =
       name === undefined ? undefined : entry.commands[name];
     if (name === undefined || next === undefined) return { words, entry, rest, unknown: typed };
     rest.splice(at, 1);
@@ -38,22 +34,22 @@ export function findCommand<S>(
 }
 
 /** Resolves a name or an unambiguous prefix of one. */
-function nameOf<S>(commands: Commands<S>, typed: string): string | undefined {
+function nameOf(commands: Commands, typed: string): string | undefined {
   if (Object.hasOwn(commands, typed)) return typed;
   const [only, ...others] = Object.keys(commands).filter((name) => name.startsWith(typed));
   return others.length === 0 ? only : undefined;
 }
 
 /** @returns the index of the first positional argument, or -1. */
-function firstArgument<S>(argv: readonly string[], flags: FlagTable, commands: Commands<S>): number {
+function firstArgument(argv: readonly string[], flags: FlagTable, commands: Commands): number {
   for (let at = 0; at < argv.length; at += 1) {
     const argument = argv[at] ?? "";
     if (argument === "--") return -1;
     if (!argument.startsWith("-") || argument === "-") return at;
     if (argument.includes("=")) continue;
     const [, flag] =
-      Object.entries(flags).find(([name, { short, alias = name }]) =>
-        [`--${name}`, `-${name}`, `--${alias}`, `-${alias}`, `-${short}`].includes(argument),
+      Object.entries(flags).find(([name, { short }]) =>
+        [`--${name}`, `-${name}`, `-${short}`].includes(argument),
       ) ?? [];
     const next = argv[at + 1] ?? "";
     // The command's own flags are not known yet. The word after such a flag is its value unless it names a command.

@@ -6,7 +6,7 @@ import type { Command, CommandGroup, Commands } from "../command.ts";
 
 const GAP = 3;
 
-export function groupHelp<S>(name: string, group: CommandGroup<S>, flags: FlagTable): string {
+export function groupHelp(name: string, group: CommandGroup, flags: FlagTable): string {
   return sections([
     ["NAME", [`${name} - ${group.summary}`]],
     ["USAGE", [`${name} <command> [flags]`]],
@@ -15,7 +15,7 @@ export function groupHelp<S>(name: string, group: CommandGroup<S>, flags: FlagTa
   ]);
 }
 
-export function commandHelp<S>(name: string, summary: string, command: Command<S>, flags: FlagTable): string {
+export function commandHelp(name: string, summary: string, command: Command, flags: FlagTable): string {
   const group = name.split(" ").slice(0, -1).join(" ");
   return sections([
     ["NAME", [`${name} - ${summary}`]],
@@ -26,7 +26,7 @@ export function commandHelp<S>(name: string, summary: string, command: Command<S
   ]);
 }
 
-function listed<S>(commands: Commands<S>, before: string): [string, string][] {
+function listed(commands: Commands, before: string): [string, string][] {
   return Object.entries(commands).flatMap(([name, entry]) =>
     "commands" in entry
       ? listed(entry.commands, `${before}${name} `)

@@ -1,11 +1,10 @@
 /** `alarm …`: lists and disarms alarms. Source: etcd `etcdctl/ctlv3/command/alarm_command.go`. */
 
 import { AlarmAction, type AlarmMember, Maintenance, newAlarmRequest } from "#wire/proto/gen/rpc.ts";
-import { type Command, command } from "../command.ts";
+import { command } from "../command.ts";
 import { refuse } from "../exit.ts";
-import type { V3Session } from "../session.ts";
 
-export const alarmList: Command<V3Session> = command({
+export const alarmList = command({
   usage: "list",
   flags: {},
   async run(session, args) {
@@ -16,7 +15,7 @@ export const alarmList: Command<V3Session> = command({
   },
 });
 
-export const alarmDisarm: Command<V3Session> = command({
+export const alarmDisarm = command({
   usage: "disarm",
   more: "After NOSPACE, run 'compaction' and 'defrag' first, or the alarm is raised again.",
   flags: {},

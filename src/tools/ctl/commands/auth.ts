@@ -3,12 +3,12 @@
 import type { GrpcClient } from "#wire/client/grpc-client.ts";
 import { Auth } from "#wire/proto/gen/rpc.ts";
 import { RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
-import { type Command, command } from "../command.ts";
+import { command } from "../command.ts";
 import { refuse } from "../exit.ts";
 import { write } from "../output.ts";
-import type { V3Session } from "../session.ts";
+import type { Session } from "../session.ts";
 
-export const authStatus: Command<V3Session> = command({
+export const authStatus = command({
   usage: "status",
   flags: {},
   async run(session, args) {
@@ -18,7 +18,7 @@ export const authStatus: Command<V3Session> = command({
   },
 });
 
-export const authEnable: Command<V3Session> = command({
+export const authEnable = command({
   usage: "enable",
   more: "Create the root user first, with 'user add root'. This command grants it the root role if needed.",
   flags: {},
@@ -36,7 +36,7 @@ export const authEnable: Command<V3Session> = command({
   },
 });
 
-export const authDisable: Command<V3Session> = command({
+export const authDisable = command({
   usage: "disable",
   flags: {},
   async run(session, args) {
@@ -47,7 +47,7 @@ export const authDisable: Command<V3Session> = command({
   },
 });
 
-async function grantRootRole(client: GrpcClient, session: V3Session): Promise<void> {
+async function grantRootRole(client: GrpcClient, session: Session): Promise<void> {
   await client.call(Auth.RoleAdd, { name: "root" }, session);
   await client.call(Auth.UserGrantRole, { user: "root", role: "root" }, session);
 }

@@ -22,12 +22,11 @@ import { createWal, validMarks } from "#node/storage/wal/wal.ts";
 import { EMPTY_CONF_STATE } from "#raft/conf.ts";
 import type { Snapshot } from "#raft/message.ts";
 import { refuseRemoved } from "#tools/removed-commands.ts";
-import { type Command, command } from "../command.ts";
+import { command } from "../command.ts";
 import { refuse } from "../exit.ts";
-import type { V3Session } from "../session.ts";
 import { translateBuckets, translateEntry, translateTree } from "../translate-backup.ts";
 
-export const backup: Command<V3Session> = command({
+export const backup = command({
   usage: "backup --with-v3 --data-dir=<dir> --backup-dir=<dir> [options]",
   more: "Stop the member first. To restore, start a member on the backup with --force-new-cluster.",
   flags: {

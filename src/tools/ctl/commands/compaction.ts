@@ -4,12 +4,11 @@ import { messageOf } from "#lib/errors.ts";
 import { boolean } from "#lib/flags/flags.ts";
 import { parseGoDecimal } from "#lib/flags/go-values.ts";
 import { KV, newCompactionRequest } from "#wire/proto/gen/rpc.ts";
-import { type Command, command } from "../command.ts";
+import { command } from "../command.ts";
 import { ExitCode, Failure, refuse } from "../exit.ts";
 import { write } from "../output.ts";
-import type { V3Session } from "../session.ts";
 
-export const compaction: Command<V3Session> = command({
+export const compaction = command({
   usage: "compaction [options] <revision>",
   more: "The given revision and all later ones stay readable.",
   flags: { physical: boolean("wait until the old revisions are removed from the database") },

@@ -43,7 +43,7 @@ const POWERSHELL = `Register-ArgumentCompleter -Native -CommandName quorate -Scr
 }
 `;
 
-const completion = (shell: string, script: string, how: string): Command<unknown> =>
+const completion = (shell: string, script: string, how: string): Command =>
   command({
     usage: shell,
     more: how,
@@ -54,22 +54,22 @@ const completion = (shell: string, script: string, how: string): Command<unknown
     },
   });
 
-export const completionBash: Command<unknown> = completion(
+export const completionBash = completion(
   "bash",
   BASH,
   "Add `source <(quorate ctl completion bash)` to ~/.bashrc.",
 );
-export const completionZsh: Command<unknown> = completion(
+export const completionZsh = completion(
   "zsh",
   ZSH,
   "Add `source <(quorate ctl completion zsh)` to ~/.zshrc, after compinit.",
 );
-export const completionFish: Command<unknown> = completion(
+export const completionFish = completion(
   "fish",
   FISH,
   "Add `quorate ctl completion fish | source` to ~/.config/fish/config.fish.",
 );
-export const completionPowershell: Command<unknown> = completion(
+export const completionPowershell = completion(
   "powershell",
   POWERSHELL,
   "Add `quorate ctl completion powershell | Out-String | Invoke-Expression` to $PROFILE.",

@@ -4,16 +4,15 @@ import { boolean, text } from "#lib/flags/flags.ts";
 import { formatGoDuration } from "#lib/go/duration.ts";
 import { humanBytes } from "#lib/go/human-bytes.ts";
 import { Maintenance } from "#wire/proto/gen/rpc.ts";
-import { type Command, command } from "../command.ts";
+import { command } from "../command.ts";
 import { endpointsOf } from "../connection/endpoints.ts";
 import { ExitCode, Failure } from "../exit.ts";
 import { textOf } from "../explain.ts";
 import { write } from "../output.ts";
 import { printsAs36 } from "../printers/output-style.ts";
 import { withProgress } from "../progress.ts";
-import type { V3Session } from "../session.ts";
 
-export const defrag: Command<V3Session> = command({
+export const defrag = command({
   usage: "defrag",
   more: "Defragments one member at a time. An etcd member blocks requests meanwhile, so defragment the leader last.",
   flags: {

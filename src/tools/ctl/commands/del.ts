@@ -3,11 +3,10 @@
 import { boolean, type FlagValues } from "#lib/flags/flags.ts";
 import { valuesOf } from "#lib/flags/parse.ts";
 import { type DeleteRangeRequest, KV, newDeleteRangeRequest } from "#wire/proto/gen/rpc.ts";
-import { type Command, command } from "../command.ts";
+import { command } from "../command.ts";
 import { readFlags } from "../command-line/etcdctl-dialect.ts";
 import { refuse } from "../exit.ts";
 import { parseKeyRange } from "../key-range.ts";
-import type { V3Session } from "../session.ts";
 
 const FLAGS = {
   prefix: boolean("match all keys with this prefix"),
@@ -16,7 +15,7 @@ const FLAGS = {
   range: boolean("confirm that the second argument is the end of a range"),
 };
 
-export const del: Command<V3Session> = command({
+export const del = command({
   usage: "del [options] <key> [range_end]",
   more: "Two arguments delete the whole range from key up to, but not including, range_end.",
   flags: FLAGS,

@@ -1,31 +1,31 @@
 /** `downgrade …`: lowers the cluster version. Source: etcd `etcdctl/ctlv3/command/downgrade_command.go`. */
 
 import { DowngradeAction, Maintenance } from "#wire/proto/gen/rpc.ts";
-import { type Command, command } from "../command.ts";
+import { command } from "../command.ts";
 import { refuse } from "../exit.ts";
-import type { V3Session } from "../session.ts";
+import type { Session } from "../session.ts";
 
-export const downgradeValidate: Command<V3Session> = command({
+export const downgradeValidate = command({
   usage: "validate <TARGET_VERSION>",
   flags: {},
   run: async (session, args) => downgrade(session, "validate", targetOf(args)),
 });
 
-export const downgradeEnable: Command<V3Session> = command({
+export const downgradeEnable = command({
   usage: "enable <TARGET_VERSION>",
   more: "The target must be one minor version below the cluster version.",
   flags: {},
   run: async (session, args) => downgrade(session, "enable", targetOf(args)),
 });
 
-export const downgradeCancel: Command<V3Session> = command({
+export const downgradeCancel = command({
   usage: "cancel",
   flags: {},
   run: async (session) => downgrade(session, "cancel", ""),
 });
 
 async function downgrade(
-  session: V3Session,
+  session: Session,
   action: keyof typeof DowngradeAction,
   version: string,
 ): Promise<void> {

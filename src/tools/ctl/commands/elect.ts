@@ -4,18 +4,18 @@ import { rawOfText } from "#lib/bytes/raw-text.ts";
 import { boolean, withShort } from "#lib/flags/flags.ts";
 import { Election } from "#wire/proto/gen/election.ts";
 import { newRangeResponse } from "#wire/proto/gen/rpc.ts";
-import { type Command, command } from "../command.ts";
+import { command } from "../command.ts";
 import { ExitCode, Failure, refuse } from "../exit.ts";
 import { holdWithLease } from "../hold-with-lease.ts";
 import { onInterrupt } from "../interruption.ts";
-import type { Connected, V3Session } from "../session.ts";
+import type { Connected, Session } from "../session.ts";
 
 // A retry is safe here, because the same lease means the same candidate.
 const CAMPAIGN = { ...Election.Campaign, isRepeatable: true };
 const RESIGN = { ...Election.Resign, isRepeatable: true };
 const TTL_SECONDS = 60;
 
-export const elect: Command<V3Session> = command({
+export const elect = command({
   usage: "elect <election-name> [proposal]",
   more: "Waits to be elected, prints the proposal, and stays leader until interrupted.",
   flags: { listen: withShort("l", boolean("print each new leader instead of campaigning")) },
@@ -47,7 +47,7 @@ async function observe({ client, show }: Connected, name: Uint8Array): Promise<v
 }
 
 async function campaign(
-  session: V3Session,
+  session: Session,
   connected: Connected,
   name: Uint8Array,
   value: Uint8Array,

@@ -14,18 +14,18 @@ import {
   newRangeRequest,
 } from "#wire/proto/gen/rpc.ts";
 import { RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
-import { type Command, command } from "../command.ts";
+import { command } from "../command.ts";
 import { endpointsOf } from "../connection/endpoints.ts";
 import { ExitCode, Failure } from "../exit.ts";
 import { hintFor, textOf } from "../explain.ts";
 import { write } from "../output.ts";
 import { printsAs36 } from "../printers/output-style.ts";
 import type { EndpointHealth, EndpointResult } from "../printers/results.ts";
-import type { V3Session } from "../session.ts";
+import type { Session } from "../session.ts";
 
 const CLUSTER = boolean("use all members of the cluster, not only --endpoints");
 
-export const endpointHealth: Command<V3Session> = command({
+export const endpointHealth = command({
   usage: "health",
   more: "A member is healthy if it can serve a quorum read and no alarm is active.",
   flags: { cluster: CLUSTER },
@@ -48,7 +48,7 @@ export const endpointHealth: Command<V3Session> = command({
 
 /** Collects the distinct hints for the failed endpoints. */
 async function adviceOn(
-  session: V3Session,
+  session: Session,
   failed: readonly { readonly endpoint: string; readonly error: string }[],
 ): Promise<{ readonly hint?: string }> {
   const hints = await Promise.all(
@@ -60,10 +60,7 @@ async function adviceOn(
   return distinct.size === 0 ? {} : { hint: [...distinct].join("\nhint: ") };
 }
 
-async function healthOf(
-  session: V3Session,
-  cluster: Parameters<V3Session["open"]>[0],
-): Promise<EndpointHealth> {
+async function healthOf(session: Session, cluster: Parameters<Session["open"]>[0]): Promise<EndpointHealth> {
   const [endpoint = ""] = cluster.endpoints;
   let client: GrpcClient;
   const begin = performance.now();
@@ -104,7 +101,7 @@ const ALARMS: Readonly<Record<number, string>> = {
   [AlarmType.corrupt]: "CORRUPT",
 };
 
-export const endpointStatus: Command<V3Session> = command({
+export const endpointStatus = command({
   usage: "status",
   more:
     "Columns: endpoint, ID, version, database size, is leader, is learner, Raft term, index, applied " +
@@ -121,7 +118,7 @@ export const endpointStatus: Command<V3Session> = command({
   },
 });
 
-export const endpointHashKv: Command<V3Session> = command({
+export const endpointHashKv = command({
   usage: "hashkv",
   more: "Members with the same keys and history have the same hash, at the same --rev.",
   flags: { cluster: CLUSTER, rev: goDecimal("last revision to hash; 0 means the latest") },
@@ -145,7 +142,7 @@ interface EndpointFailure {
 
 /** Calls the endpoints one at a time and prints each failure. */
 async function callEach<R>(
-  session: V3Session,
+  session: Session,
   isCluster: boolean,
   what: string,
   call: (options: CallOptions) => Promise<R>,

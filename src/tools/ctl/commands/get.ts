@@ -12,12 +12,12 @@ import {
   SortOrder,
   SortTarget,
 } from "#wire/proto/gen/rpc.ts";
-import { type Command, command } from "../command.ts";
+import { command } from "../command.ts";
 import { readFlags } from "../command-line/etcdctl-dialect.ts";
 import { CONSISTENCY, isSerializable } from "../consistency.ts";
 import { ExitCode, Failure, refuse } from "../exit.ts";
 import { parseKeyRange } from "../key-range.ts";
-import type { Connected, V3Session } from "../session.ts";
+import type { Connected, Session } from "../session.ts";
 
 const FLAGS = {
   consistency: CONSISTENCY,
@@ -47,7 +47,7 @@ const TARGETS = {
   VERSION: SortTarget.version,
 };
 
-export const get: Command<V3Session> = command({
+export const get = command({
   usage: "get [options] <key> [range_end]",
   flags: FLAGS,
   async run(session, args, flags) {
@@ -68,7 +68,7 @@ export const get: Command<V3Session> = command({
 async function streamRange(
   client: Connected["client"],
   request: RangeRequest,
-  session: V3Session,
+  session: Session,
 ): Promise<RangeResponse> {
   const stream = await client.stream(KV.RangeStream, session);
   stream.write(request);

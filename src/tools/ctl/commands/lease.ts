@@ -4,14 +4,14 @@ import { messageOf } from "#lib/errors.ts";
 import { boolean } from "#lib/flags/flags.ts";
 import { parseGoDecimal } from "#lib/flags/go-values.ts";
 import { Lease, newLeaseGrantRequest } from "#wire/proto/gen/rpc.ts";
-import { type Command, command } from "../command.ts";
+import { command } from "../command.ts";
 import { ExitCode, Failure, failingWith, refuse, singleArgument } from "../exit.ts";
 import { leaseId } from "../hex-ids.ts";
 import { keepAlive } from "../keep-alive.ts";
 import { write } from "../output.ts";
-import { NO_TIMEOUT, type V3Session } from "../session.ts";
+import { NO_TIMEOUT } from "../session.ts";
 
-export const leaseGrant: Command<V3Session> = command({
+export const leaseGrant = command({
   usage: "grant <ttl>",
   more: "TTL is in seconds.",
   flags: {},
@@ -27,7 +27,7 @@ export const leaseGrant: Command<V3Session> = command({
   },
 });
 
-export const leaseRevoke: Command<V3Session> = command({
+export const leaseRevoke = command({
   usage: "revoke <leaseID>",
   more: "Also deletes the keys attached to the lease.",
   flags: {},
@@ -43,7 +43,7 @@ export const leaseRevoke: Command<V3Session> = command({
   },
 });
 
-export const leaseTimeToLive: Command<V3Session> = command({
+export const leaseTimeToLive = command({
   usage: "timetolive <leaseID> [options]",
   flags: { keys: boolean("also print the lease's keys") },
   async run(session, args, { keys }) {
@@ -57,7 +57,7 @@ export const leaseTimeToLive: Command<V3Session> = command({
   },
 });
 
-export const leaseList: Command<V3Session> = command({
+export const leaseList = command({
   usage: "list",
   flags: {},
   async run(session) {
@@ -67,7 +67,7 @@ export const leaseList: Command<V3Session> = command({
   },
 });
 
-export const leaseKeepAlive: Command<V3Session> = command({
+export const leaseKeepAlive = command({
   usage: "keep-alive [options] <leaseID>",
   more: "Runs until interrupted, or until the lease expires or is revoked.",
   flags: { once: boolean("renew the lease once and exit") },

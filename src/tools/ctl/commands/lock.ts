@@ -3,17 +3,16 @@
 import { rawOfText, textOfRaw } from "#lib/bytes/raw-text.ts";
 import { goDecimal } from "#lib/flags/go-values.ts";
 import { Lock } from "#wire/proto/gen/lock.ts";
-import { type Command, command } from "../command.ts";
+import { command } from "../command.ts";
 import { Failure, refuse } from "../exit.ts";
 import { holdWithLease } from "../hold-with-lease.ts";
 import { runProgram } from "../run-program.ts";
-import type { V3Session } from "../session.ts";
 
 // A retry is safe here, because the same lease keeps the same position in the queue.
 const LOCK = { ...Lock.Lock, isRepeatable: true };
 const UNLOCK = { ...Lock.Unlock, isRepeatable: true };
 
-export const lock: Command<V3Session> = command({
+export const lock = command({
   usage: "lock <lockname> [exec-command arg1 arg2 ...]",
   more: "The command receives ETCD_LOCK_KEY and ETCD_LOCK_REV. Its exit code is passed on.",
   flags: { ttl: goDecimal("seconds until the lock is released if this process dies", 10) },

@@ -4,19 +4,17 @@ import { messageOf } from "#lib/errors.ts";
 import { boolean, text } from "#lib/flags/flags.ts";
 import { parseUrls } from "#lib/flags/go-url.ts";
 import { Cluster } from "#wire/proto/gen/rpc.ts";
-import { formatId } from "#wire/proto/member-id.ts";
-import { type Command, command } from "../command.ts";
+import { command } from "../command.ts";
 import { CONSISTENCY, isSerializable } from "../consistency.ts";
 import { ExitCode, Failure, refuse, singleArgument } from "../exit.ts";
 import { parseMemberId } from "../hex-ids.ts";
 import { listMembers } from "../list-members.ts";
 import { warnOfLostQuorum } from "../quorum-advice.ts";
-import type { V3Session } from "../session.ts";
 import { refuseTakenName } from "../taken-name.ts";
 
 const PEER_URLS = text("comma-separated peer URLs of the member");
 
-export const memberList: Command<V3Session> = command({
+export const memberList = command({
   usage: "list",
   more: "Columns: ID, status, name, peer URLs, client URLs, is learner.",
   flags: { consistency: CONSISTENCY },
@@ -29,7 +27,7 @@ export const memberList: Command<V3Session> = command({
   },
 });
 
-export const memberAdd: Command<V3Session> = command({
+export const memberAdd = command({
   usage: "add <memberName> [options]",
   more: "Prints the environment variables to start the new member with. In a cluster of one, writes stop until the new member runs, unless you use --learner.",
   flags: {
@@ -47,10 +45,7 @@ export const memberAdd: Command<V3Session> = command({
     const { client, show } = await session.connect();
     const request = { peerUrls: checked(peerUrls), isLearner: flags.learner };
     const { members } = await client.call(Cluster.MemberList, { linearizable: true }, session);
-    refuseTakenName(
-      name,
-      members.map((member) => ({ ...member, id: formatId(member.id) })),
-    );
+    refuseTakenName(name, members);
     const response = await client.call(Cluster.MemberAdd, request, session);
     show("memberAdd", { response, name, peerUrls: flags.peerUrls });
     warnOfLostQuorum(
@@ -60,7 +55,7 @@ export const memberAdd: Command<V3Session> = command({
   },
 });
 
-export const memberRemove: Command<V3Session> = command({
+export const memberRemove = command({
   usage: "remove <memberID>",
   flags: {},
   async run(session, args) {
@@ -70,7 +65,7 @@ export const memberRemove: Command<V3Session> = command({
   },
 });
 
-export const memberUpdate: Command<V3Session> = command({
+export const memberUpdate = command({
   usage: "update <memberID> [options]",
   flags: { "peer-urls": PEER_URLS },
   async run(session, args, flags) {
@@ -82,7 +77,7 @@ export const memberUpdate: Command<V3Session> = command({
   },
 });
 
-export const memberPromote: Command<V3Session> = command({
+export const memberPromote = command({
   usage: "promote <memberID>",
   more: "The learner must have caught up with the leader.",
   flags: {},

@@ -2,12 +2,11 @@
 
 import { quoted } from "#lib/go/quote.ts";
 import { Maintenance } from "#wire/proto/gen/rpc.ts";
-import { type Command, command } from "../command.ts";
+import { command } from "../command.ts";
 import { refuse, singleArgument } from "../exit.ts";
 import { parseMemberId } from "../hex-ids.ts";
-import type { V3Session } from "../session.ts";
 
-export const moveLeader: Command<V3Session> = command({
+export const moveLeader = command({
   usage: "move-leader <transferee-member-id>",
   more: "--endpoints must include the current leader.",
   flags: {},

@@ -5,12 +5,11 @@ import { boolean, type FlagValues, text } from "#lib/flags/flags.ts";
 import { valuesOf } from "#lib/flags/parse.ts";
 import { quoted } from "#lib/go/quote.ts";
 import { KV, newPutRequest, type PutRequest } from "#wire/proto/gen/rpc.ts";
-import { type Command, command } from "../command.ts";
+import { command } from "../command.ts";
 import { readFlags } from "../command-line/etcdctl-dialect.ts";
 import { refuse } from "../exit.ts";
 import { leaseId } from "../hex-ids.ts";
 import { readStdin } from "../input.ts";
-import type { V3Session } from "../session.ts";
 
 const FLAGS = {
   lease: text("ID of the lease to attach, in hexadecimal", "0"),
@@ -21,7 +20,7 @@ const FLAGS = {
 
 const NEEDS = "put command needs 1 argument and input from stdin or 2 arguments";
 
-export const put: Command<V3Session> = command({
+export const put = command({
   usage: "put [options] <key> <value> (<value> can also be given from stdin)",
   more: "Reads the value from standard input if it is omitted. Put -- before a value that begins with a dash.",
   flags: FLAGS,

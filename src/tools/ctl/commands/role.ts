@@ -5,10 +5,10 @@ import { boolean } from "#lib/flags/flags.ts";
 import { PermissionType } from "#wire/proto/gen/auth.ts";
 import { Auth } from "#wire/proto/gen/rpc.ts";
 import { prefixEnd } from "#wire/proto/prefix-end.ts";
-import { type Command, command } from "../command.ts";
+import { command } from "../command.ts";
 import { refuse, singleArgument } from "../exit.ts";
 import { type RequestedKeyRange } from "../key-range.ts";
-import { NO_TIMEOUT, type V3Session } from "../session.ts";
+import { NO_TIMEOUT } from "../session.ts";
 
 const RANGE_FLAGS = {
   prefix: boolean("match all keys with this prefix"),
@@ -16,7 +16,7 @@ const RANGE_FLAGS = {
 };
 const TYPES: Readonly<Record<string, PermissionType>> = PermissionType;
 
-export const roleAdd: Command<V3Session> = command({
+export const roleAdd = command({
   usage: "add <role name>",
   flags: {},
   async run(session, args) {
@@ -26,7 +26,7 @@ export const roleAdd: Command<V3Session> = command({
   },
 });
 
-export const roleDelete: Command<V3Session> = command({
+export const roleDelete = command({
   usage: "delete <role name>",
   flags: {},
   async run(session, args) {
@@ -36,7 +36,7 @@ export const roleDelete: Command<V3Session> = command({
   },
 });
 
-export const roleGet: Command<V3Session> = command({
+export const roleGet = command({
   usage: "get <role name>",
   flags: {},
   async run(session, args) {
@@ -46,7 +46,7 @@ export const roleGet: Command<V3Session> = command({
   },
 });
 
-export const roleList: Command<V3Session> = command({
+export const roleList = command({
   usage: "list",
   flags: {},
   async run(session, args) {
@@ -56,7 +56,7 @@ export const roleList: Command<V3Session> = command({
   },
 });
 
-export const roleGrantPermission: Command<V3Session> = command({
+export const roleGrantPermission = command({
   usage: "grant-permission [options] <role name> <permission type> <key> [endkey]",
   more: "The type is read, write or readwrite.",
   flags: RANGE_FLAGS,
@@ -75,7 +75,7 @@ export const roleGrantPermission: Command<V3Session> = command({
   },
 });
 
-export const roleRevokePermission: Command<V3Session> = command({
+export const roleRevokePermission = command({
   usage: "revoke-permission <role name> <key> [endkey]",
   flags: RANGE_FLAGS,
   async run(session, args, flags) {

@@ -5,13 +5,12 @@
 
 import { text } from "#lib/flags/flags.ts";
 import { exportForEtcd, exportSnapshot } from "#node/storage/backend/export-backend.ts";
-import { type Command, command } from "../command.ts";
+import { command } from "../command.ts";
 import { refuse } from "../exit.ts";
 import { write } from "../output.ts";
-import type { V3Session } from "../session.ts";
 import { withStoppedMember } from "../stopped-member.ts";
 
-export const snapshotExport: Command<V3Session> = command({
+export const snapshotExport = command({
   usage: "export --data-dir <directory> [filename]",
   more: `Without a filename, writes DIRECTORY/member/snap/db, so that etcd 3.5 can start on the directory.
   You can switch back to quorate later. With a filename, writes a snapshot like 'snapshot save'.

@@ -31,10 +31,9 @@ import type { Snapshot } from "#raft/message.ts";
 import { systemResolver } from "#wire/client/resolver.ts";
 import { RetryingResolver } from "#wire/client/retrying-resolver.ts";
 import { formatId } from "#wire/proto/member-id.ts";
-import { type Command, command } from "../command.ts";
+import { command } from "../command.ts";
 import { refuse, singleArgument } from "../exit.ts";
 import { write } from "../output.ts";
-import type { V3Session } from "../session.ts";
 
 const DEFAULT_URL = "http://localhost:2380";
 
@@ -56,7 +55,7 @@ const FLAGS = {
   "initial-memory-map-size": goDecimal("no effect; accepted for compatibility with etcdctl"),
 };
 
-export const snapshotRestore: Command<V3Session> = command({
+export const snapshotRestore = command({
   usage: "restore <filename> [options]",
   more: `Run this once per member, with the same file, --initial-cluster and --initial-cluster-token.
   Then start 'quorate node' or etcd with the same --name, --data-dir and --wal-dir.

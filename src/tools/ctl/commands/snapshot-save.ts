@@ -8,13 +8,12 @@ import { progressBar } from "#lib/terminal/progress-bar.ts";
 import type { CallOptions, GrpcClient } from "#wire/client/grpc-client.ts";
 import { Maintenance } from "#wire/proto/gen/rpc.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
-import { type Command, command } from "../command.ts";
+import { command } from "../command.ts";
 import { ExitCode, Failure, failingWith, singleArgument } from "../exit.ts";
 import { onInterrupt } from "../interruption.ts";
 import { write } from "../output.ts";
 import { printsAs36 } from "../printers/output-style.ts";
 import { progress } from "../progress.ts";
-import type { V3Session } from "../session.ts";
 import { systemErrorText } from "../system-error.ts";
 
 /** A snapshot consists of pages, whose size is a multiple of 512 bytes, followed by a SHA-256 hash. */
@@ -22,7 +21,7 @@ const SECTOR = 512;
 const HASH_BYTES = 32;
 const PRIVATE = 0o600;
 
-export const snapshotSave: Command<V3Session> = command({
+export const snapshotSave = command({
   usage: "save <filename>",
   more: `Uses the first of --endpoints that answers and has a leader, or else any that answers. The transfer has no time limit
   unless --command-timeout is given.`,

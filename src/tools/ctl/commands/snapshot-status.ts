@@ -1,12 +1,11 @@
 /** `snapshot status`: summarizes a snapshot or an etcd database. Source: etcd `etcdutl/snapshot/v3_snapshot.go` (Status). */
 import { bboltStatus } from "#node/storage/backend/bbolt-status.ts";
 import { BboltReader } from "#node/storage/bbolt/reader.ts";
-import { type Command, command } from "../command.ts";
+import { command } from "../command.ts";
 import { singleArgument } from "../exit.ts";
 import { write } from "../output.ts";
-import type { V3Session } from "../session.ts";
 
-export const snapshotStatus: Command<V3Session> = command({
+export const snapshotStatus = command({
   usage: "status <filename>",
   more: `Columns: hash, revision, number of keys, size. Reads the whole file and reports damage.
   Only 'snapshot restore' verifies the trailing checksum.`,

@@ -3,13 +3,13 @@
 import { boolean, withShort } from "#lib/flags/flags.ts";
 import { quoted } from "#lib/go/quote.ts";
 import { type Compare, KV, newRequestOp, type RequestOp } from "#wire/proto/gen/rpc.ts";
-import { type Command, command } from "../command.ts";
+import { command } from "../command.ts";
 import { FlagError } from "../command-line/etcdctl-dialect.ts";
 import { readCompare } from "../compare.ts";
 import { ExitCode, Failure, refuse } from "../exit.ts";
 import { inputLines } from "../input.ts";
 import { write } from "../output.ts";
-import { NO_TIMEOUT, type V3Session } from "../session.ts";
+import { NO_TIMEOUT } from "../session.ts";
 import { splitWords } from "../split-words.ts";
 import { readDel } from "./del.ts";
 import { readGet } from "./get.ts";
@@ -20,7 +20,7 @@ const MORE = `Reads three lists from standard input: comparisons, requests on su
   It can also test version, create, mod or lease, and use \`!=\`, \`<\` or \`>\`.
   A request is a get, put or del command with its flags.`;
 
-export const txn: Command<V3Session> = command({
+export const txn = command({
   usage: "txn [options]",
   more: MORE,
   flags: { interactive: withShort("i", boolean("prompt for each list")) },

@@ -2,16 +2,16 @@
 
 import { boolean, text } from "#lib/flags/flags.ts";
 import { Auth, newAuthUserAddRequest, newAuthUserChangePasswordRequest } from "#wire/proto/gen/rpc.ts";
-import { type Command, command } from "../command.ts";
+import { command } from "../command.ts";
 import { readCredentials } from "../connection/credentials.ts";
 import { refuse, singleArgument } from "../exit.ts";
 import { nextLine, promptPassword } from "../input.ts";
 import { write } from "../output.ts";
-import { NO_TIMEOUT, type V3Session } from "../session.ts";
+import { NO_TIMEOUT } from "../session.ts";
 
 const INTERACTIVE = boolean("prompt for the password; false reads it from standard input", true);
 
-export const userAdd: Command<V3Session> = command({
+export const userAdd = command({
   usage: "add <user name or user:password> [options]",
   flags: {
     interactive: INTERACTIVE,
@@ -31,7 +31,7 @@ export const userAdd: Command<V3Session> = command({
   },
 });
 
-export const userDelete: Command<V3Session> = command({
+export const userDelete = command({
   usage: "delete <user name>",
   flags: {},
   async run(session, args) {
@@ -41,7 +41,7 @@ export const userDelete: Command<V3Session> = command({
   },
 });
 
-export const userGet: Command<V3Session> = command({
+export const userGet = command({
   usage: "get <user name> [options]",
   flags: { detail: boolean("also show the permissions of the user's roles") },
   async run(session, args, { detail }) {
@@ -60,7 +60,7 @@ export const userGet: Command<V3Session> = command({
   },
 });
 
-export const userList: Command<V3Session> = command({
+export const userList = command({
   usage: "list",
   flags: {},
   async run(session, args) {
@@ -70,7 +70,7 @@ export const userList: Command<V3Session> = command({
   },
 });
 
-export const userPasswd: Command<V3Session> = command({
+export const userPasswd = command({
   usage: "passwd <user name> [options]",
   flags: { interactive: INTERACTIVE },
   async run(session, args, { interactive }) {
@@ -82,7 +82,7 @@ export const userPasswd: Command<V3Session> = command({
   },
 });
 
-export const userGrantRole: Command<V3Session> = command({
+export const userGrantRole = command({
   usage: "grant-role <user name> <role name>",
   flags: {},
   async run(session, args) {
@@ -97,7 +97,7 @@ export const userGrantRole: Command<V3Session> = command({
   },
 });
 
-export const userRevokeRole: Command<V3Session> = command({
+export const userRevokeRole = command({
   usage: "revoke-role <user name> <role name>",
   flags: {},
   async run(session, args) {

@@ -1,9 +1,9 @@
 /** `version`: prints the etcdctl version that this tool is compatible with. `quorate version` prints quorate's. */
 import { ETCD_VERSION } from "#wire/proto/etcd-version.ts";
-import { type Command, command } from "../command.ts";
+import { command } from "../command.ts";
 import { write } from "../output.ts";
 
-export const version: Command<unknown> = command({
+export const version = command({
   usage: "version",
   flags: {},
   // oxlint-disable-next-line require-await -- commands are async

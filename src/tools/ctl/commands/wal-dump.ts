@@ -10,9 +10,8 @@ import { describeEntry, describeRecord, ENTRY_KINDS, type EntryKind } from "#nod
 import { type LogEnd, listSegments, readRecords, selectSegments } from "#node/storage/wal/log-reader.ts";
 import { RecordType } from "#node/storage/wal/record.ts";
 import { decodeEntry } from "#raft/raftpb.ts";
-import { type Command, command } from "../command.ts";
+import { command } from "../command.ts";
 import { Failure, singleArgument } from "../exit.ts";
-import type { V3Session } from "../session.ts";
 
 /** Values are cut to this length unless `--full` is given. */
 const VALUE_CHARS = 200;
@@ -20,7 +19,7 @@ const VALUE_CHARS = 200;
 /** The exit code for a readable log whose last write is torn. */
 const EXIT_TORN = 3;
 
-export const walDump: Command<V3Session> = command({
+export const walDump = command({
   usage: "dump [options] <directory>",
   more: `Give a data directory or a write-ahead log directory. The exit code is 1 if the log is damaged or missing.
   It is 3 if only the last write is incomplete, which the member repairs at startup.`,

@@ -9,7 +9,7 @@ import { quoted } from "#lib/go/quote.ts";
 import { EventType } from "#wire/proto/gen/kv.ts";
 import type { WatchResponse } from "#wire/proto/gen/rpc.ts";
 import { decoded } from "#wire/proto/wire.ts";
-import { type Command, command } from "../command.ts";
+import { command } from "../command.ts";
 import { FlagError, readFlags } from "../command-line/etcdctl-dialect.ts";
 import { ExitCode, Failure, refuse } from "../exit.ts";
 import { inputLines } from "../input.ts";
@@ -17,7 +17,7 @@ import { parseKeyRange } from "../key-range.ts";
 import { write } from "../output.ts";
 import { cancelReasonOf, ResumingWatch } from "../resuming-watch.ts";
 import { runProgram } from "../run-program.ts";
-import type { Connected, V3Session } from "../session.ts";
+import type { Connected, Session } from "../session.ts";
 import { splitWords } from "../split-words.ts";
 
 const FLAGS = {
@@ -31,7 +31,7 @@ type Values = FlagValues<typeof FLAGS>;
 
 const ARGS = "bad number of arguments";
 
-export const watch: Command<V3Session> = command({
+export const watch = command({
   usage: "watch [options] [key or prefix] [range_end] [--] [exec-command arg1 arg2 ...]",
   more: `The command after -- runs for each event. It receives ETCD_WATCH_REVISION, ETCD_WATCH_EVENT_TYPE,
   ETCD_WATCH_KEY and ETCD_WATCH_VALUE.
@@ -54,7 +54,7 @@ type Split = readonly [keys: readonly string[], program: readonly string[]];
 
 /** @throws Failure */
 function split(
-  { environment }: V3Session,
+  { environment }: Session,
   args: readonly string[],
   program: readonly string[] | undefined,
 ): Split {
@@ -81,12 +81,11 @@ function createWatcher({ client }: Connected, keys: readonly string[], flags: Va
     startRevision: flags.rev,
     prevKv: flags.prevKv,
     progressNotify: flags.progressNotify,
-    needsLeader: true,
   });
 }
 
 async function follow(
-  session: V3Session,
+  session: Session,
   { show }: Connected,
   watcher: ResumingWatch,
   program: readonly string[],
@@ -102,7 +101,7 @@ async function follow(
 
 /** @throws Failure with the first program that fails. */
 async function runForEach(
-  { environment }: V3Session,
+  { environment }: Session,
   { header, events }: WatchResponse,
   program: readonly string[],
 ): Promise<void> {
@@ -123,7 +122,7 @@ async function runForEach(
 }
 
 /** Starts a concurrent watch for each input line, until the input ends. */
-async function interactive(session: V3Session): Promise<never> {
+async function interactive(session: Session): Promise<never> {
   const connected = await session.connect();
   const watchers: ResumingWatch[] = [];
   const printInvalid = (line: string, why: string): void => {
@@ -161,7 +160,7 @@ async function interactive(session: V3Session): Promise<never> {
 }
 
 /** @throws Failure */
-function readWatch(session: V3Session, argv: readonly string[]): readonly [...Split, Values] {
+function readWatch(session: Session, argv: readonly string[]): readonly [...Split, Values] {
   try {
     const { args, given, afterDashes } = readFlags(FLAGS, argv);
     return [...split(session, args, afterDashes), valuesOf(FLAGS, given)];

@@ -3,19 +3,19 @@
 import { GrpcClient } from "#wire/client/grpc-client.ts";
 import { grpcTarget } from "#wire/client/grpc-target.ts";
 import { CallFailure, ExitCode, Failure, refuse } from "../exit.ts";
-import type { GlobalValues } from "../global-values.ts";
+import type { GlobalValues } from "../global-flags.ts";
 import { promptPasswordOnce } from "../input.ts";
 import { type Credentials, readCredentials } from "./credentials.ts";
 import { type ClientTlsFlags, openTls } from "./tls.ts";
 
-/** A cluster's endpoints and credentials, from the global flags or the `--dest-…` flags of `make-mirror`. */
+/** A cluster's endpoints and credentials. */
 export interface ClusterFlags extends ClientTlsFlags {
   readonly endpoints: readonly string[];
   readonly insecureTransport: boolean;
   /** `NAME` or `NAME:PASSWORD`. Empty means anonymous. */
   readonly user: string;
   readonly password: string;
-  readonly authJwtToken?: string;
+  readonly authJwtToken: string;
   /** Called if only a name was given. */
   readonly getPassword: () => Promise<string>;
 }

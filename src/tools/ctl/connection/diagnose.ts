@@ -6,11 +6,11 @@ import { proxyFor } from "#wire/client/proxy-for.ts";
 import type { ClientTls } from "#wire/pki/tls.ts";
 
 const PROBE_TIMEOUT_MS = 1000;
+const CA_FLAG = "--cacert=FILE";
+const CERTIFICATE_FLAGS = "--cert=FILE --key=FILE";
 
 export interface DiagnoseEndpointOptions {
   readonly tls: ClientTls;
-  /** The flags to name in hints: `--cacert=FILE`, `--cert=FILE --key=FILE`. */
-  readonly flags: { readonly authority: string; readonly certificate: string };
   readonly environment: Environment;
 }
 
@@ -27,7 +27,7 @@ export async function diagnoseAll(
 /** @param url `http://HOST:PORT`, `https://HOST:PORT`, `unix://PATH` … @returns undefined if it is reachable. */
 export async function diagnose(
   url: string,
-  { tls, flags, environment }: DiagnoseEndpointOptions,
+  { tls, environment }: DiagnoseEndpointOptions,
 ): Promise<string | undefined> {
   const [, scheme = "", target = ""] = /^(\w+):\/\/(.*?)\/?$/.exec(url) ?? [];
   const isSecure = scheme === "https";
@@ -52,21 +52,18 @@ export async function diagnose(
     case "unresponsive":
       return `${target} accepts connections but does not respond: the member may be waiting for its peers; check its log`;
     case "noTls":
-      return (
-        `${target} does not use TLS: use --endpoints=http://${target}, without ${flags.authority} and ` +
-        flags.certificate
-      );
+      return `${target} does not use TLS: use --endpoints=http://${target}, without ${CA_FLAG} and ${CERTIFICATE_FLAGS}`;
     case "tls":
-      return `${target} requires TLS: use --endpoints=https://${target} with ${flags.authority}`;
+      return `${target} requires TLS: use --endpoints=https://${target} with ${CA_FLAG}`;
     case "wantsCertificate":
-      return `${target} requires a client certificate from a CA that it trusts: set ${flags.certificate}`;
+      return `${target} requires a client certificate from a CA that it trusts: set ${CERTIFICATE_FLAGS}`;
     case "failed":
       return `${target}: ${found.reason}`;
     case "connected": {
       const refusal = found.shown?.refusal;
       if (isSecure && refusal !== undefined && tls.options().rejectUnauthorized !== false)
         return /UNABLE_TO|SELF_SIGNED/.test(refusal)
-          ? `the certificate of ${target} is signed by an unknown CA: set ${flags.authority}`
+          ? `the certificate of ${target} is signed by an unknown CA: set ${CA_FLAG}`
           : `the certificate of ${target} failed verification: ${refusal}`;
       return isSecure ? undefined : hintForPlaintext(target, found.answer);
     }

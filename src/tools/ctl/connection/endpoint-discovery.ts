@@ -5,7 +5,7 @@ import { readV2 } from "#client/v2/requests.ts";
 import { EnvironmentError, messageOf, RefusedError } from "#lib/errors.ts";
 import { ZonedUrl } from "#wire/client/zoned-url.ts";
 import { ExitCode, Failure } from "../exit.ts";
-import type { GlobalValues } from "../global-values.ts";
+import type { GlobalValues } from "../global-flags.ts";
 import { srvEndpoints } from "./srv-endpoints.ts";
 
 /** @throws Failure */

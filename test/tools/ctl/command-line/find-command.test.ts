@@ -4,7 +4,7 @@ import type { CommandGroup } from "#tools/ctl/command.ts";
 import { findCommand } from "#tools/ctl/command-line/find-command.ts";
 
 const leaf = { summary: "", load: (): never => expect.unreachable() };
-const ROOT: CommandGroup<undefined> = {
+const ROOT: CommandGroup = {
   summary: "",
   commands: {
     get: leaf,

@@ -17,7 +17,6 @@ const NO_FILES: ClientTlsFlags = {
   insecureSkipTlsVerify: false,
   serverName: "",
 };
-const FLAGS = { authority: "--cacert=FILE", certificate: "--cert=FILE --key=FILE" };
 
 // A probe gives up after one second, which a busy machine can exceed.
 beforeEach(() => stopClock("setTimeout", "clearTimeout"));
@@ -33,10 +32,7 @@ async function told(
   onTestFinished(() => void server.close());
   const here = `127.0.0.1:${(server.address() as AddressInfo).port}`;
   const tls = await openTls({ ...NO_FILES, ...files });
-  return (await diagnose(`${scheme}://${here}`, { tls, flags: FLAGS, environment: {} }))?.replaceAll(
-    here,
-    "HERE",
-  );
+  return (await diagnose(`${scheme}://${here}`, { tls, environment: {} }))?.replaceAll(here, "HERE");
 }
 
 const answering = (answer: string): Server =>
@@ -53,7 +49,7 @@ test.for([
 
 test("ctl's hint says that nothing listens on a closed port", async () => {
   const port = await freePort();
-  const asked = { tls: await openTls(NO_FILES), flags: FLAGS, environment: {} };
+  const asked = { tls: await openTls(NO_FILES), environment: {} };
   expect(await diagnose(`http://127.0.0.1:${port}`, asked)).toContain(`nothing listens on 127.0.0.1:${port}`);
 });
 
@@ -64,7 +60,7 @@ test("ctl's hint reports a server that accepts connections but does not respond"
 
 test("ctl's hint names the proxy from HTTPS_PROXY", async () => {
   const environment = { HTTPS_PROXY: "http://proxy.example:3128" };
-  const asked = { tls: await openTls(NO_FILES), flags: FLAGS, environment };
+  const asked = { tls: await openTls(NO_FILES), environment };
   expect(await diagnose("http://10.0.0.1:2379", asked)).toContain("the proxy proxy.example:3128");
 });
 
