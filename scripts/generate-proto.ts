@@ -7,7 +7,6 @@ import { join } from "node:path";
 import { codecsText } from "./proto/codecs.ts";
 import { descriptorsText } from "./proto/descriptors.ts";
 import { generatedName, loadProtoFiles, PROTO } from "./proto/files.ts";
-import { methodsText } from "./proto/methods.ts";
 
 /** Text of each generated file, by name. */
 export function generate(): Map<string, string> {
@@ -18,7 +17,6 @@ export function generate(): Map<string, string> {
   return new Map([
     ...files.map((file) => [generatedName(file.name), codecsText(file, protoOf)] as const),
     ["descriptors.ts", descriptorsText(files, protoOf)],
-    ["methods.ts", methodsText(files)],
   ]);
 }
 

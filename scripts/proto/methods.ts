@@ -1,6 +1,6 @@
-/** Generates the method table: one constant per service, and the list of all methods of etcd's API. */
+/** Generates the method table: one constant per service. */
 import type protobuf from "protobufjs";
-import { camel, ETCD_API_FILES, fullName, generatedName, type ProtoFile } from "./files.ts";
+import { fullName } from "./files.ts";
 
 /** Generates the type and the value of one property of a service's constant. */
 function methodText(service: protobuf.Service, method: protobuf.Method): { type: string; value: string } {
@@ -16,7 +16,6 @@ function methodText(service: protobuf.Service, method: protobuf.Method): { type:
     `requestName: "${fullName(request)}"`,
     `responseName: "${fullName(response)}"`,
     `isRepeatable: ${level === "NO_SIDE_EFFECTS" || level === "IDEMPOTENT"}`,
-    `changesData: ${level !== "NO_SIDE_EFFECTS"}`,
     `encodeRequest: encode${request.name}`,
     `decodeRequest: decode${request.name}`,
     `encodeResponse: encode${response.name}`,
@@ -34,18 +33,4 @@ export function serviceText(service: protobuf.Service): string {
   const types = methods.map(({ type }) => type).join("");
   const values = methods.map(({ value }) => value).join("");
   return `\nexport const ${service.name}: {\n${types}} = {\n${values}};\n`;
-}
-
-export function methodsText(all: readonly ProtoFile[]): string {
-  const files = all.filter(({ name }) => ETCD_API_FILES.has(name));
-  return [
-    "/** All methods of etcd's v3 API, written by `scripts/generate-proto.ts`: do not edit. Pure. */\n",
-    'import type { RpcMethodInfo } from "../rpc-method.ts";\n',
-    ...files.map(({ name }) => `import * as ${camel(name)} from "./${generatedName(name)}";\n`),
-    "\nexport const METHODS: readonly RpcMethodInfo[] = [\n",
-    ...files.flatMap(({ name, services }) =>
-      services.map((service) => `  ...Object.values(${camel(name)}.${service.name}),\n`),
-    ),
-    "];\n",
-  ].join("");
 }

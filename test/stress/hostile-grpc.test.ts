@@ -392,7 +392,7 @@ test("a call is canceled when its client resets the stream or disconnects", asyn
       `${ECHO}/Watch`,
       bidiStream(same, same, (stream) => {
         stream.call.onCancel(({ message: text }) => lost.push(text));
-        stream.sendHeaders();
+        stream.write(new Uint8Array());
       }),
     ],
   ]);

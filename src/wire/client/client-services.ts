@@ -3,20 +3,10 @@
  * Source: etcd `client/pkg/srv/srv.go` (GetClient).
  */
 
-import { type SrvRecord } from "node:dns";
 import { resolveSrv } from "node:dns/promises";
 import { EnvironmentError } from "#lib/errors.ts";
 import { joinHostPort } from "#lib/host-port.ts";
 import { lookupFailure } from "./resolver.ts";
-
-export interface ClientService {
-  readonly host: string;
-  readonly port: number;
-  readonly priority: number;
-  readonly weight: number;
-  /** `https://host:port` */
-  readonly url: string;
-}
 
 const SERVICES = [
   ["https", "etcd-client-ssl"],
@@ -25,23 +15,17 @@ const SERVICES = [
 
 /**
  * @param suffix Appended to the service name; empty for none.
+ * @returns URLs such as `https://host:port`.
  * @throws EnvironmentError srv_lookup: the domain has no such records.
  */
-export async function clientServices(
-  domain: string,
-  suffix: string,
-  lookup: (name: string) => Promise<readonly SrvRecord[]> = resolveSrv,
-): Promise<readonly ClientService[]> {
-  const found: ClientService[] = [];
+export async function clientServices(domain: string, suffix: string): Promise<readonly string[]> {
+  const found: string[] = [];
   const failures: string[] = [];
   for (const [scheme, base] of SERVICES) {
     const owner = `_${base}${suffix === "" ? "" : `-${suffix}`}._tcp.${domain}`;
     try {
-      const records = await lookup(owner);
-      for (const { name, port, priority, weight } of records) {
-        const host = name.replace(/\.$/, "");
-        found.push({ host, port, priority, weight, url: `${scheme}://${joinHostPort(host, port)}` });
-      }
+      for (const { name, port } of await resolveSrv(owner))
+        found.push(`${scheme}://${joinHostPort(name.replace(/\.$/, ""), port)}`);
     } catch (error) {
       failures.push(lookupFailure(owner, error));
     }

@@ -27,8 +27,6 @@ export interface ProxyDialOptions extends DialOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
-export class DialTimeoutError extends Error {}
-
 /** etcd's TCP keep-alive interval. */
 export const TCP_KEEP_ALIVE_MS = 30_000;
 
@@ -63,7 +61,7 @@ export function openSocket(target: DialTarget, options: DialOptions, tunnel?: So
   const startTimer = (ms: number): void => {
     stopTimer();
     timer = setTimeout(
-      () => socket.destroy(new DialTimeoutError(`no connection to ${target.text} within ${ms} ms`)),
+      () => socket.destroy(new Error(`no connection to ${target.text} within ${ms} ms`)),
       ms,
     );
   };

@@ -20,11 +20,7 @@ export interface GrpcChannelOptions {
   /** Called for each new TLS connection, so that renewed certificates take effect. */
   readonly tls?: { options(target: DialTarget): ConnectionOptions } | undefined;
   /** Pings are off if this is absent or its interval is 0. */
-  readonly keepalive?: {
-    readonly intervalMs: number;
-    readonly timeoutMs: number;
-    readonly permitWithoutStream?: boolean;
-  };
+  readonly keepalive?: { readonly intervalMs: number; readonly timeoutMs: number };
   /** Connects directly even if `HTTPS_PROXY` is set. */
   readonly ignoresHttpProxy?: boolean;
 }
@@ -191,7 +187,7 @@ export class GrpcChannel {
     const { keepalive } = this.#options;
     if (keepalive === undefined || keepalive.intervalMs <= 0) return;
     const interval = setInterval(() => {
-      if (session.destroyed || (this.#streamCount === 0 && keepalive.permitWithoutStream !== true)) return;
+      if (session.destroyed || this.#streamCount === 0) return;
       const timeout = setTimeout(destroy, timerMs(keepalive.timeoutMs)).unref();
       session.ping(() => clearTimeout(timeout));
     }, timerMs(this.#keepaliveMs)).unref();

@@ -83,19 +83,14 @@ export class GrpcClientStream<Q, R> implements AsyncIterable<R, void, void> {
       this.#timer = setTimeout(() => this.#finish(DEADLINE_EXCEEDED), timerMs(limits.timeoutMs));
   }
 
-  /** Has no effect after the call has ended. @returns false if the caller should wait for `drain`. */
-  write(request: Q): boolean {
-    return !this.#stream.writable || this.#stream.write(frame(this.#method.encodeRequest(request)));
+  /** Has no effect after the call has ended. */
+  write(request: Q): void {
+    if (this.#stream.writable) this.#stream.write(frame(this.#method.encodeRequest(request)));
   }
 
   /** Ends the requests. Responses continue. */
   end(): void {
     this.#stream.end();
-  }
-
-  /** `response` fires when the server's headers arrive, and `drain` when writing may continue. */
-  on(event: "response" | "drain", listener: () => void): void {
-    this.#stream.on(event, listener);
   }
 
   readonly cancel = (): void => this.#finish(CANCELED);

@@ -19,8 +19,6 @@ import {
 
 export interface GrpcClientOptions extends GrpcChannelOptions {
   readonly endpoints: readonly string[];
-  /** Spreads calls over all connected endpoints. By default the client stays with the first one that connects. */
-  readonly isRoundRobin?: boolean;
   /**
    * Limits the attempts of a unary call, and makes an attempt fail when no endpoint is reachable. By default a call waits
    * for an endpoint and is retried until its deadline.
@@ -63,8 +61,7 @@ export class GrpcClient {
   readonly #pinned = new Map<string, GrpcChannel>();
   /** Callbacks of the calls that wait for a channel. */
   readonly #waiters = new Set<() => void>();
-  #channels: readonly GrpcChannel[] = [];
-  #turn = 0;
+  readonly #channels: readonly GrpcChannel[];
   #token: string | undefined;
 
   /** Connects on the first call. */
@@ -72,19 +69,11 @@ export class GrpcClient {
     this.#options = options;
     this.#token = options.token;
     setMaxListeners(0, this.#closing.signal);
-    this.setEndpoints(options.endpoints);
+    this.#channels = [...new Set(options.endpoints)].map((endpoint) => this.#newChannel(endpoint));
   }
 
   get endpoints(): readonly string[] {
     return this.#channels.map(({ endpoint }) => endpoint);
-  }
-
-  /** Endpoints that remain keep their connections. Calls to the others may finish. */
-  setEndpoints(endpoints: readonly string[]): void {
-    const old = new Map(this.#channels.map((channel) => [channel.endpoint, channel]));
-    this.#channels = [...new Set(endpoints)].map((each) => old.get(each) ?? this.#newChannel(each));
-    for (const channel of old.values()) if (!this.#channels.includes(channel)) channel.disconnect();
-    this.#wakeWaiters();
   }
 
   /** Gets a new token if the client has a user. Concurrent calls keep using the old token. @throws RpcError */
@@ -127,8 +116,7 @@ export class GrpcClient {
           error instanceof UnprocessedError || (error.code === Code.unavailable && method.isRepeatable);
         if (!isRetryable || attempt >= attemptsMax || performance.now() + RETRY_MS >= deadline) throw error;
       }
-      // Round robin tries every endpoint before it waits.
-      if (this.#options.isRoundRobin !== true || attempt % this.#channels.length === 0) await sleep(RETRY_MS);
+      await sleep(RETRY_MS);
     }
   }
 
@@ -171,20 +159,21 @@ export class GrpcClient {
         });
         return new GrpcClientStream(method, stream, { timeoutMs, receiveBytesMax, signal, closed });
       } catch (error) {
-        // Node may reject metadata that the proxy passes on from its clients.
+        // Node rejects some header values, and the token comes from a server.
         throw new RpcError(Code.internal, messageOf(error), { cause: error });
       }
     }
   }
 
-  /** Starts connecting as needed. @returns undefined if the call has to wait. @throws UnprocessedError */
+  /**
+   * Stays with the first channel that connects, and starts connecting as needed.
+   * @returns undefined if the call has to wait. @throws UnprocessedError
+   */
   #pick(channels: readonly GrpcChannel[]): GrpcChannel | undefined {
-    const { isRoundRobin = false, attemptsMax } = this.#options;
-    const ready = channels.filter(({ isReady }) => isReady);
-    const turn = this.#turn++;
-    const picked = ready.length === 0 ? undefined : ready[turn % ready.length];
+    const { attemptsMax } = this.#options;
+    const picked = channels.find(({ isReady }) => isReady);
     for (const channel of channels) {
-      if (picked === undefined || isRoundRobin) channel.connect();
+      if (picked === undefined) channel.connect();
       else if (channel !== picked) channel.disconnect();
     }
     if (attemptsMax !== undefined && channels.every(({ failure }) => failure !== undefined))

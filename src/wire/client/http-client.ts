@@ -25,11 +25,11 @@ interface RequestContent {
   readonly method: "GET" | "PUT" | "POST" | "PATCH" | "DELETE";
   readonly headers?: OutgoingHttpHeaders;
   readonly body?: Uint8Array | string | undefined;
-  readonly responseBytesMax?: number;
 }
 
 export interface MemberRequest extends RequestContent {
   readonly path: string;
+  readonly responseBytesMax?: number;
 }
 
 export interface MemberRequestOptions extends DialOptions {
@@ -42,14 +42,11 @@ export interface MemberRequestOptions extends DialOptions {
 export interface HttpRequest extends RequestContent {
   /** The limit for the whole request, including redirects. Without it, only `signal` ends the wait. */
   readonly timeoutMs?: number | undefined;
-  /** Exempts the response body from `timeoutMs`. */
-  readonly allowsSlowBody?: boolean;
   readonly signal?: AbortSignal;
 }
 
 export interface HttpClientOptions extends DialOptions {
   readonly proxyFor?: (target: DialTarget) => URL | undefined;
-  readonly pool?: ConnectionPool;
 }
 
 export interface HttpResponse {
@@ -127,6 +124,7 @@ export async function requestMember(
   }
 }
 
+/** Has no pool, because an idle connection could close just as a registration is sent over it. */
 export class HttpClient {
   readonly #options: HttpClientOptions;
 
@@ -134,10 +132,7 @@ export class HttpClient {
     this.#options = options;
   }
 
-  /**
-   * Creates a client without a pool: an idle connection could close just as a registration is sent over it.
-   * @throws EnvironmentError file_unreadable
-   */
+  /** @throws EnvironmentError file_unreadable */
   static fromFiles({ caFile, certFile, keyFile }: TlsFiles, proxy?: URL): HttpClient {
     const tls = { ca: readPem(caFile), cert: readPem(certFile), key: readPem(keyFile) };
     return new HttpClient({
@@ -149,7 +144,7 @@ export class HttpClient {
 
   /** @throws UnreachableError, or the abort reason of `signal`. */
   async request(url: URL, request: HttpRequest): Promise<HttpResponse> {
-    const { timeoutMs, signal, responseBytesMax = RESPONSE_BYTES_MAX } = request;
+    const { timeoutMs, signal } = request;
     const timeout = new AbortController();
     const timer =
       timeoutMs === undefined
@@ -158,8 +153,7 @@ export class HttpClient {
     const either = signal === undefined ? timeout.signal : AbortSignal.any([timeout.signal, signal]);
     try {
       const response = await this.#followRedirects(url, request, either);
-      if (request.allowsSlowBody === true) clearTimeout(timer);
-      return bufferedResponse(response, await readBody(response, responseBytesMax));
+      return bufferedResponse(response, await readBody(response, RESPONSE_BYTES_MAX));
     } catch (cause) {
       signal?.throwIfAborted();
       const timedOut = timeout.signal.aborted;

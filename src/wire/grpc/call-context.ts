@@ -12,6 +12,7 @@ const NO_LISTENERS: readonly CancelListener[] = [];
 
 export abstract class CallContext extends Stream implements Call {
   readonly path: string;
+  /** A `performance.now()` value in milliseconds, or undefined if the client set no deadline. */
   readonly deadline: number | undefined;
   protected readonly grpc: GrpcHead;
   readonly #head: RequestHead;

@@ -258,7 +258,7 @@ export class GrpcCall
     return this.flow.checkRoom() && hasRoom;
   }
 
-  sendHeaders(): void {
+  #sendHeaders(): void {
     if (this.#hasSentHeaders || this.#isHandled) return;
     this.#hasSentHeaders = true;
     const { contentType } = this.grpc;
@@ -332,7 +332,7 @@ export class GrpcCall
 
   #send(message: Uint8Array): void {
     this.#served?.metrics?.sent(message.length);
-    this.sendHeaders();
+    this.#sendHeaders();
     const { sender } = this.connection;
     if (!this.#compresses || (message.length < COMPRESSED_BYTES_MIN && this.#compressing === undefined)) {
       sender.sendMessage(this, 0, message);

@@ -16,7 +16,7 @@ import type { KeepaliveTimes } from "./http2/keepalive.ts";
 import type { Stream } from "./http2/stream.ts";
 import type { MethodMetrics } from "./metrics.ts";
 import { RefusedRequest } from "./refused-request.ts";
-import { type RequestHead, valuesOf } from "./request-head.ts";
+import { type RequestHead } from "./request-head.ts";
 import type { Methods, MethodType } from "./service.ts";
 
 /** Bounds on what a client can make the server keep. */
@@ -35,8 +35,8 @@ export interface GrpcServerOptions {
   readonly keepalive: KeepaliveTimes;
   /** Returns the limit on the streams that a client may have open across its connections, if it has one. */
   readonly slotsOf?: (socket: Socket) => ClientSlots | undefined;
-  /** Handles HTTP/2 requests that are not gRPC. Without it they get 415. */
-  readonly fallback: ((incoming: IncomingMessage, outgoing: ServerResponse) => void) | undefined;
+  /** Handles HTTP/2 requests that are not gRPC. */
+  readonly fallback: (incoming: IncomingMessage, outgoing: ServerResponse) => void;
   /** Called once for each method. */
   readonly metrics?: (path: string, type: MethodType) => MethodMetrics;
   readonly logger: Logger;
@@ -56,7 +56,7 @@ const TICKS = 4;
 export class GrpcServer {
   readonly #connections = new Set<Http2Connection>();
   readonly #calls: CallHost;
-  readonly #bridge: Bridge | undefined;
+  readonly #bridge: Bridge;
   readonly #host: ConnectionHost;
   readonly #tickMs: number;
   #ticker: NodeJS.Timeout | undefined;
@@ -70,7 +70,7 @@ export class GrpcServer {
     const shortestMs = Math.min(keepalive.intervalMs || TICK_MS_MAX, keepalive.timeoutMs || TICK_MS_MAX);
     this.#tickMs = Math.max(TICK_MS_MIN, Math.min(TICK_MS_MAX, shortestMs / TICKS));
     this.#calls = callHost(options);
-    this.#bridge = options.fallback && new Bridge(options.fallback, HEADER_LIST_BYTES_MAX);
+    this.#bridge = new Bridge(options.fallback, HEADER_LIST_BYTES_MAX);
     this.#host = {
       streamsMax: Math.min(limits.concurrentStreamsMax, STREAMS_MAX),
       headerListBytesMax: HEADER_LIST_BYTES_MAX,
@@ -120,7 +120,6 @@ export class GrpcServer {
     if (head === undefined) return new RefusedRequest(connection, id, HEADERS_TOO_LARGE);
     const { grpc } = head;
     if (grpc !== undefined) return new GrpcCall(connection, id, head, grpc, this.#calls);
-    if (this.#bridge === undefined) return new RefusedRequest(connection, id, notGrpc(head));
     if (head.method === "CONNECT") return new RefusedRequest(connection, id, NO_TUNNEL);
     if (!this.#bridge.hasRoomFor(connection)) return new RefusedRequest(connection, id, BUSY);
     return new BridgedRequest(connection, id, head, this.#bridge);
@@ -138,13 +137,6 @@ export class GrpcServer {
 const HEADERS_TOO_LARGE: readonly string[] = Object.freeze([":status", "431"]);
 const BUSY: readonly string[] = Object.freeze([":status", "503"]);
 const NO_TUNNEL: readonly string[] = Object.freeze([":status", "405"]);
-
-/** Returns grpc-go's response to a request that is not gRPC. */
-function notGrpc({ fields }: RequestHead): string[] {
-  const contentType = JSON.stringify(valuesOf(fields, "content-type")[0] ?? "");
-  const message = `invalid gRPC request content-type ${contentType}`;
-  return [":status", "415", "content-type", "application/grpc", "grpc-status", "3", "grpc-message", message];
-}
 
 function callHost({ methods, metrics, limits, logger }: GrpcServerOptions): CallHost {
   const served = new Map<string, ServedMethod>();

@@ -16,8 +16,6 @@ import { Code, RpcError } from "../proto/rpc-error.ts";
 export interface Call {
   /** `/package.Service/Method`. */
   readonly path: string;
-  /** A `performance.now()` value in milliseconds, or undefined if the client set no deadline. */
-  readonly deadline: number | undefined;
   /** True after a reset, an expired deadline or a lost connection. A completed call is never cancelled. */
   readonly isCanceled: boolean;
   /** Aborts on cancellation, with the RpcError as its reason. It is created on first use; `onCancel` is cheaper. */
@@ -71,8 +69,6 @@ export interface ServerStream<Request, Response> {
   writeEncoded(message: Uint8Array): boolean;
   /** Fires each time writing may continue after `write` returned false. */
   onDrain(listener: () => void): void;
-  /** Sends the headers now; otherwise they leave with the first message. */
-  sendHeaders(): void;
   /** Sends the status OK after all written messages. */
   end(): void;
   /** Sends an error status after all written messages. */
@@ -186,10 +182,6 @@ class TypedStream<Request, Response> implements ServerStream<Request, Response> 
 
   onDrain(listener: () => void): void {
     this.#bytes.onDrain(listener);
-  }
-
-  sendHeaders(): void {
-    this.#bytes.sendHeaders();
   }
 
   end(): void {

@@ -23,5 +23,3 @@ export function keyRange(key: string, rangeEnd: string): KeyRange {
 
 export const keyRangeOf = (key: Uint8Array, rangeEnd: Uint8Array): KeyRange =>
   keyRange(latin1Of(key), latin1Of(rangeEnd));
-
-export const isEmptyRange = ({ start, end }: KeyRange): boolean => end !== undefined && end <= start;

@@ -1,4 +1,4 @@
-/** The type of the generated method table, which servers, clients and the proxy share. Pure. */
+/** The type of the generated method table, which servers and clients share. Pure. */
 
 export type RpcType = "unary" | "server_stream" | "bidi_stream";
 
@@ -12,8 +12,6 @@ export interface RpcMethodInfo {
   readonly responseName: string;
   /** Whether a client may retry a call whose outcome is unknown. True if the method has an `idempotency_level`. */
   readonly isRepeatable: boolean;
-  /** Whether a call can change the cluster's state. False if the `idempotency_level` is `NO_SIDE_EFFECTS`. */
-  readonly changesData: boolean;
 }
 
 /** A method with its codecs, for example `KV.Put` in `gen/rpc.ts`. */

@@ -95,14 +95,11 @@ test("curl gets plain HTTP responses from the gRPC server over HTTP/2", async (c
   expect(head).toMatch(/^HTTP\/2 200 \r\nx-first: 1\r\n/);
 });
 
-test("curl gets 415 or 405 from a server that serves only gRPC", async (context) => {
+test("curl gets 405 for a gRPC request with the method GET", async (context) => {
   const [lab, program] = openLab(context, findProgram("curl"));
   const { address } = await serve();
   const ask = (...args: string[]): Promise<string> =>
     curl(lab, program, "--http2-prior-knowledge", "-i", `http://${address}/test.Echo/Echo`, ...args);
-  expect(await ask()).toMatch(
-    /^HTTP\/2 415 \r\n[\s\S]*grpc-status: 3\r\ngrpc-message: invalid gRPC request content-type ""/,
-  );
   const get = await ask("-H", "content-type: application/grpc");
   expect(get).toMatch(/^HTTP\/2 405 \r\n[\s\S]*grpc-message: Received a HEADERS frame with :method "GET"/);
 });

@@ -8,8 +8,8 @@ import { onlyJsonValue } from "#node/api/v2/json-value.ts";
 import { fieldsOfJson } from "#node/api/v3/gateway/json-message.ts";
 import { messageJson } from "#node/api/v3/gateway/message-json.ts";
 import { Random } from "#test/sim/random.ts";
+import { METHODS } from "#test/support/api-methods.ts";
 import type { MessageDescriptor } from "#wire/proto/descriptor.ts";
-import { METHODS } from "#wire/proto/gen/methods.ts";
 import { RpcError } from "#wire/proto/rpc-error.ts";
 import { descriptorOf, randomFields } from "./random-message.ts";
 

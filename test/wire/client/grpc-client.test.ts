@@ -183,19 +183,15 @@ test("a call waits for an endpoint, unless its attempts are limited or its signa
   expect(await waiting).toBe("up");
 });
 
-test("round robin uses every reachable endpoint, and the default stays with one", async () => {
+test("the gRPC client skips an unreachable endpoint and stays with one of the others", async () => {
   const servers = ["a", "b"].map((name) => serve((stream) => reply(stream, framed(name))));
-  const endpoints = [`127.0.0.1:${await freePort()}`, ...(await Promise.all(servers))];
-  const serversUsed = async (client: GrpcClient): Promise<number> =>
-    new Set([await call(client), await call(client), await call(client)]).size;
-  const balanced = connect(endpoints, { isRoundRobin: true, attemptsMax: 1 });
-  await expect.poll(() => serversUsed(balanced)).toBe(2);
-  expect(await serversUsed(connect(endpoints))).toBe(1);
+  const client = connect([`127.0.0.1:${await freePort()}`, ...(await Promise.all(servers))]);
+  expect(new Set([await call(client), await call(client), await call(client)]).size).toBe(1);
 });
 
-test.for(["GOAWAY", "a new endpoint list"])("an open stream survives %s", async (event) => {
+test("an open stream survives GOAWAY", async () => {
   const echo: Handler = (stream, turn) => {
-    if (event === "GOAWAY" && turn === 0) stream.session?.goaway();
+    if (turn === 0) stream.session?.goaway();
     stream.respond(HEAD, { waitForTrailers: true });
     stream.on("wantTrailers", () => stream.sendTrailers({ "grpc-status": "0" })).pipe(stream);
   };
@@ -204,7 +200,6 @@ test.for(["GOAWAY", "a new endpoint list"])("an open stream survives %s", async 
   const responses = stream[Symbol.asyncIterator]();
   stream.write("before");
   await responses.next();
-  if (event !== "GOAWAY") client.setEndpoints([await serve(echo)]);
   expect(await call(client)).toBe("hi");
   stream.write("after");
   expect(await responses.next()).toMatchObject({ value: "after" });

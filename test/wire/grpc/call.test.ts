@@ -222,7 +222,6 @@ test("a handler's writes have no effect after the client has reset the stream", 
     [
       `${ECHO}/Watch`,
       serverStream(same, same, (bytes, stream) => {
-        stream.sendHeaders();
         finish = () => {
           done.push(stream.write(bytes), stream.call.isCanceled);
           stream.end();
@@ -233,12 +232,12 @@ test("a handler's writes have no effect after the client has reset the stream", 
   ]);
   const client = await connect(methods);
   client.send(call(1, "Watch"));
-  await client.until(({ streamId }) => streamId === 1);
+  await expect.poll(() => finish).toBeDefined();
   client.send(frame(FrameType.rstStream, 0, 1, "00000008"));
   await client.settled();
   finish?.();
   await client.settled();
   expect(done).toEqual([true, true]);
   expect(client.of("data")).toEqual([]);
-  expect(client.of("headers", 1)).toHaveLength(1);
+  expect(client.of("headers", 1)).toEqual([]);
 });

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { METHODS } from "#wire/proto/gen/methods.ts";
+import { METHODS } from "#test/support/api-methods.ts";
 import type { RpcMethodInfo } from "#wire/proto/rpc-method.ts";
 
 const names = (matches: (method: RpcMethodInfo) => boolean): string =>
@@ -8,11 +8,10 @@ const names = (matches: (method: RpcMethodInfo) => boolean): string =>
     .join(" ");
 
 test("only reads, keep-alives and sign-ins may be retried", () => {
-  expect(names((method) => method.isRepeatable && !method.changesData)).toBe(
-    "Range RangeStream Watch LeaseTimeToLive LeaseLeases MemberList Status Hash HashKV Snapshot " +
-      "AuthStatus UserGet UserList RoleGet RoleList Leader Observe",
+  expect(names((method) => method.isRepeatable)).toBe(
+    "Range RangeStream Watch LeaseKeepAlive LeaseTimeToLive LeaseLeases MemberList Status Hash HashKV Snapshot " +
+      "AuthStatus Authenticate UserGet UserList RoleGet RoleList Leader Observe",
   );
-  expect(names((method) => method.isRepeatable && method.changesData)).toBe("LeaseKeepAlive Authenticate");
 });
 
 test("streaming methods are marked as server or bidirectional streams", () => {

@@ -71,7 +71,7 @@ function createClient(options: EtcdStoreOptions, logger: Logger): EtcdClient {
 
 /** @param needsTls Ignores plain endpoints, so that a forged DNS answer cannot turn TLS off. */
 async function lookUpEndpoints(domain: string, needsTls: boolean): Promise<readonly string[]> {
-  const urls = (await clientServices(domain, "")).map(({ url }) => url);
+  const urls = await clientServices(domain, "");
   const usable = urls.filter((url) => !needsTls || url.startsWith("https:"));
   if (usable.length > 0) return usable;
   throw new EnvironmentError("srv_lookup", `_etcd-client-ssl._tcp.${domain} has no SRV records`);

@@ -17,7 +17,7 @@ export async function srvEndpoints({
   insecureDiscovery,
 }: SrvFlags): Promise<readonly string[]> {
   const found = await clientServices(discoverySrv, discoverySrvName);
-  return found.flatMap(({ url }) => {
+  return found.flatMap((url) => {
     if (insecureDiscovery || url.startsWith("https:")) return [url];
     process.stderr.write(`ignoring discovered insecure endpoint ${quoted(url)}\n`);
     return [];

@@ -21,7 +21,7 @@ export async function serve(options: Partial<GrpcServerOptions> = {}): Promise<S
     methods: echoMethods(),
     limits: { receiveBytesMax: RECEIVE_BYTES_MAX, concurrentStreamsMax: 2 ** 32 - 1 },
     keepalive: { minTimeMs: 5000, intervalMs: 0, timeoutMs: 0 },
-    fallback: undefined,
+    fallback: (_incoming, outgoing) => outgoing.writeHead(404).end(),
     logger: silentLogger,
     ...options,
   });

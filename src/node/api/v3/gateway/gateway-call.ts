@@ -28,7 +28,6 @@ export interface GatewayCallOptions {
 
 export class GatewayCall implements Call {
   readonly path: string;
-  readonly deadline: number | undefined;
   readonly remoteAddress: string;
   readonly commonName: string | undefined;
   readonly metrics: MethodMetrics;
@@ -56,7 +55,6 @@ export class GatewayCall implements Call {
     this.#sendError = sendError;
     this.metrics.started();
     if (options.timeoutMs === 0) return;
-    this.deadline = this.#startedAt + options.timeoutMs;
     this.#timer = setTimeout(() => this.abort(RPC_ERRORS.deadlineExceeded), timerMs(options.timeoutMs));
   }
 

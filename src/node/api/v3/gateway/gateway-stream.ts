@@ -135,10 +135,6 @@ export class GatewayStream implements ServerStream<Uint8Array, Uint8Array> {
     return this.guard(() => this.#body.write(resultLine(response.decode(message), response))) ?? true;
   }
 
-  sendHeaders(): void {
-    // Like etcd, send the headers with the first line.
-  }
-
   end(): void {
     if (!this.call.finish(Code.ok)) return;
     this.#writeHead(200, []);

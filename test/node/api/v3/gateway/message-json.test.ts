@@ -5,10 +5,10 @@ import { utf8Encode } from "#lib/bytes/utf8.ts";
 import { fieldsOfJson } from "#node/api/v3/gateway/json-message.ts";
 import { errorChunk, errorJson, messageJson, resultLine } from "#node/api/v3/gateway/message-json.ts";
 import { GATEWAY_ROUTES } from "#node/api/v3/gateway/routes.ts";
+import { METHODS } from "#test/support/api-methods.ts";
 import { codePoint } from "#test/support/code-point.ts";
 import type { FieldDescriptor, MessageDescriptor } from "#wire/proto/descriptor.ts";
 import { ENUMS, MESSAGES } from "#wire/proto/gen/descriptors.ts";
-import { METHODS } from "#wire/proto/gen/methods.ts";
 import { newWatchResponse } from "#wire/proto/gen/rpc.ts";
 import { Code, RpcError } from "#wire/proto/rpc-error.ts";
 

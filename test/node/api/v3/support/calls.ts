@@ -6,7 +6,6 @@ import { Code, RpcError } from "#wire/proto/rpc-error.ts";
 
 export class TestCall implements Call {
   readonly path: string;
-  readonly deadline: number | undefined = undefined;
   readonly remoteAddress = "127.0.0.1:50000";
   readonly commonName: string | undefined;
   readonly #metadata: Readonly<Record<string, string>>;
@@ -105,8 +104,6 @@ export class TestStream implements ServerStream<Uint8Array, Uint8Array> {
     this.room -= 1;
     return this.room > 0;
   }
-
-  sendHeaders(): void {}
 
   end(): void {
     this.status ??= "ok";

@@ -45,7 +45,7 @@ export async function serveV3(
     methods: api.methods,
     limits: { receiveBytesMax: MAX_REQUEST_BYTES + GRPC_OVERHEAD_BYTES, concurrentStreamsMax: 1000 },
     keepalive: { minTimeMs: 5000, intervalMs: 7_200_000, timeoutMs: 20_000 },
-    fallback: undefined,
+    fallback: (_incoming, outgoing) => outgoing.writeHead(404).end(),
     metrics: api.ofMethod,
     logger,
   });
