@@ -51,19 +51,14 @@ test("etcdctl make-mirror copies existing keys, puts and deletions from one node
   const [lab, [etcd, node]] = openLab(context, both(etcd35, quorateNode));
   const [from, to] = await Promise.all([startLoner(lab, node, "from"), startLoner(lab, node, "to")]);
   const change = (...args: readonly string[]) => etcdctl(lab, etcd, [from.clientUrl], "3", ...args);
-  const copied = (expected: string) =>
-    eventually(
-      `the mirror has ${JSON.stringify(expected)}`,
-      async () =>
-        (await etcdctl(lab, etcd, [to.clientUrl], "3", "get", "", "--prefix")) === expected || undefined,
-    );
+  const copied = () => etcdctl(lab, etcd, [to.clientUrl], "3", "get", "", "--prefix");
   await change("put", "app/a", "1");
   await change("put", "other", "0");
 
   const mirror = ["make-mirror", "--prefix=app/", "--dest-prefix=copy/", to.clientUrl];
   lab.start("mirror", etcd.etcdctl, [`--endpoints=${from.clientUrl}`, ...mirror], V3);
-  await copied("copy/a\n1");
+  await expect.poll(copied).toBe("copy/a\n1");
   await change("put", "app/b", "2");
   await change("del", "app/a");
-  await copied("copy/b\n2");
+  await expect.poll(copied).toBe("copy/b\n2");
 });

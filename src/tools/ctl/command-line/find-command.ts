@@ -1,4 +1,4 @@
-/** Finds the command in a command line. Its words may be abbreviated and mixed with flags. Pure. */
+/** Finds the command in a command line. Its words may be abbreviated and mixed with flags. */
 
 import { type FlagTable, isSwitch } from "#lib/flags/flags.ts";
 import type { CommandEntry, CommandGroup, Commands } from "../command.ts";

@@ -1,4 +1,4 @@
-/** Help in etcdctl's layout: name, usage, options with their defaults, and global options. Pure. */
+/** Help in etcdctl's layout: name, usage, options with their defaults, and global options. */
 
 import type { FlagTable } from "#lib/flags/flags.ts";
 import { quoted } from "#lib/go/quote.ts";
