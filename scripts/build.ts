@@ -44,7 +44,9 @@ function bundle(input: string, shared: readonly string[] = []): BuildOptions {
       codeSplitting: {
         groups: SERVERS.includes(input) ? [{ name: parse(input).name, tags: ["$initial"] }] : [],
       },
-      comments: { jsdoc: false },
+      comments: false,
+      // V8 keeps the source in memory, with two bytes for every character if a single one needs them.
+      charset: "ascii",
       sourcemap: true,
     },
   };

@@ -1,14 +1,14 @@
 /**
- * Encodes DNS messages with name compression (RFC 1035 §4).
+ * Assembles DNS messages (RFC 1035 §4). dns2 encodes each record except SRV, and this file compresses the owner names.
  *
- * Neither dns2 nor dns-packet can stop at a size limit. dns2 also compresses SRV targets, which RFC 2782 forbids and
- * etcd 3.4 cannot read, and it corrupts long TXT strings and IPv4-mapped addresses. Pure.
+ * dns2 cannot encode whole messages for us, because it has no size limit and its time grows with the square of the size.
  */
-import ipaddr from "ipaddr.js";
-import { assert, unreachable } from "#lib/assert.ts";
-import type { RRset } from "../rules/dns-records.ts";
+import { Packet } from "dns2";
+import { assert } from "#lib/assert.ts";
+import type { RRset, Srv } from "../rules/dns-records.ts";
 import { CLASS, HEADER_BYTES, MESSAGE_BYTES_MAX, TYPE } from "./protocol.ts";
 import { questionLabels, UNUSABLE_LABEL, uint16 } from "./query.ts";
+import { resourcesOf } from "./resources.ts";
 
 export type Section = "answer" | "authority" | "additional";
 
@@ -27,7 +27,8 @@ const FIRST_BYTES = 1024;
 const POINTER = 0xc000;
 /** A pointer has 14 bits (RFC 1035 §4.1.4). */
 const POINTER_REACH = 0x4000;
-const TXT_STRING_BYTES_MAX = 255;
+/** An SOA record ends with five 32-bit numbers, of which the serial is the first. */
+const SOA_NUMBERS_BYTES = 20;
 
 /** Thrown and caught inside `add` when a record set does not fit. */
 class Overflow extends Error {}
@@ -122,52 +123,30 @@ export class MessageWriter {
   }
 
   #records(set: RRset): void {
-    switch (set.type) {
-      case "A":
-      case "AAAA":
-        for (const address of set.data) this.#record(set, () => this.#address(address));
-        break;
-      case "NS":
-        for (const name of set.data) this.#record(set, () => this.#name(name));
-        break;
-      case "SRV":
-        for (const srv of set.data) {
-          this.#record(set, () => {
-            this.#uint16(srv.priority);
-            this.#uint16(srv.weight);
-            this.#uint16(srv.port);
-            this.#literalName(srv.target);
-          });
-        }
-        break;
-      case "TXT":
-        for (const strings of set.data) this.#record(set, () => this.#strings(strings));
-        break;
-      case "SOA":
-        for (const soa of set.data) {
-          this.#record(set, () => {
-            this.#name(soa.mname);
-            this.#name(soa.rname);
-            this.#serialAt = this.#at;
-            for (const value of [soa.serial, soa.refresh, soa.retry, soa.expire, soa.minimum])
-              this.#uint32(value);
-          });
-        }
-        break;
-      default:
-        unreachable(set);
+    if (set.type === "SRV") {
+      for (const srv of set.data) this.#srv(set, srv);
+      return;
     }
+    // The root stands in for the owner name, and takes one byte.
+    for (const resource of resourcesOf(set, "")) {
+      this.#name(set.name);
+      for (const byte of Packet.Resource.encode(resource).subarray(1)) this.#uint8(byte);
+    }
+    if (set.type === "SOA") this.#serialAt = this.#at - SOA_NUMBERS_BYTES;
   }
 
-  #record(set: RRset, writeData: () => void): void {
-    this.#name(set.name);
-    this.#uint16(TYPE[set.type]);
-    this.#uint16(CLASS.IN);
-    this.#uint32(set.ttl);
-    const lengthAt = this.#at;
-    this.#uint16(0);
-    writeData();
-    this.#set16(lengthAt, this.#at - lengthAt - 2);
+  /**
+   * In a message, dns2 compresses the target, which RFC 2782 forbids and etcd 3.4 cannot read. Record by record it does
+   * not, but clients choose the targets, and an answer full of long ones took 60 ms instead of 2.
+   */
+  #srv({ name, ttl }: RRset, { priority, weight, port, target }: Srv): void {
+    this.#name(name);
+    for (const word of [TYPE.SRV, CLASS.IN, ttl >>> 16, ttl, 0]) this.#uint16(word);
+    const dataAt = this.#at;
+    for (const word of [priority, weight, port]) this.#uint16(word);
+    for (const label of target === "" ? [] : target.split(".")) this.#label(label);
+    this.#uint8(0);
+    this.#set16(dataAt - 2, this.#at - dataAt);
   }
 
   #name(name: string): void {
@@ -191,12 +170,6 @@ export class MessageWriter {
     this.#uint8(0);
   }
 
-  /** Writes an uncompressed name. Some resolvers reject pointers in SRV targets (RFC 2782, RFC 3597 §4). */
-  #literalName(name: string): void {
-    for (const label of name === "" ? [] : name.split(".")) this.#label(label);
-    this.#uint8(0);
-  }
-
   #label(label: string): void {
     assert(
       label.length >= 1 && label.length <= 63,
@@ -204,25 +177,6 @@ export class MessageWriter {
     );
     this.#uint8(label.length);
     for (let i = 0; i < label.length; i++) this.#uint8(label.charCodeAt(i));
-  }
-
-  #address(text: string): void {
-    for (const byte of ipaddr.parse(text).toByteArray()) this.#uint8(byte);
-  }
-
-  #strings(strings: readonly string[]): void {
-    for (const text of strings.length === 0 ? [""] : strings) {
-      let from = 0;
-      do {
-        const part = text.slice(from, from + TXT_STRING_BYTES_MAX);
-        this.#uint8(part.length);
-        for (let i = 0; i < part.length; i++) {
-          assert(part.charCodeAt(i) < 0x80, () => `TXT strings must be ASCII: ${JSON.stringify(text)}`);
-          this.#uint8(part.charCodeAt(i));
-        }
-        from += TXT_STRING_BYTES_MAX;
-      } while (from < text.length);
-    }
   }
 
   #uint8(value: number): void {
@@ -233,11 +187,6 @@ export class MessageWriter {
   #uint16(value: number): void {
     this.#uint8(value >>> 8);
     this.#uint8(value);
-  }
-
-  #uint32(value: number): void {
-    this.#uint16(value >>> 16);
-    this.#uint16(value);
   }
 
   #set16(at: number, value: number): void {

@@ -1,17 +1,18 @@
 /**
  * Notifies secondaries of zone changes (RFC 1996), so that they need not wait for their refresh interval. Changes in
  * quick succession share one NOTIFY. An unanswered NOTIFY is retried with exponential backoff.
+ *
+ * dns2 writes and reads the messages. The socket is ours, because its client can set neither the opcode nor the source.
  */
 import { randomInt } from "node:crypto";
 import { createSocket, type Socket } from "node:dgram";
 import { isIPv6 } from "node:net";
+import { Packet } from "dns2";
 import { type HostPort, joinHostPort } from "#lib/host-port.ts";
 import type { Logger } from "#lib/log/logger.ts";
-import type { RRset } from "../rules/dns-records.ts";
 import { isLoopbackAddress } from "../rules/peer-url.ts";
-import { MessageWriter } from "./message.ts";
-import { FLAG, HEADER_BYTES, OPCODE, RCODE, TYPE, UDP_BYTES_CLASSIC } from "./protocol.ts";
-import { uint16 } from "./query.ts";
+import { OPCODE } from "./protocol.ts";
+import { type EncodableSet, resourcesOf } from "./resources.ts";
 
 export interface NotifyTimes {
   /** The minimum time between NOTIFY messages for the same secondary and zone. */
@@ -110,18 +111,16 @@ export class Notifier {
     }
   }
 
-  #answered(answer: Uint8Array): void {
-    const flags = uint16(answer, 2);
-    if (answer.length < HEADER_BYTES || (flags & FLAG.QR) === 0 || ((flags >> 11) & 15) !== OPCODE.NOTIFY)
-      return;
-    const id = uint16(answer, 0);
+  #answered(answer: Buffer): void {
+    if (answer.length < Packet.HEADER_SIZE) return;
+    const { id, qr, opcode, rcode } = Packet.Header.parse(answer);
+    if (qr === 0 || opcode !== OPCODE.NOTIFY) return;
     for (const [zone, state] of this.#zones) {
       if (state.id !== id || state.attempts === 0) continue;
       clearTimeout(state.timer);
       state.timer = undefined;
       state.attempts = 0;
       this.#hasWarned = false;
-      const rcode = flags & 15;
       if (rcode !== 0 && rcode !== this.#lastRcode) {
         const cure = "check that the secondary has the zone, with this server as its primary";
         this.#options.logger.warn("a secondary refused NOTIFY", {
@@ -154,10 +153,9 @@ export function sourceFor(target: string, sources: readonly string[]): string | 
 }
 
 /** Encodes a NOTIFY. It includes the SOA record, which saves an up-to-date secondary a query (RFC 1996 §3.7). */
-export function notifyMessage(zone: string, soa: RRset, id: number): Uint8Array {
-  const header = { id, flags: FLAG.AA, opcode: OPCODE.NOTIFY, rcode: RCODE.NOERROR };
-  const writer = new MessageWriter(header, UDP_BYTES_CLASSIC);
-  writer.question(zone, TYPE.SOA);
-  writer.add("answer", soa);
-  return writer.finish();
+export function notifyMessage(zone: string, soa: EncodableSet, id: number): Uint8Array {
+  const packet = new Packet(new Packet.Header({ id, aa: 1, opcode: OPCODE.NOTIFY }));
+  packet.questions.push(new Packet.Question(zone, Packet.TYPE.SOA, Packet.CLASS.IN));
+  packet.answers.push(...resourcesOf(soa));
+  return packet.toBuffer();
 }

@@ -1,8 +1,8 @@
 /**
  * Parses and validates DNS queries.
  *
- * dns2's decoder does not check QR, opcode, counts, pointers or OPT. It also joins labels with dots, although a label
- * may contain one, and it loses the offset of the question, which a reply must echo. Pure.
+ * dns2's decoder follows chains of compression pointers without a limit, so one datagram can keep it busy for seconds. It
+ * also joins labels with dots, although a label may contain one, and accepts invalid counts and OPT records. Pure.
  */
 import { CLASS, FLAG, HEADER_BYTES, OPCODE, RCODE, type Rcode, TYPE } from "./protocol.ts";
 
@@ -32,7 +32,7 @@ const NAME_BYTES_MAX = 255;
 /** The two high bits of a length byte mark a pointer (RFC 1035 §4.1.4). */
 const POINTER = 0xc0;
 /** The offset returned for a malformed or truncated field. */
-export const BROKEN = -1;
+const BROKEN = -1;
 
 /** Reads a big-endian word. Bytes past the end read as 0, so the caller must check lengths. */
 export function uint16(bytes: Uint8Array, at: number): number {
@@ -140,7 +140,7 @@ export function questionLabels(message: Uint8Array): string[] {
  * Returns the offset after a name, or BROKEN. Compression pointers must point backwards, so the first name in a message
  * is never compressed.
  */
-export function skipName(message: Uint8Array, start: number): number {
+function skipName(message: Uint8Array, start: number): number {
   let at = start;
   while (at < message.length) {
     const length = message[at] ?? 0;

@@ -1,10 +1,11 @@
 /** Builds the reply for one client, with its ID, question, flags, OPT record and size limit. */
+import { Packet } from "dns2";
+import { must } from "#lib/assert.ts";
 import {
   FLAG,
   HEADER_BYTES,
   MESSAGE_BYTES_MAX,
   OPT_BYTES,
-  TYPE,
   UDP_BYTES_CLASSIC,
   UDP_BYTES_MAX,
 } from "./protocol.ts";
@@ -24,6 +25,15 @@ export interface DnsAnswer {
 
 /** The opcode and RD are copied into every reply (RFC 1035 §4.1.1). */
 const COPIED_FLAGS = 0x7800 | FLAG.RD;
+
+/** The OPT record for each value of the high rcode bits (0, or 1 for BADVERS), without and with the DO bit. */
+const OPT_RECORDS = [0, 1].map((extendedRcode) =>
+  [false, true].map((doFlag) =>
+    Packet.Resource.encode(
+      Packet.Resource.EDNS([], { udpPayloadSize: UDP_BYTES_MAX, extendedRcode, doFlag }),
+    ),
+  ),
+);
 
 /** Returns the size limit of a reply. Announced sizes below 512 count as 512 (RFC 6891 §6.2.3). */
 export function replyBytesMax(query: Query, overUdp: boolean): number {
@@ -73,17 +83,11 @@ export function replyWith(
 
 /** Writes an OPT record with version 0, our UDP size, the high rcode bits and the query's DO bit (RFC 6891 §6.1.2). */
 export function writeOpt(reply: Buffer, at: number, query: Query, rcode: number, additional: number): void {
-  reply[at] = 0;
-  reply[at + 1] = 0;
-  reply[at + 2] = TYPE.OPT;
-  reply[at + 3] = UDP_BYTES_MAX >> 8;
-  reply[at + 4] = UDP_BYTES_MAX & 0xff;
-  reply[at + 5] = rcode >> 4;
-  reply[at + 6] = 0;
-  reply[at + 7] = query.dnssecOk ? 0x80 : 0;
-  reply[at + 8] = 0;
-  reply[at + 9] = 0;
-  reply[at + 10] = 0;
+  const record = OPT_RECORDS[rcode >> 4]?.[Number(query.dnssecOk)];
+  reply.set(
+    must(record, () => `no OPT record for the rcode ${rcode}`),
+    at,
+  );
   reply[10] = (additional + 1) >> 8;
   reply[11] = additional + 1;
 }

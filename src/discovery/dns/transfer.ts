@@ -2,6 +2,7 @@
  * Zone transfers over TCP (AXFR, RFC 5936; IXFR, RFC 1995). A transfer sends a consistent snapshot with a
  * serial read before it started. A concurrent change has a higher serial, so its NOTIFY triggers another transfer.
  */
+import { Packet } from "dns2";
 import { assert } from "#lib/assert.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { throttledLog } from "#lib/log/throttled-log.ts";
@@ -9,13 +10,15 @@ import type { Networks } from "#lib/networks.ts";
 import type { RRset } from "../rules/dns-records.ts";
 import { MessageWriter } from "./message.ts";
 import { CLASS, FLAG, MESSAGE_BYTES_MAX, OPCODE, OPT_BYTES, RCODE, TYPE } from "./protocol.ts";
-import { BROKEN, type Query, questionLabels, readQuery, skipName, uint16 } from "./query.ts";
+import { type Query, questionLabels, readQuery } from "./query.ts";
 import { bareReply, writeOpt } from "./reply.ts";
 import type { Responder } from "./responder.ts";
 import type { Zone } from "./zone.ts";
 
 /** The most concurrent transfers. Further requests get SERVFAIL, which secondaries retry. */
 const TRANSFERS_MAX = 10;
+/** A longer IXFR query gets the whole zone, because dns2 can take seconds to parse a hostile message of 64 KiB. */
+const IXFR_BYTES_MAX = 2048;
 
 export interface TransferOptions {
   readonly responder: Pick<Responder, "zoneNamed" | "soa" | "zoneRecords">;
@@ -53,7 +56,7 @@ export class ZoneTransfers {
     if (zone === undefined) return bareReply(query, message, RCODE.NOTAUTH);
     if (query.type === TYPE.IXFR) {
       const soa = responder.soa(zone);
-      const serial = clientSerial(message, query);
+      const serial = clientSerial(message);
       if (serial !== undefined && isCurrent(serial, soa.data[0]?.serial ?? 0))
         return onlySoa(query, zone, soa);
     }
@@ -141,15 +144,9 @@ function finishMessage(writer: MessageWriter, query: Query): Uint8Array {
 }
 
 /** Returns the serial in an IXFR query's authority section, if there is one (RFC 1995 §3). */
-function clientSerial(message: Uint8Array, query: Query): number | undefined {
-  // `readQuery` has checked the lengths of the records but not their content.
-  if (uint16(message, 6) !== 0 || uint16(message, 8) === 0) return undefined;
-  const fixed = skipName(message, query.questionEnd);
-  if (uint16(message, fixed) !== TYPE.SOA) return undefined;
-  const rname = skipName(message, fixed + 10);
-  const serial = rname === BROKEN ? BROKEN : skipName(message, rname);
-  if (serial === BROKEN || serial + 4 > message.length) return undefined;
-  return uint16(message, serial) * 0x1_0000 + uint16(message, serial + 2);
+function clientSerial(message: Uint8Array): number | undefined {
+  if (message.length > IXFR_BYTES_MAX) return undefined;
+  return Packet.parse(Buffer.from(message)).authorities[0]?.serial;
 }
 
 /** Whether the client has our serial or a later one, in RFC 1982 arithmetic. */

@@ -137,7 +137,7 @@ async function allInOnePage(folder: string): Promise<PageContent> {
   }
   const title = "All pages";
   const main = html`<article><h1>${title}</h1>
-<p>This page contains the whole documentation. Search it with your browser: Ctrl+F, ⌘F or “Find in page”.</p>${sections}</article>`;
+<p>This page contains the whole documentation. Search it with your browser: Ctrl+F, &#8984;F or &ldquo;Find in page&rdquo;.</p>${sections}</article>`;
   return { title, main };
 }
 

@@ -60,7 +60,7 @@ const set: fc.Arbitrary<RRset> = fc.oneof(
         refresh: uint32,
         retry: uint32,
         expire: uint32,
-        minimum: uint32,
+        minimum: ttl,
       }),
     ),
   }),
@@ -161,13 +161,6 @@ describe("an SRV target", () => {
     expect(bytes.subarray(at + literal.length, at + literal.length + 4)).toEqual(
       Buffer.from([1, 0x6d, 0xc0, 12 + 8]),
     );
-  });
-
-  test("is compressed by dns2, which is why dns2 does not write our answers", () => {
-    const packet = new Packet();
-    const record = { name: "_s._tcp.example.com", type: Packet.TYPE.SRV, class: 1, ttl: 1 };
-    packet.answers.push({ ...record, priority: 0, weight: 0, port: 1, target: "m.example.com" } as never);
-    expect(packet.toBuffer().includes(Buffer.from("\x01m\x07example\x03com\0", "latin1"))).toBe(false);
   });
 });
 

@@ -297,7 +297,7 @@ function withoutQuery(url: string): string {
 }
 
 function troubleOf({ discoveryUrl, root }: ClusterView): Markup {
-  return html`<p>On the member’s machine, check that it reaches this service. The response lists refused registrations.</p>
+  return html`<p>On the member&rsquo;s machine, check that it reaches this service. The response lists refused registrations.</p>
 ${copyable(`curl ${shellQuoted(`${withoutQuery(discoveryUrl)}?status`)}`, "Copy the status command")}
 <p>If quorate is installed there, run a full diagnosis.</p>
 ${copyable(`quorate doctor ${shellQuoted(discoveryUrl)}`, "Copy the doctor command")}

@@ -80,7 +80,7 @@ export function gonePage(tombstone: Tombstone | undefined, root: string, limits:
   return {
     title,
     main: html`${verdict("neutral", title, detail)}
-<p>A running cluster is not affected, unless it uses this token’s DNS names. If your cluster has not formed yet, create a new token and start every member with it.</p>
+<p>A running cluster is not affected, unless it uses this token&rsquo;s DNS names. If your cluster has not formed yet, create a new token and start every member with it.</p>
 ${tokenForm(root, limits)}`,
   };
 }

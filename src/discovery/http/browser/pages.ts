@@ -163,7 +163,7 @@ function withHealth({ title, main }: PageContent, failure: string | undefined): 
       : banner(
           "bad",
           "The registry cannot be written",
-          html`<p>${sentence(failure)}</p><p>New tokens and registrations may fail. Running clusters are not affected. Check the service’s log.</p>`,
+          html`<p>${sentence(failure)}</p><p>New tokens and registrations may fail. Running clusters are not affected. Check the service&rsquo;s log.</p>`,
         );
   return { title, main: html`<div id="health">${notice}</div>${main}` };
 }

@@ -1,0 +1,46 @@
+/** Converts our record sets to dns2's records. */
+import { Packet, type Resource } from "dns2";
+import ipaddr from "ipaddr.js";
+import { unreachable } from "#lib/assert.ts";
+import type { RRset } from "../rules/dns-records.ts";
+
+/** message.ts writes SRV records itself. */
+export type EncodableSet = Exclude<RRset, { type: "SRV" }>;
+
+const TXT_STRING_BYTES_MAX = 255;
+
+/** @param name The owner name. */
+export function resourcesOf(set: EncodableSet, name = set.name): Resource[] {
+  const common = { name, type: Packet.TYPE[set.type], class: Packet.CLASS.IN, ttl: set.ttl };
+  return fieldsOf(set).map((fields) => new Packet.Resource({ ...common, ...fields }));
+}
+
+function fieldsOf(set: EncodableSet): readonly Partial<Resource>[] {
+  switch (set.type) {
+    case "A":
+      return set.data.map((address) => ({ address }));
+    case "AAAA":
+      // dns2 corrupts an address that ends in dotted decimal.
+      return set.data.map((address) => ({ address: ipaddr.IPv6.parse(address).toNormalizedString() }));
+    case "NS":
+      return set.data.map((ns) => ({ ns }));
+    case "TXT":
+      return set.data.map((strings) => ({
+        data: (strings.length === 0 ? [""] : strings).flatMap(splitText),
+      }));
+    case "SOA":
+      return set.data.map(({ mname, rname, expire, ...times }) => ({
+        primary: mname,
+        admin: rname,
+        expiration: expire,
+        ...times,
+      }));
+    default:
+      return unreachable(set);
+  }
+}
+
+/** dns2 corrupts a string whose length does not fit in one byte. @param text ASCII. */
+function splitText(text: string): string[] {
+  return text.match(new RegExp(`.{1,${TXT_STRING_BYTES_MAX}}`, "gs")) ?? [""];
+}
