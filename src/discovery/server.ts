@@ -107,7 +107,7 @@ export async function startServing(options: ServeOptions, logger: Logger): Promi
 async function openTls({ tls }: ServeOptions, logger: Logger): Promise<ServerTls | undefined> {
   if (tls === undefined) return undefined;
   const { trustedCaFile, crlFile } = tls;
-  return openServerTls({ files: tls, trustedCaFile, crlFile }, logger.named("http/tls"));
+  return openServerTls({ files: tls, trustedCaFile, crlFile }, logger.named("wire/pki"));
 }
 
 async function startDns(
@@ -127,7 +127,7 @@ async function startDns(
     nameServerAddresses: options.dnsNameServerAddresses,
     discovery,
     budget,
-    logger: logger.named("dns"),
+    logger: logger.named("discovery/dns"),
   });
   metrics.include(dnsMetrics(dns));
   return dns;
@@ -141,7 +141,7 @@ function startHttpAndGrpc(
 ): Promise<HttpServer> {
   const { tls, access, discovery, metrics, budget } = core;
   const { listenHttp, clientLimit, waitTimeoutMs } = options;
-  const logger = core.logger.named("http");
+  const logger = core.logger.named("discovery/http");
   const clients = new ClientAddresses(options.trustProxy);
   const onClientLimit = clientLimitReporter(clientLimit, metrics, logger);
   const polls = new OpenPolls(clientLimit, (client) => onClientLimit("polls", client));
@@ -173,7 +173,7 @@ function startHttpAndGrpc(
   });
   return HttpServer.start({
     app,
-    grpcMethods: createV3Service({ ...services, logger: core.logger.named("grpc") }).methods,
+    grpcMethods: createV3Service({ ...services, logger: core.logger.named("discovery/v3") }).methods,
     listen: listenHttp,
     tls,
     budget,

@@ -94,7 +94,7 @@ class MemberLifecycle {
   constructor(config: NodeConfig, log: NodeLog) {
     this.#config = config;
     this.#log = log;
-    this.#logger = log.logger.named("embed/etcd.go");
+    this.#logger = log.logger.named("node/start");
   }
 
   async run(signal: AbortSignal): Promise<StartedMember | ClusterFull> {
@@ -189,7 +189,7 @@ class MemberLifecycle {
   /** @throws UsageError, EnvironmentError */
   #openTokens(): AuthTokens {
     const { authToken, authTokenTtlSeconds } = this.#config.v3;
-    const logger = this.#log.logger.named("auth/store.go");
+    const logger = this.#log.logger.named("node/state/auth");
     return openAuthTokens(authToken, authTokenTtlSeconds, (msg, fields) => logger.warn(msg, fields));
   }
 
@@ -224,7 +224,7 @@ class MemberLifecycle {
       clientCertAuth: clientTls.clientCertAuth,
       serverVersion: () => node.v3.node.serverVersion,
       isAuthEnabled: () => node.v3.node.machine.auth.isEnabled,
-      logger: this.#log.logger.named("api/gateway"),
+      logger: this.#log.logger.named("node/api/v3/gateway"),
     });
   }
 
@@ -236,7 +236,7 @@ class MemberLifecycle {
       metrics: v3Api.ofMethod,
       mayWrite: this.#config.uiWrite,
       quotaBytes: this.#config.v3.quotaBytes,
-      logger: this.#log.logger.named("api/ui"),
+      logger: this.#log.logger.named("node/api/ui"),
     });
   }
 
@@ -281,7 +281,7 @@ class MemberLifecycle {
       version: (url, timeoutMs) => getVersion(url, { tls, timeoutMs }),
       downgradeEnabled: (url, timeoutMs) => getDowngradeEnabled(url, { tls, timeoutMs }),
     };
-    const logger = this.#log.logger.named("etcdserver/bootstrap.go");
+    const logger = this.#log.logger.named("node/bootstrap");
     return find(this.#config, { names: systemResolver, client, logger, signal });
   }
 
@@ -348,7 +348,7 @@ class MemberLifecycle {
   }
 
   #logReady(): void {
-    const logger = this.#log.logger.named("embed/serve.go");
+    const logger = this.#log.logger.named("node/start");
     logger.info("ready to serve client requests");
     for (const address of this.#clientListeners.flatMap(({ urls }) => urls)) {
       const isPlaintext = address.startsWith("http:") || address.startsWith("unix:");

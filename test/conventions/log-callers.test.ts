@@ -1,8 +1,15 @@
-/** The `caller` field of a log line names a component or one of etcd's source files. */
+/** The `caller` field of a log line leads a reader to the code that wrote the line. */
+import { existsSync } from "node:fs";
+import { join } from "node:path";
 import { expect, test } from "vitest";
-import { linesMatching, tracked } from "./support/files.ts";
+import { ROOT, read, tracked } from "./support/files.ts";
 
-test("a caller with a file extension is a Go file", () => {
-  const sources = tracked.filter((file) => file.startsWith("src/"));
-  expect(linesMatching(sources, /\.named\("[^"]*\.(?!go")\w+"/)).toEqual([]);
+test("every caller in the log is a folder in src, or a file there without its extension", () => {
+  const callers = tracked
+    .filter((file) => /^src\/.*\.ts$/.test(file))
+    .flatMap((file) => read(file).match(/(?<=(?:\)|ogger)\.named\(["`]|CALLER = ")[^"`]+/g) ?? []);
+  expect(callers).toContain("discovery/http");
+  const exists = (caller: string): boolean =>
+    [caller, `${caller}.ts`].some((path) => existsSync(join(ROOT, "src", path)));
+  expect(callers.filter((caller) => !exists(caller))).toEqual([]);
 });

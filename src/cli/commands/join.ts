@@ -84,7 +84,7 @@ function optionsOf(values: JoinValues, config: NodeConfig): JoinerOptions {
     // etcd does not remove the mark, so it must disappear together with the member's data.
     markDir: dataPaths(config).member,
     listens: false,
-    logger: createLogger().named("join"),
+    logger: createLogger().named("node/replace"),
     signal: new AbortController().signal,
   };
 }

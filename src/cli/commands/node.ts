@@ -28,7 +28,7 @@ import { SystemdNotifier } from "../support/systemd-notify.ts";
 
 /** The time that a proxy's requests in flight get to finish at shutdown. */
 const PROXY_DEADLINE_MS = 5000;
-const CALLER = "etcdmain/etcd.go";
+const CALLER = "cli/commands/node";
 
 /** A member or a proxy that serves. */
 interface Serving {
@@ -41,7 +41,7 @@ export const node: Command = {
   flags: NAME_SERVER_FLAGS,
   async run(argv, warnings) {
     refuseRemoved(`quorate node ${argv[0]}`);
-    const early = createLogger("info").named("etcdmain/config.go");
+    const early = createLogger("info").named("node/config");
     for (const warning of warnings) early.warn(warning);
     useNameServers(process.env);
     const config = readConfig(argv, early);
@@ -105,7 +105,7 @@ export async function runNode(config: NodeConfig, log: NodeLog): Promise<number>
     logStartFailure(error, config, logger);
     return error.code === "not_needed" ? EXIT_FULL : 1;
   }
-  const systemd = new SystemdNotifier(process.env, logger.named("etcdmain/main.go"));
+  const systemd = new SystemdNotifier(process.env, logger.named("cli/support/systemd-notify"));
   await systemd.notify("READY=1");
   // Otherwise the compile cache is written only if the process exits normally.
   flushCompileCache();
@@ -157,7 +157,7 @@ function proxyTools({ logger }: NodeLog, signal: AbortSignal): BootstrapTools {
   return {
     names: systemResolver,
     client: { members: unused, version: unused, downgradeEnabled: unused },
-    logger: logger.named("etcdserver/bootstrap.go"),
+    logger: logger.named("node/bootstrap"),
     signal,
   };
 }
@@ -169,7 +169,7 @@ async function asProxy(
 ): Promise<Serving> {
   // Loaded on demand, so that members do not pay for it in memory.
   const { startProxy } = await loadLate(() => import("#node/proxy/start.ts"));
-  const proxy = await startProxy(config, findPeers, log.logger.named(CALLER));
+  const proxy = await startProxy(config, findPeers, log.logger.named("node/proxy"));
   surviveExceptions(log.logger.named(CALLER));
   log.logger.named(CALLER).info("ready to proxy client requests", { "client-urls": proxy.clientUrls });
   return { stopped: new Promise(() => {}), stop: () => proxy.close(PROXY_DEADLINE_MS) };

@@ -23,7 +23,7 @@ export const serve: Command = {
       process.stdout.write(`${HELP}\n${describeServeFlags()}\n`);
       return 0;
     }
-    const logger = createLogger(options.logLevel, batchedWrite(process.stderr)).named("cli/serve");
+    const logger = createLogger(options.logLevel, batchedWrite(process.stderr)).named("cli/commands/serve");
     for (const warning of warnings) logger.warn(warning);
     // Handle signals before opening anything, so that a signal during start-up also stops the service gracefully.
     const stopping = stopSignal((second) => {

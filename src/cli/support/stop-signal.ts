@@ -35,7 +35,7 @@ export function stopSignal(
 /** Logs the signal with etcd's line. */
 export function logSignal(signal: NodeJS.Signals, logger: Logger): void {
   const name = signal === "SIGTERM" ? "terminated" : "interrupt";
-  logger.named("osutil/interrupt_unix.go").info("received signal; shutting down", { signal: name });
+  logger.named("cli/support/stop-signal").info("received signal; shutting down", { signal: name });
 }
 
 /**

@@ -104,14 +104,14 @@ export class DnsServer {
     const { zones, allowedDomains, clientPort, nameServers, nameServerAddresses } = options;
     const scopes = createScopes(randomSeed());
     this.#options = options;
-    this.#logger = options.logger.named("dns/start");
+    this.#logger = options.logger.named("discovery/dns/server");
     this.#settings = { zones, allowedDomains, clientPort, nameServers, nameServerAddresses, scopes };
     this.#responder = new Responder({ ...this.#settings, discovery: options.discovery });
     this.#respond = respondAlways(this.#responder, this.#onError);
     this.#transfers = new ZoneTransfers({
       responder: this.#responder,
       allowed: new Networks([...options.allowTransfer, ...options.secondaries.map(({ host }) => host)]),
-      logger: options.logger.named("dns/transfer"),
+      logger: options.logger.named("discovery/dns/transfer"),
     });
   }
 
@@ -185,7 +185,7 @@ export class DnsServer {
         const zone = must(responder.zoneNamed(name), () => `NOTIFY for the unknown zone ${name}`);
         return notifyMessage(name, responder.soa(zone), id);
       },
-      logger: logger.named("dns/notify"),
+      logger: logger.named("discovery/dns/notify"),
     };
     const notifiers = secondaries.map((secondary) => new Notifier(secondary, options));
     const notify = (zones: readonly Zone[]): void => {

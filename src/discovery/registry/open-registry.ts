@@ -26,7 +26,8 @@ export async function openRegistry({ etcd, data }: ServeOptions, logger: Logger)
     return {
       registry: await LocalRegistry.open(store, logger),
       location,
-      serveBackups: () => openBackupSocket(store, location, logger.named("discovery/backup")),
+      serveBackups: () =>
+        openBackupSocket(store, location, logger.named("discovery/registry/sqlite/backup-socket")),
     };
   }
   const { connectStore } = await import("./etcd/connect-store.ts");

@@ -39,7 +39,7 @@ export class EventLog {
   readonly #seconds = new Map<RefusalEvent, { readonly beganAt: number; refusals: number }>();
 
   constructor(logger: Logger) {
-    this.#logger = logger.named("discovery/events");
+    this.#logger = logger.named("discovery/service/event-log");
   }
 
   write(

@@ -33,7 +33,7 @@ export class ExpiryCollector {
 
   constructor(options: CollectorOptions) {
     this.#options = options;
-    this.#logger = options.logger.named("discovery/gc");
+    this.#logger = options.logger.named("discovery/service/expiry");
     if (options.intervalMs > 0) {
       this.#timer = setInterval(() => void this.collect(), options.intervalMs);
       this.#timer.unref();

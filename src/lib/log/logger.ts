@@ -24,7 +24,7 @@ export interface Logger {
   error(msg: string, fields?: LogFields): void;
   /** Logs why the process is about to exit. Exiting is left to `src/cli`. */
   fatal(msg: string, fields?: LogFields): void;
-  /** Returns the same log with another `caller` field, which is `folder/file` as in etcd. */
+  /** Returns the same log with another `caller` field, which is a folder or file in `src`, such as `node/peer`. */
   named(caller: string): Logger;
 }
 
@@ -130,7 +130,7 @@ export function createLogger(
       named,
     };
   };
-  return named("quorate");
+  return named("main");
 }
 
 /** A logger that discards everything. */

@@ -25,7 +25,7 @@ export class AutoCompactor {
     const { mode, logger, revision } = options;
     this.#options = options;
     this.#plan = compactionPlan(mode, performance.now(), revision());
-    this.#log = logger.named(`v3compactor/${mode.mode}.go`);
+    this.#log = logger.named("node/member/auto-compactor");
     this.#timer = setInterval(() => void this.#run(), this.#plan.intervalMs);
   }
 

@@ -19,7 +19,7 @@ export class BackgroundTasks {
   constructor(engine: Engine, { corruptionCheck, downgrades }: Services, config: NodeConfig, logger: Logger) {
     const { memberId } = engine;
     const { autoCompaction: mode, corruptCheckMs, compactHashCheckMs, downgradeCheckMs } = config.v3;
-    const log = logger.named("etcdserver/server.go");
+    const log = logger.named("node/member/background-tasks");
     this.#engine = engine;
     void engine.ready.then(() => downgrades.warnIfEnabled());
     void hastenFirstElection({

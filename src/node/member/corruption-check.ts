@@ -40,7 +40,7 @@ export class CorruptionCheck {
 
   constructor(options: CorruptionCheckOptions) {
     this.#options = options;
-    this.#log = options.logger.named("etcdserver/corrupt.go");
+    this.#log = options.logger.named("node/member/corruption-check");
   }
 
   /**

@@ -26,7 +26,7 @@ export class Downgrades implements DowngradePort {
 
   constructor(options: DowngradesOptions) {
     this.#options = options;
-    this.#log = options.logger.named("etcdserver/server.go");
+    this.#log = options.logger.named("node/member/downgrades");
   }
 
   get downgradeTarget(): string {

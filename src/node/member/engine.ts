@@ -115,7 +115,7 @@ export class Engine extends ReplicaView implements V3NodePort {
     this.electionTimeoutMs = options.electionMs;
     this.transport = options.transport;
     this.peerStats = options.peerStats;
-    this.#log = logger.named("etcdserver/server.go");
+    this.#log = logger.named("node/member/engine");
     this.#warnSlow = throttledLog((msg, fields) => this.#log.warn(msg, fields));
     this.ready = this.#published.promise;
     this.ending = this.#ended.promise;

@@ -9,7 +9,7 @@ import type { RaftLogger } from "#raft/raft-logger.ts";
 const CONFIRMED_TWICE = /^entry at index \d+ missing from unstable log; ignoring$/;
 
 export function raftLogLines(logger: Logger): RaftLogger {
-  const lines = logger.named("raft/raft.go");
+  const lines = logger.named("raft");
   return {
     debug: (text) => lines.debug(text()),
     info: (text) => {

@@ -45,7 +45,7 @@ export class Services {
 
   constructor(engine: Engine, { config, peerTls, metrics, logger }: ServicesOptions) {
     const { memberId, clusterId, database } = engine;
-    const log = logger.named("etcdserver/server.go");
+    const log = logger.named("node/member/services");
     const http = { tls: peerTls, timeoutMs: engine.requestTimeoutMs, dialTimeoutMs: dialTimeoutMs(config) };
     const cluster = new MemberChanges({
       engine,

@@ -153,7 +153,7 @@ function assembleEngine(options: StartOptions, data: MemberData): Engine {
     snapshots: data.snapshots,
     transport,
     peerStats,
-    fetchVersions: versionFetcher(peerTls, logger.named("etcdserver/server.go")),
+    fetchVersions: versionFetcher(peerTls, logger.named("node/member/fetch-versions")),
     installDatabase: (index) => data.databases.install(index),
     v3: config.v3,
     metrics,

@@ -48,7 +48,7 @@ export class TransportContext {
     this.version = options.version ?? ETCD_VERSION;
     this.sink = options.sink;
     this.stats = options.stats;
-    this.logger = options.logger.named("peer/transport");
+    this.logger = options.logger.named("node/peer");
     this.tls = options.tls;
     this.dialTimeoutMs = options.dialTimeoutMs;
     this.readTimeoutMs = options.readTimeoutMs ?? IO_TIMEOUT_MS;

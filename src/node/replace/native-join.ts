@@ -66,7 +66,7 @@ function optionsOf(config: NodeConfig, logger: Logger, signal: AbortSignal): Joi
     serviceTls: NO_TLS,
     markDir: config.dataDir,
     listens: true,
-    logger: logger.named("join"),
+    logger: logger.named("node/replace"),
     signal,
   };
 }

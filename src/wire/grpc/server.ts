@@ -65,7 +65,7 @@ export class GrpcServer {
 
   constructor(options: GrpcServerOptions) {
     const { limits, keepalive } = options;
-    const logger = options.logger.named("grpc/server");
+    const logger = options.logger.named("wire/grpc");
     const warn = throttledLog((msg, fields) => logger.warn(msg, fields));
     const shortestMs = Math.min(keepalive.intervalMs || TICK_MS_MAX, keepalive.timeoutMs || TICK_MS_MAX);
     this.#tickMs = Math.max(TICK_MS_MIN, Math.min(TICK_MS_MAX, shortestMs / TICKS));

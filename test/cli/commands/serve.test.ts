@@ -71,7 +71,7 @@ test("serve logs its addresses and a command to try, and stops on SIGTERM", asyn
   const { child, ready, url, exited, stderr } = await start(folder());
   expect(ready).toMatchObject({
     level: "info",
-    caller: "cli/serve",
+    caller: "cli/commands/serve",
     msg: "ready to serve discovery requests",
     "listen-http": [expect.stringMatching(/^http:\/\/127\.0\.0\.1:\d+$/)],
     "listen-dns": [expect.stringMatching(/^127\.0\.0\.1:\d+$/)],
@@ -188,7 +188,7 @@ test("serve logs a warning for an unknown QUORATE_ variable", async () => {
   const warnings = stderr.split("\n").filter((line) => line.includes('"level":"warn"'));
   expect(warnings.map((line) => JSON.parse(line) as unknown)).toEqual([
     expect.objectContaining({
-      caller: "cli/serve",
+      caller: "cli/commands/serve",
       msg: "ignoring unknown variable QUORATE_DNS_ZONES; did you mean QUORATE_DNS_ZONE?",
     }),
   ]);

@@ -132,7 +132,9 @@ test("each event is logged once, without secrets", async () => {
   }
   const token = tokenHash(path.slice(1) as Token);
   expect(
-    logged.filter((line) => line.includes("discovery/events")).map((line): unknown => JSON.parse(line)),
+    logged
+      .filter((line) => line.includes("discovery/service/event-log"))
+      .map((line): unknown => JSON.parse(line)),
   ).toMatchObject([
     { msg: "token created", level: "info", token, label: "blue", "key-name": "team-a", size: 2 },
     { msg: "member registered", token, label: "blue", name: "a" },

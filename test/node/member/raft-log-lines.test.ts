@@ -18,5 +18,5 @@ test("Raft log lines keep etcd's levels, except that the overlapping-write line 
     "error e",
     "debug d",
   ]);
-  expect(parsed[0]?.["caller"]).toBe("raft/raft.go");
+  expect(parsed[0]?.["caller"]).toBe("raft");
 });

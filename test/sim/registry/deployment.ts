@@ -32,7 +32,7 @@ export class Deployment {
     const logged: string[] = [];
     const logger = createLogger("info", (line) => {
       const { msg, caller } = JSON.parse(line) as { msg: string; caller: string };
-      if (caller !== "discovery/events") logged.push(msg);
+      if (caller !== "discovery/service/event-log") logged.push(msg);
     });
     const registry = await EtcdRegistry.open({
       keyspace: machine,

@@ -108,7 +108,7 @@ export class EtcdRegistry implements Registry {
       keyspace,
       layout: new Layout(prefix),
       timers,
-      logger: logger.named("discovery/store"),
+      logger: logger.named("discovery/registry/etcd"),
       onRewind: () => this.#rewound(),
     });
     this.listeners = new ChangeListeners(link.logger);

@@ -110,7 +110,7 @@ export class V2Api {
 
   constructor(options: V2ApiOptions) {
     const { node, enableV2, registry } = options;
-    const logger = options.logger.named("v2http/client");
+    const logger = options.logger.named("node/api/v2");
     const metrics = createApiMetrics(registry, node);
     const store = new V2AuthStore(node, this.#passwords, logger);
     const authorizer = new Authorizer(store, this.#passwords, options.clientCertAuth, logger);

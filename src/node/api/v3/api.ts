@@ -75,11 +75,11 @@ export interface V3Api {
 export function createV3Api(options: V3ApiOptions): V3Api {
   const { ports, tokens, clientCertAuth, maxTxnOps, registry, quotaBytes } = options;
   const { node, database, leases: leasePort } = ports;
-  const logger = options.logger.named("v3rpc");
+  const logger = options.logger.named("node/api/v3");
   const metrics = createGrpcMetrics(
     registry,
     options.isExtensive,
-    options.logger.named("v3rpc/interceptor.go"),
+    options.logger.named("node/api/v3/request-timers"),
     options.slowCallMs,
   );
   const passwords = new Passwords(options.bcryptCost, {

@@ -75,7 +75,7 @@ export class Databases {
       await backend.defragment();
       return;
     }
-    this.#files.logger.named("etcdserver/server.go").info("Skipping defragmentation", {
+    this.#files.logger.named("node/member/data/databases").info("Skipping defragmentation", {
       "current-db-size-bytes": size,
       "current-db-size-in-use-bytes": sizeInUse,
       "experimental-bootstrap-defrag-threshold-bytes": thresholdBytes,

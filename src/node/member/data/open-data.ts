@@ -113,7 +113,7 @@ async function reopen(
   snapshots: SnapshotFolder,
   openV3: OpenV3,
 ): Promise<Opened> {
-  const log = options.logger.named("etcdserver/bootstrap.go");
+  const log = options.logger.named("node/member/data/open-data");
   const snapshot = await snapshots.loadNewest(validMarks(paths.wal));
   if (snapshot !== undefined && !["not-yet", "write-only-skip-check"].includes(config.v2Deprecation))
     refuseV2Content(snapshot.data, config.v2Deprecation);
@@ -157,7 +157,7 @@ async function forceNewCluster(
     entries,
     stored: databaseIndex,
   });
-  logger.named("etcdserver/bootstrap.go").info("forcing restart member", {
+  logger.named("node/member/data/open-data").info("forcing restart member", {
     "cluster-id": formatId(clusterId),
     "local-member-id": formatId(memberId),
     "commit-index": commit,
@@ -173,7 +173,7 @@ async function forceNewCluster(
 
 async function create(bootstrap: MemberBootstrap, options: WalOptions, openV3: OpenV3): Promise<Opened> {
   const { memberId, clusterId, isNew, members } = bootstrap;
-  const log = options.logger.named("etcdserver/raft.go");
+  const log = options.logger.named("node/member/data/open-data");
   log.info("starting local member", {
     "local-member-id": formatId(memberId),
     "cluster-id": formatId(clusterId),

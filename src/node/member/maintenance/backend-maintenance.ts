@@ -42,7 +42,7 @@ export class BackendMaintenance implements DatabasePort {
   constructor(options: BackendMaintenanceOptions) {
     const { replica, config, metrics, failed, logger } = options;
     this.#options = options;
-    this.#log = logger.named("etcdserver/backend.go");
+    this.#log = logger.named("node/member/maintenance/backend-maintenance");
     this.watches = new WatchHub(replica.v3.kv);
     this.#reads = new DatabaseReads(() => replica.v3);
     this.hashes = new KeyspaceHashes(() => replica.v3, this.#reads, logger);
@@ -104,7 +104,7 @@ export class BackendMaintenance implements DatabasePort {
 
   async defragment(): Promise<void> {
     const { replica } = this.#options;
-    const logger = this.#options.logger.named("etcdserver/server.go");
+    const logger = this.#options.logger.named("node/member/maintenance/backend-maintenance");
     const startedAt = performance.now();
     const before = { size: replica.v3.backend.size, inUse: replica.v3.backend.sizeInUse };
     this.isDefragmenting = true;

@@ -33,7 +33,7 @@ export class CompactionRunner {
 
   constructor(options: CompactionOptions) {
     this.#options = options;
-    this.#log = options.logger.named("mvcc/kvstore_compaction.go");
+    this.#log = options.logger.named("node/member/maintenance/compaction");
   }
 
   /** Starts removing revisions. Call at start-up and after each compaction request. */

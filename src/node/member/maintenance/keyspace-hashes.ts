@@ -30,7 +30,7 @@ export class KeyspaceHashes {
   constructor(machine: () => V3Machine, reads: DatabaseReads, logger: Logger) {
     this.#machine = machine;
     this.#reads = reads;
-    this.#log = logger.named("mvcc/hash.go");
+    this.#log = logger.named("node/member/maintenance/keyspace-hashes");
   }
 
   /** Sorted by revision. */

@@ -18,7 +18,7 @@ export class PeerDatabases {
   readonly #held = new Map<number, Held>();
 
   constructor(logger: Logger) {
-    this.#log = logger.named("etcdserver/snapshot_merge.go");
+    this.#log = logger.named("node/member/maintenance/peer-databases");
   }
 
   /** Pairs the backend's current state with the snapshot at `index`. */

@@ -136,7 +136,7 @@ async function adoptEtcdDatabase(
   index: number,
 ): Promise<SqliteBackend> {
   const { folder } = options;
-  const logger = options.logger.named("etcdserver/backend.go");
+  const logger = options.logger.named("node/storage/backend/open-backend");
   const path = join(folder, ETCD_DATABASE);
   if (own !== undefined && own.consistentIndex >= index) {
     const to = await putAside(folder);
@@ -195,9 +195,11 @@ async function advance(
   snapshotIndex: number,
 ): Promise<SqliteBackend> {
   if (backend.consistentIndex >= snapshotIndex) return backend;
-  logger.named("etcdserver/backend.go").warn("the snapshot has no v3 data; starting with an empty database", {
-    "snapshot-index": snapshotIndex,
-  });
+  logger
+    .named("node/storage/backend/open-backend")
+    .warn("the snapshot has no v3 data; starting with an empty database", {
+      "snapshot-index": snapshotIndex,
+    });
   backend.setConsistentIndex(snapshotIndex, 0);
   await backend.makeDurable();
   return backend;

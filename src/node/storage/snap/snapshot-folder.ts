@@ -51,7 +51,7 @@ export class SnapshotFolder {
   constructor(directory: string, logger: Logger, metrics: SnapshotMetrics | undefined) {
     this.#directory = directory;
     this.#metrics = metrics;
-    this.#logger = logger.named("snap/snapshotter.go");
+    this.#logger = logger.named("node/storage/snap/snapshot-folder");
   }
 
   /**

@@ -98,7 +98,7 @@ export class FileWal implements Wal {
 
   constructor(options: WalOptions, tail: WalTail) {
     this.#directory = options.directory;
-    this.#logger = options.logger.named("wal/wal.go");
+    this.#logger = options.logger.named("node/storage/wal/file-wal");
     this.#segmentBytes = options.segmentBytes ?? SEGMENT_BYTES;
     this.#unsafeNoFsync = options.unsafeNoFsync ?? false;
     this.#onSync = options.onSync;

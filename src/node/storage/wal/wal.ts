@@ -132,7 +132,7 @@ export function validMarks(directory: string): SnapshotMark[] {
 /** Saves a copy of the torn segment for inspection. `SegmentFile.open` truncates the original. */
 async function repair({ logger }: WalOptions, { path, offset, size }: LogEnd): Promise<void> {
   const broken = `${path}.broken`;
-  const log = logger.named("wal/repair.go");
+  const log = logger.named("node/storage/wal/wal");
   log.info("repairing", { path });
   await copyFile(path, broken, constants.COPYFILE_FICLONE);
   syncPath(broken);
