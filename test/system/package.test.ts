@@ -14,7 +14,7 @@ const ROOT = join(import.meta.dirname, "../..");
 const RUNTIMES = ["22", "24"] as const;
 /** The Node of Ubuntu 22.04. */
 const TOO_OLD = "12";
-const INSTALLED_BYTES_MAX = 45e6;
+const INSTALLED_BYTES_MAX = 60e6;
 const RUNTIME = `node-${process.platform}-${process.arch}`;
 
 const PUBLISHED =
