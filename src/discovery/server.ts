@@ -15,7 +15,6 @@ import { RateLimit } from "./access/rate-limit.ts";
 import type { ServeOptions } from "./config/serve-flags.ts";
 import { dnsMetrics } from "./dns/metrics.ts";
 import { DnsServer } from "./dns/server.ts";
-import { createAccessLog } from "./http/access-log.ts";
 import { createApp } from "./http/app.ts";
 import { HttpServer } from "./http/server.ts";
 import { openRegistry } from "./registry/open-registry.ts";
@@ -158,18 +157,16 @@ function startHttpAndGrpc(
     allowCustomTokens: options.allowCustomTokens,
   };
   const app = createApp({
-    services: {
-      ...services,
-      waitTimeoutMs,
-      tokenLimits: {
-        needsKey: access.newKeys !== undefined,
-        maxSize: options.maxSize,
-        allowedDomains: options.dnsAllowedDomains,
-        clientPort: options.dnsClientPort,
-      },
-      recordsOf: (cluster) => dns?.recordsOf(cluster) ?? [],
+    ...services,
+    waitTimeoutMs,
+    logsRequests: options.logLevel === "debug",
+    tokenLimits: {
+      needsKey: access.newKeys !== undefined,
+      maxSize: options.maxSize,
+      allowedDomains: options.dnsAllowedDomains,
+      clientPort: options.dnsClientPort,
     },
-    accessLog: options.logLevel === "debug" ? createAccessLog(logger, clients) : undefined,
+    recordsOf: (cluster) => dns?.recordsOf(cluster) ?? [],
   });
   return HttpServer.start({
     app,

@@ -7,14 +7,10 @@ import { PAGE_TOKENS_MAX, type TokenDetails, type TokenList } from "#wire/discov
 import { EXTENSION, optional, TOKEN_FILTERS } from "../rules/admin-parameters.ts";
 import type { Cluster, Token } from "../rules/cluster.ts";
 import { refuseGone } from "../rules/cluster-rules.ts";
-import type { Caller } from "../rules/requests.ts";
-import { methods, refuseMethod } from "./allowed-methods.ts";
-import type { HttpContext, HttpHandler } from "./context.ts";
+import type { HttpContext, HttpHandler, HttpMiddleware } from "./context.ts";
 import { credentialsOf } from "./credentials.ts";
-import { plainFailure } from "./error-response.ts";
 import { decodePath, discoveryUrlOf } from "./key-path.ts";
-import { parametersOf } from "./new.ts";
-import { queryOf, quote } from "./parameters.ts";
+import { parametersOf, queryOf, quote } from "./parameters.ts";
 import type { HttpServices } from "./services.ts";
 import { statusOf } from "./status.ts";
 import { tokenSummary } from "./token-summary.ts";
@@ -32,62 +28,64 @@ const LIST_PARAMETERS = {
   cursor: text("the `next` of the previous response"),
 };
 
-export function createAdminRoutes(services: HttpServices): HttpHandler {
-  const { access, discovery } = services;
-  const authorized =
-    (act: (c: HttpContext, caller: Caller) => Promise<TokenList | TokenDetails>): HttpHandler =>
-    async (c) => {
-      try {
-        const result = await act(c, access.admin(credentialsOf(services, c)));
-        return new Response(`${JSON.stringify(result)}\n`, { headers: HEADERS });
-      } catch (error) {
-        return plainFailure(services, c, error, ROOT);
-      }
-    };
-  const onToken = (act: (token: Token, caller: Caller, c: HttpContext) => Promise<Cluster>): HttpHandler =>
-    authorized(async (c, caller) => detailsOf(services, c, await act(tokenOf(c), caller, c)));
-
-  const all = methods({ GET: authorized((c) => list(services, c)) }, refuseMethod);
-  const one = methods(
-    {
-      GET: onToken(async (token) => {
-        const found = await discovery.find(token);
-        return found.type === "live" ? found.cluster : refuseGone(found.tombstone);
-      }),
-      PATCH: onToken(async (token, caller, c) => {
-        const given = await parametersOf(c);
-        const { extend } = readParameters({ extend: EXTENSION }, given);
-        if (given.size === 0) refuseParameter("the request changes nothing; send extend=DURATION");
-        return discovery.extend(token, extend, caller);
-      }),
-      DELETE: onToken(async (token, caller) => (await discovery.retire(token, caller)).cluster),
-    },
-    refuseMethod,
-  );
-  return (c) => (c.req.path === ROOT ? all(c) : one(c));
+export function requireAdminKey(services: HttpServices): HttpMiddleware {
+  return (c, next) => {
+    c.set("caller", services.access.admin(credentialsOf(services, c)));
+    return next();
+  };
 }
 
-async function list({ discovery }: HttpServices, c: HttpContext): Promise<TokenList> {
-  const { olderThan, newerThan, cursor, ...filters } = readParameters(LIST_PARAMETERS, queryOf(c));
-  const { clusters, next } = await discovery.list({
-    ...filters,
-    olderThanMs: olderThan,
-    newerThanMs: newerThan,
-    cursor: cursor === "" ? undefined : Buffer.from(cursor, "base64url").toString(),
-  });
-  return { tokens: clusters.map(tokenSummary), next: next && Buffer.from(next).toString("base64url") };
+export function listTokens({ discovery }: HttpServices): HttpHandler {
+  return async (c) => {
+    const { olderThan, newerThan, cursor, ...filters } = readParameters(LIST_PARAMETERS, queryOf(c));
+    const { clusters, next } = await discovery.list({
+      ...filters,
+      olderThanMs: olderThan,
+      newerThanMs: newerThan,
+      cursor: cursor === "" ? undefined : Buffer.from(cursor, "base64url").toString(),
+    });
+    return json({
+      tokens: clusters.map(tokenSummary),
+      next: next && Buffer.from(next).toString("base64url"),
+    });
+  };
+}
+
+export function showToken(services: HttpServices): HttpHandler {
+  return async (c) => {
+    const found = await services.discovery.find(tokenOf(c));
+    return details(services, c, found.type === "live" ? found.cluster : refuseGone(found.tombstone));
+  };
+}
+
+export function extendToken(services: HttpServices): HttpHandler {
+  return async (c) => {
+    const token = tokenOf(c);
+    const given = await parametersOf(c);
+    const { extend } = readParameters({ extend: EXTENSION }, given);
+    if (given.size === 0) refuseParameter("the request changes nothing; send extend=DURATION");
+    return details(services, c, await services.discovery.extend(token, extend, c.get("caller")));
+  };
+}
+
+export function deleteToken(services: HttpServices): HttpHandler {
+  return async (c) => {
+    const { cluster } = await services.discovery.retire(tokenOf(c), c.get("caller"));
+    return details(services, c, cluster);
+  };
 }
 
 function tokenOf(c: HttpContext): Token {
   return (decodePath(c.req.path.slice(ROOT.length + 1)) as Token | undefined) ?? refuseGone(undefined);
 }
 
-function detailsOf(services: HttpServices, c: HttpContext, cluster: Cluster): TokenDetails {
-  return {
-    ...tokenSummary(cluster),
-    url: discoveryUrlOf(cluster, services.urls.baseOf(c)),
-    ...statusOf(services, cluster),
-  };
+function details(services: HttpServices, c: HttpContext, cluster: Cluster): Response {
+  const url = discoveryUrlOf(cluster, services.urls.baseOf(c));
+  return json({ ...tokenSummary(cluster), url, ...statusOf(services, cluster) });
+}
+
+function json(result: TokenList | TokenDetails): Response {
+  return new Response(`${JSON.stringify(result)}\n`, { headers: HEADERS });
 }
 
 /** Rejects unknown names, because a script with a mistyped filter would otherwise act on every token. */

@@ -1,102 +1,80 @@
-/** The route table. It does not depend on sockets, so tests can call `app.request("/new")`. */
+/**
+ * The routes of the HTTP API. The first route that responds wins, and each path ends with its answer to all other
+ * methods. hono passes HEAD requests to the GET routes. Nothing here needs a socket, so tests can call `app.request()`.
+ */
 import { Hono } from "hono";
-import { wantedBy } from "#wire/web/accept.ts";
-import type { EndpointLabel } from "../service/metrics.ts";
-import type { AccessLog } from "./access-log.ts";
-import { createAdminRoutes } from "./admin.ts";
-import { type HandlersByMethod, methods, refuseMethod } from "./allowed-methods.ts";
+import { deleteToken, extendToken, listTokens, requireAdminKey, showToken } from "./admin.ts";
+import { allowOnly, allowOnlyOnKeys } from "./allow-only.ts";
 import { BrowserPages } from "./browser/pages.ts";
-import type { HttpContext, HttpHandler, NodeBindings } from "./context.ts";
-import { plainFailure, tokenFailure } from "./error-response.ts";
+import type { App, HttpEnv } from "./context.ts";
+import { plainFailure } from "./error-response.ts";
+import { keepGetResponse } from "./head.ts";
 import { createHealthCheck } from "./health.ts";
 import { pathOf } from "./key-path.ts";
-import { createNew } from "./new.ts";
+import { admitCreator, createToken } from "./new.ts";
+import { observe } from "./observe.ts";
 import { asset, health, home, metricsPage, readiness, robots, version } from "./pages.ts";
 import type { HttpServices } from "./services.ts";
-import { createTokenRoutes } from "./token.ts";
+import { deleteKey, getKey, getKeyAsPage, keyFailure, limitReads, postToToken, putKey } from "./token.ts";
 
-export type App = Hono<{ Bindings: NodeBindings }>;
+export function createApp(services: HttpServices): App {
+  const healthCheck = createHealthCheck(services.discovery);
+  const browser = new BrowserPages(services, healthCheck);
+  const readOnly = allowOnly("GET, HEAD");
+  const createOnly = allowOnly("GET, PUT, POST");
 
-export interface AppOptions {
-  readonly services: HttpServices;
-  readonly accessLog?: AccessLog | undefined;
+  const app = new Hono<HttpEnv>({ getPath: (request) => pathOf(request.url) });
+  app.use(keepGetResponse);
+  app.onError((error, c) => plainFailure(services, c, error));
+
+  app.use("/new", (c, next) => browser.showCreated(c, next), observe(services, "new"));
+  app.get("/new", (c, next) => (c.req.method === "HEAD" ? createOnly(c) : next()));
+  app.on(["GET", "PUT", "POST"], "/new", admitCreator(services), createToken(services)).all(createOnly);
+
+  app.use("/health", observe(services, "health"));
+  app.get("/health", health(healthCheck)).all(readOnly);
+  app.get("/readyz", readiness(services.discovery)).all(readOnly);
+  app.get("/metrics", metricsPage(services.metrics)).all(readOnly);
+  app.get("/version", version).all(readOnly);
+
+  app.get("/", home(services, browser)).all(readOnly);
+  app.get("/docs/*", (c) => browser.documentation(c)).all(readOnly);
+  app.get("/assets/*", asset).all(readOnly);
+  app.get("/robots.txt", robots).all(readOnly);
+
+  app.route("/admin/tokens", adminApi(services));
+  app.route("/", discoveryProtocol(services, browser));
+  return app;
 }
 
-export function createApp({ services, accessLog }: AppOptions): App {
-  const { discovery, metrics } = services;
-  const app: App = new Hono<{ Bindings: NodeBindings }>({ getPath: (request) => pathOf(request.url) });
-
-  const finish = answerHeadAsGet(app);
-  const healthCheck = createHealthCheck(discovery);
-  const browser = new BrowserPages(services, healthCheck);
-
-  const observed = (endpoint: EndpointLabel, handler: HttpHandler): HttpHandler => {
-    return async (c) => {
-      const startedAt = performance.now();
-      let response: Response;
-      try {
-        response = await handler(c);
-      } catch (error) {
-        // The form on the home page uses the error to mark the field at fault.
-        if (error instanceof Error) c.error = error;
-        response = endpoint === "token" ? tokenFailure(services, c, error) : plainFailure(services, c, error);
-      }
-      const isPoll = endpoint === "token" && c.req.raw.url.includes("wait=true");
-      metrics.answered(endpoint, c.req.method, response.status, isPoll ? undefined : startedAt);
-      accessLog?.(c, response.status, performance.now() - startedAt);
-      return finish(c, response);
-    };
-  };
-  const unobserved = (handler: HttpHandler): HttpHandler => {
-    return async (c) => finish(c, await handler(c));
-  };
-  const page = (table: HandlersByMethod, options?: { head: boolean }): HttpHandler =>
-    methods(table, refuseMethod, options);
-
-  const create = createNew(services);
-  const creating = observed("new", page({ GET: create, PUT: create, POST: create }, { head: false }));
-  app.all("/new", (c) => browser.create(c, creating));
-  app.all("/admin/tokens/*", unobserved(createAdminRoutes(services)));
-  app.all("/health", observed("health", page({ GET: health(healthCheck) })));
-  app.all("/readyz", unobserved(page({ GET: readiness(discovery) })));
-  app.all("/metrics", unobserved(page({ GET: metricsPage(metrics) })));
-  app.all("/version", unobserved(page({ GET: version })));
-  app.all("/robots.txt", unobserved(page({ GET: robots })));
-  app.all(
-    "/",
-    unobserved(
-      page({
-        GET: (c) =>
-          wantedBy(c.req.header("accept")) === "page" ? browser.home(c) : home(services.urls.baseOf(c)),
-      }),
-    ),
-  );
-  app.all("/assets/*", unobserved(page({ GET: asset })));
-  app.all("/docs/*", unobserved(page({ GET: (c) => browser.documentation(c) })));
-
-  // Every other path is a key, or needs an error that etcd can parse. A `*` route would also match the paths above and
-  // send them through hono's slower middleware chain.
-  app.notFound(observed("token", createTokenRoutes(services, browser)));
-  app.onError((error, c) => tokenFailure(services, c, error));
+function adminApi(services: HttpServices): App {
+  const adminKey = requireAdminKey(services);
+  const app = new Hono<HttpEnv>();
+  app.get("/", adminKey, listTokens(services)).all(allowOnly("GET, HEAD"));
+  app.get("/*", adminKey, showToken(services));
+  app.patch("/*", adminKey, extendToken(services));
+  app.delete("/*", adminKey, deleteToken(services));
+  app.all("/*", allowOnly("GET, PATCH, DELETE, HEAD"));
   return app;
 }
 
 /**
- * Gives HEAD exactly the headers of GET, as etcd does. hono's own HEAD response lacks Content-Length and changes the
- * case of header names, so the GET response bypasses hono and Node omits its body.
- * @returns a function through which every route must pass its response.
+ * The part of etcd's v2 keys API that `etcd --discovery` uses, with reports. TOKEN is a token from `/new`, or
+ * `v2/keys/ANY/PATH` for a custom one. Only the registry can tell where a custom token ends, and etcd must be able to
+ * parse the error for a mistyped URL. These routes therefore take every remaining path, and key-path.ts parses it.
  */
-function answerHeadAsGet(app: App): (c: HttpContext, response: Response) => Response {
-  const responses = new WeakMap<Request, Response>();
-  const { fetch } = app;
-  app.fetch = (request, env, context) => {
-    const response = fetch(request, env, context);
-    if (request.method !== "HEAD") return response;
-    return Promise.resolve(response).then((fallback) => responses.get(request) ?? fallback);
-  };
-  return (c, response) => {
-    if (c.req.method !== "HEAD") return response;
-    responses.set(c.req.raw, response);
-    return new Response(null);
-  };
+function discoveryProtocol(services: HttpServices, browser: BrowserPages): App {
+  const app = new Hono<HttpEnv>();
+  app.use(observe(services, "token"));
+  app.onError((error, c) => keyFailure(services, c, error));
+  // GET /TOKEN, /TOKEN?status, /TOKEN?wait=true, /TOKEN/MEMBER, /TOKEN/_config/size
+  app.get("/*", limitReads(services), getKeyAsPage(services, browser), (c) => getKey(services, c));
+  // PUT /TOKEN/MEMBER registers a member, and PUT /TOKEN/_config/size creates a custom token.
+  app.put("/*", (c) => putKey(services, c));
+  // POST /TOKEN?report, /TOKEN?resize=N
+  app.post("/*", postToToken(services));
+  // DELETE /TOKEN, /TOKEN/MEMBER
+  app.delete("/*", (c) => deleteKey(services, c));
+  app.all("/*", allowOnlyOnKeys("GET, PUT, DELETE, HEAD"));
+  return app;
 }

@@ -1,15 +1,36 @@
-/** The request context that routes receive. */
+/** The service's types for hono: what routes and middleware find in a request's context. */
 import type { Http2Bindings, HttpBindings } from "@hono/node-server";
-import type { Context } from "hono";
+import type { Context, Hono, MiddlewareHandler } from "hono";
+import type { Caller } from "../rules/requests.ts";
 
 /** Node's request and response objects, for HTTP/1.1 or HTTP/2. */
 export type NodeBindings = HttpBindings | Http2Bindings;
 
-export type HttpContext = Context<{ Bindings: NodeBindings }>;
-export type HttpHandler = (c: HttpContext) => Response | Promise<Response>;
+export interface HttpEnv {
+  Bindings: NodeBindings & {
+    /** Set for a HEAD request (head.ts). */
+    readonly onGetResponse?: (response: Response) => void;
+  };
+  Variables: {
+    /** Set by the middleware that checks the request's key. */
+    caller: Caller;
+    /** The index at which the request read its token. A client that gets an error may wait from the next index. */
+    readIndex: number | undefined;
+    /** A body can be read only once, and the page for a refused form needs it again. */
+    form: Promise<URLSearchParams> | undefined;
+  };
+}
 
-/** The index at which a request read its token. A client that gets an error may wait from the next index. */
-export const readIndexes: WeakMap<HttpContext, number> = new WeakMap();
+export type App = Hono<HttpEnv>;
+export type HttpContext = Context<HttpEnv>;
+export type HttpHandler = (c: HttpContext) => Response | Promise<Response>;
+export type HttpMiddleware = MiddlewareHandler<HttpEnv>;
+
+/** Assigning `c.res` alone would keep the headers of the old response. */
+export function replaceResponse(c: HttpContext, response: Response): void {
+  c.res = undefined;
+  c.res = response;
+}
 
 /** Returns undefined in tests that call the app without a socket. */
 export function bindingsOf(c: HttpContext): NodeBindings | undefined {

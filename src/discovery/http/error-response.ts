@@ -1,19 +1,15 @@
 /** Turns handler errors into responses: etcd's JSON for token paths, and plain text elsewhere. */
+import { routePath } from "hono/route";
 import { codeOf, RefusedError } from "#lib/errors.ts";
 import { clientMessageOf } from "../registry/store.ts";
 import { RetryLaterError, TokenGoneError } from "../rules/refusal.ts";
 import { logFailure } from "../service/log-failure.ts";
-import { type HttpContext, readIndexes } from "./context.ts";
+import type { HttpContext } from "./context.ts";
 import type { HttpServices } from "./services.ts";
-import { errorNameOf, plainError, statusOf, V2Refusal, v2Error } from "./v2-error.ts";
+import { errorNameOf, plainError, statusOf, V2Refusal } from "./v2-error.ts";
 
 /** A Basic challenge would make a browser remember the key, and then send it with the requests of other sites. */
 const CHALLENGE = { "WWW-Authenticate": 'Bearer realm="quorate"' };
-
-export function tokenFailure(services: HttpServices, c: HttpContext, error: unknown): Response {
-  const { reason, message, headers } = refusalOf(services, c, error);
-  return v2Error(reason, message, readIndexes.get(c) ?? services.discovery.baseIndex, headers);
-}
 
 /** Converts any error on a token path to a V2Refusal, and logs it if the service is at fault. */
 export function refusalOf(services: HttpServices, c: HttpContext, error: unknown): V2Refusal {
@@ -28,17 +24,14 @@ export function refusalOf(services: HttpServices, c: HttpContext, error: unknown
   return new V2Refusal("unavailable", reason, { "Retry-After": "1" });
 }
 
-/** @param path The path for the log. It must not contain a token. */
-export function plainFailure(
-  services: HttpServices,
-  c: HttpContext,
-  error: unknown,
-  path: string = c.req.path,
-): Response {
+/** The response to an error outside the discovery protocol. The log gets the route, because a path may hold a token. */
+export function plainFailure(services: HttpServices, c: HttpContext, error: unknown): Response {
   if (error instanceof V2Refusal) return plainError(statusOf(error.reason), error.message, error.headers);
   if (error instanceof RefusedError)
     return plainError(statusOf(errorNameOf(error.code)), error.message, headersFor(error));
-  return plainError(503, reasonOf(services, `${c.req.method} ${path}`, error), { "Retry-After": "1" });
+  return plainError(503, reasonOf(services, `${c.req.method} ${routePath(c)}`, error), {
+    "Retry-After": "1",
+  });
 }
 
 function headersFor(error: RefusedError): Readonly<Record<string, string>> {

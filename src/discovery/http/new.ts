@@ -1,6 +1,6 @@
 /**
  * Serves `/new`, which creates a token and returns its URL as plain text without a newline, like discovery.etcd.io. The
- * parameters are `size`, `label`, `domain`, `member` and `client-port`. `createCluster` in ../cluster-rules.ts applies
+ * parameters are `size`, `label`, `domain`, `member` and `client-port`. `createCluster` in ../rules/cluster-rules.ts applies
  * the rules.
  */
 
@@ -9,9 +9,9 @@ import { wantedBy } from "#wire/web/accept.ts";
 import { SEND_KEY } from "../access/access.ts";
 import type { Caller, CreateRequest, Declaration } from "../rules/requests.ts";
 import { warningsOf } from "../rules/warnings.ts";
-import type { HttpContext, HttpHandler } from "./context.ts";
+import type { HttpContext, HttpHandler, HttpMiddleware } from "./context.ts";
 import { credentialsOf, OWNER_KEY_HEADER } from "./credentials.ts";
-import { formOf, queryOf, queryText, quote } from "./parameters.ts";
+import { formOf, parametersOf, queryText, quote } from "./parameters.ts";
 import type { HttpServices } from "./services.ts";
 import { warningHeader } from "./warning-header.ts";
 
@@ -23,18 +23,26 @@ const ONLY_SIZE = /^size=([1-9]\d{0,8})$/;
 
 const HEADERS = { "Content-Type": "text/plain; charset=utf-8", "Cache-Control": "no-store" };
 
-export function createNew(services: HttpServices): HttpHandler {
-  const { access, discovery, rateLimit, clients, urls } = services;
-  return async (c) => {
+/** Applies `--rate-limit` and `--new-key`. */
+export function admitCreator(services: HttpServices): HttpMiddleware {
+  const { access, rateLimit, clients } = services;
+  return async (c, next) => {
     const from = clients.addressOf(c);
     rateLimit.admit(from, "new tokens");
+    c.set("caller", access.newKeys === undefined ? { from } : await creatorOf(services, c));
+    await next();
+  };
+}
+
+export function createToken({ access, discovery, urls }: HttpServices): HttpHandler {
+  return async (c) => {
     const baseUrl = urls.baseOf(c);
-    const caller = access.newKeys === undefined ? { from } : await creatorOf(services, c);
     const owner = access.mintOwnerKey();
+    const request = await requestOf(c, baseUrl);
     const cluster = await discovery.create({
-      caller,
+      caller: c.get("caller"),
       ownerKeyHash: owner?.hash,
-      ...(await requestOf(c, baseUrl)),
+      ...request,
     });
     const warnings = warningsOf(cluster);
     const headers =
@@ -48,7 +56,7 @@ export function createNew(services: HttpServices): HttpHandler {
 /** The form's field comes first, because a browser may also send the credentials of a reverse proxy. */
 async function creatorOf(services: HttpServices, c: HttpContext): Promise<Caller> {
   const { from, key } = credentialsOf(services, c);
-  const typed = c.req.method === "GET" ? undefined : (await cachedFormOf(c)).get("key")?.trim();
+  const typed = c.req.method === "GET" ? undefined : (await formOf(c)).get("key")?.trim();
   const advice =
     wantedBy(c.req.header("accept")) === "page"
       ? "enter it here"
@@ -80,22 +88,6 @@ async function requestOf(c: HttpContext, baseUrl: string): Promise<CreateRequest
     ...(domain === undefined ? {} : { domain }),
     ...(declared.length === 0 ? {} : { declared }),
   };
-}
-
-/** A body can be read only once, and the page for a refused form needs it again. */
-const forms = new WeakMap<HttpContext, Promise<URLSearchParams>>();
-
-function cachedFormOf(c: HttpContext): Promise<URLSearchParams> {
-  const reading = forms.get(c) ?? formOf(c);
-  forms.set(c, reading);
-  return reading;
-}
-
-/** Returns the parameters of the body and the query. The body takes precedence. */
-export async function parametersOf(c: HttpContext): Promise<URLSearchParams> {
-  const form = await cachedFormOf(c);
-  const inBody = new Set(form.keys());
-  return new URLSearchParams([...form, ...[...queryOf(c)].filter(([name]) => !inBody.has(name))]);
 }
 
 function one(name: string, values: readonly string[]): string | undefined {

@@ -1,12 +1,14 @@
-/** The small endpoints: health, metrics, version, robots.txt, static files and the plain-text home page. */
+/** The small endpoints: health, metrics, version, robots.txt, static files and the home page. */
 import { VERSION } from "#lib/version.ts";
+import { wantedBy } from "#wire/web/accept.ts";
 import { findAsset } from "#wire/web/assets.ts";
 import { clientMessageOf } from "../registry/store.ts";
 import type { Discovery } from "../service/discovery-port.ts";
 import type { ServiceMetrics } from "../service/metrics.ts";
-import type { HttpContext, HttpHandler } from "./context.ts";
+import type { BrowserPages } from "./browser/pages.ts";
+import type { HttpHandler } from "./context.ts";
 import type { HealthCheck } from "./health.ts";
-import { pathOf } from "./key-path.ts";
+import type { HttpServices } from "./services.ts";
 import { plainError } from "./v2-error.ts";
 
 const PLAIN = { "Content-Type": "text/plain; charset=utf-8", "Cache-Control": "no-store" };
@@ -55,7 +57,11 @@ export const version: HttpHandler = () =>
 export const robots: HttpHandler = () =>
   new Response("User-agent: *\nDisallow: /", { headers: { "Content-Type": "text/plain; charset=utf-8" } });
 
-export const home = (baseUrl: string): Response =>
+export function home({ urls }: HttpServices, browser: BrowserPages): HttpHandler {
+  return (c) => (wantedBy(c.req.header("accept")) === "page" ? browser.home(c) : usage(urls.baseOf(c)));
+}
+
+const usage = (baseUrl: string): Response =>
   new Response(
     `quorate ${VERSION}: discovery and bootstrap for etcd clusters
 
@@ -74,13 +80,8 @@ etcd 3.7 ignores ETCD_DISCOVERY and needs --discovery-token.
   );
 
 export const asset: HttpHandler = (c) => {
-  const found = findAsset(fileNameOf(c));
+  const found = findAsset(c.req.path.slice(c.req.path.lastIndexOf("/") + 1));
   return found === undefined
     ? plainError(404, "no such file in this version; reload the page")
     : new Response(found.body, { headers: found.headers });
 };
-
-function fileNameOf(c: HttpContext): string {
-  const path = pathOf(c.req.raw.url);
-  return path.slice(path.lastIndexOf("/") + 1);
-}

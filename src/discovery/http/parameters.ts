@@ -7,7 +7,7 @@ import { bindingsOf, type HttpContext } from "./context.ts";
 import { V2Refusal } from "./v2-error.ts";
 
 /** The largest request body. A registration has a few hundred bytes, and 100 declared members a few thousand. */
-export const BODY_BYTES_MAX = 65_536;
+const BODY_BYTES_MAX = 65_536;
 const FORM_TYPE = "application/x-www-form-urlencoded";
 const BROKEN_ESCAPE = /%(?![0-9a-f]{2})/i;
 const NO_PARAMETERS: URLSearchParams = new URLSearchParams();
@@ -28,7 +28,20 @@ export function queryOf(c: HttpContext): URLSearchParams {
  * Returns the parameters in the body.
  * @throws V2Refusal bodyTooLarge, or invalidForm for a compressed, malformed or non-form body.
  */
-export async function formOf(c: HttpContext): Promise<URLSearchParams> {
+export function formOf(c: HttpContext): Promise<URLSearchParams> {
+  const form = c.get("form") ?? readForm(c);
+  c.set("form", form);
+  return form;
+}
+
+/** Returns the parameters of the body and the query. The body takes precedence. */
+export async function parametersOf(c: HttpContext): Promise<URLSearchParams> {
+  const form = await formOf(c);
+  const inBody = new Set(form.keys());
+  return new URLSearchParams([...form, ...[...queryOf(c)].filter(([name]) => !inBody.has(name))]);
+}
+
+async function readForm(c: HttpContext): Promise<URLSearchParams> {
   const type = c.req.header("content-type");
   const text = await bodyText(c);
   if (text === "") return NO_PARAMETERS;

@@ -15,11 +15,6 @@ import { V2Refusal } from "./v2-error.ts";
 /** A longer report is as costly to parse as a request for a token, so it counts for `--rate-limit` even if refused. */
 const SMALL_REPORT_LENGTH_MAX = 4096;
 
-/** Any other POST is etcd's request for an in-order key, which a token does not allow. */
-export function isReportOrResize(c: HttpContext): boolean {
-  return c.req.method === "POST" && (queryOf(c).has("report") || queryOf(c).has("resize"));
-}
-
 export async function answerReportOrResize(
   services: HttpServices,
   c: HttpContext,

@@ -22,8 +22,8 @@ import { type HttpRefusal, type RefusalReason, statusOf } from "#wire/server/ref
 import type { ClientAddresses } from "../access/client-address.ts";
 import type { OpenPolls } from "../access/open-polls.ts";
 import type { HttpAddress } from "../config/serve-flags.ts";
-import type { App } from "./app.ts";
-import type { NodeBindings } from "./context.ts";
+import type { App, NodeBindings } from "./context.ts";
+import { fetchHead } from "./head.ts";
 import { JSON_TYPE, type V2RefusalName, v2Error, v2ErrorBody } from "./v2-error.ts";
 
 /** The size limit of the request line and headers together. */
@@ -199,7 +199,10 @@ export class HttpServer {
 function requestHandler(
   options: HttpServerOptions,
 ): (incoming: NodeBindings["incoming"], outgoing: NodeBindings["outgoing"]) => Promise<void> {
-  const listener = getRequestListener(options.app.fetch, {
+  const { app } = options;
+  const fetch = (request: Request, env: NodeBindings): Response | Promise<Response> =>
+    request.method === "HEAD" ? fetchHead(app, request, env) : app.fetch(request, env);
+  const listener = getRequestListener(fetch, {
     // This handles an invalid request target or Host header, before routing.
     errorHandler: () =>
       v2Error("invalidField", "the request's target and host do not form a valid URL", options.index()),

@@ -8,6 +8,8 @@ import type { TokenLimits } from "./browser/home-page.ts";
 export interface HttpServices extends ProtocolServices {
   /** How long a long poll waits for an event. */
   readonly waitTimeoutMs: number;
+  /** Whether each request gets a line at debug level. */
+  readonly logsRequests: boolean;
   readonly tokenLimits: TokenLimits;
   /** Returns a cluster's DNS records, or an empty list if DNS is disabled. */
   readonly recordsOf: (cluster: Cluster) => readonly RRset[];

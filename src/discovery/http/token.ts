@@ -13,17 +13,16 @@ import type { Cluster } from "../rules/cluster.ts";
 import { refuseGone } from "../rules/cluster-rules.ts";
 import { CONNECTION_HEADER, connectionNameOf } from "../rules/connection-name.ts";
 import { listingOf } from "../rules/reports/current-members.ts";
-import { methods } from "./allowed-methods.ts";
 import type { BrowserPages, KeyLookup } from "./browser/pages.ts";
 import { onResponseLost } from "./connection-loss.ts";
-import { bindingsOf, type HttpContext, type HttpHandler, readIndexes } from "./context.ts";
+import { bindingsOf, type HttpContext, type HttpMiddleware } from "./context.ts";
 import { credentialsOf } from "./credentials.ts";
 import { customTokensRefusal, putSize, unknownCustomTokenRefusal } from "./custom-keys.ts";
 import { refusalOf } from "./error-response.ts";
-import { customNameProblem, type KeyName, keyNamesOf, pathOf } from "./key-path.ts";
+import { customNameProblem, type KeyName, keyNamesOf } from "./key-path.ts";
 import { answerPoll } from "./long-poll.ts";
 import { booleanParameter, formOf, optionalBoolean, queryOf, queryText, quote } from "./parameters.ts";
-import { answerReportOrResize, isReportOrResize } from "./report.ts";
+import { answerReportOrResize } from "./report.ts";
 import type { HttpServices } from "./services.ts";
 import { answerStatus, wantsStatus } from "./status.ts";
 import { V2Refusal, v2Error, v2Response } from "./v2-error.ts";
@@ -31,7 +30,7 @@ import { configNode, directoryNode, eventBody, memberNode, sizeNode, type V2Node
 import { warningHeader } from "./warning-header.ts";
 
 /** The most concurrent reads. Further reads get a 503, which etcd retries. After a 429, it would exit. */
-export const READS_IN_FLIGHT_MAX = 10_000;
+const READS_IN_FLIGHT_MAX = 10_000;
 /** Parameters of etcd's v2 API that would change what a registration means, and are not part of discovery. */
 const UNSUPPORTED = ["ttl", "prevValue", "prevIndex", "dir", "refresh"] as const;
 
@@ -42,76 +41,44 @@ interface Located {
   readonly index: number;
 }
 
-export function createTokenRoutes(services: HttpServices, browser: BrowserPages): HttpHandler {
-  const get = boundedReads(
-    services,
-    withCustomTokenAdvice(
-      services,
-      async (_, c) => (await readAsPage(services, browser, c)) ?? read(services, c),
-    ),
-  );
-  const [set, drop] = [withCustomTokenAdvice(services, put), withCustomTokenAdvice(services, remove)];
-  const route = methods({ GET: get, PUT: set, DELETE: drop }, (c, allow) => {
-    throw new V2Refusal(
-      "methodNotAllowed",
-      `${c.req.method} is not allowed on this path; allowed: ${allow}`,
-      { Allow: allow },
-    );
-  });
-  return async (c) => {
-    try {
-      return await (isReportOrResize(c) ? post(services, c) : route(c));
-    } catch (error) {
-      // Every refusal carries its token's index. If the token cannot be read, the lowest index is still safe.
-      if ((error instanceof RefusedError || error instanceof V2Refusal) && !readIndexes.has(c))
-        await lookUp(services, c).catch(() => undefined);
-      throw error;
-    }
-  };
-}
-
-/** Replaces the advice to call `/new` when the unknown token is a custom one, which `/new` cannot create. */
-function withCustomTokenAdvice(
-  services: HttpServices,
-  handler: (services: HttpServices, c: HttpContext) => Promise<Response>,
-): (c: HttpContext) => Promise<Response> {
-  return async (c) => {
-    try {
-      return await handler(services, c);
-    } catch (error) {
-      if (!(error instanceof RefusedError) || error.code !== "token_unknown") throw error;
-      const names = namesOf(services, c);
-      const key = c.req.method === "PUT" ? names.at(-1) : names[0];
-      if (key?.kind !== "custom") throw error;
-      throw unknownCustomTokenRefusal(key, services.urls.baseOf(c));
-    }
-  };
-}
-
 // ---- GET
 
-/** Serves browsers the page of a cluster or a missing token. Returns undefined if the client should get JSON. */
-async function readAsPage(
-  services: HttpServices,
-  browser: BrowserPages,
-  c: HttpContext,
-): Promise<Response | undefined> {
-  const wanted = wantedBy(c.req.header("accept"));
-  if (wanted === "data") return undefined;
-  const parameters = queryOf(c);
-  if (parameters.has("wait") || wantsStatus(c, parameters)) return undefined;
-  try {
-    const lookup = await lookUp(services, c);
-    if (lookup.found.type === "live" && lookup.key?.node.type !== "directory") return undefined;
-    return wanted === "events" && c.req.method === "GET"
-      ? browser.events(c, lookup)
-      : await browser.cluster(c, lookup);
-  } catch (error) {
-    return browser.refusal(c, refusalOf(services, c, error));
-  }
+/** Rejects excess reads with 503, which etcd retries. Long polls are not counted. */
+export function limitReads({ discovery, metrics }: HttpServices): HttpMiddleware {
+  let inFlight = 0;
+  return async (c, next) => {
+    if (c.req.url.includes("wait=")) return next();
+    if (inFlight >= READS_IN_FLIGHT_MAX) {
+      metrics.shedReads.inc();
+      const headers = { "Retry-After": "1" };
+      return v2Error("unavailable", "too many requests at once; try again", discovery.baseIndex, headers);
+    }
+    inFlight++;
+    return next().finally(() => inFlight--);
+  };
 }
 
-async function read(services: HttpServices, c: HttpContext): Promise<Response> {
+/** Serves browsers the page of a cluster or a missing token. Passes on the requests that should get JSON. */
+export function getKeyAsPage(services: HttpServices, browser: BrowserPages): HttpMiddleware {
+  return async (c, next) => {
+    const wanted = wantedBy(c.req.header("accept"));
+    if (wanted === "data") return next();
+    const parameters = queryOf(c);
+    if (parameters.has("wait") || wantsStatus(c, parameters)) return next();
+    try {
+      const lookup = await lookUp(services, c);
+      if (lookup.found.type !== "live" || lookup.key?.node.type === "directory")
+        return wanted === "events" && c.req.method === "GET"
+          ? browser.events(c, lookup)
+          : await browser.cluster(c, lookup);
+    } catch (error) {
+      return browser.refusal(c, refusalOf(services, c, error));
+    }
+    return next();
+  };
+}
+
+export async function getKey(services: HttpServices, c: HttpContext): Promise<Response> {
   const parameters = queryOf(c);
   const located = await locate(services, c);
   const { key, cluster } = located;
@@ -142,29 +109,9 @@ function nodeOf(key: KeyName, cluster: Cluster, sorted: boolean): V2Node {
   return memberNode(key, member);
 }
 
-/** Rejects excess reads with 503, which etcd retries. Long polls are not counted. */
-function boundedReads(services: HttpServices, handler: (c: HttpContext) => Promise<Response>): HttpHandler {
-  let inFlight = 0;
-  return async (c) => {
-    if (c.req.raw.url.includes("wait=")) return handler(c);
-    if (inFlight >= READS_IN_FLIGHT_MAX) {
-      services.metrics.shedReads.inc();
-      return v2Error("unavailable", "too many requests at once; try again", services.discovery.baseIndex, {
-        "Retry-After": "1",
-      });
-    }
-    inFlight++;
-    try {
-      return await handler(c);
-    } finally {
-      inFlight--;
-    }
-  };
-}
-
 // ---- PUT
 
-async function put(services: HttpServices, c: HttpContext): Promise<Response> {
+export async function putKey(services: HttpServices, c: HttpContext): Promise<Response> {
   const [key] = namesOf(services, c).toReversed();
   if (key === undefined) return refuseGone(undefined);
   const query = queryOf(c);
@@ -212,7 +159,7 @@ async function register(
     if (!found.cluster.members.some((member) => member.id === id))
       throw new V2Refusal("keyNotFound", fullKey(key));
   }
-  const path = pathOf(c.req.raw.url);
+  const { path } = c.req;
   const registration = await discovery.register({
     token: key.token,
     protocol: "v2",
@@ -248,15 +195,20 @@ function discoveryUrlQuery(c: HttpContext): string {
 
 // ---- POST
 
-async function post(services: HttpServices, c: HttpContext): Promise<Response> {
-  const { key } = await locate(services, c);
-  if (key.node.type !== "directory") throw new V2Refusal("keyNotFound", fullKey(key));
-  return answerReportOrResize(services, c, key.token);
+/** Passes on any other POST. That is etcd's request for an in-order key, which a token does not allow. */
+export function postToToken(services: HttpServices): HttpMiddleware {
+  return async (c, next) => {
+    const query = queryOf(c);
+    if (!query.has("report") && !query.has("resize")) return next();
+    const { key } = await locate(services, c);
+    if (key.node.type !== "directory") throw new V2Refusal("keyNotFound", fullKey(key));
+    return answerReportOrResize(services, c, key.token);
+  };
 }
 
 // ---- DELETE
 
-async function remove(services: HttpServices, c: HttpContext): Promise<Response> {
+export async function deleteKey(services: HttpServices, c: HttpContext): Promise<Response> {
   const { key, cluster } = await locate(services, c);
   const { node } = key;
   const caller = services.access.owner(credentialsOf(services, c));
@@ -280,10 +232,29 @@ function deleted(before: V2Node, atIndex: number): Response {
   return v2Response(200, eventBody("delete", node, before), atIndex);
 }
 
+// ---- errors
+
+/** Turns any error into etcd's JSON. */
+export async function keyFailure(services: HttpServices, c: HttpContext, error: unknown): Promise<Response> {
+  // Every refusal carries its token's index. If the token cannot be read, the lowest index is still safe.
+  if ((error instanceof RefusedError || error instanceof V2Refusal) && c.get("readIndex") === undefined)
+    await lookUp(services, c).catch(() => undefined);
+  const { reason, message, headers } = customTokenAdvice(services, c, error) ?? refusalOf(services, c, error);
+  return v2Error(reason, message, c.get("readIndex") ?? services.discovery.baseIndex, headers);
+}
+
+/** Replaces the advice to call `/new` when the unknown token is a custom one, which `/new` cannot create. */
+function customTokenAdvice(services: HttpServices, c: HttpContext, error: unknown): V2Refusal | undefined {
+  if (!(error instanceof RefusedError) || error.code !== "token_unknown" || c.req.method === "POST")
+    return undefined;
+  const key = namesOf(services, c).at(c.req.method === "PUT" ? -1 : 0);
+  return key?.kind === "custom" ? unknownCustomTokenRefusal(key, services.urls.baseOf(c)) : undefined;
+}
+
 // ---- looking up tokens
 
 function namesOf(services: HttpServices, c: HttpContext): readonly KeyName[] {
-  const path = pathOf(c.req.raw.url);
+  const { path } = c.req;
   const names = keyNamesOf(path);
   if (names === undefined) throw new V2Refusal("invalidField", "the path has a % that cannot be decoded");
   if (names[0]?.kind === "custom" && !services.allowCustomTokens) throw customTokensRefusal();
@@ -300,7 +271,7 @@ async function lookUp(services: HttpServices, c: HttpContext): Promise<KeyLookup
     if (found.type === "live" || best.found.type === "unknown") best = { key, found };
     if (found.type === "live") break;
   }
-  readIndexes.set(c, best.found.index);
+  c.set("readIndex", best.found.index);
   return best;
 }
 

@@ -9,8 +9,8 @@ import { ClientAddresses } from "#discovery/access/client-address.ts";
 import { OpenPolls } from "#discovery/access/open-polls.ts";
 import { PublicUrls } from "#discovery/access/public-url.ts";
 import { RateLimit } from "#discovery/access/rate-limit.ts";
-import { type AccessLog, createAccessLog } from "#discovery/http/access-log.ts";
-import { type App, createApp } from "#discovery/http/app.ts";
+import { createApp } from "#discovery/http/app.ts";
+import type { App } from "#discovery/http/context.ts";
 import type { Discovery } from "#discovery/service/discovery-port.ts";
 import { EventLog } from "#discovery/service/event-log.ts";
 import { ServiceMetrics } from "#discovery/service/metrics.ts";
@@ -75,7 +75,6 @@ export async function openHarness(options: HarnessOptions = {}): Promise<Harness
   const discovery = options.wrap?.(service) ?? service;
   const clients = new ClientAddresses(options.trustProxy ?? []);
   const polls = new OpenPolls(options.clientLimit ?? 0, () => undefined);
-  const accessLog: AccessLog = createAccessLog(logger, clients);
   const rateLimit = new RateLimit(options.rateLimit ?? 0, () => clock.now);
   const metrics = new ServiceMetrics(discovery);
   const allowCustomTokens = options.allowCustomTokens ?? true;
@@ -93,25 +92,23 @@ export async function openHarness(options: HarnessOptions = {}): Promise<Harness
     polls,
   });
   const app = createApp({
-    services: {
-      access,
-      discovery,
-      logger,
-      metrics,
-      clients,
-      urls,
-      rateLimit,
-      polls,
-      waitTimeoutMs: options.waitTimeoutMs ?? 50_000,
-      allowCustomTokens,
-      tokenLimits: {
-        maxSize: options.maxSize ?? 100,
-        allowedDomains: options.allowedDomains ?? [],
-        clientPort: 2379,
-      },
-      recordsOf: () => [],
+    access,
+    discovery,
+    logger,
+    metrics,
+    clients,
+    urls,
+    rateLimit,
+    polls,
+    waitTimeoutMs: options.waitTimeoutMs ?? 50_000,
+    allowCustomTokens,
+    tokenLimits: {
+      maxSize: options.maxSize ?? 100,
+      allowedDomains: options.allowedDomains ?? [],
+      clientPort: 2379,
     },
-    accessLog,
+    recordsOf: () => [],
+    logsRequests: true,
   });
   onTestFinished(async () => {
     polls.endAll();

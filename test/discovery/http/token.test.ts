@@ -1,5 +1,6 @@
 /** `/TOKEN` and what is below it: etcd's v2 keys as its discovery client uses them, errors included. */
 import { expect, test } from "vitest";
+import { fetchHead } from "#discovery/http/head.ts";
 import { byStore } from "#test/support/test-store.ts";
 import { connectionFrom, form, json, openHarness, refusal } from "./harness.ts";
 
@@ -63,7 +64,7 @@ test("HEAD on a token answers like GET, and never waits", async () => {
   const { app, newToken } = await openHarness();
   const path = await newToken();
   for (const query of ["", "?wait=true&waitIndex=99"]) {
-    const response = await app.request(path + query, { method: "HEAD" });
+    const response = await fetchHead(app, new Request(`http://q${path}${query}`, { method: "HEAD" }));
     expect([response.status, response.headers.get("x-etcd-index")]).toEqual([200, "2"]);
     // The body is there for its length: node leaves it out.
     expect((await json(response)).node?.key).toBe(path);

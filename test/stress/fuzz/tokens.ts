@@ -11,7 +11,8 @@ import { ClientAddresses } from "#discovery/access/client-address.ts";
 import { OpenPolls } from "#discovery/access/open-polls.ts";
 import { PublicUrls } from "#discovery/access/public-url.ts";
 import { RateLimit } from "#discovery/access/rate-limit.ts";
-import { type App, createApp } from "#discovery/http/app.ts";
+import { createApp } from "#discovery/http/app.ts";
+import type { App } from "#discovery/http/context.ts";
 import type { Store } from "#discovery/registry/store.ts";
 import { isSealed, type Token, votersOf } from "#discovery/rules/cluster.ts";
 import { memberIdOf } from "#discovery/rules/member-id.ts";
@@ -109,11 +110,12 @@ function serviceOf(discovery: Discovery, logger: Logger): Service {
     rateLimit: new RateLimit(0),
     polls: new OpenPolls(0, () => {}),
     waitTimeoutMs: 1,
+    logsRequests: false,
     allowCustomTokens: true,
     tokenLimits: { clientPort: 2379, maxSize: 100, allowedDomains: [] },
     recordsOf: () => [],
   };
-  return { discovery, app: createApp({ services }), kv: new RegistryKv(services) };
+  return { discovery, app: createApp(services), kv: new RegistryKv(services) };
 }
 
 async function mint({ discovery }: Service, random: Random): Promise<string> {

@@ -1,4 +1,5 @@
 /** Serves browsers: the home page, live cluster pages and error pages. */
+import type { Next } from "hono";
 import { html } from "hono/html";
 import { pacer } from "#discovery/access/pacer.ts";
 import type { TokenLookup } from "#discovery/service/discovery-port.ts";
@@ -10,11 +11,11 @@ import { errorPage, notFoundPage } from "#wire/web/error-page.ts";
 import { EventStreams, type View } from "#wire/web/event-stream.ts";
 import { type Link, type PageContent, pageResponse, rootOf } from "#wire/web/page.ts";
 import { banner, sentence } from "#wire/web/status.ts";
-import type { HttpContext, HttpHandler } from "../context.ts";
+import { type HttpContext, replaceResponse } from "../context.ts";
 import { OWNER_KEY_HEADER } from "../credentials.ts";
 import type { HealthCheck } from "../health.ts";
 import { discoveryUrlOf, type KeyName } from "../key-path.ts";
-import { parametersOf } from "../new.ts";
+import { parametersOf } from "../parameters.ts";
 import type { HttpServices } from "../services.ts";
 import { statusOf, type V2Refusal } from "../v2-error.ts";
 import { clusterPage } from "./cluster-page.ts";
@@ -69,10 +70,14 @@ export class BrowserPages {
     return this.#documentation.respond(c.req.raw.url);
   }
 
-  /** Wraps the handler of `/new`. A browser is redirected to the new cluster, or gets the form again with the error. */
-  async create(c: HttpContext, handler: HttpHandler): Promise<Response> {
-    if (wantedBy(c.req.header("accept")) !== "page") return handler(c);
-    const response = await handler(c);
+  /** Middleware for `/new`. A browser is redirected to the new cluster, or gets the form again with the error. */
+  async showCreated(c: HttpContext, next: Next): Promise<void> {
+    await next();
+    if (wantedBy(c.req.header("accept")) === "page" && c.req.method !== "HEAD")
+      replaceResponse(c, await this.#pageAfterNew(c, c.res));
+  }
+
+  async #pageAfterNew(c: HttpContext, response: Response): Promise<Response> {
     const text = await response.text();
     if (!response.ok) {
       // An unreadable body has no input to keep.

@@ -1,0 +1,27 @@
+/**
+ * The last route of a path, which answers OPTIONS and rejects every other method. hono's `methodNotAllowed` needs a 404
+ * to react to, and no path has one while the discovery protocol takes all remaining paths.
+ */
+import type { HttpHandler } from "./context.ts";
+import { plainError, V2Refusal } from "./v2-error.ts";
+
+type Reject = (message: string, headers: Readonly<Record<string, string>>) => Response;
+
+/** @param methods The methods of the path's routes, as in an Allow header. */
+export function allowOnly(
+  methods: string,
+  reject: Reject = (message, headers) => plainError(405, message, headers),
+): HttpHandler {
+  const headers = { Allow: `${methods}, OPTIONS` };
+  return ({ req: { method } }) =>
+    method === "OPTIONS"
+      ? new Response(null, { status: 204, headers })
+      : reject(`${method} is not allowed on this path; allowed: ${headers.Allow}`, headers);
+}
+
+/** Like `allowOnly`, with an error in etcd's JSON. */
+export function allowOnlyOnKeys(methods: string): HttpHandler {
+  return allowOnly(methods, (message, headers) => {
+    throw new V2Refusal("methodNotAllowed", message, headers);
+  });
+}

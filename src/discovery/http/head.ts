@@ -1,0 +1,28 @@
+/**
+ * Gives HEAD exactly the headers of GET, as etcd does. hono answers HEAD with a copy of the GET response that lacks
+ * Content-Length and has lower-case header names. Node omits the body by itself, so the server sends the original.
+ */
+import { type App, type HttpMiddleware, type NodeBindings, replaceResponse } from "./context.ts";
+
+/** Like `app.fetch`, but returns the GET route's own response, including its body. */
+export async function fetchHead(
+  app: Pick<App, "fetch">,
+  request: Request,
+  env?: NodeBindings,
+): Promise<Response> {
+  let original: Response | undefined;
+  const copy = await app.fetch(request, {
+    ...env,
+    onGetResponse: (response: Response) => (original = response),
+  });
+  return original ?? copy;
+}
+
+/** Passes the response to `fetchHead`. hono gets an empty one, because copying would also change the original's headers. */
+export const keepGetResponse: HttpMiddleware = async (c, next) => {
+  await next();
+  const keep = c.env?.onGetResponse;
+  if (keep === undefined) return;
+  keep(c.res);
+  replaceResponse(c, new Response(null));
+};
