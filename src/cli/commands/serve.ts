@@ -1,13 +1,16 @@
 /** `quorate serve`: runs the discovery service until a signal arrives. */
 
 import { flushCompileCache } from "node:module";
+import type { Writable } from "node:stream";
 import { describeServeFlags, readServeOptions, SERVE_FLAGS } from "#discovery/config/serve-flags.ts";
 import { SHUTDOWN_DEADLINE_MS, startServing } from "#discovery/server.ts";
-import { batchedWrite } from "#lib/log/batched-write.ts";
 import { createLogger } from "#lib/log/logger.ts";
 import type { Command } from "../support/command.ts";
 import { stopSignal } from "../support/stop-signal.ts";
 import { SystemdNotifier } from "../support/systemd-notify.ts";
+
+/** Log lines are dropped while their reader is this far behind. */
+const BACKLOG_BYTES_MAX = 16 * 1024 * 1024;
 
 const HELP = `quorate serve: run the discovery service
 
@@ -43,3 +46,21 @@ export const serve: Command = {
     return 0;
   },
 };
+
+/**
+ * Joins the texts of one tick into one write, because a group commit logs hundreds of lines. Clients can fill the log at
+ * will, so a full disk, a closed pipe or a stalled reader only loses lines.
+ */
+function batchedWrite(stream: Writable): (text: string) => void {
+  let pending = "";
+  const flush = (): void => {
+    if (pending !== "" && stream.writableLength < BACKLOG_BYTES_MAX) stream.write(pending);
+    pending = "";
+  };
+  stream.on("error", () => {});
+  process.once("exit", flush);
+  return (text) => {
+    if (pending === "") process.nextTick(flush);
+    pending += text;
+  };
+}

@@ -3,7 +3,6 @@
 import { deferred } from "#lib/deferred.ts";
 import { SMALL_DEBT_BYTES } from "#lib/limits/slow-client-budget.ts";
 import { TimeShare } from "#lib/limits/time-share.ts";
-import { andThen } from "#lib/maybe-async.ts";
 import type { Caller } from "#node/state/auth/caller.ts";
 import {
   checkDeleteRequest,
@@ -242,4 +241,9 @@ function isShort(request: RangeRequest): boolean {
 function isSerializable({ success, failure }: TxnRequest): boolean {
   const reads = ({ requestRange }: RequestOp): boolean => requestRange?.serializable === true;
   return success.every(reads) && failure.every(reads);
+}
+
+/** Chains work onto a value that may be a promise. A plain value, the common case, costs no microtask. */
+function andThen<T, R>(value: T | Promise<T>, use: (value: T) => R | Promise<R>): R | Promise<R> {
+  return value instanceof Promise ? value.then((known) => use(known)) : use(value);
 }
