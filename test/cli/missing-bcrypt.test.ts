@@ -5,7 +5,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { freePort } from "#test/support/ports.ts";
+import { freePort } from "../support/ports.ts";
 import { QUORATE, ROOT, run } from "./support/command.ts";
 
 const NO_BCRYPT = "this member cannot hash or check passwords, because @node-rs/bcrypt did not load";

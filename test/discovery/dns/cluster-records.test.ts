@@ -3,7 +3,7 @@ import { describe, expect, test } from "vitest";
 import { clusterNames, clusterRecords, type Site } from "#discovery/dns/cluster-records.ts";
 import { isName } from "#discovery/dns/name.ts";
 import type { Cluster } from "#discovery/rules/cluster.ts";
-import { FakeDiscovery } from "./fake-discovery.ts";
+import { FakeDiscovery } from "../support/fake-discovery.ts";
 
 const site: Site = { origin: "t.zone", labels: "id", taken: new Set(["ns.t.zone"]), clientPort: 2379 };
 

@@ -3,8 +3,8 @@ import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { AnswerCache } from "#discovery/dns/answer-cache.ts";
 import type { DnsReply } from "#discovery/dns/reply.ts";
 import { Responder, type ResponderOptions } from "#discovery/dns/responder.ts";
+import { FakeDiscovery } from "../support/fake-discovery.ts";
 import { longValueOf } from "../support/make.ts";
-import { FakeDiscovery } from "./fake-discovery.ts";
 import { type QueryShape, query, replyText, setLines } from "./zone-text.ts";
 
 const TOKEN = "11112222333344445555666677778888";

@@ -12,7 +12,7 @@ import { expect, test } from "vitest";
 import type { DnsReply } from "#discovery/dns/reply.ts";
 import { Responder, type Transport } from "#discovery/dns/responder.ts";
 import { UsageError } from "#lib/errors.ts";
-import { FakeDiscovery } from "./fake-discovery.ts";
+import { FakeDiscovery } from "../support/fake-discovery.ts";
 import { query, replyText, setLines } from "./zone-text.ts";
 
 type Options = Readonly<Record<string, readonly string[]>>;

@@ -7,8 +7,8 @@ import { Responder, type Transport } from "#discovery/dns/responder.ts";
 import { ZoneTransfers } from "#discovery/dns/transfer.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { Networks } from "#lib/networks.ts";
-import { FakeDiscovery } from "#test/discovery/dns/fake-discovery.ts";
 import { query } from "#test/discovery/dns/zone-text.ts";
+import { FakeDiscovery } from "#test/discovery/support/fake-discovery.ts";
 import { longValueOf } from "#test/discovery/support/make.ts";
 
 const TOKEN = "11112222333344445555666677778888";
