@@ -8,10 +8,10 @@ import {
   RemoteRegistry,
 } from "#discovery/dns/registry-port.ts";
 import { EnvironmentError, InvariantError } from "#lib/errors.ts";
-import { MemoryRegistry } from "./support/memory-registry.ts";
+import { FakeDiscovery } from "../support/fake-discovery.ts";
 
 interface Link {
-  readonly registry: MemoryRegistry;
+  readonly registry: FakeDiscovery;
   readonly remote: RemoteRegistry;
   readonly far: MessagePort;
   readonly errors: unknown[];
@@ -20,7 +20,7 @@ interface Link {
 
 function link(): Link {
   const { port1, port2 } = new MessageChannel();
-  const registry = new MemoryRegistry();
+  const registry = new FakeDiscovery();
   const errors: unknown[] = [];
   const index = new Uint32Array(1);
   const remote = new RemoteRegistry(port1, index);
@@ -45,16 +45,16 @@ test("lookups over the port return the registry's results unchanged", async () =
 test("concurrent lookups over the port each get their own result", async () => {
   const { registry, remote } = link();
   const tokens = Array.from({ length: 500 }, (_value, i) => i.toString(16).padStart(32, "0"));
-  for (const token of tokens) registry.create(token, 1);
+  for (const token of tokens) registry.create(token, { size: 1 });
   const found = await Promise.all(tokens.map((token) => remote.findByLabel(token)));
   expect(found.map((cluster) => cluster?.token)).toEqual(tokens);
 });
 
 test("a registry failure is reported on both sides of the port", async () => {
   const { registry, remote, errors } = link();
-  registry.broken = new EnvironmentError("EIO", "disk on fire");
+  registry.failure = new EnvironmentError("EIO", "disk on fire");
   await expect(remote.findByLabel("a")).rejects.toThrow(EnvironmentError);
-  expect(errors).toEqual([registry.broken]);
+  expect(errors).toEqual([registry.failure]);
 });
 
 test("the remote registry reads its index from shared memory", () => {
@@ -66,7 +66,7 @@ test("the remote registry reads its index from shared memory", () => {
 test("a result with an unknown call id is ignored", async () => {
   const { remote, far, registry } = link();
   far.postMessage({ type: "failure", id: 12_345 } satisfies RegistryResult, []);
-  registry.create("c".repeat(32), 1);
+  registry.create("c".repeat(32), { size: 1 });
   expect(await remote.findByLabel("c".repeat(32))).toMatchObject({ size: 1 });
 });
 

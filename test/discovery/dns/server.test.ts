@@ -11,12 +11,12 @@ import type { HostPort } from "#lib/host-port.ts";
 import { createLogger, silentLogger } from "#lib/log/logger.ts";
 import { freePort } from "#test/support/ports.ts";
 import { stopClock } from "#test/support/stop-clock.ts";
+import { FakeDiscovery } from "../support/fake-discovery.ts";
 import { decode, isTruncated, queryFor, rcodeOf, TcpClient, UdpClient } from "./support/ask.ts";
-import { MemoryRegistry } from "./support/memory-registry.ts";
 
 const TOKEN = "0123456789abcdef0123456789abcdef";
 
-function optionsFor(registry: MemoryRegistry, changed: Partial<DnsOptions> = {}): DnsOptions {
+function optionsFor(registry: FakeDiscovery, changed: Partial<DnsOptions> = {}): DnsOptions {
   return {
     listen: [{ host: "127.0.0.1", port: 0 }],
     zones: ["discovery.internal"],
@@ -36,8 +36,8 @@ function optionsFor(registry: MemoryRegistry, changed: Partial<DnsOptions> = {})
 
 async function start(
   changed: Partial<DnsOptions> = {},
-): Promise<{ registry: MemoryRegistry; dns: DnsServer; at: HostPort }> {
-  const registry = new MemoryRegistry();
+): Promise<{ registry: FakeDiscovery; dns: DnsServer; at: HostPort }> {
+  const registry = new FakeDiscovery();
   registry.textbook(TOKEN, 3, "example.com");
   const dns = await DnsServer.start(optionsFor(registry, changed));
   onTestFinished(() => dns.close());
@@ -85,12 +85,12 @@ test("the server listens on several addresses, including those of a host name", 
 test("an answer reflects every registration that the registry has announced", async () => {
   const { registry, at } = await start();
   const token = "f".repeat(32);
-  registry.create(token, 100);
+  registry.create(token, { size: 100 });
   const client = udp(at);
   const query = queryFor(`_etcd-server._tcp.${token}.discovery.internal`, "SRV");
   // Four members fit in 512 bytes.
   for (let i = 1; i <= 4; i++) {
-    registry.register(token, `m${i}`, `http://10.0.2.${i}:2380`);
+    registry.register(token, `m${i}=http://10.0.2.${i}:2380`);
     expect(decode(await client.ask(query)).answers).toHaveLength(i);
   }
 });
@@ -101,17 +101,17 @@ test("a registry failure gives SERVFAIL and one log line, and answers resume whe
   const { registry, at } = await start({
     logger: createLogger("error", (line) => log.push(JSON.parse(line) as Record<string, unknown>)),
   });
-  registry.broken = new EnvironmentError("EIO", "disk on fire");
+  registry.failure = new EnvironmentError("EIO", "disk on fire");
   const client = udp(at);
   for (let i = 0; i < 5; i++) expect(rcodeOf(await client.ask(queryFor("infra0.example.com", "A")))).toBe(2);
   expect(log).toMatchObject([{ msg: "failed to answer DNS queries", error: "disk on fire" }]);
-  registry.broken = undefined;
+  registry.failure = undefined;
   expect(addressesIn(await client.ask(queryFor("infra0.example.com", "A")))).toEqual(["10.0.1.10"]);
 });
 
 test("a registry failure aborts a zone transfer", async () => {
   const { registry, at } = await start({ allowTransfer: ["127.0.0.1"] });
-  registry.broken = new EnvironmentError("EIO", "disk on fire");
+  registry.failure = new EnvironmentError("EIO", "disk on fire");
   const client = await tcp(at);
   expect(await client.ask(queryFor("example.com", "AXFR"))).toBeUndefined();
 });
@@ -197,7 +197,7 @@ describe("NOTIFY", () => {
       secondaries: [{ host: "127.0.0.1", port: secondary.address().port }],
     });
     while (serials.size < 2) await once(secondary, "message");
-    registry.create("e".repeat(32), 3);
+    registry.create("e".repeat(32), { size: 3 });
     while (serials.get("discovery.internal") !== registry.index) await once(secondary, "message");
     // Another zone has nothing of that cluster.
     expect(serials.get("example.com")).toBeLessThan(registry.index);
@@ -215,14 +215,14 @@ describe("the DNS server fails to start", () => {
       other.close();
     });
     const starting = DnsServer.start(
-      optionsFor(new MemoryRegistry(), { listen: [{ host: "127.0.0.1", port }] }),
+      optionsFor(new FakeDiscovery(), { listen: [{ host: "127.0.0.1", port }] }),
     );
     await expect(starting).rejects.toThrow(`--listen-dns 127.0.0.1:${port} (TCP): the port is in use`);
   });
 
   test("when its second address is in use, and releases the first", async () => {
     const { at } = await start();
-    const registry = new MemoryRegistry();
+    const registry = new FakeDiscovery();
     const starting = DnsServer.start(
       optionsFor(registry, { listen: [{ host: "127.0.0.3", port: at.port }, at] }),
     );
@@ -236,7 +236,7 @@ describe("the DNS server fails to start", () => {
 
   test("on an address that this machine does not have", async () => {
     const starting = DnsServer.start(
-      optionsFor(new MemoryRegistry(), { listen: [{ host: "192.0.2.1", port: 0 }] }),
+      optionsFor(new FakeDiscovery(), { listen: [{ host: "192.0.2.1", port: 0 }] }),
     );
     await expect(starting).rejects.toThrow(
       "--listen-dns 192.0.2.1:0 (UDP): this machine does not have that address",
@@ -245,7 +245,7 @@ describe("the DNS server fails to start", () => {
 
   test("on a host name that does not resolve", async () => {
     const starting = DnsServer.start(
-      optionsFor(new MemoryRegistry(), { listen: [{ host: "no-such-host.invalid", port: 0 }] }),
+      optionsFor(new FakeDiscovery(), { listen: [{ host: "no-such-host.invalid", port: 0 }] }),
     );
     await expect(starting).rejects.toThrow(
       '--listen-dns: "no-such-host.invalid" is neither an IP address nor a name',
@@ -301,7 +301,7 @@ test("the server keeps answering after random bytes over TCP", async () => {
 });
 
 test("closing releases the sockets and registry listeners, so that the port can be used again", async () => {
-  const registry = new MemoryRegistry();
+  const registry = new FakeDiscovery();
   const listen = [{ host: "127.0.0.1", port: await freePort() }];
   const first = await DnsServer.start(optionsFor(registry, { listen }));
   const [at] = first.addresses;

@@ -5,19 +5,19 @@ import { Responder } from "#discovery/dns/responder.ts";
 import { ZoneTransfers } from "#discovery/dns/transfer.ts";
 import { createLogger } from "#lib/log/logger.ts";
 import { Networks } from "#lib/networks.ts";
+import { FakeDiscovery } from "../support/fake-discovery.ts";
 import { decode, queryFor, rcodeOf } from "./support/ask.ts";
-import { MemoryRegistry } from "./support/memory-registry.ts";
 
 const TOKEN = "0123456789abcdef0123456789abcdef";
 const SECONDARY = "192.0.2.53";
 
 interface Primary {
-  readonly registry: MemoryRegistry;
+  readonly registry: FakeDiscovery;
   readonly transfers: ZoneTransfers;
   readonly log: readonly Record<string, unknown>[];
 }
 
-function primary(registry = new MemoryRegistry()): Primary {
+function primary(registry = new FakeDiscovery()): Primary {
   const log: Record<string, unknown>[] = [];
   const responder = new Responder({
     zones: ["discovery.internal"],
@@ -106,9 +106,9 @@ test("a large zone is sent in several messages, all with the id and only the fir
 test("a cluster with a thousand members is transferred completely", async () => {
   const { registry, transfers } = primary();
   const token = "f".repeat(32);
-  registry.create(token, 1000);
+  registry.create(token, { size: 1000 });
   for (let i = 0; i < 1000; i++)
-    registry.register(token, `m${i}`, `http://${"long-host-name-".repeat(4)}${i}.example.net:2380`);
+    registry.register(token, `m${i}=http://${"long-host-name-".repeat(4)}${i}.example.net:2380`);
   const records = recordsOf(
     await messagesOf(transfers.answer(queryFor("discovery.internal", "AXFR"), SECONDARY)),
   );
@@ -123,7 +123,7 @@ test("a registration during a transfer raises the serial of the next transfer on
   registry.textbook("b".repeat(32), 1);
   let left = 1;
   registry.beforeEach = () => {
-    if (left-- > 0) registry.register("b".repeat(32), "late", "http://10.0.1.99:2380");
+    if (left-- > 0) registry.register("b".repeat(32), "late=http://10.0.1.99:2380");
   };
   const query = queryFor("discovery.internal", "AXFR");
   const first = recordsOf(await messagesOf(transfers.answer(query, SECONDARY))).map(show);

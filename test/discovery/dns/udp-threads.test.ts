@@ -6,14 +6,14 @@ import type { HostPort } from "#lib/host-port.ts";
 import { createLogger, silentLogger } from "#lib/log/logger.ts";
 import { freePort } from "#test/support/ports.ts";
 import { stopClock } from "#test/support/stop-clock.ts";
+import { FakeDiscovery } from "../support/fake-discovery.ts";
 import { decode, isTruncated, queryFor, rcodeOf, TcpClient, UdpClient } from "./support/ask.ts";
-import { MemoryRegistry } from "./support/memory-registry.ts";
 
 const TOKEN = "0123456789abcdef0123456789abcdef";
 /** Enough source ports to reach every thread. */
 const CLIENTS = 16;
 
-async function optionsFor(registry: MemoryRegistry, changed: Partial<DnsOptions> = {}): Promise<DnsOptions> {
+async function optionsFor(registry: FakeDiscovery, changed: Partial<DnsOptions> = {}): Promise<DnsOptions> {
   return {
     // Another program could take an ephemeral port while the threads start.
     listen: [{ host: "127.0.0.1", port: await freePort() }],
@@ -33,14 +33,14 @@ async function optionsFor(registry: MemoryRegistry, changed: Partial<DnsOptions>
 }
 
 interface Running {
-  readonly registry: MemoryRegistry;
+  readonly registry: FakeDiscovery;
   readonly dns: DnsServer;
   readonly at: HostPort;
   readonly clients: readonly UdpClient[];
 }
 
 async function start(changed: Partial<DnsOptions> = {}): Promise<Running> {
-  const registry = new MemoryRegistry();
+  const registry = new FakeDiscovery();
   registry.textbook(TOKEN, 3, "example.com");
   const dns = await DnsServer.start(await optionsFor(registry, changed));
   onTestFinished(() => dns.close());
@@ -56,12 +56,12 @@ test("every thread's answer reflects every registration that the registry has an
   const { registry, clients } = await start();
   for (let round = 0; round < 50; round++) {
     const token = round.toString(16).padStart(32, "0");
-    registry.create(token, 4);
+    registry.create(token, { size: 4 });
     const query = queryFor(`_etcd-server._tcp.${token}.discovery.internal`, "SRV");
     for (let members = 1; members <= 3; members++) {
       // Every thread must have cached the old answer before the change.
       await Promise.all(clients.map((client) => client.ask(query)));
-      registry.register(token, `m${members}`, `http://10.0.2.${members}:2380`);
+      registry.register(token, `m${members}=http://10.0.2.${members}:2380`);
       const answers = await Promise.all(clients.map((client) => client.ask(query)));
       expect(answers.map((answer) => decode(answer).answers?.length)).toEqual(clients.map(() => members));
     }
@@ -71,7 +71,7 @@ test("every thread's answer reflects every registration that the registry has an
 test("every thread answers with the serial of the latest change", async () => {
   const { registry, clients } = await start();
   for (let i = 0; i < 20; i++) {
-    registry.create((0xa000 + i).toString(16).padStart(32, "0"), 3);
+    registry.create((0xa000 + i).toString(16).padStart(32, "0"), { size: 3 });
     const answers = await Promise.all(
       clients.map((client) => client.ask(queryFor("discovery.internal", "SOA"))),
     );
@@ -85,12 +85,12 @@ test("a registry failure gives SERVFAIL on every thread and one log line, until 
   const log: Record<string, unknown>[] = [];
   const logger = createLogger("error", (line) => log.push(JSON.parse(line) as Record<string, unknown>));
   const { registry, clients } = await start({ logger });
-  registry.broken = new EnvironmentError("EIO", "disk on fire");
+  registry.failure = new EnvironmentError("EIO", "disk on fire");
   const query = queryFor("infra0.example.com", "A");
   const failed = await Promise.all(clients.map((client) => client.ask(query)));
   expect(failed.map(rcodeOf)).toEqual(clients.map(() => 2));
   expect(log).toMatchObject([{ msg: "failed to answer DNS queries", error: "disk on fire" }]);
-  registry.broken = undefined;
+  registry.failure = undefined;
   const found = await Promise.all(clients.map((client) => client.ask(query)));
   expect(found.map(rcodeOf)).toEqual(clients.map(() => 0));
 });
@@ -114,12 +114,12 @@ test("a client network has one rate limit across all threads", async () => {
 
 test("a port in use is detected, although the threads share their own port", async () => {
   const { at } = await start();
-  const second = DnsServer.start(await optionsFor(new MemoryRegistry(), { listen: [at] }));
+  const second = DnsServer.start(await optionsFor(new FakeDiscovery(), { listen: [at] }));
   await expect(second).rejects.toThrow(`--listen-dns 127.0.0.1:${at.port} (UDP): the port is in use`);
 });
 
 test("closing stops the threads, and releases the port and the registry listeners", async () => {
-  const registry = new MemoryRegistry();
+  const registry = new FakeDiscovery();
   const first = await DnsServer.start(await optionsFor(registry));
   const at = first.addresses[0] ?? { host: "", port: 0 };
   const idle = await TcpClient.open(at);

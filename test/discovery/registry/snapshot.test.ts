@@ -2,12 +2,12 @@
 import { expect, test } from "vitest";
 import { snapshotOf } from "#discovery/registry/snapshot.ts";
 import type { Cluster } from "#discovery/rules/cluster.ts";
-import { MemoryRegistry } from "../dns/support/memory-registry.ts";
+import { FakeDiscovery } from "../support/fake-discovery.ts";
 
 const show = (cluster: Cluster): string => `${cluster.token}:${cluster.members.length}`;
 
 /** Reads all; before the cluster `at` is read, `change` happens. */
-async function read(registry: MemoryRegistry, at: string, change: () => void): Promise<string[]> {
+async function read(registry: FakeDiscovery, at: string, change: () => void): Promise<string[]> {
   let left = 1;
   registry.beforeEach = (next) => {
     if (next.token === at && left-- > 0) change();
@@ -17,8 +17,8 @@ async function read(registry: MemoryRegistry, at: string, change: () => void): P
   return seen;
 }
 
-function threeClusters(): MemoryRegistry {
-  const registry = new MemoryRegistry();
+function threeClusters(): FakeDiscovery {
+  const registry = new FakeDiscovery();
   for (const token of ["a", "b", "c"]) registry.textbook(token, 2);
   return registry;
 }
@@ -29,7 +29,7 @@ test("a snapshot of an unchanged registry lists every cluster", async () => {
 
 test("a snapshot omits a later registration in a cluster that it has not reached yet", async () => {
   const registry = threeClusters();
-  expect(await read(registry, "b", () => registry.register("c", "late", "http://10.0.1.99:2380"))).toEqual([
+  expect(await read(registry, "b", () => registry.register("c", "late=http://10.0.1.99:2380"))).toEqual([
     "a:2",
     "b:2",
     "c:2",
@@ -39,8 +39,8 @@ test("a snapshot omits a later registration in a cluster that it has not reached
 test("a snapshot shows a cluster as it was before the first of several later changes", async () => {
   const registry = threeClusters();
   const change = (): void => {
-    registry.register("c", "late", "http://10.0.1.99:2380");
-    registry.register("c", "later", "http://10.0.1.98:2380");
+    registry.register("c", "late=http://10.0.1.99:2380");
+    registry.register("c", "later=http://10.0.1.98:2380");
     registry.retire("c");
   };
   expect(await read(registry, "b", change)).toEqual(["a:2", "b:2", "c:2"]);
@@ -48,7 +48,7 @@ test("a snapshot shows a cluster as it was before the first of several later cha
 
 test("a snapshot does not repeat a cluster that changes after it was read", async () => {
   const registry = threeClusters();
-  expect(await read(registry, "c", () => registry.register("a", "late", "http://10.0.1.99:2380"))).toEqual([
+  expect(await read(registry, "c", () => registry.register("a", "late=http://10.0.1.99:2380"))).toEqual([
     "a:2",
     "b:2",
     "c:2",
@@ -58,8 +58,8 @@ test("a snapshot does not repeat a cluster that changes after it was read", asyn
 test("a snapshot omits clusters that are created during the read", async () => {
   const registry = threeClusters();
   const change = (): void => {
-    registry.create("d", 1);
-    registry.create("e", 1);
+    registry.create("d", { size: 1 });
+    registry.create("e", { size: 1 });
     registry.retire("e");
   };
   expect(await read(registry, "b", change)).toEqual(["a:2", "b:2", "c:2"]);
@@ -71,7 +71,7 @@ test("a snapshot includes a cluster that is deleted before the read reaches it",
 });
 
 test("a snapshot shows only the old owner of a domain that changes hands during the read", async () => {
-  const registry = new MemoryRegistry();
+  const registry = new FakeDiscovery();
   registry.textbook("a", 1);
   registry.textbook("old", 3, "example.com");
   const change = (): void => {

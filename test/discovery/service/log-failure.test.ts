@@ -5,8 +5,8 @@ import { InvariantError } from "#lib/errors.ts";
 import { createLogger } from "#lib/log/logger.ts";
 import { newWatchCreateRequest } from "#wire/proto/gen/rpc.ts";
 import { queryFor, rcodeOf, TcpClient, UdpClient } from "../dns/support/ask.ts";
-import { MemoryRegistry } from "../dns/support/memory-registry.ts";
 import { openServer } from "../http/socket.ts";
+import { FakeDiscovery } from "../support/fake-discovery.ts";
 import { TOKEN } from "../support/make.ts";
 import { FaceClient, utf8 } from "../v3/client.ts";
 
@@ -32,7 +32,7 @@ test("a failed assertion fails only its own HTTP or gRPC request", async () => {
 test.each([0, 1])(
   "a failed assertion is SERVFAIL for one DNS query, with %i UDP threads",
   async (udpThreads) => {
-    const discovery = new MemoryRegistry();
+    const discovery = new FakeDiscovery();
     const logged: string[] = [];
     const dns = await DnsServer.start({
       listen: [{ host: "127.0.0.1", port: 0 }],
@@ -59,7 +59,7 @@ test.each([0, 1])(
     const index = vi.spyOn(discovery, "index", "get").mockImplementation(() => {
       throw BUG;
     });
-    discovery.broken = BUG;
+    discovery.failure = BUG;
     const replies = [
       await tcp.ask(queryFor("z", "SOA")),
       await udp.ask(queryFor(`${TOKEN}.z`, "TXT")),

@@ -2,12 +2,13 @@
 
 import type { ClusterSource } from "#discovery/dns/responder.ts";
 import type { ChangeListener, ClusterChange } from "#discovery/registry/change-listeners.ts";
+import { snapshotOf } from "#discovery/registry/snapshot.ts";
 import type { Cluster, Member, MemberId, Token } from "#discovery/rules/cluster.ts";
 import { labelOfToken } from "#discovery/rules/domain-name.ts";
 
 export interface Created {
   readonly size: number;
-  readonly domain?: string;
+  readonly domain?: string | undefined;
   readonly kind?: Cluster["kind"];
 }
 
@@ -21,6 +22,8 @@ export class FakeDiscovery implements ClusterSource {
   gate: Promise<void> | undefined;
   /** When set, reads fail with it. */
   failure: Error | undefined;
+  /** Called in `all` before each cluster, so that a test can change the registry under a reader. */
+  beforeEach: (next: Cluster) => void = () => {};
 
   create(token: string, { size, domain, kind = "minted" }: Created): Cluster {
     this.index++;
@@ -61,6 +64,13 @@ export class FakeDiscovery implements ClusterSource {
     return this.#save({ ...cluster, members, sealedIndex: seals ? this.index : cluster.sealedIndex });
   }
 
+  /** Creates a complete cluster like the one in etcd's documentation: infra0, infra1 … at 10.0.1.10, 10.0.1.11 … */
+  textbook(token: string, size: number, domain?: string): Cluster {
+    let cluster = this.create(token, { size, domain });
+    for (let n = 0; n < size; n++) cluster = this.register(token, `infra${n}=http://10.0.1.${10 + n}:2380`);
+    return cluster;
+  }
+
   remove(token: string, name: string): Cluster {
     const cluster = this.#live(token);
     this.index++;
@@ -92,8 +102,23 @@ export class FakeDiscovery implements ClusterSource {
     );
   }
 
-  async *all(): AsyncIterable<Cluster> {
-    for (const cluster of this.clusters.values()) yield await Promise.resolve(cluster);
+  all(): AsyncIterable<Cluster> {
+    return snapshotOf(this);
+  }
+
+  /** Reads one cluster at a time, so that it sees the changes made between two of them. */
+  async *walk(): AsyncIterable<Cluster> {
+    let passed = 0;
+    // The map is in the order of creation.
+    const ahead = (): Cluster | undefined =>
+      [...this.clusters.values()].find(({ createdIndex }) => createdIndex > passed);
+    for (let next = ahead(); next !== undefined; next = ahead()) {
+      this.beforeEach(next);
+      const read = await this.#read("walk", ahead);
+      if (read === undefined) return;
+      passed = read.createdIndex;
+      yield read;
+    }
   }
 
   onChange(listener: ChangeListener): () => void {
