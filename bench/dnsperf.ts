@@ -41,7 +41,7 @@ export async function dnsperf(
   const codes = /Response codes:\s*(.*)/.exec(output)?.[1] ?? "none";
   if (!/^NOERROR \d+ \(100\.00%\)$/.test(codes.trim()) || lost > completed / 1000) {
     throw new EnvironmentError(
-      "load_failed",
+      "benchmark_failed",
       `port ${load.port}: answers ${codes}, lost ${lost} of ${completed}`,
     );
   }

@@ -45,7 +45,7 @@ export async function h2load(processes: Processes, load: GrpcLoad, pid: number):
   const rate = rateIn(output);
   const [, failed, errored, timedOut] = / (\d+) failed, (\d+) errored, (\d+) timeout/.exec(output) ?? [];
   if (!(rate > 0) || failed !== "0" || errored !== "0" || timedOut !== "0") {
-    throw new EnvironmentError("load_failed", `${load.url}: h2load printed\n${output}`);
+    throw new EnvironmentError("benchmark_failed", `${load.url}: h2load printed\n${output}`);
   }
   // The CPU time includes the warm-up, so the number of responses must also include it.
   return { value: rate, cpuMicros: (used / (rate * (load.seconds + WARM_UP_SECONDS))) * 1e6 };
@@ -58,7 +58,7 @@ export async function h2load(processes: Processes, load: GrpcLoad, pid: number):
 export async function getRepeatedly(processes: Processes, url: string, count: number): Promise<number> {
   const output = await processes.run("load", "h2load", ["--h1", "-c100", `-n${count}`, url]);
   if (!output.includes(` ${count} succeeded`))
-    throw new EnvironmentError("load_failed", `${url}: h2load printed\n${output}`);
+    throw new EnvironmentError("benchmark_failed", `${url}: h2load printed\n${output}`);
   return rateIn(output);
 }
 

@@ -22,7 +22,7 @@ export class KeepAliveClient {
         response.on("end", () => {
           const status = response.statusCode ?? 0;
           if (status >= 400)
-            reject(new EnvironmentError("load_failed", `${method} ${url}: ${status} ${text}`));
+            reject(new EnvironmentError("benchmark_failed", `${method} ${url}: ${status} ${text}`));
           else resolve({ status, index: Number(response.headers["x-etcd-index"] ?? 0), text });
         });
       });

@@ -91,7 +91,7 @@ export class Processes {
       env: { ...process.env, ...environment },
     });
     const { pid } = child;
-    if (pid === undefined) throw new EnvironmentError("program_failed", `${command} cannot be started`);
+    if (pid === undefined) throw new EnvironmentError("benchmark_failed", `${command} cannot be started`);
     let output = "";
     const keep = (chunk: Buffer): void => {
       output = (output + chunk.toString("utf8")).slice(-OUTPUT_KEPT);
@@ -106,7 +106,7 @@ export class Processes {
       if (dead || Date.now() > deadline) {
         await this.#stop(pid);
         const what = dead ? `ended (${child.signalCode ?? child.exitCode})` : "did not answer";
-        throw new EnvironmentError("program_failed", `${program} ${what}:\n${output.trim()}`);
+        throw new EnvironmentError("benchmark_failed", `${program} ${what}:\n${output.trim()}`);
       }
       await delay(READY_POLL_MS);
     }
@@ -124,7 +124,7 @@ export class Processes {
     child.stderr.on("data", (chunk: Buffer) => (output += chunk.toString("utf8")));
     const [code] = (await exited) as [number | null];
     if (child.pid !== undefined) this.#live.delete(child.pid);
-    if (code !== 0) throw new EnvironmentError("program_failed", `${program} failed (${code}):\n${output}`);
+    if (code !== 0) throw new EnvironmentError("benchmark_failed", `${program} failed (${code}):\n${output}`);
     return output;
   }
 

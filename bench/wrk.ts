@@ -33,7 +33,7 @@ export async function wrk(processes: Processes, load: HttpLoad, pids: readonly n
   // wrk reports a response slower than two seconds as a timeout, which is not a failure here.
   const trouble = /Non-2xx.*|Socket errors: (?!connect 0, read 0, write 0).*/.exec(output)?.[0];
   if (trouble !== undefined || !(rate > 0)) {
-    throw new EnvironmentError("load_failed", `${load.url}: ${trouble ?? `wrk printed\n${output}`}`);
+    throw new EnvironmentError("benchmark_failed", `${load.url}: ${trouble ?? `wrk printed\n${output}`}`);
   }
   const [p50Ms, p99Ms] = [percentileMs(output, 50), percentileMs(output, 99)];
   return { value: rate, cpuMicros: (used / requests) * 1e6, p50Ms, p99Ms };

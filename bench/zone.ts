@@ -41,7 +41,10 @@ export async function register(discoveryUrl: string, name: string, address: stri
     body: new URLSearchParams({ value: `${name}=${peerUrl}` }),
   });
   if (!response.ok)
-    throw new EnvironmentError("load_failed", `PUT ${name}: ${response.status} ${await response.text()}`);
+    throw new EnvironmentError(
+      "benchmark_failed",
+      `PUT ${name}: ${response.status} ${await response.text()}`,
+    );
 }
 
 /** Fills quorate with `count` clusters of three and reads back what it publishes for them. */
@@ -74,7 +77,7 @@ export async function checkAnswers(port: number, zone: PublishedZone, program: s
   for (const { name, targets } of zone.services.slice(0, 10)) {
     const got = await readBack(resolver, name);
     if (targets.length !== MEMBERS || JSON.stringify(got) !== JSON.stringify(targets)) {
-      throw new EnvironmentError("load_failed", `${program} answers ${JSON.stringify(got)} for ${name}`);
+      throw new EnvironmentError("benchmark_failed", `${program} answers ${JSON.stringify(got)} for ${name}`);
     }
   }
 }

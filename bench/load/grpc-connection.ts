@@ -293,7 +293,7 @@ export function callOnce(connection: GrpcConnection, path: string, message: Uint
       },
       onEnd: (status, text) => {
         if (status === "0") resolve(response);
-        else reject(new EnvironmentError("load_failed", `${path}: status ${status}: ${text}`));
+        else reject(new EnvironmentError("benchmark_failed", `${path}: status ${status}: ${text}`));
       },
     });
   });

@@ -249,7 +249,7 @@ function pick(connections: readonly GrpcConnection[], client: number): GrpcConne
 }
 
 const failure = (what: string, status: string | undefined, text: string): EnvironmentError =>
-  new EnvironmentError("load_failed", `${what}: status ${status}: ${text}`);
+  new EnvironmentError("benchmark_failed", `${what}: status ${status}: ${text}`);
 
 function keyOf(at: number): Uint8Array {
   return Buffer.from(`bench/${String(at).padStart(10, "0")}`, "latin1");

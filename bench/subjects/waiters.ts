@@ -82,7 +82,7 @@ async function openWatches(discoveryUrl: string): Promise<Woken> {
   const [created, woken] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
   let [watches, events] = [0, 0];
   const onEnd = (_: unknown, text: string): void =>
-    woken.reject(new EnvironmentError("load_failed", `a watch ended: ${text}`));
+    woken.reject(new EnvironmentError("benchmark_failed", `a watch ended: ${text}`));
   const onMessage = (message: Uint8Array): void => {
     const response = rpc.decodeWatchResponse(message);
     if (response.canceled) onEnd(undefined, response.cancelReason);
@@ -98,5 +98,8 @@ async function openWatches(discoveryUrl: string): Promise<Woken> {
 async function expectEvent(poll: Readable): Promise<void> {
   const body = (await poll.toArray()).join("");
   if (!body.includes('"action":"create"'))
-    throw new EnvironmentError("load_failed", `a long poll ended without its event: ${JSON.stringify(body)}`);
+    throw new EnvironmentError(
+      "benchmark_failed",
+      `a long poll ended without its event: ${JSON.stringify(body)}`,
+    );
 }

@@ -7,6 +7,7 @@
  * are unique. A target without an address is retried and then fails the bootstrap, whereas etcd omits it.
  */
 
+import type { ErrorCode } from "#lib/error-codes.ts";
 import { messageOf, RefusedError } from "#lib/errors.ts";
 import { formatUrlsMap, parseUrl } from "#lib/flags/go-url.ts";
 import { joinHostPort } from "#lib/host-port.ts";
@@ -171,7 +172,7 @@ async function resolve(
   }
 }
 
-function refusal(code: string, message: string, options?: ErrorOptions): RefusedError {
+function refusal(code: ErrorCode, message: string, options?: ErrorOptions): RefusedError {
   return new RefusedError(code, `error setting up initial cluster: ${message}`, options);
 }
 

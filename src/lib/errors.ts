@@ -2,6 +2,8 @@
  * The three kinds of error. `InvariantError` is a bug in quorate, `RefusedError` is invalid or late input, and
  * `EnvironmentError` is a problem with the machine. See "Failures" in docs/internals/architecture.md. Pure.
  */
+import type { ErrorCode } from "./error-codes.ts";
+
 abstract class QuorateError extends Error {
   constructor(message: string, options?: ErrorOptions) {
     super(message, options);
@@ -15,9 +17,9 @@ export class InvariantError extends QuorateError {}
 /** A rejected request, which changed nothing. The message names the problem, the value and the next step. */
 export class RefusedError extends QuorateError {
   /** A stable identifier for logs, metrics and tests, such as `size_out_of_range`. */
-  readonly code: string;
+  readonly code: ErrorCode;
 
-  constructor(code: string, message: string, options?: ErrorOptions) {
+  constructor(code: ErrorCode, message: string, options?: ErrorOptions) {
     super(message, options);
     this.code = code;
   }
@@ -32,9 +34,9 @@ export class UsageError extends RefusedError {
 
 /** A full disk, a port in use, an unreadable file or the like. It is printed in one line, and the exit code is 1. */
 export class EnvironmentError extends QuorateError {
-  readonly code: string;
+  readonly code: ErrorCode;
 
-  constructor(code: string, message: string, options?: ErrorOptions) {
+  constructor(code: ErrorCode, message: string, options?: ErrorOptions) {
     super(message, options);
     this.code = code;
   }
@@ -45,7 +47,12 @@ export function messageOf(error: unknown): string {
   return error instanceof Error ? error.message : String(error);
 }
 
-/** Returns the `code` of a caught value, such as `ENOENT`, or "" if it has no textual code. */
+/** Whether a caught value is one of quorate's errors, with this code. */
+export function hasCode(error: unknown, code: ErrorCode): boolean {
+  return codeOf(error) === code;
+}
+
+/** Returns the `code` of a system's or library's error, such as `ENOENT`, or "" if it has no textual code. */
 export function codeOf(error: unknown): string {
   return error instanceof Error && "code" in error && typeof error.code === "string" ? error.code : "";
 }

@@ -17,6 +17,6 @@ test("UsageError is a RefusedError, and EnvironmentError and InvariantError are 
   const usage = new UsageError("x");
   expect(usage).toBeInstanceOf(RefusedError);
   expect(usage).toMatchObject({ name: "UsageError", code: "usage" });
-  expect(new EnvironmentError("x", "x")).not.toBeInstanceOf(RefusedError);
+  expect(new EnvironmentError("disk_error", "x")).not.toBeInstanceOf(RefusedError);
   expect(new InvariantError("x")).not.toBeInstanceOf(RefusedError);
 });

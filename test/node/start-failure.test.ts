@@ -44,12 +44,12 @@ test.each([
     ],
   ],
   ["local_name", ["warn: failed to start etcd"]],
-])("the start failure %s with a discovery token logs etcd's lines", (code, lines) => {
+] as const)("the start failure %s with a discovery token logs etcd's lines", (code, lines) => {
   expect(tell(new RefusedError(code, "x"), TOKEN)).toEqual([...lines, "fatal: discovery failed"]);
 });
 
 test("a start failure without a token, or caused by the environment, logs only the generic lines", () => {
   const plain = ["warn: failed to start etcd", "fatal: discovery failed"];
   expect(tell(new RefusedError("duplicate_name", "x"))).toEqual(plain);
-  expect(tell(new EnvironmentError("address_in_use", "x"), TOKEN)).toEqual(plain);
+  expect(tell(new EnvironmentError("port_taken", "x"), TOKEN)).toEqual(plain);
 });

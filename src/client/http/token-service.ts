@@ -1,4 +1,5 @@
 /** Sends the client's HTTP requests, and turns the service's refusals into errors. */
+import type { ErrorCode } from "#lib/error-codes.ts";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { HttpClient, type HttpRequest, type HttpResponse, type TlsFiles } from "#wire/client/http-client.ts";
 import { ZonedUrl } from "#wire/client/zoned-url.ts";
@@ -78,7 +79,7 @@ export function isTemporary({ status }: HttpResponse): boolean {
 export function refusalOf(
   response: HttpResponse,
   message: string = quoted(response),
-  code = "refused_by_service",
+  code: ErrorCode = "refused_by_service",
 ): RefusedError | EnvironmentError {
   return isTemporary(response)
     ? new EnvironmentError("service_unavailable", message)

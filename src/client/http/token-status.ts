@@ -1,4 +1,5 @@
 /** A token's `?status`, `?report` and `?resize`, which only quorate serves. Each answers with the token's status. */
+import type { ErrorCode } from "#lib/error-codes.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { isJsonObject, type JsonObject, parseJsonObject } from "#lib/json-object.ts";
 import type { ReportedMember } from "#wire/report/report.ts";
@@ -24,7 +25,7 @@ export interface TokenView {
   readonly isReportDue: boolean;
 }
 
-const REFUSALS: Readonly<Record<number, string>> = { 404: "token_unknown", 409: "report_stale" };
+const REFUSALS: Readonly<Record<number, ErrorCode>> = { 404: "token_unknown", 409: "report_stale" };
 const STATUS: ServiceRequest = { method: "GET", query: "status" };
 
 /**

@@ -3,6 +3,7 @@ import { createSocket, type Socket } from "node:dgram";
 import { lookup } from "node:dns/promises";
 import { once } from "node:events";
 import { isIPv6, type Server } from "node:net";
+import type { ErrorCode } from "#lib/error-codes.ts";
 import { codeOf, EnvironmentError, messageOf } from "#lib/errors.ts";
 import { joinHostPort } from "#lib/host-port.ts";
 
@@ -62,14 +63,16 @@ function cannotListen(
   port: number,
   error: unknown,
 ): EnvironmentError {
-  const code = codeOf(error);
   const where = `--listen-dns ${joinHostPort(address, port)} (${transport})`;
-  const reasons: Readonly<Record<string, string>> = {
-    EADDRINUSE: "the port is in use by another program; stop it or choose another port",
-    EACCES: `this user may not use port ${port}; grant CAP_NET_BIND_SERVICE, or choose a port above 1023`,
-    EADDRNOTAVAIL: "this machine does not have that address",
-    EAFNOSUPPORT: "this machine has no IPv6",
+  const failures: Readonly<Record<string, readonly [ErrorCode, string]>> = {
+    EADDRINUSE: ["port_taken", "the port is in use by another program; stop it or choose another port"],
+    EACCES: [
+      "listen_failed",
+      `this user may not use port ${port}; grant CAP_NET_BIND_SERVICE, or choose a port above 1023`,
+    ],
+    EADDRNOTAVAIL: ["address_absent", "this machine does not have that address"],
+    EAFNOSUPPORT: ["address_absent", "this machine has no IPv6"],
   };
-  const reason = reasons[code] ?? messageOf(error);
+  const [code, reason] = failures[codeOf(error)] ?? ["listen_failed", messageOf(error)];
   return new EnvironmentError(code, `${where}: ${reason}`, { cause: error });
 }

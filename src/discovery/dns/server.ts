@@ -1,7 +1,7 @@
 /** The DNS server: UDP and TCP on every listen address, zone transfers and NOTIFY. */
 import { networkInterfaces } from "node:os";
 import { must } from "#lib/assert.ts";
-import { codeOf, EnvironmentError } from "#lib/errors.ts";
+import { EnvironmentError, hasCode } from "#lib/errors.ts";
 import { type HostPort, joinHostPort } from "#lib/host-port.ts";
 import type { SlowClientBudget } from "#lib/limits/slow-client-budget.ts";
 import { logBug } from "#lib/log/log-bug.ts";
@@ -237,7 +237,7 @@ async function listenTcp(endpoint: HostPort, open: () => TcpServer): Promise<rea
       bound.push(await listenTcpOn(host, endpoint.port, open));
     } catch (error) {
       // A name may resolve to an address family that this machine lacks.
-      const absent = ["EADDRNOTAVAIL", "EAFNOSUPPORT"].includes(codeOf(error));
+      const absent = hasCode(error, "address_absent");
       if (absent && addresses.length > 1) {
         missing = error;
         continue;
@@ -259,7 +259,7 @@ async function listenTcpOn(host: string, wanted: number, open: () => TcpServer):
       return { host, port, tcp };
     } catch (error) {
       await tcp.close(0);
-      if (wanted !== 0 || tries === FREE_PORT_TRIES || codeOf(error) !== "EADDRINUSE") throw error;
+      if (wanted !== 0 || tries === FREE_PORT_TRIES || !hasCode(error, "port_taken")) throw error;
     }
   }
 }

@@ -4,7 +4,7 @@
  */
 import { parentPort, workerData } from "node:worker_threads";
 import { must } from "#lib/assert.ts";
-import { codeOf, EnvironmentError, messageOf } from "#lib/errors.ts";
+import { EnvironmentError, messageOf } from "#lib/errors.ts";
 import { RemoteRegistry } from "./registry-port.ts";
 import { Responder } from "./responder.ts";
 import { respondAlways, STAT, serveUdp, type UdpService } from "./serving.ts";
@@ -48,7 +48,8 @@ async function listen(): Promise<void> {
     service = await serveUdp(udp, respond, stats, ({ message }) => post({ type: "error", message }), true);
     post({ type: "listening" });
   } catch (error) {
-    post({ type: "failed", code: codeOf(error), message: messageOf(error) });
+    const code = error instanceof EnvironmentError ? error.code : "listen_failed";
+    post({ type: "failed", code, message: messageOf(error) });
   }
 }
 

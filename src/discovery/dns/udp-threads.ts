@@ -5,6 +5,7 @@
  * No thread serves a stale answer: the main thread invalidates all caches before it acknowledges a change (answer-cache.ts).
  */
 import type { Worker } from "node:worker_threads";
+import type { ErrorCode } from "#lib/error-codes.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { startThread } from "#lib/start-thread.ts";
 import { answerCall, type RegistryCall, type RegistryResult } from "./registry-port.ts";
@@ -27,7 +28,7 @@ export interface ThreadData {
 export type ThreadMessage =
   | RegistryCall
   | { readonly type: "listening" }
-  | { readonly type: "failed"; readonly code: string; readonly message: string }
+  | { readonly type: "failed"; readonly code: ErrorCode; readonly message: string }
   /** An unexpected exception failed one query. */
   | { readonly type: "bug"; readonly error: unknown }
   /** A socket reported an error after it was bound. */

@@ -3,7 +3,7 @@
  * explanation.
  * Source of codes and messages: etcd server/etcdserver/api/v2error/error.go.
  */
-import { isRefusalCode, type RefusalCode } from "../rules/refusal.ts";
+import type { ByRefusalCode, ErrorCode } from "#lib/error-codes.ts";
 
 export type V2RefusalName =
   | "keyNotFound"
@@ -37,7 +37,7 @@ const V2_ERRORS: Readonly<Record<V2RefusalName, { status: number; errorCode: num
   unavailable: { status: 503, errorCode: 300, message: "Raft Internal Error" },
 };
 
-const BY_CODE: Readonly<Record<RefusalCode, V2RefusalName>> = {
+const BY_CODE: ByRefusalCode<V2RefusalName> = {
   size_out_of_range: "invalidField",
   bad_declaration: "invalidField",
   bad_label: "invalidField",
@@ -75,8 +75,8 @@ const BY_CODE: Readonly<Record<RefusalCode, V2RefusalName>> = {
 };
 
 /** Codes that the rules do not define come from parameter parsing. */
-export function errorNameOf(code: string): V2RefusalName {
-  return isRefusalCode(code) ? BY_CODE[code] : "invalidField";
+export function errorNameOf(code: ErrorCode): V2RefusalName {
+  return BY_CODE[code] ?? "invalidField";
 }
 
 export function statusOf(name: V2RefusalName): number {

@@ -3,6 +3,7 @@
  * Pure.
  */
 
+import type { ErrorCode } from "#lib/error-codes.ts";
 import { EnvironmentError, messageOf } from "#lib/errors.ts";
 import type { Cluster, Token, Tombstone } from "../rules/cluster.ts";
 import type { TokenQuery } from "../rules/requests.ts";
@@ -28,7 +29,7 @@ export class RejectedChangeError extends Error {
 export class StoreError extends EnvironmentError {
   readonly reason: string;
 
-  constructor(code: string, location: string, reason: string, options?: ErrorOptions) {
+  constructor(code: ErrorCode, location: string, reason: string, options?: ErrorOptions) {
     super(code, `registry ${location}: ${reason}`, options);
     this.reason = reason;
   }

@@ -1,10 +1,10 @@
 /** Maps errors to gRPC statuses. etcd logs a failed Put and keeps retrying, so messages must name the fix. Pure. */
-import { EnvironmentError, RefusedError } from "#lib/errors.ts";
+import type { ByRefusalCode } from "#lib/error-codes.ts";
+import { EnvironmentError, messageOf, RefusedError } from "#lib/errors.ts";
 import { Code, RpcError } from "#wire/proto/rpc-error.ts";
 import { clientMessageOf } from "../registry/store.ts";
-import { isRefusalCode, type RefusalCode } from "../rules/refusal.ts";
 
-const BY_CODE: Readonly<Record<RefusalCode, Code>> = {
+const BY_CODE: ByRefusalCode<Code> = {
   size_out_of_range: Code.invalidArgument,
   bad_declaration: Code.invalidArgument,
   bad_label: Code.invalidArgument,
@@ -44,9 +44,8 @@ const BY_CODE: Readonly<Record<RefusalCode, Code>> = {
 /** @param onFailure Called with any error that is not a refusal, such as a full disk or a bug. */
 export function rpcErrorOf(error: unknown, onFailure: (error: unknown) => void): RpcError {
   if (error instanceof RpcError) return error;
-  if (error instanceof RefusedError && isRefusalCode(error.code)) {
-    return new RpcError(BY_CODE[error.code], error.message);
-  }
+  const code = error instanceof RefusedError ? BY_CODE[error.code] : undefined;
+  if (code !== undefined) return new RpcError(code, messageOf(error));
   onFailure(error);
   return new RpcError(
     error instanceof EnvironmentError ? Code.unavailable : Code.internal,

@@ -1,4 +1,5 @@
 /** Translates SQLite and file system errors into messages that tell the operator what to do. */
+import type { ErrorCode } from "../error-codes.ts";
 import { codeOf } from "../errors.ts";
 
 /** The codes are prefixes, because SQLite extends them: `SQLITE_IOERR_FSYNC`. */
@@ -20,14 +21,14 @@ const FAILURES = [
 
 /** The caller's stable error code for each kind of failure, and the text to append to the shared message. */
 export type SqliteAdvice = {
-  readonly [kind in (typeof FAILURES)[number][0]]?: readonly [code: string, suffix: string];
+  readonly [kind in (typeof FAILURES)[number][0]]?: readonly [code: ErrorCode, suffix: string];
 };
 
 /** @returns undefined if `advice` does not cover the error. A violated constraint, for example, is our own bug. */
 export function explainSqliteError(
   error: unknown,
   advice: SqliteAdvice,
-): { readonly code: string; readonly reason: string } | undefined {
+): { readonly code: ErrorCode; readonly reason: string } | undefined {
   const cause = codeOf(error);
   for (const [kind, prefixes, message] of FAILURES) {
     if (advice[kind] === undefined || !prefixes.some((prefix) => cause.startsWith(prefix))) continue;

@@ -52,7 +52,7 @@ test("concurrent lookups over the port each get their own result", async () => {
 
 test("a registry failure is reported on both sides of the port", async () => {
   const { registry, remote, errors } = link();
-  registry.failure = new EnvironmentError("EIO", "disk on fire");
+  registry.failure = new EnvironmentError("disk_error", "disk on fire");
   await expect(remote.findByLabel("a")).rejects.toThrow(EnvironmentError);
   expect(errors).toEqual([registry.failure]);
 });

@@ -101,7 +101,7 @@ test("a registry failure gives SERVFAIL and one log line, and answers resume whe
   const { registry, at } = await start({
     logger: createLogger("error", (line) => log.push(JSON.parse(line) as Record<string, unknown>)),
   });
-  registry.failure = new EnvironmentError("EIO", "disk on fire");
+  registry.failure = new EnvironmentError("disk_error", "disk on fire");
   const client = udp(at);
   for (let i = 0; i < 5; i++) expect(rcodeOf(await client.ask(queryFor("infra0.example.com", "A")))).toBe(2);
   expect(log).toMatchObject([{ msg: "failed to answer DNS queries", error: "disk on fire" }]);
@@ -111,7 +111,7 @@ test("a registry failure gives SERVFAIL and one log line, and answers resume whe
 
 test("a registry failure aborts a zone transfer", async () => {
   const { registry, at } = await start({ allowTransfer: ["127.0.0.1"] });
-  registry.failure = new EnvironmentError("EIO", "disk on fire");
+  registry.failure = new EnvironmentError("disk_error", "disk on fire");
   const client = await tcp(at);
   expect(await client.ask(queryFor("example.com", "AXFR"))).toBeUndefined();
 });

@@ -85,7 +85,7 @@ test("a registry failure gives SERVFAIL on every thread and one log line, until 
   const log: Record<string, unknown>[] = [];
   const logger = createLogger("error", (line) => log.push(JSON.parse(line) as Record<string, unknown>));
   const { registry, clients } = await start({ logger });
-  registry.failure = new EnvironmentError("EIO", "disk on fire");
+  registry.failure = new EnvironmentError("disk_error", "disk on fire");
   const query = queryFor("infra0.example.com", "A");
   const failed = await Promise.all(clients.map((client) => client.ask(query)));
   expect(failed.map(rcodeOf)).toEqual(clients.map(() => 2));

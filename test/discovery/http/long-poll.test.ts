@@ -162,7 +162,7 @@ function waiting(
 
 test("if the registry cannot be read, a long poll stays open and ends empty, without a 5xx", async () => {
   const harness = await openHarness({
-    wrap: waiting(() => Promise.reject(new EnvironmentError("disk", "disk gone"))),
+    wrap: waiting(() => Promise.reject(new EnvironmentError("disk_error", "disk gone"))),
   });
   const response = await harness.app.request(`${await harness.newToken()}?wait=true&waitIndex=3`);
   expect(response.status).toBe(200);

@@ -150,7 +150,7 @@ describe("one member", () => {
   test("leaves no member data behind if bootstrapping fails", async () => {
     const place = await lab.place("a");
     const failing = (): never => {
-      throw new EnvironmentError("test", "nobody answers");
+      throw new EnvironmentError("disk_error", "nobody answers");
     };
     await expect(lab.start(place, failing)).rejects.toThrow("nobody answers");
     expect(hasMemberData({ dataDir: place.dataDir, walDir: "" })).toBe(false);

@@ -135,7 +135,10 @@ export function parseChanges(text: string): ConfChangeSingle[] {
     const type = TYPES.get(word.charAt(0));
     const digits = word.slice(1);
     if (type === undefined || !/^\d+$/.test(digits)) {
-      throw new RefusedError("conf_change_text", `"${word}" is no membership change: write v1, l1, r1 or u1`);
+      throw new RefusedError(
+        "conf_change_refused",
+        `"${word}" is no membership change: write v1, l1, r1 or u1`,
+      );
     }
     return { type, nodeId: BigInt(digits) };
   });

@@ -7,7 +7,7 @@ import { type Cluster, isSealed, lastIndexOfNew, type Token } from "#discovery/r
 import type { RegistrationPlan } from "#discovery/rules/cluster-rules.ts";
 import type { TokenQuery } from "#discovery/rules/requests.ts";
 import { tokenHash } from "#discovery/rules/token-hash.ts";
-import { codeOf } from "#lib/errors.ts";
+import { hasCode } from "#lib/errors.ts";
 import { logBug } from "#lib/log/log-bug.ts";
 import { type Logger, silentLogger } from "#lib/log/logger.ts";
 import { type KeyEvent, type Keyspace, prefixSpan, type RangeQuery } from "#wire/etcd/keyspace.ts";
@@ -88,7 +88,7 @@ export class EtcdRegistry implements Registry {
       await registry.#probe();
       registry.#probeAfter(PROBE_INTERVAL_MS);
     } catch (error) {
-      if (codeOf(error) !== UNREACHABLE) {
+      if (!hasCode(error, UNREACHABLE)) {
         await registry.close();
         throw error;
       }
@@ -217,8 +217,7 @@ export class EtcdRegistry implements Registry {
     try {
       return (await this.#writer.update(cluster.token, create, true)).result;
     } catch (error) {
-      if (cluster.domain !== undefined && codeOf(error) === "registry_uncertain")
-        this.#abandoned.push(cluster);
+      if (cluster.domain !== undefined && hasCode(error, "registry_uncertain")) this.#abandoned.push(cluster);
       throw error;
     }
   }
@@ -323,7 +322,7 @@ export class EtcdRegistry implements Registry {
     if (this.#isClosed) return;
     if (error instanceof StoreError) this.#link.probeFailed(error);
     else logBug(this.#link.logger, "probe of the registry", error);
-    this.#probeAfter(codeOf(error) === UNREACHABLE ? RETRY_MS : PROBE_INTERVAL_MS);
+    this.#probeAfter(hasCode(error, UNREACHABLE) ? RETRY_MS : PROBE_INTERVAL_MS);
   }
 
   #dropCaches(revision: number): void {

@@ -1,5 +1,6 @@
 /** A front end's calls to its etcd cluster. It measures them, translates their errors and knows whether the cluster is down. */
-import { codeOf, messageOf } from "#lib/errors.ts";
+import type { ErrorCode } from "#lib/error-codes.ts";
+import { hasCode, messageOf } from "#lib/errors.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { EtcdError, OTHER_CLUSTER_ADVICE } from "#wire/etcd/etcd-error.ts";
 import type {
@@ -62,7 +63,7 @@ export class StoreLink {
     if (this.#outage !== undefined) throw this.#outage.error;
   }
 
-  error(code: string, reason: string, cause?: unknown): StoreError {
+  error(code: ErrorCode, reason: string, cause?: unknown): StoreError {
     return new StoreError(code, this.layout.prefix, reason, { cause });
   }
 
@@ -130,7 +131,7 @@ export class StoreLink {
   }
 
   probeFailed(error: StoreError): void {
-    if (codeOf(error) === UNREACHABLE && ++this.#failedProbes < FAILED_PROBES_MAX) return;
+    if (hasCode(error, UNREACHABLE) && ++this.#failedProbes < FAILED_PROBES_MAX) return;
     const reason = messageOf(error.cause ?? error);
     const kind = reason.includes(OTHER_CLUSTER_ADVICE) ? OTHER_CLUSTER_ADVICE : error.code;
     if (!this.#logged.has(kind))

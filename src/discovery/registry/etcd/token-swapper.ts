@@ -3,7 +3,7 @@
 import type { Token } from "#discovery/rules/cluster.ts";
 import { refuseTakenDomain } from "#discovery/rules/cluster-rules.ts";
 import { refuse } from "#discovery/rules/refusal.ts";
-import { codeOf, toError } from "#lib/errors.ts";
+import { hasCode, toError } from "#lib/errors.ts";
 import type { Condition, Operation, Txn, TxnResult } from "#wire/etcd/keyspace.ts";
 import { type StoreError, UNREACHABLE } from "../store.ts";
 import { BATCH_BYTES_MAX, Batcher } from "./batcher.ts";
@@ -145,9 +145,9 @@ export class TokenSwapper {
         return { result: await this.#batcher.add(txn, weight), wasRepeated };
       } catch (error) {
         if (!wasRepeated && !isUncertain(error)) throw error;
-        if (!wasRepeated && codeOf(error) === "registry_full")
+        if (!wasRepeated && hasCode(error, "registry_full"))
           return { result: { ...(await this.#lookUp(token)), error: toError(error) }, wasRepeated };
-        if (codeOf(error) !== UNREACHABLE) throw this.uncertain();
+        if (!hasCode(error, UNREACHABLE)) throw this.uncertain();
       }
       await backOff(link.timers);
       if (!isWanted()) throw this.uncertain();

@@ -6,7 +6,7 @@
 import type { Token } from "#discovery/rules/cluster.ts";
 import type { TokenState } from "#discovery/rules/cluster-rules.ts";
 import { isMintedToken } from "#discovery/rules/domain-name.ts";
-import { codeOf } from "#lib/errors.ts";
+import { hasCode } from "#lib/errors.ts";
 import type { Condition } from "#wire/etcd/keyspace.ts";
 import type { Decide, Updated } from "../registry.ts";
 import { UNREACHABLE } from "../store.ts";
@@ -96,7 +96,7 @@ export class TokenWriter {
         if (base === undefined) return;
         isCurrent = true;
       } catch (error) {
-        if (codeOf(error) !== UNREACHABLE) {
+        if (!hasCode(error, UNREACHABLE)) {
           for (const { reject } of updates) reject(error);
           return;
         }

@@ -1,4 +1,5 @@
 /** Error codes and advice for failures of the v3 database file. */
+import type { ErrorCode } from "#lib/error-codes.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { explainSqliteError, type SqliteAdvice } from "#lib/files/sqlite-errors.ts";
 
@@ -39,7 +40,7 @@ export function damaged(path: string, reason: string): EnvironmentError {
 
 /** An error as plain data. An Error object would lose its class and code between threads. */
 export interface SqliteFailure {
-  readonly code: string;
+  readonly code: ErrorCode;
   readonly message: string;
 }
 

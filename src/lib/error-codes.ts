@@ -1,0 +1,235 @@
+/**
+ * The codes of `RefusedError` and `EnvironmentError`, as a union for each module. A misspelt code does not compile. A module
+ * may also use the codes of another. Pure.
+ */
+export type ErrorCode = RefusalCode | ServiceCode | NodeCode | ClientCode | RaftCode | ToolCode | SharedCode;
+
+/** A table that must have a row for each of the service's refusals, and that can be asked for any code. */
+export type ByRefusalCode<T> = Readonly<Record<RefusalCode, T> & Partial<Record<ErrorCode, T>>>;
+
+/** The reasons for which the discovery service's rules refuse a request. Each protocol maps them to its statuses. */
+export type RefusalCode =
+  // creating a token
+  /** The client has reached `--rate-limit`, which also applies to large reports. */
+  | "too_many_requests"
+  | "size_out_of_range"
+  | "bad_declaration"
+  | "bad_domain"
+  | "bad_label"
+  | "domain_not_allowed"
+  | "domain_taken"
+  /** A custom token exists with another size. */
+  | "size_fixed"
+  // any request for a token
+  | "token_unknown"
+  | "token_expired"
+  /** A client deleted the token. */
+  | "token_retired"
+  /** The client has reached `--store-write-limit`. */
+  | "too_many_writes"
+  // a member's registration
+  | "value_malformed"
+  /** The ID is registered with another value, or with the same value in a complete cluster. */
+  | "member_exists"
+  | "name_taken"
+  | "url_taken"
+  /** A loopback or unspecified address in a cluster of several machines. */
+  | "loopback_url"
+  /** Two machines use etcd's default peer URL, which gives them the same ID and value. */
+  | "defaulted_url"
+  | "discovery_url_mismatch"
+  /** The other members use the other discovery protocol. */
+  | "protocol_mismatch"
+  | "too_many_members"
+  /** The client has reached `--registration-limit`. */
+  | "too_many_registrations"
+  // a member's deletion
+  | "member_unknown"
+  | "sealed"
+  /** A v3 member is waiting and would not notice the deletion. */
+  | "waited_for"
+  | "too_many_removals"
+  // access and administration
+  /** The key is missing or wrong. */
+  | "key_required"
+  | "admin_disabled"
+  | "bad_extension"
+  | "bad_cursor"
+  // a report or a resize
+  | "incomplete"
+  | "report_unproven"
+  | "report_stale"
+  | "other_cluster";
+
+type ServiceCode =
+  | "address_unknown"
+  | "backup_failed"
+  | "bad_parameter"
+  | "busy"
+  | "client_port_malformed"
+  | "copy_differs"
+  | "copy_failed"
+  | "key_unusable"
+  | "parameter_repeated"
+  | "registry_busy"
+  | "registry_corrupt"
+  | "registry_foreign"
+  | "registry_full"
+  | "registry_in_use"
+  | "registry_missing"
+  | "registry_newer"
+  | "registry_not_a_database"
+  | "registry_read_only"
+  | "registry_rejected"
+  | "registry_replaced"
+  | "registry_uncertain"
+  | "registry_unfinished"
+  | "registry_unreachable"
+  | "registry_unreadable"
+  | "registry_unwritable"
+  | "size_malformed"
+  | "socket"
+  | "source_in_use"
+  | "stopping"
+  | "store_denied"
+  | "store_unreachable"
+  | "target_in_use"
+  | "target_not_empty";
+
+type NodeCode =
+  | "advertise_client_urls"
+  | "advertise_mismatch"
+  | "already_bootstrapped"
+  | "auth_record"
+  | "backend_behind"
+  | "backend_closed"
+  | "backend_damaged"
+  | "backend_gone"
+  | "backend_in_use"
+  | "backend_missing"
+  | "backend_read_only"
+  | "backend_unwritable"
+  | "bad_query"
+  | "bbolt_damaged"
+  | "cluster_unreachable"
+  | "config_file"
+  | "corrupt"
+  | "data_dir"
+  | "data_dir_in_use"
+  | "data_dir_lock"
+  | "database_behind"
+  | "database_gone"
+  | "discovery_existing"
+  | "disk_error"
+  | "disk_full"
+  | "flags"
+  | "id_taken"
+  | "incompatible"
+  | "initial_cluster"
+  | "join_denied"
+  | "key_file"
+  | "learner_not_ready"
+  | "local_name"
+  | "lock_lost"
+  | "locked"
+  | "log_file"
+  | "log_gone"
+  | "malformed_stream"
+  | "members_differ"
+  | "newer_database"
+  | "no_bcrypt"
+  | "no_database"
+  | "not_a_flag"
+  | "not_needed"
+  | "not_supported"
+  | "peer_answer"
+  | "proxy_cluster_file"
+  | "revision_key"
+  | "snap_crc"
+  | "snap_open"
+  | "snap_write"
+  | "snapshot_hash"
+  | "stale_survey"
+  | "thread_failed"
+  | "token_behind"
+  | "too_many_views"
+  | "two_logs"
+  | "unavailable"
+  | "unhealthy"
+  | "v2_content"
+  | "v2_snapshot"
+  | "variable_bad"
+  | "variable_shadowed"
+  | "version_too_low"
+  | "view_closed"
+  | "view_failed"
+  | "wal_corrupt"
+  | "wal_mismatch"
+  | "wal_open"
+  | "wal_write";
+
+type ClientCode =
+  | "bad_endpoint"
+  | "cluster_full"
+  | "discovery_auth"
+  | "discovery_proxy"
+  | "discovery_unreachable"
+  | "duplicate_id"
+  | "duplicate_name"
+  | "duplicate_url"
+  | "member_removed"
+  | "no_status"
+  | "not_a_service"
+  | "refused_by_service"
+  | "report_key_bad"
+  | "service_unavailable"
+  | "size_bad"
+  | "size_missing"
+  | "srv_mixed"
+  | "srv_without_self"
+  | "token_url";
+
+type RaftCode = "compacted" | "conf_change_refused" | "snapshot_out_of_date";
+
+type ToolCode =
+  | "benchmark_failed"
+  | "cannot_form"
+  | "cluster_unavailable"
+  | "dir_used"
+  | "file_not_understood"
+  | "folder"
+  | "folder_in_use"
+  | "interrupted"
+  | "no_leader"
+  | "no_log"
+  | "no_such_member"
+  | "no_such_order"
+  | "not_running"
+  | "program_missing"
+  | "quoting"
+  | "refused_order"
+  | "timeout"
+  | "wrong_state";
+
+/** The codes of `lib` and `wire`. */
+type SharedCode =
+  | "address_absent"
+  | "authority_expired"
+  | "certificate_unreadable"
+  | "certificate_unusable"
+  | "certificate_unwritable"
+  | "file_exists"
+  | "file_unreadable"
+  | "json"
+  | "key_kind"
+  | "key_unreadable"
+  | "listen_failed"
+  | "malformed_message"
+  | "no_authority"
+  | "not_ours"
+  | "peer_unreachable"
+  | "port_taken"
+  | "revoked"
+  | "srv_lookup"
+  | "unreachable"
+  | "usage";
