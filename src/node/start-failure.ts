@@ -1,5 +1,6 @@
 /** Logs a node's failure to start, with etcd's lines. Source: etcd `server/etcdmain/etcd.go`. */
 
+import type { ErrorCode } from "#lib/error-codes.ts";
 import { RefusedError } from "#lib/errors.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import type { NodeConfig } from "./config/node-config.ts";
@@ -7,7 +8,7 @@ import type { NodeConfig } from "./config/node-config.ts";
 /** The last line is the reason. */
 export function logStartFailure(error: Error, config: NodeConfig, logger: Logger): void {
   const token = { "discovery-token": config.discovery };
-  const code = error instanceof RefusedError ? error.code : "";
+  const code = error instanceof RefusedError ? error.code : undefined;
   if (config.discovery !== "" && code === "duplicate_id") {
     logger.warn("member has been registered with discovery service", { name: config.name, ...token, error });
     logger.warn("but could not find valid cluster configuration", { "data-dir": config.dataDir });
@@ -26,7 +27,7 @@ export function logStartFailure(error: Error, config: NodeConfig, logger: Logger
   logger.fatal("discovery failed", { error });
 }
 
-const TOKEN_ERRORS: ReadonlySet<string> = new Set([
+const TOKEN_ERRORS = new Set<ErrorCode | undefined>([
   "bad_endpoint",
   "cluster_full",
   "duplicate_url",

@@ -1,6 +1,7 @@
 /** The pages with the form that creates a token: the home page and the page for a missing token. */
 import { html } from "hono/html";
 import type { Tombstone } from "#discovery/rules/cluster.ts";
+import type { ErrorCode } from "#lib/error-codes.ts";
 import { copyable } from "#wire/web/copyable.ts";
 import type { Markup, PageContent } from "#wire/web/page.ts";
 import { banner, sentence, verdict } from "#wire/web/status.ts";
@@ -21,12 +22,12 @@ export interface RefusedForm {
   readonly input: URLSearchParams;
   readonly message: string;
   /** The code of the RefusedError, if the input was at fault. */
-  readonly code: string | undefined;
+  readonly code: ErrorCode | undefined;
 }
 
 type Field = "size" | "key" | "label" | "domain" | "member" | "client-port";
 
-const FIELD_OF_CODE: Readonly<Record<string, Field>> = {
+const FIELD_OF_CODE: Partial<Record<ErrorCode, Field>> = {
   size_malformed: "size",
   size_out_of_range: "size",
   client_port_malformed: "client-port",
@@ -160,7 +161,7 @@ function validityOf(field: Field, refused: RefusedForm | undefined): Markup | ""
 }
 
 function fieldOf(refused: RefusedForm | undefined): Field | undefined {
-  return FIELD_OF_CODE[refused?.code ?? ""];
+  return refused?.code && FIELD_OF_CODE[refused.code];
 }
 
 function errorOf(field: Field, refused: RefusedForm | undefined): Markup | "" {

@@ -1,5 +1,6 @@
 /** Runs the checks that the node makes at its first start. None of them registers or writes anything. */
 import { isIP } from "node:net";
+import type { ErrorCode } from "#lib/error-codes.ts";
 import { parseUrlsMap } from "#lib/flags/go-url.ts";
 import { checkJoinsWithoutToken } from "#node/bootstrap/bootstrap.ts";
 import { checkAdvertised, checkUnique, staticCluster } from "#node/bootstrap/cluster-checks.ts";
@@ -18,7 +19,7 @@ import { expectedFailure } from "../node-messages.ts";
 const AS_PRINTED = "start the member with the settings that `etcdctl member add` printed";
 
 /** Doctor's code and advice for each code of the node's errors. */
-const FINDINGS: Readonly<Record<string, readonly [code: string, fix: string]>> = {
+const FINDINGS: Partial<Record<ErrorCode, readonly [code: string, fix: string]>> = {
   initial_cluster: [
     "initial_cluster",
     "use the form --initial-cluster=infra1=http://10.0.1.11:2380,infra2=http://10.0.1.12:2380,…",
