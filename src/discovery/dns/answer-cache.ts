@@ -56,7 +56,8 @@ export interface AnswerCacheLimits {
 }
 
 export class AnswerCache {
-  readonly #slots: (Entry | undefined)[];
+  /** Allocated with the first answer, because the main thread's cache serves only TCP and mostly stays empty. */
+  #slots: (Entry | undefined)[] = [];
   /** The hash of each slot's entry. Scanning this array is faster than visiting eight objects. */
   readonly #hashes: Uint32Array;
   readonly #bytesMax: number;
@@ -71,7 +72,6 @@ export class AnswerCache {
   constructor(scopes: Scopes, limits: AnswerCacheLimits = { slots: SLOTS, bytesMax: BYTES_MAX }) {
     this.#seed = scopes.seed;
     this.#generations = scopes.generations;
-    this.#slots = Array<Entry | undefined>(limits.slots).fill(undefined);
     this.#hashes = new Uint32Array(limits.slots);
     this.#bytesMax = limits.bytesMax;
   }
@@ -101,6 +101,7 @@ export class AnswerCache {
   }
 
   put(answer: DnsAnswer, questionEnd: number, scope: number, generation: number, isNameError: boolean): void {
+    if (this.#slots.length === 0) this.#slots = Array<Entry | undefined>(this.#hashes.length).fill(undefined);
     const hash = this.#hash(answer.wire, questionEnd);
     const slot = isNameError ? this.#setOf(hash) : this.#slotFor(hash, questionEnd, answer);
     this.#evict(slot);
@@ -132,7 +133,7 @@ export class AnswerCache {
   }
 
   #setOf(hash: number): number {
-    return (hash * SLOTS_PER_SET) & (this.#slots.length - 1);
+    return (hash * SLOTS_PER_SET) & (this.#hashes.length - 1);
   }
 
   /** Prefers the slot with the same question, then an empty or invalid slot, then the next one in turn. */
