@@ -37,7 +37,7 @@ export class KeepAliveClient {
   }
 
   /** @param serviceUrl The front end to ask, if it is not the one in the discovery URL. */
-  register(discoveryUrl: string, member: number, serviceUrl: string = discoveryUrl): Promise<V2Response> {
+  register(discoveryUrl: string, member: number, serviceUrl = discoveryUrl): Promise<V2Response> {
     const peerUrl = `http://10.0.0.${10 + member}:2380`;
     const body = new URLSearchParams({ value: `infra${member}=${peerUrl}` }).toString();
     const url = `${via(serviceUrl, discoveryUrl)}/${memberId(peerUrl, discoveryUrl)}?prevExist=false`;

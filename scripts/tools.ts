@@ -2,7 +2,7 @@
 import { spawnSync } from "node:child_process";
 import { delimiter, dirname, join } from "node:path";
 
-export const root: string = join(import.meta.dirname, "..");
+export const root = join(import.meta.dirname, "..");
 
 /** @returns the tool's exit code; a tool that cannot start counts as 1. */
 export function runTool(name: string, args: readonly string[]): number {

@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import protobuf from "protobufjs";
 
-export const PROTO: string = join(import.meta.dirname, "../../src/wire/proto");
+export const PROTO = join(import.meta.dirname, "../../src/wire/proto");
 
 /** Each file comes after the files that it imports. */
 export const PROTO_FILES: readonly string[] = [

@@ -104,7 +104,7 @@ export interface Message {
   readonly responses: readonly Message[];
 }
 
-export const NO_BYTES: Uint8Array = new Uint8Array(0);
+export const NO_BYTES = new Uint8Array(0);
 export const NO_ENTRIES: readonly Entry[] = [];
 export const NO_MESSAGES: readonly Message[] = [];
 export const EMPTY_HARD_STATE: HardState = { term: 0, vote: NONE, commit: 0 };
@@ -191,7 +191,7 @@ export function isResponseType(type: MessageType): boolean {
  * Elections never reach this term. Without a limit, one forged message could move a cluster so close to the largest
  * safe integer that it could no longer elect a leader.
  */
-export const TERM_MAX: number = 2 ** 52;
+export const TERM_MAX = 2 ** 52;
 
 /**
  * Whether a correct member could have sent the message. In particular, an append's entries must have consecutive

@@ -55,9 +55,9 @@ export class Raft {
   readonly logger: RaftLogger;
 
   term = 0;
-  vote: NodeId = NONE;
+  vote = NONE;
   role: Role = "follower";
-  leader: NodeId = NONE;
+  leader = NONE;
   isLearner = false;
 
   /** Messages to peers that may be sent immediately. */
@@ -70,11 +70,11 @@ export class Raft {
   readStates: ReadState[] = [];
 
   /** Leader: reads that wait for a quorum. */
-  readonly readOnly: ReadOnly = new ReadOnly();
+  readonly readOnly = new ReadOnly();
   /** Leader: reads that came before it had committed an entry of its term (thesis 6.4, step 1). */
   readsBeforeCommit: Message[] = [];
   /** Leader: the target of a leadership transfer, during which proposals are dropped (thesis 3.10). */
-  transferee: NodeId = NONE;
+  transferee = NONE;
   /**
    * Leader: an index at or after the last configuration change in the log. The next one has to wait until this one is
    * applied (thesis 4.1: one at a time).

@@ -37,7 +37,7 @@ const MODEL: Model<Register, Operation> = {
 };
 
 /** Every key is absent at first. */
-export function checkHistory(history: readonly Operation[], stepsMax: number = STEPS_MAX): Verdict {
+export function checkHistory(history: readonly Operation[], stepsMax = STEPS_MAX): Verdict {
   const twice = duplicateIndex(history);
   if (twice !== undefined) return { type: "violation", text: twice };
   const keys = Map.groupBy(history, ({ key }) => key);

@@ -28,9 +28,9 @@ export interface CrashReport {
 
 export class Disk {
   /** The state that the running member reads. */
-  view: MemoryStorage = new MemoryStorage();
+  view = new MemoryStorage();
   /** The state that survives any crash. */
-  readonly durable: MemoryStorage = new MemoryStorage();
+  readonly durable = new MemoryStorage();
   /** Called with each hard state that has become durable. */
   readonly #kept: (state: HardState) => void;
   #pending: DiskRecord[] = [];

@@ -48,7 +48,7 @@ export interface Links {
 }
 
 export class Faults<P extends string> {
-  readonly injected: EventCounts<FaultKind> = new EventCounts(FAULT_KINDS);
+  readonly injected = new EventCounts(FAULT_KINDS);
   readonly #world: FaultyWorld;
   readonly #members: readonly FaultTarget<P>[];
   readonly #network: Links;

@@ -18,7 +18,7 @@ export class History {
   readonly #states: number[] = [];
   readonly #memberships: Membership[] = [];
   /** The last index at which the membership changed. */
-  lastChange: number = FIRST_INDEX;
+  lastChange = FIRST_INDEX;
 
   constructor(membership: Membership) {
     this.#states[FIRST_INDEX] = 0;

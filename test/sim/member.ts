@@ -68,7 +68,7 @@ export class Member implements FaultTarget<CrashPoint> {
   diskFullUntil = 0;
   plannedCrash: Crash<CrashPoint> | undefined = undefined;
   /** Units of time between its ticks. */
-  tickLength: number = TICK;
+  tickLength = TICK;
 
   readonly #world: Environment;
   #nextTick: number;

@@ -23,7 +23,7 @@ interface Seen {
 }
 
 export class Observer {
-  readonly states: EventCounts<State> = new EventCounts(STATES);
+  readonly states = new EventCounts(STATES);
   /** Counts of lost records, and of records that survived after a lost one. */
   readonly torn = { lost: 0, reordered: 0 };
   readonly #checkers: readonly Checker[];

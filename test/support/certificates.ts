@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { onTestFinished } from "vitest";
 
 /** Tests that need certificates are skipped without openssl. */
-export const HAS_OPENSSL: boolean = spawnSync("openssl", ["version"]).status === 0;
+export const HAS_OPENSSL = spawnSync("openssl", ["version"]).status === 0;
 
 export interface Issued {
   readonly certFile: string;

@@ -1,5 +1,5 @@
 /** A cheap equivalent of fast-check's string unit "binary", which first builds a map of a million entries. */
-import { type Arbitrary, nat } from "fast-check";
+import { nat } from "fast-check";
 
 const FIRST_SURROGATE = 0xd800;
 const SURROGATES = 0x800;
@@ -12,7 +12,7 @@ function indexOf(text: unknown): number {
 }
 
 /** Any code point except a surrogate. */
-export const codePoint: Arbitrary<string> = nat(0x10ffff - SURROGATES).map(
+export const codePoint = nat(0x10ffff - SURROGATES).map(
   (index) => String.fromCodePoint(index < FIRST_SURROGATE ? index : index + SURROGATES),
   indexOf,
 );

@@ -78,7 +78,7 @@ export class MemoryBackend implements Backend {
     if (gone.size > 0) this.#revisions = this.#revisions.filter((revision) => !gone.has(revision));
   }
 
-  *revisions(fromMain: number, toMain: number = Number.POSITIVE_INFINITY): Generator<StoredRevision> {
+  *revisions(fromMain: number, toMain = Number.POSITIVE_INFINITY): Generator<StoredRevision> {
     let next: RevisionId = { main: fromMain, sub: 0 };
     for (;;) {
       const found = this.#revisions[this.#search(next.main, next.sub)];
@@ -214,7 +214,7 @@ class MemoryView implements BackendView, Contents {
     return Promise.resolve(hashOf(this));
   }
 
-  hashKv(revision: number, compactRevision: number, isCompaction: boolean = false): Promise<number> {
+  hashKv(revision: number, compactRevision: number, isCompaction = false): Promise<number> {
     return Promise.resolve(hashKvOf(this, revision, compactRevision, isCompaction));
   }
 

@@ -12,7 +12,7 @@ import type { Keyspace } from "#wire/etcd/keyspace.ts";
 
 const ENDPOINT = process.env["TEST_STORE_ENDPOINT"] ?? "";
 
-export const STORE: "sqlite" | "etcd" = ENDPOINT === "" ? "sqlite" : "etcd";
+export const STORE = ENDPOINT === "" ? "sqlite" : "etcd";
 
 /** Selects an expected value that depends on the store. SQLite has one sequence of indexes, and etcd has one per token. */
 export function byStore<T>(values: Readonly<Record<typeof STORE, T>>): T {

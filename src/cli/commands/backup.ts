@@ -8,7 +8,7 @@ import { backUpSqlite } from "#discovery/registry/sqlite/sqlite-backup.ts";
 import { UsageError } from "#lib/errors.ts";
 import { formerly, text } from "#lib/flags/flags.ts";
 import { plural } from "#lib/plural.ts";
-import { type Command, defineCommand } from "../support/command.ts";
+import { defineCommand } from "../support/command.ts";
 
 const FLAGS = {
   Registry: {
@@ -28,7 +28,7 @@ For a registry in etcd, use the service's --store flags. FILE has the same forma
 To restore, stop the service and run \`quorate registry copy --from FILE --to DIR|URL\`.
 `;
 
-export const backup: Command = defineCommand({
+export const backup = defineCommand({
   flags: FLAGS,
   help: HELP,
   argumentsMax: 1,

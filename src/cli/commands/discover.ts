@@ -25,7 +25,7 @@ import {
 import { plural } from "#lib/plural.ts";
 import { ProgressLine } from "#lib/terminal/progress-line.ts";
 import { clientTls, ENDPOINTS_FLAG, TLS_FLAGS } from "../support/client-flags.ts";
-import { type Command, defineCommand, EXIT_FULL, printNote } from "../support/command.ts";
+import { defineCommand, EXIT_FULL, printNote } from "../support/command.ts";
 import { FORMATS, formatEnvironment } from "../support/environment-format.ts";
 import { readKey } from "../support/service-flags.ts";
 
@@ -84,7 +84,7 @@ class Interrupted extends RefusedError {
   }
 }
 
-export const discover: Command = defineCommand({
+export const discover = defineCommand({
   flags: FLAGS,
   help: HELP,
   async run(values) {

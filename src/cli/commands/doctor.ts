@@ -4,7 +4,7 @@ import { diagnose } from "#tools/doctor/diagnose.ts";
 import { countOf, describeReport, isHealthy } from "#tools/doctor/report.ts";
 import { readSubject } from "#tools/doctor/subject.ts";
 import { clientTls } from "../support/client-flags.ts";
-import { type Command, defineCommand } from "../support/command.ts";
+import { defineCommand } from "../support/command.ts";
 
 const FLAGS = {
   Output: {
@@ -40,7 +40,7 @@ Without a target, doctor checks this shell's ETCD_ variables, or else http://127
 It changes nothing. Exit codes: 0 no errors found, 1 errors found, 2 bad usage.
 `;
 
-export const doctor: Command = defineCommand({
+export const doctor = defineCommand({
   flags: FLAGS,
   help: HELP,
   argumentsMax: Number.POSITIVE_INFINITY,

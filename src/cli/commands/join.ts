@@ -15,7 +15,7 @@ import { finishJoin, Joiner, type JoinerOptions } from "#node/replace/joiner.ts"
 import { EtcdCommand } from "#tools/join/etcd-command.ts";
 import { JOIN_FLAGS, type JoinValues, joiningConfig } from "#tools/join/join-flags.ts";
 import { findProgram, runEtcd, runIfSideProcess, type SideTask } from "#tools/join/run-etcd.ts";
-import { type Command, defineCommand, EXIT_FULL, printNote } from "../support/command.ts";
+import { defineCommand, EXIT_FULL, printNote } from "../support/command.ts";
 import { endBySignal } from "../support/stop-signal.ts";
 
 const HELP = `quorate join: run etcd, and replace a dead member if this machine is new
@@ -33,7 +33,7 @@ Exit codes: etcd's own once it runs. Before that: 1 failure, 2 bad usage, ${EXIT
 const WAL_POLL_MS = 100;
 const STOP_SIGNALS = ["SIGTERM", "SIGINT"] as const;
 
-export const join: Command = defineCommand({
+export const join = defineCommand({
   flags: JOIN_FLAGS,
   help: HELP,
   wrapsProgram: true,

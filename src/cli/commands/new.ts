@@ -3,7 +3,7 @@
 import { existsSync, writeFileSync } from "node:fs";
 import { messageOf, UsageError } from "#lib/errors.ts";
 import { integer, list, text } from "#lib/flags/flags.ts";
-import { type Command, defineCommand, printNote } from "../support/command.ts";
+import { defineCommand, printNote } from "../support/command.ts";
 import { SERVICE_FLAGS, serviceClient } from "../support/service-flags.ts";
 
 const FLAGS = {
@@ -38,7 +38,7 @@ const HELP = `quorate new: create a discovery token and print its URL
 Usage: quorate new [--size N] [--server URL] [FLAGS]
 `;
 
-export const newToken: Command = defineCommand({
+export const newToken = defineCommand({
   flags: FLAGS,
   help: HELP,
   async run(values) {

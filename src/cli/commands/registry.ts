@@ -13,7 +13,7 @@ import { RefusedError, UsageError } from "#lib/errors.ts";
 import { boolean, text } from "#lib/flags/flags.ts";
 import { progressBar } from "#lib/terminal/progress-bar.ts";
 import { ProgressLine } from "#lib/terminal/progress-line.ts";
-import { type Command, defineCommand, printNote } from "../support/command.ts";
+import { defineCommand, printNote } from "../support/command.ts";
 import { commandGroup } from "../support/command-group.ts";
 
 const FLAGS = {
@@ -80,7 +80,7 @@ const copy = defineCommand({
   },
 });
 
-export const registry: Command = commandGroup("registry", HELP, { copy: { command: copy } });
+export const registry = commandGroup("registry", HELP, { copy: { command: copy } });
 
 function addressOf(given: string, access: StoreAccess): RegistryAddress {
   const [, domain] = /^srv:\/\/([^@]*)$/.exec(given) ?? [];

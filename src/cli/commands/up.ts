@@ -22,7 +22,7 @@ import { openPlan } from "#tools/up/open-plan.ts";
 import { foundersOf, type Plan } from "#tools/up/plan.ts";
 import type { ProcessStatus } from "#tools/up/process-state.ts";
 import { tableOf } from "#tools/up/table.ts";
-import { type Command, defineCommand } from "../support/command.ts";
+import { defineCommand } from "../support/command.ts";
 import { stopSignal } from "../support/stop-signal.ts";
 
 const DEFAULT_FOLDER = "./quorate-up";
@@ -67,7 +67,7 @@ Usage: quorate up [FLAGS] [-- MEMBER FLAGS]
 Flags after -- are passed to every member. NAME is a member's name, or \`leader\`.
 `;
 
-export const up: Command = defineCommand({
+export const up = defineCommand({
   flags: FLAGS,
   help: HELP,
   wrapsProgram: true,

@@ -1,12 +1,10 @@
 /** The shared flags of the commands that are clients of a discovery service. */
 
 import { UsageError } from "#lib/errors.ts";
-import { type Flag, formerly, list, text, withAlias } from "#lib/flags/flags.ts";
+import { type Flag, type FlagValues, formerly, list, text, withAlias } from "#lib/flags/flags.ts";
 import type { TlsFiles } from "#wire/client/http-client.ts";
 
-type TlsFlagName = "cacert" | "cert" | "key";
-
-export const TLS_FLAGS: Readonly<Record<TlsFlagName, Flag<string>>> = {
+export const TLS_FLAGS = {
   cacert: formerly(
     "ca-file",
     text("CA bundle to verify the service with, instead of the system's (PEM)", "", "FILE"),
@@ -25,7 +23,7 @@ export const ENDPOINTS_FLAG: Flag<readonly string[]> = {
 };
 
 /** @throws UsageError if only one of certificate and key is set. */
-export function clientTls({ cacert, cert, key }: Readonly<Record<TlsFlagName, string>>): TlsFiles {
+export function clientTls({ cacert, cert, key }: FlagValues<typeof TLS_FLAGS>): TlsFiles {
   if ((cert === "") !== (key === "")) throw new UsageError("--cert and --key must be set together");
   return { caFile: cacert, certFile: cert, keyFile: key };
 }

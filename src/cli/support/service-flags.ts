@@ -2,26 +2,12 @@
 
 import { ServiceClient } from "#client/service-client.ts";
 import { UsageError } from "#lib/errors.ts";
-import {
-  duration,
-  type Flag,
-  type FlagValues,
-  type MergedGroups,
-  text,
-  withAlias,
-} from "#lib/flags/flags.ts";
+import { duration, type FlagValues, type MergedGroups, text, withAlias } from "#lib/flags/flags.ts";
 import { ZonedUrl } from "#wire/client/zoned-url.ts";
 import { readFileOf } from "#wire/pki/reloading.ts";
 import { clientTls, TLS_FLAGS } from "./client-flags.ts";
 
-export const SERVICE_FLAGS: {
-  readonly Service: {
-    readonly server: Flag<string>;
-    readonly "access-key-file": Flag<string>;
-    readonly timeout: Flag<number>;
-  };
-  readonly TLS: typeof TLS_FLAGS;
-} = {
+export const SERVICE_FLAGS = {
   Service: {
     server: { ...text("URL of the discovery service", "http://127.0.0.1:8087", "URL"), parse: parseServer },
     // QUORATE_KEY_FILE names a server's private key, so the variable needs another name.

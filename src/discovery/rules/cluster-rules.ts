@@ -6,7 +6,6 @@
 import { assert } from "#lib/assert.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { plural } from "#lib/plural.ts";
-import type { Tombstone } from "./cluster.ts";
 import {
   type Cluster,
   hasRegistered,
@@ -16,6 +15,7 @@ import {
   type MemberRole,
   roleOf,
   type Token,
+  type Tombstone,
   votersOf,
 } from "./cluster.ts";
 import {

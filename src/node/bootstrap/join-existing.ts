@@ -34,7 +34,7 @@ export async function joinExisting(
   cluster: InitialCluster,
   name: string,
   tools: ExistingTools,
-  newestVersion: string = ETCD_VERSION,
+  newestVersion = ETCD_VERSION,
 ): Promise<ExistingCluster> {
   const own = ownUrls(cluster, name);
   checkUnique(cluster);

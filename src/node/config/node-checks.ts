@@ -5,8 +5,7 @@ import type { ListenUrl } from "#lib/flags/go-url.ts";
 import type { GivenFlags } from "#lib/flags/parse.ts";
 import { formatGoDuration, parseGoDuration } from "#lib/go/duration.ts";
 import { refuseBothNames } from "./former-flags.ts";
-import type { NodeSettings } from "./node-flags.ts";
-import { DEFAULT_LOG_OUTPUT } from "./node-flags.ts";
+import { DEFAULT_LOG_OUTPUT, type NodeSettings } from "./node-flags.ts";
 
 const ELECTION_MAX_MS = 50_000;
 const TLS_VERSIONS = ["TLS1.2", "TLS1.3"];

@@ -18,7 +18,6 @@ import { checkNodeSettings } from "./node-checks.ts";
 import type { NodeConfig, TlsFlags } from "./node-config.ts";
 import { type FileOnly, NO_FILE, readNodeFile } from "./node-file.ts";
 import { withNotesInHelp } from "./node-flag.ts";
-import type { NodeSettings } from "./node-flags.ts";
 import {
   DEFAULT_CLIENT_URL,
   DEFAULT_LOG_OUTPUT,
@@ -26,6 +25,7 @@ import {
   DEFAULT_PEER_URL,
   NODE_FLAG_GROUPS,
   NODE_FLAGS,
+  type NodeSettings,
   nodeSettings,
 } from "./node-flags.ts";
 import { v3Config } from "./v3-config.ts";

@@ -20,7 +20,7 @@ export class PeerCounters {
   snapshotReceiveSuccess = 0;
   snapshotReceiveFailures = 0;
   snapshotReceiveInflights = 0;
-  readonly roundTripSeconds: PlainHistogram = new PlainHistogram(ROUND_TRIP_BUCKETS);
-  readonly snapshotSendSeconds: PlainHistogram = new PlainHistogram(SNAPSHOT_BUCKETS);
-  readonly snapshotReceiveSeconds: PlainHistogram = new PlainHistogram(SNAPSHOT_BUCKETS);
+  readonly roundTripSeconds = new PlainHistogram(ROUND_TRIP_BUCKETS);
+  readonly snapshotSendSeconds = new PlainHistogram(SNAPSHOT_BUCKETS);
+  readonly snapshotReceiveSeconds = new PlainHistogram(SNAPSHOT_BUCKETS);
 }

@@ -39,7 +39,7 @@ export class SnapshotReceiver {
   readonly #budget: ByteBudget = new ByteBudget(MESSAGE_BYTES_MAX);
   #receiving = 0;
 
-  constructor(context: TransportContext, databaseBytesMax: number = DATABASE_BYTES_MAX) {
+  constructor(context: TransportContext, databaseBytesMax = DATABASE_BYTES_MAX) {
     this.#context = context;
     this.#databaseBytesMax = databaseBytesMax;
   }

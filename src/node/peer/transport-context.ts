@@ -36,7 +36,7 @@ export class TransportContext {
   readonly writeTimeoutMs: number;
   readonly messageBytesMax: number;
   /** Used by the pipelines. */
-  readonly pool: ConnectionPool = new ConnectionPool();
+  readonly pool = new ConnectionPool();
   readonly #headers: OutgoingHttpHeaders;
   readonly #advertised: readonly string[];
   /** Throttled, because streams reconnect ten times a second. */

@@ -1,8 +1,7 @@
 /** One member's Raft transport to all its peers (etcd `rafthttp/transport.go`). */
 
 import type { IncomingMessage, ServerResponse } from "node:http";
-import type { Message } from "#raft/message.ts";
-import { MessageType } from "#raft/message.ts";
+import { type Message, MessageType } from "#raft/message.ts";
 import { messageSize } from "#raft/raftpb.ts";
 import { type DialTarget, dialTarget } from "#wire/client/dial-target.ts";
 import { formatId } from "#wire/proto/member-id.ts";

@@ -7,7 +7,7 @@ import { BodyBuffer } from "#lib/bytes/body-buffer.ts";
 import { messageOf } from "#lib/errors.ts";
 
 /** etcd accepts 1.5 MiB by default (`--max-request-bytes`), and a third more through its JSON gateway. */
-export const BODY_BYTES_MAX: number = 32 * 1024 * 1024;
+export const BODY_BYTES_MAX = 32 * 1024 * 1024;
 
 export type Body =
   | { readonly type: "body"; readonly bytes: Buffer }

@@ -5,7 +5,7 @@
 
 import { assert } from "#lib/assert.ts";
 import { RefusedError } from "#lib/errors.ts";
-import { type ConfState, EMPTY_CONF_STATE } from "#raft/conf.ts";
+import { EMPTY_CONF_STATE } from "#raft/conf.ts";
 import type { Snapshot } from "#raft/message.ts";
 import { isAtLeast } from "#wire/proto/etcd-version.ts";
 import { EMPTY_REQUEST } from "#wire/proto/request.ts";
@@ -17,7 +17,7 @@ import type { V3Machine } from "../state/v3-machine.ts";
 import { type Downgrade, readDowngrade, readVersion } from "./member-buckets.ts";
 
 export class ReplicatedState {
-  readonly store: TreeStore = new TreeStore();
+  readonly store = new TreeStore();
   readonly cluster: Cluster;
   /** May be more recent than the tree (see `v3-applier.ts`). A snapshot replaces this object. */
   v3: V3Machine;
@@ -27,7 +27,7 @@ export class ReplicatedState {
   /** The index of the last entry that changed the storage version. */
   storageChangedAt = 0;
   /** The configuration at `applied`. The core may already use that of a snapshot that is not installed yet. */
-  confState: ConfState = EMPTY_CONF_STATE;
+  confState = EMPTY_CONF_STATE;
 
   /** @param initialMembers The members known from bootstrap. @throws RefusedError v2_snapshot */
   constructor(

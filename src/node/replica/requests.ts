@@ -53,7 +53,7 @@ export class Requests {
     this.#options = options;
   }
 
-  proposeV2(request: Omit<Request, "id">, timeoutMs: number = this.#options.timeoutMs): number {
+  proposeV2(request: Omit<Request, "id">, timeoutMs = this.#options.timeoutMs): number {
     const { ids, proposals } = this.#options;
     const ticket = ids.next();
     const full = normalizeRequest({ ...request, id: ids.idOf(ticket) });
@@ -89,7 +89,7 @@ export class Requests {
     return ticket;
   }
 
-  readIndex(timeoutMs: number = this.#options.timeoutMs): number {
+  readIndex(timeoutMs = this.#options.timeoutMs): number {
     const ticket = this.#options.ids.next();
     if (this.#admit(ticket, NO_BYTES, timeoutMs)) this.#options.reads.add(ticket);
     return ticket;

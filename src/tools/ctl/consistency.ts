@@ -1,8 +1,8 @@
 /** The `--consistency` flag. */
-import { type Flag, text } from "#lib/flags/flags.ts";
+import { text } from "#lib/flags/flags.ts";
 import { ExitCode, Failure } from "./exit.ts";
 
-export const CONSISTENCY: Flag<string> = text("l (linearizable), or s (serializable, may be stale)", "l");
+export const CONSISTENCY = text("l (linearizable), or s (serializable, may be stale)", "l");
 
 /** @throws Failure */
 export function isSerializable(consistency: string): boolean {

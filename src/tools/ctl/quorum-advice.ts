@@ -1,7 +1,7 @@
 /** Advice for a cluster without a quorum. It names only commands that work without one. */
 import { lacksQuorum } from "#node/membership/reconfig-check.ts";
 
-export const RESTORE_QUORUM: string =
+export const RESTORE_QUORUM =
   "Start the missing members. If they are permanently lost, restart one remaining member once with " +
   "--force-new-cluster";
 

@@ -27,7 +27,7 @@ export interface InspectedSettings {
 
 const FLAGS = new Map(Object.entries(NODE_FLAGS));
 /** Install scripts, wrappers and images read these variables, so they are not misspelt settings. */
-export const WRAPPER_VARIABLES: RegExp =
+export const WRAPPER_VARIABLES =
   /^ETCD_(?:VER|OPTS|ARGS|USER|HOME|ENDPOINTS?|SSL_DIR|IMAGE\w*|ROOT_PASSWORD|ON_K8S|CLUSTER_DOMAIN|START_FROM_SNAPSHOT|DISASTER_RECOVERY)$/;
 
 export function readNode(launch: Launch): InspectedSettings {

@@ -30,8 +30,8 @@ export class UnprocessedError extends RpcError {
 }
 
 // These texts are Go's, because etcdctl prints them.
-export const DEADLINE_EXCEEDED: RpcError = new RpcError(Code.deadlineExceeded, "context deadline exceeded");
-export const CANCELED: RpcError = new RpcError(Code.canceled, "context canceled");
+export const DEADLINE_EXCEEDED = new RpcError(Code.deadlineExceeded, "context deadline exceeded");
+export const CANCELED = new RpcError(Code.canceled, "context canceled");
 
 const HTTP_CODES: Readonly<Record<number, Code>> = {
   400: Code.internal,

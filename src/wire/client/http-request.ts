@@ -40,7 +40,7 @@ const BaseAgent: typeof Agent = http.Agent;
 
 /** Keeps idle connections for reuse. Requests that share a pool must use the same TLS settings. */
 export class ConnectionPool extends BaseAgent {
-  constructor(idleSocketsMax: number = IDLE_SOCKETS_MAX, idleMs: number = IDLE_MS) {
+  constructor(idleSocketsMax = IDLE_SOCKETS_MAX, idleMs = IDLE_MS) {
     super({
       keepAlive: true,
       keepAliveMsecs: TCP_KEEP_ALIVE_MS,

@@ -14,7 +14,7 @@ export class RetryingResolver {
   readonly #deadline: number;
   readonly #lookups = new Map<string, Promise<readonly string[]>>();
 
-  constructor(resolver: NameResolver, logger: Logger, signal: AbortSignal, waitMs: number = RESOLVE_FOR_MS) {
+  constructor(resolver: NameResolver, logger: Logger, signal: AbortSignal, waitMs = RESOLVE_FOR_MS) {
     this.#resolver = resolver;
     this.#logger = logger;
     this.#signal = signal;

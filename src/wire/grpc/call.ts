@@ -58,7 +58,7 @@ export class GrpcCall
   extends CallContext
   implements ServerStream<Uint8Array, Uint8Array>, MessageSink, Expiring
 {
-  readonly flow: CallFlow = new CallFlow(this);
+  readonly flow = new CallFlow(this);
   readonly #host: CallHost;
   readonly #reader = new MessageReader(this);
   #served: ServedMethod | undefined;

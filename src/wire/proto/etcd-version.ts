@@ -11,7 +11,7 @@ export const ETCD_RELEASES: Readonly<Record<MinorVersion, string>> = {
 };
 
 /** The version that a node presents unless its cluster or `--cluster-version` needs another. */
-export const ETCD_VERSION: string = ETCD_RELEASES["3.5"];
+export const ETCD_VERSION = ETCD_RELEASES["3.5"];
 
 /** The oldest etcd version that may share a cluster with a node. It is sent to peers. */
 export const MIN_CLUSTER_VERSION = "3.0.0";

@@ -12,7 +12,7 @@ export class Slab {
   #used = 0;
 
   /** @param size Block size in bytes. */
-  constructor(size: number = 16 * 1024) {
+  constructor(size = 16 * 1024) {
     this.#size = size;
   }
 

@@ -25,7 +25,7 @@ const FIELD_MAX = 0x1fff_ffff;
  */
 const DEPTH_MAX = 600;
 
-export const EMPTY_BYTES: Uint8Array = new Uint8Array(0);
+export const EMPTY_BYTES = new Uint8Array(0);
 
 /** An already encoded message, which a Writer copies unchanged. */
 export interface Encoded {
@@ -71,7 +71,7 @@ export class Reader {
   #high = 0;
 
   /** @param messageName The kind of message, for error messages. */
-  constructor(bytes: Uint8Array, messageName: string, start = 0, end: number = bytes.length, depth = 0) {
+  constructor(bytes: Uint8Array, messageName: string, start = 0, end = bytes.length, depth = 0) {
     this.#bytes = bytes;
     this.#messageName = messageName;
     this.#at = start;

@@ -16,7 +16,7 @@ const FALLBACK = 20_000;
 const ADVISED_MIN = 500;
 
 /** @param limits The content of Linux's `/proc/self/limits`. */
-export function connectionLimit(limits: string = readLimits()): number {
+export function connectionLimit(limits = readLimits()): number {
   const [, soft] = /^Max open files\s+(\d+)/m.exec(limits) ?? [];
   return soft === undefined ? FALLBACK : Math.max(1, Number(soft) - RESERVED);
 }

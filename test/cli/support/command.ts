@@ -4,8 +4,8 @@ import { once } from "node:events";
 import { createServer, type RequestListener } from "node:http";
 import { join } from "node:path";
 
-export const ROOT: string = join(import.meta.dirname, "../../..");
-export const QUORATE: string = join(ROOT, "bin/quorate");
+export const ROOT = join(import.meta.dirname, "../../..");
+export const QUORATE = join(ROOT, "bin/quorate");
 
 export interface Outcome {
   readonly code: number | null;

@@ -4,7 +4,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { importsOf } from "./imports-of.ts";
 
-export const ROOT: string = join(import.meta.dirname, "../../..");
+export const ROOT = join(import.meta.dirname, "../../..");
 
 /** Paths from the root, of files that are committed or staged and not deleted since. */
 export const tracked: readonly string[] = execFileSync("git", ["ls-files", "-z"], { cwd: ROOT })

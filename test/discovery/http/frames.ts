@@ -1,6 +1,6 @@
 /** HTTP/2 frames by hand (RFC 9113 §4.1), for what no honest client sends. */
 
-export const PREFACE: Buffer = Buffer.from("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n");
+export const PREFACE = Buffer.from("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n");
 export const FRAME = { data: 0, headers: 1, rstStream: 3, settings: 4, ping: 6, goaway: 7 } as const;
 export const FLAG = { endStream: 1, acknowledge: 1, endHeaders: 4 } as const;
 

@@ -13,7 +13,7 @@ export interface Created {
 }
 
 export class FakeDiscovery implements ClusterSource {
-  index: number = 1;
+  index = 1;
   readonly clusters: Map<string, Cluster> = new Map();
   readonly #listeners = new Set<ChangeListener>();
   /** Reads so far, by what was asked. */

@@ -9,7 +9,7 @@ import type { DiskWrite, Effect, Outcome, TicketAnswer } from "#node/replica/eff
 import { Replica } from "#node/replica/replica.ts";
 import type { ReplicaOptions, StoredState } from "#node/replica/replica-options.ts";
 import type { V3Machine } from "#node/state/v3-machine.ts";
-import { EMPTY_HARD_STATE, type Entry, type HardState, type Message, type Snapshot } from "#raft/message.ts";
+import { EMPTY_HARD_STATE, type Entry, type Message, type Snapshot } from "#raft/message.ts";
 import { SILENT } from "#raft/raft-logger.ts";
 import type { MemoryBackend } from "#test/support/memory-backend.ts";
 import { copyOf, openV3 } from "#test/support/v3-state.ts";
@@ -49,7 +49,7 @@ export class Node {
   readonly writing: DiskWrite[] = [];
   /** The state on disk. */
   snapshot: Snapshot | undefined;
-  hardState: HardState = EMPTY_HARD_STATE;
+  hardState = EMPTY_HARD_STATE;
   entries: Entry[] = [];
   /** The committed part of the v3 database. */
   database: MemoryBackend;

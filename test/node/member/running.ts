@@ -30,7 +30,7 @@ export interface Place {
 
 /** Starts members for a test and stops them afterwards. */
 export class Lab {
-  readonly dir: string = mkdtempSync(join(tmpdir(), "quorate-node-"));
+  readonly dir = mkdtempSync(join(tmpdir(), "quorate-node-"));
   readonly #places: Place[] = [];
   readonly #nodes: RunningNode[] = [];
   /** The member that is partitioned from the others. */

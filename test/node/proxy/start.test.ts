@@ -27,7 +27,7 @@ function newDataDir(): string {
 async function start(
   peerUrls: readonly string[],
   flags: readonly string[] = [],
-  dataDir: string = newDataDir(),
+  dataDir = newDataDir(),
 ): Promise<Started> {
   const lines: string[] = [];
   let asked = 0;

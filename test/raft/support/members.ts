@@ -152,7 +152,7 @@ export class Member {
 
 /** Members between whom messages travel at once, unless the network loses them. */
 export class Group {
-  readonly members: Map<NodeId, Member> = new Map<NodeId, Member>();
+  readonly members = new Map<NodeId, Member>();
   /** Which messages are lost. */
   loses: (m: Message) => boolean = () => false;
 

@@ -6,16 +6,16 @@ import { type Environment, type Run, runScript } from "./datadriven.ts";
 const ROOT = join(import.meta.dirname, "../../..");
 
 /** Our own scripts, a folder for each environment. */
-export const OWN_SCRIPTS: string = join(import.meta.dirname, "../scripts");
+export const OWN_SCRIPTS = join(import.meta.dirname, "../scripts");
 
 /** The reference's scripts, in folders of the same names: beside the repository, or absent. */
-export const REFERENCE_SCRIPTS: string = join(ROOT, "../shared/raft-testdata");
+export const REFERENCE_SCRIPTS = join(ROOT, "../shared/raft-testdata");
 
 /** Said where the reference's scripts would have run. */
 export const REFERENCE_ABSENT =
   "the reference's scripts (../shared/raft-testdata) are absent: ours alone run";
 
-export const hasReference: boolean = existsSync(REFERENCE_SCRIPTS);
+export const hasReference = existsSync(REFERENCE_SCRIPTS);
 
 /** All scripts in a folder and below, in order. */
 export function scriptsIn(folder: string): string[] {

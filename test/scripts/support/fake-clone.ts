@@ -25,7 +25,7 @@ const NPM = `
   }`;
 
 export class FakeClone {
-  readonly folder: string = mkdtempSync(join(tmpdir(), "quorate clone "));
+  readonly folder = mkdtempSync(join(tmpdir(), "quorate clone "));
 
   /** @param systemVersion The version that the Node which runs the scripts pretends to be. */
   constructor(systemVersion: string) {

@@ -19,8 +19,8 @@ export class ModelMember implements Member {
   readonly received: Map<bigint, number> = new Map();
   aliveAt: number;
   /** The last time at which it had been down for REPLACE_AFTER_MS, and the last at which a quorum had seen all of that. */
-  deadAt: number = -Infinity;
-  provenDeadAt: number = -Infinity;
+  deadAt = -Infinity;
+  provenDeadAt = -Infinity;
 
   constructor(id: bigint, peerUrls: readonly string[], isLearner: boolean, now: number) {
     this.id = id;

@@ -38,7 +38,7 @@ export const FAULTY_MS = 150_000;
 const DOOMED_MS = 60_000;
 
 export class JoinWorld {
-  readonly time: VirtualTime = new VirtualTime();
+  readonly time = new VirtualTime();
   readonly faults: EventCounts<Fault> = new EventCounts(JOIN_FAULTS);
   readonly states: EventCounts<JoinState> = new EventCounts(JOIN_STATES);
   readonly random: Random;

@@ -48,7 +48,7 @@ export class NodeDisk {
   #lastIndex = 0;
   readonly #snapshots = new Map<string, Snapshot>();
   /** The durable part of the v3 database. */
-  database: MemoryBackend = new MemoryBackend();
+  database = new MemoryBackend();
   /** Received databases that are not installed yet, by snapshot index. */
   readonly received: Map<number, MemoryBackend> = new Map();
 

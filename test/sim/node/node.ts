@@ -64,7 +64,7 @@ export class SimNode implements FaultTarget<NodeCrashPoint> {
   diskSlowUntil = 0;
   diskFullUntil = 0;
   plannedCrash: Crash<NodeCrashPoint> | undefined = undefined;
-  tickLength: number = TICK;
+  tickLength = TICK;
 
   readonly #world: NodeEnvironment;
   /** The wall clock's offset in nanoseconds. */

@@ -37,7 +37,7 @@ export class NodeWorld implements NodeEnvironment {
   readonly scenario: NodeScenario;
   readonly trace: Trace;
   readonly clusterId: bigint;
-  readonly states: EventCounts<NodeState> = new EventCounts(NODE_STATES);
+  readonly states = new EventCounts(NODE_STATES);
   readonly faults: Faults<NodeCrashPoint>;
   readonly nodes: SimNode[] = [];
   readonly #folder: string;

@@ -10,7 +10,7 @@ import { Machine } from "./machine.ts";
 import { MemoryEtcd } from "./memory-etcd.ts";
 import { VirtualTime } from "./virtual-time.ts";
 
-export const LAYOUT: Layout = new Layout("/quorate/");
+export const LAYOUT = new Layout("/quorate/");
 
 export interface FrontEnd {
   readonly machine: Machine;
@@ -21,8 +21,8 @@ export interface FrontEnd {
 }
 
 export class Deployment {
-  readonly time: VirtualTime = new VirtualTime();
-  readonly etcd: MemoryEtcd = new MemoryEtcd();
+  readonly time = new VirtualTime();
+  readonly etcd = new MemoryEtcd();
   readonly started: FrontEnd[] = [];
   #minted = 0;
 

@@ -30,7 +30,7 @@ export class Machine implements Keyspace, Timers {
   pausedUntil = 0;
   cutUntil = 0;
   failedCalls = 0;
-  readonly life: AbortController = new AbortController();
+  readonly life = new AbortController();
   readonly #time: VirtualTime;
   readonly #etcd: MemoryEtcd;
   #watch: { state: "open" | "silent" | "broken"; wake: () => void } = { state: "open", wake() {} };

@@ -23,7 +23,7 @@ export class VirtualTime {
   }
 
   /** Runs events until `work` settles. */
-  async run<T>(work: Promise<T>, patienceMs: number = PATIENCE_MS): Promise<T> {
+  async run<T>(work: Promise<T>, patienceMs = PATIENCE_MS): Promise<T> {
     const deadline = this.now + patienceMs;
     const state = { isSettled: false };
     void Promise.allSettled([work]).then(() => (state.isSettled = true));

@@ -36,9 +36,9 @@ export const FAULTY_MS = 6000;
 export class RegistryWorld extends Deployment {
   readonly random: Random;
   readonly trace: Trace;
-  readonly ledger: Ledger = new Ledger();
+  readonly ledger = new Ledger();
   readonly faults: EventCounts<Fault> = new EventCounts(REGISTRY_FAULTS);
-  readonly states: EventCounts<RegistryState> = new EventCounts(REGISTRY_STATES);
+  readonly states = new EventCounts(REGISTRY_STATES);
   readonly frontEnds: FrontEnd[] = [];
   /** Per thousand calls or ticks. Each run omits about half of the faults. */
   readonly #rates: ReadonlyMap<Fault, number>;

@@ -17,7 +17,7 @@ export type Found<T> =
   | { readonly type: "found"; readonly value: T }
   | { readonly type: "missing"; readonly reason: string };
 
-export const QUORATE: string = join(import.meta.dirname, "../../../bin/quorate");
+export const QUORATE = join(import.meta.dirname, "../../../bin/quorate");
 
 const CACHE = join(import.meta.dirname, "../../../.cache");
 /** Debian installs servers in sbin, which may not be on the PATH. */
@@ -57,21 +57,14 @@ function findEtcd(minor: string, places: readonly string[], hint: string): Found
   return { type: "found", value: { version, etcd: etcd.value, etcdctl: etcdctl.value } };
 }
 
-export const etcd34: Found<EtcdBinaries> = findEtcd("3.4", PLACES, "apt-get install etcd-server etcd-client");
-export const etcd35: Found<EtcdBinaries> = findEtcd(
-  "3.5",
-  [join(CACHE, "etcd-3.5/bin"), ...PLACES],
-  "run scripts/fetch-etcd.sh",
-);
+export const etcd34 = findEtcd("3.4", PLACES, "apt-get install etcd-server etcd-client");
+export const etcd35 = findEtcd("3.5", [join(CACHE, "etcd-3.5/bin"), ...PLACES], "run scripts/fetch-etcd.sh");
 /** Whether an etcd 3.5 has at least this patch release. Newer releases fix some differences. */
 export function hasPatch({ version }: EtcdBinaries, patch: number): boolean {
   return Number(version.split(".")[2]) >= patch;
 }
 /** etcdutl ships with etcd. It does not run on machines where etcd needs its own C library. */
-export const etcdutl: Found<string> = findProgram("etcdutl", [
-  join(CACHE, "etcd-3.5/root/usr/bin"),
-  ...PLACES,
-]);
+export const etcdutl = findProgram("etcdutl", [join(CACHE, "etcd-3.5/root/usr/bin"), ...PLACES]);
 
 /** Debian does not have these releases yet, so CI skips their tests. */
 function findNewEtcd(minor: string, variable: string): Found<EtcdBinaries> {
@@ -79,8 +72,8 @@ function findNewEtcd(minor: string, variable: string): Found<EtcdBinaries> {
   const folder = findProgram("etcd", [path]).type === "found" ? path : dirname(path);
   return findEtcd(minor, [folder, ...PLACES], `set ${variable} to its etcd binary, with etcdctl next to it`);
 }
-export const etcd36: Found<EtcdBinaries> = findNewEtcd("3.6", "ETCD_36");
-export const etcd37: Found<EtcdBinaries> = findNewEtcd("3.7", "ETCD_37");
+export const etcd36 = findNewEtcd("3.6", "ETCD_36");
+export const etcd37 = findNewEtcd("3.7", "ETCD_37");
 
 /** This checkout's node as a stand-in for etcd, paired with etcdctl 3.4. */
 export const quorateNode: Found<EtcdBinaries> =

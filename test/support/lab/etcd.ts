@@ -8,14 +8,14 @@ import { eventually } from "./eventually.ts";
 import type { Lab, Place } from "./lab.ts";
 import { PATIENCE_MS, type Program } from "./program.ts";
 
-export const READY: RegExp = /ready to serve client requests/;
-export const PROXY_READY: RegExp = /v2 proxy started listening on client requests/;
+export const READY = /ready to serve client requests/;
+export const PROXY_READY = /v2 proxy started listening on client requests/;
 /** The log line of a member that has registered, in etcd 3.4 and 3.5. */
-export const REGISTERED: RegExp = /found self (\S+ in the cluster|from discovery server)/;
+export const REGISTERED = /found self (\S+ in the cluster|from discovery server)/;
 /** The log line of a member whose ID is taken, in etcd 3.4 and 3.5. */
-export const DUPLICATE: RegExp = /has previously registered with discovery|discovery: found duplicate id/;
+export const DUPLICATE = /has previously registered with discovery|discovery: found duplicate id/;
 /** A member waits for others. */
-export const WAITING: RegExp =
+export const WAITING =
   /found \d+ peer\(s\), waiting|found peers from discovery server; waiting|waiting for peers from discovery service/;
 
 export interface MemberOptions {

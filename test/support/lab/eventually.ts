@@ -15,7 +15,7 @@ export const SLOW_POLL_MS = 1600;
 export async function eventually<T>(
   what: string,
   ask: () => Promise<T | undefined>,
-  pauseMaxMs: number = POLL_MS,
+  pauseMaxMs = POLL_MS,
 ): Promise<T> {
   const deadline = Date.now() + PATIENCE_MS;
   for (let attempt = 1; ; attempt++) {

@@ -22,7 +22,7 @@ function find(): Found<Kubernetes> {
   return { type: "found", value: { apiServer, controllerManager, kubectl } };
 }
 
-export const kubernetes: Found<Kubernetes> = find();
+export const kubernetes = find();
 
 /**
  * @param place A separate network, since Kubernetes uses its default ports. @param store The members' client URLs.

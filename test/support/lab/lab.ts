@@ -28,7 +28,7 @@ export interface Finished extends Exit {
 
 export class Lab {
   /** An empty folder of this test's own. */
-  readonly dir: string = mkdtempSync(join(tmpdir(), "quorate-interop-"));
+  readonly dir = mkdtempSync(join(tmpdir(), "quorate-interop-"));
   readonly #programs: Program[] = [];
   readonly #closers: (() => unknown)[] = [];
   readonly #shared = new Set<Lab>();

@@ -8,9 +8,7 @@ import type { Program } from "./program.ts";
 
 export const CLIENT_ADDRESS = "10.0.0.1";
 
-export const ADMIN_PATH: string = [process.env["PATH"], "/usr/local/sbin", "/usr/sbin", "/sbin"].join(
-  delimiter,
-);
+export const ADMIN_PATH = [process.env["PATH"], "/usr/local/sbin", "/usr/sbin", "/sbin"].join(delimiter);
 
 /** @param isolate The flags of `unshare` that create the hub. */
 export function probeMachines(isolate: readonly string[]): Found<undefined> {

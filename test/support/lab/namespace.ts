@@ -29,7 +29,7 @@ function probe(): Found<undefined> {
 }
 
 /** Whether this machine allows creating namespaces. */
-export const namespaces: Found<undefined> = probe();
+export const namespaces = probe();
 
 export interface NamespaceOptions {
   /** Addresses in addition to 127.0.0.0/8. */

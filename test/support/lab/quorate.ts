@@ -10,7 +10,7 @@ import type { Program } from "./program.ts";
 const SERVING = /ready to serve discovery requests/;
 
 /** The etcd versions that register with the service. Their differences do not reach the store, so one store covers them. */
-export const CLIENT_ETCDS: typeof ETCDS = byStore({ sqlite: ETCDS, etcd: ETCDS.slice(0, 1) });
+export const CLIENT_ETCDS = byStore({ sqlite: ETCDS, etcd: ETCDS.slice(0, 1) });
 
 export interface QuorateOptions {
   readonly flags?: readonly string[];

@@ -41,7 +41,7 @@ function findCgroup(): Found<string> {
 }
 
 /** This process's control group, if servers can boot under it. */
-export const servers: Found<string> = findCgroup();
+export const servers = findCgroup();
 
 /** @param mounts Folders to show read-only under /mnt, by name. The lab's folder keeps its path. */
 export async function bootServer(

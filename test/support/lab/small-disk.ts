@@ -24,7 +24,7 @@ function probe(): Found<undefined> {
 }
 
 /** Whether this machine allows mounting such disks. */
-export const smallDisks: Found<undefined> = probe();
+export const smallDisks = probe();
 
 export interface SmallDisk {
   /** The namespace in which the disk is visible. */

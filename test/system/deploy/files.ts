@@ -5,7 +5,7 @@ import type { EtcdBinaries } from "#test/support/lab/binaries.ts";
 import { allReady, type Member, startMember } from "#test/support/lab/etcd.ts";
 import type { Lab, Place } from "#test/support/lab/lab.ts";
 
-export const DEPLOY: string = join(import.meta.dirname, "../../../deploy");
+export const DEPLOY = join(import.meta.dirname, "../../../deploy");
 
 /** Copies a file with this test's paths and addresses. @throws Error if a text to replace is not in the file. */
 export function deployed(lab: Lab, file: string, replaced: Readonly<Record<string, string>> = {}): string {

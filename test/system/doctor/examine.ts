@@ -5,7 +5,7 @@ import { expect } from "vitest";
 import { eventually } from "#test/support/lab/eventually.ts";
 import type { Lab, Place } from "#test/support/lab/lab.ts";
 
-export const QUORATE: string = join(import.meta.dirname, "../../../bin/quorate");
+export const QUORATE = join(import.meta.dirname, "../../../bin/quorate");
 
 /** Doctor binds the client port, and the default one may be in use on this machine. */
 export const ANY_CLIENT_PORT: readonly string[] = [

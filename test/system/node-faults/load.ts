@@ -53,7 +53,7 @@ export class Client {
   async call(
     key: string,
     callFor: (seen: { value: string; index: number }) => Call,
-    url: string = this.#urls[this.#random.below(this.#urls.length)] ?? "",
+    url = this.#urls[this.#random.below(this.#urls.length)] ?? "",
   ): Promise<Outcome | undefined> {
     const call = callFor(this.#seen.get(key) ?? { value: "nothing", index: 1 });
     const outcome = await this.#recorder.record(this.#name, key, call, () => this.#ask(url, key, call));

@@ -1,7 +1,6 @@
 /** The system under test: two load balancers, three front ends and three etcd members, each on its own machine. */
 
-import type { EtcdBinaries } from "#test/support/lab/binaries.ts";
-import { QUORATE } from "#test/support/lab/binaries.ts";
+import { type EtcdBinaries, QUORATE } from "#test/support/lab/binaries.ts";
 import type { Certificate } from "#test/support/lab/certificates.ts";
 import { startMember } from "#test/support/lab/etcd.ts";
 import { eventually } from "#test/support/lab/eventually.ts";

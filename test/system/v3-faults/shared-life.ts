@@ -11,7 +11,7 @@ import type { Lab } from "#test/support/lab/lab.ts";
 import { catchUpEntries, SNAPSHOT_COUNT } from "./flags.ts";
 
 /** Matches the log line of every kind of member. */
-export const APPLIED_SNAPSHOT: RegExp = /applied snapshot|finished applying incoming snapshot/;
+export const APPLIED_SNAPSHOT = /applied snapshot|finished applying incoming snapshot/;
 
 export async function shareLife(lab: Lab, cluster: Cluster, kinds: readonly EtcdBinaries[]): Promise<void> {
   for (const leading of kinds)

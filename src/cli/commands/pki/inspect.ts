@@ -1,6 +1,6 @@
 /** `quorate pki inspect`: describes certificates and their problems. */
 
-import { type Command, defineCommand } from "#cli/support/command.ts";
+import { defineCommand } from "#cli/support/command.ts";
 import { boolean } from "#lib/flags/flags.ts";
 import { plural } from "#lib/plural.ts";
 import { certificateFiles } from "#wire/pki/authority.ts";
@@ -21,7 +21,7 @@ FILE is a PEM certificate from any CA. Without FILE, all certificates in --dir a
 The exit code is 1 if a certificate has a problem or expires within 30 days.
 `;
 
-export const pkiInspect: Command = defineCommand({
+export const pkiInspect = defineCommand({
   flags: FLAGS,
   help: HELP,
   argumentsMax: Number.POSITIVE_INFINITY,

@@ -3,13 +3,13 @@ import { existsSync } from "node:fs";
 import { isIP } from "node:net";
 import { type Command, defineCommand, printNote } from "#cli/support/command.ts";
 import { UsageError } from "#lib/errors.ts";
-import { duration, type Flag, list, text } from "#lib/flags/flags.ts";
+import { duration, list, text } from "#lib/flags/flags.ts";
 import { withoutZone } from "#lib/ipv6-zone.ts";
 import { type Authority, filesOf, issuePair, openAuthority, readCertificates } from "#wire/pki/authority.ts";
 import { dayOf } from "#wire/pki/certificate-faults.ts";
 import type { KeyPairFiles } from "#wire/pki/key-pair.ts";
 
-export const DIR: Flag<string> = text("directory for the CA and its certificates", "pki", "DIR");
+export const DIR = text("directory for the CA and its certificates", "pki", "DIR");
 
 interface CertificateKind {
   readonly name: "server" | "peer" | "client";
@@ -135,9 +135,9 @@ ${explanation}`,
   });
 }
 
-export const pkiServer: Command = issueCommand(SERVER);
-export const pkiPeer: Command = issueCommand(PEER);
-export const pkiClient: Command = issueCommand(CLIENT);
+export const pkiServer = issueCommand(SERVER);
+export const pkiPeer = issueCommand(PEER);
+export const pkiClient = issueCommand(CLIENT);
 
 function parseHost(given: string): string {
   const isName =

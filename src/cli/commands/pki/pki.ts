@@ -112,4 +112,4 @@ Copy both ca.pem files and each member's own files to that member. Do not copy c
 Run \`quorate help pki COMMAND\` for a command's flags.
 `;
 
-export const pki: Command = commandGroup("pki", HELP, TOOLS);
+export const pki = commandGroup("pki", HELP, TOOLS);

@@ -1,6 +1,6 @@
 /** `quorate pki renew`: reissues certificates with later dates. */
 
-import { type Command, defineCommand, printNote } from "#cli/support/command.ts";
+import { defineCommand, printNote } from "#cli/support/command.ts";
 import { duration } from "#lib/flags/flags.ts";
 import {
   addDerList,
@@ -35,7 +35,7 @@ Without FILE, only certificates that expire soon are renewed, so you can run thi
 After renewing the CA, copy ca.pem to all members and clients before the old one expires.
 `;
 
-export const pkiRenew: Command = defineCommand({
+export const pkiRenew = defineCommand({
   flags: FLAGS,
   help: HELP,
   argumentsMax: Number.POSITIVE_INFINITY,

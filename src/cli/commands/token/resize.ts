@@ -1,7 +1,7 @@
 /** `quorate token resize`. The proof is either a key for the service or a report from the cluster. */
 
 import { clientTls, ENDPOINTS_FLAG } from "#cli/support/client-flags.ts";
-import { type Command, defineCommand } from "#cli/support/command.ts";
+import { defineCommand } from "#cli/support/command.ts";
 import { SERVICE_FLAGS, type ServiceValues, serviceClient } from "#cli/support/service-flags.ts";
 import { tokenService } from "#client/http/token-service.ts";
 import type { TokenView } from "#client/http/token-status.ts";
@@ -16,7 +16,7 @@ The command proves its right by reading a key from the cluster, with the credent
 With \`--key-file\`, it instead sends the token's owner key or an admin key to \`--server\`.
 `;
 
-export const resize: Command = defineCommand({
+export const resize = defineCommand({
   flags: { Cluster: { endpoints: ENDPOINTS_FLAG }, ...SERVICE_FLAGS },
   help: HELP,
   argumentsMax: 2,

@@ -1,6 +1,6 @@
 /** `quorate token`: the operator's commands for the tokens of a discovery service. */
 
-import { type Command, defineCommand, printNote } from "#cli/support/command.ts";
+import { defineCommand, printNote } from "#cli/support/command.ts";
 import { commandGroup } from "#cli/support/command-group.ts";
 import { SERVICE_FLAGS, type ServiceValues, serviceClient } from "#cli/support/service-flags.ts";
 import type { ServiceClient } from "#client/service-client.ts";
@@ -98,7 +98,7 @@ const remove = defineCommand({
   },
 });
 
-export const token: Command = commandGroup("token", HELP, {
+export const token = commandGroup("token", HELP, {
   list: { command: list },
   show: { command: show },
   extend: { command: extend },

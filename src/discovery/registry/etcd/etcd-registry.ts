@@ -2,8 +2,13 @@
 import { LRUCache } from "lru-cache";
 import { nanoid } from "nanoid";
 import type { Registry as MetricRegistry } from "prom-client";
-import type { Tombstone } from "#discovery/rules/cluster.ts";
-import { type Cluster, isSealed, lastIndexOfNew, type Token } from "#discovery/rules/cluster.ts";
+import {
+  type Cluster,
+  isSealed,
+  lastIndexOfNew,
+  type Token,
+  type Tombstone,
+} from "#discovery/rules/cluster.ts";
 import type { RegistrationPlan } from "#discovery/rules/cluster-rules.ts";
 import type { TokenQuery } from "#discovery/rules/requests.ts";
 import { tokenHash } from "#discovery/rules/token-hash.ts";

@@ -75,7 +75,7 @@ function plusToSpace(text: string): string {
 }
 
 /** Invalid UTF-8 becomes U+FFFD. @param original The text that an error message quotes. */
-export function unescapePercent(text: string, original: string = text): string | BrokenEscape {
+export function unescapePercent(text: string, original = text): string | BrokenEscape {
   if (!text.includes("%")) return text;
   const broken = BROKEN_ESCAPE.exec(text);
   if (broken !== null) {

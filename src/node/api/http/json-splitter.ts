@@ -14,7 +14,7 @@ const DEPTH_MAX = 10_000;
 /** A number with more characters is rejected at once. No field holds more than 20 digits. */
 export const NUMBER_LENGTH_MAX = 4096;
 
-export const NUMBER_TOO_LONG: string = `exceeded max of ${NUMBER_LENGTH_MAX} characters in numeric literal`;
+export const NUMBER_TOO_LONG = `exceeded max of ${NUMBER_LENGTH_MAX} characters in numeric literal`;
 
 const SPACE = 0x20;
 const QUOTE = 0x22;
@@ -47,7 +47,7 @@ export class JsonSplitter {
   #isEscaped = false;
 
   /** @param valuesMax A top-level value that contains more values is rejected: each costs its reader an allocation. */
-  constructor(valuesMax: number = Number.POSITIVE_INFINITY) {
+  constructor(valuesMax = Number.POSITIVE_INFINITY) {
     this.#valuesMax = valuesMax;
   }
 

@@ -1,7 +1,6 @@
 /** The sign-in page and the "permission denied" page. */
 import { html } from "hono/html";
-import type { Permission } from "#wire/proto/gen/auth.ts";
-import { PermissionType } from "#wire/proto/gen/auth.ts";
+import { type Permission, PermissionType } from "#wire/proto/gen/auth.ts";
 import { banner, verdict } from "#wire/web/status.ts";
 import { textOfKey } from "./key-text.ts";
 import { addressOf, type Content } from "./keys-page.ts";

@@ -141,7 +141,7 @@ export class V2Api {
   }
 
   /** Serves the client URLs. */
-  readonly listener: RequestListener = this.#guarded((incoming, outgoing) => {
+  readonly listener = this.#guarded((incoming, outgoing) => {
     const url = incoming.url ?? "";
     const target = url === "*" ? WHOLE_SERVER : parseTarget(url);
     if (target === undefined) {
@@ -172,7 +172,7 @@ export class V2Api {
   });
 
   /** Serves `--listen-metrics-urls`, which has only `/metrics` and the health checks. */
-  readonly metricsListener: RequestListener = this.#guarded((incoming, outgoing) => {
+  readonly metricsListener = this.#guarded((incoming, outgoing) => {
     const target = parseTarget(incoming.url ?? "");
     if (target === undefined) sendBadRequest(outgoing);
     else if (!redirectIfUnclean(outgoing, target, []))

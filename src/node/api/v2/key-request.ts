@@ -5,8 +5,7 @@
 
 import { parseGoBool } from "#lib/go/bool.ts";
 import { V2Error, type V2ErrorName } from "#node/state/v2store/v2-error.ts";
-import type { Request, RequestMethod } from "#wire/proto/request.ts";
-import { EMPTY_REQUEST } from "#wire/proto/request.ts";
+import { EMPTY_REQUEST, type Request, type RequestMethod } from "#wire/proto/request.ts";
 import { type Parameters, parseUint } from "../http/go-query.ts";
 
 export type KeyMethod = "GET" | "HEAD" | "PUT" | "POST" | "DELETE";

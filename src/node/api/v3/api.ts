@@ -35,7 +35,7 @@ import { registerDurations, registerV3Metrics } from "./v3-metrics.ts";
 import { PROGRESS_MS_MIN, WatchService } from "./watch/watch.ts";
 
 /** The gRPC message limit exceeds `--max-request-bytes` by this much (etcd `grpcOverheadBytes`). */
-export const GRPC_OVERHEAD_BYTES: number = 512 * 1024;
+export const GRPC_OVERHEAD_BYTES = 512 * 1024;
 
 export interface V3ApiOptions {
   readonly ports: V3Ports;

@@ -12,7 +12,7 @@ import { Code, RpcError } from "#wire/proto/rpc-error.ts";
 const PASSES_MAX = 2;
 const EXTRA_KEYS_MAX = 100_000;
 
-export const COMPARES_TOO_MANY_KEYS: RpcError = new RpcError(
+export const COMPARES_TOO_MANY_KEYS = new RpcError(
   Code.resourceExhausted,
   "etcdserver: the conditions of the txn cover too many keys; compare fewer or smaller ranges",
 );

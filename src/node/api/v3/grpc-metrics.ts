@@ -40,7 +40,7 @@ export function createGrpcMetrics(
   registry: Registry,
   isExtensive: boolean,
   logger: Logger,
-  slowCallMs: number = SLOW_CALL_DEFAULT_MS,
+  slowCallMs = SLOW_CALL_DEFAULT_MS,
 ): GrpcMetrics {
   const methods: Counts[] = [];
   const bytes = { received: 0, sent: 0 };

@@ -36,7 +36,7 @@ export class MessageEncoder implements StreamEncoder {
 
 /** Splits incoming bytes into frames. It buffers at most one frame and the rest of its last chunk. */
 export class MessageFrameReader {
-  readonly queue: ByteQueue = new ByteQueue();
+  readonly queue = new ByteQueue();
   readonly #bytesMax: number;
   /** The length of the current frame, once it has been read. */
   #length: number | undefined = undefined;

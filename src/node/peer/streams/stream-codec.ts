@@ -24,7 +24,7 @@ export interface StreamDecoder {
 }
 
 /** The keep-alive frame. It is unambiguous, because every real message has a sender and a recipient. */
-export const LINK_HEARTBEAT: Message = message(MessageType.heartbeat, NONE, NONE, 0);
+export const LINK_HEARTBEAT = message(MessageType.heartbeat, NONE, NONE, 0);
 
 export function isLinkHeartbeat(m: Message): boolean {
   return m.type === MessageType.heartbeat && m.from === NONE && m.to === NONE;

@@ -13,9 +13,9 @@ export class Lease implements HeapItem {
   /** This leader's pending proposal: a checkpoint, or the checkpoint reset for a renewal. */
   inFlight: "checkpoint" | "renewal" | undefined = undefined;
   /** Infinity unless this member is the primary. */
-  expiry: Milliseconds = Number.POSITIVE_INFINITY;
+  expiry = Number.POSITIVE_INFINITY;
   /** The time of the next expiry check: no later than `expiry`, or the retry time once it has expired. */
-  dueAt: Milliseconds = Number.POSITIVE_INFINITY;
+  dueAt = Number.POSITIVE_INFINITY;
   heapIndex = -1;
   /** The attached keys as latin1 strings. The set is allocated on first use. */
   keys: Set<string> | undefined = undefined;

@@ -60,7 +60,7 @@ export class Lessor {
   readonly #checkpoints = new Map<bigint, Milliseconds>();
   #isPrimary = false;
   /** A histogram of granted TTLs in seconds, with etcd's buckets. */
-  readonly ttls: PlainHistogram = new PlainHistogram(exponentialBounds(1, 2, 24));
+  readonly ttls = new PlainHistogram(exponentialBounds(1, 2, 24));
   readonly #counts = { granted: 0, revoked: 0, renewed: 0, expired: 0 };
 
   /** Loads the leases. The keyspace attaches their keys when it restores its index. */

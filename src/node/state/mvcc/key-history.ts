@@ -40,7 +40,7 @@ export class KeyHistory {
   created: number;
   /** The number of puts since the key was created, or 0 if it is deleted. */
   version: number;
-  chunk: Chunk = NO_CHUNK;
+  chunk = NO_CHUNK;
   /** Pairs of main and packedSub for the earlier revisions, oldest first. */
   #older: number[] | undefined;
 

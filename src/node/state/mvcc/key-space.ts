@@ -199,7 +199,7 @@ export class KeySpace {
   }
 
   /** Removes up to `deletesMax` compacted revisions. @returns whether there is more to do. */
-  compactSlice(deletesMax: number = SLICE_DELETES): boolean {
+  compactSlice(deletesMax = SLICE_DELETES): boolean {
     return this.#compaction.slice((revision) => this.#pinned.some((pinned) => pinned < revision), deletesMax);
   }
 }

@@ -52,10 +52,10 @@ export class KeyStore {
   readonly counts: OpCounts = { ranges: 0, puts: 0, deletes: 0, txns: 0, putBytes: 0 };
   readonly backend: Backend;
   readonly leases: KeyLeases;
-  readonly index: KeyIndex = new KeyIndex();
+  readonly index = new KeyIndex();
   /** The revision of the last entry that changed a key. */
-  revision: number = FIRST_REVISION;
-  compactRevision: number = NEVER_COMPACTED;
+  revision = FIRST_REVISION;
+  compactRevision = NEVER_COMPACTED;
   /** The cost of reads since a transaction reset it: bytes of stored values, and a fixed amount for each visited key. */
   readBytes = 0;
   /** Called for each change, before the entry ends. */

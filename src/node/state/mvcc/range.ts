@@ -21,7 +21,7 @@ import { withoutValue } from "./key-value.ts";
 /** The number of index keys visited in one slice. */
 export const SLICE_KEYS = 10_000;
 /** A slice of backend reads ends at either limit. */
-export const SLICE_BYTES: number = 1024 * 1024;
+export const SLICE_BYTES = 1024 * 1024;
 export const SLICE_VALUES = 1000;
 /** The amount that visiting a key adds to `KeyStore.readBytes`. */
 const VISIT_BYTES = 256;

@@ -8,7 +8,7 @@ import { keyOf } from "./key-value.ts";
 /** The field number of WatchResponse.events. */
 const EVENTS_FIELD = 11;
 /** A batch of this size takes no further revision. */
-export const BATCH_BYTES: number = 1024 * 1024;
+export const BATCH_BYTES = 1024 * 1024;
 /** The limit on revisions in a batch (etcd's watchBatchMaxRevs). */
 export const BATCH_REVISIONS = 1000;
 

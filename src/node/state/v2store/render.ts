@@ -15,7 +15,7 @@ export function renderEvent(event: Event): string {
 }
 
 /** The minimum length of every piece except the last. */
-export const PIECE_CHARACTERS: number = 2 ** 16;
+export const PIECE_CHARACTERS = 2 ** 16;
 
 /** Returns the length of the event's own values. From `PIECE_CHARACTERS` on, use `renderPieces`. */
 export function valueLengthOf({ node, prevNode }: Event): number {

@@ -74,7 +74,7 @@ class Count implements OperationCount {
 
 export class Statistics {
   /** Saved and recovered with the store. */
-  readonly stats: Stats = emptyStats();
+  readonly stats = emptyStats();
   readonly #reads = { get: new Count(), getRecursive: new Count() };
   readonly #writes = {
     set: new Count(),

@@ -51,7 +51,7 @@ export function hashKvOf(
   contents: Revisions,
   revision: number,
   compactRevision: number,
-  isCompaction: boolean = false,
+  isCompaction = false,
 ): number {
   const kept = keptOf(contents, revision, compactRevision, isCompaction);
   const crc = new Crc();

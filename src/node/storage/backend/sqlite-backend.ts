@@ -193,7 +193,7 @@ export class SqliteBackend implements Backend {
     }
   }
 
-  *revisions(fromMain: number, toMain: number = Number.POSITIVE_INFINITY): Generator<StoredRevision> {
+  *revisions(fromMain: number, toMain = Number.POSITIVE_INFINITY): Generator<StoredRevision> {
     let from: RevisionId = { main: fromMain, sub: 0 };
     for (;;) {
       // The file has the older revisions, and the cache has all that the file lacks.

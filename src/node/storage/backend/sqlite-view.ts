@@ -68,7 +68,7 @@ export class SqliteView implements BackendView {
     return this.#call({ type: "hash" });
   }
 
-  hashKv(revision: number, compactRevision: number, isCompaction: boolean = false): Promise<number> {
+  hashKv(revision: number, compactRevision: number, isCompaction = false): Promise<number> {
     return this.#call({ type: "hashKv", revision, compactRevision, isCompaction });
   }
 

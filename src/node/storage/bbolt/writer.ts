@@ -61,7 +61,7 @@ interface PlannedBucket {
 }
 
 /** Runs the first pass; `chunks` runs the second. @param txid The newer meta page's transaction id, at least 1. */
-export function layOutFile(buckets: readonly BboltBucket[], txid: number = 1): BboltFile {
+export function layOutFile(buckets: readonly BboltBucket[], txid = 1): BboltFile {
   const planned: PlannedBucket[] = [];
   let next = 2;
   const sorted = buckets

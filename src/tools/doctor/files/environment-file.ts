@@ -82,7 +82,7 @@ export function readEnvironmentFile(path: string, text: string, isOfUnit: boolea
   return { variables, findings };
 }
 
-const unescape = (_all: string, escaped: string = ""): string => (/[\r\n]/.test(escaped) ? "" : escaped);
+const unescape = (_all: string, escaped = ""): string => (/[\r\n]/.test(escaped) ? "" : escaped);
 
 function unquote(parts: string): string {
   return parts.replaceAll(

@@ -11,7 +11,7 @@ export interface FileTree {
 }
 
 /** A larger file is rejected: it is a database or a log that was named by mistake. */
-export const FILE_BYTES_MAX: number = 1024 * 1024;
+export const FILE_BYTES_MAX = 1024 * 1024;
 
 export const localFiles: FileTree = {
   read(path) {

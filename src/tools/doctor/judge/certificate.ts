@@ -5,7 +5,7 @@ import { oneLine } from "#wire/pki/key-pair.ts";
 import { error, type Finding } from "../finding.ts";
 
 /** OpenSSL's codes for a chain that does not lead to a trusted CA. */
-export const UNKNOWN_AUTHORITY: RegExp =
+export const UNKNOWN_AUTHORITY =
   /^(?:UNABLE_TO_GET_ISSUER_CERT(?:_LOCALLY)?|UNABLE_TO_VERIFY_LEAF_SIGNATURE|DEPTH_ZERO_SELF_SIGNED_CERT|SELF_SIGNED_CERT_IN_CHAIN|CERT_SIGNATURE_FAILURE)$/;
 
 export interface CertificateInput {

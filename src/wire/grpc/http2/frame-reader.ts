@@ -44,7 +44,7 @@ export class FrameReader {
   #payload: Uint8Array = NONE;
 
   /** @param frameBytesMax The largest allowed payload (SETTINGS_MAX_FRAME_SIZE). */
-  constructor(sink: FrameSink, frameBytesMax: number = FRAME_BYTES_MAX) {
+  constructor(sink: FrameSink, frameBytesMax = FRAME_BYTES_MAX) {
     this.#sink = sink;
     this.#frameBytesMax = frameBytesMax;
   }

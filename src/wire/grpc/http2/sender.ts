@@ -45,8 +45,8 @@ export class OutState {
 }
 
 export class Sender {
-  readonly output: WriteBuffer = new WriteBuffer();
-  readonly encoder: HpackEncoder = new HpackEncoder();
+  readonly output = new WriteBuffer();
+  readonly encoder = new HpackEncoder();
   /** Whether headers or data have been sent since the client's last ping. */
   hasSentSincePing = false;
   #initialWindow = INITIAL_WINDOW;

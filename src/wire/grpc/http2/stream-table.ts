@@ -19,7 +19,7 @@ export class StreamTable {
   /** The highest stream ID that the client has used. */
   lastId = 0;
   /** The last stream ID announced in GOAWAY. Higher streams are ignored. */
-  lastServedId: number = STREAM_ID_MAX;
+  lastServedId = STREAM_ID_MAX;
   readonly #all: StreamCount;
   readonly #slots: ClientSlots | undefined;
   readonly #streamsMax: number;

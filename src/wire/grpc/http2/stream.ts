@@ -24,13 +24,13 @@ export interface StreamHost {
 export abstract class Stream implements OutStream {
   readonly id: number;
   readonly connection: StreamHost;
-  readonly out: OutState = new OutState();
+  readonly out = new OutState();
   /** END_STREAM has been received. */
   isRemoteEnded = false;
   /** No more frames are expected or sent. */
   isClosed = false;
   /** The bytes that the client may still send. */
-  receiveWindow: number = INITIAL_WINDOW;
+  receiveWindow = INITIAL_WINDOW;
   /** Received but unconsumed bytes, which count against the connection's budget. */
   heldBytes = 0;
   /** The body bytes received so far, for comparison with `content-length`. */

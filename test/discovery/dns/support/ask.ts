@@ -12,7 +12,7 @@ export interface HostPort {
 let nextId = 1;
 
 /** One question, class IN, without OPT. */
-export function queryFor(name: string, type: RecordType, id: number = nextId++ & 0xffff): Buffer {
+export function queryFor(name: string, type: RecordType, id = nextId++ & 0xffff): Buffer {
   return dnsPacket.encode({ type: "query", id, flags: 0, questions: [{ name, type }] });
 }
 

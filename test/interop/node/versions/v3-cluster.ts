@@ -183,7 +183,7 @@ export async function call<T = unknown>(
   member: Member,
   path: string,
   body: object = {},
-  user: string = ROOT,
+  user = ROOT,
 ): Promise<T> {
   return (await post(member, path, body, await logIn(member, user))) as T;
 }

@@ -4,8 +4,7 @@
  */
 import { expect, test } from "vitest";
 import { both, type EtcdBinaries, etcd34, etcd35, quorateNode } from "#test/support/lab/binaries.ts";
-import type { Lab } from "#test/support/lab/lab.ts";
-import { openLab } from "#test/support/lab/lab.ts";
+import { type Lab, openLab } from "#test/support/lab/lab.ts";
 import { ETCD_35, QUORATE } from "./known.ts";
 import { DifferenceError, type Known } from "./lockstep.ts";
 import { type RunResult, runDifferential } from "./run.ts";

@@ -45,7 +45,7 @@ export interface Typed {
   readonly printed: string;
 }
 
-export const scripts: readonly Script[] = scriptsIn("scripts");
+export const scripts = scriptsIn("scripts");
 
 export function scriptsIn(name: string): readonly Script[] {
   const folder = join(import.meta.dirname, name);

@@ -9,7 +9,7 @@ export const REFUSALS: PasswordRefusals = {
   noBcrypt: (message) => new Error(message),
 };
 
-export function openPasswords(cost: number = DEFAULT_COST): Passwords {
+export function openPasswords(cost = DEFAULT_COST): Passwords {
   const passwords = new Passwords(cost, REFUSALS);
   onTestFinished(() => passwords.close());
   return passwords;

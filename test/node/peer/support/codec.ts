@@ -16,7 +16,7 @@ export const anyEntry: fc.Arbitrary<Entry> = fc.record({
 });
 
 /** A message of any wire type except snapshots. */
-export const anyMessage: fc.Arbitrary<Message> = fc
+export const anyMessage = fc
   .record({
     type: fc.constantFrom(
       MessageType.prop,

@@ -56,7 +56,7 @@ export class RaftMember implements PeerSink {
   readonly received: Set<MessageType> = new Set();
   snapshot: Snapshot | undefined = undefined;
   /** The database that came with it. */
-  database: Uint8Array = NO_BYTES;
+  database = NO_BYTES;
   isRemovedSelf = false;
   readonly #storage = new MemoryStorage();
   readonly #removed = new Set<bigint>();

@@ -12,9 +12,9 @@ import { deleteOf, deleteOp, putOf, putOp, txnOf } from "./support/requests.ts";
 import { Watcher } from "./support/watcher.ts";
 
 class Lab {
-  readonly backend: MemoryBackend = new MemoryBackend();
-  readonly space: KeySpace = runToEnd(KeySpace.opening(this.backend, new PlainLeases(new Set())));
-  readonly hub: WatchHub = new WatchHub(this.space);
+  readonly backend = new MemoryBackend();
+  readonly space = runToEnd(KeySpace.opening(this.backend, new PlainLeases(new Set())));
+  readonly hub = new WatchHub(this.space);
 
   watch(watcher: Watcher, key: string, more: Partial<WatchOptions> = {}): Watch {
     const options = { rangeEnd: "", startRevision: 0, noPut: false, noDelete: false, prevKv: false, ...more };

@@ -19,7 +19,7 @@ export const OPTIONS: V3Options = {
 const NOBODY: Caller = { username: "", authRevision: 0 };
 
 export class Member {
-  readonly backend: MemoryBackend = new MemoryBackend();
+  readonly backend = new MemoryBackend();
   readonly options: V3Options;
   machine: V3Machine;
   #index = 0;

@@ -4,8 +4,7 @@ import { EnvironmentError } from "#lib/errors.ts";
 import { readContents, readMarks } from "#node/storage/wal/contents.ts";
 import { RecordEncoder } from "#node/storage/wal/encoder.ts";
 import type { SnapshotMark, WalWrite } from "#node/storage/wal/ports.ts";
-import type { Entry } from "#raft/message.ts";
-import { EntryType } from "#raft/message.ts";
+import { type Entry, EntryType } from "#raft/message.ts";
 import { encodeMetadata } from "#wire/proto/metadata.ts";
 import { entriesFrom, entryAt, golden, METADATA, oneSegment, segmentPath } from "./support/logs.ts";
 

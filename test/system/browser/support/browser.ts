@@ -4,9 +4,9 @@
  */
 import { type Browser, type BrowserContextOptions, chromium, type Page } from "playwright-core";
 import { expect, onTestFinished, type TestContext } from "vitest";
-import { type Found, findProgram } from "#test/support/lab/binaries.ts";
+import { findProgram } from "#test/support/lab/binaries.ts";
 
-export const chromiumFound: Found<string> = findProgram("chromium");
+export const chromiumFound = findProgram("chromium");
 
 /** The limit on everything that one page loads, uncompressed. */
 const PAGE_BYTES_MAX = 60_000;

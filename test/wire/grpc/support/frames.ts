@@ -27,7 +27,7 @@ export const uint32 = (value: number): Buffer => {
 
 export const windowUpdate = (streamId: number, bytes: number): Buffer =>
   frame(FrameType.windowUpdate, 0, streamId, uint32(bytes));
-export const rstStream = (streamId: number, code: number = ErrorCode.cancel): Buffer =>
+export const rstStream = (streamId: number, code = ErrorCode.cancel): Buffer =>
   frame(FrameType.rstStream, 0, streamId, uint32(code));
 export const data = (streamId: number, payload: Uint8Array, isLast = true): Buffer =>
   frame(FrameType.data, isLast ? FrameFlag.endStream : 0, streamId, payload);
@@ -39,7 +39,7 @@ export function settings(...values: readonly (readonly [number, number])[]): Buf
 }
 
 /** The preface and SETTINGS with which every client begins. */
-export const HELLO: Buffer = Buffer.concat([Buffer.from(PREFACE), settings()]);
+export const HELLO = Buffer.concat([Buffer.from(PREFACE), settings()]);
 
 /** A header block that neither uses nor changes the dynamic table. */
 export function block(headers: readonly string[]): Buffer {

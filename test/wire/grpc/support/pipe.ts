@@ -25,7 +25,7 @@ export class Pipe {
   /** @param now The assumed value of `performance.now()`. */
   constructor(
     options: Partial<ConnectionHost> & { readonly budget?: SlowClientBudget } = {},
-    now: number = performance.now(),
+    now = performance.now(),
   ) {
     const take = (bytes: Uint8Array, done: () => void): void => {
       this.writes++;

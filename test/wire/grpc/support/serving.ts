@@ -1,7 +1,6 @@
 /** A gRPC server on a port of its own, for one test. */
 
-import type { AddressInfo } from "node:net";
-import { createServer } from "node:net";
+import { type AddressInfo, createServer } from "node:net";
 import { onTestFinished } from "vitest";
 import { silentLogger } from "#lib/log/logger.ts";
 import { GrpcServer, type GrpcServerOptions } from "#wire/grpc/server.ts";

@@ -33,7 +33,7 @@ export function requestSplitter(jsonBytesMax: number): JsonSplitter {
   return new JsonSplitter(Math.max(VALUES_MIN, Math.floor(jsonBytesMax / BYTES_PER_VALUE)));
 }
 
-export const UNEXPECTED_END: RpcError = new RpcError(Code.invalidArgument, "invalid JSON: unexpected end");
+export const UNEXPECTED_END = new RpcError(Code.invalidArgument, "invalid JSON: unexpected end");
 
 type Fields = Readonly<Record<string, unknown>>;
 

@@ -58,7 +58,7 @@ export class TestStream implements ServerStream<Uint8Array, Uint8Array> {
   readonly call: TestCall;
   readonly written: Uint8Array[] = [];
   /** How many messages the client takes before it stops to read. */
-  room: number = Number.POSITIVE_INFINITY;
+  room = Number.POSITIVE_INFINITY;
   isPaused = false;
   status: RpcError | "ok" | undefined = undefined;
   readonly #waiting: Uint8Array[] = [];
@@ -125,7 +125,7 @@ export class TestStream implements ServerStream<Uint8Array, Uint8Array> {
   }
 
   /** The client has read on. */
-  drain(room: number = Number.POSITIVE_INFINITY): void {
+  drain(room = Number.POSITIVE_INFINITY): void {
     this.room = room;
     this.#onDrain?.();
   }

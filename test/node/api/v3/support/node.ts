@@ -28,13 +28,13 @@ export class TestNode implements V3NodePort {
   readonly requestTimeoutMs = 7000;
   electionTimeoutMs = 20;
   readonly tokens: AuthTokens;
-  readonly backend: MemoryBackend = new MemoryBackend();
+  readonly backend = new MemoryBackend();
   readonly machine: V3Machine;
   readonly watches: WatchHub;
   term = 2;
   committed = 0;
   applied = 0;
-  leader: bigint = MEMBER_ID;
+  leader = MEMBER_ID;
   isLeader = true;
   isLearner = false;
   members: readonly Member[] = [

@@ -3,15 +3,12 @@ import * as fc from "fast-check";
 import { bytesOfLatin1 } from "#lib/bytes/latin1.ts";
 import {
   type Compare,
-  type DeleteRangeRequest,
   newCompare,
   newDeleteRangeRequest,
   newPutRequest,
   newRangeRequest,
   newRequestOp,
   newTxnRequest,
-  type PutRequest,
-  type RangeRequest,
   type RequestOp,
   type TxnRequest,
 } from "#wire/proto/gen/rpc.ts";
@@ -20,16 +17,16 @@ export const KEYS: readonly string[] = ["\0", "a", "a\0", "ab", "b", "c", "\xff"
 /** The last one is granted to nobody. */
 export const LEASES: readonly bigint[] = [1n, -2n, 7n];
 
-export const key: fc.Arbitrary<string> = fc.constantFrom(...KEYS);
+export const key = fc.constantFrom(...KEYS);
 /** None, open, or another key: also one that is not greater. */
-export const rangeEnd: fc.Arbitrary<string> = fc.oneof(fc.constantFrom("", "\0", "\0"), key);
+export const rangeEnd = fc.oneof(fc.constantFrom("", "\0", "\0"), key);
 const bytes = (text: fc.Arbitrary<string>): fc.Arbitrary<Uint8Array> => text.map(bytesOfLatin1);
 const value = bytes(fc.constantFrom("", "x", "y", "\xff"));
 /** A revision in a history of a few dozen, most often 0. */
 const revision = fc.oneof(fc.constant(0), fc.constant(0), fc.integer({ min: -1, max: 40 }));
 const rarely = fc.integer({ max: 4, min: 0 }).map((chance) => chance === 0);
 
-export const range: fc.Arbitrary<RangeRequest> = fc
+export const range = fc
   .record({
     key: bytes(key),
     rangeEnd: bytes(rangeEnd),
@@ -46,7 +43,7 @@ export const range: fc.Arbitrary<RangeRequest> = fc
   })
   .map(newRangeRequest);
 
-export const put: fc.Arbitrary<PutRequest> = fc
+export const put = fc
   .record({
     key: bytes(key),
     value,
@@ -57,7 +54,7 @@ export const put: fc.Arbitrary<PutRequest> = fc
   })
   .map(newPutRequest);
 
-export const deleteRange: fc.Arbitrary<DeleteRangeRequest> = fc
+export const deleteRange = fc
   .record({ key: bytes(key), rangeEnd: bytes(rangeEnd), prevKv: fc.boolean() })
   .map(newDeleteRangeRequest);
 
@@ -102,8 +99,6 @@ const withTxn = (op: fc.Arbitrary<RequestOp>): fc.Arbitrary<RequestOp> =>
     txnOf(op).map((requestTxn) => newRequestOp({ requestTxn })),
   );
 
-export const txn: fc.Arbitrary<TxnRequest> = txnOf(withTxn(withTxn(leaf)));
+export const txn = txnOf(withTxn(withTxn(leaf)));
 
-export const readTxn: fc.Arbitrary<TxnRequest> = txnOf(
-  range.map((requestRange) => newRequestOp({ requestRange })),
-);
+export const readTxn = txnOf(range.map((requestRange) => newRequestOp({ requestRange })));

@@ -85,11 +85,11 @@ const storedLine = (main: number, sub: number, isTombstone: boolean, value: Uint
 const bytesOf = (response: CompactionResponse): Uint8Array => encodeCompactionResponse(response);
 
 export class KeySpacePair {
-  readonly backend: MemoryBackend = new MemoryBackend();
+  readonly backend = new MemoryBackend();
   readonly ids: ReadonlySet<bigint> = new Set(arbitrary.LEASES.slice(0, -1));
-  readonly model: Model = new Model(this.ids);
-  leases: PlainLeases = new PlainLeases(this.ids);
-  keySpace: KeySpace = runToEnd(KeySpace.opening(this.backend, this.leases));
+  readonly model = new Model(this.ids);
+  leases = new PlainLeases(this.ids);
+  keySpace = runToEnd(KeySpace.opening(this.backend, this.leases));
 
   do(step: Step): void {
     const { keySpace, model } = this;

@@ -91,11 +91,11 @@ interface Promised {
 }
 
 export class WatchPair {
-  readonly backend: MemoryBackend = new MemoryBackend();
+  readonly backend = new MemoryBackend();
   readonly ids: ReadonlySet<bigint> = new Set(arbitrary.LEASES);
-  readonly model: Model = new Model(this.ids);
-  keySpace: KeySpace = this.#opened();
-  readonly hub: WatchHub = new WatchHub(this.keySpace);
+  readonly model = new Model(this.ids);
+  keySpace = this.#opened();
+  readonly hub = new WatchHub(this.keySpace);
   readonly receivers: readonly Watcher[] = Array.from({ length: RECEIVERS }, () => new Watcher());
   readonly watches: Promised[] = [];
 

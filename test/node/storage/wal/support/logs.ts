@@ -1,8 +1,7 @@
 /** Logs on disk, for tests. */
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import type { LogFields, Logger } from "#lib/log/logger.ts";
-import { silentLogger } from "#lib/log/logger.ts";
+import { type LogFields, type Logger, silentLogger } from "#lib/log/logger.ts";
 import type { WalOptions } from "#node/storage/wal/file-wal.ts";
 import { formatSegmentName, type SegmentName } from "#node/storage/wal/segment-name.ts";
 import { type Entry, EntryType } from "#raft/message.ts";
