@@ -3,9 +3,9 @@
  * `server/wal/metrics.go`, `server/mvcc/metrics.go`, `server/etcdserver/api/snap/metrics.go`.
  */
 
-import { Counter, Gauge, type Registry } from "prom-client";
+import type { Registry } from "prom-client";
+import { type LabelledHistogram, Metrics } from "#lib/metrics.ts";
 import { exponentialBounds, PlainHistogram } from "#lib/plain-histogram.ts";
-import { computedGauges, type LabelledHistogram, registerPlainHistograms } from "../api/computed-metrics.ts";
 
 export interface NodeMetrics {
   leaderChanged(): void;
@@ -44,27 +44,26 @@ export interface NodeMetrics {
 }
 
 export function createNodeMetrics(registry: Registry): NodeMetrics {
-  const registers = [registry];
+  const metrics = new Metrics(registry);
   const counter = (name: string, help: string): (() => void) => {
-    const metric = new Counter({ name, help, registers });
+    const metric = metrics.counter(name, help);
     return () => metric.inc();
   };
   const histogram: MakeHistogram = (name, help, bounds = exponentialBounds(0.001, 2, 14)) => {
     const plain = new PlainHistogram(bounds);
-    registerPlainHistograms(registry, { name, help, histograms: () => [{ labels: {}, histogram: plain }] });
+    metrics.computedHistogram(name, help, () => [{ labels: {}, histogram: plain }]);
     return (value) => plain.add(value);
   };
-  const gauge = (name: string, help: string): Gauge => new Gauge({ name, help, registers });
 
   let pending = 0;
-  computedGauges(registry)(
+  metrics.computedGauge(
     "etcd_server_proposals_pending",
     "The current number of pending proposals to commit.",
     () => pending,
   );
   // Despite its name, this is a gauge in etcd.
   let walBytes = 0;
-  computedGauges(registry)(
+  metrics.computedGauge(
     "etcd_disk_wal_write_bytes_total",
     "Total number of bytes written in WAL.",
     () => walBytes,
@@ -73,16 +72,15 @@ export function createNodeMetrics(registry: Registry): NodeMetrics {
     "etcd_disk_wal_write_duration_seconds",
     "The latency distributions of write called by WAL.",
   );
-  const applying = gauge(
+  const applying = metrics.gauge(
     "etcd_server_snapshot_apply_in_progress_total",
     "1 if the server is applying the incoming snapshot. 0 if none.",
   );
-  const notPromoted = new Counter({
-    name: "etcd_server_learner_promote_failures",
-    help: "The total number of failed learner promotions (likely learner not ready) while this member is leader.",
-    labelNames: ["Reason"],
-    registers,
-  });
+  const notPromoted = metrics.counter(
+    "etcd_server_learner_promote_failures",
+    "The total number of failed learner promotions (likely learner not ready) while this member is leader.",
+    ["Reason"],
+  );
   return {
     snapshotMarshalled: histogram(
       "etcd_debugging_snap_save_marshalling_duration_seconds",
@@ -101,8 +99,8 @@ export function createNodeMetrics(registry: Registry): NodeMetrics {
       "The total latency distributions of v3 snapshot save",
       exponentialBounds(0.1, 2, 10),
     ),
-    ...compactionMetrics(registry, histogram),
-    ...applyMeter(registry),
+    ...compactionMetrics(metrics, histogram),
+    ...applyMeter(metrics),
     snapshotApplying: (isApplying) => applying.set(isApplying ? 1 : 0),
     readIndexSlow: counter(
       "etcd_server_slow_read_indexes_total",
@@ -158,7 +156,7 @@ export function createNodeMetrics(registry: Registry): NodeMetrics {
 type MakeHistogram = (name: string, help: string, bounds?: number[]) => (value: number) => void;
 
 function compactionMetrics(
-  registry: Registry,
+  metrics: Metrics,
   histogram: MakeHistogram,
 ): Pick<NodeMetrics, "compactionPaused" | "compactionFinished"> {
   const pauses = {
@@ -178,11 +176,10 @@ function compactionMetrics(
     "Bucketed histogram of db compaction total duration.",
     exponentialBounds(100, 2, 14),
   );
-  const last = new Gauge({
-    name: "etcd_debugging_mvcc_db_compaction_last",
-    help: "The unix time of the last db compaction. Resets to 0 on start.",
-    registers: [registry],
-  });
+  const last = metrics.gauge(
+    "etcd_debugging_mvcc_db_compaction_last",
+    "The unix time of the last db compaction. Resets to 0 on start.",
+  );
   return {
     compactionPaused: (part, ms) => pauses[part](ms),
     compactionFinished(ms) {
@@ -192,17 +189,17 @@ function compactionMetrics(
   };
 }
 
-function applyMeter(registry: Registry): Pick<NodeMetrics, "applyBegins" | "applyEnds"> {
+function applyMeter(metrics: Metrics): Pick<NodeMetrics, "applyBegins" | "applyEnds"> {
   const all: LabelledHistogram[] = [];
   const makeMap = (): Map<string, PlainHistogram> => new Map();
   const good = { v2: makeMap(), v3: makeMap() };
   const bad = { v2: makeMap(), v3: makeMap() };
   let startedAt = 0;
-  registerPlainHistograms(registry, {
-    name: "etcd_server_apply_duration_seconds",
-    help: "The latency distributions of v2 apply called by backend.",
-    histograms: () => all,
-  });
+  metrics.computedHistogram(
+    "etcd_server_apply_duration_seconds",
+    "The latency distributions of v2 apply called by backend.",
+    () => all,
+  );
   return {
     applyBegins() {
       startedAt = performance.now();

@@ -3,11 +3,11 @@
  * metrics off the transport's hot path. Source: etcd `server/etcdserver/api/rafthttp/metrics.go`.
  */
 
-import { Counter, Gauge, type Registry } from "prom-client";
+import type { Registry } from "prom-client";
+import { Metrics, type Sample } from "#lib/metrics.ts";
 import type { PlainHistogram } from "#lib/plain-histogram.ts";
 import { NONE, type NodeId } from "#raft/message.ts";
 import { formatId } from "#wire/proto/member-id.ts";
-import { registerPlainHistograms } from "../api/computed-metrics.ts";
 import type { PeerCounters } from "../peer/counters.ts";
 
 export interface CountedPeers {
@@ -19,8 +19,6 @@ type Field<T> = { [K in keyof PeerCounters]: PeerCounters[K] extends T ? K : nev
 
 /** `label` is the label that holds the peer's id. */
 type Row<T> = readonly [name: string, label: "To" | "From", field: Field<T>, help: string];
-
-const PREFIX = "etcd_network_";
 
 const COUNTERS: readonly Row<number>[] = [
   ["peer_sent_bytes_total", "To", "sentBytes", "The total number of bytes sent to peers."],
@@ -75,71 +73,34 @@ const HISTOGRAMS: readonly Row<PlainHistogram>[] = [
 ];
 
 export function registerPeerMetrics(registry: Registry, memberId: NodeId, peers: CountedPeers): void {
-  // Without this option prom-client would use its global registry.
-  const registers: Registry[] = [];
+  const metrics = new Metrics(registry, "etcd_network_");
   const all = (): readonly (readonly [string, PeerCounters])[] =>
     [...peers.allCounters()].map(([id, counters]) => [formatId(id), counters]);
-  for (const [name, label, field, help] of COUNTERS) {
-    registry.registerMetric(
-      new Counter({
-        name: `${PREFIX}${name}`,
-        help,
-        labelNames: [label],
-        registers,
-        collect() {
-          this.reset();
-          for (const [id, counters] of all()) this.inc({ [label]: id }, counters[field]);
-        },
-      }),
-    );
-  }
-  for (const [name, label, field, help] of GAUGES) {
-    registry.registerMetric(
-      new Gauge({
-        name: `${PREFIX}${name}`,
-        help,
-        labelNames: [label],
-        registers,
-        collect() {
-          this.reset();
-          for (const [id, counters] of all()) this.set({ [label]: id }, counters[field]);
-        },
-      }),
-    );
-  }
-  const Local = formatId(memberId);
-  const unknownPeer = formatId(NONE);
-  const known = (): ReturnType<typeof all> => all().filter(([id]) => id !== unknownPeer);
-  registry.registerMetric(
-    new Gauge({
-      name: `${PREFIX}active_peers`,
-      help: "The current number of active peer connections.",
-      labelNames: ["Local", "Remote"],
-      registers,
-      collect() {
-        this.reset();
-        for (const [Remote, { active }] of known()) this.set({ Local, Remote }, active ? 1 : 0);
-      },
-    }),
+  const byPeer = (field: Field<number>) => (): Sample[] =>
+    all().map(([id, counters]) => [id, counters[field]]);
+  for (const [name, label, field, help] of COUNTERS)
+    metrics.computedCounter(name, help, byPeer(field), [label]);
+  for (const [name, label, field, help] of GAUGES) metrics.computedGauge(name, help, byPeer(field), [label]);
+
+  const byLink = (field: "active" | "disconnected") => (): Sample[] =>
+    all()
+      .filter(([id]) => id !== formatId(NONE))
+      .map(([id, counters]) => [formatId(memberId), id, Number(counters[field])]);
+  const link = ["Local", "Remote"];
+  metrics.computedGauge(
+    "active_peers",
+    "The current number of active peer connections.",
+    byLink("active"),
+    link,
   );
-  registry.registerMetric(
-    new Counter({
-      name: `${PREFIX}disconnected_peers_total`,
-      help: "The total number of disconnected peers.",
-      labelNames: ["Local", "Remote"],
-      registers,
-      collect() {
-        this.reset();
-        for (const [Remote, { disconnected }] of known()) this.inc({ Local, Remote }, disconnected);
-      },
-    }),
+  metrics.computedCounter(
+    "disconnected_peers_total",
+    "The total number of disconnected peers.",
+    byLink("disconnected"),
+    link,
   );
-  for (const [name, label, field, help] of HISTOGRAMS) {
-    registerPlainHistograms(registry, {
-      name: `${PREFIX}${name}`,
-      help,
-      histograms: () =>
-        all().map(([id, counters]) => ({ labels: { [label]: id }, histogram: counters[field] })),
-    });
-  }
+  for (const [name, label, field, help] of HISTOGRAMS)
+    metrics.computedHistogram(name, help, () =>
+      all().map(([id, counters]) => ({ labels: { [label]: id }, histogram: counters[field] })),
+    );
 }

@@ -1,5 +1,7 @@
 /** The proxy's metrics, with etcd's names. Source: etcd `server/proxy/httpproxy/metrics.go`. */
-import { Counter, exponentialBuckets, Histogram, Registry } from "prom-client";
+
+import { exponentialBuckets, Registry } from "prom-client";
+import { Metrics } from "#lib/metrics.ts";
 import { registerProcessMetrics } from "#lib/process-metrics.ts";
 
 export type DropReason = "zero_endpoints" | "failed_sending_request" | "failed_getting_response";
@@ -13,34 +15,27 @@ export interface ProxyMetrics {
 
 export function createProxyMetrics(): ProxyMetrics {
   const registry = new Registry();
-  const registers = [registry];
+  const metrics = new Metrics(registry);
   registerProcessMetrics(registry);
-  const requests = new Counter({
-    name: "etcd_proxy_requests_total",
-    help: "Counter requests incoming by method.",
-    labelNames: ["method"],
-    registers,
-  });
-  const handled = new Counter({
-    name: "etcd_proxy_handled_total",
-    help: "Counter of requests fully handled (by authoratitave servers)",
-    labelNames: ["code", "method"],
-    registers,
-  });
-  const dropped = new Counter({
-    name: "etcd_proxy_dropped_total",
-    help: "Counter of requests dropped on the proxy.",
-    labelNames: ["method", "proxying_error"],
-    registers,
-  });
-  const durations = new Histogram({
-    name: "etcd_proxy_handling_duration_seconds",
-    help: "Bucketed histogram of handling time of successful events (non-watches), by method (GET/PUT etc.).",
-    labelNames: ["method"],
-    // From half a millisecond to two seconds.
-    buckets: exponentialBuckets(0.0005, 2, 13),
-    registers,
-  });
+  const requests = metrics.counter("etcd_proxy_requests_total", "Counter requests incoming by method.", [
+    "method",
+  ]);
+  const handled = metrics.counter(
+    "etcd_proxy_handled_total",
+    "Counter of requests fully handled (by authoratitave servers)",
+    ["code", "method"],
+  );
+  const dropped = metrics.counter("etcd_proxy_dropped_total", "Counter of requests dropped on the proxy.", [
+    "method",
+    "proxying_error",
+  ]);
+  // From half a millisecond to two seconds.
+  const durations = metrics.histogram(
+    "etcd_proxy_handling_duration_seconds",
+    "Bucketed histogram of handling time of successful events (non-watches), by method (GET/PUT etc.).",
+    ["method"],
+    exponentialBuckets(0.0005, 2, 13),
+  );
   return {
     registry,
     received: (method) => requests.labels(method).inc(),

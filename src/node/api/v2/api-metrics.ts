@@ -4,11 +4,11 @@
  */
 
 import { existsSync, readdirSync, readFileSync } from "node:fs";
-import { Counter, Gauge, type Registry } from "prom-client";
+import type { Registry } from "prom-client";
+import { Metrics, type Sample } from "#lib/metrics.ts";
 import { exponentialBounds, PlainHistogram } from "#lib/plain-histogram.ts";
 import { registerProcessMetrics } from "#lib/process-metrics.ts";
-import type { OperationCount, StoreMetrics } from "#node/state/v2store/statistics.ts";
-import { computedCounters, computedGauges, registerPlainHistograms } from "../computed-metrics.ts";
+import type { OperationCount } from "#node/state/v2store/statistics.ts";
 import { isLearner, type NodePort } from "./node-port.ts";
 
 export interface ApiMetrics {
@@ -21,58 +21,48 @@ export interface ApiMetrics {
 }
 
 export function createApiMetrics(registry: Registry, node: NodePort): ApiMetrics {
-  const registers = [registry];
+  const metrics = new Metrics(registry);
   registerProcessMetrics(registry);
-  registerNodeGauges(registry, node);
+  registerNodeGauges(metrics, node);
   registerStoreMetrics(registry, node);
-  registerFiles(registry);
+  registerFiles(metrics);
 
   // These two change with every request, so they avoid prom-client's lookup of labels.
   const received = new Map<string, number>();
   const durations = new Map<string, PlainHistogram>();
-  void new Counter({
-    name: "etcd_http_received_total",
-    help: "Counter of requests received into the system (successfully parsed and authd).",
-    labelNames: ["method"],
-    registers,
-    collect() {
-      this.reset();
-      for (const [method, count] of received) this.inc({ method }, count);
-    },
-  });
-  const failed = new Counter({
-    name: "etcd_http_failed_total",
-    help: "Counter of handle failures of requests (non-watches), by method (GET/PUT etc.) and code (400, 500 etc.).",
-    labelNames: ["code", "method"],
-    registers,
-  });
-  registerPlainHistograms(registry, {
-    name: "etcd_http_successful_duration_seconds",
-    help: "Bucketed histogram of processing time (s) of successfully handled requests (non-watches), by method (GET/PUT etc.).",
-    histograms: () => [...durations].map(([method, histogram]) => ({ labels: { method }, histogram })),
-  });
-  const healthy = new Counter({
-    name: "etcd_server_health_success",
-    help: "The total number of successful health checks",
-    registers,
-  });
-  const unhealthy = new Counter({
-    name: "etcd_server_health_failures",
-    help: "The total number of failed health checks",
-    registers,
-  });
-  const check = new Gauge({
-    name: "etcd_server_healthcheck",
-    help: "The result of each kind of healthcheck.",
-    labelNames: ["name", "type"],
-    registers,
-  });
-  const checks = new Counter({
-    name: "etcd_server_healthchecks_total",
-    help: "The total number of each kind of healthcheck.",
-    labelNames: ["name", "status", "type"],
-    registers,
-  });
+  metrics.computedCounter(
+    "etcd_http_received_total",
+    "Counter of requests received into the system (successfully parsed and authd).",
+    () => received,
+    ["method"],
+  );
+  const failed = metrics.counter(
+    "etcd_http_failed_total",
+    "Counter of handle failures of requests (non-watches), by method (GET/PUT etc.) and code (400, 500 etc.).",
+    ["code", "method"],
+  );
+  metrics.computedHistogram(
+    "etcd_http_successful_duration_seconds",
+    "Bucketed histogram of processing time (s) of successfully handled requests (non-watches), by method (GET/PUT etc.).",
+    () => [...durations].map(([method, histogram]) => ({ labels: { method }, histogram })),
+  );
+  const healthy = metrics.counter(
+    "etcd_server_health_success",
+    "The total number of successful health checks",
+  );
+  const unhealthy = metrics.counter(
+    "etcd_server_health_failures",
+    "The total number of failed health checks",
+  );
+  const check = metrics.gauge("etcd_server_healthcheck", "The result of each kind of healthcheck.", [
+    "name",
+    "type",
+  ]);
+  const checks = metrics.counter(
+    "etcd_server_healthchecks_total",
+    "The total number of each kind of healthcheck.",
+    ["name", "status", "type"],
+  );
 
   return {
     received: (method) => void received.set(method, (received.get(method) ?? 0) + 1),
@@ -89,22 +79,17 @@ export function createApiMetrics(registry: Registry, node: NodePort): ApiMetrics
   };
 }
 
-function registerNodeGauges(registry: Registry, node: NodePort): void {
+function registerNodeGauges(metrics: Metrics, node: NodePort): void {
   const { memberId } = node;
-  const gauge = computedGauges(registry);
+  const gauge = metrics.computedGauge.bind(metrics);
   /** Registers a gauge that is always 1 and carries its information in a label. */
-  const label = (name: string, help: string, labelName: string, text: () => string | undefined): void =>
-    void new Gauge({
-      name,
-      help,
-      labelNames: [labelName],
-      registers: [registry],
-      collect() {
-        this.reset();
-        const value = text();
-        if (value !== undefined) this.set({ [labelName]: value }, 1);
-      },
-    });
+  const label = (name: string, help: string, labelName: string, text: () => string | undefined): void => {
+    const read = (): Sample[] => {
+      const value = text();
+      return value === undefined ? [] : [[value, 1]];
+    };
+    gauge(name, help, read, [labelName]);
+  };
   gauge("etcd_server_has_leader", "Whether or not a leader exists. 1 is existence, 0 is not.", () =>
     node.leader === 0n ? 0 : 1,
   );
@@ -145,68 +130,38 @@ function registerNodeGauges(registry: Registry, node: NodePort): void {
 }
 
 function registerStoreMetrics(registry: Registry, node: NodePort): void {
-  const metrics = (): StoreMetrics => node.store.metrics;
-  const gauge = computedGauges(registry);
-  const counter = computedCounters(registry, "etcd_debugging_store_");
-  const byAction = (
-    name: string,
-    help: string,
-    counts: () => Readonly<Record<string, OperationCount>>,
-    value: (count: OperationCount) => number,
-  ): void => {
-    void new Counter({
-      name: `etcd_debugging_store_${name}`,
-      help,
-      labelNames: ["action"],
-      registers: [registry],
-      collect() {
-        this.reset();
-        for (const [action, count] of Object.entries(counts())) this.inc({ action }, value(count));
-      },
-    });
+  const metrics = new Metrics(registry, "etcd_debugging_store_");
+  const byAction = (kind: "reads" | "writes", help: string, failedHelp: string): void => {
+    const read = (value: (count: OperationCount) => number) => (): Sample[] =>
+      Object.entries(node.store.metrics[kind]).map(([action, count]) => [action, value(count)]);
+    const all = read(({ succeeded, failed }) => succeeded + failed);
+    const failures = read(({ failed }) => failed);
+    metrics.computedCounter(`${kind}_total`, help, all, ["action"]);
+    metrics.computedCounter(`${kind}_failed_total`, failedHelp, failures, ["action"]);
   };
-  const all = ({ succeeded, failed }: OperationCount): number => succeeded + failed;
-  const failures = ({ failed }: OperationCount): number => failed;
-  const reads = (): StoreMetrics["reads"] => metrics().reads;
-  const writes = (): StoreMetrics["writes"] => metrics().writes;
-
   byAction(
-    "reads_total",
+    "reads",
     "Total number of reads action by (get/getRecursive), local to this member.",
-    reads,
-    all,
-  );
-  byAction(
-    "reads_failed_total",
     "Failed read actions by (get/getRecursive), local to this member.",
-    reads,
-    failures,
   );
   byAction(
-    "writes_total",
+    "writes",
     "Total number of writes (e.g. set/compareAndDelete) seen by this member.",
-    writes,
-    all,
-  );
-  byAction(
-    "writes_failed_total",
     "Failed write actions (e.g. set/compareAndDelete), seen by this member.",
-    writes,
-    failures,
   );
-  counter("expires_total", "Total number of expired keys.", () => metrics().expires);
-  counter(
+  metrics.computedCounter("expires_total", "Total number of expired keys.", () => node.store.metrics.expires);
+  metrics.computedCounter(
     "watch_requests_total",
     "Total number of incoming watch requests (new or reestablished).",
-    () => metrics().watchRequests,
+    () => node.store.metrics.watchRequests,
   );
-  gauge("etcd_debugging_store_watchers", "Count of currently active watchers.", () => metrics().watchers);
+  metrics.computedGauge("watchers", "Count of currently active watchers.", () => node.store.metrics.watchers);
 }
 
 /** Registers file descriptor metrics on systems with /proc. Source: etcd `pkg/runtime/fds_linux.go`. */
-function registerFiles(registry: Registry): void {
+function registerFiles(metrics: Metrics): void {
   if (!existsSync("/proc/self/fd")) return;
-  const gauge = computedGauges(registry);
+  const gauge = metrics.computedGauge.bind(metrics);
   gauge("os_fd_used", "The number of used file descriptors.", () => readdirSync("/proc/self/fd").length);
   const limit = Number(/^Max open files +(\d+)/m.exec(readFileSync("/proc/self/limits", "latin1"))?.[1] ?? 0);
   gauge("os_fd_limit", "The file descriptor limit.", () => limit);

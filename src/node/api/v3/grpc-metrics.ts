@@ -4,14 +4,14 @@
  * `interceptor.go`.
  */
 
-import { Counter, Histogram, type Registry } from "prom-client";
+import type { Histogram, Registry } from "prom-client";
 import type { Logger } from "#lib/log/logger.ts";
 import { throttledLog } from "#lib/log/throttled-log.ts";
+import { Metrics, type Sample } from "#lib/metrics.ts";
 import { SLOW_CALL_DEFAULT_MS } from "#node/config/v3-config.ts";
 import type { MethodMetrics } from "#wire/grpc/metrics.ts";
 import type { MethodType } from "#wire/grpc/service.ts";
 import { Code } from "#wire/proto/rpc-error.ts";
-import { computedCounters } from "../computed-metrics.ts";
 import type { ClientRequests } from "./call-checks.ts";
 import { goCodeName } from "./go-error-text.ts";
 
@@ -20,6 +20,7 @@ const VERSIONS_MAX = 100;
 /** A longer version is counted as "other", because every scrape repeats it. */
 const VERSION_LENGTH_MAX = 64;
 const CODES = Object.values(Code);
+const LABELS = ["grpc_method", "grpc_service", "grpc_type"];
 
 export interface GrpcMetrics extends ClientRequests {
   /** Creates the counters of one method. */
@@ -27,7 +28,8 @@ export interface GrpcMetrics extends ClientRequests {
 }
 
 interface Counts {
-  readonly labels: Readonly<Record<"grpc_method" | "grpc_service" | "grpc_type", string>>;
+  /** The values of `LABELS`. */
+  readonly labels: readonly string[];
   started: number;
   received: number;
   sent: number;
@@ -42,19 +44,20 @@ export function createGrpcMetrics(
   logger: Logger,
   slowCallMs = SLOW_CALL_DEFAULT_MS,
 ): GrpcMetrics {
+  const metrics = new Metrics(registry);
   const methods: Counts[] = [];
   const bytes = { received: 0, sent: 0 };
-  registerCalls(registry, methods);
-  registerBytes(registry, bytes);
-  const durations = isExtensive ? durationHistogram(registry) : undefined;
+  registerCalls(metrics, methods);
+  registerBytes(metrics, bytes);
+  const durations = isExtensive ? durationHistogram(metrics) : undefined;
   return {
-    countRequest: requestCounter(registry),
+    countRequest: requestCounter(metrics),
     ofMethod(path, type) {
       const [service = "", method = ""] = path.slice(1).split("/");
-      const labels = { grpc_method: method, grpc_service: service, grpc_type: type };
+      const labels = [method, service, type];
       const counts: Counts = { labels, started: 0, received: 0, sent: 0, handled: CODES.map(() => 0) };
       methods.push(counts);
-      const duration = durations?.labels(labels);
+      const duration = durations?.labels(...labels);
       const warn = throttledLog((msg, fields) => logger.warn(msg, fields));
       return {
         started() {
@@ -83,18 +86,10 @@ export function createGrpcMetrics(
   };
 }
 
-function registerCalls(registry: Registry, methods: readonly Counts[]): void {
+function registerCalls(metrics: Metrics, methods: readonly Counts[]): void {
   const counter = (name: string, help: string, count: (counts: Counts) => number): void => {
-    void new Counter({
-      name: `grpc_server_${name}`,
-      help,
-      labelNames: ["grpc_method", "grpc_service", "grpc_type"],
-      registers: [registry],
-      collect() {
-        this.reset();
-        for (const counts of methods) this.inc(counts.labels, count(counts));
-      },
-    });
+    const read = (): Sample[] => methods.map((counts) => [...counts.labels, count(counts)]);
+    metrics.computedCounter(`grpc_server_${name}`, help, read, LABELS);
   };
   counter("started_total", "Total number of RPCs started on the server.", ({ started }) => started);
   counter(
@@ -103,54 +98,49 @@ function registerCalls(registry: Registry, methods: readonly Counts[]): void {
     ({ received }) => received,
   );
   counter("msg_sent_total", "Total number of gRPC stream messages sent by the server.", ({ sent }) => sent);
-  void new Counter({
-    name: "grpc_server_handled_total",
-    help: "Total number of RPCs completed on the server, regardless of success or failure.",
-    labelNames: ["grpc_code", "grpc_method", "grpc_service", "grpc_type"],
-    registers: [registry],
-    collect() {
-      this.reset();
-      for (const { labels, handled } of methods)
-        for (const code of CODES) this.inc({ grpc_code: goCodeName(code), ...labels }, handled[code] ?? 0);
-    },
-  });
+  metrics.computedCounter(
+    "grpc_server_handled_total",
+    "Total number of RPCs completed on the server, regardless of success or failure.",
+    () =>
+      methods.flatMap(({ labels, handled }) =>
+        CODES.map((code): Sample => [goCodeName(code), ...labels, handled[code] ?? 0]),
+      ),
+    ["grpc_code", ...LABELS],
+  );
 }
 
-function registerBytes(
-  registry: Registry,
-  bytes: { readonly received: number; readonly sent: number },
-): void {
-  const counter = computedCounters(registry, "etcd_network_client_grpc_");
-  counter(
-    "received_bytes_total",
+function registerBytes(metrics: Metrics, bytes: Readonly<Record<"received" | "sent", number>>): void {
+  metrics.computedCounter(
+    "etcd_network_client_grpc_received_bytes_total",
     "The total number of bytes received from grpc clients.",
     () => bytes.received,
   );
-  counter("sent_bytes_total", "The total number of bytes sent to grpc clients.", () => bytes.sent);
+  metrics.computedCounter(
+    "etcd_network_client_grpc_sent_bytes_total",
+    "The total number of bytes sent to grpc clients.",
+    () => bytes.sent,
+  );
 }
 
-function durationHistogram(registry: Registry): Histogram<"grpc_method" | "grpc_service" | "grpc_type"> {
-  return new Histogram({
-    name: "grpc_server_handling_seconds",
-    help: "Histogram of response latency (seconds) of gRPC that had been application-level handled by the server.",
-    labelNames: ["grpc_method", "grpc_service", "grpc_type"],
-    registers: [registry],
-  });
+function durationHistogram(metrics: Metrics): Histogram {
+  return metrics.histogram(
+    "grpc_server_handling_seconds",
+    "Histogram of response latency (seconds) of gRPC that had been application-level handled by the server.",
+    LABELS,
+  );
 }
 
-function requestCounter(registry: Registry): ClientRequests["countRequest"] {
+function requestCounter(metrics: Metrics): ClientRequests["countRequest"] {
   const counts = { unary: new Map<string, number>(), stream: new Map<string, number>() };
-  void new Counter({
-    name: "etcd_server_client_requests_total",
-    help: "The total number of client requests per client version.",
-    labelNames: ["client_api_version", "type"],
-    registers: [registry],
-    collect() {
-      this.reset();
-      for (const [type, versions] of Object.entries(counts))
-        for (const [version, count] of versions) this.inc({ client_api_version: version, type }, count);
-    },
-  });
+  metrics.computedCounter(
+    "etcd_server_client_requests_total",
+    "The total number of client requests per client version.",
+    () =>
+      Object.entries(counts).flatMap(([type, versions]) =>
+        [...versions].map(([version, count]): Sample => [version, type, count]),
+      ),
+    ["client_api_version", "type"],
+  );
   return (type, version = "unknown") => {
     const versions = counts[type];
     const label =

@@ -4,9 +4,9 @@
  */
 
 import type { Registry } from "prom-client";
+import { type LabelledHistogram, Metrics } from "#lib/metrics.ts";
 import { exponentialBounds, PlainHistogram } from "#lib/plain-histogram.ts";
 import { isAtLeast } from "#wire/proto/etcd-version.ts";
-import { type LabelledHistogram, registerPlainHistograms } from "../computed-metrics.ts";
 import type { MemberStatus } from "../member-status.ts";
 
 const BOUNDS = exponentialBounds(0.001, 2, 14);
@@ -25,23 +25,24 @@ export class RequestTimers {
     | undefined;
 
   constructor(registry: Registry, node: MemberStatus) {
+    const metrics = new Metrics(registry);
     const watch = (name: string, work: string): PlainHistogram => {
       const histogram = new PlainHistogram(BOUNDS);
-      registerPlainHistograms(registry, {
-        name: `etcd_debugging_server_watch_send_loop_${name}_seconds`,
-        help: `The time that a watch stream takes to ${work}.`,
-        histograms: () => (this.#presented.is37 ? [{ labels: {}, histogram }] : []),
-      });
+      metrics.computedHistogram(
+        `etcd_debugging_server_watch_send_loop_${name}_seconds`,
+        `The time that a watch stream takes to ${work}.`,
+        () => (this.#presented.is37 ? [{ labels: {}, histogram }] : []),
+      );
       return histogram;
     };
     this.#node = node;
     this.#ranges = registerOutcomes(
-      registry,
+      metrics,
       "range",
       "The time to read a range from the keyspace.",
       RANGE_BOUNDS,
     );
-    this.#requests = registerOutcomes(registry, "request", "The time to serve a request, by type.", BOUNDS);
+    this.#requests = registerOutcomes(metrics, "request", "The time to serve a request, by type.", BOUNDS);
     this.#watches = {
       events: watch("watch_stream_duration", "send a batch of events"),
       perEvent: watch("watch_stream_duration_per_event", "send one event, averaged over its batch"),
@@ -85,17 +86,13 @@ export class RequestTimers {
 }
 
 function registerOutcomes(
-  registry: Registry,
+  metrics: Metrics,
   name: string,
   help: string,
   bounds: readonly number[],
 ): ObserveOutcome {
   const all = new Map<string, LabelledHistogram>();
-  registerPlainHistograms(registry, {
-    name: `etcd_server_${name}_duration_seconds`,
-    help,
-    histograms: () => all.values(),
-  });
+  metrics.computedHistogram(`etcd_server_${name}_duration_seconds`, help, () => all.values());
   return (type, success, seconds) => {
     const key = `${type} ${success}`;
     if (!all.has(key)) {

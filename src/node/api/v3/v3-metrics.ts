@@ -3,8 +3,9 @@
  * etcd `server/mvcc/metrics.go`, `server/lease/metrics.go`, `server/auth/metrics.go`, `server/etcdserver/metrics.go`,
  * `server/mvcc/backend/metrics.go`.
  */
-import { exponentialBuckets, Histogram, type Registry } from "prom-client";
-import { computedCounters, computedGauges, registerPlainHistograms } from "../computed-metrics.ts";
+
+import { exponentialBuckets, type Registry } from "prom-client";
+import { Metrics } from "#lib/metrics.ts";
 import type { DatabasePort, V3NodePort } from "./node-port.ts";
 
 export interface MetricSources {
@@ -28,7 +29,7 @@ export interface Durations {
 
 export function registerDurations(registry: Registry): Durations {
   const histogram = (name: string, help: string, buckets: number[]): ((seconds: number) => void) => {
-    const metric = new Histogram({ name: `etcd_${name}`, help, buckets, registers: [registry] });
+    const metric = new Metrics(registry, "etcd_").histogram(name, help, [], buckets);
     return (seconds) => metric.observe(seconds);
   };
   return {
@@ -56,20 +57,16 @@ export function registerDurations(registry: Registry): Durations {
 }
 
 export function registerV3Metrics(registry: Registry, sources: MetricSources): void {
-  registerGauges(registry, sources);
-  registerCounters(registry, sources);
-  registerPlainHistograms(registry, {
-    name: "etcd_debugging_lease_ttl_total",
-    help: "Bucketed histogram of lease TTLs.",
-    histograms: () => [{ labels: {}, histogram: sources.node.machine.lessor.ttls }],
-  });
+  const metrics = new Metrics(registry, "etcd_");
+  registerGauges(metrics, sources);
+  registerCounters(metrics, sources);
+  metrics.computedHistogram("debugging_lease_ttl_total", "Bucketed histogram of lease TTLs.", () => [
+    { labels: {}, histogram: sources.node.machine.lessor.ttls },
+  ]);
 }
 
-function registerGauges(
-  registry: Registry,
-  { node, database, watchStreams, quotaBytes }: MetricSources,
-): void {
-  const gauge = computedGauges(registry, "etcd_");
+function registerGauges(metrics: Metrics, { node, database, watchStreams, quotaBytes }: MetricSources): void {
+  const gauge = metrics.computedGauge.bind(metrics);
   const { watches } = node;
   gauge(
     "mvcc_db_total_size_in_bytes",
@@ -119,8 +116,8 @@ function registerGauges(
   gauge("debugging_auth_revision", "The current revision of auth store.", () => node.machine.auth.revision);
 }
 
-function registerCounters(registry: Registry, { node, watchEvents }: MetricSources): void {
-  const counter = computedCounters(registry, "etcd_");
+function registerCounters(metrics: Metrics, { node, watchEvents }: MetricSources): void {
+  const counter = metrics.computedCounter.bind(metrics);
   const ranges = (): number => node.machine.kv.counts.ranges;
   counter("mvcc_range_total", "Total number of ranges seen by this member.", ranges);
   counter("debugging_mvcc_range_total", "Total number of ranges seen by this member.", ranges);

@@ -1,0 +1,94 @@
+/**
+ * Declares Prometheus metrics. A "computed" metric is read at each scrape, so that hot paths only update plain numbers.
+ */
+
+import { Counter, Gauge, Histogram, type Metric, type MetricValueWithName, type Registry } from "prom-client";
+import type { PlainHistogram } from "./plain-histogram.ts";
+
+/** One time series: the values of its labels, in the order of their names, and its value. */
+export type Sample = readonly [...labels: string[], value: number];
+
+export interface LabelledHistogram {
+  readonly labels: Readonly<Record<string, string>>;
+  readonly histogram: PlainHistogram;
+}
+
+interface Options {
+  readonly name: string;
+  readonly help: string;
+  readonly labelNames: readonly string[];
+  readonly registers: Registry[];
+}
+
+type Read = () => number | Iterable<Sample> | Promise<Iterable<Sample>>;
+
+export class Metrics {
+  readonly #registry: Registry;
+  readonly #prefix: string;
+
+  /** @param prefix The start of every metric's name. */
+  constructor(registry: Registry, prefix = "") {
+    this.#registry = registry;
+    this.#prefix = prefix;
+  }
+
+  counter(name: string, help: string, labelNames: readonly string[] = []): Counter {
+    return new Counter(this.#options(name, help, labelNames));
+  }
+
+  gauge(name: string, help: string, labelNames: readonly string[] = []): Gauge {
+    return new Gauge(this.#options(name, help, labelNames));
+  }
+
+  /** @param buckets Upper bounds. The default is prom-client's, from 5 ms to 10 s. */
+  histogram(name: string, help: string, labelNames: readonly string[], buckets?: number[]): Histogram {
+    return new Histogram({ ...this.#options(name, help, labelNames), ...(buckets && { buckets }) });
+  }
+
+  computedCounter(name: string, help: string, read: Read, labelNames: readonly string[] = []): void {
+    void new Counter({ ...this.#options(name, help, labelNames), collect: collector(read) });
+  }
+
+  computedGauge(name: string, help: string, read: Read, labelNames: readonly string[] = []): void {
+    void new Gauge({ ...this.#options(name, help, labelNames), collect: collector(read) });
+  }
+
+  /** prom-client's `Histogram` can only observe single values, so this registers a metric with its own `get`. */
+  computedHistogram(name: string, help: string, read: () => Iterable<LabelledHistogram>): void {
+    const head = { name: this.#prefix + name, help, type: "histogram", aggregator: "sum" };
+    const get = (): Promise<object> =>
+      Promise.resolve({ ...head, values: [...read()].flatMap((each) => lines(head.name, each)) });
+    this.#registry.registerMetric({ ...head, get, reset: () => {} } as unknown as Metric);
+  }
+
+  #options(name: string, help: string, labelNames: readonly string[]): Options {
+    return { name: this.#prefix + name, help, labelNames, registers: [this.#registry] };
+  }
+}
+
+function collector(read: Read): (this: Counter | Gauge) => Promise<void> {
+  return async function () {
+    const result = read();
+    // Without a needless `await`, all metrics of a scrape are read in the same turn, and therefore agree.
+    const samples = result instanceof Promise ? await result : result;
+    this.reset();
+    if (typeof samples === "number") this.inc(samples);
+    else
+      for (const sample of samples)
+        this.labels(...(sample.slice(0, -1) as string[])).inc(sample.at(-1) as number);
+  };
+}
+
+function lines(name: string, { labels, histogram }: LabelledHistogram): MetricValueWithName<string>[] {
+  let below = 0;
+  const buckets = histogram.bounds.map((le, at) => {
+    below += histogram.counts[at] ?? 0;
+    return { metricName: `${name}_bucket`, labels: { ...labels, le }, value: below };
+  });
+  return [
+    ...buckets,
+    { metricName: `${name}_bucket`, labels: { ...labels, le: "+Inf" }, value: histogram.count },
+    { metricName: `${name}_sum`, labels, value: histogram.sum },
+    { metricName: `${name}_count`, labels, value: histogram.count },
+  ];
+}

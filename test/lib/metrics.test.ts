@@ -1,0 +1,40 @@
+import { Registry } from "prom-client";
+import { expect, test } from "vitest";
+import { Metrics } from "#lib/metrics.ts";
+import { PlainHistogram } from "#lib/plain-histogram.ts";
+
+test("histogram buckets are cumulative and separate for each label set", async () => {
+  const registry = new Registry();
+  const histogram = new PlainHistogram([1, 2]);
+  for (const value of [1, 1.5, 5]) histogram.add(value);
+  new Metrics(registry).computedHistogram("took", "What it took.", () => [
+    { labels: {}, histogram },
+    { labels: { op: "Put" }, histogram: new PlainHistogram([1]) },
+  ]);
+  expect(await registry.metrics()).toBe(`# HELP took What it took.
+# TYPE took histogram
+took_bucket{le="1"} 1
+took_bucket{le="2"} 2
+took_bucket{le="+Inf"} 3
+took_sum 7.5
+took_count 3
+took_bucket{op="Put",le="1"} 0
+took_bucket{op="Put",le="+Inf"} 0
+took_sum{op="Put"} 0
+took_count{op="Put"} 0
+`);
+});
+
+test("computed metrics show the current values, and forget the series that are gone", async () => {
+  const registry = new Registry();
+  const metrics = new Metrics(registry, "app_");
+  const calls = new Map([["get", 2]]);
+  metrics.computedCounter("calls", "Calls.", () => calls, ["method"]);
+  metrics.computedGauge("idle", "Idle workers.", () => 0);
+  metrics.computedGauge("up", "Peers.", () => Promise.resolve([["a", "b", 0]]), ["from", "to"]);
+  await registry.metrics();
+  calls.clear();
+  calls.set("put", 3);
+  const lines = (await registry.metrics()).split("\n").filter((line) => line.startsWith("app_"));
+  expect(lines).toEqual(['app_calls{method="put"} 3', "app_idle 0", 'app_up{from="a",to="b"} 0']);
+});
