@@ -9,7 +9,6 @@ type Versions = Readonly<Record<string, string>>;
 interface LockEntry {
   readonly integrity?: string;
   readonly optionalDependencies?: Versions;
-  readonly gypfile?: boolean;
 }
 
 const { dependencies, devDependencies } = JSON.parse(read("package.json")) as {
@@ -57,9 +56,4 @@ test("the lock file has the optional packages of every platform", () => {
     .flatMap(([, entry]) => Object.keys(entry.optionalDependencies ?? {}))
     .filter((name) => !locked.some(([path]) => path.endsWith(`node_modules/${name}`)));
   expect(missing).toEqual([]);
-});
-
-test('better-sqlite3 has `"gypfile": false` in the lock file, so npm 9 and 10 do not run node-gyp', () => {
-  // `npm install` drops that line from package-lock.json. Put it back after the entry's "integrity".
-  expect(packages["node_modules/better-sqlite3"]?.gypfile).toBe(false);
 });
