@@ -57,17 +57,14 @@ export async function startServing(options: ServeOptions, logger: Logger): Promi
     for (const closer of closers.toReversed()) await closer();
   };
   try {
-    const tls = await openTls(options, logger);
+    const tls =
+      options.tls && (await openServerTls({ ...options.tls, files: options.tls }, logger.named("wire/pki")));
     const access = new Access(options.access, logger.named("discovery/access"), new EventLog(logger));
 
     const store = await openRegistry(options, logger);
     const discovery = await createDiscovery({
+      ...options,
       registry: store.registry,
-      maxSize: options.maxSize,
-      tokenTtlMs: options.tokenTtlMs,
-      reportTtlMs: options.reportTtlMs,
-      gcIntervalMs: options.gcIntervalMs,
-      registrationLimit: options.registrationLimit,
       // SQLite keeps no old versions of a token, so the other limits are enough for it.
       storeWriteLimit: options.etcd === undefined ? 0 : options.storeWriteLimit,
       allowedDomains: options.dnsAllowedDomains,
@@ -101,12 +98,6 @@ export async function startServing(options: ServeOptions, logger: Logger): Promi
     await close();
     throw error;
   }
-}
-
-async function openTls({ tls }: ServeOptions, logger: Logger): Promise<ServerTls | undefined> {
-  if (tls === undefined) return undefined;
-  const { trustedCaFile, crlFile } = tls;
-  return openServerTls({ files: tls, trustedCaFile, crlFile }, logger.named("wire/pki"));
 }
 
 async function startDns(

@@ -2,8 +2,9 @@
 
 import { flushCompileCache } from "node:module";
 import type { Writable } from "node:stream";
-import { describeServeFlags, readServeOptions, SERVE_FLAGS } from "#discovery/config/serve-flags.ts";
+import { readServeOptions, SERVE_FLAGS } from "#discovery/config/serve-flags.ts";
 import { SHUTDOWN_DEADLINE_MS, startServing } from "#discovery/server.ts";
+import { describeFlags } from "#lib/flags/flags.ts";
 import { createLogger } from "#lib/log/logger.ts";
 import type { Command } from "../support/command.ts";
 import { stopSignal } from "../support/stop-signal.ts";
@@ -23,7 +24,7 @@ export const serve: Command = {
   async run(argv, warnings) {
     const options = readServeOptions(argv, process.env);
     if (options === undefined) {
-      process.stdout.write(`${HELP}\n${describeServeFlags()}\n`);
+      process.stdout.write(`${HELP}\n${describeFlags(SERVE_FLAGS)}\n`);
       return 0;
     }
     const logger = createLogger(options.logLevel, batchedWrite(process.stderr)).named("cli/commands/serve");

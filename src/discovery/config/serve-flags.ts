@@ -5,9 +5,7 @@ import { UsageError } from "#lib/errors.ts";
 import {
   boolean,
   choice,
-  describeFlags,
   duration,
-  type FlagGroups,
   type FlagValues,
   formerly,
   integer,
@@ -18,13 +16,12 @@ import {
 import { parseFlags, refuseArguments } from "#lib/flags/parse.ts";
 import { type HostPort, joinHostPort } from "#lib/host-port.ts";
 import { decodeZone } from "#lib/ipv6-zone.ts";
-import { LOG_LEVELS, type LogLevel } from "#lib/log/logger.ts";
+import { LOG_LEVELS } from "#lib/log/logger.ts";
 import { parseNetwork } from "#lib/networks.ts";
 import { ZonedUrl } from "#wire/client/zoned-url.ts";
-import type { AccessOptions } from "../access/access.ts";
 import { normalName } from "../rules/domain-name.ts";
 import { LIFETIME_MS_MAX } from "../rules/extend-cluster.ts";
-import { type EtcdStoreOptions, readStoreOptions, STORE_FLAGS } from "./store-flags.ts";
+import { readStoreOptions, STORE_FLAGS } from "./store-flags.ts";
 
 const HOUR_MS = 3_600_000;
 
@@ -35,7 +32,7 @@ export interface HttpAddress extends HostPort {
   readonly scheme: "http" | "https";
 }
 
-const FLAGS = {
+export const SERVE_FLAGS = {
   HTTP: {
     "listen-http": list("URLs to listen on; https:// needs --cert-file and --key-file", {
       fallback: ["http://127.0.0.1:8087"],
@@ -177,53 +174,8 @@ const FLAGS = {
   },
 };
 
-export const SERVE_FLAGS: FlagGroups = FLAGS;
-
 /** The validated flags. The help texts above describe each field. */
-export interface ServeOptions {
-  readonly listenHttp: readonly HttpAddress[];
-  /** Canonical, without a trailing slash. */
-  readonly publicUrl: string | undefined;
-  readonly trustProxy: readonly string[];
-  readonly rateLimit: number;
-  readonly clientLimit: number;
-  readonly registrationLimit: number;
-  readonly storeWriteLimit: number;
-  readonly waitTimeoutMs: number;
-  readonly tls:
-    | {
-        readonly certFile: string;
-        readonly keyFile: string;
-        readonly trustedCaFile: string | undefined;
-        readonly crlFile: string | undefined;
-      }
-    | undefined;
-  readonly access: AccessOptions;
-  readonly data: string;
-  /** Undefined for `--store sqlite`. */
-  readonly etcd: EtcdStoreOptions | undefined;
-  readonly maxSize: number;
-  readonly tokenTtlMs: number;
-  readonly reportTtlMs: number | undefined;
-  readonly gcIntervalMs: number;
-  readonly allowCustomTokens: boolean;
-  readonly listenDns: readonly HostPort[];
-  readonly dnsZones: readonly string[];
-  readonly dnsAllowedDomains: readonly string[];
-  readonly dnsClientPort: number;
-  readonly dnsRateLimit: number;
-  readonly dnsThreads: number;
-  readonly dnsNameServers: readonly string[];
-  readonly dnsNameServerAddresses: readonly string[];
-  readonly dnsSecondaries: readonly HostPort[];
-  readonly dnsAllowTransfer: readonly string[];
-  readonly logLevel: LogLevel;
-}
-
-/** The flags by group, for `--help`. */
-export function describeServeFlags(): string {
-  return describeFlags(FLAGS);
-}
+export type ServeOptions = Readonly<NonNullable<ReturnType<typeof readServeOptions>>>;
 
 /**
  * @returns undefined for `--help`.
@@ -232,12 +184,13 @@ export function describeServeFlags(): string {
 export function readServeOptions(
   argv: readonly string[],
   environment: Readonly<Record<string, string | undefined>>,
-): ServeOptions | undefined {
-  const { values, given, rest, help } = parseFlags(FLAGS, argv, environment);
+) {
+  const { values, given, rest, help } = parseFlags(SERVE_FLAGS, argv, environment);
   if (help) return undefined;
   check(values, rest);
   return {
     listenHttp: values.listenHttp,
+    /** Canonical, without a trailing slash. */
     publicUrl: values.publicUrl === "" ? undefined : values.publicUrl,
     trustProxy: values.trustProxy,
     rateLimit: values.rateLimit,
@@ -260,6 +213,7 @@ export function readServeOptions(
       requireOwnerKey: values.requireOwnerKey,
     },
     data: values.dataDir,
+    /** Undefined for `--store sqlite`. */
     etcd: readStoreOptions(values, given),
     maxSize: values.maxSize,
     tokenTtlMs: values.tokenTtl,
@@ -281,7 +235,7 @@ export function readServeOptions(
   };
 }
 
-function check(options: FlagValues<MergedGroups<typeof FLAGS>>, rest: readonly string[]): void {
+function check(options: FlagValues<MergedGroups<typeof SERVE_FLAGS>>, rest: readonly string[]): void {
   const [extra] = rest;
   if (extra === "true" || extra === "false")
     throw new UsageError(`unexpected argument "${extra}"; write a boolean flag as --NAME=${extra}`);

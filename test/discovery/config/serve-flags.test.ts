@@ -1,7 +1,8 @@
 /** The flags of `quorate serve`: defaults, spellings, and what is refused with a sentence. */
 import { expect, test } from "vitest";
-import { describeServeFlags, readServeOptions, type ServeOptions } from "#discovery/config/serve-flags.ts";
+import { readServeOptions, SERVE_FLAGS, type ServeOptions } from "#discovery/config/serve-flags.ts";
 import { UsageError } from "#lib/errors.ts";
+import { describeFlags } from "#lib/flags/flags.ts";
 
 function read(argv: readonly string[], environment: Record<string, string> = {}): Partial<ServeOptions> {
   return readServeOptions(argv, environment) ?? {};
@@ -177,7 +178,7 @@ test.each([
 
 test("--help lists the flags by group, and skips validation", () => {
   expect(readServeOptions(["--max-size", "x", "--help"], {})).toBeUndefined();
-  const text = describeServeFlags();
+  const text = describeFlags(SERVE_FLAGS);
   for (const heading of ["HTTP:", "TLS:", "Registry:", "DNS:", "Logging:"]) expect(text).toContain(heading);
   expect(text).toContain("(default 168h; QUORATE_TOKEN_TTL)");
 });
