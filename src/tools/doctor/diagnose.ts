@@ -1,4 +1,6 @@
 /** Examines everything that the user named, and puts the report together. */
+
+import { openTlsFiles } from "#wire/pki/open-tls-files.ts";
 import { askDisk } from "./ask/disk.ts";
 import { askHealth } from "./ask/health.ts";
 import { askToken } from "./ask/token.ts";
@@ -13,7 +15,6 @@ import { diagnoseNode } from "./diagnose-node.ts";
 import { likeliestFirst, type ReportSection } from "./finding.ts";
 import { judgeDisk, judgeNamedDirectory } from "./judge/disk.ts";
 import { judgeHealth } from "./judge/health.ts";
-import { openTlsFiles } from "./open-tls-files.ts";
 import { listProcesses } from "./processes.ts";
 import type { Subject } from "./subject.ts";
 import { tryDatabase } from "./try/database.ts";

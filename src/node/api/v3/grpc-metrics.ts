@@ -11,9 +11,9 @@ import { Metrics, type Sample } from "#lib/metrics.ts";
 import { SLOW_CALL_DEFAULT_MS } from "#node/config/v3-config.ts";
 import type { MethodMetrics } from "#wire/grpc/metrics.ts";
 import type { MethodType } from "#wire/grpc/service.ts";
+import { goCodeName } from "#wire/proto/go-error-text.ts";
 import { Code } from "#wire/proto/rpc-error.ts";
 import type { ClientRequests } from "./call-checks.ts";
-import { goCodeName } from "./go-error-text.ts";
 
 /** Clients can claim any version, so versions beyond this number are counted as "other". */
 const VERSIONS_MAX = 100;

@@ -2,10 +2,10 @@
 import { existsSync } from "node:fs";
 import type { NodeConfig } from "#node/config/node-config.ts";
 import type { TlsFiles } from "#wire/client/http-client.ts";
+import { NO_FILES } from "#wire/pki/open-tls-files.ts";
 import type { DiagnoseOptions } from "../diagnose-cluster.ts";
 import type { Launch } from "../files/launch.ts";
 import type { TokenFacts } from "../judge/token.ts";
-import { NO_FILES } from "../open-tls-files.ts";
 import { readWrapper, serviceTlsOf } from "../read-wrapper.ts";
 import { askToken } from "./token.ts";
 

@@ -9,12 +9,12 @@ import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { HttpClient, type TlsFiles } from "#wire/client/http-client.ts";
 import { probeConnection } from "#wire/client/probe-connection.ts";
 import { ZonedUrl } from "#wire/client/zoned-url.ts";
+import { openTlsFiles } from "#wire/pki/open-tls-files.ts";
 import { Code, RpcError } from "#wire/proto/rpc-error.ts";
 import { UNKNOWN_AUTHORITY } from "../judge/certificate.ts";
 import type { ServiceFacts } from "../judge/service.ts";
 import type { Obstacle, TokenFacts } from "../judge/token.ts";
 import { expectedFailure } from "../node-messages.ts";
-import { openTlsFiles } from "../open-tls-files.ts";
 import { askService } from "./service.ts";
 
 /** @param proxy The value of `--discovery-proxy`. */

@@ -4,11 +4,11 @@ import { networkInterfaces } from "node:os";
 import { type ListenUrl, parseUrl } from "#lib/flags/go-url.ts";
 import type { NodeConfig } from "#node/config/node-config.ts";
 import { probeConnection } from "#wire/client/probe-connection.ts";
+import { NO_FILES, openTlsFiles } from "#wire/pki/open-tls-files.ts";
 import { addressesOf } from "../ask/dns.ts";
 import type { LaunchSite } from "../files/launch.ts";
 import { error, type Finding, unchecked, warning } from "../finding.ts";
 import { isLoopback, isWildcard } from "../hosts.ts";
-import { NO_FILES, openTlsFiles } from "../open-tls-files.ts";
 import { listedMembers } from "./bootstrap.ts";
 
 interface Side {

@@ -5,12 +5,12 @@ import type { NodeConfig, TlsFlags } from "#node/config/node-config.ts";
 import { warnOfIgnoredTls } from "#node/member/listeners.ts";
 import { isEmpty, openTlsSide } from "#node/member/node-tls.ts";
 import { openAuthTokens } from "#node/state/auth/auth-tokens.ts";
+import { NO_FILES, openTlsFiles } from "#wire/pki/open-tls-files.ts";
 import type { ClientTls } from "#wire/pki/tls.ts";
 import { askCertificate, type OwnCertificate } from "../ask/certificates.ts";
 import type { LaunchSite } from "../files/launch.ts";
 import { error, type Finding, unchecked } from "../finding.ts";
 import { expectedFailure, nodeWarning, warningsTo } from "../node-messages.ts";
-import { NO_FILES, openTlsFiles } from "../open-tls-files.ts";
 
 export const TLS_FILES = [
   "certFile",

@@ -17,9 +17,9 @@ import {
   type WatchRequest,
   type WatchResponse,
 } from "#wire/proto/gen/rpc.ts";
+import { goErrorText } from "#wire/proto/go-error-text.ts";
 import { RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import type { Authenticator } from "../authenticator.ts";
-import { goErrorText } from "../go-error-text.ts";
 import type { V3NodePort } from "../node-port.ts";
 import type { OpenStream } from "../open-streams.ts";
 import type { RequestTimers } from "../request-timers.ts";

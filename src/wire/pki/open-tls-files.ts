@@ -1,9 +1,9 @@
 /** Creates doctor's own TLS client settings from the files that the user named. */
 
 import { silentLogger } from "#lib/log/logger.ts";
-import type { TlsFiles } from "#wire/client/http-client.ts";
-import { openClientTls } from "#wire/pki/client-tls.ts";
-import type { ClientTls } from "#wire/pki/tls.ts";
+import type { TlsFiles } from "../client/http-client.ts";
+import { openClientTls } from "./client-tls.ts";
+import type { ClientTls } from "./tls.ts";
 
 export const NO_FILES: TlsFiles = { caFile: "", certFile: "", keyFile: "" };
 

@@ -1,7 +1,7 @@
 /**
  * Formats errors like grpc-go, for responses that carry one as text. Source: google.golang.org/grpc `internal/status`.
  */
-import { Code, type RpcError } from "#wire/proto/rpc-error.ts";
+import { Code, type RpcError } from "./rpc-error.ts";
 
 /** `invalidArgument` → `InvalidArgument`: Go's names of the codes. */
 const NAMES: ReadonlyMap<Code, string> = new Map(
