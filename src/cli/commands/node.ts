@@ -6,6 +6,7 @@
 import { flushCompileCache } from "node:module";
 import { EnvironmentError, RefusedError, UsageError } from "#lib/errors.ts";
 import { loadLate } from "#lib/load-late.ts";
+import { logBug } from "#lib/log/log-bug.ts";
 import { createLogger, type Logger } from "#lib/log/logger.ts";
 import { VERSION } from "#lib/version.ts";
 import { logClockJumps } from "#lib/wall-clock.ts";
@@ -23,7 +24,6 @@ import { systemResolver } from "#wire/client/resolver.ts";
 import { ETCD_VERSION } from "#wire/proto/etcd-version.ts";
 import { type Command, EXIT_FULL } from "../support/command.ts";
 import { endBySignal, logSignal, stopSignal } from "../support/stop-signal.ts";
-import { surviveExceptions } from "../support/survive-exceptions.ts";
 import { SystemdNotifier } from "../support/systemd-notify.ts";
 
 /** The time that a proxy's requests in flight get to finish at shutdown. */
@@ -170,7 +170,9 @@ async function asProxy(
   // Loaded on demand, so that members do not pay for it in memory.
   const { startProxy } = await loadLate(() => import("#node/proxy/start.ts"));
   const proxy = await startProxy(config, findPeers, log.logger.named("node/proxy"));
-  surviveExceptions(log.logger.named(CALLER));
+  // A proxy has no log or store that an exception could corrupt, so it keeps running after a bug.
+  process.removeAllListeners("uncaughtException");
+  process.on("uncaughtException", (error) => logBug(log.logger.named(CALLER), "unknown", error));
   log.logger.named(CALLER).info("ready to proxy client requests", { "client-urls": proxy.clientUrls });
   return { stopped: new Promise(() => {}), stop: () => proxy.close(PROXY_DEADLINE_MS) };
 }

@@ -80,7 +80,7 @@ const copy = defineCommand({
   },
 });
 
-export const registry = commandGroup("registry", HELP, { copy: { command: copy } });
+export const registry = commandGroup("registry", HELP, { copy });
 
 function addressOf(given: string, access: StoreAccess): RegistryAddress {
   const [, domain] = /^srv:\/\/([^@]*)$/.exec(given) ?? [];

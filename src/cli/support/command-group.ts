@@ -6,13 +6,13 @@ import { type Command, expandHelp, needsHelp, printHelp } from "./command.ts";
 export function commandGroup(
   name: string,
   help: string,
-  entries: Readonly<Record<string, { readonly command: Command }>>,
+  entries: Readonly<Record<string, Command>>,
 ): Command {
   return {
     help,
-    subcommands: Object.values(entries).map(({ command }) => command),
+    subcommands: Object.values(entries),
     flags: Object.fromEntries(
-      Object.entries(entries).map(([word, { command }]) => [word, flagsOf(command.flags)]),
+      Object.entries(entries).map(([word, command]) => [word, flagsOf(command.flags)]),
     ),
     async run(argv, warnings) {
       const [first, ...rest] = expandHelp(argv);
@@ -22,7 +22,7 @@ export function commandGroup(
         throw new UsageError(
           `unknown command ${JSON.stringify(first)}; \`quorate ${name} --help\` lists the commands`,
         );
-      return entry.command.run(rest, warnings);
+      return entry.run(rest, warnings);
     },
   };
 }

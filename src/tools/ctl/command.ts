@@ -19,9 +19,11 @@ export interface Command<F extends FlagTable = FlagTable> {
   ) => Promise<void>;
 }
 
-/** Defines a command and infers the types of its flags. */
-export function command<const F extends FlagTable>(made: Command<F>): Command {
-  return made as unknown as Command;
+/** Defines a command and infers the types of its flags, if it has any. */
+export function command<const F extends FlagTable>(
+  made: Omit<Command<F>, "flags"> & { readonly flags?: F },
+): Command {
+  return { flags: {}, ...made } as unknown as Command;
 }
 
 export interface CommandEntry {

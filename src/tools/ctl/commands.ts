@@ -1,24 +1,24 @@
 /** All commands of `quorate ctl`. */
 import { type Commands, from } from "./command.ts";
 
-const alarm = async () => import("./commands/alarm.ts");
-const auth = async () => import("./commands/auth.ts");
-const completion = async () => import("./commands/completion.ts");
-const downgrade = async () => import("./commands/downgrade.ts");
-const endpoint = async () => import("./commands/endpoint.ts");
-const lease = async () => import("./commands/lease.ts");
-const member = async () => import("./commands/member.ts");
-const role = async () => import("./commands/role.ts");
-const user = async () => import("./commands/user.ts");
+const alarm = () => import("./commands/alarm.ts");
+const auth = () => import("./commands/auth.ts");
+const completion = () => import("./commands/completion.ts");
+const downgrade = () => import("./commands/downgrade.ts");
+const endpoint = () => import("./commands/endpoint.ts");
+const lease = () => import("./commands/lease.ts");
+const member = () => import("./commands/member.ts");
+const role = () => import("./commands/role.ts");
+const user = () => import("./commands/user.ts");
 
 export const COMMANDS: Commands = {
-  get: from(async () => import("./commands/get.ts"), "get", "print a key, or a range of keys"),
-  put: from(async () => import("./commands/put.ts"), "put", "set the value of a key"),
-  del: from(async () => import("./commands/del.ts"), "del", "delete a key, or a range of keys"),
-  txn: from(async () => import("./commands/txn.ts"), "txn", "run a conditional transaction"),
-  watch: from(async () => import("./commands/watch.ts"), "watch", "watch keys for changes"),
+  get: from(() => import("./commands/get.ts"), "get", "print a key, or a range of keys"),
+  put: from(() => import("./commands/put.ts"), "put", "set the value of a key"),
+  del: from(() => import("./commands/del.ts"), "del", "delete a key, or a range of keys"),
+  txn: from(() => import("./commands/txn.ts"), "txn", "run a conditional transaction"),
+  watch: from(() => import("./commands/watch.ts"), "watch", "watch keys for changes"),
   compaction: from(
-    async () => import("./commands/compaction.ts"),
+    () => import("./commands/compaction.ts"),
     "compaction",
     "discard the history before a revision",
   ),
@@ -32,8 +32,8 @@ export const COMMANDS: Commands = {
       "keep-alive": from(lease, "leaseKeepAlive", "keep renewing a lease"),
     },
   },
-  lock: from(async () => import("./commands/lock.ts"), "lock", "hold a lock while a program runs"),
-  elect: from(async () => import("./commands/elect.ts"), "elect", "campaign in an election, or observe it"),
+  lock: from(() => import("./commands/lock.ts"), "lock", "hold a lock while a program runs"),
+  elect: from(() => import("./commands/elect.ts"), "elect", "campaign in an election, or observe it"),
   member: {
     summary: "manage cluster members",
     commands: {
@@ -53,7 +53,7 @@ export const COMMANDS: Commands = {
     },
   },
   "move-leader": from(
-    async () => import("./commands/move-leader.ts"),
+    () => import("./commands/move-leader.ts"),
     "moveLeader",
     "transfer leadership to another member",
   ),
@@ -65,7 +65,7 @@ export const COMMANDS: Commands = {
     },
   },
   defrag: from(
-    async () => import("./commands/defrag.ts"),
+    () => import("./commands/defrag.ts"),
     "defrag",
     "release unused database space to the file system",
   ),
@@ -81,29 +81,29 @@ export const COMMANDS: Commands = {
     summary: "back up and restore the database",
     commands: {
       save: from(
-        async () => import("./commands/snapshot-save.ts"),
+        () => import("./commands/snapshot-save.ts"),
         "snapshotSave",
         "save a snapshot of a member's database",
       ),
       status: from(
-        async () => import("./commands/snapshot-status.ts"),
+        () => import("./commands/snapshot-status.ts"),
         "snapshotStatus",
         "check a snapshot and print its statistics",
       ),
       restore: from(
-        async () => import("./commands/snapshot-restore.ts"),
+        () => import("./commands/snapshot-restore.ts"),
         "snapshotRestore",
         "create a data directory for a new cluster from a snapshot",
       ),
       export: from(
-        async () => import("./commands/snapshot-export.ts"),
+        () => import("./commands/snapshot-export.ts"),
         "snapshotExport",
         "export a stopped member's database in etcd's format",
       ),
     },
   },
   backup: from(
-    async () => import("./commands/backup.ts"),
+    () => import("./commands/backup.ts"),
     "backup",
     "copy a stopped member's v2 and v3 keys for a new cluster",
   ),
@@ -111,7 +111,7 @@ export const COMMANDS: Commands = {
     summary: "inspect the write-ahead log",
     commands: {
       dump: from(
-        async () => import("./commands/wal-dump.ts"),
+        () => import("./commands/wal-dump.ts"),
         "walDump",
         "print the write-ahead log of a quorate or etcd member",
       ),
@@ -157,9 +157,5 @@ export const COMMANDS: Commands = {
       powershell: from(completion, "completionPowershell", "print the completion script for PowerShell"),
     },
   },
-  version: from(
-    async () => import("./commands/version.ts"),
-    "version",
-    "print the compatible etcdctl version",
-  ),
+  version: from(() => import("./commands/version.ts"), "version", "print the compatible etcdctl version"),
 };

@@ -15,7 +15,7 @@ export type ExitCode = (typeof ExitCode)[keyof typeof ExitCode];
 
 export interface Advice {
   /** The next step for the user. */
-  readonly hint?: string;
+  readonly hint?: string | undefined;
 }
 
 /**
@@ -36,7 +36,7 @@ export class Failure extends Error {
 
 /** @throws Failure with exit code 128. */
 export function refuse(message: string, hint?: string): never {
-  throw new Failure(ExitCode.badArguments, message, hint === undefined ? {} : { hint });
+  throw new Failure(ExitCode.badArguments, message, { hint });
 }
 
 /** Returns the command's single argument. @throws Failure with exit code 128. */

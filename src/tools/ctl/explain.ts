@@ -1,6 +1,8 @@
 /** Describes a failed call in etcdctl's wording and suggests a fix. */
+
 import { grpcTarget } from "#wire/client/grpc-target.ts";
-import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
+import { goErrorText } from "#wire/proto/go-error-text.ts";
+import { RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import { usesTls } from "./connection/connect.ts";
 import { openTls } from "./connection/tls.ts";
 import { CallFailure } from "./exit.ts";
@@ -23,10 +25,8 @@ export function textOf(error: unknown): string {
 }
 
 /** Go's client recognizes etcd's errors by their text, and prints other errors with their code. */
-function goText({ code, message }: RpcError): string {
-  if (TEXTS.has(message) || CONTEXT.test(message)) return message;
-  const [name = ""] = Object.entries(Code).find(([, each]) => each === code) ?? [];
-  return `rpc error: code = ${name.slice(0, 1).toUpperCase()}${name.slice(1)} desc = ${message}`;
+function goText(error: RpcError): string {
+  return TEXTS.has(error.message) || CONTEXT.test(error.message) ? error.message : goErrorText(error);
 }
 
 const NO_MAJORITY = `a cluster needs more than half of its members: 'member list' shows them, and 'endpoint status --cluster' shows which ones answer. ${RESTORE_QUORUM}`;

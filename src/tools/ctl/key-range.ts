@@ -1,6 +1,7 @@
 /** Builds a key range from a command's arguments. Source: etcd `client/v3/op.go`. Pure. */
 
 import { rawOfText } from "#lib/bytes/raw-text.ts";
+import { boolean, type FlagValues } from "#lib/flags/flags.ts";
 import { prefixEnd } from "#wire/proto/prefix-end.ts";
 import { refuse } from "./exit.ts";
 
@@ -10,13 +11,18 @@ export interface RequestedKeyRange {
   readonly rangeEnd: Uint8Array;
 }
 
+export const RANGE_FLAGS = {
+  prefix: boolean("match all keys with this prefix"),
+  "from-key": boolean("match this key and all later keys, in byte order"),
+};
+
 const ZERO = Uint8Array.of(0);
 const NONE = new Uint8Array();
 
 /** @throws Failure */
 export function parseKeyRange(
   args: readonly string[],
-  { prefix, fromKey }: { readonly prefix: boolean; readonly fromKey: boolean },
+  { prefix, fromKey }: FlagValues<typeof RANGE_FLAGS>,
 ): RequestedKeyRange {
   const [first = "", end] = args;
   if (prefix && fromKey) refuse("`--prefix` and `--from-key` cannot be set at the same time, choose one");
@@ -26,4 +32,18 @@ export function parseKeyRange(
   if (!prefix && !fromKey) return { key, rangeEnd: end === undefined ? NONE : rawOfText(end) };
   if (key.length === 0) return { key: ZERO, rangeEnd: ZERO };
   return { key, rangeEnd: fromKey ? ZERO : prefixEnd(key) };
+}
+
+/** Like `parseKeyRange`, except that an empty key alone means the key `\0`. @throws Failure */
+export function permissionRange(
+  [first = "", end]: readonly string[],
+  { prefix, fromKey }: FlagValues<typeof RANGE_FLAGS>,
+): RequestedKeyRange {
+  if (prefix && fromKey) refuse("--from-key and --prefix flags are mutually exclusive");
+  if (first === "") return { key: ZERO, rangeEnd: prefix || fromKey ? ZERO : NONE };
+  const key = rawOfText(first);
+  if (end !== undefined && prefix) refuse("unexpected endkey argument with --prefix flag");
+  if (end !== undefined && fromKey) refuse("unexpected endkey argument with --from-key flag");
+  if (end !== undefined) return { key, rangeEnd: rawOfText(end) };
+  return { key, rangeEnd: prefix ? prefixEnd(key) : fromKey ? ZERO : NONE };
 }

@@ -1,6 +1,6 @@
 /** `quorate pki`: selects a subcommand. The two small ones, `init` and `revoke`, are defined here. */
 
-import { type Command, defineCommand, printNote } from "#cli/support/command.ts";
+import { defineCommand, printNote } from "#cli/support/command.ts";
 import { commandGroup } from "#cli/support/command-group.ts";
 import { UsageError } from "#lib/errors.ts";
 import { duration, text } from "#lib/flags/flags.ts";
@@ -33,7 +33,7 @@ Anyone with ca.key can create certificates that your cluster accepts. Keep it se
 To use an existing CA instead, copy it into --dir as ca.pem and ca.key.
 `;
 
-const pkiInit: Command = defineCommand({
+const pkiInit = defineCommand({
   flags: INIT_FLAGS,
   help: INIT_HELP,
   run({ dir, name, validity }) {
@@ -54,7 +54,7 @@ Members with --client-crl-file or --peer-crl-file check new connections against 
 Existing connections stay open.
 `;
 
-const pkiRevoke: Command = defineCommand({
+const pkiRevoke = defineCommand({
   flags: { Certificates: { dir: DIR } },
   help: REVOKE_HELP,
   argumentsMax: Number.POSITIVE_INFINITY,
@@ -73,24 +73,15 @@ const pkiRevoke: Command = defineCommand({
   },
 });
 
-interface Tool {
-  readonly summary: string;
-  readonly command: Command;
-}
-
-const TOOLS: Readonly<Record<string, Tool>> = {
-  init: { summary: "create a certificate authority (CA)", command: pkiInit },
-  server: { summary: "create a member's certificate for client connections", command: pkiServer },
-  peer: { summary: "create a member's certificate for peer connections", command: pkiPeer },
-  client: { summary: "create a client certificate", command: pkiClient },
-  renew: { summary: "renew certificates", command: pkiRenew },
-  revoke: { summary: "revoke certificates", command: pkiRevoke },
-  inspect: { summary: "show certificates and check them for problems", command: pkiInspect },
+const COMMANDS = {
+  init: pkiInit,
+  server: pkiServer,
+  peer: pkiPeer,
+  client: pkiClient,
+  renew: pkiRenew,
+  revoke: pkiRevoke,
+  inspect: pkiInspect,
 };
-
-const LIST = Object.entries(TOOLS)
-  .map(([name, { summary }]) => `  ${name.padEnd(7)}  ${summary}\n`)
-  .join("");
 
 const HELP = `quorate pki: create and manage TLS certificates
 
@@ -98,7 +89,14 @@ Usage: quorate pki COMMAND [FLAGS]
 
 Commands:
 
-${LIST}
+  init     create a certificate authority (CA)
+  server   create a member's certificate for client connections
+  peer     create a member's certificate for peer connections
+  client   create a client certificate
+  renew    renew certificates
+  revoke   revoke certificates
+  inspect  show certificates and check them for problems
+
 Create separate CAs for clients and peers, so that a client cannot act as a member.
 Then create two certificates for each member, and one for each client:
 
@@ -112,4 +110,4 @@ Copy both ca.pem files and each member's own files to that member. Do not copy c
 Run \`quorate help pki COMMAND\` for a command's flags.
 `;
 
-export const pki = commandGroup("pki", HELP, TOOLS);
+export const pki = commandGroup("pki", HELP, COMMANDS);

@@ -98,13 +98,7 @@ const remove = defineCommand({
   },
 });
 
-export const token = commandGroup("token", HELP, {
-  list: { command: list },
-  show: { command: show },
-  extend: { command: extend },
-  resize: { command: resize },
-  delete: { command: remove },
-});
+export const token = commandGroup("token", HELP, { list, show, extend, resize, delete: remove });
 
 function adminClient(values: ServiceValues): ServiceClient {
   if (values.accessKeyFile === "")

@@ -6,7 +6,6 @@ import { refuse } from "../exit.ts";
 
 export const alarmList = command({
   usage: "list",
-  flags: {},
   async run(session, args) {
     if (args.length > 0) refuse("alarm list command accepts no arguments");
     const { client, show } = await session.connect();
@@ -18,7 +17,6 @@ export const alarmList = command({
 export const alarmDisarm = command({
   usage: "disarm",
   more: "After NOSPACE, run 'compaction' and 'defrag' first, or the alarm is raised again.",
-  flags: {},
   async run(session, args) {
     if (args.length > 0) refuse("alarm disarm command accepts no arguments");
     const { client, show } = await session.connect();

@@ -10,7 +10,6 @@ import type { Session } from "../session.ts";
 
 export const authStatus = command({
   usage: "status",
-  flags: {},
   async run(session, args) {
     if (args.length > 0) refuse("auth status command does not accept any arguments");
     const { client, show } = await session.connect();
@@ -21,7 +20,6 @@ export const authStatus = command({
 export const authEnable = command({
   usage: "enable",
   more: "Create the root user first, with 'user add root'. This command grants it the root role if needed.",
-  flags: {},
   async run(session, args) {
     if (args.length > 0) refuse("auth enable command does not accept any arguments");
     const { client } = await session.connect();
@@ -38,7 +36,6 @@ export const authEnable = command({
 
 export const authDisable = command({
   usage: "disable",
-  flags: {},
   async run(session, args) {
     if (args.length > 0) refuse("auth disable command does not accept any arguments");
     const { client } = await session.connect();

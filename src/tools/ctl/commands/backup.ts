@@ -2,12 +2,14 @@
  * `backup --with-v3`: copies a member's data for a new cluster. etcdctl cannot do this for a quorate node, because it
  * looks for the v3 keys in a bbolt file. Source: etcd `etcdctl/ctlv2/command/backup_command.go@v3.4.23`.
  */
+
 import { randomBytes } from "node:crypto";
 import { existsSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import { boolean, text } from "#lib/flags/flags.ts";
 import { silentLogger } from "#lib/log/logger.ts";
+import { type DataPaths, dataPaths } from "#node/member/data/data-paths.ts";
 import type { Member } from "#node/membership/member.ts";
 import { exportDatabase } from "#node/storage/backend/export-backend.ts";
 import { newestGeneration } from "#node/storage/backend/generations.ts";
@@ -39,9 +41,9 @@ export const backup = command({
   async run(_session, _args, { dataDir, walDir, backupDir, backupWalDir, withV3 }) {
     if (!withV3) refuseRemoved("quorate ctl backup without --with-v3");
     if (dataDir === "" || backupDir === "") refuse("--data-dir and --backup-dir are required");
-    const from = folders(dataDir, walDir);
-    const to = folders(backupDir, backupWalDir);
-    for (const folder of [to.snapshots, to.log]) refuseUsed(folder);
+    const from = dataPaths({ dataDir, walDir });
+    const to = dataPaths({ dataDir: backupDir, walDir: backupWalDir });
+    for (const folder of [to.snapshots, to.wal]) refuseUsed(folder);
     try {
       const lock = lockDataDir(dataDir, walDir === "" ? undefined : walDir);
       try {
@@ -50,20 +52,10 @@ export const backup = command({
         lock.release();
       }
     } catch (error) {
-      for (const folder of [to.snapshots, to.log]) rmSync(folder, { recursive: true, force: true });
+      for (const folder of [to.snapshots, to.wal]) rmSync(folder, { recursive: true, force: true });
       throw error;
     }
   },
-});
-
-interface Folders {
-  readonly snapshots: string;
-  readonly log: string;
-}
-
-const folders = (dataDir: string, walDir: string): Folders => ({
-  snapshots: join(dataDir, "member/snap"),
-  log: walDir === "" ? join(dataDir, "member/wal") : walDir,
 });
 
 /** @throws Failure */
@@ -73,7 +65,7 @@ function refuseUsed(folder: string): void {
 }
 
 /** Writes the log last, because a directory without a log does not count as a member's. */
-async function copy(from: Folders, to: Folders): Promise<void> {
+async function copy(from: DataPaths, to: DataPaths): Promise<void> {
   const [id, clusterId] = [randomId(), randomId()];
   const member: Member = {
     id,
@@ -84,17 +76,17 @@ async function copy(from: Folders, to: Folders): Promise<void> {
   };
   const snapshot = newestSnapshot(from);
   const { index, term } = snapshot ?? { index: 0, term: 0 };
-  const { hardState, entries } = readContents(from.log, { index, term }).contents;
+  const { hardState, entries } = readContents(from.wal, { index, term }).contents;
   const confState = { ...EMPTY_CONF_STATE, voters: [id] };
 
-  for (const folder of [to.snapshots, dirname(to.log)]) makeDirectory(folder);
+  for (const folder of [to.snapshots, dirname(to.wal)]) makeDirectory(folder);
   if (snapshot !== undefined) {
     const data = translateTree(snapshot.data, clusterId, member);
     const saved = await SnapshotFolder.open(to.snapshots, silentLogger);
     await saved.save({ index, term, confState, data });
   }
   await copyDatabase(from.snapshots, to.snapshots, member);
-  const wal = await createWal({ directory: to.log, logger: silentLogger }, { nodeId: id, clusterId });
+  const wal = await createWal({ directory: to.wal, logger: silentLogger }, { nodeId: id, clusterId });
   try {
     if (snapshot !== undefined) await wal.mark({ index, term, confState });
     const kept = entries.map(translateEntry);
@@ -104,8 +96,8 @@ async function copy(from: Folders, to: Folders): Promise<void> {
   }
 }
 
-function newestSnapshot({ snapshots, log }: Folders): Snapshot | undefined {
-  const marks = validMarks(log);
+function newestSnapshot({ snapshots, wal }: DataPaths): Snapshot | undefined {
+  const marks = validMarks(wal);
   const names = readdirSync(snapshots).filter((name) => /^[0-9a-f]{16}-[0-9a-f]{16}\.snap$/.test(name));
   for (const name of names.toSorted().toReversed()) {
     const snapshot = decodeSnapFile(readFileSync(join(snapshots, name)));

@@ -47,7 +47,6 @@ const completion = (shell: string, script: string, how: string): Command =>
   command({
     usage: shell,
     more: how,
-    flags: {},
     // oxlint-disable-next-line require-await -- commands are async
     async run() {
       write(script);

@@ -7,20 +7,17 @@ import type { Session } from "../session.ts";
 
 export const downgradeValidate = command({
   usage: "validate <TARGET_VERSION>",
-  flags: {},
   run: async (session, args) => downgrade(session, "validate", targetOf(args)),
 });
 
 export const downgradeEnable = command({
   usage: "enable <TARGET_VERSION>",
   more: "The target must be one minor version below the cluster version.",
-  flags: {},
   run: async (session, args) => downgrade(session, "enable", targetOf(args)),
 });
 
 export const downgradeCancel = command({
   usage: "cancel",
-  flags: {},
   run: async (session) => downgrade(session, "cancel", ""),
 });
 

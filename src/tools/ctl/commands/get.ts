@@ -16,7 +16,7 @@ import { command } from "../command.ts";
 import { readFlags } from "../command-line/etcdctl-dialect.ts";
 import { CONSISTENCY, isSerializable } from "../consistency.ts";
 import { ExitCode, Failure, refuse } from "../exit.ts";
-import { parseKeyRange } from "../key-range.ts";
+import { parseKeyRange, RANGE_FLAGS } from "../key-range.ts";
 import type { Connected, Session } from "../session.ts";
 
 const FLAGS = {
@@ -24,8 +24,7 @@ const FLAGS = {
   order: text("sort order: ASCEND or DESCEND"),
   "sort-by": text("sort field: CREATE, KEY, MODIFY, VALUE or VERSION"),
   limit: goDecimal("maximum number of keys; 0 for all"),
-  prefix: boolean("match all keys with this prefix"),
-  "from-key": boolean("match this key and all later keys, in byte order"),
+  ...RANGE_FLAGS,
   rev: goDecimal("revision to read; 0 means the latest"),
   "keys-only": boolean("print only the keys"),
   "count-only": boolean("print only the number of keys; needs --write-out=fields"),

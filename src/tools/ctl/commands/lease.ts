@@ -14,7 +14,6 @@ import { NO_TIMEOUT } from "../session.ts";
 export const leaseGrant = command({
   usage: "grant <ttl>",
   more: "TTL is in seconds.",
-  flags: {},
   async run(session, args) {
     const given = singleArgument(args, "lease grant command needs TTL argument");
     const request = newLeaseGrantRequest({ ttl: secondsOf(given) });
@@ -30,7 +29,6 @@ export const leaseGrant = command({
 export const leaseRevoke = command({
   usage: "revoke <leaseID>",
   more: "Also deletes the keys attached to the lease.",
-  flags: {},
   async run(session, args) {
     const given = singleArgument(args, "lease revoke command needs 1 argument");
     const id = leaseId(given);
@@ -59,7 +57,6 @@ export const leaseTimeToLive = command({
 
 export const leaseList = command({
   usage: "list",
-  flags: {},
   async run(session) {
     const { client, show } = await session.connect();
     const call = client.call(Lease.LeaseLeases, {}, NO_TIMEOUT);

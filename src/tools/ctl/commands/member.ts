@@ -3,14 +3,14 @@
 import { messageOf } from "#lib/errors.ts";
 import { boolean, text } from "#lib/flags/flags.ts";
 import { parseUrls } from "#lib/flags/go-url.ts";
-import { Cluster } from "#wire/proto/gen/rpc.ts";
+import { Cluster, type Member } from "#wire/proto/gen/rpc.ts";
+import { formatId } from "#wire/proto/member-id.ts";
 import { command } from "../command.ts";
 import { CONSISTENCY, isSerializable } from "../consistency.ts";
 import { ExitCode, Failure, refuse, singleArgument } from "../exit.ts";
 import { parseMemberId } from "../hex-ids.ts";
 import { listMembers } from "../list-members.ts";
 import { warnOfLostQuorum } from "../quorum-advice.ts";
-import { refuseTakenName } from "../taken-name.ts";
 
 const PEER_URLS = text("comma-separated peer URLs of the member");
 
@@ -57,7 +57,6 @@ export const memberAdd = command({
 
 export const memberRemove = command({
   usage: "remove <memberID>",
-  flags: {},
   async run(session, args) {
     const id = onlyId(args);
     const { client, show } = await session.connect();
@@ -80,7 +79,6 @@ export const memberUpdate = command({
 export const memberPromote = command({
   usage: "promote <memberID>",
   more: "The learner must have caught up with the leader.",
-  flags: {},
   async run(session, args) {
     const id = onlyId(args);
     const { client, show } = await session.connect();
@@ -108,4 +106,18 @@ function checked(urls: readonly string[]): readonly string[] {
   } catch (error) {
     throw new Failure(ExitCode.error, messageOf(error));
   }
+}
+
+/**
+ * etcd's member API does not take a name, so etcd cannot refuse a duplicate. The new member would fail to start.
+ * @throws Failure
+ */
+function refuseTakenName(name: string, members: readonly Member[]): void {
+  const holder = members.find((member) => member.name === name && name !== "");
+  if (holder === undefined) return;
+  const id = formatId(holder.id);
+  throw new Failure(
+    ExitCode.error,
+    `member ${id} is already named ${JSON.stringify(name)}; choose another name, or first run 'member remove ${id}'`,
+  );
 }

@@ -9,7 +9,6 @@ import { parseMemberId } from "../hex-ids.ts";
 export const moveLeader = command({
   usage: "move-leader <transferee-member-id>",
   more: "--endpoints must include the current leader.",
-  flags: {},
   async run(session, args) {
     const id = singleArgument(
       args,

@@ -1,24 +1,17 @@
 /** `role …`: manages roles and their permissions. Source: etcd `etcdctl/ctlv3/command/role_command.go`. */
 
-import { rawOfText, textOfRaw } from "#lib/bytes/raw-text.ts";
-import { boolean } from "#lib/flags/flags.ts";
+import { textOfRaw } from "#lib/bytes/raw-text.ts";
 import { PermissionType } from "#wire/proto/gen/auth.ts";
 import { Auth } from "#wire/proto/gen/rpc.ts";
-import { prefixEnd } from "#wire/proto/prefix-end.ts";
 import { command } from "../command.ts";
 import { refuse, singleArgument } from "../exit.ts";
-import { type RequestedKeyRange } from "../key-range.ts";
+import { permissionRange, RANGE_FLAGS } from "../key-range.ts";
 import { NO_TIMEOUT } from "../session.ts";
 
-const RANGE_FLAGS = {
-  prefix: boolean("match all keys with this prefix"),
-  "from-key": boolean("match this key and all later keys, in byte order"),
-};
 const TYPES: Readonly<Record<string, PermissionType>> = PermissionType;
 
 export const roleAdd = command({
   usage: "add <role name>",
-  flags: {},
   async run(session, args) {
     const role = singleArgument(args, "role add command requires role name as its argument");
     const { client, show } = await session.connect();
@@ -28,7 +21,6 @@ export const roleAdd = command({
 
 export const roleDelete = command({
   usage: "delete <role name>",
-  flags: {},
   async run(session, args) {
     const role = singleArgument(args, "role delete command requires role name as its argument");
     const { client, show } = await session.connect();
@@ -38,7 +30,6 @@ export const roleDelete = command({
 
 export const roleGet = command({
   usage: "get <role name>",
-  flags: {},
   async run(session, args) {
     const role = singleArgument(args, "role get command requires role name as its argument");
     const { client, show } = await session.connect();
@@ -48,7 +39,6 @@ export const roleGet = command({
 
 export const roleList = command({
   usage: "list",
-  flags: {},
   async run(session, args) {
     if (args.length > 0) refuse("role list command requires no arguments");
     const { client, show } = await session.connect();
@@ -89,20 +79,3 @@ export const roleRevokePermission = command({
     show("roleRevoke", { response, role, key, rangeEnd: textOfRaw(range.rangeEnd) });
   },
 });
-
-const ZERO = Uint8Array.of(0);
-const NONE = new Uint8Array();
-
-/** Like `parseKeyRange`, except that an empty key alone means the key `\0`. @throws Failure */
-function permissionRange(
-  [first = "", end]: readonly string[],
-  { prefix, fromKey }: { readonly prefix: boolean; readonly fromKey: boolean },
-): RequestedKeyRange {
-  if (prefix && fromKey) refuse("--from-key and --prefix flags are mutually exclusive");
-  if (first === "") return { key: ZERO, rangeEnd: prefix || fromKey ? ZERO : NONE };
-  const key = rawOfText(first);
-  if (end !== undefined && prefix) refuse("unexpected endkey argument with --prefix flag");
-  if (end !== undefined && fromKey) refuse("unexpected endkey argument with --from-key flag");
-  if (end !== undefined) return { key, rangeEnd: rawOfText(end) };
-  return { key, rangeEnd: prefix ? prefixEnd(key) : fromKey ? ZERO : NONE };
-}

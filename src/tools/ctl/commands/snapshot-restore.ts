@@ -2,11 +2,12 @@
  * `snapshot restore`: creates the data directory for a member of a new cluster from a snapshot. quorate, etcd 3.4 and
  * etcd 3.5 can all start from it. Source: etcd `etcdutl/snapshot/v3_snapshot.go` (Restore).
  */
+
 import { existsSync, readdirSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { EnvironmentError, messageOf, RefusedError, UsageError } from "#lib/errors.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
-import { boolean, integer, text } from "#lib/flags/flags.ts";
+import { boolean, type FlagValues, integer, text } from "#lib/flags/flags.ts";
 import { goDecimal, goUrls } from "#lib/flags/go-values.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { checkAdvertised, checkUnique, ownUrls, staticCluster } from "#node/bootstrap/cluster-checks.ts";
@@ -87,15 +88,8 @@ export const snapshotRestore = command({
   },
 });
 
-interface ClusterFlags {
-  readonly name: string;
-  readonly initialCluster: string;
-  readonly initialClusterToken: string;
-  readonly initialAdvertisePeerUrls: readonly { readonly text: string }[];
-}
-
 /** @throws RefusedError with etcd's message. */
-async function newCluster(flags: ClusterFlags): Promise<FoundedCluster> {
+async function newCluster(flags: FlagValues<typeof FLAGS>): Promise<FoundedCluster> {
   const cluster = staticCluster(flags.initialCluster, flags.initialClusterToken);
   ownUrls(cluster, flags.name);
   checkUnique(cluster);

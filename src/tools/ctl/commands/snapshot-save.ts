@@ -25,7 +25,6 @@ export const snapshotSave = command({
   usage: "save <filename>",
   more: `Uses the first of --endpoints that answers and has a leader, or else any that answers. The transfer has no time limit
   unless --command-timeout is given.`,
-  flags: {},
   async run(session, args) {
     const placeholder = printsAs36(session.values) ? " <filename>" : "";
     const path = singleArgument(args, `snapshot save expects one argument${placeholder}`);

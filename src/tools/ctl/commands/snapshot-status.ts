@@ -9,7 +9,6 @@ export const snapshotStatus = command({
   usage: "status <filename>",
   more: `Columns: hash, revision, number of keys, size. Reads the whole file and reports damage.
   Only 'snapshot restore' verifies the trailing checksum.`,
-  flags: {},
   async run(session, args) {
     const path = singleArgument(args, "snapshot status requires exactly one argument");
     const print = await session.printer();

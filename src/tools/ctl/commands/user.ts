@@ -33,7 +33,6 @@ export const userAdd = command({
 
 export const userDelete = command({
   usage: "delete <user name>",
-  flags: {},
   async run(session, args) {
     const user = singleArgument(args, "user delete command requires user name as its argument");
     const { client, show } = await session.connect();
@@ -62,7 +61,6 @@ export const userGet = command({
 
 export const userList = command({
   usage: "list",
-  flags: {},
   async run(session, args) {
     if (args.length > 0) refuse("user list command requires no arguments");
     const { client, show } = await session.connect();
@@ -84,7 +82,6 @@ export const userPasswd = command({
 
 export const userGrantRole = command({
   usage: "grant-role <user name> <role name>",
-  flags: {},
   async run(session, args) {
     const [user = "", role = ""] = args;
     if (args.length !== 2) refuse("user grant command requires user name and role name as its argument");
@@ -99,7 +96,6 @@ export const userGrantRole = command({
 
 export const userRevokeRole = command({
   usage: "revoke-role <user name> <role name>",
-  flags: {},
   async run(session, args) {
     const [user = "", role = ""] = args;
     if (args.length !== 2) refuse("user revoke-role requires user name and role name as its argument");

@@ -5,7 +5,6 @@ import { write } from "../output.ts";
 
 export const version = command({
   usage: "version",
-  flags: {},
   // oxlint-disable-next-line require-await -- commands are async
   async run() {
     const api = ETCD_VERSION.split(".").slice(0, 2).join(".");

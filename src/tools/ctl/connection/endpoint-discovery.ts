@@ -3,15 +3,16 @@
 import { tokenService } from "#client/http/token-service.ts";
 import { readV2 } from "#client/v2/requests.ts";
 import { EnvironmentError, messageOf, RefusedError } from "#lib/errors.ts";
+import { quoted } from "#lib/go/quote.ts";
+import { clientServices } from "#wire/client/client-services.ts";
 import { ZonedUrl } from "#wire/client/zoned-url.ts";
 import { ExitCode, Failure } from "../exit.ts";
 import type { GlobalValues } from "../global-flags.ts";
-import { srvEndpoints } from "./srv-endpoints.ts";
 
 /** @throws Failure */
 export async function discoverEndpoints(values: GlobalValues): Promise<readonly string[]> {
   try {
-    return await (values.discoveryUrl === "" ? srvEndpoints(values) : byToken(values));
+    return await (values.discoveryUrl === "" ? bySrv(values) : byToken(values));
   } catch (error) {
     if (error instanceof EnvironmentError || error instanceof RefusedError)
       throw new Failure(ExitCode.error, error.message, {
@@ -19,6 +20,16 @@ export async function discoverEndpoints(values: GlobalValues): Promise<readonly 
       });
     throw error;
   }
+}
+
+/** @throws EnvironmentError srv_lookup */
+async function bySrv(values: GlobalValues): Promise<readonly string[]> {
+  const found = await clientServices(values.discoverySrv, values.discoverySrvName);
+  return found.flatMap((url) => {
+    if (values.insecureDiscovery || url.startsWith("https:")) return [url];
+    process.stderr.write(`ignoring discovered insecure endpoint ${quoted(url)}\n`);
+    return [];
+  });
 }
 
 /** A token lists only peer URLs, so this fetches the client URLs from one of the peers. */

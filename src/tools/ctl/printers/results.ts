@@ -1,4 +1,5 @@
 /** The results that commands print, and the types of printers. */
+import type { BboltStatus } from "#node/storage/backend/bbolt-status.ts";
 import type * as m from "#wire/proto/gen/rpc.ts";
 
 /** The result of each command: the response, plus any context that the output mentions. */
@@ -44,7 +45,7 @@ export interface CommandResults {
     m.AuthRoleRevokePermissionResponse,
     WithRole & { readonly key: string; readonly rangeEnd: string }
   >;
-  readonly snapshotStatus: SnapshotStatus;
+  readonly snapshotStatus: BboltStatus;
 }
 
 type Result<R, More = unknown> = { readonly response: R } & More;
@@ -69,13 +70,6 @@ export interface EndpointHealth {
   readonly took: string;
   /** Empty if there was no error. */
   readonly error: string;
-}
-
-export interface SnapshotStatus {
-  readonly hash: number;
-  readonly revision: number;
-  readonly totalKey: number;
-  readonly totalSize: number;
 }
 
 /** A string holds bytes that are not UTF-8 in the form of `raw-text.ts`. */

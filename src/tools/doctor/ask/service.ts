@@ -4,9 +4,10 @@ import { send, type TokenService } from "#client/http/token-service.ts";
 import { requestStatus } from "#client/http/token-status.ts";
 import { UnreachableError } from "#wire/client/http-client.ts";
 import { ZonedUrl } from "#wire/client/zoned-url.ts";
+import type { StatusRefusal } from "#wire/discovery/token-status.ts";
 import { formatId, memberId } from "#wire/proto/member-id.ts";
 import { listAt, textAt, textsAt } from "../files/yaml-values.ts";
-import type { ReportedRefusal, ServiceFacts } from "../judge/service.ts";
+import type { ServiceFacts } from "../judge/service.ts";
 import { expectedFailure } from "../node-messages.ts";
 
 /** A longer text, such as a proxy's error page, is cut. */
@@ -50,7 +51,7 @@ export async function askService(token: TokenService, spelling: string): Promise
 }
 
 /** Leaves out a refusal if the same name has registered since, or the cluster has completed or reported since. */
-function openRefusals(status: unknown): readonly ReportedRefusal[] {
+function openRefusals(status: unknown): readonly StatusRefusal[] {
   const members = listAt(status, "members");
   const lastVoter = members.findLast((member) => textAt(member, "role") === "member");
   const completedAt = textAt(status, "state") === "complete" ? textAt(lastVoter, "registered_at") : "";

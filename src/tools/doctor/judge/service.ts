@@ -1,13 +1,6 @@
 /** Reports a discovery service that cannot store registrations, or that has refused some. Pure. */
+import type { StatusRefusal } from "#wire/discovery/token-status.ts";
 import { error, type Finding, unchecked, warning } from "../finding.ts";
-
-export interface ReportedRefusal {
-  /** RFC 3339, in UTC. */
-  readonly time: string;
-  readonly name: string;
-  readonly address: string;
-  readonly reason: string;
-}
 
 export interface ServiceFacts {
   readonly healthUrl: string;
@@ -16,7 +9,7 @@ export interface ServiceFacts {
   readonly label?: string;
   /** The size after `quorate token resize`. The discovery protocols only show the number of voting members. */
   readonly wantedSize?: number;
-  readonly refusals: readonly ReportedRefusal[];
+  readonly refusals: readonly StatusRefusal[];
   /** The names of the members that registered with another spelling of the token. */
   readonly otherSpelling: readonly string[];
 }
