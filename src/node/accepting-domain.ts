@@ -4,26 +4,14 @@
  * Source: etcd `server/embed/config.go` (PeerURLsMapAndToken).
  */
 
+import { acceptingName } from "#wire/pki/client-tls.ts";
 import type { ClientTls } from "#wire/pki/tls.ts";
 import type { NodeConfig } from "./config/node-config.ts";
 
-type PeerOptions = ReturnType<ClientTls["options"]>;
-
 export function acceptingDomain(
-  options: () => PeerOptions,
+  options: ClientTls["options"],
   { discoverySrv: domain, peerTls }: Pick<NodeConfig, "discoverySrv" | "peerTls">,
-): () => PeerOptions {
+): ClientTls["options"] {
   if (domain === "" || peerTls.trustedCaFile !== "") return options;
-  return () => {
-    const found = options();
-    const check = found.checkServerIdentity;
-    if (check === undefined) return found;
-    return {
-      ...found,
-      checkServerIdentity(host, certificate) {
-        const mismatch = check(host, certificate);
-        return mismatch !== undefined && check(domain, certificate) === undefined ? undefined : mismatch;
-      },
-    };
-  };
+  return acceptingName(domain, { options }).options;
 }

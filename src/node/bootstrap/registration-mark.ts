@@ -4,11 +4,12 @@
  * and removed when the WAL is created. etcd has no such file, and refuses both.
  */
 
-import { closeSync, fsyncSync, openSync, readFileSync, rmSync, writeSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { readFileSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import type { RegistrationMark } from "#client/registration/token-protocol.ts";
 import { EnvironmentError, messageOf } from "#lib/errors.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
+import { syncPath } from "#lib/files/sync-directory.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 
 const FILE = "discovery-registration";
@@ -27,7 +28,8 @@ export function registrationMark(dataDir: string, tokenUrl: string, memberId: bi
     put() {
       try {
         makeDirectory(dataDir);
-        writeDurably(file, text);
+        writeFileSync(file, text, { mode: 0o600, flush: true });
+        syncPath(dataDir);
       } catch (error) {
         const why = messageOf(error);
         throw new EnvironmentError("data_dir", `cannot write to data directory: ${why} (--data-dir)`, {
@@ -41,19 +43,4 @@ export function registrationMark(dataDir: string, tokenUrl: string, memberId: bi
 /** Called once the WAL exists, or when the node becomes a proxy. */
 export function removeRegistrationMark(dataDir: string): void {
   rmSync(join(dataDir, FILE), { force: true });
-}
-
-function writeDurably(file: string, text: string): void {
-  for (const [path, flags] of [
-    [file, "w"],
-    [dirname(file), "r"],
-  ] as const) {
-    const descriptor = openSync(path, flags, 0o600);
-    try {
-      if (flags === "w") writeSync(descriptor, text);
-      fsyncSync(descriptor);
-    } finally {
-      closeSync(descriptor);
-    }
-  }
 }

@@ -4,7 +4,7 @@ import { setImmediate } from "node:timers/promises";
 /** How long to generate pieces before yielding. */
 const SLICE_MS = 4;
 
-export async function joinInSlices(pieces: Iterable<Uint8Array>): Promise<Uint8Array> {
+export async function concatInSlices(pieces: Iterable<Uint8Array>): Promise<Uint8Array> {
   const made: Uint8Array[] = [];
   let sliceEnd = performance.now() + SLICE_MS;
   for (const piece of pieces) {

@@ -32,7 +32,7 @@ import type { V3Machine } from "../state/v3-machine.ts";
 import type { SnapshotFolder } from "../storage/snap/snapshot-folder.ts";
 import type { Wal } from "../storage/wal/ports.ts";
 import { AppliedWaits } from "./applied-waits.ts";
-import { joinInSlices } from "./concat-in-slices.ts";
+import { concatInSlices } from "./concat-in-slices.ts";
 import type { FetchVersions } from "./fetch-versions.ts";
 import { BackendMaintenance } from "./maintenance/backend-maintenance.ts";
 import type { NodeMetrics } from "./node-metrics.ts";
@@ -408,7 +408,7 @@ export class Engine extends ReplicaView implements V3NodePort {
 
   async #gatherSnapshot(pieces: Iterable<Uint8Array>): Promise<void> {
     try {
-      const data = await joinInSlices(pieces);
+      const data = await concatInSlices(pieces);
       this.input((replica) => replica.snapshotGathered(data));
     } catch (error) {
       this.#fail(error);

@@ -2,8 +2,9 @@
  * The file `proxy/cluster` in the data directory stores the last known peer URLs, so that a restarted proxy finds its
  * cluster. Source: etcd `server/etcdmain/etcd.go` `startProxy`.
  */
+
 import { readFileSync } from "node:fs";
-import { open, rename } from "node:fs/promises";
+import { rename, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { codeOf, EnvironmentError, messageOf } from "#lib/errors.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
@@ -53,13 +54,7 @@ export class ClusterFile {
     if (text === this.#saved) return;
     const draft = `${this.path}.bak`;
     try {
-      const handle = await open(draft, "w", FILE_MODE);
-      try {
-        await handle.writeFile(text);
-        await handle.sync();
-      } finally {
-        await handle.close();
-      }
+      await writeFile(draft, text, { mode: FILE_MODE, flush: true });
       await rename(draft, this.path);
       await syncDirectory(this.#folder);
     } catch (error) {

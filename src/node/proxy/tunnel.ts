@@ -8,7 +8,6 @@ import type { Socket } from "node:net";
 import type { Logger } from "#lib/log/logger.ts";
 import { throttledLog } from "#lib/log/throttled-log.ts";
 import type { Endpoints } from "./endpoints.ts";
-import { join } from "./splice.ts";
 import { type Upstream } from "./upstream.ts";
 
 export interface TunnelsOptions {
@@ -51,7 +50,7 @@ export class Tunnels {
     for (const endpoint of available) {
       try {
         const member = await upstream.dialHttp2(endpoint.url);
-        join(client, member);
+        splice(client, member);
         return;
       } catch (error) {
         if (client.destroyed) return;
@@ -66,4 +65,17 @@ export class Tunnels {
     this.#info(message);
     client.destroy();
   }
+}
+
+/** Pipes both directions with backpressure until either side closes. */
+function splice(client: Socket, member: Socket): void {
+  member.on("error", () => member.destroy());
+  if (client.destroyed) {
+    member.destroy();
+    return;
+  }
+  client.once("close", () => member.destroy());
+  member.once("close", () => client.destroySoon());
+  client.pipe(member);
+  member.pipe(client);
 }

@@ -2,12 +2,12 @@
  * The credentials for the member API, and the rules for where they may go. Member URLs come from the discovery
  * service, which is not trusted with the cluster.
  */
+
 import { UsageError } from "#lib/errors.ts";
 import { boolean, type Flag, type FlagValues, text } from "#lib/flags/flags.ts";
 import { type Environment, parseFlags } from "#lib/flags/parse.ts";
-import { silentLogger } from "#lib/log/logger.ts";
 import type { ConnectionOptions } from "#wire/etcd/member-connection.ts";
-import { openClientTls } from "#wire/pki/client-tls.ts";
+import { openTlsFiles } from "#wire/pki/open-tls-files.ts";
 import type { ClientTls } from "#wire/pki/tls.ts";
 import type { NodeConfig, TlsFlags } from "../config/node-config.ts";
 
@@ -44,7 +44,8 @@ export function credentialsIn(environment: Environment): Credentials {
 export function clientAccess(credentials: Credentials): Pick<ClusterAccess, "user" | "tls"> {
   const { cacert, cert, key, insecureSkipTlsVerify } = credentials;
   if ((cert === "") !== (key === "")) throw new UsageError("--cert and --key must be set together");
-  return { user: userOf(credentials), tls: openTls(cert, key, cacert, insecureSkipTlsVerify) };
+  const files = { caFile: cacert, certFile: cert, keyFile: key };
+  return { user: userOf(credentials), tls: openTlsFiles(files, insecureSkipTlsVerify) };
 }
 
 /** @throws the errors of `clientAccess`. */
@@ -66,10 +67,12 @@ export function clusterAccess(config: NodeConfig, credentials: Credentials): Clu
   return {
     user,
     tls,
-    peerTls: openTls(
-      peer.clientCertFile || peer.certFile,
-      peer.clientKeyFile || peer.keyFile,
-      peer.trustedCaFile,
+    peerTls: openTlsFiles(
+      {
+        caFile: peer.trustedCaFile,
+        certFile: peer.clientCertFile || peer.certFile,
+        keyFile: peer.clientKeyFile || peer.keyFile,
+      },
       isAutomatic(peer),
     ),
     allowsPeer: (url) => !hasPeerTls || isSecure(url),
@@ -83,15 +86,6 @@ function userOf({ user, password }: Credentials): ConnectionOptions["user"] {
   const [name = "", ...rest] = user.split(":");
   if (rest.length > 0) return { name, password: rest.join(":") };
   throw new UsageError(`user ${JSON.stringify(user)} has no password; set ETCDCTL_PASSWORD`);
-}
-
-function openTls(certFile: string, keyFile: string, caFile: string, skipVerification: boolean): ClientTls {
-  const files = certFile === "" ? undefined : { certFile, keyFile };
-  const allowed = { commonNames: [], hostnames: [] };
-  return openClientTls(
-    { files, trustedCaFile: caFile || undefined, skipVerification, allowed },
-    silentLogger,
-  );
 }
 
 const isSecure = (url: string): boolean => /^(?:https|unixs):/.test(url);

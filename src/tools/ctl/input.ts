@@ -1,10 +1,9 @@
 /** Reads standard input: whole, line by line, or as a password without echo. */
+import { buffer } from "node:stream/consumers";
 import { ExitCode, Failure } from "./exit.ts";
 
-export async function readStdin(): Promise<Uint8Array> {
-  const chunks: Buffer[] = [];
-  for await (const chunk of process.stdin) chunks.push(Buffer.from(chunk as Uint8Array));
-  return Buffer.concat(chunks);
+export function readStdin(): Promise<Uint8Array> {
+  return buffer(process.stdin);
 }
 
 /** Yields lines as they arrive. A last line without a newline is dropped. */

@@ -2,6 +2,7 @@
  * Message compression with gzip, the only algorithm that gRPC clients have in common. Source: gRPC
  * `doc/compression.md`.
  */
+import { promisify } from "node:util";
 import { Code, RpcError } from "../proto/rpc-error.ts";
 
 /** Shorter messages are not worth compressing. */
@@ -40,10 +41,5 @@ export function decompressed(
 
 /** Compresses off the main thread. */
 export function compress(message: Uint8Array): Promise<Uint8Array> {
-  return new Promise((resolve, reject) => {
-    zlib().gzip(message, BEST_SPEED, (error, result) => {
-      if (error === null) resolve(result);
-      else reject(error);
-    });
-  });
+  return promisify(zlib().gzip)(message, BEST_SPEED);
 }

@@ -1,11 +1,9 @@
-/** Creates doctor's own TLS client settings from the files that the user named. */
+/** Creates a tool's TLS client settings from the files that the user named. */
 
 import { silentLogger } from "#lib/log/logger.ts";
 import type { TlsFiles } from "../client/http-client.ts";
 import { openClientTls } from "./client-tls.ts";
 import type { ClientTls } from "./tls.ts";
-
-export const NO_FILES: TlsFiles = { caFile: "", certFile: "", keyFile: "" };
 
 export function openTlsFiles({ caFile, certFile, keyFile }: TlsFiles, skipVerification = false): ClientTls {
   return openClientTls(

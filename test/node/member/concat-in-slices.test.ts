@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { joinInSlices } from "#node/member/concat-in-slices.ts";
+import { concatInSlices } from "#node/member/concat-in-slices.ts";
 
-test("joinInSlices concatenates chunks and yields to the event loop meanwhile", async () => {
+test("concatInSlices concatenates chunks and yields to the event loop meanwhile", async () => {
   let turns = 0;
   const others = new AbortController();
   const running = (async (): Promise<void> => {
@@ -19,13 +19,13 @@ test("joinInSlices concatenates chunks and yields to the event loop meanwhile", 
       yield Uint8Array.of(at);
     }
   }
-  const whole = await joinInSlices(pieces());
+  const whole = await concatInSlices(pieces());
   others.abort();
   await running;
   expect([...whole]).toEqual([0, 1, 2, 3, 4, 5]);
   expect(turnsSeen.at(-1)).toBeGreaterThan(2);
 });
 
-test("joinInSlices returns no bytes for no chunks", async () => {
-  expect(await joinInSlices([])).toHaveLength(0);
+test("concatInSlices returns no bytes for no chunks", async () => {
+  expect(await concatInSlices([])).toHaveLength(0);
 });

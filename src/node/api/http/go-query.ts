@@ -3,8 +3,9 @@
  * see them. Pure. Source: Go `net/url/url.go` parseQuery, `net/http/request.go` parsePostForm.
  */
 
-import { decodeLikeGo } from "#lib/bytes/raw-text.ts";
+import { decodeLikeGo, textOfRaw } from "#lib/bytes/raw-text.ts";
 import { utf8Decode, utf8Encode } from "#lib/bytes/utf8.ts";
+import { quoted } from "#lib/go/quote.ts";
 
 /** The first value of each parameter, and the parse error if there was one. */
 export interface Parameters {
@@ -79,9 +80,8 @@ export function unescapePercent(text: string, original = text): string | BrokenE
   if (!text.includes("%")) return text;
   const broken = BROKEN_ESCAPE.exec(text);
   if (broken !== null) {
-    return {
-      message: `invalid URL escape ${quoteBytes(utf8Encode(original.slice(broken.index, broken.index + 4)).subarray(0, 3))}`,
-    };
+    const escape = utf8Encode(original.slice(broken.index, broken.index + 4)).subarray(0, 3);
+    return { message: `invalid URL escape ${quoted(textOfRaw(escape))}` };
   }
   try {
     return decodeURIComponent(text);
@@ -109,37 +109,6 @@ const PERCENT = 0x25;
 const PLUS = 0x2b;
 
 const hexValue = (digit = 0): number => (digit & 0xf) + (digit > 0x39 ? 9 : 0);
-
-/** Go `unicode/utf8` DecodeRune. */
-function characterAt(bytes: Uint8Array, at: number): readonly [character: string, length: number] {
-  const first = bytes[at] ?? 0;
-  if (first < 0x80) return [String.fromCharCode(first), 1];
-  const length = first >= 0xf0 ? 4 : first >= 0xe0 ? 3 : 2;
-  let code = first & (0xff >> (length + 1));
-  for (let next = at + 1; next < at + length; next++) {
-    const byte = bytes[next] ?? 0;
-    if ((byte & 0xc0) !== 0x80) return ["\ufffd", 1];
-    code = (code << 6) | (byte & 0x3f);
-  }
-  const least = length === 2 ? 0x80 : length === 3 ? 0x800 : 0x1_0000;
-  const isCharacter =
-    first >= 0xc0 && first < 0xf8 && code >= least && code <= 0x10_ffff && (code < 0xd800 || code > 0xdfff);
-  return isCharacter ? [String.fromCodePoint(code), length] : ["\ufffd", 1];
-}
-
-/** Go `strconv.Quote`, for the few bytes of a broken escape. */
-function quoteBytes(bytes: Uint8Array): string {
-  let text = "";
-  for (let at = 0; at < bytes.length; ) {
-    const [character, length] = characterAt(bytes, at);
-    const byte = bytes[at] ?? 0;
-    if (character === "\ufffd" || byte < 0x20 || byte === 0x7f)
-      text += `\\x${byte.toString(16).padStart(2, "0")}`;
-    else text += character === '"' || character === "\\" ? `\\${character}` : character;
-    at += length;
-  }
-  return `"${text}"`;
-}
 
 const UINT64_MAX = 2n ** 64n - 1n;
 

@@ -27,20 +27,10 @@ export async function openTls({
       `KeyFile and CertFile must both be present[key: ${key}, cert: ${cert}]`,
       "--cert and --key must be set together",
     );
-  const { acceptingName, openClientTls } = await import("#wire/pki/client-tls.ts");
-  const { silentLogger } = await import("#lib/log/logger.ts");
-  const files = cert === "" ? undefined : { certFile: cert, keyFile: key };
-  const allowed = { commonNames: [], hostnames: [] };
+  const { acceptingName } = await import("#wire/pki/client-tls.ts");
+  const { openTlsFiles } = await import("#wire/pki/open-tls-files.ts");
   try {
-    const tls = openClientTls(
-      {
-        files,
-        trustedCaFile: cacert === "" ? undefined : cacert,
-        skipVerification: insecureSkipTlsVerify,
-        allowed,
-      },
-      silentLogger,
-    );
+    const tls = openTlsFiles({ caFile: cacert, certFile: cert, keyFile: key }, insecureSkipTlsVerify);
     return serverName === "" ? tls : acceptingName(serverName, tls);
   } catch (error) {
     return refuse(messageOf(error));

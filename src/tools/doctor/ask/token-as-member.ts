@@ -1,8 +1,9 @@
 /** Reads a `--discovery` token with the CAs that the member trusts, because doctor's own TLS flags would hide a missing CA. */
+
 import { existsSync } from "node:fs";
+import { NO_TLS } from "#client/http/token-service.ts";
 import type { NodeConfig } from "#node/config/node-config.ts";
 import type { TlsFiles } from "#wire/client/http-client.ts";
-import { NO_FILES } from "#wire/pki/open-tls-files.ts";
 import type { DiagnoseOptions } from "../diagnose-cluster.ts";
 import type { Launch } from "../files/launch.ts";
 import type { TokenFacts } from "../judge/token.ts";
@@ -31,7 +32,7 @@ export async function askTokenAsMember(
   const system = SYSTEM_BUNDLES.find((path) => existsSync(path)) ?? "";
   // Go trusts the system's CAs in addition to `SSL_CERT_FILE`, and ignores a file that does not exist.
   for (const caFile of own !== undefined && existsSync(own) ? [own, system] : [system]) {
-    const facts = await ask({ ...NO_FILES, caFile });
+    const facts = await ask({ ...NO_TLS, caFile });
     if (facts.type !== "unreachable" || facts.obstacle !== "authority") return facts;
   }
   // An image has its own CAs, and a file of settings does not show the whole environment.

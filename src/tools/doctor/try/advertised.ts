@@ -1,10 +1,12 @@
 /** Checks that each advertised URL leads to one of the member's listen URLs. */
+
 import { isIP } from "node:net";
 import { networkInterfaces } from "node:os";
+import { NO_TLS } from "#client/http/token-service.ts";
 import { type ListenUrl, parseUrl } from "#lib/flags/go-url.ts";
 import type { NodeConfig } from "#node/config/node-config.ts";
 import { probeConnection } from "#wire/client/probe-connection.ts";
-import { NO_FILES, openTlsFiles } from "#wire/pki/open-tls-files.ts";
+import { openTlsFiles } from "#wire/pki/open-tls-files.ts";
 import { addressesOf } from "../ask/dns.ts";
 import type { LaunchSite } from "../files/launch.ts";
 import { error, type Finding, unchecked, warning } from "../finding.ts";
@@ -93,7 +95,7 @@ async function tryUrl(
   const mayForward =
     own.length === 0 || isMasked
       ? isOpen
-      : (await probeConnection(url.text, openTlsFiles(NO_FILES), timeoutMs, false)).type !== "refused";
+      : (await probeConnection(url.text, openTlsFiles(NO_TLS), timeoutMs, false)).type !== "refused";
   if (!mayForward) return mismatch;
   return unchecked(
     "advertised_indirect",

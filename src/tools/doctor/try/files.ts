@@ -1,11 +1,13 @@
 /** Opens a member's certificates and keys with the node's own code. */
+
 import { existsSync } from "node:fs";
 import { dirname } from "node:path";
+import { NO_TLS } from "#client/http/token-service.ts";
 import type { NodeConfig, TlsFlags } from "#node/config/node-config.ts";
 import { warnOfIgnoredTls } from "#node/member/listeners.ts";
 import { isEmpty, openTlsSide } from "#node/member/node-tls.ts";
 import { openAuthTokens } from "#node/state/auth/auth-tokens.ts";
-import { NO_FILES, openTlsFiles } from "#wire/pki/open-tls-files.ts";
+import { openTlsFiles } from "#wire/pki/open-tls-files.ts";
 import type { ClientTls } from "#wire/pki/tls.ts";
 import { askCertificate, type OwnCertificate } from "../ask/certificates.ts";
 import type { LaunchSite } from "../files/launch.ts";
@@ -60,7 +62,7 @@ export async function tryFiles(given: NodeConfig, site: LaunchSite): Promise<Ope
       logger,
     );
     // Opening this side would write a certificate.
-    if (flags.autoTls && isEmpty(flags)) return openTlsFiles(NO_FILES, true);
+    if (flags.autoTls && isEmpty(flags)) return openTlsFiles(NO_TLS, true);
     const hidden = TLS_FILES.map((key) => flags[key]).filter(
       (path) => path !== "" && site.localPath(path) === undefined,
     );
@@ -72,7 +74,7 @@ export async function tryFiles(given: NodeConfig, site: LaunchSite): Promise<Ope
           "check that the files are mounted, and run `quorate pki inspect FILE` on each certificate",
         ),
       );
-      return openTlsFiles(NO_FILES);
+      return openTlsFiles(NO_TLS);
     }
     try {
       const { client } = await openTlsSide(side, config, logger);
@@ -86,7 +88,7 @@ export async function tryFiles(given: NodeConfig, site: LaunchSite): Promise<Ope
           "use a certificate and its matching key, both in PEM format; `quorate pki` creates them",
         ),
       );
-      return openTlsFiles(NO_FILES);
+      return openTlsFiles(NO_TLS);
     }
   };
   const tls = {
