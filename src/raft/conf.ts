@@ -107,23 +107,6 @@ export function kindOf(change: ConfChangeV2): ConfChangeKind {
   return { type: "enterJoint", autoLeave: change.transition !== "jointExplicit" };
 }
 
-/** Compares two configurations, ignoring the order of their lists. Source: raftpb `ConfState.Equivalent`. */
-export function equivalent(a: ConfState, b: ConfState): boolean {
-  return (
-    a.autoLeave === b.autoLeave &&
-    sameIds(a.voters, b.voters) &&
-    sameIds(a.votersOutgoing, b.votersOutgoing) &&
-    sameIds(a.learners, b.learners) &&
-    sameIds(a.learnersNext, b.learnersNext)
-  );
-}
-
-function sameIds(a: readonly bigint[], b: readonly bigint[]): boolean {
-  if (a.length !== b.length) return false;
-  const sorted = b.toSorted(compareIds);
-  return a.toSorted(compareIds).every((id, i) => id === sorted[i]);
-}
-
 export function compareIds(a: bigint, b: bigint): number {
   if (a === b) return 0;
   return a < b ? -1 : 1;

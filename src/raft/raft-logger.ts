@@ -7,10 +7,3 @@ export interface RaftLogger {
   warn(text: () => string): void;
   error(text: () => string): void;
 }
-
-export const SILENT: RaftLogger = {
-  debug: () => undefined,
-  info: () => undefined,
-  warn: () => undefined,
-  error: () => undefined,
-};

@@ -9,10 +9,10 @@ import {
   describeConfChange,
   describeConfig,
   EMPTY_CONF_STATE,
-  equivalent,
   kindOf,
   LEAVE_JOINT,
 } from "#raft/conf.ts";
+import { equivalent } from "./support/equivalent.ts";
 import { describeChanges, describeConfState, parseChanges } from "./support/script-text.ts";
 
 const JOINT: ConfState = {

@@ -7,7 +7,6 @@ import {
   type ConfState,
   confChangeV2,
   EMPTY_CONF_STATE,
-  equivalent,
   LEAVE_JOINT,
 } from "#raft/conf.ts";
 import {
@@ -20,6 +19,7 @@ import {
 } from "#raft/confchange.ts";
 import { jointVote } from "#raft/quorum.ts";
 import { confchangeEnvironment } from "./support/confchange-environment.ts";
+import { equivalent } from "./support/equivalent.ts";
 import { testScripts } from "./support/script-tests.ts";
 import { parseChanges } from "./support/script-text.ts";
 

@@ -3,9 +3,9 @@ import { describe, expect, test } from "vitest";
 import { RaftLog } from "#raft/log.ts";
 import { MemoryStorage } from "#raft/memory-storage.ts";
 import { entrySize, NO_BYTES } from "#raft/message.ts";
-import { SILENT } from "#raft/raft-logger.ts";
 import { COMPACTED, UNAVAILABLE } from "#raft/storage.ts";
 import { entriesOf } from "./support/members.ts";
+import { SILENT } from "./support/silent-logger.ts";
 
 /** Entries with these terms from index 1 on: the first `stored` of them are stored, the first `compacted` gone. */
 function logOf(terms: readonly number[], stored = terms.length, compacted = 0): RaftLog {

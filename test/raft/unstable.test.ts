@@ -1,9 +1,9 @@
 import { beforeEach, describe, expect, test } from "vitest";
 import { EMPTY_CONF_STATE } from "#raft/conf.ts";
 import { type Entry, NO_BYTES } from "#raft/message.ts";
-import { SILENT } from "#raft/raft-logger.ts";
 import { Unstable } from "#raft/unstable.ts";
 import { entriesOf } from "./support/members.ts";
+import { SILENT } from "./support/silent-logger.ts";
 
 const snapshot = { index: 4, term: 2, confState: EMPTY_CONF_STATE, data: NO_BYTES };
 const ids = (entries: readonly Entry[]): string[] => entries.map(({ term, index }) => `${term}/${index}`);

@@ -8,9 +8,9 @@ import { describeConfChange, describeConfig, EMPTY_CONF_STATE } from "#raft/conf
 import { confChangeIn } from "#raft/conf-entry.ts";
 import { APPEND_THREAD, type Entry, isLocalThread, type Message, type NodeId } from "#raft/message.ts";
 import type { Raft } from "#raft/raft.ts";
-import { SILENT } from "#raft/raft-logger.ts";
 import { RawNode } from "#raft/raw-node.ts";
 import type { Ready } from "#raft/ready.ts";
+import { SILENT } from "#test/raft/support/silent-logger.ts";
 import type { Violation } from "./checkers/checker.ts";
 import { changed, confStateOf, type Membership, membershipOf, sameMembership } from "./config-model.ts";
 import { Disk, type DiskWrite } from "./disk.ts";

@@ -10,7 +10,7 @@ import { Replica } from "#node/replica/replica.ts";
 import type { ReplicaOptions, StoredState } from "#node/replica/replica-options.ts";
 import type { V3Machine } from "#node/state/v3-machine.ts";
 import { EMPTY_HARD_STATE, type Entry, type Message, type Snapshot } from "#raft/message.ts";
-import { SILENT } from "#raft/raft-logger.ts";
+import { SILENT } from "#test/raft/support/silent-logger.ts";
 import type { MemoryBackend } from "#test/support/memory-backend.ts";
 import { copyOf, openV3 } from "#test/support/v3-state.ts";
 import { EMPTY_REQUEST, type Request } from "#wire/proto/request.ts";

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { addedMember } from "#node/membership/founding.ts";
 import { encodeMemberContext } from "#node/membership/member-json.ts";
 import { versionRange } from "#node/membership/presented-version.ts";
-import { SILENT } from "#raft/raft-logger.ts";
+import { SILENT } from "#test/raft/support/silent-logger.ts";
 import { EMPTY, Group, put } from "../member/group.ts";
 
 /** More than the time between the leader's version checks. */

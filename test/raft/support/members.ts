@@ -16,9 +16,9 @@ import {
 } from "#raft/message.ts";
 import type { ReadState } from "#raft/raft.ts";
 import type { RaftConfig } from "#raft/raft-config.ts";
-import { SILENT } from "#raft/raft-logger.ts";
 import { RawNode } from "#raft/raw-node.ts";
 import type { Ready } from "#raft/ready.ts";
+import { SILENT } from "./silent-logger.ts";
 
 export const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
 export const text = (data: Uint8Array): string => new TextDecoder().decode(data);

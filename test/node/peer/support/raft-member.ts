@@ -12,8 +12,8 @@ import { HttpTransport } from "#node/peer/transport.ts";
 import { confChangeIn } from "#raft/conf-entry.ts";
 import { MemoryStorage } from "#raft/memory-storage.ts";
 import { type Entry, type Message, MessageType, NO_BYTES, type Snapshot } from "#raft/message.ts";
-import { SILENT } from "#raft/raft-logger.ts";
 import { RawNode } from "#raft/raw-node.ts";
+import { SILENT } from "#test/raft/support/silent-logger.ts";
 import { NO_LEASES } from "./leases.ts";
 
 const TICK_MS = 100;
