@@ -2,7 +2,7 @@
 
 import { RefusedError, UsageError } from "#lib/errors.ts";
 import { parseJsonObject } from "#lib/json-object.ts";
-import { HttpClient, type TlsFiles } from "#wire/client/http-client.ts";
+import { HttpClient } from "#wire/client/http-client.ts";
 import { ZonedUrl } from "#wire/client/zoned-url.ts";
 import {
   PAGE_TOKENS_MAX,
@@ -10,15 +10,9 @@ import {
   type TokenList,
   type TokenSummary,
 } from "#wire/discovery/admin-api.ts";
+import { NO_TLS, type TlsFiles } from "#wire/pki/tls.ts";
 import { excerpt } from "./http/excerpt.ts";
-import {
-  NO_TLS,
-  type Query,
-  refusalOf,
-  type ServiceRequest,
-  send,
-  type TokenService,
-} from "./http/token-service.ts";
+import { type Query, refusalOf, type ServiceRequest, send, type TokenService } from "./http/token-service.ts";
 import { requestView, type TokenView } from "./http/token-status.ts";
 import { tokenIn, urlOfToken } from "./http/token-url.ts";
 import type { CreatedToken, NewToken } from "./new-token.ts";

@@ -1,6 +1,7 @@
 /** One token of either protocol: reads it without registering, and reaches its status and reports. */
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
-import { HttpClient, type TlsFiles } from "#wire/client/http-client.ts";
+import { HttpClient } from "#wire/client/http-client.ts";
+import type { TlsFiles } from "#wire/pki/tls.ts";
 import { RpcError } from "#wire/proto/rpc-error.ts";
 import type { TokenService } from "./http/token-service.ts";
 import { requestView, type TokenView } from "./http/token-status.ts";

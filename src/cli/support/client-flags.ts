@@ -2,7 +2,7 @@
 
 import { UsageError } from "#lib/errors.ts";
 import { type Flag, type FlagValues, formerly, list, text, withAlias } from "#lib/flags/flags.ts";
-import type { TlsFiles } from "#wire/client/http-client.ts";
+import type { TlsFiles } from "#wire/pki/tls.ts";
 
 export const TLS_FLAGS = {
   cacert: formerly(

@@ -1,8 +1,9 @@
 /** Sends the client's HTTP requests, and turns the service's refusals into errors. */
 import type { ErrorCode } from "#lib/error-codes.ts";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
-import { HttpClient, type HttpRequest, type HttpResponse, type TlsFiles } from "#wire/client/http-client.ts";
+import { HttpClient, type HttpRequest, type HttpResponse } from "#wire/client/http-client.ts";
 import { ZonedUrl } from "#wire/client/zoned-url.ts";
+import type { TlsFiles } from "#wire/pki/tls.ts";
 import { excerpt } from "./excerpt.ts";
 import { parseProxy, parseTokenUrl } from "./token-url.ts";
 
@@ -28,8 +29,6 @@ export interface ServiceRequest extends Pick<HttpRequest, "method" | "headers" |
 }
 
 /** Like etcd, a node trusts the system's authorities and presents no certificate. */
-export const NO_TLS: TlsFiles = { caFile: "", certFile: "", keyFile: "" };
-
 const TIMEOUT_MS = 10_000;
 /** A longer text, such as the error page of a proxy, is cut. */
 const REFUSAL_LENGTH_MAX = 300;

@@ -1,8 +1,8 @@
 /** The v2 discovery client: performs the requests and pauses that `V2Registration` decides on. */
 
 import { unreachable } from "#lib/assert.ts";
-import type { TlsFiles } from "#wire/client/http-client.ts";
-import { NO_TLS, tokenService } from "../http/token-service.ts";
+import { NO_TLS, type TlsFiles } from "#wire/pki/tls.ts";
+import { tokenService } from "../http/token-service.ts";
 import { parseProxy } from "../http/token-url.ts";
 import type { InitialCluster } from "../registration/initial-cluster.ts";
 import type { RegistrationProgress } from "../registration/rules.ts";

@@ -8,7 +8,7 @@ import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { formatDuration } from "#lib/flags/flags.ts";
 import { logBug } from "#lib/log/log-bug.ts";
 import type { Logger } from "#lib/log/logger.ts";
-import type { TlsFiles } from "#wire/client/http-client.ts";
+import type { TlsFiles } from "#wire/pki/tls.ts";
 import { memberId } from "#wire/proto/member-id.ts";
 import { registrationMark, removeRegistrationMark } from "../bootstrap/registration-mark.ts";
 import type { NodeConfig } from "../config/node-config.ts";

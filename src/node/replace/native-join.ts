@@ -1,11 +1,11 @@
 /** Connects `quorate node --discovery-replace` to the Joiner. */
 
-import { NO_TLS } from "#client/http/token-service.ts";
 import { founderKey } from "#client/registration/founder-key.ts";
 import { pause } from "#client/registration/token-protocol.ts";
 import { keepReporting } from "#client/reports/keep-reporting.ts";
 import { RefusedError } from "#lib/errors.ts";
 import type { Logger } from "#lib/log/logger.ts";
+import { NO_TLS } from "#wire/pki/tls.ts";
 import {
   type Bootstrap,
   type BootstrapTools,

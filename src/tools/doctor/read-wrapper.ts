@@ -2,7 +2,7 @@
 import { existsSync } from "node:fs";
 import { UsageError } from "#lib/errors.ts";
 import { parseFlags, refuseArguments } from "#lib/flags/parse.ts";
-import type { TlsFiles } from "#wire/client/http-client.ts";
+import type { TlsFiles } from "#wire/pki/tls.ts";
 import { JOIN_FLAGS, type JoinValues } from "../join/join-flags.ts";
 import type { Launch } from "./files/launch.ts";
 

@@ -2,24 +2,18 @@
  * The buffering layer of the HTTP/1.1 client: whole responses, limited in time and size. `requestMember` goes directly to
  * a member. `HttpClient` is for URLs that a user gives, and adds redirects, proxies and errors with advice.
  */
+
 import { readFileSync } from "node:fs";
 import type { IncomingMessage, OutgoingHttpHeaders } from "node:http";
 import { readBody } from "#lib/bytes/read-body.ts";
 import { EnvironmentError, messageOf } from "#lib/errors.ts";
 import { discoveryAuthorities } from "../pki/secure-context.ts";
+import type { TlsFiles } from "../pki/tls.ts";
 import { basicAuth, type DialOptions, dial } from "./dial.ts";
 import { type DialTarget, dialTarget, urlTarget } from "./dial-target.ts";
 import { failureText } from "./failure-text.ts";
 import { type ConnectionPool, finishRequest, plainBytes, startRequest } from "./http-request.ts";
 import { ZonedUrl } from "./zoned-url.ts";
-
-/** Paths of PEM files; empty for none. */
-export interface TlsFiles {
-  /** Replaces the system's certificate authorities. */
-  readonly caFile: string;
-  readonly certFile: string;
-  readonly keyFile: string;
-}
 
 interface RequestContent {
   readonly method: "GET" | "PUT" | "POST" | "PATCH" | "DELETE";

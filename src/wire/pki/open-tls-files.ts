@@ -1,9 +1,8 @@
 /** Creates a tool's TLS client settings from the files that the user named. */
 
 import { silentLogger } from "#lib/log/logger.ts";
-import type { TlsFiles } from "../client/http-client.ts";
 import { openClientTls } from "./client-tls.ts";
-import type { ClientTls } from "./tls.ts";
+import type { ClientTls, TlsFiles } from "./tls.ts";
 
 export function openTlsFiles({ caFile, certFile, keyFile }: TlsFiles, skipVerification = false): ClientTls {
   return openClientTls(

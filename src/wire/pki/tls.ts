@@ -31,3 +31,13 @@ export interface TlsSide {
   readonly server: ServerTls | undefined;
   readonly client: ClientTls;
 }
+
+/** Paths of PEM files; empty for none. */
+export interface TlsFiles {
+  /** Replaces the system's certificate authorities. */
+  readonly caFile: string;
+  readonly certFile: string;
+  readonly keyFile: string;
+}
+
+export const NO_TLS: TlsFiles = { caFile: "", certFile: "", keyFile: "" };

@@ -5,7 +5,6 @@ import { once } from "node:events";
 import { writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { expect, test } from "vitest";
-import { NO_TLS } from "#client/http/token-service.ts";
 import { founderKey } from "#client/registration/founder-key.ts";
 import { reportCluster } from "#client/reports/report-cluster.ts";
 import { registerV2 } from "#client/v2/protocol.ts";
@@ -18,6 +17,7 @@ import { Quorate } from "#test/support/lab/quorate.ts";
 import { freePort } from "#test/support/ports.ts";
 import { HttpClient } from "#wire/client/http-client.ts";
 import { EtcdClient } from "#wire/etcd/etcd-client.ts";
+import { NO_TLS } from "#wire/pki/tls.ts";
 
 test("DNS, proxies and late founders find the current member after a full replacement", async (context) => {
   const [lab, [etcd, dig]] = openLab(context, both(etcd34, findProgram("dig")));

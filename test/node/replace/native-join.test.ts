@@ -1,10 +1,10 @@
 import { afterEach, expect, test, vi } from "vitest";
-import { NO_TLS } from "#client/http/token-service.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { credentialsIn } from "#node/replace/cluster-access.ts";
 import { finishJoin, Joiner } from "#node/replace/joiner.ts";
 import { finishNativeJoin } from "#node/replace/native-join.ts";
 import { nodeConfig } from "#test/support/node-config.ts";
+import { NO_TLS } from "#wire/pki/tls.ts";
 
 const config = nodeConfig("--discovery=http://127.0.0.1:1/token");
 const { signal } = new AbortController();

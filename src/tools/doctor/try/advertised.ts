@@ -2,11 +2,11 @@
 
 import { isIP } from "node:net";
 import { networkInterfaces } from "node:os";
-import { NO_TLS } from "#client/http/token-service.ts";
 import { type ListenUrl, parseUrl } from "#lib/flags/go-url.ts";
 import type { NodeConfig } from "#node/config/node-config.ts";
 import { probeConnection } from "#wire/client/probe-connection.ts";
 import { openTlsFiles } from "#wire/pki/open-tls-files.ts";
+import { NO_TLS } from "#wire/pki/tls.ts";
 import { addressesOf } from "../ask/dns.ts";
 import type { LaunchSite } from "../files/launch.ts";
 import { error, type Finding, unchecked, warning } from "../finding.ts";

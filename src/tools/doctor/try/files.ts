@@ -2,13 +2,12 @@
 
 import { existsSync } from "node:fs";
 import { dirname } from "node:path";
-import { NO_TLS } from "#client/http/token-service.ts";
 import type { NodeConfig, TlsFlags } from "#node/config/node-config.ts";
 import { warnOfIgnoredTls } from "#node/member/listeners.ts";
 import { isEmpty, openTlsSide } from "#node/member/node-tls.ts";
 import { openAuthTokens } from "#node/state/auth/auth-tokens.ts";
 import { openTlsFiles } from "#wire/pki/open-tls-files.ts";
-import type { ClientTls } from "#wire/pki/tls.ts";
+import { type ClientTls, NO_TLS } from "#wire/pki/tls.ts";
 import { askCertificate, type OwnCertificate } from "../ask/certificates.ts";
 import type { LaunchSite } from "../files/launch.ts";
 import { error, type Finding, unchecked } from "../finding.ts";
