@@ -17,6 +17,7 @@ import { ClusterApi } from "./cluster.ts";
 import { Election } from "./concurrency/election.ts";
 import { Lock } from "./concurrency/lock.ts";
 import { LockQueue } from "./concurrency/lock-queue.ts";
+import type { V3Context } from "./context.ts";
 import { createGrpcMetrics, type GrpcMetrics } from "./grpc-metrics.ts";
 import { Health } from "./health.ts";
 import { Kv } from "./kv.ts";
@@ -74,7 +75,7 @@ export interface V3Api {
 
 export function createV3Api(options: V3ApiOptions): V3Api {
   const { ports, tokens, clientCertAuth, maxTxnOps, registry, quotaBytes } = options;
-  const { node, database, leases: leasePort } = ports;
+  const { node, database } = ports;
   const logger = options.logger.named("node/api/v3");
   const metrics = createGrpcMetrics(
     registry,
@@ -93,33 +94,26 @@ export function createV3Api(options: V3ApiOptions): V3Api {
   const timers = new RequestTimers(registry, node);
   const proposer = new Proposer(node, authenticator, timers);
   const rootOnly = new RootOnly(node, authenticator);
-  const kv = new Kv({ node, database, authenticator, proposer, timers, maxTxnOps });
-  const watch = new WatchService(
-    {
-      node,
-      authenticator,
-      headers,
-      logger,
-      timers,
-      progressMs: Math.max(options.watchProgressMs, PROGRESS_MS_MIN),
-      watchBytesMax: options.watchBytesMax,
-      fragmentBytes: options.maxRequestBytes + GRPC_OVERHEAD_BYTES,
-    },
-    streams,
-  );
-  const leases = new Leases({ node, leasePort, authenticator, proposer, headers, streams, logger });
-  const durations = registerDurations(registry);
-  const maintenance = new Maintenance({
+  const context: V3Context = {
     ...ports,
+    authenticator,
     proposer,
     rootOnly,
     headers,
     streams,
-    quotaBytes,
-    durations,
+    timers,
     logger,
+  };
+  const kv = new Kv({ ...context, maxTxnOps });
+  const watch = new WatchService({
+    ...context,
+    progressMs: Math.max(options.watchProgressMs, PROGRESS_MS_MIN),
+    watchBytesMax: options.watchBytesMax,
+    fragmentBytes: options.maxRequestBytes + GRPC_OVERHEAD_BYTES,
   });
-  const queue = new LockQueue({ node, leasePort, kv, leases, headers, streams, logger });
+  const leases = new Leases(context);
+  const maintenance = new Maintenance({ ...context, quotaBytes, durations: registerDurations(registry) });
+  const queue = new LockQueue({ ...context, kv, leaseService: leases });
   registerV3Metrics(registry, {
     node,
     database,
@@ -131,15 +125,15 @@ export function createV3Api(options: V3ApiOptions): V3Api {
   const table = new MethodTable(new CallChecks(node, metrics));
   addServices(table, {
     kv,
-    ranges: new RangeStreams({ node, authenticator, headers, streams, logger }),
+    ranges: new RangeStreams(context),
     watch,
     leases,
-    auth: new Auth({ node, proposer, rootOnly, passwords, timers, tokens, logger }),
+    auth: new Auth({ ...context, passwords, tokens }),
     proposer,
-    cluster: new ClusterApi(node, ports.cluster, rootOnly, headers),
+    cluster: new ClusterApi(context),
     maintenance,
     locks: new Lock(queue),
-    elections: new Election(queue, headers, streams, logger),
+    elections: new Election(queue, context),
     health: new Health({ database, stopsOnDefragment: options.stopsOnDefragment, streams }),
     headers,
   });

@@ -5,7 +5,6 @@
  */
 
 import { rawOfText } from "#lib/bytes/raw-text.ts";
-import type { Logger } from "#lib/log/logger.ts";
 import type { AuthTokens } from "#node/state/auth/auth-tokens.ts";
 import { newTokenPrefix } from "#node/state/auth/token-prefix.ts";
 import { canBeProposed, passwordFields } from "#node/state/old-members.ts";
@@ -25,10 +24,7 @@ import type {
 } from "#wire/proto/gen/rpc.ts";
 import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import type { Passwords } from "../passwords.ts";
-import type { V3NodePort } from "./node-port.ts";
-import type { Proposer } from "./proposer.ts";
-import type { RequestTimers } from "./request-timers.ts";
-import type { RootOnly } from "./root-only.ts";
+import type { V3Context } from "./context.ts";
 
 /** The limit and the error message of Go's bcrypt. */
 const PASSWORD_BYTES_MAX = 72;
@@ -36,14 +32,9 @@ const PASSWORD_TOO_LONG = new RpcError(Code.unknown, "bcrypt: password length ex
 
 const ALL_KEYS = newPermission({ permType: PermissionType.readwrite, rangeEnd: Uint8Array.of(0) });
 
-export interface AuthOptions {
-  readonly node: V3NodePort;
-  readonly proposer: Proposer;
-  readonly rootOnly: RootOnly;
+export interface AuthOptions extends V3Context {
   readonly passwords: Passwords;
-  readonly timers: RequestTimers;
   readonly tokens: AuthTokens;
-  readonly logger: Logger;
 }
 
 /** Response headers contain at most the revision. The method table fills in the rest. */

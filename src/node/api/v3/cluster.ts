@@ -19,61 +19,53 @@ import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import { parsePeerUrls } from "../peer-urls.ts";
 import { asRpc } from "./as-rpc.ts";
 import { tokenOf } from "./authenticator.ts";
-import type { ClusterPort, V3NodePort } from "./node-port.ts";
-import type { ResponseHeaders } from "./response-headers.ts";
-import type { RootOnly } from "./root-only.ts";
+import type { V3Context } from "./context.ts";
 
 /** Response headers are complete, except that they have no revision. */
 export class ClusterApi {
-  readonly #node: V3NodePort;
-  readonly #port: ClusterPort;
-  readonly #rootOnly: RootOnly;
-  readonly #headers: ResponseHeaders;
+  readonly #context: V3Context;
 
-  constructor(node: V3NodePort, port: ClusterPort, rootOnly: RootOnly, headers: ResponseHeaders) {
-    this.#node = node;
-    this.#port = port;
-    this.#rootOnly = rootOnly;
-    this.#headers = headers;
+  constructor(context: V3Context) {
+    this.#context = context;
   }
 
   async add({ peerUrls, isLearner }: MemberAddRequest, call: Call): Promise<MemberAddResponse> {
     const urls = checkedUrls(peerUrls);
-    await this.#rootOnly.check(call);
-    const { id, peerUrls: storedUrls } = await asRpc(this.#port.addMember(urls, isLearner));
+    await this.#context.rootOnly.check(call);
+    const { id, peerUrls: storedUrls } = await asRpc(this.#context.cluster.addMember(urls, isLearner));
     const member = { id, name: "", peerUrls: storedUrls, clientUrls: [], isLearner };
     return { ...this.#memberList(), member };
   }
 
   async remove({ id }: MemberRemoveRequest, call: Call): Promise<MemberRemoveResponse> {
-    await this.#rootOnly.check(call);
-    await asRpc(this.#port.removeMember(id));
+    await this.#context.rootOnly.check(call);
+    await asRpc(this.#context.cluster.removeMember(id));
     return this.#memberList();
   }
 
   async update({ id, peerUrls }: MemberUpdateRequest, call: Call): Promise<MemberUpdateResponse> {
     // etcd accepts any URL here, and its members then crash on those they cannot parse.
     const urls = checkedUrls(peerUrls);
-    await this.#rootOnly.check(call);
-    await asRpc(this.#port.updateMember(id, urls));
+    await this.#context.rootOnly.check(call);
+    await asRpc(this.#context.cluster.updateMember(id, urls));
     return this.#memberList();
   }
 
   async list({ linearizable }: MemberListRequest, call: Call): Promise<MemberListResponse> {
-    if (linearizable) await this.#node.linearize();
-    await this.#rootOnly.checkLoginSince36(call);
+    if (linearizable) await this.#context.node.linearize();
+    await this.#context.rootOnly.checkLoginSince36(call);
     return this.#memberList();
   }
 
   async promote({ id }: MemberPromoteRequest, call: Call): Promise<MemberPromoteResponse> {
-    await this.#rootOnly.check(call);
-    await this.#port.promoteMember(id, tokenOf(call));
+    await this.#context.rootOnly.check(call);
+    await this.#context.cluster.promoteMember(id, tokenOf(call));
     return this.#memberList();
   }
 
   #memberList(): MemberListResponse {
-    const members = this.#node.members.toSorted((a, b) => (a.id < b.id ? -1 : 1)).map(toMessage);
-    return { header: this.#headers.at(0), members };
+    const members = this.#context.node.members.toSorted((a, b) => (a.id < b.id ? -1 : 1)).map(toMessage);
+    return { header: this.#context.headers.at(0), members };
   }
 }
 

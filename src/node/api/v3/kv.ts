@@ -31,6 +31,7 @@ import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import type { Authenticator } from "./authenticator.ts";
 import { decodeBoundedTxn } from "./bounded-txn.ts";
 import { COMPARES_TOO_MANY_KEYS, comparesTooManyKeys } from "./compare-limit.ts";
+import type { V3Context } from "./context.ts";
 import type { DatabasePort, V3NodePort } from "./node-port.ts";
 import type { Proposer } from "./proposer.ts";
 import type { RequestTimers } from "./request-timers.ts";
@@ -40,12 +41,7 @@ const SHORT_RANGE_KEYS = 1000;
 /** Long ranges that are read at the same time. Each holds all its values until it is complete, so the others wait. */
 const LONG_RANGES_MAX = 4;
 
-export interface KvOptions {
-  readonly node: V3NodePort;
-  readonly database: DatabasePort;
-  readonly authenticator: Authenticator;
-  readonly proposer: Proposer;
-  readonly timers: RequestTimers;
+export interface KvOptions extends V3Context {
   /** `--max-txn-ops`. */
   readonly maxTxnOps: number;
 }

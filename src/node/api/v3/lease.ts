@@ -1,6 +1,5 @@
 /** `etcdserverpb.Lease`. Source: etcd `server/etcdserver/api/v3rpc/lease.go`, `server/etcdserver/v3_server.go`. */
 
-import type { Logger } from "#lib/log/logger.ts";
 import type { Caller } from "#node/state/auth/caller.ts";
 import { checkRenewal } from "#node/state/permissions.ts";
 import type { Call, ServerStream } from "#wire/grpc/service.ts";
@@ -16,34 +15,20 @@ import type {
   LeaseTimeToLiveResponse,
 } from "#wire/proto/gen/rpc.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
-import type { Authenticator } from "./authenticator.ts";
 import { needsLeader } from "./call-checks.ts";
+import type { V3Context } from "./context.ts";
 import { KeepAliveStream } from "./keep-alive-stream.ts";
-import type { LeasePort, V3NodePort } from "./node-port.ts";
-import type { OpenStreams } from "./open-streams.ts";
-import type { Proposer } from "./proposer.ts";
-import type { ResponseHeaders } from "./response-headers.ts";
-
-export interface LeasesOptions {
-  readonly node: V3NodePort;
-  readonly leasePort: LeasePort;
-  readonly authenticator: Authenticator;
-  readonly proposer: Proposer;
-  readonly headers: ResponseHeaders;
-  readonly streams: OpenStreams;
-  readonly logger: Logger;
-}
 
 /** Except for keep-alives, response headers contain at most the revision. The method table fills in the rest. */
 export class Leases {
-  readonly #options: LeasesOptions;
+  readonly #context: V3Context;
 
-  constructor(options: LeasesOptions) {
-    this.#options = options;
+  constructor(context: V3Context) {
+    this.#context = context;
   }
 
   grant(request: LeaseGrantRequest, call: Call): Promise<LeaseGrantResponse> {
-    return this.#options.proposer.propose(
+    return this.#context.proposer.propose(
       "leaseGrant",
       { ...request, id: request.id || this.#newId() },
       call,
@@ -51,16 +36,16 @@ export class Leases {
   }
 
   revoke(request: LeaseRevokeRequest, call: Call): Promise<LeaseRevokeResponse> {
-    return this.#options.proposer.propose("leaseRevoke", request, call);
+    return this.#context.proposer.propose("leaseRevoke", request, call);
   }
 
   async timeToLive(request: LeaseTimeToLiveRequest, call: Call): Promise<LeaseTimeToLiveResponse> {
-    const { node } = this.#options;
+    const { node } = this.#context;
     const before = node.machine.auth.revision;
     const caller = await this.#userOf(call);
     // Listing the keys of a lease requires read permission for each key.
     if (request.keys) this.#checkKeys(caller, request.id);
-    const { ttl, grantedTtl, keys } = await this.#options.leasePort.leaseTimeToLive(request.id, request.keys);
+    const { ttl, grantedTtl, keys } = await this.#context.leases.leaseTimeToLive(request.id, request.keys);
     const { auth } = node.machine;
     if (request.keys && auth.isEnabled && auth.revision !== before) throw RPC_ERRORS.authOldRevision;
     return { header: undefined, id: request.id, ttl, grantedTtl, keys };
@@ -69,13 +54,13 @@ export class Leases {
   /** Lists the leases in order of expiry. */
   async list(call: Call): Promise<LeaseLeasesResponse> {
     const caller = await this.#userOf(call);
-    const ids = this.#options.node.machine.lessor.list();
+    const ids = this.#context.node.machine.lessor.list();
     for (const id of ids) this.#checkKeys(caller, id);
     return { header: undefined, leases: ids.map((id) => ({ id })) };
   }
 
   keepAlive(stream: ServerStream<LeaseKeepAliveRequest, LeaseKeepAliveResponse>): void {
-    const { headers, streams, logger } = this.#options;
+    const { headers, streams, logger } = this.#context;
     const opened = new KeepAliveStream(stream, {
       headers,
       logger,
@@ -87,26 +72,26 @@ export class Leases {
   }
 
   #renew(id: bigint, call: Call): Promise<number> {
-    const { node } = this.#options;
-    return node.machine.auth.isEnabled ? this.#renewAs(id, call) : this.#options.leasePort.leaseKeepAlive(id);
+    const { node } = this.#context;
+    return node.machine.auth.isEnabled ? this.#renewAs(id, call) : this.#context.leases.leaseKeepAlive(id);
   }
 
   async #renewAs(id: bigint, call: Call): Promise<number> {
-    const { node, authenticator } = this.#options;
+    const { node, authenticator } = this.#context;
     checkRenewal(node.machine, await authenticator.callerOf(call), id);
-    return this.#options.leasePort.leaseKeepAlive(id);
+    return this.#context.leases.leaseKeepAlive(id);
   }
 
   /** @throws RpcError userEmpty, invalidAuthToken */
   async #userOf(call: Call): Promise<Caller> {
-    const { node, authenticator } = this.#options;
+    const { node, authenticator } = this.#context;
     const caller = await authenticator.callerOf(call);
     node.machine.auth.checkUser(caller);
     return caller;
   }
 
   #checkKeys(caller: Caller, id: bigint): void {
-    const { auth, lessor } = this.#options.node.machine;
+    const { auth, lessor } = this.#context.node.machine;
     if (!auth.isEnabled) return;
     for (const key of lessor.keysOf(id) ?? []) auth.checkKey(caller, "read", key);
   }
@@ -114,7 +99,7 @@ export class Leases {
   /** Returns an id that is positive as an int64. */
   #newId(): bigint {
     let id = 0n;
-    while (id === 0n) id = BigInt.asUintN(63, this.#options.node.nextRequestId());
+    while (id === 0n) id = BigInt.asUintN(63, this.#context.node.nextRequestId());
     return id;
   }
 }

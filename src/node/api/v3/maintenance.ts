@@ -1,6 +1,5 @@
 /** `etcdserverpb.Maintenance`. Source: etcd `server/etcdserver/api/v3rpc/maintenance.go`. */
 
-import type { Logger } from "#lib/log/logger.ts";
 import { storageVersion } from "#node/membership/presented-version.ts";
 import type { Call, ServerStream } from "#wire/grpc/service.ts";
 import { isAtLeast } from "#wire/proto/etcd-version.ts";
@@ -23,23 +22,14 @@ import {
   type StatusResponse,
 } from "#wire/proto/gen/rpc.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
-import type { V3Ports } from "./node-port.ts";
-import type { OpenStreams } from "./open-streams.ts";
-import type { Proposer } from "./proposer.ts";
-import type { ResponseHeaders } from "./response-headers.ts";
-import type { RootOnly } from "./root-only.ts";
+import type { V3Context } from "./context.ts";
 import { sendSnapshot } from "./snapshot-stream.ts";
 import type { Durations } from "./v3-metrics.ts";
 
-export interface MaintenanceOptions extends Pick<V3Ports, "node" | "database" | "leadership" | "downgrades"> {
-  readonly proposer: Proposer;
-  readonly rootOnly: RootOnly;
-  readonly headers: ResponseHeaders;
-  readonly streams: OpenStreams;
+export interface MaintenanceOptions extends V3Context {
   /** Infinity if the quota is disabled. */
   readonly quotaBytes: number;
   readonly durations: Durations;
-  readonly logger: Logger;
 }
 
 /** Response headers are complete, or absent where etcd omits them. */

@@ -2,9 +2,9 @@
  * `KV.RangeStream`: a range as several messages at one revision. A stream holds at most one message, and reads the next
  * when its client has room. Source: etcd 3.7 `server/etcdserver/v3_server.go`, `server/etcdserver/api/v3rpc/key.go`.
  */
+
 import { deferred } from "#lib/deferred.ts";
 import { TimeShare } from "#lib/limits/time-share.ts";
-import type { Logger } from "#lib/log/logger.ts";
 import { isFiltered } from "#node/state/mvcc/range.ts";
 import { RangeCursor } from "#node/state/mvcc/range-cursor.ts";
 import { checkRangeRequest } from "#node/state/mvcc/txn-check.ts";
@@ -13,37 +13,26 @@ import type { ServerStream } from "#wire/grpc/service.ts";
 import { statusOfError } from "#wire/grpc/status-of-error.ts";
 import { type RangeRequest, type RangeStreamResponse, SortOrder, SortTarget } from "#wire/proto/gen/rpc.ts";
 import { Code, RpcError } from "#wire/proto/rpc-error.ts";
-import type { Authenticator } from "./authenticator.ts";
 import { needsLeader } from "./call-checks.ts";
-import type { V3NodePort } from "./node-port.ts";
-import type { OpenStreams } from "./open-streams.ts";
+import type { V3Context } from "./context.ts";
 import { PacedWriter } from "./paced-writer.ts";
-import type { ResponseHeaders } from "./response-headers.ts";
 
 const CUSTOM_ORDER = new RpcError(Code.unimplemented, "RangeStream does not support custom sort orders");
 const REVISION_FILTERS = new RpcError(Code.unimplemented, "RangeStream does not support revision filters");
 
 type Stream = ServerStream<never, RangeStreamResponse>;
 
-export interface RangeStreamsOptions {
-  readonly node: V3NodePort;
-  readonly authenticator: Authenticator;
-  readonly headers: ResponseHeaders;
-  readonly streams: OpenStreams;
-  readonly logger: Logger;
-}
-
 export class RangeStreams {
-  readonly #options: RangeStreamsOptions;
+  readonly #context: V3Context;
   readonly #share = new TimeShare();
 
-  constructor(options: RangeStreamsOptions) {
-    this.#options = options;
+  constructor(context: V3Context) {
+    this.#context = context;
   }
 
   /** Resolves when the stream has ended, whether or not it succeeded. */
   async serve(request: RangeRequest, stream: Stream): Promise<void> {
-    const { streams, logger } = this.#options;
+    const { streams, logger } = this.#context;
     const writer = new PacedWriter(stream);
     streams.add(writer, needsLeader(stream.call));
     try {
@@ -61,7 +50,7 @@ export class RangeStreams {
     stream: Stream,
     writer: PacedWriter<RangeStreamResponse>,
   ): Promise<void> {
-    const { node, authenticator, headers } = this.#options;
+    const { node, authenticator, headers } = this.#context;
     if (!request.serializable) await node.linearize();
     const caller = await authenticator.callerOf(stream.call);
     const cursor = new RangeCursor(request);

@@ -4,7 +4,6 @@
  */
 
 import { bytesOfLatin1, latin1Of } from "#lib/bytes/latin1.ts";
-import type { Logger } from "#lib/log/logger.ts";
 import type { Call, ServerStream } from "#wire/grpc/service.ts";
 import { statusOfError } from "#wire/grpc/status-of-error.ts";
 import type {
@@ -26,8 +25,7 @@ import {
   type ResponseHeader,
 } from "#wire/proto/gen/rpc.ts";
 import { RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
-import type { OpenStreams } from "../open-streams.ts";
-import type { ResponseHeaders } from "../response-headers.ts";
+import type { V3Context } from "../context.ts";
 import { LeaderObserver } from "./leader-observer.ts";
 import {
   createRevisionOf,
@@ -41,15 +39,11 @@ import {
 
 export class Election {
   readonly #queue: LockQueue;
-  readonly #headers: ResponseHeaders;
-  readonly #streams: OpenStreams;
-  readonly #logger: Logger;
+  readonly #context: V3Context;
 
-  constructor(queue: LockQueue, headers: ResponseHeaders, streams: OpenStreams, logger: Logger) {
+  constructor(queue: LockQueue, context: V3Context) {
     this.#queue = queue;
-    this.#headers = headers;
-    this.#streams = streams;
-    this.#logger = logger;
+    this.#context = context;
   }
 
   campaign({ name, lease, value }: CampaignRequest, call: Call): Promise<CampaignResponse> {
@@ -70,10 +64,10 @@ export class Election {
   }
 
   observe({ name }: LeaderRequest, stream: ServerStream<never, LeaderResponse>): void {
-    const observer = new LeaderObserver(prefixOf(name), stream, this.#queue, this.#headers, this.#streams);
+    const observer = new LeaderObserver(prefixOf(name), stream, this.#queue, this.#context);
     observer
       .run()
-      .catch((error: unknown) => stream.fail(statusOfError(this.#logger, stream.call.path, error)));
+      .catch((error: unknown) => stream.fail(statusOfError(this.#context.logger, stream.call.path, error)));
   }
 
   async resign({ leader }: ResignRequest, call: Call): Promise<ResignResponse> {

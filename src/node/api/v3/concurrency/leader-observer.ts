@@ -6,8 +6,8 @@ import type { LeaderResponse } from "#wire/proto/gen/election.ts";
 import type { KeyValue } from "#wire/proto/gen/kv.ts";
 import { RpcError } from "#wire/proto/rpc-error.ts";
 import { needsLeader } from "../call-checks.ts";
-import type { OpenStream, OpenStreams } from "../open-streams.ts";
-import type { ResponseHeaders } from "../response-headers.ts";
+import type { V3Context } from "../context.ts";
+import type { OpenStream } from "../open-streams.ts";
 import type { WatchIterator } from "../watch/watch-iterator.ts";
 import { decodedKeyValue, endOf, firstCreated, isPut, type LockQueue } from "./lock-queue.ts";
 
@@ -15,8 +15,7 @@ export class LeaderObserver implements OpenStream {
   readonly #prefix: string;
   readonly #stream: ServerStream<never, LeaderResponse>;
   readonly #queue: LockQueue;
-  readonly #headers: ResponseHeaders;
-  readonly #streams: OpenStreams;
+  readonly #context: V3Context;
   #drained: (() => void) | undefined = undefined;
   #iterator: WatchIterator | undefined = undefined;
   #isClosed = false;
@@ -25,20 +24,18 @@ export class LeaderObserver implements OpenStream {
     prefix: string,
     stream: ServerStream<never, LeaderResponse>,
     queue: LockQueue,
-    headers: ResponseHeaders,
-    streams: OpenStreams,
+    context: V3Context,
   ) {
     this.#prefix = prefix;
     this.#stream = stream;
     this.#queue = queue;
-    this.#headers = headers;
-    this.#streams = streams;
+    this.#context = context;
   }
 
   /** Resolves when the stream has ended. */
   async run(): Promise<void> {
     const { call } = this.#stream;
-    this.#streams.add(this, needsLeader(call));
+    this.#context.streams.add(this, needsLeader(call));
     this.#stream.onDrain(() => this.#wake());
     call.onCancel((reason) => this.fail(reason));
     try {
@@ -47,7 +44,7 @@ export class LeaderObserver implements OpenStream {
       // Like etcd, end the stream without reporting the error.
       if (!(error instanceof RpcError)) throw error;
     } finally {
-      this.#streams.delete(this);
+      this.#context.streams.delete(this);
     }
     this.#stream.end();
   }
@@ -104,7 +101,7 @@ export class LeaderObserver implements OpenStream {
 
   /** Resolves when the client has room for more. */
   async #send(revision: number, kv: KeyValue): Promise<void> {
-    if (this.#isClosed || this.#stream.write({ header: this.#headers.at(revision), kv })) return;
+    if (this.#isClosed || this.#stream.write({ header: this.#context.headers.at(revision), kv })) return;
     await new Promise<void>((resolve) => {
       this.#drained = resolve;
     });

@@ -3,9 +3,9 @@
  * operations run with the permissions of the waiter's call. Source: etcd
  * `client/v3/concurrency/{session,key,mutex,election}.go`, `server/etcdserver/api/v3client/v3client.go`.
  */
+
 import { bytesOfLatin1, latin1Of } from "#lib/bytes/latin1.ts";
 import { logBug } from "#lib/log/log-bug.ts";
-import type { Logger } from "#lib/log/logger.ts";
 import type { Call } from "#wire/grpc/service.ts";
 import { decodeKeyValue, EventType, type KeyValue } from "#wire/proto/gen/kv.ts";
 import {
@@ -26,11 +26,9 @@ import {
 } from "#wire/proto/gen/rpc.ts";
 import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import type { Encoded } from "#wire/proto/wire.ts";
+import type { V3Context } from "../context.ts";
 import type { Kv } from "../kv.ts";
 import type { Leases } from "../lease.ts";
-import type { LeasePort, V3NodePort } from "../node-port.ts";
-import type { OpenStreams } from "../open-streams.ts";
-import type { ResponseHeaders } from "../response-headers.ts";
 import { WatchIterator } from "../watch/watch-iterator.ts";
 
 /** The TTL in seconds of the lease that is granted if the caller does not supply one. */
@@ -38,14 +36,9 @@ const SESSION_TTL = 60;
 /** How often such a lease is renewed while its call is running. */
 const RENEW_MS = (SESSION_TTL * 1000) / 3;
 
-export interface LockQueueOptions {
-  readonly node: V3NodePort;
-  readonly leasePort: LeasePort;
+export interface LockQueueOptions extends V3Context {
   readonly kv: Kv;
-  readonly leases: Leases;
-  readonly headers: ResponseHeaders;
-  readonly streams: OpenStreams;
-  readonly logger: Logger;
+  readonly leaseService: Leases;
 }
 
 /** A result with its complete response header. */
@@ -83,11 +76,11 @@ export class LockQueue {
   /** Calls `run` with the given lease. If that is 0, grants a lease and renews it until `run` has finished. */
   async withLease<T>(lease: bigint, call: Call, run: (lease: bigint) => Promise<T>): Promise<T> {
     if (lease !== 0n) return run(lease);
-    const { leasePort, leases, logger } = this.#options;
-    const { id } = await withoutCode(() => leases.grant({ id: 0n, ttl: SESSION_TTL }, call));
+    const { leases, leaseService, logger } = this.#options;
+    const { id } = await withoutCode(() => leaseService.grant({ id: 0n, ttl: SESSION_TTL }, call));
     const renewing = setInterval(() => {
       // The next renewal may succeed. Otherwise the lease expires, which deletes its key.
-      leasePort.leaseKeepAlive(id).catch((error: unknown) => {
+      leases.leaseKeepAlive(id).catch((error: unknown) => {
         if (!(error instanceof RpcError)) logBug(logger, call.path, error);
       });
     }, RENEW_MS);

@@ -5,7 +5,6 @@
  */
 
 import { latin1Of } from "#lib/bytes/latin1.ts";
-import type { Logger } from "#lib/log/logger.ts";
 import { timerMs } from "#lib/timer-ms.ts";
 import type { Caller } from "#node/state/auth/caller.ts";
 import type { Watch, WatchBatch, WatchReceiver } from "#node/state/mvcc/watch-hub.ts";
@@ -19,11 +18,8 @@ import {
 } from "#wire/proto/gen/rpc.ts";
 import { goErrorText } from "#wire/proto/go-error-text.ts";
 import { RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
-import type { Authenticator } from "../authenticator.ts";
-import type { V3NodePort } from "../node-port.ts";
+import type { V3Context } from "../context.ts";
 import type { OpenStream } from "../open-streams.ts";
-import type { RequestTimers } from "../request-timers.ts";
-import type { ResponseHeaders } from "../response-headers.ts";
 import {
   canceledResponse,
   compactedResponse,
@@ -54,12 +50,7 @@ const REPORTED_ERRORS: readonly RpcError[] = [
   RPC_ERRORS.userEmpty,
 ];
 
-export interface WatchStreamOptions {
-  readonly node: V3NodePort;
-  readonly authenticator: Authenticator;
-  readonly headers: ResponseHeaders;
-  readonly timers: RequestTimers;
-  readonly logger: Logger;
+export interface WatchStreamOptions extends V3Context {
   /** The interval between progress notifications, for watches that request them. */
   readonly progressMs: number;
   /** Responses of at least this size are fragmented, for watches that request it. */

@@ -2,7 +2,6 @@
 import type { ServerStream } from "#wire/grpc/service.ts";
 import type { WatchRequest, WatchResponse } from "#wire/proto/gen/rpc.ts";
 import { needsLeader } from "../call-checks.ts";
-import type { OpenStreams } from "../open-streams.ts";
 import { WatchStream, type WatchStreamOptions } from "./watch-stream.ts";
 
 /** The lower bound for `--watch-progress-notify-interval`. */
@@ -17,14 +16,12 @@ export interface WatchServiceOptions extends Omit<WatchStreamOptions, "usage" | 
 
 export class WatchService {
   readonly #options: WatchServiceOptions;
-  readonly #streams: OpenStreams;
   readonly #usage: WatchStreamOptions["usage"];
   #count = 0;
   #events = 0;
 
-  constructor(options: WatchServiceOptions, streams: OpenStreams) {
+  constructor(options: WatchServiceOptions) {
     this.#options = options;
-    this.#streams = streams;
     this.#usage = { bytes: 0, bytesMax: options.watchBytesMax ?? WATCH_BYTES_MAX };
   }
 
@@ -41,14 +38,14 @@ export class WatchService {
   open(stream: ServerStream<WatchRequest, WatchResponse>): void {
     const onClose = (closed: WatchStream): void => {
       this.#count -= 1;
-      this.#streams.delete(closed);
+      this.#options.streams.delete(closed);
     };
     const onEvents = (count: number): void => {
       this.#events += count;
     };
     this.#count += 1;
     const opened = new WatchStream(stream, { ...this.#options, usage: this.#usage, onClose, onEvents });
-    this.#streams.add(opened, needsLeader(stream.call));
+    this.#options.streams.add(opened, needsLeader(stream.call));
     opened.start();
   }
 }
