@@ -25,14 +25,13 @@ import { HeldConnections } from "./held-connections.ts";
 import { HeldRequests } from "./held-requests.ts";
 import { hasMemberData } from "./member/data/has-member-data.ts";
 import type { StopReason } from "./member/engine.ts";
-import { registerFeatureMetrics } from "./member/feature-metrics.ts";
 import {
   openClientListeners,
   openMetricsListeners,
   openPeerListeners,
   warnOfIgnoredTls,
 } from "./member/listeners.ts";
-import { createNodeMetrics } from "./member/node-metrics.ts";
+import { createNodeMetrics, registerFeatureMetrics } from "./member/node-metrics.ts";
 import { isEmpty, openTlsSide } from "./member/node-tls.ts";
 import { type RunningNode, startNode } from "./member/start.ts";
 import { versionRange } from "./membership/presented-version.ts";

@@ -3,18 +3,7 @@ import { type Flag, text } from "#lib/flags/flags.ts";
 import type { GivenFlags } from "#lib/flags/parse.ts";
 import { parseGoBool } from "#lib/go/bool.ts";
 
-export type Feature =
-  | "InitialCorruptCheck"
-  | "CompactHashCheck"
-  | "LeaseCheckpoint"
-  | "LeaseCheckpointPersist"
-  | "StopGRPCServiceOnDefrag"
-  | "TxnModeWriteWithSharedBuffer"
-  | "SetMemberLocalAddr"
-  | "FastLeaseKeepAlive"
-  | "PriorityRequest"
-  | "AllAlpha"
-  | "AllBeta";
+export type Feature = keyof typeof GATES;
 
 export type Features = Readonly<Record<Feature, boolean>>;
 
@@ -28,7 +17,7 @@ export interface FeatureGate {
   readonly noEffect?: string;
 }
 
-export const FEATURE_GATES: Readonly<Record<Feature, FeatureGate>> = {
+const GATES = {
   InitialCorruptCheck: {
     help: "compare data hashes with peers before serving clients",
     stage: "ALPHA",
@@ -79,7 +68,9 @@ export const FEATURE_GATES: Readonly<Record<Feature, FeatureGate>> = {
   },
   AllAlpha: { help: "set all alpha gates that are not listed", stage: "ALPHA" },
   AllBeta: { help: "set all beta gates that are not listed", stage: "BETA" },
-};
+} satisfies Record<string, FeatureGate>;
+
+export const FEATURE_GATES: Readonly<Record<Feature, FeatureGate>> = GATES;
 
 export const FEATURES = Object.keys(FEATURE_GATES) as readonly Feature[];
 

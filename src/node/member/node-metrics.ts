@@ -6,8 +6,12 @@
 import type { Registry } from "prom-client";
 import { type LabelledHistogram, Metrics } from "#lib/metrics.ts";
 import { exponentialBounds, PlainHistogram } from "#lib/plain-histogram.ts";
+import { FEATURE_GATES, FEATURES, type Features } from "../config/feature-gates.ts";
+import type { ApplyMeter } from "../replica/replica-options.ts";
+import type { SnapshotMetrics } from "../storage/snap/snapshot-folder.ts";
+import type { CompactionMetrics } from "./maintenance/compaction.ts";
 
-export interface NodeMetrics {
+export interface NodeMetrics extends SnapshotMetrics, CompactionMetrics, ApplyMeter {
   leaderChanged(): void;
   proposalStarted(): void;
   proposalEnded(): void;
@@ -22,11 +26,6 @@ export interface NodeMetrics {
   backendCommitted(seconds: number): void;
   /** A snapshot file was written and synced. */
   snapshotSynced(seconds: number): void;
-  snapshotMarshalled(seconds: number): void;
-  snapshotSaved(seconds: number): void;
-  /** A database received from the leader was synced. */
-  databaseSynced(seconds: number): void;
-  databaseSaved(seconds: number): void;
   snapshotApplying(isApplying: boolean): void;
   /** A read index was not confirmed in time. */
   readIndexSlow(): void;
@@ -36,11 +35,6 @@ export interface NodeMetrics {
   learnerPromoted(): void;
   /** @param reason The error message. */
   learnerNotPromoted(reason: string): void;
-  compactionPaused(part: "database" | "index", ms: number): void;
-  compactionFinished(ms: number): void;
-  applyBegins(): void;
-  /** @param operation For example `PUT` in the v2 API, or `Put` in v3. */
-  applyEnds(version: "v2" | "v3", operation: string, succeeded: boolean): void;
 }
 
 export function createNodeMetrics(registry: Registry): NodeMetrics {
@@ -155,10 +149,7 @@ export function createNodeMetrics(registry: Registry): NodeMetrics {
 
 type MakeHistogram = (name: string, help: string, bounds?: number[]) => (value: number) => void;
 
-function compactionMetrics(
-  metrics: Metrics,
-  histogram: MakeHistogram,
-): Pick<NodeMetrics, "compactionPaused" | "compactionFinished"> {
+function compactionMetrics(metrics: Metrics, histogram: MakeHistogram): CompactionMetrics {
   const pauses = {
     database: histogram(
       "etcd_debugging_mvcc_db_compaction_pause_duration_milliseconds",
@@ -189,7 +180,7 @@ function compactionMetrics(
   };
 }
 
-function applyMeter(metrics: Metrics): Pick<NodeMetrics, "applyBegins" | "applyEnds"> {
+function applyMeter(metrics: Metrics): ApplyMeter {
   const all: LabelledHistogram[] = [];
   const makeMap = (): Map<string, PlainHistogram> => new Map();
   const good = { v2: makeMap(), v3: makeMap() };
@@ -215,4 +206,14 @@ function applyMeter(metrics: Metrics): Pick<NodeMetrics, "applyBegins" | "applyE
       histogram.add((performance.now() - startedAt) / 1000);
     },
   };
+}
+
+/** Shows the state of the feature gates, as etcd 3.6 does. */
+export function registerFeatureMetrics(registry: Registry, features: Features): void {
+  const gauge = new Metrics(registry).gauge(
+    "etcd_server_feature_enabled",
+    "1 if the feature gate is on, 0 if it is off.",
+    ["name", "stage"],
+  );
+  for (const name of FEATURES) gauge.set({ name, stage: FEATURE_GATES[name].stage }, Number(features[name]));
 }
