@@ -1,29 +1,15 @@
 /** The Prometheus metrics of the DNS server. Each scrape reads them from its statistics. */
-import { Counter, Gauge, Registry as MetricRegistry } from "prom-client";
+
+import { Registry as MetricRegistry } from "prom-client";
+import { Metrics } from "#lib/metrics.ts";
 import type { DnsServer } from "./server.ts";
 
 export function dnsMetrics(dns: Pick<DnsServer, "stats">): MetricRegistry {
   const registry = new MetricRegistry();
-  const total = (name: string, help: string, label: string, read: () => Record<string, number>): Counter =>
-    new Counter({
-      name,
-      help,
-      labelNames: [label],
-      registers: [registry],
-      collect() {
-        this.reset();
-        for (const [value, count] of Object.entries(read())) this.inc({ [label]: value }, count);
-      },
-    });
-  const gauge = (name: string, help: string, read: () => number): Gauge =>
-    new Gauge({
-      name,
-      help,
-      registers: [registry],
-      collect() {
-        this.set(read());
-      },
-    });
+  const metrics = new Metrics(registry);
+  const total = (name: string, help: string, label: string, read: () => Record<string, number>): void =>
+    metrics.computedCounter(name, help, () => Object.entries(read()), [label]);
+  const gauge = metrics.computedGauge.bind(metrics);
 
   total("quorate_dns_queries_total", "DNS queries that were answered", "transport", () => ({
     udp: dns.stats.udpQueries,

@@ -3,7 +3,8 @@
  * dashboards keep working. Our own metrics begin with `quorate_`.
  */
 
-import { Counter, Gauge, Histogram, Registry as MetricRegistry } from "prom-client";
+import { type Counter, Registry as MetricRegistry } from "prom-client";
+import { Metrics, type Sample } from "#lib/metrics.ts";
 import { registerProcessMetrics } from "#lib/process-metrics.ts";
 import type { MemberRole } from "../rules/cluster.ts";
 import type { Discovery } from "./discovery-port.ts";
@@ -16,36 +17,32 @@ const METHODS: ReadonlySet<string> = new Set(["GET", "HEAD", "PUT", "POST", "DEL
 const SECONDS = [0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5];
 
 export class ServiceMetrics {
-  readonly registry: MetricRegistry = new MetricRegistry();
-  readonly lostResponses: Counter = this.#counter(
+  readonly registry = new MetricRegistry();
+  readonly #metrics = new Metrics(this.registry);
+  readonly lostResponses = this.#metrics.counter(
     "quorate_registration_answers_lost_total",
     "Registrations whose response was lost because the connection closed",
   );
-  readonly shedReads: Counter = this.#counter(
+  readonly shedReads = this.#metrics.counter(
     "quorate_reads_shed_total",
     "Reads rejected with 503 because the service was busy",
   );
-  readonly clientLimitRefusals: Counter = this.#counter(
+  readonly clientLimitRefusals = this.#metrics.counter(
     "quorate_client_limit_refusals_total",
     "Connections and requests rejected by --client-limit",
     ["of"],
   );
-  readonly openPages: Gauge = new Gauge({
-    name: "quorate_pages_open",
-    help: "Browser pages receiving live updates",
-    registers: [this.registry],
-  });
-  readonly #registrations = this.#counter("quorate_registrations_total", "Successful registrations", [
+  readonly openPages = this.#metrics.gauge("quorate_pages_open", "Browser pages receiving live updates");
+  readonly #registrations = this.#metrics.counter("quorate_registrations_total", "Successful registrations", [
     "role",
     "repeated",
   ]);
-  readonly #latency = new Histogram({
-    name: "quorate_http_request_duration_seconds",
-    help: "Time from request headers to response, excluding long polls",
-    labelNames: ["endpoint"],
-    buckets: SECONDS,
-    registers: [this.registry],
-  });
+  readonly #latency = this.#metrics.histogram(
+    "quorate_http_request_duration_seconds",
+    "Time from request headers to response, excluding long polls",
+    ["endpoint"],
+    SECONDS,
+  );
   readonly #endpoints = {
     new: this.#endpoint("new"),
     token: this.#endpoint("token"),
@@ -57,8 +54,16 @@ export class ServiceMetrics {
   constructor(discovery: Discovery) {
     registerProcessMetrics(this.registry);
     for (const kind of ["connections", "polls"]) this.clientLimitRefusals.inc({ of: kind }, 0);
-    this.#collectGauge("quorate_long_polls_open", "Long polls waiting for an event", () => discovery.waiting);
-    this.#collectGauge("quorate_registry_index", "Index of the last durable event", () => discovery.index);
+    this.#metrics.computedGauge(
+      "quorate_long_polls_open",
+      "Long polls waiting for an event",
+      () => discovery.waiting,
+    );
+    this.#metrics.computedGauge(
+      "quorate_registry_index",
+      "Index of the last durable event",
+      () => discovery.index,
+    );
     this.#collectSize(discovery);
   }
 
@@ -90,7 +95,7 @@ export class ServiceMetrics {
 
   #endpoint(name: EndpointLabel): { requests: Counter; duration: { observe(seconds: number): void } } {
     const help = `Number of requests for /${name}`;
-    const requests = this.#counter(`endpoint_${name}_requests_total`, help, ["code", "method"]);
+    const requests = this.#metrics.counter(`endpoint_${name}_requests_total`, help, ["code", "method"]);
     return { requests, duration: this.#latency.labels(name) };
   }
 
@@ -103,40 +108,20 @@ export class ServiceMetrics {
       });
       return reading;
     };
-    void new Gauge({
-      name: "quorate_registry_size",
-      help: "Registry size: clusters, members and bytes on disk",
-      labelNames: ["of"],
-      registers: [this.registry],
-      async collect() {
-        const stats = await read();
-        for (const kind of ["clusters", "members", "bytes"] as const) this.set({ of: kind }, stats[kind]);
-      },
-    });
-    void new Gauge({
-      name: "quorate_tokens",
-      help: "Stored tokens by state",
-      labelNames: ["state"],
-      registers: [this.registry],
-      async collect() {
-        const { clusters, complete } = await read();
-        this.set({ state: "waiting" }, Math.max(0, clusters - complete));
-        this.set({ state: "complete" }, complete);
-      },
-    });
-  }
-
-  #counter(name: string, help: string, labelNames: readonly string[] = []): Counter {
-    return new Counter({ name, help, labelNames, registers: [this.registry] });
-  }
-
-  /** Registers a gauge that is read on each scrape. */
-  #collectGauge(name: string, help: string, read: () => number): void {
-    const gauge: Gauge = new Gauge({
-      name,
-      help,
-      registers: [this.registry],
-      collect: () => gauge.set(read()),
-    });
+    const sizes = async (): Promise<Sample[]> => {
+      const stats = await read();
+      return (["clusters", "members", "bytes"] as const).map((kind) => [kind, stats[kind]]);
+    };
+    const states = async (): Promise<Sample[]> => {
+      const { clusters, complete } = await read();
+      return Object.entries({ waiting: Math.max(0, clusters - complete), complete });
+    };
+    this.#metrics.computedGauge(
+      "quorate_registry_size",
+      "Registry size: clusters, members and bytes on disk",
+      sizes,
+      ["of"],
+    );
+    this.#metrics.computedGauge("quorate_tokens", "Stored tokens by state", states, ["state"]);
   }
 }
