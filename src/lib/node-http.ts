@@ -2,4 +2,4 @@
  * `node:http`, loaded without `import`. An import evaluates every export, and `WebSocket` loads Node's whole web
  * client, which costs each process 16 MB and 30 ms.
  */
-export const http: typeof import("node:http") = process.getBuiltinModule("node:http");
+export const http = process.getBuiltinModule("node:http");

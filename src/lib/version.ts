@@ -7,4 +7,4 @@ const manifest = JSON.parse(readFileSync(join(PACKAGE_FOLDER, "package.json"), "
   readonly version: string;
 };
 
-export const VERSION: string = manifest.version;
+export const VERSION = manifest.version;

@@ -12,7 +12,7 @@ const JUMP_SETTLES_MS = 60_000;
 let jumpLogger = silentLogger;
 
 /** One for the process, like the system clock. */
-export const wallClock: ExpiryClock = new ExpiryClock({
+export const wallClock = new ExpiryClock({
   systemNow: () => Date.now(),
   monotonicNow: () => performance.now(),
   savedTime: undefined,

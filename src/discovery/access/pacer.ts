@@ -84,7 +84,7 @@ export class Pacer {
 }
 
 /** The pacer of HTTP and gRPC. DNS has its own, so that a flood of queries does not delay pages. */
-export const pacer: Pacer = new Pacer();
+export const pacer = new Pacer();
 
 /** Returns whether answers that list this cluster's members must wait for the pacer. */
 export function isLarge({ members, report }: Cluster): boolean {

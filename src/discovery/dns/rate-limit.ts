@@ -24,7 +24,7 @@ export interface RateTable {
 }
 
 /** @param slots A power of two. */
-export function createRateTable(seed: number, slots: number = SLOTS): RateTable {
+export function createRateTable(seed: number, slots = SLOTS): RateTable {
   return {
     seed,
     networks: new Uint32Array(new SharedArrayBuffer(slots * Uint32Array.BYTES_PER_ELEMENT)),

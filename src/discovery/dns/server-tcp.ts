@@ -125,7 +125,7 @@ class TcpConnection {
   #isYielding = false;
   /** Set when no more input is accepted: after end of stream, after a framing error or during shutdown. */
   #isClosing = false;
-  activeAt: number = performance.now();
+  activeAt = performance.now();
 
   constructor(socket: Socket, client: string, shared: Shared) {
     this.#socket = socket;

@@ -14,7 +14,7 @@ import { createStats, type UdpService, type UdpSettings } from "./serving.ts";
 import { serialOf } from "./zone.ts";
 
 /** Only Linux distributes datagrams among sockets that share a port. */
-export const CAN_SHARE_PORTS: boolean = process.platform === "linux";
+export const CAN_SHARE_PORTS = process.platform === "linux";
 
 export interface ThreadData {
   readonly udp: UdpSettings;

@@ -4,7 +4,7 @@ import type { Cluster } from "./cluster.ts";
 import { refuse } from "./refusal.ts";
 
 /** Ten years. A longer lifetime is assumed to be a mistake. */
-export const LIFETIME_MS_MAX: number = 87_600 * 3_600_000;
+export const LIFETIME_MS_MAX = 87_600 * 3_600_000;
 
 /** Uses no index. @throws RefusedError bad_extension. */
 export function extendCluster(

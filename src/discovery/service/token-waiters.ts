@@ -14,7 +14,7 @@ export class TokenWaiters<Waiter extends { readonly token: Token }> {
   readonly #totalMax: number;
 
   /** @param evict Gets the oldest waiter when a limit is exceeded. It must `delete` it and make its client retry. */
-  constructor(evict: (waiter: Waiter) => void, totalMax: number = TOTAL_MAX) {
+  constructor(evict: (waiter: Waiter) => void, totalMax = TOTAL_MAX) {
     this.#evict = evict;
     this.#totalMax = totalMax;
   }

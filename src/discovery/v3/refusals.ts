@@ -53,20 +53,20 @@ export function rpcErrorOf(error: unknown, onFailure: (error: unknown) => void):
   );
 }
 
-export const OUTSIDE: RpcError = new RpcError(
+export const OUTSIDE = new RpcError(
   Code.permissionDenied,
   "etcdserver: permission denied: this is a discovery service; you can read only one token at" +
     " a time, below /_etcd/registry/TOKEN/",
 );
 
-export const NOT_WRITABLE: RpcError = new RpcError(
+export const NOT_WRITABLE = new RpcError(
   Code.permissionDenied,
   "etcdserver: permission denied: this is a discovery service; only " +
     "/_etcd/registry/TOKEN/_config/size and /_etcd/registry/TOKEN/members/ID can be written, " +
     "with ID in lower-case hex",
 );
 
-export const ONLY_DISCOVERY: RpcError = new RpcError(
+export const ONLY_DISCOVERY = new RpcError(
   Code.permissionDenied,
   "etcdserver: permission denied: this is a discovery service; it supports only Range, Put and Watch",
 );

@@ -104,7 +104,7 @@ export class TokenWatchStream {
   }
 
   /** A client resumes after a header's revision. Tokens may count separately, so the whole stream has the lowest one. */
-  revisionOf(watchId: number = NO_ID): number {
+  revisionOf(watchId = NO_ID): number {
     const watch = this.#watches.get(watchId);
     const indexes = (watch === undefined ? [...this.#watches.values()] : [watch]).map(({ index }) => index);
     return Math.max(this.#options.discovery.baseIndex, indexes.length === 0 ? 0 : Math.min(...indexes));

@@ -16,7 +16,7 @@ const characters = String.fromCharCode as (...codes: readonly (number | undefine
  * Converts sixteen bytes at a time. V8 keeps a concatenation of 13 or more characters as a rope, and must copy it when
  * the string is hashed, as every key is.
  */
-export function latin1Of(bytes: Uint8Array, from = 0, to: number = bytes.length): string {
+export function latin1Of(bytes: Uint8Array, from = 0, to = bytes.length): string {
   let text = "";
   let at = from;
   if (to - from > SHORT) {

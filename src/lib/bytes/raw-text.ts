@@ -12,7 +12,7 @@ const ESCAPED = /(?<![\ud800-\udbff])[\udc80-\udcff]/;
 const CHUNK_UNITS = 4096;
 
 /** Decodes `bytes[start, end)`. Different bytes always yield different strings. */
-export function textOfRaw(bytes: Uint8Array, start = 0, end: number = bytes.length): string {
+export function textOfRaw(bytes: Uint8Array, start = 0, end = bytes.length): string {
   const text = utf8Decode(bytes, start, end);
   if (!text.includes(REPLACEMENT)) return text;
   return decodeReplacing(bytes, start, end, (byte) => ESCAPE + byte);

@@ -26,7 +26,7 @@ export function utf8Encode(text: string): Uint8Array {
 }
 
 /** Decodes `bytes[start, end)`. Invalid UTF-8 becomes U+FFFD. */
-export function utf8Decode(bytes: Uint8Array, start = 0, end: number = bytes.length): string {
+export function utf8Decode(bytes: Uint8Array, start = 0, end = bytes.length): string {
   if (end - start <= SHORT_BYTES) {
     let text = "";
     for (let at = start; at < end; at += 1) {

@@ -18,4 +18,4 @@ function findPackage(): string {
   return folder;
 }
 
-export const PACKAGE_FOLDER: string = findPackage();
+export const PACKAGE_FOLDER = findPackage();

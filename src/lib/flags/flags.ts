@@ -202,11 +202,7 @@ const HELP_WIDTH = 100;
  * Lists the flags by group, with their defaults and variables.
  * @param showsFalse Prints the default of booleans that are off, as etcd does.
  */
-export function describeFlags(
-  groups: FlagGroups,
-  prefix: string = QUORATE_PREFIX,
-  showsFalse = false,
-): string {
+export function describeFlags(groups: FlagGroups, prefix = QUORATE_PREFIX, showsFalse = false): string {
   const lines: string[] = [];
   for (const [title, table] of Object.entries(groups)) {
     lines.push("", `${title}:`);

@@ -210,7 +210,7 @@ export function parseFlags<G extends FlagGroups>(
   groups: G,
   argv: readonly string[],
   environment: Environment,
-  variablePrefix: string = QUORATE_PREFIX,
+  variablePrefix = QUORATE_PREFIX,
 ): ParsedFlags<G> {
   const dialect: Dialect = { variablePrefix, flagPattern: /^--?[A-Za-z0-9]/, error: usageError };
   const flags = flagsOf(groups);

@@ -11,14 +11,14 @@ import type { Environment } from "./parse.ts";
  * Matches the variables that Docker and Kubernetes set for a service, such as `QUORATE_SERVICE_HOST` and
  * `QUORATE_PORT_8087_TCP_ADDR` for one named "quorate". Source: kubernetes pkg/kubelet/envvars/envvars.go.
  */
-export const SERVICE_LINK_VARIABLE: RegExp =
+export const SERVICE_LINK_VARIABLE =
   /_SERVICE_(?:HOST|PORT(?:_[A-Z0-9_]+)?)$|_PORT(?:_\d+_(?:TCP|UDP|SCTP)(?:_[A-Z]+)?)?$/;
 
 /** @param tables The flags of all commands that may share the environment. */
 export function unknownVariables(
   environment: Environment,
   tables: readonly FlagGroups[],
-  prefix: string = QUORATE_PREFIX,
+  prefix = QUORATE_PREFIX,
 ): readonly string[] {
   const known = namesOf(tables, prefix);
   return Object.entries(environment)
@@ -30,7 +30,7 @@ export function unknownVariables(
 export function unknownVariableWarning(
   name: string,
   tables: readonly FlagGroups[],
-  prefix: string = QUORATE_PREFIX,
+  prefix = QUORATE_PREFIX,
 ): string {
   return `ignoring unknown variable ${name}${suggestion("", name, namesOf(tables, prefix))}`;
 }

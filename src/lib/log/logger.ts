@@ -134,4 +134,4 @@ export function createLogger(
 }
 
 /** A logger that discards everything. */
-export const silentLogger: Logger = createLogger("fatal", () => {});
+export const silentLogger = createLogger("fatal", () => {});

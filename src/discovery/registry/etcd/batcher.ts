@@ -5,7 +5,7 @@ import type { StoreLink } from "./store-link.ts";
 /** etcd's `--max-txn-ops` is 128 by default. It covers the items of a batch plus the operations of the largest item. */
 const BATCH_ITEMS_MAX = 100;
 /** etcd's `--max-request-bytes` is 1.5 MiB by default. An item of this size travels alone. */
-export const BATCH_BYTES_MAX: number = 1024 * 1024;
+export const BATCH_BYTES_MAX = 1024 * 1024;
 /** Further items fail at once. */
 const QUEUED_MAX = 100_000;
 

@@ -44,7 +44,7 @@ import { TokenWriter } from "./token-writer.ts";
 
 const PROBE_INTERVAL_MS = 1000;
 /** How long the caches answer after they were last known to be current. They are then dropped. */
-export const STALE_MS_MAX: number = 15 * 60_000;
+export const STALE_MS_MAX = 15 * 60_000;
 /** Domain lookups kept for an outage. Beyond this number, the least recently used one is dropped. */
 const CACHED_DOMAINS_MAX = 10_000;
 /** How long the tombstone of an abandoned token keeps a delayed write from creating it. */
@@ -60,7 +60,7 @@ export interface EtcdRegistryOptions {
 }
 
 export class EtcdRegistry implements Registry {
-  readonly baseIndex: number = BASE_INDEX;
+  readonly baseIndex = BASE_INDEX;
   readonly listeners: ChangeListeners;
   readonly #link: StoreLink;
   readonly #reader: TokenReader;

@@ -41,7 +41,7 @@ export class StoreLink {
   readonly layout: Layout;
   readonly timers: Timers;
   readonly logger: Logger;
-  readonly metrics: StoreMetrics = new StoreMetrics();
+  readonly metrics = new StoreMetrics();
   readonly #onRewind: () => void;
   #revision = 0;
   /** A cluster that has never answered gets only one probe before it counts as down. */

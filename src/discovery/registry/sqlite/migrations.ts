@@ -17,7 +17,7 @@ export interface Migration {
 }
 
 /** Reads all migrations. Their versions must start at 1 and have no gaps. */
-export function readMigrations(folder: string = MIGRATIONS): readonly Migration[] {
+export function readMigrations(folder = MIGRATIONS): readonly Migration[] {
   const files = readdirSync(folder)
     .filter((file) => /^\d{4}_.*\.sql$/.test(file))
     .toSorted();

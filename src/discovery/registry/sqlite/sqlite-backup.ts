@@ -29,7 +29,7 @@ export interface BackupCounts {
 export async function backUpSqlite(
   registry: string,
   target: string,
-  indexJump: number = INDEX_JUMP,
+  indexJump = INDEX_JUMP,
 ): Promise<BackupCounts> {
   if (!existsSync(registry))
     throw new RefusedError(

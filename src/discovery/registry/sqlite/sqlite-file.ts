@@ -118,11 +118,7 @@ export function preallocateWal(path: string): void {
  * @param bytesMax A larger file skips SQLite's `quick_check`.
  * @throws EnvironmentError registry_corrupt.
  */
-export function checkIntegrity(
-  db: Database.Database,
-  path: string,
-  bytesMax: number = CHECKED_BYTES_MAX,
-): void {
+export function checkIntegrity(db: Database.Database, path: string, bytesMax = CHECKED_BYTES_MAX): void {
   const damaged = (what: string): never => {
     throw new EnvironmentError(
       "registry_corrupt",
