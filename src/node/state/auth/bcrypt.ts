@@ -27,22 +27,17 @@ export function isCost(cost: number): boolean {
  * @throws EnvironmentError no_bcrypt, which must stop the member: the others apply the proposal, so it cannot skip it.
  */
 export function hashPassword(password: string, cost: number): string {
-  return withGoPrefix(bcrypt().hashSync(rawOfText(password), costArgument(cost)));
+  return withGoPrefix(bcrypt().hashSync(rawOfText(password), cost));
 }
 
 /** Runs in Node's thread pool. @throws EnvironmentError no_bcrypt */
 export async function hashPasswordAsync(password: string, cost: number): Promise<string> {
-  return withGoPrefix(await bcrypt().hash(rawOfText(password), costArgument(cost)));
+  return withGoPrefix(await bcrypt().hash(rawOfText(password), cost));
 }
 
 /** Runs in Node's thread pool. No password matches an invalid hash. @throws EnvironmentError no_bcrypt */
 export function isPassword(password: string, hash: string): Promise<boolean> {
   return bcrypt().verify(rawOfText(password), hash);
-}
-
-/** Version 1 of the library takes the cost itself, and version 2 takes options. */
-function costArgument(cost: number): never {
-  return ("parseOptions" in bcrypt() ? { cost } : cost) as never;
 }
 
 /** Go computes the same hash, and calls it version 2a. */
