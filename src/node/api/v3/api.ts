@@ -80,7 +80,7 @@ export function createV3Api(options: V3ApiOptions): V3Api {
   const metrics = createGrpcMetrics(
     registry,
     options.isExtensive,
-    options.logger.named("node/api/v3/request-timers"),
+    options.logger.named("node/api/v3/grpc-metrics"),
     options.slowCallMs,
   );
   const passwords = new Passwords(options.bcryptCost, {
