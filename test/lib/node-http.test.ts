@@ -2,7 +2,7 @@ import { execFileSync } from "node:child_process";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 
-const CLI = join(import.meta.dirname, "../../src/cli");
+const START = join(import.meta.dirname, "../../src/node/start.ts");
 
 /** Returns the costly parts of Node that this code loads. */
 function costlyModules(code: string): readonly string[] {
@@ -13,5 +13,5 @@ function costlyModules(code: string): readonly string[] {
 
 test("loading the member's code loads neither node:tls nor undici", () => {
   expect(costlyModules('await import("node:tls"); await import("node:http")')).toEqual(["tls", "undici"]);
-  expect(costlyModules(`await import(${JSON.stringify(join(CLI, "node-member.ts"))})`)).toEqual([]);
+  expect(costlyModules(`await import(${JSON.stringify(START)})`)).toEqual([]);
 });
