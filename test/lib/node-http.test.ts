@@ -2,7 +2,8 @@ import { execFileSync } from "node:child_process";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 
-const START = join(import.meta.dirname, "../../src/node/start.ts");
+const load = (file: string): string =>
+  `await import(${JSON.stringify(join(import.meta.dirname, "../../src", file))})`;
 
 /** Returns the costly parts of Node that this code loads. */
 function costlyModules(code: string): readonly string[] {
@@ -11,7 +12,9 @@ function costlyModules(code: string): readonly string[] {
   return execFileSync(process.execPath, flags, { encoding: "utf8" }).match(/undici$|(?<= )tls$/gm) ?? [];
 }
 
-test("loading the member's code loads neither node:tls nor undici", () => {
+test("the node does not load undici, and ctl loads neither undici nor node:tls", () => {
   expect(costlyModules('await import("node:tls"); await import("node:http")')).toEqual(["tls", "undici"]);
-  expect(costlyModules(`await import(${JSON.stringify(START)})`)).toEqual([]);
+  // prom-client's entry point loads node:tls.
+  expect(costlyModules(load("node/start.ts"))).not.toContain("undici");
+  expect(costlyModules(load("tools/ctl/ctl.ts"))).toEqual([]);
 });
