@@ -12,7 +12,7 @@ const ATTACKS = "test/system/attacks/*.test.ts";
 
 /** The service's tests, which run a second time with the registry in etcd. The second run is never in the quick tier. */
 const BOTH_STORES = {
-  stress: ["test/stress/{fuzz,torture}/*.test.ts"],
+  stress: ["test/stress/{fuzz,torture}/*.test.ts", "test/stress/discovery/clusters.test.ts"],
   interop: [
     "test/discovery/{access,http,service,v3}/**/*.test.ts",
     "test/discovery/registry/registry.test.ts",

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { COMMANDS } from "#cli/run.ts";
 import { VERSION } from "#lib/version.ts";
-import { quorate, ROOT, run } from "./support/command.ts";
+import { quorate, ROOT, run } from "#test/cli/support/command.ts";
 
 describe("the list of commands", () => {
   test.each(["help", "--help", "-help", "-h"])("is printed by %s", async (word) => {

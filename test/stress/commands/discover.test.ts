@@ -7,7 +7,7 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { readServeOptions } from "#discovery/config/serve-flags.ts";
 import { type RunningService, startServing } from "#discovery/server.ts";
 import { silentLogger } from "#lib/log/logger.ts";
-import { type Outcome, quorate, type RunOptions, serveHttp } from "../support/command.ts";
+import { type Outcome, quorate, type RunOptions, serveHttp } from "#test/cli/support/command.ts";
 
 let folder = "";
 let serving: RunningService;

@@ -6,8 +6,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { WebSocket } from "ws";
-import { freePort } from "../support/ports.ts";
-import { ROOT } from "./support/command.ts";
+import { ROOT } from "#test/cli/support/command.ts";
+import { freePort } from "#test/support/ports.ts";
 
 /** Installs the built program in a new folder, and starts it there. @returns The folder of the installation. */
 async function startInstalled(args: readonly string[], line = "ready to serve"): Promise<string> {

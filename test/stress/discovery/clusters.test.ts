@@ -1,9 +1,14 @@
 /** Simulated etcd members over real HTTP: the members of a cluster agree, and extra nodes become proxies. */
 import { expect, test } from "vitest";
+import {
+  discover,
+  type EtcdMember,
+  type EtcdOutcome,
+  etcdMemberId,
+} from "#test/discovery/http/etcd-client.ts";
+import { form } from "#test/discovery/http/harness.ts";
+import { openServer, type ServerHarness } from "#test/discovery/http/socket.ts";
 import { byStore } from "#test/support/test-store.ts";
-import { discover, type EtcdMember, type EtcdOutcome, etcdMemberId } from "./etcd-client.ts";
-import { form } from "./harness.ts";
-import { openServer, type ServerHarness } from "./socket.ts";
 
 function member(discoveryUrl: string, n: number, more: Partial<EtcdMember> = {}): EtcdMember {
   const peerUrls = [`http://10.0.${n >> 8}.${n & 255}:2380`];

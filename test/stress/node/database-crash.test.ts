@@ -8,11 +8,11 @@ import { EnvironmentError } from "#lib/errors.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { openBackend } from "#node/storage/backend/open-backend.ts";
 import type { SqliteBackend } from "#node/storage/backend/sqlite-backend.ts";
-import { fill, snapFolder } from "../node/storage/backend/support/files.ts";
-import { write } from "../node/storage/backend/support/key-values.ts";
-import { objectionToWindow } from "../node/storage/backend/support/window.ts";
+import { fill, snapFolder } from "#test/node/storage/backend/support/files.ts";
+import { write } from "#test/node/storage/backend/support/key-values.ts";
+import { objectionToWindow } from "#test/node/storage/backend/support/window.ts";
 
-const PROGRAM = join(import.meta.dirname, "../node/storage/backend/support/window-program.ts");
+const PROGRAM = join(import.meta.dirname, "../../node/storage/backend/support/window-program.ts");
 const KILLS = 6;
 
 const open = (folder: string): Promise<SqliteBackend> =>

@@ -1,6 +1,9 @@
 /** Many large reads on one connection: all are answered, and no faster than the client reads. */
 import { connect } from "node:http2";
 import { expect, onTestFinished, test } from "vitest";
+import { turns } from "#test/node/api/v3/support/calls.ts";
+import { RANGE } from "#test/node/api/v3/support/methods.ts";
+import { bytes, openApi } from "#test/node/api/v3/support/open.ts";
 import { grpcCalls } from "#test/system/attacks/traffic.ts";
 import {
   data,
@@ -14,9 +17,6 @@ import { RawClient } from "#test/wire/grpc/support/raw-client.ts";
 import { type Serving, serve } from "#test/wire/grpc/support/serving.ts";
 import { Setting } from "#wire/grpc/http2/http2.ts";
 import * as rpc from "#wire/proto/gen/rpc.ts";
-import { turns } from "./support/calls.ts";
-import { RANGE } from "./support/methods.ts";
-import { bytes, openApi } from "./support/open.ts";
 
 const MB = 1_000_000;
 const ALL = rpc.newRangeRequest({ key: bytes("k"), rangeEnd: bytes("l") });

@@ -6,10 +6,8 @@ import { runInNewContext } from "node:vm";
 import { gzipSync } from "node:zlib";
 import { expect, test, vi } from "vitest";
 import { http } from "#lib/node-http.ts";
-import { ErrorCode, FrameFlag, FrameType, Setting } from "#wire/grpc/http2/http2.ts";
-import { bidiStream, type Call, type Methods, serverStream, unary } from "#wire/grpc/service.ts";
-import { stopClock } from "../support/stop-clock.ts";
-import { ECHO, echoMethods } from "../wire/grpc/support/echo.ts";
+import { stopClock } from "#test/support/stop-clock.ts";
+import { ECHO, echoMethods } from "#test/wire/grpc/support/echo.ts";
 import {
   block,
   call,
@@ -23,9 +21,11 @@ import {
   rstStream,
   settings,
   windowUpdate,
-} from "../wire/grpc/support/frames.ts";
-import { RawClient } from "../wire/grpc/support/raw-client.ts";
-import { RECEIVE_BYTES_MAX, type Serving, serve } from "../wire/grpc/support/serving.ts";
+} from "#test/wire/grpc/support/frames.ts";
+import { RawClient } from "#test/wire/grpc/support/raw-client.ts";
+import { RECEIVE_BYTES_MAX, type Serving, serve } from "#test/wire/grpc/support/serving.ts";
+import { ErrorCode, FrameFlag, FrameType, Setting } from "#wire/grpc/http2/http2.ts";
+import { bidiStream, type Call, type Methods, serverStream, unary } from "#wire/grpc/service.ts";
 
 const EMPTY = Buffer.alloc(0);
 const MEBIBYTE = 1024 * 1024;

@@ -7,9 +7,9 @@ import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { quorate, ROOT, run } from "#test/cli/support/command.ts";
 import { startTokenService } from "#test/client/token-service.ts";
 import { freePort } from "#test/support/ports.ts";
-import { quorate, ROOT, run } from "../support/command.ts";
 
 interface Line {
   readonly level: string;

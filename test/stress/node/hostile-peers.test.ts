@@ -2,8 +2,8 @@
 import { createServer, type RequestListener } from "node:http";
 import { describe, expect, test, vi } from "vitest";
 import type { PeerTransportOptions } from "#node/peer/ports.ts";
-import { listen, listenTcp } from "../node/peer/support/serve.ts";
-import { openWire, type Wire } from "../node/peer/support/wire.ts";
+import { listen, listenTcp } from "#test/node/peer/support/serve.ts";
+import { openWire, type Wire } from "#test/node/peer/support/wire.ts";
 
 const MIB = 1024 * 1024;
 const STREAM_HEAD = { "X-Server-Version": "3.5.16", "X-Etcd-Cluster-Id": "c1a5" };

@@ -1,7 +1,7 @@
 import { createServer } from "node:http2";
 import type { AddressInfo } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
-import { QUORATE, quorate, ROOT, run } from "../support/command.ts";
+import { QUORATE, quorate, ROOT, run } from "#test/cli/support/command.ts";
 
 test("ctl lists its commands with --help or without arguments", async () => {
   const asked = await quorate(["ctl", "--help"]);

@@ -2,7 +2,7 @@
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
-import { FakeClone } from "./support/fake-clone.ts";
+import { FakeClone } from "#test/scripts/support/fake-clone.ts";
 
 const [OLD, NEW] = ["18.20.4", "24.10.0"];
 const LINK = "node_modules/.bin/node";

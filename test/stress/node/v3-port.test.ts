@@ -7,6 +7,15 @@ import type { Engine } from "#node/member/engine.ts";
 import type { RunningNode } from "#node/member/start.ts";
 import { BboltDatabase } from "#node/storage/bbolt/database.ts";
 import { SegmentFile } from "#node/storage/wal/segment-file.ts";
+import {
+  joining,
+  Lab,
+  LONG_ELECTION_TIMEOUT,
+  neverAsked,
+  newCluster,
+  type Place,
+  until,
+} from "#test/node/member/running.ts";
 import { stopClock } from "#test/support/stop-clock.ts";
 import {
   DowngradeAction,
@@ -16,7 +25,6 @@ import {
   type RangeResponse,
 } from "#wire/proto/gen/rpc.ts";
 import { RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
-import { joining, Lab, LONG_ELECTION_TIMEOUT, neverAsked, newCluster, type Place, until } from "./running.ts";
 
 let lab: Lab;
 beforeEach(() => {
