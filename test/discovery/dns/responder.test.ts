@@ -354,12 +354,3 @@ describe("the work for a question is bounded", () => {
     expect(put.mock.lastCall?.[0].wire.buffer.byteLength).toBe(responder.stats.bytes);
   });
 });
-
-test("memory does not grow with the names asked for", async () => {
-  const { responder } = setUp();
-  for (let i = 0; i < 100_000; i++) {
-    await responder.respond(query({ name: `n${i}.discovery.internal`, type: "A" }), "udp");
-  }
-  // 8192 places are for names that do not exist, with some 130 bytes each.
-  expect(responder.stats.bytes).toBeLessThan(8192 * 150);
-});

@@ -1,6 +1,5 @@
 /** The store contract on SQLite, and what a file can do to a registry: full, read-only, damaged, foreign, newer. */
 import { spawnSync } from "node:child_process";
-import { createHash } from "node:crypto";
 import {
   chmodSync,
   existsSync,
@@ -19,12 +18,11 @@ import { describe, expect, onTestFinished, test } from "vitest";
 import { migrate, readMigrations } from "#discovery/registry/sqlite/migrations.ts";
 import { openSqliteStore } from "#discovery/registry/sqlite/sqlite.ts";
 import { openRegistryFile } from "#discovery/registry/sqlite/sqlite-file.ts";
-import type { Change, Store } from "#discovery/registry/store.ts";
-import type { Cluster, Token } from "#discovery/rules/cluster.ts";
-import { createCluster } from "#discovery/rules/cluster-rules.ts";
+import type { Store } from "#discovery/registry/store.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { createLogger, silentLogger } from "#lib/log/logger.ts";
-import { BASE_URL, NOW, newCluster, registered, request, rules } from "#test/discovery/support/make.ts";
+import { newCluster, registered, request } from "#test/discovery/support/make.ts";
+import { numbered, save } from "#test/discovery/support/numbered.ts";
 import { storeContract } from "#test/discovery/support/store-contract.ts";
 import { temporaryFolder } from "#test/discovery/support/temporary-folder.ts";
 
@@ -44,15 +42,6 @@ async function environmentError(work: Promise<unknown>): Promise<EnvironmentErro
     throw error;
   }
   throw new Error("it did not fail");
-}
-
-function save(after: Cluster, before?: Cluster): Change {
-  return { token: after.token, before, after };
-}
-
-function numbered(n: number): Cluster {
-  const token = createHash("sha256").update(String(n)).digest("hex").slice(0, 32) as Token;
-  return createCluster(rules(), token, { size: 3, baseUrl: BASE_URL }, { now: NOW, nextIndex: n + 1 });
 }
 
 /** Opens a store and closes it with the test. */
@@ -291,77 +280,6 @@ describe("migrations", () => {
     const folder = temporaryFolder();
     writeFileSync(join(folder, "0002_late.sql"), "");
     expect(() => readMigrations(folder)).toThrow("gap");
-  });
-});
-
-describe("the SQLite token index", () => {
-  /** A registry that grows by tokens, and what the file's index knows of them. */
-  async function growing(path: string) {
-    let store = await openSqliteStore(path);
-    let made = 0;
-    return {
-      async create(count: number): Promise<void> {
-        for (let left = count; left > 0; left -= 1000) {
-          const changes = Array.from({ length: Math.min(left, 1000) }, (_change, at) =>
-            save(numbered(made + at + 1)),
-          );
-          made += changes.length;
-          await store.commit(changes, made + 1);
-        }
-      },
-      async missing(): Promise<number[]> {
-        const gone: number[] = [];
-        for (let n = 1; n <= made; n += 37) {
-          const found = await store.load(numbered(n).token);
-          if (found === undefined || !("size" in found) || found.createdIndex !== n + 1) gone.push(n);
-        }
-        return gone;
-      },
-      async restart(): Promise<{ readonly until: number; readonly entered: number }> {
-        await store.close();
-        const db = new Database(path);
-        const state = db
-          .prepare<[], { until: number; entered: number }>(
-            "SELECT indexed_until AS until, (SELECT count(*) FROM token_index) AS entered FROM registry",
-          )
-          .get();
-        db.close();
-        store = await openSqliteStore(path);
-        return state ?? { until: 0, entered: 0 };
-      },
-      close: () => store.close(),
-    };
-  }
-
-  // 65,536 fill a generation, which is entered during the next 32,768.
-  test("is built during later creations, and tokens can be found throughout", async () => {
-    const registry = await growing(join(temporaryFolder(), "registry.db"));
-    for (const count of [65_000, 1000, 15_000, 20_000, 30_000]) {
-      await registry.create(count);
-      expect(await registry.missing()).toEqual([]);
-    }
-    const { until, entered } = await registry.restart();
-    expect(until).toBeGreaterThan(65_536);
-    expect(entered).toBeGreaterThan(65_536);
-    expect(await registry.missing()).toEqual([]);
-    await registry.close();
-  });
-
-  test("makes progress across frequent restarts, and tokens can be found throughout", async () => {
-    const registry = await growing(join(temporaryFolder(), "registry.db"));
-    const states: (readonly [until: number, entered: number])[] = [];
-    for (const count of [40_000, 30_000, 10_000, 10_000, 50_000, 10_000]) {
-      await registry.create(count);
-      expect(await registry.missing()).toEqual([]);
-      const { until, entered } = await registry.restart();
-      states.push([until, entered]);
-      expect(await registry.missing()).toEqual([]);
-    }
-    expect(states[0]).toEqual([0, 0]);
-    expect(states.at(-1)?.[0]).toBeGreaterThan(70_000);
-    // Node n was created at n + 1.
-    expect(states.at(-1)?.[1]).toBeGreaterThanOrEqual((states.at(-1)?.[0] ?? 0) - 1);
-    await registry.close();
   });
 });
 

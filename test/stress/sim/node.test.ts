@@ -1,0 +1,23 @@
+import { expect, test } from "vitest";
+import { NODE_STATES } from "#test/sim/node/coverage.ts";
+import { runNodeSeed } from "#test/sim/node/run.ts";
+import { Report } from "#test/sim/report.ts";
+
+/** A slice of what `npm run sim` runs. */
+const SEEDS = 150;
+
+/** A minute is enough on an idle machine, but not while other tests run. */
+const TIMEOUT_MS = 300_000;
+
+test(`${SEEDS} node simulations have no violation, and cover every fault and state`, {
+  timeout: TIMEOUT_MS,
+}, () => {
+  const report = new Report(NODE_STATES);
+  for (let seed = 1; seed <= SEEDS; seed++) {
+    const outcome = runNodeSeed(seed);
+    expect(outcome.failure, `replay: npm run sim -- --of nodes --seed ${seed} --trace`).toBeUndefined();
+    report.add(outcome);
+  }
+  const counts = { ...report.faults.counts, ...report.states.counts };
+  expect(Object.entries(counts).filter(([, count]) => count === 0)).toEqual([]);
+});
