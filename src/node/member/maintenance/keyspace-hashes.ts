@@ -5,6 +5,7 @@
  */
 
 import type { Logger } from "#lib/log/logger.ts";
+import { isUpgraded } from "#lib/start-thread.ts";
 import type { KeyspaceHash } from "#node/peer/ports.ts";
 import type { V3Machine } from "#node/state/v3-machine.ts";
 import type { BackendView } from "#node/storage/backend/backend.ts";
@@ -72,6 +73,11 @@ export class KeyspaceHashes {
 
   /** Stores a compaction's hash before its revisions are removed. `before` is the previous one. Never rejects. */
   async compacted(revision: number, before: number): Promise<void> {
+    // Without a thread, the hash would pause every upgraded member at the same moment.
+    if (isUpgraded()) {
+      this.#log.warn("skipped a compaction's hash after an upgrade; restart this member", { revision });
+      return;
+    }
     try {
       const view = this.#machine().backend.takeView();
       try {

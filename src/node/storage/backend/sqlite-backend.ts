@@ -42,6 +42,8 @@ const TRANSACTION_BYTES_MAX = 16 * 1024 * 1024;
 const UNWRITTEN_BYTES_MAX = 256 * 1024 * 1024;
 /** How often a blocked `commit` checks whether the writer has failed. */
 const DISK_WAIT_MS = 1000;
+/** A view on the main thread fails after this wait, because a writer that could not start would never commit. */
+const VIEW_WAIT_MS_MAX = 10_000;
 /** The number of revisions read from the cache at a time. */
 const SLICE_PUTS = 1000;
 /** Each view has a thread, and blocks SQLite's checkpoints while it is open. */
@@ -286,7 +288,7 @@ export class SqliteBackend implements Backend {
     if (thread === "main") {
       // Only this thread sends writes, so the writer need not pause once it has committed them all.
       this.#releaseCommitted();
-      this.#waitForDisk(0);
+      this.#waitForDisk(0, performance.now() + VIEW_WAIT_MS_MAX);
       if (this.#unwritten === 0) markReady(new Int32Array(barrier), this.#generation);
       else new Int32Array(barrier)[BARRIER_STATE] = BARRIER.ended;
     }
@@ -393,9 +395,10 @@ export class SqliteBackend implements Backend {
     this.#unwritten -= bytes;
   }
 
-  #waitForDisk(unwrittenMax: number): void {
+  #waitForDisk(unwrittenMax: number, deadline = Number.POSITIVE_INFINITY): void {
     const { words } = this.#shared;
     while (this.#unwritten > unwrittenMax && Atomics.load(words, WORD.failed) === 0) {
+      if (performance.now() > deadline) return;
       const [oldest] = this.#batches;
       Atomics.wait(words, WORD.committed, (oldest?.number ?? 0) - 1, DISK_WAIT_MS);
       this.#releaseCommitted();

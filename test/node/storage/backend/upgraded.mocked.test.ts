@@ -1,8 +1,10 @@
 /** After an upgrade no thread can start, so the main thread does all work on the database. */
+import { EventEmitter } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import type { Worker } from "node:worker_threads";
 import { beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { isUpgraded, startThread } from "#lib/start-thread.ts";
 import { generationPath } from "#node/storage/backend/generations.ts";
@@ -50,4 +52,23 @@ test("after an upgrade, a snapshot has the writes that were still on their way t
   expect([...imported.revisions(0)]).toHaveLength(100);
   await imported.close();
   expect(vi.mocked(startThread).mock.calls.map(([, name]) => name)).toEqual(["writer-thread"]);
+});
+
+test("a view fails instead of hanging if an upgrade keeps the writer's thread from loading", async () => {
+  const worker = Object.assign(new EventEmitter(), { postMessage() {} });
+  vi.mocked(startThread).mockReturnValueOnce(worker as unknown as Worker);
+  vi.mocked(isUpgraded).mockReturnValue(false);
+  const backend = newBackend();
+  backend.putRevision(1, 0, false, new Uint8Array(100_000));
+  backend.commit();
+
+  vi.mocked(isUpgraded).mockReturnValue(true);
+  let now = 0;
+  vi.spyOn(performance, "now").mockImplementation(() => (now += 6000));
+  await expect(backend.takeView().hash()).rejects.toMatchObject({ code: "view_closed" });
+
+  worker.emit("error", new Error("cannot find module"));
+  await backend.makeDurable();
+  expect([...backend.revisions(0)]).toHaveLength(1);
+  await backend.close();
 });
