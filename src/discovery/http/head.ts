@@ -19,10 +19,11 @@ export async function fetchHead(
 }
 
 /** Passes the response to `fetchHead`. hono gets an empty one, because copying would also change the original's headers. */
-export const keepGetResponse: HttpMiddleware = async (c, next) => {
-  await next();
+export const keepGetResponse: HttpMiddleware = (c, next) => {
   const keep = c.env?.onGetResponse;
-  if (keep === undefined) return;
-  keep(c.res);
-  replaceResponse(c, new Response(null));
+  if (keep === undefined) return next();
+  return next().then(() => {
+    keep(c.res);
+    replaceResponse(c, new Response(null));
+  });
 };

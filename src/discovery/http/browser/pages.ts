@@ -71,10 +71,9 @@ export class BrowserPages {
   }
 
   /** Middleware for `/new`. A browser is redirected to the new cluster, or gets the form again with the error. */
-  async showCreated(c: HttpContext, next: Next): Promise<void> {
-    await next();
-    if (wantedBy(c.req.header("accept")) === "page" && c.req.method !== "HEAD")
-      replaceResponse(c, await this.#pageAfterNew(c, c.res));
+  showCreated(c: HttpContext, next: Next): Promise<void> {
+    if (wantedBy(c.req.header("accept")) !== "page" || c.req.method === "HEAD") return next();
+    return next().then(async () => replaceResponse(c, await this.#pageAfterNew(c, c.res)));
   }
 
   async #pageAfterNew(c: HttpContext, response: Response): Promise<Response> {
