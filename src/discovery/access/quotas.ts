@@ -78,7 +78,7 @@ export class Quotas {
     const members = plural(this.#registrations.quota.burst, "new member");
     throw new RetryLaterError(
       "too_many_registrations",
-      `${members} registered or reported from ${from} within an hour, which reaches --registration-limit; try again in ${Math.ceil(seconds / 60)} min`,
+      `${from} has reached --registration-limit, which allows ${members} an hour; try again in ${Math.ceil(seconds / 60)} min`,
       seconds,
     );
   }

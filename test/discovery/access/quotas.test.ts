@@ -28,7 +28,7 @@ test("a client beyond the hourly registration limit is rejected with the time to
     expect.objectContaining({
       code: "too_many_registrations",
       message:
-        "2 new members registered or reported from 10.0.0.1 within an hour, which reaches --registration-limit; try again in 30 min",
+        "10.0.0.1 has reached --registration-limit, which allows 2 new members an hour; try again in 30 min",
       retryAfterSeconds: 1770,
     }),
   );

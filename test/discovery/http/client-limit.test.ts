@@ -132,6 +132,6 @@ test("new members beyond --registration-limit get 429 or RESOURCE_EXHAUSTED, but
   const client = new FaceClient(harness.url);
   const key = `/_etcd/registry${await harness.newToken()}/members/b1`;
   expect(await client.refusal(client.put(key, "m1=http://10.0.0.1:2380"))).toMatch(
-    /^8 2 new members registered or reported from 127\.0\.0\.1/,
+    /^8 127\.0\.0\.1 has reached --registration-limit, which allows 2 new members/,
   );
 });
