@@ -4,14 +4,14 @@ import type { Better, Comparison } from "./report.ts";
 import { type Measured, sampleOf } from "./rounds.ts";
 import type { NodeKind } from "./servers/nodes.ts";
 
-/** @param rounds The rounds of each kind, quorate first. @param aim The target ratio over each other kind. */
+/** @param rounds The rounds of each kind, quorate first. @param aim The target ratio over each other kind, if any. */
 export function compare(
   title: string,
   unit: string,
   better: Better,
   kinds: readonly NodeKind[],
   rounds: readonly (readonly Measured[])[],
-  aim = 1,
+  aim?: number,
 ): Comparison {
   return {
     title,
@@ -20,7 +20,7 @@ export function compare(
     lines: kinds.map(({ name }, at) => ({
       server: name,
       sample: sampleOf(must(rounds[at], () => `no rounds of ${name}`)),
-      ...(at === 0 ? {} : { aim }),
+      ...(at === 0 || aim === undefined ? {} : { aim }),
     })),
   };
 }

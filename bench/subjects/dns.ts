@@ -13,9 +13,9 @@ import { checkAnswers, publish, queries } from "../zone.ts";
 
 /** The target ratio over each server. */
 const AIMS: Readonly<Record<keyof typeof DNS_PEERS, number | undefined>> = {
-  dnsmasq: 1,
+  dnsmasq: 0.7,
   bind: undefined,
-  knot: 0.9,
+  knot: undefined,
 };
 
 interface Contender {

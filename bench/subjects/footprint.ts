@@ -44,9 +44,8 @@ export async function measureFootprint(run: Run): Promise<Report> {
 }
 
 function measureStart(run: Run, kinds: readonly NodeKind[]): Promise<Comparison> {
-  return timeStarts(run, "one new node, from its start to healthy", kinds, (kind, count) =>
-    startCluster(run, kind, `start-${count}`, 1),
-  );
+  const start = (kind: NodeKind, count: number) => startCluster(run, kind, `start-${count}`, 1);
+  return timeStarts(run, "one new node, from its start to healthy", kinds, start, 1);
 }
 
 async function measureToken(run: Run, kinds: readonly NodeKind[]): Promise<Comparison> {
@@ -80,6 +79,7 @@ async function timeStarts(
   title: string,
   kinds: readonly NodeKind[],
   start: (kind: NodeKind, count: number) => Promise<readonly Running[]>,
+  aim?: number,
 ): Promise<Comparison> {
   let count = 0;
   const rounds = await alternate(kinds, run.rounds * STARTS_PER_ROUND, async (kind) => {
@@ -91,7 +91,7 @@ async function timeStarts(
     progress(`  ${title}: ${kind.name} ${value.toFixed(2)} s`);
     return { value };
   });
-  return compare(title, "s", "less", kinds, rounds);
+  return compare(title, "s", "less", kinds, rounds, aim);
 }
 
 /** All clusters rest at the same time. The figures are means over the three nodes. */

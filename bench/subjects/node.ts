@@ -69,5 +69,6 @@ async function measureLoad(
     "more",
     contenders.map(({ kind }) => kind),
     rounds,
+    1,
   );
 }
