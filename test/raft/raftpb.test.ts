@@ -119,8 +119,8 @@ describe("encoding matches etcd's bytes", () => {
   });
 });
 
-describe("encoding round-trips", () => {
-  test("entries, in as many bytes as entrySize predicts", () => {
+describe("the Raft codec", () => {
+  test("round-trips entries in as many bytes as entrySize predicts", () => {
     fc.assert(
       fc.property(entry, (given) => {
         const written = encodeEntry(given);
@@ -130,7 +130,7 @@ describe("encoding round-trips", () => {
     );
   });
 
-  test("hard states, ConfStates and snapshots", () => {
+  test("round-trips hard states, ConfStates and snapshots", () => {
     fc.assert(
       fc.property(safe, uint64, safe, snapshot, (term, vote, commit, given) => {
         expect(decodeHardState(encodeHardState({ term, vote, commit }))).toEqual({ term, vote, commit });
@@ -140,7 +140,7 @@ describe("encoding round-trips", () => {
     );
   });
 
-  test("messages, in as many bytes as messageSize predicts", () => {
+  test("round-trips messages in as many bytes as messageSize predicts", () => {
     fc.assert(
       fc.property(anyMessage, (given) => {
         const written = encodeMessage(given);

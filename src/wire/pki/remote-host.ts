@@ -11,7 +11,7 @@ import { alternativeNames, matchesHost } from "./host-name.ts";
 
 /** DNS lookups, which tests replace. */
 export interface HostResolver {
-  /** HostResolver of an address. */
+  /** Returns the names of an address. */
   reverse(address: string): Promise<readonly string[]>;
   addresses(name: string): Promise<readonly string[]>;
 }

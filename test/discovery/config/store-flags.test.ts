@@ -31,7 +31,7 @@ test.each([
   [`${ETCD} --store-user=u`, "--store-user needs either"],
   [`${ETCD} --store-user=u:secret`, "takes only a name"],
   [`${ETCD} --store-password=secret`, "needs --store-user"],
-])("%s is refused", (line, message) => {
+])("serve rejects the flags %s", (line, message) => {
   expect(() => read(line)).toThrow(message);
   expect(() => read(line)).not.toThrow("secret");
 });

@@ -160,7 +160,7 @@ test.each(["?size=", "?size"])("/new%s creates a token for three members", async
   expect(await response.json()).toMatchObject({ node: { value: "3" } });
 });
 
-test.each(["0", "65536", "-1", "1e3", "etcd"])("rejects client-port=%s", async (port) => {
+test.each(["0", "65536", "-1", "1e3", "etcd"])("/new rejects client-port=%s", async (port) => {
   const { app } = await openHarness();
   const response = await app.request(`/new?client-port=${port}`);
   expect([response.status, await response.text()]).toEqual([

@@ -28,13 +28,16 @@ test("a misspelt command gets a suggestion", async () => {
   expect([code, stderr]).toEqual([2, 'quorate: unknown command "sevre"; did you mean serve?\n']);
 });
 
-test.each(["nonsense", "constructor", "__proto__", "--size"])("rejects the command %s", async (word) => {
-  expect(await quorate([word])).toMatchObject({
-    code: 2,
-    stdout: "",
-    stderr: `quorate: unknown command "${word}"; \`quorate --help\` lists the commands\n`,
-  });
-});
+test.each(["nonsense", "constructor", "__proto__", "--size"])(
+  "quorate rejects the unknown command %s",
+  async (word) => {
+    expect(await quorate([word])).toMatchObject({
+      code: 2,
+      stdout: "",
+      stderr: `quorate: unknown command "${word}"; \`quorate --help\` lists the commands\n`,
+    });
+  },
+);
 
 // The tools of ctl and pki have their flags each: ctl.test.ts, pki.test.ts.
 test.each([

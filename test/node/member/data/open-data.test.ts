@@ -139,7 +139,7 @@ test("does not import an etcd database if the metrics port is in use", async () 
   expect(checksums()).toEqual(before);
 });
 
-test("does not replay an old --wal-dir over a restored snapshot", async () => {
+test("a member does not replay an old --wal-dir over a restored snapshot", async () => {
   const [oldLog, newLog, file] = [join(lab.dir, "old"), join(lab.dir, "new"), join(lab.dir, "saved.db")];
   const node = await lab.start(place, newCluster([place]), ["--wal-dir", oldLog]);
   await node.ready;
