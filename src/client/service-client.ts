@@ -4,13 +4,9 @@ import { RefusedError, UsageError } from "#lib/errors.ts";
 import { parseJsonObject } from "#lib/json-object.ts";
 import { HttpClient } from "#wire/client/http-client.ts";
 import { ZonedUrl } from "#wire/client/zoned-url.ts";
-import {
-  PAGE_TOKENS_MAX,
-  type TokenDetails,
-  type TokenList,
-  type TokenSummary,
-} from "#wire/discovery/admin-api.ts";
+import { PAGE_TOKENS_MAX, type TokenDetails, type TokenSummary } from "#wire/discovery/admin-api.ts";
 import { NO_TLS, type TlsFiles } from "#wire/pki/tls.ts";
+import { isTokenDetails, isTokenList } from "./http/admin-shapes.ts";
 import { excerpt } from "./http/excerpt.ts";
 import { type Query, refusalOf, type ServiceRequest, send, type TokenService } from "./http/token-service.ts";
 import { requestView, type TokenView } from "./http/token-status.ts";
@@ -41,7 +37,7 @@ export class ServiceClient {
     const response = await send(this.#service, { method: "POST", path: "new", query });
     const { status, headers } = response;
     const body = response.body.trim();
-    if (status === 200 && /^https?:\/\/\S+$/.test(body))
+    if (status === 200 && /^https?:\/\/[^\s\p{C}]+$/u.test(body) && ZonedUrl.canParse(body))
       return {
         url: url.addZone(body),
         ownerKey: headers["x-quorate-owner-key"],
@@ -61,7 +57,12 @@ export class ServiceClient {
     let cursor: string | undefined;
     do {
       const query = { ...filters, limit: Math.min(PAGE_TOKENS_MAX, count - tokens.length), cursor };
-      const page = await this.#admin<TokenList>({ method: "GET", path: "admin/tokens", query }, "tokens");
+      const page = await this.#admin({ method: "GET", path: "admin/tokens", query }, isTokenList);
+      if (page.next !== undefined && page.next === cursor)
+        throw new RefusedError(
+          "not_a_service",
+          `${this.#server} repeated the cursor of its list; check --server`,
+        );
       tokens.push(...page.tokens);
       cursor = page.next;
     } while (cursor !== undefined && tokens.length < count);
@@ -89,7 +90,7 @@ export class ServiceClient {
 
   async #token(name: string, request: ServiceRequest): Promise<TokenDetails> {
     const path = `admin/tokens/${encodeURIComponent(await this.#resolve(name))}`;
-    return this.#admin<TokenDetails>({ ...request, path }, "members");
+    return this.#admin({ ...request, path }, isTokenDetails);
   }
 
   async #resolve(name: string): Promise<string> {
@@ -105,12 +106,11 @@ export class ServiceClient {
     );
   }
 
-  /** @param list A field by which the response is recognised. */
-  async #admin<T>(request: ServiceRequest, list: keyof T & string): Promise<T> {
+  async #admin<T>(request: ServiceRequest, isValid: (json: unknown) => json is T): Promise<T> {
     const response = await send(this.#service, request);
     const { status, headers, body } = response;
     const result = parseJsonObject(body);
-    if (status === 200 && Array.isArray(result?.[list])) return result as T;
+    if (status === 200 && isValid(result)) return result;
     if (status >= 500 || (status >= 400 && headers["content-type"]?.startsWith("text/plain")))
       throw refusalOf(response);
     throw new RefusedError(

@@ -1,8 +1,8 @@
 /** Quotes a response body in an error message. Pure. */
 
-/** Returns a colon and the start of the body on one line, or nothing for an empty body. */
+/** Returns a colon and the start of the body on one line, or nothing for an empty body. It cannot control a terminal. */
 export function excerpt(body: string, lengthMax = 120): string {
-  const line = body.replaceAll(/\s+/g, " ").trim();
+  const line = body.replaceAll(/\s+/g, " ").trim().replaceAll(/\p{C}/gu, "\uFFFD");
   if (line === "") return "";
   return `: ${line.length > lengthMax ? `${line.slice(0, lengthMax)}…` : line}`;
 }

@@ -88,6 +88,11 @@ export function responseOf(request: ClientRequest): Promise<IncomingMessage> {
   return new Promise((resolve, reject) => {
     request.on("response", resolve);
     request.on("error", reject);
+    // Without this listener, Node ends the request after a 101 with neither a response nor an error.
+    request.on("upgrade", (_response, socket) => {
+      socket.destroy();
+      reject(new Error("the server switched protocols without being asked"));
+    });
   });
 }
 

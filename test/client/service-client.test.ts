@@ -1,0 +1,57 @@
+/** The client in front of a broken or hostile service. */
+import { once } from "node:events";
+import { createServer, type RequestListener } from "node:http";
+import type { AddressInfo } from "node:net";
+import { expect, onTestFinished, test } from "vitest";
+import { ServiceClient } from "#client/service-client.ts";
+
+async function clientOf(respond: RequestListener): Promise<ServiceClient> {
+  const server = createServer(respond).listen(0, "127.0.0.1");
+  onTestFinished(() => server.close().closeAllConnections());
+  await once(server, "listening");
+  return new ServiceClient(`http://127.0.0.1:${(server.address() as AddressInfo).port}`, { key: "key" });
+}
+
+const answering = (status: number, body: string): Promise<ServiceClient> =>
+  clientOf((_request, response) => response.writeHead(status).end(body));
+
+const SUMMARY = { hash: "h", token: "t", state: "waiting", size: 3, registered: 0, created_at: "2026-01-01" };
+const DETAILS = { ...SUMMARY, url: "u", summary: "s", members: [], warnings: [], refusals: [] };
+
+test("a request fails if the server switches protocols without being asked", async () => {
+  const client = await clientOf(({ socket }) => {
+    socket.write("HTTP/1.1 101 Switching Protocols\r\nUpgrade: other\r\nConnection: upgrade\r\n\r\n");
+  });
+  await expect(client.create({ size: 3 })).rejects.toThrow("switched protocols");
+});
+
+test.for([
+  [400, "\u001b[2Jrefused"],
+  [200, "http://host/\u001b[2J"],
+  [200, "http://["],
+] as const)(
+  "creating a token fails without control characters on status %i with %j",
+  async ([status, body]) => {
+    const client = await answering(status, body);
+    await expect(client.create({ size: 3 })).rejects.toThrow(/^\P{C}+$/u);
+  },
+);
+
+test("listing tokens fails if the service repeats a cursor", async () => {
+  const client = await answering(200, JSON.stringify({ tokens: [], next: "same" }));
+  await expect(client.list({}, 10)).rejects.toThrow("repeated the cursor");
+});
+
+test.for([null, {}, { ...SUMMARY, label: 1 }])("listing tokens rejects the entry %j", async (entry) => {
+  const client = await answering(200, JSON.stringify({ tokens: [SUMMARY, entry] }));
+  await expect(client.list({}, 10)).rejects.toMatchObject({ code: "not_a_service" });
+});
+
+test.for([{ warnings: undefined }, { members: [{ name: "a" }] }, { refusals: [null] }])(
+  "showing a token rejects details that are valid except for %o",
+  async (change) => {
+    expect(await (await answering(200, JSON.stringify(DETAILS))).show("t")).toEqual(DETAILS);
+    const client = await answering(200, JSON.stringify({ ...DETAILS, ...change }));
+    await expect(client.show("t")).rejects.toMatchObject({ code: "not_a_service" });
+  },
+);
