@@ -17,8 +17,9 @@ export class RemovedCommandError extends UsageError {}
 /** @throws RemovedCommandError that names the replacement, if the command was removed. */
 export function refuseRemoved(command: string): void {
   const replacement = REPLACEMENTS.get(command);
-  if (replacement !== undefined)
-    throw new RemovedCommandError(
-      `${command} was removed; use etcd's own \`${replacement}\`, which works with quorate`,
-    );
+  if (replacement === undefined) return;
+  const condition = command.startsWith("ETCDCTL_API=2") ? " nodes that have --enable-v2" : "";
+  throw new RemovedCommandError(
+    `${command} was removed; use etcd's own \`${replacement}\`, which works with quorate${condition}`,
+  );
 }

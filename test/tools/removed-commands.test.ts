@@ -23,6 +23,6 @@ test("ctl with ETCDCTL_API=2 recommends etcdctl instead of using the v3 API, and
     code: 2,
     stdout: "",
     stderr:
-      "quorate: ETCDCTL_API=2 quorate ctl was removed; use etcd's own `ETCDCTL_API=2 etcdctl`, which works with quorate\n",
+      "quorate: ETCDCTL_API=2 quorate ctl was removed; use etcd's own `ETCDCTL_API=2 etcdctl`, which works with quorate nodes that have --enable-v2\n",
   });
 });
