@@ -13,6 +13,10 @@ import { freePort } from "#test/support/ports.ts";
 import { startService } from "#test/system/browser/support/service.ts";
 
 const [folder] = process.argv.slice(2);
+if (folder?.startsWith("-") === true) {
+  process.stderr.write("Usage: npm run screenshots [-- FOLDER]\n");
+  process.exit(2);
+}
 
 const DOCS_FOLDER = join(import.meta.dirname, "../docs/images");
 /** The pictures that the documentation uses, each with the last element that it shows. */

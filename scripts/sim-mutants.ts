@@ -94,5 +94,7 @@ try {
 } finally {
   rmSync(folder, { recursive: true });
 }
+if (chosen.length === 0)
+  print(`no mutant's name contains "${given.join(" ")}"; test/sim/mutants.ts lists them`);
 print(`${chosen.length - failed} found, ${failed} not`);
 process.exitCode = failed > 0 || chosen.length === 0 ? 1 : 0;

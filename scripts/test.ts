@@ -4,10 +4,17 @@
  */
 import { runTool } from "./tools.ts";
 
+const TIERS = ["quick", "stress", "interop", "system", "conventions"];
+
 const args = process.argv.slice(2);
-const [, named] = args[0] === "--tier" ? args.splice(0, 2) : [];
+const named = args[0] === "--tier" ? (args.splice(0, 2)[1] ?? "") : undefined;
 const paths = args.filter((arg) => /(?:^|\/)test\//.test(arg));
 const tiers = named?.split(",") ?? new Set(paths.length === 0 ? ["quick"] : paths.map(tierOf));
+for (const tier of tiers) {
+  if (TIERS.includes(tier)) continue;
+  process.stderr.write(`test: there is no tier "${tier}"; choose from ${TIERS.join(", ")}\n`);
+  process.exit(2);
+}
 
 // Tests start the built programs, because the build is published.
 await import("./build.ts");
@@ -17,5 +24,5 @@ for (const tier of tiers) {
 }
 
 function tierOf(path: string): string {
-  return /\btest\/(stress|interop|system|conventions)\b/.exec(path)?.[1] ?? "quick";
+  return TIERS.find((tier) => path.includes(`test/${tier}`)) ?? "quick";
 }

@@ -1,5 +1,5 @@
 /** `npm run torture -- --rounds N [--seed N] [--over direct|http]` */
-import { choice, integer } from "#lib/flags/flags.ts";
+import { choice, describeFlags, integer } from "#lib/flags/flags.ts";
 import { parseFlags } from "#lib/flags/parse.ts";
 import { startDirect } from "./direct.ts";
 import { startOverHttp } from "./over-http.ts";
@@ -13,7 +13,11 @@ const flags = {
   },
 };
 
-const { values } = parseFlags(flags, process.argv.slice(2), {});
+const { values, help } = parseFlags(flags, process.argv.slice(2), {});
+if (help) {
+  process.stdout.write(`npm run torture -- [FLAGS]\n\n${describeFlags(flags, "QUORATE_")}\n`);
+  process.exit(0);
+}
 const seed = values.seed === 0 ? Math.floor(Math.random() * 2 ** 32) : values.seed;
 process.stdout.write(`seed ${seed}\n`);
 const summary = await torture({
