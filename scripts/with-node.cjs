@@ -17,7 +17,8 @@ linkNode(node);
 
 const [file, ...rest] = process.argv.slice(2);
 const args = [path.join(ROOT, file), ...rest];
-if (process.execve && process.platform !== "win32") process.execve(node, [node, ...args]);
+// Without its third argument, execve drops the whole environment under Node 22.
+if (process.execve && process.platform !== "win32") process.execve(node, [node, ...args], process.env);
 
 // Node 18 and 20 cannot replace themselves, so they stay as the parent. The handlers come first, because a signal
 // right after the spawn would otherwise orphan the child.

@@ -10,6 +10,12 @@ const LINK = "node_modules/.bin/node";
 const downloads = (clone: FakeClone): string[] => readdirSync(join(clone.folder, ".cache/node"));
 
 describe("npm start", () => {
+  test("passes the environment on to the program", async () => {
+    const clone = new FakeClone(NEW);
+    clone.write("main.ts", "console.log(process.env.GREETING);");
+    expect(await clone.start({ env: { GREETING: "hello" } })).toMatchObject({ code: 0, stdout: "hello\n" });
+  });
+
   test("installs and builds once, and fetches nothing under a Node that is new enough", async () => {
     const clone = new FakeClone(NEW);
     expect(await clone.start()).toMatchObject({ code: 0, stdout: "system\n" });
