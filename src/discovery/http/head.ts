@@ -22,8 +22,10 @@ export async function fetchHead(
 export const keepGetResponse: HttpMiddleware = (c, next) => {
   const keep = c.env?.onGetResponse;
   if (keep === undefined) return next();
-  return next().then(() => {
+  const passOn = async (): Promise<void> => {
+    await next();
     keep(c.res);
     replaceResponse(c, new Response(null));
-  });
+  };
+  return passOn();
 };
