@@ -5,10 +5,10 @@ const path = require("node:path");
 const { DOWNLOADS, fetchNode } = require("./fetch-node.cjs");
 const { ROOT } = require("./run.cjs");
 
-/** Follows "engines" in package.json. Other versions cannot run TypeScript, or warn that it is experimental. */
+/** Follows "engines" in package.json. Other versions cannot run TypeScript, or cannot serve WebSockets next to HTTP. */
 function isSupported(version) {
   const [major, minor] = version.split(".").map(Number);
-  return (major === 22 && minor >= 18) || (major === 24 && minor >= 3) || major > 24;
+  return (major === 22 && minor >= 21) || (major === 24 && minor >= 9) || major > 24;
 }
 
 const isFetched = (node) => node.startsWith(DOWNLOADS + path.sep);

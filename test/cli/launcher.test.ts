@@ -84,7 +84,7 @@ test("bin/quorate prefers the installation's own Node to the system's", async ()
   expect(await run(launcher, [], withSystemNode("18.20.4"))).toMatchObject({ stdout: "own\n" });
 });
 
-test.each(["22.18.0", "22.20.1", "24.3.0", "24.10.0", "26.10.0", "100.0.0"])(
+test.each(["22.21.0", "22.22.1", "24.9.0", "24.10.0", "26.10.0", "100.0.0"])(
   "bin/quorate and the setup use a system's Node %s",
   async (version) => {
     expect(await run(launcher, [], withSystemNode(version))).toMatchObject({ code: 0, stdout: "system\n" });
@@ -92,12 +92,12 @@ test.each(["22.18.0", "22.20.1", "24.3.0", "24.10.0", "26.10.0", "100.0.0"])(
   },
 );
 
-test.each(["8.17.0", "18.20.4", "20.19.0", "22.9.0", "22.17.1", "23.11.0", "24.2.0"])(
+test.each(["8.17.0", "18.20.4", "20.19.0", "22.9.0", "22.17.1", "22.20.0", "23.11.0", "24.8.0"])(
   "bin/quorate and the setup reject a system's Node %s",
   async (version) => {
     expect(await run(launcher, [], withSystemNode(version))).toMatchObject({
       code: 1,
-      stderr: `quorate needs Node 22.18 or newer (but not 23 to 24.2), and found v${version}: install a newer Node, or use quorate's .deb or archive, which include one\n`,
+      stderr: `quorate needs Node 22.21 or newer (but not 23 to 24.8), and found v${version}: install a newer Node, or use quorate's .deb or archive, which include one\n`,
     });
     expect(isSupported(version)).toBe(false);
   },
@@ -113,6 +113,6 @@ test("bin/quorate says in one line that there is no Node", async () => {
   const { stdout: readlink } = await run("sh", ["-c", "command -v readlink"]);
   symlinkSync(readlink.trim(), join(folder, "path/readlink"));
   const { code, stderr } = await run(launcher, [], { env: { PATH: join(folder, "path") } });
-  expect(stderr).toMatch(/^quorate needs Node 22.18 .* found none: install .*\n$/);
+  expect(stderr).toMatch(/^quorate needs Node 22.21 .* found none: install .*\n$/);
   expect(code).toBe(1);
 });

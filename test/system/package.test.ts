@@ -59,7 +59,7 @@ test("a package installs in an empty folder and serves under Node 22 and 24", as
   expect(await lab.run(join(home, "bin/quorate"), ["version"], { env: under(TOO_OLD) })).toMatchObject({
     code: 1,
     output: expect.stringMatching(
-      /^quorate needs Node 22.18 or newer .* found v12\S+ install a newer .*\n$/,
+      /^quorate needs Node 22.21 or newer .* found v12\S+ install a newer .*\n$/,
     ) as string,
   });
 

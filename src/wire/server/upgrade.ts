@@ -16,7 +16,7 @@ export interface Upgrade {
 
 const upgrades = new WeakMap<object, Upgrade>();
 
-/** A documented server option since Node 24.9. On older versions, no connection is upgraded. */
+/** A documented server option since Node 22.21 and 24.9. */
 export const CHOOSES_UPGRADES: object = { shouldUpgradeCallback: wantsWebSocket };
 
 /** Other upgrades, such as h2c, are ignored. */
@@ -33,7 +33,6 @@ export function serveUpgrades(
   server: Server,
   serve: (incoming: IncomingMessage, outgoing: ServerResponse) => void,
 ): void {
-  if (!("shouldUpgradeCallback" in server)) return;
   server.on("upgrade", (incoming, socket: Socket, head) => {
     socket.on("error", () => socket.destroy());
     // Its response would overtake those of earlier pipelined requests.

@@ -35,6 +35,9 @@ let marked: Promise<typeof Marked> | undefined;
 
 /** Evaluates the library from memory on first use, so that start-up does not pay for it. It has no imports. */
 export function loadMarked(): Promise<typeof Marked> {
-  marked ??= import(`data:text/javascript;base64,${MARKED_SOURCE.toString("base64")}`);
+  if (marked !== undefined) return marked;
+  // With source maps on, Node 22 throws on a relative link to one in a data URL.
+  const [code = ""] = MARKED_SOURCE.toString().split("\n//# sourceMappingURL=");
+  marked = import(`data:text/javascript;base64,${Buffer.from(code).toString("base64")}`);
   return marked;
 }
