@@ -44,8 +44,15 @@ export function makeAuthority(): TestAuthority {
       const alternatives = names === "" ? "" : `subjectAltName=${names}\n`;
       writeFileSync(file("ext"), `extendedKeyUsage=serverAuth,clientAuth\n${alternatives}`);
       const signing = ["-CA", file("ca.pem"), "-CAkey", file("ca.key"), "-CAcreateserial"];
-      const life = ["-days", String(days), "-extfile", file("ext")];
-      openssl("x509", "-req", "-in", csr, ...signing, ...life, "-out", cert);
+      const sign = (...life: string[]): Buffer =>
+        openssl("x509", "-req", "-in", csr, ...signing, ...life, "-extfile", file("ext"), "-out", cert);
+      try {
+        sign("-days", String(days));
+      } catch (error) {
+        if (days >= 0) throw error;
+        // Newer versions of OpenSSL reject negative days, and accept dates instead.
+        sign("-not_before", "20200101000000Z", "-not_after", "20200102000000Z");
+      }
       return { certFile: cert, keyFile: key };
     },
     revoke(...certificates) {
