@@ -1,6 +1,6 @@
 /** The flags, and the client made from them, that `quorate new` and `quorate token` share. */
 
-import { ServiceClient } from "#client/service-client.ts";
+import { DiscoveryClient } from "#client/discovery-client.ts";
 import { UsageError } from "#lib/errors.ts";
 import { duration, type FlagValues, type MergedGroups, text, withAlias } from "#lib/flags/flags.ts";
 import { ZonedUrl } from "#wire/client/zoned-url.ts";
@@ -22,10 +22,10 @@ export const SERVICE_FLAGS = {
 
 export type ServiceValues = FlagValues<MergedGroups<typeof SERVICE_FLAGS>>;
 
-export function serviceClient(values: ServiceValues): ServiceClient {
+export function serviceClient(values: ServiceValues): DiscoveryClient {
   // --key-file is also the former name of --key, and keeps that meaning if the certificate has no other key.
   const isTlsKey = values.cert !== "" && values.key === "";
-  return new ServiceClient(values.server, {
+  return new DiscoveryClient(values.server, {
     tls: clientTls(isTlsKey ? { ...values, key: values.accessKeyFile } : values),
     key: isTlsKey || values.accessKeyFile === "" ? undefined : readKey(values.accessKeyFile),
     timeoutMs: values.timeout,

@@ -3,7 +3,7 @@
  * then the extra members, which become proxies.
  */
 
-import { ServiceClient } from "#client/service-client.ts";
+import { DiscoveryClient } from "#client/discovery-client.ts";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { plural } from "#lib/plural.ts";
 import { Child } from "./child.ts";
@@ -158,7 +158,7 @@ export class LocalCluster {
 
   async #getToken(): Promise<void> {
     if (this.#plan.discoveryUrl !== "") return;
-    const { url } = await new ServiceClient(serviceUrl(this.#plan)).create(newTokenOf(this.#plan));
+    const { url } = await new DiscoveryClient(serviceUrl(this.#plan)).create(newTokenOf(this.#plan));
     this.#plan = { ...this.#plan, discoveryUrl: url };
     this.#options.folder.write(this.#plan);
   }

@@ -3,7 +3,7 @@
 import { defineCommand, printNote } from "#cli/support/command.ts";
 import { commandGroup } from "#cli/support/command-group.ts";
 import { SERVICE_FLAGS, type ServiceValues, serviceClient } from "#cli/support/service-flags.ts";
-import type { ServiceClient } from "#client/service-client.ts";
+import type { DiscoveryClient } from "#client/discovery-client.ts";
 import { EXTENSION, TOKEN_FILTERS } from "#discovery/rules/admin-parameters.ts";
 import { UsageError } from "#lib/errors.ts";
 import { boolean, formatDuration, integer } from "#lib/flags/flags.ts";
@@ -100,7 +100,7 @@ const remove = defineCommand({
 
 export const token = commandGroup("token", HELP, { list, show, extend, resize, delete: remove });
 
-function adminClient(values: ServiceValues): ServiceClient {
+function adminClient(values: ServiceValues): DiscoveryClient {
   if (values.accessKeyFile === "")
     throw new UsageError("missing --key-file; it needs a key from the service's --admin-key file");
   return serviceClient(values);

@@ -21,7 +21,7 @@ export interface ServiceOptions extends Pick<TokenService, "key" | "timeoutMs"> 
  * A token's `name` is the token, its hash or its discovery URL. The key goes only to the server, never to that URL's
  * host. The methods throw EnvironmentError if a retry may help, and RefusedError otherwise.
  */
-export class ServiceClient {
+export class DiscoveryClient {
   readonly #server: string;
   readonly #service: TokenService & { readonly url: ZonedUrl };
 

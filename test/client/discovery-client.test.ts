@@ -3,16 +3,16 @@ import { once } from "node:events";
 import { createServer, type RequestListener } from "node:http";
 import type { AddressInfo } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
-import { ServiceClient } from "#client/service-client.ts";
+import { DiscoveryClient } from "#client/discovery-client.ts";
 
-async function clientOf(respond: RequestListener): Promise<ServiceClient> {
+async function clientOf(respond: RequestListener): Promise<DiscoveryClient> {
   const server = createServer(respond).listen(0, "127.0.0.1");
   onTestFinished(() => server.close().closeAllConnections());
   await once(server, "listening");
-  return new ServiceClient(`http://127.0.0.1:${(server.address() as AddressInfo).port}`, { key: "key" });
+  return new DiscoveryClient(`http://127.0.0.1:${(server.address() as AddressInfo).port}`, { key: "key" });
 }
 
-const answering = (status: number, body: string): Promise<ServiceClient> =>
+const answering = (status: number, body: string): Promise<DiscoveryClient> =>
   clientOf((_request, response) => response.writeHead(status).end(body));
 
 const SUMMARY = { hash: "h", token: "t", state: "waiting", size: 3, registered: 0, created_at: "2026-01-01" };
