@@ -2,6 +2,7 @@
 import { globSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
+import { violationsOf } from "./support/accessibility.ts";
 import { closeBrowser, visit } from "./support/browser.ts";
 import { legibilityOf, SMALL } from "./support/legibility.ts";
 import { type Service, startService } from "./support/service.ts";
@@ -63,5 +64,5 @@ test("/docs/all has every document; it and the 404 page are legible on a phone i
   expect(await legibilityOf(page)).toEqual({ faint: [], width: SMALL.width });
   await page.goto(`${service.url}/docs/no/such/page`);
   expect(await page.locator("h1").textContent()).toBe("Page not found");
-  expect(await legibilityOf(page)).toEqual({ faint: [], width: SMALL.width });
+  expect(await violationsOf(page)).toEqual([]);
 });
