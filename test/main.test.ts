@@ -60,7 +60,7 @@ test("three nodes form a cluster from the service's SRV records", async (context
   const peers = await Promise.all(NAMES.map(async (name) => ({ name, peerPort: await freePort() })));
   const declared = peers.map(({ name, peerPort }) => `member=${name}=http://localhost:${peerPort}`);
   const url = await send(`${service.url}/new?size=3&${declared.join("&")}`);
-  const domain = `${new URL(url).pathname.slice(1)}.discovery.internal`;
+  const domain = (await send(`${url}?domain`)).trim();
 
   const resolver = new Resolver();
   resolver.setServers([service.dns]);

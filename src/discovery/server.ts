@@ -158,6 +158,7 @@ function startHttpAndGrpc(
       clientPort: options.dnsClientPort,
     },
     recordsOf: (cluster) => dns?.recordsOf(cluster) ?? [],
+    domainOf: dns && ((cluster) => dns.domainOf(cluster)),
   });
   return HttpServer.start({
     app,

@@ -3,7 +3,7 @@ import { getRandomValues } from "node:crypto";
 import type { ClusterChange } from "../registry/change-listeners.ts";
 import type { Cluster } from "../rules/cluster.ts";
 import type { RRset } from "../rules/dns-records.ts";
-import { isWithin, labelOfToken } from "../rules/domain-name.ts";
+import { isWithin, labelOfToken, normalName, tokenDomain } from "../rules/domain-name.ts";
 import type { Discovery } from "../service/discovery-port.ts";
 import { AnswerCache, createScopes, type Scopes, UNCHANGING } from "./answer-cache.ts";
 import { clusterNames, clusterRecords, type Site } from "./cluster-records.ts";
@@ -129,6 +129,13 @@ export class Responder {
     return this.zones.flatMap((zone) => this.#partsIn(zone, cluster).flatMap(({ records }) => records));
   }
 
+  /** Returns the cluster's own domain if it is served, or else the token's name in the first `--dns-zone`. */
+  domainOf({ domain, token }: Cluster): string | undefined {
+    if (domain !== undefined && zoneOf(this.zones, domain)?.holdsDomains === true) return domain;
+    const zone = this.zoneNamed(normalName(this.#options.zones[0] ?? "") ?? "");
+    return zone && tokenDomain(token, zone.name);
+  }
+
   get stats(): ResponderStats {
     return { hits: this.#hits, misses: this.#misses, bytes: this.#answers.bytes };
   }
@@ -205,8 +212,8 @@ export class Responder {
       names: clusterNames(origin),
     });
     const parts: ZonePart[] = [];
-    const label = zone.holdsTokens ? labelOfToken(cluster.token) : undefined;
-    if (label !== undefined) parts.push(partAt(`${label}.${zone.name}`, "id"));
+    const origin = zone.holdsTokens ? tokenDomain(cluster.token, zone.name) : undefined;
+    if (origin !== undefined) parts.push(partAt(origin, "id"));
     const { domain } = cluster;
     if (zone.holdsDomains && domain !== undefined && zoneOf(this.zones, domain) === zone) {
       parts.push(partAt(domain, "name"));

@@ -142,6 +142,10 @@ export class DnsServer {
     return this.#responder.recordsOf(cluster);
   }
 
+  domainOf(cluster: Cluster): string | undefined {
+    return this.#responder.domainOf(cluster);
+  }
+
   /** Finishes pending queries and closes all sockets. */
   async close(): Promise<void> {
     this.#stopNotifying?.();

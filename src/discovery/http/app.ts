@@ -15,7 +15,16 @@ import { admitCreator, createToken } from "./new.ts";
 import { observe } from "./observe.ts";
 import { asset, health, home, metricsPage, readiness, robots, version } from "./pages.ts";
 import type { HttpServices } from "./services.ts";
-import { deleteKey, getKey, getKeyAsPage, keyFailure, limitReads, postToToken, putKey } from "./token.ts";
+import {
+  deleteKey,
+  getDomain,
+  getKey,
+  getKeyAsPage,
+  keyFailure,
+  limitReads,
+  postToToken,
+  putKey,
+} from "./token.ts";
 
 export function createApp(services: HttpServices): App {
   const healthCheck = createHealthCheck(services.discovery);
@@ -67,8 +76,10 @@ function discoveryProtocol(services: HttpServices, browser: BrowserPages): App {
   const app = new Hono<HttpEnv>();
   app.use(observe(services, "token"));
   app.onError((error, c) => keyFailure(services, c, error));
-  // GET /TOKEN, /TOKEN?status, /TOKEN?wait=true, /TOKEN/MEMBER, /TOKEN/_config/size
-  app.get("/*", limitReads(services), getKeyAsPage(services, browser), (c) => getKey(services, c));
+  // GET /TOKEN, /TOKEN?status, /TOKEN?domain, /TOKEN?wait=true, /TOKEN/MEMBER, /TOKEN/_config/size
+  app.get("/*", limitReads(services), getDomain(services), getKeyAsPage(services, browser), (c) =>
+    getKey(services, c),
+  );
   // PUT /TOKEN/MEMBER registers a member, and PUT /TOKEN/_config/size creates a custom token.
   app.put("/*", (c) => putKey(services, c));
   // POST /TOKEN?report, /TOKEN?resize=N

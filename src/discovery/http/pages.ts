@@ -67,6 +67,7 @@ const usage = (baseUrl: string): Response =>
 
 GET /new?size=3     create a token and return its discovery URL
 GET /TOKEN?status   list the members that have registered
+GET /TOKEN?domain   print the domain for etcd --discovery-srv
 GET /health         check that registrations can be stored
 GET /metrics        Prometheus metrics
 

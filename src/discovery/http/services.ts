@@ -13,4 +13,6 @@ export interface HttpServices extends ProtocolServices {
   readonly tokenLimits: TokenLimits;
   /** Returns a cluster's DNS records, or an empty list if DNS is disabled. */
   readonly recordsOf: (cluster: Cluster) => readonly RRset[];
+  /** Returns the domain for `--discovery-srv`, or undefined if the token has none. Absent if DNS is disabled. */
+  readonly domainOf?: ((cluster: Cluster) => string | undefined) | undefined;
 }

@@ -31,9 +31,10 @@ export function answerStatus(services: HttpServices, cluster: Cluster, index: nu
   return v2Response(200, `${JSON.stringify(status, undefined, 2)}\n`, index, headers);
 }
 
-export function statusOf({ discovery, tokenLimits }: HttpServices, cluster: Cluster): TokenStatus {
+export function statusOf({ discovery, tokenLimits, domainOf }: HttpServices, cluster: Cluster): TokenStatus {
   const voters = votersOf(cluster);
   const complete = initialCluster(listingOf(cluster));
+  const domain = domainOf?.(cluster) ?? cluster.domain;
   return {
     state: stateOf(cluster),
     label: cluster.label,
@@ -51,7 +52,7 @@ export function statusOf({ discovery, tokenLimits }: HttpServices, cluster: Clus
     warnings: warningsOf(cluster),
     refusals: (cluster.refusals ?? []).map((refusal) => ({ ...refusal, time: isoTime(refusal.time) })),
     ...(complete === undefined ? {} : { initial_cluster: complete }),
-    ...(cluster.domain === undefined ? {} : { domain: cluster.domain }),
+    ...(domain === undefined ? {} : { domain }),
     client_port: cluster.clientPort ?? tokenLimits.clientPort,
     created_at: isoTime(cluster.createdAt),
     ...(cluster.expiresAt === undefined ? {} : { expires_at: isoTime(cluster.expiresAt) }),

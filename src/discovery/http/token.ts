@@ -13,19 +13,20 @@ import type { Cluster } from "../rules/cluster.ts";
 import { refuseGone } from "../rules/cluster-rules.ts";
 import { CONNECTION_HEADER, connectionNameOf } from "../rules/connection-name.ts";
 import { listingOf } from "../rules/reports/current-members.ts";
+import { NO_DNS_NAME } from "../rules/warnings.ts";
 import type { BrowserPages, KeyLookup } from "./browser/pages.ts";
 import { onResponseLost } from "./connection-loss.ts";
 import { bindingsOf, type HttpContext, type HttpMiddleware } from "./context.ts";
 import { credentialsOf } from "./credentials.ts";
 import { customTokensRefusal, putSize, unknownCustomTokenRefusal } from "./custom-keys.ts";
-import { refusalOf } from "./error-response.ts";
+import { plainFailure, refusalOf } from "./error-response.ts";
 import { customNameProblem, type KeyName, keyNamesOf } from "./key-path.ts";
 import { answerPoll } from "./long-poll.ts";
 import { booleanParameter, formOf, optionalBoolean, queryOf, queryText, quote } from "./parameters.ts";
 import { answerReportOrResize } from "./report.ts";
 import type { HttpServices } from "./services.ts";
 import { answerStatus, wantsStatus } from "./status.ts";
-import { V2Refusal, v2Error, v2Response } from "./v2-error.ts";
+import { plainError, V2Refusal, v2Error, v2Response } from "./v2-error.ts";
 import { configNode, directoryNode, eventBody, memberNode, sizeNode, type V2Node } from "./v2-node.ts";
 import { warningHeader } from "./warning-header.ts";
 
@@ -33,6 +34,7 @@ import { warningHeader } from "./warning-header.ts";
 const READS_IN_FLIGHT_MAX = 10_000;
 /** Parameters of etcd's v2 API that would change what a registration means, and are not part of discovery. */
 const UNSUPPORTED = ["ttl", "prevValue", "prevIndex", "dir", "refresh"] as const;
+const NO_STORE = { "Cache-Control": "no-store" };
 
 /** A requested key, its live cluster and the registry index at which the cluster was read. */
 interface Located {
@@ -75,6 +77,23 @@ export function getKeyAsPage(services: HttpServices, browser: BrowserPages): Htt
       return browser.refusal(c, refusalOf(services, c, error));
     }
     return next();
+  };
+}
+
+/** Answers `?domain` in plain text, also for errors and browsers. Passes on all other requests. */
+export function getDomain(services: HttpServices): HttpMiddleware {
+  return async (c, next) => {
+    if (!c.req.url.includes("domain") || !queryOf(c).has("domain")) return next();
+    try {
+      const { key, cluster } = await locate(services, c);
+      if (key.node.type !== "directory") return plainError(404, "add ?domain to the discovery URL itself");
+      if (services.domainOf === undefined)
+        return plainError(404, "this service does not serve DNS; start it with --listen-dns");
+      const domain = services.domainOf(cluster);
+      return domain === undefined ? plainError(404, NO_DNS_NAME) : c.text(`${domain}\n`, 200, NO_STORE);
+    } catch (error) {
+      return plainFailure(services, c, refusalOf(services, c, error));
+    }
   };
 }
 

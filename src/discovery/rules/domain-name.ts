@@ -52,6 +52,12 @@ export function labelOfToken(token: Token): string | undefined {
   return isHostLabel(label) && label === label.toLowerCase() && !isMintedToken(label) ? label : undefined;
 }
 
+/** Returns a token's name in a zone. Only the service may derive it: all others ask for `?domain`. */
+export function tokenDomain(token: Token, zone: string): string | undefined {
+  const label = labelOfToken(token);
+  return label && `${label}.${zone}`;
+}
+
 /** The inverse of `labelOfToken`, for a label in any case. */
 export function tokenOfLabel(label: string): Token | undefined {
   const lower = label.toLowerCase();

@@ -67,12 +67,12 @@ function sizeWarnings(size: number): string[] {
   return [];
 }
 
+export const NO_DNS_NAME =
+  "this token has no name in the DNS: to get one, use /new or name the token discovery/LABEL with a lower-case host label";
+
 function nameWarnings(cluster: Cluster, voters: readonly Voter[]): string[] {
   const warnings: string[] = [];
-  if (labelOfToken(cluster.token) === undefined && cluster.domain === undefined)
-    warnings.push(
-      "this token has no name in the DNS: to get one, use /new or name the token discovery/LABEL with a lower-case host label",
-    );
+  if (labelOfToken(cluster.token) === undefined && cluster.domain === undefined) warnings.push(NO_DNS_NAME);
   const byLower = new Map<string, Voter>();
   for (const voter of voters) {
     const { name } = voter.member;

@@ -53,6 +53,7 @@ export interface TokenStatus {
   readonly refusals: readonly StatusRefusal[];
   /** The value for etcd's `--initial-cluster`; absent while incomplete. */
   readonly initial_cluster?: string;
+  /** The domain for `--discovery-srv`, as in `?domain`. Absent if the token has no name in the DNS. */
   readonly domain?: string;
   /** The port in the client SRV records and the start commands. */
   readonly client_port: number;

@@ -314,3 +314,13 @@ test("closing releases the sockets and registry listeners, so that the port can 
   await again.close();
   idle.close();
 });
+
+test("a cluster's domain is its own if that is served, or else its name in the first zone", async () => {
+  const { registry, dns, at } = await start({ zones: ["D.test.", "longer.zone.test"] });
+  const [cluster] = registry.clusters.values();
+  if (cluster === undefined) throw new Error("the registry is empty");
+  expect(dns.domainOf(cluster)).toBe("example.com");
+  const domain = dns.domainOf({ ...cluster, domain: "no-longer-allowed.test" });
+  expect(domain).toMatch(/^\w+\.d\.test$/);
+  expect(decode(await udp(at).ask(queryFor(`_etcd-server._tcp.${domain}`, "SRV"))).answers).toHaveLength(3);
+});

@@ -1,4 +1,5 @@
 /** The real service and the store under test behind the app, with time as the test says. */
+
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -11,6 +12,7 @@ import { PublicUrls } from "#discovery/access/public-url.ts";
 import { RateLimit } from "#discovery/access/rate-limit.ts";
 import { createApp } from "#discovery/http/app.ts";
 import type { App } from "#discovery/http/context.ts";
+import type { HttpServices } from "#discovery/http/services.ts";
 import type { Discovery } from "#discovery/service/discovery-port.ts";
 import { EventLog } from "#discovery/service/event-log.ts";
 import { ServiceMetrics } from "#discovery/service/metrics.ts";
@@ -32,6 +34,7 @@ export interface HarnessOptions {
   readonly maxSize?: number;
   readonly tokenTtlMs?: number;
   readonly reportTtlMs?: number;
+  readonly domainOf?: HttpServices["domainOf"];
   /** Stands in for parts of the service, to see what the HTTP side makes of them. */
   readonly wrap?: (discovery: Discovery) => Discovery;
 }
@@ -108,6 +111,7 @@ export async function openHarness(options: HarnessOptions = {}): Promise<Harness
       clientPort: 2379,
     },
     recordsOf: () => [],
+    domainOf: options.domainOf,
     logsRequests: true,
   });
   onTestFinished(async () => {

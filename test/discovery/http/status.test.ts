@@ -1,7 +1,7 @@
 /** The state of a token in words and numbers. */
 import { expect, test } from "vitest";
 import type { TokenStatus } from "#wire/discovery/token-status.ts";
-import { connectionFrom, openHarness } from "./harness.ts";
+import { connectionFrom, type HarnessOptions, openHarness } from "./harness.ts";
 
 const ACCEPT = { headers: { Accept: "application/vnd.quorate+json" } };
 
@@ -89,4 +89,25 @@ test("a declared member counts as registered, but is not listed as waiting", asy
   expect(status).toMatchObject({ registered: 1, missing: 2, waiting: [], domain: "e.example.com" });
   expect(status.members[0]).not.toHaveProperty("from");
   expect(status).not.toHaveProperty("expires_at");
+});
+
+test.for(["*/*", "text/html"])("?domain is one line of plain text for Accept: %s", async (Accept) => {
+  const { app, newToken } = await openHarness({ domainOf: () => "some.zone.test" });
+  const path = await newToken();
+  const response = await app.request(`${path}?domain`, { headers: { Accept } });
+  expect(response.headers.get("content-type")).toMatch(/^text\/plain/);
+  expect(await response.text()).toBe("some.zone.test\n");
+  expect(await (await app.request(`${path}?status`)).json()).toMatchObject({ domain: "some.zone.test" });
+});
+
+test.for<[string, HarnessOptions, string, RegExp]>([
+  ["a service without DNS", {}, "TOKEN", /^this service does not serve DNS; start it with --listen-dns\n$/],
+  ["a token without a name", { domainOf: () => undefined }, "TOKEN", /^this token has no name in the DNS/],
+  ["an unknown token", { domainOf: () => "a.test" }, `/${"0".repeat(32)}`, /^[^{].*\/new\?size=3/],
+  ["a key below a token", { domainOf: () => "a.test" }, "TOKEN/_config/size", /the discovery URL itself/],
+])("?domain explains its 404 for %s", async ([, options, path, text]) => {
+  const { app, newToken } = await openHarness(options);
+  const url = `${path.replace("TOKEN", await newToken())}?domain`;
+  const response = await app.request(url, { headers: { Accept: "text/html" } });
+  expect([response.status, await response.text()]).toEqual([404, expect.stringMatching(text)]);
 });
