@@ -35,7 +35,7 @@ try() {
 
   token=$("$clone/bin/quorate" new --server "$url" --size 1)
   echo "$token" | grep -Eq "^$url/[0-9a-f]{32}\$" || fail "$name: got $token for a token"
-  "$clone/bin/quorate" discover --token-url "$token" --name a --peer-url http://127.0.0.1:2380 2>/dev/null |
+  "$clone/bin/quorate" discover --discovery "$token" --name a --peer-urls http://127.0.0.1:2380 2>/dev/null |
     grep -qx "ETCD_INITIAL_CLUSTER=a=http://127.0.0.1:2380" || fail "$name: discover printed something else"
 
   kill -TERM "$service"

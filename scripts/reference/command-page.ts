@@ -30,6 +30,6 @@ function helpBlocks({ help }: Command, heading: string): string[] {
 function variablesBlock({ flags }: Command): string {
   const [example = ""] = Object.keys(flagsOf(flags));
   return prose(
-    `Each flag overrides an environment variable: --${example} is ${variableName(example, QUORATE_PREFIX)}.`,
+    `A flag overrides its environment variable: --${example} is ${variableName(example, QUORATE_PREFIX)}.`,
   );
 }

@@ -36,10 +36,10 @@ export function flagTable(flags: FlagTable): string {
 }
 
 function flagRow([name, flag]: [string, Flag<unknown>]): string[] {
-  const { short, placeholder, help, shown, fallback, formerName, alias = formerName } = flag;
+  const { short, placeholder, help, shown, fallback, hasNoVariable } = flag;
   const remarks = [
     ...(shown === "" || fallback === false ? [] : [`default ${code(shown)}`]),
-    ...(alias === undefined ? [] : [`also accepted as ${code(`--${alias}`)}`]),
+    ...(hasNoVariable ? ["has no variable"] : []),
   ];
   return [
     code(`${short === undefined ? "" : `-${short}, `}--${name} ${placeholder}`.trimEnd()),

@@ -142,7 +142,7 @@ test("join neither follows a forged member list to another cluster nor sends it 
   const [lab, plain] = openLab(context, etcd34);
   const other = await startLoner(lab, plain, "other");
   const url = await (await sharedService(lab)).newToken("size=1");
-  await lab.ok(QUORATE, ["discover", "--token-url", url, "--name=other", "--peer-url", other.peerUrl]);
+  await lab.ok(QUORATE, ["discover", "--discovery", url, "--name=other", "--peer-urls", other.peerUrl]);
   const { ca } = await makeAuthority(lab);
   const clusterId = (await fetch(`${other.peerUrl}/members`)).headers.get("x-etcd-cluster-id");
   // A forger can also pretend to have the right cluster ID.

@@ -55,9 +55,9 @@ test("etcd and quorate form a cluster over link-local addresses, and ctl reaches
   await allReady([ours, theirs]);
 
   expect(await quorate(`ctl --endpoints=${ours.clientUrl} put k v`)).toBe("OK");
-  expect(
-    await quorate(`ctl --dial-timeout=60s --discovery-url=${token} --endpoints= endpoint status`),
-  ).toContain(theirs.clientUrl);
+  expect(await quorate(`ctl --dial-timeout=60s --discovery=${token} --endpoints= endpoint status`)).toContain(
+    theirs.clientUrl,
+  );
   const setInV2 = ["-sS", "-X", "PUT", "-d", "value=v", `${ours.clientUrl}/v2/keys/k`];
   expect(await lab.ok("curl", setInV2, { place: right })).toContain('"value":"v"');
   const doctor = await lab.run(node.etcd, ["doctor", token], { place: right });

@@ -260,7 +260,7 @@ describe.concurrent.each(CLIENT_ETCDS)("%s", (_name, found) => {
         targets.every((target) => target.endsWith(advertised === "names" ? `.${ELSEWHERE}.` : `.${zone}.`)),
       ).toBe(true);
       expect(await namesFoundBy(lab, etcd, site, zone)).toEqual(NAMES);
-      expect(await namesListed(lab, site.place, "--discovery-url", discovery)).toEqual(NAMES);
+      expect(await namesListed(lab, site.place, "--discovery", discovery)).toEqual(NAMES);
     },
   );
 });

@@ -18,9 +18,11 @@ import {
   duration,
   type FlagValues,
   formatDuration,
+  formerly,
   list,
   type MergedGroups,
   text,
+  withoutVariable,
 } from "#lib/flags/flags.ts";
 import { plural } from "#lib/plural.ts";
 import { ProgressLine } from "#lib/terminal/progress-line.ts";
@@ -34,13 +36,18 @@ const TIMEOUT_MAX_MS = 500 * 3_600_000;
 
 const FLAGS = {
   Member: {
-    "token-url": text("discovery URL; must be identical on every member", "", "URL"),
+    discovery: formerly("token-url", text("discovery URL; must be identical on every member", "", "URL")),
     name: text("unique name of this member", "", "NAME"),
-    "peer-url": list("peer URLs of this member, such as http://HOST:2380", { placeholder: "URL" }),
+    "peer-urls": formerly(
+      "peer-url",
+      list("peer URLs of this member, such as http://HOST:2380", { placeholder: "URL" }),
+    ),
   },
   Output: {
     format: choice("output format", FORMATS, "env"),
-    timeout: duration("how long to wait for all members; 0s waits forever", "0s", 0, TIMEOUT_MAX_MS),
+    timeout: withoutVariable(
+      duration("how long to wait for all members; 0s waits forever", "0s", 0, TIMEOUT_MAX_MS),
+    ),
   },
   Report: {
     report: boolean("report a running cluster's members to the token, instead of registering"),
@@ -55,14 +62,14 @@ const EXIT_SIGNAL: Readonly<Record<string, number>> = { SIGINT: 130, SIGTERM: 14
 
 /** The advice after a timeout, by how far the registration got. */
 const AFTER_TIMEOUT = {
-  none: "the discovery service was unavailable, so this command did not register the member. Check --token-url and the service",
+  none: "the discovery service was unavailable, so this command did not register the member. Check --discovery and the service",
   sent: "the discovery service did not confirm the registration. It is safe to run the same command again",
   listed: "this member stays registered. Run the same command again to keep waiting",
 } as const;
 
 const HELP = `quorate discover: register a member, wait for its peers and print etcd's settings
 
-Usage: quorate discover --token-url URL --name NAME --peer-url URL[,URL] [FLAGS]
+Usage: quorate discover --discovery URL --name NAME --peer-urls URL[,URL] [FLAGS]
 
 Pass the output to etcd as environment variables:
 
@@ -70,7 +77,7 @@ Pass the output to etcd as environment variables:
 
 etcd 3.7 ignores ETCD_DISCOVERY and starts a cluster of its own. Use this command, or etcd's --discovery-token.
 
-With \`--report\`, the command needs only \`--token-url\`. It reads the cluster's credentials from etcdctl's variables.
+With \`--report\`, the command needs only \`--discovery\`. It reads the cluster's credentials from etcdctl's variables.
 
 Exit codes: 0 success, 1 failure, 2 bad usage, ${EXIT_FULL} the cluster is full.
 `;
@@ -88,14 +95,14 @@ export const discover = defineCommand({
   flags: FLAGS,
   help: HELP,
   async run(values) {
-    if (values.tokenUrl === "")
-      throw new UsageError("--token-url is missing: set it to the URL that `quorate new` printed");
+    if (values.discovery === "")
+      throw new UsageError("--discovery is missing: set it to the URL that `quorate new` printed");
     if (values.report) return report(values);
     if (values.takeOver) throw new UsageError("--take-over needs --report");
     const request: RegistrationRequest = {
-      tokenUrl: values.tokenUrl,
+      tokenUrl: values.discovery,
       name: values.name,
-      peerUrls: values.peerUrl,
+      peerUrls: values.peerUrls,
     };
     checkRequest(request);
     const tls = clientTls(values);
@@ -134,9 +141,9 @@ export const discover = defineCommand({
 });
 
 async function report(values: FlagValues<MergedGroups<typeof FLAGS>>): Promise<number> {
-  const { tokenUrl, endpoints, accessKeyFile, takeOver } = values;
-  const service = tokenService(tokenUrl, clientTls(values));
-  const credential = accessKeyFile === "" ? undefined : readKey(accessKeyFile, "--access-key-file");
+  const { discovery, endpoints, accessKeyFile, takeOver } = values;
+  const service = tokenService(discovery, clientTls(values));
+  const credential = accessKeyFile === "" ? undefined : readKey(accessKeyFile);
   const { reportThrough } = await import("../support/report-through.ts");
   const { members } = await reportThrough(service, endpoints, { credential, takeOver });
   const names = members.map(({ name, id }) => name || id).toSorted();
@@ -164,7 +171,9 @@ function checkRequest({ tokenUrl, name, peerUrls }: RegistrationRequest): void {
   if (/[\s\p{C}=,]/u.test(name))
     throw new UsageError(`--name ${JSON.stringify(name)} must not contain white space, "=" or ","`);
   if (peerUrls.length === 0)
-    throw new UsageError("--peer-url is missing: set it to this member's peer URL, such as http://HOST:2380");
+    throw new UsageError(
+      "--peer-urls is missing: set it to this member's peer URL, such as http://HOST:2380",
+    );
   try {
     parseTokenUrl(tokenUrl);
     parseMemberValue(peerUrls.map((url) => `${name}=${url}`).join(","));

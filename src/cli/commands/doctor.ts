@@ -12,7 +12,11 @@ const FLAGS = {
     timeout: duration("timeout for each request", "5s", 100, 600_000),
   },
   TLS: {
-    cacert: text("CA bundle to verify members with, instead of the system's (PEM)", "", "FILE"),
+    cacert: text(
+      "CA bundle to verify the service and members with, instead of the system's (PEM)",
+      "",
+      "FILE",
+    ),
     cert: text("client certificate (PEM)", "", "FILE"),
     key: text("private key for --cert (PEM)", "", "FILE"),
   },

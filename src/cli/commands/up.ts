@@ -4,7 +4,7 @@ import { delimiter, join, relative, resolve } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { UsageError } from "#lib/errors.ts";
 import { PACKAGE_FOLDER } from "#lib/files/package-folder.ts";
-import { boolean, formerly, integer, text } from "#lib/flags/flags.ts";
+import { boolean, formerly, integer, text, withoutVariable } from "#lib/flags/flags.ts";
 import type { Environment } from "#lib/flags/parse.ts";
 import { plural } from "#lib/plural.ts";
 import { LiveLines } from "#lib/terminal/live-lines.ts";
@@ -45,9 +45,11 @@ const FLAGS = {
     ),
   },
   Data: {
-    "data-dir": formerly(
-      "data",
-      text("directory for data and logs; reuse it to restart the same cluster", DEFAULT_FOLDER, "DIR"),
+    "data-dir": withoutVariable(
+      formerly(
+        "data",
+        text("directory for data and logs; reuse it to restart the same cluster", DEFAULT_FOLDER, "DIR"),
+      ),
     ),
     rm: boolean("delete the data directory on exit"),
   },

@@ -10,11 +10,8 @@ import { clientTls, TLS_FLAGS } from "./client-flags.ts";
 export const SERVICE_FLAGS = {
   Service: {
     server: { ...text("URL of the discovery service", "http://127.0.0.1:8087", "URL"), parse: parseServer },
-    // QUORATE_KEY_FILE names a server's private key, so the variable needs another name.
-    "access-key-file": withAlias(
-      "key-file",
-      text("file with your key for the service; --key-file for short", "", "FILE"),
-    ),
+    // QUORATE_KEY_FILE names a server's private key, so the former name works only as a flag.
+    "access-key-file": withAlias("key-file", text("file with your key for the service", "", "FILE")),
     timeout: duration("how long to wait for the service", "10s", 1, 3_600_000),
   },
   TLS: { ...TLS_FLAGS, key: text(TLS_FLAGS.key.help, "", "FILE") },
@@ -32,14 +29,14 @@ export function serviceClient(values: ServiceValues): DiscoveryClient {
   });
 }
 
-export function readKey(file: string, flag = "--key-file"): string {
+export function readKey(file: string): string {
   const content = String(readFileOf("key", file))
     .replaceAll(/(?<!\S)#.*/g, "")
     .trim();
   const [, key] = /^(?:\S+[ \t]+)?([!-~]+)$/.exec(content) ?? [];
   if (key !== undefined) return key;
   throw new UsageError(
-    `${flag} ${file} must contain exactly one key, as KEY or NAME KEY; for a TLS key, use --cert and --key`,
+    `--access-key-file ${file} must contain exactly one key, as KEY or NAME KEY; for a TLS key, use --cert and --key`,
   );
 }
 

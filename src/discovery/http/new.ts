@@ -60,7 +60,7 @@ async function creatorOf(services: HttpServices, c: HttpContext): Promise<Caller
   const advice =
     wantedBy(c.req.header("accept")) === "page"
       ? "enter it here"
-      : `${SEND_KEY} or use \`quorate new --key-file\``;
+      : `${SEND_KEY} or use \`quorate new --access-key-file\``;
   return services.access.creator({ from, key: typed || key }, advice);
 }
 

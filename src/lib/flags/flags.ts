@@ -29,12 +29,14 @@ export interface Flag<T> {
   readonly accumulates?: boolean;
   /** A one-letter alias, for dialects that have them. */
   readonly short?: string;
-  /** An earlier name, which still works as a flag and as a variable. The current name's variable takes precedence. */
+  /** An earlier name, which is never shown but still works as a flag and as a variable. */
   readonly formerName?: string;
-  /** Another name on the command line only. Its variable is not read, because it configures another command. */
+  /** An earlier name whose variable is not read, because that configures another command. */
   readonly alias?: string;
   /** Replaces the command's prefix, for a flag that shares another program's variable. */
   readonly variablePrefix?: string;
+  /** Set if the variable of this name means something else in another command. */
+  readonly hasNoVariable?: boolean;
   /** Makes an empty environment variable override the default. */
   readonly acceptsEmptyVariable?: boolean;
 }
@@ -75,7 +77,17 @@ export function variableName(flag: string, prefix: string): string {
   return prefix + flag.toUpperCase().replaceAll("-", "_");
 }
 
+/** Returns the variables that set a flag, in order of precedence. */
+export function variablesOf(name: string, flag: Flag<unknown>, prefix = QUORATE_PREFIX): string[] {
+  const names = flag.hasNoVariable ? [] : [name, flag.formerName ?? []].flat();
+  return names.map((each) => variableName(each, flag.variablePrefix ?? prefix));
+}
+
 // ---- kinds of flags
+
+export function withoutVariable<T>(flag: Flag<T>): Flag<T> {
+  return { ...flag, hasNoVariable: true };
+}
 
 export function withShort<T>(short: string, flag: Flag<T>): Flag<T> {
   return { ...flag, short };
@@ -206,11 +218,14 @@ export function describeFlags(groups: FlagGroups, prefix = QUORATE_PREFIX, shows
   const lines: string[] = [];
   for (const [title, table] of Object.entries(groups)) {
     lines.push("", `${title}:`);
-    for (const [name, { placeholder, shown, fallback, help, variablePrefix = prefix }] of Object.entries(
-      table,
-    )) {
+    for (const [name, flag] of Object.entries(table)) {
+      const { placeholder, shown, fallback, help } = flag;
       const hasDefault = shown !== "" && (fallback !== false || showsFalse);
-      const sentence = `${help} (${hasDefault ? `default ${shown}; ` : ""}${variableName(name, variablePrefix)})`;
+      const remarks = [
+        ...(hasDefault ? [`default ${shown}`] : []),
+        ...variablesOf(name, flag, prefix).slice(0, 1),
+      ];
+      const sentence = remarks.length === 0 ? help : `${help} (${remarks.join("; ")})`;
       lines.push(`  --${name} ${placeholder}`.trimEnd());
       lines.push(...wrap(sentence, HELP_WIDTH - 8).map((part) => `        ${part}`));
     }

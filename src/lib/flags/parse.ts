@@ -17,7 +17,7 @@ import {
   isSwitch,
   type MergedGroups,
   QUORATE_PREFIX,
-  variableName,
+  variablesOf,
 } from "./flags.ts";
 
 export type Environment = Readonly<Record<string, string | undefined>>;
@@ -159,11 +159,9 @@ export function withVariables(
 ): GivenFlags {
   const all = new Map(given);
   for (const [name, flag] of Object.entries(flags)) {
-    const variable = chooseVariable(
-      { name, flag },
-      environment,
-      flag.variablePrefix ?? dialect.variablePrefix,
-    );
+    const variables = variablesOf(name, flag, dialect.variablePrefix);
+    const variable = variables.find((each) => environment[each]) ?? variables[0];
+    if (variable === undefined) continue;
     const text = environment[variable];
     if (given.has(name) || text === undefined || (text === "" && !flag.acceptsEmptyVariable)) continue;
     // Kubernetes sets QUORATE_PORT=tcp://ADDRESS:PORT in every pod next to a Service named "quorate".
@@ -171,14 +169,6 @@ export function withVariables(
     all.set(name, parseValue(flags, name, text, dialect, variable));
   }
   return all;
-}
-
-/** Chooses between the variables of a flag's current and former names. */
-function chooseVariable({ name, flag }: NamedFlag, environment: Environment, prefix: string): string {
-  const { formerName } = flag;
-  const current = variableName(name, prefix);
-  if (formerName === undefined || environment[current]) return current;
-  return variableName(formerName, prefix);
 }
 
 /** Returns each flag's given value or its default, under the flag's name in camelCase. */

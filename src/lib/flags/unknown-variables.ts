@@ -4,7 +4,7 @@
  */
 
 import { suggestion } from "../suggestion.ts";
-import { type FlagGroups, QUORATE_PREFIX, variableName } from "./flags.ts";
+import { type FlagGroups, QUORATE_PREFIX, variablesOf } from "./flags.ts";
 import type { Environment } from "./parse.ts";
 
 /**
@@ -37,8 +37,5 @@ export function unknownVariableWarning(
 
 function namesOf(tables: readonly FlagGroups[], prefix: string): ReadonlySet<string> {
   const flags = tables.flatMap((groups) => Object.values(groups)).flatMap((table) => Object.entries(table));
-  const names = flags
-    .filter(([, flag]) => flag.variablePrefix === undefined)
-    .flatMap(([name, { formerName = name }]) => [name, formerName]);
-  return new Set(names.map((name) => variableName(name, prefix)));
+  return new Set(flags.flatMap(([name, flag]) => variablesOf(name, flag, prefix)));
 }

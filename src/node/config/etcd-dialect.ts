@@ -4,7 +4,7 @@
  */
 import { unreachable } from "#lib/assert.ts";
 import { messageOf, RefusedError, UsageError } from "#lib/errors.ts";
-import { type FlagTable, variableName } from "#lib/flags/flags.ts";
+import { type FlagTable, variablesOf } from "#lib/flags/flags.ts";
 import {
   type BadValue,
   type Dialect,
@@ -57,7 +57,11 @@ export function withEtcdVariables(
     note("warn", "cannot set special environment variable", { key: "ETCD_VERSION", value: version });
 
   const given = withVariables(flags, commandLine, environment, ETCD_DIALECT);
-  const variables = new Map(Object.keys(flags).map((name) => [variableName(name, ETCD_PREFIX), name]));
+  const variables = new Map(
+    Object.entries(flags).flatMap(([name, flag]) =>
+      variablesOf(name, flag, ETCD_PREFIX).map((variable) => [variable, name] as const),
+    ),
+  );
   for (const [variable, name] of variables) {
     const text = environment[variable];
     if (text === undefined || !given.has(name)) continue;

@@ -4,7 +4,7 @@
  * Source: etcd `server/etcdmain/{config,help}.go`, `server/embed/config.go`.
  */
 
-import { boolean, type FlagGroups, type FlagValues, flagsOf, text, withAlias } from "#lib/flags/flags.ts";
+import { boolean, type FlagGroups, type FlagValues, flagsOf, formerly, text } from "#lib/flags/flags.ts";
 import { goChoice, goDuration, goInteger, goList, goOrigins, goUrls } from "#lib/flags/go-values.ts";
 import { type GivenFlags, valuesOf } from "#lib/flags/parse.ts";
 import { isAtLeast } from "#wire/proto/etcd-version.ts";
@@ -101,7 +101,7 @@ const GROUPS = {
         "replace a dead member if the token is full, like `quorate join`; reads credentials from etcdctl's variables",
       ),
     ),
-    "discovery-replace-after": extension(withAlias("replace-after", REPLACE_AFTER_FLAG)),
+    "replace-after": extension(formerly("discovery-replace-after", REPLACE_AFTER_FLAG)),
     "discovery-cluster-id": extension(CLUSTER_ID_FLAG),
     "discovery-proxy": text("HTTP proxy for requests to the discovery service", "", "URL"),
     "discovery-token": text("token for v3 discovery; needs --discovery-endpoints", "", "TOKEN"),

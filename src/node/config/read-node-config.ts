@@ -222,7 +222,7 @@ function complete(
     discoveryProxy: settings.discoveryProxy,
     discoveryFallback: settings.discoveryFallback,
     discoveryReplace: settings.discoveryReplace,
-    discoveryReplaceAfterMs: settings.discoveryReplaceAfter,
+    discoveryReplaceAfterMs: settings.replaceAfter,
     discoveryClusterId: settings.discoveryClusterId,
     discoverySrv: settings.discoverySrv,
     discoverySrvName: settings.discoverySrvName,

@@ -1,6 +1,6 @@
 /** The flags that every command accepts. Their names and defaults are etcdctl's. */
 
-import { boolean, choice, type FlagValues, text, withShort } from "#lib/flags/flags.ts";
+import { boolean, choice, type FlagValues, formerly, text, withShort } from "#lib/flags/flags.ts";
 import { goDecimal, goDuration, goList } from "#lib/flags/go-values.ts";
 import { OUTPUT_VERSIONS } from "./printers/output-style.ts";
 
@@ -9,7 +9,10 @@ export const GLOBAL_FLAGS = {
   endpoints: goList("client endpoints, as HOST:PORT or URLs", ["127.0.0.1:2379"]),
   "discovery-srv": withShort("d", text("domain whose SRV records list the client endpoints")),
   "discovery-srv-name": text("suffix of the SRV service name: _etcd-client-NAME._tcp"),
-  "discovery-url": text("find the endpoints from the cluster's discovery URL"),
+  discovery: formerly(
+    "discovery-url",
+    text("find the endpoints from the cluster's discovery URL", "", "URL"),
+  ),
   "insecure-discovery": boolean("accept endpoints without TLS from SRV records", true),
   "write-out": withShort("w", text("output format: simple, json, fields, table or protobuf", "simple")),
   hex: boolean("print keys, values and IDs in hexadecimal"),

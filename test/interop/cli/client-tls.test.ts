@@ -36,7 +36,7 @@ test("new and discover work with mutual TLS, and explain a missing CA or certifi
   });
   const alone = await quorate(lab, "new", "--server", url, "--size", "1", ...known);
   const one = alone.output.split("\n").at(-1) ?? "";
-  const member = ["--token-url", one, "--name", "a", "--peer-url", "https://10.0.0.1:2380"];
+  const member = ["--discovery", one, "--name", "a", "--peer-urls", "https://10.0.0.1:2380"];
   const printed = await quorate(lab, "discover", ...member, ...known);
   expect(printed.code).toBe(0);
   expect(printed.output).toContain("ETCD_INITIAL_CLUSTER=a=https://10.0.0.1:2380");

@@ -30,7 +30,7 @@ const FORMS = {
 };
 
 const discoverArgs = (tokenUrl: string, name: string, peerUrl: string): string[] =>
-  ["discover", "--token-url", tokenUrl].concat("--name", name, "--peer-url", peerUrl);
+  ["discover", "--discovery", tokenUrl].concat("--name", name, "--peer-urls", peerUrl);
 
 /** Starts etcd with the shell line of `form`. Its listen URLs come from variables, as in a unit file. */
 async function startByDiscover(

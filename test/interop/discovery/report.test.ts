@@ -45,7 +45,7 @@ test("DNS, proxies and late founders find the current member after a full replac
   const url = await service.newToken("size=1&domain=example.test");
   const token = url.slice(-32);
   const report = (endpoint: string) =>
-    lab.ok(QUORATE, ["discover", "--report", "--token-url", url, "--endpoints", endpoint]);
+    lab.ok(QUORATE, ["discover", "--report", "--discovery", url, "--endpoints", endpoint]);
 
   const founder = await startMember(lab, etcd, {
     name: "old",
@@ -80,7 +80,16 @@ test("DNS, proxies and late founders find the current member after a full replac
   );
   expect(await lookUp("old.example.test")).toBe("");
   expect(
-    await lab.ok(QUORATE, ["token", "resize", url, "3", "--server", service.url, "--key-file", adminKey]),
+    await lab.ok(QUORATE, [
+      "token",
+      "resize",
+      url,
+      "3",
+      "--server",
+      service.url,
+      "--access-key-file",
+      adminKey,
+    ]),
   ).toContain("start 2 more");
 
   await service.restart("SIGKILL");
@@ -176,7 +185,7 @@ test("etcd 3.7 needs no key, reports over TLS, and takes its token over after a 
   const url = await service.curl("-u", `:${teamKey}`, "/new?size=1");
   const env = { ETCDCTL_CACERT: ca, ETCDCTL_CERT: cert, ETCDCTL_KEY: key };
   const report = async (...flags: string[]) =>
-    (await lab.run(QUORATE, ["discover", "--report", "--token-url", url, "--cacert", ca, ...flags], { env }))
+    (await lab.run(QUORATE, ["discover", "--report", "--discovery", url, "--cacert", ca, ...flags], { env }))
       .output;
   const founder = await startMember(lab, etcd, {
     name: "old",

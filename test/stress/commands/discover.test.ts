@@ -38,7 +38,15 @@ function discover(
   more: readonly string[] = [],
   options: RunOptions = {},
 ): Promise<Outcome> {
-  const member = ["discover", "--token-url", token, "--name", name, "--peer-url", `http://${name}.test:2380`];
+  const member = [
+    "discover",
+    "--discovery",
+    token,
+    "--name",
+    name,
+    "--peer-urls",
+    `http://${name}.test:2380`,
+  ];
   return quorate([...member, ...more], options);
 }
 
@@ -84,7 +92,7 @@ test("discover exits with 3 when the cluster is full", async () => {
 
 test("--format json prints the variables, including both peer URLs of a member", async () => {
   const token = await newToken(1);
-  const { stdout } = await discover(token, "a", ["--peer-url", "http://10.0.0.1:2380", "--format", "json"]);
+  const { stdout } = await discover(token, "a", ["--peer-urls", "http://10.0.0.1:2380", "--format", "json"]);
   expect(JSON.parse(stdout)).toEqual({
     ETCD_NAME: "a",
     ETCD_INITIAL_ADVERTISE_PEER_URLS: "http://a.test:2380,http://10.0.0.1:2380",
@@ -152,15 +160,15 @@ describe("discover fails with one line", () => {
 
   test("that quotes the service's reason for rejecting a registration", async () => {
     const token = await newToken(2);
-    const member = ["discover", "--token-url", token, "--name"];
+    const member = ["discover", "--discovery", token, "--name"];
     let refused: Promise<Outcome> | undefined;
     const onStderr = (text: string, child: ChildProcess): void => {
       if (!text.includes("waiting for 1 more")) return;
-      refused ??= quorate([...member, "b", "--peer-url", "http://127.0.0.1:2380"]).finally(() =>
+      refused ??= quorate([...member, "b", "--peer-urls", "http://127.0.0.1:2380"]).finally(() =>
         child.kill(),
       );
     };
-    await quorate([...member, "a", "--peer-url", "http://10.0.0.1:2380"], { onStderr });
+    await quorate([...member, "a", "--peer-urls", "http://10.0.0.1:2380"], { onStderr });
     const { code, stderr } = (await refused) ?? { code: undefined, stderr: "" };
     expect(code).toBe(1);
     expect(stderr).toMatch(/^quorate: 209: Invalid field \([^\n]*127\.0\.0\.1[^\n]*$/m);
@@ -168,16 +176,16 @@ describe("discover fails with one line", () => {
 });
 
 describe("discover reports bad usage", () => {
-  const good = { "token-url": "http://d/t", name: "a", "peer-url": "http://a:2380" };
+  const good = { discovery: "http://d/t", name: "a", "peer-urls": "http://a:2380" };
 
   test.each([
-    [{ "token-url": "" }, "--token-url is missing"],
+    [{ discovery: "" }, "--discovery is missing"],
     [{ name: "" }, "--name is missing"],
-    [{ "peer-url": "" }, "--peer-url is missing"],
-    [{ "token-url": "http://d" }, "it has no token after the host"],
-    [{ "token-url": "http://d/new" }, "it creates a new token on each request"],
-    [{ "peer-url": "http://a" }, "has no port"],
-    [{ "peer-url": "ftp://a:1" }, 'has the scheme "ftp"'],
+    [{ "peer-urls": "" }, "--peer-urls is missing"],
+    [{ discovery: "http://d" }, "it has no token after the host"],
+    [{ discovery: "http://d/new" }, "it creates a new token on each request"],
+    [{ "peer-urls": "http://a" }, "has no port"],
+    [{ "peer-urls": "ftp://a:1" }, 'has the scheme "ftp"'],
     [{ name: "a b" }, '"a b" must not contain white space, "=" or ","'],
     [{ name: "a=b" }, '"a=b" must not contain white space, "=" or ","'],
     [{ name: "a,b" }, '"a,b" must not contain white space, "=" or ","'],

@@ -66,7 +66,7 @@ test.each([
 
 test("an unknown QUORATE_ variable causes a warning, but another command's variable does not", async () => {
   const { code, stderr } = await quorate(["new", "--server", "http://127.0.0.1:9", "--timeout=1s"], {
-    env: { QUORATE_SISE: "5", QUORATE_MAX_SIZE: "9", QUORATE_TOKEN_URL: "x" },
+    env: { QUORATE_SISE: "5", QUORATE_MAX_SIZE: "9", QUORATE_DISCOVERY: "x" },
   });
   expect(code).toBe(1);
   const [warning, reason] = stderr.split("\n");
@@ -114,12 +114,12 @@ test.each([
   expect(code).toBe(0);
 });
 
-test("up reads QUORATE_DATA and ignores the variables of a Kubernetes Service, without a warning", async () => {
+test("up ignores the service's QUORATE_DATA and the variables of a Kubernetes Service, without a warning", async () => {
   const env = {
-    QUORATE_DATA: "absent",
+    QUORATE_DATA: "registry",
     QUORATE_PORT: "tcp://10.0.0.11:8087",
     QUORATE_SERVICE_HOST: "10.0.0.11",
   };
   const { stderr } = await quorate(["up", "--kill=leader"], { env });
-  expect(stderr).toMatch(/^quorate: no `quorate up` is running in absent;/);
+  expect(stderr).toMatch(/^quorate: no `quorate up` is running in quorate-up;/);
 });

@@ -3,7 +3,7 @@ import { existsSync } from "node:fs";
 import { isIP } from "node:net";
 import { type Command, defineCommand, printNote } from "#cli/support/command.ts";
 import { UsageError } from "#lib/errors.ts";
-import { duration, list, text } from "#lib/flags/flags.ts";
+import { duration, list, text, withoutVariable } from "#lib/flags/flags.ts";
 import { withoutZone } from "#lib/ipv6-zone.ts";
 import { type Authority, filesOf, issuePair, openAuthority, readCertificates } from "#wire/pki/authority.ts";
 import { dayOf } from "#wire/pki/certificate-faults.ts";
@@ -95,7 +95,7 @@ function issueCommand({
           placeholder: "HOST",
           each: parseHost,
         }),
-        name: {
+        name: withoutVariable({
           ...text(
             `common name${needsHosts ? " (by default the first host)" : ""}; the files are NAME-${kind}.pem ` +
               `and NAME-${kind}.key`,
@@ -103,7 +103,7 @@ function issueCommand({
             "NAME",
           ),
           parse: parseName,
-        },
+        }),
         validity: duration("how long the certificate is valid", "365d", 60_000, 100 * 365 * 86_400_000),
         dir: DIR,
       },

@@ -3,7 +3,7 @@
 import { defineCommand, printNote } from "#cli/support/command.ts";
 import { commandGroup } from "#cli/support/command-group.ts";
 import { UsageError } from "#lib/errors.ts";
-import { duration, text } from "#lib/flags/flags.ts";
+import { duration, text, withoutVariable } from "#lib/flags/flags.ts";
 import {
   createAuthority,
   openAuthority,
@@ -19,8 +19,10 @@ import { pkiRenew } from "./renew.ts";
 const INIT_FLAGS = {
   Authority: {
     dir: DIR,
-    name: text("common name of the CA", "etcd authority", "NAME"),
-    validity: duration("how long the CA is valid", "3650d", 3_600_000, 100 * 365 * 86_400_000),
+    name: withoutVariable(text("common name of the CA", "etcd authority", "NAME")),
+    validity: withoutVariable(
+      duration("how long the CA is valid", "3650d", 3_600_000, 100 * 365 * 86_400_000),
+    ),
   },
 };
 

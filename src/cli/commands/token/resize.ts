@@ -13,7 +13,7 @@ const HELP = `quorate token resize: let more machines join a running cluster
 Usage: quorate token resize URL SIZE [FLAGS]
 
 The command proves its right by reading a key from the cluster, with the credentials in etcdctl's variables.
-With \`--key-file\`, it instead sends the token's owner key or an admin key to \`--server\`.
+With \`--access-key-file\`, it instead sends the token's owner key or an admin key to \`--server\`.
 `;
 
 export const resize = defineCommand({

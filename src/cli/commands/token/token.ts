@@ -26,7 +26,7 @@ const SUMMARIES = {
 
 const HELP = `quorate token: list, inspect, extend, resize and delete discovery tokens
 
-Usage: quorate token COMMAND --key-file FILE [FLAGS]
+Usage: quorate token COMMAND --access-key-file FILE [FLAGS]
 
 The key must be in the service's \`--admin-key\` file, except for \`resize\`. To create a token, use \`quorate new\`.
 
@@ -102,12 +102,12 @@ export const token = commandGroup("token", HELP, { list, show, extend, resize, d
 
 function adminClient(values: ServiceValues): DiscoveryClient {
   if (values.accessKeyFile === "")
-    throw new UsageError("missing --key-file; it needs a key from the service's --admin-key file");
+    throw new UsageError("missing --access-key-file; it needs a key from the service's --admin-key file");
   return serviceClient(values);
 }
 
 function helpOf(name: keyof typeof SUMMARIES, args = " HASH|TOKEN|URL"): string {
-  return `quorate token ${name}: ${SUMMARIES[name]}\n\nUsage: quorate token ${name}${args} --key-file FILE [FLAGS]\n`;
+  return `quorate token ${name}: ${SUMMARIES[name]}\n\nUsage: quorate token ${name}${args} --access-key-file FILE [FLAGS]\n`;
 }
 
 function nameOf({ hash, label }: TokenSummary): string {

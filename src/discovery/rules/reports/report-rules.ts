@@ -73,7 +73,7 @@ export function resizeCluster(rules: Rules, cluster: Cluster, size: number): Clu
     refuse(
       "size_fixed",
       `the cluster has ${plural(voters, "voting member")}, and a resize to ${size} does not remove any; remove ${voters - size} with ` +
-        "`etcdctl member list` and `etcdctl member remove ID`, run `quorate discover --report --token-url URL`, and resize again",
+        "`etcdctl member list` and `etcdctl member remove ID`, run `quorate discover --report --discovery URL`, and resize again",
     );
   return { ...cluster, wantedSize: size };
 }

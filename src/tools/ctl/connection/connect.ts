@@ -28,10 +28,10 @@ export async function clusterOf(values: GlobalValues, given: ReadonlySet<string>
     refuse("--auth-jwt-token and --user cannot be set at the same time, choose one");
   if (!/^[ -~]*$/.test(values.authJwtToken))
     refuse("--auth-jwt-token must be printable ASCII", "remove any line break from the token");
-  const { discoverySrv, discoveryUrl, insecureDiscovery } = values;
+  const { discoverySrv, discovery, insecureDiscovery } = values;
   const serverName = insecureDiscovery ? "" : discoverySrv;
   const cluster = { ...values, serverName, getPassword: promptPasswordOnce("Password: ") };
-  if (discoverySrv === "" && discoveryUrl === "") return cluster;
+  if (discoverySrv === "" && discovery === "") return cluster;
   const { discoverEndpoints } = await import("./endpoint-discovery.ts");
   const endpoints = await discoverEndpoints(values);
   return endpoints.length === 0 ? cluster : { ...cluster, endpoints };

@@ -1,4 +1,4 @@
-/** Finds endpoints through SRV records (`--discovery-srv`) or the cluster's discovery token (`--discovery-url`). */
+/** Finds endpoints through SRV records (`--discovery-srv`) or the cluster's discovery token (`--discovery`). */
 
 import { tokenService } from "#client/http/token-service.ts";
 import { readV2 } from "#client/v2/requests.ts";
@@ -12,7 +12,7 @@ import type { GlobalValues } from "../global-flags.ts";
 /** @throws Failure */
 export async function discoverEndpoints(values: GlobalValues): Promise<readonly string[]> {
   try {
-    return await (values.discoveryUrl === "" ? bySrv(values) : byToken(values));
+    return await (values.discovery === "" ? bySrv(values) : byToken(values));
   } catch (error) {
     if (error instanceof EnvironmentError || error instanceof RefusedError)
       throw new Failure(ExitCode.error, error.message, {
@@ -34,8 +34,8 @@ async function bySrv(values: GlobalValues): Promise<readonly string[]> {
 
 /** A token lists only peer URLs, so this fetches the client URLs from one of the peers. */
 async function byToken(values: GlobalValues): Promise<readonly string[]> {
-  const { discoveryUrl, cacert: caFile, cert: certFile, key: keyFile, dialTimeout: timeoutMs } = values;
-  const { url, http } = tokenService(discoveryUrl, { caFile, certFile, keyFile });
+  const { discovery, cacert: caFile, cert: certFile, key: keyFile, dialTimeout: timeoutMs } = values;
+  const { url, http } = tokenService(discovery, { caFile, certFile, keyFile });
   const result = await readV2({ url, http, timeoutMs });
   if (result.type === "unavailable" && result.error !== undefined) throw result.error;
   if (result.type !== "listing")

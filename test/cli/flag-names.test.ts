@@ -1,0 +1,70 @@
+/** No test can see that two flags mean the same, but it can make whoever reuses a name say so. */
+import { expect, test } from "vitest";
+import { COMMANDS } from "#cli/run.ts";
+import { flagsOf, variablesOf } from "#lib/flags/flags.ts";
+import { parseFlags } from "#lib/flags/parse.ts";
+import { readEtcdFlags, withEtcdVariables } from "#node/config/etcd-dialect.ts";
+import { NODE_FLAGS } from "#node/config/node-flags.ts";
+import { readFlags } from "#tools/ctl/command-line/etcdctl-dialect.ts";
+import { GLOBAL_FLAGS } from "#tools/ctl/global-flags.ts";
+
+/** The variables that several commands describe in different words, and the one thing that each means. */
+const MEANINGS = {
+  QUORATE_ACCESS_KEY_FILE: "the user's key for the service",
+  QUORATE_CACERT: "the CA of the servers that the command connects to",
+  QUORATE_CERT: "the certificate that the command presents to them",
+  QUORATE_DATA_DIR: "the directory of the service's registry",
+  QUORATE_DISCOVERY: "the cluster's discovery URL",
+  QUORATE_DOMAIN: "a token's own domain",
+  QUORATE_JSON: "print JSON",
+  QUORATE_LABEL: "a token's label",
+  QUORATE_LOG_FORMAT: "the format of log lines",
+  QUORATE_NAME_SERVER: "the DNS servers to ask",
+  QUORATE_SIZE: "the number of members",
+  QUORATE_TIMEOUT: "the timeout of one request",
+};
+
+const commands = await Promise.all(Object.values(COMMANDS).map(({ load }) => load()));
+const flags = commands.flatMap((command) =>
+  Object.values(command.flags).flatMap((table) => Object.entries(table)),
+);
+
+test("a variable means the same in every command that reads it", () => {
+  const readers = Map.groupBy(flags, ([name, flag]) => variablesOf(name, flag)[0] ?? "");
+  const unexplained = [...readers]
+    .filter(([variable]) => variable.startsWith("QUORATE_") && !(variable in MEANINGS))
+    .filter(([, all]) => new Set(all.map(([, { help }]) => help)).size > 1);
+  expect(
+    unexplained.map(([variable]) => variable),
+    "rename the flag, use withoutVariable, or add it to MEANINGS",
+  ).toEqual([]);
+});
+
+test("a flag takes the same kind of value in every command", () => {
+  const mixed = [...Map.groupBy(flags, ([name]) => name)].filter(
+    ([, all]) => new Set(all.map(([, { type }]) => type)).size > 1,
+  );
+  expect(mixed.map(([name]) => name)).toEqual([]);
+});
+
+test("a former name that is still read as a variable is no flag's current name", () => {
+  const former = new Set(flags.map(([, { formerName }]) => formerName));
+  expect([...flags, ...Object.entries(GLOBAL_FLAGS)].filter(([name]) => former.has(name))).toEqual([]);
+});
+
+test("the former names of --discovery, --peer-urls and --replace-after still work", async () => {
+  const discover = flagsOf((await COMMANDS["discover"]?.load())?.flags ?? {});
+  const environment = { QUORATE_TOKEN_URL: "u", QUORATE_TIMEOUT: "1s" };
+  expect(parseFlags({ discover }, ["--peer-url=p"], environment).values).toMatchObject({
+    discovery: "u",
+    peerUrls: ["p"],
+    timeout: 0,
+  });
+  expect(readFlags(GLOBAL_FLAGS, ["--discovery-url=u"]).given).toEqual(new Map([["discovery", "u"]]));
+  const given = new Map([["replace-after", 1000]]);
+  expect(readEtcdFlags(NODE_FLAGS, ["--discovery-replace-after=1s"])).toEqual(given);
+  expect(withEtcdVariables(NODE_FLAGS, new Map(), { ETCD_DISCOVERY_REPLACE_AFTER: "1s" })).toMatchObject({
+    given,
+    notes: [{ level: "info" }],
+  });
+});
