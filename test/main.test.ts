@@ -56,24 +56,30 @@ test("three nodes form a cluster with a token, and a fourth becomes a proxy", as
 test("three nodes form a cluster from the service's SRV records", async (context) => {
   const [lab, node] = openLab(context, NODE);
   const service = await Quorate.start(lab, { dns: `127.0.0.1:${await freePort()}` });
-  // Only SRV queries go to the service, so the members use a host name that every machine resolves.
   const peers = await Promise.all(NAMES.map(async (name) => ({ name, peerPort: await freePort() })));
-  const declared = peers.map(({ name, peerPort }) => `member=${name}=http://localhost:${peerPort}`);
+  // The service has no address for the first member's host, and is the only source of the others' addresses.
+  const hostOf = (name: string): string => (name === "m1" ? "localhost" : "127.0.0.1");
+  const declared = peers.map(({ name, peerPort }) => `member=${name}=http://${hostOf(name)}:${peerPort}`);
   const url = await send(`${service.url}/new?size=3&${declared.join("&")}`);
   const domain = (await send(`${url}?domain`)).trim();
 
   const resolver = new Resolver();
   resolver.setServers([service.dns]);
   expect(await resolver.resolveSrv(`_etcd-server._tcp.${domain}`)).toMatchObject(
-    peers.map(({ peerPort }) => ({ name: "localhost", port: peerPort })),
+    peers.map(({ name, peerPort: port }) => ({
+      name: name === "m1" ? "localhost" : expect.stringContaining(domain),
+      port,
+    })),
   );
 
-  const options = {
-    advertised: "localhost",
-    flags: ["--discovery-srv", domain],
-    env: { QUORATE_NAME_SERVER: service.dns },
-  };
-  const members = await Promise.all(peers.map((peer) => startMember(lab, node, { ...peer, ...options })));
+  const flags = ["--discovery-srv", domain];
+  const byVariable = { flags, env: { QUORATE_NAME_SERVER: service.dns } };
+  const byFlag = { flags: [...flags, "--name-server", service.dns] };
+  const members = await Promise.all(
+    peers.map((peer, at) =>
+      startMember(lab, node, { ...peer, advertised: hostOf(peer.name), ...(at === 0 ? byVariable : byFlag) }),
+    ),
+  );
   await allReady(members);
   await expectOneCluster(members[0], members);
 });

@@ -13,7 +13,7 @@ Run an etcd-compatible cluster member or proxy. It accepts the flags of etcd 3.4
 - Turn a boolean flag off with an equals sign: --pre-vote=false. Write durations as '100ms', '5s' or '1h30m'.
 - Separate list items with commas. If you repeat a flag, only the last value is used, except with --feature-gates.
 - A member that has data keeps its cluster and peer URLs, regardless of the bootstrap and discovery flags.
-- 'QUORATE_NAME_SERVER=ADDRESS[:PORT]' sends the SRV queries of --discovery-srv to that DNS server.`;
+- The default of --name-server is 'QUORATE_NAME_SERVER', as for the other commands.`;
 
 const FILE = `## Configuration file
 

@@ -16,8 +16,9 @@ import {
   type AddressResolver,
   lookupFailure,
   type NameResolver,
+  nameServerAdvice,
   type ServiceRecord,
-} from "#wire/client/resolver.ts";
+} from "#lib/resolver.ts";
 import type { InitialCluster } from "./registration/initial-cluster.ts";
 
 export interface SrvRequest {
@@ -79,7 +80,7 @@ function clusterOf(
   failures: readonly string[],
   request: SrvRequest,
 ): InitialCluster {
-  if (entries.length === 0) throw refusal("srv_lookup", failures.join("; "));
+  if (entries.length === 0) throw refusal("srv_lookup", [...failures, nameServerAdvice()].join("; "));
   const schemes = new Set(entries.map(({ url }) => parseUrl(url).scheme));
   if (schemes.size > 1) {
     throw refusal(

@@ -6,9 +6,9 @@
 import { Registry } from "prom-client";
 import { KEYSPACE_LIMITS, SlowClientBudget } from "#lib/limits/slow-client-budget.ts";
 import type { Logger } from "#lib/log/logger.ts";
+import { systemResolver } from "#lib/resolver.ts";
 import { VERSION } from "#lib/version.ts";
 import type { ConnectTls } from "#wire/client/dial.ts";
-import { systemResolver } from "#wire/client/resolver.ts";
 import { GrpcServer } from "#wire/grpc/server.ts";
 import type { TlsSide } from "#wire/pki/tls.ts";
 import { formatId } from "#wire/proto/member-id.ts";

@@ -24,7 +24,9 @@ import {
   text,
   withoutVariable,
 } from "#lib/flags/flags.ts";
+import { NAME_SERVER_FLAGS } from "#lib/flags/name-server-flag.ts";
 import { plural } from "#lib/plural.ts";
+import { useNameServers } from "#lib/resolver.ts";
 import { ProgressLine } from "#lib/terminal/progress-line.ts";
 import { clientTls, ENDPOINTS_FLAG, TLS_FLAGS } from "../support/client-flags.ts";
 import { defineCommand, EXIT_FULL, printNote } from "../support/command.ts";
@@ -55,6 +57,7 @@ const FLAGS = {
     "access-key-file": text("file with the owner key or an admin key, if the report needs one", "", "FILE"),
     "take-over": boolean("make the token follow this cluster after a restore or a change of its report key"),
   },
+  ...NAME_SERVER_FLAGS,
   TLS: TLS_FLAGS,
 };
 
@@ -97,6 +100,7 @@ export const discover = defineCommand({
   async run(values) {
     if (values.discovery === "")
       throw new UsageError("--discovery is missing: set it to the URL that `quorate new` printed");
+    useNameServers(values.nameServer);
     if (values.report) return report(values);
     if (values.takeOver) throw new UsageError("--take-over needs --report");
     const request: RegistrationRequest = {

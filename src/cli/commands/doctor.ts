@@ -1,5 +1,6 @@
 /** `quorate doctor`: explains why a cluster does not form or is unhealthy, and how to fix it. */
 import { boolean, duration, text } from "#lib/flags/flags.ts";
+import { NAME_SERVER_FLAGS } from "#lib/flags/name-server-flag.ts";
 import { diagnose } from "#tools/doctor/diagnose.ts";
 import { countOf, describeReport, isHealthy } from "#tools/doctor/report.ts";
 import { readSubject } from "#tools/doctor/subject.ts";
@@ -11,6 +12,7 @@ const FLAGS = {
     json: boolean("print the report as JSON"),
     timeout: duration("timeout for each request", "5s", 100, 600_000),
   },
+  ...NAME_SERVER_FLAGS,
   TLS: {
     cacert: text(
       "CA bundle to verify the service and members with, instead of the system's (PEM)",
@@ -52,7 +54,11 @@ export const doctor = defineCommand({
   async run(values, args, { afterDashes }) {
     const { json, timeout: timeoutMs } = values;
     const tls = clientTls(values);
-    const sections = await diagnose(readSubject(args, afterDashes, process.env), { tls, timeoutMs });
+    const sections = await diagnose(readSubject(args, afterDashes, process.env), {
+      tls,
+      timeoutMs,
+      nameServers: values.nameServer,
+    });
     process.stdout.write(
       json
         ? `${JSON.stringify({ well: isHealthy(sections), sections }, undefined, 2)}\n`

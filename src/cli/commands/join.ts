@@ -1,11 +1,12 @@
 /** `quorate join`: one command for a machine's first start, its restarts and its replacement. */
-import { accessSync, constants, readdirSync, rmdirSync } from "node:fs";
+import { accessSync, constants, existsSync, readdirSync, rmdirSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { founderKey } from "#client/registration/founder-key.ts";
 import { UsageError } from "#lib/errors.ts";
 import { filesEnding } from "#lib/files/files-ending.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import { createLogger } from "#lib/log/logger.ts";
+import { useNameServers } from "#lib/resolver.ts";
 import { removeRegistrationMark } from "#node/bootstrap/registration-mark.ts";
 import type { NodeConfig } from "#node/config/node-config.ts";
 import { forgetProxy, inaccessible } from "#node/data-dir.ts";
@@ -15,6 +16,7 @@ import { finishJoin, Joiner, type JoinerOptions } from "#node/replace/joiner.ts"
 import { EtcdCommand } from "#tools/join/etcd-command.ts";
 import { JOIN_FLAGS, type JoinValues, joiningConfig } from "#tools/join/join-flags.ts";
 import { findProgram, runEtcd, runIfSideProcess, type SideTask } from "#tools/join/run-etcd.ts";
+import { srvSettings } from "#tools/join/srv-settings.ts";
 import { defineCommand, EXIT_FULL, printNote } from "../support/command.ts";
 import { endBySignal } from "../support/stop-signal.ts";
 
@@ -24,6 +26,9 @@ Usage: quorate join --discovery URL [FLAGS] -- etcd [ETCD FLAGS]
 
 Use the same command on every machine and for every start. With data, etcd starts at once.
 Without data, the machine helps to bootstrap the cluster, replaces a dead member, or fills a vacancy.
+
+With etcd's --discovery-srv instead of a URL, it only bootstraps: it looks up the members, at
+--name-server if that is set, and passes them to etcd.
 
 The flags for the member API use etcdctl's variables, such as ETCDCTL_USER.
 
@@ -44,6 +49,8 @@ export const join = defineCommand({
     const etcd = new EtcdCommand({ argv, environment: process.env }, values.discovery);
     const options = optionsOf(values, etcd.config);
     const { config, markDir, logger } = options;
+    useNameServers(config.nameServers);
+    if (config.discoverySrv !== "") return joinBySrv(name, etcd, options, values.dryRun);
     if (await runIfSideProcess(sideTask(options))) return 0;
     if (values.dryRun) return dryRun(options);
     const program = findProgram(name);
@@ -89,21 +96,54 @@ function optionsOf(values: JoinValues, config: NodeConfig): JoinerOptions {
   };
 }
 
-async function prepare(options: JoinerOptions): ReturnType<Joiner["prepare"]> {
+/** SRV records only list the founders, so there is nothing to replace, promote or report. */
+async function joinBySrv(
+  name: string,
+  etcd: EtcdCommand,
+  options: JoinerOptions,
+  isDry: boolean,
+): Promise<number> {
+  const { config, markDir, logger, signal } = options;
+  const isProxy = config.proxy !== "off";
+  if (isDry && hasMemberData(config)) return dryRun(options);
+  if (hasMemberData(config) || (isProxy && !isDry && existsSync(`${config.dataDir}/proxy/cluster`)))
+    return runEtcd(findProgram(name), etcd.forRestart());
+  const settings = await stoppable(srvSettings(config, logger, signal));
+  if (isDry) {
+    process.stdout.write(`Decision: start with the members in DNS: ${settings["initial-cluster"]}\n`);
+    return 0;
+  }
+  const program = findProgram(name);
+  logger.info("starting etcd", settings);
+  // etcd takes a directory with a member folder for a member's.
+  const folder = isProxy ? config.dataDir : markDir;
+  checkWritable(folder);
+  return runEtcd(program, etcd.withSettings(settings, folder));
+}
+
+function prepare(options: JoinerOptions): ReturnType<Joiner["prepare"]> {
   const joiner = new Joiner(options);
   // A machine that cannot store data must find that out before it changes the cluster.
+  checkWritable(options.markDir);
+  forgetProxy(options.config.dataDir);
+  return stoppable(joiner.prepare());
+}
+
+function checkWritable(folder: string): void {
   try {
-    makeDirectory(options.markDir);
-    accessSync(options.markDir, constants.W_OK);
+    makeDirectory(folder);
+    accessSync(folder, constants.W_OK);
   } catch (error) {
     throw inaccessible(error);
   }
-  forgetProxy(options.config.dataDir);
-  // Process 1 of a container ignores the signals that it does not handle.
+}
+
+/** Process 1 of a container ignores the signals that it does not handle. */
+async function stoppable<T>(work: Promise<T>): Promise<T> {
   for (const signal of STOP_SIGNALS) process.on(signal, endBySignal);
-  const start = await joiner.prepare();
+  const result = await work;
   for (const signal of STOP_SIGNALS) process.off(signal, endBySignal);
-  return start;
+  return result;
 }
 
 function sideTask(options: JoinerOptions): SideTask {

@@ -5,13 +5,14 @@
 
 import { flushCompileCache } from "node:module";
 import { EnvironmentError, RefusedError, UsageError } from "#lib/errors.ts";
+import { NAME_SERVER_FLAGS } from "#lib/flags/name-server-flag.ts";
 import { loadLate } from "#lib/load-late.ts";
 import { logBug } from "#lib/log/log-bug.ts";
 import { createLogger, type Logger } from "#lib/log/logger.ts";
+import { systemResolver, useNameServers } from "#lib/resolver.ts";
 import { VERSION } from "#lib/version.ts";
 import { logClockJumps } from "#lib/wall-clock.ts";
 import { type BootstrapTools, proxyPeerUrls } from "#node/bootstrap/bootstrap.ts";
-import { NAME_SERVER_FLAGS, useNameServers } from "#node/config/name-servers.ts";
 import type { NodeConfig } from "#node/config/node-config.ts";
 import { describeNodeFlags, readNodeConfig } from "#node/config/read-node-config.ts";
 import { forgetProxy, openDataDir } from "#node/data-dir.ts";
@@ -20,7 +21,6 @@ import { NodeLog } from "#node/node-log.ts";
 import { startMember } from "#node/start.ts";
 import { logStartFailure } from "#node/start-failure.ts";
 import { refuseRemoved } from "#tools/removed-commands.ts";
-import { systemResolver } from "#wire/client/resolver.ts";
 import { ETCD_VERSION } from "#wire/proto/etcd-version.ts";
 import { type Command, EXIT_FULL } from "../support/command.ts";
 import { endBySignal, logSignal, stopSignal } from "../support/stop-signal.ts";
@@ -43,9 +43,9 @@ export const node: Command = {
     refuseRemoved(`quorate node ${argv[0]}`);
     const early = createLogger("info").named("node/config");
     for (const warning of warnings) early.warn(warning);
-    useNameServers(process.env);
     const config = readConfig(argv, early);
     if (typeof config === "number") return config;
+    useNameServers(config.nameServers);
     let log: NodeLog;
     try {
       log = new NodeLog(config);

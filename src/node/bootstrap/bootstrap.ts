@@ -11,10 +11,9 @@ import {
   type RegistrationMark,
   type TokenProtocol,
 } from "#client/registration/token-protocol.ts";
-import { srvCluster } from "#client/srv.ts";
 import { RefusedError } from "#lib/errors.ts";
 import type { Logger } from "#lib/log/logger.ts";
-import type { NameResolver } from "#wire/client/resolver.ts";
+import type { NameResolver } from "#lib/resolver.ts";
 import { RetryingResolver } from "#wire/client/retrying-resolver.ts";
 import { formatId, memberId } from "#wire/proto/member-id.ts";
 import type { NodeConfig } from "../config/node-config.ts";
@@ -25,6 +24,7 @@ import { checkAdvertised, checkUnique, ownUrls, staticCluster } from "./cluster-
 import type { ClusterClient } from "./cluster-client.ts";
 import { joinExisting } from "./join-existing.ts";
 import { registrationMark, removeRegistrationMark } from "./registration-mark.ts";
+import { srvMembers } from "./srv-members.ts";
 
 export type Bootstrap =
   | {
@@ -117,19 +117,8 @@ function givenCluster(
   addresses: RetryingResolver,
   { names, logger }: BootstrapTools,
 ): Promise<InitialCluster> | InitialCluster {
-  const token = config.initialClusterToken;
-  if (config.discoverySrv === "") return staticCluster(config.initialCluster, token);
-  return srvCluster(
-    {
-      domain: config.discoverySrv,
-      suffix: config.discoverySrvName,
-      name: config.name,
-      advertisePeerUrls: config.advertisePeerUrls,
-      token,
-      role,
-    },
-    { names, addresses, logger },
-  );
+  if (config.discoverySrv === "") return staticCluster(config.initialCluster, config.initialClusterToken);
+  return srvMembers(config, role, { names, addresses, logger });
 }
 
 async function byToken(config: NodeConfig, { logger, signal }: BootstrapTools): Promise<Bootstrap> {

@@ -6,7 +6,7 @@
 import type { InitialCluster } from "#client/registration/initial-cluster.ts";
 import { messageOf, RefusedError } from "#lib/errors.ts";
 import { formatUrlsMap, parseUrlsMap } from "#lib/flags/go-url.ts";
-import type { AddressResolver } from "#wire/client/resolver.ts";
+import type { AddressResolver } from "#lib/resolver.ts";
 import { differenceOfUrls } from "./same-urls.ts";
 
 /** Parses `--initial-cluster`. @throws RefusedError initial_cluster */

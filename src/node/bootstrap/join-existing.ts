@@ -6,7 +6,7 @@
 import type { InitialCluster } from "#client/registration/initial-cluster.ts";
 import { RefusedError } from "#lib/errors.ts";
 import type { Logger } from "#lib/log/logger.ts";
-import type { AddressResolver } from "#wire/client/resolver.ts";
+import type { AddressResolver } from "#lib/resolver.ts";
 import { ETCD_VERSION, MIN_CLUSTER_VERSION } from "#wire/proto/etcd-version.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import type { Member } from "../membership/member.ts";

@@ -6,7 +6,7 @@
 import { messageOf } from "#lib/errors.ts";
 import { parseUrl } from "#lib/flags/go-url.ts";
 import { joinHostPort } from "#lib/host-port.ts";
-import type { AddressResolver } from "#wire/client/resolver.ts";
+import type { AddressResolver } from "#lib/resolver.ts";
 
 /**
  * @returns undefined if the lists match, or etcd's text for the difference or the failed lookup.

@@ -2,6 +2,7 @@
 
 import type { DiscoveryV3Config } from "#client/v3/config.ts";
 import type { ListenUrl } from "#lib/flags/go-url.ts";
+import type { HostPort } from "#lib/host-port.ts";
 import type { MinorVersion } from "#wire/proto/etcd-version.ts";
 import type { V3Config } from "./v3-config.ts";
 
@@ -65,6 +66,7 @@ export interface NodeConfig {
   readonly discoveryClusterId: string;
   readonly discoverySrv: string;
   readonly discoverySrvName: string;
+  readonly nameServers: readonly HostPort[];
   /** undefined without `--discovery-token`. */
   readonly discoveryV3: DiscoveryV3Config | undefined;
 

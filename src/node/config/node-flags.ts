@@ -6,6 +6,7 @@
 
 import { boolean, type FlagGroups, type FlagValues, flagsOf, formerly, text } from "#lib/flags/flags.ts";
 import { goChoice, goDuration, goInteger, goList, goOrigins, goUrls } from "#lib/flags/go-values.ts";
+import { NAME_SERVER_FLAG } from "#lib/flags/name-server-flag.ts";
 import { type GivenFlags, valuesOf } from "#lib/flags/parse.ts";
 import { isAtLeast } from "#wire/proto/etcd-version.ts";
 import { FEATURE_GATES_FLAG, type Features, resolveFeatures } from "./feature-gates.ts";
@@ -132,6 +133,7 @@ const GROUPS = {
     "discovery-password": text("password for --discovery-user", "", "PASSWORD"),
     "discovery-srv": text("domain whose SRV records list the initial members", "", "DOMAIN"),
     "discovery-srv-name": text("suffix of the SRV service names", "", "NAME"),
+    "name-server": extension(NAME_SERVER_FLAG),
     "cluster-version": extension(
       goChoice(
         "etcd version to act as; auto starts as 3.5 and follows newer members",

@@ -7,6 +7,7 @@ import { readFileSync } from "node:fs";
 import { codeOf, messageOf, RefusedError } from "#lib/errors.ts";
 import { describeFlags } from "#lib/flags/flags.ts";
 import type { ListenUrl } from "#lib/flags/go-url.ts";
+import { nameServersIn } from "#lib/flags/name-server-flag.ts";
 import type { Environment, GivenFlags } from "#lib/flags/parse.ts";
 import { joinHostPort } from "#lib/host-port.ts";
 import { LOG_THRESHOLDS, type Logger } from "#lib/log/logger.ts";
@@ -71,14 +72,14 @@ export function readNodeConfig(
     );
     for (const note of notes) log(note);
     const settings = checked(clearedForDiscovery(nodeSettings(given), false), given, early);
-    return { type: "run", config: complete(settings, fileOnly, early, defaultHost) };
+    return { type: "run", config: complete(settings, fileOnly, environment, early, defaultHost) };
   }
   const { given, notes } = withEtcdVariables(NODE_FLAGS, commandLine, environment);
   for (const note of notes) log(note);
   const cleared = clearedForDiscovery(nodeSettings(given), given.has("initial-cluster"));
   const settings = checked(withLongTimeouts(cleared, early), given, early);
   checkAdvertised(settings, given);
-  return { type: "run", config: complete(settings, NO_FILE, early, defaultHost) };
+  return { type: "run", config: complete(settings, NO_FILE, environment, early, defaultHost) };
 }
 
 /** @throws RefusedError config_file */
@@ -182,6 +183,7 @@ function reportIneffectiveGates({ features }: NodeSettings, early: Logger): void
 function complete(
   settings: NodeSettings,
   fileOnly: FileOnly,
+  environment: Environment,
   early: Logger,
   defaultHost: () => string | undefined,
 ): NodeConfig {
@@ -226,6 +228,7 @@ function complete(
     discoveryClusterId: settings.discoveryClusterId,
     discoverySrv: settings.discoverySrv,
     discoverySrvName: settings.discoverySrvName,
+    nameServers: settings.nameServer.length > 0 ? settings.nameServer : nameServersIn(environment),
     discoveryV3: discoveryV3Config(settings, fileOnly.discoveryServerName),
 
     v3: v3Config(settings),

@@ -1,10 +1,10 @@
 /** Follows a token or a domain to the peers that it names, and the peers to the cluster that they form. */
 
-import type { Environment } from "#lib/flags/parse.ts";
+import type { HostPort } from "#lib/host-port.ts";
+import { systemResolver } from "#lib/resolver.ts";
 import { differenceOfUrls } from "#node/bootstrap/same-urls.ts";
 import type { NodeConfig } from "#node/config/node-config.ts";
 import type { Member } from "#node/membership/member.ts";
-import { systemResolver } from "#wire/client/resolver.ts";
 import type { ClientTls, TlsFiles } from "#wire/pki/tls.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import type { DiskFacts } from "./ask/disk.ts";
@@ -24,6 +24,8 @@ export interface DiagnoseOptions {
   readonly tls: TlsFiles;
   /** The time limit for each request. */
   readonly timeoutMs: number;
+  /** `--name-server`, or the setting of the examined member. */
+  readonly nameServers?: readonly HostPort[];
 }
 
 /** The codes under which a finding about a member's peer URL recurs for its client URL. */
@@ -61,10 +63,9 @@ export function diagnoseToken(
 export async function diagnoseDns(
   question: { readonly domain: string; readonly suffix: string },
   self: ExaminedMember | undefined,
-  environment: Environment,
-  { timeoutMs }: DiagnoseOptions,
+  { timeoutMs, nameServers = [] }: DiagnoseOptions,
 ): Promise<Founders & { readonly section: ReportSection }> {
-  const facts = await askDns(question, (self?.urls ?? []).map(hostOf), timeoutMs, environment);
+  const facts = await askDns(question, (self?.urls ?? []).map(hostOf), timeoutMs, nameServers.length > 0);
   const peers = (["https", "http"] as const).flatMap((scheme) =>
     recordsOf(facts.answers[scheme])
       // The DNS section reports targets without an address.

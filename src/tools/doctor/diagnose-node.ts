@@ -166,14 +166,13 @@ async function diagnoseFounders(
   options: DiagnoseOptions,
 ): Promise<Founders> {
   const { discovery, discoveryV3, discoverySrv: domain, discoverySrvName: suffix } = config;
-  const { site, environment } = launch;
+  const { site } = launch;
   let found: Founders = {
     section: undefined,
     peers: peerAddressesOf(listedMembers(config.initialCluster)),
     isIncomplete: false,
   };
-  if (domain !== "" && site.network === "local")
-    found = await diagnoseDns({ domain, suffix }, self, environment, options);
+  if (domain !== "" && site.network === "local") found = await diagnoseDns({ domain, suffix }, self, options);
   else if (discovery !== "" || discoveryV3 !== undefined) {
     const token =
       discoveryV3 === undefined ? discovery : `${discoveryV3.token} at ${discoveryV3.endpoints.join(", ")}`;

@@ -1,5 +1,6 @@
 /** Examines everything that the user named, and puts the report together. */
 
+import { useNameServers } from "#lib/resolver.ts";
 import { openTlsFiles } from "#wire/pki/open-tls-files.ts";
 import { askDisk } from "./ask/disk.ts";
 import { askHealth } from "./ask/health.ts";
@@ -34,8 +35,12 @@ export async function diagnose(
   };
   for (const [at, node] of subject.nodes.entries()) {
     const earlier = subject.nodes.slice(0, at).flatMap(({ config }) => config ?? []);
-    sections.push(...(await diagnoseNode(node, earlier, options)));
+    const own = node.config?.nameServers ?? [];
+    const nameServers = own.length > 0 ? own : (options.nameServers ?? []);
+    useNameServers(nameServers);
+    sections.push(...(await diagnoseNode(node, earlier, { ...options, nameServers })));
   }
+  useNameServers(options.nameServers ?? []);
   const usedDataDirs: string[] = [];
   for (const dataDir of subject.dataDirs) {
     const directories = { dataDir, walDir: "" };
@@ -57,7 +62,7 @@ export async function diagnose(
       diagnoseToken(url, await askToken(url, options.tls, options.timeoutMs), undefined, { usedDataDirs }),
     );
   for (const domain of subject.domains)
-    await follow(await diagnoseDns({ domain, suffix: "" }, undefined, process.env, options));
+    await follow(await diagnoseDns({ domain, suffix: "" }, undefined, options));
   if (subject.endpoints.length > 0) {
     const health = await askHealth(subject.endpoints, tls, options.timeoutMs);
     sections.push(judgeHealth({ ...health, now: new Date(), isAutoTls: false }));

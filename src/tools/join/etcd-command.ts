@@ -20,7 +20,7 @@ export interface Launch {
 
 /** The settings that matter for joining or for a proxy. Only etcd checks the others, because they vary by release. */
 const READ =
-  /^(?:name|(?:data|wal)-dir|initial-cluster|cors|auto-tls|(?:cert|key|trusted-ca)-file|.*-urls|(?:discovery|peer-|client-|proxy-).*)$/;
+  /^(?:name|(?:data|wal)-dir|initial-cluster|proxy|cors|auto-tls|(?:cert|key|trusted-ca)-file|.*-urls|(?:discovery|peer-|client-|proxy-).*)$/;
 const DISCOVERY = /^discovery/;
 /** The dialect of etcd's YAML library. */
 const YAML = { version: "1.1", uniqueKeys: false, intAsBigInt: true, logLevel: "error" } as const;

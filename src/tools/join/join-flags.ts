@@ -1,6 +1,7 @@
 /** The flags of `quorate join`, which `quorate doctor` also reads. */
 import { UsageError } from "#lib/errors.ts";
 import { boolean, choice, type FlagValues, type MergedGroups, text } from "#lib/flags/flags.ts";
+import { NAME_SERVER_FLAG } from "#lib/flags/name-server-flag.ts";
 import type { NodeConfig } from "#node/config/node-config.ts";
 import { CLUSTER_ID_FLAG, REPLACE_AFTER_FLAG } from "#node/config/replace-flags.ts";
 import { ACCESS_FLAGS } from "#node/replace/cluster-access.ts";
@@ -17,6 +18,7 @@ export const JOIN_FLAGS = {
       "exit",
     ),
     "cluster-id": CLUSTER_ID_FLAG,
+    "name-server": NAME_SERVER_FLAG,
     "dry-run": boolean("print the decision and its reasons, and change nothing"),
   },
   "Member API": ACCESS_FLAGS,
@@ -34,6 +36,9 @@ export const JOIN_FLAGS = {
 /** Combines the flags with etcd's settings. @throws UsageError */
 export function joiningConfig(values: JoinValues, config: NodeConfig): NodeConfig {
   const discovery = values.discovery || config.discovery;
+  const nameServers = values.nameServer;
+  // Only a token can replace members.
+  if (discovery === "" && config.discoverySrv !== "") return { ...config, nameServers };
   if (discovery === "" && config.discoveryV3 === undefined)
     throw new UsageError("--discovery is missing: set it to the URL that `quorate new` printed");
   if ((values.discoveryCert === "") !== (values.discoveryKey === ""))
@@ -41,6 +46,7 @@ export function joiningConfig(values: JoinValues, config: NodeConfig): NodeConfi
   return {
     ...config,
     discovery,
+    nameServers,
     discoveryReplace: true,
     discoveryReplaceAfterMs: values.replaceAfter,
     discoveryClusterId: values.clusterId,

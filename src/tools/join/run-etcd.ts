@@ -39,9 +39,11 @@ function isExecutable(path: string): boolean {
 export async function runEtcd(
   program: string,
   launch: Launch,
-  task: SideTask,
-  secret: string,
+  task?: SideTask,
+  secret = "",
 ): Promise<number> {
+  if (task === undefined && process.execve !== undefined)
+    return process.execve(program, launch.argv, launch.environment);
   // As process 1 of a container, etcd would inherit the side process and never reap it.
   if (process.execve === undefined || process.pid === 1 || !existsSync(SHELL))
     return runAsChild(program, launch, task, secret);
@@ -74,13 +76,13 @@ export async function runIfSideProcess(task: SideTask): Promise<boolean> {
 async function runAsChild(
   program: string,
   { argv, environment }: Launch,
-  task: SideTask,
+  task: SideTask | undefined,
   secret: string,
 ): Promise<number> {
   const child = spawn(program, argv.slice(1), { env: environment, stdio: "inherit" });
   for (const signal of FORWARDED) process.on(signal, () => child.kill(signal));
   const ended = new AbortController();
-  const beside = task(secret, ended.signal);
+  const beside = task?.(secret, ended.signal);
   try {
     await once(child, "exit");
   } catch (cause) {

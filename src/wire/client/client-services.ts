@@ -6,7 +6,7 @@
 import { resolveSrv } from "node:dns/promises";
 import { EnvironmentError } from "#lib/errors.ts";
 import { joinHostPort } from "#lib/host-port.ts";
-import { lookupFailure } from "./resolver.ts";
+import { lookupFailure } from "#lib/resolver.ts";
 
 const SERVICES = [
   ["https", "etcd-client-ssl"],

@@ -6,6 +6,7 @@ import type { ConnectionOptions } from "node:tls";
 import { withoutZone } from "#lib/ipv6-zone.ts";
 import { http } from "#lib/node-http.ts";
 import { nodeTls } from "#lib/node-tls.ts";
+import { socketLookup } from "#lib/resolver.ts";
 import { type DialTarget, hostHeaderOf, urlTarget } from "./dial-target.ts";
 
 /** Called for each new connection, so that renewed certificates take effect. */
@@ -50,7 +51,7 @@ export async function dial(target: DialTarget, options: ProxyDialOptions): Promi
 export function openSocket(target: DialTarget, options: DialOptions, tunnel?: Socket): Socket {
   const { host, port, socketPath, secure } = target;
   const { tls, dialTimeoutMs = 0, handshakeTimeoutMs } = options;
-  const address = socketPath === undefined ? { host, port } : { path: socketPath };
+  const address = socketPath === undefined ? { host, port, lookup: socketLookup() } : { path: socketPath };
   const socket = secure
     ? nodeTls().connect({ ...address, ...tlsOptions(target, tls?.()), socket: tunnel })
     : connectPlain(address);

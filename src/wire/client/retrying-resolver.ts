@@ -1,7 +1,7 @@
 /** Resolves the hosts of members with retries, because a DNS name may appear shortly after its node starts. */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Logger } from "#lib/log/logger.ts";
-import { lookupFailure, type NameResolver } from "./resolver.ts";
+import { lookupFailure, type NameResolver } from "#lib/resolver.ts";
 
 /** The limit for all names together. Source: etcd `server/config/config.go` (advertiseMatchesCluster). */
 const RESOLVE_FOR_MS = 30_000;

@@ -4,9 +4,9 @@
  * Source: etcd `client/pkg/transport/listener_tls.go` `checkCertSAN`.
  */
 import type { X509Certificate } from "node:crypto";
-import { lookup, reverse } from "node:dns/promises";
 import { messageOf } from "#lib/errors.ts";
 import { withoutZone } from "#lib/ipv6-zone.ts";
+import { namesOfAddress, systemResolver } from "#lib/resolver.ts";
 import { alternativeNames, matchesHost } from "./host-name.ts";
 
 /** DNS lookups, which tests replace. */
@@ -17,8 +17,8 @@ export interface HostResolver {
 }
 
 const DNS: HostResolver = {
-  reverse,
-  addresses: async (name) => (await lookup(name, { all: true })).map(({ address }) => address),
+  reverse: namesOfAddress,
+  addresses: (name) => systemResolver.addresses(name),
 };
 
 /** The prefix of an IPv4 client's address on an IPv6 socket. */

@@ -189,7 +189,7 @@ describe("doctor's dns-query.ts connects over TCP itself, because dns2's client"
   });
 });
 
-describe("QUORATE_NAME_SERVER configures Node's resolver, because dns2's resolver", () => {
+describe("--name-server configures Node's resolver, because dns2's resolver", () => {
   test("cannot ask a server at an IPv6 address", async () => {
     const resolver = new DNS({ nameServers: ["::1"], port: 9 });
     await expect(resolver.resolveA("example.com")).rejects.toThrow("EINVAL");

@@ -3,12 +3,12 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { createLogger } from "#lib/log/logger.ts";
+import type { NameResolver } from "#lib/resolver.ts";
 import { bootstrap, proxyPeerUrls } from "#node/bootstrap/bootstrap.ts";
 import type { ClusterClient } from "#node/bootstrap/cluster-client.ts";
 import type { NodeConfig } from "#node/config/node-config.ts";
 import { readNodeConfig } from "#node/config/read-node-config.ts";
 import { startTokenService } from "#test/client/token-service.ts";
-import type { NameResolver } from "#wire/client/resolver.ts";
 import { clusterId, memberId } from "#wire/proto/member-id.ts";
 import { member, NOBODY, recordingLogger, running, zone } from "./support.ts";
 

@@ -85,6 +85,11 @@ export class Quorate {
     return this.#lab.ok("curl", ["-sS", ...trust, ...args.slice(0, -1), target], { place });
   }
 
+  /** `GET /TOKEN?domain`. */
+  async domain(discoveryUrl: string): Promise<string> {
+    return this.curl("--fail-with-body", `${discoveryUrl}?domain`);
+  }
+
   async status(discoveryUrl: string): Promise<Status> {
     return JSON.parse(await this.curl("-H", "Accept: application/vnd.quorate+json", discoveryUrl)) as Status;
   }

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
+import type { NameResolver } from "#lib/resolver.ts";
 import { recordingLogger, zone } from "#test/node/bootstrap/support.ts";
-import type { NameResolver } from "#wire/client/resolver.ts";
 import { RetryingResolver } from "#wire/client/retrying-resolver.ts";
 
 const NEVER = new AbortController().signal;

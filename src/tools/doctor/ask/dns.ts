@@ -1,30 +1,29 @@
 /** Looks up a domain's members, both with this machine's resolver and at the domain's name servers. */
 
-import { Resolver } from "node:dns/promises";
+import type { Resolver } from "node:dns/promises";
 import { codeOf } from "#lib/errors.ts";
-import type { Environment } from "#lib/flags/parse.ts";
-import { nameServersIn } from "#node/config/name-servers.ts";
-import { lookupFailure, systemResolver } from "#wire/client/resolver.ts";
+import { lookupFailure, openResolver, systemResolver } from "#lib/resolver.ts";
 import { DNS_TRIES } from "../dns-query.ts";
 import { type DnsFacts, recordsOf, type SrvAnswer, srvName } from "../judge/dns.ts";
 import { askZone } from "./zone.ts";
 
-/** @param ownHosts The hosts of the URLs that the member advertises. */
+/**
+ * @param ownHosts The hosts of the URLs that the member advertises.
+ * @param hasNameServer Whether `--name-server` is set. The delegation of the zone is then irrelevant.
+ */
 export async function askDns(
   question: Pick<DnsFacts, "domain" | "suffix">,
   ownHosts: readonly string[],
   timeoutMs: number,
-  environment: Environment,
+  hasNameServer: boolean,
 ): Promise<DnsFacts> {
   const options = { timeout: Math.ceil(timeoutMs / DNS_TRIES), tries: DNS_TRIES };
-  const resolver = new Resolver(options);
-  const servers = nameServersIn(environment);
-  if (servers.length > 0) resolver.setServers(servers);
+  const resolver = await openResolver(options);
   const names = { https: srvName("https", question), http: srvName("http", question) };
   const [https, http, zone] = await Promise.all([
     querySrv(resolver, names.https),
     querySrv(resolver, names.http),
-    askZone(question.domain, { names, resolver, addressesOf, timeoutMs }),
+    hasNameServer ? undefined : askZone(question.domain, { names, resolver, addressesOf, timeoutMs }),
   ]);
   const targets = [https, http].flatMap(recordsOf).map(({ target }) => target);
   const hosts = [...new Set([...targets, ...ownHosts])];

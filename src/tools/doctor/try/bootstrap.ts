@@ -2,13 +2,13 @@
 import { isIP } from "node:net";
 import type { ErrorCode } from "#lib/error-codes.ts";
 import { parseUrlsMap } from "#lib/flags/go-url.ts";
+import { type AddressResolver, systemResolver } from "#lib/resolver.ts";
 import { checkJoinsWithoutToken } from "#node/bootstrap/bootstrap.ts";
 import { checkAdvertised, checkUnique, staticCluster } from "#node/bootstrap/cluster-checks.ts";
 import { matchMembers } from "#node/bootstrap/join-existing.ts";
 import { differenceOfUrls } from "#node/bootstrap/same-urls.ts";
 import type { NodeConfig } from "#node/config/node-config.ts";
 import type { RemoteCluster } from "#node/peer/cluster-http.ts";
-import { type AddressResolver, systemResolver } from "#wire/client/resolver.ts";
 import { clusterId, formatId, memberId } from "#wire/proto/member-id.ts";
 import { type LaunchSite, SAMPLE_ADDRESS } from "../files/launch.ts";
 import { error, type Finding } from "../finding.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { lookupFailure, systemResolver } from "#wire/client/resolver.ts";
+import { lookupFailure, systemResolver } from "#lib/resolver.ts";
 
 test("the system resolver returns an IP address unchanged", async () => {
   expect(await systemResolver.addresses("192.0.2.1")).toEqual(["192.0.2.1"]);

@@ -1,0 +1,140 @@
+/** The process's DNS resolver: the servers of `--name-server`, if any, and then the system's. Tests can fake it. */
+import dns, { Resolver } from "node:dns/promises";
+import { isIP, type LookupFunction } from "node:net";
+import { codeOf, messageOf } from "./errors.ts";
+import { type HostPort, joinHostPort } from "./host-port.ts";
+
+export interface ServiceRecord {
+  /** Lower values come first. */
+  readonly priority: number;
+  readonly target: string;
+  readonly port: number;
+}
+
+export interface NameResolver {
+  /** @throws if the lookup fails or finds no record. */
+  services(name: string): Promise<readonly ServiceRecord[]>;
+  /** Returns at least one address, in the system's order, or throws. An IP address resolves to itself. */
+  addresses(host: string): Promise<readonly string[]>;
+}
+
+export type AddressResolver = Pick<NameResolver, "addresses">;
+
+const QUERY_OPTIONS = { timeout: 1000, tries: 2 };
+/** The errors of a server that works, but does not have the record. */
+const NOT_SERVED = new Set(["ENOTFOUND", "ENODATA", "EREFUSED", "EBADNAME"]);
+/** The most answers to remember. The oldest name is dropped first. */
+const ANSWERS_MAX = 1024;
+
+let nameServers: readonly HostPort[] = [];
+const lastAnswers = new Map<string, readonly string[]>();
+
+/** Applies to all later lookups and outgoing connections of this process. An empty list restores the default. */
+export function useNameServers(servers: readonly HostPort[]): void {
+  nameServers = servers;
+  lastAnswers.clear();
+}
+
+export const systemResolver: NameResolver = {
+  async services(name) {
+    const records = await (await openResolver()).resolveSrv(name).catch((error: unknown) => {
+      if (nameServers.length === 0 || codeOf(error) !== "EREFUSED") throw error;
+      return dns.resolveSrv(name).catch(() => Promise.reject(error));
+    });
+    return records.map(({ priority, name: target, port }) => ({ priority, target, port }));
+  },
+  async addresses(host) {
+    const served = await remembered(host, () => servedAddresses(host));
+    return served.length > 0 ? served : systemAddresses(host);
+  },
+};
+
+/** Resolves a host as other programs on this machine do, without `--name-server`. */
+export async function systemAddresses(host: string): Promise<readonly string[]> {
+  if (isIP(host) !== 0) return [host];
+  return (await dns.lookup(host, { all: true, order: "verbatim" })).map(({ address }) => address);
+}
+
+/** Returns a resolver that asks only the servers of `--name-server`, or else those in /etc/resolv.conf. */
+export async function openResolver(options = nameServers.length > 0 ? QUERY_OPTIONS : {}): Promise<Resolver> {
+  const resolver = new Resolver(options);
+  const servers = nameServers.map(async ({ host, port }) => {
+    const addresses = await systemAddresses(host).catch((cause: unknown) => {
+      throw new Error(`--name-server ${host} does not resolve`, { cause });
+    });
+    return addresses.map((address) => joinHostPort(address, port));
+  });
+  if (servers.length > 0) resolver.setServers((await Promise.all(servers)).flat());
+  return resolver;
+}
+
+/**
+ * Asks only `--name-server`. All machines get the same order, with IPv4 first as in Go.
+ * @returns an empty list if the server does not have the host. @throws if it fails or does not answer.
+ */
+export async function servedAddresses(host: string): Promise<readonly string[]> {
+  if (nameServers.length === 0 || isIP(host) !== 0 || host === "localhost") return [];
+  const resolver = await openResolver();
+  const answers = [resolver.resolve4(host), resolver.resolve6(host)].map((answer) =>
+    answer.catch((error: unknown) => (NOT_SERVED.has(codeOf(error) ?? "") ? [] : Promise.reject(error))),
+  );
+  return (await Promise.all(answers)).flatMap((addresses) => addresses.toSorted());
+}
+
+/**
+ * Answers from the previous lookup, and refreshes it for the next one. Peers therefore reconnect without delay while
+ * the name server is down, and after their token has expired.
+ */
+async function remembered(key: string, ask: () => Promise<readonly string[]>): Promise<readonly string[]> {
+  if (nameServers.length === 0) return [];
+  const refreshed = ask()
+    .catch(() => [])
+    .then((found) => {
+      if (found.length > 0 || !lastAnswers.has(key)) lastAnswers.set(key, found);
+      if (lastAnswers.size > ANSWERS_MAX) lastAnswers.delete(lastAnswers.keys().next().value ?? "");
+      return found;
+    });
+  return lastAnswers.get(key) ?? refreshed;
+}
+
+/** Returns the names in an address's PTR records, or throws. */
+export async function namesOfAddress(address: string): Promise<readonly string[]> {
+  const served = await remembered(`PTR ${address}`, async () => (await openResolver()).reverse(address));
+  return served.length > 0 ? served : dns.reverse(address);
+}
+
+/** Returns the `lookup` option for a socket, or undefined if Node's default will do. */
+export function socketLookup(): LookupFunction | undefined {
+  if (nameServers.length === 0) return undefined;
+  return (host, { all }, done) =>
+    void systemResolver.addresses(host).then(
+      (found) => {
+        const each = found.map((address) => ({ address, family: isIP(address) }));
+        return all === true ? done(null, each) : done(null, each[0]?.address ?? "", each[0]?.family);
+      },
+      (error: NodeJS.ErrnoException) => done(error, ""),
+    );
+}
+
+/** Returns the end of the message for a failed SRV lookup. */
+export function nameServerAdvice(): string {
+  const given = nameServers.map(({ host, port }) => joinHostPort(host, port)).join(",");
+  return given === ""
+    ? "if this machine's resolver does not know the zone, set --name-server to the discovery service's DNS address, such as 127.0.0.1:8053"
+    : `check that --name-server ${given} is the discovery service's DNS address, and that the token has members`;
+}
+
+/** Describes a failed lookup in Go's wording, which etcd's users know. */
+export function lookupFailure(host: string, error: unknown): string {
+  return `lookup ${host}: ${LOOKUP_FAILURES[codeOf(error) ?? ""] ?? messageOf(error)}`;
+}
+
+const LOOKUP_FAILURES: Readonly<Record<string, string>> = {
+  ENOTFOUND: "no such host",
+  ENODATA: "no such host",
+  ESERVFAIL: "server misbehaving",
+  EREFUSED: "server misbehaving",
+  ECONNREFUSED: "connection refused",
+  ETIMEOUT: "i/o timeout",
+  EAI_AGAIN: "i/o timeout",
+};

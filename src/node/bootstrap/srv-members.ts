@@ -1,0 +1,56 @@
+/**
+ * Finds the initial members in DNS, for a node and for `quorate join`.
+ *
+ * With `--name-server`, the peer URLs get the addresses that the server returns, instead of its names. etcd cannot ask
+ * that server, and IDs are hashes of peer URLs, so nodes must do the same to share a cluster with etcd. Such a cluster
+ * never needs the server again. The names stay if the peer certificate is not valid for the member's address.
+ */
+import { X509Certificate } from "node:crypto";
+import { readFileSync } from "node:fs";
+import type { InitialCluster } from "#client/registration/initial-cluster.ts";
+import { type SrvRequest, type SrvTools, srvCluster } from "#client/srv.ts";
+import { RefusedError } from "#lib/errors.ts";
+import { formatUrlsMap, parseUrl } from "#lib/flags/go-url.ts";
+import { joinHostPort } from "#lib/host-port.ts";
+import { lookupFailure, nameServerAdvice, servedAddresses } from "#lib/resolver.ts";
+import { matchesHost } from "#wire/pki/host-name.ts";
+import type { NodeConfig } from "../config/node-config.ts";
+
+/** @throws RefusedError srv_lookup, srv_mixed, srv_without_self */
+export async function srvMembers(
+  config: NodeConfig,
+  role: SrvRequest["role"],
+  tools: SrvTools,
+): Promise<InitialCluster> {
+  const { discoverySrv: domain, discoverySrvName: suffix, initialClusterToken: token } = config;
+  const named = await srvCluster({ ...config, domain, suffix, token, role }, tools);
+  if (role === "member" && !(await usesAddresses(config))) return named;
+  const members = new Map<string, readonly string[]>();
+  for (const [name, urls] of named.members) {
+    const addressed = await Promise.all(urls.map(withAddress));
+    // A proxy has no ID, and tries each URL. It cannot know which form the members' certificates have.
+    members.set(name, [...new Set(role === "proxy" ? [...addressed, ...urls] : addressed)].toSorted());
+  }
+  return { text: formatUrlsMap(members), token, members };
+}
+
+/** Returns whether the member's peer certificate, if it needs one, is valid for its address. */
+export async function usesAddresses({ advertisePeerUrls, peerTls }: NodeConfig): Promise<boolean> {
+  const secure = advertisePeerUrls.filter((url) => parseUrl(url).scheme === "https");
+  const hosts = (await Promise.all(secure.map(withAddress))).map((url) => parseUrl(url).host);
+  try {
+    return hosts.every((host) => matchesHost(new X509Certificate(readFileSync(peerTls.certFile)), host));
+  } catch {
+    // With --peer-auto-tls, there is no file and no check. The member itself reports an unreadable file.
+    return true;
+  }
+}
+
+/** Replaces the URL's host with its first address, if `--name-server` has one. @throws RefusedError srv_lookup */
+export async function withAddress(url: string): Promise<string> {
+  const { scheme, host, port } = parseUrl(url);
+  const [address] = await servedAddresses(host).catch((cause: unknown) => {
+    throw new RefusedError("srv_lookup", `${lookupFailure(host, cause)}; ${nameServerAdvice()}`, { cause });
+  });
+  return address === undefined ? url : `${scheme}://${joinHostPort(address, port)}`;
+}

@@ -1,0 +1,37 @@
+/** Replaces etcd's `--discovery-srv` with a member list, because etcd can only ask the system's resolver. */
+import { RefusedError } from "#lib/errors.ts";
+import { parseUrl } from "#lib/flags/go-url.ts";
+import type { Logger } from "#lib/log/logger.ts";
+import { systemAddresses, systemResolver } from "#lib/resolver.ts";
+import { checkAdvertised, checkUnique, ownUrls } from "#node/bootstrap/cluster-checks.ts";
+import { srvMembers } from "#node/bootstrap/srv-members.ts";
+import type { NodeConfig } from "#node/config/node-config.ts";
+import { RetryingResolver } from "#wire/client/retrying-resolver.ts";
+
+/** @returns etcd's settings for its first start, by flag name. @throws RefusedError */
+export async function srvSettings(
+  config: NodeConfig,
+  logger: Logger,
+  signal: AbortSignal,
+): Promise<Readonly<Record<string, string>>> {
+  const addresses = new RetryingResolver(systemResolver, logger, signal);
+  const role = config.proxy === "off" ? "member" : "proxy";
+  const cluster = await srvMembers(config, role, { names: systemResolver, addresses, logger });
+  if (role === "proxy") return { "initial-cluster": cluster.text };
+  await checkAdvertised(cluster, config.name, config.advertisePeerUrls, addresses);
+  checkUnique(cluster);
+  for (const { host } of [...cluster.members.values()].flat().map(parseUrl)) {
+    await systemAddresses(host).catch((cause: unknown) => {
+      throw new RefusedError(
+        "srv_lookup",
+        `etcd cannot resolve ${host}, and cannot use addresses because ${config.peerTls.certFile} is not valid for this member's; ` +
+          "add each member's IP address to its peer certificate, or forward the zone in this machine's resolver",
+        { cause },
+      );
+    });
+  }
+  return {
+    "initial-cluster": cluster.text,
+    "initial-advertise-peer-urls": ownUrls(cluster, config.name).join(","),
+  };
+}
