@@ -231,6 +231,7 @@ class MemberLifecycle {
     return new LazyUi({
       node: node.port,
       v3: node.v3.node,
+      reports: () => node.reports.all(),
       methods: v3Api.methods,
       metrics: v3Api.ofMethod,
       mayWrite: this.#config.uiWrite,

@@ -7,10 +7,11 @@ import { AlarmAction, AlarmType } from "#wire/proto/gen/rpc.ts";
 import type { NodePort } from "../api/v2/node-port.ts";
 import type { V3Ports } from "../api/v3/node-port.ts";
 import type { NodeConfig } from "../config/node-config.ts";
-import { promoteMember } from "../peer/cluster-http.ts";
+import { promoteMember, VERSION_TIMEOUT_MS } from "../peer/cluster-http.ts";
 import { getHashKv } from "../peer/hash-http.ts";
 import { leaseState, renewLease } from "../peer/lease-http.ts";
 import { createPeerHandler } from "../peer/peer-handler.ts";
+import { getReport } from "../peer/status-http.ts";
 import { CorruptionCheck } from "./corruption-check.ts";
 import { Downgrades } from "./downgrades.ts";
 import type { Engine } from "./engine.ts";
@@ -18,6 +19,7 @@ import { versionFetcher } from "./fetch-versions.ts";
 import { LeadershipTransfer } from "./leadership-transfer.ts";
 import { LeaseService } from "./lease-service.ts";
 import { MemberChanges } from "./member-changes.ts";
+import { MemberReports } from "./member-reports.ts";
 import type { NodeMetrics } from "./node-metrics.ts";
 import { V2Port } from "./v2-port.ts";
 import { V2Support } from "./v2-support.ts";
@@ -36,11 +38,12 @@ export const dialTimeoutMs = ({ electionMs }: NodeConfig): number => 1_000 + ele
 export class Services {
   readonly v2: NodePort;
   readonly v3: V3Ports;
+  readonly reports: MemberReports;
   readonly handlePeer: (request: IncomingMessage, response: ServerResponse) => void;
   readonly corruptionCheck: CorruptionCheck;
   readonly downgrades: Downgrades;
   readonly leadership: LeadershipTransfer;
-  /** Connections for forwarded lease requests, which are frequent. */
+  /** Connections for forwarded lease requests and status reports, which are frequent. */
   readonly #pool = new ConnectionPool();
 
   constructor(engine: Engine, { config, peerTls, metrics, logger }: ServicesOptions) {
@@ -84,6 +87,9 @@ export class Services {
     });
 
     this.v2 = new V2Port(engine, cluster, v2Support);
+    this.reports = new MemberReports(this.v2, (url) =>
+      getReport(url, { ...http, pool: this.#pool, timeoutMs: VERSION_TIMEOUT_MS }),
+    );
     this.v3 = { node: engine, leases, cluster, database, leadership: this.leadership, downgrades };
     this.handlePeer = createPeerHandler({
       transport: engine.transport,
@@ -93,6 +99,7 @@ export class Services {
       clusterVersion: () => engine.clusterVersion,
       promote: (id) => cluster.promote(id),
       isDowngrading: () => engine.replica.downgrade.isEnabled,
+      report: () => this.reports.own(),
       leases,
       hashKv: (revision) => database.hashes.at(revision),
       logger,

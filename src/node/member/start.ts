@@ -30,6 +30,7 @@ export interface StartOptions extends ServicesOptions {
 
 export interface RunningNode {
   readonly port: NodePort;
+  readonly reports: Services["reports"];
   readonly v3: V3Ports;
   /** Handles every request on the peer listeners, including unknown paths. */
   readonly handlePeer: Services["handlePeer"];
@@ -61,6 +62,7 @@ class Node implements RunningNode {
   readonly stopped: Promise<StopReason>;
   readonly #data: MemberData;
   readonly #engine: Engine;
+  readonly reports: Services["reports"];
   readonly #services: Services;
   readonly #end = Promise.withResolvers<StopReason>();
   #tasks: BackgroundTasks | undefined;
@@ -73,6 +75,7 @@ class Node implements RunningNode {
     this.#services = new Services(this.#engine, options);
     this.port = this.#services.v2;
     this.v3 = this.#services.v3;
+    this.reports = this.#services.reports;
     this.handlePeer = this.#services.handlePeer;
     this.ready = this.#engine.ready;
     this.stopped = this.#end.promise;

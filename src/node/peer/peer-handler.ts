@@ -12,6 +12,7 @@ import { handleLeaseRequest } from "./lease-handler.ts";
 import { LEASES_INTERNAL_PATH, LEASES_PATH } from "./lease-http.ts";
 import type { PeerHandlerOptions, PromoteResult } from "./ports.ts";
 import { ByteBudget } from "./request-body.ts";
+import { STATUS_PATH } from "./status-http.ts";
 
 const PROMOTE = "/members/promote/";
 const ID_MAX = 2n ** 64n - 1n;
@@ -61,6 +62,11 @@ async function route(
     case "/downgrade/enabled":
       if (!allowMethod(request, response, "GET")) return;
       sendBody(response, TEXT, String(options.isDowngrading()), clusterHeader(options));
+      return;
+    case STATUS_PATH:
+      if (options.report === undefined) sendNotFound(response);
+      else if (allowMethod(request, response, "GET"))
+        sendBody(response, JSON_TYPE, JSON.stringify(options.report()));
       return;
     case LEASES_PATH:
     case LEASES_INTERNAL_PATH:

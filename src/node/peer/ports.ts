@@ -127,6 +127,16 @@ export type KeyspaceHash =
     }
   | { readonly type: "compacted" | "futureRevision" };
 
+/** A member's account of itself for status pages. */
+export interface PeerReport {
+  /** The etcd release that the member is, or presents to clients. */
+  readonly etcd: string | undefined;
+  /** Undefined for a real etcd. */
+  readonly quorate?: string | undefined;
+  /** The committed entries that each member lacks, by member ID in hex. Only a leader knows them. */
+  readonly lags: Readonly<Record<string, number>>;
+}
+
 export interface PeerHandlerOptions {
   readonly transport: Pick<PeerTransport, "handle">;
   readonly clusterId: bigint;
@@ -139,6 +149,8 @@ export interface PeerHandlerOptions {
   readonly promote: (id: bigint) => Promise<PromoteResult>;
   /** `GET /downgrade/enabled` */
   readonly isDowngrading: () => boolean;
+  /** `GET /quorate/status`. Without it, the path is not found, as in etcd. */
+  readonly report?: () => PeerReport;
   /** `POST /leases`, `POST /leases/internal` */
   readonly leases: LeaseKeeper;
   /** `GET /members/hashkv`. @param revision 0: the current one. @throws EnvironmentError */

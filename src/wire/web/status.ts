@@ -5,7 +5,8 @@ import type { Markup } from "./page.ts";
 export type Tone = "good" | "pending" | "warning" | "bad" | "neutral";
 
 /** SVG paths on a grid of 24 by 24. */
-const ICONS: Readonly<Record<Tone, string>> = {
+const ICONS: Readonly<Record<Tone | "leader", string>> = {
+  leader: "M7 16V9l2.5 3L12 7.5l2.5 4.5L17 9v7z",
   good: "m7 12.5 3.5 3.5 6.5-7.5",
   pending: "M12 6v6.5l4 2.5",
   warning: "M12 6.5v6.5m0 4.4v.1",
@@ -13,7 +14,7 @@ const ICONS: Readonly<Record<Tone, string>> = {
   neutral: "M7 12h10",
 };
 
-function icon(tone: Tone): Markup {
+function icon(tone: keyof typeof ICONS): Markup {
   return html`<svg class="icon" viewBox="0 0 24 24" aria-hidden="true"><path d="${ICONS[tone]}"/></svg>`;
 }
 
@@ -26,7 +27,7 @@ export function banner(tone: Tone, title: string, content: Markup): Markup {
   return html`<div class="banner ${tone}" role="${tone === "bad" ? "alert" : "note"}">${icon(tone)}<strong>${title}</strong><div>${content}</div></div>`;
 }
 
-export function badge(tone: Tone, text: string): Markup {
+export function badge(tone: keyof typeof ICONS, text: string): Markup {
   return html`<span class="badge ${tone}">${icon(tone)}${text}</span>`;
 }
 

@@ -21,13 +21,14 @@ import {
 } from "#discovery/rules/reports/current-members.ts";
 import { warningsOf } from "#discovery/rules/warnings.ts";
 import { plural } from "#lib/plural.ts";
+import { shellQuoted } from "#lib/shell-quoted.ts";
 import { truncate } from "#lib/truncate.ts";
 import type { ReportedMember } from "#wire/report/report.ts";
 import { copyable } from "#wire/web/copyable.ts";
 import type { Markup, PageContent } from "#wire/web/page.ts";
 import { badge, banner, sentence, type Tone, verdict } from "#wire/web/status.ts";
 import { tabs } from "#wire/web/tabs.ts";
-import { type CommandContext, type StartCommand, shellQuoted, startCommands } from "./start-commands.ts";
+import { type CommandContext, type StartCommand, startCommands } from "./start-commands.ts";
 import { agoText, dateText } from "./time-text.ts";
 
 export interface ClusterView extends CommandContext {

@@ -13,6 +13,7 @@ import {
 } from "#discovery/rules/cluster.ts";
 import type { RRset } from "#discovery/rules/dns-records.ts";
 import { v3NameOf } from "#discovery/rules/v3-name.ts";
+import { shellQuoted } from "#lib/shell-quoted.ts";
 
 export interface StartCommand {
   /** A label such as `etcd 3.6 and newer`. */
@@ -163,9 +164,4 @@ function commandOf(
   ];
   const command = lines.join(NEXT_LINE);
   return name === undefined ? `IP=$(hostname -I | cut -d' ' -f1)\n${command}` : command;
-}
-
-/** Quotes text for a shell. Member names, token names and discovery URLs are all untrusted input. */
-export function shellQuoted(text: string): string {
-  return /^[\w.,:=/%-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
 }

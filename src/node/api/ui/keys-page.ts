@@ -4,7 +4,9 @@ import { humanBytes } from "#lib/go/human-bytes.ts";
 import { truncate } from "#lib/truncate.ts";
 import type { Markup } from "#wire/web/page.ts";
 import { banner, verdict } from "#wire/web/status.ts";
-import { KEY_LENGTH_MAX, type KeyView, type Level } from "./keys.ts";
+import { textOfValue } from "./key-text.ts";
+import { type FolderEntry, KEY_LENGTH_MAX, type KeyEntry, type KeyView, type Level } from "./keys.ts";
+import { hexDump, indentedJson } from "./value-text.ts";
 
 export interface Content {
   readonly title: string;
@@ -13,6 +15,10 @@ export interface Content {
 
 /** A value with more characters is truncated and cannot be edited. */
 const SHOWN_MAX = 16_000;
+/** Bytes of HTML for the value or the rows of one page. A value is truncated here, and a listing goes on at the next page. */
+const HTML_BYTES_MAX = 30_000;
+/** Bytes that are shown of a binary value. */
+const DUMPED_MAX = 1024;
 /** Each link to a parent folder repeats the path before it, so only this many of the nearest folders get one. */
 const CRUMBS_MAX = 12;
 /** A folder with a longer path gets no link. */
@@ -20,42 +26,95 @@ const CRUMB_LENGTH_MAX = 512;
 /** Characters that a listing shows of a key that is too long to open. */
 const LONG_KEY_SHOWN = 100;
 
-export function levelPage(folder: string, { entries, next }: Level, mayWrite: boolean): Content {
+export function levelPage(folder: string, level: Level, mayWrite: boolean): Content {
   const title = folder === "" || folder === "/" ? "Keys" : folder;
+  const rows: Markup[] = [];
+  let bytes = 0;
+  for (const entry of level.entries) {
+    const row = rowOf(entry, folder);
+    bytes += bytesOf(row);
+    if (bytes > HTML_BYTES_MAX && rows.length > 0) break;
+    rows.push(row);
+  }
+  const next = level.entries[rows.length]?.key ?? level.next;
   return {
     title,
     main: html`${folder === "" ? "" : crumbs(folder)}<h1>${title}</h1>
+${level.count ? html`<p class="hint">${countText(level.count)}</p>` : ""}
 ${finder(folder)}
-${entries.length === 0 ? html`<p class="empty">No keys found.</p>` : ""}
-<ul class="keys">${entries.map(({ key, isFolder }) =>
-      key.length > KEY_LENGTH_MAX
-        ? html`<li>${truncate(key.slice(folder.length), LONG_KEY_SHOWN)}</li>`
-        : html`<li${isFolder ? html` class="folder"` : ""}><a href="${addressOf(isFolder ? { folder: key } : { key })}">${key.slice(folder.length) || key}</a></li>`,
-    )}</ul>
+${rows.length === 0 ? html`<p class="empty">No keys found.</p>` : html`<ul class="keys">${rows}</ul>`}
 ${next === undefined ? "" : html`<p><a href="${addressOf({ folder, from: next.slice(0, KEY_LENGTH_MAX) })}">Next page</a></p>`}
 ${mayWrite ? newKey(folder) : ""}`,
   };
 }
 
-/** @param note The reason why a change was not saved. */
-export function keyPage(view: KeyView, mayWrite: boolean, note?: string): Content {
-  const { key, text, bytes, facts, revision } = view;
-  const shown = text?.slice(0, SHOWN_MAX);
-  const isWhole = shown !== undefined && shown.length === text?.length;
-  const size = html`<div><dt>Size</dt><dd>${humanBytes(bytes)}</dd></div>`;
-  // Forms send every line break as CRLF, so a value that contains CR would not survive editing.
-  const value =
-    mayWrite && isWhole && !shown.includes("\r")
-      ? changeForms(key, shown, revision)
-      : html`<pre class="value" tabindex="0">${shown ?? "Binary value. Read it with quorate ctl get."}</pre>`;
+function rowOf(entry: FolderEntry | KeyEntry, folder: string): Markup {
+  const { key } = entry;
+  const name = key.slice(folder.length) || key;
+  const link =
+    key.length > KEY_LENGTH_MAX
+      ? html`<span>${truncate(name, LONG_KEY_SHOWN)}</span>`
+      : html`<a href="${addressOf(entry.type === "folder" ? { folder: key } : { key })}">${name}</a>`;
+  if (entry.type === "folder")
+    return html`<li class="folder">${link}${entry.count === undefined ? "" : html`<small>${countText(entry.count)}</small>`}</li>`;
+  const { preview, bytes, expiry } = entry;
+  return html`<li>${link}<small>${humanBytes(bytes)}</small><samp>${preview}</samp>${expiry === undefined ? "" : html`<small class="lease">${expiry}</small>`}</li>`;
+}
+
+function countText(count: number): string {
+  return `${count.toLocaleString("en")} ${count === 1 ? "key" : "keys"}`;
+}
+
+function bytesOf(markup: Markup): number {
+  // oxlint-disable-next-line typescript/no-base-to-string -- Markup without a promise in it is a string.
+  return Buffer.byteLength(String(markup));
+}
+
+/** @param isRaw Shows JSON as it is stored. @param note The reason why a change was not saved. */
+export function keyPage(view: KeyView, mayWrite: boolean, isRaw: boolean, note?: string): Content {
+  const { key, value, facts, revision } = view;
+  const hidden = html`<input type="hidden" name="key" value="${key}"><input type="hidden" name="revision" value="${revision}">`;
   return {
     title: key,
     main: html`${crumbs(key)}<h1>${key}</h1>
 ${note === undefined ? "" : banner("bad", "Not saved", html`${note}`)}
-${value}
-${shown !== undefined && !isWhole ? html`<p class="hint">Value truncated. Read all of it with <code>quorate ctl get</code>.</p>` : ""}
-<dl class="pairs card">${facts.map(([name, fact]) => html`<div><dt>${name}</dt><dd>${fact}</dd></div>`)}${size}</dl>`,
+${valueOf(view, isRaw, mayWrite ? hidden : undefined)}
+<dl class="pairs card">${[...facts, ["Size", humanBytes(value.length)]].map(([name, fact]) => html`<div><dt>${name}</dt><dd>${fact}</dd></div>`)}</dl>
+${mayWrite ? html`<form method="post"><details id="deletion"><summary>Delete this key</summary>${hidden}<button class="danger" name="delete" value="yes">Delete permanently</button></details></form>` : ""}`,
   };
+}
+
+/** @param hidden The hidden fields of the form that saves the value, or undefined if the page is read-only. */
+function valueOf({ key, value }: KeyView, isRaw: boolean, hidden: Markup | undefined): Markup {
+  const cut = html`<p class="hint">Value truncated. Read all of it with <code>quorate ctl get</code>.</p>`;
+  const text = textOfValue(value);
+  if (text === undefined)
+    return html`<p class="hint">Binary value</p><pre class="value dump" tabindex="0">${hexDump(value.subarray(0, DUMPED_MAX))}</pre>${value.length > DUMPED_MAX ? cut : ""}`;
+  const json = indentedJson(text, SHOWN_MAX);
+  // Forms send every line break as CRLF, so a value that contains CR would not survive editing.
+  const isEditable = hidden !== undefined && fitting(text) === text && !text.includes("\r");
+  const link = (label: string, toRaw: boolean): Markup =>
+    html`<a href="${addressOf({ key })}${toRaw ? "&raw" : ""}"${toRaw === isRaw ? html` aria-current="page"` : ""}>${label}</a>`;
+  const views =
+    json === undefined
+      ? ""
+      : html`<nav class="views" aria-label="Format">${link("Formatted JSON", false)}${link(isEditable ? "Edit raw value" : "Raw value", true)}</nav>`;
+  // Browsers drop the first newline in a textarea and in a pre element.
+  if (isEditable && (isRaw || json === undefined))
+    return html`${views}<form method="post" class="fields">${hidden}<label>Value<textarea name="value" rows="8" spellcheck="false">
+${text}</textarea></label><button>Save</button></form>`;
+  if (text === "") return html`<p class="empty">The value is empty.</p>`;
+  const whole = isRaw ? text : (json ?? text);
+  const shown = fitting(whole);
+  return html`${views}<pre class="value" tabindex="0">
+${shown}</pre>${shown === whole ? "" : cut}`;
+}
+
+/** Returns as much of a value as a page has room for. An escaped character takes up to six bytes. */
+function fitting(text: string): string {
+  let length = SHOWN_MAX;
+  while (bytesOf(html`${text.slice(0, length)}`) > HTML_BYTES_MAX) length -= 1000;
+  return text.slice(0, length);
 }
 
 export function missingPage(key: string, mayWrite: boolean): Content {
@@ -81,14 +140,6 @@ function crumbs(key: string): Markup {
 
 function finder(folder: string): Markup {
   return html`<form class="finder"><label>Filter by prefix <input name="folder" value="${folder}" autocapitalize="off" spellcheck="false"></label><button>Filter</button></form>`;
-}
-
-function changeForms(key: string, text: string, revision: number): Markup {
-  const hidden = html`<input type="hidden" name="key" value="${key}"><input type="hidden" name="revision" value="${revision}">`;
-  // Browsers drop the first newline in a textarea.
-  return html`<form method="post" class="fields">${hidden}<label>Value<textarea name="value" rows="8" spellcheck="false">
-${text}</textarea></label><button>Save</button></form>
-<form method="post"><details id="deletion"><summary>Delete this key</summary>${hidden}<button class="danger" name="delete" value="yes">Delete permanently</button></details></form>`;
 }
 
 function newKey(folder: string): Markup {

@@ -1,16 +1,32 @@
 /** The key browser's interface to either API. Keys are in the text form of `key-text.ts`. */
 
+export interface FolderEntry {
+  readonly type: "folder";
+  readonly key: string;
+  /** The number of keys at any depth, if the API can count them cheaply. */
+  readonly count: number | undefined;
+}
+
+export interface KeyEntry {
+  readonly type: "key";
+  readonly key: string;
+  readonly preview: string;
+  readonly bytes: number;
+  /** The key's lease or TTL with the remaining time, if it has one. */
+  readonly expiry: string | undefined;
+}
+
 export interface Level {
-  readonly entries: readonly { readonly key: string; readonly isFolder: boolean }[];
+  readonly entries: readonly (FolderEntry | KeyEntry)[];
+  /** The number of keys on all pages, counted like those of a folder. */
+  readonly count: number | undefined;
   /** The start of the next page, if there is one. */
   readonly next: string | undefined;
 }
 
 export interface KeyView {
   readonly key: string;
-  /** The value, or undefined if it is binary. */
-  readonly text: string | undefined;
-  readonly bytes: number;
+  readonly value: Uint8Array;
   /** The revision that `change` uses to detect concurrent changes. */
   readonly revision: number;
   /** Metadata to show next to the value. */
@@ -30,8 +46,8 @@ export interface Keys {
   change(key: string, revision: number, value: string | undefined): Promise<boolean>;
 }
 
-/** The number of entries per page. */
-export const LEVEL_MAX = 100;
+/** The most entries per page. */
+export const LEVEL_MAX = 50;
 
 /** A key with more characters is listed in part, and cannot be opened or changed on a page. */
 export const KEY_LENGTH_MAX = 4096;

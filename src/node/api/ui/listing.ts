@@ -1,17 +1,17 @@
 /**
- * Lists v3 keys one level at a time, with `/` as the separator. A folder costs one range request regardless of its
- * size, because the next request starts after the folder's last key.
+ * Lists v3 keys one level at a time, with `/` as the separator. A folder of any size costs two range requests: one finds
+ * it, and one has the index count its keys. The next request starts after the folder's last key.
  */
 import { bytesOfLatin1, latin1Of } from "#lib/bytes/latin1.ts";
+import type { KeyValue } from "#wire/proto/gen/kv.ts";
 import type { RangeRequest, RangeResponse } from "#wire/proto/gen/rpc.ts";
 import { prefixEnd } from "#wire/proto/prefix-end.ts";
 import { decodedKeyValue } from "../v3/concurrency/lock-queue.ts";
 
-export interface ListEntry {
-  /** The key as a latin1 string. A folder's key ends with its slash. */
-  readonly key: string;
-  readonly isFolder: boolean;
-}
+/** `key` is a latin1 string. A folder's key ends with its slash. */
+export type ListEntry =
+  | { readonly key: string; readonly isFolder: true; readonly count: number }
+  | { readonly key: string; readonly isFolder: false; readonly found: KeyValue };
 
 export interface Listing {
   readonly entries: readonly ListEntry[];
@@ -21,6 +21,9 @@ export interface Listing {
 
 /** The `range_end` of a range without an upper bound. */
 const NO_END = "\0";
+
+/** A page ends early once it has read this many bytes. Even a request for keys alone reads their values from disk. */
+const READ_BYTES_MAX = 16_000_000;
 
 type ReadRange = (request: Partial<RangeRequest>) => Promise<RangeResponse>;
 
@@ -37,21 +40,29 @@ export async function listLevel(
   // Most keys start with a slash, which should not appear as a folder of its own.
   const isAtBoundary = prefix === "" || prefix.endsWith("/");
   let at = from === "" ? prefix : from;
+  let bytes = 0;
   for (;;) {
     if (end !== NO_END && at >= end) return { entries, next: undefined };
-    const key = bytesOfLatin1(at === "" ? "\0" : at);
-    const { kvs } = await range({ key, rangeEnd, limit: 1, keysOnly: true });
+    const { kvs } = await range({ key: bytesOfLatin1(at === "" ? "\0" : at), rangeEnd, limit: 1 });
     if (kvs[0] === undefined) return { entries, next: undefined };
-    if (entries.length === limit) return { entries, next: at };
-    const found = latin1Of(decodedKeyValue(kvs[0]).key);
-    const slash = found.indexOf("/", prefix.length + (isAtBoundary && found[prefix.length] === "/" ? 1 : 0));
+    if (entries.length === limit || bytes > READ_BYTES_MAX) return { entries, next: at };
+    const found = decodedKeyValue(kvs[0]);
+    bytes += found.key.length + found.value.length;
+    const key = latin1Of(found.key);
+    const slash = key.indexOf("/", prefix.length + (isAtBoundary && key[prefix.length] === "/" ? 1 : 0));
     if (slash === -1) {
-      entries.push({ key: found, isFolder: false });
-      at = `${found}\0`;
+      entries.push({ key, isFolder: false, found });
+      at = `${key}\0`;
     } else {
-      const folder = found.slice(0, slash + 1);
-      entries.push({ key: folder, isFolder: true });
+      const folder = key.slice(0, slash + 1);
+      entries.push({ key: folder, isFolder: true, count: await countKeys(range, folder) });
       at = latin1Of(prefixEnd(bytesOfLatin1(folder)));
     }
   }
+}
+
+/** @param prefix A latin1 string, or "" for all keys. */
+export async function countKeys(range: ReadRange, prefix: string): Promise<number> {
+  const key = bytesOfLatin1(prefix === "" ? "\0" : prefix);
+  return (await range({ key, rangeEnd: prefixEnd(bytesOfLatin1(prefix)), countOnly: true })).count;
 }

@@ -1,8 +1,10 @@
-/** The status page: leader, lagging members, alarms and load, as this member sees them. */
+/** The status page: each member's role, lag and version, and alarms and load as this member sees them. */
 import { html } from "hono/html";
 import { humanBytes } from "#lib/go/human-bytes.ts";
 import { plural } from "#lib/plural.ts";
+import { shellQuoted } from "#lib/shell-quoted.ts";
 import type { Member } from "#node/membership/member.ts";
+import type { PeerReport } from "#node/peer/ports.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import { copyable } from "#wire/web/copyable.ts";
 import type { Markup } from "#wire/web/page.ts";
@@ -17,9 +19,10 @@ export interface StatusView {
   /** The backend quota, or infinity if it is disabled. */
   readonly quotaBytes: number;
   readonly rates: Rates;
+  readonly reports: ReadonlyMap<bigint, PeerReport>;
 }
 
-/** A lag of fewer entries is normal under load and is not shown. */
+/** A lag of fewer entries is normal under load and is not highlighted. */
 const BEHIND_MIN = 100;
 
 const ALARMS: Readonly<Record<string, { readonly title: string; readonly remedy: Markup }>> = {
@@ -53,9 +56,9 @@ export function statusPage(view: StatusView): { readonly title: string; readonly
     title,
     main: html`${verdict(tone, title, detail)}
 <section id="trouble" aria-label="What to do"${steps.length === 0 ? html` hidden` : ""}>${steps.length === 0 ? "" : html`<h2>What to do</h2>${steps}`}</section>
-<section id="members" aria-label="Members"><h2>Members</h2><ol class="members">${membersOf(node).map((member) => rowOf(member, node))}</ol></section>
+<section id="members" aria-label="Members"><h2>Members</h2><ol class="members nodes">${membersOf(node).map((member) => rowOf(member, view))}</ol></section>
 <section id="load" aria-label="Activity"><h2>Activity <span class="hint">up to the last 3 minutes</span></h2><div id="charts">
-${chart("Database", rates.size, (bytes) => humanBytes(bytes))}
+${chart("Database", rates.size, humanBytes, quotaBytes)}
 ${chart("Writes", rates.changes, perSecond)}
 ${chart("Reads", rates.reads, perSecond)}
 </div></section>
@@ -112,7 +115,7 @@ function troubleOf(node: NodePort): readonly Markup[] {
   if (own === undefined) return [html`<p>${adviceOf(node)}</p>`];
   return [
     html`<p>${adviceOf(node)} To find the cause, run:</p>`,
-    copyable(`quorate doctor ${own}`, "Copy the doctor command"),
+    copyable(`quorate doctor ${shellQuoted(own)}`, "Copy the doctor command"),
   ];
 }
 
@@ -134,31 +137,36 @@ function membersOf(node: NodePort): readonly Member[] {
   return node.members.toSorted((a, b) => a.name.localeCompare(b.name));
 }
 
-function rowOf(member: Member, node: NodePort): Markup {
+function rowOf(member: Member, view: StatusView): Markup {
+  const { node, reports } = view;
   const { id, clientUrls } = member;
   const [url] = clientUrls;
   const isOwn = id === node.memberId;
-  const notes = isOwn ? "this member" : member.isLearner ? "does not vote" : "";
-  const name = nameOf(node, id);
-  return html`<li><b>${isOwn || url?.startsWith("http") !== true ? name : html`<a href="${url}/ui/">${name}</a>`}</b><span class="url">${clientUrls.join(" ")}</span><span class="when">${notes}</span>${badgeOf(member, node)}</li>`;
+  const { etcd, quorate } = reports.get(id) ?? {};
+  // A real etcd has no pages.
+  const hasPage = url?.startsWith("http") === true && (etcd === undefined || quorate !== undefined);
+  const name = hasPage && !isOwn ? html`<a href="${url}/ui/">${nameOf(node, id)}</a>` : nameOf(node, id);
+  const note = isOwn ? "this member" : member.isLearner ? "does not vote" : "";
+  const version =
+    quorate === undefined ? etcd && `etcd ${etcd}` : `quorate ${quorate}${etcd ? ` as etcd ${etcd}` : ""}`;
+  return html`<li><span><b>${name}</b> <span class="hint">${note}</span></span>${roleOf(member, node)}<span class="url">${clientUrls.join(" ")}</span><span class="hint version">${version ?? "Version unknown"}</span>${lagOf(id, view)}</li>`;
 }
 
-function badgeOf({ id, name, isLearner }: Member, node: NodePort): Markup {
+function roleOf({ id, name, isLearner }: Member, node: NodePort): Markup {
   if (!node.isConnected(id))
     return name === "" ? badge("pending", "Not started") : badge("bad", "Unreachable");
+  if (isLearner) return badge("pending", "Learner");
   if (node.leader === 0n) return badge("warning", "Reachable");
-  const lag = lagOf(id, node) ?? 0;
-  if (lag >= BEHIND_MIN) return badge("warning", `${lag} entries behind`);
-  if (isLearner) return badge("good", "Learner");
-  return badge("good", id === node.leader ? "Leader" : "Follower");
+  return id === node.leader ? badge("leader", "Leader") : badge("good", "Follower");
 }
 
-/** Returns a member's lag in entries. Only the leader knows the lag of other members. */
-function lagOf(id: bigint, node: NodePort): number | undefined {
-  const { commit, applied, progress } = node.raftStatus();
-  if (id === node.memberId) return commit - applied;
-  const match = progress.get(id)?.match;
-  return node.leader !== node.memberId || match === undefined ? undefined : Math.max(0, commit - match);
+/** Only the leader knows how many committed entries a member lacks, and a real etcd does not tell. */
+function lagOf(id: bigint, { node, reports }: StatusView): Markup {
+  const lag = reports.get(node.leader)?.lags[formatId(id)];
+  if (lag === undefined || (lag === 0 && !node.isConnected(id)))
+    return html`<span class="hint lag">Lag unknown</span>`;
+  const text = lag === 0 ? "No lag" : `${plural(lag, "entry", "entries")} behind`;
+  return html`<span class="hint lag${lag < BEHIND_MIN ? "" : " warning"}">${text}</span>`;
 }
 
 const perSecond = (value: number): string =>
@@ -170,10 +178,20 @@ const pair = (name: string, value: string): Markup => html`<div><dt>${name}</dt>
 const CHART_WIDTH = SAMPLES_MAX - 1;
 const CHART_HEIGHT = 40;
 
-/** Draws a line chart with a text alternative. The newest value comes last and is drawn at the right edge. */
-function chart(name: string, values: readonly number[], format: (value: number) => string): Markup {
+/**
+ * Draws a line chart with a text alternative. The newest value comes last and is drawn at the right edge.
+ * @param limit The value at the top edge. Without a finite limit, the peak is drawn at two thirds of the height.
+ */
+function chart(
+  name: string,
+  values: readonly number[],
+  format: (value: number) => string,
+  limit = Number.POSITIVE_INFINITY,
+): Markup {
   const shown = values.slice(-SAMPLES_MAX);
-  const top = Math.max(...shown, 0);
+  const peak = Math.max(...shown, 0);
+  const top = Number.isFinite(limit) ? Math.max(limit, peak) : 1.5 * peak;
+  const scale = Number.isFinite(limit) ? `of ${format(limit)}` : `peak ${format(peak)}`;
   const last = shown.at(-1);
   const points = shown
     .map((value, at) => {
@@ -182,6 +200,6 @@ function chart(name: string, values: readonly number[], format: (value: number) 
     })
     .join(" ");
   const area = shown.length < 2 ? "" : `0,${CHART_HEIGHT} ${points} ${CHART_WIDTH},${CHART_HEIGHT}`;
-  const summary = last === undefined ? "no value yet" : `now ${format(last)}, peak ${format(top)}`;
-  return html`<figure><figcaption>${name} <b>${last === undefined ? "No data" : format(last)}</b></figcaption><svg viewBox="0 0 ${CHART_WIDTH} ${CHART_HEIGHT}" preserveAspectRatio="none" role="img" aria-label="${name} in the last minutes: ${summary}"><polygon points="${area}"/><polyline points="${points}"/></svg></figure>`;
+  const summary = last === undefined ? "no value yet" : `now ${format(last)}, ${scale}`;
+  return html`<figure><figcaption>${name} <b>${last === undefined ? "No data" : format(last)}</b> ${scale}</figcaption><svg viewBox="0 0 ${CHART_WIDTH} ${CHART_HEIGHT}" preserveAspectRatio="none" role="img" aria-label="${name} in the last minutes: ${summary}"><polygon points="${area}"/><polyline points="${points}"/></svg></figure>`;
 }

@@ -24,7 +24,7 @@ import { KEY_LENGTH_MAX, type Keys, KeysRefusal } from "./keys.ts";
 import { addressOf, type Content, keyPage, levelPage, missingPage } from "./keys-page.ts";
 import { isSameOrigin, sessionCookie, sessionOf, type UiSession } from "./session.ts";
 import { deniedPage, signInPage } from "./sign-in-page.ts";
-import { statusPage } from "./status-page.ts";
+import { type StatusView, statusPage } from "./status-page.ts";
 import { UI_PREFIX } from "./ui-prefix.ts";
 import { type V2Access, V2Keys } from "./v2-keys.ts";
 import { V3Keys } from "./v3-keys.ts";
@@ -32,6 +32,8 @@ import { V3Keys } from "./v3-keys.ts";
 export interface UiOptions extends InProcessClientOptions {
   readonly node: NodePort;
   readonly v3: V3NodePort;
+  /** Collects the reports of the members that respond, by member ID. Never rejects. */
+  readonly reports: () => Promise<StatusView["reports"]>;
   /** `--ui-write`. */
   readonly mayWrite: boolean;
   /** The backend quota, or infinity if it is disabled. */
@@ -131,10 +133,13 @@ export class Ui {
     return app;
   }
 
-  #serveStatus(c: UiContext): Response | Promise<Response> {
+  async #serveStatus(c: UiContext): Promise<Response> {
     if (wantedBy(c.req.header("accept")) !== "events" || c.req.method !== "GET")
-      return this.#page(c, this.#status(), { live: "seen" });
-    const render = async (): Promise<View> => ({ content: String(await this.#status().main), over: false });
+      return this.#page(c, await this.#status(), { live: "seen" });
+    const render = async (): Promise<View> => ({
+      content: String(await (await this.#status()).main),
+      over: false,
+    });
     return this.#streams.open(STATUS, "", render, (end) => {
       this.#ends.add(end);
       return () => this.#ends.delete(end);
@@ -171,8 +176,9 @@ export class Ui {
     });
   }
 
-  #status(): Content {
-    return statusPage({ ...this.#options, rates: this.#history.rates() });
+  async #status(): Promise<Content> {
+    const reports = await this.#options.reports();
+    return statusPage({ ...this.#options, reports, rates: this.#history.rates() });
   }
 
   #clientOf(c: UiContext, session: UiSession): InProcessClient {
@@ -187,12 +193,15 @@ export class Ui {
   #keysOf(c: UiContext, api: "keys" | "v2"): Keys {
     return api === "v2" && this.#v2 !== undefined
       ? new V2Keys(this.#node, this.#v2, new IncomingRequest(c.env.incoming))
-      : new V3Keys(this.#clientOf(c, sessionOf(c.env.incoming, this.#node.clusterId)));
+      : new V3Keys(
+          this.#clientOf(c, sessionOf(c.env.incoming, this.#node.clusterId)),
+          this.#node.leader !== 0n,
+        );
   }
 
   async #show(c: UiContext, keys: Keys): Promise<Response> {
     const { mayWrite } = this.#options;
-    const { key, folder = "", from = "" } = c.req.query();
+    const { key, folder = "", from = "", raw } = c.req.query();
     if ([key ?? "", folder, from].some(({ length }) => length > KEY_LENGTH_MAX))
       return this.#refuse(c, 414, KEY_TOO_LONG);
     if (key === undefined)
@@ -203,7 +212,7 @@ export class Ui {
     const found = await keys.find(key);
     return found === undefined
       ? this.#page(c, this.#withLeaderBanner(missingPage(key, mayWrite)), { status: 404 })
-      : this.#page(c, this.#withLeaderBanner(keyPage(found, mayWrite)));
+      : this.#page(c, this.#withLeaderBanner(keyPage(found, mayWrite, raw !== undefined)));
   }
 
   #withLeaderBanner(content: Content): Content {
@@ -233,7 +242,7 @@ export class Ui {
     }
     const found = await keys.find(key);
     const note = "Another client changed this key first. Review its current value below and try again.";
-    const content = found === undefined ? missingPage(key, mayWrite) : keyPage(found, mayWrite, note);
+    const content = found === undefined ? missingPage(key, mayWrite) : keyPage(found, mayWrite, true, note);
     return this.#page(c, content, { status: 409 });
   }
 

@@ -1,6 +1,7 @@
 /** The key browser's access to v2 keys, with the same authorization as the v2 API. */
 
 import { deferred } from "#lib/deferred.ts";
+import { formatGoDuration } from "#lib/go/duration.ts";
 import type { TimeShare } from "#lib/limits/time-share.ts";
 import type { Event } from "#node/state/v2store/event.ts";
 import { V2_ERRORS, V2Error } from "#node/state/v2store/v2-error.ts";
@@ -10,8 +11,8 @@ import type { Authorizer } from "../v2/auth/authorizer.ts";
 import { KEYS_PREFIX, type KeysHandler, USERS_ROOT } from "../v2/keys.ts";
 import type { NodePort } from "../v2/node-port.ts";
 import { nowNanoseconds } from "../v2/wall-clock.ts";
-import { textOfValue } from "./key-text.ts";
 import { type Keys, KeysRefusal, type KeyView, LEVEL_MAX, type Level } from "./keys.ts";
+import { previewOf } from "./value-text.ts";
 
 export interface V2Access {
   readonly authorizer: Authorizer;
@@ -36,22 +37,27 @@ export class V2Keys implements Keys {
 
   async level(folder: string, from: string): Promise<Level> {
     const { nodes = [] } = (await this.#read(folder))?.node ?? {};
-    const entries = nodes.map(({ key, dir }) => ({
-      key: key.slice(USERS_ROOT.length) + (dir ? "/" : ""),
-      isFolder: dir,
-    }));
-    const rest = entries.filter(({ key }) => key >= from);
-    return { entries: rest.slice(0, LEVEL_MAX), next: rest[LEVEL_MAX]?.key };
+    const rest = nodes
+      .map((node) => ({ node, key: node.key.slice(USERS_ROOT.length) + (node.dir ? "/" : "") }))
+      .filter(({ key }) => key >= from);
+    // Counting the keys of a v2 directory would mean walking it.
+    const entries = rest
+      .slice(0, LEVEL_MAX)
+      .map(({ key, node: { dir, value = "", ttl } }): Level["entries"][number] => {
+        if (dir) return { type: "folder", key, count: undefined };
+        const bytes = Buffer.from(value);
+        const expiry = ttl === 0 ? undefined : `${formatGoDuration(ttl * 1000)} left`;
+        return { type: "key", key, preview: previewOf(bytes), bytes: bytes.length, expiry };
+      });
+    return { entries, count: undefined, next: rest[LEVEL_MAX]?.key };
   }
 
   async find(key: string): Promise<KeyView | undefined> {
     const found = (await this.#read(key))?.node;
     if (found?.value === undefined) return undefined;
-    const bytes = Buffer.from(found.value);
     return {
       key,
-      text: textOfValue(bytes),
-      bytes: bytes.length,
+      value: Buffer.from(found.value),
       revision: found.modifiedIndex,
       facts: [
         ["Modified at index", String(found.modifiedIndex)],

@@ -1,29 +1,49 @@
 /** The key browser's access to v3 keys. */
+import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
 import { bytesOfLatin1, latin1Of } from "#lib/bytes/latin1.ts";
 import { rawOfText } from "#lib/bytes/raw-text.ts";
+import { formatGoDuration } from "#lib/go/duration.ts";
 import * as rpc from "#wire/proto/gen/rpc.ts";
 import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import type { RpcMethod } from "#wire/proto/rpc-method.ts";
 import { decodedKeyValue } from "../v3/concurrency/lock-queue.ts";
 import type { InProcessClient } from "../v3/in-process-client.ts";
-import { keyOfText, textOfKey, textOfValue } from "./key-text.ts";
+import { keyOfText, textOfKey } from "./key-text.ts";
 import { KEY_LENGTH_MAX, type Keys, KeysRefusal, type KeyView, LEVEL_MAX, type Level } from "./keys.ts";
-import { listLevel } from "./listing.ts";
+import { countKeys, listLevel } from "./listing.ts";
+import { previewOf } from "./value-text.ts";
+
+/** How long one page waits for the remaining times of all its leases. Only the leader knows them. */
+const LEASES_WAIT_MS = 2000;
 
 export class V3Keys implements Keys {
   readonly #client: InProcessClient;
+  readonly #hasLeader: boolean;
 
-  constructor(client: InProcessClient) {
+  constructor(client: InProcessClient, hasLeader: boolean) {
     this.#client = client;
+    this.#hasLeader = hasLeader;
   }
 
   async level(folder: string, from: string): Promise<Level> {
-    const [prefix, start] = [folder, from].map((text) => latin1Of(keyOfText(text)));
+    const [prefix = "", start = ""] = [folder, from].map((text) => latin1Of(keyOfText(text)));
     const range = this.#range.bind(this);
-    const { entries, next } = await listLevel(range, prefix ?? "", start ?? "", LEVEL_MAX);
+    const { entries, next } = await listLevel(range, prefix, start, LEVEL_MAX);
+    const times = await this.#timesLeft(entries.map((entry) => (entry.isFolder ? 0n : entry.found.lease)));
     const text = (key: string): string => textOfKey(bytesOfLatin1(key.slice(0, KEY_LENGTH_MAX + 1)));
     return {
-      entries: entries.map(({ key, isFolder }) => ({ key: text(key), isFolder })),
+      entries: entries.map((entry) => {
+        const key = text(entry.key);
+        if (entry.isFolder) return { type: "folder", key, count: entry.count };
+        const { value, lease } = entry.found;
+        const time = times.get(lease);
+        const expiry =
+          lease === 0n
+            ? undefined
+            : `lease ${leaseId(lease)}, ${time ? `${time} left` : "time left unknown"}`;
+        return { type: "key", key, preview: previewOf(value), bytes: value.length, expiry };
+      }),
+      count: await countKeys(range, prefix),
       next: next === undefined ? undefined : text(next),
     };
   }
@@ -32,18 +52,40 @@ export class V3Keys implements Keys {
     const [found] = (await this.#range({ key: keyOfText(key) })).kvs;
     if (found === undefined) return undefined;
     const { value, version, createRevision, modRevision, lease } = decodedKeyValue(found);
+    const time = (await this.#timesLeft([lease])).get(lease) ?? "Unknown";
     return {
       key,
-      text: textOfValue(value),
-      bytes: value.length,
+      value,
       revision: modRevision,
       facts: [
         ["Modified at revision", String(modRevision)],
         ["Created at revision", String(createRevision)],
         ["Version", String(version)],
-        ...(lease === 0n ? [] : [["Lease", lease.toString(16)] as const]),
+        ...(lease === 0n
+          ? []
+          : ([
+              ["Lease", leaseId(lease)],
+              ["Expires in", time],
+            ] as const)),
       ],
     };
+  }
+
+  /** Asks for one lease at a time, so that a stalled leader holds up only one of the calls that all pages share. */
+  async #timesLeft(leases: readonly bigint[]): Promise<ReadonlyMap<bigint, string>> {
+    const times = new Map<bigint, string>();
+    const ids = new Set(leases.filter((id) => id !== 0n));
+    if (!this.#hasLeader || ids.size === 0) return times;
+    const late = sleep(LEASES_WAIT_MS, undefined, { ref: false });
+    for (const id of ids) {
+      const asked = this.#call(rpc.Lease.LeaseTimeToLive, { id, keys: false }).catch((error: unknown) => {
+        if (!(error instanceof KeysRefusal)) throw error;
+      });
+      const answer = await Promise.race([asked, late]);
+      if (answer === undefined) break;
+      times.set(id, formatGoDuration(Math.max(0, answer.ttl) * 1000));
+    }
+    return times;
   }
 
   /** An existing key keeps its lease. */
@@ -60,7 +102,9 @@ export class V3Keys implements Keys {
   }
 
   /** Reads are serializable, so that the key browser works without a leader. */
-  #range(fields: Partial<rpc.RangeRequest>): Promise<rpc.RangeResponse> {
+  async #range(fields: Partial<rpc.RangeRequest>): Promise<rpc.RangeResponse> {
+    // A listing makes many reads, and other clients must get their turns in between.
+    await nextTurn();
     return this.#call(rpc.KV.Range, rpc.newRangeRequest({ ...fields, serializable: true }));
   }
 
@@ -77,4 +121,9 @@ export class V3Keys implements Keys {
       throw new KeysRefusal(reason, error.message, { cause: error });
     }
   }
+}
+
+/** Formats an ID as etcdctl prints it. */
+function leaseId(id: bigint): string {
+  return id.toString(16).padStart(id < 0n ? 0 : 16, "0");
 }

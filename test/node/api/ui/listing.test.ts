@@ -7,17 +7,22 @@ import { newKeyValue } from "#wire/proto/gen/kv.ts";
 import { newRangeResponse } from "#wire/proto/gen/rpc.ts";
 
 /** Answers as etcd does, and counts. */
-function keyspace(keys: readonly string[]): { ask: Parameters<typeof listLevel>[0]; asked: () => number } {
+function keyspace(
+  keys: readonly string[],
+  value = new Uint8Array(),
+): { ask: Parameters<typeof listLevel>[0]; asked: () => number } {
   const sorted = [...new Set(keys)].toSorted();
   let asked = 0;
   return {
     asked: () => asked,
-    ask: ({ key = new Uint8Array(), rangeEnd = new Uint8Array(), limit = 0 }) => {
+    ask: ({ key = new Uint8Array(), rangeEnd = new Uint8Array(), limit = 0, countOnly }) => {
       asked++;
       const [from, end] = [latin1Of(key), latin1Of(rangeEnd)];
-      const found = sorted.filter((each) => each >= from && (end === "\0" || each < end)).slice(0, limit);
-      const kvs = found.map((each) => newKeyValue({ key: bytesOfLatin1(each) }));
-      return Promise.resolve(newRangeResponse({ kvs }));
+      const found = sorted.filter((each) => each >= from && (end === "\0" || each < end));
+      const kvs = found
+        .slice(0, countOnly ? 0 : limit)
+        .map((each) => newKeyValue({ key: bytesOfLatin1(each), value }));
+      return Promise.resolve(newRangeResponse({ kvs, count: found.length }));
     },
   };
 }
@@ -36,7 +41,7 @@ async function all(
   }
 }
 
-test("listing a level costs one range request per folder, however many keys the folder has", async () => {
+test("listing a level costs two range requests per folder, however many keys the folder has", async () => {
   const many = Array.from({ length: 500 }, (_, at) => `/registry/pods/p${at}`);
   const { ask, asked } = keyspace([...many, "/registry/nodes/n1", "/registry/x", "config"]);
   const names = async (prefix: string): Promise<string[]> =>
@@ -45,6 +50,15 @@ test("listing a level costs one range request per folder, however many keys the 
   expect(await names("/registry/")).toEqual(["/registry/nodes/", "/registry/pods/", "/registry/x"]);
   expect(await names("/registry/po")).toEqual(["/registry/pods/"]);
   expect(asked()).toBeLessThan(15);
+});
+
+test("a page of large values ends early, and the next pages have the rest", async () => {
+  const { ask } = keyspace(
+    Array.from({ length: 40 }, (_, at) => `k${at}`),
+    new Uint8Array(1_500_000),
+  );
+  expect((await listLevel(ask, "", "", 50)).entries).toHaveLength(11);
+  expect(await all(ask, "", 50)).toHaveLength(40);
 });
 
 test("a listing covers each key with exactly one entry, for any keys and page size", async () => {
@@ -63,6 +77,8 @@ test("a listing covers each key with exactly one entry, for any keys and page si
           expect(
             entries.filter((entry) => (entry.isFolder ? key.startsWith(entry.key) : key === entry.key)),
           ).toHaveLength(1);
+        for (const entry of entries.filter((each) => each.isFolder))
+          expect(entry.count).toBe(new Set(texts.filter((key) => key.startsWith(entry.key))).size);
         expect(new Set(entries.map((entry) => entry.key)).size).toBe(entries.length);
       },
     ),

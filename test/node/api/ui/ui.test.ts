@@ -8,11 +8,13 @@ import { createLogger } from "#lib/log/logger.ts";
 import { LazyUi } from "#node/api/ui/lazy-ui.ts";
 import type { UiOptions } from "#node/api/ui/ui.ts";
 import type { V2Api } from "#node/api/v2/api.ts";
+import type { LeaseTimes } from "#node/api/v3/node-port.ts";
+import type { PeerReport } from "#node/peer/ports.ts";
 import { createOneMemberNode, type OneMemberNode } from "#test/support/one-member-node.ts";
 import { newPutRequest } from "#wire/proto/gen/rpc.ts";
 import { serveApi } from "../v2/support/serve.ts";
 import { ask } from "../v3/support/calls.ts";
-import { PUT } from "../v3/support/methods.ts";
+import { GRANT, PUT } from "../v3/support/methods.ts";
 import { enableAuth, type Opened, openApi, valueOf } from "../v3/support/open.ts";
 
 interface Served {
@@ -44,6 +46,7 @@ async function serveUi(
     methods: v3.api.methods,
     metrics: v3.api.ofMethod,
     mayWrite: false,
+    reports: () => Promise.resolve(new Map()),
     quotaBytes: Number.POSITIVE_INFINITY,
     logger: createLogger("debug", () => undefined),
     ...options,
@@ -90,6 +93,101 @@ test("the status page's headline reports health, unreachable members, alarms and
   expect(await title()).toBe("No leader: writes are unavailable");
   expect((await get("/ui/"))[2]).toContain('class="verdict bad"');
   expect((await get("/ui/keys"))[2]).toContain("<strong>No leader");
+});
+
+/** Returns the text of each list item. */
+function rowsOf(page: string): string[] {
+  return (page.match(/<li\b.*?<\/li>/gs) ?? []).map((row) =>
+    row
+      .replaceAll(/(?:<[^>]*>|\s)+/g, " ")
+      .replaceAll("&quot;", '"')
+      .trim(),
+  );
+}
+
+test("a follower's status page shows each member's role, version and lag, or says that they are unknown", async () => {
+  const reports = new Map<bigint, PeerReport>([
+    [1n, { etcd: "3.5.16", quorate: "0.2.0", lags: { 1: 0, 2: 250, 3: 7, "8e9e05c52164694d": 1 } }],
+    [2n, { etcd: "3.4.23", lags: {} }],
+  ]);
+  const { get, node } = await serveUi({ reports: () => Promise.resolve(reports) });
+  for (const id of [1n, 2n, 3n])
+    node.members.push({ id, name: `m${id}`, peerUrls: [], clientUrls: [], isLearner: id === 2n });
+  Object.assign(node, { leader: 1n, isConnected: (id: bigint) => id !== 3n });
+  expect(rowsOf((await get("/ui/"))[2])).toEqual([
+    "default this member Follower http://localhost:2379 Version unknown 1 entry behind",
+    "m1 Leader quorate 0.2.0 as etcd 3.5.16 No lag",
+    "m2 does not vote Learner etcd 3.4.23 250 entries behind",
+    "m3 Unreachable Version unknown 7 entries behind",
+  ]);
+  reports.delete(1n);
+  expect((await get("/ui/"))[2].match(/Lag unknown/g)).toHaveLength(4);
+});
+
+test("the database chart is drawn against the quota", async () => {
+  const [, , page] = await (await serveUi({ quotaBytes: 2 ** 31 })).get("/ui/");
+  expect(page).toMatch(/Database <b>[^<]+<\/b> of 2\.1 GB<.*?<polyline points="0\.0,39\.0/);
+});
+
+function putKey({ api }: Opened, key: string, value: string, lease = 0n): Promise<unknown> {
+  return ask(api, PUT, newPutRequest({ key: Buffer.from(key), value: Buffer.from(value, "latin1"), lease }));
+}
+
+test("a listing shows values, sizes, the key counts of folders, and leases with their remaining time", async () => {
+  const { get, node, v3 } = await serveUi();
+  await ask(v3.api, GRANT, { id: 0xabcn, ttl: 5400 });
+  for (const key of ["a/1", "a/b/2"]) await putKey(v3, key, "");
+  await putKey(v3, "b", "\0\xff");
+  await putKey(v3, "c", '{\n"<i>": 1}', 0xabcn);
+  const [, , page] = await get("/ui/keys");
+  expect(page).toContain(">4 keys<");
+  expect(rowsOf(page)).toEqual([
+    "a/ 2 keys",
+    String.raw`b 2 B \x00\xff`,
+    expect.stringMatching(/^c 11 B { "&lt;i&gt;": 1} lease 0000000000000abc, 1h(29|30)m\d+s left$/),
+  ]);
+  expect((await get("/ui/keys?key=c"))[2]).toMatch(/<dt>Expires in<\/dt><dd>1h/);
+  node.leader = 0n;
+  expect(rowsOf((await get("/ui/keys"))[2])[2]).toMatch(/abc, time left unknown$/);
+});
+
+test("a listing does not wait for a leader that never reports a lease", async () => {
+  const { get, v3 } = await serveUi();
+  await ask(v3.api, GRANT, { id: 1n, ttl: 60 });
+  await putKey(v3, "a", "", 1n);
+  const answer = Promise.withResolvers<LeaseTimes>();
+  v3.node.leaseTimeToLive = () => answer.promise;
+  expect((await get("/ui/keys"))[2]).toContain("time left unknown");
+  answer.resolve({ ttl: 1, grantedTtl: 1, keys: [] });
+});
+
+test("a key's page formats JSON, edits only the raw value, and dumps binary data", async () => {
+  const { get, v3 } = await serveUi({ mayWrite: true });
+  await putKey(v3, "j", "[1.0,2]");
+  await putKey(v3, "b", "\0a");
+  const [, , formatted] = await get("/ui/keys?key=j");
+  expect(formatted).toMatch(/href="\?key=j&amp;raw".*\n\[\n {2}1\.0,\n {2}2\n\]<\/pre>/);
+  expect(formatted).not.toContain("<textarea");
+  expect((await get("/ui/keys?key=j&raw"))[2]).toContain("\n[1.0,2]</textarea>");
+  expect((await get("/ui/keys?key=b"))[2]).toMatch(/0000 {2}00 61 +\.a<.*Delete this key/s);
+});
+
+test("pages stay small whatever the keys and values are, and paging reaches every key once", async () => {
+  const { get, v3 } = await serveUi({ mayWrite: true });
+  for (let at = 0; at < 60; at++) await putKey(v3, `${at}${"<".repeat(200)}`, '"'.repeat(200));
+  const rows: string[] = [];
+  for (let query: string | undefined = ""; query !== undefined; ) {
+    const [, , page] = await get(`/ui/keys${query}`);
+    expect(page.length).toBeLessThan(35_000);
+    rows.push(...rowsOf(page));
+    query = /href="([^"]+)">Next page/.exec(page)?.[1]?.replace("&amp;", "&");
+  }
+  expect([rows.length, new Set(rows).size]).toEqual([60, 60]);
+  for (const value of ['"'.repeat(1e6), `[${'"",'.repeat(3e5)}0]`, "\0".repeat(1e6)]) {
+    await putKey(v3, "large", value);
+    const [, , page] = await get("/ui/keys?key=large");
+    expect([page.length < 35_000, page.includes("Value truncated")]).toEqual([true, true]);
+  }
 });
 
 test("the status page streams its content as server-sent events", async () => {
@@ -155,7 +253,10 @@ test("with auth enabled, the key browser requires sign-in and enforces the user'
   };
   const alice = await signIn("alice", "a");
   expect((await post("/ui/keys", { key: "a1", revision: "0", value: "1" }, alice)).status).toBe(303);
-  expect((await get("/ui/keys?folder=a", alice))[2]).toContain('href="?key=a1"');
+  const [, , own] = await get("/ui/keys?folder=a", alice);
+  expect(own).toContain('href="?key=a1"');
+  expect(own).toContain(">1 key<");
+  expect((await get("/ui/keys?folder=a&from=0", alice))[0]).toBe(403);
   const [status, title, text] = await get("/ui/keys", alice);
   expect([status, title]).toEqual([403, "Permission denied"]);
   expect(text).toContain("alice has no role");

@@ -1,0 +1,63 @@
+/** Shows values as a preview, as indented JSON or as a hex dump. The work is bounded for a value of any size. Pure. */
+import { latin1Of } from "#lib/bytes/latin1.ts";
+import { rawOfText, textOfRaw } from "#lib/bytes/raw-text.ts";
+import { truncate } from "#lib/truncate.ts";
+import { textOfKey, textOfValue } from "./key-text.ts";
+
+/** Characters of a preview. */
+const PREVIEW_MAX = 80;
+/** Longer text is not checked for JSON. This is above etcd's default limit for a request. */
+const JSON_LENGTH_MAX = 2_000_000;
+/** A string, an empty container, a punctuation mark, or a number or literal. */
+const JSON_TOKEN = /"[^"\\]*(?:\\.[^"\\]*)*"|[[{]\s*[\]}]|[[\]{},:]|[^\s[\]{},:]+/gs;
+const DUMP_ROW_BYTES = 16;
+
+/** Returns the start of a value on one line. Binary data has the escapes of a key. */
+export function previewOf(value: Uint8Array): string {
+  // A character has up to four bytes, so the cut never splits one that is shown.
+  const start = textOfRaw(value.subarray(0, 4 * (PREVIEW_MAX + 1)));
+  const shown = rawOfText(Array.from(start).slice(0, PREVIEW_MAX).join(""));
+  const text = textOfValue(shown)?.replaceAll(/\s+/g, " ") ?? textOfKey(shown);
+  return truncate(shown.length < value.length ? `${text}…` : text, PREVIEW_MAX);
+}
+
+/**
+ * Indents a JSON object or array. Only white space between tokens changes, whereas `JSON.stringify` would round large
+ * numbers, reorder keys and drop duplicates.
+ * @param lengthMax The result ends with the token that exceeds this number of characters.
+ * @returns undefined for any other text.
+ */
+export function indentedJson(text: string, lengthMax: number): string | undefined {
+  if (text.length > JSON_LENGTH_MAX || !/^\s*[[{]/.test(text)) return undefined;
+  try {
+    JSON.parse(text);
+  } catch {
+    return undefined;
+  }
+  let [result, depth] = ["", 0];
+  const newLine = (): string => `\n${"  ".repeat(depth)}`;
+  for (const [token] of text.matchAll(JSON_TOKEN)) {
+    if (token === "{" || token === "[") depth++;
+    if (token === "}" || token === "]") {
+      depth--;
+      result += newLine();
+    }
+    result += /^[[{]/.test(token) ? token.replaceAll(/\s/g, "") : token;
+    if (token === "{" || token === "[" || token === ",") result += newLine();
+    if (token === ":") result += " ";
+    if (result.length > lengthMax) break;
+  }
+  return result;
+}
+
+/** Returns rows of an offset, 16 bytes in hex, and those bytes as ASCII. */
+export function hexDump(bytes: Uint8Array): string {
+  const rows: string[] = [];
+  for (let at = 0; at < bytes.length; at += DUMP_ROW_BYTES) {
+    const row = bytes.subarray(at, at + DUMP_ROW_BYTES);
+    const hex = Array.from(row, (byte) => byte.toString(16).padStart(2, "0")).join(" ");
+    const ascii = latin1Of(row).replaceAll(/[^ -~]/g, ".");
+    rows.push(`${at.toString(16).padStart(4, "0")}  ${hex.padEnd(3 * DUMP_ROW_BYTES)} ${ascii}`);
+  }
+  return rows.join("\n");
+}

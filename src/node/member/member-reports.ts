@@ -1,0 +1,56 @@
+/** Collects the members' versions and lags for the status page. It sends requests only while a page is rendered. */
+import { VERSION } from "#lib/version.ts";
+import { formatId } from "#wire/proto/member-id.ts";
+import type { NodePort } from "../api/v2/node-port.ts";
+import type { Member } from "../membership/member.ts";
+import type { PeerReport } from "../peer/ports.ts";
+
+/** Any client may load the status page, so each peer is asked at most this often. */
+const FRESH_MS = 1000;
+
+type Reports = ReadonlyMap<bigint, PeerReport>;
+type Source = Pick<NodePort, "memberId" | "members" | "serverVersion" | "isConnected" | "raftStatus">;
+
+export class MemberReports {
+  readonly #node: Source;
+  readonly #ask: (peerUrl: string) => Promise<PeerReport>;
+  #peers: Promise<Reports> = Promise.resolve(new Map());
+  #staleAt = 0;
+
+  /** @param ask Settles within a time limit. */
+  constructor(node: Source, ask: (peerUrl: string) => Promise<PeerReport>) {
+    this.#node = node;
+    this.#ask = ask;
+  }
+
+  own(): PeerReport {
+    const { commit, progress } = this.#node.raftStatus();
+    // A new leader knows nothing about a member's log until that member responds.
+    const known = [...progress].filter(([, { match }]) => match > 0);
+    const lags = Object.fromEntries(
+      known.map(([id, { match }]) => [formatId(id), Math.max(0, commit - match)]),
+    );
+    return { etcd: this.#node.serverVersion, quorate: VERSION, lags };
+  }
+
+  /** Returns the reports by member ID, without the members that did not respond. Never rejects. */
+  async all(): Promise<Reports> {
+    if (performance.now() >= this.#staleAt) {
+      this.#staleAt = Number.POSITIVE_INFINITY;
+      this.#peers = this.#askPeers();
+    }
+    return new Map(await this.#peers).set(this.#node.memberId, this.own());
+  }
+
+  async #askPeers(): Promise<Reports> {
+    const node = this.#node;
+    const reports = new Map<bigint, PeerReport>();
+    const ask = async ({ id, peerUrls }: Member): Promise<void> => {
+      const report = await Promise.any(peerUrls.map(this.#ask)).catch(() => undefined);
+      if (report !== undefined) reports.set(id, report);
+    };
+    await Promise.all(node.members.filter(({ id }) => id !== node.memberId && node.isConnected(id)).map(ask));
+    this.#staleAt = performance.now() + FRESH_MS;
+    return reports;
+  }
+}

@@ -1,0 +1,27 @@
+/** What members tell each other for their status pages. etcd lacks this path, so it reports only its version. */
+import { isJsonObject, parseJsonObject } from "#lib/json-object.ts";
+import { type MemberRequestOptions, requestMember } from "#wire/client/http-client.ts";
+import { getVersion } from "./cluster-http.ts";
+import type { PeerReport } from "./ports.ts";
+
+export const STATUS_PATH = "/quorate/status";
+
+/** This fits the lags of a thousand members. */
+const RESPONSE_BYTES_MAX = 64 * 1024;
+const RELEASE = /^\d[\w.+-]{0,31}$/;
+
+/** Asks the member at `peerUrl`, and leaves out every malformed field. Rejects if the member does not respond. */
+export async function getReport(peerUrl: string, options: MemberRequestOptions): Promise<PeerReport> {
+  const request = { method: "GET", path: STATUS_PATH, responseBytesMax: RESPONSE_BYTES_MAX } as const;
+  const { status, body } = await requestMember(peerUrl, request, options);
+  if (status === 404) return { etcd: releaseOf((await getVersion(peerUrl, options)).server), lags: {} };
+  const { etcd, quorate, lags } = parseJsonObject(body) ?? {};
+  const counts = Object.entries(isJsonObject(lags) ? lags : {}).filter(
+    (entry): entry is [string, number] => Number.isSafeInteger(entry[1]) && Number(entry[1]) >= 0,
+  );
+  return { etcd: releaseOf(etcd), quorate: releaseOf(quorate), lags: Object.fromEntries(counts) };
+}
+
+function releaseOf(value: unknown): string | undefined {
+  return typeof value === "string" && RELEASE.test(value) ? value : undefined;
+}
