@@ -109,7 +109,16 @@ document.addEventListener("click", (event) => {
   const text = button?.previousElementSibling;
   if (button === null || text === null || text === undefined) return;
   getSelection()?.selectAllChildren(text);
+  // A terminal session's commands are copied without their output.
+  const commands = [...text.querySelectorAll("kbd")].map(({ textContent }) => textContent).join("\n");
+  /** @param {ClipboardEvent} copying */
+  const replace = (copying) => {
+    copying.clipboardData?.setData("text/plain", commands);
+    copying.preventDefault();
+  };
+  if (commands !== "") document.addEventListener("copy", replace);
   const copied = document.execCommand("copy");
+  document.removeEventListener("copy", replace);
   spoken.textContent = copied ? "Copied" : "Selected. Copy it with your keyboard.";
   button.classList.add(copied ? "copied" : "selected");
   setTimeout(() => button.classList.remove("copied", "selected"), 2000);

@@ -73,7 +73,10 @@ test("a package installs in an empty folder and serves under Node 22 and 24", as
     });
     await service.says(/ready to serve discovery requests/);
     expect(await lab.ok("curl", ["-s", `${url}/new?size=3`])).toMatch(new RegExp(`^${url}/[0-9a-f]{32}$`));
-    expect(await lab.ok("curl", ["-s", `${url}/docs/all`])).toContain('<img src="../docs/images/');
+    expect(await lab.ok("curl", ["-s", `${url}/docs/search?q=token`])).toContain("<mark>");
+    expect(await lab.ok("curl", ["-s", `${url}/docs/get-started/how-it-works`])).toContain(
+      '<img src="../../docs/images/',
+    );
     await service.stop();
   }
 

@@ -22,7 +22,7 @@ export const DOCUMENTS: ReadonlyMap<string, Buffer> = new Map(
 /** The pictures that the documents show, by path. */
 export const PICTURES: ReadonlyMap<string, Buffer<ArrayBuffer>> = new Map(
   [...DOCUMENTS.values()]
-    .flatMap((source) => source.toString("latin1").match(/images\/[\w-]+\.png/g) ?? [])
+    .flatMap((source) => source.toString("latin1").match(/images\/[\w-]+\.(?:png|svg)/g) ?? [])
     .filter((file) => FILES.includes(file))
     .map((file) => [file, readFileSync(join(FOLDER, file))]),
 );

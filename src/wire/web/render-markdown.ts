@@ -1,47 +1,31 @@
 /** Renders one Markdown document as HTML that needs no inline style or script. */
 import { html, raw } from "hono/html";
-import type { Token } from "marked";
+import type { Tokens } from "marked";
+import { copyable } from "./copyable.ts";
 import { loadMarked } from "./documents.ts";
+import { outlineOf, type Part, plainText } from "./outline.ts";
 import type { Markup } from "./page.ts";
-
-export interface Heading {
-  readonly depth: number;
-  readonly id: string;
-  readonly text: string;
-}
 
 export interface RenderedMarkdown {
   readonly content: Markup;
-  readonly headings: readonly Heading[];
+  readonly parts: readonly Part[];
 }
 
-export interface MarkdownOptions {
-  /** Keeps anchors unique when several documents share a page. */
-  readonly idPrefix: string;
-  /** Maps a link or picture to its URL. If it returns undefined, only the text is shown. */
-  readonly urlOf: (target: string) => string | undefined;
-}
-
+/** @param urlOf Maps a link or picture to its URL. If it returns undefined, only the text is shown. */
 export async function renderMarkdown(
   source: string,
-  { idPrefix, urlOf }: MarkdownOptions,
+  urlOf: (target: string) => string | undefined,
 ): Promise<RenderedMarkdown> {
-  const { Marked, Renderer } = await loadMarked();
-  const headings: Heading[] = [];
+  const { Marked } = await loadMarked();
+  const { tokens, parts } = await outlineOf(source);
   const marked = new Marked({
-    // Bare URLs are examples, such as a default listen address, so they do not become links.
-    tokenizer: { url: () => undefined },
     renderer: {
-      heading({ depth, tokens }) {
-        const text = plainText(tokens);
-        const anchor = idPrefix + anchorOf(text);
-        let id = anchor;
-        for (let count = 1; headings.some((heading) => heading.id === id); count++) id = `${anchor}-${count}`;
-        headings.push({ depth, id, text });
-        return `<h${depth} id="${id}"><a href="#${id}">${this.parser.parseInline(tokens)}</a></h${depth}>\n`;
+      heading(token) {
+        const [id, tag] = [parts.get(token)?.id ?? "", `h${token.depth}`];
+        return `<${tag} id="${id}"><a href="#${id}">${this.parser.parseInline(token.tokens)}</a></${tag}>\n`;
       },
-      link({ href, tokens }) {
-        const [url, text] = [urlOf(href), this.parser.parseInline(tokens)];
+      link(token) {
+        const [url, text] = [urlOf(token.href), this.parser.parseInline(token.tokens)];
         return url === undefined ? text : `<a href="${escapeHtml(url)}">${text}</a>`;
       },
       image({ href, text }) {
@@ -49,43 +33,43 @@ export async function renderMarkdown(
         return url === undefined ? alt : `<img src="${escapeHtml(url)}" alt="${alt}">`;
       },
       code: ({ text, lang }) =>
-        `<pre tabindex="0"><code>${lang === "console" ? renderConsole(text) : escapeHtml(text)}</code></pre>\n`,
-      table(token) {
-        return `<div class="table" tabindex="0">${Renderer.prototype.table.call(this, token)}</div>\n`;
+        textOf(
+          lang === "console" ? copyable(renderConsole(text), "Copy the commands") : copyable(text, "Copy"),
+        ),
+      table({ header, rows }) {
+        const text = ({ tokens: inline }: Tokens.TableCell): string => this.parser.parseInline(inline);
+        // A phone shows no header, so the style sheet repeats it in the cells.
+        const columns = header.map((cell) =>
+          header.length <= 2 || cell.text === "" ? "" : ` data-column="${escapeHtml(plainText(cell))}"`,
+        );
+        const head = header.map((cell) => (cell.text === "" ? "<td></td>" : `<th>${text(cell)}</th>`));
+        const body = rows.map((row) => {
+          const id = parts.get(row[0] ?? {})?.id;
+          const cells = row.map((cell, at) => `<td${columns[at]}>${text(cell)}</td>`);
+          return `<tr${id === undefined ? "" : ` id="${id}"`}>${cells.join("")}</tr>`;
+        });
+        return `<div class="table" tabindex="0"><table><thead><tr>${head.join("")}</tr></thead><tbody>${body.join("")}</tbody></table></div>\n`;
       },
       html: ({ text }) => escapeHtml(text.replaceAll(/<!--.*?-->/gs, "")),
     },
   });
-  return { content: raw(marked.parse(source, { async: false })), headings };
+  return { content: raw(marked.parser(tokens)), parts: [...parts.values()] };
 }
 
-/** Follows GitHub: lower case, dashes for spaces and no punctuation. */
-function anchorOf(heading: string): string {
-  return heading
-    .toLowerCase()
-    .replaceAll(/[^\p{L}\p{N} _-]/gu, "")
-    .replaceAll(" ", "-");
-}
-
-function plainText(tokens: readonly Token[]): string {
-  return tokens
-    .map((token) => {
-      if ("tokens" in token) return plainText(token.tokens ?? []);
-      return "text" in token ? String(token.text) : "";
-    })
-    .join("");
-}
-
-/** Separates commands from output. The style sheet draws the prompt, so that a copied command runs as it is. */
-function renderConsole(text: string): string {
+/** Separates commands from output. The style sheet draws the prompt, and the Copy button takes only the commands. */
+function renderConsole(text: string): Markup {
   const marked = escapeHtml(text).replaceAll(
-    /^\$ (.*(?:\n&gt; .*)*)/gm,
-    (_match, command: string) => `<kbd>${command.replaceAll("\n&gt; ", "\n")}</kbd>`,
+    /^\$ (.*(?:\n&gt;(?: .*)?$)*)/gm,
+    (_match, command: string) => `<kbd>${command.replaceAll(/\n&gt; ?/g, "\n")}</kbd>`,
   );
-  return `<samp>${marked}</samp>`;
+  return raw(`<samp>${marked}</samp>`);
 }
 
 function escapeHtml(text: string): string {
-  // The template returns a promise only if a value is one.
-  return (html`${text}` as Awaited<Markup>).toString();
+  return textOf(html`${text}`);
+}
+
+/** A template returns a promise only if one of its values is a promise. */
+function textOf(markup: Markup): string {
+  return (markup as Awaited<Markup>).toString();
 }

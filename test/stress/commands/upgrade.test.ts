@@ -72,7 +72,7 @@ async function ask(url: string, body?: object): Promise<string> {
 
 /** Uses each feature whose code a node evaluates on demand. */
 async function expectFullService(url: string): Promise<void> {
-  for (const path of ["/ui/", "/ui/docs/reference/node", "/metrics"])
+  for (const path of ["/ui/", "/ui/docs/reference/node", "/ui/docs/search?q=token", "/metrics"])
     expect(await ask(url + path)).toMatch(/^200 /);
   const socket = new WebSocket(`${url}/v3/watch`);
   await once(socket, "open");
@@ -110,7 +110,14 @@ test("a service and a waiting node whose files are removed form a cluster and ke
     "--listen-dns=127.0.0.1:0",
   ]);
   uninstall(installed);
-  for (const path of ["/", "/new?size=1", "/docs/reference/protocol", "/docs/all", "/metrics", "/health"])
+  for (const path of [
+    "/",
+    "/new?size=1",
+    "/docs/reference/protocol",
+    "/docs/search?q=token",
+    "/metrics",
+    "/health",
+  ])
     expect(await ask(`http://${address}${path}`)).toMatch(/^200 /);
 
   const discovery = `--discovery=${await (await fetch(`http://${address}/new?size=2`)).text()}`;

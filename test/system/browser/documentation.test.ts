@@ -3,8 +3,8 @@ import { globSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { violationsOf } from "./support/accessibility.ts";
-import { closeBrowser, visit } from "./support/browser.ts";
-import { legibilityOf, SMALL } from "./support/legibility.ts";
+import { closeBrowser, headline, visit } from "./support/browser.ts";
+import { SMALL } from "./support/legibility.ts";
 import { type Service, startService } from "./support/service.ts";
 
 let service: Service;
@@ -50,7 +50,7 @@ test("every documentation page is reachable, and every link, anchor and picture 
   const page = await visit(context, service.url);
   const { paths, problems } = await page.evaluate<{ paths: string[]; problems: string[] }>(CRAWL);
   expect(problems).toEqual([]);
-  expect([...names, "all"].filter((name) => !paths.includes(`/docs/${name}`))).toEqual([]);
+  expect(names.filter((name) => !paths.includes(`/docs/${name}`))).toEqual([]);
   expect(paths).toContainEqual(expect.stringMatching(/\.png$/));
   await page.locator("header").getByRole("link", { name: "Documentation" }).click();
   await page.locator(".chapters").getByRole("link", { name: "Raft" }).click();
@@ -58,11 +58,43 @@ test("every documentation page is reachable, and every link, anchor and picture 
   expect(await page.locator(".chapters [aria-current]").textContent()).toBe("Raft");
 });
 
-test("/docs/all has every document; it and the 404 page are legible on a phone in light and dark mode", async (context) => {
-  const page = await visit(context, `${service.url}/docs/all`, { viewport: SMALL });
-  expect(await page.locator("section h1").count()).toBe(names.length);
-  expect(await legibilityOf(page)).toEqual({ faint: [], width: SMALL.width });
-  await page.goto(`${service.url}/docs/no/such/page`);
-  expect(await page.locator("h1").textContent()).toBe("Page not found");
-  expect(await violationsOf(page)).toEqual([]);
+test.for([
+  ["the index", ""],
+  ["a guide", "discovery/tokens"],
+  ["a guide with a picture and tables", "get-started/how-it-works"],
+  ["a command's reference", "reference/serve"],
+  ["a search with results", "search?q=token"],
+  ["a search without results", "search?q=xyzzyxyzzy"],
+  ["the 404 page", "no/such/page"],
+])("axe-core finds nothing in the documentation: %s", async ([, name], context) => {
+  expect(await violationsOf(await visit(context, `${service.url}/docs/${name}`))).toEqual([]);
+});
+
+test("on a phone, the keyboard alone searches for a flag and reaches its whole description", async (context) => {
+  const page = await visit(context, `${service.url}/docs/cluster/tls`, {
+    viewport: SMALL,
+    javaScriptEnabled: false,
+  });
+  await page.getByRole("searchbox").fill("--store-write-limit");
+  await page.keyboard.press("Enter");
+  await headline(page, "Search results");
+  await page.getByRole("button", { name: "Search" }).press("Tab");
+  await page.keyboard.press("Enter");
+  await headline(page, "quorate serve");
+  const box = await page.locator("tr:target td", { hasText: "MiB" }).boundingBox();
+  expect(box?.y).toBeLessThan(SMALL.height);
+  expect((box?.x ?? Infinity) + (box?.width ?? 0)).toBeLessThan(SMALL.width);
+});
+
+test("a Copy button takes a session's commands without prompts and output, and any other block whole", async (context) => {
+  const page = await visit(context, `${service.url}/docs/discovery/production`, {
+    permissions: ["clipboard-read"],
+  });
+  const copy = async (hasText: string): Promise<string> => {
+    await page.locator(".command", { hasText }).getByRole("button").click();
+    return page.evaluate<string>("navigator.clipboard.readText()");
+  };
+  expect(await copy("apt-get install")).toMatch(/^apt-get install .*\ncd \/etc\/quorate$/);
+  expect(await copy("runuser")).toContain("registry.db &&\n  rm -f registry.db-wal\nsystemctl start");
+  expect(await copy("IN NS")).toMatch(/^d\.example\.net\. .*\nns\.d\..*192\.0\.2\.53\n?$/);
 });

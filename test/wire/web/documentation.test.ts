@@ -25,6 +25,15 @@ test.for([
   expect(await response.text()).toContain(`href="${root}assets/docs.`);
 });
 
+test.for([
+  ["discovery.svg", "image/svg+xml"],
+  ["node-status.png", "image/png"],
+])("the picture %s is served as %s, and cannot run scripts", async ([name, type]) => {
+  const { headers } = await documentation.respond(`http://node/ui/docs/images/${name}`);
+  expect(headers.get("content-type")).toBe(type);
+  expect(headers.get("content-security-policy")).toContain("default-src 'none'");
+});
+
 test("a page is rendered once, and unknown paths share a page", async () => {
   const textOf = async (name: string) => (await documentation.respond(`http://node/ui/docs/${name}`)).text();
   const first = [await textOf("internals/raft"), await textOf("one")];

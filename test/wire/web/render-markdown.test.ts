@@ -1,29 +1,35 @@
+import { raw } from "hono/html";
 import { expect, test } from "vitest";
+import { copyable } from "#wire/web/copyable.ts";
+import type { Markup } from "#wire/web/page.ts";
 import { renderMarkdown } from "#wire/web/render-markdown.ts";
 
-const OPTIONS = { idPrefix: "", urlOf: (target: string) => (target === "a.md" ? "a" : undefined) };
+const urlOf = (target: string) => (target === "a.md" ? "a" : undefined);
+const block = (code: string, label: string) => (copyable(raw(code), label) as Awaited<Markup>).toString();
 
 test("Markdown headings get GitHub's anchors", async () => {
   const source = "# Use `--data-dir`, *now*!\n## etcd 3.6\n## etcd 3.6\n## `a: … <b>` & c's";
-  const { headings } = await renderMarkdown(source, OPTIONS);
-  expect(headings.map(({ id }) => id)).toEqual(["use---data-dir-now", "etcd-36", "etcd-36-1", "a--b--cs"]);
+  const { parts } = await renderMarkdown(source, urlOf);
+  expect(parts.map(({ id }) => id)).toEqual(["use---data-dir-now", "etcd-36", "etcd-36-1", "a--b--cs"]);
+});
+
+test("a table's row that defines a flag or a term gets an anchor", async () => {
+  const source = "# A\n\n| B | C |\n|-|-|\n| `--name TEXT` | d |\n| **front end** | e |\n| f | g |";
+  const { content } = await renderMarkdown(source, urlOf);
+  expect(String(await content).match(/(?<=<tr id=")[^"]+/g)).toEqual([":--name", ":front-end"]);
 });
 
 test.for([
   ["a link without a page is text", "[a](a.md) [b](b.ts)", '<p><a href="a">a</a> b</p>'],
   ["HTML is escaped", "a <b>", "<p>a &lt;b&gt;</p>"],
   ["comments are hidden", "<!-- test: $ a\n\nb -->", ""],
-  [
-    "a block's remark is hidden",
-    "```sh not typed: root\na <b\n```",
-    '<pre tabindex="0"><code>a &lt;b</code></pre>',
-  ],
+  ["a block's remark is hidden", "```sh not typed: root\na <b\n```", block("a &lt;b", "Copy")],
   [
     "commands lose their prompts",
-    "```console\n$ a \\\n>   b\nc\n> d\n```",
-    '<pre tabindex="0"><code><samp><kbd>a \\\n  b</kbd>\nc\n&gt; d</samp></code></pre>',
+    "```console\n$ a \\\n>\n>   b\nc\n> d\n```",
+    block("<samp><kbd>a \\\n\n  b</kbd>\nc\n&gt; d</samp>", "Copy the commands"),
   ],
 ] as const)("in rendered Markdown, %s", async ([, source, expected]) => {
-  const { content } = await renderMarkdown(source, OPTIONS);
+  const { content } = await renderMarkdown(source, urlOf);
   expect(String(await content).trim()).toBe(expected);
 });

@@ -1,0 +1,71 @@
+/** Parses a Markdown document into the parts that a link can lead to: sections, and table rows that define a name. */
+import type { MarkedToken, Token, Tokens } from "marked";
+import { loadMarked } from "./documents.ts";
+
+export interface Part {
+  /** The anchor. A heading has GitHub's. A row's starts with a colon, so that it never takes a heading's. */
+  readonly id: string;
+  /** The level of a heading. A row has none. */
+  readonly depth: number | undefined;
+  /** The heading, or the row's first cell. */
+  readonly title: string;
+  /** The heading of the section that contains a row. */
+  readonly section: string;
+  /** The plain text of each paragraph, list item, row and line of code. */
+  readonly passages: string[];
+}
+
+export interface Outline {
+  readonly tokens: Token[];
+  /** By heading token, or by the row's first cell. */
+  readonly parts: ReadonlyMap<object, Part>;
+}
+
+export async function outlineOf(source: string): Promise<Outline> {
+  const { Marked } = await loadMarked();
+  // Bare URLs are examples, such as a default listen address, so they do not become links.
+  const tokens = new Marked({ tokenizer: { url: () => undefined } }).lexer(source);
+  const parts = new Map<object, Part>();
+  const ids = new Set<string>();
+  const add = (key: object, part: Part): Part => {
+    let { id } = part;
+    for (let count = 1; ids.has(id); count++) id = `${part.id}-${count}`;
+    ids.add(id);
+    const unique = { ...part, id };
+    parts.set(key, unique);
+    return unique;
+  };
+  let section: Part = { id: "", depth: 1, title: "", section: "", passages: [] };
+  for (const token of tokens as MarkedToken[]) {
+    if (token.type === "heading") {
+      const title = plainText(token);
+      section = add(token, { id: anchorOf(title), depth: token.depth, title, section: title, passages: [] });
+    } else if (token.type === "table") {
+      for (const row of token.rows) {
+        const [first] = row;
+        const [title = "", ...rest] = row.map(plainText);
+        // A flag, a metric or a message is code, and a term is bold.
+        if (first !== undefined && /^(?:`|\*\*)/.test(first.text)) {
+          const id = `:${anchorOf(title.replace(/(?<=^-\S+) .*/, ""))}`;
+          add(first, { id, depth: undefined, title, section: section.title, passages: [rest.join(" · ")] });
+        } else section.passages.push([title, ...rest].join(" · "));
+      }
+    } else if (token.type === "list") section.passages.push(...token.items.map(plainText));
+    else if (token.type === "code") section.passages.push(...token.text.split("\n"));
+    else if (token.type !== "html" && token.type !== "space") section.passages.push(plainText(token));
+  }
+  return { tokens, parts };
+}
+
+/** Follows GitHub: lower case, dashes for spaces and no punctuation. */
+function anchorOf(heading: string): string {
+  return heading
+    .toLowerCase()
+    .replaceAll(/[^\p{L}\p{N} _-]/gu, "")
+    .replaceAll(" ", "-");
+}
+
+export function plainText(token: Token | Tokens.TableCell): string {
+  if ("tokens" in token) return (token.tokens ?? []).map(plainText).join("");
+  return "text" in token && !token.text.startsWith("<!--") ? String(token.text) : " ";
+}

@@ -1,0 +1,103 @@
+/** The documentation's search. It runs on the server, so it needs no JavaScript and no download. */
+import { setTimeout as pause } from "node:timers/promises";
+import { html } from "hono/html";
+import { DOCUMENTS } from "./documents.ts";
+import type { Markup, Page, PageContent } from "./page.ts";
+import { type Hit, SearchIndex } from "./search-index.ts";
+import { termsOf, WORD, withPieces } from "./search-terms.ts";
+
+/** The page's name in the documentation folder. */
+export const SEARCH = "search";
+
+/** The rest of a longer query is ignored. */
+const QUERY_LENGTH_MAX = 500;
+/** Searches run one at a time with this pause between them, so that a flood leaves the process free for its real work. */
+const PAUSE_MS = 50;
+/** Further searches get status 503. */
+export const SEARCHES_WAITING_MAX = 50;
+/** The index is built at the first search, and freed after this time without one. */
+const INDEX_IDLE_MS = 600_000;
+const EXCERPT_LENGTH = 220;
+/** The characters that an excerpt shows before its first match, unless it starts with its passage. */
+const EXCERPT_LEAD = 60;
+
+export class SearchPage {
+  #index: SearchIndex | undefined;
+  #expiry: NodeJS.Timeout | undefined;
+  #queue: Promise<unknown> = Promise.resolve();
+  #waiting = 0;
+
+  /** @param folder The relative path to the documentation folder. */
+  async content(typed: string, folder: string): Promise<PageContent & Pick<Page, "status">> {
+    const query = typed.trim().slice(0, QUERY_LENGTH_MAX).toWellFormed();
+    const page = (title: string, body: Markup, status = 200) => ({
+      title,
+      status,
+      main: html`${searchForm(folder, query)}<h1>${title}</h1>${body}`,
+    });
+    if (query === "")
+      return page("Search", html`<p>Type a few words or a flag, or paste an error message.</p>`);
+    if (this.#waiting >= SEARCHES_WAITING_MAX)
+      return page("Too many searches", html`<p>Try again in a few seconds.</p>`, 503);
+    const hits = await this.#find(query);
+    return hits.length === 0
+      ? page(
+          "No results",
+          html`<p>Try other words, or open the <a href="${folder}">index</a>. If a cluster does not work, <a href="${folder}troubleshoot/doctor">run <code>quorate doctor</code></a>.</p>`,
+        )
+      : page("Search results", html`<ol class="hits">${hits.map((hit) => renderHit(hit, folder))}</ol>`);
+  }
+
+  #find(query: string): Promise<Hit[]> {
+    this.#waiting++;
+    const hits = this.#queue.then(async () => {
+      this.#index ??= await SearchIndex.of(DOCUMENTS);
+      this.#expiry ??= setTimeout(() => (this.#index = undefined), INDEX_IDLE_MS).unref();
+      this.#expiry.refresh();
+      return this.#index.find(query);
+    });
+    this.#queue = Promise.allSettled([hits]).then(() => {
+      this.#waiting--;
+      return pause(PAUSE_MS);
+    });
+    return hits;
+  }
+}
+
+export function searchForm(folder: string, query = ""): Markup {
+  return html`<form class="search" role="search" action="${folder + SEARCH}"><input type="search" name="q" value="${query}" maxlength="${QUERY_LENGTH_MAX}" aria-label="Search the documentation" placeholder="Words, flag or error" autocapitalize="off" spellcheck="false"><button>Search</button></form>`;
+}
+
+function renderHit(
+  { page, pageTitle, section, id, depth, title, passages, terms }: Hit,
+  folder: string,
+): Markup {
+  const place = [...new Set([pageTitle, section])].filter((name) => name !== title).join(" › ");
+  const url = folder + page + (depth === 1 ? "" : `#${id}`);
+  return html`<li><a href="${url}">${highlight(title, terms)}</a> <span class="hint">${place}</span><p>${highlight(excerptOf(passages, terms), terms)}</p></li>`;
+}
+
+/** Cuts the passage with the most different terms, at spaces around its first match. */
+function excerptOf(passages: readonly string[], terms: ReadonlySet<string>): string {
+  const counts = passages.map((passage) => new Set(matchedTerms(passage, terms)).size);
+  const text = (passages[counts.indexOf(Math.max(...counts))] ?? "").replaceAll(/\s+/g, " ");
+  const first = [...text.matchAll(WORD)].find(([word]) => matchedTerms(word, terms).length > 0)?.index ?? 0;
+  const start = first < EXCERPT_LENGTH / 2 ? 0 : text.lastIndexOf(" ", first - EXCERPT_LEAD) + 1;
+  const end = text.indexOf(" ", start + EXCERPT_LENGTH);
+  return (start > 0 ? "… " : "") + (end < 0 ? text.slice(start) : `${text.slice(start, end)} …`);
+}
+
+function highlight(text: string, terms: ReadonlySet<string>): (string | Markup)[] {
+  // The group keeps the words, at the odd positions.
+  return text
+    .split(new RegExp(`(${WORD.source})`, "u"))
+    .map((piece, at) =>
+      at % 2 === 1 && matchedTerms(piece, terms).length > 0 ? html`<mark>${piece}</mark>` : piece,
+    );
+}
+
+function matchedTerms(text: string, terms: ReadonlySet<string>): string[] {
+  return termsOf(text)
+    .flatMap(withPieces)
+    .filter((term) => terms.has(term));
+}

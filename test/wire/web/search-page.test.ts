@@ -1,0 +1,104 @@
+import * as fc from "fast-check";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { DOCUMENTS } from "#wire/web/documents.ts";
+import { SearchIndex } from "#wire/web/search-index.ts";
+import { SEARCHES_WAITING_MAX, SearchPage } from "#wire/web/search-page.ts";
+
+const search = new SearchPage();
+const htmlOf = async (query: string): Promise<string> => String(await (await search.content(query, "")).main);
+
+const SMALL = new Map([["a", Buffer.from("# A\n\nshown <b>\n\n<!-- test: hidden -->\n")]]);
+
+/** Makes each search page build a small index. */
+function spyOnBuilds() {
+  const build = SearchIndex.of.bind(SearchIndex);
+  const builds = vi.spyOn(SearchIndex, "of").mockImplementation(() => build(SMALL));
+  onTestFinished(() => builds.mockRestore());
+  return builds;
+}
+
+test.for([
+  ["--discovery-srv", /^reference\/node#:--discovery-srv$/],
+  ["--store-wri", /^reference\/serve#:--store-write-limit$/],
+  ["QUORATE_TOKEN_TTL", /^reference\/serve#:--token-ttl$/],
+  ["backup", /^cluster\/backup/],
+  ["proxies", /^cluster\/proxies/],
+  ["kuberntes", /kubernetes/],
+  ["how do I add a member?", /^cluster\/members#add-a-member$/],
+  ["what is a front end", /^get-started\/how-it-works#:front-end$/],
+  ["listen tcp 127.0.0.1:2380: bind: address already in use", /#bind-address-already-in-use$/],
+  [
+    '{"level":"warn","ts":"2026-12-26T03:12:44.120Z","caller":"rafthttp/http.go:413","msg":"request cluster ID mismatch"}',
+    /#request-cluster-id-mismatch$/,
+  ],
+] as const)("a search for %s has %s among its first three results", async ([query, expected]) => {
+  const links = (await htmlOf(query)).match(/(?<=<li><a href=")[^"]+/g) ?? [];
+  expect(links.slice(0, 3)).toContainEqual(expect.stringMatching(expected));
+});
+
+test("a result highlights the match and escapes the text, and comments are not searched", async () => {
+  spyOnBuilds();
+  const page = new SearchPage();
+  expect(String(await (await page.content("show", "")).main)).toContain(
+    "<p><mark>shown</mark> &lt;b&gt;</p>",
+  );
+  expect((await page.content("hidden", "")).title).toBe("No results");
+});
+
+test("no query makes the search fail or adds markup to its page", async () => {
+  const pieces = fc.oneof(
+    fc.string({ unit: "binary" }),
+    fc.constantFrom(
+      '"><script>',
+      "__proto__",
+      "constructor",
+      "\ud800",
+      "-",
+      "(",
+      "token ",
+      "a-".repeat(9000),
+    ),
+  );
+  await fc.assert(
+    fc.asyncProperty(fc.array(pieces), async (parts) => {
+      expect(await htmlOf(parts.join(""))).not.toContain("<script");
+    }),
+    { numRuns: 30 },
+  );
+});
+
+test("building the search index lets other work run", async () => {
+  let turns = 0;
+  const count = (): void => {
+    turns++;
+    next = setImmediate(count);
+  };
+  let next = setImmediate(count);
+  await SearchIndex.of(DOCUMENTS);
+  clearImmediate(next);
+  expect(turns).toBeGreaterThan(DOCUMENTS.size);
+});
+
+test("the search index is built once at the first query, and freed when nobody searches", async () => {
+  const builds = spyOnBuilds();
+  vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
+  onTestFinished(() => void vi.useRealTimers());
+  const page = new SearchPage();
+  await page.content("", "");
+  expect(builds).toHaveBeenCalledTimes(0);
+  await Promise.all([page.content("a", ""), page.content("b", "")]);
+  expect(builds).toHaveBeenCalledTimes(1);
+  vi.runOnlyPendingTimers();
+  await page.content("a", "");
+  expect(builds).toHaveBeenCalledTimes(2);
+});
+
+test("a search gets 503 while too many are waiting, and works again afterwards", async () => {
+  spyOnBuilds();
+  const page = new SearchPage();
+  const waiting = Array.from({ length: SEARCHES_WAITING_MAX }, () => page.content("shown", ""));
+  expect((await page.content("shown", "")).status).toBe(503);
+  await waiting[1];
+  expect((await page.content("shown", "")).status).toBe(200);
+  await Promise.all(waiting);
+});
