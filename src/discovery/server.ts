@@ -15,6 +15,7 @@ import { RateLimit } from "./access/rate-limit.ts";
 import type { ServeOptions } from "./config/serve-flags.ts";
 import { dnsMetrics } from "./dns/metrics.ts";
 import { DnsServer } from "./dns/server.ts";
+import { firstCommand } from "./first-command.ts";
 import { createApp } from "./http/app.ts";
 import { HttpServer } from "./http/server.ts";
 import { openRegistry } from "./registry/open-registry.ts";
@@ -91,7 +92,7 @@ export async function startServing(options: ServeOptions, logger: Logger): Promi
       "listen-dns": dnsAddresses,
       "dns-zones": dns === undefined ? [] : options.dnsZones,
       registry: store.location,
-      try: `curl '${options.publicUrl ?? reachable(http.addresses[0] ?? "")}/new?size=3'`,
+      try: firstCommand(options, http.addresses[0] ?? "").command,
     });
     return { httpAddresses: http.addresses, dnsAddresses, close };
   } catch (error) {
@@ -187,9 +188,4 @@ function clientLimitReporter(clientLimit: number, metrics: ServiceMetrics, logge
       "client-limit": clientLimit,
     });
   };
-}
-
-/** Replaces a wildcard address with one that a local client can connect to. */
-function reachable(url: string): string {
-  return url.replace("//0.0.0.0:", "//127.0.0.1:").replace("//[::]:", "//127.0.0.1:");
 }

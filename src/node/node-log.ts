@@ -1,16 +1,36 @@
 /** A node's log, which has several outputs and a level that can change at run time. */
 import { openSync, writeSync } from "node:fs";
 import { dirname } from "node:path";
+import { isatty } from "node:tty";
 import { EnvironmentError, messageOf } from "#lib/errors.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
-import {
-  consoleLine,
-  createLogger,
-  LOG_THRESHOLDS,
-  type Logger,
-  type LogThreshold,
-} from "#lib/log/logger.ts";
+import { lineFormat } from "#lib/log/log-format.ts";
+import { LOG_FORMATS } from "#lib/log/log-format-flag.ts";
+import { createLogger, LOG_THRESHOLDS, type Logger, type LogThreshold, loggerFor } from "#lib/log/logger.ts";
 import type { NodeConfig } from "./config/node-config.ts";
+import type { EarlyLogger } from "./config/read-node-config.ts";
+import { nodeWording } from "./node-wording.ts";
+
+interface Output {
+  readonly isTTY: boolean;
+  readonly write: (line: string) => void;
+}
+
+/** Logs to standard error while the settings are read, in the format that they have named so far. */
+export function earlyLogger(): EarlyLogger {
+  const select = (name: string) =>
+    lineFormat(LOG_FORMATS.find((each) => each === name) ?? "auto", process.stderr, {
+      wording: nodeWording(),
+    });
+  let format = select(process.env["ETCD_LOG_FORMAT"] ?? "");
+  const logger = createLogger("info", undefined, (...line) => format(...line)).named("node/config");
+  return {
+    ...logger,
+    useFormat: (name) => {
+      format = select(name);
+    },
+  };
+}
 
 export class NodeLog {
   readonly logger: Logger;
@@ -19,18 +39,25 @@ export class NodeLog {
   /** @throws EnvironmentError log_file if a file cannot be opened. */
   constructor({
     logLevel,
-    logFormat,
+    logFormat = "auto",
     logOutputs,
     enableLogRotation = false,
   }: Pick<NodeConfig, "logLevel" | "logFormat" | "logOutputs" | "enableLogRotation">) {
     this.#level = logLevel;
     const outputs = logOutputs.map((name) => openOutput(name, enableLogRotation));
-    this.logger = createLogger(
+    const isDebug = (): boolean => this.#level === "debug";
+    // Outputs with the same format get the same text, including its timestamp.
+    const groups = Map.groupBy(outputs, (output) =>
+      lineFormat(logFormat, output, { wording: nodeWording(), isDebug }),
+    );
+    this.logger = loggerFor(
       () => this.#level,
-      (line) => {
-        for (const write of outputs) write(line);
+      (...line) => {
+        for (const [format, group] of groups) {
+          const text = format(...line);
+          if (text !== "") for (const { write } of group) write(text);
+        }
       },
-      logFormat === "console" ? consoleLine : undefined,
     );
   }
 
@@ -43,9 +70,10 @@ export class NodeLog {
 }
 
 /** A file stays open until the process exits. Writes are synchronous, so an exit loses no line. */
-function openOutput(name: string, enableLogRotation: boolean): (line: string) => void {
-  if (name === "stdout") return (line) => process.stdout.write(line);
-  if (name === "stderr" || name === "systemd/journal") return (line) => process.stderr.write(line);
+function openOutput(name: string, enableLogRotation: boolean): Output {
+  if (name === "stdout" || name === "stderr")
+    return { isTTY: process[name].isTTY, write: (line) => process[name].write(line) };
+  if (name === "systemd/journal") return { isTTY: false, write: (line) => process.stderr.write(line) };
   let file: number;
   try {
     if (enableLogRotation) makeDirectory(dirname(name), 0o755);
@@ -55,7 +83,7 @@ function openOutput(name: string, enableLogRotation: boolean): (line: string) =>
     const message = `cannot write the log to ${name}: ${messageOf(cause)}; see --log-outputs`;
     throw new EnvironmentError("log_file", message, { cause });
   }
-  return (line) => {
+  const write = (line: string): void => {
     try {
       writeSync(file, line);
     } catch (error) {
@@ -63,4 +91,5 @@ function openOutput(name: string, enableLogRotation: boolean): (line: string) =>
       process.stderr.write(`cannot write the log to ${name}: ${String(error)}\n${line}`);
     }
   };
+  return { isTTY: isatty(file), write };
 }

@@ -5,6 +5,7 @@ import { founderKey } from "#client/registration/founder-key.ts";
 import { UsageError } from "#lib/errors.ts";
 import { filesEnding } from "#lib/files/files-ending.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
+import { lineFormat } from "#lib/log/log-format.ts";
 import { createLogger } from "#lib/log/logger.ts";
 import { useNameServers } from "#lib/resolver.ts";
 import { removeRegistrationMark } from "#node/bootstrap/registration-mark.ts";
@@ -15,6 +16,7 @@ import { hasMemberData } from "#node/member/data/has-member-data.ts";
 import { finishJoin, Joiner, type JoinerOptions } from "#node/replace/joiner.ts";
 import { EtcdCommand } from "#tools/join/etcd-command.ts";
 import { JOIN_FLAGS, type JoinValues, joiningConfig } from "#tools/join/join-flags.ts";
+import { joinWording } from "#tools/join/join-wording.ts";
 import { findProgram, runEtcd, runIfSideProcess, type SideTask } from "#tools/join/run-etcd.ts";
 import { srvSettings } from "#tools/join/srv-settings.ts";
 import { defineCommand, EXIT_FULL, printNote } from "../support/command.ts";
@@ -31,6 +33,7 @@ With etcd's --discovery-srv instead of a URL, it only bootstraps: it looks up th
 --name-server if that is set, and passes them to etcd.
 
 The flags for the member API use etcdctl's variables, such as ETCDCTL_USER.
+\`--log-format\` applies to quorate's own lines. etcd writes its log directly, as its own flags say.
 
 Exit codes: etcd's own once it runs. Before that: 1 failure, 2 bad usage, ${EXIT_FULL} the cluster is full.
 `;
@@ -84,6 +87,7 @@ export const join = defineCommand({
 
 function optionsOf(values: JoinValues, config: NodeConfig): JoinerOptions {
   const { discoveryCacert: caFile, discoveryCert: certFile, discoveryKey: keyFile } = values;
+  const format = lineFormat(values.logFormat, process.stderr, { wording: joinWording() });
   return {
     config: joiningConfig(values, config),
     credentials: values,
@@ -91,7 +95,7 @@ function optionsOf(values: JoinValues, config: NodeConfig): JoinerOptions {
     // etcd does not remove the mark, so it must disappear together with the member's data.
     markDir: dataPaths(config).member,
     listens: false,
-    logger: createLogger().named("node/replace"),
+    logger: createLogger("info", undefined, format).named("node/replace"),
     signal: new AbortController().signal,
   };
 }

@@ -8,7 +8,7 @@ import { EnvironmentError, RefusedError, UsageError } from "#lib/errors.ts";
 import { NAME_SERVER_FLAGS } from "#lib/flags/name-server-flag.ts";
 import { loadLate } from "#lib/load-late.ts";
 import { logBug } from "#lib/log/log-bug.ts";
-import { createLogger, type Logger } from "#lib/log/logger.ts";
+import type { Logger } from "#lib/log/logger.ts";
 import { systemResolver, useNameServers } from "#lib/resolver.ts";
 import { VERSION } from "#lib/version.ts";
 import { logClockJumps } from "#lib/wall-clock.ts";
@@ -17,7 +17,7 @@ import type { NodeConfig } from "#node/config/node-config.ts";
 import { describeNodeFlags, readNodeConfig } from "#node/config/read-node-config.ts";
 import { forgetProxy, openDataDir } from "#node/data-dir.ts";
 import type { StopReason } from "#node/member/engine.ts";
-import { NodeLog } from "#node/node-log.ts";
+import { earlyLogger, NodeLog } from "#node/node-log.ts";
 import { startMember } from "#node/start.ts";
 import { logStartFailure } from "#node/start-failure.ts";
 import { refuseRemoved } from "#tools/removed-commands.ts";
@@ -41,9 +41,9 @@ export const node: Command = {
   flags: NAME_SERVER_FLAGS,
   async run(argv, warnings) {
     refuseRemoved(`quorate node ${argv[0]}`);
-    const early = createLogger("info").named("node/config");
-    for (const warning of warnings) early.warn(warning);
+    const early = earlyLogger();
     const config = readConfig(argv, early);
+    for (const warning of warnings) early.warn(warning);
     if (typeof config === "number") return config;
     useNameServers(config.nameServers);
     let log: NodeLog;
@@ -102,7 +102,7 @@ export async function runNode(config: NodeConfig, log: NodeLog): Promise<number>
   } catch (error) {
     if (starting.signal.aborted) return abandonStart(await signalled, logger);
     if (!(error instanceof RefusedError || error instanceof EnvironmentError)) throw error;
-    logStartFailure(error, config, logger);
+    logStartFailure(error, config, logger.named("node/start-failure"));
     return error.code === "not_needed" ? EXIT_FULL : 1;
   }
   const systemd = new SystemdNotifier(process.env, logger.named("cli/support/systemd-notify"));
@@ -177,7 +177,7 @@ async function asProxy(
   return { stopped: new Promise(() => {}), stop: () => proxy.close(PROXY_DEADLINE_MS) };
 }
 
-/** Routes Node's warnings and uncaught exceptions to the log, so that standard error holds only JSON lines. */
+/** Routes Node's warnings and uncaught exceptions to the log, so that standard error holds only log lines. */
 function logRuntimeProblems(logger: Logger): void {
   process.removeAllListeners("warning");
   process.on("warning", ({ name, message }) => logger.warn("Node.js warning", { name, error: message }));

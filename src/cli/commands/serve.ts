@@ -4,7 +4,9 @@ import { flushCompileCache } from "node:module";
 import type { Writable } from "node:stream";
 import { readServeOptions, SERVE_FLAGS } from "#discovery/config/serve-flags.ts";
 import { SHUTDOWN_DEADLINE_MS, startServing } from "#discovery/server.ts";
+import { serviceWording } from "#discovery/service-wording.ts";
 import { describeFlags } from "#lib/flags/flags.ts";
+import { lineFormat } from "#lib/log/log-format.ts";
 import { createLogger } from "#lib/log/logger.ts";
 import type { Command } from "../support/command.ts";
 import { stopSignal } from "../support/stop-signal.ts";
@@ -27,7 +29,13 @@ export const serve: Command = {
       process.stdout.write(`${HELP}\n${describeFlags(SERVE_FLAGS)}\n`);
       return 0;
     }
-    const logger = createLogger(options.logLevel, batchedWrite(process.stderr)).named("cli/commands/serve");
+    const format = lineFormat(options.logFormat, process.stderr, {
+      wording: serviceWording(options),
+      isDebug: () => options.logLevel === "debug",
+    });
+    const logger = createLogger(options.logLevel, batchedWrite(process.stderr), format).named(
+      "cli/commands/serve",
+    );
     for (const warning of warnings) logger.warn(warning);
     // Handle signals before opening anything, so that a signal during start-up also stops the service gracefully.
     const stopping = stopSignal((second) => {

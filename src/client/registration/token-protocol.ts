@@ -53,13 +53,14 @@ export function clusterByToken(
     previous = current;
     for (const name of names.filter((each) => !logged.has(each))) {
       logged.add(name);
-      if (name === member.name) info("found self from discovery server", { self });
+      if (name === member.name) info("found self from discovery server", { self, name });
       else info("found peer from discovery server", { peer: name });
     }
     const found = { "found-peers": names.length };
     const missing = { "needed-peers": size - names.length, ...(hint !== undefined && { hint }) };
+    const own = member.name !== "" && !logged.has(member.name) && { registering: true };
     if (names.length >= size) info("found all needed peers from discovery server", found);
-    else info("found peers from discovery server; waiting for more", { ...found, ...missing });
+    else info("found peers from discovery server; waiting for more", { ...found, ...missing, ...own });
   });
 }
 

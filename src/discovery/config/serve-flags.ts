@@ -16,6 +16,7 @@ import {
 import { parseFlags, refuseArguments } from "#lib/flags/parse.ts";
 import { type HostPort, joinHostPort } from "#lib/host-port.ts";
 import { decodeZone } from "#lib/ipv6-zone.ts";
+import { LOG_FORMAT_FLAG } from "#lib/log/log-format-flag.ts";
 import { LOG_LEVELS } from "#lib/log/logger.ts";
 import { parseNetwork } from "#lib/networks.ts";
 import { ZonedUrl } from "#wire/client/zoned-url.ts";
@@ -171,6 +172,7 @@ export const SERVE_FLAGS = {
   },
   Logging: {
     "log-level": choice("minimum log level", LOG_LEVELS, "info"),
+    "log-format": LOG_FORMAT_FLAG,
   },
 };
 
@@ -232,6 +234,7 @@ export function readServeOptions(
     dnsSecondaries: values.dnsSecondary,
     dnsAllowTransfer: values.dnsAllowTransfer,
     logLevel: values.logLevel,
+    logFormat: values.logFormat,
   };
 }
 

@@ -3,6 +3,7 @@
  * etcd keep working. Source: etcd `server/embed/config_logging.go`.
  */
 
+import { printable } from "../terminal/printable.ts";
 import { truncate } from "../truncate.ts";
 
 export const LOG_LEVELS = ["debug", "info", "warn", "error"] as const;
@@ -13,7 +14,7 @@ export const LOG_THRESHOLDS = ["debug", "info", "warn", "error", "panic", "fatal
 export type LogThreshold = (typeof LOG_THRESHOLDS)[number];
 
 /** Longer text is truncated: many fields quote a client, which may send megabytes. A stack trace fits. */
-const FIELD_LENGTH_MAX = 8192;
+export const FIELD_LENGTH_MAX = 8192;
 
 export type LogFields = Readonly<Record<string, unknown>>;
 
@@ -76,18 +77,17 @@ function timestamp(): string {
   return `${stamp.head}.${String(microseconds % 1_000_000).padStart(6, "0")}${stamp.zone}`;
 }
 
-type LineFormat = (level: LogThreshold, caller: string, msg: string, fields: LogFields | undefined) => string;
+/** Returns whole lines, each with its newline, or nothing. */
+export type LineFormat = (level: LogThreshold, caller: string, msg: string, fields?: LogFields) => string;
 
-/** zap's console format: columns separated by tabs. The message is escaped, so that it cannot forge a line. */
+/** zap's console format: columns separated by tabs. The text is escaped, so that it cannot forge a line. */
 export const consoleLine: LineFormat = (level, caller, msg, fields = {}) => {
-  const text = truncate(msg, FIELD_LENGTH_MAX).replaceAll(/\p{Cc}/gu, (control) =>
-    JSON.stringify(control).slice(1, -1),
-  );
-  const json = JSON.stringify(fields, jsonSafe);
+  const text = printable(truncate(msg, FIELD_LENGTH_MAX));
+  const json = printable(JSON.stringify(fields, jsonSafe));
   return `${timestamp()}\t${level}\t${caller}\t${text}${json === "{}" ? "" : `\t${json}`}\n`;
 };
 
-function jsonLine(level: LogThreshold, caller: string, msg: string, fields: LogFields | undefined): string {
+export function jsonLine(level: LogThreshold, caller: string, msg: string, fields?: LogFields): string {
   const record = { level, ts: timestamp(), caller, msg, ...fields };
   // A replacer disables V8's fast path, and the service logs a line for every token.
   return `${Object.values(record).every(isPlain) ? JSON.stringify(record) : JSON.stringify(record, jsonSafe)}\n`;
@@ -98,7 +98,7 @@ function isPlain(value: unknown): boolean {
 }
 
 /** Converts errors and bigints to text. JSON.stringify would drop an error's message and throw on a bigint. */
-function jsonSafe(_key: string, value: unknown): unknown {
+export function jsonSafe(_key: string, value: unknown): unknown {
   if (typeof value === "bigint") return value.toString();
   const shown = value instanceof Error ? value.message : value;
   return typeof shown === "string" ? truncate(shown, FIELD_LENGTH_MAX) : shown;
@@ -113,13 +113,21 @@ export function createLogger(
   write: (line: string) => void = (text) => process.stderr.write(text),
   line: LineFormat = jsonLine,
 ): Logger {
+  return loggerFor(minimum, (level, caller, msg, fields) => write(line(level, caller, msg, fields)));
+}
+
+/** Like `createLogger`, for outputs with different formats. @param log Receives the lines that reach the minimum level. */
+export function loggerFor(
+  minimum: LogThreshold | (() => LogThreshold),
+  log: (...line: Parameters<LineFormat>) => void,
+): Logger {
   const threshold = typeof minimum === "function" ? minimum : (): LogThreshold => minimum;
   const named = (caller: string): Logger => {
     const at =
       (level: LogThreshold) =>
       (msg: string, fields?: LogFields): void => {
         if (LOG_THRESHOLDS.indexOf(level) >= LOG_THRESHOLDS.indexOf(threshold()))
-          write(line(level, caller, msg, fields));
+          log(level, caller, msg, fields);
       };
     return {
       debug: at("debug"),

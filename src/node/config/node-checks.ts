@@ -1,9 +1,11 @@
 /** Validates a node's settings against each other, in etcd's order and with etcd's messages. */
+
 import { isIP } from "node:net";
 import { messageOf, RefusedError } from "#lib/errors.ts";
 import type { ListenUrl } from "#lib/flags/go-url.ts";
 import type { GivenFlags } from "#lib/flags/parse.ts";
 import { formatGoDuration, parseGoDuration } from "#lib/go/duration.ts";
+import { LOG_FORMATS } from "#lib/log/log-format-flag.ts";
 import { refuseBothNames } from "./former-flags.ts";
 import { DEFAULT_LOG_OUTPUT, type NodeSettings } from "./node-flags.ts";
 
@@ -42,8 +44,8 @@ function checkLog(settings: NodeSettings): void {
   const { logger, logOutputs: outputs, logLevel } = settings;
   if (logger === "capnslog") refuse("--logger=capnslog is removed in v3.5");
   if (logger !== "zap") refuse(`unknown logger option ${JSON.stringify(logger)}`);
-  if (!["", "json", "console"].includes(settings.logFormat))
-    refuse(`unknown log format: ${settings.logFormat}, supported values json, console`);
+  if (!["", ...LOG_FORMATS].includes(settings.logFormat))
+    refuse(`unknown log format: ${settings.logFormat}, supported values json, console, pretty, auto`);
   if (outputs.length > 1 && outputs.includes(DEFAULT_LOG_OUTPUT))
     refuse(`multi logoutput for "${DEFAULT_LOG_OUTPUT}" is not supported yet`);
   if (outputs.includes(JOURNAL) && outputs.length > 1) {

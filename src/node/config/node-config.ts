@@ -3,6 +3,7 @@
 import type { DiscoveryV3Config } from "#client/v3/config.ts";
 import type { ListenUrl } from "#lib/flags/go-url.ts";
 import type { HostPort } from "#lib/host-port.ts";
+import type { LogFormat } from "#lib/log/log-format-flag.ts";
 import type { MinorVersion } from "#wire/proto/etcd-version.ts";
 import type { V3Config } from "./v3-config.ts";
 
@@ -104,7 +105,7 @@ export interface NodeConfig {
   readonly proxyReadTimeoutMs: number;
 
   readonly logLevel: "debug" | "info" | "warn" | "error" | "panic" | "fatal";
-  readonly logFormat?: "json" | "console";
+  readonly logFormat?: LogFormat;
   /** `stderr`, `stdout`, `systemd/journal` or paths. */
   readonly logOutputs: readonly string[];
   /** Rotates nothing, but creates the log's directory and makes a new log file private, as in etcd. */

@@ -8,6 +8,7 @@ import { boolean, type FlagGroups, type FlagValues, flagsOf, formerly, text } fr
 import { goChoice, goDuration, goInteger, goList, goOrigins, goUrls } from "#lib/flags/go-values.ts";
 import { NAME_SERVER_FLAG } from "#lib/flags/name-server-flag.ts";
 import { type GivenFlags, valuesOf } from "#lib/flags/parse.ts";
+import { LOG_FORMAT_FLAG } from "#lib/log/log-format-flag.ts";
 import { isAtLeast } from "#wire/proto/etcd-version.ts";
 import { FEATURE_GATES_FLAG, type Features, resolveFeatures } from "./feature-gates.ts";
 import { formerFlags, withCurrentNames } from "./former-flags.ts";
@@ -223,7 +224,8 @@ const GROUPS = {
       "default and systemd/journal write to standard error",
     ),
     "log-level": text("minimum log level: debug, info, warn, error, panic or fatal", "info"),
-    "log-format": text("log format: json or console", "json"),
+    // As in etcd, an unknown format is rejected later, with exit code 1.
+    "log-format": text(LOG_FORMAT_FLAG.help, LOG_FORMAT_FLAG.fallback, LOG_FORMAT_FLAG.placeholder),
     "warning-unary-request-duration": goDuration(
       "log a warning for gRPC calls that take longer than this",
       "300ms",

@@ -10,6 +10,7 @@ import type { ListenUrl } from "#lib/flags/go-url.ts";
 import { nameServersIn } from "#lib/flags/name-server-flag.ts";
 import type { Environment, GivenFlags } from "#lib/flags/parse.ts";
 import { joinHostPort } from "#lib/host-port.ts";
+import { LOG_FORMATS } from "#lib/log/log-format-flag.ts";
 import { LOG_THRESHOLDS, type Logger } from "#lib/log/logger.ts";
 import { findDefaultHost } from "./default-host.ts";
 import { discoveryV3Config } from "./discovery-v3.ts";
@@ -36,6 +37,11 @@ export type NodeCommand =
   | { readonly type: "version" }
   | { readonly type: "run"; readonly config: NodeConfig };
 
+export interface EarlyLogger extends Logger {
+  /** Receives the unchecked value of `--log-format` as soon as it is known, so that later errors have that format. */
+  readonly useFormat?: (name: string) => void;
+}
+
 /** A shorter timeout would close peer connections between two heartbeats. */
 const RAFT_TIMEOUT_MIN_MS = 5000;
 
@@ -52,7 +58,7 @@ export function describeNodeFlags(): string {
 export function readNodeConfig(
   argv: readonly string[],
   environment: Environment,
-  early: Logger,
+  early: EarlyLogger,
   defaultHost: () => string | undefined = findDefaultHost,
   readFile: (path: string) => string = readConfigFile,
 ): NodeCommand {
@@ -60,11 +66,13 @@ export function readNodeConfig(
   if (commandLine === "help") return { type: "help" };
   const flags = nodeSettings(commandLine);
   if (flags.version) return { type: "version" };
+  if (commandLine.has("log-format")) early.useFormat?.(flags.logFormat);
   const file = flags.configFile === "" ? (environment["ETCD_CONFIG_FILE"] ?? "") : flags.configFile;
   const log = ({ level, msg, fields }: LogNote): void => early[level](msg, fields);
 
   if (file !== "") {
     const { given, fileOnly, notes } = readNodeFile(readFile(file));
+    early.useFormat?.(nodeSettings(given).logFormat);
     early.info(
       "loaded server configuration, other configuration command line flags and environment variables will be ignored " +
         "if provided",
@@ -258,7 +266,7 @@ function complete(
     proxyReadTimeoutMs: settings.proxyReadTimeout,
 
     logLevel: logLevel(settings),
-    logFormat: settings.logFormat === "console" ? "console" : "json",
+    logFormat: LOG_FORMATS.find((format) => format === settings.logFormat) ?? "json",
     logOutputs: logOutputs(settings),
     enableLogRotation: settings.enableLogRotation,
   };

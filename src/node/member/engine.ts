@@ -446,9 +446,14 @@ export class Engine extends ReplicaView implements V3NodePort {
     for (const { id, peerUrls } of members) if (id !== memberId) transport.addPeer(id, peerUrls);
   }
 
-  #leaderChanged({ leader, isSelf }: Extract<Effect, { type: "leader" }>): void {
+  #leaderChanged({ leader, term, isSelf }: Extract<Effect, { type: "leader" }>): void {
     const { metrics, peerStats } = this.#options;
-    if (leader !== NONE) metrics.leaderChanged();
+    if (leader === NONE) this.#log.info("lost leader", { term });
+    else {
+      metrics.leaderChanged();
+      const who = { "leader-id": formatId(leader), "leader-name": this.replica.cluster.member(leader)?.name };
+      this.#log.info("elected leader", { ...who, "is-local": isSelf, term });
+    }
     if (isSelf) peerStats.becameLeader(Date.now());
     const leaderChange = this.#leaderChange;
     this.#leaderChange = new AbortController();

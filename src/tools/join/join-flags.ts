@@ -2,6 +2,7 @@
 import { UsageError } from "#lib/errors.ts";
 import { boolean, choice, type FlagValues, type MergedGroups, text } from "#lib/flags/flags.ts";
 import { NAME_SERVER_FLAG } from "#lib/flags/name-server-flag.ts";
+import { LOG_FORMAT_FLAG } from "#lib/log/log-format-flag.ts";
 import type { NodeConfig } from "#node/config/node-config.ts";
 import { CLUSTER_ID_FLAG, REPLACE_AFTER_FLAG } from "#node/config/replace-flags.ts";
 import { ACCESS_FLAGS } from "#node/replace/cluster-access.ts";
@@ -31,6 +32,7 @@ export const JOIN_FLAGS = {
     "discovery-cert": text("client certificate for the discovery URL (PEM)", "", "FILE"),
     "discovery-key": text("private key for --discovery-cert (PEM)", "", "FILE"),
   },
+  Logging: { "log-format": LOG_FORMAT_FLAG },
 };
 
 /** Combines the flags with etcd's settings. @throws UsageError */
@@ -50,5 +52,6 @@ export function joiningConfig(values: JoinValues, config: NodeConfig): NodeConfi
     discoveryReplace: true,
     discoveryReplaceAfterMs: values.replaceAfter,
     discoveryClusterId: values.clusterId,
+    logFormat: values.logFormat,
   };
 }

@@ -36,6 +36,7 @@ test("without flags, every option has its default", () => {
     dnsSecondaries: [],
     dnsAllowTransfer: [],
     logLevel: "info",
+    logFormat: "auto",
   });
 });
 

@@ -230,8 +230,8 @@ test.each(["--enable-log-rotation", "--log-rotation-config-json={}"])(
 );
 
 describe("the settings of etcd 3.6 and 3.7", () => {
-  /** The help describes these defaults instead of giving their values. */
-  const DESCRIBED = /^--(?:data-dir|max-concurrent-streams)=|=$/;
+  /** The help describes these defaults instead of giving their values. Our `--log-format` is json except on a terminal. */
+  const DESCRIBED = /^--(?:data-dir|max-concurrent-streams|log-format)=|=$/;
 
   test.each(["3.6.14", "3.7.1"])("every flag in the help of %s exists, with its default", (release) => {
     const recorded = readFileSync(join(import.meta.dirname, `recorded/etcd-${release}.txt`), "utf8");

@@ -1,0 +1,70 @@
+/** Writes the `curl` command that creates a token at a service with these settings. */
+import { X509Certificate } from "node:crypto";
+import { readFileSync, statSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { shellQuoted } from "#lib/shell-quoted.ts";
+import type { ServeOptions } from "./config/serve-flags.ts";
+
+const WILDCARD = /\/\/(?:0\.0\.0\.0|\[::\]):/;
+/** Where `quorate pki` and the production guide keep the CA, relative to the certificate. */
+const CA_FILES = ["ca.pem", "pki/ca.pem"];
+
+export interface FirstCommand {
+  /** The service's URL, as a client on this machine uses it. */
+  readonly url: string;
+  /** Words in upper case stand for secrets and files that the service does not have. */
+  readonly command: string;
+  /** Whether `url` has a loopback address although other machines can connect. */
+  readonly isWildcard: boolean;
+}
+
+/** @param listening The first bound address, as a URL. */
+export function firstCommand(
+  { publicUrl, tls, access, maxSize }: Pick<ServeOptions, "publicUrl" | "tls" | "access" | "maxSize">,
+  listening: string,
+): FirstCommand {
+  let url = publicUrl ?? listening.replace(WILDCARD, "//127.0.0.1:");
+  const words = ["curl"];
+  const certificate =
+    url.startsWith("https:") && tls !== undefined ? readCertificate(tls.certFile) : undefined;
+  if (tls !== undefined && certificate !== undefined) {
+    // If none of these files signed the certificate, curl uses the CAs of the system.
+    const caFile = [tls.certFile, ...CA_FILES.map((file) => join(dirname(tls.certFile), file))].find(
+      (file) => {
+        const issuer = readCertificate(file);
+        return issuer !== undefined && certificate.verify(issuer.publicKey);
+      },
+    );
+    if (caFile !== undefined) words.push("--cacert", shellQuoted(caFile));
+    if (tls.trustedCaFile !== undefined) words.push("--cert CLIENT.pem --key CLIENT.key");
+    const [, address = "", port] = /^https:\/\/(.*):(\d+)$/.exec(url) ?? [];
+    const name = publicUrl === undefined ? otherName(certificate, address) : undefined;
+    if (name !== undefined) {
+      words.push("--connect-to", shellQuoted(`::${address}:`));
+      url = `https://${name}:${port}`;
+    }
+  }
+  if (access.newKeyFile !== undefined) words.push('-H "Authorization: Bearer $KEY"');
+  words.push(shellQuoted(`${url}/new?size=${Math.min(3, maxSize)}`));
+  return {
+    url,
+    command: words.join(" "),
+    isWildcard: WILDCARD.test(listening) && url.includes("//127.0.0.1:"),
+  };
+}
+
+/** Returns a host that the certificate is valid for, unless it is valid for the address. */
+function otherName(certificate: X509Certificate, address: string): string | undefined {
+  if (certificate.checkIP(address.replaceAll(/^\[|%.*|\]$/g, "")) !== undefined) return undefined;
+  const names = /(?:^|, )(?:DNS|IP Address):([\w.*-]+)(?:,|$)/.exec(certificate.subjectAltName ?? "");
+  return names?.[1]?.replace("*", "discovery");
+}
+
+function readCertificate(file: string): X509Certificate | undefined {
+  try {
+    // A pipe has already been read, and would block.
+    return statSync(file).isFile() ? new X509Certificate(readFileSync(file)) : undefined;
+  } catch {
+    return undefined;
+  }
+}

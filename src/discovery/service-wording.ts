@@ -1,0 +1,59 @@
+/** Rewords the service's log for a terminal, and turns its ready line into a banner. */
+import type { LogFields } from "#lib/log/logger.ts";
+import { type Phrase, quoted, textOf, type Wording } from "#lib/log/pretty-line.ts";
+import { alignColumns } from "#lib/terminal/align-columns.ts";
+import type { ServeOptions } from "./config/serve-flags.ts";
+import { firstCommand } from "./first-command.ts";
+
+export function serviceWording(options: ServeOptions): Wording {
+  return (msg, { token, ...others }) => {
+    // The log has only a token's hash, which a newcomer would mistake for the token.
+    const fields: LogFields = { "token-hash": token, ...others };
+    const { name, id: _id, protocol: _protocol, role, registered, size, ...rest } = fields;
+    const count = `${textOf(registered)} of ${textOf(size)}`;
+    switch (msg) {
+      case "serving DNS":
+        return "hidden";
+      case "ready to serve discovery requests":
+        return banner(options, fields);
+      case "member registered": {
+        const how = role === "member" ? "" : ` as a ${textOf(role)}`;
+        return { text: `member ${quoted(textOf(name))} registered${how} (${count})`, fields: rest };
+      }
+      case "token complete":
+        return { text: `token complete (${count}); the members can now form their cluster`, fields: rest };
+      default:
+        return { text: msg, fields };
+    }
+  };
+}
+
+function banner(options: ServeOptions, fields: LogFields): Phrase {
+  const list = (name: string): string => textOf(fields[name]).replaceAll(",", ", ");
+  const [listening = ""] = textOf(fields["listen-http"]).split(",");
+  const { url, command, isWildcard } = firstCommand(options, listening);
+  const { publicUrl, listenDns, etcd, data, access } = options;
+  const rows = [
+    [
+      "HTTP",
+      publicUrl === undefined ? list("listen-http") : `${publicUrl} (listening on ${list("listen-http")})`,
+    ],
+    ["DNS", listenDns.length === 0 ? "off" : `${list("listen-dns")}, zone ${list("dns-zones")}`],
+    ["Data", etcd === undefined ? data : textOf(fields["registry"])],
+    ["Docs", `${url}/docs/`],
+  ];
+  const lines = [
+    `quorate ${textOf(fields["version"])} is ready to serve discovery requests. Press Ctrl-C to stop.`,
+    "",
+    ...alignColumns(rows).map((row) => `  ${row}`),
+    "",
+    `Create a discovery token${access.newKeyFile === undefined ? "" : `, with a KEY from ${access.newKeyFile}`}:`,
+    "",
+    `  ${command}`,
+    "",
+    ...(isWildcard
+      ? ["For members on other machines, replace 127.0.0.1 with this machine's address.", ""]
+      : []),
+  ];
+  return { text: lines.join("\n"), isBanner: true };
+}

@@ -1,0 +1,90 @@
+/** Formats log lines for a person: `09:41:07 WARN a sentence: the error key=value`. */
+import { styleText } from "node:util";
+import { printable } from "../terminal/printable.ts";
+import { truncate } from "../truncate.ts";
+import { FIELD_LENGTH_MAX, jsonSafe, type LineFormat, type LogFields, type LogThreshold } from "./logger.ts";
+
+/** A line as a person reads it. `error` follows the text after a colon. `hint` and `stacktrace` go below it. */
+export interface Phrase {
+  readonly text: string;
+  readonly fields?: LogFields;
+  /** Replaces the line's own level. */
+  readonly level?: LogThreshold;
+  /** Prints the lines of the text without a time or indentation. Such text must not come from a client. */
+  readonly isBanner?: true;
+}
+
+/**
+ * Rewords lines whose JSON must keep its words for the programs that read it.
+ * @returns "hidden" for a detail that only the level `debug` shows, or undefined to keep the line.
+ */
+export type Wording = (
+  msg: string,
+  fields: LogFields,
+  source: { readonly level: LogThreshold; readonly caller: string },
+) => Phrase | "hidden" | undefined;
+
+export interface PrettyOptions {
+  readonly hasColor: boolean;
+  readonly wording?: Wording | undefined;
+  /** While this is true, every line appears in its own words and with all its fields. */
+  readonly isDebug?: () => boolean;
+}
+
+type Color = "dim" | "yellow" | "red";
+
+const COLORS = { debug: "dim", warn: "yellow", error: "red", panic: "red", fatal: "red" } as const;
+/** Only a real line starts in the first column, so a line break in an error cannot forge one. */
+const INDENT = " ".repeat("00:00:00 ".length + 2);
+/** A retry loop's warning is repeated this often, unless other news came between. */
+const REPEAT_MS = 30_000;
+/** All warnings are forgotten when this many are remembered. */
+const WARNINGS_MAX = 64;
+
+export function prettyLine({ hasColor, wording, isDebug = () => false }: PrettyOptions): LineFormat {
+  const paint = (color: Color, text: string): string =>
+    hasColor ? styleText(color, text, { validateStream: false }) : text;
+  const warnedAt = new Map<string, number>();
+  const isRepeated = (level: LogThreshold, line: string): boolean => {
+    const now = performance.now();
+    if (level === "warn" && now - (warnedAt.get(line) ?? -REPEAT_MS) < REPEAT_MS) return true;
+    if (level !== "warn" || warnedAt.size === WARNINGS_MAX) warnedAt.clear();
+    if (level === "warn") warnedAt.set(line, now);
+    return false;
+  };
+  return (ownLevel, caller, msg, fields = {}) => {
+    const worded = wording?.(msg, fields, { level: ownLevel, caller });
+    if (worded !== "hidden" && worded?.isBanner) return `${linesOf(worded.text).join("\n")}\n`;
+    const phrase: Phrase | "hidden" = worded === undefined || isDebug() ? { text: msg, fields } : worded;
+    if (phrase === "hidden") return "";
+    const { level = ownLevel, text, fields: { error, hint, stacktrace, ...rest } = {} } = phrase;
+    const [reason, ...more] = linesOf(error);
+    const words = [
+      ...(level === "info" ? [] : [paint(COLORS[level], level.toUpperCase())]),
+      printable(truncate(text, FIELD_LENGTH_MAX)) + (reason === undefined ? "" : `: ${reason}`),
+      ...Object.entries(rest).flatMap(([key, value]) => {
+        const shown = textOf(value);
+        return shown === "" ? [] : [paint("dim", `${printable(key)}=`) + printable(quoted(shown))];
+      }),
+    ];
+    const line = [words.join(" "), ...more, ...linesOf(hint), ...linesOf(stacktrace)].join(`\n${INDENT}`);
+    if (!isDebug() && isRepeated(level, line)) return "";
+    return `${paint("dim", new Date().toTimeString().slice(0, 8))} ${line}\n`;
+  };
+}
+
+/** Returns a field as text: a list with commas, and nothing for an absent value. */
+export function textOf(value: unknown): string {
+  const safe = jsonSafe("", Array.isArray(value) ? value.map(textOf).join(",") : value);
+  return typeof safe === "string" ? safe : (JSON.stringify(safe, jsonSafe) ?? "");
+}
+
+/** Quotes a value that could be mistaken for several words or fields. */
+export function quoted(text: string): string {
+  return /[\s"\\]/.test(text) ? JSON.stringify(text) : text;
+}
+
+function linesOf(value: unknown): string[] {
+  const text = textOf(value);
+  return text === "" ? [] : text.split("\n").map(printable);
+}

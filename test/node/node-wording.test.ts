@@ -1,0 +1,41 @@
+import { readdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import type { LogFields, LogThreshold } from "#lib/log/logger.ts";
+import { prettyLine } from "#lib/log/pretty-line.ts";
+import { HIDDEN_LINES, nodeRules, nodeWording } from "#node/node-wording.ts";
+
+test("the sources still log every message that the terminal rewords or hides", () => {
+  const folder = join(import.meta.dirname, "../../src");
+  const sources = readdirSync(folder, { recursive: true, encoding: "utf8" })
+    .filter((file) => file.endsWith(".ts") && !file.endsWith("-wording.ts"))
+    .map((file) => readFileSync(join(folder, file), "utf8"))
+    .join("");
+  const messages = [...HIDDEN_LINES, ...Object.keys(nodeRules())];
+  expect(messages.filter((msg) => !sources.includes(JSON.stringify(msg)))).toEqual([]);
+});
+
+test("a terminal shows a lost peer and a lost leader, but not while the node stops", () => {
+  const line = prettyLine({ hasColor: false, wording: nodeWording() });
+  const shown = (level: LogThreshold, msg: string, fields?: LogFields): string =>
+    line(level, "node/peer", msg, fields).slice("00:00:00 ".length, -1);
+  const lost = (): string[] => [
+    shown("warn", "peer became inactive (message send to peer failed)", { "peer-id": "a" }),
+    shown("info", "lost leader"),
+    shown("info", "peer became active", { "peer-id": "a" }),
+  ];
+  shown("info", "added remote peer", { "remote-peer-id": "a", "remote-peer-urls": ["http://a:2380"] });
+  expect(lost()).toEqual([
+    "WARN lost the connection to peer http://a:2380",
+    "WARN no leader; waiting for an election",
+    "connected to peer http://a:2380",
+  ]);
+  shown("info", "received signal; shutting down");
+  expect(lost().slice(0, 2)).toEqual(["", ""]);
+});
+
+test("a terminal hides Raft's steps but shows its warnings", () => {
+  const line = prettyLine({ hasColor: false, wording: nodeWording() });
+  expect(line("info", "raft", "a became candidate at term 2")).toBe("");
+  expect(line("warn", "raft", "a stepped down")).toContain("WARN a stepped down");
+});
