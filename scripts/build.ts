@@ -5,11 +5,13 @@
 import { globSync, rmSync, writeFileSync } from "node:fs";
 import { join, parse } from "node:path";
 import { type BuildOptions, build } from "rolldown";
+import { dts } from "rolldown-plugin-dts";
 import { lateChunks } from "./late-chunks.ts";
 import { licenseOf } from "./license-of.ts";
 import { root } from "./tools.ts";
 
 const OUTPUT = join(root, "dist");
+const API = "src/index.ts";
 
 /** The servers get a bundle each. Sharing code with other commands would split them into dozens of files, which load slowly. */
 const SERVERS = ["src/cli/commands/node.ts", "src/cli/commands/serve.ts"];
@@ -52,11 +54,29 @@ function bundle(input: string, shared: readonly string[] = []): BuildOptions {
   };
 }
 
+/** The API runs under the importing program's Node, which in a clone may be as old as 18. */
+const api: BuildOptions = {
+  ...bundle(API),
+  transform: { target: "node18", define: { "process.getBuiltinModule": "require" } },
+};
+
+/** Oxc needs no type checker, so it is fast. In return, the files with public types must annotate their exports. */
+const declarations: BuildOptions = {
+  cwd: root,
+  input: API,
+  platform: "node",
+  plugins: [dts({ cwd: root, generator: "oxc", dtsOnly: true })],
+  treeshake: { moduleSideEffects: false },
+  // The reference declares `Symbol.asyncDispose`, whatever the importing project's `lib` is.
+  output: { dir: OUTPUT, postBanner: '/// <reference lib="esnext.disposable" />' },
+};
+
 rmSync(OUTPUT, { recursive: true, force: true });
 const bundles = await build([
   bundle("src/main.ts", [ERRORS, ...SERVERS]),
   ...SERVERS.map((server) => bundle(server, [ERRORS])),
   ...[ERRORS, ...THREADS].map((file) => bundle(file)),
+  api,
 ]);
 
 const chunks = bundles.flatMap(({ output }) => output.filter((file) => file.type === "chunk"));
@@ -65,3 +85,6 @@ writeFileSync(join(OUTPUT, "late-chunks.json"), JSON.stringify(lateCode));
 
 const packages = chunks.flatMap(({ moduleIds }) => moduleIds.flatMap((id) => PACKAGE_FOLDER.exec(id) ?? []));
 writeFileSync(join(OUTPUT, "licenses.txt"), [...new Set(packages)].toSorted().map(licenseOf).join("\n"));
+
+// The setup of a clone takes this file as the sign of a complete build, so it comes last.
+await build(declarations);

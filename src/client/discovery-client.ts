@@ -1,40 +1,74 @@
-/** Creates tokens at a discovery service, and manages them through its admin API. */
+/** The public client of a discovery service. The commands `new`, `token` and `up` use it too. */
 
+import type { ErrorCode } from "#lib/error-codes.ts";
 import { RefusedError, UsageError } from "#lib/errors.ts";
 import { parseJsonObject } from "#lib/json-object.ts";
-import { HttpClient } from "#wire/client/http-client.ts";
+import { HttpClient, type HttpResponse } from "#wire/client/http-client.ts";
 import { ZonedUrl } from "#wire/client/zoned-url.ts";
 import { PAGE_TOKENS_MAX, type TokenDetails, type TokenSummary } from "#wire/discovery/admin-api.ts";
-import { NO_TLS, type TlsFiles } from "#wire/pki/tls.ts";
-import { isTokenDetails, isTokenList } from "./http/admin-shapes.ts";
+import type { TokenStatus } from "#wire/discovery/token-status.ts";
+import type { TlsFiles } from "#wire/pki/tls.ts";
+import type {
+  CallOptions,
+  CompleteCluster,
+  CreatedToken,
+  DiscoveryClientOptions,
+  DiscoveryMember,
+  NewToken,
+  Registration,
+  TokenFilters,
+  WaitOptions,
+} from "./client-types.ts";
 import { excerpt } from "./http/excerpt.ts";
+import { isTokenDetails, isTokenList, isTokenStatus } from "./http/response-shapes.ts";
 import { type Query, refusalOf, type ServiceRequest, send, type TokenService } from "./http/token-service.ts";
-import { requestView, type TokenView } from "./http/token-status.ts";
-import { tokenIn, urlOfToken } from "./http/token-url.ts";
-import type { CreatedToken, NewToken } from "./new-token.ts";
-
-export interface ServiceOptions extends Pick<TokenService, "key" | "timeoutMs"> {
-  readonly tls?: TlsFiles;
-}
+import { noStatus, requestStatus } from "./http/token-status.ts";
+import { parseTokenUrl, tokenIn, urlOfToken } from "./http/token-url.ts";
+import { memberValue, readMemberValue } from "./registration/initial-cluster.ts";
+import { registerV2 } from "./v2/protocol.ts";
+import type { RegistrationRequest } from "./v2/registration.ts";
 
 /**
- * A token's `name` is the token, its hash or its discovery URL. The key goes only to the server, never to that URL's
- * host. The methods throw EnvironmentError if a retry may help, and RefusedError otherwise.
+ * A client of a discovery service. It keeps no connection open, so it needs no closing.
+ *
+ * A method with a `url` contacts that discovery URL without the key, as a member does. A method with a `name` contacts
+ * the server with the key. A name is a token, its 12-digit hash or its discovery URL.
+ *
+ * Each method can reject with the reason of its `signal`, or with one of these errors:
+ * - `EnvironmentError`, if a retry may help: `unreachable`, or `service_unavailable` for an overload or a rate limit.
+ * - `RefusedError`, if it will not: `usage` or `token_url` for an invalid argument, `token_unknown` (also after expiry or
+ *   deletion), `not_a_service` or `no_status` for an unexpected response, and `refused_by_service` for other refusals.
+ *
+ * @example
+ * const client = new DiscoveryClient("http://127.0.0.1:8087");
+ * const { url } = await client.create({ size: 3 });
+ * const { initialCluster } = await client.waitUntilComplete(url);
  */
 export class DiscoveryClient {
   readonly #server: string;
+  readonly #tls: TlsFiles;
   readonly #service: TokenService & { readonly url: ZonedUrl };
 
-  /** @param server The base URL of the service. @throws EnvironmentError file_unreadable */
-  constructor(server: string, { tls = NO_TLS, ...options }: ServiceOptions = {}) {
+  /**
+   * @param server The base URL of the service, such as `https://discovery.example.com`.
+   * @throws RefusedError `usage` for an invalid URL, or EnvironmentError `file_unreadable` for a TLS file.
+   */
+  constructor(server: string, { key, timeoutMs, tls }: DiscoveryClientOptions = {}) {
+    if (!/^https?:\/\//i.test(server) || !ZonedUrl.canParse(server))
+      throw new UsageError(
+        `the server is ${JSON.stringify(server)}; expected a URL such as http://127.0.0.1:8087`,
+      );
     this.#server = server;
-    this.#service = { ...options, url: new ZonedUrl(server), http: HttpClient.fromFiles(tls) };
+    this.#tls = { caFile: tls?.caFile ?? "", certFile: tls?.certFile ?? "", keyFile: tls?.keyFile ?? "" };
+    this.#service = { key, timeoutMs, url: new ZonedUrl(server), http: HttpClient.fromFiles(this.#tls) };
   }
 
-  async create({ size, members: member, label, domain, clientPort }: NewToken): Promise<CreatedToken> {
+  /** Creates a token. This also works with discovery.etcd.io, which knows only `size`. */
+  async create(token: NewToken, { signal }: CallOptions = {}): Promise<CreatedToken> {
     const { url } = this.#service;
+    const { size, members: member, label, domain, clientPort } = token;
     const query = { size, member, label, domain, "client-port": clientPort };
-    const response = await send(this.#service, { method: "POST", path: "new", query });
+    const response = await send({ ...this.#service, signal }, { method: "POST", path: "new", query });
     const { status, headers } = response;
     const body = response.body.trim();
     if (status === 200 && /^https?:\/\/[^\s\p{C}]+$/u.test(body) && ZonedUrl.canParse(body))
@@ -51,13 +85,113 @@ export class DiscoveryClient {
     );
   }
 
+  /** Returns a token's size, members and refused registrations. Any member chooses its own name, so escape that text. */
+  async status(url: string, options: CallOptions = {}): Promise<TokenStatus> {
+    return statusOf(this.#withoutKey(url, options));
+  }
+
+  /**
+   * Returns the domain of the token's SRV records, for etcd's `--discovery-srv`.
+   * @throws RefusedError `no_domain` if the service has no DNS name for the token.
+   */
+  async domain(url: string, options: CallOptions = {}): Promise<string> {
+    const service = this.#withoutKey(url, options);
+    const response = await send(service, { method: "GET", query: "domain" });
+    const domain = response.body.trim();
+    if (response.status === 200 && /^[\w.-]{1,253}$/.test(domain)) return domain;
+    // The status tells an unknown token, or another kind of service, from a token without a domain.
+    await statusOf(service);
+    throw refusalOf(response, undefined, "no_domain");
+  }
+
+  /**
+   * Registers a member, as etcd's `--discovery` does, and waits until the cluster is complete. While the service is
+   * unavailable it retries, until `signal` aborts. The registration then stays, and the same call continues to wait.
+   * @param url The discovery URL. All members must spell it identically, because it is hashed into their IDs.
+   * @throws RefusedError `cluster_full`, `duplicate_name`, `duplicate_url`, `duplicate_id`, `member_removed`,
+   * or `bad_endpoint` if the URL is not a discovery service.
+   */
+  async register(
+    url: string,
+    { name, peerUrls }: DiscoveryMember,
+    options: WaitOptions = {},
+  ): Promise<Registration> {
+    // Other services would store an invalid value, and the token would become unusable for all members.
+    if (!isMember({ name, peerUrls }))
+      throw new UsageError(
+        `cannot register ${JSON.stringify({ name, peerUrls })}; expected a name without "=" or ",", and peer URLs such as http://10.0.1.10:2380`,
+      );
+    return this.#complete({ tokenUrl: url, name, peerUrls }, options);
+  }
+
+  /** Waits until all members have registered, without registering one. It retries as `register` does. */
+  async waitUntilComplete(url: string, options: WaitOptions = {}): Promise<CompleteCluster> {
+    const { wasRegistered: _, ...cluster } = await this.#complete(
+      { tokenUrl: url, name: "", peerUrls: [], role: "observer" },
+      options,
+    );
+    return cluster;
+  }
+
+  /** Returns the tokens that match all filters, in no particular order. It needs an admin key. */
+  list(filters: TokenFilters = {}, options: CallOptions = {}): Promise<TokenSummary[]> {
+    const { label, domain, state, refused, createdBy, olderThanMs, newerThanMs, limit = 1000 } = filters;
+    const ages = { "older-than": durationOf(olderThanMs), "newer-than": durationOf(newerThanMs) };
+    return this.#list({ label, domain, state, refused, "created-by": createdBy, ...ages }, limit, options);
+  }
+
+  /** Returns a token's status, with its URL and its creator. It needs an admin key. */
+  show(name: string, options: CallOptions = {}): Promise<TokenDetails> {
+    return this.#token(name, { method: "GET" }, options);
+  }
+
+  /** Postpones a token's expiry by `byMs` milliseconds, at least 1,000. It needs an admin key. */
+  extend(name: string, byMs: number, options: CallOptions = {}): Promise<TokenDetails> {
+    return this.#token(name, { method: "PATCH", query: { extend: durationOf(byMs) } }, options);
+  }
+
+  /** Sets the wanted number of voting members, for a cluster that reports to its token. It needs an admin or owner key. */
+  async resize(name: string, size: number, options: CallOptions = {}): Promise<TokenStatus> {
+    const url = urlOfToken(this.#server, await this.#resolve(name, options));
+    return statusOf(
+      { ...this.#service, url, signal: options.signal },
+      { method: "POST", query: { resize: size } },
+    );
+  }
+
+  /** Deletes a token and its DNS names, and returns its last state. It needs an admin key. */
+  delete(name: string, options: CallOptions = {}): Promise<TokenDetails> {
+    return this.#token(name, { method: "DELETE" }, options);
+  }
+
+  #withoutKey(url: string, { signal }: CallOptions): TokenService {
+    return { ...this.#service, url: parseTokenUrl(url), key: undefined, signal };
+  }
+
+  async #complete(request: RegistrationRequest, options: WaitOptions): Promise<Registration> {
+    const { signal = new AbortController().signal, onProgress = () => {}, onRetry = () => {} } = options;
+    const watcher = { progress: onProgress, retry: onRetry };
+    const { cluster, before } = await registerV2({ ...request, tls: this.#tls }, watcher, signal);
+    const members = Array.from(cluster.members, ([name, peerUrls]) => ({ name, peerUrls }));
+    return {
+      members,
+      initialCluster: cluster.text,
+      initialClusterToken: cluster.token,
+      wasRegistered: before,
+    };
+  }
+
   /** Follows the cursor until it has `count` tokens or the registry ends. */
-  async list(filters: Query, count: number): Promise<TokenSummary[]> {
+  async #list(filters: Query, count: number, { signal }: CallOptions): Promise<TokenSummary[]> {
     const tokens: TokenSummary[] = [];
     let cursor: string | undefined;
     do {
       const query = { ...filters, limit: Math.min(PAGE_TOKENS_MAX, count - tokens.length), cursor };
-      const page = await this.#admin({ method: "GET", path: "admin/tokens", query }, isTokenList);
+      const response = await send(
+        { ...this.#service, signal },
+        { method: "GET", path: "admin/tokens", query },
+      );
+      const page = this.#adminResult(response, isTokenList);
       if (page.next !== undefined && page.next === cursor)
         throw new RefusedError(
           "not_a_service",
@@ -69,36 +203,18 @@ export class DiscoveryClient {
     return tokens;
   }
 
-  show(name: string): Promise<TokenDetails> {
-    return this.#token(name, { method: "GET" });
+  async #token(name: string, request: ServiceRequest, options: CallOptions): Promise<TokenDetails> {
+    const path = `admin/tokens/${encodeURIComponent(await this.#resolve(name, options))}`;
+    const response = await send({ ...this.#service, signal: options.signal }, { ...request, path });
+    return this.#adminResult(response, isTokenDetails, response.status === 404 ? "token_unknown" : undefined);
   }
 
-  /** @param by A duration such as `7d`. */
-  extend(name: string, by: string): Promise<TokenDetails> {
-    return this.#token(name, { method: "PATCH", query: { extend: by } });
-  }
-
-  delete(name: string): Promise<TokenDetails> {
-    return this.#token(name, { method: "DELETE" });
-  }
-
-  /** Uses the token's own path, which also accepts its owner key. */
-  async resize(name: string, size: number): Promise<TokenView> {
-    const url = urlOfToken(this.#server, await this.#resolve(name));
-    return requestView({ ...this.#service, url }, { method: "POST", query: { resize: size } });
-  }
-
-  async #token(name: string, request: ServiceRequest): Promise<TokenDetails> {
-    const path = `admin/tokens/${encodeURIComponent(await this.#resolve(name))}`;
-    return this.#admin({ ...request, path }, isTokenDetails);
-  }
-
-  async #resolve(name: string): Promise<string> {
+  async #resolve(name: string, options: CallOptions): Promise<string> {
     const token = tokenIn(name);
     if (token === "")
       throw new UsageError("missing token; give its hash, its discovery URL or the token itself");
     if (!/^[0-9a-f]{12}$/.test(name)) return token;
-    const [found] = await this.list({ hash: name }, 1);
+    const [found] = await this.#list({ hash: name }, 1, options);
     if (found !== undefined) return found.token;
     throw new RefusedError(
       "token_unknown",
@@ -106,16 +222,33 @@ export class DiscoveryClient {
     );
   }
 
-  async #admin<T>(request: ServiceRequest, isValid: (json: unknown) => json is T): Promise<T> {
-    const response = await send(this.#service, request);
+  #adminResult<T>(response: HttpResponse, isValid: (json: unknown) => json is T, code?: ErrorCode): T {
     const { status, headers, body } = response;
     const result = parseJsonObject(body);
     if (status === 200 && isValid(result)) return result;
     if (status >= 500 || (status >= 400 && headers["content-type"]?.startsWith("text/plain")))
-      throw refusalOf(response);
+      throw refusalOf(response, undefined, code);
     throw new RefusedError(
       "not_a_service",
       `${this.#server} has no admin API (status ${status}); check --server and the service's version`,
     );
   }
+}
+
+async function statusOf(service: TokenService, request?: ServiceRequest): Promise<TokenStatus> {
+  const status = await requestStatus(service, request);
+  if (isTokenStatus(status)) return status;
+  throw noStatus(service.url);
+}
+
+function isMember({ name, peerUrls }: DiscoveryMember): boolean {
+  try {
+    return readMemberValue(memberValue(name, peerUrls)).every((pair) => pair.name === name);
+  } catch {
+    return false;
+  }
+}
+
+function durationOf(ms: number | undefined): string | undefined {
+  return ms === undefined ? undefined : `${ms}ms`;
 }

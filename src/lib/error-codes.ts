@@ -178,6 +178,7 @@ type ClientCode =
   | "duplicate_name"
   | "duplicate_url"
   | "member_removed"
+  | "no_domain"
   | "no_status"
   | "not_a_service"
   | "refused_by_service"

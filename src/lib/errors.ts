@@ -14,7 +14,7 @@ abstract class QuorateError extends Error {
 /** A violated invariant: a bug in quorate. It fails a request, or stops the process if the log or the store was being changed. */
 export class InvariantError extends QuorateError {}
 
-/** A rejected request, which changed nothing. The message names the problem, the value and the next step. */
+/** A rejected request, which changed nothing and would fail again. The message names the problem, the value and the next step. */
 export class RefusedError extends QuorateError {
   /** A stable identifier for logs, metrics and tests, such as `size_out_of_range`. */
   readonly code: ErrorCode;
@@ -32,8 +32,9 @@ export class UsageError extends RefusedError {
   }
 }
 
-/** A full disk, a port in use, an unreadable file or the like. It is printed in one line, and the exit code is 1. */
+/** An unreachable server, a full disk, a port in use or the like. A retry may help. A command prints it and exits with 1. */
 export class EnvironmentError extends QuorateError {
+  /** A stable identifier, such as `unreachable`. */
   readonly code: ErrorCode;
 
   constructor(code: ErrorCode, message: string, options?: ErrorOptions) {

@@ -16,7 +16,17 @@ const answering = (status: number, body: string): Promise<DiscoveryClient> =>
   clientOf((_request, response) => response.writeHead(status).end(body));
 
 const SUMMARY = { hash: "h", token: "t", state: "waiting", size: 3, registered: 0, created_at: "2026-01-01" };
-const DETAILS = { ...SUMMARY, url: "u", summary: "s", members: [], warnings: [], refusals: [] };
+const DETAILS = {
+  ...SUMMARY,
+  url: "u",
+  summary: "s",
+  missing: 3,
+  client_port: 2379,
+  members: [],
+  waiting: [],
+  warnings: [],
+  refusals: [],
+};
 
 test("a request fails if the server switches protocols without being asked", async () => {
   const client = await clientOf(({ socket }) => {
@@ -39,12 +49,12 @@ test.for([
 
 test("listing tokens fails if the service repeats a cursor", async () => {
   const client = await answering(200, JSON.stringify({ tokens: [], next: "same" }));
-  await expect(client.list({}, 10)).rejects.toThrow("repeated the cursor");
+  await expect(client.list()).rejects.toThrow("repeated the cursor");
 });
 
 test.for([null, {}, { ...SUMMARY, label: 1 }])("listing tokens rejects the entry %j", async (entry) => {
   const client = await answering(200, JSON.stringify({ tokens: [SUMMARY, entry] }));
-  await expect(client.list({}, 10)).rejects.toMatchObject({ code: "not_a_service" });
+  await expect(client.list()).rejects.toMatchObject({ code: "not_a_service" });
 });
 
 test.for([{ warnings: undefined }, { members: [{ name: "a" }] }, { refusals: [null] }])(
@@ -55,3 +65,29 @@ test.for([{ warnings: undefined }, { members: [{ name: "a" }] }, { refusals: [nu
     await expect(client.show("t")).rejects.toMatchObject({ code: "not_a_service" });
   },
 );
+
+test("the key goes to the server, but never to a discovery URL", async () => {
+  const keys: unknown[] = [];
+  const client = await clientOf(({ headers, method }, response) => {
+    keys.push(headers.authorization);
+    response.end(method === "POST" ? `http://${headers.host}/t` : JSON.stringify(DETAILS));
+  });
+  await client.status((await client.create({ size: 3 })).url);
+  expect(keys).toEqual(["Bearer key", undefined]);
+});
+
+test.for([
+  ["status", 200, JSON.stringify({ ...DETAILS, size: "3" })],
+  ["status", 404, JSON.stringify({ cause: "\u001b[2J" })],
+  ["domain", 200, "example.com; reboot"],
+] as const)("%s fails without control characters on status %i with %j", async ([call, status, body]) => {
+  const client = await clientOf(({ headers, method }, response) => {
+    if (method === "POST") response.end(`http://${headers.host}/t`);
+    else response.writeHead(status).end(body);
+  });
+  await expect(client[call]((await client.create({ size: 3 })).url)).rejects.toThrow(/^\P{C}+$/u);
+});
+
+test.for(["", "localhost:8087", "ftp://host", "http://["])("the client rejects the server %j", (server) => {
+  expect(() => new DiscoveryClient(server)).toThrow("expected a URL such as");
+});

@@ -14,6 +14,7 @@ const AT_START = [
   "src/cli/commands/token/resize.ts",
   "src/discovery/registry/sqlite/migrations.ts",
   "src/discovery/registry/open-registry.ts",
+  "src/lib/files/warn-if-stale.ts",
   "src/lib/version.ts",
   "src/main.ts",
   "src/node/bootstrap/bootstrap.ts",

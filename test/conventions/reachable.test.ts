@@ -3,8 +3,10 @@ import { expect, test } from "vitest";
 import { reachedFrom, tracked } from "./support/files.ts";
 
 const sources = tracked.filter((file) => /^src\/.*(?<!\.d)\.ts$/.test(file));
-/** Files that run as a process or a worker thread, which no other file imports. */
-const entryPoints = sources.filter((file) => file === "src/main.ts" || file.endsWith("-thread.ts"));
+/** The public API, and the files that run as a process or a worker thread, which no other file imports. */
+const entryPoints = sources.filter(
+  (file) => /^src\/(?:main|index)\.ts$/.test(file) || file.endsWith("-thread.ts"),
+);
 
 test("the program or a test imports every source file: delete the others", () => {
   const tests = tracked.filter((file) => file.endsWith(".test.ts"));

@@ -39,7 +39,7 @@ export async function requestStatus(
   const response = await send(service, request);
   const json = parseJsonObject(response.body);
   if (response.status === 200 && Array.isArray(json?.["members"])) return json;
-  const cause = textOf(json?.["cause"]);
+  const cause = textOf(json?.["cause"])?.replaceAll(/\p{C}/gu, "\uFFFD");
   if (isTemporary(response))
     throw refusalOf(response, `${service.url.origin} is unavailable: ${cause ?? `HTTP ${response.status}`}`);
   throw cause === undefined ? noStatus(service.url) : refusalOf(response, cause, REFUSALS[response.status]);

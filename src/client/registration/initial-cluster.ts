@@ -1,5 +1,6 @@
 /** The initial member list, which every bootstrap method produces. Pure. */
 import { RefusedError } from "#lib/errors.ts";
+import { sorted } from "#lib/sorted.ts";
 
 export interface InitialCluster {
   /** `--initial-cluster`: the members' values, joined with commas in registration order. */
@@ -12,10 +13,7 @@ export interface InitialCluster {
 
 /** One member's `NAME=URL[,NAME=URL…]`, sorted as etcd sorts it: ids and texts must not depend on the order given. */
 export function memberValue(name: string, peerUrls: readonly string[]): string {
-  return peerUrls
-    .map((url) => `${name}=${url}`)
-    .toSorted()
-    .join(",");
+  return sorted(peerUrls.map((url) => `${name}=${url}`)).join(",");
 }
 
 /**

@@ -4,6 +4,7 @@
  */
 import { RefusedError } from "#lib/errors.ts";
 import { parseJsonObject } from "#lib/json-object.ts";
+import { sorted } from "#lib/sorted.ts";
 import { excerpt } from "../http/excerpt.ts";
 
 /** A registered member as the service lists it. */
@@ -63,7 +64,7 @@ export const ErrorCode = {
 export const EMPTY_RESPONSE = "it sent an empty response";
 
 export function listingOf(size: NodeResponse, { children, index }: NodeResponse): Listing {
-  const members = children.toSorted((a, b) => a.createdIndex - b.createdIndex);
+  const members = sorted(children, (a, b) => a.createdIndex - b.createdIndex);
   return { type: "listing", size: size.node.value, members, index };
 }
 

@@ -4,15 +4,15 @@
  */
 import { existsSync } from "node:fs";
 import { dirname, join } from "node:path";
+import { fileURLToPath } from "node:url";
 import { assert } from "../assert.ts";
 
 function findPackage(): string {
-  let folder = import.meta.dirname;
+  // Node 18, under which the public API may run, has no `import.meta.dirname`.
+  const start = dirname(fileURLToPath(import.meta.url));
+  let folder = start;
   while (!existsSync(join(folder, "package.json"))) {
-    assert(
-      folder !== dirname(folder),
-      () => `${import.meta.dirname} is not inside a package; reinstall quorate`,
-    );
+    assert(folder !== dirname(folder), () => `${start} is not inside a package; reinstall quorate`);
     folder = dirname(folder);
   }
   return folder;

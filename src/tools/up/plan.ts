@@ -1,5 +1,5 @@
 /** The processes of a local cluster and their command lines. Pure. */
-import type { NewToken } from "#client/new-token.ts";
+import type { NewToken } from "#client/client-types.ts";
 
 export interface PlannedMember {
   readonly name: string;

@@ -24,7 +24,9 @@ export function systemAuthorities(): string[] {
 }
 
 /** Returns the CAs for a discovery service. Node's default ignores the system's store and `SSL_CERT_FILE`, which etcd uses. */
-export function discoveryAuthorities(): string[] {
+export function discoveryAuthorities(): string[] | undefined {
+  // In a clone, the public API may run under Node 18 or 20. They cannot list CAs, and use their default ones.
+  if (!Object.hasOwn(nodeTls(), "getCACertificates")) return undefined;
   return [...systemAuthorities(), ...nodeTls().getCACertificates("extra")];
 }
 

@@ -4,6 +4,7 @@
  */
 import { sha1 } from "@noble/hashes/legacy.js";
 import { bytesToHex, utf8ToBytes } from "@noble/hashes/utils.js";
+import { sorted } from "#lib/sorted.ts";
 
 const ID_BYTES = 8;
 
@@ -16,7 +17,7 @@ const ID_BYTES = 8;
  */
 export function memberId(peerUrls: readonly string[], clusterToken: string, addedAtSeconds?: number): bigint {
   // Go sorts by bytes. URLs are ASCII after parsing, so the order of UTF-16 units is the same.
-  const text = `${peerUrls.toSorted().join("")}${clusterToken}${addedAtSeconds ?? ""}`;
+  const text = `${sorted(peerUrls).join("")}${clusterToken}${addedAtSeconds ?? ""}`;
   return firstBytes(sha1(utf8ToBytes(text)));
 }
 

@@ -28,7 +28,9 @@ export const resize = defineCommand({
     const { size, members } = await (values.accessKeyFile === ""
       ? resizeByReport(values, url, Number(given))
       : serviceClient(values).resize(url, Number(given)));
-    const room = size - members.filter(({ isLearner }) => !isLearner).length;
+    const room =
+      size -
+      members.filter((member) => ("role" in member ? member.role === "member" : !member.isLearner)).length;
     const next = room > 0 ? `; start ${plural(room, "more machine")} with \`quorate join\`` : "";
     process.stdout.write(`The token is now for ${plural(size, "member")}${next}\n`);
     return 0;

@@ -6,7 +6,7 @@ import { SERVICE_FLAGS, type ServiceValues, serviceClient } from "#cli/support/s
 import type { DiscoveryClient } from "#client/discovery-client.ts";
 import { EXTENSION, TOKEN_FILTERS } from "#discovery/rules/admin-parameters.ts";
 import { UsageError } from "#lib/errors.ts";
-import { boolean, formatDuration, integer } from "#lib/flags/flags.ts";
+import { boolean, integer } from "#lib/flags/flags.ts";
 import type { TokenSummary } from "#wire/discovery/admin-api.ts";
 import { resize } from "./resize.ts";
 import { detailsText, listText } from "./text.ts";
@@ -44,17 +44,16 @@ const list = defineCommand({
   help: helpOf("list", ""),
   async run(values) {
     const { label, domain, state, refused, createdBy, olderThan, newerThan, limit } = values;
-    const [older, newer] = [olderThan, newerThan].map((ms) => (ms === undefined ? ms : formatDuration(ms)));
-    const filters = {
+    const ages = { olderThanMs: olderThan, newerThanMs: newerThan };
+    const found = await adminClient(values).list({
       label,
       domain,
       state,
       refused,
-      "created-by": createdBy,
-      "older-than": older,
-      "newer-than": newer,
-    };
-    const found = await adminClient(values).list(filters, limit + 1);
+      createdBy,
+      ...ages,
+      limit: limit + 1,
+    });
     const tokens = found
       .slice(0, limit)
       .toSorted((a, b) => Date.parse(a.created_at) - Date.parse(b.created_at));
@@ -81,7 +80,7 @@ const extend = defineCommand({
   help: helpOf("extend"),
   argumentsMax: 1,
   async run(values, [name = ""]) {
-    const details = await adminClient(values).extend(name, formatDuration(values.by));
+    const details = await adminClient(values).extend(name, values.by);
     print(values, details, `Token ${nameOf(details)} now expires at ${details.expires_at}`);
     return 0;
   },

@@ -1,0 +1,84 @@
+/** The parameters and results of `DiscoveryClient`. They are public, so they use none of Node's types. */
+
+export interface DiscoveryClientOptions {
+  /** A key for creating tokens, an admin key or a token's owner key. It is sent only to the server. */
+  readonly key?: string | undefined;
+  /** The limit for each request, in milliseconds; 10,000 by default. Only a `signal` limits the wait for members. */
+  readonly timeoutMs?: number | undefined;
+  /** Paths of PEM files. `caFile` replaces the system's authorities, and the other two are a client certificate. */
+  readonly tls?: Partial<Record<"caFile" | "certFile" | "keyFile", string | undefined>> | undefined;
+}
+
+export interface CallOptions {
+  /** Cancels the call, which then rejects with the signal's reason. */
+  readonly signal?: AbortSignal | undefined;
+}
+
+export interface WaitOptions extends CallOptions {
+  /** Called at first and after each change, with the names of the members that have registered, in order. */
+  readonly onProgress?:
+    | ((progress: { readonly size: number; readonly names: readonly string[] }) => void)
+    | undefined;
+  /** Called when a request has failed and will be repeated after `delayMs` milliseconds. */
+  readonly onRetry?: ((reason: string, delayMs: number) => void) | undefined;
+}
+
+export interface NewToken {
+  /** The number of voting members, usually 3 or 5. */
+  readonly size: number;
+  /** Members to declare for DNS bootstrap, each as `NAME=PEER_URL`. */
+  readonly members?: readonly string[] | undefined;
+  /** A label that helps the operator find the token, such as `team-a`. */
+  readonly label?: string | undefined;
+  /** A domain of your own for the SRV records. The service must allow it with `--dns-allow-domain`. */
+  readonly domain?: string | undefined;
+  /** The port in the client SRV records; the service's `--dns-client-port` by default. */
+  readonly clientPort?: number | undefined;
+}
+
+export interface CreatedToken {
+  /** The discovery URL, for etcd's `--discovery`. Keep it secret, because it lets anyone register. */
+  readonly url: string;
+  /** Only from a service with `--require-owner-key`, which cannot repeat it. */
+  readonly ownerKey: string | undefined;
+  /** The service's advice, for example about an even size. */
+  readonly warning: string | undefined;
+}
+
+export interface DiscoveryMember {
+  /** etcd's `--name`, unique in the cluster. */
+  readonly name: string;
+  /** etcd's `--initial-advertise-peer-urls`, such as `["http://10.0.1.10:2380"]`. */
+  readonly peerUrls: readonly string[];
+}
+
+export interface CompleteCluster {
+  /** The voting members, in the order of their registration. */
+  readonly members: readonly DiscoveryMember[];
+  /** The value for etcd's `--initial-cluster`. */
+  readonly initialCluster: string;
+  /** The value for etcd's `--initial-cluster-token`. */
+  readonly initialClusterToken: string;
+}
+
+export interface Registration extends CompleteCluster {
+  /** The member had registered before this call. If it has run since and lost its data, it must not start with this result. */
+  readonly wasRegistered: boolean;
+}
+
+export interface TokenFilters {
+  readonly label?: string | undefined;
+  /** The name of the key that created the token. */
+  readonly createdBy?: string | undefined;
+  /** The `domain` that the token was created with. */
+  readonly domain?: string | undefined;
+  readonly state?: "waiting" | "complete" | undefined;
+  /** Only tokens with a refused member that has not registered since. */
+  readonly refused?: boolean | undefined;
+  /** The token's least age, in milliseconds. */
+  readonly olderThanMs?: number | undefined;
+  /** The token's greatest age, in milliseconds. */
+  readonly newerThanMs?: number | undefined;
+  /** The most tokens to return; 1,000 by default. */
+  readonly limit?: number | undefined;
+}

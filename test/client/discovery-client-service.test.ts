@@ -1,0 +1,176 @@
+/** The public client against the real service. */
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+import { DiscoveryClient } from "#client/discovery-client.ts";
+import { readServeOptions } from "#discovery/config/serve-flags.ts";
+import { startServing } from "#discovery/server.ts";
+import { must } from "#lib/assert.ts";
+import { EnvironmentError } from "#lib/errors.ts";
+import { silentLogger } from "#lib/log/logger.ts";
+import { HAS_OPENSSL, makeAuthority } from "#test/support/certificates.ts";
+import { freePort } from "#test/support/ports.ts";
+import { temporaryFolder } from "#test/support/temporary-folder.ts";
+import { encodeReport, SIGNATURE_HEADER } from "#wire/report/report.ts";
+import { newKey, publicKeyOf, signatureOf } from "#wire/report/report-key.ts";
+
+const KEY = "0123456789abcdef0123456789abcdef";
+const member = (n: number) => ({ name: `m${n}`, peerUrls: [`http://10.0.0.${n}:2380`] });
+
+async function serve(flags: Readonly<Record<string, string>> = {}): Promise<string> {
+  const folder = temporaryFolder();
+  writeFileSync(join(folder, "keys"), `admin ${KEY}\n`);
+  const all = {
+    "listen-http": "http://127.0.0.1:0",
+    "listen-dns": "127.0.0.1:0",
+    "admin-key": join(folder, "keys"),
+    "data-dir": folder,
+    ...flags,
+  };
+  const args = Object.entries(all).map(([name, value]) => `--${name}=${value}`);
+  const service = await startServing(
+    must(readServeOptions(args, {}), () => "no options"),
+    silentLogger,
+  );
+  onTestFinished(() => service.close());
+  return service.httpAddresses[0] ?? "";
+}
+
+test("members and an observer get the same cluster, and a further member is refused", async () => {
+  const client = new DiscoveryClient(await serve());
+  const { url } = await client.create({ size: 2, label: "team-a" });
+  const observed = client.waitUntilComplete(url);
+  const listed = Promise.withResolvers<void>();
+  const first = client.register(url, member(1), {
+    onProgress: ({ names }) => names.includes("m1") && listed.resolve(),
+  });
+  await listed.promise;
+  expect(await client.status(url)).toMatchObject({ state: "waiting", label: "team-a", missing: 1 });
+
+  const cluster = {
+    members: [member(1), member(2)],
+    initialCluster: "m1=http://10.0.0.1:2380,m2=http://10.0.0.2:2380",
+    initialClusterToken: url,
+  };
+  expect(await client.register(url, member(2))).toEqual({ ...cluster, wasRegistered: false });
+  expect(await first).toEqual({ ...cluster, wasRegistered: false });
+  expect(await observed).toEqual(cluster);
+  expect(await client.register(url, member(1))).toEqual({ ...cluster, wasRegistered: true });
+  await expect(client.register(url, member(3))).rejects.toMatchObject({ code: "cluster_full" });
+  expect(await client.status(url)).toMatchObject({ state: "complete", registered: 2 });
+});
+
+test.for([
+  { name: "", peerUrls: ["http://10.0.0.1:2380"] },
+  { name: "a=http://10.0.0.2:2380,b", peerUrls: ["http://10.0.0.1:2380"] },
+  { name: "a", peerUrls: [] },
+  { name: "a", peerUrls: ["10.0.0.1"] },
+])("registering %j fails before any request", async (invalid) => {
+  const server = `http://127.0.0.1:${await freePort()}`;
+  await expect(new DiscoveryClient(server).register(`${server}/t`, invalid)).rejects.toMatchObject({
+    code: "usage",
+  });
+});
+
+test("a token's domain is that of its status, and a service without DNS has none", async () => {
+  const client = new DiscoveryClient(await serve());
+  const { url } = await client.create({ size: 1, members: ["m1=http://10.0.0.1:2380"] });
+  expect(await client.domain(url)).toMatch(/\.discovery\.internal$/);
+  expect(await client.status(url)).toMatchObject({
+    domain: await client.domain(url),
+    members: [{ name: "m1" }],
+  });
+
+  const other = await new DiscoveryClient(await serve({ "listen-dns": "" })).create({ size: 1 });
+  await expect(client.domain(other.url)).rejects.toMatchObject({ code: "no_domain" });
+});
+
+test("an admin key lists, extends and deletes tokens, and every method then says token_unknown", async () => {
+  const server = await serve();
+  const client = new DiscoveryClient(server, { key: KEY });
+  const { url } = await client.create({ size: 1, label: "a" });
+  await client.create({ size: 1, label: "b" });
+  await expect(new DiscoveryClient(server).list()).rejects.toMatchObject({ code: "refused_by_service" });
+  expect(await client.list({ newerThanMs: 3_600_000 })).toHaveLength(2);
+  expect(await client.list({ olderThanMs: 3_600_000 })).toEqual([]);
+  expect(await client.list({ limit: 1 })).toHaveLength(1);
+
+  const [found] = await client.list({ label: "a" });
+  const { expires_at: after = "" } = await client.extend(found?.hash ?? "", 90_000);
+  expect(Date.parse(after) - Date.parse(found?.expires_at ?? "")).toBe(90_000);
+  expect(await client.delete(url)).toMatchObject({ url, label: "a" });
+  for (const method of ["status", "domain", "waitUntilComplete", "show", "delete"] as const)
+    await expect(client[method](url)).rejects.toMatchObject({
+      name: "RefusedError",
+      code: "token_unknown",
+    });
+});
+
+test("a token whose cluster has reported can be resized", async () => {
+  const client = new DiscoveryClient(await serve(), { key: KEY });
+  const { url } = await client.create({ size: 1 });
+  await client.register(url, member(1));
+  const { report, cluster_id: clusterId = "" } = await client.status(url);
+  const members = [{ ...member(1), id: "a1", clientUrls: [], isLearner: false }];
+  const key = newKey();
+  const body = encodeReport({
+    challenge: report?.challenge ?? "",
+    publicKey: publicKeyOf(key),
+    clusterId,
+    members,
+  });
+  const headers = { authorization: `Bearer ${KEY}`, [SIGNATURE_HEADER]: signatureOf(body, key) };
+  expect((await fetch(`${url}?report`, { method: "POST", body, headers })).status).toBe(200);
+  expect(await client.resize(url, 3)).toMatchObject({ size: 3, missing: 2, members: [{ role: "member" }] });
+});
+
+test("an unreachable service fails a request, but only a signal ends a wait", async () => {
+  const server = `http://127.0.0.1:${await freePort()}`;
+  const client = new DiscoveryClient(server);
+  const failure: unknown = await client.create({ size: 1 }).catch((error: unknown) => error);
+  expect(failure).toBeInstanceOf(EnvironmentError);
+  expect(failure).toMatchObject({ code: "unreachable" });
+
+  const stop = new AbortController();
+  const onRetry = (reason: string): void => stop.abort(new Error(`gave up: ${reason}`));
+  await expect(client.waitUntilComplete(`${server}/t`, { signal: stop.signal, onRetry })).rejects.toThrow(
+    /^gave up: .*connection refused/,
+  );
+});
+
+test("every method rejects with the reason of its signal", async () => {
+  const client = new DiscoveryClient(await serve(), { key: KEY });
+  const { url } = await client.create({ size: 1 });
+  const options = { signal: AbortSignal.abort("no longer needed") };
+  const results = await Promise.allSettled([
+    client.create({ size: 1 }, options),
+    client.status(url, options),
+    client.domain(url, options),
+    client.register(url, member(1), options),
+    client.waitUntilComplete(url, options),
+    client.list({}, options),
+    client.show("0123456789ab", options),
+    client.extend(url, 1000, options),
+    client.resize(url, 3, options),
+    client.delete(url, options),
+  ]);
+  expect(results).toEqual(results.map(() => ({ status: "rejected", reason: "no longer needed" })));
+});
+
+test.skipIf(!HAS_OPENSSL)("the TLS files apply to creating a token and to registering", async () => {
+  const { caFile, issue } = makeAuthority();
+  const { certFile, keyFile } = issue("service", 1, "IP:127.0.0.1");
+  const server = await serve({
+    "listen-http": "https://127.0.0.1:0",
+    "cert-file": certFile,
+    "key-file": keyFile,
+    "trusted-ca-file": caFile,
+    "client-cert-auth": "true",
+  });
+  await expect(new DiscoveryClient(server, { tls: { caFile } }).create({ size: 1 })).rejects.toThrow(
+    "certificate",
+  );
+  const client = new DiscoveryClient(server, { tls: { caFile, certFile, keyFile } });
+  const { url } = await client.create({ size: 1 });
+  expect(await client.register(url, member(1))).toMatchObject({ members: [member(1)] });
+});
