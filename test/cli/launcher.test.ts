@@ -84,6 +84,15 @@ test("bin/quorate prefers the installation's own Node to the system's", async ()
   expect(await run(launcher, [], withSystemNode("18.20.4"))).toMatchObject({ stdout: "own\n" });
 });
 
+test("bin/quorate uses the Node that startCluster offers, unless that one is too old", async () => {
+  write("dist/main.js", 'process.stdout.write(process.env.QUORATE_NODE ?? "offered")');
+  const offered = { ...withSystemNode("18.20.4").env, QUORATE_NODE: process.execPath };
+  expect(await run(launcher, [], { env: offered })).toMatchObject({ stdout: "offered" });
+  write("old", "#!/bin/sh\necho v20.19.0\n");
+  const old = { ...withSystemNode("24.9.0").env, QUORATE_NODE: join(folder, "old") };
+  expect(await run(launcher, [], { env: old })).toMatchObject({ stdout: "system\n" });
+});
+
 test.each(["22.21.0", "22.22.1", "24.9.0", "24.10.0", "26.10.0", "100.0.0"])(
   "bin/quorate and the setup use a system's Node %s",
   async (version) => {

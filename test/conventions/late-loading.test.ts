@@ -28,7 +28,7 @@ const AT_START = [
 ];
 
 /** `startThread` itself, and `up`, which starts whole processes and reports a start that fails. */
-const GUARDED = ["src/cli/commands/up.ts", "src/lib/start-thread.ts"];
+const GUARDED = ["src/tools/up/supervisor.ts", "src/lib/start-thread.ts"];
 
 const LOADS =
   /(?<!typeof |loadLate\(\(\) => )\bimport\((?!"node:)|createRequire\(|new Worker\(|\(PACKAGE_FOLDER/;

@@ -2,7 +2,7 @@
  * Runs `quorate up` in a terminal and controls it from a second one, on etcd's usual ports in a network namespace. It
  * also checks the page "Run a local cluster".
  */
-import { readdirSync, readFileSync, readlinkSync, writeFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, readlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { etcd34, type Found, findProgram, QUORATE } from "../support/lab/binaries.ts";
@@ -48,7 +48,8 @@ function normal(text: string): string {
   return text
     .replaceAll(QUORATE, "bin/quorate")
     .replaceAll(/\b(?:leader|follower)\b(?= +\d)/g, "ROLE")
-    .replaceAll(/infra\d (?=leads|killed)/g, "NAME ")
+    .replaceAll(/infra\d (?=leads|killed|registered)/g, "NAME ")
+    .replaceAll(/\b[0-9a-f]{32}\b/g, "TOKEN")
     .replaceAll(/\b\d+\.\d s\b/g, "TIME")
     .replaceAll(/(?<= )\d+(?= )/g, "N")
     .replaceAll(/ +/g, " ")
@@ -101,7 +102,7 @@ test("a local cluster behaves as its page shows, and Ctrl-C leaves no process", 
   expect(await shell.run("bin/quorate up")).toBe(
     "quorate: another `quorate up` is running in quorate-up; stop it, or choose another --data-dir",
   );
-  expect(processesOf(lab).length).toBeGreaterThanOrEqual(4);
+  expect(processesOf(lab).length).toBeGreaterThanOrEqual(5);
   writeFileSync(keys, "\u0003");
   expect(await up.ends()).toEqual({ code: 0, signal: null });
   expect(up.output).toContain("restart this cluster with");
@@ -116,13 +117,17 @@ test("a local cluster behaves as its page shows, and Ctrl-C leaves no process", 
 });
 
 test("up --dns bootstraps members through DNS, and an undeclared member becomes a proxy", async (context) => {
-  const [lab] = openLab(context, inNamespace(findProgram("curl")));
+  const [lab] = openLab(context, inNamespace(findProgram("dig")));
   const place = await openNamespace(lab, { nameserver: "127.0.0.1" });
-  const up = start(lab, place, ["--size=1", "--extra=1", "--dns", "--rm"]);
+  const up = start(lab, place, ["--size=1", "--dns", "--rm"]);
+  await up.says(/DNS domain: \S+\ninfra1 has an SRV record \(1 of 1\)\ninfra2 is not in the SRV records/);
+  const [dig = ""] = await up.says(/dig .*(?=\n)/);
+  expect(await lab.ok("sh", ["-c", dig], { place })).toMatch(/ 2380 localhost\.$/);
   await up.says(/infra2 +proxy .* http:\/\/127\.0\.0\.1:2389/);
   expect(await lab.ok("curl", ["-sS", "http://127.0.0.1:2389/version"], { place })).toContain('"etcdserver"');
   expect((await up.stop()).code).toBe(0);
-  expect(up.output).toContain("stopped; removed quorate-up");
+  const [, removed = ""] = await up.says(/stopped; removed (.*)\n/);
+  expect(existsSync(removed)).toBe(false);
   expect(readdirSync(lab.dir)).not.toContain("quorate-up");
 });
 
@@ -138,10 +143,14 @@ test("up runs a real etcd as a member, and shows the last log lines of one that 
     "--heartbeat-interval=900",
   ]);
   expect((await failed.ends()).code).toBe(1);
-  expect(failed.output).toMatch(/infra1 exited: exit code 1\ninfra1 logged: .*election-timeout/s);
-  expect(failed.output).toContain("quorate: the cluster cannot form with 0 of 1 member;");
+  expect(failed.output).toMatch(/quorate: infra1 exited \(exit code 1\): .*election-timeout/);
   const up = start(lab, place, ["--size=1", "--etcd", etcd.etcd]);
+  await up.says(/infra1 registered \(1 of 1\)\ninfra2 found the cluster full and became a proxy/);
   await up.says(/infra1 +leader/);
   const endpoint = ["--endpoints=127.0.0.1:2379", "put", "greeting", "hello"];
+  expect(await lab.ok(etcd.etcdctl, endpoint, { place, env: { ETCDCTL_API: "3" } })).toBe("OK");
+  const control = ["up", "--data-dir", join(lab.dir, "quorate-up")];
+  expect(await lab.ok(QUORATE, [...control, "--kill=leader"])).toBe("infra1 killed");
+  expect(await lab.ok(QUORATE, [...control, "--start=infra1"])).toBe("infra1 started");
   expect(await lab.ok(etcd.etcdctl, endpoint, { place, env: { ETCDCTL_API: "3" } })).toBe("OK");
 });

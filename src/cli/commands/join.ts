@@ -17,7 +17,7 @@ import { finishJoin, Joiner, type JoinerOptions } from "#node/replace/joiner.ts"
 import { EtcdCommand } from "#tools/join/etcd-command.ts";
 import { JOIN_FLAGS, type JoinValues, joiningConfig } from "#tools/join/join-flags.ts";
 import { joinWording } from "#tools/join/join-wording.ts";
-import { findProgram, runEtcd, runIfSideProcess, type SideTask } from "#tools/join/run-etcd.ts";
+import { findEtcd, runEtcd, runIfSideProcess, type SideTask } from "#tools/join/run-etcd.ts";
 import { srvSettings } from "#tools/join/srv-settings.ts";
 import { defineCommand, EXIT_FULL, printNote } from "../support/command.ts";
 import { endBySignal } from "../support/stop-signal.ts";
@@ -56,7 +56,7 @@ export const join = defineCommand({
     if (config.discoverySrv !== "") return joinBySrv(name, etcd, options, values.dryRun);
     if (await runIfSideProcess(sideTask(options))) return 0;
     if (values.dryRun) return dryRun(options);
-    const program = findProgram(name);
+    const program = findEtcd(name);
     if (hasMemberData(config)) {
       logger.info("starting etcd with its data", { "data-dir": config.dataDir });
       return runEtcd(program, etcd.forRestart(), sideTask(options), founderKey());
@@ -111,13 +111,13 @@ async function joinBySrv(
   const isProxy = config.proxy !== "off";
   if (isDry && hasMemberData(config)) return dryRun(options);
   if (hasMemberData(config) || (isProxy && !isDry && existsSync(`${config.dataDir}/proxy/cluster`)))
-    return runEtcd(findProgram(name), etcd.forRestart());
+    return runEtcd(findEtcd(name), etcd.forRestart());
   const settings = await stoppable(srvSettings(config, logger, signal));
   if (isDry) {
     process.stdout.write(`Decision: start with the members in DNS: ${settings["initial-cluster"]}\n`);
     return 0;
   }
-  const program = findProgram(name);
+  const program = findEtcd(name);
   logger.info("starting etcd", settings);
   // etcd takes a directory with a member folder for a member's.
   const folder = isProxy ? config.dataDir : markDir;

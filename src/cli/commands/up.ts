@@ -1,16 +1,16 @@
-/** `quorate up`: runs and displays a local cluster until Ctrl-C, or controls one from a second terminal. */
-import { existsSync } from "node:fs";
-import { delimiter, join, relative, resolve } from "node:path";
+/** `quorate up`: runs a local cluster until Ctrl-C or for one command, or controls one from a second terminal. */
+import { relative, resolve } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { UsageError } from "#lib/errors.ts";
-import { PACKAGE_FOLDER } from "#lib/files/package-folder.ts";
+import { findProgram } from "#lib/files/find-program.ts";
 import { boolean, formerly, integer, text, withoutVariable } from "#lib/flags/flags.ts";
-import type { Environment } from "#lib/flags/parse.ts";
 import { plural } from "#lib/plural.ts";
+import { shellQuoted } from "#lib/shell-quoted.ts";
 import { LiveLines } from "#lib/terminal/live-lines.ts";
 import { describeChanges } from "#tools/up/changes.ts";
 import {
   CONTROL_ACTIONS,
+  findRunning,
   refuseIfRunning,
   sendControlRequest,
   serveControlSocket,
@@ -18,29 +18,37 @@ import {
 import { ClusterFolder } from "#tools/up/folder.ts";
 import { hintsFor } from "#tools/up/hints.ts";
 import { LocalCluster } from "#tools/up/local-cluster.ts";
-import { openPlan } from "#tools/up/open-plan.ts";
+import { MEMBERS_MAX } from "#tools/up/open-plan.ts";
 import { foundersOf, type Plan } from "#tools/up/plan.ts";
 import type { ProcessStatus } from "#tools/up/process-state.ts";
+import { exitCodeOf, runCommand } from "#tools/up/run-command.ts";
+import { LAUNCHER } from "#tools/up/supervisor.ts";
 import { tableOf } from "#tools/up/table.ts";
 import { defineCommand } from "../support/command.ts";
 import { stopSignal } from "../support/stop-signal.ts";
 
 const DEFAULT_FOLDER = "./quorate-up";
-/** The polling intervals before and after the cluster is up. */
-const [STARTING_POLL_MS, POLL_MS] = [50, 500];
-const LAUNCHER = join(PACKAGE_FOLDER, "bin/quorate");
+/** Tells `up --kill` inside `--exec` where its cluster is. With the prefix `QUORATE_`, it would have to be a flag. */
+const FOLDER_VARIABLE = "QUORATEUP_DIR";
+const POLL_MS = 500;
+const DONE = { kill: "killed", pause: "paused", resume: "resumed", start: "started" };
 
 const FLAGS = {
   Cluster: {
-    size: integer("number of members", 3, 1, 9),
-    extra: integer("number of extra nodes, which run as proxies", 0, 0, 9),
+    size: integer("number of members", 3, 1, MEMBERS_MAX),
+    extra: integer(
+      "number of extra members, which become proxies; 0 with --exec or --json",
+      1,
+      0,
+      MEMBERS_MAX,
+    ),
     dns: boolean("bootstrap with DNS SRV records instead of a discovery URL"),
     etcd: text("etcd binary to run instead of `quorate node`", "", "PROGRAM"),
     port: integer(
       "first client port; the peer port is one higher, and each further member adds 10. Without this " +
-        "flag, ports in use are skipped",
+        "flag, ports in use are skipped; 0 takes any free ports",
       2379,
-      1,
+      0,
       65_534,
     ),
   },
@@ -51,7 +59,22 @@ const FLAGS = {
         text("directory for data and logs; reuse it to restart the same cluster", DEFAULT_FOLDER, "DIR"),
       ),
     ),
-    rm: boolean("delete the data directory on exit"),
+    rm: boolean("delete the data on exit; without --data-dir, use a temporary directory"),
+  },
+  "For tests and scripts": {
+    exec: withoutVariable(
+      text(
+        "run a shell command with ETCDCTL_ENDPOINTS and ETCD_DISCOVERY set, then stop the cluster and exit with " +
+          "the command's code; the data is temporary without --data-dir",
+        "",
+        "COMMAND",
+      ),
+    ),
+    json: withoutVariable(
+      boolean(
+        "print only one line of JSON when the cluster is ready; the data is temporary without --data-dir",
+      ),
+    ),
   },
   "From another terminal": {
     kill: text("kill a member with SIGKILL", "", "NAME"),
@@ -73,121 +96,140 @@ export const up = defineCommand({
   flags: FLAGS,
   help: HELP,
   wrapsProgram: true,
-  async run(values, _args, { given, afterDashes: moreFlags = [] }) {
-    if (values.dataDir === "") throw new UsageError("--data-dir must not be empty");
-    if (values.dns && values.etcd !== "") {
-      throw new UsageError(
-        "--dns cannot be used with --etcd: etcd uses the system resolver, which does not have this cluster's records",
-      );
-    }
-    const folder = new ClusterFolder(shortPath(values.dataDir));
-    const actions = CONTROL_ACTIONS.filter((action) => values[action] !== "");
-    if (actions.length > 1) throw new UsageError(`--${actions.join(" and --")} cannot be used together`);
-    const [action] = actions;
+  async run(values, _args, { given, afterDashes: flags = [] }) {
+    const { dataDir, exec, json, rm } = values;
+    if (dataDir === "") throw new UsageError("--data-dir must not be empty");
+    if (given.has("exec") && exec.trim() === "") throw new UsageError("--exec needs a command");
+    const modes = [...CONTROL_ACTIONS, "exec", "json"] as const;
+    const chosen = modes.filter((mode) => values[mode] !== "" && values[mode] !== false);
+    if (chosen.length > 1) throw new UsageError(`--${chosen.join(" and --")} cannot be used together`);
+    const isNamed = given.has("data-dir");
+    const named = new ClusterFolder(shortPath(dataDir), rm);
+
+    const action = CONTROL_ACTIONS.find((each) => values[each] !== "");
     if (action !== undefined) {
+      const enclosing = process.env[FOLDER_VARIABLE];
+      let folder = named;
+      if (!isNamed) folder = enclosing ? new ClusterFolder(shortPath(enclosing)) : await findRunning(named);
       process.stdout.write(`${await sendControlRequest(folder.socket, action, values[action])}\n`);
       return 0;
     }
-    folder.make();
+
+    const isScripted = exec !== "" || json;
+    const folder = (isScripted || rm) && !isNamed ? ClusterFolder.temporary() : named;
+    const extra = isScripted && !given.has("extra") ? 0 : values.extra;
     await refuseIfRunning(folder.socket);
-    const plan = await openPlan(folder, values, given);
-    const data = given.has("data-dir") ? ` --data-dir ${folder.path}` : "";
-    return runCluster(plan, folder, moreFlags, { data, isRemoved: values.rm });
+    let cluster: LocalCluster | undefined;
+    const stopping = new AbortController();
+    const signalled = stopSignal(() => {
+      if (exec === "") void cluster?.supervisor.kill();
+    }).finally(() => stopping.abort());
+    cluster = await LocalCluster.open({ ...values, extra, folder, given, flags });
+    const run = { cluster, folder, signalled, signal: stopping.signal };
+    if (exec !== "") return runForCommand(run, exec);
+    return json ? runForProgram(run) : runForPerson(run, folder === named && !isNamed);
   },
 });
 
-interface FolderOptions {
-  /** The `--data-dir` flag to repeat in suggested commands, or "". */
-  readonly data: string;
-  readonly isRemoved: boolean;
+interface Run {
+  readonly cluster: LocalCluster;
+  readonly folder: ClusterFolder;
+  /** Resolves at the first SIGINT or SIGTERM, which also aborts `signal`. */
+  readonly signalled: Promise<NodeJS.Signals>;
+  readonly signal: AbortSignal;
 }
 
-async function runCluster(
-  plan: Plan,
-  folder: ClusterFolder,
-  moreFlags: readonly string[],
-  { data, isRemoved }: FolderOptions,
-): Promise<number> {
-  const screen = new LiveLines(process.stdout);
-  const quorate = ownName();
-  printPlan(plan, folder, screen);
-  const environment = cleanEnvironment();
-  const cluster = new LocalCluster({ plan, folder, quorate: LAUNCHER, environment, moreFlags, isRemoved });
-  const stopping = new AbortController();
-  const signalled = stopSignal(() => void cluster.kill()).then(() => stopping.abort());
-  const closeControlSocket = await serveControlSocket(folder.socket, (action, name) =>
-    cluster.perform(action, name),
-  );
+/** Forms the cluster, calls `use` and stops the cluster. @returns undefined if a signal interrupted the start. */
+async function withCluster<T>(
+  { cluster, folder, signalled }: Run,
+  use: () => Promise<T>,
+  note?: (line: string) => void,
+): Promise<T | undefined> {
+  let closeControlSocket: (() => void) | undefined;
   try {
-    await show(cluster, plan, hintsFor(plan, quorate, data), screen, stopping.signal);
-    await signalled;
-    screen.note("stopping");
+    closeControlSocket = await serveControlSocket(
+      folder.socket,
+      async (action, name) => `${await cluster.perform(action, name)} ${DONE[action]}`,
+    );
+    return (await Promise.race([signalled, cluster.form(note)])) === undefined ? await use() : undefined;
   } finally {
-    screen.show([]);
-    closeControlSocket();
-    await cluster.stop();
-    if (isRemoved) folder.remove();
+    closeControlSocket?.();
+    await cluster.supervisor.stop();
   }
+}
+
+async function runForCommand(run: Run, command: string): Promise<number> {
+  const code = await withCluster(run, () => {
+    const { endpoints, url } = run.cluster.describe();
+    const variables = {
+      ETCDCTL_ENDPOINTS: endpoints.join(","),
+      ETCD_DISCOVERY: url,
+      [FOLDER_VARIABLE]: resolve(run.folder.path),
+    };
+    return runCommand(command, variables, run.cluster.supervisor.reaper);
+  });
+  return code ?? exitCodeOf(await run.signalled);
+}
+
+async function runForProgram(run: Run): Promise<number> {
+  await withCluster(run, () => {
+    const description = { ...run.cluster.describe(), dataDir: resolve(run.folder.path) };
+    process.stdout.write(`${JSON.stringify(description)}\n`);
+    return run.signalled;
+  });
+  return 0;
+}
+
+async function runForPerson(run: Run, isDefaultFolder: boolean): Promise<number> {
+  const { cluster, folder } = run;
+  const screen = new LiveLines(process.stdout);
+  const quorate = findProgram("quorate") === undefined ? shellQuoted(shortPath(LAUNCHER)) : "quorate";
+  const path = shellQuoted(folder.path);
+  const data = isDefaultFolder ? "" : ` --data-dir ${path}`;
+  const began = performance.now();
+  screen.note(summaryOf(cluster.plan, folder));
+  const showCluster = (): Promise<void> => {
+    const seconds = ((performance.now() - began) / 1000).toFixed(1);
+    return show(run, screen, [`up after ${seconds} s`, ...hintsFor(cluster.plan, quorate, data)]);
+  };
+  await withCluster(run, showCluster, (line) => screen.note(line));
   screen.note(
-    isRemoved
+    folder.isRemoved
       ? `stopped; removed ${folder.path}`
-      : `stopped; restart this cluster with \`${quorate} up${data}\`, or delete it with \`rm -r ${folder.path}\``,
+      : `stopped; restart this cluster with \`${quorate} up${data}\`, or delete it with \`rm -r ${path}\``,
   );
   return 0;
 }
 
-/** Displays the cluster's state until `signal` is aborted. */
-async function show(
-  cluster: LocalCluster,
-  plan: Plan,
-  hints: readonly string[],
-  screen: LiveLines,
-  signal: AbortSignal,
-): Promise<void> {
-  const founders = new Set(foundersOf(plan).map(({ name }) => name));
-  const began = performance.now();
+/** Displays the cluster's state until a signal arrives. The hints are notes, because live lines are cut to fit. */
+async function show({ cluster, signal }: Run, screen: LiveLines, hints: readonly string[]): Promise<void> {
+  const founders = new Set(foundersOf(cluster.plan).map(({ name }) => name));
   let before: readonly ProcessStatus[] = [];
-  let isUp = false;
   while (!signal.aborted) {
     const now = await cluster.probe();
     for (const change of describeChanges(before, now, founders)) screen.note(change);
+    const table = [...tableOf(now), "Press Ctrl-C to stop the cluster."];
+    if (before.length === 0)
+      for (const line of [...hints, ...(screen.isLive ? [] : table)]) screen.note(line);
+    screen.show(table);
     before = now;
-    const table = tableOf(now);
-    if (!isUp && (await cluster.advance())) {
-      isUp = true;
-      screen.note(`up after ${((performance.now() - began) / 1000).toFixed(1)} s`);
-      if (!screen.isLive) for (const line of [...table, ...hints]) screen.note(line);
-    }
-    screen.show([...table, ...(isUp ? hints : [])]);
-    await pause(isUp ? POLL_MS : STARTING_POLL_MS, undefined, { signal }).catch(() => {});
+    await pause(POLL_MS, undefined, { signal }).catch(() => {});
   }
+  screen.show([]);
+  screen.note("stopping");
 }
 
-function printPlan(
-  { members, size, servicePort, dnsPort }: Plan,
-  { path }: ClusterFolder,
-  screen: LiveLines,
-): void {
+function summaryOf({ members, size, servicePort, dnsPort }: Plan, { path }: ClusterFolder): string {
   const ports = members.map(({ clientPort }) => clientPort).join(", ");
-  screen.note(
-    `${plural(size, "member")}${members.length > size ? ` and ${plural(members.length - size, "proxy", "proxies")}` : ""} ` +
-      `for clients on ${ports}; discovery on ${servicePort}, DNS on ${dnsPort}; data and logs in ${path}`,
+  const proxies = members.length > size ? ` and ${plural(members.length - size, "proxy", "proxies")}` : "";
+  return (
+    `${plural(size, "member")}${proxies} for clients on ${ports}; ` +
+    `discovery on ${servicePort}, DNS on ${dnsPort}; data and logs in ${path}`
   );
-}
-
-/** Drops the shell's etcd and quorate variables, which are meant for other clusters. */
-function cleanEnvironment(): Environment {
-  return Object.fromEntries(Object.entries(process.env).filter(([name]) => !/^(?:ETCD|QUORATE)_/.test(name)));
 }
 
 /** Prefers a relative path, which reads better and fits the length limit of a socket's path. */
 function shortPath(path: string): string {
   const fromHere = relative("", path) || ".";
   return fromHere.startsWith("..") ? resolve(path) : fromHere;
-}
-
-/** Returns the command to show in hints: `quorate` if it is on the PATH, otherwise the launcher's path. */
-function ownName(): string {
-  const folders = (process.env["PATH"] ?? "").split(delimiter);
-  return folders.some((folder) => existsSync(join(folder, "quorate"))) ? "quorate" : shortPath(LAUNCHER);
 }

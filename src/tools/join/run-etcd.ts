@@ -1,10 +1,10 @@
 /** Runs etcd so that a service manager sees its readiness, signals and exit code, with a short task beside it. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { accessSync, constants, existsSync, statSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { constants as system } from "node:os";
-import { delimiter, resolve } from "node:path";
 import { EnvironmentError, messageOf } from "#lib/errors.ts";
+import { requireProgram } from "#lib/files/find-program.ts";
 import type { Launch } from "./etcd-command.ts";
 
 /** Marks the side process. Its value is etcd's process ID, a space, and a secret for the task. */
@@ -15,25 +15,8 @@ const FORWARDED = ["SIGTERM", "SIGINT", "SIGHUP", "SIGQUIT"] as const;
 
 export type SideTask = (secret: string, etcdEnded: AbortSignal) => Promise<void>;
 
-/** Searches PATH, which `execve` does not. @throws EnvironmentError */
-export function findProgram(name: string): string {
-  const folders = name.includes("/") ? [""] : (process.env["PATH"] ?? "").split(delimiter);
-  const path = folders.map((folder) => resolve(folder, name)).find(isExecutable);
-  if (path !== undefined) return path;
-  throw new EnvironmentError(
-    "program_missing",
-    `cannot find an executable ${JSON.stringify(name)}; install it, or give its full path after --`,
-  );
-}
-
-function isExecutable(path: string): boolean {
-  try {
-    accessSync(path, constants.X_OK);
-    return statSync(path).isFile();
-  } catch {
-    return false;
-  }
-}
+/** Searches PATH, which `execve` does not. @throws EnvironmentError program_missing */
+export const findEtcd = (name: string): string => requireProgram(name, "give its full path after --");
 
 /** Replaces this process with etcd where that is possible. @returns etcd's exit code otherwise. */
 export async function runEtcd(

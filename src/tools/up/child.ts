@@ -1,9 +1,10 @@
 /** One process of the cluster, with its own log file. It can be paused, killed and restarted. */
 
-import { type ChildProcess, spawn } from "node:child_process";
+import type { ChildProcess } from "node:child_process";
 import { closeSync, openSync, readSync, statSync } from "node:fs";
 import { exitReason } from "./exit-reason.ts";
 import type { ProcessState } from "./process-state.ts";
+import { signalGroup } from "./reaper.ts";
 
 type ChildState = { readonly type: "running" } | Extract<ProcessState, { type: "paused" | "ended" }>;
 
@@ -12,13 +13,16 @@ export interface ChildOptions {
   readonly command: readonly string[];
   /** The process's output is appended to this file. */
   readonly logFile: string;
-  readonly environment: Readonly<Record<string, string | undefined>>;
-  /** Called whenever the process has started or exited. */
-  readonly changed: () => void;
+  /** Starts the command in its own process group, with its output going to the descriptor `log`. */
+  readonly spawn: (log: number) => ChildProcess;
 }
 
 /** Only this much of the log's end is searched for the exit reason. */
 const TAIL_BYTES = 64 * 1024;
+/** The service, members and proxies log such a line after they have bound their ports. The second form is etcd's proxy. */
+const READY_LINE = /ready to (?:serve|proxy) |listening (?:for|on) client requests/;
+/** These flags can hide that line. */
+const LOG_FLAG = /^--?log-(?:level|output|package-levels)/;
 
 export class Child {
   readonly name: string;
@@ -26,6 +30,8 @@ export class Child {
   #process: ChildProcess | undefined;
   #state: ChildState = { type: "ended", reason: "not started", errorLines: [] };
   #exited: Promise<void> = Promise.resolve();
+  #logOffset = 0;
+  #ownsPorts = false;
 
   constructor(options: ChildOptions) {
     this.name = options.name;
@@ -36,38 +42,40 @@ export class Child {
     return this.#state;
   }
 
-  /** The ID of the process group, or undefined if the process has exited. */
-  get group(): number | undefined {
-    return this.#state.type === "ended" ? undefined : this.#process?.pid;
+  /** Whether the process runs and has bound its ports. Until then, an answer on them may come from another program. */
+  isListening(): boolean {
+    if (this.#state.type !== "running") return false;
+    this.#ownsPorts ||= READY_LINE.test(this.#log(Infinity));
+    return this.#ownsPorts;
+  }
+
+  /** The last warnings and errors since the process started. */
+  errorLines(): readonly string[] {
+    return exitReason(this.#log(TAIL_BYTES));
   }
 
   start(): void {
-    const { command, logFile, environment: env } = this.#options;
-    const [program = "", ...args] = command;
+    const { command, logFile, spawn } = this.#options;
     const log = openSync(logFile, "a", 0o600);
-    const logOffset = statSync(logFile).size;
-    // In its own process group, the child does not get Ctrl-C, and our signals also reach its children.
-    const child = spawn(program, args, { stdio: ["ignore", log, log], detached: true, env });
+    this.#logOffset = statSync(logFile).size;
+    const child = spawn(log);
     closeSync(log);
+    child.unref();
     this.#process = child;
     this.#state = { type: "running" };
+    this.#ownsPorts = command.some((word) => LOG_FLAG.test(word));
     this.#exited = new Promise((resolve) => {
       const end = (reason: string, errorLines: readonly string[]): void => {
         this.#state = { type: "ended", reason, errorLines };
-        this.#options.changed();
         resolve();
       };
       child.once("error", ({ message }) => end(message, []));
       child.once("exit", (code, signal) => {
         // A process logs nothing about SIGKILL.
-        if (signal === "SIGKILL") end("killed by SIGKILL", []);
-        else {
-          const reason = signal === null ? `exit code ${code}` : `killed by ${signal}`;
-          end(reason, exitReason(tailOf(logFile, logOffset)));
-        }
+        const lines = signal === "SIGKILL" ? [] : this.errorLines();
+        end(signal === null ? `exit code ${code}` : `killed by ${signal}`, lines);
       });
     });
-    this.#options.changed();
   }
 
   pause(): void {
@@ -83,6 +91,7 @@ export class Child {
   /** Resolves when the process has exited. */
   async end(signal: "SIGTERM" | "SIGKILL"): Promise<void> {
     if (this.#state.type === "ended") return;
+    this.#process?.ref();
     this.#send(signal);
     // A stopped process handles no signal but SIGKILL.
     if (this.#state.type === "paused") this.resume();
@@ -90,20 +99,22 @@ export class Child {
   }
 
   #send(signal: NodeJS.Signals): void {
-    const { group } = this;
-    if (group !== undefined) process.kill(-group, signal);
+    if (this.#process !== undefined) signalGroup(this.#process, signal);
   }
-}
 
-function tailOf(file: string, from: number): string {
-  const size = statSync(file).size;
-  const start = Math.max(from, size - TAIL_BYTES);
-  const bytes = Buffer.alloc(size - start);
-  const open = openSync(file, "r");
-  try {
-    readSync(open, bytes, 0, bytes.length, start);
-  } finally {
-    closeSync(open);
+  /** @returns the end of the log since the last start, or "" if somebody has deleted it. */
+  #log(bytesMax: number): string {
+    const { logFile } = this.#options;
+    const size = statSync(logFile, { throwIfNoEntry: false })?.size ?? 0;
+    const start = Math.max(this.#logOffset, size - bytesMax);
+    if (start >= size) return "";
+    const bytes = Buffer.alloc(size - start);
+    const open = openSync(logFile, "r");
+    try {
+      readSync(open, bytes, 0, bytes.length, start);
+    } finally {
+      closeSync(open);
+    }
+    return bytes.toString();
   }
-  return bytes.toString();
 }

@@ -1,27 +1,29 @@
 /**
  * Controls a running cluster from a second terminal, with HTTP over a Unix socket in its folder: `POST /kill/infra1`.
  */
-import { once } from "node:events";
 import { createServer, type ServerResponse } from "node:http";
-import { connect } from "node:net";
 import { dirname } from "node:path";
-import { EnvironmentError, messageOf, RefusedError } from "#lib/errors.ts";
+import { EnvironmentError, messageOf, RefusedError, UsageError } from "#lib/errors.ts";
 import { requestMember } from "#wire/client/http-client.ts";
 import { listen } from "#wire/server/listen.ts";
+import { ClusterFolder } from "./folder.ts";
+import type { ControlAction } from "./local-cluster.ts";
+import { accepts } from "./probe.ts";
+import { TIMEOUT_MS } from "./supervisor.ts";
 
-export const CONTROL_ACTIONS = ["kill", "pause", "resume", "start"] as const;
-export type ControlAction = (typeof CONTROL_ACTIONS)[number];
+export const CONTROL_ACTIONS = ["kill", "pause", "resume", "start"] as const satisfies ControlAction[];
 
 /** The limit on socket paths on macOS, which has the lowest one. */
 const PATH_BYTES_MAX = 103;
-const TIMEOUT_MS = 10_000;
+/** Longer than the cluster's own limit, whose error says more. */
+const REQUEST_TIMEOUT_MS = TIMEOUT_MS + 10_000;
 
 /** @throws EnvironmentError folder_in_use if another process serves the socket; folder if the path is too long. */
 export async function refuseIfRunning(path: string): Promise<void> {
   if (Buffer.byteLength(path) > PATH_BYTES_MAX) {
     throw new EnvironmentError("folder", `the socket path ${path} is too long; choose a shorter --data-dir`);
   }
-  if (await isListening(path)) {
+  if (await accepts({ path })) {
     throw new EnvironmentError(
       "folder_in_use",
       `another \`quorate up\` is running in ${dirname(path)}; stop it, or choose another --data-dir`,
@@ -52,9 +54,24 @@ export async function serveControlSocket(
   };
 }
 
+/**
+ * Finds the cluster that a request without `--data-dir` means: the one in `usual`, or else the only temporary one that
+ * was started from the working directory.
+ * @throws UsageError if there are several.
+ */
+export async function findRunning(usual: ClusterFolder): Promise<ClusterFolder> {
+  if (await accepts({ path: usual.socket })) return usual;
+  const running: ClusterFolder[] = [];
+  for (const folder of ClusterFolder.temporaries())
+    if (await accepts({ path: folder.socket })) running.push(folder);
+  if (running.length <= 1) return running[0] ?? usual;
+  const paths = running.map(({ path }) => path).join(", ");
+  throw new UsageError(`several clusters are running here; set --data-dir to one of ${paths}`);
+}
+
 /** @returns a description of the result. @throws RefusedError refused_order; EnvironmentError not_running. */
 export async function sendControlRequest(path: string, action: ControlAction, name: string): Promise<string> {
-  if (!(await isListening(path))) {
+  if (!(await accepts({ path }))) {
     throw new EnvironmentError(
       "not_running",
       `no \`quorate up\` is running in ${dirname(path)}; set --data-dir to the directory of the running cluster`,
@@ -63,20 +80,8 @@ export async function sendControlRequest(path: string, action: ControlAction, na
   const question = { method: "POST", path: `/${action}/${encodeURI(name)}` } as const;
   const { status, body } = await requestMember(`unix://${path}`, question, {
     tls: undefined,
-    timeoutMs: TIMEOUT_MS,
+    timeoutMs: REQUEST_TIMEOUT_MS,
   });
   if (status !== 200) throw new RefusedError("refused_order", body);
   return body;
-}
-
-async function isListening(path: string): Promise<boolean> {
-  const socket = connect({ path });
-  try {
-    await once(socket, "connect");
-    return true;
-  } catch {
-    return false;
-  } finally {
-    socket.destroy();
-  }
 }

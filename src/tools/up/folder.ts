@@ -1,6 +1,8 @@
 /** The folder that holds a cluster's plan, and the data and log of each process. */
-import { existsSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { createHash, randomBytes } from "node:crypto";
+import { existsSync, readdirSync, readFileSync, renameSync, statSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join, resolve } from "node:path";
 import { EnvironmentError, messageOf } from "#lib/errors.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import type { Plan } from "./plan.ts";
@@ -12,9 +14,26 @@ const SOCKET = "up.sock";
 
 export class ClusterFolder {
   readonly path: string;
+  /** Whether the folder is removed when the cluster stops. */
+  readonly isRemoved: boolean;
 
-  constructor(path: string) {
+  constructor(path: string, isRemoved = false) {
     this.path = path;
+    this.isRemoved = isRemoved;
+  }
+
+  /** Names a new temporary folder, but does not create it. */
+  static temporary(): ClusterFolder {
+    return new ClusterFolder(resolve(tmpdir(), temporaryPrefix() + randomBytes(8).toString("hex")), true);
+  }
+
+  /** The temporary folders of the clusters that this user has started from the working directory. */
+  static temporaries(): readonly ClusterFolder[] {
+    const prefix = temporaryPrefix();
+    return (existsSync(tmpdir()) ? readdirSync(tmpdir()) : [])
+      .filter((name) => name.startsWith(prefix))
+      .map((name) => new ClusterFolder(resolve(tmpdir(), name), true))
+      .filter(({ path }) => statSync(path, { throwIfNoEntry: false })?.uid === process.getuid?.());
   }
 
   /** The path of the control socket. */
@@ -30,41 +49,45 @@ export class ClusterFolder {
     return join(this.path, `${name}.log`);
   }
 
-  /** Both quorate and etcd create a `proxy` folder when they run as a proxy. */
-  isProxy(name: string): boolean {
-    return existsSync(join(this.dataOf(name), "proxy"));
-  }
-
   /** Creates the folder if necessary. @throws EnvironmentError folder */
   make(): void {
-    try {
-      makeDirectory(this.path);
-    } catch (error) {
-      const message = `cannot create the directory ${this.path}: ${messageOf(error)}; check --data-dir`;
-      throw new EnvironmentError("folder", message, { cause: error });
-    }
+    this.#attempt("create", () => makeDirectory(this.path));
   }
 
   /** @returns undefined for a new cluster. @throws EnvironmentError folder if it contains unrelated files. */
   read(): Plan | undefined {
-    const file = join(this.path, PLAN);
-    if (existsSync(file)) return JSON.parse(readFileSync(file, "utf8")) as Plan;
-    const others = readdirSync(this.path).filter((name) => name !== SOCKET && name !== NEW_PLAN);
+    if (!existsSync(this.path)) return undefined;
+    const names = this.#attempt("read", () => readdirSync(this.path));
+    if (names.includes(PLAN))
+      return this.#attempt("read", () => JSON.parse(readFileSync(join(this.path, PLAN), "utf8")) as Plan);
+    const others = names.filter((name) => name !== SOCKET && name !== NEW_PLAN);
     if (others.length === 0) return undefined;
     throw new EnvironmentError(
       "folder",
       `${this.path} contains files that \`quorate up\` did not create ` +
-        `(${others.slice(0, 3).join(", ")}); choose another --data-dir`,
+        `(${others.slice(0, 3).join(", ")}); choose another data directory`,
     );
   }
 
+  /** @throws EnvironmentError folder */
   write(plan: Plan): void {
     const file = join(this.path, NEW_PLAN);
-    writeFileSync(file, `${JSON.stringify(plan, undefined, 2)}\n`, { mode: 0o600, flush: true });
-    renameSync(file, join(this.path, PLAN));
+    this.#attempt("write to", () => {
+      writeFileSync(file, `${JSON.stringify(plan, undefined, 2)}\n`, { mode: 0o600, flush: !this.isRemoved });
+      renameSync(file, join(this.path, PLAN));
+    });
   }
 
-  remove(): void {
-    rmSync(this.path, { recursive: true, force: true });
+  #attempt<T>(verb: string, action: () => T): T {
+    try {
+      return action();
+    } catch (error) {
+      const message = `cannot ${verb} the directory ${this.path}: ${messageOf(error)}; choose another data directory`;
+      throw new EnvironmentError("folder", message, { cause: error });
+    }
   }
+}
+
+function temporaryPrefix(): string {
+  return `quorate-up-${createHash("sha256").update(process.cwd()).digest("hex").slice(0, 6)}-`;
 }

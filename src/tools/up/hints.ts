@@ -1,20 +1,25 @@
-/** Suggests commands to try on a running cluster. Pure. */
-import { clientAddress, type Plan } from "./plan.ts";
+/** Suggests commands to try on a running cluster. None of them needs a port of its own. Pure. */
+import { clientAddress, extrasOf, foundersOf, type Plan } from "./plan.ts";
 
 /** More endpoints would not fit on a terminal line, and three are enough to reach a live member in most cases. */
 const ENDPOINTS = 3;
 
 /** @param quorate The command that runs quorate. @param data ` --data-dir DIR`, or empty for the default. */
-export function hintsFor({ members, size, etcd }: Plan, quorate: string, data: string): readonly string[] {
-  const addresses = members.slice(0, Math.min(size, ENDPOINTS)).map(clientAddress);
+export function hintsFor(plan: Plan, quorate: string, data: string): readonly string[] {
+  const { size, etcd, domain, dnsPort } = plan;
+  const addresses = foundersOf(plan).slice(0, ENDPOINTS).map(clientAddress);
+  // etcd's own proxy does not forward the v3 API.
+  const [proxy] = etcd === "" ? extrasOf(plan).map(clientAddress) : [];
   return [
     ...(etcd === "" ? [`Status page: http://${addresses[0]}/ui/`] : []),
     "Try in another terminal:",
+    domain === undefined
+      ? `  curl ${plan.discoveryUrl}`
+      : `  dig @127.0.0.1 -p ${dnsPort} +short SRV _etcd-server._tcp.${domain}`,
     `  export ETCDCTL_ENDPOINTS=${addresses.join(",")}`,
     `  ${quorate} ctl put greeting hello`,
+    ...(proxy === undefined ? [] : [`  ETCDCTL_ENDPOINTS=${proxy} ${quorate} ctl get greeting`]),
     `  ${quorate} ctl endpoint status -w table`,
-    `  curl http://${addresses[0]}/health`,
     ...(size > 2 ? [`  ${quorate} up${data} --kill leader`] : []),
-    "Press Ctrl-C to stop the cluster.",
   ];
 }

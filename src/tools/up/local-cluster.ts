@@ -1,198 +1,277 @@
 /**
- * Runs the processes of a planned cluster. It starts them in stages: the discovery service, the founding members, and
- * then the extra members, which become proxies.
+ * Runs a cluster for `startCluster` and `quorate up`. It starts in stages: the discovery service, the founding members,
+ * and then the extra members, which become proxies.
  */
 
 import { DiscoveryClient } from "#client/discovery-client.ts";
-import { EnvironmentError, RefusedError } from "#lib/errors.ts";
+import { hasCode, RefusedError, UsageError } from "#lib/errors.ts";
+import { requireProgram } from "#lib/files/find-program.ts";
 import { plural } from "#lib/plural.ts";
-import { Child } from "./child.ts";
-import type { ControlAction } from "./control-socket.ts";
+import type { Child } from "./child.ts";
 import type { ClusterFolder } from "./folder.ts";
+import { openPlan, type PlanOptions } from "./open-plan.ts";
 import {
   clientUrl,
+  dnsAddress,
   extrasOf,
   foundersOf,
   memberFlags,
-  memberVariables,
   newTokenOf,
   type Plan,
   type PlannedMember,
   SERVICE,
-  serviceArguments,
   serviceUrl,
 } from "./plan.ts";
-import { probeMember, probeProxy, probeService } from "./probe.ts";
+import { PortClaims } from "./ports.ts";
+import { accepts, probeMember, probeProxy, probeRead, probeService, probeToken } from "./probe.ts";
 import { leaderAmong, type ProcessState, type ProcessStatus } from "./process-state.ts";
-import { Reaper } from "./reaper.ts";
+import { LAUNCHER, Supervisor } from "./supervisor.ts";
 
-/** A process that still runs this long after SIGTERM gets SIGKILL. */
-const STOP_GRACE_MS = 10_000;
+export type ControlAction = "kill" | "pause" | "resume" | "start";
 
-export interface LocalClusterOptions {
-  readonly plan: Plan;
+export interface LocalClusterOptions extends PlanOptions {
   readonly folder: ClusterFolder;
-  /** The program that runs as service and member. */
-  readonly quorate: string;
-  readonly environment: Readonly<Record<string, string | undefined>>;
-  /** Whether the folder is removed on exit (`--rm`). */
-  readonly isRemoved: boolean;
+  /** The names of the explicitly set options. */
+  readonly given: ReadonlySet<string>;
   /** Additional flags for every member. */
-  readonly moreFlags: readonly string[];
+  readonly flags: readonly string[];
+  readonly timeoutMs?: number | undefined;
 }
 
-type Stage = "service" | "founders" | "extras" | "up";
+const NEEDED_STATES = {
+  kill: ["running", "paused"],
+  pause: ["running"],
+  resume: ["paused"],
+  start: ["ended"],
+};
+const STATES = { running: "is running", paused: "is paused", ended: "is not running" };
 
 export class LocalCluster {
+  readonly supervisor: Supervisor;
   readonly #options: LocalClusterOptions;
-  readonly #reaper = new Reaper();
-  readonly #children = new Map<string, Child>();
+  /** The start of a member's command line. */
+  readonly #program: readonly string[];
   #plan: Plan;
-  /** The number of founders that must start: all for a new cluster, a quorum for an existing one. */
-  readonly #needed: number;
-  #stage: Stage = "service";
-  #statuses: readonly ProcessStatus[] = [];
 
-  constructor(options: LocalClusterOptions) {
+  private constructor(options: LocalClusterOptions, plan: Plan, ports: PortClaims) {
     this.#options = options;
-    const { plan, folder, quorate } = options;
     this.#plan = plan;
-    this.#needed = plan.discoveryUrl === "" ? plan.size : Math.floor(plan.size / 2) + 1;
-    this.#start(SERVICE, [quorate, ...serviceArguments(plan, folder.dataOf(SERVICE))]);
+    this.#program =
+      plan.etcd === ""
+        ? [LAUNCHER, "node"]
+        : [requireProgram(plan.etcd, "leave out the etcd option to run quorate's own members")];
+    this.supervisor = new Supervisor(options.folder, ports, options.timeoutMs);
   }
 
-  /** Probes every process that has been started. */
-  async probe(): Promise<readonly ProcessStatus[]> {
-    const { members } = this.#plan;
-    const all = [this.#statusOf(SERVICE, serviceUrl(this.#plan), probeService)];
-    for (const member of members) {
-      const isProxy = this.#options.folder.isProxy(member.name);
-      all.push(this.#statusOf(member.name, clientUrl(member), isProxy ? probeProxy : probeMember));
+  /** Claims the ports and prepares the folder. Call `form` next, and `supervisor.stop` in any case. */
+  static async open(options: LocalClusterOptions): Promise<LocalCluster> {
+    if (options.dns && options.etcd !== "") {
+      throw new UsageError(
+        "--dns cannot be used with --etcd: etcd uses the system resolver, which does not have this cluster's records",
+      );
     }
-    this.#statuses = (await Promise.all(all)).filter((status) => status !== undefined);
-    return this.#statuses;
+    const { folder, given } = options;
+    const ports = new PortClaims();
+    let cluster: LocalCluster | undefined;
+    try {
+      // A folder that the plan rejects is never removed.
+      cluster = new LocalCluster(options, await openPlan(folder, ports, options, given), ports);
+      folder.make();
+      folder.write(cluster.plan);
+      return cluster;
+    } catch (error) {
+      await cluster?.supervisor.stop();
+      ports.release();
+      throw error;
+    }
+  }
+
+  get plan(): Plan {
+    return this.#plan;
+  }
+
+  /** The addresses of a formed cluster, for `startCluster` and `up --json`. */
+  describe() {
+    const plan = this.#plan;
+    return {
+      endpoints: foundersOf(plan).map(clientUrl),
+      url: plan.discoveryUrl,
+      members: plan.members.map((member, at) => ({
+        name: member.name,
+        clientUrl: clientUrl(member),
+        isProxy: at >= plan.size,
+      })),
+      dns: plan.domain === undefined ? undefined : { domain: plan.domain, server: dnsAddress(plan) },
+    };
   }
 
   /**
-   * Starts the next stage if the last probe shows that the current one is ready.
-   * @returns whether the cluster is up. @throws EnvironmentError cannot_form, no_token.
+   * Starts all processes, and resolves when they serve. An existing cluster needs only a quorum of its members.
+   * @param note Receives a line for each step of discovery.
+   * @throws EnvironmentError cannot_form, timeout; RefusedError not_running if the cluster is stopped meanwhile.
    */
-  async advance(): Promise<boolean> {
-    const statuses = this.#statuses;
-    const typeOf = (name: string): ProcessState["type"] | undefined =>
-      statuses.find((status) => status.name === name)?.state.type;
-    if (this.#stage === "service") {
-      if (typeOf(SERVICE) === "ended") throw this.#cannotForm("without the discovery service");
-      if (typeOf(SERVICE) !== "service") return false;
-      await this.#getToken();
-      for (const member of foundersOf(this.#plan)) this.#startMember(member);
-      this.#stage = "founders";
-    } else if (this.#stage === "founders") {
-      const running = foundersOf(this.#plan).filter(({ name }) => typeOf(name) !== "ended");
-      if (running.length < this.#needed)
-        throw this.#cannotForm(`with ${running.length} of ${plural(this.#plan.size, "member")}`);
-      if (leaderAmong(statuses) === undefined || running.some(({ name }) => typeOf(name) !== "member"))
-        return false;
-      for (const member of extrasOf(this.#plan)) this.#startMember(member);
-      this.#stage = "extras";
-    }
-    if (this.#stage === "extras" && extrasOf(this.#plan).every(({ name }) => isSettled(typeOf(name))))
-      this.#stage = "up";
-    return this.#stage === "up";
+  async form(note?: (line: string) => void): Promise<void> {
+    const { folder, given } = this.#options;
+    const isNew = this.#plan.discoveryUrl === "";
+    await this.supervisor.startService(this.#plan, folder.dataOf(SERVICE));
+    await this.#getToken();
+    const plan = this.#plan;
+    note?.(`discovery URL: ${plan.discoveryUrl}`);
+    if (plan.domain !== undefined) note?.(`DNS domain: ${plan.domain}`);
+
+    for (const member of foundersOf(plan)) this.#startMember(member);
+    const noteRegistrations = isNew && note !== undefined ? registrationNotes(plan, note) : undefined;
+    await this.#untilFoundersServe(async () => {
+      await noteRegistrations?.();
+      const ended = this.#founders("ended");
+      if (ended[0] !== undefined && plan.size - ended.length < (isNew ? plan.size : this.#quorum))
+        throw this.supervisor.exitError(ended[0]);
+    });
+    await noteRegistrations?.();
+
+    const extras = extrasOf(plan).map(async (member) => {
+      try {
+        await this.supervisor.untilServing(this.#startMember(member), () => probeProxy(clientUrl(member)));
+        const why = plan.bootstrap === "dns" ? "is not in the SRV records" : "found the cluster full";
+        if (isNew) note?.(`${member.name} ${why} and became a proxy`);
+      } catch (error) {
+        // etcd 3.6 has no proxy mode. That must not fail a cluster for which nobody asked for a proxy.
+        if (given.has("extra") || !hasCode(error, "cannot_form")) throw error;
+      }
+    });
+    await Promise.all(extras);
   }
 
-  /** @returns a description of the result. @throws RefusedError. */
+  /** Probes every process that has been started. */
+  probe(): Promise<readonly ProcessStatus[]> {
+    return Promise.all([...this.supervisor.children.values()].map((child) => this.#statusOf(child)));
+  }
+
+  /** Waits for an election if necessary. @throws RefusedError no_leader; EnvironmentError timeout. */
+  leader(): Promise<string> {
+    return this.supervisor.until("no leader was elected", this.#founders("running"), async () => {
+      const running = this.#founders("running");
+      const leader = leaderAmong(await Promise.all(running.map((child) => this.#statusOf(child))));
+      if (leader !== undefined || running.length >= this.#quorum) return leader?.name;
+      throw new RefusedError(
+        "no_leader",
+        `the cluster has no leader: ${running.length} of ${plural(this.#plan.size, "member")} running, ` +
+          `quorum is ${this.#quorum}; start or resume a member`,
+      );
+    });
+  }
+
+  /** @returns the process's name. @throws RefusedError; EnvironmentError cannot_form, timeout. */
   async perform(action: ControlAction, given: string): Promise<string> {
-    const name = given === "leader" ? leaderAmong(this.#statuses)?.name : given;
-    if (name === undefined)
-      throw new RefusedError("no_leader", "the cluster has no leader; try again, or name a member");
-    const child = this.#children.get(name);
+    const { supervisor } = this;
+    const name = given === "leader" ? await this.leader() : given;
+    supervisor.refuseIfStopped();
+    const child = supervisor.children.get(name);
     if (child === undefined) {
-      const names = [...this.#children.keys()].join(", ");
+      const names = ["leader", ...supervisor.children.keys()].join(", ");
       throw new RefusedError(
         "no_such_member",
         `unknown name ${JSON.stringify(name)}; expected one of ${names}`,
       );
     }
     const { type } = child.state;
-    const needs = { kill: ["running", "paused"], pause: ["running"], resume: ["paused"], start: ["ended"] }[
-      action
-    ];
-    if (!needs.includes(type)) {
-      const state = type === "ended" ? "is not running" : type === "paused" ? "is paused" : "is running";
-      throw new RefusedError("wrong_state", `${name} ${state}: nothing to ${action}`);
-    }
+    if (!NEEDED_STATES[action].includes(type))
+      throw new RefusedError("wrong_state", `${name} ${STATES[type]}: nothing to ${action}`);
     if (action === "kill") await child.end("SIGKILL");
     else child[action]();
-    return `${name} ${{ kill: "killed", pause: "paused", resume: "resumed", start: "started" }[action]}`;
+    if (action === "start" || action === "resume") await this.#untilBack(child);
+    return name;
   }
 
-  /** Stops the members first, because they may need the service while they shut down. */
-  async stop(): Promise<void> {
-    const children = [...this.#children.values()];
-    const members = children.filter(({ name }) => name !== SERVICE);
-    for (const group of [members, children]) await Promise.all(group.map(stopInTime));
-    this.#reaper.close();
+  /** Without a quorum no member can serve, so the call that restores the quorum waits for all of them. */
+  async #untilBack(child: Child): Promise<void> {
+    const { supervisor } = this;
+    const { address, probe } = this.#targetOf(child);
+    const refuseIfEnded = (): void => {
+      if (child.state.type === "ended") throw supervisor.exitError(child);
+    };
+    if (child.name !== SERVICE && this.#founders("running").length < this.#quorum) {
+      await supervisor.until(`${child.name} did not open its port`, [child], async () => {
+        refuseIfEnded();
+        return (await accepts({ host: "127.0.0.1", port: Number(new URL(address).port) })) || undefined;
+      });
+    } else if (probe === probeMember) await this.#untilFoundersServe(refuseIfEnded);
+    else await supervisor.untilServing(child, () => probe(address));
   }
 
-  /** Kills all processes at once. Acknowledged writes survive this. */
-  async kill(): Promise<void> {
-    await Promise.all([...this.#children.values()].map((child) => child.end("SIGKILL")));
+  /** @param check Runs before each poll, and throws if the wait is pointless. */
+  async #untilFoundersServe(check: () => void | Promise<void>): Promise<void> {
+    const serving = new Set<Child>();
+    await this.supervisor.until("the members did not start serving", this.#founders("running"), async () => {
+      await check();
+      const running = this.#founders("running");
+      const reads = running.map(async (child) => {
+        if (serving.has(child) || !child.isListening()) return;
+        if (await probeRead(this.#targetOf(child).address)) serving.add(child);
+      });
+      await Promise.all(reads);
+      return (running.length >= this.#quorum && running.every((child) => serving.has(child))) || undefined;
+    });
   }
 
-  async #statusOf(
-    name: string,
-    address: string,
-    probe: (url: string) => Promise<ProcessState | undefined>,
-  ): Promise<ProcessStatus | undefined> {
-    const child = this.#children.get(name);
-    if (child === undefined) return undefined;
-    const probed = child.state.type === "running" ? await probe(address) : undefined;
+  get #quorum(): number {
+    return Math.floor(this.#plan.size / 2) + 1;
+  }
+
+  #founders(type: Child["state"]["type"]): readonly Child[] {
+    return foundersOf(this.#plan)
+      .flatMap(({ name }) => this.supervisor.children.get(name) ?? [])
+      .filter(({ state }) => state.type === type);
+  }
+
+  #targetOf({ name }: Child): {
+    readonly address: string;
+    readonly probe: (url: string) => Promise<ProcessState | undefined>;
+  } {
+    const member = this.#plan.members.find((each) => each.name === name);
+    if (member === undefined) return { address: serviceUrl(this.#plan), probe: probeService };
+    const isProxy = extrasOf(this.#plan).includes(member);
+    return { address: clientUrl(member), probe: isProxy ? probeProxy : probeMember };
+  }
+
+  async #statusOf(child: Child): Promise<ProcessStatus> {
+    const { address, probe } = this.#targetOf(child);
+    const probed = child.isListening() ? ((await probe(address)) ?? { type: "silent" as const }) : undefined;
     // The process may have exited during the probe.
-    const { state } = child;
-    if (state.type !== "running") return { name, address, state };
-    const before = this.#statuses.find((status) => status.name === name)?.state.type ?? "starting";
-    const isNew = before === "starting" || before === "ended";
-    return { name, address, state: probed ?? { type: isNew ? "starting" : "silent" } };
+    const { name, state } = child;
+    return { name, address, state: state.type === "running" ? (probed ?? { type: "starting" }) : state };
   }
 
   async #getToken(): Promise<void> {
-    if (this.#plan.discoveryUrl !== "") return;
-    const { url } = await new DiscoveryClient(serviceUrl(this.#plan)).create(newTokenOf(this.#plan));
-    this.#plan = { ...this.#plan, discoveryUrl: url };
-    this.#options.folder.write(this.#plan);
+    let plan = this.#plan;
+    if (plan.discoveryUrl === "") {
+      const { url } = await new DiscoveryClient(serviceUrl(plan)).create(newTokenOf(plan));
+      plan = { ...plan, discoveryUrl: url };
+    }
+    if (plan.bootstrap === "dns" && plan.domain === undefined) {
+      const ask = async (): Promise<string | undefined> => (await probeToken(plan.discoveryUrl))?.domain;
+      const domain = await this.supervisor.until("the service did not name the token's domain", [], ask);
+      plan = { ...plan, domain };
+    }
+    this.supervisor.refuseIfStopped();
+    if (plan !== this.#plan) this.#options.folder.write(plan);
+    this.#plan = plan;
   }
 
-  #startMember(member: PlannedMember): void {
-    const { folder, quorate, moreFlags } = this.#options;
-    const { etcd } = this.#plan;
-    const program = etcd === "" ? [quorate, "node"] : [etcd];
-    const flags = memberFlags(this.#plan, member, folder.dataOf(member.name), moreFlags);
-    this.#start(member.name, [...program, ...flags], memberVariables(this.#plan));
-  }
-
-  #start(name: string, command: readonly string[], variables: Readonly<Record<string, string>> = {}): void {
-    const { folder } = this.#options;
-    const environment = { ...this.#options.environment, ...variables };
-    const changed = (): void =>
-      this.#reaper.watch([...this.#children.values()].flatMap(({ group }) => group ?? []));
-    const child = new Child({ name, command, environment, changed, logFile: folder.logOf(name) });
-    this.#children.set(name, child);
-    child.start();
-  }
-
-  #cannotForm(how: string): EnvironmentError {
-    return new EnvironmentError(
-      "cannot_form",
-      `the cluster cannot form ${how}; ${this.#options.isRemoved ? "run without --rm to keep the logs" : `see the logs in ${this.#options.folder.path}`}`,
-    );
+  #startMember(member: PlannedMember): Child {
+    const { folder, flags } = this.#options;
+    const command = [...this.#program, ...memberFlags(this.#plan, member, folder.dataOf(member.name), flags)];
+    return this.supervisor.start(member.name, command);
   }
 }
 
-const isSettled = (type: ProcessState["type"] | undefined): boolean =>
-  type !== undefined && type !== "starting";
-
-async function stopInTime(child: Child): Promise<void> {
-  const timer = setTimeout(() => void child.end("SIGKILL"), STOP_GRACE_MS);
-  await child.end("SIGTERM").finally(() => clearTimeout(timer));
+/** @returns a function that notes the members that the service has recorded since its last call. */
+function registrationNotes(plan: Plan, note: (line: string) => void): () => Promise<void> {
+  const verb = plan.bootstrap === "dns" ? "has an SRV record" : "registered";
+  let noted = 0;
+  return async () => {
+    const status = noted < plan.size ? await probeToken(plan.discoveryUrl) : undefined;
+    for (const { name } of status?.members.slice(noted, plan.size) ?? [])
+      note(`${name} ${verb} (${++noted} of ${plan.size})`);
+  };
 }

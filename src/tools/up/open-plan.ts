@@ -1,18 +1,20 @@
-/** Loads the plan of the cluster in a folder, or creates one from the options. */
+/** Loads the plan of the cluster in a folder, or creates one from the options, and claims its ports. */
 import { RefusedError } from "#lib/errors.ts";
 import type { ClusterFolder } from "./folder.ts";
-import { memberNames, type Plan, SERVICE } from "./plan.ts";
-import { findPorts, requireFree } from "./ports.ts";
+import { memberNames, type Plan, type PlannedMember, SERVICE } from "./plan.ts";
+import { PORT_STEP, type PortClaims } from "./ports.ts";
 
 export interface PlanOptions {
   readonly size: number;
   readonly extra: number;
   readonly dns: boolean;
   readonly etcd: string;
-  /** Client port of the first member. */
+  /** The client port of the first member. With 0, all ports are arbitrary. */
   readonly port: number;
 }
 
+/** The limit for `size`, and for `extra`. */
+export const MEMBERS_MAX = 9;
 const SERVICE_PORT = 8087;
 const DNS_PORT = 8053;
 
@@ -22,17 +24,18 @@ const DNS_PORT = 8053;
  */
 export async function openPlan(
   folder: ClusterFolder,
+  ports: PortClaims,
   options: PlanOptions,
   given: ReadonlySet<string>,
 ): Promise<Plan> {
   const plan = folder.read();
-  if (plan === undefined) return newPlan(folder, options, given.has("port"));
+  if (plan === undefined) return newPlan(ports, options, given.has("port"));
   const existing: PlanOptions = {
     size: plan.size,
     extra: plan.members.length - plan.size,
     dns: plan.bootstrap === "dns",
     etcd: plan.etcd,
-    port: plan.members[0]?.clientPort ?? 0,
+    port: options.port === 0 ? 0 : (plan.members[0]?.clientPort ?? 0),
   };
   for (const name of ["size", "extra", "dns", "etcd", "port"] as const) {
     if (!given.has(name) || options[name] === existing[name]) continue;
@@ -42,30 +45,22 @@ export async function openPlan(
         `--${name}=${options[name]}, delete that directory or choose another --data-dir`,
     );
   }
-  await requireFree(SERVICE, [plan.servicePort, plan.dnsPort]);
-  for (const { name, clientPort, peerPort } of plan.members) await requireFree(name, [clientPort, peerPort]);
+  await ports.take("http", plan.servicePort, SERVICE);
+  await ports.take("dns", plan.dnsPort, SERVICE);
+  for (const { name, clientPort } of plan.members) await ports.take("member", clientPort, name);
   return plan;
 }
 
-async function newPlan(folder: ClusterFolder, options: PlanOptions, isPortGiven: boolean): Promise<Plan> {
+async function newPlan(ports: PortClaims, options: PlanOptions, isPortGiven: boolean): Promise<Plan> {
   const { size, extra, dns, etcd, port } = options;
-  const count = size + extra;
-  // A member needs one port for clients and the next one for peers.
-  const ports = await findPorts(port, count, 2, isPortGiven ? "--port" : undefined);
-  const [servicePort = 0] = await findPorts(SERVICE_PORT);
-  const [dnsPort = 0] = await findPorts(DNS_PORT);
-  const plan: Plan = {
-    size,
-    members: memberNames(count).map((name, at) => {
-      const clientPort = ports[at] ?? 0;
-      return { name, clientPort, peerPort: clientPort + 1 };
-    }),
-    bootstrap: dns ? "dns" : "token",
-    etcd,
-    servicePort,
-    dnsPort,
-    discoveryUrl: "",
-  };
-  folder.write(plan);
-  return plan;
+  const members: PlannedMember[] = [];
+  for (const [at, name] of memberNames(size + extra).entries()) {
+    const clientPort = await (isPortGiven && port !== 0
+      ? ports.take("member", port + at * PORT_STEP, "--port")
+      : ports.find("member", port));
+    members.push({ name, clientPort, peerPort: clientPort + 1 });
+  }
+  const servicePort = await ports.find("http", port === 0 ? 0 : SERVICE_PORT);
+  const dnsPort = await ports.find("dns", port === 0 ? 0 : DNS_PORT);
+  return { size, members, bootstrap: dns ? "dns" : "token", etcd, servicePort, dnsPort, discoveryUrl: "" };
 }

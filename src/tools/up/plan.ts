@@ -7,22 +7,26 @@ export interface PlannedMember {
   readonly peerPort: number;
 }
 
-export interface Plan {
+export interface ServicePorts {
+  readonly servicePort: number;
+  readonly dnsPort: number;
+}
+
+export interface Plan extends ServicePorts {
   /** The first `size` members found the cluster. The others become proxies. */
   readonly size: number;
   readonly members: readonly PlannedMember[];
   readonly bootstrap: "token" | "dns";
   /** A real etcd to run as members; empty for `quorate node`. */
   readonly etcd: string;
-  readonly servicePort: number;
-  readonly dnsPort: number;
   /** Empty until the service has issued a token. */
   readonly discoveryUrl: string;
+  /** The token's DNS domain, as the service reported it. Only DNS bootstrap has one. */
+  readonly domain?: string;
 }
 
 /** The process name of the discovery service. */
 export const SERVICE = "discovery";
-const ZONE = "discovery.internal";
 
 export function memberNames(count: number): readonly string[] {
   return Array.from({ length: count }, (_value, at) => `infra${at + 1}`);
@@ -30,7 +34,8 @@ export function memberNames(count: number): readonly string[] {
 
 export const clientAddress = ({ clientPort }: PlannedMember): string => `127.0.0.1:${clientPort}`;
 export const clientUrl = (member: PlannedMember): string => `http://${clientAddress(member)}`;
-export const serviceUrl = ({ servicePort }: Plan): string => `http://127.0.0.1:${servicePort}`;
+export const serviceUrl = ({ servicePort }: ServicePorts): string => `http://127.0.0.1:${servicePort}`;
+export const dnsAddress = ({ dnsPort }: ServicePorts): string => `127.0.0.1:${dnsPort}`;
 export const foundersOf = ({ members, size }: Plan): readonly PlannedMember[] => members.slice(0, size);
 export const extrasOf = ({ members, size }: Plan): readonly PlannedMember[] => members.slice(size);
 
@@ -40,21 +45,15 @@ export function newTokenOf(plan: Plan): NewToken {
   return { size: plan.size, members: declared.map((member) => `${member.name}=${peerUrl(plan, member)}`) };
 }
 
-export function serviceArguments(plan: Plan, dataDir: string): readonly string[] {
+export function serviceArguments(ports: ServicePorts, dataDir: string): readonly string[] {
   return [
     "serve",
-    `--listen-http=${serviceUrl(plan)}`,
-    `--listen-dns=127.0.0.1:${plan.dnsPort}`,
-    `--dns-zone=${ZONE}`,
-    // DNS threads would only delay the start, since a single cluster uses the service.
+    `--listen-http=${serviceUrl(ports)}`,
+    `--listen-dns=${dnsAddress(ports)}`,
+    // A local service gets few queries, so DNS threads would only delay its start.
     "--dns-threads=0",
     `--data-dir=${dataDir}`,
   ];
-}
-
-/** Points `quorate node` at the service's DNS port, which the system resolver does not know. */
-export function memberVariables({ bootstrap, dnsPort }: Plan): Readonly<Record<string, string>> {
-  return bootstrap === "dns" ? { QUORATE_NAME_SERVER: `127.0.0.1:${dnsPort}` } : {};
 }
 
 /** Returns flags that work for both `quorate node` and etcd. */
@@ -78,10 +77,9 @@ export function memberFlags(
 
 function discoveryFlags(plan: Plan, member: PlannedMember): readonly string[] {
   if (plan.bootstrap === "token") return [`--discovery=${plan.discoveryUrl}`];
-  const token = plan.discoveryUrl.slice(plan.discoveryUrl.lastIndexOf("/") + 1);
-  const srv = `--discovery-srv=${token}.${ZONE}`;
+  const srv = [`--name-server=${dnsAddress(plan)}`, `--discovery-srv=${plan.domain}`];
   // DNS bootstrap has no fallback to a proxy, so extra members need the flag.
-  return extrasOf(plan).includes(member) ? [srv, "--proxy=on"] : [srv];
+  return extrasOf(plan).includes(member) ? [...srv, "--proxy=on"] : srv;
 }
 
 /** SRV records need a host name, and every machine resolves `localhost`. */

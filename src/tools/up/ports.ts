@@ -1,51 +1,102 @@
-/** Finds free ports on 127.0.0.1 for a cluster, preferring etcd's usual ones. */
+/**
+ * Claims ports on 127.0.0.1, so that clusters that start at the same time never choose the same ones.
+ *
+ * A member must bind its ports itself, and releases them whenever it is killed. So ports come in pairs, and the claim
+ * on a pair is a UDP socket on its second port. Members use TCP only, and DNS uses the first port only. The kernel ends
+ * the claim with this process.
+ */
+import { createSocket, type Socket } from "node:dgram";
+import { once } from "node:events";
 import { createServer } from "node:net";
 import { EnvironmentError } from "#lib/errors.ts";
 
-/** The distance between candidate ports: 2379 and 2380, then 2389 and 2390, and so on. */
-const STEP = 10;
+/** A member needs both TCP ports of its pair, HTTP needs the first, and DNS needs the first for TCP and UDP. */
+export type PortUse = "member" | "http" | "dns";
+
+/** The distance between preferred ports: 2379 and 2380, then 2389 and 2390, and so on. */
+export const PORT_STEP = 10;
+const PREFERRED_PAIRS = 100;
+/** Below the ports that the kernel gives to outgoing connections, which ignore claims. */
+const FIRST_FREE_PORT = 20_000;
+const FREE_PAIRS = 1500;
 const LAST_PORT = 65_535;
+const HOST = "127.0.0.1";
 
-/**
- * Finds `count` ranges of `width` consecutive ports, and returns the first port of each.
- * @param requiredBy The flag that requires exactly these ports. Without it, ports in use are skipped.
- * @throws EnvironmentError port_taken
- */
-export async function findPorts(first: number, count = 1, width = 1, requiredBy?: string): Promise<number[]> {
-  const found: number[] = [];
-  for (let port = first; found.length < count; port += STEP) {
-    const taken = await takenAmong(port, width);
-    if (taken === undefined) found.push(port);
-    else if (requiredBy !== undefined) throw portTaken(taken, requiredBy);
+export class PortClaims {
+  readonly #claims: Socket[] = [];
+
+  /**
+   * @param preferred The first port to try, or 0 for any.
+   * @returns the first port of a pair. @throws EnvironmentError port_taken
+   */
+  async find(use: PortUse, preferred = 0): Promise<number> {
+    // A random start makes it unlikely that a client of a stopped cluster reaches the next one.
+    const start = Math.floor(Math.random() * FREE_PAIRS);
+    for (let at = preferred === 0 ? 0 : -PREFERRED_PAIRS; at < FREE_PAIRS; at++) {
+      const port =
+        at < 0
+          ? preferred + (PREFERRED_PAIRS + at) * PORT_STEP
+          : FIRST_FREE_PORT + 2 * ((start + at) % FREE_PAIRS);
+      if ((await this.#claim(use, port)) === undefined) return port;
+    }
+    const range = `${FIRST_FREE_PORT} to ${FIRST_FREE_PORT + 2 * FREE_PAIRS - 1}`;
+    throw new EnvironmentError("port_taken", `no port from ${range} is free on ${HOST}; stop some clusters`);
   }
-  return found;
+
+  /** Claims exactly the pair that starts at `port`. @throws EnvironmentError port_taken */
+  async take(use: PortUse, port: number, neededFor: string): Promise<number> {
+    const taken = await this.#claim(use, port);
+    if (taken === undefined) return port;
+    throw new EnvironmentError(
+      "port_taken",
+      taken > LAST_PORT
+        ? `${neededFor} needs port ${taken}, but the highest port is ${LAST_PORT}; choose a lower --port`
+        : `port ${taken}, needed for ${neededFor}, is in use; find the process with \`ss -ltunp 'sport = ` +
+            `:${taken}'\` and stop it, or choose another --port`,
+    );
+  }
+
+  release(): void {
+    for (const claim of this.#claims.splice(0)) claim.close();
+  }
+
+  /** @returns the port that is in use, or undefined if the pair is now ours. */
+  async #claim(use: PortUse, port: number): Promise<number | undefined> {
+    if (port >= LAST_PORT) return Math.max(port, LAST_PORT + 1);
+    const claim = await bindUdp(port + 1);
+    if (claim === undefined) return port + 1;
+    const taken = await takenOf(use, port);
+    if (taken === undefined) this.#claims.push(claim.unref());
+    else claim.close();
+    return taken;
+  }
 }
 
-/** @param name The process that needs the ports. @throws EnvironmentError port_taken */
-export async function requireFree(name: string, ports: readonly number[]): Promise<void> {
-  for (const port of ports) if (!(await isFree(port))) throw portTaken(port, name);
-}
-
-function portTaken(port: number, requiredBy: string): EnvironmentError {
-  return new EnvironmentError(
-    "port_taken",
-    port > LAST_PORT
-      ? `${requiredBy} needs port ${port}, but the highest port is ${LAST_PORT}; choose a lower --port`
-      : `port ${port}, needed for ${requiredBy}, is in use; find the process with \`ss -ltnp 'sport = ` +
-          `:${port}'\` and stop it, or choose another --port`,
-  );
-}
-
-async function takenAmong(first: number, width: number): Promise<number | undefined> {
-  for (let port = first; port < first + width; port++) if (!(await isFree(port))) return port;
+/** Finds the ports of programs that make no claims. */
+async function takenOf(use: PortUse, port: number): Promise<number | undefined> {
+  if (!(await isTcpFree(port))) return port;
+  if (use === "member" && !(await isTcpFree(port + 1))) return port + 1;
+  if (use === "dns" && (await bindUdp(port))?.close() === undefined) return port;
   return undefined;
 }
 
-async function isFree(port: number): Promise<boolean> {
-  if (port > LAST_PORT) return false;
-  const server = createServer();
+async function bindUdp(port: number): Promise<Socket | undefined> {
+  const socket = createSocket("udp4");
+  try {
+    const listening = once(socket, "listening");
+    socket.bind({ port, address: HOST, exclusive: true });
+    await listening;
+    return socket;
+  } catch {
+    socket.close();
+    return undefined;
+  }
+}
+
+function isTcpFree(port: number): Promise<boolean> {
+  const server = createServer((socket) => socket.destroy());
   return new Promise((resolve) => {
     server.once("error", () => resolve(false));
-    server.listen({ port, host: "127.0.0.1", exclusive: true }, () => server.close(() => resolve(true)));
+    server.listen({ port, host: HOST, exclusive: true }, () => server.close(() => resolve(true)));
   });
 }

@@ -1,8 +1,11 @@
 /**
  * Probes a process of the cluster through its public API. Each probe returns undefined if the process does not respond.
  */
+import { once } from "node:events";
+import { connect, type NetConnectOpts } from "node:net";
 import { EnvironmentError } from "#lib/errors.ts";
 import { type HttpResponse, type MemberRequest, requestMember } from "#wire/client/http-client.ts";
+import type { TokenStatus } from "#wire/discovery/token-status.ts";
 import type { ProcessState } from "./process-state.ts";
 
 const TIMEOUT_MS = 1000;
@@ -17,7 +20,7 @@ interface Status {
 
 export async function probeMember(url: string): Promise<ProcessState | undefined> {
   const path = "/v3/maintenance/status";
-  const answer = await answerOf(url, { method: "POST", path, body: new TextEncoder().encode("{}") });
+  const answer = await answerOf(url, { method: "POST", path, body: "{}" });
   if (answer === undefined) return undefined;
   const {
     header = {},
@@ -35,6 +38,18 @@ export async function probeMember(url: string): Promise<ProcessState | undefined
   };
 }
 
+/** A linearizable read succeeds only on a member that has a quorum and has caught up. Authentication may refuse it. */
+export async function probeRead(url: string): Promise<true | undefined> {
+  const read = { method: "POST", path: "/v3/kv/range", body: '{"key":"AA=="}' } as const;
+  return (await answerOf(url, read, [200, 400, 401, 403])) && true;
+}
+
+export async function probeToken(discoveryUrl: string): Promise<TokenStatus | undefined> {
+  const { origin, pathname } = new URL(discoveryUrl);
+  const answer = await answerOf(origin, { method: "GET", path: `${pathname}?status` });
+  return answer && (JSON.parse(answer.body) as TokenStatus);
+}
+
 /** A proxy forwards the request, so this tests whether it reaches a member. */
 export async function probeProxy(url: string): Promise<ProcessState | undefined> {
   return (await answerOf(url, { method: "GET", path: "/version" })) && { type: "proxy" };
@@ -44,10 +59,27 @@ export async function probeService(url: string): Promise<ProcessState | undefine
   return (await answerOf(url, { method: "GET", path: "/health" })) && { type: "service" };
 }
 
-async function answerOf(url: string, question: MemberRequest): Promise<HttpResponse | undefined> {
+/** Whether anything accepts connections at an address. */
+export async function accepts(address: NetConnectOpts): Promise<boolean> {
+  const socket = connect(address);
+  try {
+    await once(socket, "connect");
+    return true;
+  } catch {
+    return false;
+  } finally {
+    socket.destroy();
+  }
+}
+
+async function answerOf(
+  url: string,
+  question: MemberRequest,
+  statuses = [200],
+): Promise<HttpResponse | undefined> {
   try {
     const answer = await requestMember(url, question, { tls: undefined, timeoutMs: TIMEOUT_MS });
-    return answer.status === 200 ? answer : undefined;
+    return statuses.includes(answer.status) ? answer : undefined;
   } catch (failure) {
     if (failure instanceof EnvironmentError) return undefined;
     throw failure;

@@ -38,5 +38,5 @@ export function leaderAmong(statuses: readonly ProcessStatus[]): Leader | undefi
     .flatMap(({ name, state }) =>
       state.type === "member" && state.leader === state.id ? [{ name, term: state.term }] : [],
     )
-    .toSorted((a, b) => b.term - a.term)[0];
+    .reduce<Leader | undefined>((best, each) => (each.term > (best?.term ?? -1) ? each : best), undefined);
 }

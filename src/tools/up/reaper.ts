@@ -1,29 +1,66 @@
 /**
- * Kills the cluster's processes if `quorate up` dies without stopping them. A shell reads their process groups from a pipe,
- * and kills them when the pipe closes. Members survive SIGKILL as they survive a power cut.
+ * Cleans up if this process ends without stopping its children, even through SIGKILL. A shell reads their process groups
+ * from a pipe. When the pipe closes, it kills the groups and removes the temporary folder.
  */
-import { spawn } from "node:child_process";
+import { type ChildProcess, type IOType, spawn } from "node:child_process";
+import type { Socket } from "node:net";
+import type { Environment } from "#lib/flags/parse.ts";
 
-/** Each line lists all running groups, so only the last line matters. */
-const SCRIPT =
-  'while read -r line; do groups=$line; done; for group in $groups; do kill -s KILL -- "-$group"; done';
+/** A killed process can finish its last system call, and create a file during the first `rm`. */
+const REAP = `
+while read -r change group; do
+  kept=
+  for each in $groups; do [ "$each" = "$group" ] || kept="$kept $each"; done
+  groups=$kept
+  [ "$change" = exited ] || groups="$groups $group"
+done
+for each in $groups; do kill -s KILL -- "-$each"; done
+[ -z "$1" ] || rm -rf -- "$1" || { sleep 1; rm -rf -- "$1"; }`;
+
+/** A child reports itself and holds the pipe open until then, so this process may die at any moment of the spawn. */
+const REPORT_AND_RUN = 'echo started $$ >&3 && exec "$@" 3>&-';
+
+export const SYSTEM_PATH = "/usr/bin:/bin";
 
 export class Reaper {
-  /** The shell is detached, so that signals to our process group or terminal do not reach it. */
-  readonly #shell = spawn("/bin/sh", ["-c", SCRIPT], { stdio: ["pipe", "ignore", "ignore"], detached: true });
+  readonly #shell: ChildProcess;
+  readonly #pipe: Socket;
+  readonly #exited: Promise<unknown>;
 
-  constructor() {
-    // The cluster also works without a reaper.
-    for (const part of [this.#shell, this.#shell.stdin]) part.on("error", () => {});
+  /** @param folder The folder to remove, or "". */
+  constructor(folder: string) {
+    // The shell is detached, so that signals to our process group or terminal do not reach it.
+    this.#shell = spawn("/bin/sh", ["-c", REAP, "quorate-reaper", folder], {
+      stdio: ["pipe", "ignore", "ignore"],
+      detached: true,
+      env: { PATH: `${SYSTEM_PATH}:${process.env["PATH"] ?? ""}` },
+    });
+    this.#exited = new Promise((resolve) => void this.#shell.on("error", resolve).on("exit", resolve));
     this.#shell.unref();
+    this.#pipe = (this.#shell.stdin as Socket).on("error", () => {}).unref();
   }
 
-  watch(groups: readonly number[]): void {
-    this.#shell.stdin.write(`${groups.join(" ")}\n`);
+  /** Starts a process in its own process group. It does not get Ctrl-C, and signals to the group reach its children. */
+  spawn(command: readonly string[], stdio: readonly (IOType | number)[], env: Environment): ChildProcess {
+    const args = ["-c", REPORT_AND_RUN, "sh", ...command];
+    const child = spawn("/bin/sh", args, { stdio: [...stdio, this.#pipe], detached: true, env });
+    // Another process may get the same ID later.
+    return child.once("exit", () => this.#pipe.write(`exited ${child.pid}\n`));
   }
 
-  /** Lets the shell exit without killing anything. */
-  close(): void {
-    this.#shell.stdin.end("\n");
+  /** Cleans up now, and resolves when the shell has exited. */
+  async close(): Promise<void> {
+    this.#shell.ref();
+    this.#pipe.end();
+    await this.#exited;
+  }
+}
+
+/** Sends a signal to a child's process group. @returns false if the group has no process any more. */
+export function signalGroup({ pid }: ChildProcess, signal: NodeJS.Signals | 0): boolean {
+  try {
+    return pid !== undefined && process.kill(-pid, signal);
+  } catch {
+    return false;
   }
 }

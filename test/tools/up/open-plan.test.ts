@@ -7,6 +7,8 @@ import { expect, onTestFinished, test } from "vitest";
 import { freePorts } from "#test/support/ports.ts";
 import { ClusterFolder } from "#tools/up/folder.ts";
 import { openPlan, type PlanOptions } from "#tools/up/open-plan.ts";
+import type { Plan } from "#tools/up/plan.ts";
+import { PortClaims } from "#tools/up/ports.ts";
 
 const OPTIONS: PlanOptions = { size: 2, extra: 0, dns: false, etcd: "", port: 2379 };
 /** Two members use two ports each, ten ports apart. */
@@ -18,6 +20,14 @@ function newFolder(): ClusterFolder {
   return new ClusterFolder(path);
 }
 
+/** Opens and stores a plan, and releases its ports as a stopped cluster would. */
+async function planOf(folder: ClusterFolder, options: PlanOptions, given: Set<string>): Promise<Plan> {
+  const ports = new PortClaims();
+  const plan = await openPlan(folder, ports, options, given).finally(() => ports.release());
+  folder.write(plan);
+  return plan;
+}
+
 async function occupy(port: number): Promise<void> {
   const server = createServer().listen(port, "127.0.0.1");
   await once(server, "listening");
@@ -27,26 +37,26 @@ async function occupy(port: number): Promise<void> {
 test("up skips a port that is in use, and fails if --port named it", async () => {
   const port = await freePorts(PLAN_PORTS);
   await occupy(port + 1);
-  const { members } = await openPlan(newFolder(), { ...OPTIONS, size: 1, port }, new Set());
+  const { members } = await planOf(newFolder(), { ...OPTIONS, size: 1, port }, new Set());
   expect(members[0]?.clientPort).toBeGreaterThan(port);
-  await expect(openPlan(newFolder(), { ...OPTIONS, port }, new Set(["port"]))).rejects.toThrow(
-    `port ${port + 1}, needed for --port, is in use; find the process with \`ss -ltnp 'sport = :${port + 1}'\` and stop it`,
+  await expect(planOf(newFolder(), { ...OPTIONS, port }, new Set(["port"]))).rejects.toThrow(
+    `port ${port + 1}, needed for --port, is in use; find the process with \`ss -ltunp 'sport = :${port + 1}'\` and stop it`,
   );
-  await expect(openPlan(newFolder(), { ...OPTIONS, port: 65_529 }, new Set(["port"]))).rejects.toThrow(
+  await expect(planOf(newFolder(), { ...OPTIONS, port: 65_529 }, new Set(["port"]))).rejects.toThrow(
     "--port needs port 65539, but the highest port is 65535",
   );
 });
 
 test("up resumes the cluster of its directory, and rejects a different size or a port in use", async () => {
   const folder = newFolder();
-  const plan = await openPlan(folder, { ...OPTIONS, port: await freePorts(PLAN_PORTS) }, new Set());
-  expect(await openPlan(folder, { ...OPTIONS, size: 3 }, new Set())).toEqual(plan);
-  await expect(openPlan(folder, { ...OPTIONS, size: 3 }, new Set(["size"]))).rejects.toThrow(
+  const plan = await planOf(folder, { ...OPTIONS, port: await freePorts(PLAN_PORTS) }, new Set());
+  expect(await planOf(folder, { ...OPTIONS, size: 3 }, new Set())).toEqual(plan);
+  await expect(planOf(folder, { ...OPTIONS, size: 3 }, new Set(["size"]))).rejects.toThrow(
     `the cluster in ${folder.path} was created with --size=2; to use --size=3, delete that directory or choose another --data-dir`,
   );
   const [first] = plan.members;
   await occupy(first?.peerPort ?? 0);
-  await expect(openPlan(folder, OPTIONS, new Set())).rejects.toThrow(
+  await expect(planOf(folder, OPTIONS, new Set())).rejects.toThrow(
     `port ${first?.peerPort}, needed for infra1, is in use`,
   );
 });
@@ -54,7 +64,7 @@ test("up resumes the cluster of its directory, and rejects a different size or a
 test("up rejects a directory with files that it did not create", async () => {
   const folder = newFolder();
   writeFileSync(join(folder.path, "thesis.txt"), "");
-  await expect(openPlan(folder, OPTIONS, new Set())).rejects.toThrow(
+  await expect(planOf(folder, OPTIONS, new Set())).rejects.toThrow(
     "contains files that `quorate up` did not create",
   );
 });
@@ -62,5 +72,30 @@ test("up rejects a directory with files that it did not create", async () => {
 test("up accepts a directory whose first plan was only half written", async () => {
   const folder = newFolder();
   writeFileSync(join(folder.path, "up.json.new"), "{");
-  expect((await openPlan(folder, { ...OPTIONS, port: await freePorts(PLAN_PORTS) }, new Set())).size).toBe(2);
+  expect((await planOf(folder, { ...OPTIONS, port: await freePorts(PLAN_PORTS) }, new Set())).size).toBe(2);
+});
+
+test.for([0, 2379])("twenty plans made at once with --port %i share no port", async (port) => {
+  const claims = Array.from({ length: 20 }, () => new PortClaims());
+  onTestFinished(() => {
+    for (const each of claims) each.release();
+  });
+  const plans = await Promise.all(
+    claims.map((each) => openPlan(newFolder(), each, { ...OPTIONS, port }, new Set())),
+  );
+  const ports = plans.flatMap(({ members, servicePort, dnsPort }) => [
+    ...members.flatMap(({ clientPort, peerPort }) => [clientPort, peerPort]),
+    servicePort,
+    dnsPort,
+  ]);
+  expect(new Set(ports).size).toBe(20 * 6);
+});
+
+test("a claimed port stays reserved while nothing listens on it, until it is released", async () => {
+  const [first, second] = [new PortClaims(), new PortClaims()];
+  onTestFinished(() => second.release());
+  const port = await first.take("member", await freePorts(2), "infra1");
+  await expect(second.take("member", port, "infra1")).rejects.toMatchObject({ code: "port_taken" });
+  first.release();
+  expect(await second.take("member", port, "infra1")).toBe(port);
 });

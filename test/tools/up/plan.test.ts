@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { hintsFor } from "#tools/up/hints.ts";
-import { memberFlags, memberNames, memberVariables, newTokenOf, type Plan } from "#tools/up/plan.ts";
+import { memberFlags, memberNames, newTokenOf, type Plan } from "#tools/up/plan.ts";
 
 const plan: Plan = {
   size: 2,
@@ -11,7 +11,7 @@ const plan: Plan = {
   dnsPort: 8053,
   discoveryUrl: "http://127.0.0.1:8087/abc",
 };
-const byDns: Plan = { ...plan, bootstrap: "dns" };
+const byDns: Plan = { ...plan, bootstrap: "dns", domain: "xyz.discovery.internal" };
 
 function flagsOf(of: Plan, at: number): readonly string[] {
   const member = of.members[at];
@@ -31,16 +31,15 @@ test("up starts token members with their own addresses and the same discovery UR
     "--discovery=http://127.0.0.1:8087/abc",
     "--more",
   ]);
-  expect(memberVariables(plan)).toEqual({});
 });
 
 test("up declares DNS members by host name, and starts undeclared ones as proxies", () => {
   const declared = newTokenOf(byDns).members;
   expect(declared).toEqual(["infra1=http://localhost:2380", "infra2=http://localhost:2390"]);
   expect(flagsOf(byDns, 1)).toContain("--initial-advertise-peer-urls=http://localhost:2390");
-  expect(flagsOf(byDns, 1).slice(-2)).toEqual(["--discovery-srv=abc.discovery.internal", "--more"]);
+  expect(flagsOf(byDns, 1).slice(-2)).toEqual(["--discovery-srv=xyz.discovery.internal", "--more"]);
   expect(flagsOf(byDns, 2).slice(-2)).toEqual(["--proxy=on", "--more"]);
-  expect(memberVariables(byDns)).toEqual({ QUORATE_NAME_SERVER: "127.0.0.1:8053" });
+  expect(flagsOf(byDns, 2)).toContain("--name-server=127.0.0.1:8053");
 });
 
 test("up's hints list the endpoints, repeat a custom directory, and omit --kill for two members", () => {
@@ -49,4 +48,13 @@ test("up's hints list the endpoints, repeat a custom directory, and omit --kill 
   expect(hints).toContain("  bin/quorate up --data x --kill leader");
   // A cluster of two tolerates no failure.
   expect(hintsFor(plan, "quorate", "").join("\n")).not.toContain("--kill");
+});
+
+test("up's hints use the proxy only if it forwards v3, and query the domain that the service named", () => {
+  const viaProxy = "  ETCDCTL_ENDPOINTS=127.0.0.1:2399 quorate ctl get greeting";
+  expect(hintsFor(plan, "quorate", "")).toContain(viaProxy);
+  expect(hintsFor({ ...plan, etcd: "etcd" }, "quorate", "")).not.toContain(viaProxy);
+  expect(hintsFor(byDns, "quorate", "")).toContain(
+    "  dig @127.0.0.1 -p 8053 +short SRV _etcd-server._tcp.xyz.discovery.internal",
+  );
 });

@@ -1,0 +1,26 @@
+import { accessSync, constants, statSync } from "node:fs";
+import { delimiter, resolve } from "node:path";
+import { EnvironmentError } from "../errors.ts";
+
+/** Searches PATH like a shell. @returns the absolute path, or undefined. */
+export function findProgram(name: string): string | undefined {
+  const folders = name.includes("/") ? [""] : (process.env["PATH"] ?? "").split(delimiter);
+  return folders.map((folder) => resolve(folder, name)).find(isExecutable);
+}
+
+/** @param otherwise The alternative to installing the program. @throws EnvironmentError program_missing */
+export function requireProgram(name: string, otherwise: string): string {
+  const path = findProgram(name);
+  if (path !== undefined) return path;
+  const message = `cannot find an executable ${JSON.stringify(name)}; install it, or ${otherwise}`;
+  throw new EnvironmentError("program_missing", message);
+}
+
+function isExecutable(path: string): boolean {
+  try {
+    accessSync(path, constants.X_OK);
+    return statSync(path).isFile();
+  } catch {
+    return false;
+  }
+}

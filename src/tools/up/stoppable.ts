@@ -1,0 +1,18 @@
+/** The part that the results of `startService` and `startCluster` share. */
+
+/**
+ * Processes that belong to this process. They do not keep it alive. If it ends without `stop()`, even through SIGKILL,
+ * they are killed and their temporary data is removed a moment later.
+ */
+export interface Stoppable {
+  /** Resolves when the processes have exited and their temporary data is removed. Further calls do nothing more. */
+  stop(): Promise<void>;
+  /** Calls `stop()` at the end of an `await using` scope. */
+  [Symbol.asyncDispose](): Promise<void>;
+}
+
+export function stoppable(stop: () => Promise<void>): Stoppable {
+  // Node before 18.18 lacks the symbol, and compilers then use the registered one.
+  const { asyncDispose = Symbol.for("Symbol.asyncDispose") } = Symbol as { asyncDispose?: symbol };
+  return { stop, [asyncDispose]: stop } as unknown as Stoppable;
+}
