@@ -15,7 +15,7 @@ export async function referencePages(): Promise<ReadonlyMap<string, string>> {
     node: nodePage(),
     ctl: await ctlPage(),
   };
-  for (const [name, { load }] of Object.entries(COMMANDS)) pages[name] ??= commandPage(await load());
+  for (const [name, { load }] of Object.entries(COMMANDS)) pages[name] ??= await commandPage(await load());
   return new Map(
     Object.entries(pages).map(([name, blocks]) => [
       `docs/reference/${name}.md`,

@@ -1,22 +1,21 @@
 /** Builds the reference page of a command that uses quorate's own flag syntax, as a list of Markdown blocks. */
-import type { Command } from "#cli/support/command.ts";
-import { must } from "#lib/assert.ts";
-import { flagsOf, QUORATE_PREFIX, variableName } from "#lib/flags/flags.ts";
+import { commandLists, type Manual } from "#cli/support/manual.ts";
+import { flagsOf, variablesOf } from "#lib/flags/flags.ts";
 import { codeBlock, flagTable, prose, sentence, unindent } from "./markdown.ts";
 
-export function commandPage(command: Command): string[] {
-  const { flags, subcommands } = command;
-  const sections =
-    subcommands?.flatMap((each) => [...helpBlocks(each, "##"), flagTable(flagsOf(each.flags))]) ??
-    Object.entries(flags).flatMap(([title, group]) => [`## ${title}`, flagTable(group)]);
-  return [...helpBlocks(command, "#"), variablesBlock(command), ...sections];
+export async function commandPage(command: Manual): Promise<string[]> {
+  const subcommands = await Promise.all(Object.values(command.subcommands ?? {}).map(({ load }) => load()));
+  return [
+    ...helpBlocks(command, "#"),
+    ...variablesBlock([command, ...subcommands]),
+    ...Object.entries(command.flags).flatMap(([title, group]) => [`## ${title}`, flagTable(group)]),
+    ...subcommands.flatMap((each) => [...helpBlocks(each, "##"), flagTable(flagsOf(each.flags))]),
+  ];
 }
 
 /** A help text begins with `NAME: SUMMARY`. Its usage and its indented paragraphs become code blocks. */
-function helpBlocks({ help }: Command, heading: string): string[] {
-  const [first = "", ...paragraphs] = must(help, () => "the command has no help text")
-    .trim()
-    .split("\n\n");
+export function helpBlocks(command: Manual, heading: string): string[] {
+  const [first = "", ...paragraphs] = command.help.trim().split("\n\n");
   const [name, summary = ""] = first.split(/: (.*)/);
   return [
     `${heading} ${name}`,
@@ -24,12 +23,16 @@ function helpBlocks({ help }: Command, heading: string): string[] {
     ...paragraphs.map((text) =>
       /^(?:Usage:| )/.test(text) ? codeBlock(unindent(text.replace("Usage:", ""))) : prose(text),
     ),
+    ...commandLists(command).flatMap(([title, text]) => [`${title}:`, codeBlock(unindent(text))]),
+    "Examples:",
+    codeBlock(command.examples.join("\n")),
   ];
 }
 
-function variablesBlock({ flags }: Command): string {
-  const [example = ""] = Object.keys(flagsOf(flags));
-  return prose(
-    `A flag overrides its environment variable: --${example} is ${variableName(example, QUORATE_PREFIX)}.`,
-  );
+function variablesBlock(commands: readonly Manual[]): string[] {
+  return commands
+    .flatMap(({ flags }) => Object.entries(flagsOf(flags)))
+    .flatMap(([name, flag]) => variablesOf(name, flag).map((variable) => `--${name} is ${variable}`))
+    .slice(0, 1)
+    .map((example) => prose(`A flag overrides its environment variable: ${example}.`));
 }

@@ -1,8 +1,8 @@
 /** Builds the reference page of `quorate ctl`, as a list of Markdown blocks. */
-import type { Commands } from "#tools/ctl/command.ts";
-import { COMMANDS } from "#tools/ctl/commands.ts";
+import { type Commands, examplesOf } from "#tools/ctl/command.ts";
+import { COMMANDS, ROOT } from "#tools/ctl/commands.ts";
 import { GLOBAL_FLAGS } from "#tools/ctl/global-flags.ts";
-import { code, flagTable, prose, sentence, unindent } from "./markdown.ts";
+import { code, codeBlock, flagTable, prose, sentence, unindent } from "./markdown.ts";
 
 const GLOBAL_FLAGS_INTRODUCTION = `## Global flags
 
@@ -12,6 +12,9 @@ export async function ctlPage(): Promise<string[]> {
   return [
     "# quorate ctl",
     "Commands for the v3 API. See also the [introduction](../develop/ctl.md).",
+    codeBlock("quorate ctl COMMAND [FLAGS]"),
+    "Examples:",
+    codeBlock(examplesOf("quorate ctl", ROOT).join("\n")),
     GLOBAL_FLAGS_INTRODUCTION,
     flagTable(GLOBAL_FLAGS),
     ...(await commandBlocks(COMMANDS)),
@@ -28,6 +31,8 @@ async function commandBlocks(commands: Commands, group = ""): Promise<string[]> 
     }
     const { usage, more = "", flags } = await entry.load();
     blocks.push(`**${code(group + usage)}**: ${sentence(entry.summary)}\n${prose(unindent(more))}`.trimEnd());
+    if (entry.examples.length > 0)
+      blocks.push(codeBlock(examplesOf(`quorate ctl ${group}${name}`, entry).join("\n")));
     if (Object.keys(flags).length > 0) blocks.push(flagTable(flags));
   }
   return blocks;

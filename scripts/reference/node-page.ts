@@ -1,15 +1,14 @@
 /** Builds the reference page of `quorate node`, as a list of Markdown blocks. */
+
+import { node } from "#cli/commands/node.ts";
 import { FEATURE_GATES } from "#node/config/feature-gates.ts";
 import { FILE_KEYS } from "#node/config/node-file.ts";
-import { withNotesInHelp } from "#node/config/node-flag.ts";
-import { NODE_FLAG_GROUPS, NODE_FLAGS } from "#node/config/node-flags.ts";
+import { NODE_FLAGS } from "#node/config/node-flags.ts";
+import { nodeHelpGroups } from "#node/config/node-help.ts";
+import { helpBlocks } from "./command-page.ts";
 import { code, flagTable, prose, table } from "./markdown.ts";
 
-const INTRODUCTION = `# quorate node
-
-Run an etcd-compatible cluster member or proxy. It accepts the flags of etcd 3.4 to 3.7.
-
-- Each flag has an environment variable: --data-dir is ETCD_DATA_DIR. As in etcd, setting both is an error.
+const INTRODUCTION = `- Each flag has an environment variable: --data-dir is ETCD_DATA_DIR. As in etcd, setting both is an error.
 - Turn a boolean flag off with an equals sign: --pre-vote=false. Write durations as '100ms', '5s' or '1h30m'.
 - Separate list items with commas. If you repeat a flag, only the last value is used, except with --feature-gates.
 - A member that has data keeps its cluster and peer URLs, regardless of the bootstrap and discovery flags.
@@ -27,10 +26,14 @@ export function nodePage(): string[] {
   const isObsolete = new Map(
     Object.entries(NODE_FLAGS).map(([name, { support }]) => [name, support === "obsolete"]),
   );
-  const groups = Object.entries(withNotesInHelp(NODE_FLAG_GROUPS)).flatMap(([title, flags]) => {
-    const names = Object.keys(flags);
-    const list = names.map((name) => code(`--${name}`)).join(", ");
-    return [`## ${title}`, names.every((name) => isObsolete.get(name)) ? list : flagTable(flags)];
+  const groups = Object.entries(nodeHelpGroups()).flatMap(([title, flags]) => {
+    const obsolete = Object.keys(flags).filter((name) => isObsolete.get(name));
+    const described = Object.entries(flags).filter(([name]) => !isObsolete.get(name));
+    const list =
+      obsolete.length === 0
+        ? []
+        : [`etcd also ignores these:\n\n${obsolete.map((name) => code(`--${name}`)).join(", ")}`];
+    return [`## ${title}`, flagTable(Object.fromEntries(described)), ...list];
   });
   const keys = Object.keys(NODE_FLAGS)
     .filter((name) => !isObsolete.get(name) && FILE_KEYS.get(name) !== name)
@@ -45,6 +48,7 @@ export function nodePage(): string[] {
     noEffect === undefined ? help : `${help}. No effect: ${noEffect}`,
   ]);
   return [
+    ...helpBlocks(node, "#"),
     prose(INTRODUCTION),
     ...groups,
     "## Feature gates",

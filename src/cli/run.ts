@@ -4,102 +4,113 @@
 
 import { EnvironmentError, RefusedError, UsageError } from "#lib/errors.ts";
 import { unknownVariables, unknownVariableWarning } from "#lib/flags/unknown-variables.ts";
-import { suggestion } from "#lib/suggestion.ts";
 import { refuseRemoved } from "#tools/removed-commands.ts";
 import { type Command, expandHelp, needsHelp, printHelp, printNote } from "./support/command.ts";
+import { helpText, type Manual, type ManualEntry } from "./support/manual.ts";
 
 /** Commands are loaded on demand, so `quorate new` does not wait for the service's modules. */
-export type CommandLoaders = Readonly<Record<string, CommandEntry>>;
-
-interface CommandEntry {
-  /** One line for the list of commands. */
-  readonly summary: string;
-  readonly load: () => Promise<Command>;
-}
+export type CommandLoaders = Readonly<Record<string, ManualEntry<Command>>>;
 
 export const COMMANDS: CommandLoaders = {
   up: {
+    group: "Start here",
     summary: "run a local cluster for development",
     load: async () => (await import("./commands/up.ts")).up,
   },
   serve: {
+    group: "Start here",
     summary: "run the discovery service",
     load: async () => (await import("./commands/serve.ts")).serve,
   },
-  backup: {
-    summary: "back up the discovery service's registry",
-    load: async () => (await import("./commands/backup.ts")).backup,
-  },
-  registry: {
-    summary: "move the registry between SQLite and etcd, or restore a backup",
-    load: async () => (await import("./commands/registry.ts")).registry,
-  },
-  node: {
-    summary: "run an etcd-compatible cluster member or proxy",
-    load: async () => (await import("./commands/node.ts")).node,
-  },
   new: {
+    group: "Start here",
     summary: "create a discovery token and print its URL",
     load: async () => (await import("./commands/new.ts")).newToken,
   },
-  token: {
-    summary: "list, inspect, extend and delete discovery tokens",
-    load: async () => (await import("./commands/token/token.ts")).token,
-  },
-  discover: {
-    summary: "register a member, wait for its peers and print etcd's settings",
-    load: async () => (await import("./commands/discover.ts")).discover,
+  node: {
+    group: "Run a cluster",
+    summary: "run an etcd-compatible cluster member or proxy",
+    load: async () => (await import("./commands/node.ts")).node,
   },
   join: {
+    group: "Run a cluster",
     summary: "run etcd, and replace a dead member if this machine is new",
     load: async () => (await import("./commands/join.ts")).join,
   },
-  doctor: {
-    summary: "diagnose a cluster that does not form or is unhealthy",
-    load: async () => (await import("./commands/doctor.ts")).doctor,
+  discover: {
+    group: "Run a cluster",
+    summary: "register a member, wait for its peers and print etcd's settings",
+    load: async () => (await import("./commands/discover.ts")).discover,
   },
   pki: {
+    group: "Run a cluster",
     summary: "create and manage TLS certificates",
     load: async () => (await import("./commands/pki/pki.ts")).pki,
   },
   ctl: {
+    group: "Use and repair a cluster",
     summary: "manage keys and clusters with etcdctl's commands",
     load: async () => (await import("./commands/ctl.ts")).ctl,
   },
+  doctor: {
+    group: "Use and repair a cluster",
+    summary: "diagnose a cluster that does not form or is unhealthy",
+    load: async () => (await import("./commands/doctor.ts")).doctor,
+  },
+  token: {
+    group: "Operate the discovery service",
+    summary: "list, inspect, extend and delete discovery tokens",
+    load: async () => (await import("./commands/token/token.ts")).token,
+  },
+  backup: {
+    group: "Operate the discovery service",
+    summary: "back up the discovery service's registry",
+    load: async () => (await import("./commands/backup.ts")).backup,
+  },
+  registry: {
+    group: "Operate the discovery service",
+    summary: "move the registry between SQLite and etcd, or restore a backup",
+    load: async () => (await import("./commands/registry.ts")).registry,
+  },
 };
 
-const HELP_HINT = "; `quorate --help` lists the commands";
+export const QUORATE: Manual = {
+  help: "quorate: discovery and bootstrap for etcd clusters\n\nUsage: quorate COMMAND [FLAGS]",
+  examples: [
+    "# Watch a cluster form on this machine\nquorate up",
+    "# Run the service, and create a token in a second terminal\nquorate serve\nquorate new --size 3",
+  ],
+  flags: {},
+  subcommands: COMMANDS,
+};
 
-function help(commands: CommandLoaders): string {
-  const list = Object.entries(commands).map(([name, { summary }]) => `  ${name.padEnd(10)} ${summary}`);
-  return `quorate: discovery and bootstrap for etcd clusters
-
-Usage: quorate COMMAND [FLAGS]
-
-Commands:
-${list.join("\n")}
-  version    print the version
-
-Run \`quorate help COMMAND [SUBCOMMAND]\` for a command's flags.
+export const MORE_HELP = `Run \`quorate help COMMAND\` for a command's flags and examples, and \`quorate version\` for the version.
 Flags can also be set as environment variables: --max-size is QUORATE_MAX_SIZE.
-\`quorate node\` uses the prefix ETCD_, and \`quorate ctl\` uses ETCDCTL_.
-`;
-}
+\`quorate node\` uses the prefix ETCD_, and \`quorate ctl\` uses ETCDCTL_.`;
+
+/** Other names of commands, which help does not show. */
+const SYNONYMS: ReadonlyMap<string, string> = new Map([
+  ["token create", "new"],
+  ["token new", "new"],
+]);
 
 /** The other commands are loaded only when there is a variable that this one does not know. */
-async function warningsFor({ flags }: Command, commands: CommandLoaders): Promise<readonly string[]> {
+async function warningsFor(command: Command, commands: CommandLoaders): Promise<readonly string[]> {
   if (unknownVariables(process.env, []).length === 0) return [];
-  if (unknownVariables(process.env, [flags]).length === 0) return [];
-  const all = await Promise.all(Object.values(commands).map(async ({ load }) => (await load()).flags));
+  const flagsOf = (each: Command): Manual["flags"] => each.variableFlags ?? each.flags;
+  if (unknownVariables(process.env, [flagsOf(command)]).length === 0) return [];
+  const all = await Promise.all(Object.values(commands).map(async ({ load }) => flagsOf(await load())));
   return unknownVariables(process.env, all).map((name) => unknownVariableWarning(name, all));
 }
 
 /** @returns the exit code: 0 done, 1 failed, 2 bad usage; a command may add its own. */
 export async function runCli(argv: readonly string[], commands: CommandLoaders = COMMANDS): Promise<number> {
-  const [name, ...rest] = expandHelp(argv);
+  const words = expandHelp(argv);
+  const synonym = SYNONYMS.get(words.slice(0, 2).join(" "));
+  const [name, ...rest] = synonym === undefined ? words : [synonym, ...words.slice(2)];
   try {
-    if (needsHelp(name)) return printHelp(help(commands), name);
-    if (["version", "--version", "-version"].includes(name)) {
+    if (needsHelp(name)) return printHelp(helpText(QUORATE, MORE_HELP), name);
+    if (["version", "--version", "-version", "-v", "-V"].includes(name)) {
       const { VERSION } = await import("#lib/version.ts");
       process.stdout.write(`quorate ${VERSION}\n`);
       return 0;
@@ -107,9 +118,7 @@ export async function runCli(argv: readonly string[], commands: CommandLoaders =
     refuseRemoved(`quorate ${name}`);
     const command = Object.hasOwn(commands, name) ? commands[name] : undefined;
     if (command === undefined)
-      throw new UsageError(
-        `unknown command ${JSON.stringify(name)}${suggestion("", name, Object.keys(commands)) || HELP_HINT}`,
-      );
+      throw (await import("./support/unknown-command.ts")).unknownCommand(name, Object.keys(commands));
     const loaded = await command.load();
     return await loaded.run(rest, await warningsFor(loaded, commands));
   } catch (error) {

@@ -3,7 +3,8 @@
 /** Returns `; did you mean --max-size?` if a known name is at most two edits away, and "" otherwise. */
 export function suggestion(prefix: string, name: string, known: Iterable<string>): string {
   let best = "";
-  let bestDistance = 3;
+  // Any two letters are two edits from any other two.
+  let bestDistance = Math.min(3, Math.max(2, name.length));
   for (const candidate of known) {
     const distance = editDistance(name, candidate);
     if (distance < bestDistance) [best, bestDistance] = [candidate, distance];

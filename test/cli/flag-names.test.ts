@@ -5,6 +5,7 @@ import { flagsOf, variablesOf } from "#lib/flags/flags.ts";
 import { parseFlags } from "#lib/flags/parse.ts";
 import { readEtcdFlags, withEtcdVariables } from "#node/config/etcd-dialect.ts";
 import { NODE_FLAGS } from "#node/config/node-flags.ts";
+import { allManuals } from "#test/cli/support/all-manuals.ts";
 import { readFlags } from "#tools/ctl/command-line/etcdctl-dialect.ts";
 import { GLOBAL_FLAGS } from "#tools/ctl/global-flags.ts";
 
@@ -24,10 +25,7 @@ const MEANINGS = {
   QUORATE_TIMEOUT: "the timeout of one request",
 };
 
-const commands = await Promise.all(Object.values(COMMANDS).map(({ load }) => load()));
-const flags = commands.flatMap((command) =>
-  Object.values(command.flags).flatMap((table) => Object.entries(table)),
-);
+const flags = [...(await allManuals()).values()].flatMap((manual) => Object.entries(flagsOf(manual.flags)));
 
 test("a variable means the same in every command that reads it", () => {
   const readers = Map.groupBy(flags, ([name, flag]) => variablesOf(name, flag)[0] ?? "");
@@ -40,8 +38,9 @@ test("a variable means the same in every command that reads it", () => {
   ).toEqual([]);
 });
 
-test("a flag takes the same kind of value in every command", () => {
-  const mixed = [...Map.groupBy(flags, ([name]) => name)].filter(
+test("a flag of quorate's own takes the same kind of value in every command", () => {
+  const own = flags.filter(([name, flag]) => variablesOf(name, flag)[0]?.startsWith("QUORATE_"));
+  const mixed = [...Map.groupBy(own, ([name]) => name)].filter(
     ([, all]) => new Set(all.map(([, { type }]) => type)).size > 1,
   );
   expect(mixed.map(([name]) => name)).toEqual([]);
@@ -49,7 +48,7 @@ test("a flag takes the same kind of value in every command", () => {
 
 test("a former name that is still read as a variable is no flag's current name", () => {
   const former = new Set(flags.map(([, { formerName }]) => formerName));
-  expect([...flags, ...Object.entries(GLOBAL_FLAGS)].filter(([name]) => former.has(name))).toEqual([]);
+  expect(flags.filter(([name]) => former.has(name))).toEqual([]);
 });
 
 test("the former names of --discovery, --peer-urls and --replace-after still work", async () => {

@@ -31,6 +31,10 @@ To restore, stop the service and run \`quorate registry copy --from FILE --to DI
 export const backup = defineCommand({
   flags: FLAGS,
   help: HELP,
+  examples: [
+    "# Back up the service that the .deb installed\nquorate backup --data-dir /var/lib/quorate/discovery registry.db",
+    "# Back up a registry that is kept in etcd\nquorate backup --store etcd --store-endpoints http://10.0.1.11:2379 registry.db",
+  ],
   argumentsMax: 1,
   async run({ dataDir, ...store }, [file], { given }) {
     if (file === undefined) throw new UsageError("missing FILE; usage: quorate backup [--data-dir DIR] FILE");

@@ -97,6 +97,10 @@ class Interrupted extends RefusedError {
 export const discover = defineCommand({
   flags: FLAGS,
   help: HELP,
+  examples: [
+    '# Register, wait for the other members, and save the settings for etcd\nquorate discover --discovery "$URL" --name infra1 --peer-urls http://10.0.1.11:2380 > etcd.env',
+    '# Report a running cluster\'s members to its token\nquorate discover --report --discovery "$URL"',
+  ],
   async run(values) {
     if (values.discovery === "")
       throw new UsageError("--discovery is missing: set it to the URL that `quorate new` printed");

@@ -38,10 +38,6 @@ A TARGET is one of:
   /etc/default/etcd, etcd.conf.yml    a file of ETCD_ variables, or a YAML configuration
   etcd.yaml, compose.yaml, user-data  a Kubernetes manifest, a compose file or a cloud-config
 
-If a member does not start, run doctor on its machine with its command line:
-
-  quorate doctor -- etcd --name infra1 --discovery http://10.0.1.5:8087/d1f3…
-
 Without a target, doctor checks this shell's ETCD_ variables, or else http://127.0.0.1:2379.
 It changes nothing. Exit codes: 0 no errors found, 1 errors found, 2 bad usage.
 `;
@@ -49,6 +45,11 @@ It changes nothing. Exit codes: 0 no errors found, 1 errors found, 2 bad usage.
 export const doctor = defineCommand({
   flags: FLAGS,
   help: HELP,
+  examples: [
+    '# Find out why a cluster does not form\nquorate doctor "$URL"',
+    "# Check a running cluster\nquorate doctor http://10.0.1.11:2379",
+    '# If a member does not start, check its command line on its machine\nquorate doctor -- etcd --name infra1 --discovery "$URL"',
+  ],
   argumentsMax: Number.POSITIVE_INFINITY,
   wrapsProgram: true,
   async run(values, args, { afterDashes }) {

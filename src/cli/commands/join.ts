@@ -44,6 +44,10 @@ const STOP_SIGNALS = ["SIGTERM", "SIGINT"] as const;
 export const join = defineCommand({
   flags: JOIN_FLAGS,
   help: HELP,
+  examples: [
+    '# Start a member\nquorate join --discovery "$URL" -- etcd --name infra1 \\\n  --listen-peer-urls http://10.0.1.11:2380 --initial-advertise-peer-urls http://10.0.1.11:2380 \\\n  --listen-client-urls http://10.0.1.11:2379 --advertise-client-urls http://10.0.1.11:2379',
+    '# See what a start would do, with the settings in ETCD_ variables\nquorate join --dry-run --discovery "$URL" -- etcd',
+  ],
   wrapsProgram: true,
   async run(values, _args, { afterDashes: argv = [], given }) {
     const [name] = argv;

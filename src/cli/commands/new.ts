@@ -41,6 +41,11 @@ Usage: quorate new [--size N] [--server URL] [FLAGS]
 export const newToken = defineCommand({
   flags: FLAGS,
   help: HELP,
+  examples: [
+    "# Create a token for three members at the service on this machine\nURL=$(quorate new --size 3)",
+    "# Use a service that asks for a key\nquorate new --server https://discovery.example.com --access-key-file team-a.key --label payments",
+    "# Declare the members for DNS bootstrap\nquorate new --size 1 --member infra1=http://10.0.1.11:2380",
+  ],
   async run(values) {
     const service = serviceClient(values);
     if (existsSync(values.ownerKeyFile))

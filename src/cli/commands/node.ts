@@ -5,6 +5,7 @@
 
 import { flushCompileCache } from "node:module";
 import { EnvironmentError, RefusedError, UsageError } from "#lib/errors.ts";
+import { describeFlags } from "#lib/flags/flags.ts";
 import { NAME_SERVER_FLAGS } from "#lib/flags/name-server-flag.ts";
 import { loadLate } from "#lib/load-late.ts";
 import { logBug } from "#lib/log/log-bug.ts";
@@ -14,7 +15,8 @@ import { VERSION } from "#lib/version.ts";
 import { logClockJumps } from "#lib/wall-clock.ts";
 import { type BootstrapTools, proxyPeerUrls } from "#node/bootstrap/bootstrap.ts";
 import type { NodeConfig } from "#node/config/node-config.ts";
-import { describeNodeFlags, readNodeConfig } from "#node/config/read-node-config.ts";
+import { nodeHelpGroups } from "#node/config/node-help.ts";
+import { readNodeConfig } from "#node/config/read-node-config.ts";
 import { forgetProxy, openDataDir } from "#node/data-dir.ts";
 import type { StopReason } from "#node/member/engine.ts";
 import { earlyLogger, NodeLog } from "#node/node-log.ts";
@@ -23,6 +25,7 @@ import { logStartFailure } from "#node/start-failure.ts";
 import { refuseRemoved } from "#tools/removed-commands.ts";
 import { ETCD_VERSION } from "#wire/proto/etcd-version.ts";
 import { type Command, EXIT_FULL } from "../support/command.ts";
+import { helpText } from "../support/manual.ts";
 import { endBySignal, logSignal, stopSignal } from "../support/stop-signal.ts";
 import { SystemdNotifier } from "../support/systemd-notify.ts";
 
@@ -36,9 +39,27 @@ interface Serving {
   stop(): Promise<void>;
 }
 
+const USAGE = "Usage: quorate node [FLAGS]\n";
+
+const HELP = `quorate node: run an etcd-compatible cluster member or proxy
+
+${USAGE}
+The flags are those of etcd 3.4 to 3.7. \`quorate node --help=all\` lists them all.
+`;
+
 export const node: Command = {
+  help: HELP,
+  examples: [
+    "# Run a cluster of one on localhost:2379\nquorate node",
+    '# Form a cluster: run this on each machine, with its own name and address\nquorate node --name infra1 --discovery "$URL" \\\n  --listen-peer-urls http://10.0.1.11:2380 --initial-advertise-peer-urls http://10.0.1.11:2380 \\\n  --listen-client-urls http://10.0.1.11:2379 --advertise-client-urls http://10.0.1.11:2379',
+  ],
+  argumentWords: [],
+  // A start does not need this table.
+  get flags() {
+    return nodeHelpGroups();
+  },
   // The other flags have ETCD_ variables, which `readNodeConfig` checks.
-  flags: NAME_SERVER_FLAGS,
+  variableFlags: NAME_SERVER_FLAGS,
   async run(argv, warnings) {
     refuseRemoved(`quorate node ${argv[0]}`);
     const early = earlyLogger();
@@ -65,9 +86,7 @@ function readConfig(argv: readonly string[], early: Logger): NodeConfig | number
   try {
     const command = readNodeConfig(argv, process.env, early);
     if (command.type === "run") return command.config;
-    process.stdout.write(
-      command.type === "help" ? `${HELP}\n${USAGE}\n${describeNodeFlags()}\n` : versionText(),
-    );
+    process.stdout.write(command.type === "help" ? nodeHelp(argv) : versionText());
     return 0;
   } catch (error) {
     return failedFlags(error, early);
@@ -77,7 +96,7 @@ function readConfig(argv: readonly string[], early: Logger): NodeConfig | number
 /** Prints the usage for a usage error, and logs any other error. Returns the exit code. */
 function failedFlags(error: unknown, early: Logger): number {
   if (error instanceof UsageError) {
-    process.stderr.write(`${error.message}\n${USAGE}`);
+    process.stderr.write(`${error.message}\n${USAGE}\`quorate node --help\` lists the flags.\n`);
     return 2;
   }
   if (!(error instanceof RefusedError || error instanceof EnvironmentError)) throw error;
@@ -190,6 +209,12 @@ function logRuntimeProblems(logger: Logger): void {
   });
 }
 
+function nodeHelp(argv: readonly string[]): string {
+  const groups = Object.entries(node.flags);
+  const shown = argv.some((word) => /^--?h(?:elp)?=all$/.test(word)) ? groups : groups.slice(0, 1);
+  return helpText(node, describeFlags(Object.fromEntries(shown), undefined, true));
+}
+
 function versionText(): string {
   const { platform, arch, version } = process;
   return (
@@ -197,12 +222,3 @@ function versionText(): string {
     `Node.js Version: ${version}\nNode.js OS/Arch: ${platform}/${arch}\n`
   );
 }
-
-const HELP = "quorate node: run an etcd-compatible cluster member or proxy\n";
-
-const USAGE = `Usage: quorate node [FLAGS]
-
-  --help                list all flags
-  --version             print the etcd and quorate versions
-  --config-file FILE    read a YAML or JSON file, and ignore other flags and ETCD_ variables
-`;

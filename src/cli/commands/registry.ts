@@ -35,11 +35,7 @@ const COPY_HELP = `quorate registry copy: copy the registry to another store, or
 
 Usage: ${USAGE}
 
-Name an etcd cluster by its client URLs, separated by commas, or as \`srv://DOMAIN\`:
-
-  quorate registry copy --from quorate-data --to https://a:2379,https://b:2379
-  quorate registry copy --from srv://etcd.example.com --to quorate-data
-
+Name an etcd cluster by its client URLs, separated by commas, or as \`srv://DOMAIN\`.
 Stop the service first. Waiting members continue when it returns at the same URL.
 The target becomes usable only after it is verified. If a copy is interrupted, repeat it.
 An SQLite source needs its own size in free space in \`TMPDIR\`.
@@ -49,15 +45,16 @@ To copy between etcd clusters with different credentials, go through a directory
 const HELP = `quorate registry: manage the discovery service's registry
 
 Usage: quorate registry COMMAND [FLAGS]
-
-Commands:
-
-  copy  copy the registry to another store, or restore a backup
 `;
 
 const copy = defineCommand({
   flags: FLAGS,
   help: COPY_HELP,
+  examples: [
+    "# Move the registry from SQLite to etcd\nquorate registry copy --from quorate-data --to https://a:2379,https://b:2379",
+    "# Move it back\nquorate registry copy --from srv://etcd.example.com --to quorate-data",
+    "# Restore a backup\nquorate registry copy --from registry.db --to quorate-data",
+  ],
   async run({ from, to, toPrefix, live, ...access }) {
     if (from === "" || to === "") throw new UsageError(`missing --from or --to; usage: ${USAGE}`);
     const source = addressOf(from, access);

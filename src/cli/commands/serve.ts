@@ -5,10 +5,10 @@ import type { Writable } from "node:stream";
 import { readServeOptions, SERVE_FLAGS } from "#discovery/config/serve-flags.ts";
 import { SHUTDOWN_DEADLINE_MS, startServing } from "#discovery/server.ts";
 import { serviceWording } from "#discovery/service-wording.ts";
-import { describeFlags } from "#lib/flags/flags.ts";
 import { lineFormat } from "#lib/log/log-format.ts";
 import { createLogger } from "#lib/log/logger.ts";
 import type { Command } from "../support/command.ts";
+import { helpText } from "../support/manual.ts";
 import { stopSignal } from "../support/stop-signal.ts";
 import { SystemdNotifier } from "../support/systemd-notify.ts";
 
@@ -22,11 +22,17 @@ Usage: quorate serve [FLAGS]
 
 export const serve: Command = {
   help: HELP,
+  examples: [
+    "# Serve this machine: HTTP on 127.0.0.1:8087, DNS on 127.0.0.1:8053\nquorate serve",
+    "# Serve other machines\nquorate serve --listen-http http://0.0.0.0:8087 --public-url http://10.0.1.5:8087",
+    "# Serve HTTPS\nquorate serve --listen-http https://0.0.0.0:443 --cert-file server.pem --key-file server.key",
+  ],
+  argumentWords: [],
   flags: SERVE_FLAGS,
   async run(argv, warnings) {
     const options = readServeOptions(argv, process.env);
     if (options === undefined) {
-      process.stdout.write(`${HELP}\n${describeFlags(SERVE_FLAGS)}\n`);
+      process.stdout.write(helpText(serve));
       return 0;
     }
     const format = lineFormat(options.logFormat, process.stderr, {

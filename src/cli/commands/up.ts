@@ -95,6 +95,11 @@ Flags after -- are passed to every member. NAME is a member's name, or \`leader\
 export const up = defineCommand({
   flags: FLAGS,
   help: HELP,
+  examples: [
+    "# Run three members and a proxy, and delete their data afterwards\nquorate up --extra 1 --rm",
+    "# Bootstrap through DNS SRV records\nquorate up --dns",
+    "# In a second terminal, cause an election\nquorate up --kill leader",
+  ],
   wrapsProgram: true,
   async run(values, _args, { given, afterDashes: flags = [] }) {
     const { dataDir, exec, json, rm } = values;

@@ -1,28 +1,39 @@
 /** A command that only selects a subcommand, such as `quorate pki`. */
 import { UsageError } from "#lib/errors.ts";
 import { flagsOf } from "#lib/flags/flags.ts";
+import { suggestion } from "#lib/suggestion.ts";
 import { type Command, expandHelp, needsHelp, printHelp } from "./command.ts";
+import { helpText, type Manual } from "./manual.ts";
 
+/** Without examples of its own, the group shows the first of each subcommand. */
 export function commandGroup(
   name: string,
   help: string,
   entries: Readonly<Record<string, Command>>,
+  examples = Object.values(entries).flatMap((command) => command.examples.slice(0, 1)),
 ): Command {
+  const each = <T>(convert: (command: Command) => T): Record<string, T> =>
+    Object.fromEntries(Object.entries(entries).map(([word, command]) => [word, convert(command)]));
+  const subcommands = each((command) => ({
+    summary: /: (.*)/.exec(command.help)?.[1] ?? "",
+    load: () => Promise.resolve(command),
+  }));
+  const manual: Manual = { help, examples, flags: {}, subcommands };
   return {
-    help,
-    subcommands: Object.values(entries),
-    flags: Object.fromEntries(
-      Object.entries(entries).map(([word, command]) => [word, flagsOf(command.flags)]),
-    ),
+    ...manual,
+    variableFlags: each(({ flags }) => flagsOf(flags)),
     async run(argv, warnings) {
       const [first, ...rest] = expandHelp(argv);
-      if (needsHelp(first)) return printHelp(help, first);
-      const entry = Object.hasOwn(entries, first) ? entries[first] : undefined;
-      if (entry === undefined)
-        throw new UsageError(
-          `unknown command ${JSON.stringify(first)}; \`quorate ${name} --help\` lists the commands`,
+      if (needsHelp(first))
+        return printHelp(
+          helpText(manual, `Run \`quorate help ${name} COMMAND\` for a command's flags.`),
+          first,
         );
-      return entry.run(rest, warnings);
+      const entry = Object.hasOwn(entries, first) ? entries[first] : undefined;
+      if (entry !== undefined) return entry.run(rest, warnings);
+      const hint =
+        suggestion("", first, Object.keys(entries)) || `; \`quorate ${name} --help\` lists the commands`;
+      throw new UsageError(`unknown command ${JSON.stringify(first)}${hint}`);
     },
   };
 }

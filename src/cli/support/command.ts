@@ -1,16 +1,14 @@
 /** The interface of a command, and the handling of flags, help and warnings that commands share. */
-import { describeFlags, type FlagGroups } from "#lib/flags/flags.ts";
+import type { FlagGroups } from "#lib/flags/flags.ts";
 import { type ParsedFlags, parseFlags, refuseArguments } from "#lib/flags/parse.ts";
+import { helpText, type Manual } from "./manual.ts";
 
 /** A separate exit code lets a script start a proxy instead of a member. */
 export const EXIT_FULL = 3;
 
-export interface Command {
-  /** The text above the flags in `--help` and in docs/reference. `node` and `ctl` have their own layouts. */
-  readonly help?: string;
-  readonly subcommands?: readonly Command[];
-  /** A `QUORATE_` variable that matches no command's flags causes a warning. */
-  readonly flags: FlagGroups;
+export interface Command extends Manual {
+  /** The flags whose `QUORATE_` variables the command reads; `flags` by default. Any other variable causes a warning. */
+  readonly variableFlags?: FlagGroups;
   /**
    * @param warnings Warnings about the environment, which the command prints or logs.
    * @returns The exit code.
@@ -18,10 +16,8 @@ export interface Command {
   readonly run: (argv: readonly string[], warnings: readonly string[]) => Promise<number>;
 }
 
-interface CommandDefinition<G extends FlagGroups> {
+interface CommandDefinition<G extends FlagGroups> extends Omit<Manual, "subcommands"> {
   readonly flags: G;
-  /** The text that `--help` prints above the flags. */
-  readonly help: string;
   /** The maximum number of positional arguments. The default is 0. */
   readonly argumentsMax?: number;
   /** Treats the arguments after `--` as another program's command line, and leaves them out of `args`. */
@@ -35,15 +31,17 @@ interface CommandDefinition<G extends FlagGroups> {
 }
 
 export function defineCommand<G extends FlagGroups>(definition: CommandDefinition<G>): Command {
-  const { flags, help, argumentsMax = 0, wrapsProgram, run } = definition;
+  const { flags, help, examples, argumentsMax = 0, wrapsProgram, run } = definition;
   return {
     help,
+    examples,
     flags,
+    argumentWords: argumentsMax === 0 ? [] : definition.argumentWords,
     // oxlint-disable-next-line require-await -- an exception must reject the promise
     async run(argv, warnings) {
       const parsed = parseFlags(flags, argv, process.env);
       if (parsed.help) {
-        process.stdout.write(`${help}\n${describeFlags(flags)}\n`);
+        process.stdout.write(helpText(definition));
         return 0;
       }
       const { values, rest, afterDashes = [] } = parsed;

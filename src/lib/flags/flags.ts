@@ -37,6 +37,10 @@ export interface Flag<T> {
   readonly variablePrefix?: string;
   /** Set if the variable of this name means something else in another command. */
   readonly hasNoVariable?: boolean;
+  /** The values that completion offers. */
+  readonly choices?: readonly string[];
+  /** Keeps the flag out of completion. */
+  readonly isHidden?: boolean;
   /** Makes an empty environment variable override the default. */
   readonly acceptsEmptyVariable?: boolean;
 }
@@ -84,6 +88,15 @@ export function variablesOf(name: string, flag: Flag<unknown>, prefix = QUORATE_
 }
 
 // ---- kinds of flags
+
+export function withVariablePrefix(variablePrefix: string, flags: FlagTable): FlagTable {
+  return Object.fromEntries(Object.entries(flags).map(([name, flag]) => [name, { variablePrefix, ...flag }]));
+}
+
+/** Names the values of a flag that is checked later, as etcd and etcdctl do. */
+export function withChoices<T>(choices: readonly string[], flag: Flag<T>): Flag<T> {
+  return { ...flag, choices };
+}
 
 export function withoutVariable<T>(flag: Flag<T>): Flag<T> {
   return { ...flag, hasNoVariable: true };
@@ -203,7 +216,15 @@ export function choice<const T extends string>(help: string, options: readonly T
     if (found === undefined) throw new Error(`expected ${options.join(" or ")}`);
     return found;
   };
-  return { type: "string", help, fallback, shown: fallback, placeholder: options.join("|"), parse };
+  return {
+    type: "string",
+    help,
+    fallback,
+    shown: fallback,
+    placeholder: options.join("|"),
+    choices: options,
+    parse,
+  };
 }
 
 // ---- help

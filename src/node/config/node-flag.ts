@@ -1,5 +1,5 @@
 /** Marks the flags of `quorate node` that do not work exactly as in etcd. Pure. */
-import { type Flag, type FlagGroups, text } from "#lib/flags/flags.ts";
+import { type Flag, text } from "#lib/flags/flags.ts";
 
 export interface NodeFlag<T> extends Flag<T> {
   /**
@@ -37,23 +37,3 @@ export const OBSOLETE: NodeFlag<string> = {
   ...text("obsolete since etcd 3.4; ignored", "", ""),
   support: "obsolete",
 };
-
-/** Appends each flag's difference from etcd to its help text. */
-export function withNotesInHelp(
-  groups: Readonly<Record<string, Readonly<Record<string, NodeFlag<unknown>>>>>,
-): FlagGroups {
-  return Object.fromEntries(
-    Object.entries(groups).map(([title, flags]) => [
-      title,
-      Object.fromEntries(
-        Object.entries(flags).map(([name, flag]) => [name, { ...flag, help: fullHelp(flag) }]),
-      ),
-    ]),
-  );
-}
-
-function fullHelp({ help, support, note }: NodeFlag<unknown>): string {
-  if (note === undefined) return help;
-  if (support === "noEffect") return `${help}. No effect: ${note}`;
-  return support === "refused" ? `${help}. Not supported: ${note}` : `${help}; ${note}`;
-}

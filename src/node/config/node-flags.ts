@@ -4,7 +4,7 @@
  * Source: etcd `server/etcdmain/{config,help}.go`, `server/embed/config.go`.
  */
 
-import { boolean, type FlagGroups, type FlagValues, flagsOf, formerly, text } from "#lib/flags/flags.ts";
+import { boolean, type FlagValues, flagsOf, formerly, text } from "#lib/flags/flags.ts";
 import { goChoice, goDuration, goInteger, goList, goOrigins, goUrls } from "#lib/flags/go-values.ts";
 import { NAME_SERVER_FLAG } from "#lib/flags/name-server-flag.ts";
 import { type GivenFlags, valuesOf } from "#lib/flags/parse.ts";
@@ -349,7 +349,10 @@ const GROUPS = {
 
 const FLAGS = flagsOf(GROUPS);
 const FORMER_FLAGS = formerFlags(FLAGS);
-export const NODE_FLAG_GROUPS: FlagGroups = { ...GROUPS, "Names before etcd 3.6": FORMER_FLAGS };
+export const NODE_FLAG_GROUPS: Readonly<Record<string, typeof NODE_FLAGS>> = {
+  ...GROUPS,
+  "Names before etcd 3.6": FORMER_FLAGS,
+};
 export const NODE_FLAGS: Readonly<Record<string, NodeFlag<unknown>>> = { ...FLAGS, ...FORMER_FLAGS };
 
 const SNAPSHOT_COUNT_SINCE_36 = 10_000;

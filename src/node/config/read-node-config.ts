@@ -5,7 +5,6 @@
 
 import { readFileSync } from "node:fs";
 import { codeOf, messageOf, RefusedError } from "#lib/errors.ts";
-import { describeFlags } from "#lib/flags/flags.ts";
 import type { ListenUrl } from "#lib/flags/go-url.ts";
 import { nameServersIn } from "#lib/flags/name-server-flag.ts";
 import type { Environment, GivenFlags } from "#lib/flags/parse.ts";
@@ -14,18 +13,16 @@ import { LOG_FORMATS } from "#lib/log/log-format-flag.ts";
 import { LOG_THRESHOLDS, type Logger } from "#lib/log/logger.ts";
 import { findDefaultHost } from "./default-host.ts";
 import { discoveryV3Config } from "./discovery-v3.ts";
-import { ETCD_PREFIX, type LogNote, readEtcdFlags, withEtcdVariables } from "./etcd-dialect.ts";
+import { type LogNote, readEtcdFlags, withEtcdVariables } from "./etcd-dialect.ts";
 import { FEATURE_GATES, FEATURES } from "./feature-gates.ts";
 import { checkNodeSettings } from "./node-checks.ts";
 import type { NodeConfig, TlsFlags } from "./node-config.ts";
 import { type FileOnly, NO_FILE, readNodeFile } from "./node-file.ts";
-import { withNotesInHelp } from "./node-flag.ts";
 import {
   DEFAULT_CLIENT_URL,
   DEFAULT_LOG_OUTPUT,
   DEFAULT_NAME,
   DEFAULT_PEER_URL,
-  NODE_FLAG_GROUPS,
   NODE_FLAGS,
   type NodeSettings,
   nodeSettings,
@@ -44,11 +41,6 @@ export interface EarlyLogger extends Logger {
 
 /** A shorter timeout would close peer connections between two heartbeats. */
 const RAFT_TIMEOUT_MIN_MS = 5000;
-
-/** The flags by group, for `--help`. */
-export function describeNodeFlags(): string {
-  return describeFlags(withNotesInHelp(NODE_FLAG_GROUPS), ETCD_PREFIX, true);
-}
 
 /**
  * @param early The logger to use until the configured log is open.

@@ -29,6 +29,8 @@ export function command<const F extends FlagTable>(
 export interface CommandEntry {
   /** One line for the list of commands. */
   readonly summary: string;
+  /** The arguments of each example. Without any, the example is the bare command. */
+  readonly examples: readonly string[];
   /** Commands load on demand, so that `get` does not pay for the imports of `watch`. */
   readonly load: () => Promise<Command>;
 }
@@ -38,14 +40,26 @@ export function from<Name extends string>(
   module: () => Promise<{ readonly [K in Name]: Command }>,
   name: Name,
   summary: string,
+  ...examples: readonly string[]
 ): CommandEntry {
-  return { summary, load: async () => (await module())[name] };
+  return { summary, examples, load: async () => (await module())[name] };
 }
 
 export interface CommandGroup {
   readonly summary: string;
   readonly commands: Commands;
+  /** Replaces the default, which is the first example of each command. */
+  readonly examples?: readonly string[];
 }
 
 /** Commands and groups by name. */
 export type Commands = Readonly<Record<string, CommandEntry | CommandGroup>>;
+
+/** Returns whole command lines. @param name The entry's full name, such as `quorate ctl lease`. */
+export function examplesOf(name: string, entry: CommandEntry | CommandGroup): string[] {
+  if ("commands" in entry && entry.examples === undefined)
+    return Object.entries(entry.commands).flatMap(([word, child]) =>
+      examplesOf(`${name} ${word}`, child).slice(0, 1),
+    );
+  return entry.examples?.length ? entry.examples.map((args) => `${name} ${args}`.trimEnd()) : [name];
+}

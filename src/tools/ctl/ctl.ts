@@ -6,10 +6,9 @@ import { unknownVariables, unknownVariableWarning } from "#lib/flags/unknown-var
 import { quoted } from "#lib/go/quote.ts";
 import { suggestion } from "#lib/suggestion.ts";
 import { RemovedCommandError, refuseRemoved } from "../removed-commands.ts";
-import type { CommandGroup } from "./command.ts";
 import { ETCDCTL_DIALECT, FlagError, readFlags } from "./command-line/etcdctl-dialect.ts";
 import { findCommand } from "./command-line/find-command.ts";
-import { COMMANDS } from "./commands.ts";
+import { ROOT } from "./commands.ts";
 import { CallFailure, ExitCode, Failure, type FailureStyle } from "./exit.ts";
 import { GLOBAL_FLAGS } from "./global-flags.ts";
 import { exitOnOutputError, write } from "./output.ts";
@@ -25,10 +24,6 @@ const COMPLETE = "__complete";
 const OTHER_VARIABLES: readonly string[] = ["ETCDCTL_API", "ETCDCTL_WATCH_KEY", "ETCDCTL_WATCH_RANGE_END"];
 /** These commands ignore `ETCDCTL_API`, because a member's files serve both APIs. */
 const FILE_COMMANDS: readonly string[] = ["backup", "snapshot", "wal"];
-const ROOT: CommandGroup = {
-  summary: "manage keys and clusters with etcdctl's commands",
-  commands: COMMANDS,
-};
 
 interface Explanation {
   /** The message in etcdctl's wording. */
@@ -76,7 +71,7 @@ async function dispatch(argv: readonly string[], environment: Environment): Prom
     const read = readFlags(flags, rest);
     if (read.isHelp || isHelp) {
       const { commandHelp } = await import("./command-line/help.ts");
-      write(commandHelp(name, entry.summary, command, GLOBAL_FLAGS));
+      write(commandHelp(name, entry, command, GLOBAL_FLAGS));
       return 0;
     }
     const given = withVariables(GLOBAL_FLAGS, read.given, environment, ETCDCTL_DIALECT);

@@ -8,6 +8,7 @@ let seen: readonly unknown[] = [];
 const tool = defineCommand({
   flags: { Flags: { from: text("where it begins", "there", "PLACE") } },
   help: "a tool\n",
+  examples: ["tool --from here"],
   argumentsMax: 1,
   run({ from }, [given]) {
     seen = [from, given];
@@ -29,7 +30,7 @@ test("a command does not run with --help or with too many arguments", async () =
   const printed = write.mock.calls.map(([part]) => part).join("");
   write.mockRestore();
   expect({ code, seen }).toEqual({ code: 0, seen: [] });
-  expect(printed).toMatch(/^a tool\n\n[^]*--from PLACE/);
+  expect(printed).toMatch(/^a tool\n\nExamples:\n  tool --from here\n\n[^]*--from PLACE/);
   await expect(tool.run(["file", "another"], [])).rejects.toThrow(UsageError);
   expect(seen).toEqual([]);
 });

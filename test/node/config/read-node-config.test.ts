@@ -2,10 +2,12 @@ import { mkdtempSync, readFileSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
+import { describeFlags } from "#lib/flags/flags.ts";
 import { createLogger } from "#lib/log/logger.ts";
 import type { NodeConfig } from "#node/config/node-config.ts";
 import { NODE_FLAGS } from "#node/config/node-flags.ts";
-import { describeNodeFlags, readNodeConfig } from "#node/config/read-node-config.ts";
+import { nodeHelpGroups } from "#node/config/node-help.ts";
+import { readNodeConfig } from "#node/config/read-node-config.ts";
 
 interface Line {
   readonly level: string;
@@ -214,7 +216,7 @@ test("-h, --help and --version select help or the version instead of running a n
 });
 
 test("the help lists every flag with its environment variable", () => {
-  const help = describeNodeFlags();
+  const help = describeFlags(nodeHelpGroups());
   for (const name of Object.keys(NODE_FLAGS)) expect(help).toContain(`  --${name}`);
   expect(help).toContain("ETCD_INITIAL_CLUSTER_STATE");
 });

@@ -19,7 +19,7 @@ describe("the list of commands", () => {
   });
 });
 
-test.each(["version", "--version", "-version"])("%s prints the version", async (word) => {
+test.each(["version", "--version", "-version", "-v"])("%s prints the version", async (word) => {
   expect(await quorate([word])).toMatchObject({ code: 0, stdout: `quorate ${VERSION}\n` });
 });
 
@@ -28,7 +28,7 @@ test("a misspelt command gets a suggestion", async () => {
   expect([code, stderr]).toEqual([2, 'quorate: unknown command "sevre"; did you mean serve?\n']);
 });
 
-test.each(["nonsense", "constructor", "__proto__", "--size"])(
+test.each(["nonsense", "constructor", "__proto__", "--size", "-x"])(
   "quorate rejects the unknown command %s",
   async (word) => {
     expect(await quorate([word])).toMatchObject({

@@ -24,6 +24,7 @@ The exit code is 1 if a certificate has a problem or expires within 30 days.
 export const pkiInspect = defineCommand({
   flags: FLAGS,
   help: HELP,
+  examples: ["quorate pki inspect", "quorate pki inspect --json /etc/etcd/server.pem"],
   argumentsMax: Number.POSITIVE_INFINITY,
   run({ dir, json }, named) {
     const now = new Date();

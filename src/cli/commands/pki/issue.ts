@@ -115,6 +115,9 @@ Usage: quorate pki ${kind} ${needsHosts ? "--hosts HOST,… [--name NAME]" : "--
 Prints the flags that make ${kind === "client" ? "etcdctl or quorate ctl" : "etcd or quorate node"} use the certificate.
 
 ${explanation}`,
+    examples: [
+      `quorate pki ${kind} --name ${needsHosts ? "infra1 --hosts infra1.example.com,10.0.1.11" : "root"}`,
+    ],
     run({ hosts, name: given, validity, dir }) {
       const name = given === "" ? (hosts[0] ?? "") : given;
       if (needsHosts && hosts.length === 0) {

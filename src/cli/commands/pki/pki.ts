@@ -38,6 +38,7 @@ To use an existing CA instead, copy it into --dir as ca.pem and ca.key.
 const pkiInit = defineCommand({
   flags: INIT_FLAGS,
   help: INIT_HELP,
+  examples: ["quorate pki init", "# Create a second CA, for the peers\nquorate pki init --dir peers"],
   run({ dir, name, validity }) {
     const { caFile, certificate } = createAuthority(dir, name, validity, new Date());
     printNote(
@@ -59,6 +60,7 @@ Existing connections stay open.
 const pkiRevoke = defineCommand({
   flags: { Certificates: { dir: DIR } },
   help: REVOKE_HELP,
+  examples: ["quorate pki revoke pki/alice-client.pem"],
   argumentsMax: Number.POSITIVE_INFINITY,
   run({ dir }, files) {
     if (files.length === 0) throw new UsageError("missing FILE; usage: quorate pki revoke FILE…");
@@ -89,27 +91,15 @@ const HELP = `quorate pki: create and manage TLS certificates
 
 Usage: quorate pki COMMAND [FLAGS]
 
-Commands:
-
-  init     create a certificate authority (CA)
-  server   create a member's certificate for client connections
-  peer     create a member's certificate for peer connections
-  client   create a client certificate
-  renew    renew certificates
-  revoke   revoke certificates
-  inspect  show certificates and check them for problems
-
 Create separate CAs for clients and peers, so that a client cannot act as a member.
-Then create two certificates for each member, and one for each client:
-
-  quorate pki init
-  quorate pki init --dir peers
-  quorate pki server --name infra1 --hosts infra1.example.com,10.0.1.11
-  quorate pki peer --dir peers --name infra1 --hosts infra1.example.com,10.0.1.11
-  quorate pki client --name root
-
+Then create two certificates for each member, and one for each client.
 Copy both ca.pem files and each member's own files to that member. Do not copy ca.key.
-Run \`quorate help pki COMMAND\` for a command's flags.
 `;
 
-export const pki = commandGroup("pki", HELP, COMMANDS);
+export const pki = commandGroup("pki", HELP, COMMANDS, [
+  "quorate pki init",
+  "quorate pki init --dir peers",
+  "quorate pki server --name infra1 --hosts infra1.example.com,10.0.1.11",
+  "quorate pki peer --dir peers --name infra1 --hosts infra1.example.com,10.0.1.11",
+  "quorate pki client --name root",
+]);

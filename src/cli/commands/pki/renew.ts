@@ -38,6 +38,7 @@ After renewing the CA, copy ca.pem to all members and clients before the old one
 export const pkiRenew = defineCommand({
   flags: FLAGS,
   help: HELP,
+  examples: ["quorate pki renew --within 60d", "quorate pki renew pki/infra1-server.pem"],
   argumentsMax: Number.POSITIVE_INFINITY,
   run({ dir, within }, named) {
     const now = new Date();

@@ -19,7 +19,9 @@ With \`--access-key-file\`, it instead sends the token's owner key or an admin k
 export const resize = defineCommand({
   flags: { Cluster: { endpoints: ENDPOINTS_FLAG }, ...SERVICE_FLAGS },
   help: HELP,
+  examples: ['quorate token resize "$URL" 5'],
   argumentsMax: 2,
+  argumentWords: [],
   async run(values, [url = "", given = ""]) {
     if (!/^[1-9]\d{0,8}$/.test(given))
       throw new UsageError(

@@ -2,6 +2,7 @@
 
 import { defineCommand, printNote } from "#cli/support/command.ts";
 import { commandGroup } from "#cli/support/command-group.ts";
+import type { Manual } from "#cli/support/manual.ts";
 import { SERVICE_FLAGS, type ServiceValues, serviceClient } from "#cli/support/service-flags.ts";
 import type { DiscoveryClient } from "#client/discovery-client.ts";
 import { EXTENSION, TOKEN_FILTERS } from "#discovery/rules/admin-parameters.ts";
@@ -16,32 +17,19 @@ const COMMON_FLAGS = {
   ...SERVICE_FLAGS,
 };
 
-const SUMMARIES = {
-  list: "list tokens, and why their clusters do not form",
-  show: "show a token's members and refused registrations",
-  extend: "postpone a token's expiry",
-  resize: "let more machines join a running cluster",
-  delete: "delete a token and its DNS names",
-};
-
 const HELP = `quorate token: list, inspect, extend, resize and delete discovery tokens
 
 Usage: quorate token COMMAND --access-key-file FILE [FLAGS]
 
 The key must be in the service's \`--admin-key\` file, except for \`resize\`. To create a token, use \`quorate new\`.
-
-Commands:
-
-${Object.entries(SUMMARIES)
-  .map(([name, summary]) => `  ${name.padEnd(6)}  ${summary}\n`)
-  .join("")}`;
+`;
 
 const list = defineCommand({
   flags: {
     Filters: { ...TOKEN_FILTERS, limit: integer("stop after this many tokens", 1000, 1, 100_000) },
     ...COMMON_FLAGS,
   },
-  help: helpOf("list", ""),
+  ...manualOf("list", "list tokens, and why their clusters do not form", "--state waiting"),
   async run(values) {
     const { label, domain, state, refused, createdBy, olderThan, newerThan, limit } = values;
     const ages = { olderThanMs: olderThan, newerThanMs: newerThan };
@@ -66,7 +54,7 @@ const list = defineCommand({
 
 const show = defineCommand({
   flags: COMMON_FLAGS,
-  help: helpOf("show"),
+  ...manualOf("show", "show a token's members and refused registrations", '"$URL"'),
   argumentsMax: 1,
   async run(values, [name = ""]) {
     const details = await adminClient(values).show(name);
@@ -77,7 +65,7 @@ const show = defineCommand({
 
 const extend = defineCommand({
   flags: { Lifetime: { by: EXTENSION }, ...COMMON_FLAGS },
-  help: helpOf("extend"),
+  ...manualOf("extend", "postpone a token's expiry", '"$URL" --by 30d'),
   argumentsMax: 1,
   async run(values, [name = ""]) {
     const details = await adminClient(values).extend(name, values.by);
@@ -88,7 +76,7 @@ const extend = defineCommand({
 
 const remove = defineCommand({
   flags: COMMON_FLAGS,
-  help: helpOf("delete"),
+  ...manualOf("delete", "delete a token and its DNS names", '"$URL"'),
   argumentsMax: 1,
   async run(values, [name = ""]) {
     const details = await adminClient(values).delete(name);
@@ -105,8 +93,13 @@ function adminClient(values: ServiceValues): DiscoveryClient {
   return serviceClient(values);
 }
 
-function helpOf(name: keyof typeof SUMMARIES, args = " HASH|TOKEN|URL"): string {
-  return `quorate token ${name}: ${SUMMARIES[name]}\n\nUsage: quorate token ${name}${args} --access-key-file FILE [FLAGS]\n`;
+function manualOf(name: string, summary: string, example: string): Omit<Manual, "flags"> {
+  const usage = `quorate token ${name}${name === "list" ? "" : " HASH|TOKEN|URL"} --access-key-file FILE [FLAGS]`;
+  return {
+    help: `quorate token ${name}: ${summary}\n\nUsage: ${usage}\n`,
+    examples: [`quorate token ${name} ${example} --access-key-file admin.key`],
+    argumentWords: [],
+  };
 }
 
 function nameOf({ hash, label }: TokenSummary): string {

@@ -2,7 +2,7 @@
 
 import type { FlagTable } from "#lib/flags/flags.ts";
 import { quoted } from "#lib/go/quote.ts";
-import type { Command, CommandGroup, Commands } from "../command.ts";
+import { type Command, type CommandEntry, type CommandGroup, type Commands, examplesOf } from "../command.ts";
 
 const GAP = 3;
 
@@ -10,17 +10,19 @@ export function groupHelp(name: string, group: CommandGroup, flags: FlagTable): 
   return sections([
     ["NAME", [`${name} - ${group.summary}`]],
     ["USAGE", [`${name} <command> [flags]`]],
+    ["EXAMPLES", examplesOf(name, group)],
     ["COMMANDS", columns(listed(group.commands, ""))],
     ["GLOBAL OPTIONS", columns(flagRows(flags))],
   ]);
 }
 
-export function commandHelp(name: string, summary: string, command: Command, flags: FlagTable): string {
+export function commandHelp(name: string, entry: CommandEntry, command: Command, flags: FlagTable): string {
   const group = name.split(" ").slice(0, -1).join(" ");
   return sections([
-    ["NAME", [`${name} - ${summary}`]],
+    ["NAME", [`${name} - ${entry.summary}`]],
     ["USAGE", [`${group} ${command.usage}`]],
     ["DESCRIPTION", command.more === undefined ? [] : [command.more]],
+    ["EXAMPLES", examplesOf(name, entry)],
     ["OPTIONS", columns(flagRows(command.flags))],
     ["GLOBAL OPTIONS", columns(flagRows(flags))],
   ]);

@@ -3,7 +3,7 @@ import { boolean, text, withShort } from "#lib/flags/flags.ts";
 import type { CommandGroup } from "#tools/ctl/command.ts";
 import { findCommand } from "#tools/ctl/command-line/find-command.ts";
 
-const leaf = { summary: "", load: (): never => expect.unreachable() };
+const leaf = { summary: "", examples: [], load: (): never => expect.unreachable() };
 const ROOT: CommandGroup = {
   summary: "",
   commands: {

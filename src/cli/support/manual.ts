@@ -1,0 +1,38 @@
+/** The description of a command, from which its help, completion, reference page and man page are made. Pure. */
+import { describeFlags, type FlagGroups } from "#lib/flags/flags.ts";
+
+export interface Manual {
+  /** `NAME: SUMMARY`, the usage and any further paragraphs. An indented paragraph is shown as code. */
+  readonly help: string;
+  /** Shell commands, each with an optional `# comment` line before it. A test parses them with the real flags. */
+  readonly examples: readonly string[];
+  readonly flags: FlagGroups;
+  readonly subcommands?: Readonly<Record<string, ManualEntry>>;
+  /** The words that completion offers as arguments. Without this property, it offers file names. */
+  readonly argumentWords?: readonly string[] | undefined;
+}
+
+export interface ManualEntry<M extends Manual = Manual> {
+  /** One line for the list of commands. */
+  readonly summary: string;
+  /** The heading above this entry in the list. */
+  readonly group?: string;
+  readonly load: () => Promise<M>;
+}
+
+/** Returns the paragraphs that list the subcommands, by heading. */
+export function commandLists({ subcommands = {} }: Manual): (readonly [heading: string, text: string])[] {
+  const entries = Object.entries(subcommands);
+  const width = Math.max(...entries.map(([name]) => name.length));
+  return [...Map.groupBy(entries, ([, { group = "Commands" }]) => group)].map(([heading, group]) => [
+    heading,
+    group.map(([name, { summary }]) => `  ${name.padEnd(width)}  ${summary}`).join("\n"),
+  ]);
+}
+
+/** Returns the text of `--help`. */
+export function helpText(manual: Manual, flags = describeFlags(manual.flags)): string {
+  const examples = ["Examples", manual.examples.join("\n").replaceAll(/^/gm, "  ")];
+  const sections = [...commandLists(manual), examples].map(([heading, text]) => `${heading}:\n${text}`);
+  return `${[manual.help.trimEnd(), ...sections, flags].join("\n\n").trimEnd()}\n`;
+}

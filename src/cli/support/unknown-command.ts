@@ -1,0 +1,41 @@
+/** Explains a word that is not one of quorate's commands. */
+import { UsageError } from "#lib/errors.ts";
+import { suggestion } from "#lib/suggestion.ts";
+import { COMMANDS as CTL_COMMANDS } from "#tools/ctl/commands.ts";
+
+const STATUS =
+  "use `quorate ctl endpoint status` for a cluster, `quorate token show` for a token, or `quorate doctor`";
+const START =
+  "use `quorate up` for a local cluster, `quorate serve` for the service, or `quorate node` for a member";
+
+/** Words of etcdctl, etcdutl and habit that are not first-level commands of `quorate ctl`. */
+const POINTERS: ReadonlyMap<string, string> = new Map([
+  ["status", STATUS],
+  ["health", "use `quorate ctl endpoint health`, or `quorate doctor` to find the cause of a problem"],
+  [
+    "restore",
+    "use `quorate ctl snapshot restore` for a cluster, or `quorate registry copy` for the service's registry",
+  ],
+  ["hashkv", "use `quorate ctl endpoint hashkv`"],
+  ["compact", "use `quorate ctl compaction`"],
+  ["set", "use `quorate ctl put`"],
+  ["delete", "use `quorate ctl del` for a key, or `quorate token delete` for a token"],
+  ["list", "use `quorate token list` for tokens, or `quorate ctl member list` for members"],
+  ["create", "use `quorate new` to create a token"],
+  ["start", START],
+  ["run", START],
+  ["check", "use `quorate doctor`, or etcd's own `etcdctl check` to measure performance"],
+  ["make-mirror", "use etcd's own `etcdctl make-mirror`, which works with quorate"],
+  ["migrate", "see `quorate docs cluster/migrate`"],
+  ["etcd", "use `quorate node`, which takes etcd's flags"],
+  ["etcdctl", "use `quorate ctl`, which has etcdctl's commands"],
+  ["etcdutl", "use `quorate ctl snapshot`"],
+]);
+
+export function unknownCommand(word: string, known: readonly string[]): UsageError {
+  const pointer = Object.hasOwn(CTL_COMMANDS, word) ? `use \`quorate ctl ${word}\`` : POINTERS.get(word);
+  const hint = pointer === undefined ? suggestion("", word, known) : `; ${pointer}`;
+  return new UsageError(
+    `unknown command ${JSON.stringify(word)}${hint || "; `quorate --help` lists the commands"}`,
+  );
+}

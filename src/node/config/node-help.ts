@@ -1,0 +1,44 @@
+/** Arranges the flags of `quorate node` for readers: the few that start a member first, those without effect last. Pure. */
+import { type FlagGroups, type FlagTable, withVariablePrefix } from "#lib/flags/flags.ts";
+import { ETCD_PREFIX } from "./etcd-dialect.ts";
+import type { NodeFlag } from "./node-flag.ts";
+import { NODE_FLAG_GROUPS } from "./node-flags.ts";
+
+const TO_START: ReadonlySet<string> = new Set([
+  "name",
+  "data-dir",
+  "listen-peer-urls",
+  "listen-client-urls",
+  "initial-advertise-peer-urls",
+  "advertise-client-urls",
+  "discovery",
+  "discovery-srv",
+  "initial-cluster",
+  "config-file",
+]);
+const FIRST = "To start a member";
+const LAST = "Accepted without effect";
+
+/** Each help text includes the flag's difference from etcd, and flags that nobody needs today are hidden. */
+export function nodeHelpGroups(): FlagGroups {
+  const groups: Record<string, Record<string, NodeFlag<unknown>>> = { [FIRST]: {} };
+  const idle: Record<string, NodeFlag<unknown>> = {};
+  for (const [title, table] of Object.entries(NODE_FLAG_GROUPS))
+    for (const [name, flag] of Object.entries(table)) {
+      const isIdle = flag.support === "noEffect" || flag.support === "obsolete";
+      const isOld =
+        flag.successor !== undefined ||
+        flag.support === "refused" ||
+        flag.note?.startsWith("deprecated") === true;
+      const group = isIdle ? idle : (groups[TO_START.has(name) ? FIRST : title] ??= {});
+      group[name] = { ...flag, help: fullHelp(flag), isHidden: isIdle || isOld };
+    }
+  const all: [string, FlagTable][] = Object.entries({ ...groups, [LAST]: idle });
+  return Object.fromEntries(all.map(([title, table]) => [title, withVariablePrefix(ETCD_PREFIX, table)]));
+}
+
+function fullHelp({ help, support, note }: NodeFlag<unknown>): string {
+  if (note === undefined) return help;
+  if (support === "noEffect") return `${help}. No effect: ${note}`;
+  return support === "refused" ? `${help}. Not supported: ${note}` : `${help}; ${note}`;
+}

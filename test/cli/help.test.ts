@@ -1,0 +1,100 @@
+import { expect, onTestFinished, test, vi } from "vitest";
+import { COMMANDS, runCli } from "#cli/run.ts";
+import { readServeOptions } from "#discovery/config/serve-flags.ts";
+import { must } from "#lib/assert.ts";
+import { flagsOf } from "#lib/flags/flags.ts";
+import { parseFlags } from "#lib/flags/parse.ts";
+import { createLogger } from "#lib/log/logger.ts";
+import { NODE_FLAGS } from "#node/config/node-flags.ts";
+import { readNodeConfig } from "#node/config/read-node-config.ts";
+import { readFlags } from "#tools/ctl/command-line/etcdctl-dialect.ts";
+import { findCommand } from "#tools/ctl/command-line/find-command.ts";
+import { ROOT } from "#tools/ctl/commands.ts";
+import { GLOBAL_FLAGS } from "#tools/ctl/global-flags.ts";
+import { splitWords } from "#tools/ctl/split-words.ts";
+import { allManuals } from "./support/all-manuals.ts";
+
+const manuals = await allManuals();
+
+/** Returns both streams of a command that runs in this process. */
+async function printed(line: string): Promise<string> {
+  let text = "";
+  const spies = [process.stdout, process.stderr].map((stream) =>
+    vi.spyOn(stream, "write").mockImplementation((part) => {
+      text += String(part);
+      return true;
+    }),
+  );
+  const restore = (): void => spies.forEach((spy) => spy.mockRestore());
+  onTestFinished(restore);
+  await runCli(line.split(" "));
+  restore();
+  return text;
+}
+
+/** Parses the words after `quorate` as the command does, and returns the command's name. */
+function parse(words: readonly string[]): string {
+  const [first = "", second = ""] = words;
+  const isNested = manuals.has(`quorate ${first} ${second}`);
+  const ctl = first === "ctl" ? findCommand(ROOT, GLOBAL_FLAGS, words.slice(1)) : undefined;
+  const name = ["quorate", first, ...(ctl?.words ?? (isNested ? [second] : []))].join(" ");
+  const { flags, subcommands } = must(manuals.get(name), () => `${name} is no command`);
+  expect(subcommands).toBeUndefined();
+  const rest = words.slice(isNested ? 2 : 1);
+  const readNode = (argv: readonly string[]): unknown => readNodeConfig(argv, {}, createLogger("fatal"));
+  if (ctl !== undefined) readFlags(flagsOf(flags), ctl.rest);
+  else if (first === "node") readNode(rest);
+  else if (first === "serve") readServeOptions(rest, {});
+  else {
+    const { afterDashes = [] } = parseFlags(flags, rest, {});
+    if (afterDashes[0] === "etcd") readNode(afterDashes.slice(1));
+  }
+  // The parsers also accept former names, which no example may show.
+  const own = words.includes("--") ? words.slice(0, words.indexOf("--")) : words;
+  expect(own.filter((word) => word.startsWith("--") && !(word.slice(2) in flagsOf(flags)))).toEqual([]);
+  return name;
+}
+
+test.each([...manuals])("%s has examples of itself, which its real flags accept", (name, { examples }) => {
+  const lines = examples.join("\n").replaceAll("\\\n", "").replaceAll("$URL", "http://10.0.1.5:8087/d1f3");
+  const calls = [...lines.matchAll(/(?:^|\()quorate ((?:'[^']*'|[^|>)\n])+)/gm)];
+  const names = calls.map(([, call = ""]) => parse(splitWords(call)));
+  expect(names.filter((each) => each.startsWith(name))).not.toEqual([]);
+});
+
+test.each([
+  "--help",
+  ...Object.keys(COMMANDS)
+    .filter((name) => name !== "ctl")
+    .map((name) => `help ${name}`),
+])("quorate %s prints examples", async (line) => {
+  expect(await printed(line)).toMatch(/\n\nExamples:\n {2}\S/);
+});
+
+test("the list of commands begins with where to start", async () => {
+  expect(await printed("--help")).toMatch(/\n\nStart here:\n {2}up .*\n {2}serve .*\n {2}new .*\n\n/);
+});
+
+test("node --help has only the flags that start a member, and --help=all has every flag", async () => {
+  const short = await printed("node --help");
+  expect(short.split("\n").length).toBeLessThan(45);
+  expect(short).toContain("\n  --discovery URL\n");
+  const all = await printed("node --help=all");
+  for (const name of Object.keys(NODE_FLAGS)) expect(all).toContain(`\n  --${name}`);
+  expect(all.split("\nAccepted without effect:\n")[0]).not.toContain(". No effect");
+});
+
+test("token create is another name of new", async () => {
+  expect(await printed("token create --help")).toBe(await printed("new --help"));
+});
+
+test.each([
+  ["put a b", "quorate ctl put"],
+  ["member list", "quorate ctl member"],
+  ["snapshot save x", "quorate ctl snapshot"],
+  ["status", "quorate ctl endpoint status"],
+  ["restore", "quorate ctl snapshot restore"],
+  ["token lsit", "did you mean list?"],
+])("quorate %s points to %s", async (line, pointer) => {
+  expect(await printed(line)).toContain(pointer);
+});
