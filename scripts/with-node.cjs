@@ -2,17 +2,17 @@
 // so it must work under Node 18.
 "use strict";
 const { spawn } = require("node:child_process");
+const { existsSync } = require("node:fs");
 const path = require("node:path");
 const { chooseNode, linkNode } = require("./setup/choose-node.cjs");
 const { install, isInstalled } = require("./setup/install.cjs");
 const { ROOT, fail, run } = require("./setup/run.cjs");
 
 const node = chooseNode();
-if (!isInstalled()) {
-  install(node);
-  // If the build fails, bin/quorate runs the sources.
-  run(node, ["scripts/build.ts"]);
-}
+const isFresh = !isInstalled();
+if (isFresh) install(node);
+// Programs that import quorate need the build. If it fails, bin/quorate still runs the sources.
+if (isFresh || !existsSync(path.join(ROOT, "dist/index.d.ts"))) run(node, ["scripts/build.ts"]);
 linkNode(node);
 
 const [file, ...rest] = process.argv.slice(2);

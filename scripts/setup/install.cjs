@@ -20,7 +20,7 @@ function isInstalled() {
 /** Runs `npm ci` under the given Node, because npm omits optional packages whose "engines" exclude its Node. */
 function install(node) {
   console.error("quorate: installing dependencies once (npm ci) ...");
-  if (!runNpm(node, ["ci", "--include=dev", "--dry-run=false"]))
+  if (!runNpm(node, ["ci", "--include=dev", "--dry-run=false", "--global=false"]))
     fail("`npm ci` failed; fix the error above and try again");
 }
 

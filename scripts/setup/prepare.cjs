@@ -1,4 +1,5 @@
-// npm runs this after `npm ci` and before `npm pack`. It fetches a Node if the system's is too old, and builds dist/.
+// npm runs this after `npm ci`, before `npm pack`, and when another project installs this folder. It fetches a Node if
+// the system's is too old, and builds dist/.
 "use strict";
 const { existsSync, readdirSync } = require("node:fs");
 const path = require("node:path");
@@ -11,6 +12,8 @@ if (process.env._PACOTE_NO_PREPARE_ && !isSupported(process.versions.node))
   fail(`cannot be installed from Git under Node ${process.version}; install Node 24 or newer`);
 
 const node = chooseNode();
+// `npm install PATH` only links the folder, and installs none of its dependencies.
+if (!existsSync(path.join(ROOT, "node_modules"))) install(node);
 // After `npm ci --omit=dev` there is no bundler, and quorate runs from its sources.
 const bundler = path.join(ROOT, "node_modules/@rolldown");
 const canBuild = existsSync(bundler);

@@ -24,6 +24,11 @@ const NPM = `
     fs.appendFileSync(file, archive.subarray(100));
   }`;
 
+const BUILD = `
+  const fs = require("node:fs");
+  fs.mkdirSync("dist", { recursive: true });
+  fs.writeFileSync("dist/index.d.ts", "");`;
+
 export class FakeClone {
   readonly folder = mkdtempSync(join(tmpdir(), "quorate clone "));
 
@@ -34,7 +39,7 @@ export class FakeClone {
       cpSync(join(ROOT, path), join(this.folder, path), { recursive: true });
     this.write("npm/npm-cli.js", NPM);
     this.write("package-lock.json", '{"packages":{"":{}}}');
-    this.write("scripts/build.ts", 'require("node:fs").writeFileSync("built", "");');
+    this.write("scripts/build.ts", BUILD);
     this.write("main.ts", 'console.log(process.env.FETCHED ? "fetched" : "system");');
     this.write(
       "pretend.cjs",

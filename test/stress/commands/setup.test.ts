@@ -1,10 +1,11 @@
 /** scripts/with-node.cjs and scripts/setup. scripts/fresh-clone.sh tries them with the real npm. */
-import { readdirSync } from "node:fs";
+import { readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { FakeClone } from "#test/scripts/support/fake-clone.ts";
 
 const [OLD, NEW] = ["18.20.4", "24.10.0"];
+const BUILT = "dist/index.d.ts";
 const LINK = "node_modules/.bin/node";
 
 const downloads = (clone: FakeClone): string[] => readdirSync(join(clone.folder, ".cache/node"));
@@ -21,7 +22,15 @@ describe("npm start", () => {
     expect(await clone.start()).toMatchObject({ code: 0, stdout: "system\n" });
     expect(await clone.start()).toMatchObject({ code: 0, stderr: "" });
     expect(clone.npmCommands).toEqual(["ci"]);
-    expect([clone.has("built"), clone.has(LINK)]).toEqual([true, false]);
+    expect([clone.has(BUILT), clone.has(LINK)]).toEqual([true, false]);
+  });
+
+  test("builds again if the build is missing", async () => {
+    const clone = new FakeClone(NEW);
+    await clone.start();
+    rmSync(join(clone.folder, "dist"), { recursive: true });
+    await clone.start();
+    expect([clone.has(BUILT), clone.npmCommands]).toEqual([true, ["ci"]]);
   });
 
   test("fetches a Node once under an old one, says so, and installs and runs with it", async () => {
@@ -138,6 +147,7 @@ describe("fetching Node", () => {
 
   test("succeeds in two processes that download at the same time", async () => {
     const clone = new FakeClone(OLD);
+    clone.write("node_modules/hono/index.js", "");
     const env = { ON_PACK: 'while (fs.readFileSync("npm.log", "utf8") !== "pack\\npack\\n");' };
     const outcomes = await Promise.all([clone.prepare({ env }), clone.prepare({ env })]);
     expect(outcomes).toMatchObject([{ code: 0 }, { code: 0 }]);
@@ -151,7 +161,7 @@ describe("the prepare script", () => {
     const clone = new FakeClone(NEW);
     clone.write("node_modules/@rolldown/binding-any/index.js", "");
     expect(await clone.prepare()).toMatchObject({ code: 0, stderr: "" });
-    expect([clone.has("built"), clone.npmCommands]).toEqual([true, []]);
+    expect([clone.has(BUILT), clone.npmCommands]).toEqual([true, []]);
   });
 
   test("installs again with the fetched Node if npm omitted the bundler's binary", async () => {
@@ -159,13 +169,21 @@ describe("the prepare script", () => {
     clone.write("node_modules/@rolldown/pluginutils/index.js", "");
     await clone.prepare();
     expect(clone.npmCommands).toEqual(["pack", "ci (fetched Node)"]);
-    expect([clone.has("built"), clone.has(LINK)]).toEqual([true, true]);
+    expect([clone.has(BUILT), clone.has(LINK)]).toEqual([true, true]);
+  });
+
+  test("installs and builds if another project links a fresh clone", async () => {
+    const clone = new FakeClone(OLD);
+    expect(await clone.prepare()).toMatchObject({ code: 0 });
+    expect(clone.npmCommands).toEqual(["pack", "ci (fetched Node)"]);
+    expect([clone.has(BUILT), clone.has(LINK)]).toEqual([true, true]);
   });
 
   test("neither installs nor builds without the development dependencies", async () => {
     const clone = new FakeClone(OLD);
+    clone.write("node_modules/hono/index.js", "");
     expect(await clone.prepare()).toMatchObject({ code: 0 });
-    expect([clone.has("built"), clone.has(LINK), clone.npmCommands]).toEqual([false, true, ["pack"]]);
+    expect([clone.has(BUILT), clone.has(LINK), clone.npmCommands]).toEqual([false, true, ["pack"]]);
   });
 
   test("fetches no Node for a project that installs quorate from Git", async () => {
