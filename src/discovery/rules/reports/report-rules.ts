@@ -106,8 +106,9 @@ function refuseUnproven(cluster: Cluster, { publicKey }: Report, reporter: Repor
   if (!votersOf(cluster).some((founder) => isFounder(reporter, founder)))
     refuse(
       "report_unproven",
-      `the first report must come from a founding member, and none both registered from and advertises ${reporter.from}; ` +
-        "run `quorate discover --report` on such a member, or once with the owner key or an admin key in --access-key-file",
+      `the first report must come from a founding member, but it came from ${reporter.from}; ` +
+        "run `quorate discover --report` on a founder that registered from the address in its peer URL, " +
+        "or once with the owner key or an admin key in --access-key-file",
     );
 }
 
