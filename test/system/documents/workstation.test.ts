@@ -19,6 +19,9 @@ for (const { name, text } of findSessions("workstation")) {
       npm_config_prefer_offline: "true",
       npm_config_audit: "false",
       PACKAGE_COMPRESSION: "0",
+      // npm needs its registry, so `npm start` shares this machine's ports.
+      QUORATE_LISTEN_HTTP: "http://127.0.0.1:0",
+      QUORATE_LISTEN_DNS: "127.0.0.1:0",
     };
     const shell = new Shell(lab, HERE, environment);
     expect(await typeStrictly(shell, text)).toBeUndefined();
