@@ -63,7 +63,7 @@ export function memberRemoved(name: string): RefusedError {
 export function duplicateId(id: string, cause: string): RefusedError {
   return new RefusedError(
     "duplicate_id",
-    `discovery: found duplicate id: ${id} is already registered: ${cause}; if the member lost its data, ` +
+    `discovery: found duplicate id: ${id} is already registered: ${cause}; check --data-dir; if the member lost its data, ` +
       "run `etcdctl member remove` and `member add`; otherwise give it a unique peer URL",
   );
 }

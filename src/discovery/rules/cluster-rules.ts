@@ -169,7 +169,7 @@ function checkDomain({ allowedDomains }: Rules, text: string): string {
 export function refuseTakenDomain(domain: string): never {
   return refuse(
     "domain_taken",
-    `another cluster owns the domain ${domain}: delete its token or choose another domain; the operator finds a lost token with \`quorate token list --domain ${domain}\``,
+    `another cluster owns the domain ${domain}: choose another domain, or ask the operator whether that token is still in use: \`quorate token list --domain ${domain}\``,
   );
 }
 

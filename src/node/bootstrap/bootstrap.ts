@@ -165,7 +165,7 @@ async function checkNotFounded(
     if (known === undefined || known.clientUrls.length === 0) return;
     throw new RefusedError(
       "already_bootstrapped",
-      `member ${formatId(self)} has already been bootstrapped; ${url} knows it as ${JSON.stringify(known.name)}. If it lost its data, run ` +
+      `member ${formatId(self)} has already been bootstrapped; ${url} knows it as ${JSON.stringify(known.name)}. Check --data-dir. If the data is lost, run ` +
         `\`etcdctl member remove ${formatId(self)}\`, \`etcdctl member add\`, and start with ` +
         "--initial-cluster-state=existing",
     );

@@ -56,7 +56,7 @@ export class MemberChanges implements ClusterPort {
     });
     if (lacksQuorum(this.#engine.members.filter((each) => !each.isLearner))) {
       this.#options.logger.warn(
-        "the cluster has no quorum until the new member starts; to undo this, restart this member once with --force-new-cluster",
+        "the cluster has no quorum until the new member starts; if it cannot start, restart this member once with --force-new-cluster",
         { "added-peer-peer-urls": member.peerUrls },
       );
     }

@@ -6,7 +6,6 @@ import { RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import { usesTls } from "./connection/connect.ts";
 import { openTls } from "./connection/tls.ts";
 import { CallFailure } from "./exit.ts";
-import { RESTORE_QUORUM } from "./quorum-advice.ts";
 import type { Session } from "./session.ts";
 
 const TEXTS: ReadonlySet<string> = new Set(
@@ -16,6 +15,9 @@ const TEXTS: ReadonlySet<string> = new Set(
 );
 const CONTEXT = /^context (?:canceled|deadline exceeded)$/;
 const NO_ANSWER = /^context deadline exceeded$|^rpc error: code = (?:DeadlineExceeded|Unavailable) /;
+/** The failures that a server other than a member can cause. */
+const WRONG_SERVER =
+  /code = Unimplemented |unexpected HTTP status|this is a discovery service|^Unable to fetch the alarm/;
 
 /** Returns etcdctl's message for a failed call. Rethrows any other error. */
 export function textOf(error: unknown): string {
@@ -29,7 +31,10 @@ function goText(error: RpcError): string {
   return TEXTS.has(error.message) || CONTEXT.test(error.message) ? error.message : goErrorText(error);
 }
 
-const NO_MAJORITY = `a cluster needs more than half of its members: 'member list' shows them, and 'endpoint status --cluster' shows which ones answer. ${RESTORE_QUORUM}`;
+/** A timeout looks the same for a slow disk, a partition and lost members, so this names only checks. */
+const NO_MAJORITY =
+  "the cluster is overloaded or has no quorum (more than half of its members): 'member list' shows the members, " +
+  "'endpoint status --cluster' shows which ones answer, and 'quorate doctor ENDPOINT' looks for the cause";
 const WRONG_USER = "check --user=NAME:PASSWORD (or ETCDCTL_USER)";
 const MEMBERS = "'member list' shows the member IDs";
 
@@ -72,10 +77,11 @@ export async function hintFor(
 ): Promise<string | undefined> {
   for (const [name, hint] of Object.entries(HINTS))
     if (RPC_ERRORS[name as keyof typeof RPC_ERRORS].message === text) return hint;
-  if (!NO_ANSWER.test(text)) return undefined;
+  const otherwise = NO_ANSWER.test(text) ? NO_MAJORITY : undefined;
+  if (otherwise === undefined && !WRONG_SERVER.test(text)) return undefined;
   const { diagnoseAll } = await import("./connection/diagnose.ts");
   const cluster = await session.cluster();
   const urls = (endpoints ?? cluster.endpoints).map((each) => grpcTarget(each, usesTls(cluster)).text);
   const { environment } = session;
-  return diagnoseAll(urls, { tls: await openTls(cluster), environment }, NO_MAJORITY);
+  return (await diagnoseAll(urls, { tls: await openTls(cluster), environment }, otherwise)) || undefined;
 }

@@ -68,10 +68,6 @@ export async function probeConnection(
   return { type: isPlain ? "noTls" : "wantsCertificate" };
 }
 
-/** Only a peer port responds to the plain-text greeting with a member list. */
-export const isPeerPortResponse = (answer: string): boolean =>
-  /^HTTP\/1\.\d 200 [^]*\r\n\r\n.*\[\{"id":/s.test(answer);
-
 const speaksTls = (answer: string): boolean =>
   answer === "" ||
   TLS_RECORDS.some((begin) => answer.startsWith(begin)) ||

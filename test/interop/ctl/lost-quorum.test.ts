@@ -27,7 +27,8 @@ test("ctl warns when a new member costs the quorum, and its advice works without
     ctl("endpoint status --cluster"),
     fetch(`${member.clientUrl}/v2/members`).then((response) => response.text()),
   ]);
-  expect.soft(put.output).toMatch(/'member list'.*--force-new-cluster/);
+  expect.soft(put.output).toMatch(/no quorum.*'member list'.*'quorate doctor/);
+  expect.soft(put.output).not.toContain("--force-new-cluster");
   expect.soft(listed.code).toBe(0);
   expect.soft(listed.output).toMatch(/may be out of date[^]*unstarted, , http:\/\/127\.0\.0\.1:2,/);
   expect.soft(status.code).toBe(0);

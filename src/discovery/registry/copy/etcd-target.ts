@@ -97,7 +97,7 @@ export class EtcdTarget implements CopyTarget {
     if (pairs.every(({ key }) => ignored.includes(key))) return;
     throw new RefusedError(
       "target_not_empty",
-      `the target is not empty: ${this.location} has ${plural(count, "key")}; choose another prefix, or run \`etcdctl del --prefix ${prefix}\``,
+      `the target is not empty: ${this.location} has ${plural(count, "key")}; choose another prefix, or see what uses this one with \`etcdctl get --keys-only --prefix ${prefix}\``,
     );
   }
 

@@ -9,6 +9,7 @@ import { closeSync, openSync } from "node:fs";
 import Database from "better-sqlite3";
 import { assert, must } from "#lib/assert.ts";
 import { latin1Of } from "#lib/bytes/latin1.ts";
+import { EnvironmentError } from "#lib/errors.ts";
 import type { Bucket, BucketEntry, RevisionId, StoredRevision } from "./backend.ts";
 import type { Contents, RevisionSize } from "./contents.ts";
 import { damaged, sqliteFailure } from "./sqlite-failure.ts";
@@ -131,9 +132,9 @@ function checkFormat(db: Database.Database, path: string): void {
   const pragma = (name: string): number => Number(db.pragma(name, { simple: true }));
   if (pragma("application_id") !== APPLICATION_ID) throw damaged(path, "it is not a quorate database");
   if (pragma("user_version") !== FORMAT)
-    throw damaged(
-      path,
-      `it has format ${pragma("user_version")}, but this version supports format ${FORMAT}; upgrade quorate`,
+    throw new EnvironmentError(
+      "backend_damaged",
+      `v3 database ${path}: it has format ${pragma("user_version")}, but this version supports format ${FORMAT}; upgrade quorate`,
     );
 }
 

@@ -21,7 +21,10 @@ export function corrupt(
 
 /** The segments do not match each other or the snapshot. */
 export function mismatch(directory: string, what: string): EnvironmentError {
-  return new EnvironmentError("wal_mismatch", `the log in ${directory} cannot be used: ${what}; ${REPLACE}`);
+  return new EnvironmentError(
+    "wal_mismatch",
+    `the log in ${directory} cannot be used: ${what}; check --data-dir and --wal-dir first; ${REPLACE}`,
+  );
 }
 
 /** A failure to open or create the log. */

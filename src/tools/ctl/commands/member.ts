@@ -118,6 +118,6 @@ function refuseTakenName(name: string, members: readonly Member[]): void {
   const id = formatId(holder.id);
   throw new Failure(
     ExitCode.error,
-    `member ${id} is already named ${JSON.stringify(name)}; choose another name, or first run 'member remove ${id}'`,
+    `member ${id} is already named ${JSON.stringify(name)}; choose another name, or check with 'endpoint health --cluster' whether that member needs replacing`,
   );
 }

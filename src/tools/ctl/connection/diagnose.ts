@@ -1,7 +1,8 @@
-/** Probes an unreachable endpoint for up to a second and suggests a fix. */
+/** Probes an unreachable endpoint briefly and suggests a fix. */
 
 import type { Environment } from "#lib/flags/parse.ts";
-import { isPeerPortResponse, probeConnection } from "#wire/client/probe-connection.ts";
+import { identifyServer } from "#tools/identify-server.ts";
+import { probeConnection } from "#wire/client/probe-connection.ts";
 import { proxyFor } from "#wire/client/proxy-for.ts";
 import type { ClientTls } from "#wire/pki/tls.ts";
 
@@ -18,18 +19,20 @@ export interface DiagnoseEndpointOptions {
 export async function diagnoseAll(
   urls: readonly string[],
   options: DiagnoseEndpointOptions,
-  otherwise: string,
+  otherwise: string | undefined,
 ): Promise<string> {
   const found = await Promise.all(urls.map(async (url) => diagnose(url, options)));
-  return [...new Set(found.map((each) => each ?? otherwise))].join("\nhint: ");
+  return [...new Set(found.flatMap((each) => each ?? otherwise ?? []))].join("\nhint: ");
 }
 
-/** @param url `http://HOST:PORT`, `https://HOST:PORT`, `unix://PATH` … @returns undefined if it is reachable. */
+/** @param url `http://HOST:PORT`, `https://HOST:PORT`, `unix://PATH` … @returns undefined if it may be a member. */
 export async function diagnose(
   url: string,
   { tls, environment }: DiagnoseEndpointOptions,
 ): Promise<string | undefined> {
   const [, scheme = "", target = ""] = /^(\w+):\/\/(.*?)\/?$/.exec(url) ?? [];
+  if (scheme.startsWith("http") && target.includes("/"))
+    return "an endpoint is HOST:PORT without a path; pass a discovery URL with --discovery instead of --endpoints";
   const isSecure = scheme === "https";
   const [, host = "", port = ""] = /^\[?(.*?)\]?:(\d+)$/.exec(target) ?? [];
   const proxy = proxyFor(host, Number(port), environment);
@@ -65,14 +68,12 @@ export async function diagnose(
         return /UNABLE_TO|SELF_SIGNED/.test(refusal)
           ? `the certificate of ${target} is signed by an unknown CA: set ${CA_FLAG}`
           : `the certificate of ${target} failed verification: ${refusal}`;
-      return isSecure ? undefined : hintForPlaintext(target, found.answer);
+      if (!isSecure && !/^HTTP\/1\.\d /.test(found.answer))
+        return `${target} is not an etcd server; check --endpoints`;
+      const other = await identifyServer(url, tls, PROBE_TIMEOUT_MS);
+      return other && `${target} ${other.what}; ${other.fix}`;
     }
     default:
       return found satisfies never;
   }
-}
-
-function hintForPlaintext(target: string, answer: string): string | undefined {
-  if (isPeerPortResponse(answer)) return `${target} is a peer port: use the client port (usually 2379)`;
-  return /^HTTP\/1\.\d /.test(answer) ? undefined : `${target} is not an etcd server; check --endpoints`;
 }

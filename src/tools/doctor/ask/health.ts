@@ -4,6 +4,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { utf8Decode, utf8Encode } from "#lib/bytes/utf8.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { JOIN_RECORD_KEY, type JoinRecord, parseJoinRecord } from "#node/replace/join-record.ts";
+import { identifyServer, type OtherServer } from "#tools/identify-server.ts";
 import { GrpcClient } from "#wire/client/grpc-client.ts";
 import type { ClientMethod } from "#wire/client/grpc-client-stream.ts";
 import { requestMember } from "#wire/client/http-client.ts";
@@ -21,6 +22,8 @@ export interface EndpointFacts {
   readonly status: rpc.StatusResponse | undefined;
   /** The error text if there is no status. */
   readonly reason: string;
+  /** Set if the server turned out not to be a member. */
+  readonly other?: OtherServer | undefined;
   /** The applied index from a second request, which is made only if the member seemed to lag. */
   readonly laterIndex: number | undefined;
   /** The values from `/metrics` by name. Empty if the endpoint does not serve them. */
@@ -89,7 +92,12 @@ async function askEndpoint(url: string, tls: ClientTls, timeoutMs: number): Prom
     return { ...facts, status, ...(await metricsOf(url, tls, timeoutMs)) };
   } catch (failure) {
     if (!(failure instanceof RpcError)) throw failure;
-    return { ...facts, status: undefined, reason: failure.message };
+    return {
+      ...facts,
+      status: undefined,
+      reason: failure.message,
+      other: await identifyServer(url, tls, timeoutMs),
+    };
   }
 }
 

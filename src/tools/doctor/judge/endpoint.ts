@@ -1,9 +1,7 @@
 /** Explains why a member does not respond at its client URL. */
 
 import { plural } from "#lib/plural.ts";
-import { isPeerPortResponse } from "#wire/client/probe-connection.ts";
 import type { Member } from "#wire/proto/gen/rpc.ts";
-import { formatId } from "#wire/proto/member-id.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import type { EndpointFacts } from "../ask/health.ts";
 import type { ProbeFailure } from "../ask/peers.ts";
@@ -17,21 +15,16 @@ export interface EndpointInput {
   readonly member: Member | undefined;
   /** The number of voting members, or 0 if unknown. */
   readonly voters: number;
-  /** Without a quorum, members can be neither removed nor added. */
-  readonly hasQuorum: boolean;
   /** With `--auto-tls`, certificates are self-signed and are not checked. */
   readonly isAutoTls: boolean;
   readonly now: Date;
 }
 
-export const FORCE_NEW_CLUSTER =
-  "if that is impossible, recover with --force-new-cluster as described in docs/cluster/lost-quorum.md";
-
 const TLS_FLAGS = "--cacert, --cert and --key (`quorate pki client` creates a client certificate)";
 
 export function judgeEndpoint(input: EndpointInput): readonly Finding[] {
   const { endpoint, member, isAutoTls, now } = input;
-  const { url, connection, status, reason } = endpoint;
+  const { url, connection, status, reason, other } = endpoint;
   const label = member === undefined || member.name === "" ? url : `${member.name} (${url})`;
   if (connection.type !== "connected") return [connectionFailure(connection, label, input)];
   const { shown } = connection;
@@ -48,14 +41,7 @@ export function judgeEndpoint(input: EndpointInput): readonly Finding[] {
         "pass a user's certificate with --cert and --key, or run `quorate ctl endpoint status --user NAME`",
       ),
     ];
-  if (isPeerPortResponse(connection.answer))
-    return [
-      error(
-        "endpoint_peer_port",
-        `${url} is a peer URL, not a client URL`,
-        "pass the member's client URL (--advertise-client-urls), usually on port 2379",
-      ),
-    ];
+  if (other !== undefined) return [error(other.code, `${url} ${other.what}`, other.fix)];
   return [
     reason.startsWith("unknown service")
       ? error(
@@ -76,7 +62,11 @@ function connectionFailure(connection: ProbeFailure, label: string, input: Endpo
   const { url } = input.endpoint;
   switch (connection.type) {
     case "refused":
-      return down(input, member === undefined ? `nothing is listening at ${url}` : `${label} is down`);
+      return error(
+        "member_down",
+        `${member === undefined ? `nothing is listening at ${url}` : `${label} is down`}: connection refused${toleranceText(input)}`,
+        "start the member; if it exits, run `quorate doctor -- etcd …` with its command line",
+      );
     case "silent":
       return error(
         "member_down",
@@ -124,19 +114,6 @@ function connectionFailure(connection: ProbeFailure, label: string, input: Endpo
     default:
       return connection satisfies never;
   }
-}
-
-function down(input: EndpointInput, what: string): Finding {
-  const { member } = input;
-  return error(
-    "member_down",
-    `${what}: connection refused${toleranceText(input)}`,
-    member === undefined
-      ? "start the member; if it exits, run `quorate doctor -- etcd …` with its command line"
-      : !input.hasQuorum
-        ? `start the member; ${FORCE_NEW_CLUSTER}`
-        : `start the member; if its data is lost, run \`etcdctl member remove ${formatId(member.id)}\`, then \`etcdctl member add\``,
-  );
 }
 
 function toleranceText({ voters }: EndpointInput): string {

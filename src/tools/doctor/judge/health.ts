@@ -8,7 +8,7 @@ import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import type { EndpointFacts, HealthFacts } from "../ask/health.ts";
 import { answering, error, type Finding, judgeSize, type ReportSection, unchecked } from "../finding.ts";
 import { judgeClocks } from "./clocks.ts";
-import { FORCE_NEW_CLUSTER, judgeEndpoint } from "./endpoint.ts";
+import { judgeEndpoint } from "./endpoint.ts";
 import { joiningMember, judgeJoin } from "./join.ts";
 import { judgeVersions } from "./peers.ts";
 import { ETCD_37_HINT } from "./token.ts";
@@ -26,6 +26,9 @@ const QUOTA_PART_MAX = 0.8;
 const LEADER_CHANGES_MIN = 4;
 const LEADER_CHANGES_PER_HOUR_MAX = 4;
 const HOUR_S = 3600;
+
+const FORCE_NEW_CLUSTER =
+  "if that is impossible, recover with --force-new-cluster as described in docs/cluster/lost-quorum.md";
 
 type NameOf = (endpoint: EndpointFacts) => string;
 type Answered = EndpointFacts & { readonly status: StatusResponse };
@@ -53,8 +56,11 @@ export function judgeHealth(input: HealthInput): ReportSection {
     ({ clientUrls, peerUrls }) =>
       clientUrls.length === 0 && !peerUrls.some((url) => newcomerUrls.includes(url)),
   );
+  // A member that is merely silent, or that hides its client port, may still be part of a working majority.
+  const missing = leaderId === undefined ? absent : absent.filter((voter) => neverStarted.includes(voter));
+  const recovery = missing.length > 0 && missing.length * 2 >= voters.length ? `; ${FORCE_NEW_CLUSTER}` : "";
   const needsLogin = endpoints.some(({ reason }) => reason === RPC_ERRORS.userEmpty.message);
-  const cluster = { voters: voters.length, hasQuorum, isAutoTls, now };
+  const cluster = { voters: voters.length, isAutoTls, now };
   return {
     name: "health",
     seen:
@@ -67,9 +73,9 @@ export function judgeHealth(input: HealthInput): ReportSection {
       ...neverStarted
         .filter((member) => member !== joiningMember(input) || !hasQuorum)
         .filter((member) => answered.every((each) => memberOf(each) !== member))
-        .map((member) => unstarted(member, hasQuorum)),
+        .map((member) => unstarted(member, hasQuorum, recovery)),
       ...judgeJoin(input),
-      ...judgeLeader(answered, voters.length, nameOf),
+      ...judgeLeader(answered, voters.length, nameOf, recovery),
       ...judgeClusters(answered),
       ...judgeUnseen(input, answered),
       ...answered.flatMap((endpoint) => [...judgeProgress(endpoint, answered, nameOf(endpoint))]),
@@ -87,11 +93,15 @@ export function judgeHealth(input: HealthInput): ReportSection {
   };
 }
 
-const unstarted = ({ id, name, peerUrls, isLearner }: Member, hasQuorum: boolean): Finding =>
+const unstarted = (
+  { id, name, peerUrls, isLearner }: Member,
+  hasQuorum: boolean,
+  recovery: string,
+): Finding =>
   error(
     "member_unstarted",
     `the member added at ${peerUrls.join(", ")} has never started${isLearner ? "" : ", but already counts toward the quorum"}`,
-    `start the member${name === "" ? " with the settings that `etcdctl member add` printed" : ""}${hasQuorum ? `, or run \`etcdctl member remove ${formatId(id)}\`` : `; ${FORCE_NEW_CLUSTER}`}`,
+    `start the member${name === "" ? " with the settings that `etcdctl member add` printed" : ""}${hasQuorum ? `, or run \`etcdctl member remove ${formatId(id)}\`` : recovery}`,
   );
 
 function* judgeUnseen(
@@ -119,7 +129,12 @@ function* judgeUnseen(
     );
 }
 
-function judgeLeader(answered: readonly Answered[], voters: number, nameOf: NameOf): readonly Finding[] {
+function judgeLeader(
+  answered: readonly Answered[],
+  voters: number,
+  nameOf: NameOf,
+  recovery: string,
+): readonly Finding[] {
   const leaderless = answered.filter(({ status }) => status.leader === 0n);
   if (leaderless.length === 0) return [];
   if (leaderless.length < answered.length) {
@@ -136,9 +151,9 @@ function judgeLeader(answered: readonly Answered[], voters: number, nameOf: Name
     error(
       "no_leader",
       `the cluster has no leader and cannot accept writes${voters === 0 ? "" : `: ${answering(answered.length, voters, "member")}, and the quorum is ${needed}`}`,
-      answered.length < needed
-        ? `start the other members; ${FORCE_NEW_CLUSTER}`
-        : "check that the members can reach each other's peer URLs: run `quorate doctor -- etcd …` on one of their machines",
+      recovery !== ""
+        ? `start the other members${recovery}`
+        : "check that the members are running and can reach each other's peer URLs: run `quorate doctor -- etcd …` on one of their machines",
     ),
   ];
 }

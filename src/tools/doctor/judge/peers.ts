@@ -161,7 +161,7 @@ function judgeClusters(answered: readonly Answered[], { identity }: PeersInput):
       error(
         "clusters_differ",
         `${nameOf(first)} is in cluster ${formatId(first.answer.clusterId)}, but ${nameOf(other)} is in ${formatId(other.answer.clusterId)}: they were started with different member lists or tokens`,
-        "stop the members of the wrong cluster, move their data directories aside, and add each with `etcdctl member add`",
+        "check the peer URLs, and which cluster has your data; to move a member, stop it, move its data directory aside and run `etcdctl member add`",
       ),
     ];
   }

@@ -85,8 +85,7 @@ export interface TokenUse {
 export const ETCD_37_HINT = "etcd 3.7 ignores ETCD_DISCOVERY and needs --discovery-token";
 
 const USE_JOIN = "to replace a dead member, start with `quorate join` (docs/cluster/replace.md)";
-const NEW_TOKEN =
-  "create a new token (`quorate new`) and start all members with it and with empty data directories";
+const NEW_TOKEN = "create a new token (`quorate new`) and start all members with it";
 
 export function judgeToken(
   url: string,
@@ -115,7 +114,7 @@ function readFailure(facts: Exclude<TokenFacts, { type: "found" }>): Finding {
       return error(
         "token_unknown",
         "the token does not exist: it has expired, was deleted, or is mistyped",
-        NEW_TOKEN,
+        `check the URL; members that have formed a cluster restart without the token; if the cluster never formed, ${NEW_TOKEN}`,
       );
     case "foreign":
       return error(
@@ -231,7 +230,7 @@ function incomplete(names: readonly string[], missing: number, self: ExaminedMem
     `the cluster is waiting for ${plural(missing, names.length === 0 ? "member" : "more member")}${isSelfMissing ? `; ${self.name} has not registered` : ""}`,
     isSelfMissing
       ? `start ${self.name} with these settings; if it is already running, its log says why it cannot register (${ETCD_37_HINT})`
-      : `start each missing member with this token and an empty data directory; if it is already running, run \`quorate doctor -- etcd …\` on its machine (${ETCD_37_HINT})`,
+      : `start each missing member with this token; if it is already running, run \`quorate doctor -- etcd …\` on its machine (${ETCD_37_HINT})`,
   );
 }
 

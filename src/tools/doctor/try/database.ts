@@ -48,7 +48,10 @@ export function* tryDatabase(
         "start `quorate node`, or migrate back to etcd (docs/cluster/migrate.md)",
       );
   } catch (failure) {
-    yield error("database_unusable", `cannot use ${path}: ${messageOf(failure)}`, REPLACE);
+    // An error of the system, such as a missing permission, says nothing about the contents.
+    const isUnread = failure instanceof Error && "syscall" in failure;
+    const fix = isUnread ? "check the file's owner and mode, and run doctor as the member's user" : REPLACE;
+    yield error("database_unusable", `cannot use ${path}: ${messageOf(failure)}`, fix);
   }
 }
 

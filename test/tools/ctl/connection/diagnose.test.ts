@@ -38,13 +38,23 @@ async function told(
 const answering = (answer: string): Server =>
   createServer((socket) => socket.once("data", () => socket.end(answer)));
 
+const OK = "HTTP/1.1 200 OK\r\n\r\n";
+const USE_MEMBER = "use a member's client URL (--advertise-client-urls), usually on port 2379";
+
 test.for([
-  ["HTTP/1.1 404 Not Found\r\n\r\n", undefined],
-  ['HTTP/1.1 200 OK\r\n\r\n[{"id":1}]', "HERE is a peer port: use the client port (usually 2379)"],
+  ["HTTP/1.1 404 Not Found\r\n\r\n", `HERE is a web server that does not serve etcd's v3 API; ${USE_MEMBER}`],
+  [`${OK}[{"id":1}]`, `HERE is a peer port, not a client port; ${USE_MEMBER}`],
+  [`${OK}{"etcdserver":"3.5.16"}`, expect.stringContaining("HERE serves etcd's HTTP API but not gRPC")],
+  [`${OK}{"quorate":"0.2.0"}`, expect.stringContaining("HERE is a discovery service, not a member")],
+  [`${OK}{"endpoints":[]}`, expect.stringContaining("HERE is a proxy that has not reached any member")],
+  [
+    `${OK}{"endpoints":["http://b:2379","http://\x1b[2J","http://$(reboot)","http://[::1]:2379"]}`,
+    "HERE is etcd's v2 proxy, which forwards only the v2 API; use the members' endpoints: http://[::1]:2379,http://b:2379",
+  ],
   ["-ERR unknown command\r\n", "HERE is not an etcd server; check --endpoints"],
   ["\x15\x03\x01\0\x02\x02\x46", "HERE requires TLS: use --endpoints=https://HERE with --cacert=FILE"],
 ] as const)("ctl diagnoses a server that responds with %j", async ([answer, hint]) => {
-  expect(await told("http", answering(answer))).toBe(hint);
+  expect(await told("http", answering(answer))).toEqual(hint);
 });
 
 test("ctl's hint says that nothing listens on a closed port", async () => {
@@ -56,6 +66,11 @@ test("ctl's hint says that nothing listens on a closed port", async () => {
 test("ctl's hint reports a server that accepts connections but does not respond", async () => {
   const silent = createServer((socket) => socket.once("data", () => vi.advanceTimersByTime(1000)));
   expect(await told("http", silent)).toContain("HERE accepts connections but does not respond");
+});
+
+test("ctl's hint names the flag for a discovery URL that was given as an endpoint", async () => {
+  const asked = { tls: await openTls(NO_FILES), environment: {} };
+  expect(await diagnose("http://127.0.0.1:8087/0123abcd", asked)).toContain("with --discovery instead");
 });
 
 test("ctl's hint names the proxy from HTTPS_PROXY", async () => {

@@ -1,6 +1,7 @@
 /** Findings for members that do not respond name the symptom and a command to run. */
 import { expect, test } from "vitest";
 import { judgeEndpoint } from "#tools/doctor/judge/endpoint.ts";
+import type { OtherServer } from "#tools/identify-server.ts";
 import type { ProbeResult } from "#wire/client/probe-connection.ts";
 import { newMember } from "#wire/proto/gen/rpc.ts";
 
@@ -8,12 +9,13 @@ const URL = "http://10.0.0.1:2379";
 const MEMBER = newMember({ id: 0xabcn, name: "infra1", clientUrls: [URL] });
 
 /** @returns `CODE: what; fix` */
-function findingText(connection: ProbeResult, reason = ""): string | undefined {
+function findingText(connection: ProbeResult, reason = "", other?: OtherServer): string | undefined {
   const endpoint = {
     url: URL,
     connection,
     status: undefined,
     reason,
+    other,
     laterIndex: undefined,
     metrics: new Map<string, number>(),
     clock: undefined,
@@ -22,7 +24,6 @@ function findingText(connection: ProbeResult, reason = ""): string | undefined {
     endpoint,
     member: MEMBER,
     voters: 3,
-    hasQuorum: true,
     isAutoTls: false,
     now: new Date(),
   });
@@ -32,7 +33,11 @@ function findingText(connection: ProbeResult, reason = ""): string | undefined {
 const CONNECTED: ProbeResult = { type: "connected", shown: undefined, answer: "" };
 
 test.for<[connection: ProbeResult, ...parts: string[]]>([
-  [{ type: "refused" }, "member_down: infra1 (http://10.0.0.1:2379) is down", "member remove abc`"],
+  [
+    { type: "refused" },
+    "member_down: infra1 (http://10.0.0.1:2379) is down",
+    "if it exits, run `quorate doctor",
+  ],
   [{ type: "silent" }, "member_down: the connection to infra1", "3 members tolerate 1 failure;", "firewall"],
   [{ type: "unresponsive" }, "endpoint_mute: infra1", "does not respond; check its machine"],
   [{ type: "unknownHost" }, "endpoint_nameless: the host of infra1", "--advertise-client-urls"],
@@ -51,8 +56,8 @@ test("doctor explains a server that is not a member's client endpoint", () => {
     "endpoint_foreign: http://10.0.0.1:2379 is not an etcd endpoint",
   );
   expect(findingText(CONNECTED, "too late")).toContain("endpoint_unwilling: ");
-  const members = 'HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\n[{"id":1}]';
-  expect(findingText({ ...CONNECTED, answer: members }, "No connection established.")).toContain(
-    "endpoint_peer_port: http://10.0.0.1:2379 is a peer URL, not a client URL; pass the member's client URL",
+  const other = { code: "endpoint_peer_port", what: "is a peer port", fix: "use the client port" };
+  expect(findingText(CONNECTED, "Protocol error", other)).toBe(
+    "endpoint_peer_port: http://10.0.0.1:2379 is a peer port; use the client port",
   );
 });

@@ -141,3 +141,27 @@ test("the quorum is not stated if the members are unknown", () => {
   const { findings } = judgeHealth({ endpoints, members: [], now: NOW, isAutoTls: false });
   expect(findings[0]?.what).toBe("the cluster has no leader and cannot accept writes");
 });
+
+test.for([
+  ["refused", 0n, true],
+  ["refused", 7n, false],
+  ["silent", 0n, false],
+  ["wantsCertificate", 0n, false],
+] as const)(
+  "with two of three members %s and the leader %s, doctor names --force-new-cluster: %s",
+  ([type, leader, isNamed]) => {
+    const members = ["a", "b", "c"].map((name, at) =>
+      newMember({ id: BigInt(7 + at), name, clientUrls: [`http://${name}:2379`] }),
+    );
+    const first = endpoint([]);
+    const others = ["b", "c"].map((name) => ({
+      ...first,
+      url: `http://${name}:2379`,
+      connection: { type },
+      status: undefined,
+    }));
+    const endpoints = [{ ...first, status: newStatusResponse({ ...first.status, leader }) }, ...others];
+    const { findings } = judgeHealth({ endpoints, members, now: NOW, isAutoTls: false });
+    expect(findings.some(({ fix }) => fix.includes("--force-new-cluster"))).toBe(isNamed);
+  },
+);

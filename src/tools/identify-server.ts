@@ -1,0 +1,96 @@
+/** Finds out which server listens at a URL where a member's v3 API was expected, for `ctl` and `doctor`. */
+
+import { EnvironmentError } from "#lib/errors.ts";
+import { GrpcClient } from "#wire/client/grpc-client.ts";
+import { requestMember } from "#wire/client/http-client.ts";
+import type { ClientTls } from "#wire/pki/tls.ts";
+import { Maintenance } from "#wire/proto/gen/rpc.ts";
+import { RpcError } from "#wire/proto/rpc-error.ts";
+
+export interface OtherServer {
+  /** The code of doctor's finding. */
+  readonly code: string;
+  /** Continues a sentence that begins with the server's address. */
+  readonly what: string;
+  readonly fix: string;
+}
+
+/** The client's errors for a server that answers with HTTP/1, or with HTTP/2 but not gRPC. */
+const NOT_GRPC = /^Protocol error|^unexpected HTTP status code/;
+/** A proxy's other endpoints are left out, because they are printed and may be pasted into a shell. */
+const PLAIN_URL = /"(https?:\/\/[\w.:[\]-]{1,260})"/g;
+const ENDPOINTS_MAX = 9;
+const USE_MEMBER = "use a member's client URL (--advertise-client-urls), usually on port 2379";
+
+/** @returns undefined for a member, and for a server that reveals nothing within `timeoutMs`. */
+export async function identifyServer(
+  url: string,
+  tls: ClientTls,
+  timeoutMs: number,
+): Promise<OtherServer | undefined> {
+  const [failure, version, proxy = "", members = ""] = await Promise.all([
+    statusFailure(url, tls, timeoutMs),
+    ...["/version", "/v2/config/local/proxy", "/members"].map((path) => bodyOf(url, path, tls, timeoutMs)),
+  ]);
+  if (failure === undefined) return undefined;
+  if (members.startsWith('[{"id":'))
+    return { code: "endpoint_peer_port", what: "is a peer port, not a client port", fix: USE_MEMBER };
+  if (version?.startsWith('{"quorate":'))
+    return {
+      code: "endpoint_foreign",
+      what: "is a discovery service, not a member",
+      fix: `${USE_MEMBER}; \`quorate doctor\` and \`quorate ctl --discovery\` also take a discovery URL with its token`,
+    };
+  if (/^\{"endpoints":(?:\[\]|null)/.test(proxy))
+    return {
+      code: "endpoint_proxy",
+      what: "is a proxy that has not reached any member",
+      fix: `check the proxy's log and that the members are running, or ${USE_MEMBER}`,
+    };
+  // Our own proxy serves the same page as etcd's, but it does forward gRPC.
+  if (!NOT_GRPC.test(failure) || version === undefined) return undefined;
+  if (proxy.startsWith('{"endpoints":')) {
+    const urls = Array.from(proxy.matchAll(PLAIN_URL), ([, each]) => each).slice(0, ENDPOINTS_MAX);
+    return {
+      code: "endpoint_proxy",
+      what: "is etcd's v2 proxy, which forwards only the v2 API",
+      fix: urls.length === 0 ? USE_MEMBER : `use the members' endpoints: ${urls.toSorted().join(",")}`,
+    };
+  }
+  const what = version.startsWith('{"etcdserver":')
+    ? "serves etcd's HTTP API but not gRPC, like a reverse proxy or --listen-client-http-urls"
+    : "is a web server that does not serve etcd's v3 API";
+  return { code: "endpoint_foreign", what, fix: USE_MEMBER };
+}
+
+/** @returns undefined if the server reports a member's status. */
+async function statusFailure(url: string, tls: ClientTls, timeoutMs: number): Promise<string | undefined> {
+  const options = { tls, isSecure: false, attemptsMax: 1, ignoresHttpProxy: true };
+  const client = new GrpcClient({ endpoints: [url], ...options });
+  try {
+    await client.call(Maintenance.Status, {}, { timeoutMs });
+    return undefined;
+  } catch (failure) {
+    if (failure instanceof RpcError) return failure.message;
+    throw failure;
+  } finally {
+    client.close();
+  }
+}
+
+/** @returns undefined without an HTTP response, and an empty string for any status but 200. */
+async function bodyOf(
+  url: string,
+  path: string,
+  tls: ClientTls,
+  timeoutMs: number,
+): Promise<string | undefined> {
+  try {
+    const options = { tls: () => tls.options(), timeoutMs };
+    const { status, body } = await requestMember(url, { method: "GET", path }, options);
+    return status === 200 ? body : "";
+  } catch (failure) {
+    if (failure instanceof EnvironmentError) return undefined;
+    throw failure;
+  }
+}
