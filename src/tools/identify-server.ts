@@ -50,7 +50,7 @@ export async function identifyServer(
   // Our own proxy serves the same page as etcd's, but it does forward gRPC.
   if (!NOT_GRPC.test(failure) || version === undefined) return undefined;
   if (proxy.startsWith('{"endpoints":')) {
-    const urls = Array.from(proxy.matchAll(PLAIN_URL), ([, each]) => each).slice(0, ENDPOINTS_MAX);
+    const urls = Array.from(proxy.matchAll(PLAIN_URL), ([, each = ""]) => each).slice(0, ENDPOINTS_MAX);
     return {
       code: "endpoint_proxy",
       what: "is etcd's v2 proxy, which forwards only the v2 API",

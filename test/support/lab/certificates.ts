@@ -12,7 +12,7 @@ export interface Authority {
   /** The file to trust. */
   readonly ca: string;
   /** @param names Subject alternative names, as `DNS:example.com` or `IP:10.0.1.10`; good for servers and clients. */
-  issue(file: string, names: readonly string[]): Promise<Certificate>;
+  issue(file: string, names: readonly string[], subject?: string): Promise<Certificate>;
 }
 
 const NEW_KEY = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes"];
@@ -24,11 +24,11 @@ export async function makeAuthority(lab: Lab): Promise<Authority> {
   await lab.ok("openssl", ["req", "-x509", ...NEW_KEY, ...subject, "-keyout", caKey, "-out", ca]);
   return {
     ca,
-    issue: async (file, names) => {
+    issue: async (file, names, own = `/CN=${file}`) => {
       const at = (ending: string): string => join(lab.dir, `${file}.${ending}`);
       const [key, cert] = [at("key"), at("pem")];
       writeFileSync(at("ext"), `subjectAltName=${names.join(",")}\nextendedKeyUsage=serverAuth,clientAuth\n`);
-      const request = ["req", ...NEW_KEY, "-subj", `/CN=${file}`, "-keyout", key, "-out", at("csr")];
+      const request = ["req", ...NEW_KEY, "-subj", own, "-keyout", key, "-out", at("csr")];
       await lab.ok("openssl", request);
       const sign = ["x509", "-req", "-in", at("csr"), "-CA", ca, "-CAkey", caKey, "-CAcreateserial"];
       await lab.ok("openssl", [...sign, "-days", "2", "-extfile", at("ext"), "-out", cert]);
