@@ -17,6 +17,7 @@ for (const tier of tiers) {
 }
 
 // Tests start the built programs, because the build is published.
+console.error("quorate: building quorate ...");
 await import("./build.ts");
 for (const tier of tiers) {
   process.exitCode = runTool("vitest", ["run", `--project=${tier}*`, ...args]);

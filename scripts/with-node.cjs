@@ -6,16 +6,17 @@ const { existsSync } = require("node:fs");
 const path = require("node:path");
 const { chooseNode, linkNode } = require("./setup/choose-node.cjs");
 const { install, isInstalled } = require("./setup/install.cjs");
-const { ROOT, fail, run } = require("./setup/run.cjs");
+const { ROOT, fail, run, step } = require("./setup/run.cjs");
 
 const node = chooseNode();
+const [file, ...rest] = process.argv.slice(2);
 const isFresh = !isInstalled();
 if (isFresh) install(node);
-// Programs that import quorate need the build. If it fails, bin/quorate still runs the sources.
-if (isFresh || !existsSync(path.join(ROOT, "dist/index.d.ts"))) run(node, ["scripts/build.ts"]);
+// Programs that import quorate need the build. If it fails, bin/quorate still runs the sources. The tests always build.
+if (file !== "scripts/test.ts" && (isFresh || !existsSync(path.join(ROOT, "dist/index.d.ts"))))
+  step("building quorate", () => run(node, ["scripts/build.ts"]));
 linkNode(node);
 
-const [file, ...rest] = process.argv.slice(2);
 const args = [path.join(ROOT, file), ...rest];
 // Without its third argument, execve drops the whole environment under Node 22.
 if (process.execve && process.platform !== "win32") process.execve(node, [node, ...args], process.env);

@@ -4,7 +4,7 @@ const { createHash } = require("node:crypto");
 const fs = require("node:fs");
 const path = require("node:path");
 const { version, platforms } = require("./pinned-node.json");
-const { ROOT, fail, run, runNpm } = require("./run.cjs");
+const { ROOT, fail, run, runNpm, step } = require("./run.cjs");
 
 const DOWNLOADS = path.join(ROOT, ".cache/node");
 const ADVICE = "install Node 24 or newer yourself";
@@ -15,9 +15,15 @@ function fetchNode() {
   const folder = path.join(DOWNLOADS, `${version}-${platform}`);
   if (fs.existsSync(folder)) return folder;
   if (!platforms[platform]) fail(`cannot fetch Node ${version} for ${platform}; ${ADVICE}`);
-  const { name, integrity } = platforms[platform];
+  const pinned = platforms[platform];
+  step(`fetching Node ${version} once (npm package ${pinned.name}, about 55 MB)`, () =>
+    download(pinned, folder),
+  );
+  return folder;
+}
+
+function download({ name, integrity }, folder) {
   const spec = `${name}@${version}`;
-  console.error(`quorate: fetching Node ${version} once (npm package ${name}, about 55 MB) ...`);
 
   // The folder gets its name last, so an interrupted or concurrent fetch never exposes half a Node.
   fs.mkdirSync(DOWNLOADS, { recursive: true });
@@ -45,7 +51,6 @@ function fetchNode() {
     if (!fs.existsSync(folder)) throw error;
   }
   removeStage();
-  return folder;
 }
 
 module.exports = { DOWNLOADS, fetchNode };

@@ -2,7 +2,7 @@
 "use strict";
 const { existsSync, readFileSync } = require("node:fs");
 const path = require("node:path");
-const { ROOT, fail, runNpm } = require("./run.cjs");
+const { ROOT, fail, runNpm, step } = require("./run.cjs");
 
 /** Whether node_modules has each package of the lock file at its version. Optional packages may be absent. */
 function isInstalled() {
@@ -19,8 +19,8 @@ function isInstalled() {
 
 /** Runs `npm ci` under the given Node, because npm omits optional packages whose "engines" exclude its Node. */
 function install(node) {
-  console.error("quorate: installing dependencies once (npm ci) ...");
-  if (!runNpm(node, ["ci", "--include=dev", "--dry-run=false", "--global=false"]))
+  const args = ["ci", "--include=dev", "--dry-run=false", "--global=false"];
+  if (!step("installing dependencies once (npm ci)", () => runNpm(node, args)))
     fail("`npm ci` failed; fix the error above and try again");
 }
 

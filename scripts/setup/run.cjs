@@ -11,6 +11,15 @@ function fail(message) {
   process.exit(1);
 }
 
+/** Announces a slow step, and says when it has succeeded. `work` returns false or exits if it fails. */
+function step(text, work) {
+  const start = Date.now();
+  console.error(`quorate: ${text} ...`);
+  const result = work();
+  if (result !== false) console.error(`quorate:   done in ${((Date.now() - start) / 1000).toFixed(1)} s`);
+  return result;
+}
+
 /** Returns whether the program succeeded. Its output goes to stderr, to keep the command's stdout clean. */
 function run(program, args, options = {}) {
   const { status, error } = spawnSync(program, args, { cwd: ROOT, stdio: ["ignore", 2, 2], ...options });
@@ -38,4 +47,4 @@ function runNpmOnce(node, args, options) {
   return run(node, [cli, ...flags], { env, ...options });
 }
 
-module.exports = { ROOT, fail, run, runNpm };
+module.exports = { ROOT, fail, run, runNpm, step };

@@ -36,7 +36,9 @@ describe("npm start", () => {
   test("fetches a Node once under an old one, says so, and installs and runs with it", async () => {
     const clone = new FakeClone(OLD);
     const { stdout, stderr } = await clone.start();
-    expect(stderr).toMatch(/^quorate: fetching Node 99.0.0 /);
+    expect(stderr.replaceAll(/ \.\.\.\nquorate: +done in [\d.]+ s/g, " DONE")).toMatch(
+      /^quorate: fetching Node 99.0.0 .* DONE\nquorate: installing .* DONE\nquorate: building quorate DONE\n$/,
+    );
     expect(stdout).toBe("fetched\n");
     expect(await clone.start()).toMatchObject({ stdout: "fetched\n", stderr: "" });
     expect(clone.npmCommands).toEqual(["pack", "ci (fetched Node)"]);
