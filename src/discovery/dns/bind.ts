@@ -1,4 +1,5 @@
 /** Binds DNS sockets and turns failures into errors that name the flag and the next step. */
+
 import { createSocket, type Socket } from "node:dgram";
 import { lookup } from "node:dns/promises";
 import { once } from "node:events";
@@ -6,6 +7,7 @@ import { isIPv6, type Server } from "node:net";
 import type { ErrorCode } from "#lib/error-codes.ts";
 import { codeOf, EnvironmentError, messageOf } from "#lib/errors.ts";
 import { joinHostPort } from "#lib/host-port.ts";
+import { portInUse } from "#wire/server/port-in-use.ts";
 
 /** The number of connections that the kernel queues while the event loop is busy. */
 const TCP_BACKLOG = 511;
@@ -65,7 +67,7 @@ function cannotListen(
 ): EnvironmentError {
   const where = `--listen-dns ${joinHostPort(address, port)} (${transport})`;
   const failures: Readonly<Record<string, readonly [ErrorCode, string]>> = {
-    EADDRINUSE: ["port_taken", "the port is in use by another program; stop it or choose another port"],
+    EADDRINUSE: ["port_taken", portInUse(port, "--listen-dns")],
     EACCES: [
       "listen_failed",
       `this user may not use port ${port}; grant CAP_NET_BIND_SERVICE, or choose a port above 1023`,

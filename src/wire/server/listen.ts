@@ -6,6 +6,7 @@ import { lstatSync, unlinkSync } from "node:fs";
 import { type AddressInfo, connect, isIP, type Server } from "node:net";
 import { EnvironmentError } from "#lib/errors.ts";
 import { type HostPort, joinHostPort } from "#lib/host-port.ts";
+import { portInUse } from "./port-in-use.ts";
 
 /** A TCP port (0 picks a free one) or a Unix socket. */
 export type ListenAddress = HostPort | { readonly path: string };
@@ -42,7 +43,7 @@ export async function listen(server: Server, options: ListenOptions): Promise<vo
     }
     await once(server, "listening");
   } catch (error) {
-    throw listenError(options.namedBy, error);
+    throw listenError(options, error);
   }
 }
 
@@ -82,14 +83,15 @@ async function isListening(path: string): Promise<boolean> {
   }
 }
 
-function listenError(namedBy: string, error: unknown): EnvironmentError {
+function listenError({ namedBy, address }: ListenOptions, error: unknown): EnvironmentError {
   const { code = "", message } = error as NodeJS.ErrnoException;
-  const reason = REASONS[code] ?? message;
+  const [flag = ""] = namedBy.split(" ");
+  const reason =
+    code === "EADDRINUSE" && "port" in address ? portInUse(address.port, flag) : (REASONS[code] ?? message);
   return new EnvironmentError("listen_failed", `cannot listen on ${namedBy}: ${reason}`, { cause: error });
 }
 
 const REASONS: Readonly<Record<string, string>> = {
-  EADDRINUSE: "the port is in use; stop the program that uses it, or choose another port",
   EACCES:
     "permission denied; ports below 1024 require CAP_NET_BIND_SERVICE, so grant it or choose a higher port",
   EADDRNOTAVAIL: "this machine does not have that address",

@@ -140,7 +140,7 @@ test("serve exits with 1 and one line when its port is in use", async () => {
   expect(outcome).toMatchObject({
     code: 1,
     stdout: "",
-    stderr: `quorate: cannot listen on --listen-http http://127.0.0.1:${port}: the port is in use; stop the program that uses it, or choose another port\n`,
+    stderr: `quorate: cannot listen on --listen-http http://127.0.0.1:${port}: the port is in use, probably by another quorate, such as \`npm start\` or \`npm run up\`; stop that program (\`sudo ss -ltunp 'sport = :${port}'\` names it), or choose another port with --listen-http\n`,
   });
 });
 

@@ -349,7 +349,7 @@ test("a listen error says that the port is in use, or that the address is not lo
   const used = await start("127.0.0.1", port);
   expect(used).toBeInstanceOf(EnvironmentError);
   expect(String(used)).toContain(
-    `cannot listen on --listen-http http://127.0.0.1:${port}: the port is in use; stop the program that uses it`,
+    `cannot listen on --listen-http http://127.0.0.1:${port}: the port is in use, probably by another quorate`,
   );
   expect(String(await start("192.0.2.1", 0))).toContain("this machine does not have that address");
   taken.close();

@@ -34,7 +34,7 @@ test("listen binds IPv4 and IPv6 addresses, and prefers IPv4 for a host name", a
 test("listen explains a port in use, a foreign address and an unknown host", async () => {
   const port = portOf(await open({ host: "127.0.0.1", port: 0 }));
   await expect(open({ host: "127.0.0.1", port })).rejects.toThrow(
-    "cannot listen on --flag URL: the port is in use; stop the program that uses it, or choose another port",
+    /^cannot listen on --flag URL: the port is in use, probably by .* or choose another port with --flag$/,
   );
   await expect(open({ host: "192.0.2.1", port: 0 })).rejects.toThrow(
     "this machine does not have that address",

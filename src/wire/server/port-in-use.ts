@@ -1,0 +1,17 @@
+/** Explains EADDRINUSE. Pure. */
+
+const ETCD = "an etcd that the system started (`systemctl status etcd`), or another quorate";
+const USUAL_HOLDERS: Readonly<Record<number, string>> = {
+  53: "systemd-resolved or another DNS server",
+  2379: ETCD,
+  2380: ETCD,
+};
+
+/** @param flag The flag that sets the port, with its dashes. */
+export function portInUse(port: number, flag: string): string {
+  const holder = USUAL_HOLDERS[port] ?? "another quorate, such as `npm start` or `npm run up`";
+  return (
+    `the port is in use, probably by ${holder}; stop that program (\`sudo ss -ltunp 'sport = :${port}'\` names it), ` +
+    `or choose another port with ${flag}`
+  );
+}
