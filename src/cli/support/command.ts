@@ -1,6 +1,7 @@
 /** The interface of a command, and the handling of flags, help and warnings that commands share. */
 import type { FlagGroups } from "#lib/flags/flags.ts";
 import { type ParsedFlags, parseFlags, refuseArguments } from "#lib/flags/parse.ts";
+import { printable } from "#lib/terminal/printable.ts";
 import { helpText, type Manual } from "./manual.ts";
 
 /** A separate exit code lets a script start a proxy instead of a member. */
@@ -53,9 +54,9 @@ export function defineCommand<G extends FlagGroups>(definition: CommandDefinitio
   };
 }
 
-/** Prints a line for the user on standard error, because standard output is for scripts. */
+/** Prints a line for the user on standard error, because standard output is for scripts. It may quote a server. */
 export function printNote(sentence: string): void {
-  process.stderr.write(`quorate: ${sentence}\n`);
+  process.stderr.write(`quorate: ${sentence.split("\n").map(printable).join("\n  ")}\n`);
 }
 
 /** Rewrites `help COMMAND [SUBCOMMAND]` as `COMMAND [SUBCOMMAND] --help`. It drops flags, which could hide `--help`. */
