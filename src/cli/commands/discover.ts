@@ -6,6 +6,7 @@
 
 import { tokenService } from "#client/http/token-service.ts";
 import { parseTokenUrl } from "#client/http/token-url.ts";
+import { checkMemberName } from "#client/registration/check-member-name.ts";
 import type { InitialCluster } from "#client/registration/initial-cluster.ts";
 import type { RegistrationProgress } from "#client/registration/rules.ts";
 import { registerV2 } from "#client/v2/protocol.ts";
@@ -174,10 +175,11 @@ function variablesOf(
 
 /** @throws UsageError for a registration that the service or etcd would reject. */
 function checkRequest({ tokenUrl, name, peerUrls }: RegistrationRequest): void {
-  if (name === "") throw new UsageError("--name is missing: give this member a unique name");
-  // etcd accepts spaces, but a shell would split the output at them. "=" and "," are separators in --initial-cluster.
-  if (/[\s\p{C}=,]/u.test(name))
-    throw new UsageError(`--name ${JSON.stringify(name)} must not contain white space, "=" or ","`);
+  checkMemberName(name);
+  if (/\s/.test(name)) {
+    const problem = "contains white space, at which a shell would split this command's output";
+    throw new UsageError(`--name ${JSON.stringify(name)} ${problem}; choose a name such as infra1`);
+  }
   if (peerUrls.length === 0)
     throw new UsageError(
       "--peer-urls is missing: set it to this member's peer URL, such as http://HOST:2380",

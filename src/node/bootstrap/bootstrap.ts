@@ -4,6 +4,7 @@
  * `server/etcdmain/etcd.go`.
  */
 
+import { checkMemberName } from "#client/registration/check-member-name.ts";
 import { type InitialCluster, initialCluster } from "#client/registration/initial-cluster.ts";
 import { ClusterFullError } from "#client/registration/rules.ts";
 import {
@@ -54,6 +55,8 @@ const FOUNDED_TIMEOUT_MS = 1000;
 export async function bootstrap(config: NodeConfig, tools: BootstrapTools): Promise<Bootstrap> {
   const addresses = new RetryingResolver(tools.names, tools.logger, tools.signal);
   checkJoinsWithoutToken(config);
+  // etcd accepts an empty name in a static list.
+  if (config.name !== "" || discoveryToken(config) !== "") checkMemberName(config.name);
   if (config.initialClusterState === "existing") {
     const cluster = await givenCluster(config, "member", addresses, tools);
     const newestVersion = newestSupported(config.pinnedVersion);

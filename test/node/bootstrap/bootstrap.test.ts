@@ -33,6 +33,20 @@ function tools(client: ClusterClient = NOBODY, names: NameResolver = zone({}, {}
 const A = "http://a:2380";
 const B = "http://b:2380";
 
+test.each([
+  ["a,b", "--discovery=http://127.0.0.1:1/t", '--name "a,b" contains a comma'],
+  ["a=b", "--discovery-srv=example.com", '--name "a=b" contains "="'],
+  ["a,b", "--initial-cluster-state=existing", '--name "a,b" contains a comma'],
+  ["a\u202e", "--initial-cluster-state=new", "contains a control or invisible character"],
+  ["", "--discovery=http://127.0.0.1:1/t", "--name is missing"],
+])("the name %j with %s is rejected before any request", async (name, flag, message) => {
+  await expect(bootstrap(config(`--name=${name}`, flag), tools())).rejects.toThrow(message);
+});
+
+test("a member's name may contain a space, as in etcd", async () => {
+  expect(await bootstrap(config("--name=a b"), tools())).toMatchObject({ members: [{ name: "a b" }] });
+});
+
 describe("static bootstrap", () => {
   const given = (...argv: string[]) =>
     config("--name=a", `--initial-advertise-peer-urls=${A}`, `--initial-cluster=a=${A},b=${B}`, ...argv);

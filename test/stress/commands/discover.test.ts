@@ -186,9 +186,9 @@ describe("discover reports bad usage", () => {
     [{ discovery: "http://d/new" }, "it creates a new token on each request"],
     [{ "peer-urls": "http://a" }, "has no port"],
     [{ "peer-urls": "ftp://a:1" }, 'has the scheme "ftp"'],
-    [{ name: "a b" }, '"a b" must not contain white space, "=" or ","'],
-    [{ name: "a=b" }, '"a=b" must not contain white space, "=" or ","'],
-    [{ name: "a,b" }, '"a,b" must not contain white space, "=" or ","'],
+    [{ name: "a b" }, '"a b" contains white space'],
+    [{ name: "a=b" }, '"a=b" contains "="'],
+    [{ name: "a,b" }, '"a,b" contains a comma'],
     [{ format: "toml" }, "expected env or export or flags or json"],
     [{ timeout: "1000h" }, "expected a duration from 0s to 500h"],
   ])("in one line for %j", async (changed, message) => {
