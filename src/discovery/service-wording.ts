@@ -14,6 +14,9 @@ export function serviceWording(options: ServeOptions): Wording {
     switch (msg) {
       case "serving DNS":
         return "hidden";
+      case "report refused":
+        // Members that start together report at the same moment, and the slower ones simply repeat their reports.
+        return fields["code"] === "report_stale" ? "hidden" : { text: msg, fields };
       case "ready to serve discovery requests":
         return banner(options, fields);
       case "member registered": {
@@ -21,7 +24,10 @@ export function serviceWording(options: ServeOptions): Wording {
         return { text: `member ${quoted(textOf(name))} registered${how} (${count})`, fields: rest };
       }
       case "token complete":
-        return { text: `token complete (${count}); the members can now form their cluster`, fields: rest };
+        return {
+          text: `token complete (${count}); the cluster can form, and extra members can become proxies`,
+          fields: rest,
+        };
       default:
         return { text: msg, fields };
     }

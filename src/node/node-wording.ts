@@ -37,13 +37,23 @@ export const HIDDEN_LINES: ReadonlySet<string> = new Set([
 
 type Rule = (fields: LogFields) => Phrase | "hidden";
 
+const SRV_LINE = /^get cluster for \S+ SRV$/;
+
+/** One of the two record sets is always missing. If both are, the fatal error gives the reasons. */
+const srvRule: Rule = ({ "found-cluster": members, "discovery-srv": domain, error }) =>
+  textOf(members) === ""
+    ? "hidden"
+    : { text: "found the members in DNS", fields: { domain, members, error } };
+
 /** Each output needs its own wording, which remembers the earlier lines. */
 export function nodeWording(): Wording {
   const rules = new Map(Object.entries(nodeRules()));
   return (msg, fields, { level, caller }) => {
     const isDetail =
       caller === "raft" ? level === "info" : caller === "node/start-failure" && level === "warn";
-    return isDetail || HIDDEN_LINES.has(msg) ? "hidden" : rules.get(msg)?.(fields);
+    return isDetail || HIDDEN_LINES.has(msg)
+      ? "hidden"
+      : (SRV_LINE.test(msg) ? srvRule : rules.get(msg))?.(fields);
   };
 }
 
@@ -54,6 +64,7 @@ export function nodeRules(): Readonly<Record<string, Rule>> {
 function discoveryRules(): Record<string, Rule> {
   const names: string[] = [];
   let hasHinted = false;
+  let lastReason: unknown;
   const found = (name: unknown): "hidden" => {
     names.push(quoted(textOf(name)));
     return "hidden";
@@ -86,6 +97,13 @@ function discoveryRules(): Record<string, Rule> {
       level: "info",
       text: "the cluster is full, so this node becomes a proxy",
     }),
+    "waiting to join the cluster": ({ reason, remaining, waited }) => {
+      const isRepeated = reason === lastReason && remaining !== undefined;
+      lastReason = reason;
+      return isRepeated
+        ? { text: `replacing the silent member in ${textOf(remaining)}` }
+        : { text: `waiting to join the cluster: ${textOf(reason)}`, fields: { remaining, waited } };
+    },
     "endpoints found": ({ endpoints }) => ({ text: "forwarding to the members", fields: { endpoints } }),
     "failed to verify flags": (fields) => ({ level: "fatal", text: "cannot start", fields }),
     "discovery failed": (fields) => ({ text: "cannot start", fields }),
@@ -113,7 +131,7 @@ function memberRules(): Record<string, Rule> {
     };
   return {
     "starting an etcd server": (fields) => ({
-      text: `${fields["member-initialized"] ? "restarting" : "starting"} member ${textOf(fields["name"])}`,
+      text: `${fields["member-initialized"] ? "restarting" : "starting"} member ${quoted(textOf(fields["name"]))}`,
       fields: { "data-dir": fields["data-dir"], "peer-urls": fields["initial-advertise-peer-urls"] },
     }),
     "now serving peer/client/metrics": (fields) => {

@@ -39,3 +39,12 @@ test("a terminal hides Raft's steps but shows its warnings", () => {
   expect(line("info", "raft", "a became candidate at term 2")).toBe("");
   expect(line("warn", "raft", "a stepped down")).toContain("WARN a stepped down");
 });
+
+test("a terminal shows the members that DNS lists, but not the absence of the other record set", () => {
+  const line = prettyLine({ hasColor: false, wording: nodeWording() });
+  const absent = { "found-cluster": [], error: "no such host" };
+  expect(line("info", "node/bootstrap", "get cluster for etcd-server-ssl SRV", absent)).toBe("");
+  expect(
+    line("info", "node/bootstrap", "get cluster for etcd-server SRV", { "found-cluster": ["a=b"] }),
+  ).toContain("found the members in DNS members=a=b");
+});

@@ -14,7 +14,7 @@ export interface Newcomer extends Registrant {
 }
 
 export type JoinDecision = { readonly reason: string } & (
-  | { readonly type: "wait" }
+  | { readonly type: "wait"; readonly leftMs?: number }
   | { readonly type: "full" }
   | { readonly type: "add" }
   | { readonly type: "remove" | "promote"; readonly member: Member }
@@ -63,8 +63,13 @@ function removeIfDead(member: Member, self: Newcomer, seen: Observation): JoinDe
   // A learner with our address is left from our own earlier attempt, and has no vote.
   const neededMs = member.isLearner && sharesUrl(member, self) ? 0 : self.replaceAfterMs;
   const reason = describeMember(member, seen);
-  if (silenceMs(member, seen) >= neededMs) return { type: "remove", member, reason };
-  return { type: "wait", reason: `${reason}; it is replaced after ${formatDuration(neededMs)} of silence` };
+  const silentMs = silenceMs(member, seen);
+  if (silentMs >= neededMs) return { type: "remove", member, reason };
+  return {
+    type: "wait",
+    reason: `${reason}; it is replaced after ${formatDuration(neededMs)} of silence`,
+    ...(silentMs >= 0 && { leftMs: neededMs - silentMs }),
+  };
 }
 
 /** @returns -1 unless the member is silent. */

@@ -1,5 +1,6 @@
 /** Takes a machine from an empty disk to a voting member, for both `quorate join` and `quorate node --discovery-replace`. */
 import { setMaxListeners } from "node:events";
+import { checkMemberName } from "#client/registration/check-member-name.ts";
 import { type InitialCluster, initialCluster, memberValue } from "#client/registration/initial-cluster.ts";
 import { ClusterFullError, type Registrant } from "#client/registration/rules.ts";
 import { clusterByToken, pause, type RegistrationMark } from "#client/registration/token-protocol.ts";
@@ -63,6 +64,12 @@ interface Formed {
   readonly peerUrls: readonly string[];
   readonly newcomer: Newcomer;
 }
+
+/** The work beside a started member, in order. */
+type Step =
+  | "check whether this member votes"
+  | "promote this member"
+  | "report the members to the discovery service";
 
 /** After this many polls, the member starts although a peer has not applied its addition. */
 const AGREEMENT_POLLS_MAX = 10;
@@ -144,8 +151,9 @@ export class Joiner {
   /**
    * Runs beside the member after every start: promotes it if necessary, and reports the members to the token.
    * @param founderKey The key of the process that registered, which the first report needs.
+   * @param begins Receives each step after the first, so that a failure is not blamed on a step that succeeded.
    */
-  async finish(founderKey: string): Promise<void> {
+  async finish(founderKey: string, begins: (step: Step) => void): Promise<void> {
     const { config, signal } = this.#options;
     const probe = new PeerProbe(config, this.#access, [], signal);
     const { clusterId, isLearner } = await this.#awaitStart(probe);
@@ -153,7 +161,9 @@ export class Joiner {
       { clusterId, peerUrls: this.#self.peerUrls },
       probe,
       async (replacement, cluster) => {
+        begins("promote this member");
         if (isLearner) await replacement.finish(this.#self);
+        begins("report the members to the discovery service");
         await this.#report(replacement, cluster, founderKey);
       },
     );
@@ -162,7 +172,7 @@ export class Joiner {
   /** Asks this machine's own member, so that a promotion does not depend on the discovery service. */
   async #awaitStart(probe: PeerProbe): Promise<{ clusterId: bigint; isLearner: boolean }> {
     const { peerUrls } = this.#self;
-    const wait = waitLog(this.#options.logger, this.#clock.now);
+    const wait = waitLog(this.#options.logger, this.#clock.now, "waiting for this member to start");
     for (let poll = 1; ; poll++) {
       const [view] = await probe.views(peerUrls);
       const own = view?.members.find((member) => sharesUrl(member, this.#self) && member.name !== "");
@@ -201,6 +211,7 @@ export class Joiner {
   }
 
   async #situation(): Promise<Situation> {
+    checkMemberName(this.#self.name);
     const { size, values, current } = await this.#token.read();
     const cluster = initialCluster(values, this.#token.protocol.token);
     const founderUrls = [...cluster.members.values()].flat();
@@ -301,15 +312,18 @@ export class Joiner {
 
 /** Runs `Joiner.finish`. A failure is only logged, because the member must keep running. */
 export async function finishJoin(options: JoinerOptions, founderKey: string): Promise<void> {
+  let step: Step = "check whether this member votes";
   try {
-    await new Joiner(options).finish(founderKey);
+    await new Joiner(options).finish(founderKey, (next) => {
+      step = next;
+    });
   } catch (error) {
-    if (!options.signal.aborted) logUnfinished(options.logger, error);
+    if (!options.signal.aborted) logUnfinished(options.logger, step, error);
   }
 }
 
-export function logUnfinished(logger: Logger, error: unknown): void {
+export function logUnfinished(logger: Logger, step: Step, error: unknown): void {
   if (error instanceof RefusedError || error instanceof EnvironmentError)
-    logger.warn("failed to promote or report this member; the next start tries again", { error });
-  else logBug(logger, "promotion or report of this member", error);
+    logger.warn(`failed to ${step}; the member keeps running, and its next start tries again`, { error });
+  else logBug(logger, step, error);
 }

@@ -54,7 +54,7 @@ export async function finishNativeJoin(
     const report = (): Promise<void> => new Joiner(options).report(clusterId, founderKey());
     await keepReporting(report, (ms) => pause(ms, signal), options.logger);
   } catch (error) {
-    if (!signal.aborted) logUnfinished(logger, error);
+    if (!signal.aborted) logUnfinished(logger, "report the members to the discovery service", error);
   }
 }
 

@@ -19,7 +19,7 @@ import {
 import type { JoinRecord } from "./join-record.ts";
 import { type Observation, observe } from "./liveness.ts";
 import type { Admission, JoinLock, RunningCluster } from "./survey.ts";
-import { type JoinClock, type JoinLogger, waitLog } from "./wait-log.ts";
+import { type JoinClock, type JoinLogger, type WaitLog, waitLog } from "./wait-log.ts";
 
 export const POLL_MS = 1000;
 /** A member change is not sent once its survey is older than this. */
@@ -35,7 +35,6 @@ export class Replacement {
   readonly #cluster: RunningCluster;
   readonly #clock: JoinClock;
   readonly #logger: JoinLogger;
-  readonly #wait: (reason: string) => void;
   #seen: Observation | undefined;
   #isAddRefused = false;
 
@@ -43,24 +42,26 @@ export class Replacement {
     this.#cluster = cluster;
     this.#clock = clock;
     this.#logger = logger;
-    this.#wait = waitLog(logger, clock.now);
   }
 
   /** Waits, without a time limit, until this machine has been added or is not needed. */
   enter(self: Newcomer): Promise<Entry> {
-    return this.#poll(async () => {
+    const wait = waitLog(this.#logger, this.#clock.now);
+    return this.#poll(wait, async () => {
       const seen = await this.observe();
-      const { type, reason } = this.#decide(self, seen);
+      const decision = this.#decide(self, seen);
+      const { type, reason } = decision;
       if (type === "full") return { type, reason, members: seen.members };
       if (type !== "wait") return this.#locked((lock) => this.#change(self, lock));
-      this.#wait(reason);
+      wait(reason, decision.leftMs);
       return undefined;
     });
   }
 
   /** Runs beside the started member until no step of its join is left. */
   async finish(self: Registrant): Promise<void> {
-    await this.#poll(() => this.tryFinish(self).then(() => true));
+    const wait = waitLog(this.#logger, this.#clock.now, "waiting to become a voting member");
+    await this.#poll(wait, () => this.tryFinish(self).then(() => true));
   }
 
   /** One attempt of `finish`. @throws EnvironmentError if a step is left. */
@@ -154,7 +155,7 @@ export class Replacement {
     }
   }
 
-  async #poll<T>(attempt: () => Promise<T | undefined>): Promise<T> {
+  async #poll<T>(wait: WaitLog, attempt: () => Promise<T | undefined>): Promise<T> {
     for (;;) {
       try {
         const result = await attempt();
@@ -162,7 +163,7 @@ export class Replacement {
       } catch (error) {
         if (!(error instanceof EnvironmentError)) throw error;
         if (error.code === "unhealthy") this.#isAddRefused = true;
-        this.#wait(error.message);
+        wait(error.message);
       }
       await this.#clock.sleep(POLL_MS);
     }

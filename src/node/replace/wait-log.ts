@@ -1,6 +1,9 @@
-/** Says why a machine waits, without repeating the line for every poll. Pure. */
+/** Says why a machine waits and for how long, without repeating the line for every poll. Pure. */
+import { formatDuration } from "#lib/flags/flags.ts";
 
-const REPEAT_MS = 30_000;
+/** An unchanged reason is repeated ever less often, and a countdown ever more often, within these limits. */
+const COUNTDOWN_MS = { min: 10_000, max: 60_000 };
+const REPEAT_MS = { min: 30_000, max: 600_000 };
 
 export interface JoinClock {
   /** Monotonic milliseconds. */
@@ -13,11 +16,24 @@ export interface JoinLogger {
   info(msg: string, fields: Readonly<Record<string, unknown>>): void;
 }
 
-export function waitLog(logger: JoinLogger, now: () => number): (reason: string) => void {
-  let last = { reason: "", atMs: 0 };
-  return (reason) => {
-    if (reason === last.reason && now() - last.atMs < REPEAT_MS) return;
-    last = { reason, atMs: now() };
-    logger.info("waiting to join the cluster", { reason });
+/** @param leftMs The time until the wait ends, if that is known. */
+export type WaitLog = (reason: string, leftMs?: number) => void;
+
+export function waitLog(logger: JoinLogger, now: () => number, msg = "waiting to join the cluster"): WaitLog {
+  let last = { key: "", sinceMs: 0, nextMs: 0 };
+  return (reason, leftMs) => {
+    const [key, nowMs] = [`${leftMs === undefined} ${reason}`, now()];
+    if (key === last.key && nowMs < last.nextMs) return;
+    const sinceMs = key === last.key ? last.sinceMs : nowMs;
+    const waitedMs = nowMs - sinceMs;
+    const { min, max } = leftMs === undefined ? REPEAT_MS : COUNTDOWN_MS;
+    const pauseMs = leftMs === undefined ? waitedMs : leftMs / 2;
+    last = { key, sinceMs, nextMs: nowMs + Math.min(max, Math.max(min, pauseMs)) };
+    if (leftMs !== undefined) logger.info(msg, { reason, remaining: inSeconds(leftMs) });
+    else logger.info(msg, { reason, waited: waitedMs === 0 ? undefined : inSeconds(waitedMs) });
   };
+}
+
+function inSeconds(ms: number): string {
+  return formatDuration(Math.max(1, Math.round(ms / 1000)) * 1000);
 }

@@ -6,6 +6,6 @@ export function joinWording(): Wording {
   const others = nodeWording();
   return (msg, fields, source) =>
     msg.startsWith("starting etcd")
-      ? { text: `${msg}; its own log follows`, fields }
+      ? { text: `${msg}; its own log follows`, fields: { ...fields, "initial-cluster": undefined } }
       : others(msg, fields, source);
 }

@@ -45,6 +45,13 @@ function outcome(self: Newcomer, seen: Observation, isAddRefused = false): strin
   return "member" in decision ? `${decision.type} ${decision.member.name}` : decision.type;
 }
 
+test("a wait for a silent member says how much time is left", () => {
+  expect(decideJoin(newcomer(), observation([ALIVE, ALIVE, silent(500)]), false)).toMatchObject({
+    leftMs: 1500,
+  });
+  expect(decideJoin(newcomer(), observation([ALIVE, ALIVE, UNKNOWN]), false)).not.toHaveProperty("leftMs");
+});
+
 test.for<[string, Partial<Newcomer>, Liveness[], string]>([
   ["reports a full cluster when no member is dead", {}, [ALIVE], "full"],
   ["waits when a member has not been silent long enough", {}, [silent(AFTER_MS - 1)], "wait"],
