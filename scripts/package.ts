@@ -33,7 +33,7 @@ const FLAGS = {
 
 const print = (line: string): void => void process.stdout.write(`${line}\n`);
 
-function main(argv: readonly string[]): number {
+async function main(argv: readonly string[]): Promise<number> {
   const { values, rest, help } = parseFlags(FLAGS, argv, process.env, PREFIX);
   if (help) {
     print(`npm run package -- [FLAGS]\n\n${describeFlags(FLAGS, PREFIX)}`);
@@ -52,7 +52,7 @@ function main(argv: readonly string[]): number {
   mkdirSync(output, { recursive: true });
   const stage = mkdtempSync(resolve(output, ".stage-"));
   process.on("exit", () => rmSync(stage, { recursive: true }));
-  const tree = assembleTree(join(stage, "tree"), version, nodeFolder === "" ? fetchNode() : nodeFolder);
+  const tree = await assembleTree(join(stage, "tree"), version, nodeFolder === "" ? fetchNode() : nodeFolder);
   if (only === "rootfs") assembleImageRoot(tree, cleared(join(output, "rootfs")));
   for (const [format, name, write] of [
     ["archive", `quorate-${version}-linux-${ARCHITECTURE}.tar.gz`, writeArchive],

@@ -1,7 +1,7 @@
 # The highly available discovery service: HAProxy, three front ends and a store of three members. From the root of a clone:
 #   docker build -f deploy/container/Dockerfile -t quorate .
 #   DISCOVERY_PEM=/path/to/discovery.pem docker compose -f deploy/container/compose-ha.yaml up
-# docs/discovery/high-availability.md shows how to create discovery.pem. Any front end and any member may fail, but not the host.
+# `quorate docs discovery/high-availability` shows how to create discovery.pem. Any front end and any member may fail, but not the host.
 name: quorate-ha
 
 x-store: &store

@@ -1,6 +1,7 @@
 /** The Debian package. Its control file and scripts are in the folder `debian`. */
 import { globSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import { gzipSync } from "node:zlib";
 import { must } from "#lib/assert.ts";
 import { ARCHITECTURE, copy, link, run, write } from "./files.ts";
 import { binariesOf, CURRENT, installTree, type Tree } from "./tree.ts";
@@ -16,6 +17,15 @@ export function writeDeb(tree: Tree, stage: string, file: string, level: number)
     copy(join(systemd, unit), join(stage, "usr/lib/systemd/system", unit));
   for (const name of ["sysusers", "tmpfiles"])
     copy(join(systemd, `${name}.conf`), join(stage, `usr/lib/${name}.d/quorate.conf`));
+  const share = join(tree.folder, "share");
+  for (const page of globSync("man/*/*", { cwd: share }))
+    write(join(stage, "usr/share", `${page}.gz`), gzipSync(readFileSync(join(share, page)), { level: 9 }));
+  // Debian's zsh has another folder for the functions of packages.
+  for (const script of globSync("{bash-completion,zsh,fish}/*/*", { cwd: share }))
+    copy(
+      join(share, script),
+      join(stage, "usr/share", script.replace("site-functions", "vendor-completions")),
+    );
   const licenses = ["NOTICE", "LICENSE", "THIRD-PARTY-LICENSES"].map((name) =>
     readFileSync(join(tree.folder, name)),
   );

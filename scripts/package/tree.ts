@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { licenseOf } from "../license-of.ts";
 import { root } from "../tools.ts";
 import { copy, link, linkFolder, run, write } from "./files.ts";
+import { shareFiles } from "./share.ts";
 import { unbundledFolders } from "./unbundled.ts";
 
 export interface Tree {
@@ -22,16 +23,19 @@ const UNUSED = new RegExp(
 );
 
 /**
- * Copies the files that npm publishes, the libraries that the build does not contain, and Node.
+ * Copies the files that npm publishes, the libraries that the build does not contain, and Node. Adds man pages and
+ * completion scripts.
  * @param nodeFolder A folder with Node's `bin/node` and `LICENSE`.
  */
-export function assembleTree(folder: string, version: string, nodeFolder: string): Tree {
+export async function assembleTree(folder: string, version: string, nodeFolder: string): Promise<Tree> {
   const manifest = JSON.parse(readFileSync(join(root, "package.json"), "utf8")) as { files: string[] };
   const libraries = unbundledFolders();
   const code = filesIn(libraries).filter((file) => LOADABLE.test(file) && !UNUSED.test(file));
   for (const file of [...filesIn(manifest.files), ...code]) copy(join(root, file), join(folder, file));
   copy(join(nodeFolder, "bin/node"), join(folder, RUNTIME));
   write(join(folder, "package.json"), JSON.stringify({ ...manifest, version }, undefined, 2));
+  // `man` finds share/man next to any bin folder on the PATH.
+  for (const [file, text] of await shareFiles(version)) write(join(folder, "share", file), text);
 
   const bundled = readFileSync(join(root, "dist/licenses.txt"), "utf8");
   const copied = libraries

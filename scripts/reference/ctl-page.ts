@@ -11,8 +11,9 @@ Each global flag overrides an environment variable: \`--endpoints\` is \`ETCDCTL
 export async function ctlPage(): Promise<string[]> {
   return [
     "# quorate ctl",
-    "Commands for the v3 API. See also the [introduction](../develop/ctl.md).",
+    sentence(ROOT.summary),
     codeBlock("quorate ctl COMMAND [FLAGS]"),
+    "The commands use the v3 API. See also the [introduction](../develop/ctl.md).",
     "Examples:",
     codeBlock(examplesOf("quorate ctl", ROOT).join("\n")),
     GLOBAL_FLAGS_INTRODUCTION,

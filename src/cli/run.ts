@@ -72,6 +72,16 @@ export const COMMANDS: CommandLoaders = {
     summary: "move the registry between SQLite and etcd, or restore a backup",
     load: async () => (await import("./commands/registry.ts")).registry,
   },
+  docs: {
+    group: "Get help",
+    summary: "print a page of the documentation",
+    load: async () => (await import("./commands/docs.ts")).docs,
+  },
+  completion: {
+    group: "Get help",
+    summary: "print a completion script for a shell",
+    load: async () => (await import("./commands/completion.ts")).completion,
+  },
 };
 
 export const QUORATE: Manual = {
@@ -79,20 +89,31 @@ export const QUORATE: Manual = {
   examples: [
     "# Watch a cluster form on this machine\nquorate up",
     "# Run the service, and create a token in a second terminal\nquorate serve\nquorate new --size 3",
+    "# Learn about a command\nquorate help serve",
   ],
   flags: {},
-  subcommands: COMMANDS,
+  subcommands: {
+    ...COMMANDS,
+    help: builtIn("print a command's flags and examples", "quorate help serve"),
+    version: builtIn("print the version", "quorate version"),
+  },
 };
 
-export const MORE_HELP = `Run \`quorate help COMMAND\` for a command's flags and examples, and \`quorate version\` for the version.
-Flags can also be set as environment variables: --max-size is QUORATE_MAX_SIZE.
+export const MORE_HELP = `Flags can also be set as environment variables: --max-size is QUORATE_MAX_SIZE.
 \`quorate node\` uses the prefix ETCD_, and \`quorate ctl\` uses ETCDCTL_.`;
 
 /** Other names of commands, which help does not show. */
 const SYNONYMS: ReadonlyMap<string, string> = new Map([
   ["token create", "new"],
   ["token new", "new"],
+  ["ctl completion", "completion"],
 ]);
+
+/** Describes a command that `runCli` answers itself. */
+function builtIn(summary: string, example: string): ManualEntry {
+  const manual = { help: summary, examples: [example], flags: {}, argumentWords: [] };
+  return { group: "Get help", summary, load: () => Promise.resolve(manual) };
+}
 
 /** The other commands are loaded only when there is a variable that this one does not know. */
 async function warningsFor(command: Command, commands: CommandLoaders): Promise<readonly string[]> {
@@ -114,6 +135,11 @@ export async function runCli(argv: readonly string[], commands: CommandLoaders =
       const { VERSION } = await import("#lib/version.ts");
       process.stdout.write(`quorate ${VERSION}\n`);
       return 0;
+    }
+    if (name === "__complete") {
+      const found = await (await import("./support/complete.ts")).complete(QUORATE, rest);
+      process.stdout.write(found?.map((line) => `${line}\n`).join("") ?? "");
+      return found === undefined ? 1 : 0;
     }
     refuseRemoved(`quorate ${name}`);
     const command = Object.hasOwn(commands, name) ? commands[name] : undefined;

@@ -28,9 +28,3 @@ test("the messages are in alphabetical order, ignoring case and punctuation", ()
   const keys = messages.map((message) => message.toLowerCase().replaceAll(/\W+/g, " ").trim());
   expect(keys).toEqual(keys.toSorted());
 });
-
-test("the pages that doctor recommends exist", () => {
-  const pages = sources.filter(isDoctor).flatMap((file) => read(file).match(/docs\/[\w/-]+\.md/g) ?? []);
-  expect(pages).not.toEqual([]);
-  expect(pages.filter((page) => !tracked.includes(page))).toEqual([]);
-});

@@ -2,7 +2,8 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { ROOT, read, tracked } from "./support/files.ts";
+import { pageText } from "#cli/commands/docs.ts";
+import { linesMatching, ROOT, read, tracked } from "./support/files.ts";
 
 const INDEX = "docs/README.md";
 const SENTENCE_WORDS_MAX = 35;
@@ -66,4 +67,19 @@ test("pages that code and deployment files name exist", () => {
   // A web page links to `docs/a/b.md` as `docs/a/b`.
   const exists = (path: string): boolean => [path, `${path}.md`].some((to) => existsSync(join(ROOT, to)));
   expect(named.filter(({ path }) => !exists(path))).toEqual([]);
+});
+
+const shipped = tracked.filter((file) => /^(?:src|deploy)\//.test(file) && !file.endsWith(".md"));
+
+test("every `quorate docs PAGE SECTION` in a message or deployment file prints that section", async () => {
+  const pointers = shipped.flatMap((file) => [
+    ...read(file).matchAll(/quorate docs ([a-z][\w/.-]*)(?: ([\w-]+))?/g),
+  ]);
+  expect(pointers.length).toBeGreaterThan(15);
+  for (const [, page = "", section] of pointers) await expect(pageText(page, section)).resolves.toMatch(/^#/);
+});
+
+// Comments in src are for readers of the repository.
+test("messages and deployment files name `quorate docs PAGE`, not a path that means nothing on a server", () => {
+  expect(linesMatching(shipped, /^(?!\s*(?:\/?\*|\/\/)).*(?<![\w/])docs\/[\w/.-]+\.md/)).toEqual([]);
 });

@@ -1,5 +1,5 @@
 # The cluster of ../cluster.yaml with TLS, among its members and towards clients. The certificates are in the secret
-# etcd-certificates, and docs/cluster/kubernetes.md shows how to create them.
+# etcd-certificates, and `quorate docs cluster/kubernetes` shows how to create them.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:

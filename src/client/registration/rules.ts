@@ -24,7 +24,7 @@ export class ClusterFullError extends RefusedError {
       "cluster_full",
       `discovery: cluster is full: the token is for ${plural(values.length, "member")}, and ${values.join(",")} registered first; to grow the ` +
         "running cluster use `etcdctl member add`; for a new cluster get a new token with `quorate " +
-        "new`; to replace a dead member use `quorate join` (docs/cluster/replace.md)",
+        "new`; to replace a dead member use `quorate join` (see `quorate docs cluster/replace`)",
     );
     this.values = values;
   }

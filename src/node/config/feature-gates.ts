@@ -76,6 +76,7 @@ export const FEATURES = Object.keys(FEATURE_GATES) as readonly Feature[];
 
 export const FEATURE_GATES_FLAG: Flag<Partial<Features>> = {
   ...text(`features to turn on or off: ${FEATURES.join(", ")}`, "", "NAME=BOOL"),
+  choices: FEATURES.flatMap((name) => [`${name}=true`, `${name}=false`]),
   fallback: {},
   parse: (list) =>
     Object.fromEntries(

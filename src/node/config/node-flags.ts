@@ -4,11 +4,11 @@
  * Source: etcd `server/etcdmain/{config,help}.go`, `server/embed/config.go`.
  */
 
-import { boolean, type FlagValues, flagsOf, formerly, text } from "#lib/flags/flags.ts";
+import { boolean, type FlagValues, flagsOf, formerly, text, withChoices } from "#lib/flags/flags.ts";
 import { goChoice, goDuration, goInteger, goList, goOrigins, goUrls } from "#lib/flags/go-values.ts";
 import { NAME_SERVER_FLAG } from "#lib/flags/name-server-flag.ts";
 import { type GivenFlags, valuesOf } from "#lib/flags/parse.ts";
-import { LOG_FORMAT_FLAG } from "#lib/log/log-format-flag.ts";
+import { LOG_FORMAT_FLAG, LOG_FORMATS } from "#lib/log/log-format-flag.ts";
 import { isAtLeast } from "#wire/proto/etcd-version.ts";
 import { FEATURE_GATES_FLAG, type Features, resolveFeatures } from "./feature-gates.ts";
 import { formerFlags, withCurrentNames } from "./former-flags.ts";
@@ -20,6 +20,7 @@ export const DEFAULT_PEER_URL = "http://localhost:2380";
 export const DEFAULT_CLIENT_URL = "http://localhost:2379";
 export const DEFAULT_LOG_OUTPUT = "default";
 
+const TLS_VERSIONS = ["TLS1.2", "TLS1.3"];
 const NO_ROTATION = "quorate does not rotate its log; use logrotate with copytruncate";
 const NO_TRACING = "quorate does not support tracing";
 const NOT_BBOLT = "quorate does not store its data in bbolt";
@@ -146,9 +147,9 @@ const GROUPS = {
     "max-learners": goInteger("learner limit from cluster version 3.6; same on all members", 1, "int"),
     "pre-vote": boolean("check that an election can be won before starting it", true),
     "auto-compaction-retention": text("history to keep, as hours, a duration or revisions; 0 keeps all", "0"),
-    "auto-compaction-mode": text(
-      "unit of --auto-compaction-retention: periodic (time) or revision",
-      "periodic",
+    "auto-compaction-mode": withChoices(
+      ["periodic", "revision"],
+      text("unit of --auto-compaction-retention: periodic (time) or revision", "periodic"),
     ),
     "enable-v2": boolean("serve the v2 API"),
     "v2-deprecation": goChoice(
@@ -190,8 +191,8 @@ const GROUPS = {
     "peer-crl-file": text("revocation list for peer certificates", "", "FILE"),
     "self-signed-cert-validity": goInteger("lifetime of self-signed certificates, in years", 1, "uint"),
     "cipher-suites": goList("allowed TLS 1.2 cipher suites, using Go's names", [], { dropsEmpty: true }),
-    "tls-min-version": text("lowest TLS version: TLS1.2 or TLS1.3", "TLS1.2"),
-    "tls-max-version": text("highest TLS version: TLS1.2 or TLS1.3"),
+    "tls-min-version": withChoices(TLS_VERSIONS, text("lowest TLS version: TLS1.2 or TLS1.3", "TLS1.2")),
+    "tls-max-version": withChoices(TLS_VERSIONS, text("highest TLS version: TLS1.2 or TLS1.3")),
     cors: goOrigins("origins allowed to make cross-origin requests; * allows all"),
     "host-whitelist": goList("allowed Host headers in requests without TLS; * or empty allows all", ["*"], {
       unique: true,
@@ -211,7 +212,10 @@ const GROUPS = {
       boolean("serve /debug/pprof/"),
       "use --cpu-prof or --inspect in NODE_OPTIONS instead",
     ),
-    metrics: text("level of detail: basic, or extensive to add gRPC histograms", "basic"),
+    metrics: withChoices(
+      ["basic", "extensive"],
+      text("level of detail: basic, or extensive to add gRPC histograms", "basic"),
+    ),
     "listen-metrics-urls": goUrls("additional URLs to serve /metrics and /health on"),
   },
   Logging: {
@@ -223,9 +227,15 @@ const GROUPS = {
       }),
       "default and systemd/journal write to standard error",
     ),
-    "log-level": text("minimum log level: debug, info, warn, error, panic or fatal", "info"),
+    "log-level": withChoices(
+      ["debug", "info", "warn", "error", "panic", "fatal"],
+      text("minimum log level: debug, info, warn, error, panic or fatal", "info"),
+    ),
     // As in etcd, an unknown format is rejected later, with exit code 1.
-    "log-format": text(LOG_FORMAT_FLAG.help, LOG_FORMAT_FLAG.fallback, LOG_FORMAT_FLAG.placeholder),
+    "log-format": withChoices(
+      LOG_FORMATS,
+      text(LOG_FORMAT_FLAG.help, LOG_FORMAT_FLAG.fallback, LOG_FORMAT_FLAG.placeholder),
+    ),
     "warning-unary-request-duration": goDuration(
       "log a warning for gRPC calls that take longer than this",
       "300ms",

@@ -271,7 +271,7 @@ export class Joiner {
       replacement.enter(formed.newcomer),
     );
     if (entry.type === "full") {
-      const reason = `${entry.reason}; to add a member, give it its own name and address and run \`quorate token resize\` (docs/cluster/replace.md)`;
+      const reason = `${entry.reason}; to add a member, give it its own name and address and run \`quorate token resize\` (see \`quorate docs cluster/replace grow-the-cluster\`)`;
       return { type: "full", reason, cluster: existingCluster(entry.members, token) };
     }
     await this.#awaitAgreement(entry);

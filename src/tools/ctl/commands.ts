@@ -3,7 +3,6 @@ import { type CommandGroup, type Commands, from } from "./command.ts";
 
 const alarm = () => import("./commands/alarm.ts");
 const auth = () => import("./commands/auth.ts");
-const completion = () => import("./commands/completion.ts");
 const downgrade = () => import("./commands/downgrade.ts");
 const endpoint = () => import("./commands/endpoint.ts");
 const lease = () => import("./commands/lease.ts");
@@ -199,15 +198,6 @@ export const COMMANDS: Commands = {
       enable: from(auth, "authEnable", "enable authentication"),
       disable: from(auth, "authDisable", "disable authentication"),
       status: from(auth, "authStatus", "show whether authentication is enabled"),
-    },
-  },
-  completion: {
-    summary: "print a shell completion script",
-    commands: {
-      bash: from(completion, "completionBash", "print the completion script for bash"),
-      zsh: from(completion, "completionZsh", "print the completion script for zsh"),
-      fish: from(completion, "completionFish", "print the completion script for fish"),
-      powershell: from(completion, "completionPowershell", "print the completion script for PowerShell"),
     },
   },
   version: from(() => import("./commands/version.ts"), "version", "print the compatible etcdctl version"),

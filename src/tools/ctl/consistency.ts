@@ -1,8 +1,11 @@
 /** The `--consistency` flag. */
-import { text } from "#lib/flags/flags.ts";
+import { text, withChoices } from "#lib/flags/flags.ts";
 import { ExitCode, Failure } from "./exit.ts";
 
-export const CONSISTENCY = text("l (linearizable), or s (serializable, may be stale)", "l");
+export const CONSISTENCY = withChoices(
+  ["l", "s"],
+  text("l (linearizable), or s (serializable, may be stale)", "l"),
+);
 
 /** @throws Failure */
 export function isSerializable(consistency: string): boolean {

@@ -18,8 +18,6 @@ import { systemErrorText } from "./system-error.ts";
 const PREFIX = ETCDCTL_DIALECT.variablePrefix;
 const NAME = "quorate ctl";
 const VERSION_FLAGS: readonly string[] = ["--version", "-version", "-v"];
-/** The hidden command that the completion scripts call. */
-const COMPLETE = "__complete";
 /** Known environment variables that belong to no flag. */
 const OTHER_VARIABLES: readonly string[] = ["ETCDCTL_API", "ETCDCTL_WATCH_KEY", "ETCDCTL_WATCH_RANGE_END"];
 /** These commands ignore `ETCDCTL_API`, because a member's files serve both APIs. */
@@ -42,12 +40,6 @@ export async function runCtl(argv: readonly string[], environment: Environment):
 
 async function dispatch(argv: readonly string[], environment: Environment): Promise<number> {
   exitOnOutputError();
-  if (argv[0] === COMPLETE) {
-    const { candidates } = await import("./command-line/complete.ts");
-    for (const [word, description] of await candidates(ROOT, GLOBAL_FLAGS, argv.slice(1)))
-      write(`${word}\t${description}\n`);
-    return 0;
-  }
   const isHelp = argv[0] === "help";
   const line = isHelp ? argv.slice(1) : VERSION_FLAGS.includes(argv[0] ?? "") ? ["version"] : argv;
   const { words, entry, rest, unknown } = findCommand(ROOT, GLOBAL_FLAGS, line);

@@ -1,6 +1,14 @@
 /** The flags that every command accepts. Their names and defaults are etcdctl's. */
 
-import { boolean, choice, type FlagValues, formerly, text, withShort } from "#lib/flags/flags.ts";
+import {
+  boolean,
+  choice,
+  type FlagValues,
+  formerly,
+  text,
+  withChoices,
+  withShort,
+} from "#lib/flags/flags.ts";
 import { goDecimal, goDuration, goList } from "#lib/flags/go-values.ts";
 import { OUTPUT_VERSIONS } from "./printers/output-style.ts";
 
@@ -14,7 +22,13 @@ export const GLOBAL_FLAGS = {
     text("find the endpoints from the cluster's discovery URL", "", "URL"),
   ),
   "insecure-discovery": boolean("accept endpoints without TLS from SRV records", true),
-  "write-out": withShort("w", text("output format: simple, json, fields, table or protobuf", "simple")),
+  "write-out": withShort(
+    "w",
+    withChoices(
+      ["simple", "json", "fields", "table", "protobuf"],
+      text("output format: simple, json, fields, table or protobuf", "simple"),
+    ),
+  ),
   hex: boolean("print keys, values and IDs in hexadecimal"),
   "output-version": choice(
     "etcdctl release to print like; auto is 3.5, plus the fields that newer members send",

@@ -101,7 +101,7 @@ function judgeWarning(launch: Launch, message: string, fields: LogFields): reado
       report(
         "setting_unknown",
         `${message} ${name}: ${hint}`,
-        "correct or remove the setting; docs/reference/node.md lists all settings",
+        "correct or remove the setting; `quorate node --help=all` lists all settings",
       ),
     ];
   }

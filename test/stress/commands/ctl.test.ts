@@ -101,16 +101,3 @@ test("ctl ignores a closed pipe on standard output, and reports a full disk", as
     stderr: "Error: cannot write to standard output: ENOSPC: no space left on device, write\n",
   });
 });
-
-test("bash completes ctl's commands and flags", async () => {
-  const typed = [
-    'source <("$QUORATE" ctl completion bash)',
-    'quorate() { "$QUORATE" "$@"; }',
-    "COMP_WORDS=(quorate ctl member l) COMP_CWORD=3; _quorate_ctl; echo ${COMPREPLY[*]}",
-    "COMP_WORDS=(quorate ctl get --pri) COMP_CWORD=3; _quorate_ctl; echo ${COMPREPLY[*]}",
-  ];
-  expect(await run("bash", ["-c", typed.join("\n")], { env: { QUORATE } })).toMatchObject({
-    code: 0,
-    stdout: "list\n--print-value-only\n",
-  });
-});

@@ -39,9 +39,11 @@ test.each(["nonsense", "constructor", "__proto__", "--size", "-x"])(
   },
 );
 
-// The tools of ctl and pki have their flags each: ctl.test.ts, pki.test.ts.
+// The tools of ctl and pki have their flags each: ctl.test.ts, pki.test.ts. docs and completion have no flags.
 test.each([
-  ...Object.keys(COMMANDS).filter((name) => !["ctl", "pki", "registry", "token"].includes(name)),
+  ...Object.keys(COMMANDS).filter(
+    (name) => !["ctl", "pki", "registry", "token", "docs", "completion"].includes(name),
+  ),
   "registry copy",
   "token list",
 ])("%s --help lists its flags, and an unknown flag is refused in one line", async (name) => {

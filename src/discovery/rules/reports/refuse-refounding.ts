@@ -3,7 +3,7 @@ import { refuse } from "../refusal.ts";
 import { listingOf, reportOfFounder } from "./current-members.ts";
 
 const ADVICE =
-  "start this machine with `quorate join` (docs/cluster/replace.md), or add it with `etcdctl member add`";
+  "start this machine with `quorate join` (see `quorate docs cluster/replace`), or add it with `etcdctl member add`";
 
 /**
  * Refuses a registration that could found a reported cluster again. etcd never bootstraps without registering.

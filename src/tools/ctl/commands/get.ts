@@ -1,6 +1,6 @@
 /** `get`: prints a key or a range of keys. Source: etcd `etcdctl/ctlv3/command/get_command.go`. */
 
-import { boolean, type FlagValues, text } from "#lib/flags/flags.ts";
+import { boolean, type FlagValues, text, withChoices } from "#lib/flags/flags.ts";
 import { goDecimal } from "#lib/flags/go-values.ts";
 import { valuesOf } from "#lib/flags/parse.ts";
 import {
@@ -21,8 +21,11 @@ import type { Connected, Session } from "../session.ts";
 
 const FLAGS = {
   consistency: CONSISTENCY,
-  order: text("sort order: ASCEND or DESCEND"),
-  "sort-by": text("sort field: CREATE, KEY, MODIFY, VALUE or VERSION"),
+  order: withChoices(["ASCEND", "DESCEND"], text("sort order: ASCEND or DESCEND")),
+  "sort-by": withChoices(
+    ["CREATE", "KEY", "MODIFY", "VALUE", "VERSION"],
+    text("sort field: CREATE, KEY, MODIFY, VALUE or VERSION"),
+  ),
   limit: goDecimal("maximum number of keys; 0 for all"),
   ...RANGE_FLAGS,
   rev: goDecimal("revision to read; 0 means the latest"),

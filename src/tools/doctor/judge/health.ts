@@ -28,7 +28,7 @@ const LEADER_CHANGES_PER_HOUR_MAX = 4;
 const HOUR_S = 3600;
 
 const FORCE_NEW_CLUSTER =
-  "if that is impossible, recover with --force-new-cluster as described in docs/cluster/lost-quorum.md";
+  "if that is impossible, recover with --force-new-cluster as described in `quorate docs cluster/lost-quorum`";
 
 type NameOf = (endpoint: EndpointFacts) => string;
 type Answered = EndpointFacts & { readonly status: StatusResponse };
@@ -210,7 +210,7 @@ function judgeAlarms(answered: readonly Answered[], members: readonly Member[]):
       : error(
           "alarm_corrupt",
           `the data on ${name} differs from the rest of the cluster (alarm ${alarm})`,
-          `${which} (docs/cluster/members.md), then run \`etcdctl alarm disarm\``,
+          `${which} (see \`quorate docs cluster/members replace-a-failed-member\`), then run \`etcdctl alarm disarm\``,
         );
   });
 }

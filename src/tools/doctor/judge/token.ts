@@ -84,7 +84,7 @@ export interface TokenUse {
 
 export const ETCD_37_HINT = "etcd 3.7 ignores ETCD_DISCOVERY and needs --discovery-token";
 
-const USE_JOIN = "to replace a dead member, start with `quorate join` (docs/cluster/replace.md)";
+const USE_JOIN = "to replace a dead member, start with `quorate join` (see `quorate docs cluster/replace`)";
 const NEW_TOKEN = "create a new token (`quorate new`) and start all members with it";
 
 export function judgeToken(
@@ -191,7 +191,7 @@ function* judgeVacancies(voters: number, wanted: number): Generator<Finding> {
   yield warning(
     "token_vacancy",
     `the token lists ${plural(voters, "voting member")}, but its size is ${wanted}`,
-    `boot ${plural(wanted - voters, "more machine")} with \`quorate join\` (docs/cluster/replace.md)`,
+    `boot ${plural(wanted - voters, "more machine")} with \`quorate join\` (see \`quorate docs cluster/replace\`)`,
   );
 }
 

@@ -106,7 +106,7 @@ function* judgeResolver(zone: string, server: NameServer, resolver: ResolverView
       yield error(
         "zone_not_delegated",
         `${zone} does not delegate ${tokenZone}, so queries stop at ${nameOf(server)} and never reach the discovery service`,
-        `add an NS record for ${tokenZone} to ${zone}, or forward the zone in the resolver (docs/reference/dns.md); check with \`dig +norecurse @${server.address} ${tokenZone} NS\``,
+        `add an NS record for ${tokenZone} to ${zone}, or forward the zone in the resolver (see \`quorate docs reference/dns forwarding\`); check with \`dig +norecurse @${server.address} ${tokenZone} NS\``,
       );
     return;
   }

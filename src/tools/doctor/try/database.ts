@@ -18,7 +18,8 @@ import type { Launch } from "../files/launch.ts";
 import { error, type Finding } from "../finding.ts";
 import { expectedFailure } from "../node-messages.ts";
 
-const REPLACE = "replace the member (docs/cluster/members.md) or restore a backup (docs/cluster/backup.md)";
+const REPLACE =
+  "replace the member (see `quorate docs cluster/members`) or restore a backup (see `quorate docs cluster/backup`)";
 
 export function* tryDatabase(
   directories: Pick<NodeConfig, "dataDir" | "walDir"> & Partial<Pick<NodeConfig, "pinnedVersion">>,
@@ -45,7 +46,7 @@ export function* tryDatabase(
       yield error(
         "database_unusable",
         `etcd cannot read the database that quorate keeps in ${snapshots}`,
-        "start `quorate node`, or migrate back to etcd (docs/cluster/migrate.md)",
+        "start `quorate node`, or migrate back to etcd (see `quorate docs cluster/migrate back-to-etcd`)",
       );
   } catch (failure) {
     // An error of the system, such as a missing permission, says nothing about the contents.

@@ -9,7 +9,7 @@ import { error, type Finding, type ReportSection, warning } from "../finding.ts"
 import { expectedFailure } from "../node-messages.ts";
 import { readWrapper, serviceTlsOf } from "../read-wrapper.ts";
 
-const GUIDE = "docs/cluster/replace.md";
+const IF_IT_FAILS = "see `quorate docs cluster/replace if-it-fails`";
 
 /** @param isStopped False if the examined member may already listen on its peer URLs. */
 export async function tryJoiner(
@@ -41,7 +41,7 @@ export async function tryJoiner(
     return {
       name: "join",
       seen: "",
-      findings: [error("join_blocked", what, `see "If it fails" in ${GUIDE}`)],
+      findings: [error("join_blocked", what, IF_IT_FAILS)],
     };
   }
 }
@@ -52,8 +52,8 @@ function findingOf(name: string, { type, lines: [decision] }: Explanation): Find
     return error(
       "token_full",
       what,
-      `stop the machine that it should replace, or grow the cluster with \`quorate token resize\` (${GUIDE})`,
+      `stop the machine that it should replace, or grow the cluster with \`quorate token resize\` (see \`quorate docs cluster/replace grow-the-cluster\`)`,
     );
-  if (type === "wait") return error("join_blocked", what, `see "If it fails" in ${GUIDE}`);
+  if (type === "wait") return error("join_blocked", what, IF_IT_FAILS);
   return warning("join_pending", what, `start ${name}, or leave it running`);
 }

@@ -1,0 +1,73 @@
+/**
+ * `quorate docs`: prints the installed documentation. Messages point to pages with this command, because it also works
+ * in a container, and means the same on the machine that reads a message as on the one that wrote it.
+ */
+import { posix } from "node:path";
+import { UsageError } from "#lib/errors.ts";
+import { suggestion } from "#lib/suggestion.ts";
+import { exitOnOutputError } from "#tools/ctl/output.ts";
+import { DOCUMENTS, pageNameOf } from "#wire/web/documents.ts";
+import { outlineOf } from "#wire/web/outline.ts";
+import { defineCommand } from "../support/command.ts";
+
+const HELP = `quorate docs: print a page of the documentation
+
+Usage: quorate docs [PAGE [SECTION]]
+
+Without PAGE, the command lists the pages. SECTION is a heading in lower case, with dashes for spaces.
+For a browser, the service has the same pages at \`/docs/\`, and a node at \`/ui/docs/\`.
+`;
+
+export const docs = defineCommand({
+  flags: {},
+  help: HELP,
+  examples: ["quorate docs cluster/lost-quorum | less", "quorate docs cluster/members add-a-member"],
+  argumentsMax: 2,
+  argumentWords: [...DOCUMENTS.keys()].filter((page) => page !== ""),
+  async run(_values, [page = "", section]) {
+    exitOnOutputError();
+    process.stdout.write(await pageText(pageNameOf(page.replace(/^docs\//, "")), section));
+    return 0;
+  },
+});
+
+/** Returns Markdown without comments, whose links are commands. @throws UsageError for an unknown page or section. */
+export async function pageText(page: string, section?: string): Promise<string> {
+  const source = DOCUMENTS.get(page);
+  if (source === undefined) {
+    const near = [...DOCUMENTS.keys()].filter((name) => name.endsWith(`/${page}`)).join(" or ");
+    const hint = near === "" ? suggestion("", page, DOCUMENTS.keys()) : `; did you mean ${near}?`;
+    throw new UsageError(
+      `there is no page ${JSON.stringify(page)}${hint || "; `quorate docs` lists the pages"}`,
+    );
+  }
+  const { tokens, parts } = await outlineOf(source.toString());
+  const start = section === undefined ? 0 : tokens.findIndex((token) => parts.get(token)?.id === section);
+  if (start === -1) {
+    const ids = tokens.flatMap((token) => parts.get(token)?.id ?? []).join(", ");
+    throw new UsageError(`${page} has no section ${JSON.stringify(section)}; it has ${ids}`);
+  }
+  const depths = tokens.map((token) => parts.get(token)?.depth ?? Number.POSITIVE_INFINITY);
+  const end = depths.findIndex(
+    (depth, at) => section !== undefined && at > start && depth <= (depths[start] ?? 0),
+  );
+  const texts = tokens
+    .slice(start, end === -1 ? undefined : end)
+    .map(({ type, raw }) => (type === "code" ? raw.replace(/^(`+\w*) .*/, "$1") : withCommands(raw, page)));
+  return `${texts
+    .join("")
+    .replaceAll(/\n{3,}/g, "\n\n")
+    .trim()}\n`;
+}
+
+function withCommands(markdown: string, page: string): string {
+  return markdown
+    .replaceAll(/<!--.*?-->/gs, "")
+    .replaceAll(
+      /!?\[([^\]]+)\]\((?!\w+:)([^)#]*)#?([^)]*)\)/g,
+      (_link, text: string, file: string, anchor: string) => {
+        const target = pageNameOf(posix.join(posix.dirname(page), file));
+        return DOCUMENTS.has(target) ? `${text} (\`${`quorate docs ${target} ${anchor}`.trim()}\`)` : text;
+      },
+    );
+}

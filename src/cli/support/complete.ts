@@ -1,0 +1,62 @@
+/** Finds the candidates for shell completion. Pure. */
+import { type Flag, flagsOf, isSwitch } from "#lib/flags/flags.ts";
+import type { Manual } from "./manual.ts";
+
+/**
+ * @param line The words after `quorate`. The last one is incomplete, and may be empty.
+ * @returns A line for each candidate: the whole word, and perhaps a tab and a description. The result is undefined
+ *   where the shell should complete file names.
+ */
+export async function complete(root: Manual, line: readonly string[]): Promise<string[] | undefined> {
+  const [before, typed = ""] = [line.slice(0, -1), line.at(-1)];
+  if (before.includes("--")) return undefined;
+  let manual = root;
+  let awaited: Flag<unknown> | undefined;
+  let hasArgument = false;
+  for (const word of before) {
+    if (awaited !== undefined) awaited = undefined;
+    else if (word.startsWith("-")) {
+      const flag = flagNamed(manual, word);
+      if (flag !== undefined && !isSwitch(flag)) awaited = flag;
+    } else if (manual.subcommands === undefined) hasArgument = true;
+    else if (word !== "help") {
+      const entry = new Map(Object.entries(manual.subcommands)).get(word);
+      if (entry === undefined) return [];
+      manual = await entry.load();
+    }
+  }
+  const [, name = ""] = /^(-[^=]+)=/.exec(typed) ?? [];
+  const flag = awaited ?? flagNamed(manual, name);
+  const found =
+    flag === undefined
+      ? wordsOf(manual, typed, hasArgument)
+      : valuesOf(flag)?.map((value) => (awaited === undefined ? `${name}=${value}` : value));
+  return found?.filter((candidate) => candidate.startsWith(typed));
+}
+
+function flagNamed({ flags }: Manual, word: string): Flag<unknown> | undefined {
+  const typed = word.replace(/^--?/, "");
+  return Object.entries(flagsOf(flags)).find(([name, { short, formerName, alias }]) =>
+    [name, short, formerName, alias].includes(typed),
+  )?.[1];
+}
+
+function valuesOf({ choices, type, placeholder }: Flag<unknown>): readonly string[] | undefined {
+  if (choices !== undefined) return choices;
+  if (type === "bool") return ["true", "false"];
+  return /FILE|DIR|PROGRAM|TEXT/.test(placeholder) ? undefined : [];
+}
+
+function wordsOf(
+  { subcommands, flags, argumentWords }: Manual,
+  typed: string,
+  hasArgument: boolean,
+): readonly string[] | undefined {
+  if (!typed.startsWith("-")) {
+    if (subcommands !== undefined)
+      return Object.entries(subcommands).map(([name, { summary }]) => `${name}\t${summary}`);
+    if (argumentWords?.length !== 0) return hasArgument && argumentWords !== undefined ? [] : argumentWords;
+  }
+  const shown = Object.entries(flagsOf(flags)).filter(([, { isHidden }]) => isHidden !== true);
+  return [...shown.map(([name, { help }]) => `--${name}\t${help}`), "--help\tprint the help"];
+}

@@ -1,0 +1,28 @@
+import { expect, test } from "vitest";
+import { pageText } from "#cli/commands/docs.ts";
+import { DOCUMENTS } from "#wire/web/documents.ts";
+
+test("a section ends at the next heading of its level, not at a comment in its code", async () => {
+  const text = await pageText("cluster/replace", "start-the-cluster");
+  expect(text.match(/^#+ .*/gm)).toEqual(["## Start the cluster", "# start.sh"]);
+});
+
+test("the index has a command for every page", async () => {
+  const index = await pageText("");
+  expect(
+    [...DOCUMENTS.keys()].filter((page) => page !== "" && !index.includes(`\`quorate docs ${page}\``)),
+  ).toEqual([]);
+});
+
+test("no page is printed with a test's comment or a relative link", async () => {
+  for (const page of DOCUMENTS.keys())
+    expect(await pageText(page)).not.toMatch(/<!--|\]\([\w./-]+\.md|not typed:/);
+});
+
+test.each([
+  ["lost-quorum", undefined, "did you mean cluster/lost-quorum?"],
+  ["../package", undefined, "`quorate docs` lists the pages"],
+  ["cluster/members", "add", "add-a-member, "],
+])("the unknown page or section %s %s is rejected with a way out", async (page, section, hint) => {
+  await expect(pageText(page, section)).rejects.toThrow(hint);
+});
