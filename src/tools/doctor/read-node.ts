@@ -5,12 +5,13 @@ import { variableName } from "#lib/flags/flags.ts";
 import { SERVICE_LINK_VARIABLE } from "#lib/flags/unknown-variables.ts";
 import type { LogFields } from "#lib/log/logger.ts";
 import { findDefaultHost } from "#node/config/default-host.ts";
-import { ETCD_PREFIX } from "#node/config/etcd-dialect.ts";
+import { ETCD_PREFIX, readEtcdFlags, withEtcdVariables } from "#node/config/etcd-dialect.ts";
 import type { NodeConfig } from "#node/config/node-config.ts";
 import { NODE_FLAGS } from "#node/config/node-flags.ts";
 import { readConfigFile, readNodeConfig } from "#node/config/read-node-config.ts";
 import { joiningConfig } from "../join/join-flags.ts";
 import { type Launch, SAMPLE_ADDRESS } from "./files/launch.ts";
+import { withoutUnknown } from "./files/unknown-value.ts";
 import { findRelease } from "./find-release.ts";
 import { error, type Finding, unchecked, warning } from "./finding.ts";
 import { judgeRelease } from "./judge/release.ts";
@@ -20,7 +21,7 @@ import { usesDiscovery } from "./try/bootstrap.ts";
 
 export interface InspectedSettings {
   readonly launch: Launch;
-  /** Undefined if the parser rejects the settings. */
+  /** Undefined if the parser rejects the settings, or if some of them are unknown. */
   readonly config: NodeConfig | undefined;
   readonly findings: readonly Finding[];
 }
@@ -30,7 +31,9 @@ const FLAGS = new Map(Object.entries(NODE_FLAGS));
 export const WRAPPER_VARIABLES =
   /^ETCD_(?:VER|OPTS|ARGS|USER|HOME|ENDPOINTS?|SSL_DIR|IMAGE\w*|ROOT_PASSWORD|ON_K8S|CLUSTER_DOMAIN|START_FROM_SNAPSHOT|DISASTER_RECOVERY)$/;
 
-export function readNode(launch: Launch): InspectedSettings {
+export function readNode(given: Launch): InspectedSettings {
+  const { reasons, ...known } = withoutUnknown(given);
+  const launch = { ...given, ...known };
   const { site, environment } = launch;
   const findings = [...launch.findings, ...judgeNearMisses(launch)];
   const logger = warningsTo((message, fields) => findings.push(...judgeWarning(launch, message, fields)));
@@ -46,6 +49,14 @@ export function readNode(launch: Launch): InspectedSettings {
   };
   const defaultHost = site.network === "local" ? findDefaultHost : (): string => SAMPLE_ADDRESS;
   try {
+    if (reasons.length > 0) {
+      // An unknown value can make any combination right, so only each name and value by itself is checked.
+      findings.push(notVisible(reasons.join("; ")));
+      const flags = readEtcdFlags(NODE_FLAGS, launch.argv);
+      const notes = flags === "help" ? [] : withEtcdVariables(NODE_FLAGS, flags, environment).notes;
+      for (const { level, msg, fields } of notes) logger[level](msg, fields);
+      return { launch, config: undefined, findings };
+    }
     const wrapper = readWrapper(launch);
     const read = readNodeConfig(
       launch.argv,
@@ -65,11 +76,7 @@ export function readNode(launch: Launch): InspectedSettings {
     return { launch, config, findings };
   } catch (failure) {
     const { code, message } = expectedFailure(failure);
-    findings.push(
-      code === "file_not_understood"
-        ? error(code, message, "run `quorate doctor FILE` on a copy of that file")
-        : refusedFlags(message),
-    );
+    findings.push(code === "file_not_understood" ? notVisible(message) : refusedFlags(message));
     return { launch, config: undefined, findings };
   }
 }
@@ -79,6 +86,14 @@ function withDiscovery({ argv, environment }: Launch, discovery: string): Launch
   return argv.some((word) => /^--?discovery(?:=|$)/.test(word))
     ? environment
     : { ...environment, ETCD_DISCOVERY: discovery };
+}
+
+function notVisible(reason: string): Finding {
+  return unchecked(
+    "settings_not_visible",
+    `doctor cannot know all settings, so it did not check that they work together: ${reason}`,
+    "run `quorate doctor -- etcd …` with the final flags where the member runs, or `quorate doctor CLIENT_URL` after it has started",
+  );
 }
 
 function refusedFlags(message: string): Finding {

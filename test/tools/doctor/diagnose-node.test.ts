@@ -156,7 +156,7 @@ test.each<[title: string, files: Record<string, string>, codes: string[]]>([
     { [DROP_IN]: "Environment=ETCD_NAME=b\n", "etcd.service": UNIT },
     ["line_ignored"],
   ],
-  ["a drop-in without its unit", { [DROP_IN]: UNIT }, ["unit_unknown"]],
+  ["a drop-in without its unit", { [DROP_IN]: UNIT }, ["settings_not_visible"]],
   [
     "a unit with a missing backslash",
     { "etcd.service": `${UNIT}  --initial-cluster-state=existing\n` },
@@ -204,7 +204,6 @@ test.each([
   "services: { web: { image: nginx } }\n",
   "#cloud-config\npackages: [etcd]\n",
   "[Service]\nExecStart=docker run etcd\n",
-  "[Service]\nExecStart=sh -c 'etcd --name $(hostname)'\n",
 ])("doctor reports the file %j as not understood", async (text) => {
   expect(await examine([join(folderWith({ file: text }), "file")])).toMatchObject([
     { code: "file_not_understood", severity: "error" },

@@ -9,14 +9,21 @@ import { HERE, invocationOf, type Launch, notUnderstood, SAMPLE_ADDRESS } from "
 import { launchOfSettings } from "./settings-file.ts";
 import { launchOfUnit } from "./unit.ts";
 import { loadUnit, MEMBER_UNIT, UNIT_FOLDERS } from "./unit-file.ts";
+import { unknownValue } from "./unknown-value.ts";
 import { entriesOf, listAt, readDocuments, textAt, textsAt, valueAt } from "./yaml-values.ts";
 
 /** CoreOS's address variables, and cloud-init's Jinja expressions. */
 const PLACEHOLDER = /\$(?:private|public)_ipv4|\{\{[^{}]*\}\}/g;
+/** A sample can replace only the machine's own name or address. Other expressions may be whole URLs or lists. */
+const OWN_NAME = /ipv[46]|_ip\b|address\b|hostname|instance.id/;
 
 /** @throws RefusedError if a member's settings cannot be worked out. */
 export function readCloudConfig(path: string, text: string): readonly Launch[] {
-  const [document] = readDocuments(text.replaceAll(PLACEHOLDER, SAMPLE_ADDRESS));
+  const [document] = readDocuments(
+    text.replaceAll(PLACEHOLDER, (all) =>
+      OWN_NAME.test(all) ? SAMPLE_ADDRESS : unknownValue(`cloud-init fills in ${all}`),
+    ),
+  );
   const embedded = filesOf(document);
   const isTemplate = text.search(PLACEHOLDER) !== -1 || /%[Hlm]/.test(text);
   const header = /^(?:## *template: *jinja\s+)?#cloud-config\s/.test(text)
@@ -32,8 +39,7 @@ export function readCloudConfig(path: string, text: string): readonly Launch[] {
     ...launch,
     origin: path,
     site: { network: "remote", localPath: () => undefined, embedded, isTemplate },
-    // The unit usually comes with the image. The report already says that the machine was not examined.
-    findings: [...header, ...launch.findings.filter(({ code }) => code !== "unit_unknown")],
+    findings: [...header, ...launch.findings],
   }));
 }
 

@@ -1,27 +1,27 @@
 /** Finds members among the services of a compose file. Source: the Compose Specification. */
 
 import { homedir } from "node:os";
-import { dirname, join, resolve } from "node:path";
+import { basename, dirname, join, resolve } from "node:path";
 import { parseEnv } from "node:util";
 import type { Environment } from "#lib/flags/parse.ts";
-import { error, type Finding, unchecked } from "../finding.ts";
+import { error, type Finding } from "../finding.ts";
 import { localFiles } from "./file-tree.ts";
 import {
-  containerCommand,
-  imageDefaults,
-  invocationOf,
+  containerInvocation,
+  HERE,
   type Launch,
   type Mount,
   mountedPath,
-  notUnderstood,
+  unknownInvocation,
   withoutHelpers,
 } from "./launch.ts";
+import { ANY_VARIABLE, isUnknown, unknownValue } from "./unknown-value.ts";
 import { shellWords } from "./words.ts";
 import { entriesOf, listAt, textAt, textsAt, valueAt } from "./yaml-values.ts";
 
 type Services = readonly (readonly [name: string, service: unknown])[];
 
-/** @throws RefusedError if a member's settings cannot be worked out. */
+/** @throws RefusedError for a quote that is not closed. */
 export function readCompose(path: string, document: unknown, shell: Environment): readonly Launch[] {
   const folder = dirname(resolve(path));
   const variables = { ...parseEnv(localFiles.read(join(folder, ".env")) ?? ""), ...shell };
@@ -30,49 +30,33 @@ export function readCompose(path: string, document: unknown, shell: Environment)
       typeof value === "string" ? interpolate(value, variables) : value,
     ),
   );
+  const override = path.replace(/(?:\.ya?ml)?$/, ".override$&");
   if (
     valueAt(document, "include") !== undefined ||
-    services.some(([, service]) => valueAt(service, "extends") !== undefined)
-  )
-    throw notUnderstood("it uses `include` or `extends`; pass the output of `docker compose config` instead");
-  const isOpen = entriesOf(valueAt(document, "networks")).some(([, network]) =>
-    Boolean(valueAt(network, "external")),
-  );
-  const override = path.replace(/(?:\.ya?ml)?$/, ".override$&");
+    services.some(([, service]) => valueAt(service, "extends") !== undefined) ||
+    localFiles.read(override) !== undefined
+  ) {
+    const reason = `\`include\`, \`extends\` or ${basename(override)} adds settings, which \`docker compose config\` prints as one file`;
+    return [{ ...unknownInvocation(reason), origin: path, site: HERE, findings: [] }];
+  }
+  const hosts = hostsOf(services);
+  const isOpen =
+    entriesOf(valueAt(document, "networks")).some(([, network]) => Boolean(valueAt(network, "external"))) ||
+    [...hosts.keys()].some(isUnknown);
   return services.flatMap(([name, service]): Launch[] => {
-    const command = containerCommand(
-      textAt(service, "image"),
-      wordsAt(service, "entrypoint"),
-      wordsAt(service, "command"),
-    );
-    const environment = {
-      ...imageDefaults(textAt(service, "image"), command),
-      ...environmentOf(service, folder, variables),
-    };
-    const invocation = invocationOf(command, environment);
-    if (invocation === undefined) {
-      if (/initial.advertise.peer.urls/i.test([...command, ...Object.keys(environment)].join()))
-        throw notUnderstood(
-          `the service ${name} has a member's settings, but its command is not etcd or \`quorate node\``,
-        );
-      return [];
-    }
+    const [entryPoint, args] = [wordsAt(service, "entrypoint"), wordsAt(service, "command")];
+    const image = textAt(service, "image");
+    const isBuilt = valueAt(service, "build") !== undefined;
+    const environment = environmentOf(service, folder, variables);
+    const invocation = containerInvocation({ image, isBuilt, entryPoint, args, environment });
+    if (invocation === undefined) return [];
     const mounts = listAt(service, "volumes").map((volume) => mountOf(volume, folder));
     const isLocal = textAt(service, "network_mode") === "host";
-    const findings = [...judgePublished(name, service, services)];
-    if (localFiles.read(override) !== undefined)
-      findings.push(
-        unchecked(
-          "compose_override",
-          `${override} may change these settings`,
-          "pass the output of `docker compose config` instead",
-        ),
-      );
     return [
       {
         ...invocation,
-        image: textAt(service, "image"),
-        environment: withoutHelpers(invocation.environment, command.join(" ")),
+        image,
+        environment: withoutHelpers(invocation.environment, [...entryPoint, ...args].join(" ")),
         origin: `${path}, service ${name}`,
         site: {
           network: isLocal ? "local" : "container",
@@ -80,13 +64,16 @@ export function readCompose(path: string, document: unknown, shell: Environment)
             Number.parseInt(textAt(port, "target") || textAt(port).replace(/.*:/, ""), 10),
           ),
           localPath: (file) => mountedPath(mounts, textAt(service, "working_dir"), file),
-          ...(isLocal || isOpen ? {} : { hosts: hostsOf(services) }),
+          ...(isLocal || isOpen ? {} : { hosts }),
         },
-        findings,
+        findings: [...judgePublished(name, service, services)],
       },
     ];
   });
 }
+
+/** The shell that runs Compose may have variables that doctor's shell lacks. */
+const notSet = (name: string): string => unknownValue(`the variable ${name} is not set here`);
 
 function interpolate(text: string, variables: Environment): string {
   const reference = /\$(?:\$|(\w+)|\{(\w+)(?:(:?[-+?])((?:[^{}]|\{[^{}]*\})*))?\})/g;
@@ -97,9 +84,7 @@ function interpolate(text: string, variables: Environment): string {
       if (name === undefined) return "$";
       const value = operator.startsWith(":") ? variables[name] || undefined : variables[name];
       if (operator.endsWith("+")) return value === undefined ? "" : interpolate(operand, variables);
-      if (value === undefined && operator.endsWith("?"))
-        throw notUnderstood(`it requires the variable ${name}, which is not set`);
-      return value ?? interpolate(operand, variables);
+      return value ?? (operator.endsWith("-") ? interpolate(operand, variables) : notSet(name));
     },
   );
 }
@@ -115,7 +100,7 @@ function environmentOf(service: unknown, folder: string, variables: Environment)
     const path = resolve(folder, textAt(entry, "path") || textAt(entry));
     const text = localFiles.read(path);
     if (text === undefined && valueAt(entry, "required") !== false)
-      throw notUnderstood(`its env_file ${path} does not exist`);
+      environment[ANY_VARIABLE] = unknownValue(`the env_file ${path} does not exist here`);
     const values = parseEnv(text ?? "");
     for (const [name, value = ""] of Object.entries(values))
       environment[name] = interpolate(value, { ...values, ...variables });
@@ -123,7 +108,7 @@ function environmentOf(service: unknown, folder: string, variables: Environment)
   const given = valueAt(service, "environment");
   const pairs = Array.isArray(given) ? textsAt(given).map((each) => each.split(/=(.*)/s)) : entriesOf(given);
   for (const [name = "", value] of pairs)
-    environment[name] = valueAt(value) === undefined ? variables[name] : textAt(value);
+    environment[name] = valueAt(value) === undefined ? (variables[name] ?? notSet(name)) : textAt(value);
   return environment;
 }
 
@@ -161,7 +146,7 @@ function hostsOf(services: Services): ReadonlyMap<string, string> {
 function* judgePublished(name: string, service: unknown, services: Services): Generator<Finding> {
   const published = (one: unknown): readonly string[] =>
     textsAt(one, "ports").flatMap((port) => /^.*\d(?=:\d+$)/.exec(port) ?? []);
-  for (const port of published(service)) {
+  for (const port of published(service).filter((each) => !isUnknown(each))) {
     const [first] = services.find(([, other]) => published(other).includes(port)) ?? [];
     if (first !== name)
       yield error(

@@ -1,5 +1,6 @@
 /** Reads a file of variables as systemd does. Source: systemd.exec(5), `EnvironmentFile=`. */
 import { error, type Finding, unchecked } from "../finding.ts";
+import { unknownValue } from "./unknown-value.ts";
 
 export interface EnvironmentFile {
   readonly variables: Readonly<Record<string, string>>;
@@ -12,6 +13,7 @@ const ENTRY = new RegExp(
   String.raw`(?<comment>[#;].*?(?=[\r\n]|$))|(?<key>\S[^=\r\n]*)(?:=(?<quoted>(?:${QUOTED.source})*)[ \t]*(?<bare>(?:[^\\\r\n]|\\.?)*))?`,
   "gs",
 );
+const EXPANSION = /\$[\w{(]|`/;
 
 /** @param isOfUnit True if a unit reads the file. Otherwise a shell may read it, which accepts `export`. */
 export function readEnvironmentFile(path: string, text: string, isOfUnit: boolean): EnvironmentFile {
@@ -62,7 +64,9 @@ export function readEnvironmentFile(path: string, text: string, isOfUnit: boolea
       findings.push(
         error("value_overruns", becomes, "close every quote, and put each comment on a line of its own"),
       );
-    else if (/\$[\w{(]|`/.test(value))
+    else if (EXPANSION.test(value) && !isOfUnit)
+      variables[name] = unknownValue(`${becomes}, which a shell expands but systemd does not`);
+    else if (EXPANSION.test(value))
       findings.push(
         error(
           "value_not_expanded",

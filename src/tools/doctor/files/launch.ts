@@ -7,6 +7,7 @@ import type { Environment } from "#lib/flags/parse.ts";
 import { ETCD_PREFIX } from "#node/config/etcd-dialect.ts";
 import { NODE_FLAGS } from "#node/config/node-flags.ts";
 import type { Finding } from "../finding.ts";
+import { isUnknown, unknownValue } from "./unknown-value.ts";
 import { shellCommand } from "./words.ts";
 
 export interface Invocation {
@@ -71,6 +72,13 @@ export const SAMPLE_ADDRESS = "192.0.2.1";
 export const notUnderstood = (reason: string): RefusedError =>
   new RefusedError("file_not_understood", reason);
 
+/** Describes a member that starts in a way that doctor cannot follow, so that none of its settings is certain. */
+export const unknownInvocation = (reason: string): Invocation => ({
+  program: undefined,
+  argv: [unknownValue(reason)],
+  environment: {},
+});
+
 export const isInside = (path: string, folder: string): boolean =>
   relative(folder, path).split("/")[0] !== "..";
 
@@ -84,16 +92,22 @@ export function mountedPath(
   const mount = mounts
     .toSorted((a, b) => b.target.length - a.target.length)
     .find(({ target }) => isInside(absolute, target));
-  return mount?.source === undefined ? undefined : join(mount.source, relative(mount.target, absolute));
+  if (mount?.source === undefined || isUnknown(mount.source)) return undefined;
+  return join(mount.source, relative(mount.target, absolute));
 }
 
 const ETCD_PROGRAM = /^etcd(?:-?v?\d[\d.]*|-wrapper)?$/;
 const MEMBER_IN_SCRIPT = /(?:^|[\s/])(?:etcd|quorate (?:node|join))(?:\s+[-$\\]|\s*$)/m;
+const IN_SCRIPT = "a shell script starts the member, and doctor does not run scripts";
+const MEMBER_SETTING = /(?:^| )(?:--?|ETCD_)(?:initial.advertise.peer|listen.peer|advertise.client).urls/i;
+/** The images whose entry points doctor knows: quorate's, the etcd project's, Kubernetes's and Bitnami's, also at a mirror. */
+const KNOWN_IMAGE =
+  /^(?:(?:.*\/)?quorate|(?:(?:.*\/)?(?:coreos|etcd-development|bitnami\w*|(?:\w+\.)?k8s\.[\w.]+)\/)?etcd(?:-a(?:md|rm)64)?)(?:[:@][^/]*)?$/;
 
 /**
  * Finds the member in a command, also behind `env`, `quorate join` or a simple `sh -c`.
  * @returns undefined if the command starts something else.
- * @throws RefusedError for a script that would have to be run.
+ * @throws RefusedError for a quote that is not closed.
  */
 export function invocationOf(command: readonly string[], environment: Environment): Invocation | undefined {
   const [first = "", ...rest] = command;
@@ -111,9 +125,10 @@ export function invocationOf(command: readonly string[], environment: Environmen
   const script = rest.find((word) => !word.startsWith("-")) ?? "";
   if (!/^(?:ba|da|a)?sh$/.test(name) || !MEMBER_IN_SCRIPT.test(script)) return undefined;
   const words = shellCommand(script, environment);
-  if (words === undefined)
-    throw notUnderstood("a shell script starts the member, and doctor does not run scripts");
-  return invocationOf(words, environment);
+  return (
+    (words && invocationOf(words, environment)) ??
+    (words === undefined || words.some(isUnknown) ? unknownInvocation(IN_SCRIPT) : undefined)
+  );
 }
 
 /** `quorate join` takes a program of any name for etcd. */
@@ -128,12 +143,35 @@ function wrappedBy(joinArgv: readonly string[], environment: Environment): Invoc
   };
 }
 
-/** Returns a container's command. Without an entry point, the image's name decides which program runs. */
-export function containerCommand(
-  image: string,
-  entryPoint: readonly string[],
-  args: readonly string[],
-): readonly string[] {
+export interface Container {
+  readonly image: string;
+  /** True if the image is built from a Dockerfile, so that its name says nothing. */
+  readonly isBuilt?: boolean;
+  /** Empty for the image's own. */
+  readonly entryPoint: readonly string[];
+  readonly args: readonly string[];
+  readonly environment: Environment;
+}
+
+/** @returns undefined if the container runs something else. @throws RefusedError for a quote that is not closed. */
+export function containerInvocation(container: Container): Invocation | undefined {
+  const { image, isBuilt = false, entryPoint, environment } = container;
+  const command = containerCommand(container);
+  const found = invocationOf(command, { ...imageDefaults(image, command), ...environment });
+  const isKnown =
+    entryPoint.length > 0 || (KNOWN_IMAGE.test(image) && (!isBuilt || found?.program === "quorate"));
+  if (found !== undefined && isKnown) return found;
+  if (found === undefined && !MEMBER_SETTING.test([...command, ...Object.keys(environment)].join(" ")))
+    return undefined;
+  return unknownInvocation(
+    isKnown
+      ? `the container starts \`${command.slice(0, 2).join(" ")}\`, which may change the member's settings`
+      : `the entry point of the image ${isBuilt ? "that is built" : image} may add flags`,
+  );
+}
+
+/** Without an entry point, the image's name decides which program runs. */
+function containerCommand({ image, entryPoint, args }: Container): readonly string[] {
   if (entryPoint.length > 0) return [...entryPoint, ...args];
   const name = basename(image).replace(/[:@].*/, "");
   if (name === "quorate") return ["quorate", ...args];
@@ -143,7 +181,7 @@ export function containerCommand(
 }
 
 /** Returns the defaults that an image sets. Bitnami's image listens on all addresses by default. */
-export function imageDefaults(image: string, command: readonly string[]): Environment {
+function imageDefaults(image: string, command: readonly string[]): Environment {
   return /bitnami\w*\/etcd/.test(image) && command.length === 1
     ? {
         ETCD_DATA_DIR: "/bitnami/etcd/data",

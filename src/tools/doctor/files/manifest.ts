@@ -1,22 +1,18 @@
 /** Finds members in Kubernetes manifests: kubeadm's static pod, or the pod template of a workload. */
 import { join } from "node:path";
+import { SERVICE_LINK_VARIABLE } from "#lib/flags/unknown-variables.ts";
 import {
-  containerCommand,
-  imageDefaults,
-  invocationOf,
+  containerInvocation,
   type Launch,
   type Mount,
   mountedPath,
-  notUnderstood,
   SAMPLE_ADDRESS,
   withoutHelpers,
 } from "./launch.ts";
+import { ANY_VARIABLE, lookUp, unknownValue } from "./unknown-value.ts";
 import { entriesOf, listAt, textAt, textsAt, valueAt } from "./yaml-values.ts";
 
-/** Marks a value that only the cluster knows. */
-const UNKNOWN = "\0";
-
-/** @throws RefusedError if a member's settings are not in the file. */
+/** @throws RefusedError for a quote that is not closed. */
 export function readManifests(path: string, documents: readonly unknown[]): readonly Launch[] {
   const objects = documents.flatMap((document) =>
     textAt(document, "kind") === "List" ? listAt(document, "items") : [document],
@@ -25,15 +21,14 @@ export function readManifests(path: string, documents: readonly unknown[]): read
     const pod = valueAt(object, "spec", "template", "spec") ?? valueAt(object, "spec");
     return listAt(pod, "containers").flatMap((container): Launch[] => {
       const variables = variablesOf(container, object, objects);
-      const command = containerCommand(
-        textAt(container, "image"),
-        textsAt(container, "command"),
-        textsAt(container, "args"),
-      );
-      const invocation = invocationOf(
-        command.map((word) => expand(word, variables)),
-        { ...imageDefaults(textAt(container, "image"), command), ...variables },
-      );
+      const wordsAt = (key: string): string[] =>
+        textsAt(container, key).map((word) => expand(word, variables));
+      const invocation = containerInvocation({
+        image: textAt(container, "image"),
+        entryPoint: wordsAt("command"),
+        args: wordsAt("args"),
+        environment: variables,
+      });
       if (invocation === undefined) return [];
       const environment = withoutHelpers(invocation.environment, JSON.stringify(container));
       const settings = [
@@ -42,10 +37,6 @@ export function readManifests(path: string, documents: readonly unknown[]): read
           .filter(([name]) => name.startsWith("ETCD_") || name === "QUORATE_DISCOVERY")
           .map(([, value]) => value),
       ].join(" ");
-      if (settings.includes(UNKNOWN))
-        throw notUnderstood(
-          "some settings come from a Secret, a ConfigMap or a field that is not in this file",
-        );
       const isTemplate = settings.includes(SAMPLE_ADDRESS);
       const isLocal = textAt(object, "kind") === "Pod" && valueAt(pod, "hostNetwork") === true && !isTemplate;
       const { mounts, embedded } = volumesOf(container, pod, objects);
@@ -65,11 +56,15 @@ export function readManifests(path: string, documents: readonly unknown[]): read
   });
 }
 
-/** Kubernetes leaves a reference to an undefined variable as it is. */
+/** Kubernetes leaves a reference to an undefined variable as it is. It defines variables for each Service. */
 function expand(text: string, variables: Readonly<Record<string, string>>): string {
-  return text.replaceAll(/\$\$|\$\((\w+)\)/g, (all, name?: string) =>
-    name === undefined ? "$" : (variables[name] ?? all),
-  );
+  return text.replaceAll(/\$\$|\$\((\w+)\)/g, (all, name?: string) => {
+    if (name === undefined) return "$";
+    return (
+      lookUp(variables, name) ??
+      (SERVICE_LINK_VARIABLE.test(name) ? unknownValue(`Kubernetes sets ${name}`) : all)
+    );
+  });
 }
 
 function configMap(objects: readonly unknown[], reference: unknown): unknown {
@@ -99,18 +94,20 @@ function variablesOf(
   const variables: Record<string, string> = {};
   for (const source of listAt(container, "envFrom")) {
     const data = configMap(objects, valueAt(source, "configMapRef"));
-    // A source that is not in the file may set any variable.
-    if (data === undefined) variables["ETCD_*"] = UNKNOWN;
+    const from = textAt(source, "configMapRef", "name") || textAt(source, "secretRef", "name");
+    if (data === undefined) variables[ANY_VARIABLE] = unknownValue(`envFrom takes variables from ${from}`);
     for (const [key, value] of entriesOf(data)) variables[textAt(source, "prefix") + key] = textAt(value);
   }
   for (const entry of listAt(container, "env")) {
     const from = valueAt(entry, "valueFrom");
     const reference = valueAt(from, "configMapKeyRef");
-    variables[textAt(entry, "name")] =
+    const [variable, field] = [textAt(entry, "name"), textAt(from, "fieldRef", "fieldPath")];
+    const unknown = unknownValue(`${variable} comes from ${field || `a ${entriesOf(from)[0]?.[0]}`}`);
+    variables[variable] =
       from === undefined
         ? expand(textAt(entry, "value"), variables)
-        : (fields[textAt(from, "fieldRef", "fieldPath")] ??
-          textAt(valueAt(configMap(objects, reference), textAt(reference, "key")) ?? UNKNOWN));
+        : (fields[field] ??
+          textAt(valueAt(configMap(objects, reference), textAt(reference, "key")) ?? unknown));
   }
   return variables;
 }

@@ -15,6 +15,7 @@ import {
   withoutHelpers,
 } from "./launch.ts";
 import { expandSpecifiers, type Unit } from "./unit-file.ts";
+import { ANY_VARIABLE, lookUp, unknownValue } from "./unknown-value.ts";
 import { systemdWords } from "./words.ts";
 
 /** @throws RefusedError if the unit starts no member; EnvironmentError for a file that cannot be read. */
@@ -71,12 +72,6 @@ function* judgeCommands({ name, directives, isComplete }: Unit): Generator<Findi
       `to replace the command in a drop-in, write an empty ExecStart= and then the new one; check with \`systemd-analyze verify ${name}\``,
     );
   }
-  if (!isComplete)
-    yield unchecked(
-      "unit_unknown",
-      "the unit that this drop-in extends was not found, and it may add settings",
-      `run \`quorate doctor ${name}\` on the machine that has the unit`,
-    );
   if (directives.get("ExecStartPre")?.[0] !== undefined)
     yield unchecked(
       "unit_prepares",
@@ -97,7 +92,7 @@ function* judgeReferences(
       "write ${NAME} with braces; systemd does not run $(commands)",
     );
   for (const [, name = ""] of line.matchAll(/\$\{(\w+)\}/g)) {
-    if (environment[name] === undefined)
+    if (lookUp(environment, name) === undefined)
       yield error(
         "variable_unset",
         `ExecStart= uses ${name}, which the unit does not set`,
@@ -109,6 +104,12 @@ function* judgeReferences(
 /** Files override `Environment=`, in whichever order the lines are written. */
 function environmentOf(unit: Unit, files: FileTree, findings: Finding[]): Environment {
   const variables = new Map<string, string>();
+  // The unit for a cloud-config's drop-in comes with the image, and usually has no settings.
+  if (!unit.isComplete && files === localFiles)
+    variables.set(
+      ANY_VARIABLE,
+      unknownValue(`the unit ${unit.name}, which this drop-in extends, is not installed`),
+    );
   const states = wordsOf(unit, "StateDirectory").map((name) => join("/var/lib", name));
   if (states.length > 0) variables.set("STATE_DIRECTORY", states.join(":"));
   for (const word of wordsOf(unit, "Environment")) {
@@ -128,9 +129,12 @@ function environmentOf(unit: Unit, files: FileTree, findings: Finding[]): Enviro
     const paths = /[*?[]/.test(pattern) ? files.glob(pattern) : [pattern];
     for (const path of paths) {
       const text = files.read(path);
-      if (text === undefined && files !== localFiles && pattern === given)
-        throw notUnderstood(`${unit.name} reads ${path}, which is not part of this file`);
-      if (text === undefined && files === localFiles)
+      if (text === undefined && (files !== localFiles || valuesOf(unit, "ExecStartPre").length > 0))
+        variables.set(
+          ANY_VARIABLE,
+          unknownValue(`${unit.name} reads ${path}, which may exist when it starts`),
+        );
+      else if (text === undefined)
         findings.push(
           pattern === given
             ? missing(unit, path)
@@ -159,9 +163,9 @@ function commandOf(unit: Unit, line: string, environment: Environment): readonly
   if (prefixes.includes(":")) return words;
   return words.flatMap((word) =>
     /^\$[^{$]/.test(word)
-      ? systemdWords(environment[word.slice(1)] ?? "")
+      ? systemdWords(lookUp(environment, word.slice(1)) ?? "")
       : word.replaceAll(/\$\$|\$\{(\w+)\}/g, (_all, name?: string) =>
-          name === undefined ? "$" : (environment[name] ?? ""),
+          name === undefined ? "$" : (lookUp(environment, name) ?? ""),
         ),
   );
 }

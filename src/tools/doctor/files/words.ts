@@ -2,6 +2,7 @@
 
 import { RefusedError } from "#lib/errors.ts";
 import type { Environment } from "#lib/flags/parse.ts";
+import { unknownValue } from "./unknown-value.ts";
 
 const SYSTEMD_PART = /"((?:[^"\\]|\\.)*)"|'((?:[^'\\]|\\.)*)'|((?:[^\s"'\\]|\\.)+)|(\s+)|./gs;
 const SHELL_PART = /"((?:[^"\\]|\\.)*)"|'([^']*)'|((?:[^\s"'\\]|\\.)+)|(\s+)|./gs;
@@ -33,7 +34,7 @@ export function shellWords(text: string, variables?: Environment): readonly stri
     return part.replaceAll(/\\(.)|\$(\w+|\{\w+\})/gs, (all, escaped?: string, name: string = "") => {
       if (escaped !== undefined) return quote === "" || '"\\$`'.includes(escaped) ? escaped : all;
       if (variables === undefined) return all;
-      const value = variables[name.replaceAll(/[{}]/g, "")] ?? "";
+      const value = variables[name.replaceAll(/[{}]/g, "")] ?? unknownValue(`the shell expands $${name}`);
       return quote === "" ? value.replaceAll(/\s+/g, BREAK) : value;
     });
   });
@@ -42,9 +43,14 @@ export function shellWords(text: string, variables?: Environment): readonly stri
 /** Returns the words of a script that is a single command, or undefined if only a shell can tell what it does. */
 export function shellCommand(script: string, variables: Environment): readonly string[] | undefined {
   // The units of several distributions begin with this assignment, which does not affect the settings.
-  const line = script.replace("GOMAXPROCS=$(nproc)", "").replaceAll("\\\n", "").trim();
-  const hasUnknown = [...line.matchAll(/\$\{?(\w+)/g)].some(([, name = ""]) => variables[name] === undefined);
-  return hasUnknown || /[\n;&|<>`(#]|\$(?!\w|\{\w+\})/.test(line) ? undefined : shellWords(line, variables);
+  const line = script
+    .replace("GOMAXPROCS=$(nproc)", "")
+    .replaceAll("\\\n", "")
+    .replaceAll(/\$\([^()]*\)|`[^`]*`|\$\{\w+[^\w}][^{}]*\}/g, (all) =>
+      unknownValue(`the shell expands ${all}`),
+    )
+    .trim();
+  return /[\n;&|<>`(#]|\$(?!\w|\{\w+\})/.test(line) ? undefined : shellWords(line, variables);
 }
 
 function split(

@@ -3,6 +3,7 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import type { Launch } from "#tools/doctor/files/launch.ts";
 import { readLaunches } from "#tools/doctor/files/read-launches.ts";
+import { isUnknown } from "#tools/doctor/files/unknown-value.ts";
 import { folderWith } from "../support.ts";
 
 /** Reads the first file. The folders `etc` and `lib` hold the installed units. */
@@ -37,7 +38,7 @@ test("a compose file takes values from .env, env_file and the shell", () => {
   const launch = read({
     "compose.yaml": `services:
   a:
-    image: example/etcd:3.5
+    image: example.com/coreos/etcd:v3.5.16
     command: --name "\${NAME}" --x=\${NONE:-$NAME} $$
     env_file: [member.env]
     environment: [B=inline=1, FROM_SHELL]
@@ -58,7 +59,7 @@ test("a compose file takes values from .env, env_file and the shell", () => {
 test("a manifest needs the ConfigMap that its settings come from", () => {
   const pod =
     "kind: Pod\nspec: { containers: [{ command: [etcd, --name=$(N)], envFrom: [configMapRef: { name: c }] }] }\n";
-  expect(() => read({ pod })).toThrow("not in this file");
+  expect(read({ pod })?.argv.map((word) => isUnknown(word))).toEqual([true]);
   expect(read({ pod: `${pod}---\nkind: ConfigMap\nmetadata: { name: c }\ndata: { N: a }\n` })?.argv).toEqual([
     "--name=a",
   ]);

@@ -29,7 +29,7 @@ test("doctor finds the discovery URL in a configuration file, and the release in
   const folder = folderWith({
     "etcd.yaml": `discovery: ${TRAP.ETCD_DISCOVERY}\n`,
     "compose.yaml": JSON.stringify({
-      services: { a: { image: "example.com/etcd:v3.7.1", environment: TRAP } },
+      services: { a: { image: "example.com/etcd-development/etcd:v3.7.1", environment: TRAP } },
     }),
   });
   expect(codesOf(await findingsOf([binaryOf("3.7.1"), `--config-file=${folder}/etcd.yaml`]))).toContain(
