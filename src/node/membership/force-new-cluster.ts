@@ -7,8 +7,11 @@ import { confChangeIn, confChangeProposal } from "#raft/conf-entry.ts";
 import { type Entry, EntryType, type HardState } from "#raft/message.ts";
 import { encodeMemberContext } from "./member-json.ts";
 
-/** The placeholder URL for a member that must add itself again. `member update` corrects it. */
-const LOST_PEER_URL = "http://localhost:2380";
+/**
+ * Placeholder URLs for a member that must add itself again. `member update` corrects it. etcd has only the first, and
+ * never starts if a member that is about to be removed still has that URL.
+ */
+const LOST_PEER_URLS = ["http://localhost:2380", "http://127.0.0.1:2380", "http://[::1]:2380"] as const;
 
 /** The stored state of the surviving member. */
 export interface StandaloneStart {
@@ -20,13 +23,22 @@ export interface StandaloneStart {
   readonly entries: readonly Entry[];
   /** The v3 database's index. Entries up to it are committed, even if the hard state lags. */
   readonly stored: number;
+  /** Whether a member in the snapshot may have this peer URL. */
+  readonly isTaken?: (peerUrl: string) => boolean;
 }
 
 /**
  * Returns the committed entries, and new entries (`appended`) that remove all other members. Write the new entries
  * before Raft starts, because it treats them as committed.
  */
-export function standaloneLog({ memberId, confState, hardState, entries, stored }: StandaloneStart): {
+export function standaloneLog({
+  memberId,
+  confState,
+  hardState,
+  entries,
+  stored,
+  isTaken,
+}: StandaloneStart): {
   readonly committed: readonly Entry[];
   /** The commit index before `appended`. */
   readonly commit: number;
@@ -37,7 +49,8 @@ export function standaloneLog({ memberId, confState, hardState, entries, stored 
   const ids = memberIds(confState, committed);
   const changes = ids.filter((id) => id !== memberId).map((id) => confChangeV1("removeNode", id));
   if (!ids.includes(memberId)) {
-    const self = { id: memberId, peerUrls: [LOST_PEER_URL], isLearner: false, name: "", clientUrls: [] };
+    const url = LOST_PEER_URLS.find((each) => isTaken?.(each) !== true) ?? LOST_PEER_URLS[0];
+    const self = { id: memberId, peerUrls: [url], isLearner: false, name: "", clientUrls: [] };
     changes.unshift(confChangeV1("addNode", memberId, encodeMemberContext(self)));
   }
   const appended = changes.map((change, at) => ({

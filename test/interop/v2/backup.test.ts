@@ -40,6 +40,28 @@ test.for(ETCDS)(
   },
 );
 
+test("a node restores etcdctl 3.4's backup of a member that has a snapshot and the default peer URL", async (context) => {
+  const [lab, [etcd, node]] = openLab(context, both(etcd34, quorateNode));
+  const peerUrl = "http://localhost:2380";
+  const flags = [`--initial-advertise-peer-urls=${peerUrl}`, "--snapshot-count=5"];
+  const member = await startMember(lab, etcd, { name: "m", flags });
+  await member.program.says(READY);
+  const ctl = (...args: readonly string[]) =>
+    etcdctl(lab, etcd, [member.clientUrl], "2", "--no-sync", ...args);
+  for (let at = 0; at <= 8; at++) await ctl("set", `/k${at}`, `${at}`);
+  await member.program.says(/saved snapshot/);
+  const dataDir = join(lab.dir, "backup");
+  await lab.ok(etcd.etcdctl, ["backup", "--data-dir", member.dataDir, "--backup-dir", dataDir], V2);
+
+  const again = await startAgain(lab, node, member, { flags: ["--force-new-cluster"], dataDir });
+  await again.program.says(READY);
+  await ctl("set", "/new", "written");
+  expect(await ctl("get", "/k7")).toBe("7");
+  expect(await ctl("member", "list")).toMatch(
+    /^\w+: name=m peerURLs=http:\/\/127.0.0.1:2380 .*isLeader=true$/,
+  );
+});
+
 // If this fails, `quorate ctl backup` is no longer needed.
 test("etcdctl backup --with-v3 cannot read a node's v3 database", async (context) => {
   const [lab, [etcd, node]] = openLab(context, both(etcd35, quorateNode));

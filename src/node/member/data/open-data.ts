@@ -156,6 +156,8 @@ async function forceNewCluster(
     hardState,
     entries,
     stored: databaseIndex,
+    // The snapshot is JSON. A match outside its member list only selects another placeholder.
+    isTaken: (url) => snapshot !== undefined && Buffer.from(snapshot.data).includes(url),
   });
   logger.named("node/member/data/open-data").info("forcing restart member", {
     "cluster-id": formatId(clusterId),
