@@ -53,8 +53,17 @@ export class Documentation {
       const type = name.endsWith(".svg") ? "image/svg+xml" : "image/png";
       return new Response(picture, { headers: { ...PICTURE_HEADERS, "Content-Type": type } });
     }
-    if (name === SEARCH)
-      return this.#page(await this.#search.content(searchParams.get("q") ?? "", root + FOLDER), name, root);
+    if (name === SEARCH) {
+      const query = searchParams.get("q")?.trim() ?? "";
+      // Neither response waits in the queue, so neither may cost the rendering of a page.
+      if (query === "") return redirect(root + FOLDER);
+      if (this.#search.isBusy)
+        return new Response("Too many searches are waiting. Try again in a few seconds.\n", {
+          status: 503,
+          headers: { "Retry-After": "5" },
+        });
+      return this.#page(await this.#search.content(query, root + FOLDER), name, root);
+    }
 
     if (name.endsWith(".md")) {
       const page = pageNameOf(name);

@@ -2,7 +2,7 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { html } from "hono/html";
 import { DOCUMENTS } from "./documents.ts";
-import type { Markup, Page, PageContent } from "./page.ts";
+import type { Markup, PageContent } from "./page.ts";
 import { type Hit, SearchIndex } from "./search-index.ts";
 import { termsOf, WORD, withPieces } from "./search-terms.ts";
 
@@ -27,18 +27,18 @@ export class SearchPage {
   #queue: Promise<unknown> = Promise.resolve();
   #waiting = 0;
 
+  /** Whether too many searches are waiting to accept another. */
+  get isBusy(): boolean {
+    return this.#waiting >= SEARCHES_WAITING_MAX;
+  }
+
   /** @param folder The relative path to the documentation folder. */
-  async content(typed: string, folder: string): Promise<PageContent & Pick<Page, "status">> {
-    const query = typed.trim().slice(0, QUERY_LENGTH_MAX).toWellFormed();
-    const page = (title: string, body: Markup, status = 200) => ({
+  async content(typed: string, folder: string): Promise<PageContent> {
+    const query = typed.slice(0, QUERY_LENGTH_MAX).toWellFormed();
+    const page = (title: string, body: Markup): PageContent => ({
       title,
-      status,
       main: html`${searchForm(folder, query)}<h1>${title}</h1>${body}`,
     });
-    if (query === "")
-      return page("Search", html`<p>Type a few words or a flag, or paste an error message.</p>`);
-    if (this.#waiting >= SEARCHES_WAITING_MAX)
-      return page("Too many searches", html`<p>Try again in a few seconds.</p>`, 503);
     const hits = await this.#find(query);
     return hits.length === 0
       ? page(

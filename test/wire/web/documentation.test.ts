@@ -6,6 +6,7 @@ const documentation = new Documentation([], "/ui/");
 
 test.for([
   ["/ui/docs", "docs/"],
+  ["/ui/docs/search?q=+", "../docs/"],
   ["/ui/docs/README.md", "../docs/"],
   ["/ui/docs/architecture.md", "../docs/"],
   ["/ui/docs/internals/raft.md", "../../docs/internals/raft"],

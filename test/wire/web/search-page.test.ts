@@ -1,5 +1,6 @@
 import * as fc from "fast-check";
 import { expect, onTestFinished, test, vi } from "vitest";
+import { Documentation } from "#wire/web/documentation.ts";
 import { DOCUMENTS } from "#wire/web/documents.ts";
 import { SearchIndex } from "#wire/web/search-index.ts";
 import { SEARCHES_WAITING_MAX, SearchPage } from "#wire/web/search-page.ts";
@@ -84,7 +85,6 @@ test("the search index is built once at the first query, and freed when nobody s
   vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
   onTestFinished(() => void vi.useRealTimers());
   const page = new SearchPage();
-  await page.content("", "");
   expect(builds).toHaveBeenCalledTimes(0);
   await Promise.all([page.content("a", ""), page.content("b", "")]);
   expect(builds).toHaveBeenCalledTimes(1);
@@ -95,10 +95,11 @@ test("the search index is built once at the first query, and freed when nobody s
 
 test("a search gets 503 while too many are waiting, and works again afterwards", async () => {
   spyOnBuilds();
-  const page = new SearchPage();
-  const waiting = Array.from({ length: SEARCHES_WAITING_MAX }, () => page.content("shown", ""));
-  expect((await page.content("shown", "")).status).toBe(503);
+  const documentation = new Documentation([], "/");
+  const ask = () => documentation.respond("http://service/docs/search?q=shown");
+  const waiting = Array.from({ length: SEARCHES_WAITING_MAX }, ask);
+  expect((await ask()).status).toBe(503);
   await waiting[1];
-  expect((await page.content("shown", "")).status).toBe(200);
+  expect((await ask()).status).toBe(200);
   await Promise.all(waiting);
 });
