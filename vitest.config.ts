@@ -61,6 +61,8 @@ export default defineConfig({
     silent: "passed-only",
     // The projects share one pool of workers and start in alphabetical order, so the short files fill the gaps at the end.
     projects: [
+      // The examples run as in a user's project: with Vite's loader, which also compiles `await using` for Node 22.
+      project("quick-examples", ["examples/*.test.ts"], { isolate: true, experimental: {}, setupFiles: [] }),
       project("quick-isolated", [ISOLATED], { exclude: [NOT_QUICK], isolate: true }),
       project("quick-mocked", [MOCKED], { exclude: [NOT_QUICK], isolate: true, experimental: {} }),
       project("quick-sim", ["test/sim/**/*.test.ts"], { isolate: true }),

@@ -1,7 +1,8 @@
 #!/bin/sh
 # Tests a new user's first steps: clone the last commit, run `npm start`, get a token and stop the service.
 # It uses the system's Node and npm, in a folder whose name contains a space. It runs once with npm's defaults, and
-# once with install scripts disabled and development dependencies omitted.
+# once with install scripts disabled and development dependencies omitted. It also runs the examples, and imports a
+# second clone from another project.
 # It needs the npm registry, so it is not part of `npm test`.
 set -eu
 
@@ -51,6 +52,17 @@ try plain
 again=$(cd "$clone" && npm start -- --help 2>&1) || fail "npm start -- --help ended with $?"
 echo "$again" | grep -q -- "--listen-http" || fail "npm start -- --help does not list the flags"
 if echo "$again" | grep -q "quorate: installing"; then fail "a second start installs again"; fi
+
+(cd "$clone" && npm run example && npm test -- examples) >"$folder/examples.log" 2>&1 || fail "an example failed"
+echo "fresh-clone: examples ok"
+
+git clone -q "$root" "$folder/quorate"
+mkdir "$folder/project"
+(
+  cd "$folder/project" && echo '{}' >package.json && npm install --save-dev ../quorate &&
+    node -e 'import("quorate").then((quorate) => quorate.startCluster()).then((cluster) => cluster.stop())'
+) >"$folder/project.log" 2>&1 || fail "another project cannot use a clone"
+echo "fresh-clone: import ok"
 
 rm -rf "$clone/node_modules"
 try careful npm_config_ignore_scripts=true NODE_ENV=production

@@ -1,8 +1,10 @@
 /** The process's DNS resolver: the servers of `--name-server`, if any, and then the system's. Tests can fake it. */
+
 import dns, { Resolver } from "node:dns/promises";
 import { isIP, type LookupFunction } from "node:net";
 import { codeOf, messageOf } from "./errors.ts";
 import { type HostPort, joinHostPort } from "./host-port.ts";
+import { sorted } from "./sorted.ts";
 
 export interface ServiceRecord {
   /** Lower values come first. */
@@ -78,7 +80,7 @@ export async function servedAddresses(host: string): Promise<readonly string[]> 
   const answers = [resolver.resolve4(host), resolver.resolve6(host)].map((answer) =>
     answer.catch((error: unknown) => (NOT_SERVED.has(codeOf(error) ?? "") ? [] : Promise.reject(error))),
   );
-  return (await Promise.all(answers)).flatMap((addresses) => addresses.toSorted());
+  return (await Promise.all(answers)).flatMap((addresses) => sorted(addresses));
 }
 
 /**

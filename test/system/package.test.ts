@@ -1,12 +1,13 @@
 /**
  * The output of `npm pack` has the right files, installs in an empty folder, and runs on each supported Node version.
+ * A project can import it, and run the examples.
  */
-import { existsSync, globSync, mkdirSync } from "node:fs";
+import { cpSync, existsSync, globSync, mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { type Found, findProgram } from "../support/lab/binaries.ts";
 import { READY } from "../support/lab/etcd.ts";
-import { openLab } from "../support/lab/lab.ts";
+import { type Lab, openLab } from "../support/lab/lab.ts";
 import { freePort } from "../support/ports.ts";
 
 const ROOT = join(import.meta.dirname, "../..");
@@ -14,6 +15,8 @@ const ROOT = join(import.meta.dirname, "../..");
 const RUNTIMES = ["22", "24"] as const;
 /** The Node of Ubuntu 22.04. */
 const TOO_OLD = "12";
+/** The oldest Node that can import quorate from a clone. */
+const OLDEST_IMPORTER = "18";
 const INSTALLED_BYTES_MAX = 60e6;
 const RUNTIME = `node-${process.platform}-${process.arch}`;
 
@@ -27,7 +30,7 @@ const packable: Found<string> = existsSync(join(ROOT, "dist/main.js"))
   ? findProgram("npm")
   : { type: "missing", reason: "npm run build was not run" };
 
-test("a package installs in an empty folder and serves under Node 22 and 24", async (context) => {
+test("a package installs in an empty folder, serves under Node 22 and 24, and runs the examples", async (context) => {
   const [lab, npm] = openLab(context, packable);
   const run = async (args: readonly string[], env = {}): Promise<void> => {
     const flags = ["--prefer-offline", "--no-audit", "--no-fund", "--fetch-retry-mintimeout=1000"];
@@ -38,7 +41,7 @@ test("a package installs in an empty folder and serves under Node 22 and 24", as
   };
   const archive = (name: string): string => globSync(join(lab.dir, `${name}.*.tgz`))[0] ?? "";
 
-  const runtimes = [TOO_OLD, ...RUNTIMES].map((version) => `${RUNTIME}@${version}`);
+  const runtimes = [TOO_OLD, OLDEST_IMPORTER, ...RUNTIMES].map((version) => `${RUNTIME}@${version}`);
   await run(["pack", ROOT, ...runtimes, "--ignore-scripts", "--pack-destination", lab.dir]);
   const files = (await lab.ok("tar", ["-tzf", archive("quorate-*")])).split("\n");
   expect(files.filter((file) => !PUBLISHED.test(file))).toEqual([]);
@@ -46,7 +49,7 @@ test("a package installs in an empty folder and serves under Node 22 and 24", as
   const under = (version: string): { PATH: string } => ({
     PATH: `${join(lab.dir, version)}:${process.env["PATH"]}`,
   });
-  for (const version of [TOO_OLD, ...RUNTIMES]) {
+  for (const version of [TOO_OLD, OLDEST_IMPORTER, ...RUNTIMES]) {
     const folder = join(lab.dir, version);
     mkdirSync(folder);
     const program = ["--strip-components=2", "--occurrence=1", "package/bin/node"];
@@ -80,6 +83,8 @@ test("a package installs in an empty folder and serves under Node 22 and 24", as
     await service.stop();
   }
 
+  await useFromProject(lab, join(home, "lib/node_modules/quorate"));
+
   // The nodes load their threads and pages only after npm has removed the files.
   const urls = [];
   for (const version of RUNTIMES) {
@@ -101,3 +106,58 @@ test("a package installs in an empty folder and serves under Node 22 and 24", as
     expect(await lab.ok("curl", ["-fsS", `${url}/ui/`])).toContain("Healthy");
   }
 });
+
+/** Uses all of the API's declarations, but neither Node's types nor a library that has `Symbol.asyncDispose`. */
+const TYPED = `import { type Cluster, DiscoveryClient, startCluster } from "quorate";
+export async function size(): Promise<number> {
+  await using cluster: Cluster = await startCluster({ size: 3 });
+  // @ts-expect-error The declarations are not \`any\`.
+  await cluster.kill(1);
+  return (await new DiscoveryClient(cluster.url).status(cluster.url)).size;
+}`;
+
+/** Registers a member, and prints the initial cluster or the error. */
+const REGISTER = `import("quorate").then(async ({ DiscoveryClient, startCluster }) => {
+  const cluster = await startCluster({ dns: true });
+  const client = new DiscoveryClient(new URL(cluster.url).origin);
+  const { url } = await client.create({ size: 1 });
+  console.log((await client.register(url, { name: "a", peerUrls: ["http://a:1"] })).initialCluster);
+  await cluster.stop();
+}).catch((error) => console.log(error.message));`;
+
+/** @param installed The folder of the installed package. */
+async function useFromProject(lab: Lab, installed: string): Promise<void> {
+  const nodeOf = (version: string): string => join(lab.dir, version, "node");
+  const [node, tools] = [nodeOf(RUNTIMES[0]), join(ROOT, "node_modules")];
+  const link = (name: string, folder: string): void =>
+    symlinkSync(folder, join(lab.dir, "node_modules", name));
+  mkdirSync(join(lab.dir, "node_modules"));
+  link("quorate", installed);
+  writeFileSync(join(lab.dir, "package.json"), '{ "type": "module" }');
+  writeFileSync(join(lab.dir, "typed.ts"), TYPED);
+  for (const module of ["nodenext", "preserve"])
+    await lab.ok(join(tools, ".bin/tsc"), [
+      "typed.ts",
+      "--noEmit",
+      "--strict",
+      "--target",
+      "es2022",
+      "--module",
+      module,
+    ]);
+  expect(await lab.ok(node, ["-p", 'typeof require("quorate").startCluster'])).toBe("function");
+
+  for (const name of ["etcd3", "vitest"]) link(name, join(tools, name));
+  cpSync(join(ROOT, "examples"), join(lab.dir, "examples"), { recursive: true });
+  // The members must use the importing Node, because the one on the PATH is too old.
+  const env = { PATH: `${join(lab.dir, TOO_OLD)}:${process.env["PATH"]}`, NO_COLOR: "1" };
+  const vitest = [join(tools, "vitest/vitest.mjs"), "run", "--dir", "examples"];
+  expect(await lab.ok(node, vitest, { env })).toMatch(/Test Files +2 passed \(2\)/);
+  expect(await lab.ok(node, ["examples/embedded-service.ts"], { env })).toMatch(
+    /^discovery URL: \S+\ninitial cluster: (?:infra\d=\S+){3}(?:\nSRV record: \S+:2380){3}$/,
+  );
+
+  const old = nodeOf(OLDEST_IMPORTER);
+  expect(await lab.ok(old, ["-e", REGISTER], { env })).toContain("quorate needs Node 22.21 or newer");
+  expect(await lab.ok(old, ["-e", REGISTER])).toBe("a=http://a:1");
+}

@@ -61,7 +61,7 @@ export async function typeDocument(context: TestContext, markdown: string): Prom
   const place = await openNamespace(lab, { addresses, nameserver: "127.0.0.1" });
   symlinkSync(etcd.etcd, join(lab.dir, "etcd"));
   symlinkSync(etcd.etcdctl, join(lab.dir, "etcdctl"));
-  for (const name of ["node_modules", "package.json", "scripts", "bin", "deploy"])
+  for (const name of ["node_modules", "package.json", "scripts", "bin", "dist", "deploy"])
     symlinkSync(join(ROOT, name), join(lab.dir, name));
   const path = [lab.dir, join(ROOT, "bin"), dirname(process.execPath), process.env["PATH"]];
   const shell = new Shell(lab, place, { PATH: path.join(":"), NEWEST_ETCD });
