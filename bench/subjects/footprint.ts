@@ -1,6 +1,8 @@
 /** Compares nodes with etcd when they start and when they are idle. */
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
+import { assert } from "#lib/assert.ts";
+import { startCluster as startThrowAway } from "#tools/up/start-cluster.ts";
 import { compare } from "../compare.ts";
 import { cpuSeconds, type Running } from "../processes.ts";
 import type { Comparison, Report } from "../report.ts";
@@ -24,6 +26,7 @@ const REST_MS = 12_000;
 const IDLE_SECONDS = 10;
 /** `up` needs several ports after this one, so it is below the range that the kernel hands out. */
 const UP_PORT = 23_790;
+const PUT = { method: "POST", body: JSON.stringify({ key: btoa("bench") }) };
 
 export async function measureFootprint(run: Run): Promise<Report> {
   const newest = newestEtcd("v3");
@@ -34,6 +37,7 @@ export async function measureFootprint(run: Run): Promise<Report> {
     comparisons: [
       await measureStart(run, kindsWith(newest)),
       await measureToken(run, kindsWith(withV2)),
+      await measureThrowAway(run, kindsWith(withV2)),
       await measureUp(run, kindsWith(withV2)),
       ...(await measureRest(run, kindsWith(newest))),
     ],
@@ -58,17 +62,26 @@ async function measureToken(run: Run, kinds: readonly NodeKind[]): Promise<Compa
   return comparison;
 }
 
+/** Includes the discovery service and the token. Like `npm run up`, it is never pinned. */
+function measureThrowAway(run: Run, kinds: readonly NodeKind[]): Promise<Comparison> {
+  return timeStarts(run, "from `startCluster()` to the first put", kinds, async (kind) => {
+    const cluster = await startThrowAway(kind === QUORATE_NODE ? {} : { etcd: kind.program });
+    const response = await fetch(`${cluster.endpoints[0]}/v3/kv/put`, PUT);
+    assert(response.ok, () => `the first put failed with status ${response.status}`);
+    return [cluster];
+  });
+}
+
 /** `npm run up` is never pinned, because developers run it on all their cores. */
 function measureUp(run: Run, kinds: readonly NodeKind[]): Promise<Comparison> {
   return timeStarts(run, "from `npm run up` to the first answer", kinds, async (kind, count) => {
     // npm may exit before the previous cluster has released its ports.
     const port = UP_PORT + 30 * count;
     const npm = ["--prefix", join(import.meta.dirname, "../.."), "run", "up", "--"];
-    const flags = ["--port", String(port), "--data-dir", join(run.folder, `up-${count}`)];
+    const flags = ["--extra", "0", "--port", String(port), "--data-dir", join(run.folder, `up-${count}`)];
     const members = kind === QUORATE_NODE ? [] : ["--etcd", kind.program];
-    const put = { method: "POST", body: JSON.stringify({ key: btoa("bench") }) };
     const isAnswered = async (): Promise<boolean> =>
-      (await fetch(`http://127.0.0.1:${port}/v3/kv/put`, put)).ok;
+      (await fetch(`http://127.0.0.1:${port}/v3/kv/put`, PUT)).ok;
     return [await run.processes.start("any", "npm", [...npm, ...flags, ...members], isAnswered)];
   });
 }
@@ -78,7 +91,7 @@ async function timeStarts(
   run: Run,
   title: string,
   kinds: readonly NodeKind[],
-  start: (kind: NodeKind, count: number) => Promise<readonly Running[]>,
+  start: (kind: NodeKind, count: number) => Promise<readonly Pick<Running, "stop">[]>,
   aim?: number,
 ): Promise<Comparison> {
   let count = 0;
