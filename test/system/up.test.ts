@@ -154,3 +154,27 @@ test("up runs a real etcd as a member, and shows the last log lines of one that 
   expect(await lab.ok(QUORATE, [...control, "--start=infra1"])).toBe("infra1 started");
   expect(await lab.ok(etcd.etcdctl, endpoint, { place, env: { ETCDCTL_API: "3" } })).toBe("OK");
 });
+
+test.for([
+  ["Ctrl-C", "INT", 130],
+  ["SIGTERM", "TERM", 143],
+] as const)("the command of up --exec keeps the terminal, and gets %s", async ([, signal, code], context) => {
+  const [lab] = openLab(context, inNamespace(findProgram("script")));
+  const place = await openNamespace(lab, { nameserver: "127.0.0.1" });
+  const keys = join(lab.dir, "keys");
+  await lab.ok("mkfifo", [keys]);
+  const program = `trap 'echo got ${signal} >got; exit' ${signal}; echo "up is $1" >/dev/tty; while :; do sleep 1; done`;
+  writeFileSync(join(lab.dir, "program"), program);
+  writeFileSync(join(lab.dir, "command"), `exec "$@" --exec 'sh program $PPID; echo not reached'`);
+  const up = start(
+    lab,
+    place,
+    ["--size=1"],
+    'exec 3<>keys; exec script -qec "exec sh command $*" /dev/null <&3',
+  );
+  const [, pid] = await up.says(/up is (\d+)\s/);
+  if (signal === "INT") writeFileSync(keys, "\u0003");
+  else process.kill(Number(pid), "SIGTERM");
+  expect((await up.ends()).code).toBe(code);
+  await expect.poll(() => readFileSync(join(lab.dir, "got"), "utf8")).toBe(`got ${signal}\n`);
+});

@@ -126,9 +126,13 @@ export const up = defineCommand({
     await refuseIfRunning(folder.socket);
     let cluster: LocalCluster | undefined;
     const stopping = new AbortController();
-    const signalled = stopSignal(() => {
-      if (exec === "") void cluster?.supervisor.kill();
-    }).finally(() => stopping.abort());
+    const signalled = Promise.race([
+      stopSignal(() => {
+        if (exec === "") void cluster?.supervisor.kill();
+      }),
+      // A reader such as `head` may leave early.
+      new Promise<"SIGPIPE">((end) => void process.stdout.on("error", () => end("SIGPIPE"))),
+    ]).finally(() => stopping.abort());
     cluster = await LocalCluster.open({ ...values, extra, folder, given, flags });
     const run = { cluster, folder, signalled, signal: stopping.signal };
     if (exec !== "") return runForCommand(run, exec);
@@ -139,7 +143,7 @@ export const up = defineCommand({
 interface Run {
   readonly cluster: LocalCluster;
   readonly folder: ClusterFolder;
-  /** Resolves at the first SIGINT or SIGTERM, which also aborts `signal`. */
+  /** Resolves at the first SIGINT, SIGTERM or failed write, which also aborts `signal`. */
   readonly signalled: Promise<NodeJS.Signals>;
   readonly signal: AbortSignal;
 }

@@ -21,7 +21,10 @@ const REQUEST_TIMEOUT_MS = TIMEOUT_MS + 10_000;
 /** @throws EnvironmentError folder_in_use if another process serves the socket; folder if the path is too long. */
 export async function refuseIfRunning(path: string): Promise<void> {
   if (Buffer.byteLength(path) > PATH_BYTES_MAX) {
-    throw new EnvironmentError("folder", `the socket path ${path} is too long; choose a shorter --data-dir`);
+    throw new EnvironmentError(
+      "folder",
+      `the socket path ${path} is too long; choose a shorter --data-dir or TMPDIR`,
+    );
   }
   if (await accepts({ path })) {
     throw new EnvironmentError(

@@ -2,7 +2,7 @@
 import { createHash, randomBytes } from "node:crypto";
 import { existsSync, readdirSync, readFileSync, renameSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join, resolve } from "node:path";
+import { basename, join, resolve } from "node:path";
 import { EnvironmentError, messageOf } from "#lib/errors.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import type { Plan } from "./plan.ts";
@@ -11,6 +11,7 @@ const PLAN = "up.json";
 /** The temporary file for an atomic write of the plan. */
 const NEW_PLAN = `${PLAN}.new`;
 const SOCKET = "up.sock";
+const TEMPORARY = "quorate-up-";
 
 export class ClusterFolder {
   readonly path: string;
@@ -82,12 +83,15 @@ export class ClusterFolder {
     try {
       return action();
     } catch (error) {
-      const message = `cannot ${verb} the directory ${this.path}: ${messageOf(error)}; choose another data directory`;
+      const advice = basename(this.path).startsWith(TEMPORARY)
+        ? "check TMPDIR"
+        : "choose another data directory";
+      const message = `cannot ${verb} the directory ${this.path}: ${messageOf(error)}; ${advice}`;
       throw new EnvironmentError("folder", message, { cause: error });
     }
   }
 }
 
 function temporaryPrefix(): string {
-  return `quorate-up-${createHash("sha256").update(process.cwd()).digest("hex").slice(0, 6)}-`;
+  return `${TEMPORARY}${createHash("sha256").update(process.cwd()).digest("hex").slice(0, 6)}-`;
 }

@@ -4,10 +4,15 @@
  */
 import { type ChildProcess, type IOType, spawn } from "node:child_process";
 import type { Socket } from "node:net";
+import { EnvironmentError } from "#lib/errors.ts";
 import type { Environment } from "#lib/flags/parse.ts";
 
-/** A killed process can finish its last system call, and create a file during the first `rm`. */
+/**
+ * The shell ignores the signals that CI systems send to a whole process tree. It tries `rm` twice, because a killed
+ * process can still finish its last system call and create a file.
+ */
 const REAP = `
+trap '' HUP INT TERM
 while read -r change group; do
   kept=
   for each in $groups; do [ "$each" = "$group" ] || kept="$kept $each"; done
@@ -36,6 +41,11 @@ export class Reaper {
       env: { PATH: `${SYSTEM_PATH}:${process.env["PATH"] ?? ""}` },
     });
     this.#exited = new Promise((resolve) => void this.#shell.on("error", resolve).on("exit", resolve));
+    if (this.#shell.pid === undefined) {
+      const message =
+        "cannot start /bin/sh; use Linux or macOS, and check the limits on processes and open files";
+      throw new EnvironmentError("program_missing", message);
+    }
     this.#shell.unref();
     this.#pipe = (this.#shell.stdin as Socket).on("error", () => {}).unref();
   }

@@ -1,6 +1,7 @@
 /** Runs the shell command of `quorate up --exec`. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
+import { existsSync, readFileSync } from "node:fs";
 import { constants } from "node:os";
 import { setTimeout as pause } from "node:timers/promises";
 import { isatty } from "node:tty";
@@ -26,7 +27,7 @@ export async function runCommand(command: string, variables: Environment, reaper
   let isSignalled = false;
   const forward = (signal: NodeJS.Signals): void => {
     if (!hasTerminal) isSignalled = signalGroup(child, signal);
-    else if (signal !== "SIGINT") child.kill(signal);
+    else if (signal !== "SIGINT") signalTree(child.pid, signal);
   };
   process.on("SIGINT", forward).on("SIGTERM", forward);
   const [code, signal] = (await once(child, "exit")) as [number, null] | [null, NodeJS.Signals];
@@ -36,4 +37,17 @@ export async function runCommand(command: string, variables: Environment, reaper
   }
   process.off("SIGINT", forward).off("SIGTERM", forward);
   return signal === null ? code : exitCodeOf(signal);
+}
+
+/** Signals a process and, on Linux, its descendants. */
+function signalTree(pid: number | undefined, signal: NodeJS.Signals): void {
+  if (pid === undefined) return;
+  const file = `/proc/${pid}/task/${pid}/children`;
+  try {
+    const children = existsSync(file) ? readFileSync(file, "utf8").match(/\d+/g) : undefined;
+    process.kill(pid, signal);
+    for (const child of children ?? []) signalTree(Number(child), signal);
+  } catch {
+    // The process has just exited.
+  }
 }

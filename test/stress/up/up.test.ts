@@ -3,7 +3,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { createInterface } from "node:readline";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { QUORATE, quorate } from "#test/cli/support/command.ts";
+import { QUORATE, quorate, run } from "#test/cli/support/command.ts";
 import { leftIn, useScratch } from "./scratch.ts";
 
 const UP = ["up", "--size=1", "--port=0"];
@@ -53,6 +53,13 @@ describe.runIf(process.platform === "linux")("quorate up", () => {
     up.kill("SIGINT");
     expect(await once(up, "close")).toEqual([0, null]);
     expect(lines).toHaveLength(1);
+    expect(leftIn(scratch)).toEqual([]);
+  });
+
+  test("stops without an error when the reader of its output leaves", async () => {
+    const scratch = useScratch();
+    const outcome = await run("sh", ["-c", '"$@" | head -1', "sh", QUORATE, ...UP, "--rm"]);
+    expect(outcome.stderr).toBe("");
     expect(leftIn(scratch)).toEqual([]);
   });
 
