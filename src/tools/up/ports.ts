@@ -47,12 +47,14 @@ export class PortClaims {
   async take(use: PortUse, port: number, neededFor: string): Promise<number> {
     const taken = await this.#claim(use, port);
     if (taken === undefined) return port;
+    // An existing cluster cannot change its ports.
+    const other = neededFor === "--port" ? "--port" : "data directory";
     throw new EnvironmentError(
       "port_taken",
       taken > LAST_PORT
         ? `${neededFor} needs port ${taken}, but the highest port is ${LAST_PORT}; choose a lower --port`
         : `port ${taken}, needed for ${neededFor}, is in use; find the process with \`ss -ltunp 'sport = ` +
-            `:${taken}'\` and stop it, or choose another --port`,
+            `:${taken}'\` and stop it, or choose another ${other}`,
     );
   }
 
