@@ -176,5 +176,5 @@ test.for([
   if (signal === "INT") writeFileSync(keys, "\u0003");
   else process.kill(Number(pid), "SIGTERM");
   expect((await up.ends()).code).toBe(code);
-  await expect.poll(() => readFileSync(join(lab.dir, "got"), "utf8")).toBe(`got ${signal}\n`);
+  expect(readFileSync(join(lab.dir, "got"), "utf8")).toBe(`got ${signal}\n`);
 });

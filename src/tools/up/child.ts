@@ -4,7 +4,7 @@ import type { ChildProcess } from "node:child_process";
 import { closeSync, openSync, readSync, statSync } from "node:fs";
 import { exitReason } from "./exit-reason.ts";
 import type { ProcessState } from "./process-state.ts";
-import { signalGroup } from "./reaper.ts";
+import { sendSignal } from "./reaper.ts";
 
 type ChildState = { readonly type: "running" } | Extract<ProcessState, { type: "paused" | "ended" }>;
 
@@ -99,7 +99,8 @@ export class Child {
   }
 
   #send(signal: NodeJS.Signals): void {
-    if (this.#process !== undefined) signalGroup(this.#process, signal);
+    const pid = this.#process?.pid;
+    if (pid !== undefined) sendSignal(-pid, signal);
   }
 
   /** @returns the end of the log since the last start, or "" if somebody has deleted it. */

@@ -66,10 +66,10 @@ export class Reaper {
   }
 }
 
-/** Sends a signal to a child's process group. @returns false if the group has no process any more. */
-export function signalGroup({ pid }: ChildProcess, signal: NodeJS.Signals | 0): boolean {
+/** @param target A process ID, or the negative ID of a process group. @returns false if it no longer exists. */
+export function sendSignal(target: number, signal: NodeJS.Signals | 0): boolean {
   try {
-    return pid !== undefined && process.kill(-pid, signal);
+    return process.kill(target, signal);
   } catch {
     return false;
   }

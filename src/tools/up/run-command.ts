@@ -1,12 +1,12 @@
 /** Runs the shell command of `quorate up --exec`. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { existsSync, readFileSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { constants } from "node:os";
 import { setTimeout as pause } from "node:timers/promises";
 import { isatty } from "node:tty";
 import type { Environment } from "#lib/flags/parse.ts";
-import { type Reaper, signalGroup } from "./reaper.ts";
+import { type Reaper, sendSignal } from "./reaper.ts";
 
 /** A signal ends the shell at once. Its programs get this long to finish before the cluster stops. */
 const FINISH_MS = 5000;
@@ -24,30 +24,29 @@ export async function runCommand(command: string, variables: Environment, reaper
   const child = hasTerminal
     ? spawn("/bin/sh", ["-c", command], { stdio: "inherit", env })
     : reaper.spawn(["/bin/sh", "-c", command], ["inherit", "inherit", "inherit"], env);
-  let isSignalled = false;
+  let signalled: readonly number[] = [];
   const forward = (signal: NodeJS.Signals): void => {
-    if (!hasTerminal) isSignalled = signalGroup(child, signal);
-    else if (signal !== "SIGINT") signalTree(child.pid, signal);
+    if (child.pid === undefined || (hasTerminal && signal === "SIGINT")) return;
+    const targets = new Set([...signalled, ...(hasTerminal ? treeOf(child.pid) : [-child.pid])]);
+    signalled = [...targets].filter((target) => sendSignal(target, signal));
   };
   process.on("SIGINT", forward).on("SIGTERM", forward);
   const [code, signal] = (await once(child, "exit")) as [number, null] | [null, NodeJS.Signals];
-  if (isSignalled) {
-    for (let waited = 0; waited < FINISH_MS && signalGroup(child, 0); waited += POLL_MS) await pause(POLL_MS);
-    signalGroup(child, "SIGKILL");
-  }
   process.off("SIGINT", forward).off("SIGTERM", forward);
+  for (let waited = 0; signalled.length > 0 && waited < FINISH_MS; waited += POLL_MS) {
+    await pause(POLL_MS);
+    signalled = signalled.filter((target) => sendSignal(target, 0));
+  }
+  for (const target of signalled) sendSignal(target, "SIGKILL");
   return signal === null ? code : exitCodeOf(signal);
 }
 
-/** Signals a process and, on Linux, its descendants. */
-function signalTree(pid: number | undefined, signal: NodeJS.Signals): void {
-  if (pid === undefined) return;
-  const file = `/proc/${pid}/task/${pid}/children`;
+/** A process and, on Linux, its descendants. */
+function treeOf(pid: number): readonly number[] {
   try {
-    const children = existsSync(file) ? readFileSync(file, "utf8").match(/\d+/g) : undefined;
-    process.kill(pid, signal);
-    for (const child of children ?? []) signalTree(Number(child), signal);
+    const children = readFileSync(`/proc/${pid}/task/${pid}/children`, "utf8").match(/\d+/g) ?? [];
+    return [pid, ...children.map(Number).flatMap(treeOf)];
   } catch {
-    // The process has just exited.
+    return [pid];
   }
 }
