@@ -130,7 +130,7 @@ export async function runCli(argv: readonly string[], commands: CommandLoaders =
   const synonym = SYNONYMS.get(words.slice(0, 2).join(" "));
   const [name, ...rest] = synonym === undefined ? words : [synonym, ...words.slice(2)];
   try {
-    if (needsHelp(name)) return printHelp(helpText(QUORATE, MORE_HELP), name);
+    if (needsHelp(name)) return printHelp(helpText(QUORATE, MORE_HELP), name === undefined);
     if (["version", "--version", "-version", "-v", "-V"].includes(name)) {
       const { VERSION } = await import("#lib/version.ts");
       process.stdout.write(`quorate ${VERSION}\n`);

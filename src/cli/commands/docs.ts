@@ -5,10 +5,9 @@
 import { posix } from "node:path";
 import { UsageError } from "#lib/errors.ts";
 import { suggestion } from "#lib/suggestion.ts";
-import { exitOnOutputError } from "#tools/ctl/output.ts";
 import { DOCUMENTS, pageNameOf } from "#wire/web/documents.ts";
 import { outlineOf } from "#wire/web/outline.ts";
-import { defineCommand } from "../support/command.ts";
+import { defineCommand, printHelp } from "../support/command.ts";
 
 const HELP = `quorate docs: print a page of the documentation
 
@@ -25,9 +24,7 @@ export const docs = defineCommand({
   argumentsMax: 2,
   argumentWords: [...DOCUMENTS.keys()].filter((page) => page !== ""),
   async run(_values, [page = "", section]) {
-    exitOnOutputError();
-    process.stdout.write(await pageText(pageNameOf(page.replace(/^docs\//, "")), section));
-    return 0;
+    return printHelp(await pageText(pageNameOf(page.replace(/^docs\//, "")), section));
   },
 });
 

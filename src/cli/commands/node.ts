@@ -24,7 +24,7 @@ import { startMember } from "#node/start.ts";
 import { logStartFailure } from "#node/start-failure.ts";
 import { refuseRemoved } from "#tools/removed-commands.ts";
 import { ETCD_VERSION } from "#wire/proto/etcd-version.ts";
-import { type Command, EXIT_FULL } from "../support/command.ts";
+import { type Command, EXIT_FULL, printHelp } from "../support/command.ts";
 import { helpText } from "../support/manual.ts";
 import { endBySignal, logSignal, stopSignal } from "../support/stop-signal.ts";
 import { SystemdNotifier } from "../support/systemd-notify.ts";
@@ -86,8 +86,7 @@ function readConfig(argv: readonly string[], early: Logger): NodeConfig | number
   try {
     const command = readNodeConfig(argv, process.env, early);
     if (command.type === "run") return command.config;
-    process.stdout.write(command.type === "help" ? nodeHelp(argv) : versionText());
-    return 0;
+    return printHelp(command.type === "help" ? nodeHelp(argv) : versionText());
   } catch (error) {
     return failedFlags(error, early);
   }

@@ -7,7 +7,7 @@ import { SHUTDOWN_DEADLINE_MS, startServing } from "#discovery/server.ts";
 import { serviceWording } from "#discovery/service-wording.ts";
 import { lineFormat } from "#lib/log/log-format.ts";
 import { createLogger } from "#lib/log/logger.ts";
-import type { Command } from "../support/command.ts";
+import { type Command, printHelp } from "../support/command.ts";
 import { helpText } from "../support/manual.ts";
 import { stopSignal } from "../support/stop-signal.ts";
 import { SystemdNotifier } from "../support/systemd-notify.ts";
@@ -31,10 +31,7 @@ export const serve: Command = {
   flags: SERVE_FLAGS,
   async run(argv, warnings) {
     const options = readServeOptions(argv, process.env);
-    if (options === undefined) {
-      process.stdout.write(helpText(serve));
-      return 0;
-    }
+    if (options === undefined) return printHelp(helpText(serve));
     const format = lineFormat(options.logFormat, process.stderr, {
       wording: serviceWording(options),
       isDebug: () => options.logLevel === "debug",

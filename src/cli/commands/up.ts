@@ -96,9 +96,11 @@ export const up = defineCommand({
   flags: FLAGS,
   help: HELP,
   examples: [
-    "# Run three members and a proxy, and delete their data afterwards\nquorate up --extra 1 --rm",
-    "# Bootstrap through DNS SRV records\nquorate up --dns",
+    "# Watch three members and a proxy find each other; Ctrl-C stops them\nquorate up",
     "# In a second terminal, cause an election\nquorate up --kill leader",
+    "# Bootstrap through DNS SRV records, and delete the data afterwards\nquorate up --dns --rm",
+    "# Run tests against a temporary cluster of one\nquorate up --size 1 --exec 'go test ./...'",
+    "# Print the endpoints for another program, and run until stopped\nquorate up --json",
   ],
   wrapsProgram: true,
   async run(values, _args, { given, afterDashes: flags = [] }) {

@@ -27,7 +27,7 @@ export function commandGroup(
       if (needsHelp(first))
         return printHelp(
           helpText(manual, `Run \`quorate help ${name} COMMAND\` for a command's flags.`),
-          first,
+          first === undefined,
         );
       const entry = Object.hasOwn(entries, first) ? entries[first] : undefined;
       if (entry !== undefined) return entry.run(rest, warnings);

@@ -1,6 +1,7 @@
 /** The interface of a command, and the handling of flags, help and warnings that commands share. */
 import type { FlagGroups } from "#lib/flags/flags.ts";
 import { type ParsedFlags, parseFlags, refuseArguments } from "#lib/flags/parse.ts";
+import { exitOnOutputError } from "#lib/terminal/exit-on-output-error.ts";
 import { printable } from "#lib/terminal/printable.ts";
 import { helpText, type Manual } from "./manual.ts";
 
@@ -41,10 +42,7 @@ export function defineCommand<G extends FlagGroups>(definition: CommandDefinitio
     // oxlint-disable-next-line require-await -- an exception must reject the promise
     async run(argv, warnings) {
       const parsed = parseFlags(flags, argv, process.env);
-      if (parsed.help) {
-        process.stdout.write(helpText(definition));
-        return 0;
-      }
+      if (parsed.help) return printHelp(helpText(definition));
       const { values, rest, afterDashes = [] } = parsed;
       const args = wrapsProgram ? rest.slice(0, rest.length - afterDashes.length) : rest;
       refuseArguments(args.slice(argumentsMax));
@@ -70,7 +68,8 @@ export function needsHelp(word: string | undefined): word is "help" | "--help" |
 }
 
 /** Prints help and returns the exit code. A missing subcommand is a usage error. */
-export function printHelp(help: string, word: string | undefined): number {
-  (word === undefined ? process.stderr : process.stdout).write(help);
-  return word === undefined ? 2 : 0;
+export function printHelp(help: string, isMissing = false): number {
+  exitOnOutputError();
+  (isMissing ? process.stderr : process.stdout).write(help);
+  return isMissing ? 2 : 0;
 }

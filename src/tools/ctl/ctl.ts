@@ -5,13 +5,14 @@ import { type Environment, valuesOf, withVariables } from "#lib/flags/parse.ts";
 import { unknownVariables, unknownVariableWarning } from "#lib/flags/unknown-variables.ts";
 import { quoted } from "#lib/go/quote.ts";
 import { suggestion } from "#lib/suggestion.ts";
+import { exitOnOutputError } from "#lib/terminal/exit-on-output-error.ts";
 import { RemovedCommandError, refuseRemoved } from "../removed-commands.ts";
 import { ETCDCTL_DIALECT, FlagError, readFlags } from "./command-line/etcdctl-dialect.ts";
 import { findCommand } from "./command-line/find-command.ts";
 import { ROOT } from "./commands.ts";
 import { CallFailure, ExitCode, Failure, type FailureStyle } from "./exit.ts";
 import { GLOBAL_FLAGS } from "./global-flags.ts";
-import { exitOnOutputError, write } from "./output.ts";
+import { write } from "./output.ts";
 import { Session } from "./session.ts";
 import { systemErrorText } from "./system-error.ts";
 

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { COMMANDS } from "#cli/run.ts";
 import { VERSION } from "#lib/version.ts";
-import { quorate, ROOT, run } from "#test/cli/support/command.ts";
+import { QUORATE, quorate, ROOT, run } from "#test/cli/support/command.ts";
 
 describe("the list of commands", () => {
   test.each(["help", "--help", "-help", "-h"])("is printed by %s", async (word) => {
@@ -22,6 +22,13 @@ describe("the list of commands", () => {
 test.each(["version", "--version", "-version", "-v"])("%s prints the version", async (word) => {
   expect(await quorate([word])).toMatchObject({ code: 0, stdout: `quorate ${VERSION}\n` });
 });
+
+test.each(["--help", "new --help", "node --help=all", "docs"])(
+  "quorate %s ignores a closed pipe",
+  async (line) => {
+    expect(await run("sh", ["-c", `"$0" ${line} | :`, QUORATE])).toMatchObject({ stderr: "" });
+  },
+);
 
 test("a misspelt command gets a suggestion", async () => {
   const { code, stderr } = await quorate(["sevre"]);
