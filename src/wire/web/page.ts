@@ -20,7 +20,7 @@ export interface Page {
   /** The relative path from this page to the root, such as `""` or `../../`. */
   readonly root: string;
   readonly main: Markup;
-  /** An additional style sheet in `public/`. */
+  /** The style sheet in `public/` that follows base.css. The default is page.css. */
   readonly style?: string;
   /** Enables live updates from the page's own URL, either while it is open or only while it is visible. */
   readonly live?: "open" | "seen";
@@ -67,7 +67,16 @@ export function rootOf(url: string, prefix = "/"): string {
   return depth > RELATIVE_DEPTH_MAX ? prefix : "../".repeat(depth);
 }
 
-function documentOf({ links, here, title, root, main, style, live, aside = html`` }: Page): Markup {
+function documentOf({
+  links,
+  here,
+  title,
+  root,
+  main,
+  style = "page.css",
+  live,
+  aside = html``,
+}: Page): Markup {
   const asset = (file: string): string => `${root}assets/${assetName(file)}`;
   const link = ([text, path]: Link): Markup =>
     html`<a href="${root + path || "./"}"${path === here ? html` aria-current="page"` : ""}>${text}</a> `;
@@ -79,9 +88,10 @@ function documentOf({ links, here, title, root, main, style, live, aside = html`
 <meta name="color-scheme" content="light dark">
 <title>${title} · quorate</title>
 <link rel="icon" href="${asset("icon.svg")}">
-<link rel="stylesheet" href="${asset("page.css")}">
-${style === undefined ? "" : html`<link rel="stylesheet" href="${asset(style)}">`}
-<script type="module" src="${asset("page.js")}"></script>
+<link rel="stylesheet" href="${asset("base.css")}">
+<link rel="stylesheet" href="${asset(style)}">
+<script type="module" src="${asset("copy.js")}"></script>
+${live === undefined ? "" : html`<script type="module" src="${asset("page.js")}"></script>`}
 </head>
 <body>
 <header>

@@ -43,10 +43,11 @@ export async function renderMarkdown(
           header.length <= 2 || cell.text === "" ? "" : ` data-column="${escapeHtml(plainText(cell))}"`,
         );
         const head = header.map((cell) => (cell.text === "" ? "<td></td>" : `<th>${text(cell)}</th>`));
+        // HTML allows leaving out the end tags of cells and rows, which a page of flags needs to stay small.
         const body = rows.map((row) => {
           const id = parts.get(row[0] ?? {})?.id;
-          const cells = row.map((cell, at) => `<td${columns[at]}>${text(cell)}</td>`);
-          return `<tr${id === undefined ? "" : ` id="${id}"`}>${cells.join("")}</tr>`;
+          const cells = row.map((cell, at) => `<td${columns[at]}>${text(cell)}`);
+          return `<tr${id === undefined ? "" : ` id="${id}"`}>${cells.join("")}`;
         });
         return `<div class="table" tabindex="0"><table><thead><tr>${head.join("")}</tr></thead><tbody>${body.join("")}</tbody></table></div>\n`;
       },

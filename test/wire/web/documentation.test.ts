@@ -1,4 +1,5 @@
 import { expect, onTestFinished, test, vi } from "vitest";
+import { findAsset } from "#wire/web/assets.ts";
 import { Documentation } from "#wire/web/documentation.ts";
 import { DOCUMENTS } from "#wire/web/documents.ts";
 
@@ -33,6 +34,19 @@ test.for([
   const { headers } = await documentation.respond(`http://node/ui/docs/images/${name}`);
   expect(headers.get("content-type")).toBe(type);
   expect(headers.get("content-security-policy")).toContain("default-src 'none'");
+});
+
+test("every documentation page stays below 60 KB with its styles and scripts", async () => {
+  const large: string[] = [];
+  for (const name of DOCUMENTS.keys()) {
+    const text = await (await documentation.respond(`http://node/ui/docs/${name}`)).text();
+    const assets = [...new Set(text.match(/(?<=assets\/)[^"]+/g))].map(
+      (file) => findAsset(file)?.body.length ?? 0,
+    );
+    const bytes = assets.reduce((sum, size) => sum + size, Buffer.byteLength(text));
+    if (bytes >= 60_000) large.push(`${name} has ${bytes} bytes; shorten or split it`);
+  }
+  expect(large).toEqual([]);
 });
 
 test("a page is rendered once, and unknown paths share a page", async () => {

@@ -44,7 +44,7 @@ test("a page's stylesheet link resolves from every path, and unknown assets and 
     const url = `http://quorate.test${place}`;
     const text = await (await app.request(url, { headers: BROWSER })).text();
     const [, style = ""] = /rel="stylesheet" href="([^"]+)"/.exec(text) ?? [];
-    expect(new URL(style, url).pathname).toMatch(/^\/assets\/page\./);
+    expect(new URL(style, url).pathname).toMatch(/^\/assets\/base\./);
     const asset = await app.request(new URL(style, url).href);
     expect([place, asset.status]).toEqual([place, 200]);
   }
