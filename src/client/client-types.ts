@@ -41,7 +41,7 @@ export interface CreatedToken {
   readonly url: string;
   /** Only from a service with `--require-owner-key`, which cannot repeat it. */
   readonly ownerKey: string | undefined;
-  /** The service's advice, for example about an even size. */
+  /** The service's advice, for example about a size of 1. */
   readonly warning: string | undefined;
 }
 

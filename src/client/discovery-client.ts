@@ -135,9 +135,10 @@ export class DiscoveryClient {
 
   /** Returns the tokens that match all filters, in no particular order. It needs an admin key. */
   list(filters: TokenFilters = {}, options: CallOptions = {}): Promise<TokenSummary[]> {
-    const { label, domain, state, refused, createdBy, olderThanMs, newerThanMs, limit = 1000 } = filters;
+    // The service rejects a misspelt filter, which would otherwise select every token.
+    const { createdBy, olderThanMs, newerThanMs, limit = 1000, ...others } = filters;
     const ages = { "older-than": durationOf(olderThanMs), "newer-than": durationOf(newerThanMs) };
-    return this.#list({ label, domain, state, refused, "created-by": createdBy, ...ages }, limit, options);
+    return this.#list({ ...others, "created-by": createdBy, ...ages }, limit, options);
   }
 
   /** Returns a token's status, with its URL and its creator. It needs an admin key. */

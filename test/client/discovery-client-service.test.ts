@@ -94,6 +94,7 @@ test("an admin key lists, extends and deletes tokens, and every method then says
   expect(await client.list({ newerThanMs: 3_600_000 })).toHaveLength(2);
   expect(await client.list({ olderThanMs: 3_600_000 })).toEqual([]);
   expect(await client.list({ limit: 1 })).toHaveLength(1);
+  await expect(client.list({ lable: "a" } as object)).rejects.toThrow("unknown parameter");
 
   const [found] = await client.list({ label: "a" });
   const { expires_at: after = "" } = await client.extend(found?.hash ?? "", 90_000);
