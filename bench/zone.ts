@@ -13,7 +13,7 @@ export interface Target {
 }
 
 export interface Service {
-  /** `_etcd-server._tcp.TOKEN.ZONE`, without the final dot. */
+  /** `_etcd-server._tcp.DOMAIN`, without the final dot. */
   readonly name: string;
   readonly targets: readonly Target[];
 }
@@ -56,7 +56,7 @@ export async function publish(quorate: Quorate, count: number): Promise<Publishe
     for (let member = 0; member < MEMBERS; member++) {
       await register(discoveryUrl, `infra${member}`, `10.${cluster >> 8}.${cluster & 255}.${10 + member}`);
     }
-    const name = `_etcd-server._tcp.${discoveryUrl.slice(discoveryUrl.lastIndexOf("/") + 1)}.${quorate.zone}`;
+    const name = `_etcd-server._tcp.${(await (await fetch(`${discoveryUrl}?domain`)).text()).trim()}`;
     services.push({ name, targets: await readBack(resolver, name) });
   }
   return { origin: quorate.zone, services };

@@ -11,10 +11,10 @@ scrape_configs:
     static_configs:
       - targets: ["10.0.1.10:2379", "10.0.1.11:2379", "10.0.1.12:2379"]
     # If members require certificates: scheme: https, tls_config: {ca_file: …, cert_file: …, key_file: …}
-  # Alternatively, find a token's members through quorate's DNS:
+  # Alternatively, find a token's members through quorate's DNS. `curl "$URL?domain"` prints DOMAIN.
   # - job_name: etcd
   #   dns_sd_configs:
-  #     - names: ["_etcd-client._tcp.TOKEN.discovery.internal"]
+  #     - names: ["_etcd-client._tcp.DOMAIN"]
 
   # With --store etcd, list every front end instead of the load balancer.
   - job_name: quorate

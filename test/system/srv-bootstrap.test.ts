@@ -154,8 +154,7 @@ test("etcd 3.5 bootstraps from http SRV records, as etcd's documentation shows",
 test("etcd 3.5 bootstraps from a token's own domain while advertising IP addresses", async (context) => {
   const [lab, [etcd]] = openLab(context, withNamespace(etcd35));
   const site = await openSite(lab);
-  const token = new URL(await declare(site, "http")).pathname.slice(1);
-  const domain = `${token}.discovery.internal`;
+  const domain = await site.service.domain(await declare(site, "http"));
   await startAll(lab, etcd, site, { flags: ["-discovery-srv", domain] });
   expect(await namesFoundBy(lab, etcd, site, domain)).toEqual(NAMES);
 });
@@ -253,7 +252,7 @@ describe.concurrent.each(CLIENT_ETCDS)("%s", (_name, found) => {
       const named = advertised === "names" ? { domain: ELSEWHERE } : {};
       await startAll(lab, etcd, site, { ...named, flags: ["-discovery", discovery] });
 
-      const zone = `${new URL(discovery).pathname.slice(1)}.discovery.internal`;
+      const zone = await site.service.domain(discovery);
       const targets = (await site.dig("+short", "SRV", `_etcd-server._tcp.${zone}`)).toSorted();
       expect(targets).toHaveLength(3);
       expect(

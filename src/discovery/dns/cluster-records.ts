@@ -1,5 +1,5 @@
 /**
- * Builds a cluster's SRV, A, AAAA and TXT records, below `TOKEN.ZONE` or a domain that it owns.
+ * Builds a cluster's SRV, A, AAAA and TXT records, below its name in a zone or a domain that it owns.
  *
  * Only the first member's scheme, http or https, gets server records. Given both, etcd 3.4 uses only the https records.
  * etcd 3.5 numbers each list from 0 and mistakes two machines for one. Pure.
@@ -17,7 +17,7 @@ import { addressSets, FORMING_TTL_SECONDS, STABLE_TTL_SECONDS } from "./zone.ts"
 
 /** Where and how a cluster is published. */
 export interface Site {
-  /** `TOKEN.ZONE` or the cluster's domain, in lower case. */
+  /** The token's name in a zone or the cluster's domain, in lower case. */
   readonly origin: string;
   /** Whether address records are named after the member's ID or, where possible, its name. */
   readonly labels: "id" | "name";

@@ -1,4 +1,5 @@
 /** The registry, asked over a real message port. */
+
 import { MessageChannel, type MessagePort } from "node:worker_threads";
 import { expect, onTestFinished, test } from "vitest";
 import {
@@ -9,6 +10,7 @@ import {
 } from "#discovery/dns/registry-port.ts";
 import { EnvironmentError, InvariantError } from "#lib/errors.ts";
 import { FakeDiscovery } from "../support/fake-discovery.ts";
+import { labelOf } from "../support/token-label.ts";
 
 interface Link {
   readonly registry: FakeDiscovery;
@@ -35,9 +37,9 @@ function link(): Link {
 test("lookups over the port return the registry's results unchanged", async () => {
   const { registry, remote } = link();
   const cluster = registry.textbook("a".repeat(32), 3, "blue.example.com");
-  expect(await remote.findByLabel("a".repeat(32))).toEqual(cluster);
+  expect(await remote.findByLabel(labelOf("a".repeat(32)))).toEqual(cluster);
   expect(await remote.findByDomain("blue.example.com")).toEqual(cluster);
-  expect(await remote.findByLabel("b".repeat(32))).toBeUndefined();
+  expect(await remote.findByLabel(labelOf("b".repeat(32)))).toBeUndefined();
   expect(await remote.domainBelow("example.com")).toBe(true);
   expect(await remote.domainBelow("blue.example.com")).toBe(false);
 });
@@ -46,7 +48,7 @@ test("concurrent lookups over the port each get their own result", async () => {
   const { registry, remote } = link();
   const tokens = Array.from({ length: 500 }, (_value, i) => i.toString(16).padStart(32, "0"));
   for (const token of tokens) registry.create(token, { size: 1 });
-  const found = await Promise.all(tokens.map((token) => remote.findByLabel(token)));
+  const found = await Promise.all(tokens.map((token) => remote.findByLabel(labelOf(token))));
   expect(found.map((cluster) => cluster?.token)).toEqual(tokens);
 });
 
@@ -67,7 +69,7 @@ test("a result with an unknown call id is ignored", async () => {
   const { remote, far, registry } = link();
   far.postMessage({ type: "failure", id: 12_345 } satisfies RegistryResult, []);
   registry.create("c".repeat(32), { size: 1 });
-  expect(await remote.findByLabel("c".repeat(32))).toMatchObject({ size: 1 });
+  expect(await remote.findByLabel(labelOf("c".repeat(32)))).toMatchObject({ size: 1 });
 });
 
 test("the remote registry cannot list all clusters for a zone transfer", () => {

@@ -5,13 +5,14 @@ import type { DnsReply } from "#discovery/dns/reply.ts";
 import { Responder, type ResponderOptions } from "#discovery/dns/responder.ts";
 import { FakeDiscovery } from "../support/fake-discovery.ts";
 import { longValueOf } from "../support/make.ts";
+import { domainOf } from "../support/token-label.ts";
 import { type QueryShape, query, replyText, setLines } from "./zone-text.ts";
 
 const TOKEN = "11112222333344445555666677778888";
 const ZONE = "discovery.internal";
 const UDP = "udp" as const;
 const TCP = "tcp" as const;
-const SERVERS = `_etcd-server._tcp.${TOKEN}.${ZONE}`;
+const SERVERS = `_etcd-server._tcp.${domainOf(TOKEN)}`;
 
 function setUp(options: Partial<ResponderOptions> = {}): { discovery: FakeDiscovery; responder: Responder } {
   const discovery = new FakeDiscovery();
@@ -90,7 +91,7 @@ describe("an answer is never stale", () => {
 
   test("in a zone that holds both tokens and domains", async () => {
     const { discovery, responder } = setUp({ zones: ["example.com"] });
-    const name = `${TOKEN}.example.com`;
+    const name = domainOf(TOKEN, "example.com");
     expect(replyText(await ask(responder, { name, type: "TXT" }))).toMatch(/^NXDOMAIN/);
     discovery.create(TOKEN, { size: 1 });
     expect(replyText(await ask(responder, { name, type: "TXT" }))).toContain("size=1");
@@ -339,7 +340,7 @@ describe("the work for a question is bounded", () => {
     fill(discovery, 3);
     for (let n = 300; n < 310; n++) {
       await Promise.all([
-        ask(responder, { name: `n${n}.${TOKEN}.${ZONE}`, type: "A" }),
+        ask(responder, { name: `n${n}.${domainOf(TOKEN)}`, type: "A" }),
         ask(responder, { name: SERVERS, type: `TYPE${n}` }),
       ]);
     }

@@ -1,11 +1,13 @@
 /**
  * Runs test/discovery/dns/scripts: commands, a line `----`, then everything they print. `UPDATE=1` writes what was printed.
+ * `{TOKEN}` stands for a token's DNS label.
  *
  * serve ZONE… [allow=DOMAIN] [ns=NAME] [address=IP] [client-port=N]   a new server over an empty registry
  * create TOKEN size=N [domain=D] [custom]    register TOKEN VALUE    remove TOKEN NAME    retire TOKEN
  * ask NAME TYPE [class=N] [opcode=N] [edns=SIZE] [version=N] [do] [options=HEX] [opts=2] [tcp] [flags=HEX]
  * send HEX [tcp]       any bytes; the answer as bytes        transfer ZONE
  */
+
 import { globSync, readFileSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { expect, test } from "vitest";
@@ -13,6 +15,7 @@ import type { DnsReply } from "#discovery/dns/reply.ts";
 import { Responder, type Transport } from "#discovery/dns/responder.ts";
 import { UsageError } from "#lib/errors.ts";
 import { FakeDiscovery } from "../support/fake-discovery.ts";
+import { labelOf } from "../support/token-label.ts";
 import { query, replyText, setLines } from "./zone-text.ts";
 
 type Options = Readonly<Record<string, readonly string[]>>;
@@ -124,12 +127,17 @@ function question(name: string, type: string, plain: readonly string[], options:
 /** @returns the script with what its commands print now. */
 async function replay(script: string): Promise<string> {
   const session = new Session();
+  const tokens = new Map(
+    Array.from(script.matchAll(/\b[\da-f]{32}\b/g), ([token]) => [labelOf(token), `{${token}}`]),
+  );
+  const withTokens = (text: string): string =>
+    text.replaceAll(/\w+(?=\.)/g, (label) => tokens.get(label) ?? label);
   const out: string[] = [];
   let printed: string[] = [];
   let skipping = false;
   for (const line of script.split("\n")) {
     if (line === "----") {
-      out.push(line, ...printed.flatMap((text) => (text === "" ? [] : text.split("\n"))));
+      out.push(line, ...printed.flatMap((text) => (text === "" ? [] : withTokens(text).split("\n"))));
       printed = [];
       skipping = true;
     } else if (line === "") {
@@ -137,7 +145,8 @@ async function replay(script: string): Promise<string> {
       out.push(line);
     } else if (!skipping) {
       out.push(line);
-      if (!line.startsWith("#")) printed.push(await session.run(line));
+      if (!line.startsWith("#"))
+        printed.push(await session.run(line.replaceAll(/\{(\w+)\}/g, (_, token: string) => labelOf(token))));
     }
   }
   return out.join("\n");

@@ -1,4 +1,5 @@
 /** The whole DNS server over real sockets: what joins its parts. */
+
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { createServer } from "node:net";
@@ -12,6 +13,7 @@ import { createLogger, silentLogger } from "#lib/log/logger.ts";
 import { freePort } from "#test/support/ports.ts";
 import { stopClock } from "#test/support/stop-clock.ts";
 import { FakeDiscovery } from "../support/fake-discovery.ts";
+import { domainOf } from "../support/token-label.ts";
 import { decode, isTruncated, queryFor, rcodeOf, TcpClient, UdpClient } from "./support/ask.ts";
 
 const TOKEN = "0123456789abcdef0123456789abcdef";
@@ -87,7 +89,7 @@ test("an answer reflects every registration that the registry has announced", as
   const token = "f".repeat(32);
   registry.create(token, { size: 100 });
   const client = udp(at);
-  const query = queryFor(`_etcd-server._tcp.${token}.discovery.internal`, "SRV");
+  const query = queryFor(`_etcd-server._tcp.${domainOf(token)}`, "SRV");
   // Four members fit in 512 bytes.
   for (let i = 1; i <= 4; i++) {
     registry.register(token, `m${i}=http://10.0.2.${i}:2380`);

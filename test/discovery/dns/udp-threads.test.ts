@@ -1,4 +1,5 @@
 /** Several threads answer UDP. Clients must not notice, and never get a stale answer. */
+
 import { expect, onTestFinished, test } from "vitest";
 import { type DnsOptions, DnsServer } from "#discovery/dns/server.ts";
 import { EnvironmentError } from "#lib/errors.ts";
@@ -7,6 +8,7 @@ import { createLogger, silentLogger } from "#lib/log/logger.ts";
 import { freePort } from "#test/support/ports.ts";
 import { stopClock } from "#test/support/stop-clock.ts";
 import { FakeDiscovery } from "../support/fake-discovery.ts";
+import { domainOf } from "../support/token-label.ts";
 import { decode, isTruncated, queryFor, rcodeOf, TcpClient, UdpClient } from "./support/ask.ts";
 
 const TOKEN = "0123456789abcdef0123456789abcdef";
@@ -57,7 +59,7 @@ test("every thread's answer reflects every registration that the registry has an
   for (let round = 0; round < 50; round++) {
     const token = round.toString(16).padStart(32, "0");
     registry.create(token, { size: 4 });
-    const query = queryFor(`_etcd-server._tcp.${token}.discovery.internal`, "SRV");
+    const query = queryFor(`_etcd-server._tcp.${domainOf(token)}`, "SRV");
     for (let members = 1; members <= 3; members++) {
       // Every thread must have cached the old answer before the change.
       await Promise.all(clients.map((client) => client.ask(query)));

@@ -1,4 +1,5 @@
 /** The service with a real store: durability, the order of notifications and disk failures. */
+
 import { join } from "node:path";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import Database from "better-sqlite3";
@@ -24,6 +25,7 @@ import {
   urlOf,
 } from "../support/make.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
+import { labelOf } from "../support/token-label.ts";
 
 interface Setup {
   readonly discovery: Discovery;
@@ -534,10 +536,10 @@ describe("token expiry", () => {
     const { token } = await create(discovery);
     clock.now = NOW + HOUR_MS - 1;
     expect(await discovery.find(token)).toMatchObject({ type: "live" });
-    expect(await discovery.findByLabel(token)).toBeDefined();
+    expect(await discovery.findByLabel(labelOf(token))).toBeDefined();
     clock.now = NOW + HOUR_MS;
     expect(await discovery.find(token)).toMatchObject({ type: "gone", tombstone: { reason: "expired" } });
-    expect(await discovery.findByLabel(token)).toBeUndefined();
+    expect(await discovery.findByLabel(labelOf(token))).toBeUndefined();
     expect((await rejectionOf(joinAs(discovery, token, 1))).code).toBe("token_expired");
     expect((await rejectionOf(discovery.remove(token, idOf(1)))).code).toBe("token_expired");
     expect((await rejectionOf(discovery.retire(token))).code).toBe("token_expired");
@@ -601,7 +603,7 @@ describe("DNS data:", () => {
     const minted = await create(discovery);
     const custom = await discovery.createCustom("discovery/my-cluster" as Token, 3);
     const owner = await discovery.create({ size: 3, baseUrl: BASE_URL, domain: "a.example.com" });
-    expect(await discovery.findByLabel(minted.token.toUpperCase())).toEqual(minted);
+    expect(await discovery.findByLabel(labelOf(minted.token).toUpperCase())).toEqual(minted);
     expect(await discovery.findByLabel("My-Cluster")).toEqual(custom.cluster);
     expect(await discovery.findByLabel("other")).toBeUndefined();
     expect(await discovery.findByLabel("no label")).toBeUndefined();

@@ -8,6 +8,7 @@ import { expect, test } from "vitest";
 import { founderKey } from "#client/registration/founder-key.ts";
 import { reportCluster } from "#client/reports/report-cluster.ts";
 import { registerV2 } from "#client/v2/protocol.ts";
+import { domainOf } from "#test/discovery/support/token-label.ts";
 import { both, etcd34, etcd36, etcd37, findProgram, QUORATE } from "#test/support/lab/binaries.ts";
 import { makeAuthority } from "#test/support/lab/certificates.ts";
 import { etcdctl, PROXY_READY, READY, startAgain, startLoner, startMember } from "#test/support/lab/etcd.ts";
@@ -98,7 +99,8 @@ test("DNS, proxies and late founders find the current member after a full replac
   expect(await lookUp("_etcd-client._tcp.example.test", "SRV")).toBe(
     `0 0 ${member.clientPort} new.example.test.`,
   );
-  expect(await lookUp(`_etcd-server._tcp.${token}.discovery.internal`, "SRV")).toContain(` ${peerPort} `);
+  // A token that owns a domain keeps its name in the zone, which `?domain` does not print.
+  expect(await lookUp(`_etcd-server._tcp.${domainOf(token)}`, "SRV")).toContain(` ${peerPort} `);
   expect(
     await etcdctl(
       lab,

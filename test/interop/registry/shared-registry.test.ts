@@ -118,9 +118,10 @@ test("front ends start before their store, and follow it through restores", asyn
     );
     store = await startMember(lab, etcd, { ...member, dataDir });
   };
+  const domain = await a.domain(token);
   const inDns = (text: string) =>
     everywhere(`DNS has ${text}`, async (front) =>
-      (await resolverOf(front).resolveTxt(`${token.slice(1)}.discovery.internal`)).flat().includes(text),
+      (await resolverOf(front).resolveTxt(domain)).flat().includes(text),
     );
 
   for (const extra of [["--bump-revision=1000000", "--mark-compacted"], []]) {

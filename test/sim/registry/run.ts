@@ -1,5 +1,5 @@
 /** Runs one seed of the registry simulator: clients under faults, then a calm period, and then all front ends must agree. */
-import { isMintedToken } from "#discovery/rules/domain-name.ts";
+import { labelOf } from "#test/discovery/support/token-label.ts";
 import { type Failure, failureOf, type Outcome } from "../run.ts";
 import { Clients, DOMAIN } from "./clients.ts";
 import { check } from "./ledger.ts";
@@ -54,7 +54,7 @@ async function checkAgreement({ frontEnds, ledger, faults }: RegistryWorld): Pro
   for (const { discovery } of frontEnds) {
     discovery.checkReady();
     const lookups = [...ledger.clusters].map(async ([token, stored]) => {
-      const cached = await discovery.findByLabel(isMintedToken(token) ? token : "reused");
+      const cached = await discovery.findByLabel(labelOf(token));
       check(
         JSON.stringify(cached) === JSON.stringify(stored),
         "caches-current",

@@ -1,4 +1,5 @@
 /** Sends random, well-formed and damaged DNS messages. Each gets a valid reply of bounded size or none, never an exception. */
+
 import assert from "node:assert/strict";
 import dnsPacket from "dns-packet";
 import * as fc from "fast-check";
@@ -10,6 +11,7 @@ import { Networks } from "#lib/networks.ts";
 import { query } from "#test/discovery/dns/zone-text.ts";
 import { FakeDiscovery } from "#test/discovery/support/fake-discovery.ts";
 import { longValueOf } from "#test/discovery/support/make.ts";
+import { domainOf } from "#test/discovery/support/token-label.ts";
 
 const TOKEN = "11112222333344445555666677778888";
 const LARGE_TOKEN = "a".repeat(32);
@@ -19,14 +21,14 @@ const RUNS_PER_KIND = 3000;
 
 const transport = fc.constantFrom("udp" as const, "tcp" as const);
 const name = fc.constantFrom(
-  `_etcd-server._tcp.${TOKEN}.discovery.internal`,
-  `a1.${TOKEN}.DISCOVERY.internal`,
+  `_etcd-server._tcp.${domainOf(TOKEN)}`,
+  `a1.${domainOf(TOKEN, "DISCOVERY.internal")}`,
   "discovery.internal",
   "_etcd-client._tcp.example.com",
   "infra3.example.com",
   "nothing.z",
-  `_etcd-server._tcp.${LARGE_TOKEN}.z`,
-  `_etcd-client._tcp.${OVERSIZED_TOKEN}.z`,
+  `_etcd-server._tcp.${domainOf(LARGE_TOKEN, "z")}`,
+  `_etcd-client._tcp.${domainOf(OVERSIZED_TOKEN, "z")}`,
   "example.org",
   ".",
 );

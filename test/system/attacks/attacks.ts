@@ -51,7 +51,7 @@ export const ATTACKS: Readonly<Record<string, Attack>> = {
   "large-dns-answers": {
     target: "service",
     async start({ port, dnsPort }) {
-      const query = srvQuery(await newLargeToken(port, 9, 9), 1);
+      const query = srvQuery(await domainOf(port, await newLargeToken(port, 9, 9)), 1);
       const socket = createSocket("udp4").bind(0, ATTACKER);
       setInterval(() => socket.send(query, dnsPort, HOST), 5);
     },
@@ -142,8 +142,12 @@ export async function newToken(port: number, size: number): Promise<string> {
   return new URL(await sendOk({ port, path: `/new?size=${size}` })).pathname.slice(1);
 }
 
-export function srvQuery(token: string, id: number): Buffer {
-  const name = `_etcd-server._tcp.${token}.discovery.internal`;
+export async function domainOf(port: number, token: string): Promise<string> {
+  return (await sendOk({ port, path: `/${token}?domain` })).trim();
+}
+
+export function srvQuery(domain: string, id: number): Buffer {
+  const name = `_etcd-server._tcp.${domain}`;
   return encode({ type: "query", id, questions: [{ type: "SRV", name }] });
 }
 

@@ -7,7 +7,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { Lab } from "#test/support/lab/lab.ts";
 import type { Program } from "#test/support/lab/program.ts";
 import { freePort } from "#test/support/ports.ts";
-import { ATTACKS, newToken, srvQuery } from "./attacks.ts";
+import { ATTACKS, domainOf, newToken, srvQuery } from "./attacks.ts";
 import { FORM, HOST, sendOk } from "./traffic.ts";
 
 export interface Latency {
@@ -113,13 +113,14 @@ async function startService(lab: Lab, quorate: string, flags: readonly string[])
   await program.says(/ready to serve discovery requests/);
   const token = await newToken(port, 1);
   await sendOk({ port, method: "PUT", path: `/${token}/1`, headers: FORM }, "value=a=http://a.test:2380");
+  const domain = await domainOf(port, token);
   const replies = new EventEmitter().setMaxListeners(0);
   const socket = createSocket("udp4", (reply) => replies.emit(String(reply.readUInt16BE())));
   lab.onClose(() => socket.close());
   let id = 0;
   const probe = (signal: AbortSignal): Promise<unknown> => {
     id = (id + 1) % 65_536;
-    socket.send(srvQuery(token, id), dnsPort, HOST);
+    socket.send(srvQuery(domain, id), dnsPort, HOST);
     return Promise.all([once(replies, String(id), { signal }), sendOk({ port, path: `/${token}`, signal })]);
   };
   return { programs: [program], port, dnsPort, probe };

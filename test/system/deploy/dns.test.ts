@@ -158,8 +158,9 @@ test.for([bind, unbound, dnsmasq, resolved])("etcd boots through $program", asyn
   const [command, ...args] = run;
   lab.start(kind.program, command, args, { place });
   const url = await service.newToken(`size=1&member=infra0=http://${MEMBER}:2380`);
+  const inFirstZone = await service.domain(url);
   for (const zone of kind.zones) {
-    const domain = `${url.slice(-32)}.${zone}`;
+    const domain = inFirstZone.replace(kind.zones[0] ?? "", zone);
     const peers = await ask(lab, place, "+short", "SRV", `_etcd-server._tcp.${domain}`);
     expect(peers).toMatch(/^0 0 2380 [0-9a-f]+\./);
     const { program: member } = await startMember(lab, etcd, {

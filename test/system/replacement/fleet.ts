@@ -44,7 +44,7 @@ export class Fleet {
     lab: Lab,
     hub: Place,
     service: Quorate,
-    url: string,
+    [url, domain]: readonly [string, string],
     etcdctl: string,
     tls: Tls | undefined,
   ) {
@@ -53,7 +53,7 @@ export class Fleet {
     this.#etcdctl = etcdctl;
     this.hub = hub;
     this.url = url;
-    this.domain = domainOf(url);
+    this.domain = domain;
     this.tls = tls;
     this.credentials = tls === undefined ? {} : { ETCDCTL_CACERT: tls.ca, ETCDCTL_USER: `root:${PASSWORD}` };
   }
@@ -67,7 +67,15 @@ export class Fleet {
     const where = { place: hub, host: CLIENT_ADDRESS, port: 8087, dns: `${CLIENT_ADDRESS}:53` };
     const service = await Quorate.start(lab, { ...where, flags: ["--dns-threads=0"] });
     const url = await service.newToken();
-    return new Fleet(lab, hub, service, url, etcdctl, hasTls ? await issue(lab, url) : undefined);
+    const domain = await service.domain(url);
+    return new Fleet(
+      lab,
+      hub,
+      service,
+      [url, domain],
+      etcdctl,
+      hasTls ? await issue(lab, domain) : undefined,
+    );
   }
 
   /** Creates a machine with a new name, a new address and an empty disk. */
@@ -206,9 +214,8 @@ function tlsFlags({ ca, cert, key }: Tls): readonly string[] {
   return [...files, `--peer-trusted-ca-file=${ca}`, "--peer-client-cert-auth"];
 }
 
-async function issue(lab: Lab, url: string): Promise<Tls> {
+async function issue(lab: Lab, domain: string): Promise<Tls> {
   const { ca, ...authority } = await makeAuthority(lab);
-  const domain = domainOf(url);
   const addresses = Array.from({ length: SECURE_HOSTS_MAX }, (_, at) => `IP:10.0.1.${at + 1}`);
   return {
     ca,
@@ -219,10 +226,6 @@ async function issue(lab: Lab, url: string): Promise<Tls> {
       ...addresses,
     ])),
   };
-}
-
-function domainOf(url: string): string {
-  return `${new URL(url).pathname.slice(1)}.discovery.internal`;
 }
 
 function expectSame(what: string, found: readonly string[], expected: readonly string[]): void {

@@ -1,4 +1,5 @@
 /** Two front ends over a simulated etcd, in the situations that the seeded simulation does not reach or judge. */
+
 import { decode, encode } from "dns-packet";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { Responder } from "#discovery/dns/responder.ts";
@@ -6,6 +7,7 @@ import { STALE_MS_MAX } from "#discovery/registry/etcd/etcd-registry.ts";
 import type { Token } from "#discovery/rules/cluster.ts";
 import { codeOf } from "#lib/errors.ts";
 import { BASE_URL, HOUR_MS, listOf, longValueOf, request } from "#test/discovery/support/make.ts";
+import { domainOf } from "#test/discovery/support/token-label.ts";
 import { Deployment, type FrontEnd, LAYOUT } from "#test/sim/registry/deployment.ts";
 import type { CallPlan } from "#test/sim/registry/machine.ts";
 import { writesOf } from "#test/sim/registry/memory-etcd.ts";
@@ -150,7 +152,9 @@ describe("when the etcd store fails,", () => {
       const resolve = resolverOf(b);
       const reads = () =>
         Promise.all(
-          [b.discovery.find(token), resolve(`${token}.d.test`), resolve("example.com")].map(outcomeOf),
+          [b.discovery.find(token), resolve(domainOf(token, "d.test")), resolve("example.com")].map(
+            outcomeOf,
+          ),
         );
       b.machine.cutUntil = Infinity;
       await time.sleep(STALE_MS_MAX - 10_000);
@@ -223,7 +227,7 @@ describe("when the etcd store fails,", () => {
       const backup = etcd.revision;
       await Promise.all([join(a, complete, 1), join(a, incomplete, 1), time.sleep(100)]);
       const [resolve, waiting, serial] = [resolverOf(b), poll(b, incomplete), b.discovery.index];
-      expect(await resolve(`${complete}.d.test`)).toBe(1);
+      expect(await resolve(domainOf(complete, "d.test"))).toBe(1);
       await time.sleep(100);
       // This front end sleeps until the revision has passed the old one, so only the other one notices the restore.
       b.machine.pausedUntil = time.now + 3000;
@@ -231,7 +235,7 @@ describe("when the etcd store fails,", () => {
       for (let n = 0; n < 10; n++) await create(a);
       expect(await waiting).toEqual({ type: "stale" });
       await time.sleep(3000);
-      expect(await resolve(`${complete}.d.test`)).toBe(0);
+      expect(await resolve(domainOf(complete, "d.test"))).toBe(0);
       expect(b.discovery.index).toBeGreaterThan(serial + 10);
       expect(a.discovery.index).toBe(b.discovery.index);
     }),
@@ -242,12 +246,12 @@ describe("when the etcd store fails,", () => {
     simulated(async (a, _b, { time, etcd }) => {
       const [token, backup, resolve] = [await create(a, 1), etcd.revision, resolverOf(a)];
       await Promise.all([join(a, token, 1), time.sleep(100)]);
-      expect(await resolve(`${token}.d.test`)).toBe(1);
+      expect(await resolve(domainOf(token, "d.test"))).toBe(1);
       const serial = a.discovery.index;
       etcd.restore(backup);
       for (let n = 0; n < 20; n++) etcd.write({ type: "put", key: "/other", value: "" });
       await time.sleep(4000);
-      expect(await resolve(`${token}.d.test`)).toBe(0);
+      expect(await resolve(domainOf(token, "d.test"))).toBe(0);
       expect(a.discovery.index).toBeGreaterThan(serial);
     }),
   );

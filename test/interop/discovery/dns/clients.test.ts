@@ -6,7 +6,6 @@ import { Lab, openLab } from "#test/support/lab/lab.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
 import { freePort } from "#test/support/ports.ts";
 
-const ZONE = "discovery.internal";
 const SRV = "_etcd-server._tcp.example.com";
 /** By default, kdig waits for only two seconds. */
 const PATIENT = "+timeout=60";
@@ -56,7 +55,7 @@ async function settingFor(
   return {
     lab,
     service,
-    large: `_etcd-server._tcp.${discovery.slice(-32)}.${ZONE}`,
+    large: `_etcd-server._tcp.${await service.domain(discovery)}`,
     ask: (...args) => lab.ok(binary, [...server, ...args]),
   };
 }
@@ -76,7 +75,8 @@ test("a token's client port overrides --dns-client-port and survives a restart",
   });
   const query = "size=1&member=a=http://a.example:2380";
   const urls = [await service.newToken(`${query}&client-port=12379`), await service.newToken(query)];
-  const questions = urls.flatMap((url) => [`_etcd-client._tcp.${url.slice(-32)}.${ZONE}`, "SRV"]);
+  const domains = await Promise.all(urls.map((url) => service.domain(url)));
+  const questions = domains.flatMap((domain) => [`_etcd-client._tcp.${domain}`, "SRV"]);
   const ask = async (): Promise<string[]> =>
     lines(await lab.ok(binary, ["@127.0.0.1", "-p", port, "+short", ...questions]));
   const expected = ["0 0 12379 a.example.", "0 0 4001 a.example."];

@@ -148,8 +148,8 @@ describe.each([knot, bind])("$program as a secondary", (kind) => {
     const members = [0, 1, 2].map((i) => `member=infra${i}=http://10.0.1.${10 + i}:2380`).join("&");
     await service.newToken(`size=3&domain=${DOMAIN}&${members}`);
     const discovery = await service.newToken("size=2");
-    const token = discovery.slice(-32);
-    const srv = `_etcd-server._tcp.${token}.${TOKENS}`;
+    const domain = await service.domain(discovery);
+    const srv = `_etcd-server._tcp.${domain}`;
 
     const secondary: Secondary = { port, program: kind.start(lab, binary, port, service.dns) };
     const at = `127.0.0.1:${secondary.port}`;
@@ -181,13 +181,7 @@ describe.each([knot, bind])("$program as a secondary", (kind) => {
     const answers = await ask(lab, digBinary, at, "SRV", srv);
     expect(answers).toHaveLength(2);
     // The secondary answers every query as the primary does.
-    const names = [
-      srv,
-      `_etcd-client._tcp.${token}.${TOKENS}`,
-      `${token}.${TOKENS}`,
-      DOMAIN,
-      `infra0.${DOMAIN}`,
-    ];
+    const names = [srv, `_etcd-client._tcp.${domain}`, domain, DOMAIN, `infra0.${DOMAIN}`];
     for (const answer of answers) names.push((answer.split(" ")[3] ?? "").replace(/\.$/, ""));
     const questions = names.flatMap((name) => ["SRV", "A", "TXT", "NS"].flatMap((type) => [name, type]));
     const recordsAt = (server: string): Promise<string[]> =>
