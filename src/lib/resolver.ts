@@ -2,7 +2,7 @@
 
 import dns, { Resolver } from "node:dns/promises";
 import { isIP, type LookupFunction } from "node:net";
-import { codeOf, messageOf } from "./errors.ts";
+import { codeOf, EnvironmentError, messageOf } from "./errors.ts";
 import { type HostPort, joinHostPort } from "./host-port.ts";
 import { sorted } from "./sorted.ts";
 
@@ -62,7 +62,7 @@ export async function openResolver(options = nameServers.length > 0 ? QUERY_OPTI
   const resolver = new Resolver(options);
   const servers = nameServers.map(async ({ host, port }) => {
     const addresses = await systemAddresses(host).catch((cause: unknown) => {
-      throw new Error(`--name-server ${host} does not resolve`, { cause });
+      throw new EnvironmentError("srv_lookup", `--name-server ${host} does not resolve`, { cause });
     });
     return addresses.map((address) => joinHostPort(address, port));
   });

@@ -1,6 +1,6 @@
 /** Follows a token or a domain to the peers that it names, and the peers to the cluster that they form. */
 
-import type { HostPort } from "#lib/host-port.ts";
+import { type HostPort, joinHostPort } from "#lib/host-port.ts";
 import { systemResolver } from "#lib/resolver.ts";
 import { differenceOfUrls } from "#node/bootstrap/same-urls.ts";
 import type { NodeConfig } from "#node/config/node-config.ts";
@@ -13,7 +13,7 @@ import { askHealth } from "./ask/health.ts";
 import { askPeer, type PeerAddress, type PeerFacts } from "./ask/peers.ts";
 import { error, type Finding, moveAway, type ReportSection, unchecked } from "./finding.ts";
 import { type AdvertisedMember, hostOf } from "./hosts.ts";
-import { judgeDns, recordsOf } from "./judge/dns.ts";
+import { type DnsFacts, judgeDns, recordsOf } from "./judge/dns.ts";
 import { judgeHealth } from "./judge/health.ts";
 import { judgePeers } from "./judge/peers.ts";
 import { type ExaminedMember, judgeToken, type TokenFacts, type TokenUse } from "./judge/token.ts";
@@ -61,11 +61,12 @@ export function diagnoseToken(
 }
 
 export async function diagnoseDns(
-  question: { readonly domain: string; readonly suffix: string },
+  question: Pick<DnsFacts, "domain" | "suffix" | "reader">,
   self: ExaminedMember | undefined,
   { timeoutMs, nameServers = [] }: DiagnoseOptions,
 ): Promise<Founders & { readonly section: ReportSection }> {
-  const facts = await askDns(question, (self?.urls ?? []).map(hostOf), timeoutMs, nameServers.length > 0);
+  const nameServer = nameServers.map(({ host, port }) => joinHostPort(host, port)).join(",");
+  const facts = await askDns({ ...question, nameServer }, (self?.urls ?? []).map(hostOf), timeoutMs);
   const peers = (["https", "http"] as const).flatMap((scheme) =>
     recordsOf(facts.answers[scheme])
       // The DNS section reports targets without an address.

@@ -1,5 +1,6 @@
 /** Examines one member in the order of its start, so that a cause is reported before its effects. */
 import { registrationOf } from "#node/bootstrap/bootstrap.ts";
+import { usesAddresses, withAddress } from "#node/bootstrap/srv-members.ts";
 import type { NodeConfig } from "#node/config/node-config.ts";
 import { askDisk, type DiskFacts } from "./ask/disk.ts";
 import { askTokenV3 } from "./ask/token.ts";
@@ -27,6 +28,7 @@ import { tryDatabase } from "./try/database.ts";
 import { tryFiles, withLocalPaths } from "./try/files.ts";
 import { tryJoiner } from "./try/joiner.ts";
 import { type MemberState, tryListen } from "./try/listen.ts";
+import { tryWildcard } from "./try/wildcard.ts";
 
 const RUN_THERE =
   "run doctor where the member runs, or run `quorate doctor CLIENT_URL` after the member has started";
@@ -66,6 +68,7 @@ export async function diagnoseNode(
     ...(hasLog || isProxy ? [] : [...judgeNetwork(config, site), ...judgeAgreement(config, earlier)]),
     ...files.findings,
     ...flags.findings,
+    ...(await tryWildcard(files.certificates, config, site)),
     ...(site.account === undefined ? [] : tryAccount(config, site.account)),
     ...judgeProxy(config, launch),
   ];
@@ -172,8 +175,18 @@ async function diagnoseFounders(
     peers: peerAddressesOf(listedMembers(config.initialCluster)),
     isIncomplete: false,
   };
-  if (domain !== "" && site.network === "local") found = await diagnoseDns({ domain, suffix }, self, options);
-  else if (discovery !== "" || discoveryV3 !== undefined) {
+  if (domain !== "" && site.network === "local") {
+    const reader = launch.joinArgv === undefined ? launch.program : "quorate";
+    found = await diagnoseDns({ domain, suffix, reader }, self, options);
+    // The peers' certificates may be valid only for the addresses that the member will use.
+    if (await usesAddresses(config).catch(() => false)) {
+      const peers = found.peers.map(async ({ name, url }) => ({
+        name,
+        url: await withAddress(url).catch(() => url),
+      }));
+      found = { ...found, peers: await Promise.all(peers) };
+    }
+  } else if (discovery !== "" || discoveryV3 !== undefined) {
     const token =
       discoveryV3 === undefined ? discovery : `${discoveryV3.token} at ${discoveryV3.endpoints.join(", ")}`;
     const host = URL.parse(discoveryV3?.endpoints[0] ?? discovery)?.hostname ?? "";

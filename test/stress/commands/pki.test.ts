@@ -27,6 +27,8 @@ test("pki creates a CA, issues certificates with their flags, and inspects, rene
     `--peer-cert-file=${dir}/infra1-peer.pem --peer-key-file=${dir}/infra1-peer.key --peer-client-cert-auth ` +
       `--peer-trusted-ca-file=${dir}/ca.pem --peer-crl-file=${dir}/crl.der\n`,
   );
+  expect(peer.stderr).not.toContain("PTR");
+  expect((await pki("peer", "--hosts", "*.example.com", "--name=any")).stderr).toContain("a PTR record");
   const client = await pki("client", "--name", "root", "--validity=20d");
   expect(client.stdout).toBe(
     `--cacert=${dir}/ca.pem --cert=${dir}/root-client.pem --key=${dir}/root-client.key\n`,

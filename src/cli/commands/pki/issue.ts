@@ -50,6 +50,7 @@ const PEER: CertificateKind = {
   summary: "create a member's certificate for peer connections",
   explanation: `--hosts must include every host in --initial-advertise-peer-urls.
 Also include the source address of the member's connections, which its peers verify.
+They match a wildcard only against the PTR record of that address.
 `,
   usages: ["server", "client"],
   hosts: [],
@@ -132,6 +133,14 @@ ${explanation}`,
       const [made] = readCertificates(files.certFile);
       const until = made === undefined ? "" : `, valid until ${dayOf(made.validToDate)}`;
       printNote(`created ${files.certFile} for ${all.length === 0 ? name : all.join(", ")}${until}`);
+      if (
+        kind === "peer" &&
+        all.some((host) => host.startsWith("*")) &&
+        all.every((host) => isIP(host) === 0)
+      )
+        printNote(
+          "peers reject a member that only the wildcard covers, unless its address has a PTR record; without one, add its name or address to --hosts",
+        );
       process.stdout.write(`${flags(files, authority).join(" ")}\n`);
       return 0;
     },

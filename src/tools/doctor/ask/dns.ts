@@ -7,15 +7,11 @@ import { DNS_TRIES } from "../dns-query.ts";
 import { type DnsFacts, recordsOf, type SrvAnswer, srvName } from "../judge/dns.ts";
 import { askZone } from "./zone.ts";
 
-/**
- * @param ownHosts The hosts of the URLs that the member advertises.
- * @param hasNameServer Whether `--name-server` is set. The delegation of the zone is then irrelevant.
- */
+/** @param ownHosts The hosts of the URLs that the member advertises. */
 export async function askDns(
-  question: Pick<DnsFacts, "domain" | "suffix">,
+  question: Pick<DnsFacts, "domain" | "suffix" | "reader" | "nameServer">,
   ownHosts: readonly string[],
   timeoutMs: number,
-  hasNameServer: boolean,
 ): Promise<DnsFacts> {
   const options = { timeout: Math.ceil(timeoutMs / DNS_TRIES), tries: DNS_TRIES };
   const resolver = await openResolver(options);
@@ -23,7 +19,7 @@ export async function askDns(
   const [https, http, zone] = await Promise.all([
     querySrv(resolver, names.https),
     querySrv(resolver, names.http),
-    hasNameServer ? undefined : askZone(question.domain, { names, resolver, addressesOf, timeoutMs }),
+    question.nameServer ? undefined : askZone(question.domain, { names, resolver, addressesOf, timeoutMs }),
   ]);
   const targets = [https, http].flatMap(recordsOf).map(({ target }) => target);
   const hosts = [...new Set([...targets, ...ownHosts])];

@@ -2,7 +2,7 @@
 
 import { parseUrl } from "#lib/flags/go-url.ts";
 import { plural } from "#lib/plural.ts";
-import { error, type Finding, judgeSize, type ReportSection } from "../finding.ts";
+import { error, type Finding, judgeSize, type ReportSection, warning } from "../finding.ts";
 import type { AdvertisedMember } from "../hosts.ts";
 import { describeZone, judgeZone, type ObservedZone } from "./zone.ts";
 
@@ -23,6 +23,10 @@ export interface DnsFacts {
   readonly domain: string;
   /** The value of `--discovery-srv-name`, which may be empty. */
   readonly suffix: string;
+  /** The program that looks up the records, if it is known. `quorate join` does it for etcd. */
+  readonly reader?: "etcd" | "quorate" | undefined;
+  /** The value of `--name-server`, which makes the delegation of the zone irrelevant. */
+  readonly nameServer?: string;
   /** The answers of this machine's resolver, which a member would use. */
   readonly answers: SrvAnswers;
   /** Undefined if no name servers are known. */
@@ -59,7 +63,7 @@ export function judgeDns(facts: DnsFacts, self: AdvertisedMember | undefined): R
   );
   const failure = Object.values(answers).find((answer) => answer.type === "failed")?.reason;
   const resolver = { domain, srvName: srvName(isSecure ? "https" : "http", facts), urls, addresses, failure };
-  const zoneFindings = [...judgeZone(zone, resolver)];
+  const zoneFindings = facts.nameServer ? judgeReader(facts) : [...judgeZone(zone, resolver)];
   const source = zone === undefined ? "" : `; ${describeZone(zone)}`;
   if (scheme === undefined) {
     const isExplained = zoneFindings.some(({ severity }) => severity === "error");
@@ -85,20 +89,38 @@ export function judgeDns(facts: DnsFacts, self: AdvertisedMember | undefined): R
   };
 }
 
+function judgeReader({ reader, nameServer }: DnsFacts): readonly Finding[] {
+  if (reader !== "etcd") return [];
+  const fix = `start it with \`quorate join --name-server ${nameServer} -- etcd …\`, or run doctor without that setting`;
+  return [
+    warning(
+      "name_server_unused",
+      `doctor asked ${nameServer}, but etcd asks only the system's resolver`,
+      fix,
+    ),
+  ];
+}
+
 /** Explains why the resolver returned no records. */
 function judgeAbsence(facts: DnsFacts, failure: string | undefined): Finding {
   const names = SCHEMES.map((scheme) => srvName(scheme, facts));
+  const direct =
+    facts.nameServer &&
+    `check that --name-server ${facts.nameServer} is the discovery service's DNS address, and that \`curl "$URL?domain"\` prints this domain`;
+  const bypass = "; without a delegation, set --name-server to the discovery service's DNS address";
   if (failure !== undefined) {
     return error(
       "dns_failing",
       `the SRV lookup for ${facts.domain} failed: ${failure}`,
-      `check the delegation with \`dig +trace ${names[1]} SRV\`, and check that the resolver in /etc/resolv.conf can reach the name servers`,
+      direct ||
+        `check the delegation with \`dig +trace ${names[1]} SRV\`, and check that the resolver in /etc/resolv.conf can reach the name servers${bypass}`,
     );
   }
   return error(
     "srv_missing",
     `there are no SRV records at ${names.join(" or ")}`,
-    `publish one record per member (\`quorate new --domain ${facts.domain} --member NAME=URL\`); if the records exist, check the delegation with \`dig +trace ${names[1]} SRV\``,
+    direct ||
+      `publish one record per member (\`quorate new --domain ${facts.domain} --member NAME=URL\`); if the records exist, check the delegation with \`dig +trace ${names[1]} SRV\`${bypass}`,
   );
 }
 
@@ -114,16 +136,22 @@ function judgeMixture(facts: DnsFacts): readonly Finding[] {
   ];
 }
 
-function judgeTargets(records: readonly SrvRecord[], { addresses }: DnsFacts): readonly Finding[] {
-  return records
-    .filter(({ target }) => addresses.get(target)?.length === 0)
-    .map(({ target }) =>
-      error(
+function* judgeTargets(records: readonly SrvRecord[], { addresses, reader }: DnsFacts): Generator<Finding> {
+  for (const { target } of records) {
+    // Go rejects the whole answer because of one such name. quorate accepts it.
+    if (/^[\d.]+$|:/.test(target))
+      yield (reader === "quorate" ? warning : error)(
+        "target_is_address",
+        `the SRV target ${target} is an IP address, with which etcd --discovery-srv exits ("DNS response contained records which contain invalid names")`,
+        `point the record at a host name, and publish ${target} in that name's A or AAAA record`,
+      );
+    else if (addresses.get(target)?.length === 0)
+      yield error(
         "target_without_address",
         `the SRV target ${target} does not resolve, so etcd skips it and forms a smaller cluster`,
         `publish an A or AAAA record for ${target}`,
-      ),
-    );
+      );
+  }
 }
 
 function judgeSelf(

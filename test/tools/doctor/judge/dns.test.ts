@@ -55,3 +55,23 @@ test("a resolver that fails is not called stale, and unknown name servers are re
   ]);
   expect(codes({ zone: undefined })).toEqual(["name_servers_unknown"]);
 });
+
+test("an SRV target that is an IP address is an error, unless quorate reads the records", () => {
+  const http: SrvAnswer = { type: "records", records: [{ target: "10.0.0.1", port: 2380 }] };
+  const facts = { ...FACTS, answers: { http, https: NONE }, zone: zoneWith(["http://10.0.0.1:2380"]) };
+  expect(judgeDns(facts, undefined).findings).toMatchObject([
+    { code: "target_is_address", severity: "error" },
+  ]);
+  expect(judgeDns({ ...facts, reader: "quorate" }, undefined).findings).toMatchObject([
+    { severity: "warning" },
+  ]);
+});
+
+test("with --name-server, doctor ignores the delegation, and warns that etcd itself will not ask that server", () => {
+  const direct = { nameServer: "127.0.0.1:8053", zone: undefined };
+  expect(codes(direct)).toEqual([]);
+  expect(codes({ ...direct, reader: "etcd" })).toEqual(["name_server_unused"]);
+  expect(
+    judgeDns({ ...FACTS, ...direct, answers: { http: NONE, https: NONE } }, undefined).findings,
+  ).toMatchObject([{ code: "srv_missing", fix: expect.stringContaining("--name-server 127.0.0.1:8053") }]);
+});

@@ -1,0 +1,43 @@
+/** Peers match a wildcard in a certificate only against the reverse DNS name of the address that connects. */
+import type { NodeConfig } from "#node/config/node-config.ts";
+import { alternativeNames } from "#wire/pki/host-name.ts";
+import { checkRemoteHost } from "#wire/pki/remote-host.ts";
+import type { OwnCertificate } from "../ask/certificates.ts";
+import { addressesOf } from "../ask/dns.ts";
+import type { LaunchSite } from "../files/launch.ts";
+import { error, type Finding, unchecked } from "../finding.ts";
+import { hostOf } from "../hosts.ts";
+
+const FIX =
+  "add the member's own name or IP address to the certificate, or publish a PTR record that the wildcard matches";
+
+export async function tryWildcard(
+  certificates: readonly OwnCertificate[],
+  { peerTls, advertisePeerUrls }: Pick<NodeConfig, "peerTls" | "advertisePeerUrls">,
+  { network }: Pick<LaunchSite, "network">,
+): Promise<readonly Finding[]> {
+  const own = certificates.find(({ side }) => side === "peer");
+  const hosts = advertisePeerUrls.filter((url) => url.startsWith("https:")).map(hostOf);
+  const isChecked =
+    (peerTls.clientCertAuth || peerTls.trustedCaFile !== "") && !peerTls.skipClientSanVerification;
+  if (own === undefined || hosts.length === 0 || !isChecked || peerTls.clientCertFile !== "") return [];
+  const { dns, ip } = alternativeNames(own.certificate);
+  const wildcard = dns.find((name) => name.startsWith("*."));
+  if (wildcard === undefined || hosts.some((host) => dns.includes(host) || ip.includes(host))) return [];
+  const what = `${own.file} (--peer-cert-file) names this member only as ${JSON.stringify(wildcard)}`;
+  const addresses = network === "local" ? (await Promise.all(hosts.map(addressesOf))).flat() : [];
+  if (addresses.length === 0)
+    return ip.length > 0
+      ? []
+      : [unchecked("certificate_wildcard", `${what}, so its address needs a PTR record`, FIX)];
+  return Promise.any(addresses.map((address) => checkRemoteHost(own.certificate, address))).then(
+    () => [],
+    () => [
+      error(
+        "certificate_wildcard",
+        `${what}, and ${addresses.join(", ")} has no matching PTR record, so peers reject its connections ("does not match any of DNSNames")`,
+        FIX,
+      ),
+    ],
+  );
+}

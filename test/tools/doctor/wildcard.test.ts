@@ -1,0 +1,33 @@
+import { X509Certificate } from "node:crypto";
+import { readFileSync } from "node:fs";
+import { expect, test } from "vitest";
+import { silentLogger } from "#lib/log/logger.ts";
+import { readNodeConfig } from "#node/config/read-node-config.ts";
+import { HAS_OPENSSL, makeAuthority } from "#test/support/certificates.ts";
+import { tryWildcard } from "#tools/doctor/try/wildcard.ts";
+
+test.skipIf(!HAS_OPENSSL).for([
+  ["DNS:*.a.test", "local", "--peer-client-cert-auth", ["error"]],
+  ["DNS:*.a.test", "remote", "--peer-client-cert-auth", ["unchecked"]],
+  ["DNS:*.a.test,IP:127.0.0.1", "local", "--peer-client-cert-auth", []],
+  ["DNS:*.a.test,DNS:localhost", "local", "--peer-client-cert-auth", []],
+  ["DNS:*.a.test", "local", "--peer-client-cert-auth=false", []],
+] as const)(
+  "a peer certificate for %s on a %s machine without a PTR record, with %s, gives %j",
+  async ([names, network, flag, severities]) => {
+    const { certFile: file } = makeAuthority().issue("member", 1, names);
+    const certificate = new X509Certificate(readFileSync(file));
+    const read = readNodeConfig(
+      ["--initial-advertise-peer-urls=https://127.0.0.1:2380", flag],
+      {},
+      silentLogger,
+    );
+    if (read.type !== "run") throw new Error("the flags were not read");
+    const findings = await tryWildcard(
+      [{ side: "peer", file, certificate, authorities: undefined }],
+      read.config,
+      { network },
+    );
+    expect(findings.map(({ severity }) => severity)).toEqual(severities);
+  },
+);
