@@ -18,6 +18,8 @@ const SERVERS = ["src/cli/commands/node.ts", "src/cli/commands/serve.ts"];
 /** All bundles share the error classes, so that `instanceof` works across them. */
 const ERRORS = "src/lib/errors.ts";
 const THREADS = globSync("src/{discovery,node}/**/*-thread.ts", { cwd: root });
+/** A program of its own, which `quorate up` starts. */
+const RELAY = "src/tools/up/relay.ts";
 
 /** Packages with native addons load from node_modules. ws uses the last two if they are installed. */
 const NATIVE_PACKAGES = [
@@ -75,7 +77,7 @@ rmSync(OUTPUT, { recursive: true, force: true });
 const bundles = await build([
   bundle("src/main.ts", [ERRORS, ...SERVERS]),
   ...SERVERS.map((server) => bundle(server, [ERRORS])),
-  ...[ERRORS, ...THREADS].map((file) => bundle(file)),
+  ...[ERRORS, RELAY, ...THREADS].map((file) => bundle(file)),
   api,
 ]);
 

@@ -1,5 +1,16 @@
-import { expect, test } from "vitest";
-import { lookupFailure, systemResolver } from "#lib/resolver.ts";
+import { expect, onTestFinished, test } from "vitest";
+import { DnsServer } from "#discovery/dns/server.ts";
+import { silentLogger } from "#lib/log/logger.ts";
+import {
+  lookupFailure,
+  servedAddresses,
+  systemAddresses,
+  systemResolver,
+  useNameServers,
+} from "#lib/resolver.ts";
+import { FakeDiscovery } from "#test/discovery/support/fake-discovery.ts";
+
+const TOKEN = "a".repeat(32);
 
 test("the system resolver returns an IP address unchanged", async () => {
   expect(await systemResolver.addresses("192.0.2.1")).toEqual(["192.0.2.1"]);
@@ -14,4 +25,54 @@ test("the system resolver resolves localhost to loopback addresses", async () =>
 test("an SRV lookup of a malformed name fails with an error that names it", async () => {
   const error: unknown = await systemResolver.services("_x._tcp..").catch((caught: unknown) => caught);
   expect(lookupFailure("_x", error)).toMatch(/^lookup _x: /);
+});
+
+/** Serves one token, with a member at 127.0.0.7, as the process's name server. */
+async function useService(host = "127.0.0.1") {
+  const discovery = new FakeDiscovery();
+  discovery.create(TOKEN, { size: 1, domain: "a.test" });
+  discovery.register(TOKEN, "m=http://127.0.0.7:2380");
+  const zones = { zones: ["z.test"], allowedDomains: ["a.test"], nameServers: [], nameServerAddresses: [] };
+  const limits = { rateLimit: 0, udpThreads: 0, secondaries: [], allowTransfer: [] };
+  const listen = [{ host: "127.0.0.1", port: 0 }];
+  const dns = await DnsServer.start({
+    ...zones,
+    ...limits,
+    listen,
+    clientPort: 2379,
+    discovery,
+    logger: silentLogger,
+  });
+  let closed: Promise<void> | undefined;
+  const close = (): Promise<void> => (closed ??= dns.close());
+  useNameServers([{ host, port: dns.addresses[0]?.port ?? 0 }]);
+  onTestFinished(() => close().then(() => useNameServers([])));
+  return { discovery, close };
+}
+
+test("a name server answers for its records and their targets, and the system for other names", async () => {
+  await useService("localhost");
+  expect(await systemResolver.services("_etcd-server._tcp.a.test")).toMatchObject([{ target: "m.a.test" }]);
+  expect(await systemResolver.addresses("m.a.test")).toEqual(["127.0.0.7"]);
+  expect(await servedAddresses("refused.test")).toEqual([]);
+  expect(await systemResolver.addresses("LOCALHOST")).toEqual(await systemAddresses("localhost"));
+});
+
+test("a host keeps its last address after its token is deleted, and while the name server is down", async () => {
+  const { discovery, close } = await useService();
+  await systemResolver.addresses("m.a.test");
+  for (const fault of [async () => discovery.retire(TOKEN), close]) {
+    await fault();
+    await systemResolver.addresses("m.a.test");
+    expect(await servedAddresses("m.a.test").catch(() => [])).toEqual([]);
+    expect(await systemResolver.addresses("m.a.test")).toEqual(["127.0.0.7"]);
+  }
+});
+
+test("a host follows its name server to a new address", async () => {
+  const { discovery } = await useService();
+  await systemResolver.addresses("m.a.test");
+  discovery.remove(TOKEN, "m");
+  discovery.register(TOKEN, "m=http://127.0.0.8:2380");
+  await expect.poll(() => systemResolver.addresses("m.a.test")).toEqual(["127.0.0.8"]);
 });

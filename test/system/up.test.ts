@@ -2,7 +2,7 @@
  * Runs `quorate up` in a terminal and controls it from a second one, on etcd's usual ports in a network namespace. It
  * also checks the page "Run a local cluster".
  */
-import { existsSync, readdirSync, readFileSync, readlinkSync, writeFileSync } from "node:fs";
+import { chmodSync, existsSync, readdirSync, readFileSync, readlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { etcd34, type Found, findProgram, QUORATE } from "../support/lab/binaries.ts";
@@ -122,7 +122,7 @@ test("up --dns bootstraps members through DNS, and an undeclared member becomes 
   const up = start(lab, place, ["--size=1", "--dns", "--rm"]);
   await up.says(/DNS domain: \S+\ninfra1 has an SRV record \(1 of 1\)\ninfra2 is not in the SRV records/);
   const [dig = ""] = await up.says(/dig .*(?=\n)/);
-  expect(await lab.ok("sh", ["-c", dig], { place })).toMatch(/ 2380 localhost\.$/);
+  expect(await lab.ok("sh", ["-c", dig], { place })).toMatch(/ 2380 \S+\.discovery\.internal\.$/);
   await up.says(/infra2 +proxy .* http:\/\/127\.0\.0\.1:2389/);
   expect(await lab.ok("curl", ["-sS", "http://127.0.0.1:2389/version"], { place })).toContain('"etcdserver"');
   expect((await up.stop()).code).toBe(0);
@@ -177,4 +177,31 @@ test.for([
   else process.kill(Number(pid), "SIGTERM");
   expect((await up.ends()).code).toBe(code);
   expect(readFileSync(join(lab.dir, "got"), "utf8")).toBe(`got ${signal}\n`);
+});
+
+test("up --dns lets a real etcd look up the records itself, for a user without privileges", async (context) => {
+  const [lab, etcd] = openLab(context, inNamespace(etcd34));
+  chmodSync(lab.dir, 0o777);
+  const asUser =
+    process.getuid?.() === 0 ? ["setpriv", "--reuid=65534", "--regid=65534", "--clear-groups"] : [];
+  const run = (...command: readonly string[]) => lab.run("env", [`TMPDIR=${lab.dir}`, ...asUser, ...command]);
+  const up = [QUORATE, "up", "--size=2", "--port=0", "--dns", "--etcd", etcd.etcd, "--exec"];
+  const canRun = await run("unshare", "--user", "--map-root-user", "--net", "test", "-x", QUORATE);
+  if (canRun.code !== 0) context.skip("an ordinary user cannot create namespaces or read this clone");
+
+  const listed = await run(...up, `'${etcd.etcdctl}' member list`);
+  expect(listed.stdout.match(/started, infra\d, https:\S+\.discovery\.internal:/g)).toHaveLength(2);
+  const forbidding = 'echo 0 > /proc/sys/user/max_net_namespaces && exec "$@"';
+  const refused = await run(
+    "unshare",
+    "--user",
+    "--map-root-user",
+    "sh",
+    "-c",
+    forbidding,
+    "sh",
+    ...up,
+    "true",
+  );
+  expect(refused).toMatchObject({ code: 1, stderr: expect.stringContaining("Leave out --dns or --etcd") });
 });

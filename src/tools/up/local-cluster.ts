@@ -4,7 +4,7 @@
  */
 
 import { DiscoveryClient } from "#client/discovery-client.ts";
-import { hasCode, RefusedError, UsageError } from "#lib/errors.ts";
+import { hasCode, RefusedError } from "#lib/errors.ts";
 import { requireProgram } from "#lib/files/find-program.ts";
 import { plural } from "#lib/plural.ts";
 import type { Child } from "./child.ts";
@@ -21,8 +21,10 @@ import {
   type PlannedMember,
   SERVICE,
   serviceUrl,
+  usesOwnResolver,
 } from "./plan.ts";
 import { PortClaims } from "./ports.ts";
+import { openPrivateNetwork } from "./private-network.ts";
 import { accepts, probeMember, probeProxy, probeRead, probeService, probeToken } from "./probe.ts";
 import { leaderAmong, type ProcessState, type ProcessStatus } from "./process-state.ts";
 import { LAUNCHER, Supervisor } from "./supervisor.ts";
@@ -50,7 +52,7 @@ export class LocalCluster {
   readonly supervisor: Supervisor;
   readonly #options: LocalClusterOptions;
   /** The start of a member's command line. */
-  readonly #program: readonly string[];
+  #program: readonly string[];
   #plan: Plan;
 
   private constructor(options: LocalClusterOptions, plan: Plan, ports: PortClaims) {
@@ -65,11 +67,6 @@ export class LocalCluster {
 
   /** Claims the ports and prepares the folder. Call `form` next, and `supervisor.stop` in any case. */
   static async open(options: LocalClusterOptions): Promise<LocalCluster> {
-    if (options.dns && options.etcd !== "") {
-      throw new UsageError(
-        "--dns cannot be used with --etcd: etcd uses the system resolver, which does not have this cluster's records",
-      );
-    }
     const { folder, given } = options;
     const ports = new PortClaims();
     let cluster: LocalCluster | undefined;
@@ -113,6 +110,11 @@ export class LocalCluster {
   async form(note?: (line: string) => void): Promise<void> {
     const { folder, given } = this.#options;
     const isNew = this.#plan.discoveryUrl === "";
+    if (usesOwnResolver(this.#plan))
+      this.#program = [
+        ...(await openPrivateNetwork(this.#plan, folder.dataOf("network"), this.supervisor.reaper)),
+        ...this.#program,
+      ];
     await this.supervisor.startService(this.#plan, folder.dataOf(SERVICE));
     await this.#getToken();
     const plan = this.#plan;

@@ -38,6 +38,8 @@ export const serviceUrl = ({ servicePort }: ServicePorts): string => `http://127
 export const dnsAddress = ({ dnsPort }: ServicePorts): string => `127.0.0.1:${dnsPort}`;
 export const foundersOf = ({ members, size }: Plan): readonly PlannedMember[] => members.slice(0, size);
 export const extrasOf = ({ members, size }: Plan): readonly PlannedMember[] => members.slice(size);
+/** Whether a real etcd looks up the SRV records. It has no `--name-server`. */
+export const usesOwnResolver = ({ bootstrap, etcd }: Plan): boolean => bootstrap === "dns" && etcd !== "";
 
 /** DNS bootstrap needs the members to be declared in advance. */
 export function newTokenOf(plan: Plan): NewToken {
@@ -66,7 +68,7 @@ export function memberFlags(
   return [
     `--name=${member.name}`,
     `--data-dir=${dataDir}`,
-    `--listen-peer-urls=http://127.0.0.1:${member.peerPort}`,
+    `--listen-peer-urls=${peerUrl(plan, member)}`,
     `--initial-advertise-peer-urls=${peerUrl(plan, member)}`,
     `--listen-client-urls=${clientUrl(member)}`,
     `--advertise-client-urls=${clientUrl(member)}`,
@@ -77,12 +79,15 @@ export function memberFlags(
 
 function discoveryFlags(plan: Plan, member: PlannedMember): readonly string[] {
   if (plan.bootstrap === "token") return [`--discovery=${plan.discoveryUrl}`];
-  const srv = [`--name-server=${dnsAddress(plan)}`, `--discovery-srv=${plan.domain}`];
+  const srv = [
+    usesOwnResolver(plan) ? "--peer-auto-tls" : `--name-server=${dnsAddress(plan)}`,
+    `--discovery-srv=${plan.domain}`,
+  ];
   // DNS bootstrap has no fallback to a proxy, so extra members need the flag.
   return extrasOf(plan).includes(member) ? [...srv, "--proxy=on"] : srv;
 }
 
-/** SRV records need a host name, and every machine resolves `localhost`. */
-function peerUrl({ bootstrap }: Plan, { peerPort }: PlannedMember): string {
-  return `http://${bootstrap === "dns" ? "localhost" : "127.0.0.1"}:${peerPort}`;
+/** etcd 3.4 reads only the SRV records for https. */
+function peerUrl(plan: Plan, { peerPort }: PlannedMember): string {
+  return `${usesOwnResolver(plan) ? "https" : "http"}://127.0.0.1:${peerPort}`;
 }

@@ -33,10 +33,10 @@ test("up starts token members with their own addresses and the same discovery UR
   ]);
 });
 
-test("up declares DNS members by host name, and starts undeclared ones as proxies", () => {
+test("up declares DNS members by address, and starts undeclared ones as proxies", () => {
   const declared = newTokenOf(byDns).members;
-  expect(declared).toEqual(["infra1=http://localhost:2380", "infra2=http://localhost:2390"]);
-  expect(flagsOf(byDns, 1)).toContain("--initial-advertise-peer-urls=http://localhost:2390");
+  expect(declared).toEqual(["infra1=http://127.0.0.1:2380", "infra2=http://127.0.0.1:2390"]);
+  expect(flagsOf(byDns, 1)).toContain("--initial-advertise-peer-urls=http://127.0.0.1:2390");
   expect(flagsOf(byDns, 1).slice(-2)).toEqual(["--discovery-srv=xyz.discovery.internal", "--more"]);
   expect(flagsOf(byDns, 2).slice(-2)).toEqual(["--proxy=on", "--more"]);
   expect(flagsOf(byDns, 2)).toContain("--name-server=127.0.0.1:8053");

@@ -1,0 +1,90 @@
+/** With `--name-server`, nodes and real etcds bootstrap from the service's records, which the system cannot resolve. */
+import { expect, test } from "vitest";
+import { both, type EtcdBinaries, etcd34, etcd35, QUORATE, quorateAs } from "#test/support/lab/binaries.ts";
+import { makeAuthority } from "#test/support/lab/certificates.ts";
+import { allReady, etcdctl, type Member, PROXY_READY, startMember } from "#test/support/lab/etcd.ts";
+import { type Lab, openLab } from "#test/support/lab/lab.ts";
+import { Quorate } from "#test/support/lab/quorate.ts";
+import { freePort } from "#test/support/ports.ts";
+
+const ALL = both(both(etcd34, etcd35), quorateAs("3.4"));
+
+/** Declares members at 127.0.0.1, which the service publishes as `mN.a.test`. */
+async function declare(lab: Lab, scheme: "http" | "https", size: number) {
+  const service = await Quorate.start(lab, { flags: ["--dns-allow-domain=a.test"] });
+  const ports = await Promise.all(Array.from({ length: size }, () => freePort()));
+  const declared = ports.map((port, at) => `member=m${at}=${scheme}://127.0.0.1:${port}`);
+  const domain = await service.domain(
+    await service.newToken(`size=${size}&domain=a.test&${declared.join("&")}`),
+  );
+  const nameServer = `--name-server=${service.dns}`;
+  /** @param at A member's number. One that is not declared gets a port of its own. */
+  const start = async (kind: EtcdBinaries, at: number, more: readonly string[] = []): Promise<Member> => {
+    const command =
+      kind.command === undefined ? ["join", nameServer, "--", kind.etcd] : [...kind.command, nameServer];
+    const peerPort = ports[at] ?? (await freePort());
+    // Only the peers use TLS. The first member advertises its name, and the others their addresses.
+    const peerUrl = (host: string): string => `${scheme}://${host}:${peerPort}`;
+    const flags = [`--discovery-srv=${domain}`, `--listen-peer-urls=${peerUrl("127.0.0.1")}`, ...more];
+    flags.push(`--initial-advertise-peer-urls=${peerUrl(at === 0 ? "m0.a.test" : "127.0.0.1")}`);
+    return startMember(lab, { ...kind, etcd: QUORATE, command }, { name: `m${at}`, peerPort, flags });
+  };
+  return { service, start };
+}
+
+async function peerTls(lab: Lab, ...names: readonly string[]): Promise<readonly string[]> {
+  const authority = await makeAuthority(lab);
+  const { cert, key } = await authority.issue("peer", names);
+  const files = [
+    `--peer-cert-file=${cert}`,
+    `--peer-key-file=${key}`,
+    `--peer-trusted-ca-file=${authority.ca}`,
+  ];
+  return [...files, "--peer-client-cert-auth"];
+}
+
+test.concurrent.for(["http", "https"] as const)(
+  "etcd 3.4, etcd 3.5 and a node form one cluster from %s records, and restart without the name server",
+  async (scheme, context) => {
+    const [lab, [[older, newer], node]] = openLab(context, ALL);
+    const { service, start } = await declare(lab, scheme, 3);
+    const tls = scheme === "https" ? await peerTls(lab, "IP:127.0.0.1") : [];
+    const startAll = (): Promise<Member[]> =>
+      Promise.all([older, newer, node].map((kind, at) => start(kind, at, tls)));
+    const first = await startAll();
+    await allReady(first);
+    await etcdctl(lab, newer, [first[0]?.clientUrl ?? ""], "3", "put", "greeting", "hello");
+    const proxies = await Promise.all(
+      [older, node].map((kind, at) => start(kind, 3 + at, [...tls, "--proxy=on"])),
+    );
+    for (const { program, clientUrl } of proxies) {
+      await program.says(new RegExp(`${PROXY_READY.source}|listening for client requests`));
+      await expect.poll(async () => (await fetch(`${clientUrl}/v2/members`)).text()).toContain('"m1"');
+    }
+
+    await Promise.all([service, ...first, ...proxies].map(({ program }) => program.stop("SIGKILL")));
+    const again = await startAll();
+    await allReady(again);
+    for (const { clientUrl } of again)
+      expect(await etcdctl(lab, newer, [clientUrl], "3", "get", "--print-value-only", "greeting")).toBe(
+        "hello",
+      );
+  },
+);
+
+test("with certificates for names alone, nodes keep the names and outlive the name server, and join refuses", async (context) => {
+  const [lab, [[, etcd], node]] = openLab(context, ALL);
+  const { service, start } = await declare(lab, "https", 2);
+  const tls = await peerTls(lab, "DNS:m0.a.test", "DNS:m1.a.test");
+  const { program: refused } = await start(etcd, 0, tls);
+  expect(await refused.ends()).toMatchObject({ code: 1 });
+  expect(refused.output).toContain("add each member's IP address to its peer certificate");
+
+  const [stays, restarts] = await Promise.all([start(node, 0, tls), start(node, 1, tls)]);
+  await allReady([stays, restarts]);
+  await restarts.program.stop("SIGKILL");
+  await allReady([await start(node, 1, tls)]);
+  await service.program.stop("SIGKILL");
+  expect(await etcdctl(lab, etcd, [stays.clientUrl], "3", "member", "list")).toContain("https://m1.a.test:");
+  await etcdctl(lab, etcd, [stays.clientUrl], "3", "put", "greeting", "hello");
+});
