@@ -190,7 +190,7 @@ test("up --dns lets a real etcd look up the records itself, for a user without p
   if (canRun.code !== 0) context.skip("an ordinary user cannot create namespaces or read this clone");
 
   const listed = await run(...up, `'${etcd.etcdctl}' member list`);
-  expect(listed.stdout.match(/started, infra\d, https:\S+\.discovery\.internal:/g)).toHaveLength(2);
+  expect(listed.output.match(/started, infra\d, https:\S+\.discovery\.internal:/g)).toHaveLength(2);
   const forbidding = 'echo 0 > /proc/sys/user/max_net_namespaces && exec "$@"';
   const refused = await run(
     "unshare",
@@ -203,5 +203,5 @@ test("up --dns lets a real etcd look up the records itself, for a user without p
     ...up,
     "true",
   );
-  expect(refused).toMatchObject({ code: 1, stderr: expect.stringContaining("Leave out --dns or --etcd") });
+  expect(refused).toMatchObject({ code: 1, output: expect.stringContaining("Leave out --dns or --etcd") });
 });

@@ -57,6 +57,11 @@ export async function typeDocument(context: TestContext, markdown: string): Prom
       mode: 0o755,
     });
   }
+  if (markdown.includes("./systemd-resolved")) {
+    const resolved = findProgram("systemd-resolved", ["/lib/systemd", join(ROOT, ".cache")]);
+    if (resolved.type === "missing") return context.skip(resolved.reason);
+    symlinkSync(resolved.value, join(lab.dir, "systemd-resolved"));
+  }
   const addresses = ["10.0.1.10", "10.0.1.11", "10.0.1.12"];
   const place = await openNamespace(lab, { addresses, nameserver: "127.0.0.1" });
   symlinkSync(etcd.etcd, join(lab.dir, "etcd"));
