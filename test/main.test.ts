@@ -67,7 +67,7 @@ test("three nodes form a cluster from the service's SRV records", async (context
   resolver.setServers([service.dns]);
   expect(await resolver.resolveSrv(`_etcd-server._tcp.${domain}`)).toMatchObject(
     peers.map(({ name, peerPort: port }) => ({
-      name: name === "m1" ? "localhost" : expect.stringContaining(domain),
+      name: expect.stringContaining(name === "m1" ? "localhost" : domain),
       port,
     })),
   );

@@ -2,6 +2,7 @@
 
 import dns, { Resolver } from "node:dns/promises";
 import { isIP, type LookupFunction } from "node:net";
+import { callbackify } from "node:util";
 import { codeOf, EnvironmentError, messageOf } from "./errors.ts";
 import { type HostPort, joinHostPort } from "./host-port.ts";
 import { sorted } from "./sorted.ts";
@@ -108,14 +109,13 @@ export async function namesOfAddress(address: string): Promise<readonly string[]
 /** Returns the `lookup` option for a socket, or undefined if Node's default will do. */
 export function socketLookup(): LookupFunction | undefined {
   if (nameServers.length === 0) return undefined;
+  const lookUp = callbackify((host: string) => systemResolver.addresses(host));
   return (host, { all }, done) =>
-    void systemResolver.addresses(host).then(
-      (found) => {
-        const each = found.map((address) => ({ address, family: isIP(address) }));
-        return all === true ? done(null, each) : done(null, each[0]?.address ?? "", each[0]?.family);
-      },
-      (error: NodeJS.ErrnoException) => done(error, ""),
-    );
+    lookUp(host, (error, found) => {
+      const each = (error === null ? found : []).map((address) => ({ address, family: isIP(address) }));
+      if (all === true) done(error, each);
+      else done(error, each[0]?.address ?? "", each[0]?.family);
+    });
 }
 
 /** Returns the end of the message for a failed SRV lookup. */

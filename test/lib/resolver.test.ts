@@ -9,6 +9,8 @@ import {
   useNameServers,
 } from "#lib/resolver.ts";
 import { FakeDiscovery } from "#test/discovery/support/fake-discovery.ts";
+import { dial } from "#wire/client/dial.ts";
+import { urlTarget } from "#wire/client/dial-target.ts";
 
 const TOKEN = "a".repeat(32);
 
@@ -27,11 +29,11 @@ test("an SRV lookup of a malformed name fails with an error that names it", asyn
   expect(lookupFailure("_x", error)).toMatch(/^lookup _x: /);
 });
 
-/** Serves one token, with a member at 127.0.0.7, as the process's name server. */
+/** Serves one token, with a member at 127.0.0.1, as the process's name server. */
 async function useService(host = "127.0.0.1") {
   const discovery = new FakeDiscovery();
   discovery.create(TOKEN, { size: 1, domain: "a.test" });
-  discovery.register(TOKEN, "m=http://127.0.0.7:2380");
+  discovery.register(TOKEN, "m=http://127.0.0.1:2380");
   const zones = { zones: ["z.test"], allowedDomains: ["a.test"], nameServers: [], nameServerAddresses: [] };
   const limits = { rateLimit: 0, udpThreads: 0, secondaries: [], allowTransfer: [] };
   const listen = [{ host: "127.0.0.1", port: 0 }];
@@ -53,7 +55,7 @@ async function useService(host = "127.0.0.1") {
 test("a name server answers for its records and their targets, and the system for other names", async () => {
   await useService("localhost");
   expect(await systemResolver.services("_etcd-server._tcp.a.test")).toMatchObject([{ target: "m.a.test" }]);
-  expect(await systemResolver.addresses("m.a.test")).toEqual(["127.0.0.7"]);
+  expect(await systemResolver.addresses("m.a.test")).toEqual(["127.0.0.1"]);
   expect(await servedAddresses("refused.test")).toEqual([]);
   expect(await systemResolver.addresses("LOCALHOST")).toEqual(await systemAddresses("localhost"));
 });
@@ -61,12 +63,20 @@ test("a name server answers for its records and their targets, and the system fo
 test("a host keeps its last address after its token is deleted, and while the name server is down", async () => {
   const { discovery, close } = await useService();
   await systemResolver.addresses("m.a.test");
-  for (const fault of [async () => discovery.retire(TOKEN), close]) {
+  for (const fault of [() => Promise.resolve(discovery.retire(TOKEN)), close]) {
     await fault();
     await systemResolver.addresses("m.a.test");
     expect(await servedAddresses("m.a.test").catch(() => [])).toEqual([]);
-    expect(await systemResolver.addresses("m.a.test")).toEqual(["127.0.0.7"]);
+    expect(await systemResolver.addresses("m.a.test")).toEqual(["127.0.0.1"]);
   }
+});
+
+test("a connection resolves its host at the name server, and fails for a host that nobody has", async () => {
+  await useService();
+  const refusal = (host: string): Promise<unknown> =>
+    dial(urlTarget(new URL(`http://${host}:1`)), {}).catch((error: unknown) => error);
+  expect(await refusal("m.a.test")).toMatchObject({ address: "127.0.0.1" });
+  expect(await refusal(`${"x".repeat(64)}.a.test`)).toMatchObject({ syscall: "getaddrinfo" });
 });
 
 test("a host follows its name server to a new address", async () => {

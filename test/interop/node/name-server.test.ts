@@ -59,7 +59,8 @@ test.concurrent.for(["http", "https"] as const)(
     );
     for (const { program, clientUrl } of proxies) {
       await program.says(new RegExp(`${PROXY_READY.source}|listening for client requests`));
-      await expect.poll(async () => (await fetch(`${clientUrl}/v2/members`)).text()).toContain('"m1"');
+      const listed = async (): Promise<string> => (await fetch(`${clientUrl}/v2/members`)).text();
+      await context.expect.poll(listed).toContain('"m1"');
     }
 
     await Promise.all([service, ...first, ...proxies].map(({ program }) => program.stop("SIGKILL")));
