@@ -26,8 +26,11 @@ export function tokenSummary(cluster: Cluster): TokenSummary {
 
 function problemOf(cluster: Cluster): string | undefined {
   const [refusal] = openRefusals(cluster);
-  if (refusal !== undefined)
-    return `refused ${refusal.name || "a member"} from ${refusal.address}: ${refusal.reason}`;
+  if (refusal !== undefined) {
+    const { name, address, reason } = refusal;
+    const isNamed = reason.includes(`name ${JSON.stringify(name)}`);
+    return `refused ${name === "" || isNamed ? "" : `${name} from `}${address}: ${reason}`;
+  }
   if (isFollowed(cluster))
     return vacanciesOf(cluster) > 0
       ? `waiting for ${plural(vacanciesOf(cluster), "machine")} to join`

@@ -340,12 +340,12 @@ function repeatMember(
 ): RegistrationPlan {
   const role = roleOf(cluster, rank);
   if (existing.value !== request.value) refuseTakenId(request.id, existing);
-  if (role === "member") refuseOtherProtocol({ ...request, name: parsed.name }, votersOf(cluster));
+  if (role === "member") refuseOtherProtocol(request, votersOf(cluster));
   const elsewhere = existing.from !== "" && !sameMachine(existing.from, request.from);
   if (elsewhere && role === "member" && parsed.peerUrls.every(isLocalOnly))
     refuse(
       "defaulted_url",
-      `${JSON.stringify(parsed.name)} (from ${request.from}) and ${describeMember(existing)} both advertise ${existing.peerUrls.join(" and ")}, so etcd treats them as one member; set --initial-advertise-peer-urls and --name on each`,
+      `${describeMember(existing)} on ${existing.from} also advertises ${existing.peerUrls[0]}, so etcd treats both as one member; set --initial-advertise-peer-urls and --name on each`,
     );
   const plan = { created: false, isFirstContact: !hasRegistered(existing), rank, role };
   if (existing.answered) {
@@ -354,7 +354,7 @@ function repeatMember(
     if (isSealed(cluster) && role === "member" && !isRetry)
       refuse(
         "member_exists",
-        `${describeMember(existing)} has already joined this complete cluster; if it lost its data, remove it with \`etcdctl member remove\`, then add it again with --initial-cluster-state existing`,
+        `${describeMember(existing)} has already joined this complete cluster from ${existing.from}; if it lost its data, remove it with \`etcdctl member remove\`, then add it again with --initial-cluster-state existing`,
       );
     return { ...plan, cluster, member: existing };
   }

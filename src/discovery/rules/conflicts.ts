@@ -1,6 +1,8 @@
 /**
- * Detects members that cannot be in the same cluster. The second one is refused when it registers, with an error that
- * names both. etcd would notice only once the cluster is complete, and then every member would exit. Pure.
+ * Detects members that cannot be in the same cluster. The second one is refused when it registers. etcd would notice
+ * only once the cluster is complete, and then every member would exit. Pure.
+ *
+ * A message has the form `CAUSE; REMEDY`. It leaves out the refused member, which logs, lists and pages put next to it.
  */
 import { hasRegistered, type Member, type Protocol } from "./cluster.ts";
 import { canonicalUrl, isLocalOnly, isLoopbackAddress, knownPeerUrls, type PeerUrl } from "./peer-url.ts";
@@ -41,14 +43,14 @@ export function refuseConflicts(newMember: NewMember, members: readonly Member[]
  * @throws RefusedError protocol_mismatch.
  */
 export function refuseOtherProtocol(
-  newMember: Pick<NewMember, "protocol" | "name" | "from">,
+  newMember: Pick<NewMember, "protocol">,
   members: readonly Member[],
 ): void {
   const other = members.find((member) => member.protocol !== newMember.protocol && hasRegistered(member));
   if (other === undefined) return;
   refuse(
     "protocol_mismatch",
-    `${describeNewMember(newMember)} cannot register with ${PROTOCOL_NAMES[newMember.protocol]} because ${describeMember(other)} used ${PROTOCOL_NAMES[other.protocol]}; start all members of a cluster the same way`,
+    `${describeMember(other)} used ${PROTOCOL_NAMES[other.protocol]}, not ${PROTOCOL_NAMES[newMember.protocol]}; start all members the same way`,
   );
 }
 
@@ -56,22 +58,16 @@ export function sameMachine(a: string, b: string): boolean {
   return a === b || (isLoopbackAddress(a) && isLoopbackAddress(b));
 }
 
-/** Example: `member "infra0" (id 3f…, registered from 10.0.1.10)`. */
-export function describeMember(member: Member): string {
-  const origin = member.from === "" ? "declared at creation" : `registered from ${member.from}`;
-  return `member ${JSON.stringify(member.name)} (id ${member.id}, ${origin})`;
-}
-
-/** Example: `"infra1" (from 10.0.1.11)`. */
-function describeNewMember({ name, from }: Pick<NewMember, "name" | "from">): string {
-  return JSON.stringify(name) + (from === "" ? " (declared)" : ` (from ${from})`);
+/** Example: `member "infra0"`. */
+export function describeMember({ name }: Member): string {
+  return `member ${JSON.stringify(name)}`;
 }
 
 function refuseName(newMember: NewMember, member: Member): void {
   if (newMember.name !== member.name) return;
   refuse(
     "name_taken",
-    `${describeNewMember(newMember)} cannot register: ${describeMember(member)} with ${member.peerUrls.join(" and ")} already has that name; give each member a unique --name`,
+    `the name ${JSON.stringify(member.name)} is taken by ${member.peerUrls[0]}; give each member a unique --name`,
   );
 }
 
@@ -81,7 +77,7 @@ function refuseUrls(newMember: NewMember, member: Member, theirs: readonly PeerU
   if (clash === undefined) return;
   refuse(
     "url_taken",
-    `${describeNewMember(newMember)} cannot register with peer URL ${clash.text}: ${describeMember(member)} already advertises it; give each member unique --initial-advertise-peer-urls`,
+    `the peer URL ${clash.text} is taken by ${describeMember(member)}; give each member unique --initial-advertise-peer-urls`,
   );
 }
 
@@ -101,16 +97,16 @@ function refuseLoopback(newMember: NewMember, member: Member, theirs: readonly P
     const reason = reachable === undefined ? "is on another machine" : `advertises ${reachable.text}`;
     refuse(
       "loopback_url",
-      `${describeNewMember(newMember)} cannot register with peer URL ${ours.text}, which only its own machine can reach, while ${describeMember(member)} ${reason}; set --initial-advertise-peer-urls to an address that the other members can reach`,
+      `the peer URL ${ours.text} works only on one machine, but ${describeMember(member)} ${reason}; set --initial-advertise-peer-urls to an address that the others can reach`,
     );
   }
   const remedy =
     newMember.from === ""
       ? "declare it with an address that the others can reach"
-      : "delete that member, set its --initial-advertise-peer-urls to an address that the others can reach, and register it again";
+      : `delete that member (id ${member.id}), and start it with --initial-advertise-peer-urls that the others can reach`;
   refuse(
     "loopback_url",
-    `${describeNewMember(newMember)} cannot register: ${describeMember(member)} advertises ${other?.text}, which only its own machine can reach; ${remedy}`,
+    `${describeMember(member)} advertises ${other?.text}, which only its own machine can reach; ${remedy}`,
   );
 }
 
@@ -124,6 +120,6 @@ function refuseSpelling(newMember: NewMember, member: Member): void {
   if (newMember.discoveryUrl === member.discoveryUrl) return;
   refuse(
     "discovery_url_mismatch",
-    `${describeNewMember(newMember)} was started with the discovery URL ${newMember.discoveryUrl}, but ${describeMember(member)} with ${member.discoveryUrl}; use exactly the same URL on every member, because etcd derives member IDs from it`,
+    `${describeMember(member)} uses the discovery URL ${member.discoveryUrl}, not ${newMember.discoveryUrl}; use exactly the same URL on every member, because etcd derives member IDs from it`,
   );
 }

@@ -187,7 +187,9 @@ test("the admin list filters tokens and shows their problems, and the metrics co
   clock.now += HOUR_MS / 2;
   const { path } = await create("label=stuck");
   for (const n of [1, 2]) await register(path, "a", n);
-  const stuck = [{ label: "stuck", problem: expect.stringContaining("refused a from 10.0.0.2: ") }];
+  const stuck = [
+    { label: "stuck", problem: expect.stringMatching(/^refused 10.0.0.2: the name "a" is taken by /) },
+  ];
   for (const query of [
     "label=stuck",
     "state=waiting",

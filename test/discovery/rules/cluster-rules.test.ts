@@ -273,7 +273,7 @@ describe("registering the same id again", () => {
     const error = refusalOf(() => register(sealed(3), request(2)));
     expect(error.code).toBe("member_exists");
     expect(error.message).toContain('member "m2"');
-    expect(error.message).toContain("registered from 10.0.0.2");
+    expect(error.message).toContain("from 10.0.0.2");
   });
 
   test("after completion succeeds once if the first response is known to be lost", () => {
@@ -331,17 +331,18 @@ describe("registering the same id again", () => {
 describe("a new registration", () => {
   const one = registered(newCluster(3), request(1));
 
-  test("is rejected for another member's name, naming both nodes", () => {
+  test("is rejected for another member's name, naming it and its holder once", () => {
     const error = refusalOf(() => register(one, request(2, { value: `m1=${urlOf(2)}` })));
     expect(error.code).toBe("name_taken");
-    expect(error.message).toContain('"m1" (from 10.0.0.2)');
-    expect(error.message).toContain("registered from 10.0.0.1");
+    expect(error.message).toBe(
+      'the name "m1" is taken by http://10.0.0.1:2380; give each member a unique --name',
+    );
   });
 
   test.each(["http://10.0.0.1:2380", "HTTP://10.0.0.1:02380"])("is rejected for a taken URL: %s", (url) => {
     const error = refusalOf(() => register(one, request(2, { value: `m2=${url}` })));
     expect(error.code).toBe("url_taken");
-    expect(error.message).toContain('"m2" (from 10.0.0.2)');
+    expect(error.message).toContain(url);
     expect(error.message).toContain('member "m1"');
   });
 
@@ -394,8 +395,7 @@ describe("a new registration", () => {
     const first = registered(newCluster(3), request(1, { value, id: "abc" as MemberId }));
     const error = refusalOf(() => register(first, request(2, { value, id: "abc" as MemberId })));
     expect(error.code).toBe("defaulted_url");
-    expect(error.message).toContain('"default" (from 10.0.0.2)');
-    expect(error.message).toContain("registered from 10.0.0.1");
+    expect(error.message).toContain('"default" on 10.0.0.1 also advertises http://localhost:2380');
     expect(register(first, request(1, { value, id: "abc" as MemberId })).created).toBe(false);
   });
 
@@ -404,8 +404,8 @@ describe("a new registration", () => {
     const id = memberIdOf([urlOf(2)], spelling);
     const error = refusalOf(() => register(one, request(2, { id, discoveryUrls: [spelling] })));
     expect(error.code).toBe("discovery_url_mismatch");
-    expect(error.message).toContain(`${spelling},`);
-    expect(error.message).toContain(`with ${BASE_URL}/${TOKEN};`);
+    expect(error.message).toContain(`not ${spelling};`);
+    expect(error.message).toContain(`URL ${BASE_URL}/${TOKEN},`);
   });
 
   test("is matched against the other members' discovery URL if the request suggests none", () => {

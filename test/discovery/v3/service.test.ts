@@ -215,15 +215,11 @@ describe("with v2 and v3 on one token,", () => {
     await v3First.join(1);
     const refused = await v2Join(v3First, 2);
     expect(refused.status).toBe(400);
-    expect(await refused.text()).toMatch(
-      /cannot register with a discovery URL \(v2\) because .* used --discovery-token/,
-    );
+    expect(await refused.text()).toMatch(/used --discovery-token \(v3\), not a discovery URL \(v2\)/);
 
     const v2First = await openFace();
     expect((await v2Join(v2First, 1)).status).toBe(201);
-    expect(await v2First.client.refusal(v2First.join(2))).toMatch(
-      /^9 .*cannot register with --discovery-token \(v3\) /,
-    );
+    expect(await v2First.client.refusal(v2First.join(2))).toMatch(/^9 .*, not --discovery-token \(v3\);/);
     // The same machine, started again the other way, is the same member: it must not be both.
     expect(await v2First.client.refusal(v2First.client.put(v2First.keyOf(1), `v1=${urlOf(1)}`))).toMatch(
       /^9 /,

@@ -1,6 +1,7 @@
 /** Formats the output of `quorate token` for people. */
 
 import { alignColumns } from "#lib/terminal/align-columns.ts";
+import { truncate } from "#lib/truncate.ts";
 import type { TokenDetails, TokenSummary } from "#wire/discovery/admin-api.ts";
 
 const UNITS = [
@@ -8,6 +9,9 @@ const UNITS = [
   ["h", 3_600_000],
   ["m", 60_000],
 ] as const;
+
+/** Characters of a problem in the list, which also omits the remedy. `token show` has the whole text. */
+const PROBLEM_LENGTH_MAX = 100;
 
 export function listText(tokens: readonly TokenSummary[], now: number): string {
   return table([
@@ -20,7 +24,7 @@ export function listText(tokens: readonly TokenSummary[], now: number): string {
       `${Math.min(token.registered, token.size)}/${token.size}`,
       roughly(now - Date.parse(token.created_at)),
       token.expires_at === undefined ? "never" : roughly(Date.parse(token.expires_at) - now),
-      token.problem,
+      token.problem && truncate(token.problem.split("; ", 1)[0] ?? "", PROBLEM_LENGTH_MAX),
     ]),
   ]);
 }
