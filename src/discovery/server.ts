@@ -158,6 +158,7 @@ function startHttpAndGrpc(
       allowedDomains: options.dnsAllowedDomains,
       clientPort: options.dnsClientPort,
     },
+    dnsAddress: dns?.addresses[0],
     recordsOf: (cluster) => dns?.recordsOf(cluster) ?? [],
     domainOf: dns && ((cluster) => dns.domainOf(cluster)),
   });

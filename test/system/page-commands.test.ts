@@ -1,37 +1,106 @@
-/** Runs the DNS and v3 discovery commands from a cluster's page, without a browser. */
-import { join } from "node:path";
-import { expect, test } from "vitest";
+/** Pastes the commands from a token's page into shells, in a clone whose `bin` is not on the PATH. */
+import { readdirSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { expect, type TestContext, test } from "vitest";
 import { both, etcd35, quorateNode } from "../support/lab/binaries.ts";
 import { READY } from "../support/lab/etcd.ts";
-import { openLab } from "../support/lab/lab.ts";
+import { type Lab, openLab } from "../support/lab/lab.ts";
 import { namespaces, openNamespace } from "../support/lab/namespace.ts";
-import { Quorate } from "../support/lab/quorate.ts";
+import { paste, signalGroup } from "../support/lab/paste.ts";
+import type { Program } from "../support/lab/program.ts";
+import { Quorate, type QuorateOptions } from "../support/lab/quorate.ts";
 
-/** The first command of a program, as text. */
-function commandOf(page: string, program: string): string {
-  const [, command = ""] = new RegExp(`>${program}</label>.*?<code>(.*?)</code>`, "s").exec(page) ?? [];
-  return command.replaceAll("&#39;", "'").replaceAll("&quot;", '"').replaceAll("&amp;", "&");
+const ALL_READY = new RegExp(`(?:${READY.source}[^]*?){3}`);
+
+/** The ports of a system etcd, of `quorate up` and of the README. */
+const OCCUPY = `for (const port of [2379, 2389, 2399, 12379, 22379, 32379].flatMap((port) => [port, port + 1]))
+  require("net").createServer((socket) => socket.destroy()).listen(port, () => port === 32380 && console.log("occupied"))`;
+
+interface Desk {
+  readonly lab: Lab;
+  readonly service: Quorate;
+  /** Returns the first command after the given labels on a token's page. */
+  readonly copy: (url: string, ...labels: string[]) => Promise<string>;
+  readonly run: (text: string, shell?: string) => Program;
+  /** Runs a command to its end, and returns its output. */
+  readonly output: (text: string) => Promise<string>;
 }
 
-test("the DNS and v3 discovery commands on a cluster's page each start a member", async (context) => {
+async function openDesk(context: TestContext, options: QuorateOptions, nameserver: string): Promise<Desk> {
   const [lab, [, [etcd]]] = openLab(context, both(namespaces, both(etcd35, quorateNode)));
-  const place = await openNamespace(lab, { addresses: ["10.0.1.10", "10.0.1.11"], nameserver: "127.0.0.1" });
-  const flags = ["--dns-allow-domain", "example.com"];
-  const service = await Quorate.start(lab, { place, flags, dns: "127.0.0.1:53" });
-  const page = async (query: string): Promise<string> =>
-    service.curl("-L", "-H", "Accept: text/html", `/new?${query}`);
-  const run = async (name: string, command: string): Promise<void> =>
-    void (await lab.start(name, "sh", ["-c", `set -x\n${command}`], { place }).says(READY));
+  const place = await openNamespace(lab, { addresses: ["10.0.1.10", "10.0.1.11"], nameserver });
+  const service = await Quorate.start(lab, { place, ...options });
+  const env = { PATH: `${dirname(etcd.etcd)}:${process.env["PATH"]}` };
+  const run = (text: string, shell = "bash"): Program => paste(lab, text, { place, env, shell });
+  return {
+    lab,
+    service,
+    run,
+    async copy(url, ...labels) {
+      const page = await service.curl("-H", "Accept: text/html", url);
+      const [, command = ""] =
+        new RegExp(`${labels.join(".*?")}.*?<pre[^>]*><code>(.*?)</code>`, "s").exec(page) ?? [];
+      return command.replaceAll("&#39;", "'").replaceAll("&quot;", '"').replaceAll("&amp;", "&");
+    },
+    async output(text) {
+      const program = run(text);
+      await program.ends();
+      return program.output;
+    },
+  };
+}
 
-  const byDns = commandOf(
-    await page("size=1&domain=example.com&member=infra0=http://10.0.1.10:2380"),
-    "DNS SRV",
-  );
+test("the commands for this machine form clusters by URL and by DNS while the usual ports are in use", async (context) => {
+  const { lab, service, copy, run, output } = await openDesk(context, { dns: "127.0.0.1:8053" }, "127.0.0.9");
+  await run(`exec '${process.execPath}' -e '${OCCUPY}'`).says(/occupied/);
+  // A token selects its ports, so fixed tokens cannot collide by chance.
+  const [first, second] = ["a", "b"].map((name) => `${service.url}/v2/keys/discovery/${name}`) as [
+    string,
+    string,
+  ];
+  for (const url of [first, second]) await service.curl("-X", "PUT", "-d", "value=3", `${url}/_config/size`);
+  const declare = await copy(first, ">DNS SRV<");
+  const check = async (url: string, client: string): Promise<void> => {
+    // `quorate up` suggests this variable.
+    const checked = await output(
+      `export ETCDCTL_ENDPOINTS=127.0.0.1:2379\n${await copy(url, `>${client}<`)}`,
+    );
+    expect(checked).toMatch(/^(?:\S+ is healthy.*\n){3}OK\n$/);
+    expect(await output(await copy(url, "Find the members in DNS"))).toMatch(/^(?:0 0 \d{5} \S+\n){3}$/);
+  };
+  const pasted = [run(await copy(first, ">quorate node<")), run(await copy(second, ">etcd 2 to 3.6<"), "sh")];
+  for (const program of pasted) await program.says(ALL_READY);
+  await check(first, "quorate ctl");
+  await check(second, "etcdctl");
+
+  const data = (): string[] => readdirSync(lab.dir).filter((name) => name.startsWith("tmp."));
+  expect(data()).toHaveLength(2);
+  for (const program of pasted) signalGroup(program, "SIGINT");
+  for (const program of pasted) await program.ends();
+  expect(data()).toEqual([]);
+
+  const declared = /http\S+/.exec(await output(declare))?.[0] ?? "";
+  await run(await copy(declared, ">DNS SRV<", ">quorate node<"), "zsh").says(ALL_READY);
+  await check(declared, "quorate ctl");
+});
+
+test("the DNS and v3 discovery commands on a cluster's page each start a member", async (context) => {
+  const options = { flags: ["--dns-allow-domain", "example.com"], dns: "127.0.0.1:53", host: "10.0.1.10" };
+  const { service, copy, run } = await openDesk(context, options, "127.0.0.1");
+
+  const declared = await service.newToken("size=1&domain=example.com&member=infra0=http://10.0.1.10:2380");
+  const byDns = await copy(declared, ">DNS SRV<");
   expect(byDns).toContain("--initial-advertise-peer-urls http://infra0.example.com:2380");
-  await run("by DNS", byDns.replace("etcd", `exec ${etcd.etcd}`));
+  const inLab = 'cd "$TMPDIR"\n';
+  await run(inLab + byDns).says(READY);
+  const local = await service.newToken("size=1&member=local=http://127.0.0.1:12380");
+  await run(await copy(local, ">DNS SRV<", ">etcd<")).says(READY);
 
   // Its first address is one that only a real network card has.
-  const byToken = commandOf(await page("size=1"), "etcd 3.6 and newer").replace(/^IP=.*$/m, "IP=10.0.1.11");
-  const node = `exec ${join(import.meta.dirname, "../../bin/quorate")} node`;
-  await run("by token", byToken.replace(",http://127.0.0.1:2379", "").replace("etcd", node));
+  const byToken = (await copy(await service.newToken("size=1"), ">etcd 3.6 and newer<")).replace(
+    /^IP=.*$/m,
+    "IP=10.0.1.11",
+  );
+  const node = `${join(import.meta.dirname, "../../bin/quorate")} node`;
+  await run(inLab + byToken.replace(",http://127.0.0.1:2379", "").replace("etcd", node)).says(READY);
 });

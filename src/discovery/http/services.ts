@@ -1,5 +1,6 @@
 /** The dependencies and settings that all routes share. */
 
+import type { HostPort } from "#lib/host-port.ts";
 import type { Cluster } from "../rules/cluster.ts";
 import type { RRset } from "../rules/dns-records.ts";
 import type { ProtocolServices } from "../service/protocol-services.ts";
@@ -15,4 +16,6 @@ export interface HttpServices extends ProtocolServices {
   readonly recordsOf: (cluster: Cluster) => readonly RRset[];
   /** Returns the domain for `--discovery-srv`, or undefined if the token has none. Absent if DNS is disabled. */
   readonly domainOf?: ((cluster: Cluster) => string | undefined) | undefined;
+  /** The first address on which the service answers DNS queries. */
+  readonly dnsAddress?: HostPort | undefined;
 }

@@ -125,13 +125,13 @@ function schemeWarnings(voters: readonly Voter[]): string[] {
   return warnings;
 }
 
+export const ONE_MACHINE_ONLY = "this works only while the whole cluster is on one machine";
+
 function addressWarnings(voters: readonly Voter[]): string[] {
   const warnings: string[] = [];
   const local = voters.filter(({ urls }) => urls.some(isLocalOnly));
   if (local.length > 0)
-    warnings.push(
-      `${advertise(local)} loopback or unspecified addresses: this works only while the whole cluster is on one machine`,
-    );
+    warnings.push(`${advertise(local)} loopback or unspecified addresses: ${ONE_MACHINE_ONLY}`);
   const linkLocal = voters.filter(({ urls }) => urls.some((url) => url.reach === "link-local"));
   if (linkLocal.length > 0)
     warnings.push(`${advertise(linkLocal)} link-local addresses, which only one network segment can reach`);

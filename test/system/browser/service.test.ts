@@ -1,10 +1,10 @@
 /** The discovery service's pages as people use them: one browser and one service for all tests. */
 
 import { writeFileSync } from "node:fs";
-import type { Page } from "playwright-core";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { both, etcd34, quorateNode } from "#test/support/lab/binaries.ts";
-import { type Lab, openLab } from "#test/support/lab/lab.ts";
+import { openLab } from "#test/support/lab/lab.ts";
+import { paste } from "#test/support/lab/paste.ts";
 import { freePort } from "#test/support/ports.ts";
 import { temporaryFolder } from "#test/support/temporary-folder.ts";
 import { chromiumFound, closeBrowser, headline, visit } from "./support/browser.ts";
@@ -20,34 +20,26 @@ afterAll(async () => {
   await service.close();
 });
 
-/** Runs a command from the page, changing only the settings that two members on one machine cannot share. */
-async function paste(lab: Lab, page: Page, program: string, name: string): Promise<void> {
-  await page.getByRole("radio", { name: program }).check();
-  const text = await page.locator("#start pre:visible").textContent();
-  const [peerPort, clientPort] = [await freePort(), await freePort()];
-  const script = (text ?? "")
-    .replace(/^IP=.*$/m, "IP=127.0.0.1")
-    .replaceAll("$(hostname)", name)
-    .replaceAll(":2380", `:${peerPort}`)
-    .replaceAll(":2379", `:${clientPort}`)
-    .replace(/,http:\/\/127\.0\.0\.1:\d+$/m, "");
-  const path = `${import.meta.dirname}/../../../bin:${process.env["PATH"]}`;
-  lab.start(name, "sh", ["-c", script.replace(/^(etcd|quorate)/m, "exec $1")], { env: { PATH: path } });
-}
-
 test("the token page's commands start a cluster, and the page shows each registration live", async (context) => {
   const [lab] = openLab(context, both(chromiumFound, both(etcd34, quorateNode)));
   const page = await visit(context, await service.newToken("size=2"));
+  // Starts only the first missing member, on ports that no other test uses.
+  const start = async (program: string): Promise<void> => {
+    await page.getByRole("radio", { name: program }).check();
+    const text = (await page.locator("#start pre:visible").textContent()) ?? "";
+    const urls = `http://127.0.0.1:${await freePort()} http://127.0.0.1:${await freePort()}`;
+    paste(lab, text.replace(/start 2 .*/, "").replace(/(?<=start 1 \w+ ).*/, urls));
+  };
   await page.evaluate("window.isSameDocument = true");
   expect(await page.locator(".missing").count()).toBe(2);
 
-  await paste(lab, page, "etcd 2 to 3.6", "infra1");
+  await start("etcd 2 to 3.6");
   await headline(page, "1 of 2 members registered");
-  expect(await page.locator(".here b").allTextContents()).toEqual(["infra1"]);
-  await paste(lab, page, "quorate node", "infra2");
+  expect(await page.locator(".here b").allTextContents()).toEqual(["local1"]);
+  await start("quorate node");
   await headline(page, "Complete: 2 of 2 members registered");
   expect(await page.locator("#result code").last().textContent()).toMatch(
-    /^infra1=http:\/\/127\.0\.0\.1:\d+,infra2=http:\/\/127\.0\.0\.1:\d+$/,
+    /^local1=http:\/\/127\.0\.0\.1:\d+,local2=http:\/\/127\.0\.0\.1:\d+$/,
   );
   expect(await page.title()).toBe("Complete: 2 of 2 members registered · quorate");
   expect(await page.evaluate("window.isSameDocument")).toBe(true);
@@ -84,14 +76,14 @@ test("the pages work with the keyboard alone, and a live update keeps the focus"
   await page.keyboard.press("ArrowLeft");
   await page.keyboard.press("Enter");
   await headline(page, "0 of 1 member registered");
-  await tabTo("etcd 2 to 3.6");
-  await page.keyboard.press("ArrowLeft");
-  await tabTo("Copy the command for quorate node");
+  await tabTo("quorate node");
+  await page.keyboard.press("ArrowRight");
+  await tabTo("Copy the command for etcd 2 to 3.6");
   await service.register(await service.newToken("size=1"), "elsewhere", 1);
   await page.keyboard.press("Enter");
   await page.getByRole("status").getByText("Copied").waitFor();
   expect(await page.evaluate("navigator.clipboard.readText()")).toContain(
-    "\nquorate node --name $(hostname) \\\n",
+    ' etcd --data-dir "$DATA/$1" --name "$2" \\\n',
   );
 
   await tabTo("Copy the discovery URL");
@@ -145,13 +137,13 @@ test("the token page reconnects after a restart of the service, and keeps its co
 test("a live update keeps the selected tab and open folds, and replaces a tab that is gone", async (context) => {
   const page = await visit(context, service.url);
   for (const [tab, command] of [
-    ["quorate node", /^quorate node /m],
-    ["etcd 3.6 and newer", /^etcd .*\n +--discovery /m],
+    ["etcd 2 to 3.6", /^ +etcd /m],
+    ["etcd 3.6 and newer", /quorate node .*\n +--discovery /],
   ] as const) {
     await page.goto(await service.newToken("size=3"));
     await page.getByRole("radio", { name: tab }).check();
     await page.getByText("Troubleshoot a missing member").click();
-    await service.register(page.url(), "infra1", 1);
+    await service.register(page.url(), "infra1", 1, "127.0.0.1:12380");
     await headline(page, "1 of 3");
     expect(await page.locator("#start pre:visible").textContent()).toMatch(command);
     expect(await page.getByText("quorate doctor").isVisible()).toBe(true);
@@ -174,6 +166,7 @@ test("the /new form asks for a key, and shows the owner key once", async (contex
   const guarded = await startService([`--new-key=${file}`, "--require-owner-key"]);
   onTestFinished(() => guarded.close());
   const page = await visit(context, `${guarded.url}/new?size=5&label=payments`);
+  expect(await page.locator("input:visible:not([type=radio])").count()).toBe(2);
   const submit = async (typed: string): Promise<void> => {
     await page.locator("[name=key]").fill(typed);
     await page.getByRole("button", { name: "Create token" }).click();

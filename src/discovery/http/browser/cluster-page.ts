@@ -19,7 +19,7 @@ import {
   vacanciesOf,
   wantedSizeOf,
 } from "#discovery/rules/reports/current-members.ts";
-import { warningsOf } from "#discovery/rules/warnings.ts";
+import { ONE_MACHINE_ONLY, warningsOf } from "#discovery/rules/warnings.ts";
 import { plural } from "#lib/plural.ts";
 import { shellQuoted } from "#lib/shell-quoted.ts";
 import { truncate } from "#lib/truncate.ts";
@@ -28,7 +28,9 @@ import { copyable } from "#wire/web/copyable.ts";
 import type { Markup, PageContent } from "#wire/web/page.ts";
 import { badge, banner, sentence, type Tone, verdict } from "#wire/web/status.ts";
 import { tabs } from "#wire/web/tabs.ts";
-import { type CommandContext, type StartCommand, startCommands } from "./start-commands.ts";
+import { startSection, useSection } from "./command-sections.ts";
+import { quorateCommand } from "./shell-commands.ts";
+import { type CommandContext, isLocalService } from "./start-commands.ts";
 import { agoText, dateText } from "./time-text.ts";
 
 export interface ClusterView extends CommandContext {
@@ -52,6 +54,9 @@ const PAST_REASON_LENGTH_MAX = 300;
 /** The most refusals in the banner. */
 const REFUSALS_MAX = 3;
 
+/** Green would suggest health, so registered members and complete tokens are grey. */
+const HEALTH_UNKNOWN = "This service does not know whether the members are running.";
+
 export function clusterPage(view: ClusterView): PageContent {
   const { cluster } = view;
   if (isFollowed(cluster)) return runningPage(view);
@@ -62,10 +67,11 @@ export function clusterPage(view: ClusterView): PageContent {
   const main = html`${verdict(tone, title, labelled(cluster, detail))}
 <progress class="${tone}" max="${cluster.size}" value="${progress}" aria-label="${title}"></progress>
 ${section("address", "Discovery URL", addressOf(view))}
-<div id="notices">${refusalsOf(view, isComplete)}${warningsBanner(warningsOf(cluster))}</div>
+<div id="notices">${refusalsOf(view, isComplete)}${warningsBanner(view)}</div>
 ${section("members", "Members", membersOf(view))}
 ${section("late", "Registered after the cluster was full", lateOf(view))}
-${section("start", "Start the members", startOf(startCommands(cluster, view), cluster))}
+${section("start", "Start the members", startSection(cluster, view, view.root))}
+${section("use", "Use the cluster", useSection(cluster, view, view.root))}
 <div class="folds" id="folds">${[
     fold("trouble", "Troubleshoot a missing member", isComplete ? undefined : troubleOf(view)),
     refusalHistory(view),
@@ -85,18 +91,16 @@ function runningPage(view: ClusterView): PageContent {
     vacanciesOf(cluster),
   ];
   const title = `The cluster has ${voters} of ${plural(size, "member")}`;
-  const tone = vacancies > 0 ? "pending" : "good";
-  const detail =
-    vacancies > 0
-      ? `Waiting for ${plural(vacancies, "machine")} to join.`
-      : "A new machine can replace a failed member.";
+  const tone = vacancies > 0 ? "pending" : "done";
+  const detail = vacancies > 0 ? `Waiting for ${plural(vacancies, "machine")} to join.` : HEALTH_UNKNOWN;
   const main = html`${verdict(tone, title, labelled(cluster, detail))}
 <progress class="${tone}" max="${size}" value="${voters}" aria-label="${title}"></progress>
 ${section("address", "Discovery URL", addressOf(view))}
-<div id="notices">${refusalsOf(view, true)}${warningsBanner(warningsOf(cluster))}</div>
+<div id="notices">${refusalsOf(view, true)}${warningsBanner(view)}</div>
 ${section("members", "Members", currentMembersOf(view))}
 ${section("late", "", undefined)}
 ${section("start", "Add or replace a machine", html`<p class="hint">Start etcd through <code>quorate join</code> with this discovery URL.</p>`)}
+${section("use", "Use the cluster", useSection(cluster, view, view.root))}
 <div class="folds" id="folds">${refusalHistory(view)}${fold("dns", "DNS records", namesOf(view.records))}</div>`;
   return { title, main };
 }
@@ -116,7 +120,7 @@ function currentMembersOf({ cluster, now }: ClusterView): Markup {
 }
 
 function currentRowOf(member: ReportedMember): Markup {
-  const role = member.isLearner ? badge("pending", "Learner") : badge("good", "Member");
+  const role = member.isLearner ? badge("pending", "Learner") : badge("done", "Member");
   const state = member.name === "" ? badge("pending", "Not started") : role;
   return html`<li class="here"><b>${member.name || "New member"}</b><span class="url">${urlsOf(member)}</span>${state}</li>`;
 }
@@ -152,21 +156,12 @@ function fold(id: string, summary: string, content: Markup | undefined): Markup 
 }
 
 function verdictOf(cluster: Cluster, registered: number): [tone: Tone, title: string, detail: string] {
-  const { size, domain } = cluster;
+  const { size } = cluster;
   const all = plural(size, "member");
   if (registered === size)
-    return [
-      "good",
-      `Complete: ${size} of ${all} registered`,
-      "Discovery is done. The members can now form their cluster.",
-    ];
-  if (isSealed(cluster)) {
-    const detail =
-      domain === undefined
-        ? "Start each member with its command below."
-        : `The members can start with the DNS records of ${domain}.`;
-    return ["good", `Ready: ${size} of ${all} declared`, detail];
-  }
+    return ["done", `Complete: ${size} of ${all} registered`, `Discovery is done. ${HEALTH_UNKNOWN}`];
+  if (isSealed(cluster))
+    return ["done", `Ready: ${size} of ${all} declared`, `The members can start. ${HEALTH_UNKNOWN}`];
   return [
     "pending",
     `${registered} of ${all} registered`,
@@ -187,7 +182,7 @@ function membersOf({ cluster, now }: ClusterView): Markup {
   )}</ol>${more(cluster.size - shown.length - empty)}`;
 }
 
-function rowOf(member: Member, now: number, state = badge("good", "Registered")): Markup {
+function rowOf(member: Member, now: number, state = badge("done", "Registered")): Markup {
   const identity = html`<b>${member.name}</b><span class="url">${urlsOf(member)}</span>`;
   return hasRegistered(member)
     ? html`<li class="here">${identity}<span class="when">${agoText(member.registeredAt, now)}</span>${state}</li>`
@@ -232,7 +227,11 @@ function refusalItem(
   return html`<li><span class="hint"><b>${name || "Unnamed member"}</b> from ${address}, ${agoText(time, now)}</span><br>${sentence(truncate(reason, lengthMax))}</li>`;
 }
 
-function warningsBanner(warnings: readonly string[]): Markup | "" {
+function warningsBanner(view: ClusterView): Markup | "" {
+  // A user of a service on loopback means to use one machine, as the page's own commands do.
+  const warnings = warningsOf(view.cluster).filter(
+    (text) => !(isLocalService(view) && text.endsWith(ONE_MACHINE_ONLY)),
+  );
   if (warnings.length === 0) return "";
   const items = fitting(warnings, (warning) => warning).map(
     (warning) => html`<li>${sentence(truncate(warning, TEXT_LENGTH_MAX))}</li>`,
@@ -242,38 +241,6 @@ function warningsBanner(warnings: readonly string[]): Markup | "" {
     plural(warnings.length, "warning"),
     html`<ul>${items}</ul>${more(warnings.length - items.length)}`,
   );
-}
-
-function startOf(offers: readonly StartCommand[], cluster: Cluster): Markup | undefined {
-  if (offers.length === 0) return undefined;
-  const hints = [
-    offers[0]?.commands[0]?.name === undefined
-      ? "Run this on each machine. It uses the host name and first IP address."
-      : "Run each member’s command on its own machine.",
-    ...(cluster.members.some(hasRegistered) ? [] : ["Use the same method for all members."]),
-    ...(cluster.domain !== undefined && isSealed(cluster)
-      ? ["Members that start through DNS do not register, so they stay “Declared”."]
-      : []),
-  ];
-  const items = offers.map((offer) => {
-    const id = offer.program.toLowerCase().replaceAll(/[^a-z0-9]+/g, "-");
-    return { id, label: offer.program, content: html`${commandsOf(id, offer, cluster)}${noteOf(offer)}` };
-  });
-  return html`<p class="hint">${hints.join(" ")}</p>${tabs("program", "Program", items)}`;
-}
-
-/** Renders the command for any machine, or one tab for each declared member. */
-function commandsOf(id: string, { program, commands }: StartCommand, cluster: Cluster): Markup {
-  const items = commands.map(({ name, text }) => ({
-    id: `${id}-${cluster.members.find((member) => member.name === name)?.createdIndex}`,
-    label: name ?? "",
-    content: copyable(text, `Copy the command for ${name ?? program}`),
-  }));
-  return items[0]?.label === "" ? items[0].content : tabs(`${id}-member`, "Member", items);
-}
-
-function noteOf({ note }: StartCommand): Markup | "" {
-  return note === undefined ? "" : html`<p class="hint">${sentence(note)}</p>`;
 }
 
 function resultOf(cluster: Cluster): Markup | undefined {
@@ -297,11 +264,11 @@ function withoutQuery(url: string): string {
   return url.split("?", 1)[0] ?? url;
 }
 
-function troubleOf({ discoveryUrl, root }: ClusterView): Markup {
+function troubleOf({ base, discoveryUrl, root }: ClusterView): Markup {
   return html`<p>On the member&rsquo;s machine, check that it reaches this service. The response lists refused registrations.</p>
 ${copyable(`curl ${shellQuoted(`${withoutQuery(discoveryUrl)}?status`)}`, "Copy the status command")}
 <p>If quorate is installed there, run a full diagnosis.</p>
-${copyable(`quorate doctor ${shellQuoted(discoveryUrl)}`, "Copy the doctor command")}
+${copyable(`${quorateCommand(isLocalService({ base }))} doctor ${shellQuoted(discoveryUrl)}`, "Copy the doctor command")}
 <p>If the member logged an error, look it up in <a href="${root}docs/troubleshoot/errors">Error messages</a>.</p>`;
 }
 

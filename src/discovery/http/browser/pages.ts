@@ -141,7 +141,7 @@ export class BrowserPages {
   }
 
   #render(base: string, root: string, { key, found }: KeyLookup): PageContent {
-    const { access, tokenLimits, recordsOf } = this.#services;
+    const { access, tokenLimits, recordsOf, domainOf, dnsAddress } = this.#services;
     if (key === undefined || found.type !== "live") {
       return gonePage(found.type === "gone" ? found.tombstone : undefined, root, tokenLimits);
     }
@@ -154,6 +154,9 @@ export class BrowserPages {
       isProtected: access.requiresOwnerKey || cluster.ownerKeyHash !== undefined,
       defaultClientPort: tokenLimits.clientPort,
       records: recordsOf(cluster),
+      domain: domainOf?.(cluster),
+      dnsAddress,
+      needsKey: tokenLimits.needsKey,
       now: Date.now(),
     });
   }

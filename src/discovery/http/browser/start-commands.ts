@@ -1,25 +1,33 @@
-/**
- * Builds the shell commands that start a cluster's missing members. Pure. They can be pasted unchanged, because an
- * undeclared machine fills in its own name and address.
- */
+/** Chooses the ways to start a cluster's missing members: on this machine, on several, or through DNS. Pure. */
 
-import {
-  type Cluster,
-  hasRegistered,
-  isSealed,
-  type Member,
-  type Scheme,
-  votersOf,
-} from "#discovery/rules/cluster.ts";
+import { type Cluster, hasRegistered, isSealed } from "#discovery/rules/cluster.ts";
 import type { RRset } from "#discovery/rules/dns-records.ts";
 import { v3NameOf } from "#discovery/rules/v3-name.ts";
+import type { HostPort } from "#lib/host-port.ts";
 import { shellQuoted } from "#lib/shell-quoted.ts";
+import {
+  isLoopbackHost,
+  knownMembers,
+  LOCAL_MEMBERS_MAX,
+  localMembers,
+  missingLocalMembers,
+  type PlannedMember,
+} from "./planned-members.ts";
+import { declareMembers, quorateCommand, startOne, startTogether } from "./shell-commands.ts";
+
+export interface StartMethod {
+  readonly label: string;
+  readonly hint: string;
+  /** A page of the documentation, as a path below `docs/`. */
+  readonly guide?: readonly [text: string, path: string];
+  readonly offers: readonly StartCommand[];
+}
 
 export interface StartCommand {
   /** A label such as `etcd 3.6 and newer`. */
   readonly program: string;
-  readonly note?: string;
-  /** One command per declared member, or a single unnamed command that works on any machine. */
+  readonly note?: string | undefined;
+  /** One command per declared member, or a single unnamed command. */
   readonly commands: readonly { readonly name: string | undefined; readonly text: string }[];
 }
 
@@ -29,103 +37,210 @@ export interface CommandContext {
   readonly discoveryUrl: string;
   /** The cluster's DNS records. */
   readonly records: readonly RRset[];
+  /** The domain for `--discovery-srv`, if the service publishes one. */
+  readonly domain?: string | undefined;
+  /** The address on which the service listens for DNS queries. */
+  readonly dnsAddress?: HostPort | undefined;
   readonly defaultClientPort: number;
+  /** Whether the service runs with `--new-key`. */
+  readonly needsKey?: boolean | undefined;
 }
 
-/** The most declared members shown at once. Further ones appear as these register. */
-const DECLARED_SHOWN_MAX = 9;
+/** A program and its discovery flags, one entry for each line. */
+interface Launch {
+  readonly program: string;
+  readonly flags: readonly string[];
+  readonly note?: string | undefined;
+}
 
+/** The most declared members with a command of their own. Further ones appear as these register. */
+const DECLARED_SHOWN_MAX = 7;
+
+const NODE = "quorate node";
 const IGNORED_BY_37 = "etcd 3.7 ignores ETCD_DISCOVERY and starts a cluster of its own.";
+const NO_ETCD_NEEDED =
+  "This needs no etcd. If quorate is not installed, paste it in the directory of your clone.";
+const TOGETHER =
+  "Paste this into a terminal and leave it running. Ctrl-C stops these members and deletes their data.";
+const DNS_GUIDE = ["Set up DNS", "discovery/bootstrap-etcd#with-dns-srv"] as const;
 
-const NEXT_LINE = " \\\n  ";
-
-const PEER_URL = /^(https?):\/\/(.+):(\d+)\/?$/i;
-
-interface MissingMember {
-  /** Undefined stands for the host name of the machine that runs the command. */
-  readonly name: string | undefined;
-  readonly scheme: Scheme;
-  /** The advertised host, with brackets around an IPv6 address. */
-  readonly host: string;
-  /** The listen address. etcd does not accept a host name there. */
-  readonly listen: string;
-  readonly port: string;
+export function isLocalService({ base }: Pick<CommandContext, "base">): boolean {
+  return isLoopbackHost(hostOf(base));
 }
 
-/** Returns no commands once all members have registered, because further machines would become proxies. */
-export function startCommands(cluster: Cluster, context: CommandContext): readonly StartCommand[] {
-  const declared = votersOf(cluster).filter((member) => !hasRegistered(member));
-  if (declared.length === 0 && isSealed(cluster)) return [];
-  const missing = declared.length === 0 ? [undeclaredMember(cluster)] : declared.map(declaredMember);
-  const offer = (
-    program: string,
-    binary: string,
-    discovery: string,
-    members: readonly MissingMember[] = missing,
-    note?: string,
-  ): StartCommand => ({
-    program,
-    ...(note === undefined ? {} : { note }),
-    commands: members.slice(0, DECLARED_SHOWN_MAX).map((each) => ({
-      name: each.name,
-      text: commandOf(binary, discovery, each, cluster.clientPort ?? context.defaultClientPort),
-    })),
-  });
+function hostOf(url: string): string {
+  return /\/\/(\[.*?\]|[^:/]*)/.exec(url)?.[1] ?? "";
+}
 
-  const byUrl = `--discovery ${shellQuoted(context.discoveryUrl)}`;
+/** Returns the DNS server to ask, with brackets around an IPv6 address, or undefined for the system's resolver. */
+export function nameServerOf(context: CommandContext): HostPort | undefined {
+  if (context.dnsAddress === undefined) return undefined;
+  const { host: bound, port } = context.dnsAddress;
+  const address = bound.includes(":") ? `[${bound}]` : bound;
+  const host = bound === "0.0.0.0" || bound === "::" ? hostOf(context.base) : address;
+  // Other machines cannot reach loopback, and a service on port 53 normally has its zone delegated.
+  return isLocalService(context) || (port !== 53 && !isLoopbackHost(host)) ? { host, port } : undefined;
+}
+
+/** Returns the most likely method first, and none once all members have registered. */
+export function startMethods(cluster: Cluster, context: CommandContext): readonly StartMethod[] {
+  const known = knownMembers(cluster, context.defaultClientPort);
+  if (isSealed(cluster) && known.every((member) => member.hasRegistered)) return [];
+  const local = missingLocalMembers(cluster, known);
+  const launches = urlLaunches(cluster, context, known);
+  const here = local && { label: "This machine", hint: TOGETHER, offers: together(launches, local) };
+  // The service refuses other machines once a member advertises loopback.
+  const apart = here && known.length > 0 ? undefined : severalMachines(cluster, context, known, launches);
+  const dns = throughDns(cluster, context, known, local);
+  if (here && isLocalService(context))
+    return [here, dns, apart && LOOPBACK_ONLY].filter((method) => method !== undefined);
+  const isMadeForDns = cluster.domain !== undefined && isSealed(cluster);
+  return (isMadeForDns ? [dns, apart, here] : [apart, here, dns]).filter((method) => method !== undefined);
+}
+
+const LOOPBACK_ONLY: StartMethod = {
+  label: "Several machines",
+  hint: "Other machines cannot reach this discovery URL. Run the service on an address that they can reach, and create the token there.",
+  guide: ["Run in production", "discovery/production"],
+  offers: [],
+};
+
+function severalMachines(
+  cluster: Cluster,
+  context: CommandContext,
+  known: readonly PlannedMember[],
+  launches: readonly Launch[],
+): StartMethod {
+  const declared = known.filter((member) => !member.hasRegistered);
+  const anyMachine: PlannedMember = {
+    name: undefined,
+    scheme: known[0]?.scheme ?? "http",
+    host: "$IP",
+    peerPort: 2380,
+    clientPort: cluster.clientPort ?? context.defaultClientPort,
+    hasRegistered: false,
+  };
+  const where =
+    declared.length > 0
+      ? "Run each member’s command on its own machine."
+      : "Run this on each machine. It uses the host name and first IP address.";
+  return {
+    label: "Several machines",
+    hint: isLocalService(context)
+      ? "This discovery URL is a loopback address, so another machine needs a tunnel to reach it."
+      : where,
+    offers: launches.map((launch) => separately(launch, declared.length > 0 ? declared : [anyMachine])),
+  };
+}
+
+/** The two protocols cannot be mixed, so the first member decides which programs are left. */
+function urlLaunches(
+  cluster: Cluster,
+  { base, discoveryUrl }: CommandContext,
+  known: readonly PlannedMember[],
+): readonly Launch[] {
+  const byUrl = [`--discovery ${shellQuoted(discoveryUrl)}`];
   const v3Name = v3NameOf(cluster.token);
-  const byToken = `--discovery-token ${shellQuoted(v3Name ?? "")}${NEXT_LINE}--discovery-endpoints ${context.base}`;
-  const tlsNote = context.base.startsWith("https:")
+  const isSecure = base.startsWith("https:");
+  // etcd dials an endpoint as it is, so it needs the port.
+  const byToken = [
+    `--discovery-token ${shellQuoted(v3Name ?? "")}`,
+    `--discovery-endpoints ${shellQuoted(base.replace(/(?<=\/\/(?:\[.*\]|[^:/]*))$/, isSecure ? ":443" : ":80"))}`,
+    ...(isSecure ? ["--discovery-insecure-transport=false"] : []),
+  ];
+  const tlsNote = isSecure
     ? "If a private CA signed this service’s certificate, add --discovery-cacert FILE."
     : undefined;
-  const v3Offer = offer("etcd 3.6 and newer", "etcd", byToken, missing, tlsNote);
-  const { domain } = cluster;
-  const byDns =
-    domain === undefined || !isSealed(cluster)
-      ? []
-      : [
-          offer(
-            "DNS SRV",
-            "etcd",
-            `--discovery-srv ${domain}`,
-            missing.map((each) => ({ ...each, host: dnsNameOf(each.host, domain, context.records) })),
-            missing.some(({ scheme }) => scheme === "http")
-              ? "Use etcd 3.5 or newer. etcd 3.4 finds only members with https peer URLs."
-              : undefined,
-          ),
-        ];
+  const v3 = { program: "etcd 3.6 and newer", flags: byToken, note: tlsNote };
   const first = cluster.members.find(hasRegistered)?.protocol;
-  if (first === "v3") return [v3Offer, offer("quorate node", "quorate node", byToken, missing, tlsNote)];
-  const isV2Only = first === "v2" || v3Name === undefined || declared.length > 0;
+  if (first === "v3") return [v3, { ...v3, program: NODE }];
+  const isV2Only = v3Name === undefined || known.length > 0;
+  const note = `${IGNORED_BY_37} ${isV2Only ? "With this token, start 3.7 through quorate discover." : "Use --discovery-token with 3.7."}`;
   return [
-    ...byDns,
-    offer(
-      "etcd 2 to 3.6",
-      "etcd",
-      byUrl,
-      missing,
-      `${IGNORED_BY_37} ${isV2Only ? "With this token, start 3.7 through quorate discover." : "Use --discovery-token with 3.7."}`,
-    ),
-    ...(isV2Only ? [] : [v3Offer]),
-    offer("quorate node", "quorate node", byUrl),
+    { program: "etcd 2 to 3.6", flags: byUrl, note },
+    ...(isV2Only ? [] : [v3]),
+    { program: NODE, flags: byUrl },
   ];
 }
 
-function undeclaredMember(cluster: Cluster): MissingMember {
-  const isSecure = cluster.members[0]?.peerUrls[0]?.toLowerCase().startsWith("https:") ?? false;
-  return { name: undefined, scheme: isSecure ? "https" : "http", host: "$IP", listen: "$IP", port: "2380" };
+/** Members that start through DNS compute other IDs, so this method ends with the first registration. */
+function throughDns(
+  cluster: Cluster,
+  context: CommandContext,
+  known: readonly PlannedMember[],
+  local: readonly PlannedMember[] | undefined,
+): StartMethod | undefined {
+  const { domain, records } = context;
+  if (domain === undefined || known.some((member) => member.hasRegistered)) return undefined;
+  if (!isSealed(cluster)) return declaration(cluster, context);
+  const flags = [`--discovery-srv ${shellQuoted(domain)}`];
+  const server = nameServerOf(context);
+  const node = {
+    program: NODE,
+    flags: server ? [...flags, `--name-server ${shellQuoted(`${server.host}:${server.port}`)}`] : flags,
+  };
+  const version =
+    known[0]?.scheme === "http"
+      ? " Use etcd 3.5 or newer. etcd 3.4 finds only members with https peer URLs."
+      : "";
+  const etcd = {
+    program: "etcd",
+    flags,
+    note: `etcd asks the system’s resolver, which must know this domain.${version}`,
+  };
+  const nameOf = (host: string): string => dnsNameOf(host, domain, records);
+  return {
+    label: "DNS SRV",
+    hint: `${local ? TOGETHER : "Run each member’s command on its own machine."} Members that start through DNS do not register, so they stay “Declared”.`,
+    guide: DNS_GUIDE,
+    offers: local
+      ? together([etcd, node], local)
+      : [separately(etcd, known, nameOf), separately(node, known)],
+  };
 }
 
-function declaredMember({ name, peerUrls: [url = ""] }: Member): MissingMember {
-  const [, scheme = "", host = "", port = "2380"] = PEER_URL.exec(url) ?? [];
-  const isAddress = host.startsWith("[") || /^[\d.]+$/.test(host);
+function declaration({ token, size }: Cluster, context: CommandContext): StartMethod | undefined {
+  if (size > LOCAL_MEMBERS_MAX) return undefined;
+  const isLocal = isLocalService(context);
+  const members = localMembers(`${token} by DNS`, size).map((member, at) =>
+    isLocal ? member : { ...member, name: `infra${at + 1}`, host: `10.0.1.${11 + at}`, peerPort: 2380 },
+  );
+  const text = declareMembers(context.base, context.needsKey === true, members);
   return {
-    name,
-    scheme: scheme.toLowerCase() === "https" ? "https" : "http",
-    host,
-    listen: isAddress ? host : "0.0.0.0",
-    port,
+    label: "DNS SRV",
+    hint: `DNS must list the members before they start, so create a token that declares them${isLocal ? "" : ", with your own addresses"}. Open the URL that this prints, and choose DNS SRV there.`,
+    guide: DNS_GUIDE,
+    offers: [{ program: "curl", commands: [{ name: undefined, text }] }],
   };
+}
+
+/** `quorate node` comes first, because it works without an installed etcd. */
+function together(launches: readonly Launch[], members: readonly PlannedMember[]): readonly StartCommand[] {
+  return launches
+    .toSorted((a, b) => Number(b.program === NODE) - Number(a.program === NODE))
+    .map(({ program, flags, note }) => ({
+      program,
+      note: program === NODE ? `${NO_ETCD_NEEDED} ${note ?? ""}`.trim() : note,
+      commands: [
+        {
+          name: undefined,
+          text: startTogether(program === NODE ? `${quorateCommand(true)} node` : "etcd", flags, members),
+        },
+      ],
+    }));
+}
+
+/** @param advertise Returns the host that a member advertises for its declared host. */
+function separately(
+  { program, flags, note }: Launch,
+  members: readonly PlannedMember[],
+  advertise = (host: string): string => host,
+): StartCommand {
+  const commands = members.slice(0, DECLARED_SHOWN_MAX).map((member) => ({
+    name: member.name,
+    text: startOne(program === NODE ? NODE : "etcd", flags, member, advertise(member.host)),
+  }));
+  return { program, note, commands };
 }
 
 /** Returns a host's name in the cluster's domain. etcd must find its own peer URL among the SRV records. */
@@ -138,30 +253,4 @@ function dnsNameOf(host: string, domain: string, records: readonly RRset[]): str
       set.data.includes(address),
   );
   return named?.name ?? host;
-}
-
-function commandOf(
-  binary: string,
-  discovery: string,
-  { name, scheme, host, listen, port }: MissingMember,
-  clientPort: number,
-): string {
-  const local = listen === "0.0.0.0" ? "" : `,http://127.0.0.1:${clientPort}`;
-  const url = (at: string): string => (name === undefined ? at : shellQuoted(at));
-  const lines = [
-    `${binary} --name ${name === undefined ? "$(hostname)" : shellQuoted(name)}`,
-    discovery,
-    `--initial-advertise-peer-urls ${url(`${scheme}://${host}:${port}`)}`,
-    `--listen-peer-urls ${url(`${scheme}://${listen}:${port}`)}`,
-    `--advertise-client-urls ${url(`http://${host}:${clientPort}`)}`,
-    `--listen-client-urls ${url(`http://${listen}:${clientPort}${local}`)}`,
-    ...(scheme === "https"
-      ? [
-          "--peer-cert-file peer.pem --peer-key-file peer.key",
-          "--peer-client-cert-auth --peer-trusted-ca-file ca.pem",
-        ]
-      : []),
-  ];
-  const command = lines.join(NEXT_LINE);
-  return name === undefined ? `IP=$(hostname -I | cut -d' ' -f1)\n${command}` : command;
 }

@@ -223,6 +223,26 @@ test("the page lists the last ten refusals, newest first, also after the token i
   expect((await pageOf(harness, path)).match(/(?<=<b>b)\d+/g)?.join(" ")).toBe("10 9 8 7 6 5 4 3 2 1");
 });
 
+test("a complete token's page gives the next steps, and does not claim that the members are healthy", async () => {
+  const harness = await openHarness();
+  const path = await harness.newToken("?size=2");
+  await harness.put(`${path}/a1`, "a1=http://10.0.0.1:2380");
+  expect(await pageOf(harness, path)).not.toContain("Use the cluster");
+  await harness.put(`${path}/a2`, "a2=http://[fd00::2]:2380");
+  const page = await pageOf(harness, path);
+  expect(page).toContain("ETCDCTL_ENDPOINTS=&#39;10.0.0.1:2379,[fd00::2]:2379&#39;");
+  expect(page).toMatch(/does not know whether the members are running.*endpoint health.*becomes a proxy/s);
+  expect(page).not.toMatch(/class="[^"]*good/);
+});
+
+test("the page warns of loopback peer URLs, unless the service itself is reached on loopback", async () => {
+  const harness = await openHarness();
+  const path = await harness.newToken();
+  await harness.put(`${path}/a1`, "a1=http://127.0.0.1:2380");
+  expect(await pageOf(harness, `http://quorate.test${path}`)).toContain("1 warning");
+  expect(await pageOf(harness, `http://127.0.0.1:8087${path}`)).not.toContain("1 warning");
+});
+
 test("a path that does not look like a token gets the general 404 page", async () => {
   expect(await pageOf(await openHarness(), "/no/such/page")).toContain("<h1>Page not found</h1>");
 });

@@ -1,6 +1,15 @@
-/** The commands that a cluster's page gives, as text. That they work is seen in test/system/browser. */
+/** The commands that a cluster's page gives, as text. That they work is seen in test/system/page-commands.test.ts. */
+
+import { spawnSync } from "node:child_process";
+import { assert, constantFrom, property, string } from "fast-check";
 import { expect, test } from "vitest";
-import { startCommands } from "#discovery/http/browser/start-commands.ts";
+import { clientUrlOf, knownMembers } from "#discovery/http/browser/planned-members.ts";
+import {
+  type CommandContext,
+  nameServerOf,
+  type StartCommand,
+  startMethods,
+} from "#discovery/http/browser/start-commands.ts";
 import type { Cluster, MemberId } from "#discovery/rules/cluster.ts";
 import { BASE_URL, newCluster, registered, request, TOKEN } from "#test/discovery/support/make.ts";
 
@@ -10,6 +19,21 @@ const context = {
   discoveryUrl: `${BASE_URL}/${TOKEN}`,
   records: [],
 };
+const local = {
+  ...context,
+  base: "http://127.0.0.1:8087",
+  discoveryUrl: `http://127.0.0.1:8087/${TOKEN}`,
+  domain: "d.test",
+  dnsAddress: { host: "127.0.0.1", port: 8053 },
+};
+const startCommands = (
+  cluster: Cluster,
+  given: CommandContext,
+  method = "Several machines",
+): readonly StartCommand[] =>
+  startMethods(cluster, given).find(({ label }) => label === method)?.offers ?? [];
+const localText = (cluster: Cluster, method = "This machine"): string =>
+  startCommands(cluster, local, method)[0]?.commands[0]?.text ?? "";
 const programs = (cluster: Cluster): string[] =>
   startCommands(cluster, context).map(({ program }) => program);
 
@@ -61,8 +85,9 @@ test("each declared member has its own command, which uses its DNS name for SRV 
     { name: "b.other.com", type: "AAAA", ttl: 1, data: ["fd00::2"] },
     { name: "b.e.example.com", type: "AAAA", ttl: 1, data: ["fd00::2"] },
   ] as const;
-  const [byDns, byUrl] = startCommands(cluster, { ...context, records });
-  expect(byDns?.program).toBe("DNS SRV");
+  const withDns = { ...context, records, domain: "e.example.com" };
+  const [[byDns], [byUrl]] = [startCommands(cluster, withDns, "DNS SRV"), startCommands(cluster, withDns)];
+  expect(startMethods(cluster, withDns)[0]?.label).toBe("DNS SRV");
   expect(byDns?.note).toContain("3.4 finds only");
   expect(byDns?.commands.map(({ text }) => text)).toEqual([
     String.raw`etcd --name a \
@@ -99,6 +124,14 @@ test("only v3 discovery over https mentions --discovery-cacert", () => {
   ]);
 });
 
+test.each([
+  ["https://d.test", "https://d.test:443 \\\n  --discovery-insecure-transport=false "],
+  ["http://[fd00::1]", "'http://[fd00::1]:80' \\\n  --initial"],
+])("v3 discovery at %s names the port, and enables TLS for https", (base, flags) => {
+  const text = startCommands(newCluster(3), { ...context, base })[1]?.commands[0]?.text;
+  expect(text).toContain(`--discovery-endpoints ${flags}`);
+});
+
 test("commands use the token's client port", () => {
   const [offer] = startCommands(newCluster(3, { clientPort: 4001 }), context);
   expect(offer?.commands[0]?.text).toContain("--listen-client-urls http://$IP:4001,http://127.0.0.1:4001");
@@ -113,5 +146,69 @@ test("the v2 command has a note for etcd 3.7 that suggests a method the token st
   expect(startCommands(newCluster(3), context)[0]?.note).toMatch(/ETCD_DISCOVERY.*--discovery-token/);
   expect(startCommands(registered(newCluster(3), request(1)), context)[0]?.note).toContain(
     "quorate discover",
+  );
+});
+
+test("a loopback URL offers this machine first, and never says to run a command on each machine", () => {
+  const labels = (cluster: Cluster, given: CommandContext): string[] =>
+    startMethods(cluster, given).map(({ label }) => label);
+  expect(labels(newCluster(3), local)).toEqual(["This machine", "DNS SRV", "Several machines"]);
+  expect(labels(newCluster(3), context)).toEqual(["Several machines", "This machine"]);
+  const here = registered(newCluster(3), request(1, { value: "m1=http://127.0.0.1:12380" }));
+  expect(labels(here, context)).toEqual(["This machine"]);
+  for (const cluster of [newCluster(3), newCluster(11), here, registered(newCluster(3), request(1))])
+    expect(JSON.stringify(startMethods(cluster, local))).not.toContain("each machine");
+});
+
+test("the commands for this machine start only the missing members, on the ports that the next step uses", () => {
+  const starts = (cluster: Cluster): string[][] =>
+    (localText(cluster).match(/(?<=start \d ).*/g) ?? []).map((line) => line.split(" "));
+  const all = starts(newCluster(3));
+  const requests = all.map(([name, url], at) =>
+    request(at + 1, { value: `${name}=${url}`, from: "127.0.0.1" }),
+  );
+  expect(starts(registered(newCluster(3), ...requests.slice(1, 2)))).toEqual([all[0], all[2]]);
+  expect(knownMembers(registered(newCluster(3), ...requests), 2379).map(clientUrlOf)).toEqual(
+    all.map((each) => each[2]),
+  );
+  expect(localText(newCluster(3), "DNS SRV")).not.toContain(all[0]?.[1]);
+});
+
+test("members that are declared on neighbouring ports get client ports that are free", () => {
+  const declared = [2380, 2381, 2382].map((port) => ({
+    name: `m${port}`,
+    peerUrl: `http://localhost:${port}`,
+  }));
+  const text = localText(newCluster(3, { declared }), "DNS SRV");
+  expect(new Set(text.match(/localhost:\d+/g)).size).toBe(6);
+  expect(text).toMatch(/--discovery-srv d\.test \\\n +--name-server 127\.0\.0\.1:8053 /);
+});
+
+test.each([
+  ["http://localhost:8087", "0.0.0.0", 8053, { host: "localhost", port: 8053 }],
+  ["http://[::1]:8087", "::1", 53, { host: "[::1]", port: 53 }],
+  ["http://10.0.1.1:8087", "::", 8053, { host: "10.0.1.1", port: 8053 }],
+  ["http://10.0.1.1:8087", "127.0.0.1", 8053, undefined],
+  ["https://d.test", "10.0.1.1", 53, undefined],
+])("the name server for a user of %s, with DNS on %s port %i, is %j", (base, host, port, expected) => {
+  expect(nameServerOf({ ...context, base, dnsAddress: { host, port } })).toEqual(expected);
+});
+
+test("a shell passes any declared name and any discovery URL to the program unchanged", () => {
+  const unit = constantFrom(..."a'\"\\$(){}`;&|<>*?~!# ".split(""), "$(echo x)", "../");
+  const hostile = string({ unit, minLength: 1, maxLength: 12 });
+  assert(
+    property(hostile, hostile, constantFrom("127.0.0.1", "10.0.0.1"), (name, query, host) => {
+      const cluster = newCluster(1, { declared: [{ name, peerUrl: `http://${host}:2380` }] });
+      const discoveryUrl = `${BASE_URL}/${TOKEN}?${query}`;
+      const offer = startMethods(cluster, { ...context, discoveryUrl })[0]?.offers.find(({ program }) =>
+        program.startsWith("etcd"),
+      );
+      const script = `etcd() { printf '%s\\n' "$@"; }\n${offer?.commands[0]?.text}`;
+      const { stdout, stderr } = spawnSync("sh", ["-c", script], { encoding: "utf8" });
+      expect(stderr).toBe("");
+      expect(stdout).toContain(`--name\n${name}\n--discovery\n${discoveryUrl}\n`);
+    }),
+    { numRuns: 40 },
   );
 });

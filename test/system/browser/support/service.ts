@@ -14,7 +14,7 @@ export interface Service {
   /** @returns the discovery URL. */
   newToken(query: string): Promise<string>;
   /** Registers as etcd does. @param at Determines the member's ID and address. */
-  register(discoveryUrl: string, name: string, at: number): Promise<void>;
+  register(discoveryUrl: string, name: string, at: number, address?: string): Promise<void>;
   /** Imitates a process restart on the same registry. */
   restart(): Promise<Service>;
   close(): Promise<void>;
@@ -36,10 +36,10 @@ async function serve(data: string, flags: readonly string[]): Promise<Service> {
     url,
     dataDir: data,
     newToken: async (query) => (await fetch(`${url}/new?${query}`)).text(),
-    async register(discoveryUrl, name, at) {
+    async register(discoveryUrl, name, at, address = `10.0.1.${10 + at}:2380`) {
       const response = await fetch(`${discoveryUrl}/${(0xa0 + at).toString(16)}?prevExist=false`, {
         method: "PUT",
-        body: new URLSearchParams({ value: `${name}=http://10.0.1.${10 + at}:2380` }),
+        body: new URLSearchParams({ value: `${name}=http://${address}` }),
       });
       if (response.status !== 201) throw new Error(await response.text());
     },

@@ -1,0 +1,109 @@
+/** The two sections of a token's page that offer commands: start the members, and use the cluster. */
+import { html } from "hono/html";
+import { type Cluster, hasRegistered, isSealed } from "#discovery/rules/cluster.ts";
+import { currentVoters, isFollowed } from "#discovery/rules/reports/current-members.ts";
+import { shellQuoted } from "#lib/shell-quoted.ts";
+import { copyable } from "#wire/web/copyable.ts";
+import type { Markup } from "#wire/web/page.ts";
+import { sentence } from "#wire/web/status.ts";
+import { type Tab, tabs } from "#wire/web/tabs.ts";
+import { knownMembers } from "./planned-members.ts";
+import { checkCluster, quorateCommand } from "./shell-commands.ts";
+import {
+  type CommandContext,
+  isLocalService,
+  nameServerOf,
+  type StartCommand,
+  startMethods,
+} from "./start-commands.ts";
+
+/** The most endpoints in a command. */
+const ENDPOINTS_MAX = 7;
+
+/** @param root The relative path to the service's root. */
+export function startSection(cluster: Cluster, context: CommandContext, root: string): Markup | undefined {
+  const methods = startMethods(cluster, context).map(({ label, hint, guide, offers }) => {
+    const id = idOf(label);
+    const link = guide && html` <a href="${root}docs/${guide[1]}">${guide[0]}</a>`;
+    const programs = offers.map((offer) => programTab(`${id}-${idOf(offer.program)}`, offer, cluster));
+    return {
+      id,
+      label,
+      content: html`<p class="hint">${hint}${link}</p>${choice(`${id}-program`, "Program", programs)}`,
+    };
+  });
+  if (methods.length === 0) return undefined;
+  const advice = cluster.members.some(hasRegistered)
+    ? ""
+    : html`<p class="hint" id="one-method">Use the same method for all members.</p>`;
+  // A single method stays a tab with a hidden label, so that a live update keeps the selected program.
+  return html`${advice}${tabs("method", "Method", methods)}`;
+}
+
+function programTab(id: string, { program, note, commands }: StartCommand, cluster: Cluster): Tab {
+  const members = commands.map(({ name, text }) => ({
+    id: `${id}-${cluster.members.find((member) => member.name === name)?.createdIndex}`,
+    label: name ?? "",
+    content: copyable(text, `Copy the command for ${name ?? program}`),
+  }));
+  const command = members[0]?.label === "" ? members[0].content : tabs(`${id}-member`, "Member", members);
+  return {
+    id,
+    label: program,
+    content: html`${command}${note && html`<p class="hint">${sentence(note)}</p>`}`,
+  };
+}
+
+/** A single item needs no tabs. */
+function choice(name: string, title: string, items: readonly Tab[]): Markup | undefined {
+  return items.length > 1 ? tabs(name, title, items) : items[0]?.content;
+}
+
+function idOf(label: string): string {
+  return label.toLowerCase().replaceAll(/[^a-z0-9]+/g, "-");
+}
+
+/** Returns the next steps once all members are known. */
+export function useSection(cluster: Cluster, context: CommandContext, root: string): Markup | undefined {
+  if (!isSealed(cluster)) return undefined;
+  const reported = currentVoters(cluster).flatMap(({ clientUrls }) => clientUrls.slice(0, 1));
+  const endpoints = (
+    reported.length > 0
+      ? reported
+      : knownMembers(cluster, context.defaultClientPort).map(
+          ({ host, clientPort }) => `${host}:${clientPort}`,
+        )
+  ).slice(0, ENDPOINTS_MAX);
+  const programs = [
+    ["quorate ctl", `${quorateCommand(isLocalService(context))} ctl`],
+    ["etcdctl", "etcdctl"],
+  ].map(([label = "", program = ""]) => ({
+    id: `check-${idOf(label)}`,
+    label,
+    content: copyable(checkCluster(program, endpoints), `Copy the commands for ${label}`),
+  }));
+  const guess =
+    reported.length > 0
+      ? ""
+      : " Members register only their peer URLs, so change these endpoints if yours differ.";
+  return html`<p class="hint">Check the members’ health, and store a key.${guess}</p>${tabs("client", "Client", programs)}
+${digOf(context)}
+${isFollowed(cluster) ? "" : html`<p class="hint">${furtherMemberOf(cluster)} To grow the cluster, <a href="${root}docs/cluster/members">add a member</a>.</p>`}`;
+}
+
+function digOf(context: CommandContext): Markup | "" {
+  const { domain, records } = context;
+  const srv = records.find(
+    ({ type, name }) => type === "SRV" && name.startsWith("_etcd-server") && name.endsWith(`._tcp.${domain}`),
+  );
+  if (srv === undefined) return "";
+  const server = nameServerOf(context);
+  const at = server && `-p ${server.port} @${shellQuoted(server.host.replaceAll(/[[\]]/g, ""))} `;
+  return html`<p class="hint">Find the members in DNS.</p>${copyable(`dig +short ${at ?? ""}SRV ${shellQuoted(srv.name)}`, "Copy the dig command")}`;
+}
+
+function furtherMemberOf({ members }: Cluster): string {
+  if (members.find(hasRegistered)?.protocol === "v3")
+    return "A further member that uses this token exits, because the cluster is full.";
+  return "A further member that uses the discovery URL becomes a proxy. quorate node forwards all requests, etcd up to 3.5 forwards only the v2 API, and etcd 3.6 exits.";
+}

@@ -1,0 +1,98 @@
+/**
+ * The names and ports that a token's page gives to members. The start commands and the commands that check the
+ * cluster both use this plan, because members register no client URLs. Pure.
+ */
+import { type Cluster, hasRegistered, type Scheme, votersOf } from "#discovery/rules/cluster.ts";
+import { knownPeerUrls } from "#discovery/rules/peer-url.ts";
+import { FNV_OFFSET_BASIS, fnvOfText } from "#lib/bytes/fnv.ts";
+
+export interface PlannedMember {
+  /** Undefined stands for the host name of the machine that runs the command. */
+  readonly name: string | undefined;
+  readonly scheme: Scheme;
+  /** The advertised host, with brackets around an IPv6 address. */
+  readonly host: string;
+  readonly peerPort: number;
+  readonly clientPort: number;
+  readonly hasRegistered: boolean;
+}
+
+/**
+ * Each token gets one of 400 blocks of ports, so that two tokens rarely collide. The blocks avoid etcd's defaults,
+ * `quorate up`, the guides' ports (12379, 22379, 32379, …) and the system's ephemeral ports.
+ */
+const FIRST_PORT = 24_000;
+const BLOCKS = 400;
+const BLOCK_PORTS = 20;
+/** The members that fit in one block. */
+export const LOCAL_MEMBERS_MAX = BLOCK_PORTS / 2 - 1;
+
+export function isLoopbackHost(host: string): boolean {
+  return /^(?:localhost|127\.[\d.]+|\[::1\])$/i.test(host);
+}
+
+/** Returns members for one machine, on the ports that `seed` selects. */
+export function localMembers(seed: string, count: number): readonly PlannedMember[] {
+  const first = FIRST_PORT + (fnvOfText(seed, FNV_OFFSET_BASIS) % BLOCKS) * BLOCK_PORTS;
+  return Array.from({ length: count }, (_, at) => ({
+    name: `local${at + 1}`,
+    scheme: "http",
+    host: "127.0.0.1",
+    clientPort: first + 2 * at + 1,
+    peerPort: first + 2 * at + 2,
+    hasRegistered: false,
+  }));
+}
+
+/**
+ * Returns the registered and declared voters. Members on one machine cannot share a client port, so each is assumed to
+ * use the port below its peer port, like etcd's 2379 and 2380.
+ */
+export function knownMembers(cluster: Cluster, defaultClientPort: number): readonly PlannedMember[] {
+  const voters = votersOf(cluster).flatMap((member) =>
+    knownPeerUrls(member.peerUrls)
+      .slice(0, 1)
+      .map((url) => ({ member, url })),
+  );
+  const peerPorts = new Set(voters.map(({ url }) => url.port));
+  const spare = localMembers(cluster.token, voters.length);
+  return voters.map(({ member, url: { scheme, host: bare, port } }, at) => {
+    const host = bare.includes(":") ? `[${bare.replace("%", "%25")}]` : bare;
+    const isGuessed = isLoopbackHost(host) && (cluster.clientPort === undefined || port >= FIRST_PORT);
+    const isShared = isGuessed || voters.some(({ url }, other) => other !== at && url.host === bare);
+    const ownPort = (peerPorts.has(port - 1) ? spare[at]?.clientPort : undefined) ?? port - 1;
+    const clientPort = isShared ? ownPort : (cluster.clientPort ?? defaultClientPort);
+    return {
+      name: member.name,
+      scheme,
+      host,
+      peerPort: port,
+      clientPort,
+      hasRegistered: hasRegistered(member),
+    };
+  });
+}
+
+/** Returns the members that would complete the cluster on one machine, or undefined if it cannot run on one. */
+export function missingLocalMembers(
+  cluster: Cluster,
+  known: readonly PlannedMember[],
+): readonly PlannedMember[] | undefined {
+  if (cluster.size > LOCAL_MEMBERS_MAX) return undefined;
+  if (!known.every(({ scheme, host }) => scheme === "http" && isLoopbackHost(host))) return undefined;
+  const free = localMembers(cluster.token, LOCAL_MEMBERS_MAX).filter((local) =>
+    known.every(
+      ({ name, peerPort, clientPort }) =>
+        name !== local.name && peerPort !== local.peerPort && clientPort !== local.clientPort,
+    ),
+  );
+  return [...known.filter((member) => !member.hasRegistered), ...free.slice(0, cluster.size - known.length)];
+}
+
+export function peerUrlOf({ scheme, host, peerPort }: PlannedMember): string {
+  return `${scheme}://${host}:${peerPort}`;
+}
+
+export function clientUrlOf({ host, clientPort }: PlannedMember): string {
+  return `http://${host}:${clientPort}`;
+}

@@ -1,0 +1,97 @@
+/**
+ * The text of the commands on a token's page, for sh, bash and zsh. Every word that a client chose is quoted here.
+ * A command with several steps runs in a subshell, so that it leaves nothing behind in the user's shell. Pure.
+ */
+import { shellQuoted } from "#lib/shell-quoted.ts";
+import { clientUrlOf, type PlannedMember, peerUrlOf } from "./planned-members.ts";
+
+/** Finds `bin/quorate` in a clone, unless quorate is installed. */
+const CLONE_PATH = "PATH=$PATH:bin";
+
+/** @param flags One entry for each line. */
+function continued(flags: readonly string[], indent = "  "): string {
+  return flags.join(` \\\n${indent}`);
+}
+
+/** Returns the words that run quorate. A user who reaches the service on loopback may have only a clone. */
+export function quorateCommand(isLocal: boolean): string {
+  return isLocal ? `${CLONE_PATH} quorate` : "quorate";
+}
+
+/** Runs members until Ctrl-C, with their logs on the terminal and their data in a temporary directory. */
+export function startTogether(
+  program: string,
+  flags: readonly string[],
+  members: readonly PlannedMember[],
+): string {
+  const start = [
+    `${program} --data-dir "$DATA/$1" --name "$2"`,
+    ...flags,
+    '--listen-peer-urls "$3" --initial-advertise-peer-urls "$3"',
+    '--listen-client-urls "$4" --advertise-client-urls "$4" &',
+  ];
+  // A number names the data directory, because a member's name could be a path.
+  const lines = members.map((member, at) =>
+    [
+      `  start ${at + 1}`,
+      ...[member.name ?? "", peerUrlOf(member), clientUrlOf(member)].map(shellQuoted),
+    ].join(" "),
+  );
+  return `(
+  DATA=$(mktemp -d)
+  trap 'trap "" TERM; kill 0; wait; rm -rf "$DATA"' INT
+  start() {
+    ${continued(start, "      ")}
+  }
+${lines.join("\n")}
+  wait; rm -rf "$DATA"
+)`;
+}
+
+/** Runs one member on its own machine. A member without a name takes the machine's name and first address. */
+export function startOne(
+  program: string,
+  flags: readonly string[],
+  member: PlannedMember,
+  advertisedHost: string,
+): string {
+  const { name, scheme, host, clientPort } = member;
+  // etcd does not listen on a host name.
+  const isAddress = name === undefined || host.startsWith("[") || /^[\d.]+$/.test(host);
+  const listen = { ...member, host: isAddress ? host : "0.0.0.0" };
+  const advertised = { ...member, host: advertisedHost };
+  const loopback = isAddress && host !== "127.0.0.1" ? `,http://127.0.0.1:${clientPort}` : "";
+  const word = (text: string): string => (name === undefined ? text : shellQuoted(text));
+  const command = continued([
+    `${program} --name ${word(name ?? "$(hostname)")}`,
+    ...flags,
+    `--initial-advertise-peer-urls ${word(peerUrlOf(advertised))}`,
+    `--listen-peer-urls ${word(peerUrlOf(listen))}`,
+    `--advertise-client-urls ${word(clientUrlOf(advertised))}`,
+    `--listen-client-urls ${word(clientUrlOf(listen) + loopback)}`,
+    ...(scheme === "https"
+      ? [
+          "--peer-cert-file peer.pem --peer-key-file peer.key",
+          "--peer-client-cert-auth --peer-trusted-ca-file ca.pem",
+        ]
+      : []),
+  ]);
+  return name === undefined ? `IP=$(hostname -I | cut -d' ' -f1)\n${command}` : command;
+}
+
+/** Creates a token whose members are declared. */
+export function declareMembers(base: string, needsKey: boolean, members: readonly PlannedMember[]): string {
+  return continued([
+    `curl ${needsKey ? '-H "Authorization: Bearer $KEY" ' : ""}${shellQuoted(`${base}/new`)} -d size=${members.length}`,
+    ...members.map((member) => `-d ${shellQuoted(`member=${member.name}=${peerUrlOf(member)}`)}`),
+  ]);
+}
+
+/** Checks a cluster and stores a key. etcdctl would reject `--endpoints` in a shell that has exported the variable. */
+export function checkCluster(program: string, endpoints: readonly string[]): string {
+  return `(
+  export ETCDCTL_ENDPOINTS=${shellQuoted(endpoints.join(","))}
+  ${program} endpoint health
+  ${program} put greeting hello
+)`;
+}
