@@ -9,10 +9,10 @@ import { findProgram } from "#test/support/lab/binaries.ts";
 export const chromiumFound = findProgram("chromium");
 
 /** The limit on everything that one page loads, uncompressed. */
-const PAGE_BYTES_MAX = 60_000;
+export const PAGE_BYTES_MAX = 60_000;
 
 /** Sums the sizes of the page and its files, including cached ones but not event streams. */
-const LOADED_BYTES = `[...performance.getEntriesByType("navigation"), ...performance.getEntriesByType("resource")]
+export const LOADED_BYTES = `[...performance.getEntriesByType("navigation"), ...performance.getEntriesByType("resource")]
   .filter(({ initiatorType }) => initiatorType !== "eventsource" && initiatorType !== "other")
   .reduce((sum, { decodedBodySize }) => sum + decodedBodySize, 0)`;
 

@@ -1,0 +1,119 @@
+/** Every page and state of a node, seen from the first member of three. */
+import type { Page } from "playwright-core";
+import { allReady, type Member, startMember } from "#test/support/lab/etcd.ts";
+import type { Lab } from "#test/support/lab/lab.ts";
+import { freePort } from "#test/support/ports.ts";
+import { unfold, type Visitor } from "./tour.ts";
+
+/** Calls the JSON gateway. */
+type Call = (method: string, request: object) => Promise<void>;
+type Binary = Parameters<typeof startMember>[1];
+
+const POD = "/registry/pods/default/web-1";
+
+/** @param load Runs before the first page is opened. */
+export async function tourNode(
+  { open, take }: Visitor,
+  lab: Lab,
+  binary: Binary,
+  load?: (call: Call) => Promise<void>,
+): Promise<void> {
+  const [first, second, third] = await startCluster(lab, binary);
+  const url = first?.clientUrl ?? "";
+  const call: Call = async (method, request) => {
+    const response = await fetch(`${url}/v3/${method}`, { method: "POST", body: JSON.stringify(request) });
+    const text = await response.text();
+    if (!response.ok) throw new Error(`${method}: ${text}`);
+  };
+  await putKeys(call);
+  await load?.(call);
+  const page = await open(`${url}/ui/`);
+  const show = async (name: string, place: string): Promise<void> => {
+    await page.goto(`${url}/ui/${place}`);
+    await take(name);
+  };
+  const takeWhen = async (text: RegExp, name: string): Promise<void> => {
+    await page.getByText(text).first().waitFor({ timeout: 120_000 });
+    await take(name);
+  };
+  await takeWhen(/No lag/, "node-status");
+  await show("node-keys", "keys?folder=/registry/");
+  await show("node-key", `keys?key=${POD}`);
+  await show("node-key-binary", "keys?key=/registry/token");
+  await page.goto(`${url}/ui/keys?key=/registry/missing`);
+  await unfold(page);
+  await take("node-key-missing");
+  await fetch(`${url}/v2/keys/session?value=open&ttl=600`, { method: "PUT" });
+  await show("node-v2-keys", "v2");
+  await show("node-404", "keys/plain");
+
+  await call("maintenance/alarm", { action: "ACTIVATE", alarm: "NOSPACE", memberID: "1" });
+  await show("node-alarm", "");
+  await call("maintenance/alarm", { action: "DEACTIVATE", alarm: "NOSPACE", memberID: "1" });
+
+  await enableAuth(call);
+  await show("node-sign-in", "keys");
+  await signIn(page, "wrong");
+  await takeWhen(/Sign-in failed/, "node-sign-in-failed");
+  await signIn(page, "secret");
+  await takeWhen(/Permission denied/, "node-denied");
+
+  await page.goto(`${url}/ui/`);
+  await third?.program.stop("SIGKILL");
+  await takeWhen(/Degraded: .* infra[12] leads/, "node-degraded");
+  await second?.program.stop("SIGKILL");
+  await takeWhen(/No leader/, "node-no-leader");
+  await show("node-key-no-leader", `keys?key=${POD}&raw`);
+  await show("node-refused", `keys?key=${"k".repeat(5000)}`);
+  await page.goto(`${url}/ui/`);
+  await page.getByText("Updates live").waitFor();
+  await first?.program.stop("SIGKILL");
+  await takeWhen(/Reconnecting/, "node-disconnected");
+}
+
+async function startCluster(lab: Lab, binary: Binary): Promise<readonly Member[]> {
+  const ports = [await freePort(), await freePort(), await freePort()];
+  const initial = ports.map((port, at) => `infra${at + 1}=http://127.0.0.1:${port}`).join(",");
+  const members: Member[] = [];
+  for (const [at, peerPort] of ports.entries()) {
+    const flags = ["--initial-cluster", initial, "--ui-write", "--enable-v2"];
+    members.push(await startMember(lab, binary, { name: `infra${at + 1}`, peerPort, flags }));
+  }
+  await allReady(members);
+  return members;
+}
+
+async function putKeys(call: Call): Promise<void> {
+  const lease = "7587869753421104901";
+  await call("lease/grant", { ID: lease, TTL: 3600 });
+  const put = (key: string, value: string, more = {}): Promise<void> =>
+    call("kv/put", { key: btoa(key), value: btoa(value), ...more });
+  await put(POD, '{"kind":"Pod","uid":18446744073709551615,"ports":[80,443],"labels":{"app":"web"}}', {
+    lease,
+  });
+  await put("/registry/config", `{"replicas":3,"images":[${'"example.com/web:1.4",'.repeat(9)}"pause"]}`);
+  await put("/registry/empty", "");
+  await put("/registry/health", "ok");
+  await put("/registry/leader", "worker-3", { lease });
+  await put("/registry/token", "k8s\0\n\f\n\x02v1\x12\x06Secret\x12\xb4\x01\n\x05token\x12\x07default");
+}
+
+async function enableAuth(call: Call): Promise<void> {
+  for (const [user, role] of [
+    ["root", "root"],
+    ["alice", "pods"],
+  ]) {
+    await call("auth/user/add", { name: user, password: "secret" });
+    await call("auth/role/add", { name: role });
+    await call("auth/user/grant", { user, role });
+  }
+  const perm = { permType: "READWRITE", key: btoa("/registry/pods/"), range_end: btoa("/registry/pods0") };
+  await call("auth/role/grant", { name: "pods", perm });
+  await call("auth/enable", {});
+}
+
+async function signIn(page: Page, password: string): Promise<void> {
+  await page.getByLabel("User name").fill("alice");
+  await page.getByLabel("Password").fill(password);
+  await page.getByRole("button", { name: "Sign in" }).click();
+}
