@@ -69,7 +69,7 @@ test("a function that a document names with its file is in that file", () => {
 // Where this fails: make the block a `console` one, or say after ```sh why no test can type it.
 test("every command of the documents is typed by a test, or its block says why not", () => {
   const blocks = documents
-    .filter((file) => file === "README.md" || file.startsWith("docs/"))
+    .filter((file) => file.startsWith("docs/"))
     .flatMap((file) =>
       [...read(file).matchAll(/^```(\S*) ?(.*)\n([\s\S]*?)^```$/gm)].map(
         ([, language = "", remark = "", text = ""]) => ({ file, language, remark, text }),

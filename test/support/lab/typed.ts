@@ -78,9 +78,10 @@ export interface ShellSession {
   readonly text: string;
 }
 
-/** Returns the shell sessions of the README and of every page under `docs`: those for a site, or those without one. */
+/** Returns the shell sessions of every page under `docs`: those for a site, or those without one. */
 export function findSessions(site?: (typeof SITES)[number]): ShellSession[] {
-  return ["README.md", ...globSync("docs/**/*.md", { cwd: ROOT, exclude: [TERMINAL_PAGE] }).toSorted()]
+  return globSync("docs/**/*.md", { cwd: ROOT, exclude: [TERMINAL_PAGE] })
+    .toSorted()
     .flatMap((file) =>
       sessionsIn(read(file)).map((text, at) => ({ name: at === 0 ? file : `${file}, part ${at + 1}`, text })),
     )

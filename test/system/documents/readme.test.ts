@@ -1,0 +1,62 @@
+/**
+ * Pastes the README's blocks in order into a fresh clone of the last commit, as a newcomer would. No command is retried,
+ * so a block that does not wait for its members fails.
+ */
+import { readFileSync } from "node:fs";
+import { delimiter, dirname, join } from "node:path";
+import { stripVTControlCharacters } from "node:util";
+import { expect, test } from "vitest";
+import { both, etcd34, findProgram } from "#test/support/lab/binaries.ts";
+import { HERE, openLab } from "#test/support/lab/lab.ts";
+import { Print } from "#test/support/lab/print.ts";
+import { Shell } from "#test/support/lab/shell.ts";
+
+const ROOT = join(import.meta.dirname, "../../..");
+const README = readFileSync(join(ROOT, "README.md"), "utf8");
+/** A block of commands, and the block of output that follows it. */
+const STEP = /^```sh\n([^]*?)^```\n(?:\n```text\n([^]*?)^```)?/gm;
+
+/** The PATH without the Node that npm scripts use, and without quorate. */
+const NEWCOMERS_PATH = (process.env["PATH"] ?? "")
+  .split(delimiter)
+  .filter((folder) => !folder.includes("node_modules") && !folder.startsWith(ROOT));
+
+test("the README works when it is pasted from top to bottom in a fresh clone", async (context) => {
+  if (process.env["CI"] === undefined) context.skip("it installs all dependencies again; set CI=true");
+  const [lab, [{ etcd }]] = openLab(context, both(etcd34, both(findProgram("dig"), findProgram("script"))));
+  const [start, ...steps] = [...README.matchAll(STEP)].map(([, commands = "", output = ""]) => ({
+    commands,
+    output,
+  }));
+  expect(start?.commands).toBe("npm start\n");
+  expect(steps).toHaveLength(README.split(/^```(?:sh|bash|console)/m).length - 2);
+
+  const clone = join(lab.dir, "quorate");
+  await lab.ok("git", ["clone", "--quiet", ROOT, clone]);
+  const env = { PATH: [...NEWCOMERS_PATH, dirname(etcd)].join(delimiter), npm_config_prefer_offline: "true" };
+  const print = new Print();
+  const expectOutput = (printed: string, shown: string, commands: string): void =>
+    expect(print.matches(printed, shown) ? shown : printed, commands).toBe(shown);
+
+  // The pipe acts as the keyboard, and never reaches its end.
+  const terminal = `cd '${clone}' && mkfifo ../keys && exec script -qec 'exec npm start' /dev/null <>../keys`;
+  const service = lab.start("npm start", "sh", ["-c", terminal], { env });
+  await service.says(/curl '.*'/);
+  expectOutput(
+    stripVTControlCharacters(service.output).replaceAll("\r", ""),
+    `…${start?.output}`,
+    "npm start",
+  );
+
+  const shell = new Shell(lab, HERE, env);
+  await shell.run(`cd '${clone}'`);
+  for (const { commands, output } of steps)
+    expectOutput(await shell.run(`{ ${commands}} < /dev/null || echo failed with $?`), output, commands);
+  expect(await shell.run("git status --short")).toBe("");
+});
+
+test("the README's code is an excerpt of the example that it runs", () => {
+  const example = readFileSync(join(ROOT, "examples/failover.test.ts"), "utf8");
+  const [, code = "missing"] = /^```ts\n([^]*?)^```/m.exec(README) ?? [];
+  expect(code.split("\n").filter((line) => !example.includes(line))).toEqual([]);
+});
