@@ -44,11 +44,13 @@ test("a sentence continues across lines, but not across items, cells or code", (
   expect(longSentences(`${half} \`${half}\`\n\`\`\`sh\n${half} ${half}\n\`\`\``)).toEqual([]);
 });
 
-test("the user docs name no tests", () => {
+test("the user docs name no tests but the examples", () => {
   const named = userDocs.flatMap((file) =>
-    [...visibleText(read(file)).matchAll(/(?<![\w.]|\w\/)test\/\w\S*|\S+\.test\.ts/g)].map(
-      ([path]) => `${file}: ${path}`,
-    ),
+    [
+      ...visibleText(read(file)).matchAll(
+        /(?<![\w.]|\w\/)test\/\w\S*|(?<![\w.-]|examples\/)[\w.-]+\.test\.ts/g,
+      ),
+    ].map(([path]) => `${file}: ${path}`),
   );
   expect(named).toEqual([]);
 });
