@@ -345,7 +345,7 @@ function repeatMember(
   if (elsewhere && role === "member" && parsed.peerUrls.every(isLocalOnly))
     refuse(
       "defaulted_url",
-      `${describeMember(existing)} on ${existing.from} also advertises ${existing.peerUrls[0]}, so etcd treats both as one member; set --initial-advertise-peer-urls and --name on each`,
+      `the machines ${existing.from} and ${request.from} both advertise ${existing.peerUrls[0]}, so etcd treats them as one member; set --initial-advertise-peer-urls and --name on each`,
     );
   const plan = { created: false, isFirstContact: !hasRegistered(existing), rank, role };
   if (existing.answered) {

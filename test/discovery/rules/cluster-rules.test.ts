@@ -395,7 +395,7 @@ describe("a new registration", () => {
     const first = registered(newCluster(3), request(1, { value, id: "abc" as MemberId }));
     const error = refusalOf(() => register(first, request(2, { value, id: "abc" as MemberId })));
     expect(error.code).toBe("defaulted_url");
-    expect(error.message).toContain('"default" on 10.0.0.1 also advertises http://localhost:2380');
+    expect(error.message).toContain("10.0.0.1 and 10.0.0.2 both advertise http://localhost:2380");
     expect(register(first, request(1, { value, id: "abc" as MemberId })).created).toBe(false);
   });
 
