@@ -62,7 +62,6 @@ const NO_ETCD_NEEDED =
   "This needs no etcd. If quorate is not installed, paste it in the directory of your clone.";
 const TOGETHER =
   "Paste this into a terminal and leave it running. Ctrl-C stops these members and deletes their data.";
-const DNS_GUIDE = ["Set up DNS", "discovery/bootstrap-etcd#with-dns-srv"] as const;
 
 export function isLocalService({ base }: Pick<CommandContext, "base">): boolean {
   return isLoopbackHost(hostOf(base));
@@ -192,7 +191,7 @@ function throughDns(
   return {
     label: "DNS SRV",
     hint: `${local ? TOGETHER : "Run each member’s command on its own machine."} Members that start through DNS do not register, so they stay “Declared”.`,
-    guide: DNS_GUIDE,
+    guide: dnsGuide(context),
     offers: local
       ? together([etcd, node], local)
       : [separately(etcd, known, nameOf), separately(node, known)],
@@ -209,7 +208,7 @@ function declaration({ token, size }: Cluster, context: CommandContext): StartMe
   return {
     label: "DNS SRV",
     hint: `DNS must list the members before they start, so create a token that declares them${isLocal ? "" : ", with your own addresses"}. Open the URL that this prints, and choose DNS SRV there.`,
-    guide: DNS_GUIDE,
+    guide: dnsGuide(context),
     offers: [{ program: "curl", commands: [{ name: undefined, text }] }],
   };
 }
@@ -253,4 +252,11 @@ function dnsNameOf(host: string, domain: string, records: readonly RRset[]): str
       set.data.includes(address),
   );
   return named?.name ?? host;
+}
+
+function dnsGuide(context: CommandContext): readonly [text: string, path: string] {
+  return [
+    "Set up DNS",
+    isLocalService(context) ? "discovery/dns-laptop" : "discovery/bootstrap-etcd#with-dns-srv",
+  ];
 }
