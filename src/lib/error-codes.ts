@@ -170,6 +170,8 @@ type NodeCode =
 
 type ClientCode =
   | "bad_endpoint"
+  | "bad_secret"
+  | "bad_signature"
   | "cluster_full"
   | "discovery_auth"
   | "discovery_proxy"
@@ -188,7 +190,8 @@ type ClientCode =
   | "size_missing"
   | "srv_mixed"
   | "srv_without_self"
-  | "token_url";
+  | "token_url"
+  | "wrong_clock";
 
 type RaftCode = "compacted" | "conf_change_refused" | "snapshot_out_of_date";
 

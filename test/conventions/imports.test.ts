@@ -29,7 +29,7 @@ const ROWS: Readonly<Record<string, readonly (readonly string[])[]>> = {
   ],
   "node/state": [["."], ["auth", "lease", "mvcc", "v2store"]],
   "node/storage": [["backend"], ["bbolt", "snap", "wal"]],
-  wire: [["discovery", "report"], ["etcd"], ["server", "client"], ["grpc"], ["pki", "proto", "web"]],
+  wire: [["discovery", "report", "signed"], ["etcd"], ["server", "client"], ["grpc"], ["pki", "proto", "web"]],
 };
 
 /** Modules that may import only some of the modules below them. */

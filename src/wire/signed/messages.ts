@@ -1,0 +1,105 @@
+/** The messages that the holders of a token's secret sign. Pure. */
+
+/** A signed token has 48 hex digits, so nobody can create an open token of the same name. */
+export const SIGNED_TOKEN = /^[0-9a-f]{48}$/;
+
+/** Two clocks that differ by more than this are not both right. */
+export const CLOCK_SKEW_MAX_MS = 600_000;
+
+interface Signed {
+  readonly token: string;
+  /** The signer's clock, in milliseconds since 1970. */
+  readonly time: number;
+}
+
+/** A report repeats these settings, so that it can create the token again. */
+export interface TokenSettings {
+  /** The wanted number of voting members. */
+  readonly size: number;
+  readonly label?: string | undefined;
+  /** A DNS domain of the cluster's own. */
+  readonly domain?: string | undefined;
+  readonly clientPort?: number | undefined;
+}
+
+/** Creates a token, and allows `size` machines to found its cluster from `time` until `foundUntil`. */
+export interface Descriptor extends Signed, TokenSettings {
+  readonly purpose: "descriptor";
+  /** The end of the founding window, in milliseconds since 1970. */
+  readonly foundUntil: number;
+}
+
+/** A machine's offer to be a founder. */
+export interface SignedRegistration extends Signed {
+  readonly purpose: "registration";
+  readonly name: string;
+  readonly peerUrls: readonly string[];
+  /** 32 random hex digits that the machine keeps on its disk. They tell it from an earlier machine at its address. */
+  readonly nonce: string;
+}
+
+export interface ReportedMember {
+  /** Lower-case hex, as etcd prints it. */
+  readonly id: string;
+  /** Empty for a member that was added and has not started. */
+  readonly name: string;
+  readonly peerUrls: readonly string[];
+  /** Empty until the member has started. */
+  readonly clientUrls: readonly string[];
+  readonly isLearner: boolean;
+}
+
+/** The state of a running cluster. A resize is a report with another size. */
+export interface Report extends Signed, TokenSettings {
+  readonly purpose: "report";
+  /** Lower-case hex. */
+  readonly clusterId: string;
+  /** Starts at 1, and rises when the token moves to another cluster, as after a restore. */
+  readonly generation: number;
+  /** Starts at 1, and rises with every report of a generation. */
+  readonly sequence: number;
+  readonly members: readonly ReportedMember[];
+}
+
+export interface Deletion extends Signed {
+  readonly purpose: "deletion";
+}
+
+export type Message = Descriptor | SignedRegistration | Report | Deletion;
+export type Purpose = Message["purpose"];
+export type MessageOf<P extends Purpose> = Extract<Message, { purpose: P }>;
+
+/** A message as it is sent and stored. */
+export interface Envelope {
+  /** The Ed25519 public key, as 64 hex digits. */
+  readonly key: string;
+  /** The message as JSON. The signature covers this exact text. */
+  readonly message: string;
+  /** 128 hex digits. */
+  readonly signature: string;
+}
+
+/** The response to `GET` and `POST /TOKEN?signed`. A token that a report has created has no descriptor. */
+export interface SignedState {
+  readonly descriptor?: Envelope | undefined;
+  /** At most the descriptor's size, in the order of their arrival. */
+  readonly registrations: readonly Envelope[];
+  readonly report?: Envelope | undefined;
+}
+
+/** Orders reports without a clock. */
+export function isNewer(report: Report, other: Report | undefined): boolean {
+  return (
+    other === undefined || (report.generation - other.generation || report.sequence - other.sequence) > 0
+  );
+}
+
+/** Ignores the order of the members. */
+export function sameMembers(a: readonly ReportedMember[], b: readonly ReportedMember[]): boolean {
+  const others = new Set(b.map(fingerprint));
+  return a.length === b.length && a.every((member) => others.has(fingerprint(member)));
+}
+
+function fingerprint({ id, name, peerUrls, clientUrls, isLearner }: ReportedMember): string {
+  return JSON.stringify([id, name, peerUrls, clientUrls, isLearner]);
+}

@@ -1,0 +1,49 @@
+/** The secret of a signed token, and the key pair that HKDF (RFC 5869) derives from it. */
+import { createPrivateKey, createPublicKey, hkdfSync, type KeyObject, randomBytes, sign } from "node:crypto";
+import { RefusedError } from "#lib/errors.ts";
+import type { Envelope, Message } from "./messages.ts";
+import { PUBLIC_KEY_PREFIX, SIGNATURE_CONTEXT, tokenOfKey } from "./verify-message.ts";
+
+/** The DER that precedes the 32 bytes of a private key (RFC 8410 §7). */
+const PRIVATE_KEY_PREFIX = Buffer.from("302e020100300506032b657004220420", "hex");
+const SECRET_BYTES = 32;
+
+/** A message before `TokenKey.sign` has named its token. */
+export type Unsigned<M = Message> = M extends Message ? Omit<M, "token"> : never;
+
+/** The secret is in a private field, so neither JSON nor `util.inspect` shows it. */
+export class TokenKey {
+  readonly token: string;
+  readonly #secret: string;
+  readonly #privateKey: KeyObject;
+  readonly #publicKey: string;
+
+  /** @param secret 64 hex digits; a new secret by default. @throws RefusedError bad_secret, which does not quote it. */
+  constructor(secret: string = randomBytes(SECRET_BYTES).toString("hex")) {
+    if (secret.length !== 2 * SECRET_BYTES || !/^[0-9a-f]*$/.test(secret)) {
+      throw new RefusedError(
+        "bad_secret",
+        `the token's secret has ${secret.length} characters, but must be ${2 * SECRET_BYTES} lower-case hex digits; ` +
+          'copy the whole join URL again, including everything after "#"',
+      );
+    }
+    const seed = hkdfSync("sha256", Buffer.from(secret, "hex"), "", "quorate signing key 1", SECRET_BYTES);
+    const key = Buffer.concat([PRIVATE_KEY_PREFIX, Buffer.from(seed)]);
+    this.#secret = secret;
+    this.#privateKey = createPrivateKey({ key, format: "der", type: "pkcs8" });
+    const der = createPublicKey(this.#privateKey).export({ format: "der", type: "spki" });
+    this.#publicKey = der.toString("hex").slice(PUBLIC_KEY_PREFIX.length);
+    this.token = tokenOfKey(this.#publicKey);
+  }
+
+  sign(unsigned: Unsigned): Envelope {
+    const message = JSON.stringify({ ...unsigned, token: this.token });
+    const signature = sign(null, Buffer.from(SIGNATURE_CONTEXT + message), this.#privateKey);
+    return { key: this.#publicKey, message, signature: signature.toString("hex") };
+  }
+
+  /** Returns the secret, to print a new join URL or to pass it to our own child process. */
+  reveal(): string {
+    return this.#secret;
+  }
+}

@@ -1,0 +1,28 @@
+import { inspect } from "node:util";
+import { expect, test } from "vitest";
+import { TokenKey } from "#wire/signed/token-key.ts";
+import { verifyMessage } from "#wire/signed/verify-message.ts";
+
+const key = new TokenKey("ab".repeat(32));
+const DESCRIPTOR = { purpose: "descriptor", time: 1, size: 3, foundUntil: 2 } as const;
+const envelope = key.sign(DESCRIPTOR);
+
+test("a signed message verifies with its token alone", () => {
+  expect(verifyMessage(key.token, envelope).message).toEqual({ ...DESCRIPTOR, token: key.token });
+});
+
+test.each([
+  [
+    "a changed message",
+    { ...envelope, message: envelope.message.replace('"size":3', '"size":1') },
+    "does not match",
+  ],
+  ["another token's message", new TokenKey().sign(DESCRIPTOR), "the key of another token"],
+  ["a message without a signature", { ...envelope, signature: undefined }, "has no signature"],
+])("%s is refused", (_, value, problem) => {
+  expect(() => verifyMessage(key.token, value)).toThrow(problem);
+});
+
+test("a key shows its secret neither as JSON nor when it is inspected", () => {
+  expect(JSON.stringify(key) + inspect(key, { showHidden: true })).not.toContain(key.reveal());
+});
