@@ -34,10 +34,14 @@ export interface NewToken {
   readonly domain?: string | undefined;
   /** The port in the client SRV records; the service's `--dns-client-port` by default. */
   readonly clientPort?: number | undefined;
+  /** Creates a signed token, for `quorate join` and `quorate node`. Its secret is made here, and never sent. */
+  readonly signed?: boolean | undefined;
+  /** How long machines may found the cluster of a signed token, in milliseconds; 24 hours by default. */
+  readonly foundingWindowMs?: number | undefined;
 }
 
 export interface CreatedToken {
-  /** The discovery URL, for etcd's `--discovery`. Keep it secret, because it lets anyone register. */
+  /** The discovery URL, for etcd's `--discovery`, or a signed token's join URL. Keep it secret, because it lets anyone register. */
   readonly url: string;
   /** Only from a service with `--require-owner-key`, which cannot repeat it. */
   readonly ownerKey: string | undefined;

@@ -8,6 +8,7 @@ import { ZonedUrl } from "#wire/client/zoned-url.ts";
 import { PAGE_TOKENS_MAX, type TokenDetails, type TokenSummary } from "#wire/discovery/admin-api.ts";
 import type { TokenStatus } from "#wire/discovery/token-status.ts";
 import type { TlsFiles } from "#wire/pki/tls.ts";
+import { TokenKey } from "#wire/signed/token-key.ts";
 import type {
   CallOptions,
   CompleteCluster,
@@ -25,6 +26,8 @@ import { type Query, refusalOf, type ServiceRequest, send, type TokenService } f
 import { noStatus, requestStatus } from "./http/token-status.ts";
 import { parseTokenUrl, tokenIn, urlOfToken } from "./http/token-url.ts";
 import { memberValue, readMemberValue } from "./registration/initial-cluster.ts";
+import { createToken, FOUNDING_WINDOW_MS } from "./signed/manage-token.ts";
+import { SignedToken } from "./signed/signed-token.ts";
 import { registerV2 } from "./v2/protocol.ts";
 import type { RegistrationRequest } from "./v2/registration.ts";
 
@@ -67,6 +70,7 @@ export class DiscoveryClient {
   async create(token: NewToken, { signal }: CallOptions = {}): Promise<CreatedToken> {
     const { url } = this.#service;
     const { size, members: member, label, domain, clientPort } = token;
+    if (token.signed) return this.#createSigned(token, signal);
     const query = { size, member, label, domain, "client-port": clientPort };
     const response = await send({ ...this.#service, signal }, { method: "POST", path: "new", query });
     const { status, headers } = response;
@@ -163,6 +167,19 @@ export class DiscoveryClient {
   /** Deletes a token and its DNS names, and returns its last state. It needs an admin key. */
   delete(name: string, options: CallOptions = {}): Promise<TokenDetails> {
     return this.#token(name, { method: "DELETE" }, options);
+  }
+
+  async #createSigned(token: NewToken, signal: AbortSignal | undefined): Promise<CreatedToken> {
+    const { size, members = [], label, domain, clientPort, foundingWindowMs = FOUNDING_WINDOW_MS } = token;
+    if (members.length > 0)
+      throw new UsageError(
+        "a signed token cannot declare members, because each machine signs its own registration; leave them out, or create an open token",
+      );
+    const key = new TokenKey();
+    const url = `${this.#server.replace(/\/+$/, "")}/${key.token}`;
+    const signed = new SignedToken({ ...this.#service, url: parseTokenUrl(url), signal }, key);
+    await createToken(signed, { size, label, domain, clientPort }, foundingWindowMs);
+    return { url: `${url}#${key.reveal()}`, ownerKey: undefined, warning: undefined };
   }
 
   #withoutKey(url: string, { signal }: CallOptions): TokenService {

@@ -2,13 +2,20 @@
 
 import { existsSync, writeFileSync } from "node:fs";
 import { messageOf, UsageError } from "#lib/errors.ts";
-import { integer, list, text } from "#lib/flags/flags.ts";
+import { boolean, duration, integer, list, text } from "#lib/flags/flags.ts";
 import { defineCommand, printNote } from "../support/command.ts";
 import { SERVICE_FLAGS, serviceClient } from "../support/service-flags.ts";
 
 const FLAGS = {
   Token: {
     size: integer("number of members; usually 3 or 5", 3, 1, 1000),
+    signed: boolean("create a signed token, whose cluster can replace members; needs quorate join or node"),
+    "founding-window": duration(
+      "how long machines may found a signed token's cluster",
+      "24h",
+      1000,
+      8760 * 3_600_000,
+    ),
     label: text("label that helps the operator find the token, such as team-a", "", "LABEL"),
     member: list("declare a member for DNS bootstrap; repeat for each member", {
       placeholder: "NAME=URL",
@@ -35,7 +42,9 @@ const FLAGS = {
 
 const HELP = `quorate new: create a discovery token and print its URL
 
-Usage: quorate new [--size N] [--server URL] [FLAGS]
+Usage: quorate new [--signed] [--size N] [--server URL] [FLAGS]
+
+With \`--signed\`, it prints a join URL, whose secret follows the \`#\`. Save it, because the service never learns the secret.
 `;
 
 export const newToken = defineCommand({
@@ -43,10 +52,17 @@ export const newToken = defineCommand({
   help: HELP,
   examples: [
     "# Create a token for three members at the service on this machine\nURL=$(quorate new --size 3)",
+    "# Create a signed token, for a cluster that replaces its members\nJOIN_URL=$(quorate new --signed --size 3)",
     "# Use a service that asks for a key\nquorate new --server https://discovery.example.com --access-key-file team-a.key --label payments",
     "# Declare the members for DNS bootstrap\nquorate new --size 1 --member infra1=http://10.0.1.11:2380",
   ],
-  async run(values) {
+  async run(values, _, { given }) {
+    if (given.has("founding-window") && !values.signed)
+      throw new UsageError("--founding-window needs --signed");
+    if (values.signed && values.ownerKeyFile !== "")
+      throw new UsageError(
+        "a signed token has no owner key, because its secret does that job; remove --owner-key-file",
+      );
     const service = serviceClient(values);
     if (existsSync(values.ownerKeyFile))
       throw new UsageError(
@@ -54,6 +70,8 @@ export const newToken = defineCommand({
       );
     const { url, warning, ownerKey } = await service.create({
       size: values.size,
+      signed: values.signed,
+      foundingWindowMs: values.foundingWindow,
       members: values.member,
       label: values.label || undefined,
       domain: values.domain || undefined,

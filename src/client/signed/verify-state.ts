@@ -16,6 +16,8 @@ export interface VerifiedState {
   readonly descriptor: Verified<Descriptor> | undefined;
   readonly registrations: readonly SignedRegistration[];
   readonly report: Verified<Report> | undefined;
+  /** The service's wish for a fresh report, which nobody has signed. */
+  readonly isReportDue?: boolean;
 }
 
 /** The envelope lets a machine store the message, or send it again. */
@@ -24,7 +26,7 @@ export type Verified<M> = M & { readonly envelope: Envelope };
 /** @throws RefusedError bad_signature, value_malformed */
 export function verifyState(
   token: string,
-  { descriptor: first, registrations, report }: JsonObject,
+  { descriptor: first, registrations, report, reportDue }: JsonObject,
 ): VerifiedState {
   const descriptor = first === undefined ? undefined : verifyAs("descriptor", token, first);
   // The limit keeps a service from making this machine check signatures without end.
@@ -35,6 +37,7 @@ export function verifyState(
     descriptor,
     registrations: founders.map((each) => verifyAs("registration", token, each)),
     report: report === undefined ? undefined : verifyAs("report", token, report),
+    ...(reportDue === true && { isReportDue: true }),
   };
 }
 

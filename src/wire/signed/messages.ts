@@ -58,6 +58,8 @@ export interface Report extends Signed, TokenSettings {
   readonly generation: number;
   /** Starts at 1, and rises with every report of a generation. */
   readonly sequence: number;
+  /** The time of the last resize, which every later report repeats. */
+  readonly resizedAt?: number | undefined;
   readonly members: readonly ReportedMember[];
 }
 
@@ -85,6 +87,8 @@ export interface SignedState {
   /** At most the descriptor's size, in the order of their arrival. */
   readonly registrations: readonly Envelope[];
   readonly report?: Envelope | undefined;
+  /** Asks for a report although nothing has changed, because the token would otherwise expire. */
+  readonly reportDue?: boolean | undefined;
 }
 
 /** Orders reports without a clock. */

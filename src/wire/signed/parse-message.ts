@@ -50,6 +50,9 @@ export function parseMessage(text: string): Message {
     clusterId: textOf("clusterId", json["clusterId"], ...ID),
     generation: integerOf("generation", json["generation"], 1),
     sequence: integerOf("sequence", json["sequence"], 1),
+    ...(json["resizedAt"] !== undefined && {
+      resizedAt: integerOf("resizedAt", json["resizedAt"], 0, TIME_MAX),
+    }),
     members,
   };
 }

@@ -1,0 +1,74 @@
+/** Keeps a signed token up to date for as long as a member runs. */
+import { EnvironmentError, RefusedError } from "#lib/errors.ts";
+import type { Logger } from "#lib/log/logger.ts";
+import { sameMembers } from "#wire/signed/messages.ts";
+import type { ClusterView } from "./next-report.ts";
+import { type Reporter, reportCluster } from "./report-cluster.ts";
+
+/** How often the local member is asked for the member list. */
+const LOOK_MS = 2000;
+/** How often the token is read while nothing changes. */
+const CHECK_MS = 20_000;
+/** How long a follower leaves a report to the leader, which may run without a reporter. Also the delay of a retry. */
+const GRACE_MS = 6000;
+/** A failure that may pass by itself, such as an election or etcd's start, is logged only after this long. */
+const PATIENCE_MS = 10_000;
+
+/** Runs until `sleep` rejects. It counts time only in sleeps, so a faster `sleep` shortens every interval. */
+export async function keepReporting(
+  reporter: Reporter,
+  sleep: (ms: number) => Promise<void>,
+  logger: Logger,
+): Promise<never> {
+  const failures = new FailureLog(logger);
+  let seen: ClusterView | undefined;
+  let [checkAt, isOverdue, isDeleted] = [0, false, false];
+  for (let now = 0; ; now += LOOK_MS) {
+    try {
+      const view = await reporter.readCluster();
+      const hasChanged = view.isLeader !== seen?.isLeader || !sameMembers(view.members, seen.members);
+      seen = view;
+      if (hasChanged || now >= checkAt) {
+        checkAt = now + CHECK_MS;
+        // The service forgets a deletion in time. Only `quorate adopt` may bring such a token back.
+        if (isDeleted) await reporter.token.read();
+        isDeleted = false;
+        const outcome = await reportCluster(reporter, view.isLeader || (isOverdue && !hasChanged));
+        isOverdue = outcome === "needed";
+        if (isOverdue) checkAt = now + GRACE_MS;
+        else failures.end();
+      }
+    } catch (error) {
+      if (!(error instanceof RefusedError || error instanceof EnvironmentError)) throw error;
+      if (error instanceof EnvironmentError) checkAt = Math.min(checkAt, now + GRACE_MS);
+      isDeleted ||= error.code === "token_retired";
+      if (error.code !== "learner_not_ready" && error.code !== "token_unknown") failures.add(error, now);
+    }
+    await sleep(LOOK_MS);
+  }
+}
+
+/** Logs each kind of failure once, until reports work again. */
+class FailureLog {
+  readonly #logger: Logger;
+  readonly #logged = new Set<string>();
+  #since: number | undefined;
+
+  constructor(logger: Logger) {
+    this.#logger = logger;
+  }
+
+  add(error: RefusedError | EnvironmentError, now: number): void {
+    this.#since ??= now;
+    const mayPass = error instanceof EnvironmentError && error.code !== "disk_error";
+    if (this.#logged.has(error.code) || (mayPass && now - this.#since < PATIENCE_MS)) return;
+    this.#logged.add(error.code);
+    this.#logger.warn("cannot report the members to the discovery service", { error });
+  }
+
+  end(): void {
+    if (this.#logged.size > 0) this.#logger.info("the discovery service lists the current members");
+    this.#logged.clear();
+    this.#since = undefined;
+  }
+}

@@ -1,0 +1,43 @@
+/** The operator's changes to a signed token. Each can throw the errors of `SignedToken`, including `wrong_clock`. */
+import { RefusedError } from "#lib/errors.ts";
+import type { TokenSettings } from "#wire/signed/messages.ts";
+import { nextReport, type ReportContent } from "./next-report.ts";
+import { readIfKnown, repeatIfStale } from "./report-cluster.ts";
+import type { SignedToken } from "./signed-token.ts";
+
+export const FOUNDING_WINDOW_MS = 24 * 3_600_000;
+
+export async function createToken(
+  token: SignedToken,
+  settings: TokenSettings,
+  windowMs: number,
+): Promise<void> {
+  await readIfKnown(token);
+  token.checkClock();
+  const time = Date.now();
+  await token.post({ purpose: "descriptor", ...settings, time, foundUntil: time + windowMs });
+}
+
+/** Signs the last report again with another size. @throws RefusedError incomplete before the first report. */
+export function resizeToken(token: SignedToken, size: number): Promise<ReportContent> {
+  return repeatIfStale(async () => {
+    const { report } = await token.read();
+    token.checkClock();
+    if (report === undefined)
+      throw new RefusedError(
+        "incomplete",
+        "the token's cluster has not reported yet; start its founders first, or create a token of another size",
+      );
+    const time = Date.now();
+    const resizedAt = Math.max(time, (report.resizedAt ?? 0) + 1);
+    const next = { ...nextReport(report, undefined, report), size, resizedAt };
+    await token.post({ ...next, time });
+    return next;
+  });
+}
+
+export async function deleteToken(token: SignedToken): Promise<void> {
+  await token.read();
+  token.checkClock();
+  await token.post({ purpose: "deletion", time: Date.now() });
+}

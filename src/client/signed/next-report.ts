@@ -1,0 +1,68 @@
+/** Decides what a reporter signs next. Pure. */
+import {
+  isNewer,
+  type Report,
+  type ReportedMember,
+  sameMembers,
+  type TokenSettings,
+} from "#wire/signed/messages.ts";
+
+/** A cluster, as one member sees it after asking a quorum. */
+export interface ClusterView {
+  /** Lower-case hex. */
+  readonly clusterId: string;
+  readonly members: readonly ReportedMember[];
+  /** Also true if the user may not ask, so that some member reports at once. */
+  readonly isLeader: boolean;
+}
+
+export type ReportContent = Omit<Report, "token" | "time">;
+
+/**
+ * Chooses the report to build on. A service can hide a resize from one member, and let that member's sequence overtake
+ * the others'. So a report that lacks a known resize does not replace the kept one.
+ */
+export function trustedReport<R extends Report>(kept: R | undefined, shown: R | undefined): R | undefined {
+  if (kept === undefined || shown === undefined) return kept ?? shown;
+  const resized = kept.generation === shown.generation ? (shown.resizedAt ?? 0) - (kept.resizedAt ?? 0) : 0;
+  return resized > 0 || (resized === 0 && isNewer(shown, kept)) ? shown : kept;
+}
+
+/**
+ * Returns a report of `cluster` that is newer than both `kept` and `shown`.
+ * @param settings Used before the first report. Without them, the wanted size is the current one.
+ */
+export function nextReport(
+  { clusterId, members }: Pick<ClusterView, "clusterId" | "members">,
+  kept: Report | undefined,
+  shown: Report | undefined,
+  settings: TokenSettings = { size: members.filter(({ isLearner }) => !isLearner).length },
+): ReportContent {
+  const last = trustedReport(kept, shown);
+  const { size, label, domain, clientPort } = last ?? settings;
+  const { generation = 1, resizedAt } = last ?? {};
+  const sequences = [kept, shown].map((each) => (each?.generation === generation ? each.sequence : 0));
+  const sequence = Math.max(...sequences) + 1;
+  return {
+    purpose: "report",
+    size,
+    label,
+    domain,
+    clientPort,
+    resizedAt,
+    clusterId,
+    generation,
+    sequence,
+    members,
+  };
+}
+
+/** Whether the service already shows what `next` says, in the report that directly precedes it. */
+export function isCurrent(shown: Report | undefined, next: ReportContent): boolean {
+  const same = ["clusterId", "generation", "size", "resizedAt"] as const;
+  return (
+    shown?.sequence === next.sequence - 1 &&
+    same.every((field) => shown[field] === next[field]) &&
+    sameMembers(shown.members, next.members)
+  );
+}

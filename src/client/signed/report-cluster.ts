@@ -1,0 +1,78 @@
+/** Reports a cluster's members to its signed token. Any number of reporters may run at once. */
+import { hasCode, RefusedError } from "#lib/errors.ts";
+import { type ClusterView, isCurrent, nextReport } from "./next-report.ts";
+import type { ReportMemory } from "./report-memory.ts";
+import type { SignedToken } from "./signed-token.ts";
+import { type VerifiedState, verifyAs } from "./verify-state.ts";
+
+export interface Reporter {
+  readonly token: Pick<SignedToken, "key" | "read" | "post" | "checkClock">;
+  /** Calls `readCluster` for one member, always the same. */
+  readonly readCluster: () => Promise<ClusterView>;
+  readonly memory: ReportMemory;
+}
+
+/** A reporter that loses against others this often gives up. The winners have reported by then. */
+const ATTEMPTS_MAX = 5;
+
+/**
+ * Reads the token and then the members, so that a report with an outdated list loses against the newer one. It creates
+ * a token that the service has lost.
+ * @param maySend With false, it only finds out whether a report is needed.
+ * @throws RefusedError other_cluster if the token follows another cluster, or the errors of the reporter's parts.
+ */
+export function reportCluster(reporter: Reporter, maySend = true): Promise<"current" | "needed" | "sent"> {
+  const { token, readCluster, memory } = reporter;
+  return repeatIfStale(async () => {
+    const state = await readIfKnown(token);
+    memory.keep(state?.report);
+    const cluster = await readCluster();
+    const { clusterId } = memory.report ?? cluster;
+    if (clusterId !== cluster.clusterId)
+      throw new RefusedError(
+        "other_cluster",
+        `the token follows cluster ${clusterId}, but this member belongs to cluster ${cluster.clusterId}; ` +
+          'if this cluster has replaced that one, run `quorate adopt --discovery "$JOIN_URL" --endpoints URL --yes`',
+      );
+    const next = nextReport(cluster, memory.report, state?.report, state?.descriptor);
+    if (isCurrent(state?.report, next) && !state?.isReportDue) return "current";
+    if (!maySend) return "needed";
+    if (state === undefined) token.checkClock();
+    const envelope = token.key.sign({ ...next, time: Date.now() });
+    const report = verifyAs("report", token.key.token, envelope);
+    await token.post(envelope).catch(explainLoss);
+    memory.keep(report);
+    return "sent";
+  });
+}
+
+/** Runs `attempt` again if another report has come between its read and its post. */
+export async function repeatIfStale<T>(attempt: () => Promise<T>): Promise<T> {
+  for (let count = 1; ; count++) {
+    try {
+      return await attempt();
+    } catch (error) {
+      if (!hasCode(error, "report_stale") || count === ATTEMPTS_MAX) throw error;
+    }
+  }
+}
+
+/** @returns undefined if the service does not know the token. */
+export async function readIfKnown(token: Pick<SignedToken, "read">): Promise<VerifiedState | undefined> {
+  try {
+    return await token.read();
+  } catch (error) {
+    if (hasCode(error, "token_unknown")) return undefined;
+    throw error;
+  }
+}
+
+function explainLoss(cause: unknown): never {
+  if (!hasCode(cause, "key_required")) throw cause;
+  throw new RefusedError(
+    "key_required",
+    "the discovery service has lost the token, and needs a key to create it again; " +
+      'run `quorate adopt --discovery "$JOIN_URL" --endpoints URL --access-key-file FILE` once',
+    { cause },
+  );
+}
