@@ -179,6 +179,7 @@ type ClientCode =
   | "duplicate_id"
   | "duplicate_name"
   | "duplicate_url"
+  | "founding_ended"
   | "member_removed"
   | "no_domain"
   | "no_status"

@@ -22,6 +22,8 @@ const CAUSE_LENGTH_MAX = 400;
  */
 export class SignedToken {
   readonly key: TokenKey;
+  /** The pause that the last response asked for with Retry-After, or 0. It has no upper limit. */
+  retryAfterMs = 0;
   readonly #service: TokenService;
   /** How far this machine's clock was ahead of the service's at the last response, in milliseconds. */
   #aheadMs = 0;
@@ -60,6 +62,7 @@ export class SignedToken {
     const response = await send(this.#service, { ...request, query: "signed" });
     const { status, headers, body } = response;
     this.#aheadMs = Date.now() - Date.parse(headers["date"] ?? "") || 0;
+    this.retryAfterMs = Number(headers["retry-after"]) * 1000 || 0;
     const json = parseJsonObject(body);
     if (status === 200 && Array.isArray(json?.["registrations"])) {
       try {

@@ -6,6 +6,7 @@
 import { suggestion } from "../suggestion.ts";
 import { type FlagGroups, QUORATE_PREFIX, variablesOf } from "./flags.ts";
 import type { Environment } from "./parse.ts";
+import { SECRET_VARIABLE } from "./secret-flags.ts";
 
 /**
  * Matches the variables that Docker and Kubernetes set for a service, such as `QUORATE_SERVICE_HOST` and
@@ -24,7 +25,7 @@ export function unknownVariables(
   return Object.entries(environment)
     .filter(([name, value]) => name.startsWith(prefix) && value !== undefined && value !== "")
     .map(([name]) => name)
-    .filter((name) => !known.has(name) && !SERVICE_LINK_VARIABLE.test(name));
+    .filter((name) => !known.has(name) && name !== SECRET_VARIABLE && !SERVICE_LINK_VARIABLE.test(name));
 }
 
 export function unknownVariableWarning(
