@@ -10,7 +10,7 @@ export type ByRefusalCode<T> = Readonly<Record<RefusalCode, T> & Partial<Record<
 /** The reasons for which the discovery service's rules refuse a request. Each protocol maps them to its statuses. */
 export type RefusalCode =
   // creating a token
-  /** The client has reached `--rate-limit`, which also applies to large reports. */
+  /** The client has reached `--rate-limit`, which also applies to signed messages. */
   | "too_many_requests"
   | "size_out_of_range"
   | "bad_declaration"
@@ -55,11 +55,13 @@ export type RefusalCode =
   | "admin_disabled"
   | "bad_extension"
   | "bad_cursor"
-  // a report or a resize
-  | "incomplete"
-  | "report_unproven"
-  | "report_stale"
-  | "other_cluster";
+  // a signed token
+  /** The request came through one of etcd's discovery protocols. */
+  | "signed_only"
+  | "bad_signature"
+  | "wrong_clock"
+  | "window_ended"
+  | "report_stale";
 
 type ServiceCode =
   | "address_unknown"
@@ -171,13 +173,14 @@ type NodeCode =
 type ClientCode =
   | "bad_endpoint"
   | "bad_secret"
-  | "bad_signature"
   | "cluster_full"
   | "discovery_auth"
   | "discovery_proxy"
   | "discovery_unreachable"
   | "duplicate_id"
   | "duplicate_name"
+  | "incomplete"
+  | "other_cluster"
   | "duplicate_url"
   | "founding_ended"
   | "member_removed"
@@ -191,8 +194,7 @@ type ClientCode =
   | "size_missing"
   | "srv_mixed"
   | "srv_without_self"
-  | "token_url"
-  | "wrong_clock";
+  | "token_url";
 
 type RaftCode = "compacted" | "conf_change_refused" | "snapshot_out_of_date";
 

@@ -11,8 +11,6 @@ import { silentLogger } from "#lib/log/logger.ts";
 import { HAS_OPENSSL, makeAuthority } from "#test/support/certificates.ts";
 import { freePort } from "#test/support/ports.ts";
 import { temporaryFolder } from "#test/support/temporary-folder.ts";
-import { encodeReport, SIGNATURE_HEADER } from "#wire/report/report.ts";
-import { newKey, publicKeyOf, signatureOf } from "#wire/report/report-key.ts";
 
 const KEY = "0123456789abcdef0123456789abcdef";
 const member = (n: number) => ({ name: `m${n}`, peerUrls: [`http://10.0.0.${n}:2380`] });
@@ -105,24 +103,6 @@ test("an admin key lists, extends and deletes tokens, and every method then says
       name: "RefusedError",
       code: "token_unknown",
     });
-});
-
-test("a token whose cluster has reported can be resized", async () => {
-  const client = new DiscoveryClient(await serve(), { key: KEY });
-  const { url } = await client.create({ size: 1 });
-  await client.register(url, member(1));
-  const { report, cluster_id: clusterId = "" } = await client.status(url);
-  const members = [{ ...member(1), id: "a1", clientUrls: [], isLearner: false }];
-  const key = newKey();
-  const body = encodeReport({
-    challenge: report?.challenge ?? "",
-    publicKey: publicKeyOf(key),
-    clusterId,
-    members,
-  });
-  const headers = { authorization: `Bearer ${KEY}`, [SIGNATURE_HEADER]: signatureOf(body, key) };
-  expect((await fetch(`${url}?report`, { method: "POST", body, headers })).status).toBe(200);
-  expect(await client.resize(url, 3)).toMatchObject({ size: 3, missing: 2, members: [{ role: "member" }] });
 });
 
 test("an unreachable service fails a request, but only a signal ends a wait", async () => {

@@ -1,7 +1,7 @@
 /** Checks the service's JSON against the public types. Unknown fields pass, because a newer service may add some. Pure. */
 import { isJsonObject } from "#lib/json-object.ts";
 import type { TokenDetails, TokenList, TokenSummary } from "#wire/discovery/admin-api.ts";
-import type { StatusMember, StatusRefusal, StatusReport, TokenStatus } from "#wire/discovery/token-status.ts";
+import type { StatusMember, StatusRefusal, StatusSigned, TokenStatus } from "#wire/discovery/token-status.ts";
 
 type Check = (value: unknown) => boolean;
 
@@ -50,12 +50,11 @@ const MEMBER = objectWith<StatusMember>({
   from: optionalText,
 });
 
-const REPORT = objectWith<StatusReport>({
-  challenge: text,
-  due: (value) => typeof value === "boolean",
-  time: optionalText,
-  public_key: optionalText,
-  founders: optional(listOf(text)),
+const SIGNED = objectWith<StatusSigned>({
+  found_until: optionalText,
+  generation: optional(Number.isInteger),
+  sequence: optional(Number.isInteger),
+  reported_at: optionalText,
 });
 
 const STATUS = {
@@ -70,7 +69,7 @@ const STATUS = {
   domain: optionalText,
   client_port: Number.isInteger,
   cluster_id: optionalText,
-  report: optional(REPORT),
+  signed: optional(SIGNED),
 };
 
 export const isTokenStatus = objectWith<TokenStatus>(STATUS);

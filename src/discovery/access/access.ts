@@ -3,10 +3,9 @@
 import { timingSafeEqual } from "node:crypto";
 import { customAlphabet } from "nanoid";
 import type { Logger } from "#lib/log/logger.ts";
-import { isKey, publicKeyOf, REPORT_KEY_PATH } from "#wire/report/report-key.ts";
 import type { Cluster } from "../rules/cluster.ts";
 import { refuse } from "../rules/refusal.ts";
-import type { Caller, Reporter } from "../rules/requests.ts";
+import type { Caller } from "../rules/requests.ts";
 import { digestOf, KeyFile } from "./key-file.ts";
 
 export interface AccessOptions {
@@ -68,29 +67,14 @@ export class Access {
     const keyName = this.#adminKeys?.nameOf(key);
     if (keyName !== undefined) return { from, keyName };
     const authorize = (cluster: Cluster): void => {
+      if (cluster.signed !== undefined)
+        refuse(
+          "key_required",
+          `the URL alone cannot change a signed token${wrongKeyNote(key)}; use \`quorate token delete JOIN_URL\`, or an admin key`,
+        );
       this.#checkOwnerKey(cluster.ownerKeyHash, key);
-      // A stranger who could delete a reported token could then claim its domain or its custom name.
-      if (cluster.report !== undefined) checkClusterKey(cluster, key);
     };
     return { from, authorize };
-  }
-
-  /** Unlike a deletion, a resize always needs a key. */
-  resizer({ from, key }: Credentials): Caller {
-    const keyName = this.#adminKeys?.nameOf(key);
-    return keyName === undefined
-      ? { from, authorize: (cluster) => checkClusterKey(cluster, key) }
-      : { from, keyName };
-  }
-
-  reporter({ from, key }: Credentials): Reporter {
-    const keyName = this.#adminKeys?.nameOf(key);
-    if (keyName !== undefined) return { from, keyName, founderKey: undefined, owns: () => true };
-    return {
-      from,
-      founderKey: isKey(key) ? publicKeyOf(key) : undefined,
-      owns: (cluster) => isClusterKey(cluster, key),
-    };
   }
 
   /** Returns the owner key for a new token, if the service issues them. Only the hash may be stored. */
@@ -136,18 +120,6 @@ export function keyIn(authorization: string | undefined): string | undefined {
 
 function isOwnerKey(hash: string | undefined, key: string | undefined): boolean {
   return hash !== undefined && key !== undefined && timingSafeEqual(digestOf(key), Buffer.from(hash, "hex"));
-}
-
-function isClusterKey({ ownerKeyHash, report }: Cluster, key: string | undefined): boolean {
-  return isOwnerKey(ownerKeyHash, key) || (isKey(key) && publicKeyOf(key) === report?.publicKey);
-}
-
-function checkClusterKey(cluster: Cluster, key: string | undefined): void {
-  if (isClusterKey(cluster, key)) return;
-  refuse(
-    "key_required",
-    `this request needs the owner key, an admin key or the value of ${REPORT_KEY_PATH} in the cluster${wrongKeyNote(key)}; ${SEND_KEY}`,
-  );
 }
 
 function wrongKeyNote(key: string | undefined): string {

@@ -87,10 +87,10 @@ export class Pacer {
 export const pacer = new Pacer();
 
 /** Returns whether answers that list this cluster's members must wait for the pacer. */
-export function isLarge({ members, report }: Cluster): boolean {
-  const reported = report === undefined ? 0 : JSON.stringify(report.members).length;
+export function isLarge({ members, signed }: Cluster): boolean {
+  const messages = signed === undefined ? 0 : JSON.stringify(signed).length;
   return (
-    members.reduce((sum, { value }) => sum + value.length + MEMBER_OVERHEAD_BYTES, reported) >
+    members.reduce((sum, { value }) => sum + value.length + MEMBER_OVERHEAD_BYTES, messages) >
     LARGE_ANSWER_BYTES
   );
 }

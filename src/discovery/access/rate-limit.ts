@@ -1,4 +1,4 @@
-/** Applies `--rate-limit` to the requests that are costly before the service sees them: new tokens and large reports. */
+/** Applies `--rate-limit` to the requests that are costly before the service sees them: new tokens and signed messages. */
 import { ClientBuckets } from "#lib/limits/client-buckets.ts";
 import { RetryLaterError } from "../rules/refusal.ts";
 
@@ -16,7 +16,7 @@ export class RateLimit {
   }
 
   /** Counts a request. @throws RetryLaterError too_many_requests. */
-  admit(from: string, kind: "new tokens" | "large reports"): void {
+  admit(from: string, kind: "new tokens" | "signed messages"): void {
     const seconds = this.#buckets.take(from, this.#monotonicNow());
     if (seconds === 0) return;
     const flag = kind === "new tokens" ? "" : " (--rate-limit)";

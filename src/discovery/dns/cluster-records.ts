@@ -6,12 +6,12 @@
  */
 
 import ipaddr from "ipaddr.js";
-import type { ReportedMember } from "#wire/report/report.ts";
+import type { ReportedMember } from "#wire/signed/messages.ts";
 import { type Cluster, isSealed, type Scheme } from "../rules/cluster.ts";
 import type { RRset, Srv } from "../rules/dns-records.ts";
 import { isHostLabel } from "../rules/domain-name.ts";
 import { isLocalOnly, knownPeerUrls } from "../rules/peer-url.ts";
-import { currentMembers, currentVoters, wantedSizeOf } from "../rules/reports/current-members.ts";
+import { currentMembers, currentVoters, isFollowed, wantedSizeOf } from "../rules/signed/current-members.ts";
 import { isName } from "./name.ts";
 import { addressSets, FORMING_TTL_SECONDS, STABLE_TTL_SECONDS } from "./zone.ts";
 
@@ -71,7 +71,7 @@ export function clusterRecords(cluster: Cluster, site: Site): readonly RRset[] {
   const addresses: RRset[] = [];
   for (const [member, all] of peers) {
     const servers = all.filter((peer) => peer.scheme === scheme);
-    const isJoining = cluster.report !== undefined && (member.isLearner || member.name === "");
+    const isJoining = isFollowed(cluster) && (member.isLearner || member.name === "");
     const clients = isJoining ? [] : clientsOf(member, servers, cluster.clientPort ?? site.clientPort);
     const [own, forClients] = [addressesOf(servers), addressesOf(clients)];
     const ownName = `${labels.get(member) ?? member.id}.${site.origin}`;

@@ -15,16 +15,8 @@ import { admitCreator, createToken } from "./new.ts";
 import { observe } from "./observe.ts";
 import { asset, health, home, metricsPage, readiness, robots, version } from "./pages.ts";
 import type { HttpServices } from "./services.ts";
-import {
-  deleteKey,
-  getDomain,
-  getKey,
-  getKeyAsPage,
-  keyFailure,
-  limitReads,
-  postToToken,
-  putKey,
-} from "./token.ts";
+import { serveSigned } from "./signed.ts";
+import { deleteKey, getDomain, getKey, getKeyAsPage, keyFailure, limitReads, putKey } from "./token.ts";
 
 export function createApp(services: HttpServices): App {
   const healthCheck = createHealthCheck(services.discovery);
@@ -68,7 +60,7 @@ function adminApi(services: HttpServices): App {
 }
 
 /**
- * The part of etcd's v2 keys API that `etcd --discovery` uses, with reports. TOKEN is a token from `/new`, or
+ * The part of etcd's v2 keys API that `etcd --discovery` uses, and signed tokens. TOKEN is a token from `/new`, or
  * `v2/keys/ANY/PATH` for a custom one. Only the registry can tell where a custom token ends, and etcd must be able to
  * parse the error for a mistyped URL. These routes therefore take every remaining path, and key-path.ts parses it.
  */
@@ -76,14 +68,15 @@ function discoveryProtocol(services: HttpServices, browser: BrowserPages): App {
   const app = new Hono<HttpEnv>();
   app.use(observe(services, "token"));
   app.onError((error, c) => keyFailure(services, c, error));
-  // GET /TOKEN, /TOKEN?status, /TOKEN?domain, /TOKEN?wait=true, /TOKEN/MEMBER, /TOKEN/_config/size
-  app.get("/*", limitReads(services), getDomain(services), getKeyAsPage(services, browser), (c) =>
+  const signed = serveSigned(services);
+  // GET /TOKEN, /TOKEN?signed, /TOKEN?status, /TOKEN?domain, /TOKEN?wait=true, /TOKEN/MEMBER, /TOKEN/_config/size
+  app.get("/*", limitReads(services), signed, getDomain(services), getKeyAsPage(services, browser), (c) =>
     getKey(services, c),
   );
   // PUT /TOKEN/MEMBER registers a member, and PUT /TOKEN/_config/size creates a custom token.
   app.put("/*", (c) => putKey(services, c));
-  // POST /TOKEN?report, /TOKEN?resize=N
-  app.post("/*", postToToken(services));
+  // POST /TOKEN?signed
+  app.post("/*", signed);
   // DELETE /TOKEN, /TOKEN/MEMBER
   app.delete("/*", (c) => deleteKey(services, c));
   app.all("/*", allowOnlyOnKeys("GET, PUT, DELETE, HEAD"));

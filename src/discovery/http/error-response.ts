@@ -5,6 +5,7 @@ import { clientMessageOf } from "../registry/store.ts";
 import { RetryLaterError, TokenGoneError } from "../rules/refusal.ts";
 import { logFailure } from "../service/log-failure.ts";
 import type { HttpContext } from "./context.ts";
+import { keyNamesOf } from "./key-path.ts";
 import type { HttpServices } from "./services.ts";
 import { errorNameOf, plainError, statusOf, V2Refusal } from "./v2-error.ts";
 
@@ -14,8 +15,10 @@ const CHALLENGE = { "WWW-Authenticate": 'Bearer realm="quorate"' };
 /** Converts any error on a token path to a V2Refusal, and logs it if the service is at fault. */
 export function refusalOf(services: HttpServices, c: HttpContext, error: unknown): V2Refusal {
   if (error instanceof V2Refusal) return error;
-  if (error instanceof TokenGoneError)
-    return new V2Refusal(errorNameOf(error.code), error.messageWithAdvice(services.urls.baseOf(c)));
+  if (error instanceof TokenGoneError) {
+    const isSigned = keyNamesOf(c.req.path)?.[0]?.kind === "signed";
+    return new V2Refusal(errorNameOf(error.code), error.messageWithAdvice(services.urls.baseOf(c), isSigned));
+  }
   if (error instanceof RefusedError)
     return new V2Refusal(errorNameOf(error.code), error.message, headersFor(error));
   const reason = reasonOf(services, `${c.req.method} /TOKEN`, error);

@@ -1,6 +1,7 @@
-/** Parses request paths: `/TOKEN/…` for minted tokens and `/v2/keys/ANY/PATH/…` for custom tokens. Pure. */
+/** Parses request paths: `/TOKEN/…` for minted and signed tokens and `/v2/keys/ANY/PATH/…` for custom tokens. Pure. */
 import { type Cluster, isMemberId, type MemberId, type Token } from "../rules/cluster.ts";
 import { isMintedToken } from "../rules/domain-name.ts";
+import { isSignedToken } from "../rules/signed/signed-only.ts";
 
 /** The longest custom token, including slashes. */
 const CUSTOM_TOKEN_LENGTH_MAX = 255;
@@ -20,7 +21,7 @@ export type NodeName =
 
 export interface KeyName {
   readonly token: Token;
-  readonly kind: "minted" | "custom";
+  readonly kind: Cluster["kind"];
   /** etcd's key of the token's directory, with its leading slash. */
   readonly key: string;
   readonly node: NodeName;
@@ -58,12 +59,15 @@ export function keyNamesOf(path: string): readonly KeyName[] | undefined {
 
 function mintedNames(path: string): readonly KeyName[] {
   const [token = "", ...rest] = path.slice(1).split("/");
-  if (!isMintedToken(token)) return [];
-  return [{ token, kind: "minted", key: `/${token}`, node: nodeOf(rest) }];
+  const kind = isMintedToken(token) ? "minted" : "signed";
+  if (kind === "signed" && !isSignedToken(token)) return [];
+  return [{ token: token as Token, kind, key: `/${token}`, node: nodeOf(rest) }];
 }
 
 function customNames(path: string): readonly KeyName[] {
   const segments = path.split("/");
+  // No custom token may take the name of a signed token, or look like one of its keys.
+  if (isSignedToken(segments[0] ?? "")) return mintedNames(`/${path}`);
   const name = (count: number): readonly KeyName[] => {
     const token = segments.slice(0, count).join("/");
     // A minted token must have only one URL, because member IDs hash that URL.

@@ -1,17 +1,17 @@
 /** A token's status for people and tools: `GET /TOKEN?status` or `Accept: application/vnd.quorate+json`. */
 
 import { plural } from "#lib/plural.ts";
-import type { StatusMember, StatusReport, TokenStatus } from "#wire/discovery/token-status.ts";
-import { type Cluster, initialCluster, isSealed, roleOf, stateOf, votersOf } from "../rules/cluster.ts";
+import type { StatusMember, StatusSigned, TokenStatus } from "#wire/discovery/token-status.ts";
+import { type Cluster, isSealed, roleOf, stateOf, votersOf } from "../rules/cluster.ts";
 import {
   clusterIdOf,
   currentVoters,
+  initialCluster,
   isFollowed,
-  listingOf,
   vacanciesOf,
   wantedSizeOf,
-} from "../rules/reports/current-members.ts";
-import { challengeOf } from "../rules/reports/report-rules.ts";
+} from "../rules/signed/current-members.ts";
+import { descriptorOf, reportOf } from "../rules/signed/stored-messages.ts";
 import { warningsOf } from "../rules/warnings.ts";
 import type { HttpContext } from "./context.ts";
 import type { HttpServices } from "./services.ts";
@@ -31,9 +31,9 @@ export function answerStatus(services: HttpServices, cluster: Cluster, index: nu
   return v2Response(200, `${JSON.stringify(status, undefined, 2)}\n`, index, headers);
 }
 
-export function statusOf({ discovery, tokenLimits, domainOf }: HttpServices, cluster: Cluster): TokenStatus {
+export function statusOf({ tokenLimits, domainOf }: HttpServices, cluster: Cluster): TokenStatus {
   const voters = votersOf(cluster);
-  const complete = initialCluster(listingOf(cluster));
+  const complete = initialCluster(cluster);
   const domain = domainOf?.(cluster) ?? cluster.domain;
   return {
     state: stateOf(cluster),
@@ -57,17 +57,18 @@ export function statusOf({ discovery, tokenLimits, domainOf }: HttpServices, clu
     created_at: isoTime(cluster.createdAt),
     ...(cluster.expiresAt === undefined ? {} : { expires_at: isoTime(cluster.expiresAt) }),
     cluster_id: clusterIdOf(cluster),
-    ...(isSealed(cluster) && { report: reportOf(cluster, discovery.isReportDue(cluster)) }),
+    signed: cluster.signed && signedOf(cluster),
   };
 }
 
 export function registeredCount(cluster: Cluster): number {
-  return (cluster.report === undefined ? cluster.members : currentVoters(cluster)).length;
+  return (isFollowed(cluster) ? currentVoters(cluster) : cluster.members).length;
 }
 
 function membersOf(cluster: Cluster): StatusMember[] {
-  if (cluster.report !== undefined)
-    return cluster.report.members.map(({ id, name, peerUrls, clientUrls, isLearner }, rank) => ({
+  const report = reportOf(cluster);
+  if (report !== undefined)
+    return report.members.map(({ id, name, peerUrls, clientUrls, isLearner }, rank) => ({
       id,
       name,
       peer_urls: peerUrls,
@@ -86,16 +87,17 @@ function membersOf(cluster: Cluster): StatusMember[] {
   }));
 }
 
-function reportOf(cluster: Cluster, due: boolean): StatusReport {
-  const { report } = cluster;
+function signedOf(cluster: Cluster): StatusSigned {
+  const [descriptor, report, reportedAt] = [
+    descriptorOf(cluster),
+    reportOf(cluster),
+    cluster.signed?.reportedAt,
+  ];
   return {
-    challenge: challengeOf(cluster),
-    due,
-    ...(report && {
-      time: isoTime(report.at),
-      public_key: report.publicKey,
-      founders: votersOf(cluster).map(({ value }) => value),
-    }),
+    found_until: descriptor?.foundUntil ? isoTime(descriptor.foundUntil) : undefined,
+    generation: report?.generation,
+    sequence: report?.sequence,
+    reported_at: reportedAt === undefined ? undefined : isoTime(reportedAt),
   };
 }
 

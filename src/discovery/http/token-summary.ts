@@ -4,11 +4,12 @@ import { plural } from "#lib/plural.ts";
 import type { TokenSummary } from "#wire/discovery/admin-api.ts";
 import { type Cluster, hasRegistered, isSealed, stateOf, votersOf } from "../rules/cluster.ts";
 import { openRefusals } from "../rules/refused-registrations.ts";
-import { isFollowed, vacanciesOf, wantedSizeOf } from "../rules/reports/current-members.ts";
+import { isFollowed, vacanciesOf, wantedSizeOf } from "../rules/signed/current-members.ts";
 import { tokenHash } from "../rules/token-hash.ts";
 import { registeredCount } from "./status.ts";
 
 export function tokenSummary(cluster: Cluster): TokenSummary {
+  const reportedAt = cluster.signed?.reportedAt;
   return {
     hash: tokenHash(cluster.token),
     token: cluster.token,
@@ -17,7 +18,7 @@ export function tokenSummary(cluster: Cluster): TokenSummary {
     state: stateOf(cluster),
     size: wantedSizeOf(cluster),
     registered: registeredCount(cluster),
-    reported_at: cluster.report && new Date(cluster.report.at).toISOString(),
+    reported_at: reportedAt === undefined ? undefined : new Date(reportedAt).toISOString(),
     created_at: new Date(cluster.createdAt).toISOString(),
     ...(cluster.expiresAt === undefined ? {} : { expires_at: new Date(cluster.expiresAt).toISOString() }),
     problem: problemOf(cluster),

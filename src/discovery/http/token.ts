@@ -5,14 +5,12 @@
 
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { RefusedError } from "#lib/errors.ts";
-import { FOUNDER_HEADER } from "#wire/report/report.ts";
-import { asKey } from "#wire/report/report-key.ts";
 import { wantedBy } from "#wire/web/accept.ts";
 import { isLarge, pacer } from "../access/pacer.ts";
 import type { Cluster } from "../rules/cluster.ts";
 import { refuseGone } from "../rules/cluster-rules.ts";
 import { CONNECTION_HEADER, connectionNameOf } from "../rules/connection-name.ts";
-import { listingOf } from "../rules/reports/current-members.ts";
+import { refuseSigned } from "../rules/signed/signed-only.ts";
 import { NO_DNS_NAME } from "../rules/warnings.ts";
 import type { BrowserPages, KeyLookup } from "./browser/pages.ts";
 import { onResponseLost } from "./connection-loss.ts";
@@ -23,7 +21,6 @@ import { plainFailure, refusalOf } from "./error-response.ts";
 import { customNameProblem, type KeyName, keyNamesOf } from "./key-path.ts";
 import { answerPoll } from "./long-poll.ts";
 import { booleanParameter, formOf, optionalBoolean, queryOf, queryText, quote } from "./parameters.ts";
-import { answerReportOrResize } from "./report.ts";
 import type { HttpServices } from "./services.ts";
 import { answerStatus, wantsStatus } from "./status.ts";
 import { plainError, V2Refusal, v2Error, v2Response } from "./v2-error.ts";
@@ -99,6 +96,8 @@ export function getDomain(services: HttpServices): HttpMiddleware {
 
 export async function getKey(services: HttpServices, c: HttpContext): Promise<Response> {
   const parameters = queryOf(c);
+  if (!wantsStatus(c, parameters) || parameters.has("wait"))
+    refuseSigned(namesOf(services, c)[0]?.token ?? "");
   const located = await locate(services, c);
   const { key, cluster } = located;
   if (booleanParameter(parameters, "wait") && c.req.method === "GET") {
@@ -112,8 +111,9 @@ export async function getKey(services: HttpServices, c: HttpContext): Promise<Re
   if (key.node.type === "directory" && isLarge(cluster)) await pacer.turn(services.clients.addressOf(c));
   if (key.node.type === "directory" && wantsStatus(c, parameters))
     return answerStatus(services, cluster, located.index);
+  refuseSigned(key.token);
   // Report the index of the read, not the current one. etcd polls from the next index and must not miss an event.
-  const node = nodeOf(key, listingOf(cluster), booleanParameter(parameters, "sorted"));
+  const node = nodeOf(key, cluster, booleanParameter(parameters, "sorted"));
   const headers = key.node.type === "directory" ? { Vary: "Accept" } : undefined;
   return v2Response(200, eventBody("get", node), located.index, headers);
 }
@@ -133,6 +133,7 @@ function nodeOf(key: KeyName, cluster: Cluster, sorted: boolean): V2Node {
 export async function putKey(services: HttpServices, c: HttpContext): Promise<Response> {
   const [key] = namesOf(services, c).toReversed();
   if (key === undefined) return refuseGone(undefined);
+  refuseSigned(key.token);
   const query = queryOf(c);
   const form = await formOf(c);
   const parameter = (name: string): string | null => form.get(name) ?? query.get(name);
@@ -186,7 +187,6 @@ async function register(
     value,
     from: services.clients.addressOf(c),
     connection: connectionNameOf(c.req.header(CONNECTION_HEADER)),
-    founderKey: asKey(c.req.header(FOUNDER_HEADER)),
     discoveryUrls: services.urls.candidates(c, path.slice(0, path.lastIndexOf("/")), discoveryUrlQuery(c)),
     publicUrl: services.urls.publicUrl,
   });
@@ -212,19 +212,6 @@ function discoveryUrlQuery(c: HttpContext): string {
   return rest.length === 0 ? "" : `?${rest.join("&")}`;
 }
 
-// ---- POST
-
-/** Passes on any other POST. That is etcd's request for an in-order key, which a token does not allow. */
-export function postToToken(services: HttpServices): HttpMiddleware {
-  return async (c, next) => {
-    const query = queryOf(c);
-    if (!query.has("report") && !query.has("resize")) return next();
-    const { key } = await locate(services, c);
-    if (key.node.type !== "directory") throw new V2Refusal("keyNotFound", fullKey(key));
-    return answerReportOrResize(services, c, key.token);
-  };
-}
-
 // ---- DELETE
 
 export async function deleteKey(services: HttpServices, c: HttpContext): Promise<Response> {
@@ -236,6 +223,7 @@ export async function deleteKey(services: HttpServices, c: HttpContext): Promise
     // etcd omits the children of a deleted directory.
     return deleted(directoryNode(key, { ...retired.cluster, members: [] }, false), retired.index);
   }
+  refuseSigned(key.token);
   if (node.type === "member") {
     const removed = await services.discovery.remove(key.token, node.id, caller);
     return deleted(memberNode(key, removed.member), removed.index);

@@ -7,6 +7,7 @@ import type { ByRefusalCode, ErrorCode } from "#lib/error-codes.ts";
 
 export type V2RefusalName =
   | "keyNotFound"
+  | "deleted"
   | "alreadyExists"
   | "conflict"
   | "readOnly"
@@ -21,6 +22,7 @@ export type V2RefusalName =
 
 const V2_ERRORS: Readonly<Record<V2RefusalName, { status: number; errorCode: number; message: string }>> = {
   keyNotFound: { status: 404, errorCode: 100, message: "Key not found" },
+  deleted: { status: 410, errorCode: 100, message: "Key not found" },
   alreadyExists: { status: 412, errorCode: 105, message: "Key already exists" },
   conflict: { status: 409, errorCode: 105, message: "Key already exists" },
   readOnly: { status: 403, errorCode: 107, message: "Root is read only" },
@@ -64,10 +66,11 @@ const BY_CODE: ByRefusalCode<V2RefusalName> = {
   sealed: "readOnly",
   waited_for: "readOnly",
   too_many_removals: "readOnly",
-  incomplete: "readOnly",
-  report_unproven: "readOnly",
+  signed_only: "readOnly",
+  bad_signature: "readOnly",
+  wrong_clock: "invalidField",
+  window_ended: "readOnly",
   report_stale: "conflict",
-  other_cluster: "readOnly",
   key_required: "unauthorized",
   admin_disabled: "readOnly",
   bad_cursor: "invalidField",

@@ -7,7 +7,12 @@ import { must } from "#lib/assert.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { throttledLog } from "#lib/log/throttled-log.ts";
 import { type Cluster, lastIndexOfNew, type Token, type Tombstone } from "../rules/cluster.ts";
-import { isCluster, type RegistrationPlan, refuseTakenDomain } from "../rules/cluster-rules.ts";
+import {
+  isCluster,
+  type RegistrationPlan,
+  refuseTakenDomain,
+  type TokenState,
+} from "../rules/cluster-rules.ts";
 import { refuseCursor } from "../rules/refusal.ts";
 import type { TokenQuery } from "../rules/requests.ts";
 import { ChangeListeners } from "./change-listeners.ts";
@@ -25,8 +30,8 @@ export class LocalRegistry implements Registry {
   readonly #store: Store;
   readonly #commits: GroupCommit;
   readonly #tokens: TokenCache;
-  /** The domains of new clusters that are not durable yet. */
-  readonly #claimedDomains = new Set<string>();
+  /** The domains of new clusters that are not durable yet. Each promise resolves when its claim has ended. */
+  readonly #claims = new Map<string, Promise<void>>();
 
   /** The registry closes the store. @throws EnvironmentError if the store cannot be read. */
   static async open(store: Store, logger: Logger): Promise<LocalRegistry> {
@@ -66,17 +71,21 @@ export class LocalRegistry implements Registry {
 
   insert(build: (nextIndex: number) => Cluster): Promise<Cluster> {
     const cluster = build(this.#commits.nextIndex);
-    return cluster.domain === undefined ? this.#stageNew(cluster) : this.#insertOwner(cluster.domain, build);
+    if (cluster.domain === undefined) return this.#stageNew(cluster);
+    return this.#claim(cluster.domain, cluster.token, () => this.#stageNew(build(this.#commits.nextIndex)));
   }
 
-  async #insertOwner(domain: string, build: (nextIndex: number) => Cluster): Promise<Cluster> {
-    if (this.#claimedDomains.has(domain)) refuseTakenDomain(domain);
-    this.#claimedDomains.add(domain);
+  /** Runs `work` while no other token has the domain or can get it. @throws RefusedError domain_taken. */
+  async #claim<T>(domain: string, token: Token, work: () => Promise<T>): Promise<T> {
+    while (this.#claims.has(domain)) await this.#claims.get(domain);
+    const ended = Promise.withResolvers<void>();
+    this.#claims.set(domain, ended.promise);
     try {
-      if ((await this.#store.loadByDomain(domain)) !== undefined) refuseTakenDomain(domain);
-      return await this.#stageNew(build(this.#commits.nextIndex));
+      if (((await this.ownerOf(domain)) ?? token) !== token) refuseTakenDomain(domain);
+      return await work();
     } finally {
-      this.#claimedDomains.delete(domain);
+      this.#claims.delete(domain);
+      ended.resolve();
     }
   }
 
@@ -89,12 +98,20 @@ export class LocalRegistry implements Registry {
     return cluster;
   }
 
-  async update<T>(token: Token, decide: Decide<T>): Promise<Updated<T>> {
+  update<T>(token: Token, decide: Decide<T>): Promise<Updated<T>> {
+    return this.#update(token, decide, undefined);
+  }
+
+  /** @param claimed The domain that the decision may give to the token. */
+  async #update<T>(token: Token, decide: Decide<T>, claimed: string | undefined): Promise<Updated<T>> {
     const entry = this.#tokens.resident(token) ?? this.#tokens.adopt(await this.#tokens.load(token));
     const { nextIndex } = this.#commits;
     let result: T;
     try {
       const decision = decide(entry.newest, nextIndex);
+      const domain = domainIn(decision.states?.at(-1));
+      if (domain !== undefined && domain !== claimed && domain !== domainIn(entry.newest))
+        return await this.#claim(domain, token, () => this.#update(token, decide, domain));
       for (const state of decision.states ?? [])
         this.#stage(entry, state, nextIndex - 1 + (decision.events ?? 0));
       result = decision.result;
@@ -191,4 +208,8 @@ export class LocalRegistry implements Registry {
   close(): Promise<void> {
     return this.#store.close();
   }
+}
+
+function domainIn(state: TokenState): string | undefined {
+  return isCluster(state) ? state.domain : undefined;
 }

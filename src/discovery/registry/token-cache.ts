@@ -114,9 +114,9 @@ export function estimateBytes(state: TokenState): number {
     (sum, { name, reason }) => sum + 100 + 3 * (name.length + reason.length),
     0,
   );
-  const reported = state.report === undefined ? 0 : 8 * JSON.stringify(state.report).length;
+  const signed = state.signed === undefined ? 0 : 8 * JSON.stringify(state.signed).length;
   return state.members.reduce(
     (sum, member) => sum + 400 + 4 * member.value.length,
-    512 + 64 * state.removed.length + (refused ?? 0) + reported,
+    512 + 64 * state.removed.length + (refused ?? 0) + signed,
   );
 }

@@ -6,6 +6,7 @@
 import { assert } from "#lib/assert.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { plural } from "#lib/plural.ts";
+import { CLOCK_SKEW_MAX_MS } from "#wire/signed/messages.ts";
 import {
   type Cluster,
   hasRegistered,
@@ -31,8 +32,8 @@ import { idIn, memberIdOf } from "./member-id.ts";
 import { type MemberValue, parseMemberValue } from "./member-value.ts";
 import { isLocalOnly } from "./peer-url.ts";
 import { refuse, TokenGoneError } from "./refusal.ts";
-import { refuseRefounding } from "./reports/refuse-refounding.ts";
 import type { CreateRequest, Declaration, Ownership, RegisterRequest } from "./requests.ts";
+import { descriptorOf } from "./signed/stored-messages.ts";
 
 /** The most registrations that a token records beyond its size. Further ones fail with too_many_members. */
 export const EXTRAS_MAX = 1000;
@@ -43,6 +44,8 @@ export const EXTRAS_MAX = 1000;
 export const VALUES_LENGTH_MAX = 262_144;
 /** The most member deletions that a token records. Further deletions fail with too_many_removals. */
 export const REMOVALS_MAX = 1000;
+/** A year. The tombstone of a signed token is dropped then, even if its founding window is longer. */
+const WINDOW_KEPT_MS_MAX = 8760 * 3_600_000;
 
 export interface Rules {
   readonly maxSize: number;
@@ -85,8 +88,7 @@ export function createCluster(rules: Rules, token: Token, request: CreateRequest
     createdBy: request.caller?.keyName,
     ownerKeyHash: request.ownerKeyHash,
     refusals: undefined,
-    report: undefined,
-    wantedSize: undefined,
+    signed: undefined,
     members: [],
     removed: [],
     sealedIndex: undefined,
@@ -135,8 +137,7 @@ export function createCustomCluster(
     createdBy: caller?.keyName,
     ownerKeyHash,
     refusals: undefined,
-    report: undefined,
-    wantedSize: undefined,
+    signed: undefined,
     members: [],
     removed: [],
     sealedIndex: undefined,
@@ -259,7 +260,6 @@ export function registerMember(cluster: Cluster, request: RegisterRequest, momen
   // A v2 member has another id in v3, so the search above can miss the member that is stored under this id.
   const holder = cluster.members.find((member) => member.id === request.id && member !== existing);
   if (holder !== undefined) refuseTakenId(request.id, holder);
-  refuseRefounding(cluster, existing);
   return existing === undefined
     ? addMember(cluster, request, parsed, moment)
     : repeatMember(cluster, request, parsed, existing, rank);
@@ -308,7 +308,6 @@ function addMember(
     discoveryUrl: isTrusted ? discoveryUrl : undefined,
     answered: true,
     connection: request.connection,
-    founderKey: request.founderKey,
   };
   const after: Cluster = {
     ...cluster,
@@ -466,14 +465,25 @@ export function stateAt(rules: Rules, stored: TokenState, now: number): TokenSta
 }
 
 /** Returns the tombstone of a cluster that has expired or is deleted now. */
-export function tombstoneOf(rules: Rules, { token, expiresAt }: Cluster, now: number): Tombstone {
-  if (expiresAt === undefined || now < expiresAt) return deletionOf(rules, token, now);
+export function tombstoneOf(rules: Rules, cluster: Cluster, now: number): Tombstone {
+  const { token, expiresAt } = cluster;
+  if (expiresAt === undefined || now < expiresAt) return deletionOf(rules, cluster, now);
   return { token, reason: "expired", at: expiresAt, forgetAt: expiresAt + rules.tokenTtlMs };
 }
 
 /** Returns the tombstone of a token that is deleted now. */
-export function deletionOf(rules: Rules, token: Token, now: number): Tombstone {
-  return { token, reason: "deleted", at: now, forgetAt: now + rules.tokenTtlMs };
+export function deletionOf(rules: Rules, cluster: Pick<Cluster, "token" | "signed">, now: number): Tombstone {
+  const deletion = {
+    token: cluster.token,
+    reason: "deleted",
+    at: now,
+    forgetAt: now + rules.tokenTtlMs,
+  } as const;
+  if (cluster.signed === undefined) return deletion;
+  // Anybody may have read the token's messages, so the tombstone must refuse them for as long as they could create it.
+  const { time = 0, foundUntil = 0 } = descriptorOf(cluster) ?? {};
+  const validUntil = Math.max(now + 2 * CLOCK_SKEW_MAX_MS, Math.min(foundUntil, now + WINDOW_KEPT_MS_MAX));
+  return { ...deletion, at: Math.max(now, time), forgetAt: Math.max(deletion.forgetAt, validUntil + 1) };
 }
 
 /** @throws TokenGoneError token_expired, token_retired or token_unknown. */

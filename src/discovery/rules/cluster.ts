@@ -1,9 +1,10 @@
 /** The immutable values that describe a cluster. cluster-rules.ts creates them and the store persists them. Pure. */
-import type { Report } from "#wire/report/report.ts";
+import type { SignedState } from "#wire/signed/messages.ts";
 
 /**
  * The name of a cluster in the registry. A token grants access to its cluster, so log only its `tokenHash`.
  * - A minted token comes from `/new` and has 32 lower-case hex digits. Requests may also use 40.
+ * - A signed token is the hash of a public key, and has 48 lower-case hex digits.
  * - A custom token is a v2 key path chosen by the client, without the leading slash: `discovery/my-cluster`.
  */
 export type Token = string & { readonly __brand: "Token" };
@@ -47,8 +48,6 @@ export interface Member {
   readonly answered: boolean;
   /** The client connection that carried the registration, if a load balancer named it (connection-name.ts). */
   readonly connection?: string | undefined;
-  /** The public key with which this member can prove the cluster's first report. Plain etcd sends none. */
-  readonly founderKey?: string | undefined;
 }
 
 /** Returns false for a declared member that has not contacted the service yet. */
@@ -72,16 +71,15 @@ export interface RefusedRegistration {
   readonly reason: string;
 }
 
-export interface AcceptedReport extends Pick<Report, "publicKey" | "clusterId" | "members"> {
-  /** The number of reports accepted so far. */
-  readonly count: number;
-  /** Milliseconds since 1970, on the service's clock. */
-  readonly at: number;
+/** `registrations` are in the order of `Cluster.members`. signed/stored-messages.ts reads the envelopes. */
+export interface SignedMessages extends SignedState {
+  /** When the report arrived, in milliseconds since 1970. */
+  readonly reportedAt?: number;
 }
 
 export interface Cluster {
   readonly token: Token;
-  readonly kind: "minted" | "custom";
+  readonly kind: "minted" | "signed" | "custom";
   /** The number of voting members, at least 1. Later registrations become proxies. */
   readonly size: number;
   /** The index of the event that created the token. */
@@ -104,12 +102,10 @@ export interface Cluster {
   /** Sorted by `createdIndex`. A member's position is its rank. */
   readonly members: readonly Member[];
   readonly removed: readonly RemovedMember[];
-  /** The index of the registration that completed ("sealed") the cluster. Undefined while it is incomplete. */
+  /** The index of the registration or report that completed ("sealed") the cluster. Undefined while it is incomplete. */
   readonly sealedIndex: number | undefined;
-  /** The running cluster's last report. See reports/current-members.ts. */
-  readonly report?: AcceptedReport | undefined;
-  /** The size that a resize has set. `size` remains the number of founders. */
-  readonly wantedSize?: number | undefined;
+  /** Present exactly if the kind is `signed`. */
+  readonly signed?: SignedMessages | undefined;
 }
 
 export type MemberRole = "member" | "proxy";
@@ -136,15 +132,6 @@ export type ClusterState = "waiting" | "complete";
 
 export function stateOf(cluster: Cluster): ClusterState {
   return isSealed(cluster) ? "complete" : "waiting";
-}
-
-/** Returns the value for `--initial-cluster`, or undefined while the cluster is incomplete. */
-export function initialCluster(cluster: Cluster): string | undefined {
-  return isSealed(cluster)
-    ? votersOf(cluster)
-        .map((member) => member.value)
-        .join(",")
-    : undefined;
 }
 
 /** The record of when and why a token ceased to exist. */

@@ -14,8 +14,11 @@ export class RetryLaterError extends RefusedError {
 
 /** A refusal that only a new token can fix. The HTTP and gRPC layers know the service's URL, and add the command. */
 export class TokenGoneError extends RefusedError {
-  messageWithAdvice(baseUrl: string): string {
-    return `${this.message}; get a new one: ${newTokenCommand(baseUrl)}`;
+  messageWithAdvice(baseUrl: string, isSigned = false): string {
+    if (!isSigned) return `${this.message}; get a new one: ${newTokenCommand(baseUrl)}`;
+    return this.code === "token_retired"
+      ? `${this.message}; get a new one with \`quorate new --signed\`, or bring it back for a running cluster with \`quorate adopt --discovery JOIN_URL\``
+      : `${this.message}; a running cluster creates it again with its next report, or with \`quorate adopt --discovery JOIN_URL\``;
   }
 }
 

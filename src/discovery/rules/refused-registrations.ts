@@ -44,7 +44,7 @@ export function openRefusals(cluster: Cluster): Refusals {
   const completedAt =
     voters.length === size ? Math.max(...voters.map(({ registeredAt }) => registeredAt)) : 0;
   return refusals
-    .filter(({ time }) => time >= (cluster.report?.at ?? completedAt))
+    .filter(({ time }) => time >= (cluster.signed?.reportedAt ?? completedAt))
     .filter((refusal) => refusal === refusals.findLast((other) => isSameMember(other, refusal)))
     .filter(({ name, time }) => !members.some((member) => member.name === name && member.registeredAt > time))
     .toReversed();

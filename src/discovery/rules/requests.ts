@@ -1,4 +1,5 @@
 /** Requests to the discovery service, independent of the protocol that carried them. Pure. */
+import type { Envelope, Message } from "#wire/signed/messages.ts";
 import type { Cluster, ClusterState, MemberId, Protocol, Token } from "./cluster.ts";
 
 /** A member named at creation, before any node runs: `infra0=http://10.0.1.10:2380`. */
@@ -39,8 +40,6 @@ export interface RegisterRequest {
   readonly from: string;
   /** The client's connection, if a load balancer named it (connection-name.ts). */
   readonly connection?: string | undefined;
-  /** See `Member.founderKey`. */
-  readonly founderKey?: string | undefined;
   /** Discovery URLs that a v2 member may have been started with. Its ID shows which one it used. */
   readonly discoveryUrls: readonly string[];
   /** The value of `--public-url`. A discovery URL outside it is never recorded. */
@@ -62,10 +61,11 @@ export interface TokenQuery {
   readonly cursor?: string | undefined;
 }
 
-/** The proofs that a report's request carries besides its signature. */
-export interface Reporter extends Caller {
-  /** The public half of the founder key that the request revealed. */
-  readonly founderKey: string | undefined;
-  /** Whether the request has an admin key, or the cluster's owner key or report key. */
-  readonly owns: (cluster: Cluster) => boolean;
+/** A result of `verifyMessage`, and its sender. */
+export interface SignedRequest {
+  readonly message: Message;
+  readonly envelope: Envelope;
+  readonly from: string;
+  /** Throws unless the client may create tokens. Only the decision knows whether the message does. */
+  readonly creator: () => Caller;
 }

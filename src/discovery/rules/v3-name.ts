@@ -4,11 +4,15 @@
  */
 import type { Token } from "./cluster.ts";
 import { isMintedToken } from "./domain-name.ts";
+import { isSignedToken } from "./signed/signed-only.ts";
 
 const CUSTOM_FOLDER = "_etcd/registry/";
 
 /** @param name The value of `--discovery-token`, without redundant slashes. */
 export function tokenOfV3Name(name: string): Token {
+  // A join URL counts as its token, so that no error repeats the secret and no custom token can take its place.
+  const signed = /^(?:https?:.*\/)?([^/#]*)(?:#.*)?$/.exec(name)?.[1] ?? "";
+  if (isSignedToken(signed)) return signed;
   return isMintedToken(name) ? name : ((CUSTOM_FOLDER + name) as Token);
 }
 
@@ -17,6 +21,6 @@ export function v3NameOf(token: Token): string | undefined {
   const text: string = token;
   if (isMintedToken(text)) return text;
   const name = text.startsWith(CUSTOM_FOLDER) ? text.slice(CUSTOM_FOLDER.length) : "";
-  // A custom name that looks like a minted token would be ambiguous.
-  return name === "" || isMintedToken(name) ? undefined : name;
+  // A custom name that looks like a minted or signed token would be ambiguous.
+  return name === "" || tokenOfV3Name(name) !== token ? undefined : name;
 }

@@ -7,7 +7,7 @@ import { plural } from "#lib/plural.ts";
 import { type Cluster, type Member, votersOf } from "./cluster.ts";
 import { isHostLabel, labelOfToken } from "./domain-name.ts";
 import { authorityOf, isLocalOnly, knownPeerUrls, type PeerUrl } from "./peer-url.ts";
-import { listingOf, wantedSizeOf } from "./reports/current-members.ts";
+import { currentVoters, isFollowed, wantedSizeOf } from "./signed/current-members.ts";
 
 /** etcd's documentation advises at most seven members: every write waits for a majority of them. */
 const SIZE_ADVISED_MAX = 7;
@@ -24,7 +24,7 @@ export function warningsOf(cluster: Cluster): readonly string[] {
 }
 
 function findWarnings(cluster: Cluster): readonly string[] {
-  const voters = votersOf(listingOf(cluster)).map(withUrls);
+  const voters = (isFollowed(cluster) ? currentVoters(cluster) : votersOf(cluster)).map(withUrls);
   return [
     ...sizeWarnings(wantedSizeOf(cluster)),
     ...nameWarnings(cluster, voters),
@@ -35,11 +35,12 @@ function findWarnings(cluster: Cluster): readonly string[] {
 }
 
 interface Voter {
-  readonly member: Member;
+  /** A reported member has no protocol. */
+  readonly member: Pick<Member, "name" | "peerUrls"> & Partial<Pick<Member, "protocol" | "discoveryUrl">>;
   readonly urls: readonly PeerUrl[];
 }
 
-function withUrls(member: Member): Voter {
+function withUrls(member: Voter["member"]): Voter {
   return { member, urls: knownPeerUrls(member.peerUrls) };
 }
 
@@ -76,6 +77,7 @@ function nameWarnings(cluster: Cluster, voters: readonly Voter[]): string[] {
   const byLower = new Map<string, Voter>();
   for (const voter of voters) {
     const { name } = voter.member;
+    if (name === "") continue;
     const duplicate = byLower.get(name.toLowerCase());
     if (duplicate !== undefined)
       warnings.push(
@@ -90,7 +92,9 @@ function nameWarnings(cluster: Cluster, voters: readonly Voter[]): string[] {
       warnings.push(`the name ${JSON.stringify(name)} contains white space, which can break scripts`);
   }
   if (cluster.domain !== undefined) {
-    const unnamed = voters.filter(({ member }) => !isHostLabel(member.name.toLowerCase()));
+    const unnamed = voters.filter(
+      ({ member }) => member.name !== "" && !isHostLabel(member.name.toLowerCase()),
+    );
     if (unnamed.length > 0)
       warnings.push(
         unnamed.length === 1

@@ -1,6 +1,5 @@
 /** The interface that HTTP, gRPC and DNS use. service.ts implements it. Every result is already durable. */
 
-import type { Report } from "#wire/report/report.ts";
 import type { ChangeListener, SyncListeners } from "../registry/change-listeners.ts";
 import type { ClusterPage } from "../registry/registry.ts";
 import type { StoreStats } from "../registry/store.ts";
@@ -11,7 +10,7 @@ import type {
   CreateRequest,
   Ownership,
   RegisterRequest,
-  Reporter,
+  SignedRequest,
   TokenQuery,
 } from "../rules/requests.ts";
 
@@ -73,12 +72,8 @@ export interface Discovery {
   retire(token: Token, caller?: Caller): Promise<{ readonly cluster: Cluster; readonly index: number }>;
   /** Postpones a token's expiry. @throws RefusedError token_unknown, bad_extension. */
   extend(token: Token, byMs: number, caller?: Caller): Promise<Cluster>;
-  /** @param report Its signature must have been verified. @throws RefusedError, see `acceptReport`. */
-  report(token: Token, report: Report, reporter: Reporter): Promise<Changed>;
-  /** Sets the size up to which machines may join the running cluster. @throws RefusedError, see `resizeCluster`. */
-  resize(token: Token, size: number, caller: Caller): Promise<Changed>;
-  /** Whether the cluster should report even if nothing has changed. */
-  isReportDue(cluster: Cluster): boolean;
+  /** Applies a message to its signed token. @throws RefusedError, see docs/reference/protocol.md. */
+  accept(request: SignedRequest): Promise<Accepted>;
   /** Returns live clusters that match, from a bounded part of the registry. */
   list(query: TokenQuery): Promise<ClusterPage>;
   wait(request: WaitRequest): Promise<WaitOutcome>;
@@ -105,8 +100,10 @@ export interface Discovery {
   close(): Promise<void>;
 }
 
-/** A cluster after a change, and the index at which that change is durable. */
-export interface Changed {
-  readonly cluster: Cluster;
+export interface Accepted {
+  /** Undefined after a deletion. */
+  readonly cluster: Cluster | undefined;
+  /** Set if a registration was stored. */
+  readonly plan: RegistrationPlan | undefined;
   readonly index: number;
 }

@@ -3,10 +3,12 @@
 import { RefusedError } from "#lib/errors.ts";
 import type { LogFields, Logger } from "#lib/log/logger.ts";
 import { truncate } from "#lib/truncate.ts";
-import { sameMembers } from "#wire/report/report.ts";
+import { sameMembers } from "#wire/signed/messages.ts";
 import { type Cluster, isSealed, type Token } from "../rules/cluster.ts";
 import type { RegistrationPlan } from "../rules/cluster-rules.ts";
 import type { Caller } from "../rules/requests.ts";
+import { wantedSizeOf } from "../rules/signed/current-members.ts";
+import { reportOf } from "../rules/signed/stored-messages.ts";
 import { tokenHash } from "../rules/token-hash.ts";
 
 type TokenEvent =
@@ -14,19 +16,18 @@ type TokenEvent =
   | "member registered"
   | "token complete"
   | "token extended"
-  | "report key accepted"
+  | "cluster accepted"
   | "members reported"
   | "token resized"
   | "member deleted"
   | "token deleted"
   | "token expired";
-type RefusalEvent =
+export type RefusalEvent =
   | "token refused"
   | "registration refused"
   | "deletion refused"
   | "key refused"
-  | "report refused"
-  | "resize refused";
+  | "report refused";
 type Subject = Pick<Cluster, "token" | "label">;
 
 /** Lines for each kind of refusal. Anybody can cause refusals, so further ones only count as `skipped` in the next line. */
@@ -59,7 +60,8 @@ export class EventLog {
 
   created(cluster: Cluster, caller: Caller | undefined): void {
     this.write("token created", cluster, caller, { size: cluster.size, domain: cluster.domain });
-    if (isSealed(cluster)) this.write("token complete", cluster, undefined, progressOf(cluster));
+    if (isSealed(cluster) && cluster.signed === undefined)
+      this.write("token complete", cluster, undefined, progressOf(cluster));
   }
 
   /** A repeated registration is no event, but the first contact of a declared member is. */
@@ -76,15 +78,17 @@ export class EventLog {
       this.write("token complete", cluster, undefined, progressOf(cluster));
   }
 
-  /** Logs the changes that a report or a resize made. */
-  followed(before: Cluster, after: Cluster, caller: Caller): void {
-    const { report, wantedSize } = after;
-    const fields = { "cluster-id": report?.clusterId };
-    if (report?.publicKey !== before.report?.publicKey || report?.clusterId !== before.report?.clusterId)
-      this.write("report key accepted", after, caller, fields);
-    if (report !== undefined && !sameMembers(report.members, before.report?.members ?? []))
-      this.write("members reported", after, caller, { ...fields, ids: report.members.map(({ id }) => id) });
-    if (wantedSize !== before.wantedSize) this.write("token resized", after, caller, { size: wantedSize });
+  /** Logs the changes that a report made. @param before Undefined if the report created the token. */
+  followed(before: Cluster | undefined, after: Cluster, caller: Caller): void {
+    const [last, report] = [before && reportOf(before), reportOf(after)];
+    if (report === undefined) return;
+    const { clusterId, generation, members, size } = report;
+    const fields = { "cluster-id": clusterId };
+    if (clusterId !== last?.clusterId || generation !== last.generation)
+      this.write("cluster accepted", after, caller, { ...fields, generation });
+    if (!sameMembers(members, last?.members ?? []))
+      this.write("members reported", after, caller, { ...fields, ids: members.map(({ id }) => id) });
+    if (size !== wantedSizeOf(before ?? after)) this.write("token resized", after, caller, { size });
   }
 
   keyRefused(caller: Caller, reason: string): void {

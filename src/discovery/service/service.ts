@@ -7,7 +7,7 @@ import { customAlphabet } from "nanoid";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { ExpiryClock } from "#lib/expiry-clock.ts";
 import { type Logger, silentLogger } from "#lib/log/logger.ts";
-import type { Report } from "#wire/report/report.ts";
+import type { Purpose } from "#wire/signed/messages.ts";
 import { type QuotaOptions, Quotas } from "../access/quotas.ts";
 import type { ChangeListener, SyncListeners } from "../registry/change-listeners.ts";
 import type { ClusterPage, Decide, Decision, Freshness, Registry, Updated } from "../registry/registry.ts";
@@ -34,26 +34,26 @@ import { labelOfToken, tokenOfLabel } from "../rules/domain-name.ts";
 import { extendCluster } from "../rules/extend-cluster.ts";
 import { TokenGoneError } from "../rules/refusal.ts";
 import { refusedRegistration } from "../rules/refused-registrations.ts";
-import { acceptReport, isReportDue, registrationsFor, resizeCluster } from "../rules/reports/report-rules.ts";
 import type {
   Caller,
   CreateRequest,
   Ownership,
   RegisterRequest,
-  Reporter,
+  SignedRequest,
   TokenQuery,
 } from "../rules/requests.ts";
+import { acceptMessage, isSignedCluster, registerRequestOf } from "../rules/signed/accept-message.ts";
 import { tokenHash } from "../rules/token-hash.ts";
 import { warningsOf } from "../rules/warnings.ts";
 import type {
-  Changed,
+  Accepted,
   Discovery,
   Registration,
   TokenLookup,
   WaitOutcome,
   WaitRequest,
 } from "./discovery-port.ts";
-import { EventLog, progressOf, withoutTokens } from "./event-log.ts";
+import { EventLog, progressOf, type RefusalEvent, withoutTokens } from "./event-log.ts";
 import { ExpiryCollector } from "./expiry.ts";
 import { listTokens } from "./list-tokens.ts";
 import { LongPolls } from "./long-polls.ts";
@@ -92,6 +92,12 @@ const CLOCK_JUMP_SETTLES_MS = 3_600_000;
 const CREATION_WRITES = 2;
 /** A voting member also pays for recording that its response was sent, and then that it was lost. */
 const REGISTRATION_WRITES = { member: 3, proxy: 1 } as const;
+const REFUSAL_EVENTS: Readonly<Record<Purpose, RefusalEvent>> = {
+  descriptor: "token refused",
+  registration: "registration refused",
+  report: "report refused",
+  deletion: "deletion refused",
+};
 
 const mintHex = customAlphabet("0123456789abcdef", 32);
 
@@ -106,6 +112,7 @@ class DiscoveryService implements Discovery {
   readonly #registry: Registry;
   readonly #rules: Rules;
   readonly #clock: ExpiryClock;
+  readonly #systemNow: () => number;
   readonly #saveTimer: NodeJS.Timeout;
   readonly #mintToken: () => Token;
   readonly #logger: Logger;
@@ -130,8 +137,9 @@ class DiscoveryService implements Discovery {
     this.#events = new EventLog(logger);
     this.#quotas = new Quotas(options, monotonicNow);
     this.#refusals = new RefusalWriter(registry, this.#quotas, monotonicNow);
+    this.#systemNow = options.now ?? Date.now;
     this.#clock = new ExpiryClock({
-      systemNow: options.now ?? Date.now,
+      systemNow: this.#systemNow,
       monotonicNow,
       savedTime,
       toleranceMs: CLOCK_TOLERANCE_MS,
@@ -302,39 +310,42 @@ class DiscoveryService implements Discovery {
     return { member, index };
   }
 
-  // ---- following the running cluster
+  // ---- signed tokens
 
-  report(token: Token, report: Report, reporter: Reporter): Promise<Changed> {
-    return this.#follow(token, reporter, (cluster, now) =>
-      acceptReport(this.#rules, cluster, report, reporter, now),
-    ).catch((error: unknown) => this.#events.rethrow("report refused", token, reporter, error));
-  }
-
-  resize(token: Token, size: number, caller: Caller): Promise<Changed> {
-    return this.#follow(token, caller, (cluster) => resizeCluster(this.#rules, cluster, size)).catch(
-      (error: unknown) => this.#events.rethrow("resize refused", token, caller, error),
-    );
-  }
-
-  isReportDue(cluster: Cluster): boolean {
-    return isReportDue(cluster, this.#clock.read().latest);
-  }
-
-  /** Uses one index, which raises the DNS serial. */
-  async #follow(
-    token: Token,
-    caller: Caller,
-    rule: (cluster: Cluster, now: number) => Cluster,
-  ): Promise<Changed> {
-    const charge = this.#quotas.chargeFor(caller.from);
-    const { result, index } = await this.#update(token, (stored, { now }) => {
-      const before = this.#mustBeLive(stored, caller);
-      const after = rule(before, now);
-      charge(after, { registrations: registrationsFor(before, after, now) });
-      return { result: { before, after }, states: [after], events: 1 };
+  async accept(request: SignedRequest): Promise<Accepted> {
+    const { message, from } = request;
+    const token = message.token as Token;
+    const charge = this.#quotas.chargeFor(from);
+    const { result, index } = await this.#update(token, (stored, moment) => {
+      const now = this.#now();
+      const old = stateAt(this.#rules, stored, now);
+      const outcome = acceptMessage(this.#rules, old, request, { ...moment, systemNow: this.#systemNow() });
+      const { state, events = 0, registrations = 0, plan } = outcome;
+      const before = isSignedCluster(old) ? old : undefined;
+      const ended = before === undefined && isCluster(stored) ? stored : undefined;
+      const change = { before, after: isCluster(state) ? state : undefined, ended, plan };
+      if (state === old) return { result: change };
+      if (isCluster(state)) charge(state, { registrations, writes: before ? 1 : CREATION_WRITES });
+      return {
+        result: change,
+        states: ended ? [tombstoneOf(this.#rules, ended, now), state] : [state],
+        events,
+      };
+    }).catch(async (error: unknown) => {
+      if (message.purpose !== "registration" || !(error instanceof RefusedError))
+        return this.#events.rethrow(REFUSAL_EVENTS[message.purpose], token, { from }, error);
+      await this.#recordRefusal(registerRequestOf(message, from), error);
+      throw error;
     });
-    this.#events.followed(result.before, result.after, caller);
-    return { cluster: result.after, index };
+    const { before, after, ended, plan } = result;
+    if (ended !== undefined) this.#events.write("token expired", ended, undefined, progressOf(ended));
+    if (after === undefined)
+      this.#events.write("token deleted", before, { from }, before && progressOf(before));
+    else if (before === undefined)
+      this.#events.created(after, { from, ...(after.createdBy && { keyName: after.createdBy }) });
+    if (plan !== undefined) this.#events.registered(plan);
+    if (after !== undefined) this.#events.followed(before, after, { from });
+    return { cluster: after, plan, index };
   }
 
   // ---- lifetime
@@ -349,11 +360,14 @@ class DiscoveryService implements Discovery {
   }
 
   async retire(token: Token, caller?: Caller): ReturnType<Discovery["retire"]> {
-    const { result } = await this.#update(token, (stored, { now, nextIndex }) => ({
-      result: { cluster: this.#mustBeLive(stored, caller), index: nextIndex },
-      states: [deletionOf(this.#rules, token, now)],
-      events: 1,
-    })).catch((error: unknown) => this.#events.rethrow("deletion refused", token, caller, error));
+    const { result } = await this.#update(token, (stored, { now, nextIndex }) => {
+      const cluster = this.#mustBeLive(stored, caller);
+      return {
+        result: { cluster, index: nextIndex },
+        states: [deletionOf(this.#rules, cluster, now)],
+        events: 1,
+      };
+    }).catch((error: unknown) => this.#events.rethrow("deletion refused", token, caller, error));
     this.#events.write("token deleted", result.cluster, caller, progressOf(result.cluster));
     return result;
   }

@@ -6,8 +6,6 @@ import { utf8Decode } from "#lib/bytes/utf8.ts";
 import type { Call } from "#wire/grpc/service.ts";
 import type { PutRequest, PutResponse, RangeRequest, RangeResponse } from "#wire/proto/gen/rpc.ts";
 import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
-import { FOUNDER_HEADER } from "#wire/report/report.ts";
-import { asKey } from "#wire/report/report-key.ts";
 import { keyIn } from "../access/access.ts";
 import { isLarge, pacer } from "../access/pacer.ts";
 import type { MemberId, Token } from "../rules/cluster.ts";
@@ -15,7 +13,7 @@ import { refuseGone } from "../rules/cluster-rules.ts";
 import { CONNECTION_HEADER, connectionNameOf } from "../rules/connection-name.ts";
 import { isMintedToken } from "../rules/domain-name.ts";
 import { newTokenCommand, refuse, TokenGoneError } from "../rules/refusal.ts";
-import { listingOf } from "../rules/reports/current-members.ts";
+import { isSignedToken, refuseSigned } from "../rules/signed/signed-only.ts";
 import { v3NameOf } from "../rules/v3-name.ts";
 import type { Registration, TokenLookup } from "../service/discovery-port.ts";
 import { logFailure } from "../service/log-failure.ts";
@@ -38,20 +36,23 @@ export class RegistryKv {
     this.#services = services;
   }
 
-  /** A missing token has no keys, but the first request for its size fails with an explanation (first-request.ts). */
+  /** A missing or signed token has no keys, but the first request for its size fails with an explanation (first-request.ts). */
   async range(request: RangeRequest, call: Call): Promise<RangeResponse> {
     if (request.key.length === 0) throw RPC_ERRORS.emptyKey;
     const range = tokenRangeOf(request.key, request.rangeEnd);
     // `etcdctl endpoint health` reads this key and treats exactly this error as healthy.
     if (range === undefined) throw latin1Of(request.key) === "health" ? RPC_ERRORS.permissionDenied : OUTSIDE;
     try {
-      const found = await this.#services.discovery.find(range.token);
+      const { discovery } = this.#services;
+      const found: TokenLookup = isSignedToken(range.token)
+        ? { type: "unknown", index: discovery.baseIndex }
+        : await discovery.find(range.token);
       const isForSize = range.isSingle && keyNameOf(request.key)?.type === "size";
       if (found.type !== "live" && isForSize && this.#missing.isFirst(call.remoteAddress))
         refuseMissing(range.token, found);
       if (found.type === "live" && !range.isSingle && isLarge(found.cluster))
         await pacer.turn(this.#services.clients.addressOfCall(call));
-      const pairs = found.type === "live" ? pairsIn(listingOf(found.cluster), range) : [];
+      const pairs = found.type === "live" ? pairsIn(found.cluster, range) : [];
       return answerRange(pairs, request, headerAt(found.index));
     } catch (error) {
       throw this.#rpcErrorOf(error, call);
@@ -70,6 +71,7 @@ export class RegistryKv {
     if (key === undefined) throw NOT_WRITABLE;
     const value = utf8Decode(request.value);
     try {
+      refuseSigned(key.token);
       const { cluster, created, index } =
         key.type === "size"
           ? await this.#putSize(key.token, value, call)
@@ -135,7 +137,6 @@ export class RegistryKv {
       value,
       from,
       connection: connectionNameOf(call.metadata(CONNECTION_HEADER)),
-      founderKey: asKey(call.metadata(FOUNDER_HEADER)),
       discoveryUrls: [],
     });
     metrics.registered(registration.role, registration.created);
@@ -151,6 +152,7 @@ export class RegistryKv {
 
 /** @throws RefusedError explaining why the token is missing. */
 function refuseMissing(token: Token, found: Exclude<TokenLookup, { type: "live" }>): never {
+  refuseSigned(token);
   if (found.type === "gone") return refuseGone(found.tombstone);
   const name = v3NameOf(token) ?? token;
   const lastPart = name.slice(name.lastIndexOf("/") + 1);

@@ -17,6 +17,7 @@ import { RPC_ERRORS, type RpcError } from "#wire/proto/rpc-error.ts";
 import { LARGE_ANSWER_BYTES, pacer } from "../access/pacer.ts";
 import type { ClusterChange } from "../registry/change-listeners.ts";
 import type { Cluster, Token } from "../rules/cluster.ts";
+import { isSignedToken, SIGNED_ONLY } from "../rules/signed/signed-only.ts";
 import type { Discovery, TokenLookup } from "../service/discovery-port.ts";
 import { TokenWaiters } from "../service/token-waiters.ts";
 import { headerAt, keyValueOf, type Pair, pairsIn, type TokenRange, tokenRangeOf } from "./keys.ts";
@@ -133,6 +134,7 @@ export class TokenWatchStream {
   async #create(request: WatchCreateRequest): Promise<void> {
     const range = tokenRangeOf(request.key, request.rangeEnd);
     if (range === undefined) return this.#refuse(OUTSIDE.message);
+    if (isSignedToken(range.token)) return this.#refuse(SIGNED_ONLY);
     if (this.#watches.size >= PER_STREAM_MAX)
       return this.#refuse(`etcdserver: more than ${PER_STREAM_MAX} watches on a stream`);
     if (this.#watches.has(request.watchId) && request.watchId !== 0)

@@ -23,20 +23,19 @@ export interface StatusRefusal {
   readonly reason: string;
 }
 
-export interface StatusReport {
-  /** The value that the next report must quote. */
-  readonly challenge: string;
-  /** Whether the cluster should report even if nothing has changed. */
-  readonly due: boolean;
-  /** RFC 3339. Absent before the first report, like the fields below. */
-  readonly time?: string;
-  readonly public_key?: string;
-  /** The values that the founders registered. A client can compute the original cluster ID from them. */
-  readonly founders?: readonly string[];
+/** The service's own account, without signatures. Machines read `?signed` instead. */
+export interface StatusSigned {
+  /** The end of the founding window. RFC 3339. Absent if the token was created for a running cluster. */
+  readonly found_until?: string | undefined;
+  /** Absent before the first report, like the fields below. */
+  readonly generation?: number | undefined;
+  readonly sequence?: number | undefined;
+  /** RFC 3339. */
+  readonly reported_at?: string | undefined;
 }
 
 export interface TokenStatus {
-  /** `waiting` until `size` members have registered, then `complete`. */
+  /** `waiting` until `size` members have registered or the cluster has reported, then `complete`. */
   readonly state: "waiting" | "complete";
   readonly label?: string | undefined;
   /** The state as a human-readable phrase. */
@@ -61,6 +60,6 @@ export interface TokenStatus {
   /** Absent if the token never expires. */
   readonly expires_at?: string;
   readonly cluster_id?: string | undefined;
-  /** Absent while incomplete. */
-  readonly report?: StatusReport;
+  /** Absent for an open token. */
+  readonly signed?: StatusSigned | undefined;
 }

@@ -6,7 +6,10 @@ import type { Discovery } from "#discovery/service/discovery-port.ts";
 import { codeOf } from "#lib/errors.ts";
 import { Deployment } from "#test/sim/registry/deployment.ts";
 import { writesOf } from "#test/sim/registry/memory-etcd.ts";
+import { TokenKey } from "#wire/signed/token-key.ts";
+import { verifyMessage } from "#wire/signed/verify-message.ts";
 import { BASE_URL, HOUR_MS, idOf, longValueOf, newCluster, request } from "../support/make.ts";
+import { report, member as reported } from "../support/signed-messages.ts";
 
 const MIB = 1024 * 1024;
 const token = "discovery/a" as Token;
@@ -67,6 +70,7 @@ test("a registration limit of 0 means unlimited", () => {
 
 type Attack = (discovery: Discovery, n: number) => Promise<unknown>;
 
+const KEY = new TokenKey();
 const ATTACKS: Readonly<Record<string, Attack>> = {
   "new tokens": (discovery) =>
     discovery.create({
@@ -81,9 +85,10 @@ const ATTACKS: Readonly<Record<string, Attack>> = {
     await discovery.retire(long, caller);
   },
   proxies: (discovery, n) => discovery.register(request(n, { token, from: `2001:db8::${n}` })),
-  resizes: async (discovery, n) => {
-    if (n > 3) await discovery.resize(token, 3 + (n % 2), caller);
-    else await discovery.register(request(n, { token, from, value: longValueOf(n) }));
+  reports: (discovery, n) => {
+    const members = Array.from({ length: 50 }, (_, at) => reported(at + (n % 2)));
+    const signed = verifyMessage(KEY.token, KEY.sign(report(0, n, { members })));
+    return discovery.accept({ ...signed, from, creator: () => caller });
   },
   removals: async (discovery) => {
     await discovery.register(request(1, { token, from }));

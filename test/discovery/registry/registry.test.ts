@@ -71,7 +71,7 @@ function register(registry: Registry, token: Token, n: number, changes: Partial<
 }
 
 function retire(registry: Registry, token: Token) {
-  const tombstone = deletionOf(rules(), token, NOW);
+  const tombstone = deletionOf(rules(), { token }, NOW);
   return registry.update(token, () => ({ result: tombstone, states: [tombstone], events: 1 }));
 }
 

@@ -1,9 +1,10 @@
 /** The rules against a slow and obvious model, on random requests. */
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { type Cluster, initialCluster, isSealed, type MemberId, votersOf } from "#discovery/rules/cluster.ts";
+import { type Cluster, isSealed, type MemberId, votersOf } from "#discovery/rules/cluster.ts";
 import { markResponseLost, registerMember, removeMember } from "#discovery/rules/cluster-rules.ts";
 import { answerFromHistory } from "#discovery/rules/poll-answer.ts";
+import { initialCluster } from "#discovery/rules/signed/current-members.ts";
 import { unreachable } from "#lib/assert.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { NOW, newCluster, request } from "../support/make.ts";

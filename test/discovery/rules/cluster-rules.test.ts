@@ -1,12 +1,6 @@
 /** One test for each sentence of docs/reference/protocol.md that is a rule. */
 import { describe, expect, test } from "vitest";
-import {
-  type Cluster,
-  initialCluster,
-  isSealed,
-  type MemberId,
-  type Token,
-} from "#discovery/rules/cluster.ts";
+import { type Cluster, isSealed, type MemberId, type Token } from "#discovery/rules/cluster.ts";
 import {
   createCustomCluster,
   EXTRAS_MAX,
@@ -23,6 +17,7 @@ import {
 } from "#discovery/rules/cluster-rules.ts";
 import { memberIdOf } from "#discovery/rules/member-id.ts";
 import type { RegisterRequest } from "#discovery/rules/requests.ts";
+import { initialCluster } from "#discovery/rules/signed/current-members.ts";
 import { warningsOf } from "#discovery/rules/warnings.ts";
 import {
   addressOf,

@@ -12,7 +12,7 @@ export const FUZZERS: Readonly<Record<string, Fuzzer>> = {
   http2: async (seed) => (await import("./http2.ts")).fuzzHttp2(seed),
   dns: async (seed) => (await import("./dns.ts")).fuzzDns(seed),
   tokens: async (seed) => (await import("./tokens.ts")).fuzzTokens(seed),
-  reports: async (seed) => (await import("./reports.ts")).fuzzReports(seed),
+  signed: async (seed) => (await import("./signed.ts")).fuzzSigned(seed),
   json: async (seed) => (await import("./json.ts")).fuzzJson(seed),
   "v3-calls": async (seed) => (await import("./v3-calls.ts")).fuzzV3Calls(seed),
 };

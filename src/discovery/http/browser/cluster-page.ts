@@ -4,7 +4,6 @@ import { html } from "hono/html";
 import {
   type Cluster,
   hasRegistered,
-  initialCluster,
   isSealed,
   type Member,
   type RefusedRegistration,
@@ -15,15 +14,16 @@ import { openRefusals } from "#discovery/rules/refused-registrations.ts";
 import {
   currentMembers,
   currentVoters,
+  initialCluster,
   isFollowed,
   vacanciesOf,
   wantedSizeOf,
-} from "#discovery/rules/reports/current-members.ts";
+} from "#discovery/rules/signed/current-members.ts";
 import { ONE_MACHINE_ONLY, warningsOf } from "#discovery/rules/warnings.ts";
 import { plural } from "#lib/plural.ts";
 import { shellQuoted } from "#lib/shell-quoted.ts";
 import { truncate } from "#lib/truncate.ts";
-import type { ReportedMember } from "#wire/report/report.ts";
+import type { ReportedMember } from "#wire/signed/messages.ts";
 import { copyable } from "#wire/web/copyable.ts";
 import type { Markup, PageContent } from "#wire/web/page.ts";
 import { badge, banner, sentence, type Tone, verdict } from "#wire/web/status.ts";
@@ -112,10 +112,7 @@ function labelled({ label }: Cluster, detail: string): Markup | string {
 function currentMembersOf({ cluster, now }: ClusterView): Markup {
   const members = currentMembers(cluster);
   const shown = fitting(members, rowTextOf);
-  const source =
-    cluster.report === undefined
-      ? "These are the founders. The cluster has not reported yet."
-      : html`Reported by the cluster ${agoText(cluster.report.at, now)}.`;
+  const source = html`Reported by the cluster ${agoText(cluster.signed?.reportedAt ?? now, now)}.`;
   return html`<p class="hint">${source}</p><ol class="members">${shown.map(currentRowOf)}</ol>${more(members.length - shown.length)}`;
 }
 

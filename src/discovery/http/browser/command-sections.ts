@@ -1,7 +1,7 @@
 /** The two sections of a token's page that offer commands: start the members, and use the cluster. */
 import { html } from "hono/html";
 import { type Cluster, hasRegistered, isSealed } from "#discovery/rules/cluster.ts";
-import { currentVoters, isFollowed } from "#discovery/rules/reports/current-members.ts";
+import { currentVoters, isFollowed } from "#discovery/rules/signed/current-members.ts";
 import { shellQuoted } from "#lib/shell-quoted.ts";
 import { copyable } from "#wire/web/copyable.ts";
 import type { Markup } from "#wire/web/page.ts";

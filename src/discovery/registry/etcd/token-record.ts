@@ -5,7 +5,9 @@
 
 import type { Cluster, Token, Tombstone } from "#discovery/rules/cluster.ts";
 import { isCluster } from "#discovery/rules/cluster-rules.ts";
+import { messageIn } from "#discovery/rules/signed/stored-messages.ts";
 import { isJsonObject, parseJsonObject } from "#lib/json-object.ts";
+import type { Envelope, Purpose } from "#wire/signed/messages.ts";
 
 /** Raise this only for a change that older front ends would misread. They then refuse the value. */
 export const FORMAT = 1;
@@ -56,27 +58,29 @@ const member = shape({
   discoveryUrl: optional(text),
   answered: oneOf(true, false),
   connection: optional(text),
-  founderKey: optional(text),
 });
 
-const report = shape({
-  publicKey: text,
-  clusterId: text,
-  members: listOf(
-    shape({
-      id: text,
-      name: text,
-      peerUrls: listOf(text),
-      clientUrls: listOf(text),
-      isLearner: oneOf(true, false),
-    }),
-  ),
-  count: integer,
-  at: isTime,
+function envelope(purpose: Purpose): Check {
+  const isEnvelope = shape({ key: text, message: text, signature: text });
+  return (value) => {
+    try {
+      return isEnvelope(value) && messageIn(purpose, value as Envelope) !== undefined;
+    } catch {
+      return false;
+    }
+  };
+}
+
+const signed = shape({
+  descriptor: optional(envelope("descriptor")),
+  registrations: listOf(envelope("registration")),
+  report: optional(envelope("report")),
+  reportedAt: optional(isTime),
 });
 
 const cluster = shape({
-  kind: oneOf("minted", "custom"),
+  // An older front end refuses the kind `signed`. It would let anybody change a custom token.
+  kind: oneOf("minted", "signed", "custom"),
   size: integer,
   createdIndex: integer,
   createdAt: isTime,
@@ -90,8 +94,7 @@ const cluster = shape({
   members: listOf(member),
   removed: listOf(shape({ id: text, createdIndex: integer, removedIndex: integer })),
   sealedIndex: optional(integer),
-  report: optional(report),
-  wantedSize: optional(integer),
+  signed: optional(signed),
 });
 
 const tombstone = shape({

@@ -1,12 +1,12 @@
 /** The registry's row types and their conversion to domain values. */
 import type {
-  AcceptedReport,
   Cluster,
   Member,
   MemberId,
   Protocol,
   RefusedRegistration,
   RemovedMember,
+  SignedMessages,
   Token,
   Tombstone,
 } from "#discovery/rules/cluster.ts";
@@ -28,8 +28,7 @@ export interface ClusterRow {
   readonly created_by: string | null;
   readonly owner_key_hash: string | null;
   readonly refusals: string | null;
-  readonly report: string | null;
-  readonly wanted_size: number | null;
+  readonly signed: string | null;
 }
 
 export interface MemberRow {
@@ -44,7 +43,6 @@ export interface MemberRow {
   readonly answered: 0 | 1;
   readonly protocol: Protocol;
   readonly connection: string | null;
-  readonly founder_key: string | null;
 }
 
 export interface RemovedRow {
@@ -60,7 +58,7 @@ export function toCluster(
 ): Cluster {
   return {
     token: row.token as Token,
-    kind: row.kind,
+    kind: row.signed === null ? row.kind : "signed",
     size: row.size,
     createdIndex: row.created_index,
     createdAt: row.created_at,
@@ -74,8 +72,7 @@ export function toCluster(
     members,
     removed,
     sealedIndex: row.sealed_index ?? undefined,
-    report: row.report === null ? undefined : (JSON.parse(row.report) as AcceptedReport),
-    wantedSize: row.wanted_size ?? undefined,
+    signed: row.signed === null ? undefined : (JSON.parse(row.signed) as SignedMessages),
   };
 }
 
@@ -92,7 +89,6 @@ export function toMember(row: MemberRow): Member {
     discoveryUrl: row.discovery_url ?? undefined,
     answered: row.answered === 1,
     connection: row.connection ?? undefined,
-    founderKey: row.founder_key ?? undefined,
   };
 }
 

@@ -34,7 +34,7 @@ export interface Statements {
   readonly seal: Database.Statement<[number | null, number]>;
   readonly setExpiry: Database.Statement<[number | null, number]>;
   readonly setRefusals: Database.Statement<[string, number]>;
-  readonly setReport: Database.Statement<[string | null, number | null, number]>;
+  readonly setSigned: Database.Statement<[string, number]>;
   readonly deleteCluster: Database.Statement<[number]>;
   readonly members: Database.Statement<[number], MemberRow>;
   readonly insertMember: Database.Statement<
@@ -50,7 +50,6 @@ export interface Statements {
       string | null,
       number,
       string,
-      string | null,
       string | null,
     ]
   >;
@@ -85,15 +84,15 @@ export function prepareStatements(db: Database.Database): Statements {
       "SELECT * FROM clusters WHERE expires_at <= ? AND gone_at IS NULL ORDER BY expires_at LIMIT ?",
     ),
     insertCluster: db.prepare(
-      "INSERT INTO clusters VALUES (?, ?, ?, ?, ?, ?, ?, ?, NULL, NULL, NULL, ?, ?, ?, ?, NULL, NULL, NULL)",
+      "INSERT INTO clusters VALUES (?, ?, ?, ?, ?, ?, ?, ?, NULL, NULL, NULL, ?, ?, ?, ?, NULL, NULL)",
     ),
     seal: db.prepare("UPDATE clusters SET sealed_index = ? WHERE created_index = ?"),
     setExpiry: db.prepare("UPDATE clusters SET expires_at = ? WHERE created_index = ?"),
     setRefusals: db.prepare("UPDATE clusters SET refusals = ? WHERE created_index = ?"),
-    setReport: db.prepare("UPDATE clusters SET report = ?, wanted_size = ? WHERE created_index = ?"),
+    setSigned: db.prepare("UPDATE clusters SET signed = ? WHERE created_index = ?"),
     deleteCluster: db.prepare("DELETE FROM clusters WHERE created_index = ?"),
     members: db.prepare("SELECT * FROM members WHERE cluster = ? ORDER BY created_index"),
-    insertMember: db.prepare("INSERT INTO members VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)"),
+    insertMember: db.prepare("INSERT INTO members VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)"),
     updateMember: db.prepare(
       "UPDATE members SET member_id = ?, protocol = ?, discovery_url = ?, client = ?, answered = ?, connection = ? WHERE cluster = ? AND created_index = ?",
     ),
@@ -101,7 +100,7 @@ export function prepareStatements(db: Database.Database): Statements {
     removed: db.prepare("SELECT * FROM removed_members WHERE cluster = ? ORDER BY removed_index"),
     insertRemoved: db.prepare("INSERT INTO removed_members VALUES (?, ?, ?, ?)"),
     setTombstone: db.prepare(
-      "UPDATE clusters SET gone_reason = ?, gone_at = ?, forget_at = ?, domain_path = NULL, refusals = NULL, report = NULL WHERE created_index = ?",
+      "UPDATE clusters SET gone_reason = ?, gone_at = ?, forget_at = ?, domain_path = NULL, refusals = NULL, signed = NULL WHERE created_index = ?",
     ),
     deleteMembers: db.prepare("DELETE FROM members WHERE cluster = ?"),
     deleteRemoved: db.prepare("DELETE FROM removed_members WHERE cluster = ?"),

@@ -29,6 +29,8 @@ import { TokenIndex } from "./token-index.ts";
 const PROBE_BYTES = 64 * 1024;
 /** A page of clusters ends once it has this many members. */
 const PAGE_MEMBERS = 2000;
+/** This many characters of signed messages count as one member. */
+const MEMBER_LENGTH = 200;
 
 /**
  * Opens or creates the registry file and migrates it to the newest schema.
@@ -271,7 +273,7 @@ export class SqliteStore implements Store {
       sql.insertCluster.run(
         after.createdIndex,
         after.token,
-        after.kind,
+        after.kind === "minted" ? "minted" : "custom",
         after.size,
         after.createdAt,
         after.expiresAt ?? null,
@@ -291,12 +293,7 @@ export class SqliteStore implements Store {
       sql.setExpiry.run(after.expiresAt ?? null, after.createdIndex);
     if (before?.refusals !== after.refusals)
       sql.setRefusals.run(JSON.stringify(after.refusals ?? []), after.createdIndex);
-    if (before?.report !== after.report || before?.wantedSize !== after.wantedSize)
-      sql.setReport.run(
-        after.report ? JSON.stringify(after.report) : null,
-        after.wantedSize ?? null,
-        after.createdIndex,
-      );
+    if (before?.signed !== after.signed) sql.setSigned.run(JSON.stringify(after.signed), after.createdIndex);
     this.#saveMembers(after.createdIndex, before?.members ?? [], after.members);
     for (const removed of after.removed.slice(before?.removed.length ?? 0))
       sql.insertRemoved.run(removed.removedIndex, after.createdIndex, removed.id, removed.createdIndex);
@@ -340,7 +337,6 @@ export class SqliteStore implements Store {
         member.answered ? 1 : 0,
         member.protocol,
         member.connection ?? null,
-        member.founderKey ?? null,
       );
     }
   }
@@ -359,7 +355,7 @@ export class SqliteStore implements Store {
     for (const row of rows) {
       if (members >= PAGE_MEMBERS) break;
       const cluster = this.#loadCluster(row);
-      members += cluster.members.length + (cluster.report?.members.length ?? 0);
+      members += cluster.members.length + (row.signed?.length ?? 0) / MEMBER_LENGTH;
       clusters.push(cluster);
     }
     return clusters;

@@ -1,9 +1,8 @@
 /** Every page and state of the discovery service. */
 import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import type { TokenStatus } from "#wire/discovery/token-status.ts";
-import { encodeReport, SIGNATURE_HEADER } from "#wire/report/report.ts";
-import { newKey, publicKeyOf, signatureOf } from "#wire/report/report-key.ts";
+import { descriptor, member, registration, report } from "#test/discovery/support/signed-messages.ts";
+import { TokenKey, type Unsigned } from "#wire/signed/token-key.ts";
 import { type Service, startService } from "./service.ts";
 import { unfold, type Visitor } from "./tour.ts";
 
@@ -100,29 +99,23 @@ async function tourGuarded({ open, take }: Visitor, service: Service): Promise<v
   await page.getByRole("button", { name: "Create token" }).click();
   await page.getByText("Save the owner key").waitFor();
   await take("service-owner-key");
-  const ownerKey = await page.locator("pre").innerText();
   await page.getByRole("link", { name: "Continue to the token" }).click();
   await page.getByText("Waiting for the first member").waitFor();
-  for (const at of [1, 2, 3]) await service.register(page.url(), `infra${at}`, at);
-  await report(page.url(), ownerKey);
+
+  const key = new TokenKey();
+  const url = `${service.url}/${key.token}`;
+  const post = async (message: Unsigned): Promise<void> => {
+    const [body, headers] = [JSON.stringify(key.sign(message)), { Authorization: `Bearer ${KEY}` }];
+    const response = await fetch(`${url}?signed`, { method: "POST", body, headers });
+    if (!response.ok) throw new Error(await response.text());
+  };
+  await post(descriptor(Date.now()));
+  await post(registration(Date.now(), 1));
+  await page.goto(url);
+  await take("service-signed");
+  await post(
+    report(Date.now(), 1, { members: [1, 2, 3, 4].map((at) => member(at, { isLearner: at === 4 })) }),
+  );
   await page.reload();
   await take("service-followed");
-}
-
-/** Reports three voters and a learner, as a running cluster does. */
-async function report(url: string, ownerKey: string): Promise<void> {
-  const status = (await (await fetch(`${url}?status`)).json()) as TokenStatus;
-  const members = [1, 2, 3, 4].map((at) => ({
-    id: `a${at}`,
-    name: `infra${at}`,
-    peerUrls: [`http://10.0.1.1${at}:2380`],
-    clientUrls: [`http://10.0.1.1${at}:2379`],
-    isLearner: at === 4,
-  }));
-  const key = newKey();
-  const [challenge, clusterId] = [status.report?.challenge ?? "", status.cluster_id ?? "c"];
-  const body = encodeReport({ challenge, publicKey: publicKeyOf(key), clusterId, members });
-  const headers = { [SIGNATURE_HEADER]: signatureOf(body, key), Authorization: `Bearer ${ownerKey}` };
-  const response = await fetch(`${url}?report`, { method: "POST", body, headers });
-  if (!response.ok) throw new Error(await response.text());
 }

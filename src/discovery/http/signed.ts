@@ -1,0 +1,79 @@
+/** Serves `GET /TOKEN?signed` and `POST /TOKEN?signed`. */
+import { hasCode, RefusedError } from "#lib/errors.ts";
+import { parseJsonObject } from "#lib/json-object.ts";
+import type { SignedState } from "#wire/signed/messages.ts";
+import { verifyMessage } from "#wire/signed/verify-message.ts";
+import { isLarge, pacer } from "../access/pacer.ts";
+import type { Token } from "../rules/cluster.ts";
+import { refuseGone } from "../rules/cluster-rules.ts";
+import { refuse, TokenGoneError } from "../rules/refusal.ts";
+import type { Caller } from "../rules/requests.ts";
+import { isSignedCluster } from "../rules/signed/accept-message.ts";
+import type { HttpContext, HttpMiddleware } from "./context.ts";
+import { credentialsOf } from "./credentials.ts";
+import { keyNamesOf } from "./key-path.ts";
+import { bodyText, queryOf } from "./parameters.ts";
+import type { HttpServices } from "./services.ts";
+import { V2Refusal, v2Response } from "./v2-error.ts";
+
+const NO_MESSAGES: SignedState = { registrations: [] };
+
+/** Passes on all other requests. */
+export function serveSigned(services: HttpServices): HttpMiddleware {
+  return async (c, next) => {
+    if (!c.req.url.includes("signed") || !queryOf(c).has("signed")) return next();
+    const [key] = keyNamesOf(c.req.path) ?? [];
+    if (key?.kind !== "signed" || key.node.type !== "directory")
+      throw new V2Refusal("invalidField", "?signed needs the URL of a signed token, which has 48 hex digits");
+    // No client waits from an error's index, so a refusal needs no read of its own.
+    c.set("readIndex", services.discovery.baseIndex);
+    const serve = c.req.method === "POST" ? post : read;
+    const { signed = NO_MESSAGES, index } = await serve(services, c, key.token).catch(rethrow);
+    const { descriptor, registrations, report } = signed;
+    return v2Response(
+      200,
+      JSON.stringify({ descriptor, registrations, report } satisfies SignedState),
+      index,
+    );
+  };
+}
+
+interface Answer {
+  readonly signed: SignedState | undefined;
+  readonly index: number;
+}
+
+async function read({ discovery, clients }: HttpServices, c: HttpContext, token: Token): Promise<Answer> {
+  const found = await discovery.find(token);
+  if (found.type !== "live") return refuseGone(found.tombstone);
+  if (!isSignedCluster(found.cluster)) return refuseGone(undefined);
+  if (isLarge(found.cluster)) await pacer.turn(clients.addressOf(c));
+  return { signed: found.cluster.signed, index: found.index };
+}
+
+async function post(services: HttpServices, c: HttpContext, token: Token): Promise<Answer> {
+  const { access, discovery, metrics, rateLimit } = services;
+  const credentials = credentialsOf(services, c);
+  const { from } = credentials;
+  rateLimit.admit(from, "signed messages");
+  const body =
+    parseJsonObject(await bodyText(c)) ??
+    refuse("value_malformed", "the body is not a JSON object; expected key, message and signature");
+  const verified = verifyMessage(token, body);
+  const creator = (): Caller => access.creator(credentials, "pass it with --access-key-file");
+  const { cluster, plan, index } = await discovery.accept({ ...verified, from, creator });
+  if (plan !== undefined) metrics.registered(plan.role, plan.created);
+  return { signed: cluster?.signed, index };
+}
+
+/** Here 404 means that the token may come back, and 409 only that a report is not newer. */
+function rethrow(error: unknown): never {
+  if (error instanceof TokenGoneError)
+    throw new V2Refusal(
+      error.code === "token_retired" ? "deleted" : "keyNotFound",
+      error.messageWithAdvice("", true),
+    );
+  if (error instanceof RefusedError && (hasCode(error, "domain_taken") || hasCode(error, "member_exists")))
+    throw new V2Refusal("readOnly", error.message);
+  throw error;
+}

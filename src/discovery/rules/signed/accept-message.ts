@@ -1,0 +1,233 @@
+/** Decides what a verified message does to its token. Like cluster-rules.ts, it throws a RefusedError or returns the new state. */
+import { formatDuration } from "#lib/flags/flags.ts";
+import {
+  CLOCK_SKEW_MAX_MS,
+  type Deletion,
+  type Descriptor,
+  isNewer,
+  type Message,
+  type Report,
+  type SignedRegistration,
+  sameMembers,
+} from "#wire/signed/messages.ts";
+import { type Cluster, isSealed, type SignedMessages, type Token, type Tombstone } from "../cluster.ts";
+import {
+  checkSize,
+  createCluster,
+  deletionOf,
+  isCluster,
+  type Moment,
+  type RegistrationPlan,
+  type Rules,
+  refuseGone,
+  registerMember,
+  type TokenState,
+  VALUES_LENGTH_MAX,
+} from "../cluster-rules.ts";
+import { memberIdOf } from "../member-id.ts";
+import { VALUE_LENGTH_MAX } from "../member-value.ts";
+import { parsePeerUrl } from "../peer-url.ts";
+import { refuse } from "../refusal.ts";
+import type { RegisterRequest, SignedRequest } from "../requests.ts";
+import { wantedSizeOf } from "./current-members.ts";
+import { descriptorOf, messageIn, reportOf } from "./stored-messages.ts";
+
+/** A report of an unchanged cluster is free this long after the last one. */
+const RENEWAL_MS = 60_000;
+
+export interface SignedMoment extends Moment {
+  /** The system's clock, which clients see in the Date header. `now` ignores a correction for an hour. */
+  readonly systemNow: number;
+}
+
+export interface Outcome {
+  /** The token afterwards. It is the input object itself if nothing needs to be stored. */
+  readonly state: Cluster | Tombstone;
+  /** The number of indexes used. Default: 0. */
+  readonly events?: number;
+  /** What the message counts as for `--registration-limit`. Default: 0. */
+  readonly registrations?: number;
+  /** Set if the message added a founder. */
+  readonly plan?: RegistrationPlan;
+}
+
+type Live = Cluster & { readonly signed: SignedMessages };
+
+/** Returns false for a custom token that took this name before signed tokens existed. */
+export function isSignedCluster(state: TokenState): state is Live {
+  return isCluster(state) && state.signed !== undefined;
+}
+
+/** @param state The token's state, with expiry applied. */
+export function acceptMessage(
+  rules: Rules,
+  state: TokenState,
+  request: SignedRequest,
+  moment: SignedMoment,
+): Outcome {
+  const { message } = request;
+  if (!isSignedCluster(state)) return create(rules, isCluster(state) ? undefined : state, request, moment);
+  switch (message.purpose) {
+    case "descriptor":
+      return { state };
+    case "registration":
+      return register(state, message, request, moment);
+    case "report":
+      return follow(rules, state, message, request, moment);
+    case "deletion":
+      return retire(rules, state, message, moment);
+    default:
+      return message satisfies never;
+  }
+}
+
+function create(
+  rules: Rules,
+  tombstone: Tombstone | undefined,
+  request: SignedRequest,
+  moment: SignedMoment,
+): Outcome {
+  const { message, envelope } = request;
+  if (message.purpose === "registration" || message.purpose === "deletion") return refuseGone(tombstone);
+  if (tombstone?.reason === "deleted" && (message.purpose === "report" || message.time <= tombstone.at))
+    refuseGone(tombstone);
+  if (message.purpose === "report" || message.time > moment.systemNow) checkClock(message, moment);
+  else if (moment.systemNow - message.time > CLOCK_SKEW_MAX_MS) {
+    // A descriptor without a window is valid only while its time is current.
+    if (message.foundUntil === 0) checkClock(message, moment);
+    checkWindow(message, moment);
+  }
+  const { token, size, label, domain, clientPort } = message;
+  const settings = { size, label, clientPort, ...(domain !== undefined && { domain }) };
+  const cluster: Live = {
+    ...createCluster(rules, token as Token, { ...settings, caller: request.creator(), baseUrl: "" }, moment),
+    kind: "signed",
+    signed: { registrations: [], ...(message.purpose === "descriptor" && { descriptor: envelope }) },
+  };
+  if (message.purpose === "descriptor") return { state: cluster, events: 1 };
+  return follow(rules, { ...cluster, expiresAt: undefined }, message, request, moment);
+}
+
+/** Returns the registration as the discovery protocols would carry it. etcd's cluster token is the bare token, as in v3. */
+export function registerRequestOf(
+  { token, name, peerUrls }: SignedRegistration,
+  from: string,
+): RegisterRequest {
+  return {
+    token: token as Token,
+    protocol: "v3",
+    id: memberIdOf(peerUrls, token),
+    value: peerUrls
+      .toSorted()
+      .map((url) => `${name}=${url}`)
+      .join(","),
+    from,
+    discoveryUrls: [],
+  };
+}
+
+function register(
+  cluster: Live,
+  message: SignedRegistration,
+  { envelope, from }: SignedRequest,
+  moment: SignedMoment,
+): Outcome {
+  const descriptor = descriptorOf(cluster);
+  if (descriptor === undefined || isSealed(cluster)) return { state: cluster };
+  checkClock(message, moment);
+  checkWindow(descriptor, moment);
+  const plan = registerMember(cluster, registerRequestOf(message, from), moment);
+  const earlier = cluster.signed.registrations[plan.rank];
+  if (earlier !== undefined && message.time <= messageIn("registration", earlier).time)
+    return { state: cluster };
+  const registrations = cluster.signed.registrations.toSpliced(plan.rank, 1, envelope);
+  const length = registrations.reduce((sum, each) => sum + each.message.length, 0);
+  if (length > VALUES_LENGTH_MAX)
+    refuse(
+      "too_many_members",
+      `the registrations would be ${length} characters long, more than ${VALUES_LENGTH_MAX} for one token: give each member one short peer URL`,
+    );
+  const state = { ...plan.cluster, signed: { ...cluster.signed, registrations } };
+  return { state, events: plan.created ? 1 : 0, registrations: costOf(envelope.message), plan };
+}
+
+function follow(
+  rules: Rules,
+  cluster: Live,
+  report: Report,
+  { envelope }: SignedRequest,
+  { now, nextIndex }: Moment,
+): Outcome {
+  const last = reportOf(cluster);
+  if (last !== undefined && !isNewer(report, last))
+    refuse(
+      "report_stale",
+      `the token has report ${last.sequence} of generation ${last.generation}, so report ${report.sequence} of generation ${report.generation} is not newer; read the token and the members again`,
+    );
+  // A lower --max-size must not stop the reports of an existing cluster.
+  if (report.size !== wantedSizeOf(cluster)) checkSize(rules, report.size);
+  for (const { peerUrls, clientUrls } of report.members) {
+    for (const url of peerUrls) parsePeerUrl(url);
+    for (const url of clientUrls) parsePeerUrl(url, "client");
+  }
+  const state = {
+    ...cluster,
+    expiresAt: expiryAfterReport(rules, cluster, now),
+    sealedIndex: cluster.sealedIndex ?? nextIndex,
+    signed: { ...cluster.signed, report: envelope, reportedAt: now },
+  };
+  if (last?.size !== report.size || !sameMembers(report.members, last.members))
+    return { state, events: 1, registrations: costOf(envelope.message) };
+  // A renewal leaves the DNS serial alone. It is free, so that a busy neighbour behind the same NAT cannot make a token expire.
+  const { reportedAt = 0 } = cluster.signed;
+  const isDue = Math.abs(now - reportedAt) >= Math.min(RENEWAL_MS, (rules.reportTtlMs ?? Infinity) / 4);
+  const isPadded = costOf(envelope.message) > costOf(cluster.signed.report?.message ?? "");
+  return { state, registrations: isDue && !isPadded ? 0 : costOf(envelope.message) };
+}
+
+function retire(rules: Rules, cluster: Live, deletion: Deletion, moment: SignedMoment): Outcome {
+  checkClock(deletion, moment);
+  const createdAt = descriptorOf(cluster)?.time ?? 0;
+  if (deletion.time < createdAt)
+    refuse(
+      "wrong_clock",
+      `the deletion was signed at ${isoTime(deletion.time)}, before the token was created at ${isoTime(createdAt)}; check this machine's clock, and try again`,
+    );
+  return { state: deletionOf(rules, cluster, moment.now), events: 1 };
+}
+
+/** A message uses the disk as that many of the longest registrations do. */
+function costOf(text: string): number {
+  return Math.ceil(text.length / VALUE_LENGTH_MAX);
+}
+
+/** A report does not undo an extension. */
+function expiryAfterReport(
+  { reportTtlMs }: Rules,
+  { domain, expiresAt = 0 }: Cluster,
+  now: number,
+): number | undefined {
+  if (reportTtlMs === undefined || domain !== undefined) return undefined;
+  return Math.max(expiresAt, now + Math.round(reportTtlMs));
+}
+
+/** Anybody with the URL can read a message, and must not be able to use it much later. */
+function checkClock({ purpose, time }: Message, { systemNow }: SignedMoment): void {
+  if (Math.abs(time - systemNow) <= CLOCK_SKEW_MAX_MS) return;
+  refuse(
+    "wrong_clock",
+    `the ${purpose} was signed at ${isoTime(time)}, but the service's clock says ${isoTime(systemNow)}, and the two may differ by ${formatDuration(CLOCK_SKEW_MAX_MS)}; correct the wrong clock, and try again`,
+  );
+}
+
+function checkWindow({ foundUntil }: Descriptor, { systemNow }: SignedMoment): void {
+  if (systemNow <= foundUntil) return;
+  refuse(
+    "window_ended",
+    `${foundUntil === 0 ? "this token has no founding window" : `the founding window ended at ${isoTime(foundUntil)}`}; for a new cluster, get a token with \`quorate new --signed\`; for a running one, use \`quorate adopt\``,
+  );
+}
+
+function isoTime(ms: number): string {
+  return new Date(ms).toISOString();
+}

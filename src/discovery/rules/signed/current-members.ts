@@ -1,0 +1,57 @@
+/** A cluster as it is today: its last report, or else its founders. Pure. */
+import { clusterId, formatId } from "#wire/proto/member-id.ts";
+import type { ReportedMember } from "#wire/signed/messages.ts";
+import { type Cluster, hasRegistered, isSealed, votersOf } from "../cluster.ts";
+import { reportOf } from "./stored-messages.ts";
+
+/** Includes learners, but not proxies. */
+export function currentMembers(cluster: Cluster): readonly ReportedMember[] {
+  return (
+    reportOf(cluster)?.members ??
+    votersOf(cluster).map(({ id, name, peerUrls }) => ({
+      id,
+      name,
+      peerUrls,
+      clientUrls: [],
+      isLearner: false,
+    }))
+  );
+}
+
+export function currentVoters(cluster: Cluster): readonly ReportedMember[] {
+  return currentMembers(cluster).filter(({ isLearner }) => !isLearner);
+}
+
+/** The number of voting members up to which new machines may join. */
+export function wantedSizeOf(cluster: Cluster): number {
+  return reportOf(cluster)?.size ?? cluster.size;
+}
+
+export function vacanciesOf(cluster: Cluster): number {
+  return Math.max(0, wantedSizeOf(cluster) - currentVoters(cluster).length);
+}
+
+/** Whether the token describes a running cluster, and no longer its bootstrap. */
+export function isFollowed({ signed }: Cluster): boolean {
+  return signed?.report !== undefined;
+}
+
+/** Undefined while a founder has not registered, because members that start through DNS compute other IDs. */
+export function clusterIdOf(cluster: Cluster): string | undefined {
+  if (isFollowed(cluster)) return reportOf(cluster)?.clusterId;
+  const founders = votersOf(cluster);
+  if (!isSealed(cluster) || !founders.every(hasRegistered)) return undefined;
+  return formatId(clusterId(founders.map(({ id }) => BigInt(`0x${id}`))));
+}
+
+/** Returns the value for `--initial-cluster`, or undefined while the cluster is incomplete. */
+export function initialCluster(cluster: Cluster): string | undefined {
+  if (!isSealed(cluster)) return undefined;
+  const voters = currentVoters(cluster);
+  const pairs = voters.flatMap(({ id, name, peerUrls }, at) => {
+    // etcd's member API allows names that `--initial-cluster` cannot express.
+    const isUsable = /^[^=,\uFFFD]+$/.test(name) && voters.findIndex((each) => each.name === name) === at;
+    return peerUrls.map((url) => `${isUsable ? name : id}=${url}`);
+  });
+  return pairs.join(",");
+}

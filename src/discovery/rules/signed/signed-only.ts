@@ -1,0 +1,16 @@
+/** Keeps etcd's discovery protocols, which carry no signature, away from signed tokens. Pure. */
+import { SIGNED_TOKEN } from "#wire/signed/messages.ts";
+import type { Token } from "../cluster.ts";
+import { refuse } from "../refusal.ts";
+
+export const SIGNED_ONLY =
+  'this is a signed token, which etcd cannot use by itself; start etcd with `quorate join --discovery "$JOIN_URL" -- etcd …`';
+
+export function isSignedToken(text: string): text is Token {
+  return SIGNED_TOKEN.test(text);
+}
+
+/** The token's form decides, so the answer is the same before the token exists. @throws RefusedError signed_only. */
+export function refuseSigned(token: string): void {
+  if (isSignedToken(token)) refuse("signed_only", SIGNED_ONLY);
+}

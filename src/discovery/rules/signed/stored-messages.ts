@@ -1,0 +1,24 @@
+/** Reads the messages that a signed token has stored. They were verified when they arrived. Pure. */
+import { assert } from "#lib/assert.ts";
+import type { Descriptor, Envelope, Message, MessageOf, Purpose, Report } from "#wire/signed/messages.ts";
+import { parseMessage } from "#wire/signed/parse-message.ts";
+import type { Cluster } from "../cluster.ts";
+
+const parsed = new WeakMap<Envelope, Message>();
+
+/** Throws if the store has damaged the envelope. */
+export function messageIn<P extends Purpose>(purpose: P, envelope: Envelope): MessageOf<P> {
+  const message = parsed.get(envelope) ?? parseMessage(envelope.message);
+  parsed.set(envelope, message);
+  assert(message.purpose === purpose, () => `a ${message.purpose} is stored as a ${purpose}`);
+  return message as MessageOf<P>;
+}
+
+/** Undefined for an open token, and for one that a report has created. */
+export function descriptorOf({ signed }: Pick<Cluster, "signed">): Descriptor | undefined {
+  return signed?.descriptor && messageIn("descriptor", signed.descriptor);
+}
+
+export function reportOf({ signed }: Cluster): Report | undefined {
+  return signed?.report && messageIn("report", signed.report);
+}

@@ -1,0 +1,273 @@
+/** What each signed message does to its token, and what the token shows afterwards. */
+import { expect, test } from "vitest";
+import { bearer } from "#client/http/token-service.ts";
+import { clusterRecords } from "#discovery/dns/cluster-records.ts";
+import { tokenSummary } from "#discovery/http/token-summary.ts";
+import type { Token } from "#discovery/rules/cluster.ts";
+import type { TokenStatus } from "#wire/discovery/token-status.ts";
+import { CLOCK_SKEW_MAX_MS, type Envelope, type SignedState } from "#wire/signed/messages.ts";
+import { TokenKey, type Unsigned } from "#wire/signed/token-key.ts";
+import { DAY_MS, descriptor, member, registration, report } from "../support/signed-messages.ts";
+import { connectionFrom, type HarnessOptions, openHarness } from "./harness.ts";
+
+const LONG_AGO_MS = CLOCK_SKEW_MAX_MS + 1;
+
+async function open(options: HarnessOptions = {}) {
+  const harness = await openHarness(options);
+  const { app } = harness;
+  const key = new TokenKey();
+  const path = `/${key.token}`;
+  const answerOf = async (response: Response) => ({
+    status: response.status,
+    ...((await response.json()) as Partial<SignedState> & { cause?: string }),
+  });
+  const post = async (
+    message: Unsigned | Envelope,
+    { to = key, from = "10.0.0.1", credential = "" } = {},
+  ) => {
+    const body = JSON.stringify("signature" in message ? message : to.sign(message));
+    const request = { method: "POST", body, headers: bearer(credential || undefined) };
+    return answerOf(await app.request(`/${to.token}?signed`, request, connectionFrom(from)));
+  };
+  const send = async (...request: Parameters<typeof post>) => (await post(...request)).status;
+  const read = async () => answerOf(await app.request(`${path}?signed`));
+  const status = async () => (await (await app.request(`${path}?status`)).json()) as TokenStatus;
+  return { ...harness, key, path, post, send, read, status, now: harness.clock.now };
+}
+
+test("a signed token keeps its descriptor and its first registrations exactly as they were signed", async () => {
+  const { key, post, send, read, status, now } = await open();
+  expect([(await read()).status, await send(registration(now, 1))]).toEqual([404, 404]);
+  const first = key.sign(descriptor(now, { size: 2, label: "prod", clientPort: 4001 }));
+  const empty = { status: 200, descriptor: first, registrations: [] };
+  expect(await Promise.all([post(first), post(first)])).toEqual([empty, empty]);
+  const all = [1, 2, 3].map((n) => key.sign(registration(now, n)));
+  for (const each of all) expect(await send(each)).toBe(200);
+  expect(await post(descriptor(now + 1, { size: 5 }))).toEqual({ ...empty, registrations: all.slice(0, 2) });
+  expect(await read()).toEqual({ ...empty, registrations: all.slice(0, 2) });
+  expect(await status()).toMatchObject({
+    state: "complete",
+    label: "prod",
+    client_port: 4001,
+    registered: 2,
+    signed: { found_until: new Date(now + DAY_MS).toISOString() },
+  });
+});
+
+test("a newer registration replaces that of the same member, until the token is complete", async () => {
+  const { key, post, send, now } = await open();
+  await send(descriptor(now, { size: 2 }));
+  const [old, newer] = [key.sign(registration(now, 1)), key.sign(registration(now + 1, 1))];
+  await send(old);
+  expect((await post(newer)).registrations).toEqual([newer]);
+  expect((await post(old)).registrations).toEqual([newer]);
+  await send(registration(now, 2));
+  expect((await post(registration(now + 2, 1))).registrations?.[0]).toEqual(newer);
+});
+
+test("a conflicting signed registration is refused, and listed in the status", async () => {
+  const { post, send, status, now } = await open();
+  await send(descriptor(now));
+  await send(registration(now, 1));
+  expect(await post(registration(now, 2, { name: "m1" }))).toMatchObject({ status: 400 });
+  expect(await post(registration(now, 1, { name: "other" }))).toMatchObject({ status: 403 });
+  expect(await send(registration(now, 3, { peerUrls: ["http://224.0.0.1:2380"] }))).toBe(400);
+  expect((await status()).refusals.map(({ name }) => name)).toEqual(["m1", "other", "m3"]);
+});
+
+test("a registration needs a current time and an open founding window", async () => {
+  const { post, send, read, clock, now } = await open();
+  await send(descriptor(now));
+  for (const time of [now - LONG_AGO_MS, now + LONG_AGO_MS])
+    expect((await post(registration(time, 1))).cause).toContain("correct the wrong clock");
+  clock.now += DAY_MS + 1;
+  expect((await post(registration(clock.now, 1))).cause).toContain("the founding window ended at");
+  expect((await read()).registrations).toEqual([]);
+});
+
+test.for([
+  ["inside its window", -DAY_MS, 0, 200],
+  ["after its window", -DAY_MS, -1, 403],
+  ["from the future", LONG_AGO_MS, DAY_MS, 400],
+  ["from a clock that is a little ahead", CLOCK_SKEW_MAX_MS, DAY_MS, 200],
+  ["without a window and with a current time", -CLOCK_SKEW_MAX_MS, undefined, 200],
+  ["without a window and with an old time", -LONG_AGO_MS, undefined, 400],
+] as const)(
+  "a descriptor %s creates a token only if it is still valid",
+  async ([, time, until, expected]) => {
+    const { send, now } = await open();
+    expect(await send(descriptor(now + time, { foundUntil: until === undefined ? 0 : now + until }))).toBe(
+      expected,
+    );
+  },
+);
+
+test("forged, foreign and malformed messages create nothing", async () => {
+  const { app, key, path, send, read, now } = await open();
+  const [own, other] = [key.sign(descriptor(now)), new TokenKey().sign(descriptor(now))];
+  for (const forged of [
+    other,
+    { ...other, key: own.key },
+    { ...own, message: own.message.replace(":3", ":1") },
+  ])
+    expect(await send(forged)).toBe(403);
+  for (const bad of [{ size: 0 }, { size: 101 }, { label: "a b" }])
+    expect(await send(descriptor(now, bad))).toBe(400);
+  expect((await app.request(`${path}?signed`, { method: "POST", body: "[" })).status).toBe(400);
+  expect(await send({ purpose: "deletion", time: now })).toBe(404);
+  expect((await read()).cause).toContain("no such token");
+});
+
+test("replayed and delayed reports do not roll the member list back, whatever their time", async () => {
+  const { send, status, now } = await open();
+  await send(descriptor(now));
+  const newer = report(0, 3, { members: [member(2)] });
+  expect((await Promise.all([send(newer), send(newer)])).toSorted((a, b) => a - b)).toEqual([200, 409]);
+  expect(await send(report(now, 2))).toBe(409);
+  expect(await status()).toMatchObject({ state: "complete", members: [{ name: "m2" }] });
+  expect(await send(report(0, 1, { generation: 2, clusterId: "c2" }))).toBe(200);
+  expect(await send(report(now, 4))).toBe(409);
+  expect(await status()).toMatchObject({ cluster_id: "c2", signed: { generation: 2, sequence: 1 } });
+});
+
+test("a current report creates a lost token with its settings, and no descriptor reopens it", async () => {
+  const { key, post, send, status, now } = await open({ allowedDomains: ["example.com"] });
+  expect(await send(report(now - LONG_AGO_MS, 7))).toBe(400);
+  const last = key.sign(report(now, 7, { label: "prod", domain: "example.com", size: 5 }));
+  for (const message of [last, descriptor(now), registration(now, 2)])
+    expect(await post(message)).toEqual({ status: 200, registrations: [], report: last });
+  expect(await status()).toMatchObject({ label: "prod", domain: "example.com", size: 5, missing: 4 });
+});
+
+test("of the tokens that ask for a domain at once, one gets it", async () => {
+  const { app, send, now } = await open({ allowedDomains: ["example.com"] });
+  const [a, b] = [new TokenKey(), new TokenKey()];
+  const ask = (to: TokenKey) => send(descriptor(now, { domain: "example.com" }), { to });
+  const answers = await Promise.all([ask(a), ask(a), ask(b), ask(b)]);
+  expect(["200,200,403,403", "403,403,200,200"]).toContain(answers.join());
+  expect((await app.request("/new?domain=example.com")).status).toBe(409);
+  await send({ purpose: "deletion", time: now }, { to: answers[0] === 200 ? a : b });
+  expect(await ask(answers[0] === 200 ? b : a)).toBe(200);
+});
+
+test("a deleted token comes back only through a descriptor that is newer than the deletion", async () => {
+  const { post, send, read, clock, now } = await open({ tokenTtlMs: 1000 });
+  const [first, deletion] = [descriptor(now + 60_000), { purpose: "deletion", time: now + 60_000 } as const];
+  await send(first);
+  expect(await send({ ...deletion, time: now + LONG_AGO_MS })).toBe(400);
+  expect(await post(deletion)).toEqual({ status: 200, registrations: [] });
+  clock.now += 120_000;
+  for (const message of [first, report(clock.now, 1), registration(clock.now, 1)])
+    expect(await send(message)).toBe(410);
+  expect((await read()).cause).toContain("quorate adopt");
+  expect(await send(descriptor(clock.now, { foundUntil: 0 }))).toBe(200);
+  expect((await post(registration(clock.now, 1))).cause).toContain("no founding window");
+  expect([await send(deletion), await send(report(clock.now, 1))]).toEqual([400, 200]);
+});
+
+test("a deleted token's descriptor cannot be replayed, even if its window is longer than --token-ttl", async () => {
+  const { send, clock, now } = await open({ tokenTtlMs: 1000 });
+  await send(descriptor(now));
+  await send({ purpose: "deletion", time: now });
+  clock.now += DAY_MS;
+  expect(await send(descriptor(now))).toBe(410);
+  clock.now += 1;
+  expect(await send(descriptor(now))).toBe(403);
+});
+
+test("with --report-ttl, a token lives only while its cluster reports, and renewals pass every limit", async () => {
+  const { send, read, clock, now } = await open({
+    tokenTtlMs: 1000,
+    reportTtlMs: 60_000,
+    registrationLimit: 1,
+  });
+  await send(descriptor(now));
+  for (const sequence of [1, 2, 3, 4]) {
+    expect(await send(report(clock.now, sequence))).toBe(200);
+    clock.now += 30_000;
+  }
+  clock.now += 30_000;
+  expect(await read()).toMatchObject({ status: 404, cause: expect.stringContaining("this token expired") });
+  expect(await send(report(clock.now, 5), { from: "10.0.0.2" })).toBe(200);
+  expect((await read()).descriptor).toBeUndefined();
+});
+
+test("without --report-ttl, a reported token does not expire", async () => {
+  const { send, read, clock, now } = await open();
+  await send(descriptor(now));
+  await send(report(now, 1));
+  clock.now += 1000 * DAY_MS;
+  expect((await read()).status).toBe(200);
+});
+
+test.for([{}, { domain: "example.com" }])(
+  "--report-ttl does not shorten the life of a token with %j",
+  async (more) => {
+    const { send, status, now } = await open({ reportTtlMs: 1, allowedDomains: ["example.com"] });
+    await send(descriptor(now, more));
+    const before = await status();
+    expect(await send(report(now, 1))).toBe(200);
+    expect((await status()).expires_at).toBe(before.expires_at);
+  },
+);
+
+test("signed registrations and reports count for --registration-limit, and a large report as several", async () => {
+  const { send, now } = await open({ registrationLimit: 4 });
+  await send(descriptor(now));
+  await send(registration(now, 1));
+  expect(await send(report(now, 1, { members: Array.from({ length: 100 }, (_, n) => member(n)) }))).toBe(200);
+  expect([await send(report(now, 2)), await send(report(now, 3))]).toEqual([200, 429]);
+});
+
+test("--rate-limit refuses a flood of messages before their signatures are checked", async () => {
+  const { send, now } = await open({ rateLimit: 1 });
+  const forged = new TokenKey().sign(descriptor(now));
+  expect(await Promise.all(Array.from({ length: 20 }, () => send(forged)))).toContain(429);
+});
+
+test("a report resizes within --max-size, and needs URLs that DNS can use", async () => {
+  const { send, status, logged, now } = await open({ maxSize: 5 });
+  await send(descriptor(now));
+  expect(await send(report(now, 1, { size: 6 }))).toBe(400);
+  for (const urls of [{ peerUrls: ["http://a..b:1"] }, { clientUrls: ["http://a:0"] }])
+    expect(await send(report(now, 1, { members: [member(1, urls)] }))).toBe(400);
+  expect(await send(report(now, 1, { size: 5 }))).toBe(200);
+  expect(await status()).toMatchObject({ size: 5, missing: 4, initial_cluster: "m1=http://10.0.0.1:2380" });
+  expect(logged.join()).toMatch(
+    /token created.*report refused.*cluster accepted.*members reported.*token resized/s,
+  );
+});
+
+test("the page, the admin list and DNS show the members of the latest report", async () => {
+  const { app, key, path, send, discovery, now } = await open();
+  await send(descriptor(now, { size: 1 }));
+  await send(registration(now, 1));
+  const members = [
+    member(2, { clientUrls: ["https://10.9.0.2:443"] }),
+    member(3, { clientUrls: ["http://localhost:4003"] }),
+    member(4, { isLearner: true, name: "<i>" }),
+  ];
+  await send(report(now, 1, { members }));
+  const page = await (await app.request(path, { headers: { accept: "text/html" } })).text();
+  expect(page).toMatch(/has 2 of 3 members[^]*Never expires[^]*m2[^]*&lt;i&gt;[^]*Learner/);
+  expect(page).not.toContain("10.0.0.1:");
+  const found = await discovery.find(key.token as Token);
+  if (found.type !== "live") throw new Error("the token is gone");
+  expect(tokenSummary(found.cluster)).toMatchObject({
+    registered: 2,
+    size: 3,
+    problem: "waiting for 1 machine to join",
+  });
+  const records = clusterRecords(found.cluster, {
+    origin: "z",
+    labels: "name",
+    taken: new Set(),
+    clientPort: 1,
+  });
+  expect(Object.fromEntries(records.map(({ name, data }) => [name, data]))).toMatchObject({
+    "_etcd-server._tcp.z": [{ target: "m2.z" }, { target: "m3.z" }, { target: "a4.z" }],
+    "_etcd-client._tcp.z": [{ target: "m3.z", port: 4003 }],
+    "_etcd-client-ssl._tcp.z": [{ target: "a2-client.z", port: 443 }],
+    "a2-client.z": ["10.9.0.2"],
+  });
+});
