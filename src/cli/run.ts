@@ -4,7 +4,7 @@
 
 import { EnvironmentError, RefusedError, UsageError } from "#lib/errors.ts";
 import { unknownVariables, unknownVariableWarning } from "#lib/flags/unknown-variables.ts";
-import { refuseRemoved } from "#tools/removed-commands.ts";
+import { refuseRemoved, refuseRemovedFlags } from "#tools/removed-commands.ts";
 import { type Command, expandHelp, needsHelp, printHelp, printNote } from "./support/command.ts";
 import { helpText, type Manual, type ManualEntry } from "./support/manual.ts";
 
@@ -36,6 +36,11 @@ export const COMMANDS: CommandLoaders = {
     group: "Run a cluster",
     summary: "run etcd, and replace a dead member if this machine is new",
     load: async () => (await import("./commands/join.ts")).join,
+  },
+  adopt: {
+    group: "Run a cluster",
+    summary: "create a signed token for a running cluster",
+    load: async () => (await import("./commands/adopt.ts")).adopt,
   },
   discover: {
     group: "Run a cluster",
@@ -142,6 +147,7 @@ export async function runCli(argv: readonly string[], commands: CommandLoaders =
       return found === undefined ? 1 : 0;
     }
     refuseRemoved(`quorate ${name}`);
+    refuseRemovedFlags(name, rest);
     const command = Object.hasOwn(commands, name) ? commands[name] : undefined;
     if (command === undefined)
       throw (await import("./support/unknown-command.ts")).unknownCommand(name, Object.keys(commands));

@@ -2,6 +2,7 @@
 
 import type { ErrorCode } from "#lib/error-codes.ts";
 import { RefusedError, UsageError } from "#lib/errors.ts";
+import { hideSecrets } from "#lib/hide-secrets.ts";
 import { parseJsonObject } from "#lib/json-object.ts";
 import { HttpClient, type HttpResponse } from "#wire/client/http-client.ts";
 import { ZonedUrl } from "#wire/client/zoned-url.ts";
@@ -24,9 +25,11 @@ import { excerpt } from "./http/excerpt.ts";
 import { isTokenDetails, isTokenList, isTokenStatus } from "./http/response-shapes.ts";
 import { type Query, refusalOf, type ServiceRequest, send, type TokenService } from "./http/token-service.ts";
 import { noStatus, requestStatus } from "./http/token-status.ts";
-import { parseTokenUrl, tokenIn, urlOfToken } from "./http/token-url.ts";
+import { parseTokenUrl, tokenIn } from "./http/token-url.ts";
 import { memberValue, readMemberValue } from "./registration/initial-cluster.ts";
-import { createToken, FOUNDING_WINDOW_MS } from "./signed/manage-token.ts";
+import { isSigned, readJoinUrl, refuseSigned } from "./signed/join-url.ts";
+import { createToken, deleteToken, FOUNDING_WINDOW_MS, resizeToken } from "./signed/manage-token.ts";
+import { votersIn } from "./signed/next-report.ts";
 import { SignedToken } from "./signed/signed-token.ts";
 import { registerV2 } from "./v2/protocol.ts";
 import type { RegistrationRequest } from "./v2/registration.ts";
@@ -35,7 +38,7 @@ import type { RegistrationRequest } from "./v2/registration.ts";
  * A client of a discovery service. It keeps no connection open, so it needs no closing.
  *
  * A method with a `url` contacts that discovery URL without the key, as a member does. A method with a `name` contacts
- * the server with the key. A name is a token, its 12-digit hash or its discovery URL.
+ * the server with the key. A name is a token, its 12-digit hash or its discovery URL. A join URL's secret is never sent.
  *
  * Each method can reject with the reason of its `signal`, or with one of these errors:
  * - `EnvironmentError`, if a retry may help: `unreachable`, or `service_unavailable` for an overload or a rate limit.
@@ -57,9 +60,9 @@ export class DiscoveryClient {
    * @throws RefusedError `usage` for an invalid URL, or EnvironmentError `file_unreadable` for a TLS file.
    */
   constructor(server: string, { key, timeoutMs, tls }: DiscoveryClientOptions = {}) {
-    if (!/^https?:\/\//i.test(server) || !ZonedUrl.canParse(server))
+    if (!/^https?:\/\//i.test(server) || server.includes("#") || !ZonedUrl.canParse(server))
       throw new UsageError(
-        `the server is ${JSON.stringify(server)}; expected a URL such as http://127.0.0.1:8087`,
+        `the server is ${JSON.stringify(hideSecrets(server))}; expected a URL such as http://127.0.0.1:8087`,
       );
     this.#server = server;
     this.#tls = { caFile: tls?.caFile ?? "", certFile: tls?.certFile ?? "", keyFile: tls?.keyFile ?? "" };
@@ -155,18 +158,33 @@ export class DiscoveryClient {
     return this.#token(name, { method: "PATCH", query: { extend: durationOf(byMs) } }, options);
   }
 
-  /** Sets the wanted number of voting members, for a cluster that reports to its token. It needs an admin or owner key. */
-  async resize(name: string, size: number, options: CallOptions = {}): Promise<TokenStatus> {
-    const url = urlOfToken(this.#server, await this.#resolve(name, options));
-    return statusOf(
-      { ...this.#service, url, signal: options.signal },
-      { method: "POST", query: { resize: size } },
-    );
+  /**
+   * Sets the wanted number of voting members of a signed token's running cluster.
+   * @returns the size, and how many more machines can now join.
+   * @throws RefusedError `incomplete` before the cluster's first report, or `size_out_of_range` below its current size.
+   */
+  async resize(
+    joinUrl: string,
+    size: number,
+    options: CallOptions = {},
+  ): Promise<{ size: number; missing: number }> {
+    return { size, missing: size - votersIn(await resizeToken(this.#signed(joinUrl, options), size)) };
   }
 
-  /** Deletes a token and its DNS names, and returns its last state. It needs an admin key. */
-  delete(name: string, options: CallOptions = {}): Promise<TokenDetails> {
-    return this.#token(name, { method: "DELETE" }, options);
+  /** Deletes a token and its DNS names. A join URL needs no key. Other names need an admin key, and return the last state. */
+  async delete(name: string, options: CallOptions = {}): Promise<TokenDetails | undefined> {
+    if (!isSigned(name) || !name.includes("#")) return this.#token(name, { method: "DELETE" }, options);
+    await deleteToken(this.#signed(name, options));
+    return undefined;
+  }
+
+  #signed(joinUrl: string, options: CallOptions): SignedToken {
+    const service = this.#withoutKey(joinUrl, options);
+    const { key } = readJoinUrl(joinUrl);
+    if (key !== undefined) return new SignedToken(service, key);
+    throw new UsageError(
+      "an open token keeps its size; get a join URL for the running cluster with `quorate adopt --endpoints URL`, and resize that",
+    );
   }
 
   async #createSigned(token: NewToken, signal: AbortSignal | undefined): Promise<CreatedToken> {
@@ -187,6 +205,7 @@ export class DiscoveryClient {
   }
 
   async #complete(request: RegistrationRequest, options: WaitOptions): Promise<Registration> {
+    refuseSigned(request.tokenUrl);
     const { signal = new AbortController().signal, onProgress = () => {}, onRetry = () => {} } = options;
     const watcher = { progress: onProgress, retry: onRetry };
     const { cluster, before } = await registerV2({ ...request, tls: this.#tls }, watcher, signal);
@@ -253,8 +272,8 @@ export class DiscoveryClient {
   }
 }
 
-async function statusOf(service: TokenService, request?: ServiceRequest): Promise<TokenStatus> {
-  const status = await requestStatus(service, request);
+async function statusOf(service: TokenService): Promise<TokenStatus> {
+  const status = await requestStatus(service);
   if (isTokenStatus(status)) return status;
   throw noStatus(service.url);
 }

@@ -1,6 +1,7 @@
-/** Commands that quorate no longer has, because etcd's own programs do the same job against quorate nodes. */
+/** The commands and flags that quorate no longer has, and what replaces them. */
 import { UsageError } from "#lib/errors.ts";
 
+/** etcd's own programs do the same job against quorate nodes. */
 const REPLACEMENTS: ReadonlyMap<string, string> = new Map([
   ["quorate gateway", "etcd gateway"],
   ["quorate grpc-proxy", "etcd grpc-proxy"],
@@ -10,6 +11,15 @@ const REPLACEMENTS: ReadonlyMap<string, string> = new Map([
   ["quorate ctl check", "etcdctl check"],
   ["quorate ctl make-mirror", "etcdctl make-mirror"],
   ["ETCDCTL_API=2 quorate ctl", "ETCDCTL_API=2 etcdctl"],
+]);
+
+const FLAG_ADVICE: ReadonlyMap<string, string> = new Map([
+  [
+    "discover --report",
+    "members that run with a join URL report by themselves, and `quorate adopt` creates one",
+  ],
+  ["discover --take-over", 'use `quorate adopt --discovery "$JOIN_URL" --endpoints URL --yes`'],
+  ["token --endpoints", "a resize needs only a join URL, which `quorate adopt` creates"],
 ]);
 
 export class RemovedCommandError extends UsageError {}
@@ -22,4 +32,13 @@ export function refuseRemoved(command: string): void {
   throw new RemovedCommandError(
     `${command} was removed; use etcd's own \`${replacement}\`, which works with quorate${condition}`,
   );
+}
+
+/** @throws RemovedCommandError that names the replacement, if one of the command's flags was removed. */
+export function refuseRemovedFlags(command: string, argv: readonly string[]): void {
+  for (const argument of argv) {
+    const flag = argument.replace(/^--?([^=]*).*/s, "--$1");
+    const advice = FLAG_ADVICE.get(`${command} ${flag}`);
+    if (advice !== undefined) throw new RemovedCommandError(`${flag} was removed; ${advice}`);
+  }
 }

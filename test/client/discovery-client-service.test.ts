@@ -122,6 +122,7 @@ test("an unreachable service fails a request, but only a signal ends a wait", as
 test("every method rejects with the reason of its signal", async () => {
   const client = new DiscoveryClient(await serve(), { key: KEY });
   const { url } = await client.create({ size: 1 });
+  const { url: joinUrl } = await client.create({ size: 1, signed: true });
   const options = { signal: AbortSignal.abort("no longer needed") };
   const results = await Promise.allSettled([
     client.create({ size: 1 }, options),
@@ -132,7 +133,9 @@ test("every method rejects with the reason of its signal", async () => {
     client.list({}, options),
     client.show("0123456789ab", options),
     client.extend(url, 1000, options),
-    client.resize(url, 3, options),
+    client.create({ size: 1, signed: true }, options),
+    client.resize(joinUrl, 3, options),
+    client.delete(joinUrl, options),
     client.delete(url, options),
   ]);
   expect(results).toEqual(results.map(() => ({ status: "rejected", reason: "no longer needed" })));

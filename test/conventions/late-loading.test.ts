@@ -7,11 +7,9 @@ const SHORT_LIVED = /^src\/tools\/(?:ctl|doctor)\//;
 
 /** These files load code or read installed files, but only before the process serves requests. */
 const AT_START = [
-  "src/cli/commands/discover.ts",
   "src/cli/commands/join.ts",
   "src/node/start.ts",
   "src/cli/run.ts",
-  "src/cli/commands/token/resize.ts",
   "src/discovery/registry/sqlite/migrations.ts",
   "src/discovery/registry/open-registry.ts",
   "src/lib/files/warn-if-stale.ts",

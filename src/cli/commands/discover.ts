@@ -4,35 +4,23 @@
  * members started either way compute the same IDs and can form one cluster.
  */
 
-import { tokenService } from "#client/http/token-service.ts";
 import { parseTokenUrl } from "#client/http/token-url.ts";
 import { checkMemberName } from "#client/registration/check-member-name.ts";
 import type { InitialCluster } from "#client/registration/initial-cluster.ts";
 import type { RegistrationProgress } from "#client/registration/rules.ts";
+import { refuseSigned } from "#client/signed/join-url.ts";
 import { registerV2 } from "#client/v2/protocol.ts";
 import type { RegistrationRequest } from "#client/v2/registration.ts";
 import { parseMemberValue } from "#discovery/rules/member-value.ts";
 import { EnvironmentError, RefusedError, UsageError } from "#lib/errors.ts";
-import {
-  boolean,
-  choice,
-  duration,
-  type FlagValues,
-  formatDuration,
-  formerly,
-  list,
-  type MergedGroups,
-  text,
-  withoutVariable,
-} from "#lib/flags/flags.ts";
+import { choice, duration, formatDuration, formerly, list, text, withoutVariable } from "#lib/flags/flags.ts";
 import { NAME_SERVER_FLAGS } from "#lib/flags/name-server-flag.ts";
 import { plural } from "#lib/plural.ts";
 import { useNameServers } from "#lib/resolver.ts";
 import { ProgressLine } from "#lib/terminal/progress-line.ts";
-import { clientTls, ENDPOINTS_FLAG, TLS_FLAGS } from "../support/client-flags.ts";
+import { clientTls, TLS_FLAGS } from "../support/client-flags.ts";
 import { defineCommand, EXIT_FULL, printNote } from "../support/command.ts";
 import { FORMATS, formatEnvironment } from "../support/environment-format.ts";
-import { readKey } from "../support/service-flags.ts";
 
 /** Timers hold 31 bits of milliseconds; 500 h is below that. */
 const TIMEOUT_MAX_MS = 500 * 3_600_000;
@@ -52,12 +40,6 @@ const FLAGS = {
       duration("how long to wait for all members; 0s waits forever", "0s", 0, TIMEOUT_MAX_MS),
     ),
   },
-  Report: {
-    report: boolean("report a running cluster's members to the token, instead of registering"),
-    endpoints: ENDPOINTS_FLAG,
-    "access-key-file": text("file with the owner key or an admin key, if the report needs one", "", "FILE"),
-    "take-over": boolean("make the token follow this cluster after a restore or a change of its report key"),
-  },
   ...NAME_SERVER_FLAGS,
   TLS: TLS_FLAGS,
 };
@@ -75,13 +57,13 @@ const HELP = `quorate discover: register a member, wait for its peers and print 
 
 Usage: quorate discover --discovery URL --name NAME --peer-urls URL[,URL] [FLAGS]
 
-Pass the output to etcd as environment variables:
+Pass the output to etcd as environment variables, but only after a success. Without them, etcd starts a cluster of its own:
 
-  env $(quorate discover ...) etcd --listen-peer-urls ... --listen-client-urls ... --advertise-client-urls ...
+  quorate discover ... > etcd.env && env $(cat etcd.env) etcd --listen-peer-urls ... --listen-client-urls ...
 
 etcd 3.7 ignores ETCD_DISCOVERY and starts a cluster of its own. Use this command, or etcd's --discovery-token.
 
-With \`--report\`, the command needs only \`--discovery\`. It reads the cluster's credentials from etcdctl's variables.
+For a signed token, use \`quorate join\` instead.
 
 Exit codes: 0 success, 1 failure, 2 bad usage, ${EXIT_FULL} the cluster is full.
 `;
@@ -100,14 +82,12 @@ export const discover = defineCommand({
   help: HELP,
   examples: [
     '# Register, wait for the other members, and save the settings for etcd\nquorate discover --discovery "$URL" --name infra1 --peer-urls http://10.0.1.11:2380 > etcd.env',
-    '# Report a running cluster\'s members to its token\nquorate discover --report --discovery "$URL"',
   ],
   async run(values) {
     if (values.discovery === "")
       throw new UsageError("--discovery is missing: set it to the URL that `quorate new` printed");
+    refuseSigned(values.discovery);
     useNameServers(values.nameServer);
-    if (values.report) return report(values);
-    if (values.takeOver) throw new UsageError("--take-over needs --report");
     const request: RegistrationRequest = {
       tokenUrl: values.discovery,
       name: values.name,
@@ -148,17 +128,6 @@ export const discover = defineCommand({
     }
   },
 });
-
-async function report(values: FlagValues<MergedGroups<typeof FLAGS>>): Promise<number> {
-  const { discovery, endpoints, accessKeyFile, takeOver } = values;
-  const service = tokenService(discovery, clientTls(values));
-  const credential = accessKeyFile === "" ? undefined : readKey(accessKeyFile);
-  const { reportThrough } = await import("../support/report-through.ts");
-  const { members } = await reportThrough(service, endpoints, { credential, takeOver });
-  const names = members.map(({ name, id }) => name || id).toSorted();
-  process.stdout.write(`The token lists ${plural(names.length, "member")}: ${names.join(", ")}\n`);
-  return 0;
-}
 
 function variablesOf(
   { name, peerUrls }: RegistrationRequest,

@@ -4,7 +4,7 @@ import { existsSync, writeFileSync } from "node:fs";
 import { messageOf, UsageError } from "#lib/errors.ts";
 import { boolean, duration, integer, list, text } from "#lib/flags/flags.ts";
 import { defineCommand, printNote } from "../support/command.ts";
-import { SERVICE_FLAGS, serviceClient } from "../support/service-flags.ts";
+import { SERVICE_FLAGS, SETTING_FLAGS, serviceClient, settingsOf } from "../support/service-flags.ts";
 
 const FLAGS = {
   Token: {
@@ -16,21 +16,10 @@ const FLAGS = {
       1000,
       8760 * 3_600_000,
     ),
-    label: text("label that helps the operator find the token, such as team-a", "", "LABEL"),
+    ...SETTING_FLAGS,
     member: list("declare a member for DNS bootstrap; repeat for each member", {
       placeholder: "NAME=URL",
     }),
-    domain: text(
-      "domain for the cluster's SRV records; needs --dns-allow-domain on the service",
-      "",
-      "DOMAIN",
-    ),
-    "client-port": integer(
-      "port in the client SRV records; 0 uses the service's --dns-client-port",
-      0,
-      0,
-      65_535,
-    ),
     "owner-key-file": text(
       "new file for the owner key, if the service returns one; defaults to standard error",
       "",
@@ -73,9 +62,7 @@ export const newToken = defineCommand({
       signed: values.signed,
       foundingWindowMs: values.foundingWindow,
       members: values.member,
-      label: values.label || undefined,
-      domain: values.domain || undefined,
-      clientPort: values.clientPort || undefined,
+      ...settingsOf(values),
     });
     if (warning !== undefined) printNote(`warning: ${warning}`);
     process.stdout.write(`${url}\n`);

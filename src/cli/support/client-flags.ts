@@ -1,7 +1,7 @@
 /** The shared flags of the commands that are clients of a discovery service. */
 
 import { UsageError } from "#lib/errors.ts";
-import { type Flag, type FlagValues, formerly, list, text, withAlias } from "#lib/flags/flags.ts";
+import { type FlagValues, formerly, text, withAlias } from "#lib/flags/flags.ts";
 import type { TlsFiles } from "#wire/pki/tls.ts";
 
 export const TLS_FLAGS = {
@@ -15,11 +15,6 @@ export const TLS_FLAGS = {
     text("client certificate, for a service with --client-cert-auth (PEM)", "", "FILE"),
   ),
   key: withAlias("key-file", text("private key for --cert (PEM)", "", "FILE")),
-};
-
-export const ENDPOINTS_FLAG: Flag<readonly string[]> = {
-  ...list("client URLs of the cluster, instead of those that the token lists", { placeholder: "URL" }),
-  variablePrefix: "ETCDCTL_",
 };
 
 /** @throws UsageError if only one of certificate and key is set. */

@@ -7,9 +7,9 @@ export const FORMATS = ["env", "export", "flags", "json"] as const;
 export type Format = (typeof FORMATS)[number];
 
 /**
- * - `env`: `NAME=value` lines, for `env $(…) etcd`, systemd's EnvironmentFile, `set -a; eval "$(…)"`
- * - `export`: `export NAME=value` lines, for `eval "$(…)"`
- * - `flags`: `--name=value` lines, for `etcd $(…)`
+ * - `env`: `NAME=value` lines, for `env`, systemd's EnvironmentFile and `docker --env-file`
+ * - `export`: `export NAME=value` lines, for `eval`
+ * - `flags`: `--name=value` lines, for etcd's command line
  * - `json`: one object
  * @param variables Names are etcd's: `ETCD_INITIAL_CLUSTER`.
  * @throws RefusedError value_malformed.

@@ -1,8 +1,9 @@
-/** The flags, and the client made from them, that `quorate new` and `quorate token` share. */
+/** The flags, and the client made from them, that `quorate new`, `adopt` and `token` share. */
 
+import type { NewToken } from "#client/client-types.ts";
 import { DiscoveryClient } from "#client/discovery-client.ts";
 import { UsageError } from "#lib/errors.ts";
-import { duration, type FlagValues, type MergedGroups, text, withAlias } from "#lib/flags/flags.ts";
+import { duration, type FlagValues, integer, type MergedGroups, text, withAlias } from "#lib/flags/flags.ts";
 import { ZonedUrl } from "#wire/client/zoned-url.ts";
 import { readFileOf } from "#wire/pki/reloading.ts";
 import { clientTls, TLS_FLAGS } from "./client-flags.ts";
@@ -16,6 +17,25 @@ export const SERVICE_FLAGS = {
   },
   TLS: { ...TLS_FLAGS, key: text(TLS_FLAGS.key.help, "", "FILE") },
 };
+
+export const SETTING_FLAGS = {
+  label: text("label that helps the operator find the token, such as team-a", "", "LABEL"),
+  domain: text("domain for the cluster's SRV records; needs --dns-allow-domain on the service", "", "DOMAIN"),
+  "client-port": integer(
+    "port in the client SRV records; 0 uses the service's --dns-client-port",
+    0,
+    0,
+    65_535,
+  ),
+};
+
+export function settingsOf({
+  label,
+  domain,
+  clientPort,
+}: FlagValues<typeof SETTING_FLAGS>): Pick<NewToken, "label" | "domain" | "clientPort"> {
+  return { label: label || undefined, domain: domain || undefined, clientPort: clientPort || undefined };
+}
 
 export type ServiceValues = FlagValues<MergedGroups<typeof SERVICE_FLAGS>>;
 

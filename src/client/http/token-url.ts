@@ -1,20 +1,25 @@
 /** The addresses of tokens, and of the proxy that leads to them. */
 import { unescape as decode } from "node:querystring";
 import { RefusedError } from "#lib/errors.ts";
+import { hideSecrets } from "#lib/hide-secrets.ts";
 import { ZonedUrl } from "#wire/client/zoned-url.ts";
 import { MINTED_TOKEN } from "#wire/discovery/minted-token.ts";
+
+/** The secret of a join URL, even if a shell or an editor has damaged the "#". */
+const AFTER_SIGNED_TOKEN = /(?<=(?:^|\/)[0-9a-f]{48})(?:\/?#|[^#]{0,4}[0-9a-f]{64}).*/s;
 
 /** Normalizes a discovery URL as etcd does: drops credentials and fragment, and keeps the query. */
 export function parseTokenUrl(text: string): URL {
   const refuse = (what: string): never => {
     throw new RefusedError(
       "token_url",
-      `${JSON.stringify(text)} is not a discovery URL: ${what}; get one with \`quorate new\``,
+      `${JSON.stringify(hideSecrets(text))} is not a discovery URL: ${what}; get one with \`quorate new\``,
     );
   };
   const url = ZonedUrl.canParse(text) ? new ZonedUrl(text) : refuse("it is not a URL");
   if (url.protocol !== "http:" && url.protocol !== "https:") refuse("its scheme is not http or https");
   if (/^\/*$/.test(url.pathname)) refuse("it has no token after the host");
+  if (AFTER_SIGNED_TOKEN.test(url.pathname)) refuse('the "#" before its secret is missing or escaped');
   if (url.pathname === "/new") refuse("it creates a new token on each request");
   url.pathname = url.pathname.replaceAll(/\/{2,}/g, "/");
   url.username = "";
@@ -31,8 +36,9 @@ export function urlOfToken(server: string, token: string, folder = ""): URL {
   );
 }
 
-/** The inverse of `urlOfToken`. Text that is not a URL is returned unchanged. */
-export function tokenIn(text: string): string {
+/** The inverse of `urlOfToken`. Text that is not a URL is returned unchanged, but never with a secret. */
+export function tokenIn(given: string): string {
+  const text = given.replace(AFTER_SIGNED_TOKEN, "");
   if (!/^https?:\/\//.test(text) || !ZonedUrl.canParse(text)) return text;
   return decode(new ZonedUrl(text).pathname.replace(/\/+$/, "").replace(/^.*?\/v2\/keys\/|^.*\//, ""));
 }

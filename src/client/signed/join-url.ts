@@ -36,6 +36,25 @@ export function readJoinUrl(text: string, secret?: string): JoinUrl {
   return { url, key };
 }
 
+/** Whether the text is a signed token or its URL, with or without the secret. */
+export function isSigned(text: string): boolean {
+  return SIGNED_TOKEN.test(tokenIn(text));
+}
+
+/** Completes a signed token's URL that has no secret. Other text is returned unchanged. */
+export function withSecret(text: string, secret: string | undefined): string {
+  return secret !== undefined && isSigned(text) && !text.includes("#") ? `${text}#${secret}` : text;
+}
+
+/** @throws RefusedError token_url for a signed token, which etcd's discovery protocols do not serve. */
+export function refuseSigned(text: string): void {
+  if (isSigned(text))
+    throw new RefusedError(
+      "token_url",
+      'this is a signed token, which only `quorate join` and `quorate node` can use; run `quorate join --discovery "$JOIN_URL" -- etcd …`',
+    );
+}
+
 function refuse(message: string): never {
   throw new RefusedError("bad_secret", message);
 }

@@ -1,14 +1,13 @@
 /** The operator's changes to a signed token. Each can throw the errors of `SignedToken`, including `wrong_clock`. */
 import { RefusedError } from "#lib/errors.ts";
 import type { TokenSettings } from "#wire/signed/messages.ts";
-import { nextReport, type ReportContent } from "./next-report.ts";
-import { readIfKnown, repeatIfStale } from "./report-cluster.ts";
-import type { SignedToken } from "./signed-token.ts";
+import { nextReport, type ReportContent, votersIn } from "./next-report.ts";
+import { type Reporter, readIfKnown, repeatIfStale } from "./report-cluster.ts";
 
 export const FOUNDING_WINDOW_MS = 24 * 3_600_000;
 
 export async function createToken(
-  token: SignedToken,
+  token: Reporter["token"],
   settings: TokenSettings,
   windowMs: number,
 ): Promise<void> {
@@ -18,8 +17,8 @@ export async function createToken(
   await token.post({ purpose: "descriptor", ...settings, time, foundUntil: time + windowMs });
 }
 
-/** Signs the last report again with another size. @throws RefusedError incomplete before the first report. */
-export function resizeToken(token: SignedToken, size: number): Promise<ReportContent> {
+/** Signs the last report again with another size. @throws RefusedError incomplete before the first report, or size_out_of_range. */
+export function resizeToken(token: Reporter["token"], size: number): Promise<ReportContent> {
   return repeatIfStale(async () => {
     const { report } = await token.read();
     token.checkClock();
@@ -27,6 +26,11 @@ export function resizeToken(token: SignedToken, size: number): Promise<ReportCon
       throw new RefusedError(
         "incomplete",
         "the token's cluster has not reported yet; start its founders first, or create a token of another size",
+      );
+    if (size < votersIn(report))
+      throw new RefusedError(
+        "size_out_of_range",
+        `the cluster has ${votersIn(report)} voting members, so its size cannot be ${size}; remove members with \`etcdctl member remove\` first`,
       );
     const time = Date.now();
     const resizedAt = Math.max(time, (report.resizedAt ?? 0) + 1);
@@ -36,7 +40,7 @@ export function resizeToken(token: SignedToken, size: number): Promise<ReportCon
   });
 }
 
-export async function deleteToken(token: SignedToken): Promise<void> {
+export async function deleteToken(token: Reporter["token"]): Promise<void> {
   await token.read();
   token.checkClock();
   await token.post({ purpose: "deletion", time: Date.now() });

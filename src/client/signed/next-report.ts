@@ -36,7 +36,7 @@ export function nextReport(
   { clusterId, members }: Pick<ClusterView, "clusterId" | "members">,
   kept: Report | undefined,
   shown: Report | undefined,
-  settings: TokenSettings = { size: members.filter(({ isLearner }) => !isLearner).length },
+  settings: TokenSettings = { size: votersIn({ members }) },
 ): ReportContent {
   const last = trustedReport(kept, shown);
   const { size, label, domain, clientPort } = last ?? settings;
@@ -59,10 +59,14 @@ export function nextReport(
 
 /** Whether the service already shows what `next` says, in the report that directly precedes it. */
 export function isCurrent(shown: Report | undefined, next: ReportContent): boolean {
-  const same = ["clusterId", "generation", "size", "resizedAt"] as const;
+  const same = ["clusterId", "generation", "size", "resizedAt", "label", "domain", "clientPort"] as const;
   return (
     shown?.sequence === next.sequence - 1 &&
     same.every((field) => shown[field] === next[field]) &&
     sameMembers(shown.members, next.members)
   );
+}
+
+export function votersIn({ members }: Pick<ClusterView, "members">): number {
+  return members.filter(({ isLearner }) => !isLearner).length;
 }

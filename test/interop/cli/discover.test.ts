@@ -24,9 +24,9 @@ const sharedService = shared((lab) => Quorate.start(lab));
 
 /** The ways in which a user would pass the output to etcd in a shell. */
 const FORMS = {
-  env: 'exec env $("$@") "$ETCD"',
-  eval: 'eval "$("$@" --format export)" && exec "$ETCD"',
-  flags: 'exec "$ETCD" $("$@" --format flags)',
+  env: '"$@" > "$ETCD_DATA_DIR.env" && exec env $(cat "$ETCD_DATA_DIR.env") "$ETCD"',
+  eval: 'vars=$("$@" --format export) && eval "$vars" && exec "$ETCD"',
+  flags: 'flags=$("$@" --format flags) && exec "$ETCD" $flags',
 };
 
 const discoverArgs = (tokenUrl: string, name: string, peerUrl: string): string[] =>

@@ -5,9 +5,13 @@ import { commandGroup } from "#cli/support/command-group.ts";
 import type { Manual } from "#cli/support/manual.ts";
 import { SERVICE_FLAGS, type ServiceValues, serviceClient } from "#cli/support/service-flags.ts";
 import type { DiscoveryClient } from "#client/discovery-client.ts";
+import { tokenIn } from "#client/http/token-url.ts";
+import { isSigned, readJoinUrl, withSecret } from "#client/signed/join-url.ts";
+import { secretFrom } from "#client/signed/secret-from.ts";
 import { EXTENSION, TOKEN_FILTERS } from "#discovery/rules/admin-parameters.ts";
 import { UsageError } from "#lib/errors.ts";
 import { boolean, integer } from "#lib/flags/flags.ts";
+import { SECRET_FLAGS } from "#lib/flags/secret-flags.ts";
 import type { TokenSummary } from "#wire/discovery/admin-api.ts";
 import { resize } from "./resize.ts";
 import { detailsText, listText } from "./text.ts";
@@ -19,9 +23,10 @@ const COMMON_FLAGS = {
 
 const HELP = `quorate token: list, inspect, extend, resize and delete discovery tokens
 
-Usage: quorate token COMMAND --access-key-file FILE [FLAGS]
+Usage: quorate token COMMAND [FLAGS]
 
-The key must be in the service's \`--admin-key\` file, except for \`resize\`. To create a token, use \`quorate new\`.
+A join URL is enough for \`resize\` and \`delete\`. Otherwise, set \`--access-key-file\` to a key from the service's \`--admin-key\` file.
+To create a token, use \`quorate new\`.
 `;
 
 const list = defineCommand({
@@ -75,17 +80,36 @@ const extend = defineCommand({
 });
 
 const remove = defineCommand({
-  flags: COMMON_FLAGS,
-  ...manualOf("delete", "delete a token and its DNS names", '"$URL"'),
+  flags: { ...COMMON_FLAGS, Service: { ...SERVICE_FLAGS.Service, ...SECRET_FLAGS } },
+  help: `quorate token delete: delete a token and its DNS names
+
+Usage: quorate token delete JOIN_URL [FLAGS]
+       quorate token delete HASH|TOKEN|URL --access-key-file FILE [FLAGS]
+`,
+  examples: ['quorate token delete "$JOIN_URL"', 'quorate token delete "$URL" --access-key-file admin.key'],
+  argumentWords: [],
   argumentsMax: 1,
   async run(values, [name = ""]) {
-    const details = await adminClient(values).delete(name);
-    print(values, details, `Token ${nameOf(details)} deleted`);
+    const details = await (values.accessKeyFile === "" && isSigned(name) && name.includes("://")
+      ? serviceClient(values).delete(joinUrlOf(name, values.secretFile))
+      : adminClient(values).delete(isSigned(name) ? tokenIn(name) : name));
+    print(
+      values,
+      details ?? { token: tokenIn(name) },
+      `Token ${details === undefined ? "" : `${nameOf(details)} `}deleted`,
+    );
     return 0;
   },
 });
 
 export const token = commandGroup("token", HELP, { list, show, extend, resize, delete: remove });
+
+/** @throws RefusedError bad_secret, also if there is no secret. */
+function joinUrlOf(url: string, secretFile: string): string {
+  const joinUrl = withSecret(url, secretFrom(secretFile));
+  readJoinUrl(joinUrl);
+  return joinUrl;
+}
 
 function adminClient(values: ServiceValues): DiscoveryClient {
   if (values.accessKeyFile === "")

@@ -1,0 +1,159 @@
+/** `quorate adopt`: gives a running cluster a signed token, or points an existing token at it. */
+
+import { tokenService } from "#client/http/token-service.ts";
+import { adoptCluster } from "#client/signed/adopt-cluster.ts";
+import { readJoinUrl } from "#client/signed/join-url.ts";
+import type { ClusterView } from "#client/signed/next-report.ts";
+import { readCluster } from "#client/signed/read-cluster.ts";
+import { secretFrom } from "#client/signed/secret-from.ts";
+import { SignedToken } from "#client/signed/signed-token.ts";
+import { must } from "#lib/assert.ts";
+import { RefusedError, UsageError } from "#lib/errors.ts";
+import {
+  boolean,
+  type FlagValues,
+  list,
+  type MergedGroups,
+  text,
+  withoutVariable,
+} from "#lib/flags/flags.ts";
+import { SECRET_FLAGS } from "#lib/flags/secret-flags.ts";
+import { plural } from "#lib/plural.ts";
+import { ACCESS_FLAGS, clientAccess } from "#node/replace/cluster-access.ts";
+import { reachOf } from "#tools/doctor/hosts.ts";
+import { JOIN_FLAGS } from "#tools/join/join-flags.ts";
+import { MemberConnection } from "#wire/etcd/member-connection.ts";
+import type { ReportedMember } from "#wire/signed/messages.ts";
+import { TokenKey } from "#wire/signed/token-key.ts";
+import { defineCommand, printNote } from "../support/command.ts";
+import { readKey, SERVICE_FLAGS, SETTING_FLAGS, settingsOf } from "../support/service-flags.ts";
+
+const { "insecure-transport": _, ...CREDENTIAL_FLAGS } = ACCESS_FLAGS;
+
+const FLAGS = {
+  Cluster: {
+    endpoints: {
+      ...list("client URLs of one or more voting members; required", { placeholder: "URL" }),
+      variablePrefix: "ETCDCTL_",
+    },
+    ...CREDENTIAL_FLAGS,
+    user: { ...ACCESS_FLAGS.user, help: "any user, if authentication is enabled" },
+  },
+  "New token": SETTING_FLAGS,
+  "Existing token": {
+    discovery: text("join URL to keep, instead of creating one", "", "JOIN_URL"),
+    ...SECRET_FLAGS,
+    yes: withoutVariable(boolean("move the token away from the cluster that it follows now")),
+  },
+  Service: { ...SERVICE_FLAGS.Service, ...JOIN_FLAGS["Discovery service"] },
+} as const;
+
+type Values = FlagValues<MergedGroups<typeof FLAGS>>;
+
+const HELP = `quorate adopt: create a signed token for a running cluster
+
+Usage: quorate adopt --endpoints URL[,URL] [--server URL | --discovery JOIN_URL] [FLAGS]
+
+It prints a join URL, with which \`quorate join\` and \`quorate node\` replace members. Nobody can found a cluster with it.
+The command only reads the member list, and contacts no member but \`--endpoints\`.
+
+With \`--discovery\`, it reports the members once under that join URL. This restores a lost or deleted token.
+To move a token to another service, change the server in its join URL.
+`;
+
+export const adopt = defineCommand({
+  flags: FLAGS,
+  help: HELP,
+  examples: [
+    "# Get a join URL for a cluster that began without one\nJOIN_URL=$(quorate adopt --endpoints http://10.0.1.11:2379 --server https://discovery.example.com)",
+    '# Restore a token that a service with --new-key has lost\nquorate adopt --discovery "$JOIN_URL" --endpoints http://10.0.1.11:2379 --access-key-file team-a.key',
+    '# Keep the join URL after restoring the cluster from a snapshot\nquorate adopt --discovery "$JOIN_URL" --endpoints http://10.0.1.11:2379 --yes',
+  ],
+  async run(values, _args, { given }) {
+    const { url, key } = tokenOf(values, given);
+    const { discoveryCacert: caFile, discoveryCert: certFile, discoveryKey: keyFile } = values;
+    if ((certFile === "") !== (keyFile === ""))
+      throw new UsageError("--discovery-cert and --discovery-key must be set together");
+    const service = {
+      ...tokenService(url, { caFile, certFile, keyFile }),
+      key: values.accessKeyFile === "" ? undefined : readKey(values.accessKeyFile),
+      timeoutMs: values.timeout,
+    };
+    const connections = connect(values);
+    const { clusterId, members, size } = await adoptCluster(
+      { token: new SignedToken(service, key), readCluster: () => readAll(connections) },
+      { ...settingsOf(values), supersedes: values.yes },
+    ).finally(() => {
+      for (const connection of connections) connection.close();
+    });
+    for (const warning of members.flatMap(warningsAbout)) printNote(`warning: ${warning}`);
+    const names = members.map(({ name, id }) => name || id).toSorted();
+    const summary = `token follows cluster ${clusterId} (${names.join(", ")}), and is for ${plural(size, "member")}`;
+    const isNew = values.discovery === "";
+    process.stdout.write(isNew ? `${url}#${key.reveal()}\n` : `The ${summary}\n`);
+    if (isNew)
+      printNote(
+        `the ${summary}. Save the join URL, because the service does not know its secret.\n` +
+          'Next, restart one member at a time as `quorate join --discovery "$JOIN_URL" -- etcd …` or ' +
+          '`quorate node --discovery "$JOIN_URL"`, with its data. These members keep the token up to date.',
+      );
+    return 0;
+  },
+});
+
+function tokenOf(values: Values, given: ReadonlySet<string>): { url: string; key: TokenKey } {
+  if (values.discovery === "") {
+    const extra = ["yes", "secret-file"].find((name) => given.has(name));
+    if (extra !== undefined) throw new UsageError(`--${extra} needs --discovery`);
+    const key = new TokenKey();
+    return { url: `${values.server}/${key.token}`, key };
+  }
+  const { url, key } = readJoinUrl(values.discovery, secretFrom(values.secretFile));
+  if (key === undefined)
+    throw new UsageError(
+      "--discovery is an open token, which cannot follow a cluster; leave it out to get a join URL",
+    );
+  if (given.has("server") && !url.startsWith(`${values.server}/`))
+    throw new UsageError(
+      `--server ${values.server} is not the server of ${url}; to move the token, change the server in --discovery`,
+    );
+  return { url, key };
+}
+
+/** As with etcdctl, an endpoint without a scheme uses TLS if there is a certificate. */
+function connect(values: Values): readonly MemberConnection[] {
+  if (values.endpoints.length === 0)
+    throw new UsageError("--endpoints is missing: set it to a member's client URL, such as http://HOST:2379");
+  const access = clientAccess({ ...values, insecureTransport: false });
+  const scheme = values.cacert === "" && values.cert === "" ? "http" : "https";
+  return values.endpoints.map(
+    (url) => new MemberConnection(/^(?:https?|unixs?):/.test(url) ? url : `${scheme}://${url}`, access),
+  );
+}
+
+async function readAll(connections: readonly MemberConnection[]): Promise<ClusterView> {
+  const views = await Promise.all(connections.map(readCluster));
+  if (new Set(views.map(({ clusterId }) => clusterId)).size > 1) {
+    const found = views.map(({ clusterId }, at) => `${connections[at]?.endpoint} is in ${clusterId}`);
+    throw new RefusedError(
+      "other_cluster",
+      `the endpoints belong to different clusters: ${found.join(", ")}; correct --endpoints`,
+    );
+  }
+  return must(views[0], () => "no endpoint was given");
+}
+
+/** A new machine finds the cluster through the peer URLs, and changes its members through the client URLs. */
+function warningsAbout({ id, name, peerUrls, clientUrls }: ReportedMember): readonly string[] {
+  if (name === "") return [`member ${id} was added, but has never started; start it, or remove it`];
+  const kinds = [
+    [peerUrls, `\`etcdctl member update ${id} --peer-urls URL\``],
+    [clientUrls, "its --advertise-client-urls"],
+  ] as const;
+  return kinds
+    .filter(([urls]) => urls.every((url) => reachOf(url) !== "network"))
+    .map(
+      ([urls, remedy]) =>
+        `a replacement on another machine cannot reach ${name} at ${urls.join(",") || "a Unix socket"}; change that with ${remedy}`,
+    );
+}
