@@ -1,7 +1,4 @@
-/**
- * The credentials for the member API, and the rules for where they may go. Member URLs come from the discovery
- * service, which is not trusted with the cluster.
- */
+/** The credentials for the member API, and the rules for where they may go. */
 
 import { UsageError } from "#lib/errors.ts";
 import { boolean, type Flag, type FlagValues, text } from "#lib/flags/flags.ts";
@@ -59,7 +56,7 @@ export function clusterAccess(config: NodeConfig, credentials: Credentials): Clu
   const needsClientTls = user !== undefined && !verifiesPeers && !insecureTransport;
   if (needsClientTls && !verifiesClients) {
     throw new UsageError(
-      `the password of ${JSON.stringify(user.name)} would go to any address that the discovery service lists; ` +
+      `the password of ${JSON.stringify(user.name)} would go to any machine that has a member's address; ` +
         "verify the members with --cacert (ETCDCTL_CACERT), or accept that with --insecure-transport (ETCDCTL_INSECURE_TRANSPORT=true)",
     );
   }

@@ -45,12 +45,20 @@ export class PeerProbe {
     );
   }
 
-  async reach({ peerUrls }: Member, clusterId: bigint): Promise<"answering" | "listening" | "gone"> {
-    const views = await this.views(peerUrls);
+  /** @returns also the lists of members with which it answers. */
+  async reach(
+    { peerUrls }: Member,
+    clusterId: bigint,
+  ): Promise<{ state: "answering" | "listening" | "gone"; views: readonly RemoteCluster[] }> {
+    const all = await this.views(peerUrls);
     // Another cluster may have been given the address of a dead machine.
-    if (views.length > 0) return views.some((view) => view.clusterId === clusterId) ? "answering" : "gone";
+    const views = all.filter((view) => view.clusterId === clusterId);
+    if (all.length > 0) return { state: views.length > 0 ? "answering" : "gone", views };
     const others = peerUrls.filter((url) => !this.#ownUrls.includes(url));
-    return (await Promise.all(others.map(isListening))).includes(true) ? "listening" : "gone";
+    return {
+      state: (await Promise.all(others.map(isListening))).includes(true) ? "listening" : "gone",
+      views,
+    };
   }
 
   async predatesLearners({ peerUrls: [url = ""] }: Member): Promise<boolean> {
@@ -58,7 +66,15 @@ export class PeerProbe {
     return /^3\.[0-3]\./.test(version?.server ?? "");
   }
 
-  async traffic(member: Member): Promise<PeerTraffic | undefined> {
+  /** By member ID. A member that serves no metrics is absent. */
+  async traffic(members: readonly Member[]): Promise<ReadonlyMap<bigint, PeerTraffic>> {
+    const all = await Promise.all(
+      members.map(async (member) => [member.id, await this.#trafficOf(member)] as const),
+    );
+    return new Map(all.flatMap(([id, traffic]) => (traffic === undefined ? [] : [[id, traffic]])));
+  }
+
+  async #trafficOf(member: Member): Promise<PeerTraffic | undefined> {
     const options = { ...this.#options, tls: this.#access.tls.options };
     const pages = this.#metricsUrls(member).map((url) =>
       requestMember(url, { method: "GET", path: "/metrics" }, options).then(

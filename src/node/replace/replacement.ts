@@ -80,7 +80,13 @@ export class Replacement {
     this.#seen = undefined;
     const startMs = this.#clock.now();
     const survey = await this.#cluster.survey();
-    this.#seen = observe(previous, { ...survey, startMs, endMs: this.#clock.now() });
+    const isContinued = previous !== undefined && previous.connection === survey.connection;
+    this.#isAddRefused &&= isContinued;
+    this.#seen = observe(isContinued ? previous : undefined, {
+      ...survey,
+      startMs,
+      endMs: this.#clock.now(),
+    });
     return this.#seen;
   }
 

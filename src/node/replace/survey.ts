@@ -4,6 +4,8 @@ import type { JoinRecord } from "./join-record.ts";
 import type { PeerTraffic } from "./peer-traffic.ts";
 
 export interface Survey {
+  /** Numbers the connection that it was made through. Evidence from another connection does not count. */
+  readonly connection?: number;
   /** From a linearizable read, which also proves a quorum. */
   readonly members: readonly Member[];
   readonly record: JoinRecord | undefined;
@@ -17,7 +19,7 @@ export interface Survey {
   readonly hasLearners: boolean;
 }
 
-/** Every method throws EnvironmentError if a retry may help, and RefusedError otherwise. */
+/** Only `survey` opens a connection. Every method throws EnvironmentError if a retry may help, and RefusedError otherwise. */
 export interface RunningCluster {
   survey(): Promise<Survey>;
   /** @returns undefined if another machine holds the lock. */

@@ -23,6 +23,8 @@ export interface GrpcChannelOptions {
   readonly keepalive?: { readonly intervalMs: number; readonly timeoutMs: number };
   /** Connects directly even if `HTTPS_PROXY` is set. */
   readonly ignoresHttpProxy?: boolean;
+  /** Never replaces a connection that has ended, because another server may have the address by then. */
+  readonly connectsOnce?: boolean;
 }
 
 const BACKOFF_MS_MIN = 100;
@@ -50,6 +52,7 @@ export class GrpcChannel {
   #backoffMs = BACKOFF_MS_MIN;
   #keepaliveMs: number;
   #streamCount = 0;
+  #hasConnected = false;
 
   /**
    * @param closed Destroys all connections, including those that are still draining.
@@ -70,7 +73,10 @@ export class GrpcChannel {
 
   /** Starts connecting, unless the channel is ready, connecting or backing off. */
   connect(): void {
-    if (!this.isReady && this.#attempt === undefined && this.failure === undefined) void this.#tryConnect();
+    if (this.isReady || this.#attempt !== undefined || this.failure !== undefined) return;
+    if (this.#options.connectsOnce && this.#hasConnected)
+      this.failure = `the connection to ${this.endpoint} has ended`;
+    else void this.#tryConnect();
   }
 
   /** Stops connecting, and closes the connection when its calls have finished. */
@@ -180,6 +186,7 @@ export class GrpcChannel {
     session.setLocalWindowSize(WINDOW_BYTES);
     this.#keepAlive(session, destroy);
     this.#session = session;
+    this.#hasConnected = true;
   }
 
   /** Destroys a connection that does not answer a ping, which fails its calls. Source: gRPC proposal A8. */

@@ -7,11 +7,20 @@ import {
   DEADLINE_EXCEEDED,
   type GrpcClientStream,
 } from "../client/grpc-client-stream.ts";
-import { Auth } from "../proto/gen/rpc.ts";
+import {
+  Auth,
+  newWatchCreateRequest,
+  newWatchRequest,
+  type ResponseHeader,
+  Watch,
+} from "../proto/gen/rpc.ts";
+import { formatId } from "../proto/member-id.ts";
 import { Code, RpcError } from "../proto/rpc-error.ts";
-import { EtcdError, toEtcdError } from "./etcd-error.ts";
+import { EtcdError, toEtcdError, unavailable } from "./etcd-error.ts";
 
 export type ConnectionOptions = Pick<GrpcClientOptions, "tls" | "user">;
+
+export type MemberIdentity = Pick<ResponseHeader, "clusterId" | "memberId">;
 
 const LOGIN_TIMEOUT_MS = 3000;
 /** A rejected password is not sent again for this long, because each attempt costs the member a bcrypt hash. */
@@ -23,14 +32,20 @@ const REQUIRE_LEADER = { hasleader: "true" };
 
 export class MemberConnection {
   readonly endpoint: string;
+  readonly identity: MemberIdentity | undefined;
   readonly #user: ConnectionOptions["user"];
   readonly #grpc: GrpcClient;
   #calls = newController();
   /** Concurrent calls share one login. */
   #token: Promise<string | undefined> | undefined;
 
-  constructor(endpoint: string, { tls, user }: ConnectionOptions) {
+  /** With an identity, the connection is never reopened, and it ends at the first response from another member. */
+  constructor(
+    endpoint: string,
+    { tls, user, identity }: ConnectionOptions & { readonly identity?: MemberIdentity },
+  ) {
     this.endpoint = endpoint;
+    this.identity = identity;
     this.#user = user;
     this.#grpc = new GrpcClient({
       endpoints: [endpoint],
@@ -38,7 +53,22 @@ export class MemberConnection {
       tls,
       attemptsMax: 1,
       receiveBytesMax: RESPONSE_BYTES_MAX,
+      connectsOnce: identity !== undefined,
     });
+  }
+
+  /**
+   * Checks the identity, and that the member has a leader, without logging in. Recent releases of etcd deny the status and the member list to a client
+   * without a token, but even the refusal of a watch has a header. @throws RpcError
+   */
+  async prove(): Promise<void> {
+    const stream = await this.#grpc.stream(Watch.Watch, {
+      timeoutMs: LOGIN_TIMEOUT_MS,
+      metadata: REQUIRE_LEADER,
+    });
+    stream.write(newWatchRequest({ createRequest: newWatchCreateRequest({ key: Uint8Array.of(0) }) }));
+    for await (const response of stream) return void this.#checked(response);
+    throw unavailable("the member ended the watch");
   }
 
   /** Makes one attempt, or two if the token has expired. @param deadline A time of `performance.now()`. @throws EtcdError */
@@ -48,7 +78,9 @@ export class MemberConnection {
       const metadata = { ...REQUIRE_LEADER, token: await byDeadline(login, deadline) };
       try {
         const timeoutMs = deadline - performance.now();
-        return await this.#grpc.call(method, request, { timeoutMs, metadata, signal: this.#calls.signal });
+        return this.#checked(
+          await this.#grpc.call(method, request, { timeoutMs, metadata, signal: this.#calls.signal }),
+        );
       } catch (error) {
         const failure = this.explain(error, method.isRepeatable);
         if (!mayRenew || !NEEDS_LOGIN.includes(failure.message)) throw failure;
@@ -77,11 +109,28 @@ export class MemberConnection {
     this.#grpc.close();
   }
 
+  #checked<R>(response: R): R {
+    const { identity } = this;
+    const { header = { clusterId: 0n, memberId: 0n } } = response as { header?: MemberIdentity };
+    if (
+      identity === undefined ||
+      (header.clusterId === identity.clusterId && header.memberId === identity.memberId)
+    )
+      return response;
+    this.close();
+    const [seen, meant] = [header, identity].map(
+      ({ memberId, clusterId }) => `member ${formatId(memberId)} of cluster ${formatId(clusterId)}`,
+    );
+    throw unavailable(
+      `it answers as ${seen}, not as ${meant}; each member must advertise its own client URL`,
+    );
+  }
+
   async #logIn(): Promise<string | undefined> {
     if (this.#user === undefined) return undefined;
     try {
       const options = { timeoutMs: LOGIN_TIMEOUT_MS, metadata: REQUIRE_LEADER, signal: this.#calls.signal };
-      return (await this.#grpc.call(Auth.Authenticate, this.#user, options)).token;
+      return this.#checked(await this.#grpc.call(Auth.Authenticate, this.#user, options)).token;
     } catch (error) {
       const failure = this.explain(error, true);
       if (failure.is("authNotEnabled")) return undefined;

@@ -18,7 +18,7 @@ test.for<[string, Record<string, string>, string[]]>([
   ["self-signed peers", {}, [HTTPS, "--peer-auto-tls", "--peer-trusted-ca-file=ca"]],
 ])("a password is refused with %s", ([, environment, flags]) => {
   expect(() => access(environment, ...flags)).toThrow(
-    /^the password of "root" would go to any address(?!.*cret)/,
+    /^the password of "root" would go to any machine(?!.*cret)/,
   );
 });
 
@@ -29,7 +29,7 @@ test("a password is sent only over HTTPS that is verified against the given CA",
     "https://a:1",
   ]);
   expect(() => access({ ETCDCTL_CACERT: ca, ETCDCTL_INSECURE_SKIP_TLS_VERIFY: "true" })).toThrow(
-    "would go to any address",
+    "would go to any machine",
   );
 });
 

@@ -1,0 +1,91 @@
+/** A server that imitates one member at its peer and client URL, and records the calls that it gets. */
+import { once } from "node:events";
+import { createServer } from "node:http";
+import { createServer as createGrpcServer, type ServerHttp2Stream } from "node:http2";
+import { createServer as createTcpServer, type Socket } from "node:net";
+import type { Member } from "#node/membership/member.ts";
+import type { Lab } from "#test/support/lab/lab.ts";
+import * as rpc from "#wire/proto/gen/rpc.ts";
+import { formatId } from "#wire/proto/member-id.ts";
+
+export class FakeMember {
+  /** The names of the gRPC methods, in order. */
+  readonly calls: string[] = [];
+  readonly #sockets = new Set<Socket>();
+  readonly #servers;
+  header: rpc.ResponseHeader;
+  members: readonly Member[];
+  onCall: (name: string) => void = () => undefined;
+
+  constructor(clusterId: bigint, self: Member, members: readonly Member[] = [self]) {
+    this.header = rpc.newResponseHeader({ clusterId, memberId: self.id });
+    this.members = members;
+    const http = createServer(({ url }, response) => {
+      response.setHeader("X-Etcd-Cluster-Id", formatId(clusterId));
+      const metrics = `etcd_server_id{server_id="${formatId(self.id)}"} 1\netcd_server_is_leader 1\n`;
+      response.end(url === "/members" ? `[${this.members.map(jsonOf).join()}]` : metrics);
+    });
+    const grpc = createGrpcServer().on("stream", (stream, headers) =>
+      this.#answer(stream, headers[":path"]?.split("/").at(-1) ?? ""),
+    );
+    // Like etcd, the client port serves both protocols.
+    const client = createTcpServer((socket) =>
+      socket.once("readable", () => {
+        const first = (socket.read() as Buffer | null) ?? Buffer.alloc(0);
+        socket.unshift(first);
+        (first.toString().startsWith("PRI") ? grpc : http).emit("connection", socket);
+      }),
+    );
+    this.#servers = [
+      { server: http, url: self.peerUrls[0] },
+      { server: client, url: self.clientUrls[0] },
+    ];
+  }
+
+  async listen(lab: Lab): Promise<this> {
+    lab.onClose(() => this.close());
+    for (const { server, url = "" } of this.#servers) {
+      server.on("connection", (socket: Socket) => this.#sockets.add(socket.on("error", () => undefined)));
+      await once(server.listen(Number(new URL(url).port), "127.0.0.1"), "listening");
+    }
+    return this;
+  }
+
+  disconnect(): void {
+    for (const socket of this.#sockets) socket.destroy();
+  }
+
+  close(): void {
+    for (const { server } of this.#servers) server.close();
+    this.disconnect();
+  }
+
+  /** Every response has the header as its first field. A method without an answer here has "no leader". */
+  #answer(stream: ServerHttp2Stream, name: string): void {
+    const { header } = this;
+    this.calls.push(name);
+    const members = this.members.map((member) => rpc.newMember(member));
+    const plain = (): Uint8Array => rpc.encodeLeaseRevokeResponse({ header });
+    const answers: Record<string, () => Uint8Array> = {
+      ...Object.fromEntries(["Watch", "Range", "Authenticate", "LeaseRevoke"].map((each) => [each, plain])),
+      Status: () => rpc.encodeStatusResponse(rpc.newStatusResponse({ header, leader: header.memberId })),
+      MemberList: () => rpc.encodeMemberListResponse({ header, members }),
+      LeaseGrant: () => rpc.encodeLeaseGrantResponse(rpc.newLeaseGrantResponse({ header, id: 1n, ttl: 15 })),
+      Txn: () => rpc.encodeTxnResponse({ header, succeeded: true, responses: [] }),
+    };
+    const body = answers[name]?.();
+    const status = body
+      ? { "grpc-status": 0 }
+      : { "grpc-status": 14, "grpc-message": "etcdserver: no leader" };
+    const prefix = Buffer.alloc(5);
+    prefix.writeUInt32BE(body?.length ?? 0, 1);
+    stream.on("error", () => undefined).on("close", () => this.onCall(name));
+    stream.resume().on("wantTrailers", () => stream.sendTrailers(status));
+    stream.respond({ ":status": 200, "content-type": "application/grpc" }, { waitForTrailers: true });
+    stream.end(body && Buffer.concat([prefix, body]));
+  }
+}
+
+function jsonOf({ id, name, peerUrls: peerURLs, clientUrls: clientURLs, isLearner }: Member): string {
+  return `{"id":${id},${JSON.stringify({ name, peerURLs, clientURLs, isLearner }).slice(1)}`;
+}
