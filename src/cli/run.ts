@@ -4,6 +4,7 @@
 
 import { EnvironmentError, RefusedError, UsageError } from "#lib/errors.ts";
 import { unknownVariables, unknownVariableWarning } from "#lib/flags/unknown-variables.ts";
+import { hideSecrets } from "#lib/hide-secrets.ts";
 import { refuseRemoved, refuseRemovedFlags } from "#tools/removed-commands.ts";
 import { type Command, expandHelp, needsHelp, printHelp, printNote } from "./support/command.ts";
 import { helpText, type Manual, type ManualEntry } from "./support/manual.ts";
@@ -155,7 +156,7 @@ export async function runCli(argv: readonly string[], commands: CommandLoaders =
     return await loaded.run(rest, await warningsFor(loaded, commands));
   } catch (error) {
     if (error instanceof RefusedError || error instanceof EnvironmentError) {
-      printNote(error.message);
+      printNote(hideSecrets(error.message));
       return error instanceof UsageError ? 2 : 1;
     }
     throw error;

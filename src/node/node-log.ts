@@ -4,6 +4,7 @@ import { dirname } from "node:path";
 import { isatty } from "node:tty";
 import { EnvironmentError, messageOf } from "#lib/errors.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
+import { hideSecrets } from "#lib/hide-secrets.ts";
 import { lineFormat } from "#lib/log/log-format.ts";
 import { LOG_FORMATS } from "#lib/log/log-format-flag.ts";
 import { createLogger, LOG_THRESHOLDS, type Logger, type LogThreshold, loggerFor } from "#lib/log/logger.ts";
@@ -23,7 +24,9 @@ export function earlyLogger(): EarlyLogger {
       wording: nodeWording(),
     });
   let format = select(process.env["ETCD_LOG_FORMAT"] ?? "");
-  const logger = createLogger("info", undefined, (...line) => format(...line)).named("node/config");
+  const logger = createLogger("info", undefined, (...line) => hideSecrets(format(...line))).named(
+    "node/config",
+  );
   return {
     ...logger,
     useFormat: (name) => {
@@ -54,7 +57,7 @@ export class NodeLog {
       () => this.#level,
       (...line) => {
         for (const [format, group] of groups) {
-          const text = format(...line);
+          const text = hideSecrets(format(...line));
           if (text !== "") for (const { write } of group) write(text);
         }
       },

@@ -133,6 +133,8 @@ class MemberLifecycle {
     const tokens = this.#openTokens();
     const isRestart = hasMemberData(config);
     const join = config.discoveryReplace ? await import("./replace/native-join.ts") : undefined;
+    // Each founder asks the others whether they already run, and a held request would delay it.
+    if (join !== undefined && !isRestart) peers.refusePath("/members");
     const found = isRestart
       ? undefined
       : await this.#bootstrap(join?.bootstrapOrReplace ?? bootstrap, connectTls, signal);
@@ -180,7 +182,7 @@ class MemberLifecycle {
       clients.release(api.listener);
       calls.release((socket) => grpc.serve(socket));
       this.#logReady();
-      void join?.finishNativeJoin(config, node.port.clusterId, this.#logger, this.#closing.signal);
+      void join?.accompanyNode(config, this.#logger, this.#closing.signal);
     }
     return { stopped: this.#stopped(node), stop: () => this.#stop(node) };
   }
@@ -287,7 +289,11 @@ class MemberLifecycle {
 
   #logStart(isRestart: boolean): void {
     const config = this.#config;
-    if (isRestart && (config.discovery !== "" || config.discoveryV3 !== undefined)) {
+    if (
+      isRestart &&
+      !config.discoveryReplace &&
+      (config.discovery !== "" || config.discoveryV3 !== undefined)
+    ) {
       this.#logger.warn(
         "discovery token is ignored since cluster already initialized; valid logs are found",
         { "data-dir": config.dataDir },

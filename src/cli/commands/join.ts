@@ -1,10 +1,11 @@
 /** `quorate join`: one command for a machine's first start, its restarts and its replacement. */
 import { accessSync, constants, existsSync, readdirSync, rmdirSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
-import { founderKey } from "#client/registration/founder-key.ts";
-import { UsageError } from "#lib/errors.ts";
+import { messageOf, UsageError } from "#lib/errors.ts";
 import { filesEnding } from "#lib/files/files-ending.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
+import { hideSecrets } from "#lib/hide-secrets.ts";
+import { logBug } from "#lib/log/log-bug.ts";
 import { lineFormat } from "#lib/log/log-format.ts";
 import { createLogger } from "#lib/log/logger.ts";
 import { useNameServers } from "#lib/resolver.ts";
@@ -13,24 +14,28 @@ import type { NodeConfig } from "#node/config/node-config.ts";
 import { forgetProxy, inaccessible } from "#node/data-dir.ts";
 import { dataPaths } from "#node/member/data/data-paths.ts";
 import { hasMemberData } from "#node/member/data/has-member-data.ts";
-import { finishJoin, Joiner, type JoinerOptions } from "#node/replace/joiner.ts";
+import { accompanyMember } from "#node/replace/accompany-member.ts";
+import { Joiner, type JoinerOptions, type Start } from "#node/replace/joiner.ts";
+import { signedTokenOf } from "#node/replace/signed-token-of.ts";
 import { EtcdCommand } from "#tools/join/etcd-command.ts";
 import { JOIN_FLAGS, type JoinValues, joiningConfig } from "#tools/join/join-flags.ts";
 import { joinWording } from "#tools/join/join-wording.ts";
-import { findEtcd, runEtcd, runIfSideProcess, type SideTask } from "#tools/join/run-etcd.ts";
+import { OpenJoiner } from "#tools/join/open-joiner.ts";
+import { findEtcd, runEtcd, runSideProcess, type SideTask, sideProcess } from "#tools/join/run-etcd.ts";
 import { srvSettings } from "#tools/join/srv-settings.ts";
-import { defineCommand, EXIT_FULL, printNote } from "../support/command.ts";
+import { type Command, defineCommand, EXIT_FULL, printNote } from "../support/command.ts";
 import { endBySignal } from "../support/stop-signal.ts";
 
 const HELP = `quorate join: run etcd, and replace a dead member if this machine is new
 
-Usage: quorate join --discovery URL [FLAGS] -- etcd [ETCD FLAGS]
+Usage: quorate join --discovery JOIN_URL [FLAGS] -- etcd [ETCD FLAGS]
 
 Use the same command on every machine and for every start. With data, etcd starts at once.
 Without data, the machine helps to bootstrap the cluster, replaces a dead member, or fills a vacancy.
+Get the join URL from \`quorate new --signed\`, or from \`quorate adopt\` for a running cluster.
 
-With etcd's --discovery-srv instead of a URL, it only bootstraps: it looks up the members, at
---name-server if that is set, and passes them to etcd.
+With an open token or etcd's --discovery-srv, it only bootstraps and restarts. It looks up SRV
+records itself, at --name-server if that is set.
 
 The flags for the member API use etcdctl's variables, such as ETCDCTL_USER.
 \`--log-format\` applies to quorate's own lines. etcd writes its log directly, as its own flags say.
@@ -41,12 +46,12 @@ Exit codes: etcd's own once it runs. Before that: 1 failure, 2 bad usage, ${EXIT
 const WAL_POLL_MS = 100;
 const STOP_SIGNALS = ["SIGTERM", "SIGINT"] as const;
 
-export const join = defineCommand({
+const command = defineCommand({
   flags: JOIN_FLAGS,
   help: HELP,
   examples: [
-    '# Start a member\nquorate join --discovery "$URL" -- etcd --name infra1 \\\n  --listen-peer-urls http://10.0.1.11:2380 --initial-advertise-peer-urls http://10.0.1.11:2380 \\\n  --listen-client-urls http://10.0.1.11:2379 --advertise-client-urls http://10.0.1.11:2379',
-    '# See what a start would do, with the settings in ETCD_ variables\nquorate join --dry-run --discovery "$URL" -- etcd',
+    '# Start a member\nquorate join --discovery "$JOIN_URL" -- etcd --name infra1 \\\n  --listen-peer-urls http://10.0.1.11:2380 --initial-advertise-peer-urls http://10.0.1.11:2380 \\\n  --listen-client-urls http://10.0.1.11:2379 --advertise-client-urls http://10.0.1.11:2379',
+    '# See what a start would do, with the settings in ETCD_ variables\nquorate join --dry-run --discovery "$JOIN_URL" -- etcd',
   ],
   wrapsProgram: true,
   async run(values, _args, { afterDashes: argv = [], given }) {
@@ -58,21 +63,23 @@ export const join = defineCommand({
     const { config, markDir, logger } = options;
     useNameServers(config.nameServers);
     if (config.discoverySrv !== "") return joinBySrv(name, etcd, options, values.dryRun);
-    if (await runIfSideProcess(sideTask(options))) return 0;
+    const task = config.discoveryReplace ? sideTask(options) : undefined;
+    const side = sideProcess();
+    if (side !== undefined && task !== undefined) return runSideProcess(side, task);
     if (values.dryRun) return dryRun(options);
     const program = findEtcd(name);
     if (hasMemberData(config)) {
       logger.info("starting etcd with its data", { "data-dir": config.dataDir });
-      return runEtcd(program, etcd.forRestart(), sideTask(options), founderKey());
+      return runEtcd(program, etcd.forRestart(markDir), task);
     }
     const start = await prepare(options);
     if (start.type === "full") {
-      if (readdirSync(markDir).length === 0) rmdirSync(markDir);
+      removeIfEmpty(markDir);
       printNote(start.reason);
       const isProxy = given.has("discovery-fallback")
         ? values.discoveryFallback === "proxy"
         : etcd.wantsProxy;
-      return isProxy ? runProxy(config, start.cluster.text) : EXIT_FULL;
+      return isProxy || config.proxy !== "off" ? runProxy(config, start.cluster.text) : EXIT_FULL;
     }
     const cluster = { "initial-cluster-state": start.type, "initial-cluster": start.cluster.text };
     logger.info("starting etcd", cluster);
@@ -80,26 +87,29 @@ export const join = defineCommand({
       "initial-cluster-token": start.cluster.token,
       "initial-advertise-peer-urls": config.advertisePeerUrls.join(","),
     };
-    return runEtcd(
-      program,
-      etcd.withSettings({ ...cluster, ...identity }, markDir),
-      sideTask(options),
-      founderKey(),
-    );
+    return runEtcd(program, etcd.withSettings({ ...cluster, ...identity }, markDir), task);
   },
 });
+
+export const join: Command = {
+  ...command,
+  run(argv, warnings) {
+    const side = sideProcess();
+    return side === undefined ? command.run(argv, warnings) : command.run(side.argv, []);
+  },
+};
 
 function optionsOf(values: JoinValues, config: NodeConfig): JoinerOptions {
   const { discoveryCacert: caFile, discoveryCert: certFile, discoveryKey: keyFile } = values;
   const format = lineFormat(values.logFormat, process.stderr, { wording: joinWording() });
   return {
-    config: joiningConfig(values, config),
+    config: joiningConfig(values, config, process.env),
     credentials: values,
     serviceTls: { caFile, certFile, keyFile },
     // etcd does not remove the mark, so it must disappear together with the member's data.
     markDir: dataPaths(config).member,
     listens: false,
-    logger: createLogger("info", undefined, format).named("node/replace"),
+    logger: createLogger("info", undefined, (...line) => hideSecrets(format(...line))).named("node/replace"),
     signal: new AbortController().signal,
   };
 }
@@ -115,7 +125,7 @@ async function joinBySrv(
   const isProxy = config.proxy !== "off";
   if (isDry && hasMemberData(config)) return dryRun(options);
   if (hasMemberData(config) || (isProxy && !isDry && existsSync(`${config.dataDir}/proxy/cluster`)))
-    return runEtcd(findEtcd(name), etcd.forRestart());
+    return runEtcd(findEtcd(name), etcd.forRestart(markDir));
   const settings = await stoppable(srvSettings(config, logger, signal));
   if (isDry) {
     process.stdout.write(`Decision: start with the members in DNS: ${settings["initial-cluster"]}\n`);
@@ -129,12 +139,26 @@ async function joinBySrv(
   return runEtcd(program, etcd.withSettings(settings, folder));
 }
 
-function prepare(options: JoinerOptions): ReturnType<Joiner["prepare"]> {
-  const joiner = new Joiner(options);
+function joinerOf(options: JoinerOptions): Joiner | OpenJoiner {
+  return options.config.discoveryReplace ? new Joiner(options) : new OpenJoiner(options);
+}
+
+async function prepare(options: JoinerOptions): Promise<Start> {
+  const joiner = joinerOf(options);
   // A machine that cannot store data must find that out before it changes the cluster.
   checkWritable(options.markDir);
   forgetProxy(options.config.dataDir);
-  return stoppable(joiner.prepare());
+  try {
+    return await stoppable(joiner.prepare());
+  } catch (error) {
+    removeIfEmpty(options.markDir);
+    throw error;
+  }
+}
+
+/** etcd and nodes take a directory with a member folder for a member's. */
+function removeIfEmpty(folder: string): void {
+  if (readdirSync(folder).length === 0) rmdirSync(folder);
 }
 
 function checkWritable(folder: string): void {
@@ -155,26 +179,45 @@ async function stoppable<T>(work: Promise<T>): Promise<T> {
 }
 
 function sideTask(options: JoinerOptions): SideTask {
-  return async (key, signal) => {
+  return async (signal) => {
+    // Neither a bug nor a closed log may end the reports, or the parent of etcd.
+    process.on("uncaughtException", (error) => logBug(options.logger, "work beside etcd", error));
+    process.stderr.on("error", () => undefined);
     const hasWal = (): boolean => filesEnding(".wal", dataPaths(options.config).wal).length > 0;
     while (!hasWal() && !signal.aborted) await sleep(WAL_POLL_MS);
     if (hasWal()) removeRegistrationMark(options.markDir);
-    await finishJoin({ ...options, signal }, key);
+    await accompanyMember({ ...options, signal });
   };
 }
 
 async function dryRun(options: JoinerOptions): Promise<number> {
   const { config } = options;
   const lines = hasMemberData(config)
-    ? [`start with the data in ${config.dataDir}`]
-    : (await new Joiner(options).explain()).lines;
-  process.stdout.write(`Decision: ${lines.join("\n  ")}\n`);
+    ? [`start with the data in ${config.dataDir}`, ...secretProblems(options)]
+    : (await joinerOf(options).explain()).lines;
+  process.stdout.write(hideSecrets(`Decision: ${lines.join("\n  ")}\n`));
   return 0;
+}
+
+function secretProblems({ config, serviceTls, signal }: JoinerOptions): readonly string[] {
+  try {
+    if (config.discoveryReplace) signedTokenOf(config, serviceTls, signal);
+    return [];
+  } catch (error) {
+    return [`this member cannot report: ${messageOf(error)}`];
+  }
 }
 
 /** The proxy is quorate's, because etcd has none since 3.6. */
 async function runProxy(config: NodeConfig, initialCluster: string): Promise<number> {
   const [{ runNode }, { NodeLog }] = await Promise.all([import("./node.ts"), import("#node/node-log.ts")]);
-  const proxy: NodeConfig = { ...config, proxy: "on", discovery: "", discoveryV3: undefined, initialCluster };
+  const proxy: NodeConfig = {
+    ...config,
+    proxy: config.proxy === "off" ? "on" : config.proxy,
+    discovery: "",
+    discoveryReplace: false,
+    discoveryV3: undefined,
+    initialCluster,
+  };
   return runNode(proxy, new NodeLog(proxy));
 }

@@ -4,9 +4,12 @@
  */
 
 import { flushCompileCache } from "node:module";
+import { assert } from "#lib/assert.ts";
 import { EnvironmentError, RefusedError, UsageError } from "#lib/errors.ts";
 import { describeFlags } from "#lib/flags/flags.ts";
 import { NAME_SERVER_FLAGS } from "#lib/flags/name-server-flag.ts";
+import { SECRET_FLAGS } from "#lib/flags/secret-flags.ts";
+import { hideSecrets } from "#lib/hide-secrets.ts";
 import { loadLate } from "#lib/load-late.ts";
 import { logBug } from "#lib/log/log-bug.ts";
 import type { Logger } from "#lib/log/logger.ts";
@@ -59,7 +62,7 @@ export const node: Command = {
     return nodeHelpGroups();
   },
   // The other flags have ETCD_ variables, which `readNodeConfig` checks.
-  variableFlags: NAME_SERVER_FLAGS,
+  variableFlags: { ...NAME_SERVER_FLAGS, Secret: SECRET_FLAGS },
   async run(argv, warnings) {
     refuseRemoved(`quorate node ${argv[0]}`);
     const early = earlyLogger();
@@ -95,7 +98,7 @@ function readConfig(argv: readonly string[], early: Logger): NodeConfig | number
 /** Prints the usage for a usage error, and logs any other error. Returns the exit code. */
 function failedFlags(error: unknown, early: Logger): number {
   if (error instanceof UsageError) {
-    process.stderr.write(`${error.message}\n${USAGE}\`quorate node --help\` lists the flags.\n`);
+    process.stderr.write(`${hideSecrets(error.message)}\n${USAGE}\`quorate node --help\` lists the flags.\n`);
     return 2;
   }
   if (!(error instanceof RefusedError || error instanceof EnvironmentError)) throw error;
@@ -155,7 +158,7 @@ async function start(config: NodeConfig, log: NodeLog, signal: AbortSignal): Pro
   if (config.discoveryReplace && config.proxy === "off") forgetProxy(config.dataDir);
   const kind = openDataDir(config.dataDir, logger);
   if (kind === "proxy" || (kind === "empty" && config.proxy !== "off")) {
-    return asProxy(config, () => proxyPeerUrls(config, proxyTools(log, signal)), log);
+    return asProxy(config, () => findPeers(config, proxyTools(log, signal)), log);
   }
   const member = await startMember(config, log, signal);
   if (!("peerUrls" in member)) return member;
@@ -167,6 +170,13 @@ async function start(config: NodeConfig, log: NodeLog, signal: AbortSignal): Pro
     );
   }
   return asProxy(config, () => Promise.resolve(member.peerUrls), log);
+}
+
+async function findPeers(config: NodeConfig, tools: BootstrapTools): Promise<readonly string[]> {
+  if (!config.discoveryReplace) return proxyPeerUrls(config, tools);
+  const found = await (await import("#node/replace/native-join.ts")).bootstrapOrReplace(config, tools);
+  assert(found.type === "proxy", () => "a node with --proxy became a member");
+  return found.peerUrls;
 }
 
 /** A proxy queries members over its own connections, so it needs no peer client here. */
@@ -182,12 +192,12 @@ function proxyTools({ logger }: NodeLog, signal: AbortSignal): BootstrapTools {
 
 async function asProxy(
   config: NodeConfig,
-  findPeers: () => Promise<readonly string[]>,
+  peerUrls: () => Promise<readonly string[]>,
   log: NodeLog,
 ): Promise<Serving> {
   // Loaded on demand, so that members do not pay for it in memory.
   const { startProxy } = await loadLate(() => import("#node/proxy/start.ts"));
-  const proxy = await startProxy(config, findPeers, log.logger.named("node/proxy"));
+  const proxy = await startProxy(config, peerUrls, log.logger.named("node/proxy"));
   // A proxy has no log or store that an exception could corrupt, so it keeps running after a bug.
   process.removeAllListeners("uncaughtException");
   process.on("uncaughtException", (error) => logBug(log.logger.named(CALLER), "unknown", error));

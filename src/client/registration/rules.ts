@@ -13,6 +13,9 @@ interface Registration {
   readonly value: string;
 }
 
+export const ADOPT_ADVICE =
+  "an open token replaces no member, but the join URL from `quorate adopt --endpoints URL` does (see `quorate docs cluster/replace`)";
+
 /** Other members have filled the cluster. */
 export class ClusterFullError extends RefusedError {
   /** The members' values in registration order: `NAME=URL[,NAME=URL…]`. */
@@ -24,7 +27,7 @@ export class ClusterFullError extends RefusedError {
       "cluster_full",
       `discovery: cluster is full: the token is for ${plural(values.length, "member")}, and ${values.join(",")} registered first; to grow the ` +
         "running cluster use `etcdctl member add`; for a new cluster get a new token with `quorate " +
-        "new`; to replace a dead member use `quorate join` (see `quorate docs cluster/replace`)",
+        `new\`; ${ADOPT_ADVICE}`,
     );
     this.values = values;
   }
@@ -64,6 +67,7 @@ export function duplicateId(id: string, cause: string): RefusedError {
   return new RefusedError(
     "duplicate_id",
     `discovery: found duplicate id: ${id} is already registered: ${cause}; check --data-dir; if the member lost its data, ` +
-      "run `etcdctl member remove` and `member add`; otherwise give it a unique peer URL",
+      "run `etcdctl member remove` and `member add`; otherwise give it a unique peer URL; " +
+      ADOPT_ADVICE,
   );
 }

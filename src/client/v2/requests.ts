@@ -2,7 +2,6 @@
 import { unreachable } from "#lib/assert.ts";
 import { UnreachableError } from "#wire/client/http-client.ts";
 import { type ServiceRequest, send, type TokenService } from "../http/token-service.ts";
-import { founderHeader } from "../registration/founder-key.ts";
 import type { TokenRequest } from "./registration.ts";
 import {
   type Failure,
@@ -36,7 +35,7 @@ export function sendV2(service: TokenService, request: TokenRequest): Promise<To
         method: "PUT",
         path: request.id,
         query: { prevExist: false },
-        headers: { "Content-Type": "application/x-www-form-urlencoded", ...founderHeader() },
+        headers: { "Content-Type": "application/x-www-form-urlencoded" },
         body: new URLSearchParams({ value: request.value }).toString(),
       });
     case "watchSelf":

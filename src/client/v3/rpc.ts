@@ -23,7 +23,6 @@ import {
 } from "#wire/proto/gen/rpc.ts";
 import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import type { Encoded } from "#wire/proto/wire.ts";
-import { founderHeader } from "../registration/founder-key.ts";
 import type { DiscoveryV3Config } from "./config.ts";
 
 export interface RegistryPair {
@@ -121,8 +120,7 @@ class GrpcDiscovery implements DiscoveryRpc {
 
   async put(key: string, value: string): Promise<void> {
     const request = newPutRequest({ key: utf8Encode(key), value: utf8Encode(value) });
-    const metadata = { ...METADATA, ...founderHeader() };
-    await this.#withFailover((options) => this.#client.call(KV.Put, request, { ...options, metadata }));
+    await this.#withFailover((options) => this.#client.call(KV.Put, request, options));
   }
 
   async *watch(

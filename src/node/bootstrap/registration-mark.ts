@@ -4,6 +4,7 @@
  * and removed when the WAL is created. etcd has no such file, and refuses both.
  */
 
+import { randomBytes } from "node:crypto";
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { RegistrationMark } from "#client/registration/token-protocol.ts";
@@ -11,33 +12,46 @@ import { EnvironmentError, messageOf } from "#lib/errors.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import { syncPath } from "#lib/files/sync-directory.ts";
 import { formatId } from "#wire/proto/member-id.ts";
+import type { NonceMark } from "../replace/founding.ts";
 
 const FILE = "discovery-registration";
 
 export function registrationMark(dataDir: string, tokenUrl: string, memberId: bigint): RegistrationMark {
-  const file = join(dataDir, FILE);
   const text = `${formatId(memberId)} ${tokenUrl}\n`;
+  return { exists: () => read(dataDir) === text, put: () => write(dataDir, text) };
+}
+
+/** The mark of a signed token, which also holds the nonce of the machine's registration. */
+export function nonceMark(dataDir: string, token: string, memberId: bigint): NonceMark {
+  const head = `${formatId(memberId)} ${token}\n`;
   return {
-    exists() {
-      try {
-        return readFileSync(file, "utf8") === text;
-      } catch {
-        return false;
-      }
+    read: () => new RegExp(`^${head}([0-9a-f]{32})\n$`).exec(read(dataDir))?.[1],
+    create() {
+      const nonce = randomBytes(16).toString("hex");
+      write(dataDir, `${head}${nonce}\n`);
+      return nonce;
     },
-    put() {
-      try {
-        makeDirectory(dataDir);
-        writeFileSync(file, text, { mode: 0o600, flush: true });
-        syncPath(dataDir);
-      } catch (error) {
-        const why = messageOf(error);
-        throw new EnvironmentError("data_dir", `cannot write to data directory: ${why} (--data-dir)`, {
-          cause: error,
-        });
-      }
-    },
+    remove: () => removeRegistrationMark(dataDir),
   };
+}
+
+function read(dataDir: string): string {
+  try {
+    return readFileSync(join(dataDir, FILE), "utf8");
+  } catch {
+    return "";
+  }
+}
+
+function write(dataDir: string, text: string): void {
+  try {
+    makeDirectory(dataDir);
+    writeFileSync(join(dataDir, FILE), text, { mode: 0o600, flush: true });
+    syncPath(dataDir);
+  } catch (cause) {
+    const message = `cannot write to data directory: ${messageOf(cause)} (--data-dir)`;
+    throw new EnvironmentError("data_dir", message, { cause });
+  }
 }
 
 /** Called once the WAL exists, or when the node becomes a proxy. */

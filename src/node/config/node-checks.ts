@@ -5,6 +5,7 @@ import { messageOf, RefusedError } from "#lib/errors.ts";
 import type { ListenUrl } from "#lib/flags/go-url.ts";
 import type { GivenFlags } from "#lib/flags/parse.ts";
 import { formatGoDuration, parseGoDuration } from "#lib/go/duration.ts";
+import { hasJoinSecret } from "#lib/hide-secrets.ts";
 import { LOG_FORMATS } from "#lib/log/log-format-flag.ts";
 import { refuseBothNames } from "./former-flags.ts";
 import { DEFAULT_LOG_OUTPUT, type NodeSettings } from "./node-flags.ts";
@@ -88,8 +89,8 @@ function checkBootstrap(settings: NodeSettings): void {
     );
   }
   checkDiscoveryV3(settings);
-  if (settings.discoveryReplace && discovery === "" && !isByEndpoints)
-    refuse("--discovery-replace needs --discovery or --discovery-token");
+  if ([settings.discoveryToken, discoverySrv, ...discoveryEndpoints].some(hasJoinSecret))
+    refuse("a join URL works only with --discovery");
 }
 
 function checkDiscoveryV3(settings: NodeSettings): void {

@@ -61,10 +61,13 @@ export interface NodeConfig {
   readonly discovery: string;
   readonly discoveryProxy: string;
   readonly discoveryFallback: "proxy" | "exit";
+  /** True for a join URL. `discovery` is then the URL without its secret. */
   readonly discoveryReplace: boolean;
+  /** Unchecked, from the URL or the variable. It overrides `secretFile`. */
+  readonly discoverySecret: string | undefined;
+  readonly secretFile: string;
+  readonly joinOnly: boolean;
   readonly discoveryReplaceAfterMs: number;
-  /** Hexadecimal. If empty, the ID follows from the token's founders. */
-  readonly discoveryClusterId: string;
   readonly discoverySrv: string;
   readonly discoverySrvName: string;
   readonly nameServers: readonly HostPort[];

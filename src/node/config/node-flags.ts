@@ -8,12 +8,13 @@ import { boolean, type FlagValues, flagsOf, formerly, text, withChoices } from "
 import { goChoice, goDuration, goInteger, goList, goOrigins, goUrls } from "#lib/flags/go-values.ts";
 import { NAME_SERVER_FLAG } from "#lib/flags/name-server-flag.ts";
 import { type GivenFlags, valuesOf } from "#lib/flags/parse.ts";
+import { SECRET_FLAGS } from "#lib/flags/secret-flags.ts";
 import { LOG_FORMAT_FLAG, LOG_FORMATS } from "#lib/log/log-format-flag.ts";
 import { isAtLeast } from "#wire/proto/etcd-version.ts";
 import { FEATURE_GATES_FLAG, type Features, resolveFeatures } from "./feature-gates.ts";
 import { formerFlags, withCurrentNames } from "./former-flags.ts";
 import { extension, type NodeFlag, noEffect, OBSOLETE, refused, withNote } from "./node-flag.ts";
-import { CLUSTER_ID_FLAG, REPLACE_AFTER_FLAG } from "./replace-flags.ts";
+import { JOIN_ONLY_FLAG, REPLACE_AFTER_FLAG } from "./replace-flags.ts";
 
 export const DEFAULT_NAME = "default";
 export const DEFAULT_PEER_URL = "http://localhost:2380";
@@ -93,19 +94,19 @@ const GROUPS = {
     ),
     "initial-cluster-token": text("name that distinguishes clusters with the same peer URLs", "etcd-cluster"),
     "advertise-client-urls": goUrls("URLs to advertise to clients", DEFAULT_CLIENT_URL),
-    discovery: text("discovery URL, as printed by `quorate new`", "", "URL"),
+    discovery: text("join URL or discovery URL, as printed by `quorate new`", "", "URL"),
     "discovery-fallback": goChoice(
       "action to take if the cluster is already full; as 3.6 or later, the default is exit",
       ["proxy", "exit"],
       "proxy",
     ),
-    "discovery-replace": extension(
-      boolean(
-        "replace a dead member if the token is full, like `quorate join`; reads credentials from etcdctl's variables",
-      ),
-    ),
+    "secret-file": extension(SECRET_FLAGS["secret-file"]),
+    "join-only": extension(JOIN_ONLY_FLAG),
+    "discovery-replace": {
+      ...extension(boolean("not needed: a join URL replaces dead members")),
+      isHidden: true,
+    },
     "replace-after": extension(formerly("discovery-replace-after", REPLACE_AFTER_FLAG)),
-    "discovery-cluster-id": extension(CLUSTER_ID_FLAG),
     "discovery-proxy": text("HTTP proxy for requests to the discovery service", "", "URL"),
     "discovery-token": text("token for v3 discovery; needs --discovery-endpoints", "", "TOKEN"),
     "discovery-endpoints": goList(

@@ -15,6 +15,7 @@ import { findDefaultHost } from "./default-host.ts";
 import { discoveryV3Config } from "./discovery-v3.ts";
 import { type LogNote, readEtcdFlags, withEtcdVariables } from "./etcd-dialect.ts";
 import { FEATURE_GATES, FEATURES } from "./feature-gates.ts";
+import { checkJoinOnly, joinSettings } from "./join-settings.ts";
 import { checkNodeSettings } from "./node-checks.ts";
 import type { NodeConfig, TlsFlags } from "./node-config.ts";
 import { type FileOnly, NO_FILE, readNodeFile } from "./node-file.ts";
@@ -187,6 +188,9 @@ function complete(
   early: Logger,
   defaultHost: () => string | undefined,
 ): NodeConfig {
+  const secretFile = settings.secretFile || (environment["QUORATE_SECRET_FILE"] ?? "");
+  const joining = joinSettings(settings.discovery, secretFile, environment);
+  checkJoinOnly(settings.joinOnly, joining);
   const advertised = advertisedUrls(settings, early, defaultHost);
   const dataDir = settings.dataDir === "" ? `${settings.name}.etcd` : settings.dataDir;
   if (settings.dataDir === "") early.warn("'data-dir' was empty; using default", { "data-dir": dataDir });
@@ -220,12 +224,11 @@ function complete(
     initialCluster: initialCluster(settings, advertised.peers),
     initialClusterState: settings.initialClusterState,
     initialClusterToken: settings.initialClusterToken,
-    discovery: settings.discovery,
+    ...joining,
     discoveryProxy: settings.discoveryProxy,
     discoveryFallback: settings.discoveryFallback,
-    discoveryReplace: settings.discoveryReplace,
     discoveryReplaceAfterMs: settings.replaceAfter,
-    discoveryClusterId: settings.discoveryClusterId,
+    joinOnly: settings.joinOnly,
     discoverySrv: settings.discoverySrv,
     discoverySrvName: settings.discoverySrvName,
     nameServers: settings.nameServer.length > 0 ? settings.nameServer : nameServersIn(environment),

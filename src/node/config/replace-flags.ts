@@ -1,5 +1,5 @@
-/** The flags that `quorate join` shares with `quorate node --discovery-replace`. Pure. */
-import { duration, type Flag, text } from "#lib/flags/flags.ts";
+/** The flags that `quorate join` shares with `quorate node`. Pure. */
+import { boolean, duration, type Flag } from "#lib/flags/flags.ts";
 
 const WEEK_MS = 7 * 86_400_000;
 
@@ -9,10 +9,4 @@ export const REPLACE_AFTER_FLAG: Flag<number> = {
   type: "string",
 };
 
-export const CLUSTER_ID_FLAG: Flag<string> = {
-  ...text("ID of the cluster to join, if a restore from a snapshot has changed it", "", "HEX"),
-  parse(given) {
-    if (/^[\da-f]{0,16}$/i.test(given)) return given;
-    throw new Error("expected up to 16 hexadecimal digits");
-  },
-};
+export const JOIN_ONLY_FLAG = boolean("never found a cluster, only join a running one; needs a join URL");

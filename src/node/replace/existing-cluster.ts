@@ -6,7 +6,7 @@ import type { Member } from "../membership/member.ts";
 
 /** The other members are named by ID, because their names may be empty or equal. etcd matches them by URL. */
 export function existingCluster(
-  members: readonly Member[],
+  members: readonly Pick<Member, "id" | "peerUrls">[],
   token: string,
   self?: Pick<Member, "id" | "name">,
 ): InitialCluster {

@@ -198,12 +198,12 @@ export class Founding {
     return Math.max(this.#ports.clock.date(), (predecessor?.time ?? 0) + 1);
   }
 
-  async #register(time: number): Promise<TokenState> {
+  #register(time: number): Promise<TokenState> {
     const { mark, token } = this.#ports;
     const { name, peerUrls } = this.#self;
     const nonce = mark.read() ?? mark.create();
     this.#registeredAt = time;
-    return await token.post({ purpose: "registration", time, name, peerUrls, nonce });
+    return token.post({ purpose: "registration", time, name, peerUrls, nonce });
   }
 
   /** Until the cluster runs, only its waiting founders can bring back a token that the service has lost. */

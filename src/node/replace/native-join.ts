@@ -1,8 +1,5 @@
-/** Connects `quorate node --discovery-replace` to the Joiner. */
+/** Connects `quorate node` with a join URL to the Joiner. */
 
-import { founderKey } from "#client/registration/founder-key.ts";
-import { pause } from "#client/registration/token-protocol.ts";
-import { keepReporting } from "#client/reports/keep-reporting.ts";
 import { RefusedError } from "#lib/errors.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { NO_TLS } from "#wire/pki/tls.ts";
@@ -14,8 +11,9 @@ import {
   founded,
 } from "../bootstrap/bootstrap.ts";
 import type { NodeConfig } from "../config/node-config.ts";
+import { accompanyMember } from "./accompany-member.ts";
 import { credentialsIn } from "./cluster-access.ts";
-import { finishJoin, Joiner, type JoinerOptions, logUnfinished } from "./joiner.ts";
+import { Joiner, type JoinerOptions } from "./joiner.ts";
 
 /** Replaces `bootstrap`. @throws RefusedError not_needed if nobody is dead and the node may not become a proxy. */
 export async function bootstrapOrReplace(config: NodeConfig, tools: BootstrapTools): Promise<Bootstrap> {
@@ -28,33 +26,25 @@ export async function bootstrapOrReplace(config: NodeConfig, tools: BootstrapToo
       {
         ...config,
         discovery: "",
-        discoveryV3: undefined,
         initialCluster: cluster.text,
         initialClusterState: "existing",
       },
       tools,
     );
+  const peerUrls = [...cluster.members.values()].flat();
+  if (config.proxy !== "off") return { type: "proxy", peerUrls };
   const error = new RefusedError("not_needed", start.reason);
-  if (config.discoveryV3 !== undefined || config.discoveryFallback === "exit") throw error;
+  if (config.discoveryFallback === "exit") throw error;
   tools.logger.warn("discovery cluster is full, falling back to proxy", { "fallback-proxy": "proxy", error });
-  return { type: "proxy", peerUrls: [...cluster.members.values()].flat() };
+  return { type: "proxy", peerUrls };
 }
 
-/** Finishes the join, and then reports the members regularly until `signal` aborts. Never rejects. */
-export async function finishNativeJoin(
-  config: NodeConfig,
-  clusterId: bigint,
-  logger: Logger,
-  signal: AbortSignal,
-): Promise<void> {
+/** Runs `accompanyMember`. Never rejects. */
+export async function accompanyNode(config: NodeConfig, logger: Logger, signal: AbortSignal): Promise<void> {
   try {
-    const options = optionsOf(config, logger, signal);
-    await finishJoin(options, founderKey());
-    // A new Joiner reads the certificates again, which may have been renewed.
-    const report = (): Promise<void> => new Joiner(options).report(clusterId, founderKey());
-    await keepReporting(report, (ms) => pause(ms, signal), options.logger);
+    await accompanyMember(optionsOf(config, logger, signal));
   } catch (error) {
-    if (!signal.aborted) logUnfinished(logger, "report the members to the discovery service", error);
+    logger.warn("cannot promote this member or report the members; the member keeps running", { error });
   }
 }
 

@@ -67,7 +67,8 @@ export function readNode(given: Launch): InspectedSettings {
     );
     if (read.type !== "run")
       throw new UsageError(`with --${read.type}, the program prints a message and exits`);
-    const config = wrapper === undefined ? read.config : joiningConfig(wrapper, read.config);
+    const config =
+      wrapper === undefined ? read.config : joiningConfig(wrapper, read.config, launch.environment);
     findings.push(...judgeEmptyDiscovery(launch, config));
     // `quorate join` does the discovery itself.
     const discovery = wrapper === undefined ? config.discovery : "";

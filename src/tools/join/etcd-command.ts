@@ -1,13 +1,17 @@
 /** The command line that `quorate join` wraps, with the settings from its flags, variables or configuration file. */
-import { writeFileSync } from "node:fs";
+import { mkdtempSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
 import { resolve } from "node:path";
 import { type Document, isMap, parseDocument, stringify } from "yaml";
 import { assert } from "#lib/assert.ts";
 import { EnvironmentError, messageOf, UsageError } from "#lib/errors.ts";
 import { isSwitch, variableName } from "#lib/flags/flags.ts";
 import type { Environment } from "#lib/flags/parse.ts";
+import { SECRET_VARIABLE } from "#lib/flags/secret-flags.ts";
+import { hasJoinSecret } from "#lib/hide-secrets.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { ETCD_PREFIX } from "#node/config/etcd-dialect.ts";
+import { joinSettings } from "#node/config/join-settings.ts";
 import type { NodeConfig } from "#node/config/node-config.ts";
 import { NODE_FLAGS } from "#node/config/node-flags.ts";
 import { readConfigFile, readNodeConfig } from "#node/config/read-node-config.ts";
@@ -22,6 +26,8 @@ export interface Launch {
 const READ =
   /^(?:name|(?:data|wal)-dir|initial-cluster|proxy|cors|auto-tls|(?:cert|key|trusted-ca)-file|.*-urls|(?:discovery|peer-|client-|proxy-).*)$/;
 const DISCOVERY = /^discovery/;
+/** A cluster that was adopted may still have the settings that it began with. */
+const OTHER_BEGINNINGS = /^(?:initial-cluster$|discovery-(?!fallback|proxy))/;
 /** The dialect of etcd's YAML library. */
 const YAML = { version: "1.1", uniqueKeys: false, intAsBigInt: true, logLevel: "error" } as const;
 
@@ -45,12 +51,21 @@ export class EtcdCommand {
     const query = this.#arguments.find(({ name }) => name === "help" || name === "version");
     if (query !== undefined)
       throw new UsageError(`etcd would not start with --${query.name}; run it without \`quorate join\``);
+    const stray = this.#arguments.find(
+      ({ name, words }) => !DISCOVERY.test(name) && words.some(hasJoinSecret),
+    );
+    if (stray !== undefined)
+      throw new UsageError(
+        `etcd would log the secret in ${stray.words.join(" ")}; give the join URL to --discovery`,
+      );
     this.#environment = environment;
     const path = this.#flag("config-file");
     this.#file = path === "" ? undefined : parseFile(path);
     const settings = discovery === "" ? {} : { discovery };
-    const read = this.#edit((name) => READ.test(name) && Object.hasOwn(NODE_FLAGS, name), settings);
-    const file = this.#editFile((name) => READ.test(name), settings);
+    const { discoveryReplace: isSigned } = joinSettings(discovery, "", {});
+    const reads = (name: string): boolean => READ.test(name) && !(isSigned && OTHER_BEGINNINGS.test(name));
+    const read = this.#edit((name) => reads(name) && Object.hasOwn(NODE_FLAGS, name), settings);
+    const file = this.#editFile(reads, settings);
     const flags = file === undefined ? read.argv : ["--config-file", path];
     const command = readNodeConfig(flags, read.environment, silentLogger, undefined, () => file ?? "");
     assert(command.type === "run", () => "--help and --version are not read");
@@ -63,17 +78,26 @@ export class EtcdCommand {
     return (this.#file === undefined ? this.#flag(name) : this.#file.get(name)) === "proxy";
   }
 
-  /** Writes no file, so that a full disk does not prevent a start. etcd ignores discovery in a file once it has data. */
-  forRestart(): Launch {
-    return this.#edit((name) => !DISCOVERY.test(name), {});
+  /**
+   * etcd ignores discovery in a file once it has data, but logs the URL. So only a file with a secret is copied.
+   * @param folder Receives the copy, unless its disk is full, which must not prevent a start.
+   */
+  forRestart(folder: string): Launch {
+    if (!hasJoinSecret(this.#editFile((name) => DISCOVERY.test(name), {}) ?? ""))
+      return withoutSecrets(this.#edit((name) => !DISCOVERY.test(name), {}));
+    try {
+      return this.withSettings({}, folder);
+    } catch {
+      return this.withSettings({}, mkdtempSync(resolve(tmpdir(), "quorate-")));
+    }
   }
 
   /** @param folder Receives the changed copy of a configuration file. @throws EnvironmentError */
   withSettings(settings: Readonly<Record<string, string>>, folder: string): Launch {
     const keeps = (name: string): boolean => !DISCOVERY.test(name);
     const file = this.#editFile(keeps, settings);
-    if (file === undefined) return this.#edit(keeps, settings);
-    const path = resolve(folder, "first-start.yaml");
+    if (file === undefined) return withoutSecrets(this.#edit(keeps, settings));
+    const path = resolve(folder, "etcd-settings.yaml");
     try {
       writeFileSync(path, file, { mode: 0o600 });
     } catch (cause) {
@@ -84,7 +108,7 @@ export class EtcdCommand {
       );
     }
     const { argv, environment } = this.#edit((name) => keeps(name) && name !== "config-file", {});
-    return { argv: [...argv, `--config-file=${path}`], environment };
+    return withoutSecrets({ argv: [...argv, `--config-file=${path}`], environment });
   }
 
   #flag(name: string): string {
@@ -116,6 +140,13 @@ export class EtcdCommand {
     );
     return stringify({ ...Object.fromEntries(entries.filter(([key]) => keeps(key))), ...settings }, YAML);
   }
+}
+
+function withoutSecrets({ argv, environment }: Launch): Launch {
+  const kept = Object.entries(environment).filter(
+    ([name, value = ""]) => name !== SECRET_VARIABLE && !hasJoinSecret(value),
+  );
+  return { argv, environment: Object.fromEntries(kept) };
 }
 
 /** Maps `ETCD_DATA_DIR` to `data-dir`, and other programs' variables to an empty name. */

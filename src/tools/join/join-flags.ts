@@ -2,23 +2,31 @@
 import { UsageError } from "#lib/errors.ts";
 import { boolean, choice, type FlagValues, type MergedGroups, text } from "#lib/flags/flags.ts";
 import { NAME_SERVER_FLAG } from "#lib/flags/name-server-flag.ts";
+import type { Environment } from "#lib/flags/parse.ts";
+import { SECRET_FLAGS } from "#lib/flags/secret-flags.ts";
 import { LOG_FORMAT_FLAG } from "#lib/log/log-format-flag.ts";
+import { checkJoinOnly, joinSettings } from "#node/config/join-settings.ts";
 import type { NodeConfig } from "#node/config/node-config.ts";
-import { CLUSTER_ID_FLAG, REPLACE_AFTER_FLAG } from "#node/config/replace-flags.ts";
+import { JOIN_ONLY_FLAG, REPLACE_AFTER_FLAG } from "#node/config/replace-flags.ts";
 import { ACCESS_FLAGS } from "#node/replace/cluster-access.ts";
 
 export type JoinValues = FlagValues<MergedGroups<typeof JOIN_FLAGS>>;
 
 export const JOIN_FLAGS = {
   Joining: {
-    discovery: text("discovery URL; defaults to etcd's own --discovery or --discovery-token", "", "URL"),
+    discovery: text(
+      "join URL or discovery URL; defaults to etcd's own --discovery or --discovery-token",
+      "",
+      "URL",
+    ),
+    ...SECRET_FLAGS,
     "replace-after": REPLACE_AFTER_FLAG,
     "discovery-fallback": choice(
       "action to take if the cluster is full and no member is dead",
       ["exit", "proxy"],
       "exit",
     ),
-    "cluster-id": CLUSTER_ID_FLAG,
+    "join-only": JOIN_ONLY_FLAG,
     "name-server": NAME_SERVER_FLAG,
     "dry-run": boolean("print the decision and its reasons, and change nothing"),
   },
@@ -36,10 +44,12 @@ export const JOIN_FLAGS = {
 };
 
 /** Combines the flags with etcd's settings. @throws UsageError */
-export function joiningConfig(values: JoinValues, config: NodeConfig): NodeConfig {
-  const discovery = values.discovery || config.discovery;
+export function joiningConfig(values: JoinValues, config: NodeConfig, environment: Environment): NodeConfig {
+  const own = [config.discovery, config.discoverySecret].filter(Boolean).join("#");
+  const joining = joinSettings(values.discovery || own, values.secretFile, environment);
+  checkJoinOnly(values.joinOnly, joining);
+  const { discovery } = joining;
   const nameServers = values.nameServer;
-  // Only a token can replace members.
   if (discovery === "" && config.discoverySrv !== "") return { ...config, nameServers };
   if (discovery === "" && config.discoveryV3 === undefined)
     throw new UsageError("--discovery is missing: set it to the URL that `quorate new` printed");
@@ -47,11 +57,10 @@ export function joiningConfig(values: JoinValues, config: NodeConfig): NodeConfi
     throw new UsageError("--discovery-cert and --discovery-key must be set together");
   return {
     ...config,
-    discovery,
+    ...joining,
     nameServers,
-    discoveryReplace: true,
     discoveryReplaceAfterMs: values.replaceAfter,
-    discoveryClusterId: values.clusterId,
+    joinOnly: values.joinOnly,
     logFormat: values.logFormat,
   };
 }

@@ -1,38 +1,52 @@
-/** Runs etcd so that a service manager sees its readiness, signals and exit code, with a short task beside it. */
+/** Runs etcd so that a service manager sees its readiness, signals and exit code, with a task beside it. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { existsSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { constants as system } from "node:os";
-import { EnvironmentError, messageOf } from "#lib/errors.ts";
+import { codeOf, EnvironmentError, messageOf } from "#lib/errors.ts";
 import { requireProgram } from "#lib/files/find-program.ts";
+import { hideSecrets } from "#lib/hide-secrets.ts";
 import type { Launch } from "./etcd-command.ts";
 
-/** Marks the side process. Its value is etcd's process ID, a space, and a secret for the task. */
+/** Marks the side process, and holds a `Side` as JSON. Unlike a command line, other users cannot read it. */
 const SIDE_VARIABLE = "_QUORATE_JOIN_SIDE";
+/** The side process is idle for years, so it needs no room for garbage. */
+const SIDE_NODE_FLAGS = ["--max-semi-space-size=1"];
 const SHELL = "/bin/sh";
-const PARENT_POLL_MS = 200;
+const PARENT_POLL_MS = 250;
 const FORWARDED = ["SIGTERM", "SIGINT", "SIGHUP", "SIGQUIT"] as const;
 
-export type SideTask = (secret: string, etcdEnded: AbortSignal) => Promise<void>;
+interface Side {
+  /** etcd's process ID. */
+  readonly pid: number;
+  /** The arguments of `quorate join`. */
+  readonly argv: readonly string[];
+}
+
+/** Never rejects. */
+export type SideTask = (etcdEnded: AbortSignal) => Promise<void>;
 
 /** Searches PATH, which `execve` does not. @throws EnvironmentError program_missing */
 export const findEtcd = (name: string): string => requireProgram(name, "give its full path after --");
 
 /** Replaces this process with etcd where that is possible. @returns etcd's exit code otherwise. */
-export async function runEtcd(
-  program: string,
-  launch: Launch,
-  task?: SideTask,
-  secret = "",
-): Promise<number> {
+export async function runEtcd(program: string, launch: Launch, task?: SideTask): Promise<number> {
   if (task === undefined && process.execve !== undefined)
     return process.execve(program, launch.argv, launch.environment);
   // As process 1 of a container, etcd would inherit the side process and never reap it.
   if (process.execve === undefined || process.pid === 1 || !existsSync(SHELL))
-    return runAsChild(program, launch, task, secret);
-  // The shell exits at once, so init adopts and reaps the side process. That process repeats our command line.
-  const own = [process.execPath, ...process.execArgv, ...process.argv.slice(1)];
-  const env = { ...process.env, [SIDE_VARIABLE]: `${process.pid} ${secret}` };
+    return runAsChild(program, launch, task);
+  // The shell exits at once, so init adopts and reaps the side process. Its arguments only identify it in `ps`.
+  const [, main = "", command = "", ...argv] = process.argv;
+  const own = [
+    process.execPath,
+    ...process.execArgv,
+    ...SIDE_NODE_FLAGS,
+    main,
+    command,
+    ...argv.map(hideSecrets),
+  ];
+  const env = { ...process.env, [SIDE_VARIABLE]: JSON.stringify({ pid: process.pid, argv } satisfies Side) };
   await once(
     spawn(SHELL, ["-c", '"$@" &', "sh", ...own], { env, stdio: ["ignore", "ignore", "inherit"] }),
     "exit",
@@ -40,32 +54,39 @@ export async function runEtcd(
   return process.execve(program, launch.argv, launch.environment);
 }
 
-/** @returns false unless this is the side process that `runEtcd` started. */
-export async function runIfSideProcess(task: SideTask): Promise<boolean> {
-  const [pid, secret] = process.env[SIDE_VARIABLE]?.split(" ") ?? [];
-  if (secret === undefined) return false;
-  const ended = new AbortController();
-  const timer = setInterval(() => {
-    try {
-      process.kill(Number(pid), 0);
-    } catch {
-      ended.abort();
-    }
-  }, PARENT_POLL_MS);
-  await task(secret, ended.signal).finally(() => clearInterval(timer));
-  return true;
+/** @returns undefined unless this is the side process that `runEtcd` started. */
+export function sideProcess(): Side | undefined {
+  const text = process.env[SIDE_VARIABLE];
+  return text === undefined ? undefined : (JSON.parse(text) as Side);
+}
+
+/** Runs the task, and exits as soon as etcd has. The task keeps nothing that an exit could lose. */
+export async function runSideProcess({ pid }: Side, task: SideTask): Promise<number> {
+  const timer = setInterval(() => isRunning(pid) || process.exit(0), PARENT_POLL_MS);
+  await task(new AbortController().signal);
+  clearInterval(timer);
+  return 0;
+}
+
+/** A zombie counts as ended, because its parent may wait for the end of the log, which the side process holds open. */
+function isRunning(pid: number): boolean {
+  try {
+    process.kill(pid, 0);
+    return !/\) Z [^)]*$/.test(readFileSync(`/proc/${pid}/stat`, "utf8"));
+  } catch (error) {
+    return codeOf(error) !== "ESRCH";
+  }
 }
 
 async function runAsChild(
   program: string,
   { argv, environment }: Launch,
   task: SideTask | undefined,
-  secret: string,
 ): Promise<number> {
   const child = spawn(program, argv.slice(1), { env: environment, stdio: "inherit" });
   for (const signal of FORWARDED) process.on(signal, () => child.kill(signal));
   const ended = new AbortController();
-  const beside = task?.(secret, ended.signal);
+  const beside = task?.(ended.signal);
   try {
     await once(child, "exit");
   } catch (cause) {

@@ -29,12 +29,12 @@ test("etcd gets no discovery settings, and no flag that shadows a variable", () 
     argv: ["etcd", "--name", "a"],
     environment: { HOME: "/", ETCD_INITIAL_CLUSTER_STATE: "existing" },
   });
-  expect(etcd.forRestart().environment).toEqual({ HOME: "/" });
+  expect(etcd.forRestart("").environment).toEqual({ HOME: "/" });
 });
 
 test("join prefers etcd's configuration file to flags, and changes only a copy of it", () => {
   const folder = temporaryFolder();
-  const [file, copy] = [join(folder, "etcd.yaml"), join(folder, "first-start.yaml")];
+  const [file, copy] = [join(folder, "etcd.yaml"), join(folder, "etcd-settings.yaml")];
   const kept = 'name: "no"\nfuture-setting: 9223372036854775807\n';
   writeFileSync(file, `${kept}Initial-Cluster-State: new\ndiscovery: http://old/token\n`);
   const etcd = command("etcd --name a", { ETCD_CONFIG_FILE: file });
@@ -60,7 +60,7 @@ test("join passes unknown arguments to etcd unchanged", () => {
     .map((parts) => parts.join(""));
   fc.assert(
     fc.property(fc.array(word), (argv) => {
-      expect(new EtcdCommand({ argv, environment: {} }, TOKEN_URL).forRestart().argv).toEqual(argv);
+      expect(new EtcdCommand({ argv, environment: {} }, TOKEN_URL).forRestart("").argv).toEqual(argv);
     }),
   );
 });

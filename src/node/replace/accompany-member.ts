@@ -1,0 +1,138 @@
+/** The work beside a running member with a join URL: its promotion, and the cluster's reports. */
+import { setMaxListeners } from "node:events";
+import { keepReporting } from "#client/signed/keep-reporting.ts";
+import type { ClusterView } from "#client/signed/next-report.ts";
+import { readCluster } from "#client/signed/read-cluster.ts";
+import { reportMemory } from "#client/signed/report-memory.ts";
+import { EnvironmentError, messageOf, RefusedError } from "#lib/errors.ts";
+import { logBug } from "#lib/log/log-bug.ts";
+import { silentLogger } from "#lib/log/logger.ts";
+import { MemberConnection } from "#wire/etcd/member-connection.ts";
+import { formatId } from "#wire/proto/member-id.ts";
+import { dataPaths } from "../member/data/data-paths.ts";
+import type { Member } from "../membership/member.ts";
+import { clusterAccess } from "./cluster-access.ts";
+import { sharesUrl } from "./decide-join.ts";
+import { EtcdCluster } from "./etcd-cluster.ts";
+import { clockUntil, closing, type JoinerOptions } from "./joiner.ts";
+import { PeerProbe } from "./peer-probe.ts";
+import { POLL_MS, Replacement } from "./replacement.ts";
+import { signedTokenOf } from "./signed-token-of.ts";
+import { waitLog } from "./wait-log.ts";
+
+/** A member normally starts within this many polls, so they are quick and not logged. */
+const QUIET_POLLS = 100;
+/** The pause after a failure that needs the operator, such as a wrong secret or an unreadable certificate. */
+const RETRY_MS = 30_000;
+
+interface Started {
+  readonly clusterId: bigint;
+  readonly own: Member;
+}
+
+/** Runs until the signal aborts. Never rejects, because the member must keep running. */
+export async function accompanyMember(options: JoinerOptions): Promise<void> {
+  setMaxListeners(0, options.signal);
+  await persist("check whether this member votes", options, async () => {
+    const started = await awaitStart(options);
+    await Promise.all([
+      persist("promote this member", options, () => promote(options, started)),
+      persist("report the members to the discovery service", options, () => report(options, started)),
+    ]);
+  });
+}
+
+/** Repeats a step until it succeeds, and logs each new failure once. */
+async function persist(
+  step: string,
+  { logger, signal }: JoinerOptions,
+  work: () => Promise<void>,
+): Promise<void> {
+  for (let logged = ""; !signal.aborted; ) {
+    try {
+      return await work();
+    } catch (error) {
+      if (signal.aborted) return;
+      if (messageOf(error) !== logged) {
+        if (error instanceof RefusedError || error instanceof EnvironmentError)
+          logger.warn(`failed to ${step}; the member keeps running, and quorate keeps trying`, { error });
+        else logBug(logger, step, error);
+      }
+      logged = messageOf(error);
+    }
+    await clockUntil(signal)
+      .sleep(RETRY_MS)
+      .catch(() => undefined);
+  }
+}
+
+/** Asks this machine's own member, so that a promotion does not depend on the discovery service. */
+async function awaitStart({ config, credentials, logger, signal }: JoinerOptions): Promise<Started> {
+  const { now, sleep } = clockUntil(signal);
+  const peerUrls = config.advertisePeerUrls;
+  const probe = new PeerProbe(config, clusterAccess(config, credentials), [], signal);
+  const wait = waitLog(logger, now, "waiting for this member to start");
+  for (let poll = 1; ; poll++) {
+    const [view] = await probe.views(peerUrls);
+    const own = view?.members.find(
+      (member) => sharesUrl(member, { peerUrls }) && member.clientUrls.length > 0,
+    );
+    if (view !== undefined && own !== undefined) return { clusterId: view.clusterId, own };
+    if (poll > QUIET_POLLS) wait(`${peerUrls.join(",")} does not answer as a started member`);
+    await sleep(poll > QUIET_POLLS ? POLL_MS : POLL_MS / 10);
+  }
+}
+
+/** A voting member only closes the record that a crash after its promotion left behind, which is not worth a log line. */
+async function promote(
+  { config, credentials, logger, signal }: JoinerOptions,
+  { clusterId, own }: Started,
+): Promise<void> {
+  const access = clusterAccess(config, credentials);
+  const location = { id: clusterId, peerUrls: own.peerUrls, listed: () => Promise.resolve([]) };
+  const cluster = new EtcdCluster(location, access, new PeerProbe(config, access, [], signal));
+  const clock = clockUntil(signal);
+  const replacement = own.isLearner
+    ? new Replacement(cluster, clock, logger)
+    : new Replacement(cluster, { ...clock, sleep: () => clock.sleep(RETRY_MS) }, silentLogger);
+  await closing(cluster, signal, () => replacement.finish(own)).catch((error: unknown) => {
+    if (own.isLearner || !(error instanceof RefusedError)) throw error;
+  });
+}
+
+async function report(options: JoinerOptions, { clusterId }: Started): Promise<void> {
+  const { config, credentials, logger, signal } = options;
+  const token = signedTokenOf(config, options.serviceTls, signal);
+  let connection: MemberConnection | undefined;
+  let attempts = 0;
+  // After a failure, the next attempt takes the member's next URL, and reads renewed certificates.
+  const connect = (): MemberConnection => {
+    const access = clusterAccess(config, credentials);
+    const urls = config.advertiseClientUrls.filter(access.allowsClient);
+    const url = urls[attempts++ % urls.length];
+    if (url !== undefined) return new MemberConnection(url, access);
+    throw new RefusedError("join_denied", "no client URL of this member has TLS for the password");
+  };
+  const close = (): void => {
+    connection?.close();
+    connection = undefined;
+  };
+  const read = async (): Promise<ClusterView> => {
+    try {
+      connection ??= connect();
+      const view = await readCluster(connection);
+      if (view.clusterId === formatId(clusterId)) return view;
+      const problem = `${connection.endpoint} belongs to cluster ${view.clusterId}, not to this member's`;
+      throw new RefusedError("other_cluster", `${problem}; correct --advertise-client-urls`);
+    } catch (error) {
+      close();
+      signal.throwIfAborted();
+      throw error;
+    }
+  };
+  // The report belongs to this member's history, so it must disappear together with its data.
+  const memory = reportMemory(token.key.token, dataPaths(config).member);
+  await closing({ close }, signal, () =>
+    keepReporting({ token, readCluster: read, memory }, clockUntil(signal).sleep, logger),
+  );
+}

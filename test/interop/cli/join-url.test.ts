@@ -1,0 +1,104 @@
+/** `quorate join` with real etcd and `quorate node` under one join URL, and the places that its secret must not reach. */
+import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { type EtcdBinaries, etcd35, QUORATE } from "#test/support/lab/binaries.ts";
+import { allReady, type Member, memberNames, READY, startMember } from "#test/support/lab/etcd.ts";
+import { eventually } from "#test/support/lab/eventually.ts";
+import { openLab } from "#test/support/lab/lab.ts";
+import { Quorate } from "#test/support/lab/quorate.ts";
+import { freePort } from "#test/support/ports.ts";
+
+function readOrEmpty(path: string): string {
+  try {
+    return readFileSync(path, "latin1");
+  } catch {
+    return "";
+  }
+}
+
+const commandLines = (): string[] => readdirSync("/proc").map((pid) => readOrEmpty(`/proc/${pid}/cmdline`));
+
+test("a join URL founds a cluster, replaces a member and starts a proxy, and its secret appears nowhere", async (context) => {
+  const [lab, etcd] = openLab(context, etcd35);
+  const service = await Quorate.start(lab);
+  const joinUrl = await lab.ok(QUORATE, ["new", "--signed", "--size=3", "--server", service.url]);
+  const [url = "", secret = ""] = joinUrl.split("#");
+  const [secretFile, configFile] = [join(lab.dir, "secret"), join(lab.dir, "etcd.yaml")];
+  const as = (...command: string[]): EtcdBinaries => ({ ...etcd, etcd: QUORATE, command });
+  const listed = (names: string): Promise<true> =>
+    eventually(`the report lists ${names}`, async () => {
+      const { report } = (await (await fetch(`${url}?signed`)).json()) as { report?: { message: string } };
+      const { members = [] } = JSON.parse(report?.message ?? "{}") as { members?: Record<string, string>[] };
+      const voters = members.filter((each) => !each["isLearner"]).map((each) => each["name"] ?? "");
+      return voters.toSorted().join() === names || undefined;
+    });
+
+  // Each machine gets the secret in another way, and logs all that it can.
+  const flags = ["--log-level=debug"];
+  const [peer, client] = [`http://127.0.0.1:${await freePort()}`, `http://127.0.0.1:${await freePort()}`];
+  const urls = `listen-peer-urls: ${peer}\ninitial-advertise-peer-urls: ${peer}\nlisten-client-urls: ${client}\nadvertise-client-urls: ${client}\n`;
+  writeFileSync(configFile, `name: a\ndiscovery: ${joinUrl}\n${urls}`);
+  writeFileSync(secretFile, `${joinUrl}\n`);
+  const startA = () => lab.start("a", QUORATE, ["join", "--", etcd.etcd, `--config-file=${configFile}`]);
+  const a = startA();
+  const b = await startMember(lab, as("node"), { name: "b", flags, env: { ETCD_DISCOVERY: joinUrl } });
+  const c = await startMember(lab, as("join", "--discovery", url, "--", etcd.etcd), {
+    name: "c",
+    flags,
+    env: { QUORATE_SECRET: secret, JOIN_URL: joinUrl },
+  });
+  await Promise.all([a.says(READY), allReady([b, c]), listed("a,b,c")]);
+  const environments = [readOrEmpty(`/proc/${c.program.pid}/environ`)];
+
+  // The replacement spells the URL differently, which must not matter.
+  await c.program.stop("SIGKILL");
+  const respelt = `${url.replace("127.0.0.1", "localhost")}/#${secret}`;
+  const d = await startMember(lab, as("join", "--replace-after=1s", "--join-only", "--", etcd.etcd), {
+    name: "d",
+    flags: [...flags, `--discovery=${respelt}`],
+  });
+  const proxy = await startMember(lab, as("node", "--proxy=on", `--secret-file=${secretFile}`), {
+    name: "proxy",
+    flags: [`--discovery=${url}`, "--log-format=pretty"],
+  });
+  await Promise.all([listed("a,b,d"), proxy.program.says(/ready to proxy|proxy.*ready/i)]);
+  expect(await memberNames(lab, etcd, proxy)).toEqual(["a", "b", "d"]);
+  const pages = await Promise.all(
+    [
+      `${b.clientUrl}/metrics`,
+      `${d.clientUrl}/metrics`,
+      `${d.clientUrl}/debug/vars`,
+      `${service.url}/metrics`,
+      url,
+    ].map(async (page) => (await fetch(page, { headers: { accept: "text/html" } })).text()),
+  );
+
+  // A member with data needs no service.
+  await Promise.all([service.program.stop(), a.stop("SIGKILL")]);
+  const restarted = startA();
+  await restarted.says(READY);
+  environments.push(readOrEmpty(`/proc/${d.program.pid}/environ`));
+  const running = commandLines();
+  for (const file of [secretFile, configFile]) rmSync(file);
+  const files = readdirSync(lab.dir, { recursive: true, encoding: "utf8" }).map((file) =>
+    join(lab.dir, file),
+  );
+  const members: readonly Member[] = [b, c, d, proxy];
+  const logs = [a, restarted, service.program, ...members.map(({ program }) => program)].map(
+    ({ output }) => output,
+  );
+  const leaks = (texts: readonly string[]): string[] =>
+    texts.flatMap((text) =>
+      text.includes(secret) ? text.split("\n").filter((line) => line.includes(secret)) : [],
+    );
+  expect(leaks([...logs, ...pages, ...environments, ...running])).toEqual([]);
+  expect(files.filter((file) => readOrEmpty(file).includes(secret))).toEqual([]);
+
+  const isBesideD = (line: string): boolean => line.includes("\0join\0") && line.includes(d.dataDir);
+  expect(running.filter(isBesideD)).toHaveLength(1);
+  await d.program.stop("SIGKILL");
+  await eventually("the side process ends with etcd", () =>
+    Promise.resolve(!commandLines().some(isBesideD) || undefined),
+  );
+});
