@@ -53,7 +53,7 @@ export const SERVE_FLAGS = {
       each: parseNetworkText,
     }),
     "rate-limit": integer(
-      "maximum new tokens per second per client address (IPv6: per /64); 0 is unlimited",
+      "maximum new tokens and signed messages per second per client address (IPv6: per /64); 0 is unlimited",
       1000,
       0,
       1_000_000,
@@ -106,7 +106,7 @@ export const SERVE_FLAGS = {
     "max-size": integer("maximum cluster size", 100, 1, 1000),
     "token-ttl": duration("lifetime of a token, from its creation", "168h", 1000, LIFETIME_MS_MAX),
     "report-ttl": duration(
-      "lifetime of a token, from its last report; 0s is unlimited",
+      "lifetime of a signed token, from its last report; 0s is unlimited",
       "0s",
       0,
       LIFETIME_MS_MAX,

@@ -9,14 +9,13 @@ import { refuseGone } from "../rules/cluster-rules.ts";
 import { refuse, TokenGoneError } from "../rules/refusal.ts";
 import type { Caller } from "../rules/requests.ts";
 import { isSignedCluster } from "../rules/signed/accept-message.ts";
+import type { Accepted } from "../service/discovery-port.ts";
 import type { HttpContext, HttpMiddleware } from "./context.ts";
 import { credentialsOf } from "./credentials.ts";
 import { keyNamesOf } from "./key-path.ts";
 import { bodyText, queryOf } from "./parameters.ts";
 import type { HttpServices } from "./services.ts";
 import { V2Refusal, v2Response } from "./v2-error.ts";
-
-const NO_MESSAGES: SignedState = { registrations: [] };
 
 /** Passes on all other requests. */
 export function serveSigned(services: HttpServices): HttpMiddleware {
@@ -28,27 +27,25 @@ export function serveSigned(services: HttpServices): HttpMiddleware {
     // No client waits from an error's index, so a refusal needs no read of its own.
     c.set("readIndex", services.discovery.baseIndex);
     const serve = c.req.method === "POST" ? post : read;
-    const { signed = NO_MESSAGES, index } = await serve(services, c, key.token).catch(rethrow);
-    const { descriptor, registrations, report } = signed;
+    const { cluster, index } = await serve(services, c, key.token).catch(rethrow);
+    const { descriptor, registrations = [], report } = cluster?.signed ?? {};
+    const reportDue = (cluster && services.discovery.isReportDue(cluster)) || undefined;
     return v2Response(
       200,
-      JSON.stringify({ descriptor, registrations, report } satisfies SignedState),
+      JSON.stringify({ descriptor, registrations, report, reportDue } satisfies SignedState),
       index,
     );
   };
 }
 
-interface Answer {
-  readonly signed: SignedState | undefined;
-  readonly index: number;
-}
+type Answer = Pick<Accepted, "cluster" | "index">;
 
 async function read({ discovery, clients }: HttpServices, c: HttpContext, token: Token): Promise<Answer> {
   const found = await discovery.find(token);
   if (found.type !== "live") return refuseGone(found.tombstone);
   if (!isSignedCluster(found.cluster)) return refuseGone(undefined);
   if (isLarge(found.cluster)) await pacer.turn(clients.addressOf(c));
-  return { signed: found.cluster.signed, index: found.index };
+  return found;
 }
 
 async function post(services: HttpServices, c: HttpContext, token: Token): Promise<Answer> {
@@ -63,7 +60,7 @@ async function post(services: HttpServices, c: HttpContext, token: Token): Promi
   const creator = (): Caller => access.creator(credentials, "pass it with --access-key-file");
   const { cluster, plan, index } = await discovery.accept({ ...verified, from, creator });
   if (plan !== undefined) metrics.registered(plan.role, plan.created);
-  return { signed: cluster?.signed, index };
+  return { cluster, index };
 }
 
 /** Here 404 means that the token may come back, and 409 only that a report is not newer. */

@@ -103,7 +103,7 @@ function refuseLoopback(newMember: NewMember, member: Member, theirs: readonly P
   const remedy =
     newMember.from === ""
       ? "declare it with an address that the others can reach"
-      : `delete that member (id ${member.id}), and start it with --initial-advertise-peer-urls that the others can reach`;
+      : `${member.protocol === "v3" ? "get a new token, and start that member" : `delete that member (id ${member.id}), and start it`} with --initial-advertise-peer-urls that the others can reach`;
   refuse(
     "loopback_url",
     `${describeMember(member)} advertises ${other?.text}, which only its own machine can reach; ${remedy}`,

@@ -74,6 +74,8 @@ export interface Discovery {
   extend(token: Token, byMs: number, caller?: Caller): Promise<Cluster>;
   /** Applies a message to its signed token. @throws RefusedError, see docs/reference/protocol.md. */
   accept(request: SignedRequest): Promise<Accepted>;
+  /** Whether the cluster should report even if nothing has changed. */
+  isReportDue(cluster: Cluster): boolean;
   /** Returns live clusters that match, from a bounded part of the registry. */
   list(query: TokenQuery): Promise<ClusterPage>;
   wait(request: WaitRequest): Promise<WaitOutcome>;

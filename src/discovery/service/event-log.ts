@@ -30,6 +30,17 @@ export type RefusalEvent =
   | "report refused";
 type Subject = Pick<Cluster, "token" | "label">;
 
+/** What a message did to its signed token. */
+interface SignedChange {
+  /** Undefined if the message created the token. */
+  readonly before: Cluster | undefined;
+  /** Undefined after a deletion. */
+  readonly after: Cluster | undefined;
+  /** The expired cluster that the new one has replaced. */
+  readonly ended: Cluster | undefined;
+  readonly plan: RegistrationPlan | undefined;
+}
+
 /** Lines for each kind of refusal. Anybody can cause refusals, so further ones only count as `skipped` in the next line. */
 const REFUSALS_PER_SECOND_MAX = 100;
 /** Longer text is cut, because a reason can quote a whole request. */
@@ -78,8 +89,17 @@ export class EventLog {
       this.write("token complete", cluster, undefined, progressOf(cluster));
   }
 
-  /** Logs the changes that a report made. @param before Undefined if the report created the token. */
-  followed(before: Cluster | undefined, after: Cluster, caller: Caller): void {
+  accepted({ before, after, ended, plan }: SignedChange, from: string): void {
+    if (ended !== undefined) this.write("token expired", ended, undefined, progressOf(ended));
+    if (after === undefined)
+      return this.write("token deleted", before, { from }, before && progressOf(before));
+    if (before === undefined)
+      this.created(after, { from, ...(after.createdBy && { keyName: after.createdBy }) });
+    if (plan !== undefined) this.registered(plan);
+    this.#followed(before, after, { from });
+  }
+
+  #followed(before: Cluster | undefined, after: Cluster, caller: Caller): void {
     const [last, report] = [before && reportOf(before), reportOf(after)];
     if (report === undefined) return;
     const { clusterId, generation, members, size } = report;

@@ -25,7 +25,6 @@ import {
   type Rules,
   refuseGone,
   registerMember,
-  removeMember,
   stateAt,
   type TokenState,
   tombstoneOf,
@@ -34,6 +33,7 @@ import { labelOfToken, tokenOfLabel } from "../rules/domain-name.ts";
 import { extendCluster } from "../rules/extend-cluster.ts";
 import { TokenGoneError } from "../rules/refusal.ts";
 import { refusedRegistration } from "../rules/refused-registrations.ts";
+import { removeMember } from "../rules/remove-member.ts";
 import type {
   Caller,
   CreateRequest,
@@ -42,7 +42,12 @@ import type {
   SignedRequest,
   TokenQuery,
 } from "../rules/requests.ts";
-import { acceptMessage, isSignedCluster, registerRequestOf } from "../rules/signed/accept-message.ts";
+import {
+  acceptMessage,
+  isReportDue,
+  isSignedCluster,
+  registerRequestOf,
+} from "../rules/signed/accept-message.ts";
 import { tokenHash } from "../rules/token-hash.ts";
 import { warningsOf } from "../rules/warnings.ts";
 import type {
@@ -337,15 +342,12 @@ class DiscoveryService implements Discovery {
       await this.#recordRefusal(registerRequestOf(message, from), error);
       throw error;
     });
-    const { before, after, ended, plan } = result;
-    if (ended !== undefined) this.#events.write("token expired", ended, undefined, progressOf(ended));
-    if (after === undefined)
-      this.#events.write("token deleted", before, { from }, before && progressOf(before));
-    else if (before === undefined)
-      this.#events.created(after, { from, ...(after.createdBy && { keyName: after.createdBy }) });
-    if (plan !== undefined) this.#events.registered(plan);
-    if (after !== undefined) this.#events.followed(before, after, { from });
-    return { cluster: after, plan, index };
+    this.#events.accepted(result, from);
+    return { cluster: result.after, plan: result.plan, index };
+  }
+
+  isReportDue(cluster: Cluster): boolean {
+    return isReportDue(cluster, this.#clock.read().latest);
   }
 
   // ---- lifetime

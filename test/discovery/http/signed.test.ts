@@ -1,9 +1,12 @@
 /** What each signed message does to its token, and what the token shows afterwards. */
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { expect, test } from "vitest";
 import { bearer } from "#client/http/token-service.ts";
 import { clusterRecords } from "#discovery/dns/cluster-records.ts";
 import { tokenSummary } from "#discovery/http/token-summary.ts";
 import type { Token } from "#discovery/rules/cluster.ts";
+import { temporaryFolder } from "#test/support/temporary-folder.ts";
 import type { TokenStatus } from "#wire/discovery/token-status.ts";
 import { CLOCK_SKEW_MAX_MS, type Envelope, type SignedState } from "#wire/signed/messages.ts";
 import { TokenKey, type Unsigned } from "#wire/signed/token-key.ts";
@@ -11,6 +14,15 @@ import { DAY_MS, descriptor, member, registration, report } from "../support/sig
 import { connectionFrom, type HarnessOptions, openHarness } from "./harness.ts";
 
 const LONG_AGO_MS = CLOCK_SKEW_MAX_MS + 1;
+const [TEAM, ADMIN] = ["t".repeat(16), "a".repeat(16)];
+
+function keyFiles() {
+  const folder = temporaryFolder();
+  const files = { newKeyFile: join(folder, "new"), adminKeyFile: join(folder, "admin") };
+  writeFileSync(files.newKeyFile, `team ${TEAM}`);
+  writeFileSync(files.adminKeyFile, `ops ${ADMIN}`);
+  return files;
+}
 
 async function open(options: HarnessOptions = {}) {
   const harness = await openHarness(options);
@@ -184,7 +196,9 @@ test("with --report-ttl, a token lives only while its cluster reports, and renew
   await send(descriptor(now));
   for (const sequence of [1, 2, 3, 4]) {
     expect(await send(report(clock.now, sequence))).toBe(200);
+    expect((await read()).reportDue).toBeUndefined();
     clock.now += 30_000;
+    expect((await read()).reportDue).toBe(true);
   }
   clock.now += 30_000;
   expect(await read()).toMatchObject({ status: 404, cause: expect.stringContaining("this token expired") });
@@ -236,6 +250,66 @@ test("a report resizes within --max-size, and needs URLs that DNS can use", asyn
   expect(logged.join()).toMatch(
     /token created.*report refused.*cluster accepted.*members reported.*token resized/s,
   );
+});
+
+test("a stranger's replay of a registration leaves no refusal", async () => {
+  const { send, status, clock, now } = await open();
+  await send(descriptor(now));
+  await send(registration(now, 1));
+  clock.now += LONG_AGO_MS;
+  expect(await send(registration(now, 1), { from: "198.51.100.1" })).toBe(200);
+  expect((await status()).refusals).toEqual([]);
+});
+
+test("with --new-key, only a message that creates the token needs the key, and no owner key is issued", async () => {
+  const { app, key, path, send, discovery, now } = await open({
+    access: { ...keyFiles(), requireOwnerKey: true },
+  });
+  expect([await send(descriptor(now)), await send(report(now, 1))]).toEqual([401, 401]);
+  expect(await send(descriptor(now), { credential: TEAM })).toBe(200);
+  for (const message of [descriptor(now), registration(now, 1), report(now, 1)])
+    expect(await send(message)).toBe(200);
+  expect(await discovery.find(key.token as Token)).toMatchObject({ cluster: { createdBy: "team" } });
+  expect((await app.request(path, { method: "DELETE", headers: bearer(TEAM) })).status).toBe(401);
+  expect(await send({ purpose: "deletion", time: now })).toBe(200);
+});
+
+test("an admin key shows, extends and deletes a signed token, and a replay does not undo the deletion", async () => {
+  const { app, path, send, now } = await open({ access: { adminKeyFile: keyFiles().adminKeyFile } });
+  const admin = (method: string, query = "") =>
+    app.request(`/admin/tokens${path}${query}`, { method, headers: bearer(ADMIN) });
+  await send(descriptor(now + 60_000));
+  expect(await (await admin("PATCH", "?extend=24h")).json()).toMatchObject({
+    url: `http://localhost${path}`,
+    expires_at: new Date(now + 8 * DAY_MS).toISOString(),
+    signed: { found_until: expect.any(String) },
+  });
+  expect((await admin("DELETE")).status).toBe(200);
+  expect([await send(descriptor(now + 60_000)), await send(report(now, 1))]).toEqual([410, 410]);
+});
+
+test("a signed message takes the name of a custom token from before signed tokens", async () => {
+  const { key, send, read, discovery, now } = await open();
+  await discovery.createCustom(key.token as Token, 1);
+  expect([(await read()).status, await send(descriptor(now)), (await read()).status]).toEqual([
+    404, 200, 200,
+  ]);
+});
+
+test("the page of a signed token offers only quorate's commands, at every stage", async () => {
+  const { app, path, send, clock } = await open({ publicUrl: "https://discovery.example.com" });
+  const page = async () =>
+    (await (await app.request(path, { headers: { accept: "text/html" } })).text()).replaceAll("&quot;", '"');
+  expect(await page()).toContain("quorate adopt");
+  // Pages use the real clock.
+  const now = (clock.now = Date.now());
+  for (const message of [descriptor(now), registration(now, 1), report(now, 1)]) {
+    expect(await send(message)).toBe(200);
+    expect(await page()).toMatch(
+      /quorate join --discovery "\$JOIN_URL" -- etcd --name[^]*quorate node --name/,
+    );
+    expect(await page()).not.toMatch(/(?<!-- )etcd --|--discovery(?:-| [^"])|-X DELETE|\/new\?/);
+  }
 });
 
 test("the page, the admin list and DNS show the members of the latest report", async () => {

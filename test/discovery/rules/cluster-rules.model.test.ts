@@ -2,8 +2,9 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { type Cluster, isSealed, type MemberId, votersOf } from "#discovery/rules/cluster.ts";
-import { markResponseLost, registerMember, removeMember } from "#discovery/rules/cluster-rules.ts";
+import { markResponseLost, registerMember } from "#discovery/rules/cluster-rules.ts";
 import { answerFromHistory } from "#discovery/rules/poll-answer.ts";
+import { removeMember } from "#discovery/rules/remove-member.ts";
 import { initialCluster } from "#discovery/rules/signed/current-members.ts";
 import { unreachable } from "#lib/assert.ts";
 import { RefusedError } from "#lib/errors.ts";

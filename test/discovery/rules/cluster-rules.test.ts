@@ -7,15 +7,14 @@ import {
   isCluster,
   isExpired,
   markResponseLost,
-  REMOVALS_MAX,
   refuseGone,
   registerMember,
-  removeMember,
   stateAt,
   tombstoneOf,
   VALUES_LENGTH_MAX,
 } from "#discovery/rules/cluster-rules.ts";
 import { memberIdOf } from "#discovery/rules/member-id.ts";
+import { REMOVALS_MAX, removeMember } from "#discovery/rules/remove-member.ts";
 import type { RegisterRequest } from "#discovery/rules/requests.ts";
 import { initialCluster } from "#discovery/rules/signed/current-members.ts";
 import { warningsOf } from "#discovery/rules/warnings.ts";

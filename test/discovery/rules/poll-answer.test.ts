@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
-import { removeMember } from "#discovery/rules/cluster-rules.ts";
 import { answerFromHistory } from "#discovery/rules/poll-answer.ts";
+import { removeMember } from "#discovery/rules/remove-member.ts";
 import { idOf, NOW, newCluster, registered, request } from "../support/make.ts";
 
 // Token 2, members at 3, 4, 5.

@@ -6,12 +6,16 @@ import {
   createCluster,
   createCustomCluster,
   markResponseLost,
-  removeMember,
   tombstoneOf,
 } from "#discovery/rules/cluster-rules.ts";
 import { memberIdOf } from "#discovery/rules/member-id.ts";
+import { removeMember } from "#discovery/rules/remove-member.ts";
 import type { RegisterRequest } from "#discovery/rules/requests.ts";
+import { acceptMessage } from "#discovery/rules/signed/accept-message.ts";
+import { TokenKey } from "#wire/signed/token-key.ts";
+import { verifyMessage } from "#wire/signed/verify-message.ts";
 import { BASE_URL, HOUR_MS, idOf, NOW, newCluster, registered, request, rules, urlOf } from "./make.ts";
+import { descriptor, registration, report } from "./signed-messages.ts";
 
 /** A place for a registry, empty at first. */
 export interface Place {
@@ -116,6 +120,22 @@ export function storeContract(name: string, makePlace: () => Promise<Place>): vo
       await restart();
       expect(await store.load(cluster.token)).toEqual(cluster);
       expect(await store.stats()).toMatchObject({ clusters: 1, members: 4 });
+    });
+
+    test("keeps every message of a signed token across restarts", async () => {
+      const [key, caller] = [new TokenKey(), { from: "10.0.0.1" }];
+      const messages = [descriptor(NOW), registration(NOW, 1), registration(NOW + 1, 1), report(NOW, 1)];
+      let cluster: Cluster | undefined;
+      for (const [at, message] of messages.entries()) {
+        const signed = { ...verifyMessage(key.token, key.sign(message)), ...caller, creator: () => caller };
+        const moment = { now: NOW, systemNow: NOW, nextIndex: 2 + at };
+        const after = acceptMessage(rules(), cluster, signed, moment).state as Cluster;
+        await store.commit([save(after, cluster)], 2 + at);
+        await restart();
+        expect(await store.load(after.token)).toEqual(after);
+        cluster = after;
+      }
+      expect(await store.stats()).toMatchObject({ clusters: 1, complete: 1, members: 1 });
     });
 
     test("applies several changes to one cluster in one batch in order", async () => {

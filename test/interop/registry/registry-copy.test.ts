@@ -122,9 +122,15 @@ test("real members keep waiting while the registry moves to etcd and back, and a
   await allReady(members);
   for (const member of members) expect(await memberNames(lab, etcd, member)).toEqual(["a", "b", "c"]);
   expect((await lookUp("_etcd-server._tcp.a.example.test", "SRV")).split("\n")).toHaveLength(3);
-  await lab.ok(QUORATE, ["token", "resize", url, "5", `--endpoints=${members[0]?.clientUrl}`]);
-  const reported = await service.status(url);
-  expect(await copy("back", "live", "--live")).toContain("4 tokens, 4 members");
+  const joinUrl = await lab.ok(QUORATE, [
+    "adopt",
+    `--server=${service.url}`,
+    `--endpoints=${members[0]?.clientUrl}`,
+  ]);
+  const signedUrl = joinUrl.replace(/#.*/s, "");
+  const show = () => Promise.all([service.status(signedUrl), service.curl("--fail", `${signedUrl}?signed`)]);
+  const reported = await show();
+  expect(await copy("back", "live", "--live")).toContain("5 tokens, 4 members");
 
   await expect(copy("backup.db", "back")).rejects.toThrow("the target is not empty");
   await expect(copy("backup.db", store)).rejects.toThrow("the target is not empty");
@@ -137,7 +143,7 @@ test("real members keep waiting while the registry moves to etcd and back, and a
   await copy("reported.db", "reported");
   await service.program.stop();
   service = await serve("--data-dir=reported");
-  expect(await service.status(url)).toEqual(reported);
+  expect(await show()).toEqual(reported);
 });
 
 /** @param halfway Runs when the target has received some of the tokens. */

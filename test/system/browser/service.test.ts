@@ -2,11 +2,13 @@
 
 import { writeFileSync } from "node:fs";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { descriptor, report } from "#test/discovery/support/signed-messages.ts";
 import { both, etcd34, quorateNode } from "#test/support/lab/binaries.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { paste } from "#test/support/lab/paste.ts";
 import { freePort } from "#test/support/ports.ts";
 import { temporaryFolder } from "#test/support/temporary-folder.ts";
+import { TokenKey, type Unsigned } from "#wire/signed/token-key.ts";
 import { chromiumFound, closeBrowser, headline, visit } from "./support/browser.ts";
 import { legibilityOf, SMALL } from "./support/legibility.ts";
 import { type Service, startService } from "./support/service.ts";
@@ -43,6 +45,27 @@ test("the token page's commands start a cluster, and the page shows each registr
   );
   expect(await page.title()).toBe("Complete: 2 of 2 members registered · quorate");
   expect(await page.evaluate("window.isSameDocument")).toBe(true);
+});
+
+test("the page of a join URL follows the reports, and neither sends nor shows the secret", async (context) => {
+  const key = new TokenKey();
+  const url = `${service.url}/${key.token}`;
+  const post = (message: Unsigned) =>
+    fetch(`${url}?signed`, { method: "POST", body: JSON.stringify(key.sign(message)) });
+  await post(descriptor(Date.now()));
+  const page = await visit(context, service.url);
+  const requests: Promise<string>[] = [];
+  page.on("request", (request) => {
+    requests.push(
+      request.allHeaders().then((headers) => JSON.stringify([request.url(), headers, request.postData()])),
+    );
+  });
+  await page.goto(`${url}#${key.reveal()}`);
+  await headline(page, "0 of 3 members registered");
+  await post(report(Date.now(), 1));
+  await headline(page, "The cluster has 1 of 3 members");
+  expect(await page.locator("#start pre:visible").textContent()).toContain('--discovery "');
+  expect((await Promise.all(requests)).join() + (await page.content())).not.toContain(key.reveal());
 });
 
 test("a user creates a token and reads its page without JavaScript", async (context) => {

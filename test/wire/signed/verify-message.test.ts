@@ -1,3 +1,4 @@
+import { readFileSync } from "node:fs";
 import { inspect } from "node:util";
 import { expect, test } from "vitest";
 import { TokenKey } from "#wire/signed/token-key.ts";
@@ -21,6 +22,15 @@ test.each([
   ["a message without a signature", { ...envelope, signature: undefined }, "has no signature"],
 ])("%s is refused", (_, value, problem) => {
   expect(() => verifyMessage(key.token, value)).toThrow(problem);
+});
+
+test("the protocol's test vector, which openssl has computed, matches the token and the signature", () => {
+  const page = readFileSync(new URL("../../../docs/reference/protocol.md", import.meta.url), "utf8");
+  const documented = (name: string) => new RegExp(`^${name} {2,}(\\S+)$`, "m").exec(page)?.[1] ?? "";
+  const known = new TokenKey(documented("secret"));
+  expect({ token: known.token, ...known.sign({ purpose: "deletion", time: 1_767_225_600_000 }) }).toEqual(
+    Object.fromEntries(["token", "key", "message", "signature"].map((name) => [name, documented(name)])),
+  );
 });
 
 test("a key shows its secret neither as JSON nor when it is inspected", () => {

@@ -19,6 +19,7 @@ import {
   vacanciesOf,
   wantedSizeOf,
 } from "#discovery/rules/signed/current-members.ts";
+import { descriptorOf } from "#discovery/rules/signed/stored-messages.ts";
 import { ONE_MACHINE_ONLY, warningsOf } from "#discovery/rules/warnings.ts";
 import { plural } from "#lib/plural.ts";
 import { shellQuoted } from "#lib/shell-quoted.ts";
@@ -62,15 +63,15 @@ export function clusterPage(view: ClusterView): PageContent {
   if (isFollowed(cluster)) return runningPage(view);
   const registered = votersOf(cluster).filter(hasRegistered).length;
   const isComplete = registered === cluster.size;
-  const [tone, title, detail] = verdictOf(cluster, registered);
+  const [tone, title, detail] = verdictOf(view, registered);
   const progress = isSealed(cluster) ? cluster.size : registered;
   const main = html`${verdict(tone, title, labelled(cluster, detail))}
 <progress class="${tone}" max="${cluster.size}" value="${progress}" aria-label="${title}"></progress>
-${section("address", "Discovery URL", addressOf(view))}
+${addressSection(view)}
 <div id="notices">${refusalsOf(view, isComplete)}${warningsBanner(view)}</div>
 ${section("members", "Members", membersOf(view))}
 ${section("late", "Registered after the cluster was full", lateOf(view))}
-${section("start", "Start the members", startSection(cluster, view, view.root))}
+${section("start", "Start the members", isClosed(view) ? undefined : startSection(cluster, view, view.root))}
 ${section("use", "Use the cluster", useSection(cluster, view, view.root))}
 <div class="folds" id="folds">${[
     fold("trouble", "Troubleshoot a missing member", isComplete ? undefined : troubleOf(view)),
@@ -95,11 +96,11 @@ function runningPage(view: ClusterView): PageContent {
   const detail = vacancies > 0 ? `Waiting for ${plural(vacancies, "machine")} to join.` : HEALTH_UNKNOWN;
   const main = html`${verdict(tone, title, labelled(cluster, detail))}
 <progress class="${tone}" max="${size}" value="${voters}" aria-label="${title}"></progress>
-${section("address", "Discovery URL", addressOf(view))}
+${addressSection(view)}
 <div id="notices">${refusalsOf(view, true)}${warningsBanner(view)}</div>
 ${section("members", "Members", currentMembersOf(view))}
 ${section("late", "", undefined)}
-${section("start", "Add or replace a machine", html`<p class="hint">Start etcd through <code>quorate join</code> with this discovery URL.</p>`)}
+${section("start", "Add or replace a machine", startSection(cluster, view, view.root))}
 ${section("use", "Use the cluster", useSection(cluster, view, view.root))}
 <div class="folds" id="folds">${refusalHistory(view)}${fold("dns", "DNS records", namesOf(view.records))}</div>`;
   return { title, main };
@@ -152,13 +153,25 @@ function fold(id: string, summary: string, content: Markup | undefined): Markup 
     : html`<details id="${id}"><summary>${summary}</summary>${content}</details>`;
 }
 
-function verdictOf(cluster: Cluster, registered: number): [tone: Tone, title: string, detail: string] {
+/** Whether a signed token is outside its founding window. */
+function isClosed({ cluster, now }: ClusterView): boolean {
+  return now > (descriptorOf(cluster)?.foundUntil ?? now);
+}
+
+function verdictOf(view: ClusterView, registered: number): [tone: Tone, title: string, detail: string] {
+  const { cluster } = view;
   const { size } = cluster;
   const all = plural(size, "member");
   if (registered === size)
     return ["done", `Complete: ${size} of ${all} registered`, `Discovery is done. ${HEALTH_UNKNOWN}`];
   if (isSealed(cluster))
     return ["done", `Ready: ${size} of ${all} declared`, `The members can start. ${HEALTH_UNKNOWN}`];
+  if (isClosed(view))
+    return [
+      "bad",
+      `${registered} of ${all} registered`,
+      "The founding window has ended, and no cluster has reported.",
+    ];
   return [
     "pending",
     `${registered} of ${all} registered`,
@@ -242,30 +255,43 @@ function warningsBanner(view: ClusterView): Markup | "" {
 
 function resultOf(cluster: Cluster): Markup | undefined {
   const members = initialCluster(cluster);
-  if (members === undefined) return undefined;
+  if (members === undefined || cluster.signed !== undefined) return undefined;
   if (members.length > LIST_LENGTH_MAX)
     return html`<p>The list is too long for this page. See <code>initial_cluster</code> in <a href="?status">the status</a>.</p>`;
   return html`<p>To start all members without discovery, pass this value to <code>--initial-cluster</code>.</p>${copyable(shellQuoted(members), "Copy the member list")}`;
 }
 
-function addressOf({ cluster, discoveryUrl, isProtected }: ClusterView): Markup {
+function addressSection({ cluster, discoveryUrl, isProtected }: ClusterView): Markup {
   const expiry =
     cluster.expiresAt === undefined ? "Never expires" : html`Expires ${dateText(cluster.expiresAt)}`;
+  if (cluster.signed !== undefined) {
+    const until = isSealed(cluster) ? 0 : descriptorOf(cluster)?.foundUntil;
+    const founding = until ? html` The founding window ends ${dateText(until)}.` : "";
+    return section(
+      "address",
+      "Signed token",
+      html`${copyable(discoveryUrl, "Copy the token’s URL")}<p class="hint">Machines need the join URL, which is this URL followed by <code>#SECRET</code>. This service does not know the secret.${founding} ${expiry}.</p>`,
+    );
+  }
   const advice = isSealed(cluster)
     ? "Members need this URL only for their first start."
     : `Keep it secret: anyone with this URL can join${isProtected ? "" : " or remove members"}.`;
-  return html`${copyable(discoveryUrl, "Copy the discovery URL")}<p class="hint">${advice} ${expiry}.</p>`;
+  return section(
+    "address",
+    "Discovery URL",
+    html`${copyable(discoveryUrl, "Copy the discovery URL")}<p class="hint">${advice} ${expiry}.</p>`,
+  );
 }
 
 function withoutQuery(url: string): string {
   return url.split("?", 1)[0] ?? url;
 }
 
-function troubleOf({ base, discoveryUrl, root }: ClusterView): Markup {
+function troubleOf({ cluster, base, discoveryUrl, root }: ClusterView): Markup {
   return html`<p>On the member&rsquo;s machine, check that it reaches this service. The response lists refused registrations.</p>
 ${copyable(`curl ${shellQuoted(`${withoutQuery(discoveryUrl)}?status`)}`, "Copy the status command")}
 <p>If quorate is installed there, run a full diagnosis.</p>
-${copyable(`${quorateCommand(isLocalService({ base }))} doctor ${shellQuoted(discoveryUrl)}`, "Copy the doctor command")}
+${copyable(`${quorateCommand(isLocalService({ base }))} doctor ${cluster.signed ? '"$JOIN_URL"' : shellQuoted(discoveryUrl)}`, "Copy the doctor command")}
 <p>If the member logged an error, look it up in <a href="${root}docs/troubleshoot/errors">Error messages</a>.</p>`;
 }
 

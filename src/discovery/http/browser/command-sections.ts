@@ -1,7 +1,7 @@
 /** The two sections of a token's page that offer commands: start the members, and use the cluster. */
 import { html } from "hono/html";
 import { type Cluster, hasRegistered, isSealed } from "#discovery/rules/cluster.ts";
-import { currentVoters, isFollowed } from "#discovery/rules/signed/current-members.ts";
+import { currentVoters } from "#discovery/rules/signed/current-members.ts";
 import { shellQuoted } from "#lib/shell-quoted.ts";
 import { copyable } from "#wire/web/copyable.ts";
 import type { Markup } from "#wire/web/page.ts";
@@ -33,11 +33,17 @@ export function startSection(cluster: Cluster, context: CommandContext, root: st
     };
   });
   if (methods.length === 0) return undefined;
-  const advice = cluster.members.some(hasRegistered)
-    ? ""
-    : html`<p class="hint" id="one-method">Use the same method for all members.</p>`;
+  const advice = adviceOf(cluster);
   // A single method stays a tab with a hidden label, so that a live update keeps the selected program.
   return html`${advice}${tabs("method", "Method", methods)}`;
+}
+
+function adviceOf({ signed, members }: Cluster): Markup | "" {
+  if (signed !== undefined)
+    return html`<p class="hint">Set <code>$JOIN_URL</code> to the whole join URL first. Keep the same command for as long as the cluster lives.</p>`;
+  return members.some(hasRegistered)
+    ? ""
+    : html`<p class="hint" id="one-method">Use the same method for all members.</p>`;
 }
 
 function programTab(id: string, { program, note, commands }: StartCommand, cluster: Cluster): Tab {
@@ -88,7 +94,7 @@ export function useSection(cluster: Cluster, context: CommandContext, root: stri
       : " Members register only their peer URLs, so change these endpoints if yours differ.";
   return html`<p class="hint">Check the members’ health, and store a key.${guess}</p>${tabs("client", "Client", programs)}
 ${digOf(context)}
-${isFollowed(cluster) ? "" : html`<p class="hint">${furtherMemberOf(cluster)} To grow the cluster, <a href="${root}docs/cluster/members">add a member</a>.</p>`}`;
+${cluster.signed ? "" : html`<p class="hint">${furtherMemberOf(cluster)} To grow the cluster, <a href="${root}docs/cluster/members">add a member</a>.</p>`}`;
 }
 
 function digOf(context: CommandContext): Markup | "" {

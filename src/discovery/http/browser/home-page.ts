@@ -62,6 +62,7 @@ ${tokenForm(root, limits, refused)}
 <h2 id="shell">Or use a shell</h2>
 ${copyable(`curl ${limits.needsKey ? '-H "Authorization: Bearer $KEY" ' : ""}"${base}/new?size=${Math.min(USUAL_SIZE, limits.maxSize)}"`, "Copy the command that creates a token")}
 <p class="hint">This prints a discovery URL. Open it in a browser to get the start commands.</p>
+<p class="hint">For a cluster that replaces its dead members, create a signed token with <code>quorate new --signed</code>.</p>
 </section>
 <nav class="guides" aria-label="Guides">
 <a href="${root}docs/discovery/bootstrap-etcd"><b>Bootstrap etcd</b> With a token or DNS SRV</a>
@@ -72,12 +73,23 @@ ${copyable(`curl ${limits.needsKey ? '-H "Authorization: Bearer $KEY" ' : ""}"${
 }
 
 /** The page for an unknown, expired or deleted token. */
-export function gonePage(tombstone: Tombstone | undefined, root: string, limits: TokenLimits): PageContent {
+export function gonePage(
+  tombstone: Tombstone | undefined,
+  root: string,
+  limits: TokenLimits,
+  isSigned: boolean,
+): PageContent {
   const title = `Token ${tombstone?.reason ?? "not found"}`;
   const detail =
     tombstone === undefined
-      ? "It was not created here, or it expired long ago. Check that the URL is complete: a generated token has 32 characters."
+      ? `It was not created here, or it expired long ago.${isSigned ? "" : " Check that the URL is complete: a generated token has 32 characters."}`
       : html`This token ${tombstone.reason === "expired" ? "expired" : "was deleted"} on ${dateText(tombstone.at)}.`;
+  if (isSigned)
+    return {
+      title,
+      main: html`${verdict("neutral", title, detail)}
+<p>A running cluster brings this signed token back ${tombstone?.reason === "deleted" ? "only" : "with its next report, or"} with <code>quorate adopt</code>. For a new cluster, use <code>quorate new --signed</code>.</p>`,
+    };
   return {
     title,
     main: html`${verdict("neutral", title, detail)}

@@ -143,7 +143,12 @@ export class BrowserPages {
   #render(base: string, root: string, { key, found }: KeyLookup): PageContent {
     const { access, tokenLimits, recordsOf, domainOf, dnsAddress } = this.#services;
     if (key === undefined || found.type !== "live") {
-      return gonePage(found.type === "gone" ? found.tombstone : undefined, root, tokenLimits);
+      return gonePage(
+        found.type === "gone" ? found.tombstone : undefined,
+        root,
+        tokenLimits,
+        key?.kind === "signed",
+      );
     }
     const { cluster } = found;
     return clusterPage({

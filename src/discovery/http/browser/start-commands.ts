@@ -2,6 +2,7 @@
 
 import { type Cluster, hasRegistered, isSealed } from "#discovery/rules/cluster.ts";
 import type { RRset } from "#discovery/rules/dns-records.ts";
+import { currentVoters, isFollowed } from "#discovery/rules/signed/current-members.ts";
 import { v3NameOf } from "#discovery/rules/v3-name.ts";
 import type { HostPort } from "#lib/host-port.ts";
 import { shellQuoted } from "#lib/shell-quoted.ts";
@@ -57,6 +58,13 @@ interface Launch {
 const DECLARED_SHOWN_MAX = 7;
 
 const NODE = "quorate node";
+const JOIN = "quorate join";
+/** Without the variable, `quorate node` would start a cluster of its own, so the shell stops that command. */
+const SIGNED_LAUNCHES: readonly Launch[] = [
+  { program: JOIN, flags: [] },
+  // biome-ignore lint/suspicious/noTemplateCurlyInString: the shell expands it
+  { program: NODE, flags: ['--discovery "${JOIN_URL:?}"'] },
+];
 const IGNORED_BY_37 = "etcd 3.7 ignores ETCD_DISCOVERY and starts a cluster of its own.";
 const NO_ETCD_NEEDED =
   "This needs no etcd. If quorate is not installed, paste it in the directory of your clone.";
@@ -81,16 +89,17 @@ export function nameServerOf(context: CommandContext): HostPort | undefined {
   return isLocalService(context) || (port !== 53 && !isLoopbackHost(host)) ? { host, port } : undefined;
 }
 
-/** Returns the most likely method first, and none once all members have registered. */
+/** Returns the most likely method first, and none once all members have registered, until the cluster reports. */
 export function startMethods(cluster: Cluster, context: CommandContext): readonly StartMethod[] {
   const known = knownMembers(cluster, context.defaultClientPort);
+  if (isFollowed(cluster)) return [severalMachines(cluster, context, [], SIGNED_LAUNCHES)];
   if (isSealed(cluster) && known.every((member) => member.hasRegistered)) return [];
   const local = missingLocalMembers(cluster, known);
-  const launches = urlLaunches(cluster, context, known);
+  const launches = cluster.signed === undefined ? urlLaunches(cluster, context, known) : SIGNED_LAUNCHES;
   const here = local && { label: "This machine", hint: TOGETHER, offers: together(launches, local) };
   // The service refuses other machines once a member advertises loopback.
   const apart = here && known.length > 0 ? undefined : severalMachines(cluster, context, known, launches);
-  const dns = throughDns(cluster, context, known, local);
+  const dns = cluster.signed === undefined ? throughDns(cluster, context, known, local) : undefined;
   if (here && isLocalService(context))
     return [here, dns, apart && LOOPBACK_ONLY].filter((method) => method !== undefined);
   const isMadeForDns = cluster.domain !== undefined && isSealed(cluster);
@@ -113,7 +122,7 @@ function severalMachines(
   const declared = known.filter((member) => !member.hasRegistered);
   const anyMachine: PlannedMember = {
     name: undefined,
-    scheme: known[0]?.scheme ?? "http",
+    scheme: /^https:/i.test(currentVoters(cluster)[0]?.peerUrls[0] ?? "") ? "https" : "http",
     host: "$IP",
     peerPort: 2380,
     clientPort: cluster.clientPort ?? context.defaultClientPort,
@@ -213,6 +222,11 @@ function declaration({ token, size }: Cluster, context: CommandContext): StartMe
   };
 }
 
+function commandOf(program: string, isLocal: boolean): string {
+  if (program === JOIN) return `${quorateCommand(isLocal)} join --discovery "$JOIN_URL" -- etcd`;
+  return program === NODE ? `${quorateCommand(isLocal)} node` : "etcd";
+}
+
 /** `quorate node` comes first, because it works without an installed etcd. */
 function together(launches: readonly Launch[], members: readonly PlannedMember[]): readonly StartCommand[] {
   return launches
@@ -223,7 +237,7 @@ function together(launches: readonly Launch[], members: readonly PlannedMember[]
       commands: [
         {
           name: undefined,
-          text: startTogether(program === NODE ? `${quorateCommand(true)} node` : "etcd", flags, members),
+          text: startTogether(commandOf(program, true), flags, members),
         },
       ],
     }));
@@ -237,7 +251,7 @@ function separately(
 ): StartCommand {
   const commands = members.slice(0, DECLARED_SHOWN_MAX).map((member) => ({
     name: member.name,
-    text: startOne(program === NODE ? NODE : "etcd", flags, member, advertise(member.host)),
+    text: startOne(commandOf(program, false), flags, member, advertise(member.host)),
   }));
   return { program, note, commands };
 }

@@ -32,8 +32,8 @@ import type { RegisterRequest, SignedRequest } from "../requests.ts";
 import { wantedSizeOf } from "./current-members.ts";
 import { descriptorOf, messageIn, reportOf } from "./stored-messages.ts";
 
-/** A report of an unchanged cluster is free this long after the last one. */
-const RENEWAL_MS = 60_000;
+/** An unchanged cluster is asked for a report this rarely, because each report rewrites its token. */
+const REPORT_DUE_MS = 3_600_000;
 
 export interface SignedMoment extends Moment {
   /** The system's clock, which clients see in the Date header. `now` ignores a correction for an hour. */
@@ -56,6 +56,12 @@ type Live = Cluster & { readonly signed: SignedMessages };
 /** Returns false for a custom token that took this name before signed tokens existed. */
 export function isSignedCluster(state: TokenState): state is Live {
   return isCluster(state) && state.signed !== undefined;
+}
+
+/** Whether the cluster should report although nothing has changed. */
+export function isReportDue({ signed, expiresAt = Number.POSITIVE_INFINITY }: Cluster, now: number): boolean {
+  const at = signed?.reportedAt;
+  return at !== undefined && Math.abs(now - at) >= Math.min(REPORT_DUE_MS, (expiresAt - at) / 2);
 }
 
 /** @param state The token's state, with expiry applied. */
@@ -134,12 +140,15 @@ function register(
 ): Outcome {
   const descriptor = descriptorOf(cluster);
   if (descriptor === undefined || isSealed(cluster)) return { state: cluster };
-  checkClock(message, moment);
-  checkWindow(descriptor, moment);
-  const plan = registerMember(cluster, registerRequestOf(message, from), moment);
-  const earlier = cluster.signed.registrations[plan.rank];
+  const request = registerRequestOf(message, from);
+  const earlier =
+    cluster.signed.registrations[cluster.members.findIndex(({ value }) => value === request.value)];
+  // This comes first, so that a stranger's replay does not even leave a refusal.
   if (earlier !== undefined && message.time <= messageIn("registration", earlier).time)
     return { state: cluster };
+  checkClock(message, moment);
+  checkWindow(descriptor, moment);
+  const plan = registerMember(cluster, request, moment);
   const registrations = cluster.signed.registrations.toSpliced(plan.rank, 1, envelope);
   const length = registrations.reduce((sum, each) => sum + each.message.length, 0);
   if (length > VALUES_LENGTH_MAX)
@@ -178,11 +187,9 @@ function follow(
   };
   if (last?.size !== report.size || !sameMembers(report.members, last.members))
     return { state, events: 1, registrations: costOf(envelope.message) };
-  // A renewal leaves the DNS serial alone. It is free, so that a busy neighbour behind the same NAT cannot make a token expire.
-  const { reportedAt = 0 } = cluster.signed;
-  const isDue = Math.abs(now - reportedAt) >= Math.min(RENEWAL_MS, (rules.reportTtlMs ?? Infinity) / 4);
+  // A renewal leaves the DNS serial alone. A due one is free, so that a busy neighbour behind the same NAT cannot make a token expire.
   const isPadded = costOf(envelope.message) > costOf(cluster.signed.report?.message ?? "");
-  return { state, registrations: isDue && !isPadded ? 0 : costOf(envelope.message) };
+  return { state, registrations: isReportDue(cluster, now) && !isPadded ? 0 : costOf(envelope.message) };
 }
 
 function retire(rules: Rules, cluster: Live, deletion: Deletion, moment: SignedMoment): Outcome {

@@ -14,6 +14,13 @@ test("a record is read only under its own token and in a known format", () => {
   expect(parseRecord(TOKEN, JSON.stringify({ ...record, format: 2 }))).toBeUndefined();
 });
 
+test("a record with a damaged signed message is rejected, but one with an unknown report field is read", () => {
+  const parse = (more: object) =>
+    parseRecord(TOKEN, JSON.stringify({ ...record, state: { ...record.state, ...more } }));
+  expect(parse({ signed: { registrations: [{ key: "", message: "{}", signature: "" }] } })).toBeUndefined();
+  expect(parse({ report: { count: 1 }, wantedSize: 5 })).toBeDefined();
+});
+
 test("a record with a random value in any field is either rejected or safe to use", () => {
   const fields = fc.constantFrom("", ...(text.match(/\w+(?=":)/g) ?? []));
   const property = fc.property(fields, fc.jsonValue({ maxDepth: 2 }), (field, replacement) => {

@@ -245,6 +245,20 @@ describe("opening the registry fails", () => {
 });
 
 describe("migrations", () => {
+  test("keep a token that has a report and a founder key, as an open token", async () => {
+    const [path, { token }] = [join(temporaryFolder(), "registry.db"), newCluster(1)];
+    const db = new Database(path);
+    migrate(db, path, readMigrations().slice(0, 8));
+    db.exec(`INSERT INTO clusters (created_index, token, kind, size, created_at, report, wanted_size)
+               VALUES (2, '${token}', 'minted', 1, 0, '{"count":1}', 5);
+             UPDATE registry SET last_index = 3;
+             INSERT INTO members VALUES (3, 2, 'a', 'a=http://a:1', 'a', '["http://a:1"]', 0, '', NULL, 1, 'v2', NULL, 'ab')`);
+    db.close();
+    const store = await openSqliteStore(path);
+    onTestFinished(() => store.close());
+    expect(await store.load(token)).toMatchObject({ kind: "minted", size: 1, members: [{ name: "a" }] });
+  });
+
   test("are rolled back together if one fails", () => {
     const path = join(temporaryFolder(), "registry.db");
     const db = new Database(path);

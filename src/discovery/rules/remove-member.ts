@@ -1,0 +1,51 @@
+/** The rule for deleting a registration. Pure. */
+import { type Cluster, isSealed, type Member, type MemberId } from "./cluster.ts";
+import type { Moment } from "./cluster-rules.ts";
+import { describeMember } from "./conflicts.ts";
+import { refuse } from "./refusal.ts";
+
+/** The most member deletions that a token records. Further deletions fail with too_many_removals. */
+export const REMOVALS_MAX = 1000;
+
+/**
+ * Deletes a member of an incomplete cluster. Uses one index.
+ * @throws RefusedError member_unknown, sealed, waited_for, too_many_removals.
+ */
+export function removeMember(
+  cluster: Cluster,
+  id: MemberId,
+  { nextIndex }: Moment,
+): { readonly cluster: Cluster; readonly member: Member } {
+  const member = cluster.members.find((candidate) => candidate.id === id);
+  if (member === undefined)
+    return refuse(
+      "member_unknown",
+      `this cluster has no member ${id}: it has ${cluster.members.length} registered`,
+    );
+  if (isSealed(cluster))
+    refuse(
+      "sealed",
+      `cannot delete ${describeMember(member)} because the cluster is complete (${cluster.size} of ${cluster.size}); use \`etcdctl member remove\``,
+    );
+  // A waiting v2 client can be forced to reread the token. A v3 client would keep counting the deleted member.
+  const waiting = cluster.members.find(({ protocol }) => protocol === "v3");
+  if (waiting !== undefined)
+    refuse(
+      "waited_for",
+      `${describeMember(member)} cannot be deleted: ${describeMember(waiting)} uses v3 discovery, which ignores deletions; delete the token and restart all members with a new one`,
+    );
+  if (cluster.removed.length >= REMOVALS_MAX)
+    refuse(
+      "too_many_removals",
+      `${REMOVALS_MAX} members were deleted from this token, which is the limit; get a new token`,
+    );
+  const removed = { id, createdIndex: member.createdIndex, removedIndex: nextIndex };
+  return {
+    member,
+    cluster: {
+      ...cluster,
+      members: cluster.members.filter((candidate) => candidate !== member),
+      removed: [...cluster.removed, removed],
+    },
+  };
+}

@@ -1,0 +1,91 @@
+/** A stranger who has a signed token's URL tries every route of etcd's discovery protocols. */
+import { expect, test } from "vitest";
+import { registerV3 } from "#client/v3/protocol.ts";
+import { openDiscoveryRpc } from "#client/v3/rpc.ts";
+import type { Token } from "#discovery/rules/cluster.ts";
+import { newWatchCreateRequest } from "#wire/proto/gen/rpc.ts";
+import { TokenKey, type Unsigned } from "#wire/signed/token-key.ts";
+import { descriptor, registration } from "../support/signed-messages.ts";
+import { discoveryConfig, FaceClient, utf8 } from "../v3/client.ts";
+import { openServer } from "./socket.ts";
+
+async function open(exists: boolean) {
+  const server = await openServer({ allowCustomTokens: true });
+  const key = new TokenKey();
+  const post = (message: Unsigned) =>
+    server.app.request(`/${key.token}?signed`, { method: "POST", body: JSON.stringify(key.sign(message)) });
+  const { now } = server.clock;
+  if (exists) for (const message of [descriptor(now), registration(now, 1)]) await post(message);
+  const find = () => server.discovery.find(key.token as Token);
+  const before = await find();
+  expect(before.type).toBe(exists ? "live" : "unknown");
+  const expectUnchanged = async () => {
+    expect(await find()).toEqual(before);
+    expect((await server.discovery.list({ limit: 9 })).clusters).toHaveLength(exists ? 1 : 0);
+  };
+  const id = before.type === "live" ? before.cluster.members[0]?.id : "a1";
+  return { ...server, key, token: key.token, id, expectUnchanged };
+}
+
+test.for([true, false])("no v2 request lists or changes a signed token (exists: %s)", async (exists) => {
+  const { app, token, id, expectUnchanged } = await open(exists);
+  const escaped = `%${token.charCodeAt(0).toString(16)}${token.slice(1)}`;
+  const roots = [token, `/${token}/`, escaped, `v2/keys/${token}`, `v2//keys%2F${escaped}`];
+  for (const root of roots)
+    for (const below of ["", "/_config", "/_config/size", `/${id}`, "/b2", "/x/_config/size"])
+      for (const [method, query] of [
+        ["GET", ""],
+        ["GET", "wait=true&recursive=true&status"],
+        ["PUT", "value=1"],
+        ["PUT", "value=b=http://10.0.0.2:2380"],
+        ["POST", "report&resize=1"],
+        ["DELETE", "recursive=true"],
+      ] as const) {
+        const response = await app.request(`/${root}${below}?${query}`, { method });
+        expect(response.status, `${method} ${root}${below}`).toBeGreaterThan(400);
+        if (method === "GET" || method === "PUT") expect(await response.text()).toContain("quorate join");
+      }
+  await expectUnchanged();
+});
+
+test.for([true, false])("no v3 request lists or changes a signed token (exists: %s)", async (exists) => {
+  const { url, key, token, expectUnchanged } = await open(exists);
+  const client = new FaceClient(url);
+  for (const name of [token, `${token}#${key.reveal()}`, `https:/example.com/${token}#${key.reveal()}`]) {
+    const folder = `/_etcd/registry/${name}`;
+    const members = { key: utf8(`${folder}/members/`), rangeEnd: utf8(`${folder}/members0`) };
+    const watching = client.watch();
+    watching.send({ createRequest: newWatchCreateRequest(members) });
+    for (const refusal of [
+      await client.refusal(client.put(`${folder}/_config/size`, "1")),
+      await client.refusal(client.put(`${folder}/members/b2`, "b=http://10.0.0.2:2380")),
+      (await watching.next()).cancelReason,
+    ])
+      expect(refusal).toMatch(/^(?:7 )?this is a signed token[^#]*quorate join[^#]*$/);
+    expect((await client.range(members)).kvs).toEqual([]);
+  }
+  await expectUnchanged();
+});
+
+test("a v3 member gets an error that names quorate join, and then stops", async ({
+  signal,
+  onTestFinished,
+}) => {
+  const { url, token } = await open(true);
+  const rpc = await openDiscoveryRpc(discoveryConfig(url, token));
+  onTestFinished(() => rpc.close());
+  const reasons: string[] = [];
+  const registered = registerV3(
+    { token, name: "b", peerUrls: ["http://10.0.0.2:2380"] },
+    {
+      rpc,
+      signal,
+      mark: { exists: () => false, put: () => {} },
+      sleep: () => Promise.resolve(),
+      progress: () => {},
+      retry: (_, reason) => reasons.push(reason),
+    },
+  );
+  await expect(registered).rejects.toThrow("size key not found");
+  expect(reasons).toEqual([expect.stringContaining("quorate join")]);
+});
