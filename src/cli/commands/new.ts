@@ -66,7 +66,14 @@ export const newToken = defineCommand({
     });
     if (warning !== undefined) printNote(`warning: ${warning}`);
     process.stdout.write(`${url}\n`);
-    return saveOwnerKey(ownerKey, values.ownerKeyFile);
+    const code = saveOwnerKey(ownerKey, values.ownerKeyFile);
+    // The URL may have a public address that this machine cannot reach. Other services have no DNS, which is no error.
+    const token = url.replace(/#.*/, "").replace(/.*\//, "");
+    const domain = await service
+      .domain(`${values.server.replace(/\/+$/, "")}/${token}`)
+      .catch(() => undefined);
+    if (domain !== undefined) printNote(`DNS domain: ${domain}`);
+    return code;
   },
 });
 

@@ -2,8 +2,9 @@
 import { getRandomValues } from "node:crypto";
 import type { ClusterChange } from "../registry/change-listeners.ts";
 import type { Cluster } from "../rules/cluster.ts";
+import { dnsLabelOf } from "../rules/dns-label.ts";
 import type { RRset } from "../rules/dns-records.ts";
-import { isWithin, labelOfToken, normalName, tokenDomain } from "../rules/domain-name.ts";
+import { isWithin, normalName } from "../rules/domain-name.ts";
 import type { Discovery } from "../service/discovery-port.ts";
 import { AnswerCache, createScopes, type Scopes, UNCHANGING } from "./answer-cache.ts";
 import { clusterNames, clusterRecords, type Site } from "./cluster-records.ts";
@@ -115,7 +116,7 @@ export class Responder {
 
   /**
    * Yields a snapshot of a zone without its SOA record, with large sets split to fit in a message.
-   * This reveals all tokens, so it is only for secondaries.
+   * This lists the addresses of all clusters, so it is only for secondaries.
    */
   async *zoneRecords(zone: Zone): AsyncIterable<RRset> {
     yield* zone.records;
@@ -130,10 +131,11 @@ export class Responder {
   }
 
   /** Returns the cluster's own domain if it is served, or else the token's name in the first `--dns-zone`. */
-  domainOf({ domain, token }: Cluster): string | undefined {
+  domainOf(cluster: Cluster): string | undefined {
+    const { domain } = cluster;
     if (domain !== undefined && zoneOf(this.zones, domain)?.holdsDomains === true) return domain;
     const zone = this.zoneNamed(normalName(this.#options.zones[0] ?? "") ?? "");
-    return zone && tokenDomain(token, zone.name);
+    return zone && originOf(cluster, zone);
   }
 
   get stats(): ResponderStats {
@@ -204,7 +206,7 @@ export class Responder {
     return outcome;
   }
 
-  /** Returns a cluster's records in a zone: those below its token and those in its own domain. */
+  /** Returns a cluster's records in a zone: those below its label and those in its own domain. */
   #partsIn(zone: Zone, cluster: Cluster): readonly ZonePart[] {
     const { clientPort } = this.#options;
     const partAt = (origin: string, labels: Site["labels"]): ZonePart => ({
@@ -212,7 +214,7 @@ export class Responder {
       names: clusterNames(origin),
     });
     const parts: ZonePart[] = [];
-    const origin = zone.holdsTokens ? tokenDomain(cluster.token, zone.name) : undefined;
+    const origin = zone.holdsTokens ? originOf(cluster, zone) : undefined;
     if (origin !== undefined) parts.push(partAt(origin, "id"));
     const { domain } = cluster;
     if (zone.holdsDomains && domain !== undefined && zoneOf(this.zones, domain) === zone) {
@@ -227,9 +229,9 @@ export class Responder {
     return label === undefined || label === UNUSABLE_LABEL ? UNCHANGING : this.#answers.scopeOf(label);
   }
 
-  #invalidate({ token, before, after }: ClusterChange): void {
-    const label = labelOfToken(token);
-    const domain = (after ?? before)?.domain;
+  #invalidate({ before, after }: ClusterChange): void {
+    const cluster = after ?? before;
+    const [label, domain] = [cluster && dnsLabelOf(cluster), cluster?.domain];
     for (const zone of this.zones) {
       const isOwned = domain !== undefined && zoneOf(this.zones, domain) === zone;
       if (isOwned || (zone.holdsTokens && label !== undefined))
@@ -240,6 +242,11 @@ export class Responder {
 
 export function randomSeed(): number {
   return getRandomValues(new Uint32Array(1))[0] ?? 0;
+}
+
+function originOf(cluster: Cluster, zone: Zone): string | undefined {
+  const label = dnsLabelOf(cluster);
+  return label && `${label}.${zone.name}`;
 }
 
 /** Returns the records that do not depend on clusters. `replyWith` fills in the SOA serial. */

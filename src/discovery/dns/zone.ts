@@ -8,7 +8,7 @@ import { isBelow, isName } from "./name.ts";
 export interface Zone {
   /** Lower case, no trailing dot. */
   readonly name: string;
-  /** Whether every cluster is published here, at its `tokenDomain` (`--dns-zone`). */
+  /** Whether every cluster is published here, below its `dnsLabelOf` (`--dns-zone`). */
   readonly holdsTokens: boolean;
   /** Whether clusters may own this domain or its subdomains (`--dns-allow-domain`). */
   readonly holdsDomains: boolean;
@@ -42,7 +42,7 @@ const REFRESH_SECONDS = 60;
 const RETRY_SECONDS = 10;
 const EXPIRE_SECONDS = 604_800;
 
-/** A zone's name must leave room for the longest service prefix and the longest minted token. */
+/** A zone's name must leave room for the longest service prefix and the longest generated label. */
 const SERVICE_CHARS = "_etcd-server-ssl._tcp.".length;
 const TOKEN_CHARS = 40;
 

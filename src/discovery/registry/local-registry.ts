@@ -140,6 +140,10 @@ export class LocalRegistry implements Registry {
     this.#tokens.stage(entry, state, this.#commits.stage(change, lastIndex));
   }
 
+  tokenOfLabel(label: string): Promise<Token | undefined> {
+    return this.#store.tokenOfLabel(label);
+  }
+
   async ownerOf(domain: string): Promise<Token | undefined> {
     return (await this.#store.loadByDomain(domain))?.token;
   }

@@ -44,7 +44,10 @@ export interface Updated<T> {
 export type ExpiredTokens = Pick<Store, "expired" | "forget">;
 
 export interface Registry
-  extends Pick<Store, "domainBelow" | "savedTime" | "saveTime" | "checkWritable" | "stats" | "close"> {
+  extends Pick<
+    Store,
+    "tokenOfLabel" | "domainBelow" | "savedTime" | "saveTime" | "checkWritable" | "stats" | "close"
+  > {
   /** See `Discovery.index`. */
   readonly index: number;
   /** See `Discovery.baseIndex`. */

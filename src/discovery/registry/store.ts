@@ -65,6 +65,8 @@ export interface Store {
   /** Stores a time, in milliseconds since 1970, for the next start. */
   saveTime(time: number): Promise<void>;
   load(token: Token): Promise<Cluster | Tombstone | undefined>;
+  /** Returns the stored token with this `hashedLabelOf`. It may have expired or been deleted. */
+  tokenOfLabel(label: string): Promise<Token | undefined>;
   /** Returns the cluster that owns exactly this domain (lower case, no trailing dot). */
   loadByDomain(domain: string): Promise<Cluster | undefined>;
   /** Returns whether a cluster owns a subdomain of `domain` (lower case, no trailing dot). */

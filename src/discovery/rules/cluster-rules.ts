@@ -7,6 +7,7 @@ import { assert } from "#lib/assert.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { plural } from "#lib/plural.ts";
 import { CLOCK_SKEW_MAX_MS } from "#wire/signed/messages.ts";
+import { checkDomain } from "./check-domain.ts";
 import {
   type Cluster,
   hasRegistered,
@@ -26,7 +27,7 @@ import {
   refuseOtherProtocol,
   sameMachine,
 } from "./conflicts.ts";
-import { isHostLabel, isWithin, normalDomain } from "./domain-name.ts";
+import { isHostLabel } from "./domain-name.ts";
 import { checkLabel } from "./label.ts";
 import { idIn, memberIdOf } from "./member-id.ts";
 import { type MemberValue, parseMemberValue } from "./member-value.ts";
@@ -71,7 +72,7 @@ export interface Moment {
  */
 export function createCluster(rules: Rules, token: Token, request: CreateRequest, moment: Moment): Cluster {
   checkSize(rules, request.size);
-  const domain = request.domain === undefined ? undefined : checkDomain(rules, request.domain);
+  const domain = request.domain === undefined ? undefined : checkDomain(rules.allowedDomains, request.domain);
   const declared = request.declared ?? [];
   const cluster: Cluster = {
     token,
@@ -147,21 +148,6 @@ export function checkSize({ maxSize }: Rules, size: number): void {
   refuse(
     "size_out_of_range",
     `a cluster cannot have size ${size}: expected a whole number from 1 to ${maxSize}`,
-  );
-}
-
-function checkDomain({ allowedDomains }: Rules, text: string): string {
-  const domain = normalDomain(text);
-  if (domain === undefined)
-    return refuse(
-      "bad_domain",
-      `${JSON.stringify(text)} is not a domain: expected a name such as "example.com"`,
-    );
-  if (allowedDomains.some((allowed) => isWithin(domain, allowed))) return domain;
-  const allowed = allowedDomains.length === 0 ? "none" : allowedDomains.join(", ");
-  return refuse(
-    "domain_not_allowed",
-    `the domain ${domain} is not allowed (allowed: ${allowed}); the operator can allow it with --dns-allow-domain`,
   );
 }
 

@@ -90,6 +90,8 @@ export interface Cluster {
   readonly expiresAt: number | undefined;
   /** The DNS domain that the cluster owns. Lower case, no trailing dot. */
   readonly domain: string | undefined;
+  /** Set for a token from before DNS labels were hashed. It remains its own label, which peer URLs may contain. */
+  readonly isTokenLabel?: true | undefined;
   /** The port in the client SRV records. The default is `--dns-client-port`. */
   readonly clientPort?: number | undefined;
   readonly label?: string | undefined;

@@ -1,4 +1,4 @@
-/** The rules for host names and domains, and the mapping between tokens and DNS labels. Pure. */
+/** The rules for host names and domains, and the forms of DNS labels (see dns-label.ts). Pure. */
 import { MINTED_TOKEN } from "#wire/discovery/minted-token.ts";
 import type { Token } from "./cluster.ts";
 
@@ -8,6 +8,8 @@ export const DOMAIN_LENGTH_MAX = 253;
 /** RFC 1123 §2.1, plus the underscore, which is common in container networks. */
 const LABEL = /^\w(?:[\w-]{0,61}\w)?$/;
 const CUSTOM_FOLDER = "discovery/";
+export const HASHED_LABEL_PREFIX = "dns";
+const HASHED_LABEL = new RegExp(`^${HASHED_LABEL_PREFIX}[0-9a-f]{32}$`);
 
 /** Returns whether the text is a host name label, in any case (RFC 1123 §2.1). */
 export function isHostLabel(label: string): boolean {
@@ -42,25 +44,23 @@ export function isWithin(domain: string, parent: string): boolean {
   return domain === parent || domain.endsWith(`.${parent}`);
 }
 
+/** Returns whether a lower-case label has the form that `hashedLabelOf` reserves. No token has this form. */
+export function isHashedLabel(label: string): boolean {
+  return HASHED_LABEL.test(label);
+}
+
 /**
- * Returns a token's DNS label: a minted token itself, or LABEL for the custom token `discovery/LABEL`. A custom name
- * has no label if it contains upper case or looks like a minted token, because it could collide with another token.
+ * Returns LABEL for the custom token `discovery/LABEL`. A hash would not protect a name that can be guessed. The token has
+ * no label if LABEL contains upper case or looks generated, because it could then take another token's name.
  */
-export function labelOfToken(token: Token): string | undefined {
-  if (MINTED_TOKEN.test(token)) return token;
+export function customLabelOf(token: Token): string | undefined {
   const label = token.startsWith(CUSTOM_FOLDER) ? token.slice(CUSTOM_FOLDER.length) : "";
-  return isHostLabel(label) && label === label.toLowerCase() && !isMintedToken(label) ? label : undefined;
+  const isReserved = isMintedToken(label) || isHashedLabel(label);
+  return isHostLabel(label) && label === label.toLowerCase() && !isReserved ? label : undefined;
 }
 
-/** Returns a token's name in a zone. Only the service may derive it: all others ask for `?domain`. */
-export function tokenDomain(token: Token, zone: string): string | undefined {
-  const label = labelOfToken(token);
-  return label && `${label}.${zone}`;
-}
-
-/** The inverse of `labelOfToken`, for a label in any case. */
-export function tokenOfLabel(label: string): Token | undefined {
-  const lower = label.toLowerCase();
-  if (isMintedToken(lower)) return lower;
-  return isHostLabel(lower) ? ((CUSTOM_FOLDER + lower) as Token) : undefined;
+/** Returns the only token that may have a lower-case label that is not a hash. */
+export function tokenOfPlainLabel(label: string): Token | undefined {
+  if (isMintedToken(label)) return label;
+  return isHostLabel(label) ? ((CUSTOM_FOLDER + label) as Token) : undefined;
 }

@@ -5,7 +5,7 @@
 
 import { plural } from "#lib/plural.ts";
 import { type Cluster, type Member, votersOf } from "./cluster.ts";
-import { isHostLabel, labelOfToken } from "./domain-name.ts";
+import { customLabelOf, isHostLabel } from "./domain-name.ts";
 import { authorityOf, isLocalOnly, knownPeerUrls, type PeerUrl } from "./peer-url.ts";
 import { currentVoters, isFollowed, wantedSizeOf } from "./signed/current-members.ts";
 
@@ -73,7 +73,7 @@ export const NO_DNS_NAME =
 
 function nameWarnings(cluster: Cluster, voters: readonly Voter[]): string[] {
   const warnings: string[] = [];
-  if (labelOfToken(cluster.token) === undefined && cluster.domain === undefined) warnings.push(NO_DNS_NAME);
+  if (cluster.kind === "custom" && customLabelOf(cluster.token) === undefined) warnings.push(NO_DNS_NAME);
   const byLower = new Map<string, Voter>();
   for (const voter of voters) {
     const { name } = voter.member;

@@ -81,7 +81,7 @@ export interface Discovery {
   wait(request: WaitRequest): Promise<WaitOutcome>;
   /** The number of open long polls. */
   readonly waiting: number;
-  /** Finds the live cluster for a DNS label (see `labelOfToken`). */
+  /** Finds the live cluster for a DNS label (see `dnsLabelOf`). */
   findByLabel(label: string): Promise<Cluster | undefined>;
   findByDomain(domain: string): Promise<Cluster | undefined>;
   /** Returns whether a live cluster owns a subdomain of `domain` (lower case, no trailing dot). */

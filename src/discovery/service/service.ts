@@ -29,7 +29,8 @@ import {
   type TokenState,
   tombstoneOf,
 } from "../rules/cluster-rules.ts";
-import { labelOfToken, tokenOfLabel } from "../rules/domain-name.ts";
+import { dnsLabelOf } from "../rules/dns-label.ts";
+import { isHashedLabel, tokenOfPlainLabel } from "../rules/domain-name.ts";
 import { extendCluster } from "../rules/extend-cluster.ts";
 import { TokenGoneError } from "../rules/refusal.ts";
 import { refusedRegistration } from "../rules/refused-registrations.ts";
@@ -407,9 +408,10 @@ class DiscoveryService implements Discovery {
   }
 
   async findByLabel(label: string): Promise<Cluster | undefined> {
-    const token = tokenOfLabel(label);
-    if (token === undefined || labelOfToken(token) === undefined) return undefined;
-    return this.#findLive(token);
+    const lower = label.toLowerCase();
+    const token = isHashedLabel(lower) ? await this.#registry.tokenOfLabel(lower) : tokenOfPlainLabel(lower);
+    const cluster = token === undefined ? undefined : await this.#findLive(token);
+    return cluster !== undefined && dnsLabelOf(cluster) === lower ? cluster : undefined;
   }
 
   async findByDomain(domain: string): Promise<Cluster | undefined> {

@@ -119,7 +119,8 @@ export class LocalCluster {
     await this.#getToken();
     const plan = this.#plan;
     note?.(`discovery URL: ${plan.discoveryUrl}`);
-    if (plan.domain !== undefined) note?.(`DNS domain: ${plan.domain}`);
+    const domain = note && (plan.domain ?? (await probeToken(plan.discoveryUrl))?.domain);
+    if (domain !== undefined) note?.(`DNS domain: ${domain}`);
 
     for (const member of foundersOf(plan)) this.#startMember(member);
     const noteRegistrations = isNew && note !== undefined ? registrationNotes(plan, note) : undefined;

@@ -14,6 +14,8 @@ async function against(
 ): Promise<Outcome & { readonly asked: readonly string[] }> {
   const asked: string[] = [];
   const { url, close } = await serveHttp((request, response) => {
+    // Like discovery.etcd.io, this service has no DNS.
+    if (request.method === "GET") return void response.end("{}");
     asked.push(`${request.method} ${request.url}`);
     answer(request, response);
   });
@@ -44,18 +46,22 @@ test("quorate new sends its flags as query parameters", async () => {
   ]);
 });
 
-test("QUORATE_SERVER sets the service's URL, which may have a path", async () => {
+test("quorate new asks QUORATE_SERVER, which may have a path, and prints the DNS domain to standard error", async () => {
   const asked: string[] = [];
   const { url, close } = await serveHttp((request, response) => {
     asked.push(request.url ?? "");
-    response.end(URL_GIVEN);
+    response.end(request.method === "GET" ? "dns1.example.com\n" : URL_GIVEN);
   });
-  const { code } = await quorate(["new"], {
+  const outcome = await quorate(["new"], {
     env: { QUORATE_SERVER: `${url}/discovery/`, QUORATE_SIZE: "7" },
   });
   close();
-  expect(code).toBe(0);
-  expect(asked).toEqual(["/discovery/new?size=7"]);
+  expect(outcome).toMatchObject({
+    code: 0,
+    stdout: `${URL_GIVEN}\n`,
+    stderr: "quorate: DNS domain: dns1.example.com\n",
+  });
+  expect(asked).toEqual(["/discovery/new?size=7", `/discovery${new URL(URL_GIVEN).pathname}?domain`]);
 });
 
 test("the service's warning goes to standard error", async () => {

@@ -1,6 +1,7 @@
 /** The contract of `Registry`, which runs once for each store. */
 import { describe, expect, onTestFinished, test } from "vitest";
 import type { Decide, ExpiredTokens, Registry } from "#discovery/registry/registry.ts";
+import { keyOfToken } from "#discovery/registry/token-key.ts";
 import type { Cluster, Token } from "#discovery/rules/cluster.ts";
 import {
   createCluster,
@@ -13,7 +14,7 @@ import {
 } from "#discovery/rules/cluster-rules.ts";
 import type { CreateRequest, RegisterRequest } from "#discovery/rules/requests.ts";
 import { temporaryFolder } from "#test/support/temporary-folder.ts";
-import { openTestRegistry, STORE } from "#test/support/test-store.ts";
+import { byStore, openTestRegistry, STORE } from "#test/support/test-store.ts";
 import {
   BASE_URL,
   HOUR_MS,
@@ -153,8 +154,10 @@ describe("reading the registry", () => {
   test("lists all clusters from one snapshot, without tombstones", async () => {
     const { registry, peer } = await open();
     await retire(registry, (await mint(registry)).token);
-    const many = await Promise.all(upTo(210).map(() => mint(registry)));
-    const [changed, deleted] = [await mint(registry), await mint(registry)];
+    const minted = await Promise.all(upTo(212).map(() => mint(registry)));
+    const byKey = minted.toSorted((a, b) => keyOfToken(a.token).localeCompare(keyOfToken(b.token)));
+    const many = byStore({ sqlite: minted, etcd: byKey });
+    const [changed, deleted] = many.slice(-2) as [Cluster, Cluster];
     const seen: Cluster[] = [];
     for await (const cluster of peer.all())
       if (seen.push(cluster) === 1)
@@ -163,7 +166,7 @@ describe("reading the registry", () => {
           retire(registry, deleted.token),
           mint(registry),
         ]);
-    expect(seen).toEqual([...many, changed, deleted]);
+    expect(seen).toEqual(many);
   });
 });
 

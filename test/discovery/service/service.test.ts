@@ -5,6 +5,7 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import Database from "better-sqlite3";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import type { ClusterChange } from "#discovery/registry/change-listeners.ts";
+import { keyOfToken } from "#discovery/registry/token-key.ts";
 import type { Cluster, MemberId, Token } from "#discovery/rules/cluster.ts";
 import type { Discovery, WaitOutcome, WaitRequest } from "#discovery/service/discovery-port.ts";
 import { createDiscovery, type DiscoveryOptions } from "#discovery/service/service.ts";
@@ -220,7 +221,7 @@ describe("durability:", () => {
     const again = await setUp({}, folder);
     const all = await Promise.all([1, 2, 3, 4].map((n) => joinAs(again.discovery, token, n)));
     expect(all.map(({ rank }) => rank)).toEqual([0, 1, 2, 3]);
-    expect(again.store.loads).toEqual([token]);
+    expect(again.store.loads).toEqual([keyOfToken(token)]);
     expect(store.loads).toEqual([]);
   });
 
@@ -598,6 +599,21 @@ describe("a lost response", () => {
 });
 
 describe("DNS data:", () => {
+  test("a new token answers only to its hashed label, which nobody can use as a token, custom name or domain", async () => {
+    const { discovery } = await setUp();
+    const cluster = await create(discovery);
+    const label = labelOf(cluster.token);
+    expect(await discovery.findByLabel(cluster.token)).toBeUndefined();
+    for (const name of [label, label.slice("dns".length)])
+      expect((await discovery.find(name as Token)).type).toBe("unknown");
+    for (const name of [label, `discovery/${label}`]) await discovery.createCustom(name as Token, 1);
+    const claim = discovery.create({ size: 1, baseUrl: BASE_URL, domain: `a.${label}.example.com` });
+    expect((await rejectionOf(claim)).code).toBe("bad_domain");
+    expect(await discovery.findByLabel(label)).toEqual(cluster);
+    await discovery.retire(cluster.token);
+    expect(await discovery.findByLabel(label)).toBeUndefined();
+  });
+
   test("a cluster is found by its label, in any case, and by its domain", async () => {
     const { discovery } = await setUp();
     const minted = await create(discovery);
@@ -644,7 +660,9 @@ test("all() lists every cluster across several pages", async () => {
   const made = await Promise.all(Array.from({ length: 450 }, () => create(discovery)));
   const seen = await listOf(discovery.all());
   const tokens = made.map(({ token }) => token);
-  expect(seen.map(({ token }) => token)).toEqual(byStore({ sqlite: tokens, etcd: tokens.toSorted() }));
+  expect(seen.map(({ token }) => token)).toEqual(
+    byStore({ sqlite: tokens, etcd: tokens.toSorted((a, b) => keyOfToken(a).localeCompare(keyOfToken(b))) }),
+  );
 });
 
 test("a registration's result includes the token's warnings", async () => {

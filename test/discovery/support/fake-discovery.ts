@@ -4,7 +4,7 @@ import type { ClusterSource } from "#discovery/dns/responder.ts";
 import type { ChangeListener, ClusterChange } from "#discovery/registry/change-listeners.ts";
 import { snapshotOf } from "#discovery/registry/snapshot.ts";
 import type { Cluster, Member, MemberId, Token } from "#discovery/rules/cluster.ts";
-import { labelOfToken } from "#discovery/rules/domain-name.ts";
+import { dnsLabelOf } from "#discovery/rules/dns-label.ts";
 
 export interface Created {
   readonly size: number;
@@ -86,7 +86,7 @@ export class FakeDiscovery implements ClusterSource {
 
   findByLabel(label: string): Promise<Cluster | undefined> {
     return this.#read(`label ${label}`, () =>
-      [...this.clusters.values()].find(({ token }) => labelOfToken(token) === label),
+      [...this.clusters.values()].find((cluster) => dnsLabelOf(cluster) === label),
     );
   }
 

@@ -2,6 +2,7 @@
 
 import { Layout } from "#discovery/registry/etcd/layout.ts";
 import type { Registry } from "#discovery/registry/registry.ts";
+import { keyOfToken } from "#discovery/registry/token-key.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { type Intercept, openTestRegistry } from "#test/support/test-store.ts";
 
@@ -27,7 +28,7 @@ export class HeldStore {
         const [commit, load] = [store.commit.bind(store), store.load.bind(store)];
         store.commit = (changes, index) => this.#commit(changes, index, () => commit(changes, index));
         store.load = (token) => {
-          this.loads.push(token);
+          this.loads.push(keyOfToken(token));
           return load(token);
         };
       },
@@ -35,7 +36,13 @@ export class HeldStore {
         const [send, layout] = [keyspace.txn.bind(keyspace), new Layout(`${folder}/`)];
         keyspace.txn = (txn, timeoutMs) => {
           this.loads.push(
-            ...txn.success.flatMap((each) => (each.type === "range" ? (layout.tokenOf(each.key) ?? []) : [])),
+            ...txn.success.flatMap((each) =>
+              each.type === "range"
+                ? each.key.startsWith(layout.tokens.key)
+                  ? each.key.slice(layout.tokens.key.length)
+                  : []
+                : [],
+            ),
           );
           const swaps = txn.success.filter(({ type }) => type === "txn");
           return swaps.length === 0

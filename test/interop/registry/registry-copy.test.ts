@@ -14,7 +14,8 @@ import { EtcdTarget } from "#discovery/registry/copy/etcd-target.ts";
 import { SqliteTarget } from "#discovery/registry/copy/sqlite-target.ts";
 import { EtcdRegistry } from "#discovery/registry/etcd/etcd-registry.ts";
 import type { Token } from "#discovery/rules/cluster.ts";
-import { both, etcd35, findProgram, QUORATE } from "#test/support/lab/binaries.ts";
+import { domainOf } from "#test/discovery/support/token-label.ts";
+import { both, etcd35, findProgram, previousNode, QUORATE } from "#test/support/lab/binaries.ts";
 import {
   allReady,
   type Member,
@@ -70,6 +71,36 @@ test("a registry copy carries labels, key names, owner keys and refusals both wa
     `:${created.headers.get("x-quorate-owner-key")}`,
     service.url + pathname,
   );
+});
+
+test("a token of the previous release keeps its DNS name in both stores, and a new token has only its hash", async (context) => {
+  const [lab, [[, previous], dig]] = openLab(context, both(both(etcd35, previousNode), findProgram("dig")));
+  const [store, query] = [await storeUrl(lab), "size=1&member=a=http://10.0.0.1:2380"];
+  const create = async () => new URL(await service.newToken(query)).pathname.slice(1);
+  const resolves = async (domain: string) => {
+    const port = service.dns.replace(/.*:/, "");
+    return (
+      (await lab.ok(dig, ["+short", "@127.0.0.1", "-p", port, `_etcd-server._tcp.${domain}`, "SRV"])) !== ""
+    );
+  };
+  let service = await Quorate.start(lab, { binary: previous.etcd, dns: `127.0.0.1:${await freePort()}` });
+  const [old, created] = [await create(), [] as string[]];
+  for (const [from, to, flags] of [
+    [undefined, "registry", []],
+    ["registry", store, ["--store=etcd", `--store-endpoints=${store}`, "--store-prefix=/names/"]],
+    [store, "back", ["--data-dir=back"]],
+  ] as const) {
+    await service.program.stop();
+    if (from !== undefined)
+      await lab.ok(QUORATE, ["registry", "copy", "--from", from, "--to", to, "--store-prefix=/names/"]);
+    service = await Quorate.start(lab, { flags });
+    created.push(await create());
+    for (const token of [old, ...created]) {
+      const names = [`${token}.discovery.internal`, domainOf(token)];
+      expect(await Promise.all(names.map(resolves))).toEqual([token === old, token !== old]);
+      expect(await service.domain(`/${token}`)).toBe(names[token === old ? 0 : 1]);
+    }
+  }
 });
 
 test("real members keep waiting while the registry moves to etcd and back, and a backup restores", async (context) => {

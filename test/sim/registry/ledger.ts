@@ -25,8 +25,8 @@ export class Ledger {
   }
 
   committed({ key, value }: KeyEvent): void {
-    const token = LAYOUT.tokenOf(key);
-    if (token === undefined) return;
+    if (!key.startsWith(LAYOUT.tokens.key)) return;
+    const token = LAYOUT.tokenOf({ key, value });
     const [old, after] = [this.clusters.get(token), clusterIn(parseRecord(token, value))];
     this.clusters.set(token, after);
     if (after === undefined) return;

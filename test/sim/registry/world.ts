@@ -52,7 +52,7 @@ export class RegistryWorld extends Deployment {
     );
     this.etcd.listeners.add((events) => {
       for (const event of events) {
-        if (LAYOUT.tokenOf(event.key) !== undefined)
+        if (event.key.startsWith(LAYOUT.tokens.key))
           this.#note(event.modRevision, () => `${event.type} ${event.key} ${event.value}`);
         this.ledger.committed(event);
       }

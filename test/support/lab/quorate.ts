@@ -13,6 +13,8 @@ const SERVING = /ready to serve discovery requests/;
 export const CLIENT_ETCDS = byStore({ sqlite: ETCDS, etcd: ETCDS.slice(0, 1) });
 
 export interface QuorateOptions {
+  /** Another version of quorate. */
+  readonly binary?: string;
   readonly flags?: readonly string[];
   readonly place?: Place;
   /** `127.0.0.1`, or the address that its clients see. */
@@ -97,11 +99,11 @@ export class Quorate {
   #start(): Program {
     const data = join(this.#lab.dir, "registry");
     const args = ["serve", "--listen-http", this.url, "--listen-dns", this.dns, ...storeFlags(data)];
-    const { flags = [], place, tls } = this.#options;
+    const { binary = QUORATE, flags = [], place, tls } = this.#options;
     if (this.#options.dns === undefined) args.push("--dns-threads=0");
     args.push(...flags);
     if (tls !== undefined) args.push("--cert-file", tls.cert, "--key-file", tls.key);
-    return this.#lab.start("quorate", QUORATE, args, { place });
+    return this.#lab.start("quorate", binary, args, { place });
   }
 }
 

@@ -9,7 +9,6 @@ import {
   type RefusedRegistration,
   votersOf,
 } from "#discovery/rules/cluster.ts";
-import type { RRset } from "#discovery/rules/dns-records.ts";
 import { openRefusals } from "#discovery/rules/refused-registrations.ts";
 import {
   currentMembers,
@@ -78,7 +77,7 @@ ${section("use", "Use the cluster", useSection(cluster, view, view.root))}
     refusalHistory(view),
     fold("removal", "Remove a registration", removalOf(view)),
     fold("result", "Static member list", resultOf(cluster)),
-    fold("dns", "DNS records", namesOf(view.records)),
+    fold("dns", "DNS records", namesOf(view)),
   ]}</div>`;
   return { title, main };
 }
@@ -102,7 +101,7 @@ ${section("members", "Members", currentMembersOf(view))}
 ${section("late", "", undefined)}
 ${section("start", "Add or replace a machine", startSection(cluster, view, view.root))}
 ${section("use", "Use the cluster", useSection(cluster, view, view.root))}
-<div class="folds" id="folds">${refusalHistory(view)}${fold("dns", "DNS records", namesOf(view.records))}</div>`;
+<div class="folds" id="folds">${refusalHistory(view)}${fold("dns", "DNS records", namesOf(view))}</div>`;
   return { title, main };
 }
 
@@ -312,12 +311,13 @@ function removalOf({ cluster, discoveryUrl, isProtected }: ClusterView): Markup 
   return html`<p>If a member lost its data after it registered, remove its registration and start it again.</p>${tabs("removed", "Member", items)}`;
 }
 
-function namesOf(records: readonly RRset[]): Markup | undefined {
+function namesOf({ domain, records }: ClusterView): Markup | undefined {
   const services = records.flatMap((set) => (set.type === "SRV" ? [set] : []));
-  if (services.length === 0) return undefined;
-  // Short names come first, which puts a cluster's own domain before the names that contain its token.
+  const name = domain === undefined ? undefined : copyable(domain, "Copy the DNS domain");
+  if (services.length === 0) return name;
+  // Short names come first, which puts a cluster's own domain before its generated names.
   services.sort((a, b) => a.name.length - b.name.length);
-  return html`<dl class="records" tabindex="0">${services.map(
+  return html`${name}<dl class="records" tabindex="0">${services.map(
     ({ name, data }) =>
       html`<dt>${name}</dt>${fitting(data, ({ target }) => target).map(({ target, port }) => html`<dd>${target}:${port}</dd>`)}`,
   )}</dl>`;

@@ -39,7 +39,14 @@ export class EtcdTarget implements CopyTarget {
   }
 
   async add({ state, index }: CopiedToken): Promise<void> {
-    const record: TokenRecord = { format: FORMAT, index, writes: [], state };
+    const isOld = isCluster(state) && state.isTokenLabel === true;
+    const record: TokenRecord = {
+      format: FORMAT,
+      ...(!isOld && { isHashed: true }),
+      index,
+      writes: [],
+      state,
+    };
     const operations = this.#place.layout.operations(state.token, undefined, record);
     const bytes = Buffer.byteLength(JSON.stringify(record));
     if (

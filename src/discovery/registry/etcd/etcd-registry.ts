@@ -168,6 +168,10 @@ export class EtcdRegistry implements Registry {
     return this.#link.timers.now() - this.#currentAt > STALE_MS_MAX;
   }
 
+  tokenOfLabel(label: string): Promise<Token | undefined> {
+    return this.#reader.tokenOfLabel(label);
+  }
+
   ownerOf(domain: string): Promise<Token | undefined> {
     return this.#firstOwner({ key: this.#link.layout.domain(domain) });
   }
@@ -205,8 +209,9 @@ export class EtcdRegistry implements Registry {
     return readPage(this.#link.range, this.#link.layout, this.#counts.current.bytes, cursor);
   }
 
-  cursorAfter({ token }: Cluster): string {
-    return cursorAfter(token);
+  cursorAfter({ token, isTokenLabel }: Cluster): string {
+    const { layout } = this.#link;
+    return cursorAfter(layout, layout.token(token, isTokenLabel === true ? {} : undefined));
   }
 
   // ---- writing
@@ -255,8 +260,8 @@ export class EtcdRegistry implements Registry {
     const { layout } = this.#link;
     this.#updated = events.findLast(({ key }) => key === layout.updated)?.modRevision ?? this.#updated;
     for (const event of events) {
-      const token = layout.tokenOf(event.key);
-      if (token !== undefined) this.#tokenChanged(token, event);
+      if (event.key.startsWith(layout.tokens.key))
+        this.#tokenChanged(layout.tokenOf(event.type === "put" ? event : (event.previous ?? event)), event);
       else if (event.key === layout.wallClock) this.#clocks.heard(event.value);
     }
     this.listeners.advanced();

@@ -2,8 +2,10 @@
 
 import type { Token } from "#discovery/rules/cluster.ts";
 import { isCluster, type TokenState } from "#discovery/rules/cluster-rules.ts";
-import { type KeySpan, type Operation, prefixSpan } from "#wire/etcd/keyspace.ts";
+import { isMintedToken } from "#discovery/rules/domain-name.ts";
+import { type KeySpan, type Operation, type Pair, prefixSpan } from "#wire/etcd/keyspace.ts";
 import { reverseLabels } from "../sqlite/sqlite-rows.ts";
+import { keyOfLabel, keyOfToken } from "../token-key.ts";
 import type { TokenRecord } from "./token-record.ts";
 
 /** Clusters are listed by the time at which they expire, and tombstones by the time at which they are forgotten. */
@@ -11,6 +13,8 @@ export type Schedule = "expire" | "forget";
 
 /** Enough for every time that a Date can hold. */
 const TIME_DIGITS = 16;
+/** Quotes inside JSON strings are escaped, so a client's text cannot match. */
+const TOKEN_FIELD = /"token":"([0-9a-f]+)"/;
 
 export class Layout {
   /** Ends with a slash. */
@@ -43,12 +47,22 @@ export class Layout {
     return ["domains", "expire", "forget", "tokens"].map((name) => prefixSpan(`${this.prefix}${name}/`));
   }
 
-  token(token: Token): string {
-    return this.tokens.key + token;
+  /** @param record The token's stored record. Without it, the result is the key of a new token. */
+  token(token: Token, record?: Pick<TokenRecord, "isHashed">): string {
+    const isOld = record !== undefined && record.isHashed !== true && isMintedToken(token);
+    return this.tokens.key + (isOld ? token : keyOfToken(token));
   }
 
-  tokenOf(key: string): Token | undefined {
-    return key.startsWith(this.tokens.key) ? (key.slice(this.tokens.key.length) as Token) : undefined;
+  /** Returns the key of the token with this hashed label. */
+  label(label: string): string {
+    return this.tokens.key + keyOfLabel(label);
+  }
+
+  /** @param pair A key in `tokens`. If it is a hash and its value is damaged, the result is a name that has no readable record. */
+  tokenOf({ key, value }: Pick<Pair, "key" | "value">): Token {
+    const name = key.slice(this.tokens.key.length);
+    const token = name.endsWith("/") ? TOKEN_FIELD.exec(value)?.[1] : undefined;
+    return (token !== undefined && keyOfToken(token) === name ? token : name) as Token;
   }
 
   domain(domain: string): string {
@@ -73,10 +87,11 @@ export class Layout {
   /** Returns the writes that replace a token's record and its pointers. The record's own write comes first. */
   operations(token: Token, before: TokenRecord | undefined, after: TokenRecord | undefined): Operation[] {
     const [old, wanted] = [this.pointers(before?.state), this.pointers(after?.state)];
+    const own = this.token(token, before ?? after);
     return [
       after === undefined
-        ? { type: "delete", key: this.token(token) }
-        : { type: "put", key: this.token(token), value: JSON.stringify(after) },
+        ? { type: "delete", key: own }
+        : { type: "put", key: own, value: JSON.stringify(after) },
       ...old.filter((key) => !wanted.includes(key)).map((key): Operation => ({ type: "delete", key })),
       ...wanted
         .filter((key) => !old.includes(key))

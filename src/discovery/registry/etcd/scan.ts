@@ -24,9 +24,10 @@ export interface ScannedToken {
 /** @param at The revision to read, or 0 for the current one. The scan fails if that revision is compacted meanwhile. */
 export async function* scanTokens(
   range: (query: RangeQuery) => Promise<RangeResult>,
-  { tokens }: Layout,
+  layout: Layout,
   at = 0,
 ): AsyncGenerator<ScannedToken> {
+  const { tokens } = layout;
   const all = await range({ ...tokens, countOnly: true, revision: at });
   const revision = at === 0 ? all.revision : at;
   const ends = all.count > SINGLE_SPAN_TOKENS_MAX ? SPAN_ENDS.map((end) => tokens.key + end) : [];
@@ -35,7 +36,7 @@ export async function* scanTokens(
     while (key !== end) {
       const { pairs, more } = await range({ key, end, revision, limit: PAGE_TOKENS });
       for (const pair of pairs) {
-        const token = pair.key.slice(tokens.key.length) as Token;
+        const token = layout.tokenOf(pair);
         yield { token, pair, record: parseRecord(token, pair.value) };
       }
       key = more ? `${pairs.at(-1)?.key}\0` : end;
@@ -46,24 +47,24 @@ export async function* scanTokens(
 /** Reads at the current revision, so that a cursor works at every front end and after a compaction. */
 export async function readPage(
   range: (query: RangeQuery) => Promise<RangeResult>,
-  { tokens }: Layout,
+  layout: Layout,
   registryBytes: number,
   cursor = "/",
 ): Promise<ClusterPage> {
   if (!cursor.startsWith("/")) refuseCursor();
+  const { tokens } = layout;
   const first = cursor.slice(1);
   const spanEnd = registryBytes > SINGLE_SPAN_BYTES_MAX ? SPAN_ENDS.find((end) => end > first) : undefined;
   const end = spanEnd === undefined ? tokens.end : tokens.key + spanEnd;
   const { pairs, more } = await range({ key: tokens.key + first, end, limit: PAGE_TOKENS });
-  const tokenOf = ({ key }: Pair): Token => key.slice(tokens.key.length) as Token;
   const last = more ? pairs.at(-1) : undefined;
   return {
-    clusters: pairs.flatMap((pair) => clusterIn(parseRecord(tokenOf(pair), pair.value)) ?? []),
-    next: last === undefined ? spanEnd && `/${spanEnd}` : cursorAfter(tokenOf(last)),
+    clusters: pairs.flatMap((pair) => clusterIn(parseRecord(layout.tokenOf(pair), pair.value)) ?? []),
+    next: last === undefined ? spanEnd && `/${spanEnd}` : cursorAfter(layout, last.key),
   };
 }
 
-/** A cursor is a slash and the lowest token that is still to be read. */
-export function cursorAfter(token: Token): string {
-  return `/${token}\0`;
+/** A cursor is a slash and the lowest key in `tokens` that is still to be read. */
+export function cursorAfter({ tokens }: Layout, key: string): string {
+  return `/${key.slice(tokens.key.length)}\0`;
 }

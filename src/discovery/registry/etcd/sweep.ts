@@ -53,7 +53,7 @@ export class Sweep implements ExpiredTokens {
     const success = due.map(
       ({ token, record, modRevision }): Operation => ({
         type: "txn",
-        compare: [{ key: link.layout.token(token), modRevision }],
+        compare: [{ key: link.layout.token(token, record), modRevision }],
         success: link.layout.operations(token, record, undefined),
       }),
     );

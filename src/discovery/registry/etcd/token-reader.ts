@@ -1,6 +1,8 @@
 /** Reads tokens in batches, and remembers the newest version that a read, a write or the watch has shown. */
 import { LRUCache } from "lru-cache";
 import type { Token } from "#discovery/rules/cluster.ts";
+import { hashedLabelOf } from "#discovery/rules/dns-label.ts";
+import { isMintedToken } from "#discovery/rules/domain-name.ts";
 import type { Pair, RangeQuery, RangeResult } from "#wire/etcd/keyspace.ts";
 import { Batcher } from "./batcher.ts";
 import type { StoreLink } from "./store-link.ts";
@@ -8,7 +10,7 @@ import { parseRecord, type TokenRecord } from "./token-record.ts";
 
 /** Beyond this estimated size, the least recently used token is evicted. */
 const CACHED_BYTES_MAX = 64 * 1024 * 1024;
-const ENTRY_BYTES = 400;
+const ENTRY_BYTES = 600;
 
 /** A token's key as it was at `revision`. */
 export interface TokenVersion {
@@ -32,7 +34,11 @@ export class TokenReader {
   readonly #cache = new LRUCache<Token, TokenVersion>({
     maxSize: CACHED_BYTES_MAX,
     sizeCalculation: ({ bytes }) => ENTRY_BYTES + 2 * bytes,
+    onInsert: (_version, token, reason) => reason === "add" && this.#labels.set(hashedLabelOf(token), token),
+    dispose: (_version, token, reason) => reason !== "set" && this.#labels.delete(hashedLabelOf(token)),
   });
+  /** The cached tokens by hashed label, so that DNS finds them without a read, also during an outage. */
+  readonly #labels = new Map<string | undefined, Token>();
   /** The cache holds every change after this revision. An older response may lack a change that is no longer known. */
   #completeSince = 0;
   /** Tokens with a call in flight. The watch can overtake the response, and its version must survive until then. */
@@ -56,15 +62,33 @@ export class TokenReader {
     return this.#pinned.get(token)?.newest ?? this.#cache.get(token);
   }
 
+  /** @throws StoreError */
+  async tokenOfLabel(label: string): Promise<Token | undefined> {
+    const cached = this.#labels.get(label);
+    if (cached !== undefined) return cached;
+    const { layout } = this.#link;
+    const [pair] = (await this.range({ key: layout.label(label) }, "dns")).pairs;
+    return pair && layout.tokenOf(pair);
+  }
+
   /** A linearizable read, which also includes every change that the watch has delivered. @throws StoreError */
   read(token: Token, lane: Lane = "members"): Promise<TokenVersion> {
     return this.pinning(token, async () => {
       for (;;) {
-        const { pairs, revision } = await this.range({ key: this.#link.layout.token(token) }, lane);
+        const { pairs, revision } = await this.#find(token, lane);
         if (revision >= this.#completeSince)
           return this.remember(token, this.decode(token, pairs[0], revision));
       }
     });
+  }
+
+  /** A token never moves between its two possible keys, so the reads need not share a revision. */
+  async #find(token: Token, lane: Lane): Promise<RangeResult> {
+    const { layout } = this.#link;
+    const hashed = await this.range({ key: layout.token(token) }, lane);
+    if (hashed.pairs.length > 0 || !isMintedToken(token)) return hashed;
+    const old = await this.range({ key: layout.token(token, {}) }, lane);
+    return old.pairs.length > 0 ? old : hashed;
   }
 
   /** A linearizable read. Queries with the same `key` must be equal. @throws StoreError */

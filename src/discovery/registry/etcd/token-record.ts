@@ -20,6 +20,8 @@ export interface TokenRecord {
   readonly index: number;
   /** The last write of each recent front end, as `ID.NUMBER`. It tells a front end whether an unanswered write was applied. */
   readonly writes: readonly string[];
+  /** Absent for a token from before DNS labels were hashed. Such a token is its own key and its own label. */
+  readonly isHashed?: true;
   readonly state: Cluster | Tombstone;
 }
 
@@ -114,7 +116,10 @@ const isRecord = shape({
 /** @returns undefined if the value is damaged or has another format. */
 export function parseRecord(token: Token, value: string): TokenRecord | undefined {
   const record = parseJsonObject(value);
-  return isRecord(record) && record.state.token === token ? record : undefined;
+  if (!isRecord(record) || record.state.token !== token) return undefined;
+  const { isHashed, state } = record;
+  const isOld = isHashed !== true && isCluster(state) && state.kind === "minted";
+  return isOld ? { ...record, state: { ...state, isTokenLabel: true } } : record;
 }
 
 export function clusterIn(record: TokenRecord | undefined): Cluster | undefined {

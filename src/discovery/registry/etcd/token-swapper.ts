@@ -69,7 +69,7 @@ export class TokenSwapper {
     const write = this.#writer + ++this.#writes;
     const others = base.record?.writes.filter((other) => !other.startsWith(this.#writer)) ?? [];
     const record: TokenRecord = {
-      ...base.record,
+      ...(base.record ?? { isHashed: true }),
       format: FORMAT,
       ...next,
       writes: [...others, write].slice(-WRITERS_MAX),
@@ -117,7 +117,7 @@ export class TokenSwapper {
       );
     const movesDomain = before?.domain !== after?.domain;
     const claim = movesDomain ? after?.domain : undefined;
-    const compare = [{ key: layout.token(token), modRevision: base.modRevision }];
+    const compare = [{ key: layout.token(token, record), modRevision: base.modRevision }];
     if (claim !== undefined) compare.push({ key: layout.domain(claim), modRevision: 0 });
     const failure = compare.map(({ key }): Operation => ({ type: "range", key }));
     // etcd rejects a transaction that writes one key twice, so a change to a domain gets a batch of its own.
@@ -135,7 +135,7 @@ export class TokenSwapper {
    * the token has changed does nothing.
    */
   async #send(
-    { token, isWanted }: Swap,
+    { token, base, isWanted }: Swap,
     txn: Txn,
     weight: number,
   ): Promise<{ result: TxnResult & { error?: Error }; wasRepeated: boolean }> {
@@ -146,7 +146,10 @@ export class TokenSwapper {
       } catch (error) {
         if (!wasRepeated && !isUncertain(error)) throw error;
         if (!wasRepeated && hasCode(error, "registry_full"))
-          return { result: { ...(await this.#lookUp(token)), error: toError(error) }, wasRepeated };
+          return {
+            result: { ...(await this.#lookUp(link.layout.token(token, base.record))), error: toError(error) },
+            wasRepeated,
+          };
         if (!hasCode(error, UNREACHABLE)) throw this.uncertain();
       }
       await backOff(link.timers);
@@ -156,9 +159,9 @@ export class TokenSwapper {
   }
 
   /** etcd applies the write that exceeds its quota and still reports an error. After that, only reads work. */
-  async #lookUp(token: Token): Promise<TxnResult> {
+  async #lookUp(key: string): Promise<TxnResult> {
     try {
-      return { ...(await this.#link.readAll([{ key: this.#link.layout.token(token) }])), succeeded: false };
+      return { ...(await this.#link.readAll([{ key }])), succeeded: false };
     } catch {
       throw this.uncertain();
     }

@@ -23,6 +23,7 @@ export interface ClusterRow {
   readonly gone_reason: "expired" | "deleted" | null;
   readonly gone_at: number | null;
   readonly forget_at: number | null;
+  readonly is_token_label: 1 | null;
   readonly client_port: number | null;
   readonly label: string | null;
   readonly created_by: string | null;
@@ -64,6 +65,7 @@ export function toCluster(
     createdAt: row.created_at,
     expiresAt: row.expires_at ?? undefined,
     domain: row.domain_path === null ? undefined : reverseLabels(row.domain_path),
+    isTokenLabel: row.is_token_label === 1 ? true : undefined,
     clientPort: row.client_port ?? undefined,
     label: row.label ?? undefined,
     createdBy: row.created_by ?? undefined,

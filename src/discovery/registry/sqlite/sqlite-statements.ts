@@ -1,5 +1,6 @@
 /** The prepared statements of the SQLite store. */
 import type Database from "better-sqlite3";
+import type { Token } from "#discovery/rules/cluster.ts";
 import type { ClusterRow, MemberRow, RemovedRow } from "./sqlite-rows.ts";
 
 export interface Statements {
@@ -11,6 +12,8 @@ export interface Statements {
   readonly saveTime: Database.Statement<[number]>;
   readonly probe: Database.Statement<[number]>;
   readonly cluster: Database.Statement<[number], ClusterRow>;
+  readonly token: Database.Statement<[number], { token: Token }>;
+  readonly setTokenLabel: Database.Statement<[number]>;
   readonly clusterByDomain: Database.Statement<[string], ClusterRow>;
   readonly domainBetween: Database.Statement<[string, string]>;
   readonly page: Database.Statement<[number, number], ClusterRow>;
@@ -75,6 +78,8 @@ export function prepareStatements(db: Database.Database): Statements {
     saveTime: db.prepare("UPDATE registry SET saved_time = ?"),
     probe: db.prepare("UPDATE probe SET padding = randomblob(?)"),
     cluster: db.prepare("SELECT * FROM clusters WHERE created_index = ?"),
+    token: db.prepare("SELECT token FROM clusters WHERE created_index = ?"),
+    setTokenLabel: db.prepare("UPDATE clusters SET is_token_label = 1 WHERE created_index = ?"),
     clusterByDomain: db.prepare("SELECT * FROM clusters WHERE domain_path = ?"),
     domainBetween: db.prepare("SELECT 1 FROM clusters WHERE domain_path > ? AND domain_path < ? LIMIT 1"),
     page: db.prepare(
@@ -84,7 +89,7 @@ export function prepareStatements(db: Database.Database): Statements {
       "SELECT * FROM clusters WHERE expires_at <= ? AND gone_at IS NULL ORDER BY expires_at LIMIT ?",
     ),
     insertCluster: db.prepare(
-      "INSERT INTO clusters VALUES (?, ?, ?, ?, ?, ?, ?, ?, NULL, NULL, NULL, ?, ?, ?, ?, NULL, NULL)",
+      "INSERT INTO clusters VALUES (?, ?, ?, ?, ?, ?, ?, ?, NULL, NULL, NULL, ?, ?, ?, ?, NULL, NULL, NULL)",
     ),
     seal: db.prepare("UPDATE clusters SET sealed_index = ? WHERE created_index = ?"),
     setExpiry: db.prepare("UPDATE clusters SET expires_at = ? WHERE created_index = ?"),

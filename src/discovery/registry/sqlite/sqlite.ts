@@ -110,6 +110,13 @@ export class SqliteStore implements Store {
     });
   }
 
+  tokenOfLabel(label: string): Promise<Token | undefined> {
+    return settle(this.#path, () => {
+      const createdIndex = this.#tokens.findByLabel(label);
+      return createdIndex === undefined ? undefined : this.#sql.token.get(createdIndex)?.token;
+    });
+  }
+
   loadByDomain(domain: string): Promise<Cluster | undefined> {
     return settle(this.#path, () => {
       const row = this.#sql.clusterByDomain.get(reverseLabels(domain));
@@ -284,6 +291,7 @@ export class SqliteStore implements Store {
         after.createdBy ?? null,
         after.ownerKeyHash ?? null,
       );
+      if (after.isTokenLabel === true) sql.setTokenLabel.run(after.createdIndex);
       if (after.kind === "minted") this.#tokens.addMinted(after.token, after.createdIndex);
       else this.#tokens.addCustom(after.token, after.createdIndex);
     } else if (before.sealedIndex !== after.sealedIndex) {

@@ -4,10 +4,11 @@
  * sorted buckets. A restart recovers unflushed tokens from the cluster rows.
  */
 import type Database from "better-sqlite3";
+import { keyOfLabel, keyOfToken } from "../token-key.ts";
 
 /** The number of tokens that starts a flush. Memory holds at most two generations, about 15 MiB. */
 const GENERATION_TOKENS = 65_536;
-/** A bucket holds tokens with the same first two hex digits. The ends of 256 arrays fit in the CPU cache. */
+/** A bucket holds keys with the same first two hex digits. The ends of 256 arrays fit in the CPU cache. */
 const BUCKETS = 16 ** 2;
 /** At this rate, a generation is flushed well before the next one is full. */
 const FLUSHED_PER_CREATED = 2;
@@ -30,7 +31,7 @@ export class TokenIndex {
   /** The number of buckets of `#flushing` that are in the file. */
   #flushed = 0;
   /** State of the open transaction. `committed` applies it and `rolledBack` discards it. */
-  #created: (readonly [token: string, cluster: number])[] = [];
+  #created: (readonly [key: string, cluster: number])[] = [];
   #flushedAfterCommit = 0;
   /** The number of tokens that may be flushed now. */
   #credit = 0;
@@ -46,37 +47,47 @@ export class TokenIndex {
       `SELECT token, created_index FROM clusters
        WHERE created_index > (SELECT indexed_until FROM registry) AND kind = 'minted' ORDER BY created_index`,
     );
-    for (const row of unflushed.iterate()) remember(this.#recent, row.token, row.created_index);
+    for (const row of unflushed.iterate()) remember(this.#recent, keyOfToken(row.token), row.created_index);
     // Frequent restarts must not postpone the flush of a full generation indefinitely.
     if (this.#recent.clusters.size >= GENERATION_TOKENS) db.transaction(() => this.#flushAll()).immediate();
   }
 
   /** @returns the index of the cluster's creation. */
   find(token: string): number | undefined {
+    const key = keyOfToken(token);
+    // A token that was flushed before labels were hashed is its own key.
+    return this.#get(key) ?? (key === token ? undefined : this.#select.get(token)?.cluster);
+  }
+
+  /** @param label A hashed label. */
+  findByLabel(label: string): number | undefined {
+    return this.#get(keyOfLabel(label));
+  }
+
+  #get(key: string): number | undefined {
     return (
-      this.#recent.clusters.get(token) ??
-      this.#flushing?.clusters.get(token) ??
-      this.#select.get(token)?.cluster
+      this.#recent.clusters.get(key) ?? this.#flushing?.clusters.get(key) ?? this.#select.get(key)?.cluster
     );
   }
 
   // ---- within a transaction
 
   addMinted(token: string, cluster: number): void {
-    this.#created.push([token, cluster]);
+    this.#created.push([keyOfToken(token), cluster]);
   }
 
   /** Custom tokens are written immediately, because they are rare and a name can be reused. */
   addCustom(token: string, cluster: number): void {
-    this.#insert.run(token, cluster);
+    this.#insert.run(keyOfToken(token), cluster);
   }
 
   /** Removes a token, unless it now refers to a newer cluster. */
   drop(token: string, cluster: number): void {
-    this.#drop.run(token, cluster);
+    const key = keyOfToken(token);
+    if (this.#drop.run(key, cluster).changes === 0) this.#drop.run(token, cluster);
     // A rollback does not undo this, which is harmless because the tombstone has expired.
     for (const { clusters } of [this.#recent, this.#flushing ?? this.#recent])
-      if (clusters.get(token) === cluster) clusters.delete(token);
+      if (clusters.get(key) === cluster) clusters.delete(key);
   }
 
   /** Flushes the next buckets, in proportion to the number of tokens created. */
@@ -109,16 +120,16 @@ export class TokenIndex {
   }
 
   #flushBucket(bucket: readonly string[], clusters: ReadonlyMap<string, number>): void {
-    for (const token of bucket.toSorted()) {
-      const cluster = clusters.get(token);
-      if (cluster !== undefined) this.#insert.run(token, cluster);
+    for (const key of bucket.toSorted()) {
+      const cluster = clusters.get(key);
+      if (cluster !== undefined) this.#insert.run(key, cluster);
     }
   }
 
   // ---- after a transaction
 
   committed(): void {
-    for (const [token, cluster] of this.#created) remember(this.#recent, token, cluster);
+    for (const [key, cluster] of this.#created) remember(this.#recent, key, cluster);
     this.#created = [];
     this.#flushed = this.#flushedAfterCommit;
     if (this.#flushed === BUCKETS) this.#flushing = undefined;
@@ -134,11 +145,11 @@ function newGeneration(): Generation {
   return { clusters: new Map(), buckets: Array.from({ length: BUCKETS }, () => undefined), until: 0 };
 }
 
-function remember(generation: Generation, token: string, cluster: number): void {
-  generation.clusters.set(token, cluster);
+function remember(generation: Generation, key: string, cluster: number): void {
+  generation.clusters.set(key, cluster);
   generation.until = cluster;
-  const at = Number.parseInt(token.slice(0, 2), 16);
+  const at = Number.parseInt(key.slice(0, 2), 16);
   const bucket = generation.buckets[at];
-  if (bucket === undefined) generation.buckets[at] = [token];
-  else bucket.push(token);
+  if (bucket === undefined) generation.buckets[at] = [key];
+  else bucket.push(key);
 }

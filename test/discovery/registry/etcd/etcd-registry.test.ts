@@ -6,8 +6,8 @@ import { Responder } from "#discovery/dns/responder.ts";
 import { STALE_MS_MAX } from "#discovery/registry/etcd/etcd-registry.ts";
 import type { Token } from "#discovery/rules/cluster.ts";
 import { codeOf } from "#lib/errors.ts";
-import { BASE_URL, HOUR_MS, listOf, longValueOf, request } from "#test/discovery/support/make.ts";
-import { domainOf } from "#test/discovery/support/token-label.ts";
+import { BASE_URL, HOUR_MS, listOf, longValueOf, newCluster, request } from "#test/discovery/support/make.ts";
+import { domainOf, labelOf } from "#test/discovery/support/token-label.ts";
 import { Deployment, type FrontEnd, LAYOUT } from "#test/sim/registry/deployment.ts";
 import type { CallPlan } from "#test/sim/registry/machine.ts";
 import { writesOf } from "#test/sim/registry/memory-etcd.ts";
@@ -136,7 +136,7 @@ describe("batching for etcd", () => {
       const custom = (await a.discovery.createCustom("zone/last" as Token, 1)).cluster.token;
       const listed = listOf(b.discovery.all());
       await a.discovery.retire(custom);
-      expect((await listed).map(({ token }) => token)).toEqual([...tokens, custom]);
+      expect((await listed).map(({ token }) => token).toSorted()).toEqual([...tokens, custom]);
     }),
   );
 });
@@ -339,3 +339,26 @@ describe("in housekeeping,", () => {
     }),
   );
 });
+
+test(
+  "a token from before hashed labels keeps its key and its DNS name, until it is deleted",
+  simulated(async (a, b, { etcd }) => {
+    const state = { ...newCluster(3), expiresAt: undefined };
+    const { token } = state;
+    const key = LAYOUT.tokens.key + token;
+    etcd.write({ type: "put", key, value: JSON.stringify({ format: 1, index: 2, writes: [], state }) });
+    const other = await create(a);
+    await join(a, token, 1);
+    expect(await b.discovery.findByLabel(token)).toMatchObject({ members: [{ name: "m1" }] });
+    expect(await b.discovery.findByLabel(labelOf(token))).toBeUndefined();
+    const first = await b.discovery.list({ limit: 1 });
+    const rest = await b.discovery.list({ limit: 9, cursor: first.next });
+    expect([...first.clusters, ...rest.clusters].map((each) => each.token).toSorted()).toEqual(
+      [token, other].toSorted(),
+    );
+    await a.discovery.retire(token);
+    expect((await b.discovery.find(token)).type).toBe("gone");
+    expect(await b.discovery.findByLabel(token)).toBeUndefined();
+    expect(etcd.range(LAYOUT.tokens).count).toBe(2);
+  }),
+);

@@ -5,7 +5,7 @@ import { clusterIn, parseRecord } from "#discovery/registry/etcd/token-record.ts
 import type { Token } from "#discovery/rules/cluster.ts";
 import { sealed, TOKEN } from "#test/discovery/support/make.ts";
 
-const record = { format: 1, index: 5, writes: ["a.1"], state: sealed(3) };
+const record = { format: 1, isHashed: true, index: 5, writes: ["a.1"], state: sealed(3) };
 const text = JSON.stringify(record);
 
 test("a record is read only under its own token and in a known format", () => {

@@ -19,6 +19,7 @@ import { migrate, readMigrations } from "#discovery/registry/sqlite/migrations.t
 import { openSqliteStore } from "#discovery/registry/sqlite/sqlite.ts";
 import { openRegistryFile } from "#discovery/registry/sqlite/sqlite-file.ts";
 import type { Store } from "#discovery/registry/store.ts";
+import type { Token } from "#discovery/rules/cluster.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { createLogger, silentLogger } from "#lib/log/logger.ts";
 import { newCluster, registered, request } from "#test/discovery/support/make.ts";
@@ -272,6 +273,20 @@ describe("migrations", () => {
     expect(() => migrate(db, path, broken)).toThrow("nowhere");
     expect(db.prepare("SELECT count(*) AS n FROM sqlite_schema").get()).toEqual({ n: 0 });
     expect(db.pragma("user_version", { simple: true })).toBe(0);
+  });
+
+  test("leave an existing token under its own DNS label, whether or not it was in the index", async () => {
+    const path = join(temporaryFolder(), "registry.db");
+    const db = new Database(path);
+    migrate(db, path, readMigrations().slice(0, 2));
+    const tokens = ["a", "b"].map((digit) => digit.repeat(32) as Token);
+    db.exec(`INSERT INTO clusters (created_index, token, kind, size, created_at)
+               VALUES (2, '${tokens[0]}', 'minted', 3, 0), (3, '${tokens[1]}', 'minted', 3, 0);
+             INSERT INTO token_index VALUES ('${tokens[0]}', 2);
+             UPDATE registry SET last_index = 3, indexed_until = 2`);
+    db.close();
+    const store = await opened(path);
+    for (const token of tokens) expect(await store.load(token)).toMatchObject({ token, isTokenLabel: true });
   });
 
   test("that were already applied are skipped", () => {

@@ -180,6 +180,9 @@ describe.each([knot, bind])("$program as a secondary", (kind) => {
     await catchUp(TOKENS, beforeSecond);
     const answers = await ask(lab, digBinary, at, "SRV", srv);
     expect(answers).toHaveLength(2);
+    const zone = (await ask(lab, digBinary, service.dns, "+noshort", "AXFR", TOKENS)).join("\n");
+    expect(zone).toContain(domain);
+    expect(zone).not.toContain(new URL(discovery).pathname.slice(1));
     // The secondary answers every query as the primary does.
     const names = [srv, `_etcd-client._tcp.${domain}`, domain, DOMAIN, `infra0.${DOMAIN}`];
     for (const answer of answers) names.push((answer.split(" ")[3] ?? "").replace(/\.$/, ""));

@@ -1,0 +1,22 @@
+/** Decides whether a cluster may own a domain. Pure. */
+import { isHashedLabel, isWithin, normalDomain } from "./domain-name.ts";
+import { refuse } from "./refusal.ts";
+
+/** @returns the normalised domain. @throws RefusedError bad_domain, domain_not_allowed. */
+export function checkDomain(allowedDomains: readonly string[], text: string): string {
+  const domain = normalDomain(text);
+  if (domain === undefined)
+    return refuse(
+      "bad_domain",
+      `${JSON.stringify(text)} is not a domain: expected a name such as "example.com"`,
+    );
+  // In a zone that holds both tokens and domains, such a domain would add records to another cluster's name.
+  if (domain.split(".").some(isHashedLabel))
+    refuse("bad_domain", `${domain} has the form of a token's own DNS name: choose another domain`);
+  if (allowedDomains.some((allowed) => isWithin(domain, allowed))) return domain;
+  const allowed = allowedDomains.length === 0 ? "none" : allowedDomains.join(", ");
+  return refuse(
+    "domain_not_allowed",
+    `the domain ${domain} is not allowed (allowed: ${allowed}); the operator can allow it with --dns-allow-domain`,
+  );
+}

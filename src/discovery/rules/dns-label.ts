@@ -1,0 +1,27 @@
+/**
+ * A token's label in the zones. Names reach resolvers' logs, secondaries and certificate logs, while a token grants access
+ * to its cluster. The label of a generated token is therefore a hash, from which only the registry can find the token.
+ */
+import { hash } from "node:crypto";
+import { SIGNED_TOKEN } from "#wire/signed/messages.ts";
+import type { Cluster } from "./cluster.ts";
+import { customLabelOf, HASHED_LABEL_PREFIX, isMintedToken } from "./domain-name.ts";
+
+/** Keeps this hash apart from the one in logs. Running clusters have their names in peer URLs, so it must never change. */
+const CONTEXT = "quorate DNS label 1\n";
+/** 128 bits. */
+const DIGITS = 32;
+
+/** Returns the hash of a minted or signed token, which is the same at every service. A custom token has none. */
+export function hashedLabelOf(token: string): string | undefined {
+  if (!isMintedToken(token) && !SIGNED_TOKEN.test(token)) return undefined;
+  return HASHED_LABEL_PREFIX + hash("sha256", CONTEXT + token).slice(0, DIGITS);
+}
+
+/** Returns the one label that a cluster answers to, if it has any. */
+export function dnsLabelOf({
+  token,
+  isTokenLabel,
+}: Pick<Cluster, "token" | "isTokenLabel">): string | undefined {
+  return isTokenLabel === true ? token : (hashedLabelOf(token) ?? customLabelOf(token));
+}

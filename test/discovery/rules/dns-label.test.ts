@@ -1,0 +1,47 @@
+import { describe, expect, test } from "vitest";
+import type { Token } from "#discovery/rules/cluster.ts";
+import { dnsLabelOf } from "#discovery/rules/dns-label.ts";
+import { isHashedLabel, tokenOfPlainLabel } from "#discovery/rules/domain-name.ts";
+import { tokenHash } from "#discovery/rules/token-hash.ts";
+
+const minted = "0123456789abcdef0123456789abcdef";
+
+describe("DNS labels of tokens", () => {
+  // Computed with another program. A change would rename running clusters.
+  test.each([
+    [minted, "dnsb165824c354457a6ff432dc720974fbd"],
+    [`${minted}01234567`, "dnsc6358aa8672001be3794a143248b8541"],
+    [`${minted}0123456789abcdef`, "dns7264b3a0cf711c58cc4c4e68f523d2d6"],
+  ])("are a fixed hash for the generated token %s", (token, label) => {
+    expect(dnsLabelOf({ token: token as Token })).toBe(label);
+    expect(isHashedLabel(label)).toBe(true);
+    expect(label).not.toContain(tokenHash(token as Token));
+  });
+
+  test.each([
+    [{ token: minted as Token, isTokenLabel: true } as const, minted],
+    [{ token: "discovery/my-cluster" as Token }, "my-cluster"],
+  ])("map %j to %s and back", (cluster, label) => {
+    expect(dnsLabelOf(cluster)).toBe(label);
+    expect(tokenOfPlainLabel(label)).toBe(cluster.token);
+  });
+
+  test.each([
+    ["discovery/My-Cluster", "DNS cannot distinguish it from my-cluster"],
+    [`discovery/${minted}`, "it would collide with a generated token"],
+    [`discovery/dns${minted}`, "it would collide with a hashed label"],
+    ["discovery/a/b", "two folders"],
+    ["discovery/a.b", "two labels"],
+    ["discovery/-a", "not a host label"],
+    [`discovery/${"a".repeat(64)}`, "too long"],
+    ["_etcd/registry/a", "another folder"],
+    ["discovery/", "no name"],
+  ])("do not exist for %s: %s", (token) => {
+    expect(dnsLabelOf({ token: token as Token })).toBeUndefined();
+  });
+
+  test("map to no token if they are not host labels", () => {
+    expect(tokenOfPlainLabel("a_b")).toBeUndefined();
+    expect(tokenOfPlainLabel("")).toBeUndefined();
+  });
+});
