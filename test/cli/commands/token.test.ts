@@ -1,5 +1,9 @@
-import { expect, test } from "vitest";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
 import { listText } from "#cli/commands/token/text.ts";
+import { quorate, serveHttp } from "#test/cli/support/command.ts";
 import type { TokenSummary } from "#wire/discovery/admin-api.ts";
 
 const rowOf = (problem: string): string => {
@@ -19,3 +23,37 @@ test("the token list shows the cause of a refusal without its remedy, and cuts a
   expect(rowOf(`${cause}; give each member a unique --name`).endsWith(cause)).toBe(true);
   expect(rowOf("x".repeat(1000))).toMatch(/ x{100}…$/);
 });
+
+test.for(["extend --by=1h", "delete", "show --json"])(
+  "token %s does not let the service control the terminal",
+  async (command) => {
+    const text = "\u001b[2J\u009b2J\u202e";
+    const details = {
+      hash: text,
+      token: text,
+      url: text,
+      label: text,
+      state: text,
+      summary: text,
+      created_at: text,
+      expires_at: text,
+      size: 1,
+      registered: 0,
+      missing: 1,
+      client_port: 2379,
+      members: [],
+      waiting: [],
+      warnings: [],
+      refusals: [],
+    };
+    const service = await serveHttp((_request, response) => response.end(JSON.stringify(details)));
+    onTestFinished(service.close);
+    const folder = mkdtempSync(join(tmpdir(), "quorate-token-"));
+    onTestFinished(() => rmSync(folder, { recursive: true }));
+    writeFileSync(join(folder, "key"), "k".repeat(32));
+    const flags = ["--server", service.url, "--access-key-file", join(folder, "key")];
+    const { stdout } = await quorate(["token", ...command.split(" "), "a", ...flags]);
+    expect(stdout).toContain(String.raw`\u001b[2J\u009b2J\u202e`);
+    expect(stdout.replaceAll("\n", "")).not.toMatch(/\p{C}/u);
+  },
+);

@@ -1,6 +1,7 @@
 /** Formats the output of `quorate token` for people. */
 
 import { alignColumns } from "#lib/terminal/align-columns.ts";
+import { printable } from "#lib/terminal/printable.ts";
 import { truncate } from "#lib/truncate.ts";
 import type { TokenDetails, TokenSummary } from "#wire/discovery/admin-api.ts";
 
@@ -64,9 +65,7 @@ export function detailsText(token: TokenDetails): string {
 
 /** Clients choose much of this text, so it must not control the operator's terminal. */
 function table(rows: readonly (readonly (string | undefined)[])[]): string {
-  return alignColumns(
-    rows.map((row) => row.map((cell) => cell?.replaceAll(/\p{C}/gu, "\uFFFD") || "-")),
-  ).join("\n");
+  return alignColumns(rows.map((row) => row.map((cell) => printable(cell || "-")))).join("\n");
 }
 
 function roughly(ms: number): string {

@@ -12,6 +12,7 @@ import { EXTENSION, TOKEN_FILTERS } from "#discovery/rules/admin-parameters.ts";
 import { UsageError } from "#lib/errors.ts";
 import { boolean, integer } from "#lib/flags/flags.ts";
 import { SECRET_FLAGS } from "#lib/flags/secret-flags.ts";
+import { printable } from "#lib/terminal/printable.ts";
 import type { TokenSummary } from "#wire/discovery/admin-api.ts";
 import { resize } from "./resize.ts";
 import { detailsText, listText } from "./text.ts";
@@ -74,7 +75,7 @@ const extend = defineCommand({
   argumentsMax: 1,
   async run(values, [name = ""]) {
     const details = await adminClient(values).extend(name, values.by);
-    print(values, details, `Token ${nameOf(details)} now expires at ${details.expires_at}`);
+    print(values, details, printable(`Token ${nameOf(details)} now expires at ${details.expires_at}`));
     return 0;
   },
 });
@@ -96,7 +97,7 @@ Usage: quorate token delete JOIN_URL [FLAGS]
     print(
       values,
       details ?? { token: tokenIn(name) },
-      `Token ${details === undefined ? "" : `${nameOf(details)} `}deleted`,
+      printable(`Token ${details === undefined ? "" : `${nameOf(details)} `}deleted`),
     );
     return 0;
   },
@@ -131,5 +132,6 @@ function nameOf({ hash, label }: TokenSummary): string {
 }
 
 function print({ json }: { readonly json: boolean }, value: unknown, text: string): void {
-  process.stdout.write(`${json ? JSON.stringify(value, undefined, 2) : text}\n`);
+  const lines = json ? JSON.stringify(value, undefined, 2).split("\n").map(printable) : [text];
+  process.stdout.write(`${lines.join("\n")}\n`);
 }

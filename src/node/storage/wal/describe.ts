@@ -2,6 +2,7 @@
 
 import { utf8Decode } from "#lib/bytes/utf8.ts";
 import { RefusedError } from "#lib/errors.ts";
+import { printable } from "#lib/terminal/printable.ts";
 import { type ConfChange, describeConfig } from "#raft/conf.ts";
 import { confChangeIn } from "#raft/conf-entry.ts";
 import { type Entry, EntryType } from "#raft/message.ts";
@@ -91,14 +92,6 @@ function describeChange(change: ConfChange): string {
   const how = change.version === 1 ? "" : ` (${change.transition})`;
   const context = change.context.length === 0 ? "" : ` ${printable(utf8Decode(change.context))}`;
   return `${what === "" ? "leave joint configuration" : what}${how}${context}`;
-}
-
-/** Escapes untrusted text, so that it cannot move the cursor or hide characters. */
-function printable(text: string): string {
-  return text.replaceAll(
-    /[\p{Cc}\p{Cf}]/gu,
-    (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`,
-  );
 }
 
 function describeRequest(request: Request, valueChars: number): string {
