@@ -6,8 +6,8 @@ import { textOfKey, textOfValue } from "./key-text.ts";
 
 /** Characters of a preview. */
 const PREVIEW_MAX = 80;
-/** Longer text is not checked for JSON. This is above etcd's default limit for a request. */
-const JSON_LENGTH_MAX = 2_000_000;
+/** Longer text is not checked for JSON. Parsing a megabyte of nested arrays would stall all other clients. */
+const JSON_LENGTH_MAX = 250_000;
 /** A string, an empty container, a punctuation mark, or a number or literal. */
 const JSON_TOKEN = /"[^"\\]*(?:\\.[^"\\]*)*"|[[{]\s*[\]}]|[[\]{},:]|[^\s[\]{},:]+/gs;
 const DUMP_ROW_BYTES = 16;

@@ -30,9 +30,13 @@ test.each(["", "12", '"text"', "{", "[1,]", "{'a':1}", "[1] [2]"])("%j is not in
 });
 
 test("indenting stops at the limit, however deep or long the JSON is", () => {
-  expect(indentedJson("[".repeat(700_000) + "]".repeat(700_000), 1000)?.length).toBeLessThan(1200);
-  expect(indentedJson(`[${"1,".repeat(700_000)}1]`, 1000)?.length).toBeLessThan(1200);
-  expect(indentedJson(JSON.stringify(["\n".repeat(700_000)]), 1000)).toMatch(/^\[\n {2}"\\n/);
+  expect(indentedJson("[".repeat(100_000) + "]".repeat(100_000), 1000)?.length).toBeLessThan(1200);
+  expect(indentedJson(`[${"1,".repeat(100_000)}1]`, 1000)?.length).toBeLessThan(1200);
+  expect(indentedJson(JSON.stringify(["\n".repeat(100_000)]), 1000)).toMatch(/^\[\n {2}"\\n/);
+});
+
+test("a megabyte of JSON is not parsed, because that would stall the member", () => {
+  expect(indentedJson("[".repeat(500_000) + "]".repeat(500_000), 1000)).toBeUndefined();
 });
 
 test("a preview is one short line without control characters, for any bytes", () => {
