@@ -1,4 +1,5 @@
 /** `quorate up`: runs a local cluster until Ctrl-C or for one command, or controls one from a second terminal. */
+import { existsSync } from "node:fs";
 import { relative, resolve } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { UsageError } from "#lib/errors.ts";
@@ -18,8 +19,7 @@ import {
 import { ClusterFolder } from "#tools/up/folder.ts";
 import { hintsFor } from "#tools/up/hints.ts";
 import { LocalCluster } from "#tools/up/local-cluster.ts";
-import { MEMBERS_MAX } from "#tools/up/open-plan.ts";
-import { foundersOf, type Plan } from "#tools/up/plan.ts";
+import { foundersOf, MEMBERS_MAX, type Plan } from "#tools/up/plan.ts";
 import type { ProcessStatus } from "#tools/up/process-state.ts";
 import { exitCodeOf, runCommand } from "#tools/up/run-command.ts";
 import { LAUNCHER } from "#tools/up/supervisor.ts";
@@ -206,7 +206,7 @@ async function runForPerson(run: Run, isDefaultFolder: boolean): Promise<number>
   await withCluster(run, showCluster, (line) => screen.note(line));
   screen.note(
     folder.isRemoved
-      ? `stopped; removed ${folder.path}`
+      ? `stopped; removed ${existsSync(folder.path) ? "the cluster's files from " : ""}${folder.path}`
       : `stopped; restart this cluster with \`${quorate} up${data}\`, or delete it with \`rm -r ${path}\``,
   );
   return 0;

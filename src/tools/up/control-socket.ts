@@ -1,10 +1,11 @@
 /**
  * Controls a running cluster from a second terminal, with HTTP over a Unix socket in its folder: `POST /kill/infra1`.
  */
-import { createServer, type ServerResponse } from "node:http";
+import { once } from "node:events";
+import { createServer, type IncomingMessage, request, type ServerResponse } from "node:http";
 import { dirname } from "node:path";
+import { text } from "node:stream/consumers";
 import { EnvironmentError, messageOf, RefusedError, UsageError } from "#lib/errors.ts";
-import { requestMember } from "#wire/client/http-client.ts";
 import { listen } from "#wire/server/listen.ts";
 import { ClusterFolder } from "./folder.ts";
 import type { ControlAction } from "./local-cluster.ts";
@@ -44,7 +45,7 @@ export async function serveControlSocket(
     const action = CONTROL_ACTIONS.find((known) => known === given);
     try {
       if (action === undefined) throw new RefusedError("no_such_order", `unknown action ${given}`);
-      response.end(await perform(action, name));
+      response.end(await perform(action, decodeURIComponent(name)));
     } catch (error) {
       response.writeHead(409).end(messageOf(error));
     }
@@ -74,17 +75,25 @@ export async function findRunning(usual: ClusterFolder): Promise<ClusterFolder> 
 
 /** @returns a description of the result. @throws RefusedError refused_order; EnvironmentError not_running. */
 export async function sendControlRequest(path: string, action: ControlAction, name: string): Promise<string> {
-  if (!(await accepts({ path }))) {
+  let response: IncomingMessage;
+  let body: string;
+  try {
+    // A `unix://` URL cannot express every path.
+    const sent = request({
+      socketPath: path,
+      method: "POST",
+      path: `/${action}/${encodeURIComponent(name)}`,
+      signal: AbortSignal.timeout(REQUEST_TIMEOUT_MS),
+    });
+    [response] = (await once(sent.end(), "response")) as [IncomingMessage];
+    body = await text(response);
+  } catch (cause) {
     throw new EnvironmentError(
       "not_running",
       `no \`quorate up\` is running in ${dirname(path)}; set --data-dir to the directory of the running cluster`,
+      { cause },
     );
   }
-  const question = { method: "POST", path: `/${action}/${encodeURI(name)}` } as const;
-  const { status, body } = await requestMember(`unix://${path}`, question, {
-    tls: undefined,
-    timeoutMs: REQUEST_TIMEOUT_MS,
-  });
-  if (status !== 200) throw new RefusedError("refused_order", body);
+  if (response.statusCode !== 200) throw new RefusedError("refused_order", body);
   return body;
 }

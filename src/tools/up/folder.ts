@@ -1,11 +1,12 @@
 /** The folder that holds a cluster's plan, and the data and log of each process. */
 import { createHash, randomBytes } from "node:crypto";
-import { existsSync, readdirSync, readFileSync, renameSync, statSync, writeFileSync } from "node:fs";
+import { existsSync, lstatSync, readdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { basename, join, resolve } from "node:path";
+import { join, resolve } from "node:path";
 import { EnvironmentError, messageOf } from "#lib/errors.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
-import type { Plan } from "./plan.ts";
+import { parseJsonObject } from "#lib/json-object.ts";
+import { MEMBERS_MAX, memberNames, NETWORK, type Plan, SERVICE } from "./plan.ts";
 
 const PLAN = "up.json";
 /** The temporary file for an atomic write of the plan. */
@@ -15,17 +16,23 @@ const TEMPORARY = "quorate-up-";
 
 export class ClusterFolder {
   readonly path: string;
-  /** Whether the folder is removed when the cluster stops. */
+  /** Whether the cluster's files are removed when it stops. */
   readonly isRemoved: boolean;
+  readonly #isTemporary: boolean;
 
-  constructor(path: string, isRemoved = false) {
+  constructor(path: string, isRemoved = false, isTemporary = false) {
     this.path = path;
     this.isRemoved = isRemoved;
+    this.#isTemporary = isTemporary;
   }
 
   /** Names a new temporary folder, but does not create it. */
   static temporary(): ClusterFolder {
-    return new ClusterFolder(resolve(tmpdir(), temporaryPrefix() + randomBytes(8).toString("hex")), true);
+    return new ClusterFolder(
+      resolve(tmpdir(), temporaryPrefix() + randomBytes(8).toString("hex")),
+      true,
+      true,
+    );
   }
 
   /** The temporary folders of the clusters that this user has started from the working directory. */
@@ -33,8 +40,23 @@ export class ClusterFolder {
     const prefix = temporaryPrefix();
     return (existsSync(tmpdir()) ? readdirSync(tmpdir()) : [])
       .filter((name) => name.startsWith(prefix))
-      .map((name) => new ClusterFolder(resolve(tmpdir(), name), true))
-      .filter(({ path }) => statSync(path, { throwIfNoEntry: false })?.uid === process.getuid?.());
+      .map((name) => new ClusterFolder(resolve(tmpdir(), name)))
+      .filter(({ path }) => {
+        // Any user can put a link there.
+        const found = lstatSync(path, { throwIfNoEntry: false });
+        return found?.isDirectory() === true && found.uid === process.getuid?.();
+      });
+  }
+
+  /** The paths to remove when the cluster stops. A folder that the user has named may hold other files too. */
+  get removed(): readonly string[] {
+    if (!this.isRemoved) return [];
+    if (this.#isTemporary) return [this.path];
+    const processes = [SERVICE, ...memberNames(2 * MEMBERS_MAX)];
+    return [
+      ...processes.flatMap((name) => [this.dataOf(name), this.logOf(name)]),
+      ...[NETWORK, SOCKET, NEW_PLAN, PLAN].map((name) => join(this.path, name)),
+    ];
   }
 
   /** The path of the control socket. */
@@ -59,8 +81,10 @@ export class ClusterFolder {
   read(): Plan | undefined {
     if (!existsSync(this.path)) return undefined;
     const names = this.#attempt("read", () => readdirSync(this.path));
-    if (names.includes(PLAN))
-      return this.#attempt("read", () => JSON.parse(readFileSync(join(this.path, PLAN), "utf8")) as Plan);
+    if (names.includes(PLAN)) {
+      const plan = parseJsonObject(this.#attempt("read", () => readFileSync(join(this.path, PLAN), "utf8")));
+      if (Array.isArray(plan?.["members"]) && "servicePort" in plan) return plan as unknown as Plan;
+    }
     const others = names.filter((name) => name !== SOCKET && name !== NEW_PLAN);
     if (others.length === 0) return undefined;
     throw new EnvironmentError(
@@ -83,9 +107,7 @@ export class ClusterFolder {
     try {
       return action();
     } catch (error) {
-      const advice = basename(this.path).startsWith(TEMPORARY)
-        ? "check TMPDIR"
-        : "choose another data directory";
+      const advice = this.#isTemporary ? "check TMPDIR" : "choose another data directory";
       const message = `cannot ${verb} the directory ${this.path}: ${messageOf(error)}; ${advice}`;
       throw new EnvironmentError("folder", message, { cause: error });
     }

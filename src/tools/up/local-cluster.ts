@@ -16,6 +16,7 @@ import {
   extrasOf,
   foundersOf,
   memberFlags,
+  NETWORK,
   newTokenOf,
   type Plan,
   type PlannedMember,
@@ -112,7 +113,7 @@ export class LocalCluster {
     const isNew = this.#plan.discoveryUrl === "";
     if (usesOwnResolver(this.#plan))
       this.#program = [
-        ...(await openPrivateNetwork(this.#plan, folder.dataOf("network"), this.supervisor.reaper)),
+        ...(await openPrivateNetwork(this.#plan, folder.dataOf(NETWORK), this.supervisor.reaper)),
         ...this.#program,
       ];
     await this.supervisor.startService(this.#plan, folder.dataOf(SERVICE));
@@ -129,6 +130,7 @@ export class LocalCluster {
       const ended = this.#founders("ended");
       if (ended[0] !== undefined && plan.size - ended.length < (isNew ? plan.size : this.#quorum))
         throw this.supervisor.exitError(ended[0]);
+      return false;
     });
     await noteRegistrations?.();
 
@@ -190,23 +192,26 @@ export class LocalCluster {
   async #untilBack(child: Child): Promise<void> {
     const { supervisor } = this;
     const { address, probe } = this.#targetOf(child);
-    const refuseIfEnded = (): void => {
+    // Other calls can take the quorum away at any moment.
+    const lacksQuorum = (): boolean => {
       if (child.state.type === "ended") throw supervisor.exitError(child);
+      return child.name !== SERVICE && this.#founders("running").length < this.#quorum;
     };
-    if (child.name !== SERVICE && this.#founders("running").length < this.#quorum) {
-      await supervisor.until(`${child.name} did not open its port`, [child], async () => {
-        refuseIfEnded();
-        return (await accepts({ host: "127.0.0.1", port: Number(new URL(address).port) })) || undefined;
-      });
-    } else if (probe === probeMember) await this.#untilFoundersServe(refuseIfEnded);
-    else await supervisor.untilServing(child, () => probe(address));
+    if (probe === probeMember) await this.#untilFoundersServe(lacksQuorum);
+    else if (!lacksQuorum())
+      await supervisor.untilServing(child, async () => lacksQuorum() || probe(address));
+    await supervisor.until(`${child.name} did not open its port`, [child], async () => {
+      const port = Number(new URL(address).port);
+      return !lacksQuorum() || (await accepts({ host: "127.0.0.1", port })) || undefined;
+    });
   }
 
-  /** @param check Runs before each poll, and throws if the wait is pointless. */
-  async #untilFoundersServe(check: () => void | Promise<void>): Promise<void> {
+  /** @param isOver Runs before each poll. It ends a pointless wait by returning true, or by throwing. */
+  async #untilFoundersServe(isOver: () => boolean | Promise<boolean>): Promise<void> {
     const serving = new Set<Child>();
-    await this.supervisor.until("the members did not start serving", this.#founders("running"), async () => {
-      await check();
+    const failure = `the members did not start serving at ${this.describe().endpoints.join(",")}`;
+    await this.supervisor.until(failure, this.#founders("running"), async () => {
+      if (await isOver()) return true;
       const running = this.#founders("running");
       const reads = running.map(async (child) => {
         if (serving.has(child) || !child.isListening()) return;

@@ -13,8 +13,6 @@ export interface PlanOptions {
   readonly port: number;
 }
 
-/** The limit for `size`, and for `extra`. */
-export const MEMBERS_MAX = 9;
 const SERVICE_PORT = 8087;
 const DNS_PORT = 8053;
 

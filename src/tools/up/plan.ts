@@ -27,6 +27,10 @@ export interface Plan extends ServicePorts {
 
 /** The process name of the discovery service. */
 export const SERVICE = "discovery";
+/** The folder for the files of a private network. */
+export const NETWORK = "network";
+/** The limit for `size`, and for the extra members. */
+export const MEMBERS_MAX = 9;
 
 export function memberNames(count: number): readonly string[] {
   return Array.from({ length: count }, (_value, at) => `infra${at + 1}`);

@@ -78,7 +78,9 @@ async function answerOf(
   statuses = [200],
 ): Promise<HttpResponse | undefined> {
   try {
-    const answer = await requestMember(url, question, { tls: undefined, timeoutMs: TIMEOUT_MS });
+    // The signal also works under a test's fake timers.
+    const signal = AbortSignal.timeout(TIMEOUT_MS);
+    const answer = await requestMember(url, question, { tls: undefined, timeoutMs: TIMEOUT_MS, signal });
     return statuses.includes(answer.status) ? answer : undefined;
   } catch (failure) {
     if (failure instanceof EnvironmentError) return undefined;

@@ -1,8 +1,9 @@
 /**
  * Cleans up if this process ends without stopping its children, even through SIGKILL. A shell reads their process groups
- * from a pipe. When the pipe closes, it kills the groups and removes the temporary folder.
+ * from a pipe. When the pipe closes, it kills the groups and removes the temporary data.
  */
 import { type ChildProcess, type IOType, spawn } from "node:child_process";
+import { existsSync } from "node:fs";
 import type { Socket } from "node:net";
 import { EnvironmentError } from "#lib/errors.ts";
 import type { Environment } from "#lib/flags/parse.ts";
@@ -20,7 +21,9 @@ while read -r change group; do
   [ "$change" = exited ] || groups="$groups $group"
 done
 for each in $groups; do kill -s KILL -- "-$each"; done
-[ -z "$1" ] || rm -rf -- "$1" || { sleep 1; rm -rf -- "$1"; }`;
+folder=$1
+shift
+[ $# = 0 ] || { rm -rf -- "$@" || { sleep 1; rm -rf -- "$@"; }; rmdir -- "$folder"; }`;
 
 /** A child reports itself and holds the pipe open until then, so this process may die at any moment of the spawn. */
 const REPORT_AND_RUN = 'echo started $$ >&3 && exec "$@" 3>&-';
@@ -31,11 +34,13 @@ export class Reaper {
   readonly #shell: ChildProcess;
   readonly #pipe: Socket;
   readonly #exited: Promise<unknown>;
+  /** Flags may hold relative paths, and the caller may change its directory before a restart. */
+  readonly #cwd = process.cwd();
 
-  /** @param folder The folder to remove, or "". */
-  constructor(folder: string) {
+  /** @param removed The paths to remove, if any. `folder` follows them if it is then empty. */
+  constructor(folder: string, removed: readonly string[]) {
     // The shell is detached, so that signals to our process group or terminal do not reach it.
-    this.#shell = spawn("/bin/sh", ["-c", REAP, "quorate-reaper", folder], {
+    this.#shell = spawn("/bin/sh", ["-c", REAP, "quorate-reaper", folder, ...removed], {
       stdio: ["pipe", "ignore", "ignore"],
       detached: true,
       env: { PATH: `${SYSTEM_PATH}:${process.env["PATH"] ?? ""}` },
@@ -53,7 +58,8 @@ export class Reaper {
   /** Starts a process in its own process group. It does not get Ctrl-C, and signals to the group reach its children. */
   spawn(command: readonly string[], stdio: readonly (IOType | number)[], env: Environment): ChildProcess {
     const args = ["-c", REPORT_AND_RUN, "sh", ...command];
-    const child = spawn("/bin/sh", args, { stdio: [...stdio, this.#pipe], detached: true, env });
+    const cwd = existsSync(this.#cwd) ? this.#cwd : undefined;
+    const child = spawn("/bin/sh", args, { stdio: [...stdio, this.#pipe], detached: true, env, cwd });
     // Another process may get the same ID later.
     return child.once("exit", () => this.#pipe.write(`exited ${child.pid}\n`));
   }

@@ -3,7 +3,7 @@ import { resolve } from "node:path";
 import { BOOLEAN, checkOptions, FLAGS, integer, MILLISECONDS, PATH } from "./check-options.ts";
 import { ClusterFolder } from "./folder.ts";
 import { LocalCluster } from "./local-cluster.ts";
-import { MEMBERS_MAX } from "./open-plan.ts";
+import { MEMBERS_MAX } from "./plan.ts";
 import { type Stoppable, stoppable } from "./stoppable.ts";
 
 export interface ClusterOptions {

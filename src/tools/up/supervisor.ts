@@ -29,7 +29,7 @@ export class Supervisor {
 
   /** Starts the reaper. Create the folder afterwards, so that it cannot be left behind. */
   constructor(folder: ClusterFolder, ports: PortClaims, timeoutMs = TIMEOUT_MS) {
-    this.reaper = new Reaper(folder.isRemoved ? folder.path : "");
+    this.reaper = new Reaper(folder.path, folder.removed);
     this.#folder = folder;
     this.#ports = ports;
     this.#timeoutMs = timeoutMs;
@@ -73,13 +73,14 @@ export class Supervisor {
     suspects: readonly Child[],
     check: () => Promise<T | undefined>,
   ): Promise<T> {
-    const deadline = performance.now() + this.#timeoutMs;
+    // A test's fake timers stop `performance.now` and `setTimeout`, but not this timer.
+    const deadline = AbortSignal.timeout(this.#timeoutMs);
     do {
       this.refuseIfStopped();
       const result = await check();
       if (result !== undefined) return result;
       await pause(POLL_MS);
-    } while (performance.now() < deadline);
+    } while (!deadline.aborted);
     const logged = suspects.flatMap((child) =>
       child.errorLines().map((line) => `; ${child.name} logged: ${line}`),
     );

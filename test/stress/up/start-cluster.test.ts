@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Etcd3 } from "etcd3";
-import { describe, expect, onTestFinished, test } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { ROOT, run, serveHttp } from "#test/cli/support/command.ts";
 import { freePort } from "#test/support/ports.ts";
 import { type Cluster, type ClusterOptions, startCluster } from "#tools/up/start-cluster.ts";
@@ -58,7 +58,10 @@ describe.runIf(process.platform === "linux")("startCluster", () => {
     await expect(cluster.start(paused)).rejects.toThrow(`${paused} is running: nothing to start`);
     await expect(cluster.kill("infra7")).rejects.toThrow('unknown name "infra7"; expected one of leader, ');
     const names = ["infra1", "infra2", "infra3"];
-    for (const name of names) await cluster.kill(name);
+    await cluster.kill("infra1");
+    // The quorum disappears while the start waits for it.
+    await Promise.all([cluster.start("infra1"), cluster.kill("infra2"), cluster.kill("infra3")]);
+    await cluster.kill("infra1");
     await expect(cluster.leader()).rejects.toThrow("no leader: 0 of 3 members running, quorum is 2");
     for (const name of names) await cluster.start(name);
     expect(await kv(urlOf("infra1"), "range", local)).toMatchObject({ kvs: [{ value: btoa("3") }] });
@@ -99,6 +102,28 @@ describe.runIf(process.platform === "linux")("startCluster", () => {
     await expect(failed).rejects.toThrow(message);
     await expect(failed).rejects.toMatchObject({ code });
     expect(leftIn(scratch)).toEqual([]);
+  });
+
+  test("times out under a test's fake timers, and names the endpoints that it waited for", async () => {
+    const flags = [`--listen-client-urls=http://127.0.0.1:${await freePort()}`];
+    vi.useFakeTimers();
+    onTestFinished(() => void vi.useRealTimers());
+    // On a busy machine, the service may be the one that is late.
+    await expect(startCluster({ flags, timeoutMs: 2000 })).rejects.toThrow(
+      /^(?:the members did not start serving at http:\/\/127\.0\.0\.1:\d+|discovery did not start serving) within 2 s/,
+    );
+  });
+
+  test("restarts a member in its first working directory after the caller has left it", async () => {
+    const scratch = useScratch();
+    mkdirSync(join(scratch, "logs"));
+    const script = `${IMPORT} process.chdir(process.env.TMPDIR);
+      const cluster = await startCluster({ flags: ["--log-outputs=stderr,logs/member.log"] });
+      process.chdir("/");
+      await cluster.start(await cluster.kill("infra1"));
+      await cluster.stop();`;
+    const outcome = await run(process.execPath, ["--input-type=module", "-e", script]);
+    expect(outcome).toMatchObject({ code: 0, stderr: "" });
   });
 
   test("leaves nothing behind when its caller's process group gets SIGKILL while a member is paused", async () => {

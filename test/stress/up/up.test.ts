@@ -1,6 +1,8 @@
 /** `quorate up` for scripts. test/system/up.test.ts covers the terminal. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
+import { mkdirSync, readdirSync, symlinkSync } from "node:fs";
+import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { QUORATE, quorate, run } from "#test/cli/support/command.ts";
@@ -54,6 +56,18 @@ describe.runIf(process.platform === "linux")("quorate up", () => {
     expect(await once(up, "close")).toEqual([0, null]);
     expect(lines).toHaveLength(1);
     expect(leftIn(scratch)).toEqual([]);
+  });
+
+  test("--rm deletes only the cluster's own files from a --data-dir, whatever its name", async () => {
+    const scratch = useScratch();
+    const [real, link] = [join(scratch, "real"), join(scratch, "a #1?")];
+    mkdirSync(real);
+    symlinkSync(real, link);
+    const command = `: > '${link}/notes.txt'; '${QUORATE}' up --kill infra1/x; '${QUORATE}' up --kill infra1`;
+    const { stdout, stderr } = await quorate([...UP, "--rm", "--data-dir", link, "--exec", command]);
+    expect(stderr).toContain('unknown name "infra1/x"');
+    expect(stdout).toBe("infra1 killed\n");
+    expect(readdirSync(link)).toEqual(["notes.txt"]);
   });
 
   test("stops without an error when the reader of its output leaves", async () => {

@@ -1,9 +1,9 @@
 import { once } from "node:events";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { freePorts } from "#test/support/ports.ts";
 import { ClusterFolder } from "#tools/up/folder.ts";
 import { openPlan, type PlanOptions } from "#tools/up/open-plan.ts";
@@ -98,4 +98,20 @@ test("a claimed port stays reserved while nothing listens on it, until it is rel
   await expect(second.take("member", port, "infra1")).rejects.toMatchObject({ code: "port_taken" });
   first.release();
   expect(await second.take("member", port, "infra1")).toBe(port);
+});
+
+test.for(['{"name":"app"}', "null"])("up rejects a directory whose up.json is %s", async (text) => {
+  const folder = newFolder();
+  writeFileSync(join(folder.path, "up.json"), text);
+  await expect(planOf(folder, OPTIONS, new Set())).rejects.toThrow("did not create (up.json)");
+});
+
+test("up ignores links that are named like its temporary directories", () => {
+  const { path } = newFolder();
+  vi.stubEnv("TMPDIR", path);
+  onTestFinished(() => void vi.unstubAllEnvs());
+  const loop = ClusterFolder.temporary().path;
+  symlinkSync(loop, loop);
+  symlinkSync(path, ClusterFolder.temporary().path);
+  expect(ClusterFolder.temporaries()).toEqual([]);
 });
