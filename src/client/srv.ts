@@ -123,6 +123,12 @@ async function entriesOf(
   let mismatch: string | undefined;
   for (const { target, port } of records) {
     const host = target.replace(/\.$/, "");
+    // DNS allows any bytes in a name, but a URL and a member list do not.
+    if (/[^\w.:-]/.test(host))
+      throw refusal(
+        "srv_lookup",
+        `${owner}: the target ${JSON.stringify(host)} is not a host name; remove its record`,
+      );
     const resolved = await resolve(host, addresses, (why) => `${failed(why)}; ${TARGET_ADVICE}`);
     const url = `${scheme}://${joinHostPort(host, port)}`;
     const ownUrl = resolved
