@@ -1,5 +1,4 @@
 /** The processes of a local cluster and their command lines. Pure. */
-import type { NewToken } from "#client/client-types.ts";
 
 export interface PlannedMember {
   readonly name: string;
@@ -46,7 +45,7 @@ export const extrasOf = ({ members, size }: Plan): readonly PlannedMember[] => m
 export const usesOwnResolver = ({ bootstrap, etcd }: Plan): boolean => bootstrap === "dns" && etcd !== "";
 
 /** DNS bootstrap needs the members to be declared in advance. */
-export function newTokenOf(plan: Plan): NewToken {
+export function newTokenOf(plan: Plan): { readonly size: number; readonly members: string[] } {
   const declared = plan.bootstrap === "dns" ? foundersOf(plan) : [];
   return { size: plan.size, members: declared.map((member) => `${member.name}=${peerUrl(plan, member)}`) };
 }
