@@ -201,10 +201,10 @@ export class Ui {
 
   async #show(c: UiContext, keys: Keys): Promise<Response> {
     const { mayWrite } = this.#options;
-    const { key, folder = "", from = "", raw } = c.req.query();
-    if ([key ?? "", folder, from].some(({ length }) => length > KEY_LENGTH_MAX))
+    const { key = "", folder = "", from = "", raw } = c.req.query();
+    if ([key, folder, from].some(({ length }) => length > KEY_LENGTH_MAX))
       return this.#refuse(c, 414, KEY_TOO_LONG);
-    if (key === undefined)
+    if (key === "")
       return this.#page(
         c,
         this.#withLeaderBanner(levelPage(folder, await keys.level(folder, from), mayWrite)),

@@ -219,6 +219,7 @@ test("the key browser changes keys only if writes are enabled, and detects confl
   const revision = String(open.v3.node.machine.kv.revision);
   expect((await open.post("/ui/keys", { key: "a/b", revision, delete: "yes" })).status).toBe(303);
   expect((await open.get("/ui/keys?key=a/b"))[0]).toBe(404);
+  expect((await open.get("/ui/keys?key="))[0]).toBe(200);
 });
 
 test("the key browser rejects a form with an invalid revision", async () => {
