@@ -2,7 +2,7 @@
  * Pastes the README's blocks in order into a fresh clone of the last commit, as a newcomer would. No command is retried,
  * so a block that does not wait for its members fails.
  */
-import { readFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { delimiter, dirname, join } from "node:path";
 import { stripVTControlCharacters } from "node:util";
 import { expect, test } from "vitest";
@@ -59,4 +59,14 @@ test("the README's code is an excerpt of the example that it runs", () => {
   const example = readFileSync(join(ROOT, "examples/failover.test.ts"), "utf8");
   const [, code = "missing"] = /^```ts\n([^]*?)^```/m.exec(README) ?? [];
   expect(code.split("\n").filter((line) => !example.includes(line))).toEqual([]);
+});
+
+// Only an interactive zsh expands `!`, so a script that runs well can still fail when it is pasted.
+test("an interactive zsh accepts every block of the README", async (context) => {
+  const [lab, zsh] = openLab(context, findProgram("zsh"));
+  const definitions = [...README.matchAll(STEP)].map(([, commands]) => `block() {\n${commands}}\n`);
+  writeFileSync(join(lab.dir, "keys"), `${definitions.join("")}echo accepted\n`);
+  expect(await lab.ok("sh", ["-c", `PS1= PS2= ${zsh} -fi +o prompt_sp +o prompt_cr < keys 2>&1`])).toBe(
+    "accepted",
+  );
 });
