@@ -10,7 +10,7 @@ const CLUSTER_READY = "<!-- test: cluster ready -->";
 /** Sessions that need more than a shell name their site. The tests of that site type them. */
 const SITES = ["server", "kubernetes", "workstation"] as const;
 const STEP =
-  /^```(?:console|(?:js|sh|ini|yaml)\n(?:\/\/|#) ([\w.-]+\.\w+))\n([^]*?)^```|^<!-- test: ([^]*?)\s-->/gm;
+  /^```(?:console|(?:js|ts|sh|ini|yaml)\n(?:\/\/|#) ([\w.-]+\.\w+))\n([^]*?)^```|^<!-- test: ([^]*?)\s-->/gm;
 
 const read = (file: string): string => readFileSync(join(ROOT, file), "utf8");
 
