@@ -1,5 +1,5 @@
 /** Suggests commands to try on a running cluster. None of them needs a port of its own. Pure. */
-import { clientAddress, extrasOf, foundersOf, type Plan } from "./plan.ts";
+import { clientAddress, extrasOf, foundersOf, type Plan, usesOwnResolver } from "./plan.ts";
 
 /** More endpoints would not fit on a terminal line, and three are enough to reach a live member in most cases. */
 const ENDPOINTS = 3;
@@ -15,7 +15,7 @@ export function hintsFor(plan: Plan, quorate: string, data: string): readonly st
     "Try in another terminal:",
     domain === undefined
       ? `  curl ${plan.discoveryUrl}`
-      : `  dig @127.0.0.1 -p ${dnsPort} +short SRV _etcd-server._tcp.${domain}`,
+      : `  dig @127.0.0.1 -p ${dnsPort} +short SRV _etcd-server${usesOwnResolver(plan) ? "-ssl" : ""}._tcp.${domain}`,
     `  export ETCDCTL_ENDPOINTS=${addresses.join(",")}`,
     `  ${quorate} ctl put greeting hello`,
     ...(proxy === undefined ? [] : [`  ETCDCTL_ENDPOINTS=${proxy} ${quorate} ctl get greeting`]),

@@ -58,3 +58,9 @@ test("up's hints use the proxy only if it forwards v3, and query the domain that
     "  dig @127.0.0.1 -p 8053 +short SRV _etcd-server._tcp.xyz.discovery.internal",
   );
 });
+
+test("up's dig hint asks for the TLS records when a real etcd looks up its peers", () => {
+  expect(hintsFor({ ...byDns, etcd: "etcd" }, "quorate", "").join("\n")).toContain(
+    "SRV _etcd-server-ssl._tcp.",
+  );
+});
