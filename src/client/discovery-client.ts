@@ -2,6 +2,7 @@
 
 import type { ErrorCode } from "#lib/error-codes.ts";
 import { RefusedError, UsageError } from "#lib/errors.ts";
+import { settingName } from "#lib/flags/setting-name.ts";
 import { hideSecrets } from "#lib/hide-secrets.ts";
 import { parseJsonObject } from "#lib/json-object.ts";
 import { HttpClient, type HttpResponse } from "#wire/client/http-client.ts";
@@ -87,7 +88,7 @@ export class DiscoveryClient {
     if (status >= 400 && status !== 404) throw refusalOf(response);
     throw new RefusedError(
       "not_a_service",
-      `${url.origin} is not a discovery service, or the path in --server is wrong: ` +
+      `${url.origin} is not a discovery service, or the path in ${serverSetting()} is wrong: ` +
         `${url.pathname.replace(/\/+$/, "")}/new answered ${status}${excerpt(body)}`,
     );
   }
@@ -232,7 +233,7 @@ export class DiscoveryClient {
       if (page.next !== undefined && page.next === cursor)
         throw new RefusedError(
           "not_a_service",
-          `${this.#server} repeated the cursor of its list; check --server`,
+          `${this.#server} repeated the cursor of its list; check ${serverSetting()}`,
         );
       tokens.push(...page.tokens);
       cursor = page.next;
@@ -267,10 +268,12 @@ export class DiscoveryClient {
       throw refusalOf(response, undefined, code);
     throw new RefusedError(
       "not_a_service",
-      `${this.#server} has no admin API (status ${status}); check --server and the service's version`,
+      `${this.#server} has no admin API (status ${status}); check ${serverSetting()} and the service's version`,
     );
   }
 }
+
+const serverSetting = (): string => settingName("--server", "the server's URL");
 
 async function statusOf(service: TokenService): Promise<TokenStatus> {
   const status = await requestStatus(service);

@@ -91,3 +91,9 @@ test.for([
 test.for(["", "localhost:8087", "ftp://host", "http://["])("the client rejects the server %j", (server) => {
   expect(() => new DiscoveryClient(server)).toThrow("expected a URL such as");
 });
+
+test("the client's errors name its own arguments, not the flags of a command", async () => {
+  const client = await answering(404, "");
+  await expect(client.create({ size: 3 })).rejects.toThrow("the path in the server's URL is wrong");
+  await expect(client.list()).rejects.toThrow("check the server's URL");
+});

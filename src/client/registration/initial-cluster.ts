@@ -1,5 +1,7 @@
 /** The initial member list, which every bootstrap method produces. Pure. */
+
 import { RefusedError } from "#lib/errors.ts";
+import { settingName } from "#lib/flags/setting-name.ts";
 import { sorted } from "#lib/sorted.ts";
 
 export interface InitialCluster {
@@ -68,7 +70,7 @@ export function duplicateName(
   return new RefusedError(
     "duplicate_name",
     `discovery: found duplicate name: ${JSON.stringify(name)} is the name of ${some.join(",")} and of ${others.join(",")}; give each member a unique` +
-      " --name",
+      settingName(" --name", " name"),
   );
 }
 

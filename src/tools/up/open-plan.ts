@@ -1,5 +1,7 @@
 /** Loads the plan of the cluster in a folder, or creates one from the options, and claims its ports. */
+
 import { RefusedError } from "#lib/errors.ts";
+import { settingName } from "#lib/flags/setting-name.ts";
 import type { ClusterFolder } from "./folder.ts";
 import { memberNames, type Plan, type PlannedMember, SERVICE } from "./plan.ts";
 import { PORT_STEP, type PortClaims } from "./ports.ts";
@@ -37,10 +39,15 @@ export async function openPlan(
   };
   for (const name of ["size", "extra", "dns", "etcd", "port"] as const) {
     if (!given.has(name) || options[name] === existing[name]) continue;
+    const setting = settingName(`--${name}`, name);
+    const elsewhere = settingName(
+      "add --rm for a temporary cluster, choose another --data-dir",
+      "choose another dataDir",
+    );
     throw new RefusedError(
       "other_cluster",
-      `the cluster in ${folder.path} was created with --${name}=${existing[name]}; to use ` +
-        `--${name}=${options[name]}, delete that directory or choose another --data-dir`,
+      `the cluster in ${folder.path} was created with ${setting}=${existing[name]}; to use ` +
+        `${setting}=${options[name]}, ${elsewhere}, or delete that directory`,
     );
   }
   await ports.take("http", plan.servicePort, SERVICE);

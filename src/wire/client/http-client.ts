@@ -7,6 +7,7 @@ import { readFileSync } from "node:fs";
 import type { IncomingMessage, OutgoingHttpHeaders } from "node:http";
 import { readBody } from "#lib/bytes/read-body.ts";
 import { EnvironmentError, messageOf } from "#lib/errors.ts";
+import { settingName } from "#lib/flags/setting-name.ts";
 import { discoveryAuthorities } from "../pki/secure-context.ts";
 import type { TlsFiles } from "../pki/tls.ts";
 import { basicAuth, type DialOptions, dial } from "./dial.ts";
@@ -154,7 +155,7 @@ export class HttpClient {
       let reason = timedOut ? String(timeout.signal.reason) : explain(cause);
       // With TLS 1.3, a server rejects a client after the handshake, often without an alert.
       if (reason === CLOSED && url.protocol === "https:" && this.#options.tls?.().cert === undefined)
-        reason += MAYBE_CERTIFICATE;
+        reason += maybeCertificate();
       throw new UnreachableError(url, reason, timedOut, { cause });
     } finally {
       clearTimeout(timer);
@@ -241,9 +242,13 @@ function readPem(file: string): Buffer | undefined {
 const CLOSED = "the connection closed before the response was complete";
 const CANCELED = "the request was canceled";
 const BAD_REDIRECT = "it redirects in a loop or to a non-HTTP URL";
-const MAYBE_CERTIFICATE = "; it may require a client certificate (--cert, --key)";
+const maybeCertificate = (): string =>
+  `; it may require a client certificate (${settingName("--cert, --key", "tls.certFile, tls.keyFile")})`;
+const withCaFile = (): string => `CA certificate with ${settingName("--cacert", "tls.caFile")}`;
+const unknownAuthority = (): string =>
+  `its certificate is signed by an unknown authority; pass the ${withCaFile()}`;
 
-const REASONS: Readonly<Record<string, string>> = {
+const reasons = (): Readonly<Record<string, string>> => ({
   ECONNREFUSED: "connection refused; is the service running there?",
   ECONNRESET: "the connection was reset",
   EPIPE: "the connection was closed",
@@ -252,18 +257,15 @@ const REASONS: Readonly<Record<string, string>> = {
   ETIMEDOUT: "the connection timed out",
   ENOTFOUND: "no such host",
   EAI_AGAIN: "the name server does not answer",
-  DEPTH_ZERO_SELF_SIGNED_CERT: "its certificate is self-signed; pass its CA certificate with --cacert",
-  SELF_SIGNED_CERT_IN_CHAIN:
-    "its certificate is signed by an unknown authority; pass the CA certificate with --cacert",
-  UNABLE_TO_VERIFY_LEAF_SIGNATURE:
-    "its certificate is signed by an unknown authority; pass the CA certificate with --cacert",
-  UNABLE_TO_GET_ISSUER_CERT_LOCALLY:
-    "its certificate is signed by an unknown authority; pass the CA certificate with --cacert",
+  DEPTH_ZERO_SELF_SIGNED_CERT: `its certificate is self-signed; pass its ${withCaFile()}`,
+  SELF_SIGNED_CERT_IN_CHAIN: unknownAuthority(),
+  UNABLE_TO_VERIFY_LEAF_SIGNATURE: unknownAuthority(),
+  UNABLE_TO_GET_ISSUER_CERT_LOCALLY: unknownAuthority(),
   CERT_HAS_EXPIRED: "its certificate has expired",
   ERR_TLS_CERT_ALTNAME_INVALID: "its certificate is for another name",
   ERR_SSL_WRONG_VERSION_NUMBER: "it does not use TLS on that port; try http://",
-  ERR_SSL_TLSV13_ALERT_CERTIFICATE_REQUIRED: `${CLOSED}${MAYBE_CERTIFICATE}`,
-};
+  ERR_SSL_TLSV13_ALERT_CERTIFICATE_REQUIRED: `${CLOSED}${maybeCertificate()}`,
+});
 
 function explain(error: unknown): string {
   // A name with several addresses fails once for each.
@@ -272,5 +274,5 @@ function explain(error: unknown): string {
   if (typeof code !== "string") return messageOf(found);
   // Node also uses this code, without a system call, for a connection that closed early.
   if (code === "ECONNRESET" && !(found instanceof Error && "syscall" in found)) return CLOSED;
-  return REASONS[code] ?? messageOf(found);
+  return reasons()[code] ?? messageOf(found);
 }

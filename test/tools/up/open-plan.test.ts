@@ -52,7 +52,7 @@ test("up resumes the cluster of its directory, and rejects a different size or a
   const plan = await planOf(folder, { ...OPTIONS, port: await freePorts(PLAN_PORTS) }, new Set());
   expect(await planOf(folder, { ...OPTIONS, size: 3 }, new Set())).toEqual(plan);
   await expect(planOf(folder, { ...OPTIONS, size: 3 }, new Set(["size"]))).rejects.toThrow(
-    `the cluster in ${folder.path} was created with --size=2; to use --size=3, delete that directory or choose another --data-dir`,
+    `the cluster in ${folder.path} was created with size=2; to use size=3, choose another dataDir, or delete that directory`,
   );
   const [first] = plan.members;
   await occupy(first?.peerPort ?? 0);
