@@ -10,6 +10,7 @@ import {
   withShort,
 } from "#lib/flags/flags.ts";
 import { goDecimal, goDuration, goList } from "#lib/flags/go-values.ts";
+import { NAME_SERVER_FLAG } from "#lib/flags/name-server-flag.ts";
 import { OUTPUT_VERSIONS } from "./printers/output-style.ts";
 
 /** Each has an environment variable: `--write-out` is `ETCDCTL_WRITE_OUT`. */
@@ -17,6 +18,7 @@ export const GLOBAL_FLAGS = {
   endpoints: goList("client endpoints, as HOST:PORT or URLs", ["127.0.0.1:2379"]),
   "discovery-srv": withShort("d", text("domain whose SRV records list the client endpoints")),
   "discovery-srv-name": text("suffix of the SRV service name: _etcd-client-NAME._tcp"),
+  "name-server": NAME_SERVER_FLAG,
   discovery: formerly(
     "discovery-url",
     text("find the endpoints from the cluster's discovery URL", "", "URL"),

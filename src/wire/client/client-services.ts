@@ -3,10 +3,9 @@
  * Source: etcd `client/pkg/srv/srv.go` (GetClient).
  */
 
-import { resolveSrv } from "node:dns/promises";
 import { EnvironmentError } from "#lib/errors.ts";
 import { joinHostPort } from "#lib/host-port.ts";
-import { lookupFailure } from "#lib/resolver.ts";
+import { lookupFailure, systemResolver } from "#lib/resolver.ts";
 
 const SERVICES = [
   ["https", "etcd-client-ssl"],
@@ -24,8 +23,8 @@ export async function clientServices(domain: string, suffix: string): Promise<re
   for (const [scheme, base] of SERVICES) {
     const owner = `_${base}${suffix === "" ? "" : `-${suffix}`}._tcp.${domain}`;
     try {
-      for (const { name, port } of await resolveSrv(owner))
-        found.push(`${scheme}://${joinHostPort(name.replace(/\.$/, ""), port)}`);
+      for (const { target, port } of await systemResolver.services(owner))
+        found.push(`${scheme}://${joinHostPort(target.replace(/\.$/, ""), port)}`);
     } catch (error) {
       failures.push(lookupFailure(owner, error));
     }

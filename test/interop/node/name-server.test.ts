@@ -2,7 +2,14 @@
 import { expect, test } from "vitest";
 import { both, type EtcdBinaries, etcd34, etcd35, QUORATE, quorateAs } from "#test/support/lab/binaries.ts";
 import { makeAuthority } from "#test/support/lab/certificates.ts";
-import { allReady, etcdctl, type Member, PROXY_READY, startMember } from "#test/support/lab/etcd.ts";
+import {
+  allReady,
+  etcdctl,
+  type Member,
+  PROXY_READY,
+  startLoner,
+  startMember,
+} from "#test/support/lab/etcd.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
 import { freePort } from "#test/support/ports.ts";
@@ -88,4 +95,13 @@ test("with certificates for names alone, nodes keep the names and outlive the na
   await service.program.stop("SIGKILL");
   expect(await etcdctl(lab, etcd, [stays.clientUrl], "3", "member", "list")).toContain("https://m1.a.test:");
   await etcdctl(lab, etcd, [stays.clientUrl], "3", "put", "greeting", "hello");
+});
+
+test("ctl finds a member through the name server, for both its SRV record and its address", async (context) => {
+  const [lab, node] = openLab(context, quorateAs("3.4"));
+  const { port } = new URL((await startLoner(lab, node, "m")).clientUrl);
+  const service = await Quorate.start(lab);
+  const token = await service.newToken(`size=1&member=m=http://127.0.0.1:2380&client-port=${port}`);
+  const flags = [`--discovery-srv=${await service.domain(token)}`, `--name-server=${service.dns}`];
+  expect(await lab.ok(QUORATE, ["ctl", ...flags, "put", "k", "v"])).toBe("OK");
 });

@@ -1,5 +1,6 @@
 /** Opens a client from flags. Source: etcd `etcdctl/ctlv3/command/global.go`, `client/pkg/srv/srv.go`. */
 
+import { useNameServers } from "#lib/resolver.ts";
 import { GrpcClient } from "#wire/client/grpc-client.ts";
 import { grpcTarget } from "#wire/client/grpc-target.ts";
 import { CallFailure, ExitCode, Failure, refuse } from "../exit.ts";
@@ -28,6 +29,7 @@ export async function clusterOf(values: GlobalValues, given: ReadonlySet<string>
     refuse("--auth-jwt-token and --user cannot be set at the same time, choose one");
   if (!/^[ -~]*$/.test(values.authJwtToken))
     refuse("--auth-jwt-token must be printable ASCII", "remove any line break from the token");
+  useNameServers(values.nameServer);
   const { discoverySrv, discovery, insecureDiscovery } = values;
   const serverName = insecureDiscovery ? "" : discoverySrv;
   const cluster = { ...values, serverName, getPassword: promptPasswordOnce("Password: ") };

@@ -4,6 +4,7 @@ import { tokenService } from "#client/http/token-service.ts";
 import { readV2 } from "#client/v2/requests.ts";
 import { EnvironmentError, messageOf, RefusedError } from "#lib/errors.ts";
 import { quoted } from "#lib/go/quote.ts";
+import { nameServerAdvice } from "#lib/resolver.ts";
 import { clientServices } from "#wire/client/client-services.ts";
 import { ZonedUrl } from "#wire/client/zoned-url.ts";
 import { ExitCode, Failure } from "../exit.ts";
@@ -16,7 +17,7 @@ export async function discoverEndpoints(values: GlobalValues): Promise<readonly 
   } catch (error) {
     if (error instanceof EnvironmentError || error instanceof RefusedError)
       throw new Failure(ExitCode.error, error.message, {
-        hint: "set --endpoints=HOST:PORT",
+        hint: error.code === "srv_lookup" ? nameServerAdvice() : "set --endpoints=HOST:PORT",
       });
     throw error;
   }
