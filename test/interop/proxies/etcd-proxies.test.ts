@@ -1,7 +1,7 @@
 /** etcd's own gRPC proxy and TCP gateway in front of quorate nodes. */
 import { expect, test } from "vitest";
 import { must } from "#lib/assert.ts";
-import { both, etcd35, quorateNode } from "#test/support/lab/binaries.ts";
+import { both, etcd35, QUORATE, quorateNode } from "#test/support/lab/binaries.ts";
 import { etcdctl, startLoner } from "#test/support/lab/etcd.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { freePort } from "#test/support/ports.ts";
@@ -43,4 +43,15 @@ test("etcd gateway skips a dead endpoint and forwards both APIs to a quorate nod
   await etcdctl(lab, etcd, [`http://${address}`], "2", "--no-sync", "set", "/k", "two");
   expect(await etcdctl(lab, etcd, [clientUrl], "3", "get", "k")).toBe("k\nthree");
   expect(await etcdctl(lab, etcd, [clientUrl], "2", "get", "/k")).toBe("two");
+});
+
+test("doctor does not take etcd grpc-proxy for a member that is down", async (context) => {
+  const [lab, [etcd, node]] = openLab(context, both(etcd35, quorateNode));
+  const { clientUrl } = await startLoner(lab, node, "m");
+  const address = `127.0.0.1:${await freePort()}`;
+  const flags = [`--listen-addr=${address}`, `--endpoints=${clientUrl}`];
+  await lab.start("gRPC proxy", etcd.etcd, ["grpc-proxy", "start", ...flags]).says(/started gRPC proxy/);
+  const report = await lab.ok(QUORATE, ["doctor", `http://${address}`]);
+  expect(report).toContain("the only endpoint answers");
+  expect(report).toContain("a gRPC proxy lists only itself");
 });

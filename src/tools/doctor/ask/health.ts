@@ -113,7 +113,9 @@ async function listMembers(
 ): Promise<readonly rpc.Member[]> {
   for (const { url } of endpoints.filter(({ status }) => status !== undefined)) {
     try {
-      return (await call(url, tls, timeoutMs, rpc.Cluster.MemberList, { linearizable: false })).members;
+      const { members } = await call(url, tls, timeoutMs, rpc.Cluster.MemberList, { linearizable: false });
+      // `etcd grpc-proxy` lists itself instead of the members, without an ID.
+      if (members.some(({ id }) => id !== 0n)) return members;
     } catch (failure) {
       if (!(failure instanceof RpcError)) throw failure;
     }

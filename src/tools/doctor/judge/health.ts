@@ -66,7 +66,7 @@ export function judgeHealth(input: HealthInput): ReportSection {
     seen:
       answered.length === 0
         ? `no ${needsLogin ? "status" : "response"} from ${endpoints.map(({ url }) => url).join(", ")}`
-        : `${answering(answered.length, Math.max(members.length, answered.length), "member")}, ` +
+        : `${answering(answered.length, Math.max(members.length, answered.length), members.length === 0 ? "endpoint" : "member")}, ` +
           `${leaderId === undefined ? "no leader" : `${leader} leads`}, etcd ${[...new Set(answered.map(({ status }) => status.version))].join(", ")}`,
     findings: [
       ...endpoints.flatMap((endpoint) => judgeEndpoint({ ...cluster, endpoint, member: memberOf(endpoint) })),
@@ -112,7 +112,7 @@ function* judgeUnseen(
     yield unchecked(
       "members_unknown",
       "the cluster did not list its members, so only the given endpoints were checked",
-      "run `etcdctl --user root member list`, and pass every client URL to doctor",
+      "run `etcdctl --user root member list`, and pass every client URL to doctor; a gRPC proxy lists only itself",
     );
   const silent = answered.filter(({ metrics }) => metrics.size === 0).map(({ url }) => url);
   if (silent.length > 0)
