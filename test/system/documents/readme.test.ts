@@ -36,7 +36,10 @@ test("the README works when it is pasted from top to bottom in a fresh clone", a
   const env = { PATH: [...NEWCOMERS_PATH, dirname(etcd)].join(delimiter), npm_config_prefer_offline: "true" };
   const print = new Print();
   const expectOutput = (printed: string, shown: string, commands: string): void =>
-    expect(print.matches(printed, shown) ? shown : printed, commands).toBe(shown);
+    expect({ commands, output: print.matches(printed, shown) ? shown : printed }).toEqual({
+      commands,
+      output: shown,
+    });
 
   // The pipe acts as the keyboard, and never reaches its end.
   const terminal = `cd '${clone}' && mkfifo ../keys && exec script -qec 'exec npm start' /dev/null <>../keys`;
