@@ -1,6 +1,7 @@
 ## template: jinja
 #cloud-config
 # User data for every machine of an auto-scaling group. The image needs Debian's etcd-server and quorate's .deb.
+# ETCD_DISCOVERY is the join URL from `quorate new --signed`. It contains a secret, so restrict who can read this user data.
 # local_ipv4 is EC2's name for the private address. On another cloud, find the name with `cloud-init query --all`.
 write_files:
   - path: /etc/systemd/system/etcd.service.d/join.conf
@@ -15,7 +16,7 @@ write_files:
   - path: /etc/quorate/join.env
     permissions: "0600"
     content: |
-      ETCD_DISCOVERY=https://discovery.example.com/TOKEN
+      ETCD_DISCOVERY=https://discovery.example.com/TOKEN#SECRET
       ETCD_NAME={{ v1.local_hostname }}
       ETCD_DATA_DIR=/var/lib/etcd/cluster
       ETCD_LISTEN_CLIENT_URLS=http://{{ ds.meta_data.local_ipv4 }}:2379,http://127.0.0.1:2379

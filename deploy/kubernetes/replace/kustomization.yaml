@@ -1,5 +1,5 @@
 # The cluster of ../cluster.yaml, in which a pod that has lost its volume replaces its former member.
-# The discovery URL is in the secret etcd-discovery, and `quorate docs cluster/replace` shows how to create it.
+# The join URL is in the secret etcd-discovery, and `quorate docs cluster/replace` shows how to create it.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:
@@ -21,7 +21,6 @@ patches:
                   - node
                   - --name=$(NAME)
                   - --data-dir=/var/lib/quorate/node
-                  - --discovery-replace
                   - --discovery-fallback=exit
                   - --listen-peer-urls=http://0.0.0.0:2380
                   - --initial-advertise-peer-urls=http://$(NAME).$(DOMAIN):2380

@@ -66,8 +66,8 @@ export class Fleet {
     await createBridge(lab, hub);
     const where = { place: hub, host: CLIENT_ADDRESS, port: 8087, dns: `${CLIENT_ADDRESS}:53` };
     const service = await Quorate.start(lab, { ...where, flags: ["--dns-threads=0"] });
-    const url = await service.newToken();
-    const domain = await service.domain(url);
+    const url = await service.newSignedToken();
+    const domain = await service.domain(withoutSecret(url));
     return new Fleet(
       lab,
       hub,
@@ -82,9 +82,7 @@ export class Fleet {
   async provision(kind: EtcdBinaries, replaceAfter: string): Promise<Host> {
     const joining = [`--discovery=${this.url}`, `--replace-after=${replaceAfter}`];
     const command =
-      kind.version === "quorate"
-        ? ["node", "--discovery-replace", ...joining]
-        : ["join", ...joining, "--", kind.etcd];
+      kind.version === "quorate" ? ["node", ...joining] : ["join", ...joining, "--", kind.etcd];
     const args = (each: Host): readonly string[] => [...command, ...this.#flags(each)];
     const host = new Host(this.#lab, this.hub, ++this.#hosts, { args, env: this.credentials });
     await host.plugIn();
@@ -160,7 +158,7 @@ export class Fleet {
         );
         expectSame(`the members at ${host.name}`, listed, names);
       }
-      const { members } = await this.#service.status(this.url);
+      const { members } = await this.#service.status(withoutSecret(this.url));
       expectSame(
         "the token's members",
         members.map(({ name }) => name),
