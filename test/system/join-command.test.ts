@@ -2,6 +2,7 @@
 import { existsSync, readlinkSync, realpathSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
+import { TokenKey } from "#wire/signed/token-key.ts";
 import { both, type EtcdBinaries, etcd34, etcd35, QUORATE } from "../support/lab/binaries.ts";
 import { makeAuthority } from "../support/lab/certificates.ts";
 import {
@@ -17,11 +18,10 @@ import {
 import { eventually } from "../support/lab/eventually.ts";
 import { openLab } from "../support/lab/lab.ts";
 import { namespaces } from "../support/lab/namespace.ts";
-import { Quorate } from "../support/lab/quorate.ts";
+import { Quorate, withoutSecret } from "../support/lab/quorate.ts";
 import { shared } from "../support/lab/shared.ts";
 import { freePort } from "../support/ports.ts";
 
-const REPORTED = /reported the members/;
 const PROMOTED = /promoted the learner/;
 const sharedService = shared((lab) => Quorate.start(lab));
 
@@ -33,12 +33,18 @@ function wrapped(etcd: EtcdBinaries, url: string, ...flags: string[]): EtcdBinar
   };
 }
 
-test("a founder under join resumes after a crash, execs etcd, and never starts without its data", async (context) => {
+async function reported(joinUrl: string): Promise<void> {
+  const read = async (): Promise<string> => (await fetch(`${withoutSecret(joinUrl)}?signed`)).text();
+  await eventually("the cluster has reported", async () => (await read()).includes('"report":') || undefined);
+}
+
+test.for(["open", "signed"])("a founder under join resumes after a crash, execs etcd, and never starts without its data (%s token)", async (kind, context) => {
   const [lab, plain] = openLab(context, etcd34);
-  const url = await (await sharedService(lab)).newToken("size=2");
+  const service = await sharedService(lab);
+  const url = await (kind === "open" ? service.newToken("size=2") : service.newSignedToken(2));
   const etcd = wrapped(plain, url);
   const crashed = await startMember(lab, etcd, { name: "a", flags: [] });
-  await crashed.program.says(REGISTERED);
+  await crashed.program.says(kind === "open" ? REGISTERED : /1 of 2 founders have registered/);
   await crashed.program.stop("SIGKILL");
   const b = await startMember(lab, etcd, { name: "b", flags: [] });
   await b.program.says(/"starting etcd"/);
@@ -46,10 +52,9 @@ test("a founder under join resumes after a crash, execs etcd, and never starts w
   await allReady([a, b]);
   expect(readlinkSync(`/proc/${a.program.pid}/exe`)).toBe(realpathSync(plain.etcd));
   expect((await lab.run("pgrep", ["-P", `${a.program.pid}`])).output).toBe("");
-  await eventually(
-    "the side processes end",
-    async () => (await lab.run("pgrep", ["-f", url])).code === 1 || undefined,
-  );
+  const sideProcesses = async (): Promise<string> =>
+    (await lab.run("pgrep", ["-cf", `join .*${new URL(url).pathname}`])).output.trim();
+  expect(await sideProcesses()).toBe(kind === "open" ? "0" : "2");
 
   const proxy = await startMember(lab, wrapped(plain, url, "--discovery-fallback=proxy"), {
     name: "c",
@@ -61,16 +66,17 @@ test("a founder under join resumes after a crash, execs etcd, and never starts w
     async () => (await fetch(`${proxy.clientUrl}/v2/members`)).ok || undefined,
   );
 
-  await Promise.all([a, b].map(({ program }) => program.stop("SIGKILL")));
+  await Promise.all([a, b, proxy].map(({ program }) => program.stop("SIGKILL")));
+  await expect.poll(sideProcesses).toBe("0");
   rmSync(join(a.dataDir, "member/wal"), { recursive: true });
   const empty = await startAgain(lab, etcd, a, { flags: [] });
-  await empty.program.says(/the cluster has no quorum, or is unreachable/);
+  await empty.program.says(kind === "open" ? /quorate adopt/ : /the cluster has no quorum, or is unreachable/);
   expect(empty.program.output).not.toContain("starting etcd");
 });
 
 test("join as process 1 stays etcd's parent, and works with a configuration file", async (context) => {
   const [lab, [etcd]] = openLab(context, both(etcd35, namespaces));
-  const url = await (await sharedService(lab)).newToken("size=1");
+  const url = await (await sharedService(lab)).newSignedToken(1);
   const [peer, client] = [`http://127.0.0.1:${await freePort()}`, `http://127.0.0.1:${await freePort()}`];
   const urls = `listen-peer-urls: ${peer}\ninitial-advertise-peer-urls: ${peer}\nlisten-client-urls: ${client}\nadvertise-client-urls: ${client}\n`;
   writeFileSync(join(lab.dir, "etcd.yaml"), `name: a\ndiscovery: ${url}\n${urls}`);
@@ -84,7 +90,7 @@ test("join as process 1 stays etcd's parent, and works with a configuration file
     etcd.etcd,
     "--config-file=etcd.yaml",
   ]);
-  await container.says(REPORTED);
+  await reported(url);
   const first = await lab.ok("pgrep", ["-P", `${container.pid}`]);
   expect(await lab.ok("pgrep", ["-c", "-P", first])).toBe("1");
   process.kill(Number(first), "SIGTERM");
@@ -94,7 +100,7 @@ test("join as process 1 stays etcd's parent, and works with a configuration file
 
 test("with TLS and auth, a restarted join finishes a promotion while the service is down", async (context) => {
   const [lab, plain] = openLab(context, etcd34);
-  const url = await (await sharedService(lab)).newToken();
+  const url = await (await sharedService(lab)).newSignedToken();
   const authority = await makeAuthority(lab);
   const { cert, key } = await authority.issue("member", ["IP:127.0.0.1"]);
   const files = [`cert-file=${cert}`, `key-file=${key}`, `trusted-ca-file=${authority.ca}`];
@@ -105,7 +111,8 @@ test("with TLS and auth, a restarted join finishes a promotion while the service
   const start = (name: string): ReturnType<typeof startMember> =>
     startMember(lab, etcd, { ...options, name });
   const [a, b, c] = await Promise.all([start("a"), start("b"), start("c")]);
-  await Promise.all([a, b, c].map(({ program }) => program.says(REPORTED)));
+  await allReady([a, b, c]);
+  await reported(url);
   const ctl = (line: string): Promise<string> =>
     etcdctl(lab, plain, [a.clientUrl], "3", ...tls, ...line.split(" "));
   await ctl("user add root:secret");
@@ -120,7 +127,7 @@ test("with TLS and auth, a restarted join finishes a promotion while the service
 
   // This script runs etcd after killing the side process, whose command line is the only one that names the token.
   const script = join(lab.dir, "etcd-alone");
-  writeFileSync(script, `#!/bin/sh\nkill -9 $(pgrep -f '${url}.*etcd-alone')\nexec ${plain.etcd} "$@"\n`, {
+  writeFileSync(script, `#!/bin/sh\nkill -9 $(pgrep -f '${withoutSecret(url)}.*etcd-alone')\nexec ${plain.etcd} "$@"\n`, {
     mode: 0o755,
   });
   const learner = await startMember(lab, wrapped({ ...plain, etcd: script }, url, ...tls), {
@@ -129,7 +136,8 @@ test("with TLS and auth, a restarted join finishes a promotion while the service
   });
   await learner.program.says(READY);
   await learner.program.stop("SIGKILL");
-  const d = await startMember(lab, wrapped(plain, `http://127.0.0.1:${await freePort()}/token`, ...tls), {
+  const unreachable = url.replace(/:\d+/, `:${await freePort()}`);
+  const d = await startMember(lab, wrapped(plain, unreachable, ...tls), {
     ...options,
     ...learner,
   });
@@ -138,17 +146,25 @@ test("with TLS and auth, a restarted join finishes a promotion while the service
   expect(learner.program.output + d.program.output).not.toContain("secret");
 });
 
-test("join neither follows a forged member list to another cluster nor sends it the password", async (context) => {
+test("join neither follows a report to another cluster nor sends it the password", async (context) => {
   const [lab, plain] = openLab(context, etcd34);
   const other = await startLoner(lab, plain, "other");
-  const url = await (await sharedService(lab)).newToken("size=1");
-  await lab.ok(QUORATE, ["discover", "--discovery", url, "--name=other", "--peer-urls", other.peerUrl]);
+  const service = await sharedService(lab);
   const { ca } = await makeAuthority(lab);
-  const clusterId = (await fetch(`${other.peerUrl}/members`)).headers.get("x-etcd-cluster-id");
-  // A forger can also pretend to have the right cluster ID.
-  const trusting = [`--cluster-id=${clusterId}`, "--user=root:secret", `--cacert=${ca}`];
+  const clusterId = (await fetch(`${other.peerUrl}/members`)).headers.get("x-etcd-cluster-id") ?? "";
+  const member = { id: "1", name: "old", peerUrls: [other.peerUrl], clientUrls: [other.clientUrl], isLearner: false };
+  const reportAs = async (id: string): Promise<string> => {
+    const key = new TokenKey();
+    const order = { time: Date.now(), generation: 1, sequence: 1 };
+    const report = key.sign({ purpose: "report", ...order, size: 1, clusterId: id, members: [member] });
+    await service.curl("--fail-with-body", "--json", JSON.stringify(report), `/${key.token}?signed`);
+    return `${service.url}/${key.token}#${key.reveal()}`;
+  };
+  // The new owner of a member's address can also pretend to have the right cluster ID.
+  const [outdated, url] = await Promise.all([reportAs("1"), reportAs(clusterId)]);
+  const trusting = ["--user=root:secret", `--cacert=${ca}`];
   const [misled, withPassword, withPeerTls] = await Promise.all([
-    startMember(lab, wrapped(plain, url), { name: "a", flags: [] }),
+    startMember(lab, wrapped(plain, outdated), { name: "a", flags: [] }),
     startMember(lab, wrapped(plain, url, ...trusting), { name: "b", flags: [] }),
     startMember(lab, wrapped(plain, url, ...trusting), {
       name: "c",

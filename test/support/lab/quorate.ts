@@ -74,6 +74,14 @@ export class Quorate {
     return this.curl("--fail-with-body", `/new?${query}`);
   }
 
+  /** `quorate new --signed`. @returns the join URL. */
+  async newSignedToken(size = 3): Promise<string> {
+    const { place, tls } = this.#options;
+    const trust = tls === undefined ? [] : ["--cacert", tls.ca];
+    const args = ["new", "--signed", `--size=${size}`, `--server=${this.url}`, ...trust];
+    return this.#lab.ok(QUORATE, args, { place });
+  }
+
   /** Prepares a token of the caller's choice, as etcd guides do with another etcd. @returns the discovery URL. */
   async customToken(name: string, size: number): Promise<string> {
     return prepareCustomToken(this.#lab, this.url, name, size);
@@ -105,6 +113,10 @@ export class Quorate {
     if (tls !== undefined) args.push("--cert-file", tls.cert, "--key-file", tls.key);
     return this.#lab.start("quorate", binary, args, { place });
   }
+}
+
+export function withoutSecret(joinUrl: string): string {
+  return joinUrl.replace(/#.*/, "");
 }
 
 /** `PUT …/_config/size` on anything that keeps v2 keys. @returns the discovery URL. */

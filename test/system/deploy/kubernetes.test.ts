@@ -221,7 +221,7 @@ test("a pod that has lost its volume replaces its former member", async (context
   const hosts = MEMBERS.map((address, i) => `${address} etcd-${i}.etcd.default.svc.cluster.local`);
   const place = await openNamespace(lab, { addresses: MEMBERS, nameserver: "127.0.0.1", hosts });
   const service = await Quorate.start(lab, { place });
-  const secret = { ETCD_DISCOVERY: await service.newToken(), ETCD_REPLACE_AFTER: "1s" };
+  const secret = { ETCD_DISCOVERY: await service.newSignedToken(), ETCD_REPLACE_AFTER: "1s" };
   const start = (i: number): Program => {
     const name = `etcd-${i}`;
     const { args, env } = resolved(member, { "metadata.name": name, "metadata.namespace": "default" });

@@ -1,4 +1,4 @@
-/** A discovery service, one token, and the machines that boot with it. */
+/** A discovery service, one signed token, and the machines that boot with it. */
 import { isDeepStrictEqual } from "node:util";
 import { both, type EtcdBinaries, type Found, findProgram, QUORATE } from "#test/support/lab/binaries.ts";
 import { type Certificate, makeAuthority } from "#test/support/lab/certificates.ts";
@@ -7,7 +7,7 @@ import { eventually, SLOW_POLL_MS } from "#test/support/lab/eventually.ts";
 import type { Finished, Lab, Place } from "#test/support/lab/lab.ts";
 import { CLIENT_ADDRESS, createBridge, probeMachines } from "#test/support/lab/machine.ts";
 import { openNamespace, UNSHARE } from "#test/support/lab/namespace.ts";
-import { Quorate } from "#test/support/lab/quorate.ts";
+import { Quorate, withoutSecret } from "#test/support/lab/quorate.ts";
 import { Host, type Variables } from "./host.ts";
 
 export const fleetsNeed: Found<unknown> = both(probeMachines(UNSHARE), findProgram("dig"));
@@ -30,6 +30,7 @@ export interface ListedMember {
 
 export class Fleet {
   readonly hub: Place;
+  /** The join URL. */
   readonly url: string;
   readonly domain: string;
   readonly tls: Tls | undefined;
@@ -124,15 +125,8 @@ export class Fleet {
     await this.#curl(`${this.urlOf(host)}/v3/kv/put?[1-6500]`, "--parallel", "--data", '{"key":"eA=="}');
   }
 
-  resize(size: number, through: Host): Promise<Finished> {
-    return this.#lab.run(
-      QUORATE,
-      ["token", "resize", this.url, String(size), `--endpoints=${this.urlOf(through)}`],
-      {
-        place: this.hub,
-        env: this.credentials,
-      },
-    );
+  resize(size: number, url = this.url): Promise<Finished> {
+    return this.#lab.run(QUORATE, ["token", "resize", url, String(size)], { place: this.hub });
   }
 
   /** One member's own list, which needs neither a quorum nor a password. */
@@ -148,7 +142,7 @@ export class Fleet {
     });
   }
 
-  /** Waits until exactly these machines are healthy voting members, each with one process, and the token and DNS agree. */
+  /** Waits until exactly these machines are healthy voting members, with no stray process, and the token and DNS agree. */
   async settle(hosts: readonly Host[]): Promise<void> {
     const names = hosts.map(({ name }) => name);
     const check = async (): Promise<true> => {
@@ -164,8 +158,11 @@ export class Fleet {
         members.map(({ name }) => name),
         names,
       );
-      for (const host of hosts)
-        expectSame(`the processes of ${host.name}`, host.processes().map(String), [String(host.program.pid)]);
+      for (const host of hosts) {
+        const roles = host.processes().map((pid) => (pid === host.program.pid ? "member" : "side process"));
+        const expected = host.args[0] === "join" ? ["member", "side process"] : ["member"];
+        expectSame(`the processes of ${host.name}`, roles, expected);
+      }
       for (const records of [this.recordsOf("server"), this.recordsOf("client")])
         expectSame(
           records,

@@ -6,6 +6,7 @@ import { both, etcd35, findProgram, quorateNode } from "#test/support/lab/binari
 import { READY } from "#test/support/lab/etcd.ts";
 import { eventually } from "#test/support/lab/eventually.ts";
 import { openLab } from "#test/support/lab/lab.ts";
+import { withoutSecret } from "#test/support/lab/quorate.ts";
 import { shared } from "#test/support/lab/shared.ts";
 import { containing, findingsOf } from "../doctor/examine.ts";
 import { Fleet, fleetsNeed, PASSWORD } from "./fleet.ts";
@@ -182,14 +183,14 @@ test("a node that came too early and became a proxy replaces a member at its nex
   await settleWith(early);
 });
 
-test("a stranger with the token but without credentials changes nothing", async (context) => {
+test("neither a join URL without credentials nor a URL without its secret changes the members", async (context) => {
   const { etcd, fleet, leader, victim, before, settleWith } = await open(context);
   await fleet.enableAuth(leader);
   await victim.crash();
   const stranger = await fleet.boot(etcd, HASTY);
   expect(await stranger.program.ends()).toMatchObject({ code: 1 });
   expect(stranger.program.output).toContain("denies access");
-  expect(await fleet.resize(5, leader)).toMatchObject({ code: 1, output: containing("user name is empty") });
+  expect(await fleet.resize(5, withoutSecret(fleet.url))).toMatchObject({ code: 1, output: containing("secret is missing") });
   expect(await fleet.members(leader)).toEqual(before);
   await fleet.etcdctl([leader], `--user=root:${PASSWORD}`, "auth", "disable");
   victim.start();

@@ -57,7 +57,7 @@ export async function renewCluster(lab: Lab, options: RenewalOptions): Promise<R
     repairsMs.push(performance.now() - lostAt);
   }
 
-  const resized = await fleet.resize(5, await fleet.leaderAmong(hosts));
+  const resized = await fleet.resize(5);
   if (resized.code !== 0) throw new Error(resized.output);
   hosts.push(await boot(REPLACE_AFTER_GROWING), await boot(REPLACE_AFTER_GROWING));
   await fleet.settle(hosts);
