@@ -38,41 +38,46 @@ async function reported(joinUrl: string): Promise<void> {
   await eventually("the cluster has reported", async () => (await read()).includes('"report":') || undefined);
 }
 
-test.for(["open", "signed"])("a founder under join resumes after a crash, execs etcd, and never starts without its data (%s token)", async (kind, context) => {
-  const [lab, plain] = openLab(context, etcd34);
-  const service = await sharedService(lab);
-  const url = await (kind === "open" ? service.newToken("size=2") : service.newSignedToken(2));
-  const etcd = wrapped(plain, url);
-  const crashed = await startMember(lab, etcd, { name: "a", flags: [] });
-  await crashed.program.says(kind === "open" ? REGISTERED : /1 of 2 founders have registered/);
-  await crashed.program.stop("SIGKILL");
-  const b = await startMember(lab, etcd, { name: "b", flags: [] });
-  await b.program.says(/"starting etcd"/);
-  const a = await startAgain(lab, etcd, crashed, { flags: [] });
-  await allReady([a, b]);
-  expect(readlinkSync(`/proc/${a.program.pid}/exe`)).toBe(realpathSync(plain.etcd));
-  expect((await lab.run("pgrep", ["-P", `${a.program.pid}`])).output).toBe("");
-  const sideProcesses = async (): Promise<string> =>
-    (await lab.run("pgrep", ["-cf", `join .*${new URL(url).pathname}`])).output.trim();
-  expect(await sideProcesses()).toBe(kind === "open" ? "0" : "2");
+test.for(["open", "signed"])(
+  "a founder under join resumes after a crash, execs etcd, and never starts without its data (%s token)",
+  async (kind, context) => {
+    const [lab, plain] = openLab(context, etcd34);
+    const service = await sharedService(lab);
+    const url = await (kind === "open" ? service.newToken("size=2") : service.newSignedToken(2));
+    const etcd = wrapped(plain, url);
+    const crashed = await startMember(lab, etcd, { name: "a", flags: [] });
+    await crashed.program.says(kind === "open" ? REGISTERED : /1 of 2 founders have registered/);
+    await crashed.program.stop("SIGKILL");
+    const b = await startMember(lab, etcd, { name: "b", flags: [] });
+    await b.program.says(/"starting etcd"/);
+    const a = await startAgain(lab, etcd, crashed, { flags: [] });
+    await allReady([a, b]);
+    expect(readlinkSync(`/proc/${a.program.pid}/exe`)).toBe(realpathSync(plain.etcd));
+    expect((await lab.run("pgrep", ["-P", `${a.program.pid}`])).output).toBe("");
+    const sideProcesses = async (): Promise<string> =>
+      (await lab.run("pgrep", ["-cf", `join .*${new URL(url).pathname}`])).output.trim();
+    expect(await sideProcesses()).toBe(kind === "open" ? "0" : "2");
 
-  const proxy = await startMember(lab, wrapped(plain, url, "--discovery-fallback=proxy"), {
-    name: "c",
-    flags: [],
-  });
-  await proxy.program.says(/ready to proxy/);
-  await eventually(
-    "the proxy forwards",
-    async () => (await fetch(`${proxy.clientUrl}/v2/members`)).ok || undefined,
-  );
+    const proxy = await startMember(lab, wrapped(plain, url, "--discovery-fallback=proxy"), {
+      name: "c",
+      flags: [],
+    });
+    await proxy.program.says(/ready to proxy/);
+    await eventually(
+      "the proxy forwards",
+      async () => (await fetch(`${proxy.clientUrl}/v2/members`)).ok || undefined,
+    );
 
-  await Promise.all([a, b, proxy].map(({ program }) => program.stop("SIGKILL")));
-  await expect.poll(sideProcesses).toBe("0");
-  rmSync(join(a.dataDir, "member/wal"), { recursive: true });
-  const empty = await startAgain(lab, etcd, a, { flags: [] });
-  await empty.program.says(kind === "open" ? /quorate adopt/ : /the cluster has no quorum, or is unreachable/);
-  expect(empty.program.output).not.toContain("starting etcd");
-});
+    await Promise.all([a, b, proxy].map(({ program }) => program.stop("SIGKILL")));
+    await expect.poll(sideProcesses).toBe("0");
+    rmSync(join(a.dataDir, "member/wal"), { recursive: true });
+    const empty = await startAgain(lab, etcd, a, { flags: [] });
+    await empty.program.says(
+      kind === "open" ? /quorate adopt/ : /the cluster has no quorum, or is unreachable/,
+    );
+    expect(empty.program.output).not.toContain("starting etcd");
+  },
+);
 
 test("join as process 1 stays etcd's parent, and works with a configuration file", async (context) => {
   const [lab, [etcd]] = openLab(context, both(etcd35, namespaces));
@@ -127,9 +132,13 @@ test("with TLS and auth, a restarted join finishes a promotion while the service
 
   // This script runs etcd after killing the side process, whose command line is the only one that names the token.
   const script = join(lab.dir, "etcd-alone");
-  writeFileSync(script, `#!/bin/sh\nkill -9 $(pgrep -f '${withoutSecret(url)}.*etcd-alone')\nexec ${plain.etcd} "$@"\n`, {
-    mode: 0o755,
-  });
+  writeFileSync(
+    script,
+    `#!/bin/sh\nkill -9 $(pgrep -f '${withoutSecret(url)}.*etcd-alone')\nexec ${plain.etcd} "$@"\n`,
+    {
+      mode: 0o755,
+    },
+  );
   const learner = await startMember(lab, wrapped({ ...plain, etcd: script }, url, ...tls), {
     ...options,
     name: "d",
@@ -152,7 +161,13 @@ test("join neither follows a report to another cluster nor sends it the password
   const service = await sharedService(lab);
   const { ca } = await makeAuthority(lab);
   const clusterId = (await fetch(`${other.peerUrl}/members`)).headers.get("x-etcd-cluster-id") ?? "";
-  const member = { id: "1", name: "old", peerUrls: [other.peerUrl], clientUrls: [other.clientUrl], isLearner: false };
+  const member = {
+    id: "1",
+    name: "old",
+    peerUrls: [other.peerUrl],
+    clientUrls: [other.clientUrl],
+    isLearner: false,
+  };
   const reportAs = async (id: string): Promise<string> => {
     const key = new TokenKey();
     const order = { time: Date.now(), generation: 1, sequence: 1 };

@@ -82,8 +82,7 @@ export class Fleet {
   /** Creates a machine with a new name, a new address and an empty disk. */
   async provision(kind: EtcdBinaries, replaceAfter: string): Promise<Host> {
     const joining = [`--discovery=${this.url}`, `--replace-after=${replaceAfter}`];
-    const command =
-      kind.version === "quorate" ? ["node", ...joining] : ["join", ...joining, "--", kind.etcd];
+    const command = kind.version === "quorate" ? ["node", ...joining] : ["join", ...joining, "--", kind.etcd];
     const args = (each: Host): readonly string[] => [...command, ...this.#flags(each)];
     const host = new Host(this.#lab, this.hub, ++this.#hosts, { args, env: this.credentials });
     await host.plugIn();

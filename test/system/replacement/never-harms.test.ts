@@ -190,7 +190,10 @@ test("neither a join URL without credentials nor a URL without its secret change
   const stranger = await fleet.boot(etcd, HASTY);
   expect(await stranger.program.ends()).toMatchObject({ code: 1 });
   expect(stranger.program.output).toContain("denies access");
-  expect(await fleet.resize(5, withoutSecret(fleet.url))).toMatchObject({ code: 1, output: containing("secret is missing") });
+  expect(await fleet.resize(5, withoutSecret(fleet.url))).toMatchObject({
+    code: 1,
+    output: containing("secret is missing"),
+  });
   expect(await fleet.members(leader)).toEqual(before);
   await fleet.etcdctl([leader], `--user=root:${PASSWORD}`, "auth", "disable");
   victim.start();
