@@ -21,7 +21,7 @@ export interface TokenService {
 /** A list repeats the parameter, and `undefined` leaves it out. */
 export type Query = Readonly<Record<string, string | number | boolean | readonly string[] | undefined>>;
 
-export interface ServiceRequest extends Pick<HttpRequest, "method" | "headers" | "body"> {
+export interface ServiceRequest extends Pick<HttpRequest, "method" | "headers" | "body" | "redirect"> {
   /** Appended to the URL's path. */
   readonly path?: string;
   /** Added to the URL's own query, which may be meant for a proxy. A string is added as it is. */

@@ -59,7 +59,8 @@ export class SignedToken {
 
   async #request(request: ServiceRequest): Promise<VerifiedState> {
     const { origin } = this.#service.url;
-    const response = await send(this.#service, { ...request, query: "signed" });
+    // A redirect would let the service send this machine to any address in its network.
+    const response = await send(this.#service, { ...request, query: "signed", redirect: "manual" });
     const { status, headers, body } = response;
     this.#aheadMs = Date.now() - Date.parse(headers["date"] ?? "") || 0;
     this.retryAfterMs = Number(headers["retry-after"]) * 1000 || 0;
@@ -83,7 +84,7 @@ export class SignedToken {
       throw new RefusedError(REFUSALS[status] ?? "refused_by_service", answer);
     throw new RefusedError(
       "not_a_service",
-      `${answer}; a signed token needs a current \`quorate serve\` at this address`,
+      `${answer}; a signed token needs a current \`quorate serve\` at this address, and follows no redirect`,
     );
   }
 }

@@ -38,6 +38,8 @@ export interface HttpRequest extends RequestContent {
   /** The limit for the whole request, including redirects. Without it, only `signal` ends the wait. */
   readonly timeoutMs?: number | undefined;
   readonly signal?: AbortSignal;
+  /** As in `fetch`: `manual` returns a redirect instead of following it. */
+  readonly redirect?: "manual";
 }
 
 export interface HttpClientOptions extends DialOptions {
@@ -147,7 +149,9 @@ export class HttpClient {
         : setTimeout(() => timeout.abort(`no answer within ${timeoutMs / 1000}s`), timeoutMs);
     const either = signal === undefined ? timeout.signal : AbortSignal.any([timeout.signal, signal]);
     try {
-      const response = await this.#followRedirects(url, request, either);
+      const response = await (request.redirect === "manual"
+        ? this.#send(url, request, either)
+        : this.#followRedirects(url, request, either));
       return bufferedResponse(response, await readBody(response, RESPONSE_BYTES_MAX));
     } catch (cause) {
       signal?.throwIfAborted();
