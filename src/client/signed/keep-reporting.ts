@@ -31,7 +31,7 @@ export async function keepReporting(
       if (hasChanged || now >= checkAt) {
         checkAt = now + CHECK_MS;
         // The service forgets a deletion in time. Only `quorate adopt` may bring such a token back.
-        if (isDeleted) await reporter.token.read();
+        if (isDeleted) reporter.memory.keep((await reporter.token.read()).report);
         isDeleted = false;
         const outcome = await reportCluster(reporter, view.isLeader || (isOverdue && !hasChanged));
         isOverdue = outcome === "needed";

@@ -10,6 +10,7 @@ import {
   isFollowed,
   vacanciesOf,
   wantedSizeOf,
+  withFinalIds,
 } from "../rules/signed/current-members.ts";
 import { descriptorOf, reportOf } from "../rules/signed/stored-messages.ts";
 import { warningsOf } from "../rules/warnings.ts";
@@ -76,7 +77,7 @@ function membersOf(cluster: Cluster): StatusMember[] {
       rank,
       role: isLearner ? "learner" : "member",
     }));
-  return cluster.members.map((member, rank) => ({
+  return withFinalIds(cluster).members.map((member, rank) => ({
     id: member.id,
     name: member.name,
     peer_urls: member.peerUrls,

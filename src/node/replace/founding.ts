@@ -7,6 +7,7 @@ import { type InitialCluster, initialCluster, memberValue } from "#client/regist
 import { checkNoConflict, type Registrant } from "#client/registration/rules.ts";
 import { EnvironmentError, hasCode, messageOf, RefusedError } from "#lib/errors.ts";
 import { formatId, memberId } from "#wire/proto/member-id.ts";
+import { foundingToken } from "#wire/signed/founding-token.ts";
 import {
   CLOCK_SKEW_MAX_MS,
   type Descriptor,
@@ -164,7 +165,7 @@ export class Founding {
 
   /** @returns the cluster, or why this machine must not found it. */
   async #found(descriptor: Descriptor, { registrations }: TokenState): Promise<InitialCluster | string> {
-    const { token } = this.#ports.token.key;
+    const token = foundingToken(this.#ports.token.key.token, registrations);
     const [names, urls] = [registrations.map(({ name }) => name), urlsOf(registrations)];
     if (new Set(names).size < names.length || new Set(urls).size < urls.length)
       return "the discovery service lists a name or a peer URL twice";

@@ -114,7 +114,7 @@ function create(
   return follow(rules, { ...cluster, expiresAt: undefined }, message, request, moment);
 }
 
-/** Returns the registration as the discovery protocols would carry it. etcd's cluster token is the bare token, as in v3. */
+/** Returns the registration as the discovery protocols would carry it. Its ID stands for its URLs: see `withFinalIds`. */
 export function registerRequestOf(
   { token, name, peerUrls }: SignedRegistration,
   from: string,

@@ -1,14 +1,27 @@
 /** A cluster as it is today: its last report, or else its founders. Pure. */
 import { clusterId, formatId } from "#wire/proto/member-id.ts";
+import { foundingToken } from "#wire/signed/founding-token.ts";
 import type { ReportedMember } from "#wire/signed/messages.ts";
 import { type Cluster, hasRegistered, isSealed, votersOf } from "../cluster.ts";
-import { reportOf } from "./stored-messages.ts";
+import { memberIdOf } from "../member-id.ts";
+import { messageIn, reportOf } from "./stored-messages.ts";
+
+/** The member IDs of a signed token's founders depend on all registrations, so the stored ones are provisional. */
+export function withFinalIds(cluster: Cluster): Cluster {
+  if (cluster.signed === undefined || !isSealed(cluster)) return cluster;
+  const founders = cluster.signed.registrations.map((each) => messageIn("registration", each));
+  const token = foundingToken(cluster.token, founders);
+  return {
+    ...cluster,
+    members: cluster.members.map((it) => ({ ...it, id: memberIdOf(it.peerUrls, token) })),
+  };
+}
 
 /** Includes learners, but not proxies. */
 export function currentMembers(cluster: Cluster): readonly ReportedMember[] {
   return (
     reportOf(cluster)?.members ??
-    votersOf(cluster).map(({ id, name, peerUrls }) => ({
+    votersOf(withFinalIds(cluster)).map(({ id, name, peerUrls }) => ({
       id,
       name,
       peerUrls,
@@ -39,7 +52,7 @@ export function isFollowed({ signed }: Cluster): boolean {
 /** Undefined while a founder has not registered, because members that start through DNS compute other IDs. */
 export function clusterIdOf(cluster: Cluster): string | undefined {
   if (isFollowed(cluster)) return reportOf(cluster)?.clusterId;
-  const founders = votersOf(cluster);
+  const founders = votersOf(withFinalIds(cluster));
   if (!isSealed(cluster) || !founders.every(hasRegistered)) return undefined;
   return formatId(clusterId(founders.map(({ id }) => BigInt(`0x${id}`))));
 }
