@@ -1,5 +1,5 @@
 /**
- * `npm run sim -- --seeds 2000`: simulates the Raft core, whole nodes, a shared registry and replacements (test/sim).
+ * `npm run sim -- --seeds 2000`: simulates the Raft core, whole nodes, a shared registry, replacements and a hostile service (test/sim).
  * `--seed N --trace` replays one seed. A failing seed prints its last events and makes the exit code 1.
  */
 import { spawnSync } from "node:child_process";
@@ -7,6 +7,8 @@ import { UsageError } from "#lib/errors.ts";
 import { boolean, describeFlags, integer, list } from "#lib/flags/flags.ts";
 import { parseFlags } from "#lib/flags/parse.ts";
 import { STATES } from "#test/sim/coverage.ts";
+import { runHostileSeed } from "#test/sim/hostile/run.ts";
+import { HOSTILE_FAULTS, HOSTILE_STATES } from "#test/sim/hostile/world.ts";
 import { runJoinSeed } from "#test/sim/join/run.ts";
 import { JOIN_FAULTS, JOIN_STATES } from "#test/sim/join/world.ts";
 import { NODE_STATES } from "#test/sim/node/coverage.ts";
@@ -17,7 +19,7 @@ import { Report } from "#test/sim/report.ts";
 import { type Outcome, runSeed } from "#test/sim/run.ts";
 import { runMain } from "./run-main.ts";
 
-const KINDS = ["core", "nodes", "registry", "join"] as const;
+const KINDS = ["core", "nodes", "registry", "join", "hostile"] as const;
 type Kind = (typeof KINDS)[number];
 
 interface Simulator {
@@ -31,6 +33,7 @@ const SIMULATORS: Readonly<Record<Kind, Simulator>> = {
   nodes: { run: runNodeSeed, states: NODE_STATES },
   registry: { run: runRegistrySeed, states: REGISTRY_STATES, faults: REGISTRY_FAULTS },
   join: { run: runJoinSeed, states: JOIN_STATES, faults: JOIN_FAULTS },
+  hostile: { run: runHostileSeed, states: HOSTILE_STATES, faults: HOSTILE_FAULTS },
 };
 
 function kindOf(name: string): Kind {
@@ -41,11 +44,14 @@ function kindOf(name: string): Kind {
 
 const FLAGS = {
   "What to simulate": {
-    of: list("The Raft core alone, whole nodes, front ends that share a registry, or replaced machines", {
-      fallback: KINDS,
-      placeholder: KINDS.join(","),
-      each: kindOf,
-    }),
+    of: list(
+      "The Raft core alone, whole nodes, front ends that share a registry, replaced machines, or a service that lies",
+      {
+        fallback: KINDS,
+        placeholder: KINDS.join(","),
+        each: kindOf,
+      },
+    ),
   },
   Seeds: {
     seeds: integer("How many seeds to run", 2000, 1, 100_000_000),
@@ -88,7 +94,7 @@ async function main(argv: readonly string[]): Promise<number> {
   if (seed >= 0) {
     const [kind, other] = kinds;
     if (kind === undefined || other !== undefined)
-      throw new UsageError("--seed is of one kind: say --of core, --of nodes, --of registry or --of join");
+      throw new UsageError(`--seed is of one kind: set --of to one of ${KINDS.join(", ")}`);
     return replay(kind, values);
   }
   const failed: boolean[] = [];

@@ -8,20 +8,26 @@ import { check } from "../registry/ledger.ts";
 import { fail, type ModelMember, TICK_MS } from "./model-cluster.ts";
 import type { JoinWorld } from "./world.ts";
 
+/** One cluster and its surroundings. */
+export type JoinSite = Pick<
+  JoinWorld,
+  "time" | "random" | "cluster" | "lock" | "states" | "note" | "strikes"
+>;
+
 export class Crash extends Error {}
 
 const LOCK_TTL_MS = LOCK_TTL_SECONDS * 1000;
 
 export class JoinProcess implements RunningCluster {
   readonly replacement: Replacement;
-  readonly #world: JoinWorld;
+  readonly #world: JoinSite;
   readonly #url: string;
   readonly #member: ModelMember | undefined;
   #hasCrashed = false;
   #wasPaused = false;
 
   /** @param member The started member beside which this process runs, and with which it is destroyed. */
-  constructor(world: JoinWorld, url: string, member?: ModelMember) {
+  constructor(world: JoinSite, url: string, member?: ModelMember) {
     const { time, random } = world;
     this.#world = world;
     this.#url = url;

@@ -1,0 +1,87 @@
+/** Serves a `HostileService` over HTTP in front of a real service, and adds the lies that only HTTP allows. */
+import { once } from "node:events";
+import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
+import { type AddressInfo, createServer as createListener, type Server } from "node:net";
+import { Readable } from "node:stream";
+import { text } from "node:stream/consumers";
+import { Random } from "#test/sim/random.ts";
+import { SEED } from "../seed.ts";
+import { HostileService, type Lie, type ServiceAnswer } from "./hostile-service.ts";
+
+export const HTTP_LIES = ["redirect", "endlessBody", "slowBody", "cutOff"] as const;
+export type HttpLie = (typeof HTTP_LIES)[number];
+
+export class HostileServer {
+  /** Chooses the answer to each request. Undefined passes on the real service's answer. */
+  lie: (request: IncomingMessage) => Lie | HttpLie | undefined = () => undefined;
+  /** The URL, headers and body of every request. */
+  readonly requests: string[] = [];
+  /** The number of connections to the trap, an address that only this service names. */
+  trapped = 0;
+  readonly #http = createServer((request, response) => {
+    this.#answer(request, response).catch(() => response.destroy());
+  });
+  readonly #trap = createListener((socket) => {
+    this.trapped++;
+    socket.destroy();
+  });
+  readonly #random = new Random(SEED);
+  readonly #upstream: string;
+  #service: HostileService | undefined;
+
+  private constructor(upstream: string) {
+    this.#upstream = upstream;
+  }
+
+  /** @param upstream The base URL of the real service. */
+  static async start(upstream: string): Promise<HostileServer> {
+    const server = new HostileServer(upstream);
+    await Promise.all([server.#http, server.#trap].map((it) => once(it.listen(0, "127.0.0.1"), "listening")));
+    return server;
+  }
+
+  get url(): string {
+    return urlOf(this.#http);
+  }
+
+  close(): void {
+    this.#trap.close();
+    this.#http.close().closeAllConnections();
+  }
+
+  async #answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
+    const { url = "", method, rawHeaders } = request;
+    const posted = method === "POST" ? await text(request) : undefined;
+    this.requests.push([url, ...rawHeaders, posted].join("\n"));
+    const trap = urlOf(this.#trap);
+    const lie = this.lie(request);
+    if (lie === "redirect") {
+      response.writeHead(this.#random.pick([301, 302, 303, 307, 308]), { location: trap + url }).end();
+    } else if (lie === "endlessBody") Readable.from(spaces()).pipe(response);
+    else if (lie === "slowBody") response.write("{");
+    else if (lie === "cutOff") response.write('{"registrations":[]}', () => response.destroy());
+    else {
+      this.#service ??= new HostileService(this.#random, trap);
+      // The path tells the machines apart, because all of them have the same address.
+      const { status, headers, body } = await this.#service.answer(lie, url, posted, (sent) =>
+        this.#forward(url.slice(url.lastIndexOf("/")), sent),
+      );
+      response.writeHead(status, headers).end(body);
+    }
+  }
+
+  async #forward(path: string, body: string | undefined): Promise<ServiceAnswer> {
+    const headers = { "content-type": "application/json" };
+    const response = await fetch(
+      this.#upstream + path,
+      body === undefined ? {} : { method: "POST", headers, body },
+    );
+    return { status: response.status, headers, body: await response.text() };
+  }
+}
+
+const urlOf = (server: Server): string => `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+
+function* spaces(): Generator<string> {
+  for (;;) yield " ".repeat(65_536);
+}
