@@ -61,7 +61,7 @@ export class DiscoveryClient {
    * @throws RefusedError `usage` for an invalid URL, or EnvironmentError `file_unreadable` for a TLS file.
    */
   constructor(server: string, { key, timeoutMs, tls }: DiscoveryClientOptions = {}) {
-    if (!/^https?:\/\//i.test(server) || server.includes("#") || !ZonedUrl.canParse(server))
+    if (!/^https?:\/\//i.test(server) || hideSecrets(server) !== server || !ZonedUrl.canParse(server))
       throw new UsageError(
         `the server is ${JSON.stringify(hideSecrets(server))}; expected a URL such as http://127.0.0.1:8087`,
       );

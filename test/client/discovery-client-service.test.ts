@@ -1,8 +1,17 @@
 /** The public client against the real service. */
+import { once } from "node:events";
 import { writeFileSync } from "node:fs";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
 import { join } from "node:path";
+import { inspect } from "node:util";
 import { expect, onTestFinished, test } from "vitest";
 import { DiscoveryClient } from "#client/discovery-client.ts";
+import { tokenService } from "#client/http/token-service.ts";
+import { readJoinUrl } from "#client/signed/join-url.ts";
+import { reportCluster } from "#client/signed/report-cluster.ts";
+import { reportMemory } from "#client/signed/report-memory.ts";
+import { SignedToken } from "#client/signed/signed-token.ts";
 import { readServeOptions } from "#discovery/config/serve-flags.ts";
 import { startServing } from "#discovery/server.ts";
 import { must } from "#lib/assert.ts";
@@ -11,6 +20,8 @@ import { silentLogger } from "#lib/log/logger.ts";
 import { HAS_OPENSSL, makeAuthority } from "#test/support/certificates.ts";
 import { freePort } from "#test/support/ports.ts";
 import { temporaryFolder } from "#test/support/temporary-folder.ts";
+import { NO_TLS } from "#wire/pki/tls.ts";
+import { TokenKey } from "#wire/signed/token-key.ts";
 
 const KEY = "0123456789abcdef0123456789abcdef";
 const member = (n: number) => ({ name: `m${n}`, peerUrls: [`http://10.0.0.${n}:2380`] });
@@ -103,6 +114,88 @@ test("an admin key lists, extends and deletes tokens, and every method then says
       name: "RefusedError",
       code: "token_unknown",
     });
+});
+
+test("a signed token needs the creation key, and its join URL alone resizes and deletes it", async () => {
+  const keys = join(temporaryFolder(), "new.keys");
+  writeFileSync(keys, `team ${KEY}\n`);
+  const server = await serve({ "new-key": keys });
+  const [client, admin] = [new DiscoveryClient(server), new DiscoveryClient(server, { key: KEY })];
+  await expect(client.create({ size: 3, signed: true })).rejects.toMatchObject({ code: "key_required" });
+  await expect(admin.create({ size: 1, signed: true, members: ["a=http://a:1"] })).rejects.toThrow(
+    "cannot declare",
+  );
+  const { url } = await admin.create({
+    size: 2,
+    signed: true,
+    label: "a",
+    clientPort: 4001,
+    foundingWindowMs: 5000,
+  });
+  const { url: bare, key } = readJoinUrl(url);
+  const token = new SignedToken(
+    tokenService(bare, NO_TLS),
+    must(key, () => "not signed"),
+  );
+  const { time = 0, foundUntil } = (await token.read()).descriptor ?? {};
+  expect(foundUntil).toBe(time + 5000);
+
+  await expect(client.resize(url, 3)).rejects.toMatchObject({ code: "incomplete" });
+  const members = [1, 2].map((n) => ({ ...member(n), id: `a${n}`, clientUrls: [], isLearner: false }));
+  const readCluster = () => Promise.resolve({ clusterId: "c1", members, isLeader: true });
+  await reportCluster({ token, readCluster, memory: reportMemory(token.key.token) });
+  await expect(client.resize(bare, 3)).rejects.toMatchObject({ code: "bad_secret" });
+  await expect(client.resize(url, 1)).rejects.toThrow("etcdctl member remove");
+  expect(await client.resize(url, 5)).toEqual({ size: 5, missing: 3 });
+  expect(await admin.show(url)).toMatchObject({ size: 5, label: "a", client_port: 4001 });
+  await expect(client.resize((await admin.create({ size: 1 })).url, 3)).rejects.toThrow("quorate adopt");
+
+  await expect(client.delete(bare)).rejects.toMatchObject({ code: "refused_by_service" });
+  await client.delete(url);
+  await expect(token.read()).rejects.toMatchObject({ code: "token_retired" });
+});
+
+test("no method sends or quotes the secret of a join URL, even of a damaged one", async () => {
+  const seen: string[] = [];
+  const listener = createServer((request, response) => {
+    seen.push(JSON.stringify([request.url, request.headers]));
+    request.on("data", (chunk) => seen.push(String(chunk)));
+    request.on("end", () => response.writeHead(400).end());
+  }).listen(0, "127.0.0.1");
+  onTestFinished(() => void listener.close());
+  await once(listener, "listening");
+  const host = `127.0.0.1:${(listener.address() as AddressInfo).port}`;
+  const [client, key] = [new DiscoveryClient(`http://${host}`, { key: KEY }), new TokenKey()];
+  for (const start of [`http://${host}/`, `${host}/`, ""]) {
+    for (const mark of ["#", "/#", "%23", "\\#", " ", ""]) {
+      const url = `${start}${key.token}${mark}${key.reveal()}`;
+      const results = await Promise.allSettled([
+        ...(["status", "domain", "waitUntilComplete", "show", "delete"] as const).map((name) =>
+          client[name](url),
+        ),
+        client.register(url, member(1)),
+        client.extend(url, 1000),
+        client.resize(url, 3),
+        Promise.resolve().then(() => new DiscoveryClient(url).create({ size: 1, signed: true })),
+      ]);
+      seen.push(inspect(results, { depth: 9 }));
+    }
+  }
+  expect(seen.join()).toContain(`${key.token}?signed`);
+  expect(seen.filter((text) => text.includes(key.reveal()))).toEqual([]);
+});
+
+test("a signed token is not created while the clocks disagree", async () => {
+  const methods: unknown[] = [];
+  const listener = createServer(({ method }, response) => {
+    methods.push(method);
+    response.writeHead(404, { date: new Date(0).toUTCString() }).end('{"cause":"unknown"}');
+  }).listen(0, "127.0.0.1");
+  onTestFinished(() => void listener.close());
+  await once(listener, "listening");
+  const client = new DiscoveryClient(`http://127.0.0.1:${(listener.address() as AddressInfo).port}`);
+  await expect(client.create({ size: 3, signed: true })).rejects.toMatchObject({ code: "wrong_clock" });
+  expect(methods).toEqual(["GET"]);
 });
 
 test("an unreachable service fails a request, but only a signal ends a wait", async () => {

@@ -58,7 +58,7 @@ It prints a join URL, with which \`quorate join\` and \`quorate node\` replace m
 The command only reads the member list, and contacts no member but \`--endpoints\`.
 
 With \`--discovery\`, it reports the members once under that join URL. This restores a lost or deleted token.
-To move a token to another service, change the server in its join URL.
+To move a token to another service, change the server in its join URL. In both cases, repeat the token's \`--label\` and \`--domain\`.
 `;
 
 export const adopt = defineCommand({

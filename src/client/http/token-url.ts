@@ -6,7 +6,7 @@ import { ZonedUrl } from "#wire/client/zoned-url.ts";
 import { MINTED_TOKEN } from "#wire/discovery/minted-token.ts";
 
 /** The secret of a join URL, even if a shell or an editor has damaged the "#". */
-const AFTER_SIGNED_TOKEN = /(?<=(?:^|\/)[0-9a-f]{48})(?:\/?#|[^#]{0,4}[0-9a-f]{64}).*/s;
+const AFTER_SIGNED_TOKEN = /(?<=(?:^|\/)[0-9a-f]{48})(?:\/?#|.{0,4}[0-9a-f]{64}).*/s;
 
 /** Normalizes a discovery URL as etcd does: drops credentials and fragment, and keeps the query. */
 export function parseTokenUrl(text: string): URL {

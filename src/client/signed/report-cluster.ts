@@ -1,5 +1,7 @@
 /** Reports a cluster's members to its signed token. Any number of reporters may run at once. */
 import { hasCode, RefusedError } from "#lib/errors.ts";
+import { shellQuoted } from "#lib/shell-quoted.ts";
+import type { TokenSettings } from "#wire/signed/messages.ts";
 import { type ClusterView, isCurrent, nextReport } from "./next-report.ts";
 import type { ReportMemory } from "./report-memory.ts";
 import type { SignedToken } from "./signed-token.ts";
@@ -40,7 +42,7 @@ export function reportCluster(reporter: Reporter, maySend = true): Promise<"curr
     if (state === undefined) token.checkClock();
     const envelope = token.key.sign({ ...next, time: Date.now() });
     const report = verifyAs("report", token.key.token, envelope);
-    await token.post(envelope).catch(explainLoss);
+    await token.post(envelope).catch((error: unknown) => explainLoss(error, next));
     memory.keep(report);
     return "sent";
   });
@@ -67,12 +69,16 @@ export async function readIfKnown(token: Pick<SignedToken, "read">): Promise<Ver
   }
 }
 
-function explainLoss(cause: unknown): never {
+/** The service takes a token's settings only when it creates the token, so the command must repeat them. */
+function explainLoss(cause: unknown, { label, domain, clientPort }: TokenSettings): never {
   if (!hasCode(cause, "key_required")) throw cause;
+  const flags = Object.entries({ label, domain, "client-port": clientPort })
+    .map(([name, value]) => (value === undefined ? "" : ` --${name} ${shellQuoted(String(value))}`))
+    .join("");
   throw new RefusedError(
     "key_required",
     "the discovery service has lost the token, and needs a key to create it again; " +
-      'run `quorate adopt --discovery "$JOIN_URL" --endpoints URL --access-key-file FILE` once',
+      `run \`quorate adopt --discovery "$JOIN_URL" --endpoints URL --access-key-file FILE${flags}\` once`,
     { cause },
   );
 }

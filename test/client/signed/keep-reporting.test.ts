@@ -181,7 +181,9 @@ test("a service that needs a key for a lost token is explained once, with the co
   const { token, pass, lines } = await start();
   [token.report, token.postFailure] = [undefined, new RefusedError("key_required", "401")];
   await pass(300);
-  expect(lines).toEqual([expect.stringMatching(/quorate adopt --discovery .* --access-key-file/)]);
+  expect(lines).toEqual([
+    expect.stringMatching(/quorate adopt --discovery .* --access-key-file FILE --label team-a`/),
+  ]);
 });
 
 test("a change during an outage is reported afterwards, and only a lasting outage is logged, once", async () => {

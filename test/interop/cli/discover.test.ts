@@ -56,6 +56,22 @@ async function startByDiscover(
   return { name, program, clientUrl, peerUrl, clientPort, peerPort, dataDir };
 }
 
+test("the command in the help does not start etcd if quorate discover fails", async (context) => {
+  const [lab] = openLab(context, etcd34);
+  const [line = ""] =
+    /^ +.*quorate discover \.\.\..*/m.exec(await lab.ok(QUORATE, ["discover", "--help"])) ?? [];
+  const script = line.replace("quorate discover ...", '"$@"').replace(/ etcd --.*/, " echo etcd started");
+  const run = (url: string) =>
+    lab.run("sh", ["-c", script, "sh", QUORATE, ...discoverArgs(url, "a", "http://a:2380")]);
+  const service = await sharedService(lab);
+  expect((await run(await service.newToken("size=1"))).output).toContain("etcd started");
+  const failed = await run(await lab.ok(QUORATE, ["new", "--signed", "--server", service.url]));
+  expect(failed).toMatchObject({
+    code: 1,
+    output: expect.stringMatching(/^quorate: [^#\n]*quorate join[^#\n]*\n$/),
+  });
+});
+
 describe.concurrent.each(ETCDS)("%s", (_name, found) => {
   test("bootstraps with quorate discover, in every output format", async (context) => {
     const [lab, etcd] = openLab(context, found);
