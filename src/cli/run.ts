@@ -65,7 +65,7 @@ export const COMMANDS: CommandLoaders = {
   },
   token: {
     group: "Operate the discovery service",
-    summary: "list, inspect, extend and delete discovery tokens",
+    summary: "list, inspect, extend, resize and delete discovery tokens",
     load: async () => (await import("./commands/token/token.ts")).token,
   },
   backup: {

@@ -188,7 +188,6 @@ type ClientCode =
   | "no_status"
   | "not_a_service"
   | "refused_by_service"
-  | "report_key_bad"
   | "service_unavailable"
   | "size_bad"
   | "size_missing"

@@ -19,6 +19,7 @@ const FLAG_ADVICE: ReadonlyMap<string, string> = new Map([
     "members that run with a join URL report by themselves, and `quorate adopt` creates one",
   ],
   ["discover --take-over", 'use `quorate adopt --discovery "$JOIN_URL" --endpoints URL --yes`'],
+  ["join --cluster-id", "a signed token knows the cluster's ID, and `quorate adopt` creates one"],
   ["token --endpoints", "a resize needs only a join URL, which `quorate adopt` creates"],
 ]);
 

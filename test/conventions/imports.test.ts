@@ -15,7 +15,7 @@ const ROWS: Readonly<Record<string, readonly (readonly string[])[]>> = {
   cli: [["."], ["commands"], ["support"]],
   tools: [["doctor", "up"], ["ctl", "join"], ["."]],
   discovery: [["."], ["http", "v3", "dns"], ["service"], ["registry"], ["config"], ["access"], ["rules"]],
-  client: [["."], ["reports", "signed", "v2", "v3"], ["http", "registration"]],
+  client: [["."], ["signed", "v2", "v3"], ["http", "registration"]],
   node: [
     ["."],
     ["proxy", "replace"],
@@ -29,13 +29,7 @@ const ROWS: Readonly<Record<string, readonly (readonly string[])[]>> = {
   ],
   "node/state": [["."], ["auth", "lease", "mvcc", "v2store"]],
   "node/storage": [["backend"], ["bbolt", "snap", "wal"]],
-  wire: [
-    ["discovery", "report", "signed"],
-    ["etcd"],
-    ["server", "client"],
-    ["grpc"],
-    ["pki", "proto", "web"],
-  ],
+  wire: [["discovery", "signed"], ["etcd"], ["server", "client"], ["grpc"], ["pki", "proto", "web"]],
 };
 
 /** Modules that may import only some of the modules below them. */

@@ -1,8 +1,5 @@
 /** Implements RunningCluster through one connection to one verified member. No call is repeated, here or elsewhere. */
 
-import type { TokenService } from "#client/http/token-service.ts";
-import type { TokenView } from "#client/http/token-status.ts";
-import { reportCluster } from "#client/reports/report-cluster.ts";
 import { must } from "#lib/assert.ts";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import type { EtcdClient } from "#wire/etcd/etcd-client.ts";
@@ -159,13 +156,6 @@ export class EtcdCluster implements RunningCluster {
   async promote(id: bigint, timeoutMs: number): Promise<void> {
     const call = this.#surveyed.call(Cluster.MemberPromote, { id }, { timeoutMs });
     await explained(`cannot promote learner ${formatId(id)}`, call);
-  }
-
-  async report(service: TokenService, credential: string): Promise<TokenView> {
-    return explained(
-      "cannot report the members",
-      reportCluster(service, await this.#connect(), { credential }),
-    );
   }
 
   close(): void {

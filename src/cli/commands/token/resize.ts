@@ -6,7 +6,6 @@ import { withSecret } from "#client/signed/join-url.ts";
 import { secretFrom } from "#client/signed/secret-from.ts";
 import { UsageError } from "#lib/errors.ts";
 import { SECRET_FLAGS } from "#lib/flags/secret-flags.ts";
-import { hideSecrets } from "#lib/hide-secrets.ts";
 import { plural } from "#lib/plural.ts";
 
 const HELP = `quorate token resize: let more machines join a running cluster
@@ -25,7 +24,7 @@ export const resize = defineCommand({
   async run(values, [url = "", given = ""]) {
     if (!/^[1-9]\d{0,8}$/.test(given))
       throw new UsageError(
-        `the size is ${JSON.stringify(hideSecrets(given))}; expected a join URL and a number of members, such as 5`,
+        `the size is ${JSON.stringify(given)}; expected a join URL and a number of members, such as 5`,
       );
     const client = serviceClient({
       ...values,
