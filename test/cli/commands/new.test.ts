@@ -15,9 +15,11 @@ async function against(
   const asked: string[] = [];
   const { url, close } = await serveHttp((request, response) => {
     // Like discovery.etcd.io, this service has no DNS.
-    if (request.method === "GET") return void response.end("{}");
-    asked.push(`${request.method} ${request.url}`);
-    answer(request, response);
+    if (request.method === "GET") response.end("{}");
+    else {
+      asked.push(`${request.method} ${request.url}`);
+      answer(request, response);
+    }
   });
   try {
     return { ...(await quorate(["new", "--server", url, ...args])), asked };

@@ -154,9 +154,9 @@ describe("reading the registry", () => {
   test("lists all clusters from one snapshot, without tombstones", async () => {
     const { registry, peer } = await open();
     await retire(registry, (await mint(registry)).token);
-    const minted = await Promise.all(upTo(212).map(() => mint(registry)));
-    const byKey = minted.toSorted((a, b) => keyOfToken(a.token).localeCompare(keyOfToken(b.token)));
-    const many = byStore({ sqlite: minted, etcd: byKey });
+    const made = await Promise.all(upTo(212).map(() => mint(registry)));
+    const byKey = made.toSorted((a, b) => keyOfToken(a.token).localeCompare(keyOfToken(b.token)));
+    const many = byStore({ sqlite: made, etcd: byKey });
     const [changed, deleted] = many.slice(-2) as [Cluster, Cluster];
     const seen: Cluster[] = [];
     for await (const cluster of peer.all())

@@ -32,12 +32,10 @@ test("new and discover work with mutual TLS, and explain a missing CA or certifi
   const token = await quorate(lab, "new", "--server", url, "--size", "3", ...known);
   expect(token).toEqual({
     code: 0,
-    output: expect.stringMatching(
-      new RegExp(`^${url}/[0-9a-f]{32}\\nquorate: DNS domain: dns[0-9a-f]{32}\\.discovery\\.internal$`),
-    ) as string,
+    output: expect.stringMatching(new RegExp(`^${url}/[0-9a-f]{32}$`)) as string,
   });
   const alone = await quorate(lab, "new", "--server", url, "--size", "1", ...known);
-  const one = /^https:\S+$/m.exec(alone.output)?.[0] ?? "";
+  const one = alone.output.split("\n").at(-1) ?? "";
   const member = ["--discovery", one, "--name", "a", "--peer-urls", "https://10.0.0.1:2380"];
   const printed = await quorate(lab, "discover", ...member, ...known);
   expect(printed.code).toBe(0);

@@ -65,7 +65,7 @@ test("the command in the help does not start etcd if quorate discover fails", as
     lab.run("sh", ["-c", script, "sh", QUORATE, ...discoverArgs(url, "a", "http://a:2380")]);
   const service = await sharedService(lab);
   expect((await run(await service.newToken("size=1"))).output).toContain("etcd started");
-  const failed = await run(await lab.ok(QUORATE, ["new", "--signed", "--server", service.url]));
+  const failed = await run(await service.newSignedToken());
   expect(failed).toMatchObject({
     code: 1,
     output: expect.stringMatching(/^quorate: [^#\n]*quorate join[^#\n]*\n$/),

@@ -22,7 +22,7 @@ const commandLines = (): string[] => readdirSync("/proc").map((pid) => readOrEmp
 test("a join URL founds a cluster, replaces a member and starts a proxy, and its secret appears nowhere", async (context) => {
   const [lab, etcd] = openLab(context, etcd35);
   const service = await Quorate.start(lab);
-  const joinUrl = await lab.ok(QUORATE, ["new", "--signed", "--size=3", "--server", service.url]);
+  const joinUrl = await service.newSignedToken(3);
   const [url = "", secret = ""] = joinUrl.split("#");
   const [secretFile, configFile] = [join(lab.dir, "secret"), join(lab.dir, "etcd.yaml")];
   const as = (...command: string[]): EtcdBinaries => ({ ...etcd, etcd: QUORATE, command });

@@ -79,7 +79,7 @@ test.concurrent.for(ETCDS)(
   async ([, found], context) => {
     const [lab, etcd] = openLab(context, found);
     const service = await Quorate.start(lab);
-    const joinUrl = await lab.ok(QUORATE, ["new", "--signed", "--size=1", `--server=${service.url}`]);
+    const joinUrl = await service.newSignedToken(1);
     const url = joinUrl.replace(/#.*/s, "");
     for (const [at, discovery] of [joinUrl, url, `${service.url}/${new TokenKey().token}`].entries()) {
       const { program } = await startMember(lab, etcd, { name: `m${at}`, flags: ["--discovery", discovery] });

@@ -79,7 +79,8 @@ export class Quorate {
     const { place, tls } = this.#options;
     const trust = tls === undefined ? [] : ["--cacert", tls.ca];
     const args = ["new", "--signed", `--size=${size}`, `--server=${this.url}`, ...trust];
-    return this.#lab.ok(QUORATE, args, { place });
+    // Notes on standard error surround the URL.
+    return /^http\S+$/m.exec(await this.#lab.ok(QUORATE, args, { place }))?.[0] ?? "";
   }
 
   /** Prepares a token of the caller's choice, as etcd guides do with another etcd. @returns the discovery URL. */

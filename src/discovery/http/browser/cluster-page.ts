@@ -313,11 +313,11 @@ function removalOf({ cluster, discoveryUrl, isProtected }: ClusterView): Markup 
 
 function namesOf({ domain, records }: ClusterView): Markup | undefined {
   const services = records.flatMap((set) => (set.type === "SRV" ? [set] : []));
-  const name = domain === undefined ? undefined : copyable(domain, "Copy the DNS domain");
-  if (services.length === 0) return name;
+  const origin = domain === undefined ? undefined : copyable(domain, "Copy the DNS domain");
+  if (services.length === 0) return origin;
   // Short names come first, which puts a cluster's own domain before its generated names.
   services.sort((a, b) => a.name.length - b.name.length);
-  return html`${name}<dl class="records" tabindex="0">${services.map(
+  return html`${origin}<dl class="records" tabindex="0">${services.map(
     ({ name, data }) =>
       html`<dt>${name}</dt>${fitting(data, ({ target }) => target).map(({ target, port }) => html`<dd>${target}:${port}</dd>`)}`,
   )}</dl>`;
