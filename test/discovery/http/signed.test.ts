@@ -6,6 +6,7 @@ import { bearer } from "#client/http/token-service.ts";
 import { clusterRecords } from "#discovery/dns/cluster-records.ts";
 import { tokenSummary } from "#discovery/http/token-summary.ts";
 import type { Token } from "#discovery/rules/cluster.ts";
+import { hashedLabelOf } from "#discovery/rules/dns-label.ts";
 import { temporaryFolder } from "#test/support/temporary-folder.ts";
 import type { TokenStatus } from "#wire/discovery/token-status.ts";
 import { CLOCK_SKEW_MAX_MS, type Envelope, type SignedState } from "#wire/signed/messages.ts";
@@ -308,8 +309,19 @@ test("the page of a signed token offers only quorate's commands, at every stage"
     expect(await page()).toMatch(
       /quorate join --discovery "\$JOIN_URL" -- etcd --name[^]*quorate node --name/,
     );
-    expect(await page()).not.toMatch(/(?<!-- )etcd --|--discovery(?:-| [^"])|-X DELETE|\/new\?/);
+    expect(await page()).not.toMatch(/(?<!-- )etcd --|--discovery(?:-| [^"])|-X DELETE|\/new/);
   }
+});
+
+test("a signed token's DNS name finds it again after a deletion and an adoption", async () => {
+  const { key, send, discovery, clock, now } = await open();
+  const find = async () => (await discovery.findByLabel(hashedLabelOf(key.token) ?? ""))?.size;
+  await send(descriptor(now));
+  expect([await find(), await discovery.findByLabel(key.token)]).toEqual([3, undefined]);
+  await send({ purpose: "deletion", time: now });
+  expect(await find()).toBeUndefined();
+  await send(descriptor(++clock.now, { size: 5, foundUntil: 0 }));
+  expect(await find()).toBe(5);
 });
 
 test("the page, the admin list and DNS show the members of the latest report", async () => {

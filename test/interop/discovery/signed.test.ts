@@ -33,8 +33,8 @@ test("DNS finds the current member after a full replacement", async (context) =>
   await founder.program.says(READY);
   const adopt = (endpoint: string, ...flags: string[]) =>
     lab.ok(QUORATE, ["adopt", "--endpoints", endpoint, ...flags]);
-  const joinUrl = await adopt(founder.clientUrl, `--server=${service.url}`, "--domain=example.test");
-  const url = joinUrl.replace(/#.*/s, "");
+  const printed = await adopt(founder.clientUrl, `--server=${service.url}`, "--domain=example.test");
+  const [joinUrl = "", url = ""] = /^(http\S+)#\w+$/m.exec(printed) ?? [];
   const founderId = (await service.status(url)).members[0]?.id ?? "";
 
   const peerPort = await freePort();

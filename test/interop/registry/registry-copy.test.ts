@@ -153,12 +153,12 @@ test("real members keep waiting while the registry moves to etcd and back, and a
   await allReady(members);
   for (const member of members) expect(await memberNames(lab, etcd, member)).toEqual(["a", "b", "c"]);
   expect((await lookUp("_etcd-server._tcp.a.example.test", "SRV")).split("\n")).toHaveLength(3);
-  const joinUrl = await lab.ok(QUORATE, [
+  const printed = await lab.ok(QUORATE, [
     "adopt",
     `--server=${service.url}`,
     `--endpoints=${members[0]?.clientUrl}`,
   ]);
-  const signedUrl = joinUrl.replace(/#.*/s, "");
+  const signedUrl = /^http\S+(?=#)/m.exec(printed)?.[0] ?? "";
   const show = () => Promise.all([service.status(signedUrl), service.curl("--fail", `${signedUrl}?signed`)]);
   const reported = await show();
   expect(await copy("back", "live", "--live")).toContain("5 tokens, 4 members");
