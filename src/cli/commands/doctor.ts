@@ -1,6 +1,9 @@
 /** `quorate doctor`: explains why a cluster does not form or is unhealthy, and how to fix it. */
+
+import { secretFrom } from "#client/signed/secret-from.ts";
 import { boolean, duration, text } from "#lib/flags/flags.ts";
 import { NAME_SERVER_FLAGS } from "#lib/flags/name-server-flag.ts";
+import { SECRET_FLAGS } from "#lib/flags/secret-flags.ts";
 import { diagnose } from "#tools/doctor/diagnose.ts";
 import { countOf, describeReport, isHealthy } from "#tools/doctor/report.ts";
 import { readSubject } from "#tools/doctor/subject.ts";
@@ -12,6 +15,7 @@ const FLAGS = {
     json: boolean("print the report as JSON"),
     timeout: duration("timeout for each request", "5s", 100, 600_000),
   },
+  "Signed token": SECRET_FLAGS,
   ...NAME_SERVER_FLAGS,
   TLS: {
     cacert: text(
@@ -30,7 +34,7 @@ Usage: quorate doctor [FLAGS] [TARGET…] [-- ETCD COMMAND LINE]
 
 A TARGET is one of:
 
-  http://10.0.1.5:8087/d1f3…          a discovery URL
+  http://10.0.1.5:8087/d1f3…          a discovery URL, or a join URL with or without its secret
   example.com                         a --discovery-srv domain
   http://10.0.1.11:2379,…             client URLs of members
   /var/lib/etcd                       a data directory
@@ -59,6 +63,7 @@ export const doctor = defineCommand({
       tls,
       timeoutMs,
       nameServers: values.nameServer,
+      secret: secretFrom(values.secretFile),
     });
     process.stdout.write(
       json

@@ -20,8 +20,8 @@ const CAUSE_LENGTH_MAX = 400;
  * Each request can throw an EnvironmentError if a retry may help, or a RefusedError: `token_unknown`, `token_retired`
  * (deleted), `bad_signature`, `not_a_service`, and for a change also `key_required`, `report_stale` or `refused_by_service`.
  */
-export class SignedToken {
-  readonly key: TokenKey;
+export class SignedToken<Key extends Pick<TokenKey, "token" | "sign"> = TokenKey> {
+  readonly key: Key;
   /** The pause that the last response asked for with Retry-After, or 0. It has no upper limit. */
   retryAfterMs = 0;
   readonly #service: TokenService;
@@ -29,7 +29,7 @@ export class SignedToken {
   #aheadMs = 0;
 
   /** @param service Its URL is the token's, and its key is a creation key. */
-  constructor(service: TokenService, key: TokenKey) {
+  constructor(service: TokenService, key: Key) {
     this.#service = service;
     this.key = key;
   }

@@ -17,8 +17,6 @@ import { LOCK_TTL_SECONDS } from "./replacement.ts";
 import type { Admission, JoinLock, RunningCluster, Survey } from "./survey.ts";
 import { isSame, peerUrlsOf, verifyMember } from "./verify-member.ts";
 
-export { peerUrlsOf };
-
 const CALL_TIMEOUT_MS = 5000;
 const UNREACHABLE = "the cluster has no quorum, or is unreachable";
 const CALL = { timeoutMs: CALL_TIMEOUT_MS };

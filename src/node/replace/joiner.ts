@@ -13,13 +13,14 @@ import { nonceMark } from "../bootstrap/registration-mark.ts";
 import type { NodeConfig } from "../config/node-config.ts";
 import { type ClusterAccess, type Credentials, clusterAccess } from "./cluster-access.ts";
 import { decideJoin, describeMember, type JoinDecision, labelOf, type Newcomer } from "./decide-join.ts";
-import { EtcdCluster, peerUrlsOf } from "./etcd-cluster.ts";
+import { EtcdCluster } from "./etcd-cluster.ts";
 import { existingCluster } from "./existing-cluster.ts";
 import { Founding } from "./founding.ts";
 import { PeerProbe } from "./peer-probe.ts";
 import { type Entry, POLL_MS, Replacement } from "./replacement.ts";
 import { signedTokenOf } from "./signed-token-of.ts";
 import type { Admission } from "./survey.ts";
+import { peerUrlsOf } from "./verify-member.ts";
 import type { JoinClock } from "./wait-log.ts";
 
 export interface JoinerOptions {

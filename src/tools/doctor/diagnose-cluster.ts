@@ -5,6 +5,8 @@ import { systemResolver } from "#lib/resolver.ts";
 import { differenceOfUrls } from "#node/bootstrap/same-urls.ts";
 import type { NodeConfig } from "#node/config/node-config.ts";
 import type { Member } from "#node/membership/member.ts";
+import type { RemoteCluster } from "#node/peer/cluster-http.ts";
+import { isSame } from "#node/replace/verify-member.ts";
 import type { ClientTls, TlsFiles } from "#wire/pki/tls.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import type { DiskFacts } from "./ask/disk.ts";
@@ -15,7 +17,9 @@ import { error, type Finding, moveAway, type ReportSection, unchecked } from "./
 import { type AdvertisedMember, hostOf } from "./hosts.ts";
 import { type DnsFacts, judgeDns, recordsOf } from "./judge/dns.ts";
 import { judgeHealth } from "./judge/health.ts";
+import { judgeListing, type Listing } from "./judge/listing.ts";
 import { judgePeers } from "./judge/peers.ts";
+import { judgeSignedToken, type SignedFacts } from "./judge/signed-token.ts";
 import { type ExaminedMember, judgeToken, type TokenFacts, type TokenUse } from "./judge/token.ts";
 import { listedMembers, tryJoin } from "./try/bootstrap.ts";
 
@@ -26,6 +30,8 @@ export interface DiagnoseOptions {
   readonly timeoutMs: number;
   /** `--name-server`, or the setting of the examined member. */
   readonly nameServers?: readonly HostPort[];
+  /** Doctor's own `--secret-file` or variable, for a signed token that is named without its secret. */
+  readonly secret?: string | undefined;
 }
 
 /** The codes under which a finding about a member's peer URL recurs for its client URL. */
@@ -42,21 +48,43 @@ export interface Founders {
   readonly peers: readonly PeerAddress[];
   /** True while some founding members have not registered. */
   readonly isIncomplete: boolean;
+  /** What a complete token says about its cluster. */
+  readonly listing?: Listing | undefined;
 }
 
 export function diagnoseToken(
   what: string,
-  facts: TokenFacts,
+  facts: TokenFacts | SignedFacts,
   self: ExaminedMember | undefined,
   use: TokenUse,
 ): Founders & { readonly section: ReportSection } {
-  const section = judgeToken(what, facts, self, use);
-  if (facts.type !== "found") return { section, peers: [], isIncomplete: true };
-  const members = facts.values.slice(0, Number(facts.size));
+  const section =
+    facts.type === "signed" ? judgeSignedToken(what, facts, self) : judgeToken(what, facts, self, use);
+  if (facts.type === "found") {
+    const values = facts.values.slice(0, Number(facts.size));
+    const members = values.flatMap(listedMembers);
+    const isIncomplete = values.length < Number(facts.size);
+    const listing = facts.service?.founders ?? {
+      clusterId: undefined,
+      members: members.map(({ name, urls }) => ({ name, peerUrls: urls })),
+    };
+    return {
+      section,
+      peers: peerAddressesOf(members),
+      isIncomplete,
+      listing: isIncomplete ? undefined : listing,
+    };
+  }
+  if (facts.type !== "signed" || facts.state instanceof Error)
+    return { section, peers: [], isIncomplete: true };
+  const { descriptor, registrations, report } = facts.state;
   return {
     section,
-    peers: peerAddressesOf(members.flatMap(listedMembers)),
-    isIncomplete: members.length < Number(facts.size),
+    peers: peerAddressesOf(
+      (report?.members ?? registrations).map(({ name, peerUrls }) => ({ name, urls: peerUrls })),
+    ),
+    isIncomplete: report === undefined && registrations.length !== descriptor?.size,
+    listing: report,
   };
 }
 
@@ -90,7 +118,7 @@ interface Context {
 
 /** Examines the peers, and then the health of their cluster. */
 export async function diagnosePeers(
-  { peers: known, isIncomplete }: Founders,
+  { peers: known, isIncomplete, listing }: Founders,
   context: Context,
   { timeoutMs }: DiagnoseOptions,
 ): Promise<readonly ReportSection[]> {
@@ -105,7 +133,7 @@ export async function diagnosePeers(
     );
   let peers = await askAll(known);
   // A running cluster's member list is more current than the list that founded it.
-  const running = peers.find(({ answer }) => answer !== undefined)?.answer;
+  const running = likeliestCluster(peers, listing);
   // This flag is for the case that the other members are lost.
   if (config?.forceNewCluster === true && disk?.identity !== undefined && isStopped && running === undefined)
     return [];
@@ -143,15 +171,16 @@ export async function diagnosePeers(
     config !== undefined &&
     running !== undefined &&
     judged.findings.every(({ code }) => code !== "clusters_differ");
+  const reachable = new Set(peers.filter(({ answer }) => answer !== undefined).map(({ url }) => url));
   const section = {
     ...judged,
     findings: [
       ...(isJoining ? await tryJoin(config, running) : []),
       ...judgeIdentity(context, members, peers, own),
       ...judged.findings,
+      ...(listing === undefined || running === undefined ? [] : judgeListing(listing, running, reachable)),
     ],
   };
-  const reachable = new Set(peers.filter(({ answer }) => answer !== undefined).map(({ url }) => url));
   const endpoints = members
     .filter(({ peerUrls }) => peerUrls.some((url) => reachable.has(url)))
     .flatMap(({ clientUrls }) => clientUrls.slice(0, 1));
@@ -166,6 +195,19 @@ export async function diagnosePeers(
   const reported = new Set(section.findings.map(({ code }) => CLIENT_URL_CODES[code] ?? ""));
   const findings = health.findings.filter(({ code }) => !reported.has(code) && code !== "peer_port_closed");
   return [section, { ...health, findings }];
+}
+
+/** A former member's address may answer with an old list, or for another cluster. */
+function likeliestCluster(
+  peers: readonly PeerFacts[],
+  listing: Listing | undefined,
+): RemoteCluster | undefined {
+  const all = peers.flatMap(({ answer }) => answer ?? []);
+  const own = all.filter(({ clusterId }) => formatId(clusterId) === listing?.clusterId);
+  const answers = own.length > 0 ? own : all;
+  const votes = ({ members }: RemoteCluster): number =>
+    answers.filter((each) => isSame(each.members, members)).length;
+  return answers.toSorted((a, b) => votes(b) - votes(a))[0];
 }
 
 export const peerAddressesOf = (members: readonly AdvertisedMember[]): readonly PeerAddress[] =>

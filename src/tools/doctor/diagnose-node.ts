@@ -1,7 +1,11 @@
 /** Examines one member in the order of its start, so that a cause is reported before its effects. */
+import { tokenIn } from "#client/http/token-url.ts";
 import { registrationOf } from "#node/bootstrap/bootstrap.ts";
+import { nonceMark } from "#node/bootstrap/registration-mark.ts";
 import { usesAddresses, withAddress } from "#node/bootstrap/srv-members.ts";
 import type { NodeConfig } from "#node/config/node-config.ts";
+import { memberId } from "#wire/proto/member-id.ts";
+import { SIGNED_TOKEN } from "#wire/signed/messages.ts";
 import { askDisk, type DiskFacts } from "./ask/disk.ts";
 import { askTokenV3 } from "./ask/token.ts";
 import { askTokenAsMember } from "./ask/token-as-member.ts";
@@ -28,6 +32,7 @@ import { tryDatabase } from "./try/database.ts";
 import { tryFiles, withLocalPaths } from "./try/files.ts";
 import { tryJoiner } from "./try/joiner.ts";
 import { type MemberState, tryListen } from "./try/listen.ts";
+import { tryMemberSecret } from "./try/secret.ts";
 import { tryWildcard } from "./try/wildcard.ts";
 
 const RUN_THERE =
@@ -47,7 +52,7 @@ export async function diagnoseNode(
   );
   const disk = isVisible ? askDisk(config) : undefined;
   const hasLog = disk?.identity !== undefined || disk?.damage !== undefined;
-  const isRegistered = isVisible && registrationOf(config).exists();
+  const isRegistered = isVisible && hasRegistered(config);
   // A former proxy that may replace a member decides again at each start.
   const staysProxy = disk?.kind === "proxy" && !config.discoveryReplace;
   const isProxy = staysProxy || disk?.kind === "both" || (disk?.kind !== "member" && config.proxy !== "off");
@@ -62,8 +67,11 @@ export async function diagnoseNode(
       ? undefined
       : { name: config.name, urls: config.advertisePeerUrls, mayReturn: hasLog || isRegistered || isUnknown };
   const found = await diagnoseFounders(config, launch, self, hasLog ? disk : undefined, options);
+  const secret = tryMemberSecret(given, launch);
   const settings = [
     ...findings,
+    // A member with data starts without its secret, but cannot report.
+    ...secret,
     ...(hasLog ? [] : await tryFirstStart(config, site, isProxy)),
     ...(hasLog || isProxy ? [] : [...judgeNetwork(config, site), ...judgeAgreement(config, earlier)]),
     ...files.findings,
@@ -82,7 +90,12 @@ export async function diagnoseNode(
   const { peer: tls, client: clientTls } = files.tls;
   const context = { tls, clientTls, config, disk, isNew, isStopped: listen.isStopped };
   const isJoining =
-    config.discoveryReplace && self !== undefined && !hasLog && !isUnknown && !found.isIncomplete;
+    config.discoveryReplace &&
+    secret.length === 0 &&
+    self !== undefined &&
+    !hasLog &&
+    !isUnknown &&
+    !found.isIncomplete;
   return [
     { ...flags, seen: origin === "" ? flags.seen : `${flags.seen} (${origin})`, findings: settings },
     diagnoseDisk(config, launch, disk, found, listen.isStopped),
@@ -93,6 +106,12 @@ export async function diagnoseNode(
       ? await diagnosePeers(hasLog ? withStoredPeers(found, config, disk) : found, context, options)
       : []),
   ];
+}
+
+function hasRegistered(config: NodeConfig): boolean {
+  const token = tokenIn(config.discovery);
+  if (!SIGNED_TOKEN.test(token)) return registrationOf(config).exists();
+  return nonceMark(config.dataDir, token, memberId(config.advertisePeerUrls, token)).read() !== undefined;
 }
 
 function diagnoseDisk(
@@ -209,11 +228,12 @@ async function diagnoseFounders(
     }
     found = diagnoseToken(token, facts, self, {
       usedDataDirs: data === undefined ? [] : [data.dataDir],
-      replacesMembers: config.discoveryReplace,
       isForNewMachines: site.network === "remote" && self === undefined && config.proxy === "off",
     });
   }
   const { section } = found;
+  // A signed token matters for as long as its cluster lives.
+  if (config.discoveryReplace) return data === undefined ? found : { ...found, isIncomplete: false };
   if (
     data === undefined ||
     section === undefined ||

@@ -1,7 +1,10 @@
 /** Examines everything that the user named, and puts the report together. */
 
+import { tokenIn } from "#client/http/token-url.ts";
+import { hideSecrets } from "#lib/hide-secrets.ts";
 import { useNameServers } from "#lib/resolver.ts";
 import { openTlsFiles } from "#wire/pki/open-tls-files.ts";
+import { SIGNED_TOKEN } from "#wire/signed/messages.ts";
 import { askDisk } from "./ask/disk.ts";
 import { askHealth } from "./ask/health.ts";
 import { askToken } from "./ask/token.ts";
@@ -19,6 +22,7 @@ import { judgeHealth } from "./judge/health.ts";
 import { listProcesses } from "./processes.ts";
 import type { Subject } from "./subject.ts";
 import { tryDatabase } from "./try/database.ts";
+import { trySecret } from "./try/secret.ts";
 
 /** etcd's default. */
 const ELECTION_MS = 1000;
@@ -57,15 +61,29 @@ export async function diagnose(
     });
     if (disk.identity !== undefined) usedDataDirs.push(dataDir);
   }
-  for (const url of subject.tokenUrls)
-    await follow(
-      diagnoseToken(url, await askToken(url, options.tls, options.timeoutMs), undefined, { usedDataDirs }),
-    );
+  for (const text of subject.tokenUrls) {
+    const [url = ""] = text.split("#");
+    const found = diagnoseToken(url, await askToken(url, options.tls, options.timeoutMs), undefined, {
+      usedDataDirs,
+    });
+    const hasSecret = text !== url || (options.secret !== undefined && SIGNED_TOKEN.test(tokenIn(url)));
+    const findings = [...(hasSecret ? trySecret(text, () => options.secret) : []), ...found.section.findings];
+    await follow({ ...found, section: { ...found.section, findings } });
+  }
   for (const domain of subject.domains)
     await follow(await diagnoseDns({ domain, suffix: "" }, undefined, options));
   if (subject.endpoints.length > 0) {
     const health = await askHealth(subject.endpoints, tls, options.timeoutMs);
     sections.push(judgeHealth({ ...health, now: new Date(), isAutoTls: false }));
   }
-  return sections.map((section) => ({ ...section, findings: likeliestFirst(section.findings) }));
+  // Any message that quotes a setting may quote a join URL.
+  return sections.map(({ name, seen, findings }) => ({
+    name,
+    seen: hideSecrets(seen),
+    findings: likeliestFirst(findings).map((each) => ({
+      ...each,
+      what: hideSecrets(each.what),
+      fix: hideSecrets(each.fix),
+    })),
+  }));
 }

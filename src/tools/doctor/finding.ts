@@ -25,9 +25,17 @@ export const error: CreateFinding = (code, what, fix) => ({ code, severity: "err
 export const warning: CreateFinding = (code, what, fix) => ({ code, severity: "warning", what, fix });
 export const unchecked: CreateFinding = (code, what, fix) => ({ code, severity: "unchecked", what, fix });
 
+/** Splits one of quorate's own messages, which has its advice after the last semicolon. */
+export function errorFrom(code: string, message: string): Finding {
+  const [, what = message, fix = "see `quorate docs troubleshoot/errors`"] =
+    /^(.*); (.*)$/s.exec(message) ?? [];
+  return error(code, what, fix);
+}
+
 /** These errors usually follow from another one. */
 const EFFECTS: ReadonlySet<string> = new Set([
   "token_incomplete",
+  "token_unreported",
   "peer_refused",
   "peer_mute",
   "no_leader",

@@ -6,6 +6,7 @@ import { existsSync, statSync } from "node:fs";
 import { isIP } from "node:net";
 import { UsageError } from "#lib/errors.ts";
 import type { Environment } from "#lib/flags/parse.ts";
+import { hideSecrets } from "#lib/hide-secrets.ts";
 import { HERE, invocationOf, type Launch } from "./files/launch.ts";
 import { readLaunches } from "./files/read-launches.ts";
 import { error } from "./finding.ts";
@@ -47,7 +48,7 @@ export function readSubject(
       continue;
     }
     if (/^[^:]*(?:\/|\.(?:ya?ml|json|conf|env)$)/.test(arg))
-      throw new UsageError(`${arg} does not exist, or you do not have access to it`);
+      throw new UsageError(`${hideSecrets(arg)} does not exist, or you do not have access to it`);
     for (const part of arg.split(",").map((each) => each.trim())) {
       if (/^https?:\/\/[^/]+\/./.test(part)) subject.tokenUrls.push(part);
       else if (/^https?:\/\/[^/]+\/?$/.test(part)) subject.endpoints.push(part.replace(/\/$/, ""));
@@ -56,7 +57,7 @@ export function readSubject(
       else if (/^[\w-]+(?:\.[\w-]+)+\.?$/.test(part)) subject.domains.push(part);
       else {
         throw new UsageError(
-          `${JSON.stringify(part)} is not a discovery URL, domain, endpoint (http://HOST:PORT), directory or file; ` +
+          `${JSON.stringify(hideSecrets(part))} is not a discovery URL, domain, endpoint (http://HOST:PORT), directory or file; ` +
             "put a member's command line after --, as in `quorate doctor -- etcd --name infra1 …`",
         );
       }
@@ -79,7 +80,7 @@ function launchOfCommand(command: readonly string[], environment: Environment): 
   const invocation = invocationOf(command, environment);
   if (invocation === undefined && first === -1 && command.length > 0)
     throw new UsageError(
-      `expected etcd's command line after --, without quotes around it, but got ${JSON.stringify(command.join(" "))}`,
+      `expected etcd's command line after --, without quotes around it, but got ${JSON.stringify(hideSecrets(command.join(" ")))}`,
     );
   return {
     program: undefined,

@@ -3,8 +3,9 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { readSubject } from "#tools/doctor/subject.ts";
 
-const URL = "https://discovery.example.com/TOKEN";
-const JOINING = { discovery: URL, discoveryReplace: true };
+const TOKEN_URL = "https://discovery.example.com/TOKEN";
+const URL = `${TOKEN_URL}#SECRET`;
+const JOINING = { discovery: TOKEN_URL, discoveryReplace: true };
 
 test.each([
   [`quorate join --discovery ${URL} -- etcd`, {}],
@@ -31,5 +32,7 @@ test.each([
 
 test("doctor finds the quorate join unit in deploy/cloud-init/user-data.yaml", () => {
   const file = join(import.meta.dirname, "../../../deploy/cloud-init/user-data.yaml");
-  expect(readSubject([file], undefined, {}).nodes).toMatchObject([{ config: JOINING, findings: [] }]);
+  expect(readSubject([file], undefined, {}).nodes).toMatchObject([
+    { launch: { joinArgv: expect.any(Array) as unknown }, config: { discovery: TOKEN_URL }, findings: [] },
+  ]);
 });

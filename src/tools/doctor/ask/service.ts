@@ -40,7 +40,19 @@ export async function askService(token: TokenService, spelling: string): Promise
       state,
       reason,
       label: textAt(parsed, "label"),
-      wantedSize: Number(textAt(parsed, "size")) || 0,
+      founders:
+        textAt(parsed, "cluster_id") === ""
+          ? undefined
+          : {
+              clusterId: textAt(parsed, "cluster_id"),
+              members: listAt(parsed, "members")
+                .filter((each) => textAt(each, "role") === "member")
+                .map((each) => ({
+                  id: textAt(each, "id"),
+                  name: textAt(each, "name"),
+                  peerUrls: textsAt(each, "peer_urls"),
+                })),
+            },
       refusals: openRefusals(parsed),
       otherSpelling,
     };
@@ -64,7 +76,7 @@ function openRefusals(status: unknown): readonly StatusRefusal[] {
     }))
     .filter(
       ({ time, name }) =>
-        time >= (textAt(status, "report", "time") || completedAt) &&
+        time >= (textAt(status, "signed", "reported_at") || completedAt) &&
         !members.some((member) => textAt(member, "name") === name && textAt(member, "registered_at") > time),
     );
 }

@@ -5,7 +5,6 @@ import type { NodeConfig } from "#node/config/node-config.ts";
 import { NO_TLS, type TlsFiles } from "#wire/pki/tls.ts";
 import type { DiagnoseOptions } from "../diagnose-cluster.ts";
 import type { Launch } from "../files/launch.ts";
-import type { TokenFacts } from "../judge/token.ts";
 import { readWrapper, serviceTlsOf } from "../read-wrapper.ts";
 import { askToken } from "./token.ts";
 
@@ -21,9 +20,10 @@ export async function askTokenAsMember(
   { discovery, discoveryProxy }: NodeConfig,
   launch: Launch,
   { tls, timeoutMs }: DiagnoseOptions,
-): Promise<TokenFacts> {
+): ReturnType<typeof askToken> {
   const { site, environment, program, origin } = launch;
-  const ask = (files: TlsFiles): Promise<TokenFacts> => askToken(discovery, files, timeoutMs, discoveryProxy);
+  const ask = (files: TlsFiles): ReturnType<typeof askToken> =>
+    askToken(discovery, files, timeoutMs, discoveryProxy);
   const wrapper = readWrapper(launch);
   if (wrapper?.discoveryCacert || wrapper?.discoveryCert) return ask(serviceTlsOf(launch));
   const { SSL_CERT_FILE: file, SSL_CERT_DIR: folders = SYSTEM_FOLDER } = environment;

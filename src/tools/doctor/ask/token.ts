@@ -1,6 +1,7 @@
 /** Reads a token from a discovery service without registering. */
 
 import { type TokenService, tokenService } from "#client/http/token-service.ts";
+import { tokenIn } from "#client/http/token-url.ts";
 import { readV2 } from "#client/v2/requests.ts";
 import { ErrorCode, type Failure } from "#client/v2/response.ts";
 import type { DiscoveryV3Config } from "#client/v3/config.ts";
@@ -12,11 +13,14 @@ import { ZonedUrl } from "#wire/client/zoned-url.ts";
 import { openTlsFiles } from "#wire/pki/open-tls-files.ts";
 import type { TlsFiles } from "#wire/pki/tls.ts";
 import { Code, RpcError } from "#wire/proto/rpc-error.ts";
+import { SIGNED_TOKEN } from "#wire/signed/messages.ts";
 import { UNKNOWN_AUTHORITY } from "../judge/certificate.ts";
 import type { ServiceFacts } from "../judge/service.ts";
+import type { SignedFacts } from "../judge/signed-token.ts";
 import type { Obstacle, TokenFacts } from "../judge/token.ts";
 import { expectedFailure } from "../node-messages.ts";
 import { askService } from "./service.ts";
+import { askSignedToken } from "./signed-token.ts";
 
 /** @param proxy The value of `--discovery-proxy`. */
 export async function askToken(
@@ -24,7 +28,7 @@ export async function askToken(
   tls: TlsFiles,
   timeoutMs: number,
   proxy = "",
-): Promise<TokenFacts> {
+): Promise<TokenFacts | SignedFacts> {
   let token: TokenService;
   try {
     token = { ...tokenService(tokenUrl, tls, proxy), timeoutMs };
@@ -33,6 +37,13 @@ export async function askToken(
   }
   if (/^\/new\/?$/.test(token.url.pathname))
     return { type: "invalid", reason: `${tokenUrl} creates tokens and is not a discovery URL` };
+  const name = tokenIn(tokenUrl);
+  if (SIGNED_TOKEN.test(name))
+    return askSignedToken(token, name).catch(async (failure: unknown) => ({
+      type: "unreachable",
+      reason: expectedFailure(failure).message,
+      obstacle: await obstacleAt(token.url, tls, timeoutMs),
+    }));
   const answer = await readV2(token);
   if (answer.type === "listing") {
     const values = answer.members.map(({ value }) => value);

@@ -127,6 +127,7 @@ export function expandSpecifiers({ name }: Unit, text: string): string {
     L: "/var/log",
     C: "/var/cache",
     t: "/run",
+    d: `/run/credentials/${name}`,
   };
   return text.replaceAll(/%([%a-z\d])/gi, (all, letter: string) => {
     const value =

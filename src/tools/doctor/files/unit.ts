@@ -112,6 +112,8 @@ function environmentOf(unit: Unit, files: FileTree, findings: Finding[]): Enviro
     );
   const states = wordsOf(unit, "StateDirectory").map((name) => join("/var/lib", name));
   if (states.length > 0) variables.set("STATE_DIRECTORY", states.join(":"));
+  if (unit.directives.has("LoadCredential") || unit.directives.has("LoadCredentialEncrypted"))
+    variables.set("CREDENTIALS_DIRECTORY", expandSpecifiers(unit, "%d"));
   for (const word of wordsOf(unit, "Environment")) {
     const [, name, value = ""] = /^([a-z_]\w*)=(.*)$/is.exec(word) ?? [];
     if (name !== undefined) variables.set(name, value);

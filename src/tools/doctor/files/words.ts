@@ -50,7 +50,8 @@ export function shellCommand(script: string, variables: Environment): readonly s
       unknownValue(`the shell expands ${all}`),
     )
     .trim();
-  return /[\n;&|<>`(#]|\$(?!\w|\{\w+\})/.test(line) ? undefined : shellWords(line, variables);
+  // A "#" inside a word, as in a join URL, starts no comment.
+  return /[\n;&|<>`(]|(?<!\S)#|\$(?!\w|\{\w+\})/.test(line) ? undefined : shellWords(line, variables);
 }
 
 function split(

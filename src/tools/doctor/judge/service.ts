@@ -1,14 +1,15 @@
 /** Reports a discovery service that cannot store registrations, or that has refused some. Pure. */
 import type { StatusRefusal } from "#wire/discovery/token-status.ts";
 import { error, type Finding, unchecked, warning } from "../finding.ts";
+import type { Listing } from "./listing.ts";
 
 export interface ServiceFacts {
   readonly healthUrl: string;
   readonly state: "ok" | "failing" | "unknown";
   readonly reason: string;
   readonly label?: string;
-  /** The size after `quorate token resize`. The discovery protocols only show the number of voting members. */
-  readonly wantedSize?: number;
+  /** With the IDs under which they registered. Undefined unless all have. */
+  readonly founders?: Listing | undefined;
   readonly refusals: readonly StatusRefusal[];
   /** The names of the members that registered with another spelling of the token. */
   readonly otherSpelling: readonly string[];

@@ -3,15 +3,7 @@
 import { readMemberValue } from "#client/registration/initial-cluster.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { plural } from "#lib/plural.ts";
-import {
-  error,
-  type Finding,
-  judgeSize,
-  moveAway,
-  type ReportSection,
-  unchecked,
-  warning,
-} from "../finding.ts";
+import { error, type Finding, judgeSize, moveAway, type ReportSection, unchecked } from "../finding.ts";
 import { type AdvertisedMember, judgeReach } from "../hosts.ts";
 import { judgeService, type ServiceFacts } from "./service.ts";
 
@@ -78,13 +70,12 @@ export interface TokenUse {
   readonly usedDataDirs?: readonly string[];
   /** True for a cloud-config, whose machines all start without data. */
   readonly isForNewMachines?: boolean;
-  /** True with `quorate join` or `--discovery-replace`, for which a complete token is no obstacle. */
-  readonly replacesMembers?: boolean;
 }
 
 export const ETCD_37_HINT = "etcd 3.7 ignores ETCD_DISCOVERY and needs --discovery-token";
 
-const USE_JOIN = "to replace a dead member, start with `quorate join` (see `quorate docs cluster/replace`)";
+const USE_JOIN =
+  "to replace a dead member, get a join URL with `quorate adopt` and start with `quorate join` (see `quorate docs cluster/replace`)";
 const NEW_TOKEN = "create a new token (`quorate new`) and start all members with it";
 
 export function judgeToken(
@@ -179,19 +170,9 @@ function judgeFound(
     ...judgeDuplicates(members),
     ...judgeReach(newcomer === undefined ? members : [...members, newcomer], size, missing > 0),
     ...(newcomer === undefined ? [] : judgeSpelling(newcomer, service?.otherSpelling ?? [])),
-    ...(missing === 0 && use.replacesMembers === true ? [] : judgeSelf(members, missing, self)),
-    ...(missing === 0 ? judgeVacancies(size, service?.wantedSize ?? size) : []),
+    ...judgeSelf(members, missing, self),
     ...(missing > 0 && !isUnused ? [incomplete(names, missing, self)] : []),
-    ...judgeSize(Math.max(size, service?.wantedSize ?? 0)),
-  );
-}
-
-function* judgeVacancies(voters: number, wanted: number): Generator<Finding> {
-  if (voters >= wanted) return;
-  yield warning(
-    "token_vacancy",
-    `the token lists ${plural(voters, "voting member")}, but its size is ${wanted}`,
-    `boot ${plural(wanted - voters, "more machine")} with \`quorate join\` (see \`quorate docs cluster/replace\`)`,
+    ...judgeSize(size),
   );
 }
 
@@ -205,11 +186,11 @@ function* judgeSpelling({ name }: ExaminedMember, others: readonly string[]): Ge
 }
 
 function judgeUse(
-  { usedDataDirs = [], isForNewMachines = false, replacesMembers = false }: TokenUse,
+  { usedDataDirs = [], isForNewMachines = false }: TokenUse,
   missing: number,
 ): readonly Finding[] {
   if (missing === 0) {
-    if (!isForNewMachines || replacesMembers) return [];
+    if (!isForNewMachines) return [];
     const what = "the cluster is full, so a new machine that boots with this token cannot become a member";
     return [error("token_full", what, `${USE_JOIN}; for a new cluster, ${NEW_TOKEN}`)];
   }

@@ -1,4 +1,4 @@
-/** Makes the dry run of `quorate join` or `--discovery-replace`, with the member's own credentials. */
+/** Makes the dry run of `quorate join` or `quorate node`, with the member's own credentials. */
 import { silentLogger } from "#lib/log/logger.ts";
 import type { NodeConfig } from "#node/config/node-config.ts";
 import { dataPaths } from "#node/member/data/data-paths.ts";

@@ -1,0 +1,29 @@
+/** Reads a signed token and verifies its messages, which needs no secret. */
+import type { TokenService } from "#client/http/token-service.ts";
+import { SignedToken } from "#client/signed/signed-token.ts";
+import { must } from "#lib/assert.ts";
+import { RefusedError } from "#lib/errors.ts";
+import type { Envelope } from "#wire/signed/messages.ts";
+import type { SignedFacts } from "../judge/signed-token.ts";
+import { expectedFailure } from "../node-messages.ts";
+import { askService } from "./service.ts";
+
+/** @throws EnvironmentError if the service is unreachable or failing. */
+export async function askSignedToken(service: TokenService, token: string): Promise<SignedFacts> {
+  const reader = new SignedToken(service, {
+    token,
+    sign: () => must<Envelope>(undefined, () => "doctor signs nothing"),
+  });
+  const state = await reader.read().catch((failure: unknown) => {
+    if (failure instanceof RefusedError) return failure;
+    throw failure;
+  });
+  let wrongClock: string | undefined;
+  try {
+    reader.checkClock();
+  } catch (failure) {
+    wrongClock = expectedFailure(failure).message;
+  }
+  const facts = state instanceof RefusedError ? undefined : await askService(service, token);
+  return { type: "signed", state, wrongClock, service: facts, now: Date.now() };
+}

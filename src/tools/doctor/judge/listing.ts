@@ -1,0 +1,109 @@
+/** Compares the members that a token lists with its running cluster. Pure. */
+import { plural } from "#lib/plural.ts";
+import type { Member } from "#node/membership/member.ts";
+import { labelOf, sharesUrl, votersOf } from "#node/replace/decide-join.ts";
+import { formatId } from "#wire/proto/member-id.ts";
+import { error, type Finding, warning } from "../finding.ts";
+
+export interface Listing {
+  /** Lower-case hex, like the members' IDs. Neither is known for declared members, or at another kind of service. */
+  readonly clusterId: string | undefined;
+  readonly members: readonly ListedMember[];
+  /** The wanted number of voting members. Only a signed report has one. */
+  readonly size?: number;
+}
+
+export interface ListedMember extends Pick<Member, "name" | "peerUrls"> {
+  readonly id?: string | undefined;
+  readonly clientUrls?: readonly string[];
+  readonly isLearner?: boolean;
+}
+
+export const ADOPT_AGAIN = 'run `quorate adopt --discovery "$JOIN_URL" --endpoints CLIENT_URL`';
+const ADOPT =
+  "an open token and its DNS records keep the founders; for a token that follows the cluster, run `quorate adopt --endpoints CLIENT_URL`";
+
+/** @param answering The peer URLs that answer. */
+export function* judgeListing(
+  listing: Listing,
+  cluster: { readonly clusterId: bigint; readonly members: readonly Member[] },
+  answering: ReadonlySet<string>,
+): Generator<Finding> {
+  const { clusterId, size } = listing;
+  const isSigned = size !== undefined;
+  const running = formatId(cluster.clusterId);
+  if (clusterId !== undefined && clusterId !== running) {
+    const what = `the token names cluster ${clusterId}, but its addresses answer as cluster ${running}`;
+    const move = `if that cluster has replaced the token's, as after a restore, ${ADOPT_AGAIN} with --yes; otherwise start the token's own members`;
+    yield isSigned ? error("token_other_cluster", what, move) : warning("token_other_cluster", what, ADOPT);
+    return;
+  }
+  const changes = [...differences(listing, cluster.members, answering)];
+  if (changes.length > 0) {
+    const what = `the token differs from its cluster: ${changes.join("; ")}`;
+    const report = `members that run with the join URL report a change within seconds, or log "cannot report"; to report now, ${ADOPT_AGAIN}`;
+    yield isSigned ? error("token_outdated", what, report) : warning("token_outdated", what, ADOPT);
+  }
+  if (isSigned) yield* judgeVoters(cluster.members, size);
+}
+
+function* differences(
+  { members: listed }: Listing,
+  members: readonly Member[],
+  answering: ReadonlySet<string>,
+): Generator<string> {
+  const added = new Set(members);
+  for (const old of listed) {
+    const member =
+      old.id === undefined
+        ? ([...added].find((each) => sharesUrl(each, old)) ??
+          [...added].find(({ name }) => name === old.name))
+        : members.find(({ id }) => formatId(id) === old.id);
+    const label = old.name || old.peerUrls.join(",");
+    if (member === undefined) {
+      yield `${label} (${old.id ?? old.peerUrls.join(",")}) is no longer a member`;
+      continue;
+    }
+    added.delete(member);
+    // etcd numbers the members that it finds in DNS until they have published their names.
+    if (member.name !== old.name && !/^\d*$/.test(member.name)) yield `${label} is now named ${member.name}`;
+    // A declared member may have another name for the same address.
+    const isAlias = old.id === undefined && old.peerUrls.some((url) => answering.has(url));
+    if (!isAlias && tcp(member.peerUrls) !== tcp(old.peerUrls))
+      yield `${label} has moved from ${tcp(old.peerUrls)} to ${tcp(member.peerUrls)}`;
+    if (old.clientUrls !== undefined && tcp(member.clientUrls) !== tcp(old.clientUrls))
+      yield `${label} now serves clients at ${tcp(member.clientUrls)}`;
+    if (member.isLearner !== (old.isLearner ?? false))
+      yield `${label} is now a ${member.isLearner ? "learner" : "voting member"}`;
+  }
+  for (const member of added) yield `${member.isLearner ? "learner " : ""}${labelOf(member)} was added`;
+}
+
+/** Reports leave out Unix sockets. */
+const tcp = (urls: readonly string[]): string =>
+  urls
+    .filter((url) => url.startsWith("http"))
+    .toSorted()
+    .join(",");
+
+function* judgeVoters(members: readonly Member[], size: number): Generator<Finding> {
+  const voters = votersOf({ members }).length;
+  const what = `the cluster has ${plural(voters, "voting member")}, but the token's size is ${size}`;
+  const resize = `run \`quorate token resize "$JOIN_URL" ${voters}\``;
+  const learners = members.filter(({ isLearner }) => isLearner);
+  const missing = size - voters - learners.length;
+  if (missing > 0)
+    yield warning(
+      "token_vacancy",
+      what,
+      `boot ${plural(missing, "more machine")} with \`quorate join\`, or ${resize}`,
+    );
+  if (voters > size)
+    yield warning("token_surplus", what, `${resize}, or remove a member with \`etcdctl member remove\``);
+  for (const learner of learners)
+    yield warning(
+      "token_learner",
+      `${labelOf(learner)} is a learner, and no other machine joins while it runs`,
+      `wait if it joins by itself; if you added it, run \`etcdctl member promote ${formatId(learner.id)}\` or remove it`,
+    );
+}

@@ -1,0 +1,98 @@
+/** Finds the reasons why machines cannot found or join a cluster with a signed token. */
+import { memberValue } from "#client/registration/initial-cluster.ts";
+import type { VerifiedState } from "#client/signed/verify-state.ts";
+import { RefusedError } from "#lib/errors.ts";
+import { plural } from "#lib/plural.ts";
+import { error, errorFrom, type Finding, judgeSize, type ReportSection } from "../finding.ts";
+import { ADOPT_AGAIN } from "./listing.ts";
+import { judgeService, type ServiceFacts } from "./service.ts";
+import { type ExaminedMember, judgeToken } from "./token.ts";
+
+export interface SignedFacts {
+  readonly type: "signed";
+  readonly state: VerifiedState | RefusedError;
+  /** The error text, if this machine's clock differs from the service's. */
+  readonly wrongClock: string | undefined;
+  readonly service: ServiceFacts | undefined;
+  /** Milliseconds since 1970. */
+  readonly now: number;
+}
+
+const NEW_TOKEN = "for a new cluster, get a new join URL with `quorate new --signed`";
+
+export function judgeSignedToken(
+  url: string,
+  facts: SignedFacts,
+  self: ExaminedMember | undefined,
+): ReportSection {
+  const { state, wrongClock } = facts;
+  const { seen, findings } =
+    state instanceof RefusedError
+      ? { seen: url, findings: [readFailure(state)] }
+      : judgeState(state, facts, self);
+  const clock = wrongClock === undefined ? [] : [errorFrom("token_clock", wrongClock)];
+  return { name: "token", seen, findings: [...clock, ...findings] };
+}
+
+function readFailure({ code, message }: RefusedError): Finding {
+  if (code === "token_unknown")
+    return error(
+      "token_unknown",
+      "the service does not know the token: it was lost, has expired, or is mistyped",
+      `a running cluster restores it within a minute, unless the service needs a key; otherwise ${ADOPT_AGAIN}; ${NEW_TOKEN}`,
+    );
+  if (code === "token_retired")
+    return error("token_deleted", "the token was deleted", `to bring it back, ${ADOPT_AGAIN}; ${NEW_TOKEN}`);
+  return errorFrom(code === "bad_signature" ? "token_forged" : "token_foreign", message);
+}
+
+function judgeState(
+  { descriptor, registrations, report }: VerifiedState,
+  { service, now }: SignedFacts,
+  self: ExaminedMember | undefined,
+): Omit<ReportSection, "name"> {
+  const health = service === undefined ? [] : [...judgeService(service, false)];
+  if (report !== undefined) {
+    const { clusterId, members, size, time, label } = report;
+    const names = members.map(({ name, id }) => name || id).toSorted();
+    return {
+      seen: `signed, size ${size}; cluster ${clusterId} reported ${names.join(", ")} at ${iso(time)}${label ? ` (label ${label})` : ""}`,
+      findings: [...health, ...judgeSize(size)],
+    };
+  }
+  const unreported = error(
+    "token_unreported",
+    "the cluster has not reported its members, so no machine can join it",
+    `start the members with \`quorate join\`, and look for "cannot report" in their logs; if the cluster runs, ${ADOPT_AGAIN}`,
+  );
+  if (descriptor === undefined || descriptor.foundUntil === 0)
+    return { seen: "signed, without founders", findings: [...health, unreported] };
+  const { size, foundUntil } = descriptor;
+  const missing = size - registrations.length;
+  const values = registrations.map(({ name, peerUrls }) => memberValue(name, peerUrls));
+  // A newer registration replaces a member's own, and the token's spelling does not matter.
+  const { seen, findings } = judgeToken(
+    "",
+    { type: "found", size: `${size}`, values, service: service && { ...service, otherSpelling: [] } },
+    missing > 0 ? self : undefined,
+  );
+  const ended = error(
+    "founding_ended",
+    `the founding window ended at ${iso(foundUntil)}, and no cluster has reported`,
+    `if the cluster runs, ${ADOPT_AGAIN}; ${NEW_TOKEN}`,
+  );
+  const incomplete = error(
+    "token_incomplete",
+    `the cluster is waiting for ${plural(missing, "founder")}`,
+    `start each with \`quorate join\` or \`quorate node\` before ${iso(foundUntil)}; if it already runs, its log says why it waits`,
+  );
+  return {
+    seen: `signed, ${seen}`,
+    findings: [
+      ...findings.filter(({ code }) => code !== "token_incomplete"),
+      now > foundUntil ? ended : missing > 0 ? incomplete : unreported,
+    ],
+  };
+}
+
+const iso = (ms: number): string => new Date(ms).toISOString();

@@ -1,0 +1,149 @@
+/** Doctor compares tokens with real clusters. */
+import { expect, test } from "vitest";
+import { etcd34, etcd35, QUORATE } from "#test/support/lab/binaries.ts";
+import { Cluster } from "#test/support/lab/cluster.ts";
+import {
+  agreedVersion,
+  allReady,
+  etcdctl,
+  READY,
+  startAgain,
+  startLoner,
+  startMember,
+} from "#test/support/lab/etcd.ts";
+import { eventually } from "#test/support/lab/eventually.ts";
+import { openLab } from "#test/support/lab/lab.ts";
+import { Quorate } from "#test/support/lab/quorate.ts";
+import { shared } from "#test/support/lab/shared.ts";
+import { codesOf, commandOf, examine, folderWith, freeUrl } from "#test/tools/doctor/support.ts";
+import type { Finding } from "#tools/doctor/finding.ts";
+import { containing, findingsOf, wrongClock } from "./examine.ts";
+
+const sharedService = shared((lab) => Quorate.start(lab));
+const aboutToken = async (...args: Parameters<typeof examine>): Promise<readonly Finding[]> =>
+  (await examine(...args)).filter(({ code }) => /^(?:token|founding|secret|join)_/.test(code));
+
+test("doctor reports that an open token still lists a replaced founder, and sends that founder no password", async (context) => {
+  const [lab, etcd] = openLab(context, etcd35);
+  const url = await (await sharedService(lab)).newToken("size=2");
+  const flags = ["--strict-reconfig-check=false", "--election-timeout=1500", "--heartbeat-interval=150"];
+  const cluster = await Cluster.found(lab, [etcd, etcd], { bootstrap: ["--discovery", url], flags });
+  expect(await aboutToken([url])).toEqual([]);
+  const kept = await cluster.leader();
+  const gone = cluster.members.find((member) => member !== kept) ?? kept;
+  const added = await cluster.add(etcd);
+  await cluster.remove(gone);
+  expect(await aboutToken([url])).toMatchObject([
+    {
+      code: "token_outdated",
+      what: `the token differs from its cluster: ${gone.name} (${gone.id}) is no longer a member; ${added.name} (${added.id}) was added`,
+      fix: containing("`quorate adopt --endpoints"),
+    },
+  ]);
+
+  const newcomer = {
+    name: "new",
+    dataDir: `${lab.dir}/new`,
+    peerUrl: await freeUrl(),
+    clientUrl: await freeUrl(),
+  };
+  const join = ["quorate", "join", `--discovery=${url}`, "--user=root:secret", "--insecure-transport", "--"];
+  expect(await aboutToken([], [...join, ...commandOf(newcomer)])).toMatchObject([
+    { code: "token_full", fix: containing("quorate adopt") },
+    { code: "token_outdated" },
+  ]);
+  for (const { clientUrl } of cluster.members)
+    expect(await (await fetch(`${clientUrl}/metrics`)).text()).toMatch(
+      /^grpc_server_started_total\{grpc_method="Authenticate".* 0$/m,
+    );
+});
+
+test("doctor reports each difference between a signed token and its cluster, and the fix removes it", async (context) => {
+  const [lab, etcd] = openLab(context, etcd34);
+  const server = (await sharedService(lab)).url;
+  const first = await startLoner(lab, etcd, "a");
+  const adopt = (...flags: string[]): Promise<string> =>
+    lab.ok(QUORATE, ["adopt", `--endpoints=${first.clientUrl}`, ...flags]);
+  const url = /^http\S+#\S+/m.exec(await adopt(`--server=${server}`))?.[0] ?? "";
+  const [bare = ""] = url.split("#");
+  expect([await examine([url]), await examine([bare])]).toEqual([[], []]);
+
+  const flags = ["--strict-reconfig-check=false"];
+  const renamed = await startAgain(lab, etcd, { ...first, name: "b" }, { flags });
+  await renamed.program.says(READY);
+  const ctl = (...args: string[]): Promise<string> => etcdctl(lab, etcd, [first.clientUrl], "3", ...args);
+  await ctl("member", "add", "c", "--learner", `--peer-urls=${await freeUrl()}`);
+  expect(await aboutToken([bare])).toMatchObject([
+    {
+      code: "token_outdated",
+      severity: "error",
+      what: expect.stringMatching(/a is now named b; learner .* was added$/) as string,
+    },
+    { code: "token_learner" },
+  ]);
+  await adopt(`--discovery=${url}`);
+  expect(codesOf(await aboutToken([url]))).toEqual(["token_learner"]);
+
+  const list = [`--initial-cluster=b=${first.peerUrl}`, "--initial-cluster-token=restored"];
+  await (await startAgain(lab, etcd, renamed, { flags: list, dataDir: `${lab.dir}/other` })).program.says(
+    READY,
+  );
+  expect(await aboutToken([url])).toMatchObject([{ code: "token_other_cluster", fix: containing("--yes") }]);
+  await adopt(`--discovery=${url}`, "--yes");
+  await lab.ok(QUORATE, ["token", "resize", url, "3"]);
+  expect(await aboutToken([url])).toMatchObject([{ code: "token_vacancy", fix: containing("boot 2 more") }]);
+
+  await lab.ok(QUORATE, ["token", "delete", url]);
+  expect(codesOf(await examine([url]))).toEqual(["token_deleted"]);
+});
+
+test("doctor follows a unit with --secret-file from the founding to the first report, and never prints the secret", async (context) => {
+  const [lab, plain] = openLab(context, etcd35);
+  const server = `--server=${(await sharedService(lab)).url}`;
+  const url = /^http\S+#\S+/m.exec(await lab.ok(QUORATE, ["new", "--signed", "--size=1", server]))?.[0] ?? "";
+  const [bare = "", secret = ""] = url.split("#");
+  const wrong = secret.replace(/^./, (digit) => (digit === "0" ? "1" : "0"));
+  expect(await findingsOf(lab, [`${bare}#${wrong}`], { env: wrongClock(lab, 3_600_000) })).toEqual({
+    token_secret: `the secret does not belong to ${bare}`,
+    token_clock: containing("60 minutes ahead of"),
+    token_incomplete: "the cluster is waiting for 1 founder",
+  });
+
+  const file = `${folderWith({ secret })}/secret`;
+  const join = ["join", `--discovery=${bare}`, `--secret-file=${file}`, "--"];
+  const etcd = { ...plain, etcd: QUORATE, command: [...join, plain.etcd] };
+  const member = await startMember(lab, etcd, { name: "a", flags: [] });
+  await allReady([member]);
+  await agreedVersion(member.clientUrl);
+  const unitOf = (words: readonly string[]): string[] => [
+    `${folderWith({ "a.service": `[Service]\nExecStart=${words.join(" ")}\n` })}/a.service`,
+  ];
+  const unit = unitOf(["quorate", ...join, ...commandOf(member)]);
+  await eventually("the member has reported", async () => (await examine([url])).length === 0 || undefined);
+  expect(await examine(unit)).toEqual([]);
+
+  const spare = commandOf({
+    name: "b",
+    dataDir: `${lab.dir}/b`,
+    peerUrl: await freeUrl(),
+    clientUrl: await freeUrl(),
+  });
+  const cases: [string[], string][] = [
+    [["quorate", ...join, ...spare], "token_full"],
+    [["quorate", "node", ...spare.slice(1), `--discovery=${url}`], "token_full"],
+    [["quorate", "join", `--discovery=${bare}`, "--", ...spare], "token_secret"],
+    [["quorate", "join", `--discovery=${url}x`, "--", ...spare], "token_secret"],
+    [
+      ["quorate", "join", `--discovery=${bare}`, "--secret-file=%d/secret", "--", ...spare],
+      "secret_not_visible",
+    ],
+    [["quorate", "join", url, "--", ...spare], "flags_refused"],
+    [[...spare, `--discovery=${url}`], "token_needs_join"],
+  ];
+  for (const [words, code] of cases) {
+    const findings = await examine(unitOf(words));
+    expect([words, codesOf(findings)]).toEqual([words, [code]]);
+    expect(JSON.stringify(findings)).not.toContain(secret);
+  }
+  await expect(examine([url.replace("http://", "")])).rejects.toThrow(/#SECRET/);
+});

@@ -1,0 +1,71 @@
+/** States of a signed token, and differences from its cluster, that are slow to produce with real processes. */
+import { expect, test } from "vitest";
+import { verifyState } from "#client/signed/verify-state.ts";
+import { RefusedError } from "#lib/errors.ts";
+import { judgeListing, type Listing } from "#tools/doctor/judge/listing.ts";
+import { judgeSignedToken, type SignedFacts } from "#tools/doctor/judge/signed-token.ts";
+import { TokenKey } from "#wire/signed/token-key.ts";
+
+const key = new TokenKey();
+const A = { name: "a", peerUrls: ["http://a:1"], clientUrls: ["http://a:2"], isLearner: false };
+
+function founded(foundUntil: number, ...names: string[]): SignedFacts["state"] {
+  const nonce = "0".repeat(32);
+  return verifyState(key.token, {
+    descriptor: key.sign({ purpose: "descriptor", time: 1, size: 1, foundUntil }),
+    registrations: names.map((name) =>
+      key.sign({ purpose: "registration", time: 1, name, peerUrls: A.peerUrls, nonce }),
+    ),
+  });
+}
+
+test.for<[string, SignedFacts["state"], string, string]>([
+  ["founders but no report", founded(20, "a"), "token_unreported", "quorate adopt --discovery"],
+  ["neither founders nor a report", founded(0), "token_unreported", "quorate adopt --discovery"],
+  ["an ended founding window", founded(5), "founding_ended", "quorate new --signed"],
+  [
+    "no entry at its service",
+    new RefusedError("token_unknown", ""),
+    "token_unknown",
+    "quorate adopt --discovery",
+  ],
+  ["a forged message", new RefusedError("bad_signature", "forged; move it"), "token_forged", "move it"],
+])("doctor reports a signed token with %s", ([, state, code, fix]) => {
+  const facts: SignedFacts = { type: "signed", state, wrongClock: undefined, service: undefined, now: 10 };
+  const { findings } = judgeSignedToken("", facts, undefined);
+  expect(findings).toMatchObject([{ code, fix: expect.stringContaining(fix) as string }]);
+});
+
+const signed = (member: object, size = 1): Listing => ({
+  clusterId: "c",
+  size,
+  members: [{ ...A, id: "1", ...member }],
+});
+const declared = (name: string, url: string): Listing => ({
+  clusterId: undefined,
+  members: [{ name, peerUrls: [url] }],
+});
+
+test.for<[string, Listing, RegExp]>([
+  [
+    "a moved member",
+    signed({ peerUrls: ["http://old:1"] }),
+    /^token_outdated .*a has moved from http:..old:1 to http:..a:1$/,
+  ],
+  ["a new client URL", signed({ clientUrls: [] }), /^token_outdated .*a now serves clients at http:..a:2$/],
+  ["a promotion", signed({ isLearner: true }), /^token_outdated .*a is now a voting member$/],
+  [
+    "a new member at the same address",
+    signed({ id: "2" }),
+    /a \(2\) is no longer a member; a \(1\) was added$/,
+  ],
+  ["more voters than the size", signed({}, 0), /^token_surplus /],
+  ["an open token's other cluster", { clusterId: "d", members: [] }, /^token_other_cluster /],
+  ["a moved member without an ID", declared("a", "http://old:1"), /a has moved/],
+  ["a renamed member without an ID", declared("old", "http://a:1"), /old is now named a$/],
+  ["nothing for another name of a member's address", declared("a", "http://alias:1"), /^$/],
+])("comparing a token with its cluster shows %s", ([, listing, expected]) => {
+  const cluster = { clusterId: 0xcn, members: [{ ...A, id: 1n }] };
+  const findings = [...judgeListing(listing, cluster, new Set(["http://a:1", "http://alias:1"]))];
+  expect(findings.map(({ code, what }) => `${code} ${what}`).join("\n")).toMatch(expected);
+});
