@@ -8,6 +8,7 @@ const SHORT_LIVED = /^src\/tools\/(?:ctl|doctor)\//;
 /** These files load code or read installed files, but only before the process serves requests. */
 const AT_START = [
   "src/cli/commands/join.ts",
+  "src/cli/commands/node.ts",
   "src/node/start.ts",
   "src/cli/run.ts",
   "src/discovery/registry/sqlite/migrations.ts",

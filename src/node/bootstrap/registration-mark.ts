@@ -12,7 +12,6 @@ import { EnvironmentError, messageOf } from "#lib/errors.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import { syncPath } from "#lib/files/sync-directory.ts";
 import { formatId } from "#wire/proto/member-id.ts";
-import type { NonceMark } from "../replace/founding.ts";
 
 const FILE = "discovery-registration";
 
@@ -22,7 +21,11 @@ export function registrationMark(dataDir: string, tokenUrl: string, memberId: bi
 }
 
 /** The mark of a signed token, which also holds the nonce of the machine's registration. */
-export function nonceMark(dataDir: string, token: string, memberId: bigint): NonceMark {
+export function nonceMark(
+  dataDir: string,
+  token: string,
+  memberId: bigint,
+): { read(): string | undefined; create(): string; remove(): void } {
   const head = `${formatId(memberId)} ${token}\n`;
   return {
     read: () => new RegExp(`^${head}([0-9a-f]{32})\n$`).exec(read(dataDir))?.[1],

@@ -8,7 +8,6 @@ import { EnvironmentError, messageOf, RefusedError } from "#lib/errors.ts";
 import { logBug } from "#lib/log/log-bug.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { MemberConnection } from "#wire/etcd/member-connection.ts";
-import { formatId } from "#wire/proto/member-id.ts";
 import { dataPaths } from "../member/data/data-paths.ts";
 import type { Member } from "../membership/member.ts";
 import { clusterAccess } from "./cluster-access.ts";
@@ -100,18 +99,27 @@ async function promote(
   });
 }
 
-async function report(options: JoinerOptions, { clusterId }: Started): Promise<void> {
+async function report(options: JoinerOptions, { clusterId, own }: Started): Promise<void> {
   const { config, credentials, logger, signal } = options;
   const token = signedTokenOf(config, options.serviceTls, signal);
   let connection: MemberConnection | undefined;
   let attempts = 0;
   // After a failure, the next attempt takes the member's next URL, and reads renewed certificates.
-  const connect = (): MemberConnection => {
+  const connect = async (): Promise<MemberConnection> => {
     const access = clusterAccess(config, credentials);
     const urls = config.advertiseClientUrls.filter(access.allowsClient);
     const url = urls[attempts++ % urls.length];
-    if (url !== undefined) return new MemberConnection(url, access);
-    throw new RefusedError("join_denied", "no client URL of this member has TLS for the password");
+    if (url === undefined)
+      throw new RefusedError("join_denied", "no client URL of this member has TLS for the password");
+    // An advertised URL may lead to another member, or even to another cluster.
+    const opened = new MemberConnection(url, { ...access, identity: { clusterId, memberId: own.id } });
+    connection = opened;
+    await opened.prove().catch((error: unknown) => {
+      const cause = opened.explain(error, true);
+      const code = cause.is("learnerUnsupported") ? "learner_not_ready" : "cluster_unavailable";
+      throw new EnvironmentError(code, `cannot read the members from ${url}: ${cause.message}`, { cause });
+    });
+    return opened;
   };
   const close = (): void => {
     connection?.close();
@@ -119,11 +127,7 @@ async function report(options: JoinerOptions, { clusterId }: Started): Promise<v
   };
   const read = async (): Promise<ClusterView> => {
     try {
-      connection ??= connect();
-      const view = await readCluster(connection);
-      if (view.clusterId === formatId(clusterId)) return view;
-      const problem = `${connection.endpoint} belongs to cluster ${view.clusterId}, not to this member's`;
-      throw new RefusedError("other_cluster", `${problem}; correct --advertise-client-urls`);
+      return await readCluster(connection ?? (await connect()));
     } catch (error) {
       close();
       signal.throwIfAborted();

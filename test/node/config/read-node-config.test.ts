@@ -215,9 +215,10 @@ test("-h, --help and --version select help or the version instead of running a n
   ]);
 });
 
-test("the help lists every flag with its environment variable", () => {
+test("the help lists every flag but --discovery-replace, with its environment variable", () => {
   const help = describeFlags(nodeHelpGroups());
-  for (const name of Object.keys(NODE_FLAGS)) expect(help).toContain(`  --${name}`);
+  const missing = Object.keys(NODE_FLAGS).filter((name) => !help.includes(`--${name}`));
+  expect(missing).toEqual(["discovery-replace"]);
   expect(help).toContain("ETCD_INITIAL_CLUSTER_STATE");
 });
 

@@ -1,7 +1,7 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import * as fc from "fast-check";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { temporaryFolder } from "#test/support/temporary-folder.ts";
 import { EtcdCommand } from "#tools/join/etcd-command.ts";
 
@@ -63,4 +63,22 @@ test("join passes unknown arguments to etcd unchanged", () => {
       expect(new EtcdCommand({ argv, environment: {} }, TOKEN_URL).forRestart("").argv).toEqual(argv);
     }),
   );
+});
+
+test("with a join URL, join ignores how an adopted cluster began", () => {
+  const url = `http://service/${"a".repeat(48)}`;
+  const etcd = command("etcd --initial-cluster a=http://a:1", { ETCD_DISCOVERY_SRV: "old" }, `${url}#secret`);
+  expect(etcd.config).toMatchObject({ discovery: url, discoverySecret: "secret", discoverySrv: "" });
+});
+
+test("a restart keeps a file's secret from etcd even if the data directory cannot be written", () => {
+  const folder = temporaryFolder();
+  vi.stubEnv("TMPDIR", folder);
+  onTestFinished(() => void vi.unstubAllEnvs());
+  const file = join(folder, "etcd.yaml");
+  writeFileSync(file, `name: a\ndiscovery: http://service/${"a".repeat(48)}#secret\n`);
+  const [, flag = ""] = command(`etcd --config-file ${file}`, {}, "").forRestart(
+    join(folder, "missing"),
+  ).argv;
+  expect(readFileSync(flag.replace("--config-file=", ""), "utf8")).toBe("name: a\n");
 });

@@ -1,0 +1,49 @@
+/** A join URL's secret is in no message, whichever command gets it and wherever it stands. */
+import { readdirSync } from "node:fs";
+import { afterEach, expect, test, vi } from "vitest";
+import { COMMANDS, runCli } from "#cli/run.ts";
+import { temporaryFolder } from "#test/support/temporary-folder.ts";
+import { TokenKey } from "#wire/signed/token-key.ts";
+
+const key = new TokenKey();
+const [url, secret] = [`http://127.0.0.1:1/${key.token}`, key.reveal()];
+const joinUrl = `${url}#${secret}`;
+
+afterEach(() => vi.restoreAllMocks());
+
+/** Runs a command that must not print the secret. */
+async function failure(...argv: string[]): Promise<string> {
+  let text = "";
+  for (const stream of [process.stdout, process.stderr])
+    vi.spyOn(stream, "write").mockImplementation((chunk) => (text += Buffer.from(chunk).toString()) !== "");
+  await runCli(argv);
+  expect(text).not.toContain(secret.slice(8, 40));
+  return text;
+}
+
+test.for(Object.keys(COMMANDS))("quorate %s does not quote a secret in a usage error", async (name) => {
+  expect(await failure(name, `--x${joinUrl}`)).not.toBe("");
+  // Doctor takes any number of join URLs.
+  if (name !== "doctor") await failure(name, joinUrl, joinUrl, secret);
+});
+
+test.for([
+  [["--discovery", url], /its secret is missing.*--secret-file/],
+  [["--discovery", joinUrl.slice(0, -1)], /has 63 characters.*copy the whole join URL/],
+  [["--discovery", `${url}#${new TokenKey().reveal()}`], /does not belong to.*copy the whole join URL/],
+  [["--discovery", `${url.slice(0, -1)}#${secret}`], /is not a signed token/],
+  [["--discovery", joinUrl.replace("http", "htp")], /is not a discovery URL/],
+  [["--discovery", url, "--secret-file", secret], /cannot read --secret-file/],
+  [["--discovery", "http://127.0.0.1:1/open", "--join-only"], /--join-only needs a join URL/],
+  [["--replace-after", joinUrl], /bad value/],
+] as const)("join refuses a damaged join URL before it writes anything (%#)", async ([flags, message]) => {
+  const folder = temporaryFolder();
+  expect(await failure("join", ...flags, "--", "true", `--data-dir=${folder}/data`)).toMatch(message);
+  expect(readdirSync(folder)).toEqual([]);
+});
+
+test("a join URL that is given to another of etcd's flags goes neither to etcd nor to a server", async () => {
+  expect(await failure("join", "--discovery", joinUrl, "--", "true", joinUrl)).toContain("etcd would log");
+  const v3 = [`--discovery-token=${joinUrl}`, "--discovery-endpoints=http://127.0.0.1:1"];
+  expect(await failure("node", ...v3)).toContain("only with --discovery");
+});
