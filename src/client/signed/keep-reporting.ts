@@ -22,7 +22,7 @@ export async function keepReporting(
 ): Promise<never> {
   const failures = new FailureLog(logger);
   let seen: ClusterView | undefined;
-  let [checkAt, isOverdue, isDeleted] = [0, false, false];
+  let [checkAt, isOverdue] = [0, false];
   for (let now = 0; ; now += LOOK_MS) {
     try {
       const view = await reporter.readCluster();
@@ -30,9 +30,6 @@ export async function keepReporting(
       seen = view;
       if (hasChanged || now >= checkAt) {
         checkAt = now + CHECK_MS;
-        // The service forgets a deletion in time. Only `quorate adopt` may bring such a token back.
-        if (isDeleted) reporter.memory.keep((await reporter.token.read()).report);
-        isDeleted = false;
         const outcome = await reportCluster(reporter, view.isLeader || (isOverdue && !hasChanged));
         isOverdue = outcome === "needed";
         if (isOverdue) checkAt = now + GRACE_MS;
@@ -41,8 +38,7 @@ export async function keepReporting(
     } catch (error) {
       if (!(error instanceof RefusedError || error instanceof EnvironmentError)) throw error;
       if (error instanceof EnvironmentError) checkAt = Math.min(checkAt, now + GRACE_MS);
-      isDeleted ||= error.code === "token_retired";
-      if (error.code !== "learner_not_ready" && error.code !== "token_unknown") failures.add(error, now);
+      if (error.code !== "learner_not_ready") failures.add(error, now);
     }
     await sleep(LOOK_MS);
   }

@@ -19,15 +19,23 @@ const ATTEMPTS_MAX = 5;
 
 /**
  * Reads the token and then the members, so that a report with an outdated list loses against the newer one. It creates
- * a token that the service has lost.
+ * a token that the service has lost, but not one that was deleted.
  * @param maySend With false, it only finds out whether a report is needed.
  * @throws RefusedError other_cluster if the token follows another cluster, or the errors of the reporter's parts.
  */
 export function reportCluster(reporter: Reporter, maySend = true): Promise<"current" | "needed" | "sent"> {
   const { token, readCluster, memory } = reporter;
   return repeatIfStale(async () => {
-    const state = await readIfKnown(token);
-    memory.keep(state?.report);
+    const state = await readIfKnown(token).catch((error: unknown) => {
+      if (hasCode(error, "token_retired")) memory.keep("deleted");
+      throw error;
+    });
+    if (state !== undefined) memory.keep(state.report);
+    if (memory.isDeleted)
+      throw new RefusedError(
+        "token_retired",
+        'the token was deleted; to bring it back, run `quorate adopt --discovery "$JOIN_URL" --endpoints URL`',
+      );
     const cluster = await readCluster();
     const { clusterId } = memory.report ?? cluster;
     if (clusterId !== cluster.clusterId)

@@ -2,14 +2,17 @@
 import { readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { EnvironmentError, messageOf } from "#lib/errors.ts";
+import { parseJsonObject } from "#lib/json-object.ts";
 import type { Report } from "#wire/signed/messages.ts";
 import { trustedReport } from "./next-report.ts";
 import { type Verified, verifyAs } from "./verify-state.ts";
 
 export interface ReportMemory {
   readonly report: Verified<Report> | undefined;
-  /** Keeps a report, unless the kept one is newer. */
-  keep(report: Verified<Report> | undefined): void;
+  /** Whether the token was last seen deleted. The service forgets a deletion in time, and must not get the token back then. */
+  readonly isDeleted: boolean;
+  /** Keeps what the service has shown, unless the kept report is newer. */
+  keep(shown: Verified<Report> | "deleted" | undefined): void;
 }
 
 export const REPORT_FILE = "quorate-report.json";
@@ -21,30 +24,36 @@ export const REPORT_FILE = "quorate-report.json";
  */
 export function reportMemory(token: string, directory?: string): ReportMemory {
   const file = directory === undefined ? undefined : join(directory, REPORT_FILE);
-  let kept = file === undefined ? undefined : load(token, file);
+  let kept = (file === undefined ? undefined : load(token, file)) ?? { report: undefined, isDeleted: false };
   return {
     get report() {
-      return kept;
+      return kept.report;
     },
-    keep(report) {
-      if (report === undefined || trustedReport(kept, report) === kept) return;
-      kept = report;
-      if (file !== undefined) save(file, report);
+    get isDeleted() {
+      return kept.isDeleted;
+    },
+    keep(shown) {
+      const isDeleted = shown === "deleted";
+      const report = isDeleted ? kept.report : trustedReport(kept.report, shown);
+      if (report === kept.report && isDeleted === kept.isDeleted) return;
+      kept = { report, isDeleted };
+      if (file !== undefined && report !== undefined) save(file, { ...report.envelope, isDeleted });
     },
   };
 }
 
-function load(token: string, file: string): Verified<Report> | undefined {
+function load(token: string, file: string): Omit<ReportMemory, "keep"> | undefined {
   try {
-    return verifyAs("report", token, JSON.parse(readFileSync(file, "utf8")));
+    const json = parseJsonObject(readFileSync(file, "utf8"));
+    return { report: verifyAs("report", token, json), isDeleted: json?.["isDeleted"] === true };
   } catch {
     return undefined;
   }
 }
 
-function save(file: string, { envelope }: Verified<Report>): void {
+function save(file: string, content: object): void {
   try {
-    writeFileSync(`${file}.tmp`, JSON.stringify(envelope), { mode: 0o600, flush: true });
+    writeFileSync(`${file}.tmp`, JSON.stringify(content), { mode: 0o600, flush: true });
     renameSync(`${file}.tmp`, file);
   } catch (cause) {
     throw new EnvironmentError("disk_error", `cannot keep the token's report: ${messageOf(cause)}`, {

@@ -163,13 +163,16 @@ test("a superseded cluster says so once, and stays silent if the service replays
   expect(lines).toEqual([expect.stringContaining("the token follows cluster c2")]);
 });
 
-test("a deleted token stays deleted after the service has forgotten it, until it is adopted", async () => {
-  const member = await start();
-  const { token, pass } = member;
+test("a deleted token stays deleted after the service has forgotten it and the member has restarted", async () => {
+  const directory = temporaryFolder();
+  const before = await start(true, undefined, directory);
+  const { token } = before;
   token.failure = new RefusedError("token_retired", "deleted");
-  await pass(20);
+  await before.pass(20);
   [token.failure, token.report] = [undefined, undefined];
-  await pass(120);
+  const member = await start(true, token, directory);
+  const { pass } = member;
+  await Promise.all([before.pass(120), pass(120)]);
   expect(token.report).toBeUndefined();
   await adopt(token, viewOf("abc"));
   member.view = viewOf("abd");
