@@ -108,7 +108,7 @@ export class Machine {
     this.#note(says);
     check(world.time.now <= WINDOW_MS, "inside-the-window", says);
     check(!this.#self.joinOnly, "join-only", says);
-    check(urls.length === world.size && urls.includes(this.#url), "full-size", says);
+    check(founded.members.length === world.size && urls.includes(this.#url), "full-size", says);
     for (const url of urls) check(world.addresses.has(url), "no-foreign-member", says);
     const own = must(
       founded.members.find(({ peerUrls }) => peerUrls.includes(this.#url)),

@@ -5,15 +5,15 @@ import { type AddressInfo, createServer as createListener, type Server } from "n
 import { Readable } from "node:stream";
 import { text } from "node:stream/consumers";
 import { Random } from "#test/sim/random.ts";
+import type { Envelope, Message } from "#wire/signed/messages.ts";
 import { SEED } from "../seed.ts";
-import { HostileService, type Lie, type ServiceAnswer } from "./hostile-service.ts";
+import { HostileService, type Lie, read, type ServiceAnswer } from "./hostile-service.ts";
 
-export const HTTP_LIES = ["redirect", "endlessBody", "slowBody", "cutOff"] as const;
-export type HttpLie = (typeof HTTP_LIES)[number];
+type HttpLie = "redirect" | "endlessBody" | "slowBody" | "cutOff";
 
 export class HostileServer {
   /** Chooses the answer to each request. Undefined passes on the real service's answer. */
-  lie: (request: IncomingMessage) => Lie | HttpLie | undefined = () => undefined;
+  lie: (posted: Message | undefined) => Lie | HttpLie | undefined = () => undefined;
   /** The URL, headers and body of every request. */
   readonly requests: string[] = [];
   /** The number of connections to the trap, an address that only this service names. */
@@ -54,7 +54,7 @@ export class HostileServer {
     const posted = method === "POST" ? await text(request) : undefined;
     this.requests.push([url, ...rawHeaders, posted].join("\n"));
     const trap = urlOf(this.#trap);
-    const lie = this.lie(request);
+    const lie = this.lie(posted === undefined ? undefined : read(JSON.parse(posted) as Envelope));
     if (lie === "redirect") {
       response.writeHead(this.#random.pick([301, 302, 303, 307, 308]), { location: trap + url }).end();
     } else if (lie === "endlessBody") Readable.from(spaces()).pipe(response);

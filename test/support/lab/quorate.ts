@@ -40,6 +40,7 @@ export class Quorate {
   readonly #lab: Lab;
   readonly #options: QuorateOptions;
   #program: Program;
+  #registry = "registry";
 
   private constructor(lab: Lab, options: QuorateOptions, url: string, dns: string) {
     this.#lab = lab;
@@ -67,6 +68,12 @@ export class Quorate {
     await this.#program.stop(signal);
     this.#program = this.#start();
     await this.#program.says(SERVING);
+  }
+
+  /** Restarts the service with an empty registry. */
+  async loseRegistry(): Promise<void> {
+    this.#registry += "-new";
+    await this.restart("SIGKILL");
   }
 
   /** `GET /new`. @returns the discovery URL. */
@@ -106,7 +113,7 @@ export class Quorate {
   }
 
   #start(): Program {
-    const data = join(this.#lab.dir, "registry");
+    const data = join(this.#lab.dir, this.#registry);
     const args = ["serve", "--listen-http", this.url, "--listen-dns", this.dns, ...storeFlags(data)];
     const { binary = QUORATE, flags = [], place, tls } = this.#options;
     if (this.#options.dns === undefined) args.push("--dns-threads=0");

@@ -1,0 +1,80 @@
+/** Real etcd under `quorate join`, and `quorate node`, against a discovery service that lies. */
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { HostileServer } from "#test/support/hostile/hostile-server.ts";
+import { etcd35 } from "#test/support/lab/binaries.ts";
+import { allReady, etcdctl, memberNames, startMember } from "#test/support/lab/etcd.ts";
+import { openLab } from "#test/support/lab/lab.ts";
+import { Quorate } from "#test/support/lab/quorate.ts";
+import { asNode, reported, underJoin } from "./under-join.ts";
+
+const FORGERY = /sent a forged or damaged message/;
+const NO_SERVICE = /needs a current `?quorate serve/;
+const NO_REPORT = /the cluster has not reported its members yet|of 3 founders have registered/;
+
+/** What a newcomer says to each lie. The simulator tries the lies that still show a true report. */
+const REACTIONS = [
+  ["openToken", NO_SERVICE],
+  ["reopened", /1 of 3 founders have registered/],
+  ["wrongSize", FORGERY],
+  ["alteredMembers", FORGERY],
+  ["forged", FORGERY],
+  ["otherToken", FORGERY],
+  ["otherPurpose", FORGERY],
+  ["oldFounders", /other machines have registered as the founders/],
+  ["oldPartners", /a founder runs in another cluster|other machines have registered as the founders/],
+  ["repeated", NO_REPORT],
+  ["redirect", /follows no redirect/],
+  ["endlessBody", /the response is longer than/],
+] as const;
+
+test("a hostile service can only delay a replacement, which then succeeds under another spelling of the URL", async (context) => {
+  const [lab, etcd] = openLab(context, etcd35);
+  const service = await Quorate.start(lab);
+  const hostile = await HostileServer.start(service.url);
+  lab.onClose(() => hostile.close());
+  const joinUrl = await service.newSignedToken();
+  const via = (name: string): string => joinUrl.replace(service.url, `${hostile.url}/${name}`);
+
+  // The founders advertise host names, and the service fails their first reports.
+  hostile.lie = (posted) => (posted?.purpose === "report" ? "cutOff" : undefined);
+  const options = { advertised: "localhost", flags: [] };
+  const [a, b, c] = await Promise.all([
+    startMember(lab, underJoin(etcd, via("a")), { ...options, name: "a" }),
+    startMember(lab, asNode(etcd, via("b")), { ...options, name: "b" }),
+    startMember(lab, underJoin(etcd, via("c")), { ...options, name: "c" }),
+  ]);
+  await allReady([a, b, c]);
+  await etcdctl(lab, etcd, [a.clientUrl], "3", "put", "key", "before");
+  await expect.poll(() => hostile.requests.some((it) => it.includes("clusterId"))).toBe(true);
+  const expected = await service.status(joinUrl);
+  hostile.lie = () => undefined;
+  const { clusterId } = await reported(joinUrl, "a", "b", "c");
+  expect(expected).toMatchObject({ cluster_id: clusterId });
+  await c.program.stop("SIGKILL");
+
+  // The newcomer has the dead member's name and address, and is inside the founding window.
+  const dataDir = join(lab.dir, "newcomer");
+  const outputs: string[] = [];
+  for (const [at, [lie, reaction]] of REACTIONS.entries()) {
+    hostile.lie = () => lie;
+    const kind = at % 2 === 0 ? underJoin : asNode;
+    const { program } = await startMember(lab, kind(etcd, via("c")), { ...c, ...options, dataDir });
+    await program.says(reaction);
+    await program.stop("SIGKILL");
+    outputs.push(program.output);
+    expect(existsSync(join(dataDir, "member/wal")), lie).toBe(false);
+  }
+  expect(await memberNames(lab, etcd, a)).toEqual(["a", "b", "c"]);
+
+  hostile.lie = () => undefined;
+  const respelled = joinUrl.replace("127.0.0.1", "localhost").replace("#", "/#");
+  const d = await startMember(lab, underJoin(etcd, respelled), { name: "d", flags: [] });
+  expect(await reported(joinUrl, "a", "b", "d")).toMatchObject({ clusterId });
+  expect(await etcdctl(lab, etcd, [d.clientUrl], "3", "get", "--print-value-only", "key")).toBe("before");
+
+  expect(hostile.trapped).toBe(0);
+  const printed = [...outputs, ...[a, b, c, d].map(({ program }) => program.output)].join("\n");
+  expect(printed + hostile.requests.join("\n")).not.toContain(new URL(joinUrl).hash.slice(1));
+});
