@@ -64,7 +64,7 @@ test("a hostile service can only delay a replacement, which then succeeds under 
     await program.says(reaction);
     await program.stop("SIGKILL");
     outputs.push(program.output);
-    expect(existsSync(join(dataDir, "member/wal")), lie).toBe(false);
+    expect({ lie, hasStarted: existsSync(join(dataDir, "member/wal")) }).toEqual({ lie, hasStarted: false });
   }
   expect(await memberNames(lab, etcd, a)).toEqual(["a", "b", "c"]);
 

@@ -101,8 +101,8 @@ const BUGS: readonly Omit<Mutant, "seedsMax">[] = [
   {
     name: "hostile: a reporter reads the members before the token",
     file: "client/signed/report-cluster.ts",
-    text: "const state = await readIfKnown(token);",
-    replacement: "const cluster = await readCluster(); const state = await readIfKnown(token);",
+    text: "const state = await",
+    replacement: "const cluster = await readCluster(); const state = await",
     also: [
       {
         file: "client/signed/report-cluster.ts",
@@ -114,13 +114,13 @@ const BUGS: readonly Omit<Mutant, "seedsMax">[] = [
   {
     name: "hostile: a lost token stays lost",
     file: "client/signed/report-cluster.ts",
-    text: "await readIfKnown(token);",
-    replacement: "await token.read();",
+    text: "await readIfKnown(token)",
+    replacement: "await token.read()",
   },
   {
     name: "hostile: a reporter gives up after a refusal",
     file: "client/signed/keep-reporting.ts",
-    text: 'isDeleted ||= error.code === "token_retired";',
+    text: "failures.add(error, now);",
     replacement: "if (error instanceof RefusedError) await new Promise(() => {});",
   },
   {
