@@ -8,6 +8,7 @@ import { RefusedError } from "#lib/errors.ts";
 import { formatGoDuration } from "#lib/go/duration.ts";
 import { formatId, memberId } from "#wire/proto/member-id.ts";
 import { Code, RpcError } from "#wire/proto/rpc-error.ts";
+import { SIGNED_TOKEN } from "#wire/signed/messages.ts";
 import { type InitialCluster, initialCluster, memberValue } from "../registration/initial-cluster.ts";
 import {
   ClusterFullError,
@@ -137,6 +138,11 @@ class V3Registration {
 
   async #list(): Promise<List> {
     const found = await readRegistry(this.#tools.rpc, this.#request.token);
+    if (found === undefined && SIGNED_TOKEN.test(this.#request.token))
+      throw new RefusedError(
+        "size_missing",
+        'discovery: size key not found: this is a signed token; use `quorate join` or `quorate node` with --discovery "$JOIN_URL"',
+      );
     if (found === undefined) {
       throw new RefusedError(
         "size_missing",

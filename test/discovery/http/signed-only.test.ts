@@ -43,7 +43,9 @@ test.for([true, false])("no v2 request lists or changes a signed token (exists: 
       ] as const) {
         const response = await app.request(`/${root}${below}?${query}`, { method });
         expect(response.status, `${method} ${root}${below}`).toBeGreaterThan(400);
-        if (method === "GET" || method === "PUT") expect(await response.text()).toContain("quorate join");
+        expect(await response.text()).toContain(
+          method === "GET" || method === "PUT" ? "quorate join" : "cause",
+        );
       }
   await expectUnchanged();
 });
@@ -86,6 +88,6 @@ test("a v3 member gets an error that names quorate join, and then stops", async 
       retry: (_, reason) => reasons.push(reason),
     },
   );
-  await expect(registered).rejects.toThrow("size key not found");
+  await expect(registered).rejects.toThrow("size key not found: this is a signed token");
   expect(reasons).toEqual([expect.stringContaining("quorate join")]);
 });

@@ -138,7 +138,7 @@ test("replayed and delayed reports do not roll the member list back, whatever th
   expect((await Promise.all([send(newer), send(newer)])).toSorted((a, b) => a - b)).toEqual([200, 409]);
   expect(await send(report(now, 2))).toBe(409);
   expect(await status()).toMatchObject({ state: "complete", members: [{ name: "m2" }] });
-  expect(await send(report(0, 1, { generation: 2, clusterId: "c2" }))).toBe(200);
+  expect(await send(report(now, 1, { generation: 2, clusterId: "c2" }))).toBe(200);
   expect(await send(report(now, 4))).toBe(409);
   expect(await status()).toMatchObject({ cluster_id: "c2", signed: { generation: 2, sequence: 1 } });
 });
@@ -176,6 +176,14 @@ test("a deleted token comes back only through a descriptor that is newer than th
   expect(await send(descriptor(clock.now, { foundUntil: 0 }))).toBe(200);
   expect((await post(registration(clock.now, 1))).cause).toContain("no founding window");
   expect([await send(deletion), await send(report(clock.now, 1))]).toEqual([400, 200]);
+});
+
+test("a report from before a deletion cannot move the adopted token back to its former cluster", async () => {
+  const { send, clock, now } = await open();
+  const former = report(now, 50);
+  for (const message of [former, { purpose: "deletion", time: now } as const]) await send(message);
+  await send(descriptor(++clock.now, { foundUntil: 0 }));
+  expect([await send(report(clock.now, 1, { clusterId: "c2" })), await send(former)]).toEqual([200, 400]);
 });
 
 test("a deleted token's descriptor cannot be replayed, even if its window is longer than --token-ttl", async () => {

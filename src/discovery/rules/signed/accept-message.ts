@@ -173,6 +173,7 @@ function follow(
       "report_stale",
       `the token has report ${last.sequence} of generation ${last.generation}, so report ${report.sequence} of generation ${report.generation} is not newer; read the token and the members again`,
     );
+  if (last !== undefined && last.clusterId !== report.clusterId) checkThisLife(cluster, report);
   // A lower --max-size must not stop the reports of an existing cluster.
   if (report.size !== wantedSizeOf(cluster)) checkSize(rules, report.size);
   for (const { peerUrls, clientUrls } of report.members) {
@@ -194,12 +195,7 @@ function follow(
 
 function retire(rules: Rules, cluster: Live, deletion: Deletion, moment: SignedMoment): Outcome {
   checkClock(deletion, moment);
-  const createdAt = descriptorOf(cluster)?.time ?? 0;
-  if (deletion.time < createdAt)
-    refuse(
-      "wrong_clock",
-      `the deletion was signed at ${isoTime(deletion.time)}, before the token was created at ${isoTime(createdAt)}; check this machine's clock, and try again`,
-    );
+  checkThisLife(cluster, deletion);
   return { state: deletionOf(rules, cluster, moment.now), events: 1 };
 }
 
@@ -224,6 +220,16 @@ function checkClock({ purpose, time }: Message, { systemNow }: SignedMoment): vo
   refuse(
     "wrong_clock",
     `the ${purpose} was signed at ${isoTime(time)}, but the service's clock says ${isoTime(systemNow)}, and the two may differ by ${formatDuration(CLOCK_SKEW_MAX_MS)}; correct the wrong clock, and try again`,
+  );
+}
+
+/** A token that was deleted and created again must not obey a replayed message of its earlier life. */
+function checkThisLife(cluster: Cluster, { purpose, time }: Message): void {
+  const createdAt = descriptorOf(cluster)?.time ?? 0;
+  if (time >= createdAt) return;
+  refuse(
+    "wrong_clock",
+    `the ${purpose} was signed at ${isoTime(time)}, before the token was created at ${isoTime(createdAt)}; check this machine's clock, and try again`,
   );
 }
 
