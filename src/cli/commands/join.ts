@@ -183,11 +183,17 @@ function sideTask(options: JoinerOptions): SideTask {
     // Neither a bug nor a closed log may end the reports, or the parent of etcd.
     process.on("uncaughtException", (error) => logBug(options.logger, "work beside etcd", error));
     process.stderr.on("error", () => undefined);
-    const hasWal = (): boolean => filesEnding(".wal", dataPaths(options.config).wal).length > 0;
-    while (!hasWal() && !signal.aborted) await sleep(WAL_POLL_MS);
-    if (hasWal()) removeRegistrationMark(options.markDir);
+    await removeMarkOnceStarted(options, signal).catch((error: unknown) =>
+      options.logger.warn("cannot remove the registration mark", { error }),
+    );
     await accompanyMember({ ...options, signal });
   };
+}
+
+async function removeMarkOnceStarted({ config, markDir }: JoinerOptions, signal: AbortSignal): Promise<void> {
+  const hasWal = (): boolean => filesEnding(".wal", dataPaths(config).wal).length > 0;
+  while (!hasWal() && !signal.aborted) await sleep(WAL_POLL_MS);
+  if (hasWal()) removeRegistrationMark(markDir);
 }
 
 async function dryRun(options: JoinerOptions): Promise<number> {
