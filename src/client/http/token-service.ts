@@ -11,7 +11,7 @@ export interface TokenService {
   /** A discovery URL, or the base URL of the service. */
   readonly url: URL;
   readonly http: Pick<HttpClient, "request">;
-  /** An access key, an owner key or a founder key. */
+  /** An access key or an owner key. */
   readonly key?: string | undefined;
   /** The limit for each request; 10 s by default. */
   readonly timeoutMs?: number | undefined;

@@ -118,6 +118,9 @@ async function candidatesAmong(members: readonly Member[], search: Search): Prom
     });
     const isOver = poll === HEARING.polls;
     if (heard[0] === voters[0] || (isOver && heard.length > 0)) return heard;
+    // Followers hear only from the leader, so they cannot vouch for each other.
+    if (isOver && ![...now.values()].some(({ isLeader }) => isLeader))
+      fail(`the leader's /metrics are unavailable to vouch for ${voters.map(labelOf).join(" or ")}`);
     if (isOver) fail(`no other member hears from ${voters.map(labelOf).join(" or ")}`);
     await sleep(HEARING.pauseMs);
     now = await search.probe.traffic(members);

@@ -72,12 +72,15 @@ test("a newcomer does not replace a member that runs a tenth of the time and onl
 
 test("a newcomer does not replace a follower or leader that it alone cannot reach", async (context) => {
   const { etcd, fleet, leader, victim, before } = await open(context);
-  const exits = [victim, leader].map(async (hidden) => {
-    const newcomer = await fleet.provision(etcd, HASTY);
-    await newcomer.dropFrom([hidden]);
-    return newcomer.start().ends();
-  });
-  expect(await Promise.all(exits)).toEqual([FULL, FULL]);
+  const [first, second] = [await fleet.provision(etcd, HASTY), await fleet.provision(etcd, HASTY)];
+  await Promise.all([first.dropFrom([victim]), second.dropFrom([leader])]);
+  // Without the leader, the second machine cannot verify any member, and so never opens the member API.
+  const [exit] = await Promise.all([
+    first.start().ends(),
+    second.start().says(/the leader's \/metrics are unavailable to vouch/),
+  ]);
+  await second.destroy();
+  expect(exit).toEqual(FULL);
   expect(await fleet.members(leader)).toEqual(before);
 });
 
