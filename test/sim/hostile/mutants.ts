@@ -43,6 +43,13 @@ const BUGS: readonly Omit<Mutant, "seedsMax">[] = [
     file: "node/replace/founding.ts",
     text: "new Set(names).size < names.length || new Set(urls).size < urls.length",
     replacement: "false",
+    also: [
+      {
+        file: "client/registration/initial-cluster.ts",
+        text: "for (const value of values) {",
+        replacement: "for (const value of new Set(values)) {",
+      },
+    ],
   },
   {
     name: "hostile: an earlier disk's registration counts",
@@ -65,8 +72,8 @@ const BUGS: readonly Omit<Mutant, "seedsMax">[] = [
   {
     name: "hostile: a founder ignores another cluster's report",
     file: "node/replace/founding.ts",
-    text: "[...reported.map(viewOf), ...probed]",
-    replacement: "probed",
+    text: "const reported = this.#report === undefined",
+    replacement: "const reported = true",
   },
   {
     name: "hostile: a founder ignores its running peers",

@@ -162,8 +162,10 @@ export class HostileService {
         return { descriptor, registrations: this.#all("registration").slice(0, size) };
       case "oldPartners":
         return { descriptor, registrations: group(size, others) };
-      case "split":
-        return { descriptor, registrations: group(size, others.toReversed()) };
+      case "split": {
+        const registrations = group(size, others.toReversed());
+        return { descriptor, registrations, report: isPost && random.chance(200) ? report : undefined };
+      }
       case "repeated":
         return { descriptor, registrations: Array.from({ length: size }, () => own).flat() };
       case "reordered":
