@@ -7,10 +7,11 @@ import { readServeOptions } from "#discovery/config/serve-flags.ts";
 import { startServing } from "#discovery/server.ts";
 import { must } from "#lib/assert.ts";
 import { silentLogger } from "#lib/log/logger.ts";
-import { Founding } from "#node/replace/founding.ts";
+import { type Beginning, Founding } from "#node/replace/founding.ts";
 import { HostileServer } from "#test/support/hostile/hostile-server.ts";
 import { temporaryFolder } from "#test/support/temporary-folder.ts";
 import { HttpClient } from "#wire/client/http-client.ts";
+import { memberId } from "#wire/proto/member-id.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
 
 const WINDOW_MS = 300_000;
@@ -36,6 +37,14 @@ function tokenAt(server: string, key: TokenKey, timeoutMs = 120_000): SignedToke
 
 function create(token: SignedToken, size: number): Promise<unknown> {
   return token.post({ purpose: "descriptor", size, time: Date.now(), foundUntil: Date.now() + WINDOW_MS });
+}
+
+/** Starts FOUNDER without data, and no peer answers it. @param date Its time of day. */
+function beginAt(token: SignedToken, nonce: string, date: number): Promise<Beginning> {
+  const mark = { read: () => nonce, create: () => nonce, remove() {} };
+  const clock = { now: () => 0, date: () => date, sleep: () => Promise.resolve() };
+  const ports = { token, probe: { views: () => Promise.resolve([]) }, mark, clock, logger: silentLogger };
+  return new Founding({ ...FOUNDER, joinOnly: false }, ports).begin();
 }
 
 test.for([
@@ -113,18 +122,23 @@ test("after the founding window, a restored registry lets no machine found a clu
   // This registry is as old as the token, so it waits for one founder.
   const token = tokenAt(restored, key);
   await create(token, 1);
-  const begin = (): ReturnType<Founding["begin"]> =>
-    new Founding(
-      { name: "b", peerUrls: ["http://b.example:2380"], joinOnly: false },
-      {
-        token,
-        probe: { views: () => Promise.resolve([]) },
-        mark: { read: () => "b".repeat(32), create: () => "b".repeat(32), remove() {} },
-        clock: { now: () => 0, date: () => Date.now() + WINDOW_MS + 1, sleep: () => Promise.resolve() },
-        logger: silentLogger,
-      },
-    ).begin();
+  const begin = (): Promise<Beginning> => beginAt(token, "b".repeat(32), Date.now() + WINDOW_MS + 1);
   await expect(begin()).rejects.toMatchObject({ code: "founding_ended" });
   await reportCluster({ ...reporter, token });
   expect(await begin()).toMatchObject({ type: "join", report: { clusterId: "c1", sequence: 2 } });
+});
+
+test("a founder that has lost its disk gets another member ID, even if the service shows it its old partner", async () => {
+  const key = new TokenKey();
+  const partner = { name: "b", peerUrls: ["http://b.example:2380"], nonce: "b".repeat(32), time: Date.now() };
+  const idWith = async (nonce: string): Promise<bigint> => {
+    const token = tokenAt(await serve(), key);
+    await create(token, 2);
+    await token.post({ purpose: "registration", ...partner });
+    const beginning = await beginAt(token, nonce, Date.now());
+    return beginning.type === "found" ? memberId(FOUNDER.peerUrls, beginning.cluster.token) : 0n;
+  };
+  const first = await idWith("1".repeat(32));
+  expect(await idWith("1".repeat(32))).toBe(first);
+  expect([0n, first]).not.toContain(await idWith("2".repeat(32)));
 });

@@ -150,4 +150,4 @@ const BUGS: readonly Omit<Mutant, "seedsMax">[] = [
   },
 ];
 
-export const HOSTILE_MUTANTS: readonly Mutant[] = BUGS.map((bug) => ({ ...bug, seedsMax: 300 }));
+export const HOSTILE_MUTANTS: readonly Mutant[] = BUGS.map((bug) => ({ ...bug, seedsMax: 1000 }));
