@@ -5,7 +5,7 @@
 import { EnvironmentError, RefusedError, UsageError } from "#lib/errors.ts";
 import { unknownVariables, unknownVariableWarning } from "#lib/flags/unknown-variables.ts";
 import { hideSecrets } from "#lib/hide-secrets.ts";
-import { refuseRemoved, refuseRemovedFlags } from "#tools/removed-commands.ts";
+import { refuseRemoved } from "#tools/removed-commands.ts";
 import { type Command, expandHelp, needsHelp, printHelp, printNote } from "./support/command.ts";
 import { helpText, type Manual, type ManualEntry } from "./support/manual.ts";
 
@@ -148,7 +148,6 @@ export async function runCli(argv: readonly string[], commands: CommandLoaders =
       return found === undefined ? 1 : 0;
     }
     refuseRemoved(`quorate ${name}`);
-    refuseRemovedFlags(name, rest);
     const command = Object.hasOwn(commands, name) ? commands[name] : undefined;
     if (command === undefined)
       throw (await import("./support/unknown-command.ts")).unknownCommand(name, Object.keys(commands));

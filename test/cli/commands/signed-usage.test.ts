@@ -21,10 +21,8 @@ test.for([
   ["adopt --endpoints a:2379 --discovery JOIN_URL --server http://b", 2, "change the server in --discovery"],
   ["token resize OPEN_URL 5", 2, "quorate adopt"],
   ["token resize 5 JOIN_URL", 2, "expected a join URL and a number"],
-  ["token resize JOIN_URL 5 --endpoints=a:2379", 2, "--endpoints was removed"],
   ["token delete BARE_URL", 1, "its secret is missing"],
   ["token show JOIN_URL", 2, "missing --access-key-file"],
-  ["discover --report --discovery OPEN_URL", 2, "--report was removed"],
   ["discover --discovery JOIN_URL", 1, "quorate join"],
 ] as const)("quorate %s exits with %i and says: %s", async ([line, code, advice]) => {
   const outcome = await quorate(line.split(" ").map((word) => WORDS[word] ?? word));
