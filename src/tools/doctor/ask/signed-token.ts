@@ -24,6 +24,10 @@ export async function askSignedToken(service: TokenService, token: string): Prom
   } catch (failure) {
     wrongClock = expectedFailure(failure).message;
   }
-  const facts = state instanceof RefusedError ? undefined : await askService(service, token);
+  // A redirect would let the service send this machine to any address in its network.
+  const http: TokenService["http"] = {
+    request: (url, request) => service.http.request(url, { ...request, redirect: "manual" }),
+  };
+  const facts = state instanceof RefusedError ? undefined : await askService({ ...service, http }, token);
   return { type: "signed", state, wrongClock, service: facts, now: Date.now() };
 }
