@@ -242,6 +242,16 @@ test("signed registrations and reports count for --registration-limit, and a lar
   expect([await send(report(now, 2)), await send(report(now, 3))]).toEqual([200, 429]);
 });
 
+test("a padded descriptor counts for --registration-limit, and an ordinary one does not", async () => {
+  const { send, now } = await open({ registrationLimit: 1 });
+  const create = (padding: string) => {
+    const padded = { ...descriptor(now), padding };
+    return send(padded, { to: new TokenKey() });
+  };
+  const long = "x".repeat(60_000);
+  expect([await create(long), await create(long), await create("")]).toEqual([200, 429, 200]);
+});
+
 test("--rate-limit refuses a flood of messages before their signatures are checked", async () => {
   const { send, now } = await open({ rateLimit: 1 });
   const forged = new TokenKey().sign(descriptor(now));

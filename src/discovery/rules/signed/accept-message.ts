@@ -110,7 +110,8 @@ function create(
     kind: "signed",
     signed: { registrations: [], ...(message.purpose === "descriptor" && { descriptor: envelope }) },
   };
-  if (message.purpose === "descriptor") return { state: cluster, events: 1 };
+  if (message.purpose === "descriptor")
+    return { state: cluster, events: 1, registrations: costOf(envelope.message) - 1 };
   return follow(rules, { ...cluster, expiresAt: undefined }, message, request, moment);
 }
 
