@@ -1,10 +1,18 @@
 /** Removes the secrets of join URLs from text that leaves the process: logs, errors and command lines. Pure. */
 
-/** The fragment of a URL, even a damaged one, or more hex digits in a row than a token has. */
-const SECRET = /(?<=#|%23)\w{16,}|(?<![0-9a-f])[0-9a-f]{49,}/gi;
+/** What follows a signed token, even if the token, the "#" or the secret is damaged. */
+const AFTER_TOKEN = /(?<![0-9a-f])([0-9a-f]{40,48}(?:\/*(?:#|%23)|\S{0,5}?(?=[0-9a-f]{49})))\w{16,}/gi;
+/** Any long fragment, or more hex digits than a token has, unless they name a folder, as Docker's volumes do. */
+const ALONE = /(?<=#|%23)\w{16,}|(?<![0-9a-f])[0-9a-f]{49,}(?![0-9a-f/])/gi;
 
+/** For text that may contain hashes or a cluster's keys. It leaves a secret without its token alone. */
+export function hideUrlSecrets(text: string): string {
+  return text.replaceAll(AFTER_TOKEN, "$1SECRET");
+}
+
+/** For text that quotes arguments, where a secret may stand in the wrong place. */
 export function hideSecrets(text: string): string {
-  return text.replaceAll(SECRET, "SECRET");
+  return hideUrlSecrets(text).replaceAll(ALONE, "SECRET");
 }
 
 /** Whether the text contains a signed token with something after "#". */

@@ -4,7 +4,7 @@ import { dirname } from "node:path";
 import { isatty } from "node:tty";
 import { EnvironmentError, messageOf } from "#lib/errors.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
-import { hideSecrets } from "#lib/hide-secrets.ts";
+import { hideSecrets, hideUrlSecrets } from "#lib/hide-secrets.ts";
 import { lineFormat } from "#lib/log/log-format.ts";
 import { LOG_FORMATS } from "#lib/log/log-format-flag.ts";
 import { createLogger, LOG_THRESHOLDS, type Logger, type LogThreshold, loggerFor } from "#lib/log/logger.ts";
@@ -57,7 +57,7 @@ export class NodeLog {
       () => this.#level,
       (...line) => {
         for (const [format, group] of groups) {
-          const text = hideSecrets(format(...line));
+          const text = hideUrlSecrets(format(...line));
           if (text !== "") for (const { write } of group) write(text);
         }
       },

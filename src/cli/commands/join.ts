@@ -69,6 +69,8 @@ const command = defineCommand({
     if (values.dryRun) return dryRun(options);
     const program = findEtcd(name);
     if (hasMemberData(config)) {
+      // A secret on standard input must be read now. The side process logs any problem with it.
+      secretProblems(options);
       logger.info("starting etcd with its data", { "data-dir": config.dataDir });
       return runEtcd(program, etcd.forRestart(markDir), task);
     }

@@ -79,7 +79,7 @@ export const node: Command = {
     const logger = log.logger.named(CALLER);
     logRuntimeProblems(logger);
     logClockJumps(logger);
-    logger.info("Running: ", { args: ["quorate", "node", ...argv] });
+    logger.info("Running: ", { args: ["quorate", "node", ...argv.map(hideSecrets)] });
     return runNode(config, log);
   },
 };

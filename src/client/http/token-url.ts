@@ -1,7 +1,7 @@
 /** The addresses of tokens, and of the proxy that leads to them. */
 import { unescape as decode } from "node:querystring";
 import { RefusedError } from "#lib/errors.ts";
-import { hideSecrets } from "#lib/hide-secrets.ts";
+import { hideSecrets, hideUrlSecrets } from "#lib/hide-secrets.ts";
 import { ZonedUrl } from "#wire/client/zoned-url.ts";
 import { MINTED_TOKEN } from "#wire/discovery/minted-token.ts";
 
@@ -19,7 +19,8 @@ export function parseTokenUrl(text: string): URL {
   const url = ZonedUrl.canParse(text) ? new ZonedUrl(text) : refuse("it is not a URL");
   if (url.protocol !== "http:" && url.protocol !== "https:") refuse("its scheme is not http or https");
   if (/^\/*$/.test(url.pathname)) refuse("it has no token after the host");
-  if (AFTER_SIGNED_TOKEN.test(url.pathname)) refuse('the "#" before its secret is missing or escaped');
+  if (hideUrlSecrets(url.pathname) !== url.pathname)
+    refuse('the "#" before its secret is missing or escaped');
   if (url.pathname === "/new") refuse("it creates a new token on each request");
   url.pathname = url.pathname.replaceAll(/\/{2,}/g, "/");
   url.username = "";

@@ -1,8 +1,12 @@
 /** Reads a signed token's secret from `--secret-file` or `QUORATE_SECRET`. */
-import { readFileSync } from "node:fs";
+import { readFileSync, statSync } from "node:fs";
 import { codeOf, RefusedError } from "#lib/errors.ts";
 import type { Environment } from "#lib/flags/parse.ts";
 import { SECRET_VARIABLE } from "#lib/flags/secret-flags.ts";
+import { hideSecrets } from "#lib/hide-secrets.ts";
+
+/** By path: what a pipe has delivered, because it does so only once. A file is read again, so that it can be corrected. */
+export const pipedSecrets = new Map<string, string>();
 
 /**
  * Either source may hold the whole join URL, and end with a newline.
@@ -16,12 +20,13 @@ export function secretFrom(file: string, environment: Environment = process.env)
 
 function read(file: string): string {
   try {
-    return readFileSync(file, "utf8");
+    const text = pipedSecrets.get(file) ?? readFileSync(file, "utf8");
+    if (!pipedSecrets.has(file) && !statSync(file).isFile()) pipedSecrets.set(file, text);
+    return text;
   } catch (cause) {
     throw new RefusedError(
       "bad_secret",
-      `cannot read --secret-file ${file} (${codeOf(cause)}); it must name a file that this user can read`,
-      { cause },
+      `cannot read --secret-file ${hideSecrets(file)} (${codeOf(cause)}); it must name a file that this user can read`,
     );
   }
 }

@@ -4,7 +4,7 @@ import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { type Environment, valuesOf, withVariables } from "#lib/flags/parse.ts";
 import { unknownVariables, unknownVariableWarning } from "#lib/flags/unknown-variables.ts";
 import { quoted } from "#lib/go/quote.ts";
-import { hideSecrets } from "#lib/hide-secrets.ts";
+import { hideUrlSecrets } from "#lib/hide-secrets.ts";
 import { suggestion } from "#lib/suggestion.ts";
 import { exitOnOutputError } from "#lib/terminal/exit-on-output-error.ts";
 import { RemovedCommandError, refuseRemoved } from "../removed-commands.ts";
@@ -125,6 +125,6 @@ function warnOfUnknown(environment: Environment): void {
 /** An empty message means that the command has already printed the error. */
 function fail(exitCode: number, { message, hint = "" }: Explanation): number {
   const line = message === "" ? "" : `Error: ${message}\n`;
-  process.stderr.write(hideSecrets(`${line}${hint === "" ? "" : `hint: ${hint}\n`}`));
+  process.stderr.write(hideUrlSecrets(`${line}${hint === "" ? "" : `hint: ${hint}\n`}`));
   return exitCode;
 }

@@ -3,6 +3,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { existsSync, readFileSync } from "node:fs";
 import { constants as system } from "node:os";
+import { pipedSecrets } from "#client/signed/secret-from.ts";
 import { codeOf, EnvironmentError, messageOf } from "#lib/errors.ts";
 import { requireProgram } from "#lib/files/find-program.ts";
 import { hideSecrets } from "#lib/hide-secrets.ts";
@@ -13,6 +14,8 @@ const SIDE_VARIABLE = "_QUORATE_JOIN_SIDE";
 /** The side process is idle for years, so it needs no room for garbage. */
 const SIDE_NODE_FLAGS = ["--max-semi-space-size=1"];
 const SHELL = "/bin/sh";
+/** Matches the previous word, a space and a word with a password. */
+const LOGIN = /^--?(?:user|password) | --?(?:user|password)=/;
 const PARENT_POLL_MS = 250;
 const FORWARDED = ["SIGTERM", "SIGINT", "SIGHUP", "SIGQUIT"] as const;
 
@@ -21,6 +24,7 @@ interface Side {
   readonly pid: number;
   /** The arguments of `quorate join`. */
   readonly argv: readonly string[];
+  readonly piped: readonly (readonly [string, string])[];
 }
 
 /** Never rejects. */
@@ -44,9 +48,10 @@ export async function runEtcd(program: string, launch: Launch, task?: SideTask):
     ...SIDE_NODE_FLAGS,
     main,
     command,
-    ...argv.map(hideSecrets),
+    ...argv.filter((word, at) => !LOGIN.test(`${argv[at - 1] ?? ""} ${word}`)).map(hideSecrets),
   ];
-  const env = { ...process.env, [SIDE_VARIABLE]: JSON.stringify({ pid: process.pid, argv } satisfies Side) };
+  const side: Side = { pid: process.pid, argv, piped: [...pipedSecrets] };
+  const env = { ...process.env, [SIDE_VARIABLE]: JSON.stringify(side) };
   await once(
     spawn(SHELL, ["-c", '"$@" &', "sh", ...own], { env, stdio: ["ignore", "ignore", "inherit"] }),
     "exit",
@@ -61,7 +66,8 @@ export function sideProcess(): Side | undefined {
 }
 
 /** Runs the task, and exits as soon as etcd has. The task keeps nothing that an exit could lose. */
-export async function runSideProcess({ pid }: Side, task: SideTask): Promise<number> {
+export async function runSideProcess({ pid, piped }: Side, task: SideTask): Promise<number> {
+  for (const [path, text] of piped) pipedSecrets.set(path, text);
   const timer = setInterval(() => isRunning(pid) || process.exit(0), PARENT_POLL_MS);
   await task(new AbortController().signal);
   clearInterval(timer);

@@ -17,6 +17,7 @@ function readOrEmpty(path: string): string {
   }
 }
 
+const PASSWORD = "not-for-ps";
 const commandLines = (): string[] => readdirSync("/proc").map((pid) => readOrEmpty(`/proc/${pid}/cmdline`));
 
 test("a join URL founds a cluster, replaces a member and starts a proxy, and its secret appears nowhere", async (context) => {
@@ -54,10 +55,15 @@ test("a join URL founds a cluster, replaces a member and starts a proxy, and its
   // The replacement spells the URL differently, which must not matter.
   await c.program.stop("SIGKILL");
   const respelt = `${url.replace("127.0.0.1", "localhost")}/#${secret}`;
-  const d = await startMember(lab, as("join", "--replace-after=1s", "--join-only", "--", etcd.etcd), {
-    name: "d",
-    flags: [...flags, `--discovery=${respelt}`],
-  });
+  const login = ["--user", `root:${PASSWORD}`, "--insecure-transport"];
+  const d = await startMember(
+    lab,
+    as("join", ...login, "--replace-after=1s", "--join-only", "--", etcd.etcd),
+    {
+      name: "d",
+      flags: [...flags, `--discovery=${respelt}`],
+    },
+  );
   const proxy = await startMember(lab, as("node", "--proxy=on", `--secret-file=${secretFile}`), {
     name: "proxy",
     flags: [`--discovery=${url}`, "--log-format=pretty"],
@@ -96,9 +102,21 @@ test("a join URL founds a cluster, replaces a member and starts a proxy, and its
   expect(files.filter((file) => readOrEmpty(file).includes(secret))).toEqual([]);
 
   const isBesideD = (line: string): boolean => line.includes("\0join\0") && line.includes(d.dataDir);
-  expect(running.filter(isBesideD)).toHaveLength(1);
+  expect(running.filter(isBesideD)).toEqual([expect.not.stringContaining(PASSWORD)]);
   await d.program.stop("SIGKILL");
   await eventually("the side process ends with etcd", () =>
     Promise.resolve(!commandLines().some(isBesideD) || undefined),
   );
+});
+
+test("join reports with a secret from a pipe, which its side process cannot read again", async (context) => {
+  const [lab, etcd] = openLab(context, etcd35);
+  const [url = "", secret = ""] = (await (await Quorate.start(lab)).newSignedToken(1)).split("#");
+  const script = `exec "$0" join --discovery ${url} --secret-file <(echo ${secret}) -- "$@"`;
+  const piped = { ...etcd, etcd: "bash", command: ["-c", script, QUORATE, etcd.etcd] };
+  await startMember(lab, piped, { name: "a", flags: [] });
+  const state = async (): Promise<string> => (await fetch(`${url}?signed`)).text();
+  expect(
+    await eventually("a report", async () => /clusterId/.exec(await state()) ?? undefined),
+  ).toBeDefined();
 });
