@@ -2,6 +2,7 @@
 
 import type { ErrorCode } from "#lib/error-codes.ts";
 import { RefusedError, UsageError } from "#lib/errors.ts";
+import { formatDuration } from "#lib/flags/flags.ts";
 import { settingName } from "#lib/flags/setting-name.ts";
 import { hideSecrets } from "#lib/hide-secrets.ts";
 import { parseJsonObject } from "#lib/json-object.ts";
@@ -27,6 +28,7 @@ import { isTokenDetails, isTokenList, isTokenStatus } from "./http/response-shap
 import { type Query, refusalOf, type ServiceRequest, send, type TokenService } from "./http/token-service.ts";
 import { noStatus, requestStatus } from "./http/token-status.ts";
 import { parseTokenUrl, tokenIn } from "./http/token-url.ts";
+import { withPatience } from "./http/with-patience.ts";
 import { memberValue, readMemberValue } from "./registration/initial-cluster.ts";
 import { isSigned, readJoinUrl, refuseSigned } from "./signed/join-url.ts";
 import { createToken, deleteToken, FOUNDING_WINDOW_MS, resizeToken } from "./signed/manage-token.ts";
@@ -182,7 +184,7 @@ export class DiscoveryClient {
   #signed(joinUrl: string, options: CallOptions): SignedToken {
     const service = this.#withoutKey(joinUrl, options);
     const { key } = readJoinUrl(joinUrl);
-    if (key !== undefined) return new SignedToken(service, key);
+    if (key !== undefined) return new SignedToken(withPatience(service), key);
     throw new UsageError(
       "an open token keeps its size; get a join URL for the running cluster with `quorate adopt --endpoints URL`, and resize that",
     );
@@ -196,9 +198,16 @@ export class DiscoveryClient {
       );
     const key = new TokenKey();
     const url = `${this.#server.replace(/\/+$/, "")}/${key.token}`;
-    const signed = new SignedToken({ ...this.#service, url: parseTokenUrl(url), signal }, key);
+    const signed = new SignedToken(withPatience({ ...this.#service, url: parseTokenUrl(url), signal }), key);
     await createToken(signed, { size, label, domain, clientPort }, foundingWindowMs);
-    return { url: `${url}#${key.reveal()}`, ownerKey: undefined, warning: undefined };
+    // The token exists now, so a failure here must not lose its secret.
+    const status = await this.status(url, { signal }).catch(() => undefined);
+    const lifetimeMs = Date.parse(status?.expires_at ?? "") - Date.parse(status?.created_at ?? "");
+    const warning =
+      lifetimeMs < foundingWindowMs
+        ? `the token expires in ${formatDuration(lifetimeMs)} (the service's --token-ttl), before its founding window ends; start the founders by then`
+        : undefined;
+    return { url: `${url}#${key.reveal()}`, ownerKey: undefined, warning };
   }
 
   #withoutKey(url: string, { signal }: CallOptions): TokenService {

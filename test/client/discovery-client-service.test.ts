@@ -185,6 +185,37 @@ test("no method sends or quotes the secret of a join URL, even of a damaged one"
   expect(seen.filter((text) => text.includes(key.reveal()))).toEqual([]);
 });
 
+test("a signed token is created and deleted despite a rate limit of one request a second", async () => {
+  const client = new DiscoveryClient(await serve({ "rate-limit": "1" }));
+  const { url } = await client.create({ size: 1, signed: true });
+  await expect(client.delete(url)).resolves.toBeUndefined();
+});
+
+test.each([{ "retry-after": "3600" }, {}])(
+  "a signed request is not repeated after 429 with %o",
+  async (headers) => {
+    let count = 0;
+    const listener = createServer((_request, response) => {
+      count++;
+      response.writeHead(429, headers).end();
+    }).listen(0, "127.0.0.1");
+    onTestFinished(() => void listener.close());
+    await once(listener, "listening");
+    const client = new DiscoveryClient(`http://127.0.0.1:${(listener.address() as AddressInfo).port}`);
+    await expect(client.create({ size: 3, signed: true })).rejects.toMatchObject({
+      code: "service_unavailable",
+    });
+    expect(count).toBe(1);
+  },
+);
+
+test("a founding window that outlasts the token gives a warning", async () => {
+  const client = new DiscoveryClient(await serve({ "token-ttl": "1h" }));
+  const create = (foundingWindowMs: number) => client.create({ size: 1, signed: true, foundingWindowMs });
+  expect((await create(7_200_000)).warning).toContain("before its founding window ends");
+  expect((await create(3_600_000)).warning).toBeUndefined();
+});
+
 test("a signed token is not created while the clocks disagree", async () => {
   const methods: unknown[] = [];
   const listener = createServer(({ method }, response) => {

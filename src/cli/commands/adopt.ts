@@ -1,6 +1,7 @@
 /** `quorate adopt`: gives a running cluster a signed token, or points an existing token at it. */
 
 import { tokenService } from "#client/http/token-service.ts";
+import { withPatience } from "#client/http/with-patience.ts";
 import { adoptCluster } from "#client/signed/adopt-cluster.ts";
 import { readJoinUrl } from "#client/signed/join-url.ts";
 import type { ClusterView } from "#client/signed/next-report.ts";
@@ -81,7 +82,7 @@ export const adopt = defineCommand({
     };
     const connections = connect(values);
     const { clusterId, members, size } = await adoptCluster(
-      { token: new SignedToken(service, key), readCluster: () => readAll(connections) },
+      { token: new SignedToken(withPatience(service), key), readCluster: () => readAll(connections) },
       { ...settingsOf(values), supersedes: values.yes },
     ).finally(() => {
       for (const connection of connections) connection.close();
