@@ -31,6 +31,7 @@ export async function keepReporting(
       if (hasChanged || now >= checkAt) {
         checkAt = now + CHECK_MS;
         const outcome = await reportCluster(reporter, view.isLeader || (isOverdue && !hasChanged));
+        if (outcome === "sent") logger.info("reported the members to the discovery service");
         isOverdue = outcome === "needed";
         if (isOverdue) checkAt = now + GRACE_MS;
         else failures.end();

@@ -64,11 +64,12 @@ function adopt(token: Service, view: ClusterView, supersedes = false): Promise<u
 async function start(isLeader = true, given?: Service, directory?: string) {
   const token = given ?? new Service();
   if (given === undefined) await adopt(token, viewOf("abc"));
-  const lines: string[] = [];
+  const [lines, reportLines]: [string[], string[]] = [[], []];
   let asleep = Promise.withResolvers<{ ms: number; wake: () => void }>();
   const member = {
     token,
     lines,
+    reportLines,
     view: viewOf("abc", isLeader) as ClusterView | Error,
     memory: reportMemory(token.key.token, directory),
     readCluster: () =>
@@ -86,7 +87,7 @@ async function start(isLeader = true, given?: Service, directory?: string) {
   keepReporting(
     member,
     sleep,
-    createLogger("info", (line) => lines.push(line)),
+    createLogger("info", (line) => (line.includes("reported the members") ? reportLines : lines).push(line)),
   ).catch((error: unknown) => asleep.reject(error));
   await asleep.promise;
   return member;
@@ -102,6 +103,13 @@ test("a quiet cluster only reads its token, until the service asks for a report"
   token.isReportDue = true;
   await pass(20);
   expect(token.accepted).toHaveLength(2);
+});
+
+test("a member logs each report that it sends, and no check that finds the token current", async () => {
+  const member = await start();
+  member.view = viewOf("abd");
+  await member.pass(60);
+  expect(member.reportLines).toHaveLength(1);
 });
 
 test("the leader reports a change at once, and a follower only if the token stays stale", async () => {

@@ -125,7 +125,6 @@ test("join prints readable lines, and leaves etcd's own lines as they are", asyn
   const url = await followBanner(lab, service);
   const machine = onTerminal(lab, "a", `join --discovery ${url} -- ${etcd} ${await memberFlags("a")}`);
   await machine.program.says(/^\{"level":"info".*"msg":"ready to serve client requests"/m);
-  await machine.program.says(/^[\d:]+ reported the members to the discovery service/m);
   expect((await machine.interrupt()).join("\n")).toMatch(
     /^all members registered \(a\)\nstarting etcd; its own log follows/,
   );
