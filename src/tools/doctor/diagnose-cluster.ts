@@ -48,6 +48,8 @@ export interface Founders {
   readonly peers: readonly PeerAddress[];
   /** True while some founding members have not registered. */
   readonly isIncomplete: boolean;
+  /** True for a signed token, where `quorate join` opens no port until all founders have registered. */
+  readonly startsLate?: boolean;
   /** What a complete token says about its cluster. */
   readonly listing?: Listing | undefined;
 }
@@ -84,6 +86,7 @@ export function diagnoseToken(
       (report?.members ?? registrations).map(({ name, peerUrls }) => ({ name, urls: peerUrls })),
     ),
     isIncomplete: report === undefined && registrations.length !== descriptor?.size,
+    startsLate: true,
     listing: report,
   };
 }
@@ -118,7 +121,7 @@ interface Context {
 
 /** Examines the peers, and then the health of their cluster. */
 export async function diagnosePeers(
-  { peers: known, isIncomplete, listing }: Founders,
+  { peers: known, isIncomplete, startsLate = false, listing }: Founders,
   context: Context,
   { timeoutMs }: DiagnoseOptions,
 ): Promise<readonly ReportSection[]> {
@@ -132,6 +135,7 @@ export async function diagnosePeers(
         .map(async (peer) => askPeer(peer, tls, timeoutMs, isIncomplete)),
     );
   let peers = await askAll(known);
+  if (isIncomplete && startsLate) peers = peers.filter(({ connection }) => connection.type !== "refused");
   // A running cluster's member list is more current than the list that founded it.
   const running = likeliestCluster(peers, listing);
   // This flag is for the case that the other members are lost.

@@ -2,8 +2,12 @@
 import { expect, test } from "vitest";
 import { verifyState } from "#client/signed/verify-state.ts";
 import { RefusedError } from "#lib/errors.ts";
+import { freePort } from "#test/support/ports.ts";
+import { diagnosePeers, diagnoseToken } from "#tools/doctor/diagnose-cluster.ts";
 import { judgeListing, type Listing } from "#tools/doctor/judge/listing.ts";
 import { judgeSignedToken, type SignedFacts } from "#tools/doctor/judge/signed-token.ts";
+import { openTlsFiles } from "#wire/pki/open-tls-files.ts";
+import { NO_TLS } from "#wire/pki/tls.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
 
 const key = new TokenKey();
@@ -35,6 +39,30 @@ test.for<[string, SignedFacts["state"], string, string]>([
   const { findings } = judgeSignedToken("", facts, undefined);
   expect(findings).toMatchObject([{ code, fix: expect.stringContaining(fix) as string }]);
 });
+
+test.for([
+  [2, []],
+  [1, ["peer_refused"]],
+] as const)(
+  "with one of %i founders registered, doctor's findings for its closed port are %j",
+  async ([size, codes]) => {
+    const peerUrls = [`http://127.0.0.1:${await freePort()}`];
+    const state = verifyState(key.token, {
+      descriptor: key.sign({ purpose: "descriptor", time: 1, size, foundUntil: 20 }),
+      registrations: [
+        key.sign({ purpose: "registration", time: 1, name: "a", peerUrls, nonce: "0".repeat(32) }),
+      ],
+    });
+    const facts: SignedFacts = { type: "signed", state, wrongClock: undefined, service: undefined, now: 10 };
+    const found = diagnoseToken("", facts, undefined, {});
+    const sections = await diagnosePeers(
+      found,
+      { tls: openTlsFiles(NO_TLS) },
+      { tls: NO_TLS, timeoutMs: 5000 },
+    );
+    expect(sections.flatMap(({ findings }) => findings.map(({ code }) => code))).toEqual(codes);
+  },
+);
 
 const signed = (member: object, size = 1): Listing => ({
   clusterId: "c",
