@@ -21,9 +21,13 @@ export class TokenKey {
   /** @param secret 64 hex digits; a new secret by default. @throws RefusedError bad_secret, which does not quote it. */
   constructor(secret: string = randomBytes(SECRET_BYTES).toString("hex")) {
     if (secret.length !== 2 * SECRET_BYTES || !/^[0-9a-f]*$/.test(secret)) {
+      const fault =
+        secret.length === 2 * SECRET_BYTES
+          ? "contains an invalid character"
+          : `has ${secret.length} characters`;
       throw new RefusedError(
         "bad_secret",
-        `the token's secret has ${secret.length} characters, but must be ${2 * SECRET_BYTES} lower-case hex digits; ` +
+        `the token's secret ${fault}, but must be ${2 * SECRET_BYTES} lower-case hex digits; ` +
           'copy the whole join URL again, including everything after "#"',
       );
     }
