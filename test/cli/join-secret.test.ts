@@ -32,7 +32,7 @@ test.for(Object.keys(COMMANDS))("quorate %s does not quote a secret in a usage e
 
 test.for([
   [["--discovery", url], /its secret is missing.*--secret-file/],
-  [["--discovery", `${joinUrl.slice(0, -1)}O`], /secret contains an invalid character/],
+  [["--discovery", `${joinUrl.slice(0, -1)}O`], /secret has invalid characters/],
   [["--discovery", joinUrl.slice(0, -1)], /has 63 characters.*copy the whole join URL/],
   [["--discovery", `${url}#${new TokenKey().reveal()}`], /does not belong to.*copy the whole join URL/],
   [["--discovery", `${url.slice(0, -1)}#${secret}`], /is not a signed token/],

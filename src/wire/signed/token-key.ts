@@ -23,11 +23,11 @@ export class TokenKey {
     if (secret.length !== 2 * SECRET_BYTES || !/^[0-9a-f]*$/.test(secret)) {
       const fault =
         secret.length === 2 * SECRET_BYTES
-          ? "contains an invalid character"
-          : `has ${secret.length} characters`;
+          ? "the token's secret has invalid characters"
+          : `the token's secret has ${secret.length} characters`;
       throw new RefusedError(
         "bad_secret",
-        `the token's secret ${fault}, but must be ${2 * SECRET_BYTES} lower-case hex digits; ` +
+        `${fault}, but must be ${2 * SECRET_BYTES} lower-case hex digits; ` +
           'copy the whole join URL again, including everything after "#"',
       );
     }
