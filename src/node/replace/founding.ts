@@ -263,6 +263,8 @@ export class Founding {
 function reasonToWait(error: unknown): string {
   if (error instanceof EnvironmentError && error.code !== "data_dir") return error.message;
   if (!hasCode(error, "token_unknown") && !hasCode(error, "key_required")) throw error;
+  // The service gives the same advice for an unknown token.
+  if (messageOf(error).includes("quorate adopt")) return messageOf(error);
   return `${messageOf(error)}; a running cluster brings its token back with its next report, and \`quorate adopt --discovery JOIN_URL\` does so at once`;
 }
 
