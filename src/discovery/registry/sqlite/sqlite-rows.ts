@@ -65,7 +65,7 @@ export function toCluster(
     createdAt: row.created_at,
     expiresAt: row.expires_at ?? undefined,
     domain: row.domain_path === null ? undefined : reverseLabels(row.domain_path),
-    isTokenLabel: row.is_token_label === 1 ? true : undefined,
+    ...(row.is_token_label === 1 && { isTokenLabel: true }),
     clientPort: row.client_port ?? undefined,
     label: row.label ?? undefined,
     createdBy: row.created_by ?? undefined,
