@@ -136,7 +136,7 @@ async function report(options: JoinerOptions, { clusterId, own }: Started): Prom
   };
   // The report belongs to this member's history, so it must disappear together with its data.
   const memory = reportMemory(token.key.token, dataPaths(config).member);
-  await closing({ close }, signal, () =>
-    keepReporting({ token, readCluster: read, memory }, clockUntil(signal).sleep, logger),
-  );
+  // Regular retries could stay in step with another client that uses up this address's rate limit.
+  const sleep = (ms: number): Promise<void> => clockUntil(signal).sleep(ms * (0.5 + Math.random()));
+  await closing({ close }, signal, () => keepReporting({ token, readCluster: read, memory }, sleep, logger));
 }
