@@ -64,7 +64,7 @@ test("etcd and quorate form a cluster over link-local addresses, and ctl reaches
   expect(doctor.output).toContain("2 of 2 members answer");
   expect(doctor.output).not.toMatch(/ERROR|NOT CHECKED/);
 
-  const v3Token = (await quorate(`new --size=1 --server=${service.url}`)).split("/").at(-1);
+  const v3Token = /^http.*\/(\w+)$/m.exec(await quorate(`new --size=1 --server=${service.url}`))?.[1];
   const v3Flags = [`--discovery-token=${v3Token}`, `--discovery-endpoints=${service.url}`];
   await allReady([await startMember(lab, node, { name: "v3", place: right, host: RIGHT, flags: v3Flags })]);
 });

@@ -49,7 +49,7 @@ function normal(text: string): string {
     .replaceAll(QUORATE, "bin/quorate")
     .replaceAll(/\b(?:leader|follower)\b(?= +\d)/g, "ROLE")
     .replaceAll(/infra\d (?=leads|killed|registered)/g, "NAME ")
-    .replaceAll(/\b[0-9a-f]{32}\b/g, "TOKEN")
+    .replaceAll(/[0-9a-f]{32}\b/g, "HEX")
     .replaceAll(/\b\d+\.\d s\b/g, "TIME")
     .replaceAll(/(?<= )\d+(?= )/g, "N")
     .replaceAll(/ +/g, " ")
