@@ -3,6 +3,7 @@
 import { RefusedError } from "#lib/errors.ts";
 import type { LogFields, Logger } from "#lib/log/logger.ts";
 import { truncate } from "#lib/truncate.ts";
+import type { Purpose } from "#wire/signed/messages.ts";
 import { sameMembers } from "#wire/signed/messages.ts";
 import { type Cluster, isSealed, type Token } from "../rules/cluster.ts";
 import type { RegistrationPlan } from "../rules/cluster-rules.ts";
@@ -22,15 +23,23 @@ type TokenEvent =
   | "member deleted"
   | "token deleted"
   | "token expired";
-export type RefusalEvent =
+type RefusalEvent =
   | "token refused"
   | "registration refused"
   | "deletion refused"
   | "key refused"
   | "report refused";
+
+/** The event that logs the refusal of each kind of signed message. */
+export const REFUSAL_EVENTS: Readonly<Record<Purpose, RefusalEvent>> = {
+  descriptor: "token refused",
+  registration: "registration refused",
+  report: "report refused",
+  deletion: "deletion refused",
+};
 type Subject = Pick<Cluster, "token" | "label">;
 
-/** What a message did to its signed token. */
+/** A message's effect on its signed token. */
 interface SignedChange {
   /** Undefined if the message created the token. */
   readonly before: Cluster | undefined;

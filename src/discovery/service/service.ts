@@ -7,7 +7,6 @@ import { customAlphabet } from "nanoid";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { ExpiryClock } from "#lib/expiry-clock.ts";
 import { type Logger, silentLogger } from "#lib/log/logger.ts";
-import type { Purpose } from "#wire/signed/messages.ts";
 import { type QuotaOptions, Quotas } from "../access/quotas.ts";
 import type { ChangeListener, SyncListeners } from "../registry/change-listeners.ts";
 import type { ClusterPage, Decide, Decision, Freshness, Registry, Updated } from "../registry/registry.ts";
@@ -59,7 +58,7 @@ import type {
   WaitOutcome,
   WaitRequest,
 } from "./discovery-port.ts";
-import { EventLog, progressOf, type RefusalEvent, withoutTokens } from "./event-log.ts";
+import { EventLog, progressOf, REFUSAL_EVENTS, withoutTokens } from "./event-log.ts";
 import { ExpiryCollector } from "./expiry.ts";
 import { listTokens } from "./list-tokens.ts";
 import { LongPolls } from "./long-polls.ts";
@@ -98,13 +97,6 @@ const CLOCK_JUMP_SETTLES_MS = 3_600_000;
 const CREATION_WRITES = 2;
 /** A voting member also pays for recording that its response was sent, and then that it was lost. */
 const REGISTRATION_WRITES = { member: 3, proxy: 1 } as const;
-const REFUSAL_EVENTS: Readonly<Record<Purpose, RefusalEvent>> = {
-  descriptor: "token refused",
-  registration: "registration refused",
-  report: "report refused",
-  deletion: "deletion refused",
-};
-
 const mintHex = customAlphabet("0123456789abcdef", 32);
 
 /** @throws EnvironmentError when the store cannot be read. */

@@ -1,7 +1,5 @@
 /** A signed token adopts a real cluster, and follows it until no founder is left. */
 
-import { createSocket } from "node:dgram";
-import { once } from "node:events";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -14,6 +12,7 @@ import { reportMemory } from "#client/signed/report-memory.ts";
 import { SignedToken } from "#client/signed/signed-token.ts";
 import { must } from "#lib/assert.ts";
 import { createLogger } from "#lib/log/logger.ts";
+import { notifiedSecondary } from "#test/discovery/support/notified-secondary.ts";
 import {
   both,
   ETCDS,
@@ -98,18 +97,10 @@ test.concurrent.for([...ETCDS, ["etcd 3.7", etcd37], ["quorate node", quorateNod
 
 test("DNS follows a full replacement after all keys are deleted, and a lost token comes back", async (context) => {
   const [lab, [etcd, dig]] = openLab(context, both(etcd34, findProgram("dig")));
-  const secondary = createSocket("udp4").bind(0, "127.0.0.1");
-  lab.onClose(() => secondary.close());
-  await once(secondary, "listening");
-  let notifications = 0;
-  secondary.on("message", (message, { port, address }) => {
-    notifications++;
-    message.writeUInt8(message.readUInt8(2) | 0x80, 2);
-    secondary.send(message, port, address);
-  });
+  const secondary = await notifiedSecondary(lab);
   const keyFile = join(lab.dir, "new.key");
   writeFileSync(keyFile, `team ${KEY}\n`, { mode: 0o600 });
-  const flags = ["--dns-allow-domain=example.test", `--dns-secondary=127.0.0.1:${secondary.address().port}`];
+  const flags = ["--dns-allow-domain=example.test", `--dns-secondary=${secondary.address}`];
   const service = await Quorate.start(lab, { flags });
   const lookUp = (...query: string[]) =>
     lab.ok(dig, ["+short", "@127.0.0.1", "-p", service.dns.replace(/.*:/, ""), ...query]);
@@ -137,7 +128,7 @@ test("DNS follows a full replacement after all keys are deleted, and a lost toke
   const first = startReporter(lab, url, founder.clientUrl);
   await etcdctl(lab, etcd, [founder.clientUrl], "3", "del", "--prefix", "/");
   await resolves("old", "127.0.0.1");
-  const before = { serial: await serial(), notifications };
+  const before = { serial: await serial(), notifications: secondary.notifications };
 
   const peerPort = await freePort();
   const peerUrl = `http://127.0.0.2:${peerPort}`;
@@ -159,7 +150,7 @@ test("DNS follows a full replacement after all keys are deleted, and a lost toke
   await etcdctl(lab, etcd, [member.clientUrl], "3", "member", "remove", founderId).catch(() => undefined);
   await resolves("old", "");
   await eventually("the secondary is notified", async () =>
-    (await serial()) > before.serial && notifications > before.notifications ? true : undefined,
+    (await serial()) > before.serial && secondary.notifications > before.notifications ? true : undefined,
   );
   await first.logs("cannot read the members");
   const [bare = "", secret = ""] = url.split("#");

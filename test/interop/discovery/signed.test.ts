@@ -1,8 +1,7 @@
 /** A signed token follows a real etcd cluster until no founder is left, and keeps unmodified etcd out. */
 
-import { createSocket } from "node:dgram";
-import { once } from "node:events";
 import { expect, test } from "vitest";
+import { notifiedSecondary } from "#test/discovery/support/notified-secondary.ts";
 import { domainOf } from "#test/discovery/support/token-label.ts";
 import { both, ETCDS, etcd34, etcd36, etcd37, findProgram, QUORATE } from "#test/support/lab/binaries.ts";
 import { etcdctl, READY, startMember } from "#test/support/lab/etcd.ts";
@@ -14,17 +13,9 @@ import { TokenKey } from "#wire/signed/token-key.ts";
 
 test("DNS finds the current member after a full replacement", async (context) => {
   const [lab, [etcd, dig]] = openLab(context, both(etcd34, findProgram("dig")));
-  const secondary = createSocket("udp4").bind(0, "127.0.0.1");
-  lab.onClose(() => secondary.close());
-  await once(secondary, "listening");
-  let notifications = 0;
-  secondary.on("message", (message, { port, address }) => {
-    notifications++;
-    message.writeUInt8(message.readUInt8(2) | 0x80, 2);
-    secondary.send(message, port, address);
-  });
+  const secondary = await notifiedSecondary(lab);
   const service = await Quorate.start(lab, {
-    flags: ["--dns-allow-domain=example.test", `--dns-secondary=127.0.0.1:${secondary.address().port}`],
+    flags: ["--dns-allow-domain=example.test", `--dns-secondary=${secondary.address}`],
   });
   const lookUp = (...query: string[]) =>
     lab.ok(dig, ["+short", "@127.0.0.1", "-p", service.dns.replace(/.*:/, ""), ...query]);
@@ -55,10 +46,10 @@ test("DNS finds the current member after a full replacement", async (context) =>
   );
 
   expect(await lookUp("old.example.test")).toBe("127.0.0.1");
-  const before = { serial: await serial(), notifications };
+  const before = { serial: await serial(), notifications: secondary.notifications };
   await adopt(member.clientUrl, "--discovery", joinUrl);
   await eventually("the secondary is notified", async () =>
-    (await serial()) > before.serial && notifications > before.notifications ? true : undefined,
+    (await serial()) > before.serial && secondary.notifications > before.notifications ? true : undefined,
   );
   expect(await lookUp("old.example.test")).toBe("");
   expect(await lab.ok(QUORATE, ["token", "resize", joinUrl, "3"])).toContain("start 2 more");
