@@ -1,4 +1,4 @@
-/** The public client of a discovery service. The commands `new`, `token` and `up` use it too. */
+/** The public client of a discovery service, which the commands `new`, `token` and `up` also use. */
 
 import type { ErrorCode } from "#lib/error-codes.ts";
 import { RefusedError, UsageError } from "#lib/errors.ts";

@@ -1,6 +1,6 @@
 /** Removes the secrets of join URLs from text that leaves the process: logs, errors and command lines. Pure. */
 
-/** What follows a signed token, even if the token, the "#" or the secret is damaged. */
+/** The text after a signed token, even if the token, the "#" or the secret is damaged. */
 const AFTER_TOKEN = /(?<![0-9a-f])([0-9a-f]{40,48}(?:\/*(?:#|%23)|\S{0,5}?(?=[0-9a-f]{49})))\w{16,}/gi;
 /** Any long fragment, or more hex digits than a token has, unless they name a folder, as Docker's volumes do. */
 const ALONE = /(?<=#|%23)\w{16,}|(?<![0-9a-f])[0-9a-f]{49,}(?![0-9a-f/])/gi;

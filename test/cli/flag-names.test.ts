@@ -1,4 +1,4 @@
-/** No test can see that two flags mean the same, but it can make whoever reuses a name say so. */
+/** No test can see that two flags mean the same, but it can require a reason for each reused name. */
 import { expect, test } from "vitest";
 import { COMMANDS } from "#cli/run.ts";
 import { flagsOf, variablesOf } from "#lib/flags/flags.ts";

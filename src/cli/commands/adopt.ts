@@ -55,8 +55,8 @@ const HELP = `quorate adopt: create a signed token for a running cluster
 
 Usage: quorate adopt --endpoints URL[,URL] [--server URL | --discovery JOIN_URL] [FLAGS]
 
-It prints a join URL, with which \`quorate join\` and \`quorate node\` replace members. Nobody can found a cluster with it.
-The command only reads the member list, and contacts no member but \`--endpoints\`.
+It prints a join URL, with which \`quorate join\` and \`quorate node\` replace members. That URL cannot found a new cluster.
+The command only reads the member list, and contacts only the members in \`--endpoints\`.
 
 With \`--discovery\`, it reports the members once under that join URL. This restores a lost or deleted token.
 To move a token to another service, change the server in its join URL. In both cases, repeat the token's \`--label\` and \`--domain\`.

@@ -1,4 +1,4 @@
-/** What members tell each other for their status pages. etcd lacks this path, so it reports only its version. */
+/** The peer path that members read for their status pages. etcd lacks it, so an etcd member shows only its version. */
 import { isJsonObject, parseJsonObject } from "#lib/json-object.ts";
 import { type MemberRequestOptions, requestMember } from "#wire/client/http-client.ts";
 import { getVersion } from "./cluster-http.ts";

@@ -50,7 +50,7 @@ export interface Founders {
   readonly isIncomplete: boolean;
   /** True for a signed token, where `quorate join` opens no port until all founders have registered. */
   readonly startsLate?: boolean;
-  /** What a complete token says about its cluster. */
+  /** The cluster as its complete token describes it. */
   readonly listing?: Listing | undefined;
 }
 

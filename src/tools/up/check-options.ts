@@ -4,7 +4,7 @@ import { UsageError } from "#lib/errors.ts";
 import { isJsonObject } from "#lib/json-object.ts";
 import { suggestion } from "#lib/suggestion.ts";
 
-/** What is expected, in words, and the test for it. */
+/** A description of the valid values, and a test for them. */
 type Rule = readonly [expected: string, isValid: (value: unknown) => boolean];
 
 const isText = (value: unknown): boolean =>

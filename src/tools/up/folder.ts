@@ -48,7 +48,7 @@ export class ClusterFolder {
       });
   }
 
-  /** The paths to remove when the cluster stops. A folder that the user has named may hold other files too. */
+  /** The paths to remove when the cluster stops. A folder that the user has named may also hold other files. */
   get removed(): readonly string[] {
     if (!this.isRemoved) return [];
     if (this.#isTemporary) return [this.path];

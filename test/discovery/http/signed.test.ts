@@ -1,4 +1,4 @@
-/** What each signed message does to its token, and what the token shows afterwards. */
+/** The effect of each signed message on its token and on the token's status. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";

@@ -1,4 +1,4 @@
-/** What `serve`, `node` and `join` print on a real terminal, which `script` provides. */
+/** The output of `serve`, `node` and `join` on a real terminal, which `script` provides. */
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";

@@ -13,7 +13,7 @@ const FORGERY = /sent a forged or damaged message/;
 const NO_SERVICE = /needs a current `?quorate serve/;
 const NO_REPORT = /the cluster has not reported its members yet|of 3 founders have registered/;
 
-/** What a newcomer says to each lie. The simulator tries the lies that still show a true report. */
+/** A newcomer's message for each false answer. The simulator tries the answers that still contain a true report. */
 const REACTIONS = [
   ["openToken", NO_SERVICE],
   ["reopened", /1 of 3 founders have registered/],

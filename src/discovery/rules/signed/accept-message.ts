@@ -45,7 +45,7 @@ export interface Outcome {
   readonly state: Cluster | Tombstone;
   /** The number of indexes used. Default: 0. */
   readonly events?: number;
-  /** What the message counts as for `--registration-limit`. Default: 0. */
+  /** The number of registrations to charge to `--registration-limit`. Default: 0. */
   readonly registrations?: number;
   /** Set if the message added a founder. */
   readonly plan?: RegistrationPlan;
