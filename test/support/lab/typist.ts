@@ -4,6 +4,7 @@
  */
 import { readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
+import { stripVTControlCharacters } from "node:util";
 import type { TestContext } from "vitest";
 import { both, etcd34, etcd35, etcd36, etcd37, findProgram } from "./binaries.ts";
 import { kubernetes } from "./kubernetes.ts";
@@ -85,15 +86,17 @@ export function typeStrictly(shell: Shell, markdown: string): Promise<Surprise |
 async function typeInto(shell: Pick<Shell, "run">, markdown: string): Promise<Surprise | undefined> {
   const print = new Print();
   const matches = (output: string, page: string) => !output.includes(FAILED) && print.matches(output, page);
+  // Some programs, such as vitest, colour their output even without a terminal.
+  const run = async (command: string) => stripVTControlCharacters(await shell.run(command));
   for (const { command, expected } of typedIn(markdown)) {
     const typed = print.command(command).replace(/# runs until Ctrl-C$/, ">> terminal.log 2>&1 &");
     // Retry as a user would, while a node starts or its peers have been connected for less than 5 s.
     const deadline = Date.now() + RETRY_MS;
-    const first = await shell.run(typed);
+    const first = await run(typed);
     let last = first;
     // The pauses grow, because most commands start a program.
     for (let attempt = 1; !matches(last, expected) && Date.now() < deadline; attempt++)
-      last = await shell.run(`sleep ${Math.min(attempt * 3, 10) / 10}; ${typed}`);
+      last = await run(`sleep ${Math.min(attempt * 3, 10) / 10}; ${typed}`);
     if (!matches(last, expected)) return { typed, expected, first, last };
   }
   return undefined;
