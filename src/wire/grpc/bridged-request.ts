@@ -3,12 +3,14 @@
  * health, version, metrics and v2 keys. Node's HTTP/1.1 client and server sit in between, so the listener sees an
  * ordinary request. Source: etcd `server/embed/serve.go` grpcHandlerFunc; RFC 9113 §8.2.2, §8.3.1.
  */
+
 import type { ClientRequest, IncomingMessage } from "node:http";
 import type { Socket } from "node:net";
 import { type Duplex, duplexPair } from "node:stream";
 import type { TLSSocket } from "node:tls";
 import { BodyBuffer } from "#lib/bytes/body-buffer.ts";
 import { Http1Meter } from "#lib/limits/http1-meter.ts";
+import { assignLane } from "#lib/limits/scheduler.ts";
 import type { Meter } from "#lib/limits/slow-client-budget.ts";
 import { http } from "#lib/node-http.ts";
 import type { Bridge, QueuedRequest } from "./bridge.ts";
@@ -109,6 +111,7 @@ export class BridgedRequest extends Stream implements QueuedRequest {
     this.#serverEnd = asSocket(far, socket);
     const counted = Object.defineProperty(far, "bytesRead", { get: () => this.bodyBytes }) as Socket;
     if (account !== undefined) this.#meter = Http1Meter.attach(counted, account);
+    assignLane(far, this.connection.lane);
     this.#bridge.serve(far);
     this.#passBodyOn();
   }

@@ -1,4 +1,5 @@
 /** The metadata, client identity, deadline and cancellation state of a call. */
+import type { Lane } from "#lib/limits/scheduler.ts";
 import type { RpcError } from "../proto/rpc-error.ts";
 
 import type { Http2Connection } from "./http2/connection.ts";
@@ -46,6 +47,10 @@ export abstract class CallContext extends Stream implements Call {
 
   get remoteAddress(): string {
     return this.connection.client.address;
+  }
+
+  get lane(): Lane {
+    return this.connection.lane;
   }
 
   get origin(): string {

@@ -9,7 +9,9 @@
  * ]);
  * ```
  */
+
 import { RefusedError } from "#lib/errors.ts";
+import type { Lane } from "#lib/limits/scheduler.ts";
 import { Code, RpcError } from "../proto/rpc-error.ts";
 
 /** The context of a call, as its handler sees it. */
@@ -22,6 +24,8 @@ export interface Call {
   readonly signal: AbortSignal;
   /** The client's address, such as `127.0.0.1:51234`. Empty for a Unix socket. */
   readonly remoteAddress: string;
+  /** The queue for work on behalf of this call. */
+  readonly lane: Lane;
   /** The scheme and authority that the client sent, unvalidated. Absent for a call that did not use HTTP/2. */
   readonly origin?: string;
   /** The common name of the client's certificate, if TLS has verified one. */

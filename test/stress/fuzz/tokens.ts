@@ -2,6 +2,7 @@
  * Runs random token operations over v2 and v3, several to a batch, against the store under test. Ids, names and URLs come
  * from small pools, so they collide often. No request may fail unexpectedly, and memory must agree with the store.
  */
+
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -22,6 +23,7 @@ import { EventLog } from "#discovery/service/event-log.ts";
 import { ServiceMetrics } from "#discovery/service/metrics.ts";
 import { createDiscovery } from "#discovery/service/service.ts";
 import { RegistryKv } from "#discovery/v3/kv.ts";
+import { ownLane } from "#lib/limits/scheduler.ts";
 import { createLogger, type Logger } from "#lib/log/logger.ts";
 import { BASE_URL, HOUR_MS, NOW } from "#test/discovery/support/make.ts";
 import { Random } from "#test/sim/random.ts";
@@ -148,6 +150,7 @@ async function operate({ app, kv }: Service, random: Random, name: string): Prom
   // A canceled call makes the service record a lost answer.
   const call = {
     remoteAddress: `192.0.2.${random.below(2)}:1`,
+    lane: ownLane,
     isCanceled: random.chance(200),
     metadata: (_key: string): string | undefined => undefined,
   } as Call;

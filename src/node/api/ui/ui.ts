@@ -1,7 +1,9 @@
 /** The routes under `/ui/`: URLs, forms and sign-in. The APIs perform and authorize every access to keys. */
+
 import { getRequestListener, type HttpBindings } from "@hono/node-server";
 import { type Context, Hono } from "hono";
 import { html } from "hono/html";
+import { laneOf } from "#lib/limits/scheduler.ts";
 import { logBug } from "#lib/log/log-bug.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import type { Permission } from "#wire/proto/gen/auth.ts";
@@ -187,6 +189,7 @@ export class Ui {
       token: session.token,
       commonName: session.commonName,
       remoteAddress: `${remoteAddress}:${remotePort}`,
+      lane: laneOf(c.env.incoming),
     });
   }
 

@@ -2,7 +2,9 @@
  * Calls the v3 API without a connection, on behalf of a user. It runs the same methods as the gRPC server, so
  * permissions, quota and metrics apply as usual.
  */
+
 import { must } from "#lib/assert.ts";
+import type { Lane } from "#lib/limits/scheduler.ts";
 import type { MethodMetrics } from "#wire/grpc/metrics.ts";
 import type { Methods, MethodType } from "#wire/grpc/service.ts";
 import { Code, RpcError } from "#wire/proto/rpc-error.ts";
@@ -24,6 +26,7 @@ export interface CallCredentials {
   /** The name in the client's certificate. With `--client-cert-auth` it identifies a user without a token. */
   readonly commonName: string | undefined;
   readonly remoteAddress: string;
+  readonly lane: Lane;
 }
 
 const limiter = new CallLimiter(CALLS_MAX);
@@ -45,11 +48,11 @@ export class InProcessClient {
     const message = encodeRequest(request);
     const method = must(this.#options.methods.get(path), () => `no method ${path}`);
     if (method.type !== "unary") throw new Error(`${path} is not a unary method`);
-    const { token, commonName, remoteAddress } = this.#credentials;
+    const { token, commonName, remoteAddress, lane } = this.#credentials;
     const metadata = new Map(token === undefined ? [] : [["token", [token]]]);
     const metrics = this.#options.metrics(path, "unary");
     const call = new GatewayCall(
-      { path, metadata, remoteAddress, commonName, timeoutMs: 0, metrics, limiter },
+      { path, metadata, remoteAddress, lane, commonName, timeoutMs: 0, metrics, limiter },
       () => undefined,
     );
     await new Promise<void>((resolve) => {

@@ -2,9 +2,11 @@
  * One HTTP/2 server connection with its streams and lifecycle. All frames of one event loop turn leave in one write.
  * Everything that a client can make it buffer has a bound.
  */
+
 import type { Socket } from "node:net";
 import { utf8Encode } from "#lib/bytes/utf8.ts";
 import type { ClientSlots } from "#lib/limits/per-client-limit.ts";
+import { type Lane, laneOf } from "#lib/limits/scheduler.ts";
 import { type Account, accountOf, type Meter } from "#lib/limits/slow-client-budget.ts";
 import type { RequestHead } from "../request-head.ts";
 import { ClientIdentity } from "./client-identity.ts";
@@ -59,6 +61,7 @@ export interface ConnectionHost {
 
 export class Http2Connection implements FrameContext, StreamHost {
   readonly socket: Socket;
+  readonly lane: Lane;
   readonly sender: Sender;
   readonly streams: StreamTable;
   readonly guard: FloodGuard;
@@ -90,6 +93,7 @@ export class Http2Connection implements FrameContext, StreamHost {
   /** @param now A `performance.now()` value, like all times in this module. */
   constructor(socket: Socket, host: ConnectionHost, now: number) {
     this.socket = socket;
+    this.lane = laneOf(socket);
     this.#host = host;
     this.now = now;
     this.#startedAt = now;

@@ -1,5 +1,7 @@
 /** The base class of HTTP/2 streams: flow-control windows, buffered bytes and state. */
+
 import type { Socket } from "node:net";
+import type { Lane } from "#lib/limits/scheduler.ts";
 import type { Account } from "#lib/limits/slow-client-budget.ts";
 import type { ClientIdentity } from "./client-identity.ts";
 import { ErrorCode, INITIAL_WINDOW } from "./http2.ts";
@@ -8,6 +10,7 @@ import { OutState, type OutStream, type Sender } from "./sender.ts";
 
 /** The parts of `Http2Connection` that its streams use. */
 export interface StreamHost {
+  readonly lane: Lane;
   readonly socket: Socket;
   readonly sender: Sender;
   readonly streams: { abandon(calls: number): void };

@@ -1,5 +1,6 @@
 /** The `Call` that handlers see for a unary or streaming request from the JSON gateway or the web UI. */
 
+import type { Lane } from "#lib/limits/scheduler.ts";
 import type { Account } from "#lib/limits/slow-client-budget.ts";
 import { timerMs } from "#lib/timer-ms.ts";
 import type { MethodMetrics } from "#wire/grpc/metrics.ts";
@@ -17,6 +18,7 @@ export interface GatewayCallOptions {
   readonly metadata: GatewayMetadata;
   /** The client's address and port. */
   readonly remoteAddress: string;
+  readonly lane: Lane;
   /** See `Call`. The JSON gateway omits it, because etcd's gateway calls with its own certificate. */
   readonly commonName?: string | undefined;
   /** Zero means no timeout. */
@@ -29,6 +31,7 @@ export interface GatewayCallOptions {
 export class GatewayCall implements Call {
   readonly path: string;
   readonly remoteAddress: string;
+  readonly lane: Lane;
   readonly commonName: string | undefined;
   readonly metrics: MethodMetrics;
   readonly flow: GatewayFlow | undefined;
@@ -47,6 +50,7 @@ export class GatewayCall implements Call {
   constructor(options: GatewayCallOptions, sendError: (error: RpcError) => void) {
     this.path = options.path;
     this.remoteAddress = options.remoteAddress;
+    this.lane = options.lane;
     this.commonName = options.commonName;
     this.metrics = options.metrics;
     this.flow = options.account && new GatewayFlow(this, options.account);

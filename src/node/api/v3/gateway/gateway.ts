@@ -2,10 +2,12 @@
  * The JSON gateway: the v3 API over HTTP/1.1, for clients without gRPC. It calls the methods directly. Source: etcd
  * `server/embed/serve.go` (registerGateway, createAccessController); grpc-gateway `runtime/mux.go`, `runtime/handler.go`.
  */
+
 import type { IncomingHttpHeaders } from "node:http";
 import type { Readable, Writable } from "node:stream";
 import { must } from "#lib/assert.ts";
 import { Http1Meter } from "#lib/limits/http1-meter.ts";
+import { laneOf } from "#lib/limits/scheduler.ts";
 import { accountOf } from "#lib/limits/slow-client-budget.ts";
 import { logBug } from "#lib/log/log-bug.ts";
 import type { Logger } from "#lib/log/logger.ts";
@@ -285,6 +287,7 @@ function callOptionsOf(
     remoteAddress: remoteAddress === "" ? "" : `${remoteAddress}:${remotePort}`,
     timeoutMs,
     metrics,
+    lane: laneOf(incoming),
     limiter,
     account: "stream" in incoming ? accountOf(incoming.stream) : Http1Meter.of(socket)?.account,
   };

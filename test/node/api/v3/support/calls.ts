@@ -1,5 +1,7 @@
 /** Calls and streams without a transport: what a client sends and sees. */
+
 import { getEventListeners } from "node:events";
+import { Lane } from "#lib/limits/scheduler.ts";
 import type { V3Api } from "#node/api/v3/api.ts";
 import type { Call, Decode, Encode, ServerStream } from "#wire/grpc/service.ts";
 import { Code, RpcError } from "#wire/proto/rpc-error.ts";
@@ -7,6 +9,7 @@ import { Code, RpcError } from "#wire/proto/rpc-error.ts";
 export class TestCall implements Call {
   readonly path: string;
   readonly remoteAddress = "127.0.0.1:50000";
+  readonly lane: Lane = new Lane("127.0.0.1");
   readonly commonName: string | undefined;
   readonly #metadata: Readonly<Record<string, string>>;
   readonly #controller = new AbortController();

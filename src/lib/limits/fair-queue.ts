@@ -1,0 +1,59 @@
+/**
+ * Orders the users of a resource by the time that they have used. Pure.
+ * Source: Demers, Keshav and Shenker, "Analysis and Simulation of a Fair Queueing Algorithm" (1989).
+ */
+import { Heap } from "../heap.ts";
+
+/** An idle user saves up at most this much time, which puts its next request ahead of all busy users. */
+const CREDIT_MS = 20;
+/** A new user starts with less credit, so that reconnecting does not overtake a user that has used little. */
+const NEWCOMER_CREDIT_MS = 10;
+
+export class FairUser {
+  heapIndex = -1;
+  /** The user's position on its queue's clock, or undefined before its first use. */
+  usedMs: number | undefined;
+  /** Breaks ties in order of arrival. */
+  arrival = 0;
+}
+
+export class FairQueue<T extends FairUser> {
+  readonly #waiting = new Heap<T>((a, b) => ((a.usedMs ?? 0) - (b.usedMs ?? 0) || a.arrival - b.arrival) < 0);
+  /** The time that a user would have got if it had always been waiting. */
+  #clockMs = 0;
+  #arrivals = 0;
+
+  /** The waiting user that has used the least. */
+  get next(): T | undefined {
+    return this.#waiting.top;
+  }
+
+  get size(): number {
+    return this.#waiting.size;
+  }
+
+  /** Does nothing if the user is already waiting. */
+  add(user: T): void {
+    if (user.heapIndex !== -1) return;
+    user.usedMs = this.#positionOf(user);
+    user.arrival = this.#arrivals++;
+    this.#waiting.set(user);
+  }
+
+  remove(user: T): void {
+    this.#waiting.remove(user);
+  }
+
+  charge(user: T, ms: number): void {
+    const isWaiting = user.heapIndex !== -1;
+    user.usedMs = this.#positionOf(user) + ms;
+    this.#clockMs += ms / (this.#waiting.size + (isWaiting ? 0 : 1));
+    if (isWaiting) this.#waiting.set(user);
+  }
+
+  #positionOf({ usedMs }: T): number {
+    return usedMs === undefined
+      ? this.#clockMs - NEWCOMER_CREDIT_MS
+      : Math.max(usedMs, this.#clockMs - CREDIT_MS);
+  }
+}
