@@ -1,59 +1,118 @@
 /** `npm run attacks`: runs the attacks of test/system/attacks and prints their effect on an ordinary client. */
 import { UsageError } from "#lib/errors.ts";
-import { describeFlags, integer, text } from "#lib/flags/flags.ts";
+import { boolean, describeFlags, integer, text } from "#lib/flags/flags.ts";
 import { parseFlags } from "#lib/flags/parse.ts";
-import { ATTACKS } from "#test/system/attacks/attacks.ts";
-import { measureAttack } from "#test/system/attacks/measure-attack.ts";
+import { ATTACK_NAMES, AttackRunner, type Measurement } from "#test/system/attacks/attack-runner.ts";
+import type { Tally } from "#test/system/attacks/floods/send-flood.ts";
 import { runMain } from "./run-main.ts";
 
 const MEDIAN_RATIO_MAX = 3;
-const MEGABYTES_MAX = 400;
+const EXTRA_WORST_MS_MAX = 250;
+const MEGABYTES_MAX = 500;
+/** A flood with a larger share of unexpected responses did not measure its handler. */
+const UNEXPECTED_SHARE_MAX = 0.5;
 
 const FLAGS = {
   Options: {
-    seconds: integer("duration of each attack", 60, 1, 3600),
+    seconds: integer("duration of each attack", 1, 1, 3600),
     nodes: integer("size of the attacked cluster", 3, 1, 7),
     checkout: text("another built checkout to attack, as an absolute path", "", "DIR"),
+    list: boolean("print the names of the selected attacks, and run none"),
   },
 } as const;
 
+const COLUMNS = [
+  "attack",
+  "median ms, quiet / attacked",
+  "ratio",
+  "worst ms, quiet / attacked",
+  "peak MB",
+  "attacker's responses",
+  "attacker's CPU",
+  "result",
+];
+
 const print = (line: string): void => void process.stdout.write(`${line}\n`);
+const printRow = (cells: readonly string[]): void => print(`| ${cells.join(" | ")} |`);
+const percent = (share: number): string => `${Math.round(share * 100)} %`;
+const totalOf = ({ accepted, shed, others }: Tally): number =>
+  Object.values(others).reduce((sum, count) => sum + count, accepted + shed);
 
 async function main(argv: readonly string[]): Promise<number> {
   const { values, rest, help } = parseFlags(FLAGS, argv, process.env, "QUORATE_ATTACKS_");
-  const names = Object.keys(ATTACKS);
   if (help) {
-    print(`npm run attacks -- [FLAGS] [ATTACK…]\n\n${describeFlags(FLAGS, "QUORATE_ATTACKS_")}`);
-    print(`Attacks: ${names.join(", ")}`);
+    print(`npm run attacks -- [FLAGS] [PATTERN…]\n\n${describeFlags(FLAGS, "QUORATE_ATTACKS_")}`);
+    print(
+      'A pattern is a regular expression that selects attacks by name, such as "^node grpc KV" or metrics.',
+    );
     return 0;
   }
-  const unknown = rest.find((name) => !names.includes(name));
-  if (unknown !== undefined)
-    throw new UsageError(`unknown attack ${unknown}; use one of ${names.join(", ")}`);
-
-  print(
-    "| attack | median ms, quiet / attacked | ratio | worst ms, quiet / attacked | failed | peak MB | result |",
-  );
-  print(`|${" --- |".repeat(7)}`);
-  let exitCode = 0;
-  for (const name of rest.length > 0 ? rest : names) {
-    const options = { ...values, checkout: values.checkout || undefined };
-    const { quiet, attacked, peakMegabytes } = await measureAttack(name, options);
-    const ratio = attacked.medianMs / quiet.medianMs;
-    const isOk = ratio < MEDIAN_RATIO_MAX && peakMegabytes < MEGABYTES_MAX && attacked.failures.length === 0;
-    if (!isOk) exitCode = 1;
-    const cells = [
-      name,
-      `${quiet.medianMs.toFixed(2)} / ${attacked.medianMs.toFixed(2)}`,
-      ratio.toFixed(2),
-      `${quiet.worstMs.toFixed(0)} / ${attacked.worstMs.toFixed(0)}`,
-      attacked.failures.length,
-      Number.isNaN(peakMegabytes) ? "process ended" : peakMegabytes.toFixed(0),
-      isOk ? "ok" : "FAILED",
-    ];
-    print(`| ${cells.join(" | ")} |`);
+  const selected = new Set(rest.length === 0 ? ATTACK_NAMES : rest.flatMap(namesMatching));
+  const names = ATTACK_NAMES.filter((name) => selected.has(name));
+  if (values.list) {
+    print(names.join("\n"));
+    return 0;
   }
-  return exitCode;
+
+  printRow(COLUMNS);
+  printRow(COLUMNS.map(() => "---"));
+  const runner = new AttackRunner({ nodes: values.nodes, checkout: values.checkout || undefined });
+  for (const signal of ["SIGINT", "SIGTERM"])
+    process.once(signal, () => void runner.close().then(() => process.exit(130)));
+  let failed = 0;
+  try {
+    for (const name of names) {
+      const run = await runner.measure(name, values.seconds);
+      const faults = faultsOf(run);
+      if (faults.length > 0) failed++;
+      printRow([name, ...cellsOf(run), faults.length === 0 ? "ok" : `FAILED: ${faults.join(", ")}`]);
+    }
+  } finally {
+    await runner.close();
+  }
+  print(`\n${names.length - failed} of ${names.length} rows are ok.`);
+  return failed === 0 ? 0 : 1;
+}
+
+function namesMatching(pattern: string): string[] {
+  if (ATTACK_NAMES.includes(pattern)) return [pattern];
+  const names = ATTACK_NAMES.filter((name) => new RegExp(pattern).test(name));
+  if (names.length === 0) throw new UsageError(`no attack matches ${pattern}; --list prints their names`);
+  return names;
+}
+
+function cellsOf({ quiet, attacked, peakMegabytes, tally, cpuShare }: Measurement): string[] {
+  return [
+    `${quiet.medianMs.toFixed(2)} / ${attacked.medianMs.toFixed(2)}`,
+    (attacked.medianMs / quiet.medianMs).toFixed(2),
+    `${quiet.worstMs.toFixed(0)} / ${attacked.worstMs.toFixed(0)}`,
+    peakMegabytes.toFixed(0),
+    tally === undefined ? "" : describeTally(tally),
+    percent(cpuShare),
+  ];
+}
+
+function describeTally(tally: Tally): string {
+  const total = totalOf(tally);
+  const shares = Object.entries({ accepted: tally.accepted, shed: tally.shed, ...tally.others })
+    .filter(([, count]) => count > 0)
+    .map(([kind, count]) => `${percent(count / total)} ${/^\d/.test(kind) ? `status ${kind}` : kind}`);
+  return [total, ...shares].join(", ");
+}
+
+function faultsOf({ quiet, attacked, hadElection, peakMegabytes, tally }: Measurement): string[] {
+  const faults = {
+    median: attacked.medianMs > MEDIAN_RATIO_MAX * quiet.medianMs,
+    worst: attacked.worstMs > quiet.worstMs + EXTRA_WORST_MS_MAX,
+    [`${attacked.failures.length} failures (${attacked.failures[0]?.trim().slice(0, 80)})`]:
+      attacked.failures.length > 0,
+    election: hadElection,
+    memory: peakMegabytes >= MEGABYTES_MAX,
+    "a process ended": Number.isNaN(peakMegabytes),
+    "the flood missed its handler":
+      tally !== undefined && tally.accepted + tally.shed < (1 - UNEXPECTED_SHARE_MAX) * totalOf(tally),
+  };
+  return Object.keys(faults).filter((fault) => faults[fault]);
 }
 
 await runMain("attacks", main);

@@ -27,6 +27,8 @@ const OUTPUT_BYTES = 2 ** 16;
 export interface Listener {
   /** @param message A view that is valid only during the call. */
   readonly onMessage?: (message: Uint8Array) => void;
+  /** Called for each DATA frame. Without `onMessage`, the frames are not assembled. */
+  readonly onData?: () => void;
   /** @param status `grpc-status`, or undefined if the stream was reset. */
   readonly onEnd: (status: string | undefined, text: string) => void;
 }
@@ -35,8 +37,9 @@ export interface LoadStream {
   readonly id: number;
   readonly listener: Listener;
   window: number;
-  /** The start of a message that spans several frames. */
-  rest: Buffer | undefined;
+  /** The frames of an incomplete message, and the number of bytes that it still lacks at least. */
+  parts: Buffer[];
+  missing: number;
 }
 
 export class GrpcConnection {
@@ -47,6 +50,8 @@ export class GrpcConnection {
   readonly #blocks = new Map<string, readonly string[]>();
   #generation = 0;
   readonly #headers = new Map<string, number>();
+  /** The last header block, if it added nothing to the dynamic table. */
+  #lastHead: { readonly path: string; readonly block: Buffer } | undefined;
   readonly #authority: string;
   #nextId = 1;
   #window = INITIAL_WINDOW;
@@ -81,7 +86,7 @@ export class GrpcConnection {
   }
 
   open(path: string, listener: Listener): LoadStream {
-    const stream = { id: this.#nextId, listener, window: this.#streamWindow, rest: undefined };
+    const stream = { id: this.#nextId, listener, window: this.#streamWindow, parts: [], missing: 0 };
     this.#nextId += 2;
     this.#streams.set(stream.id, stream);
     this.#frame(FrameType.headers, FrameFlag.endHeaders, stream.id, this.#headBlock(path));
@@ -113,6 +118,8 @@ export class GrpcConnection {
   }
 
   #headBlock(path: string): Buffer {
+    if (this.#lastHead?.path === path) return this.#lastHead.block;
+    const entries = this.#headers.size;
     const parts = [Buffer.of(0x83, 0x86)];
     const list = [
       [4, ":path", path],
@@ -136,7 +143,9 @@ export class GrpcConnection {
       else
         parts.push(Buffer.of(0x40, name.length), Buffer.from(name, "latin1"), Buffer.of(text.length), text);
     }
-    return Buffer.concat(parts);
+    const block = Buffer.concat(parts);
+    this.#lastHead = entries === this.#headers.size ? { path, block } : undefined;
+    return block;
   }
 
   #reserve(bytes: number): number {
@@ -270,17 +279,24 @@ export class GrpcConnection {
 }
 
 function deliver(stream: LoadStream, payload: Buffer): void {
-  const { onMessage } = stream.listener;
+  const { onData, onMessage } = stream.listener;
+  onData?.();
   if (onMessage === undefined) return;
-  const bytes = stream.rest === undefined ? payload : Buffer.concat([stream.rest, payload]);
+  stream.missing -= payload.length;
+  if (stream.missing > 0) {
+    stream.parts.push(payload);
+    return;
+  }
+  const bytes = stream.parts.length === 0 ? payload : Buffer.concat([...stream.parts, payload]);
   let at = 0;
   while (bytes.length - at >= MESSAGE_HEAD_BYTES) {
     const end = at + MESSAGE_HEAD_BYTES + bytes.readUInt32BE(at + 1);
+    stream.missing = end - bytes.length;
     if (end > bytes.length) break;
     onMessage(bytes.subarray(at + MESSAGE_HEAD_BYTES, end));
     at = end;
   }
-  stream.rest = at === bytes.length ? undefined : Buffer.from(bytes.subarray(at));
+  stream.parts = at === bytes.length ? [] : [bytes.subarray(at)];
 }
 
 /** Makes one unmeasured call, for setup. @throws EnvironmentError if it fails. */

@@ -1,8 +1,35 @@
-/** Runs one attack in its own process, so that it does not delay the measuring client: `NAME VICTIM_JSON SECONDS`. */
+/** Runs attacks in its own process, so that they do not delay the measuring client. It takes one `Order` at a time. */
+import { setTimeout as sleep } from "node:timers/promises";
 import { must } from "#lib/assert.ts";
 import { ATTACKS, type Victim } from "./attacks.ts";
+import { FLOODS } from "./floods/floods.ts";
+import { sendFlood, type Tally } from "./floods/send-flood.ts";
+import { stopTraffic } from "./traffic.ts";
 
-const [name = "", victim = "", seconds] = process.argv.slice(2);
-await must(ATTACKS[name], () => `no attack is named ${name}`).start(JSON.parse(victim) as Victim);
-process.stdout.write("attacking\n");
-setTimeout(() => process.exit(0), Number(seconds) * 1000);
+export interface Order {
+  readonly name: string;
+  readonly victim: Victim;
+  readonly seconds: number;
+}
+
+/** The second reply to an order. The first one is sent when the traffic starts. */
+export interface Outcome {
+  /** Only floods have a tally. */
+  readonly tally: Tally | undefined;
+  /** The attacker's own CPU time, as a share of one core. */
+  readonly cpuShare: number;
+}
+
+async function attack({ name, victim, seconds }: Order): Promise<void> {
+  const flood = FLOODS[name];
+  if (flood === undefined) await must(ATTACKS[name], () => `no attack is named ${name}`).start(victim);
+  const tally = flood && sendFlood(flood, victim);
+  const before = process.cpuUsage();
+  process.send?.("attacking");
+  await sleep(seconds * 1000);
+  const { user, system } = process.cpuUsage(before);
+  stopTraffic();
+  process.send?.({ tally, cpuShare: (user + system) / 1e6 / seconds } satisfies Outcome);
+}
+
+process.on("message", (order: Order) => void attack(order)).on("disconnect", () => process.exit(0));

@@ -1,7 +1,7 @@
 /** Each attack runs briefly beside an ordinary client. `npm run attacks` runs them longer, with stricter limits. */
-import { expect, test } from "vitest";
+import { afterAll, expect, test } from "vitest";
+import { ATTACK_NAMES, AttackRunner, type Measurement } from "./attack-runner.ts";
 import { ATTACKS } from "./attacks.ts";
-import { type Measurement, measureAttack } from "./measure-attack.ts";
 
 /** These limits are generous, because the machine may be busy. */
 const MEDIAN_RATIO_MAX = 10;
@@ -14,17 +14,21 @@ const isFast = ({ quiet, attacked }: Measurement): boolean =>
   attacked.medianMs < MEDIAN_RATIO_MAX * quiet.medianMs && attacked.worstMs < WORST_RATIO_MAX * quiet.worstMs;
 
 /** The omitted attacks make the ordinary client time out on an overloaded machine. `npm run attacks` runs them. */
-const NAMES = Object.keys(ATTACKS).filter((name) => !name.endsWith("-on-many-connections"));
+const NAMES = ATTACK_NAMES.filter((name) => name in ATTACKS && !name.endsWith("-on-many-connections"));
+
+const runner = new AttackRunner({ nodes: 1 });
+afterAll(() => runner.close());
 
 test.for(NAMES)("the attack %s does not harm an ordinary client", async (name, context) => {
   if (process.platform !== "linux") context.skip("the attacks need Linux");
   const runs: Measurement[] = [];
   for (const seconds of SECONDS) {
-    const run = await measureAttack(name, { seconds, nodes: 1 });
+    const run = await runner.measure(name, seconds);
     expect(run.attacked.failures).toEqual([]);
     expect(run.peakMegabytes).toBeLessThan(MEGABYTES_MAX);
     runs.push(run);
     if (isFast(run)) break;
+    await runner.dropVictim();
   }
   expect(runs.at(-1)).toSatisfy(isFast);
 });

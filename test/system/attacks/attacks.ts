@@ -6,12 +6,30 @@ import { encode } from "dns-packet";
 import { block, frame, HELLO, httpHeaders, rstStream, settings } from "#test/wire/grpc/support/frames.ts";
 import { FrameFlag, FrameType, Setting } from "#wire/grpc/http2/http2.ts";
 import * as rpc from "#wire/proto/gen/rpc.ts";
-import { ATTACKER, FORM, grpcCalls, HOST, hold, pour, repeat, send, sendOk } from "./traffic.ts";
+import {
+  ATTACKER,
+  every,
+  FORM,
+  grpcCalls,
+  HOST,
+  hold,
+  onStop,
+  pour,
+  repeat,
+  send,
+  sendOk,
+} from "./traffic.ts";
+
+/** The names and numbers of a filled victim's data. */
+export type Facts = Readonly<Record<string, string>>;
 
 export interface Victim {
   /** The HTTP port of the service, or the client port of the leader. */
   readonly port: number;
   readonly dnsPort: number;
+  readonly peerPort: number;
+  readonly metricsPort: number;
+  readonly facts: Facts;
   /** A temporary folder. For an attack that `needsCopy`, it holds the package from which the victim runs. */
   readonly installation: string;
 }
@@ -48,12 +66,15 @@ export const ATTACKS: Readonly<Record<string, Attack>> = {
   },
   "service-rapid-reset": { target: "service", start: ({ port }) => resetRapidly(port, 1) },
   "node-rapid-reset": { target: "node", start: ({ port }) => resetRapidly(port, 4) },
+  "service-pipelined-metrics": { target: "service", start: ({ port }) => pipelineMetrics(port) },
+  "node-pipelined-metrics": { target: "node", start: ({ port }) => pipelineMetrics(port) },
   "large-dns-answers": {
     target: "service",
     async start({ port, dnsPort }) {
       const query = srvQuery(await domainOf(port, await newLargeToken(port, 9, 9)), 1);
       const socket = createSocket("udp4").bind(0, ATTACKER);
-      setInterval(() => socket.send(query, dnsPort, HOST), 5);
+      every(5, () => socket.send(query, dnsPort, HOST));
+      onStop(() => socket.close());
     },
   },
   "open-pages": {
@@ -118,7 +139,7 @@ export const ATTACKS: Readonly<Record<string, Attack>> = {
     needsCopy: true,
     start({ port, installation }) {
       for (const folder of ["dist", "src", "public"]) rmSync(join(installation, folder), { recursive: true });
-      setInterval(() => void send({ port, path: "/ui/" }).catch(() => undefined), 20);
+      every(20, () => void send({ port, path: "/ui/" }).catch(() => undefined));
     },
   },
   "bodies-that-never-come": {
@@ -152,7 +173,7 @@ export function srvQuery(domain: string, id: number): Buffer {
 }
 
 /** Makes a token whose members have long names and 16 long peer URLs each: 8 KB a member. */
-async function newLargeToken(port: number, size: number, members: number): Promise<string> {
+export async function newLargeToken(port: number, size: number, members: number): Promise<string> {
   const token = await newToken(port, size);
   const domain = `${"d".repeat(56)}.`.repeat(4);
   for (let member = 1; member <= members; member++) {
@@ -197,6 +218,13 @@ function resetRapidly(port: number, connections: number): void {
       return batch;
     });
   });
+}
+
+/** Asks for the metrics 1,500 times at once, with 51 KB. Each connection is replaced when it has its responses. */
+function pipelineMetrics(port: number): void {
+  const request = "GET /metrics HTTP/1.1\r\nHost: x\r\n";
+  const requests = `${`${request}\r\n`.repeat(29)}${request}Connection: close\r\n\r\n`;
+  hold(port, 50, (socket) => socket.resume().write(requests));
 }
 
 async function watchLargeToken({ port }: Victim): Promise<void> {

@@ -1,4 +1,5 @@
-/** The building blocks of attacks. Everything goes to 127.0.0.1, and ends with the attacker's process. */
+/** The building blocks of attacks. Everything goes to 127.0.0.1, and ends with `stopTraffic`. */
+import { setMaxListeners } from "node:events";
 import { type OutgoingHttpHeaders, type RequestOptions, request } from "node:http";
 import { connect, type Socket } from "node:net";
 import { text } from "node:stream/consumers";
@@ -10,6 +11,30 @@ export const HOST = "127.0.0.1";
 export const ATTACKER = "127.0.1.2";
 export const FORM: OutgoingHttpHeaders = { "Content-Type": "application/x-www-form-urlencoded" };
 const RECONNECT_MS = 20;
+
+let stoppers: (() => unknown)[] = [];
+
+export function onStop(stop: () => unknown): void {
+  stoppers.push(stop);
+}
+
+/** Ends all traffic that has started so far. */
+export function stopTraffic(): void {
+  for (const stop of stoppers) stop();
+  stoppers = [];
+}
+
+function untilStop(): AbortSignal {
+  const controller = new AbortController();
+  setMaxListeners(0, controller.signal);
+  onStop(() => controller.abort());
+  return controller.signal;
+}
+
+export function every(intervalMs: number, work: () => void): void {
+  const timer = setInterval(work, intervalMs);
+  onStop(() => clearInterval(timer));
+}
 
 export function send(
   options: RequestOptions,
@@ -32,13 +57,17 @@ export async function sendOk(options: RequestOptions, body?: string): Promise<st
 
 /** Sends the same request back to back, whatever the response is. */
 export async function repeat(options: RequestOptions, body?: Buffer): Promise<void> {
-  for (;;) await send({ localAddress: ATTACKER, ...options }, body).catch(() => sleep(RECONNECT_MS));
+  const signal = untilStop();
+  while (!signal.aborted)
+    await send({ localAddress: ATTACKER, signal, ...options }, body).catch(() => sleep(RECONNECT_MS));
 }
 
 /** Keeps `count` connections open, and replaces each one that the server closes. */
 export function hold(port: number, count: number, use: (socket: Socket, index: number) => void): void {
+  const signal = untilStop();
   const open = (index: number): void => {
-    const socket = connect({ host: HOST, port, localAddress: ATTACKER }, () => use(socket, index));
+    if (signal.aborted) return;
+    const socket = connect({ host: HOST, port, localAddress: ATTACKER, signal }, () => use(socket, index));
     socket.on("error", () => undefined).on("close", () => setTimeout(open, RECONNECT_MS, index));
   };
   for (let index = 0; index < count; index++) open(index);

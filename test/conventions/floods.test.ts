@@ -1,0 +1,71 @@
+/** `npm run attacks` floods every route. Floods of DNS types and of a node's v3 methods are generated, and the others are checked here. */
+import { RegExpRouter } from "hono/router/reg-exp-router";
+import { SmartRouter } from "hono/router/smart-router";
+import { expect, test, vi } from "vitest";
+import type { ProtocolServices } from "#discovery/service/protocol-services.ts";
+import { createV3Service } from "#discovery/v3/service.ts";
+import { History } from "#node/api/ui/history.ts";
+import { Ui, type UiOptions } from "#node/api/ui/ui.ts";
+import type { V2Access } from "#node/api/ui/v2-keys.ts";
+import { openHarness } from "#test/discovery/http/harness.ts";
+import { serveApi } from "#test/node/api/v2/support/serve.ts";
+import type { Flood } from "#test/system/attacks/floods/flood.ts";
+import { FLOODS } from "#test/system/attacks/floods/floods.ts";
+import { read, tracked } from "./support/files.ts";
+
+const routesOf = (target: Flood["target"], isPeer = false): string[] =>
+  Object.values(FLOODS)
+    .filter((flood) => flood.target === target && (flood.port === "peerPort") === isPeer)
+    .map(({ route }) => route);
+
+/** @param table Pairs of method and path, as hono's routers take them. */
+function unflooded(
+  table: readonly (readonly [string, string, ...unknown[]])[],
+  routes: readonly string[],
+): string[] {
+  expect(table).not.toEqual([]);
+  return table
+    .map(([method, path]) => `${method} ${path}`)
+    .filter((route) => {
+      const pattern = route.replace("ALL", "\\w+").replace(/:\w+/, "[^/]+").replace("/*", "(/.*)?");
+      return !routes.some((flooded) => new RegExp(`^${pattern}(\\?|$)`).test(flooded));
+    });
+}
+
+/** The first group of each match in a folder's code. */
+function namesIn(folder: string, pattern: RegExp): string[] {
+  const files = tracked.filter((file) => file.startsWith(folder) && file.endsWith(".ts"));
+  const names = files.flatMap((file) => [...read(file).matchAll(pattern)].map(([, name = ""]) => name));
+  expect(names).not.toEqual([]);
+  return names;
+}
+
+test("every HTTP route and gRPC method of the service has a flood in service-floods.ts", async () => {
+  const { app, discovery } = await openHarness();
+  const routes = routesOf("filled-service");
+  const table = app.routes.map(({ method, path }) => [method, path] as const);
+  expect(unflooded(table, routes)).toEqual([]);
+  const { methods } = createV3Service({ discovery } as ProtocolServices);
+  expect([...methods.keys()].filter((path) => !routes.includes(path))).toEqual([]);
+});
+
+test("every query parameter that selects a handler of the service has a flood in service-floods.ts", () => {
+  const queries = routesOf("filled-service").map((route) => new URLSearchParams(route.split("?")[1]));
+  const names = namesIn("src/discovery/http/", /(?:parameters|queryOf\(c\))\.has\("(\w+)"\)/g);
+  expect(names.filter((name) => !queries.some((query) => query.has(name)))).toEqual([]);
+});
+
+test("every route of a node's HTTP API and pages has a flood in node-floods.ts", async () => {
+  const api = vi.spyOn(RegExpRouter.prototype, "add");
+  await serveApi({ enableV2: true });
+  expect(unflooded(api.mock.calls, routesOf("filled-node"))).toEqual([]);
+  const pages = vi.spyOn(SmartRouter.prototype, "add");
+  new Ui({} as UiOptions, {} as V2Access, new History()).close();
+  expect(unflooded(pages.mock.calls, routesOf("filled-node"))).toEqual([]);
+});
+
+test("every path of a node's peer port has a flood in node-floods.ts", () => {
+  const paths = routesOf("filled-node", true).map((route) => route.slice(route.indexOf("/")));
+  const named = namesIn("src/node/peer/", /"(\/[a-z][\w/-]*)"/g);
+  expect(named.filter((name) => !paths.some((path) => path.startsWith(name)))).toEqual([]);
+});

@@ -1,0 +1,32 @@
+/** Sends one request of each flood, to show that `npm run attacks` measures handlers and not refusals. */
+import { expect, test } from "vitest";
+import { openLab } from "#test/support/lab/lab.ts";
+import { FLOODS } from "./floods/floods.ts";
+import { sendFlood } from "./floods/send-flood.ts";
+import { stopTraffic } from "./traffic.ts";
+import { startVictim } from "./victims.ts";
+
+test.for(["filled-service", "filled-node"] as const)(
+  "every flood of a %s reaches its handler",
+  async (kind, context) => {
+    if (process.platform !== "linux") context.skip("the attacks need Linux");
+    const [lab] = openLab(context, { type: "found", value: undefined });
+    context.onTestFinished(stopTraffic);
+    const { victim, probe, programs } = await startVictim(lab, kind, { nodes: 1 });
+    const floods = Object.entries(FLOODS)
+      .filter(([, { target }]) => target === kind)
+      .toSorted(([, a], [, b]) => Number(a.needsOwnVictim ?? false) - Number(b.needsOwnVictim ?? false));
+    const refused: Record<string, unknown> = {};
+    for (const [name, flood] of floods) {
+      const tally = sendFlood(flood, victim, { connections: 1, depth: 1, requests: 1 });
+      const answered = (): number =>
+        Object.values(tally.others).reduce((a, b) => a + b, tally.accepted + tally.shed);
+      await expect.poll(answered, { interval: 2, message: name }).toBeGreaterThan(0);
+      if (tally.accepted < answered()) refused[name] = structuredClone(tally);
+      stopTraffic();
+    }
+    expect(refused).toEqual({});
+    await probe(context.signal);
+    expect(programs.filter(({ running }) => !running)).toEqual([]);
+  },
+);

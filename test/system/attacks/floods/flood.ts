@@ -1,0 +1,68 @@
+/** The description of a flood: one valid request, which the attacker sends on many connections. */
+import type { Victim } from "../attacks.ts";
+
+export interface Flood {
+  readonly target: "filled-service" | "filled-node";
+  readonly protocol: "http" | "grpc" | "tcp" | "udp";
+  /** The default is the client port, or the DNS port for `tcp` and `udp`. */
+  readonly port?: "peerPort" | "metricsPort";
+  /** An HTTP route as "METHOD /path?query", or the path of a gRPC method. */
+  readonly route: string;
+  /** A whole HTTP request, a gRPC message or a DNS query. @param n The request's number, from 0. */
+  readonly request: (victim: Victim, n: number) => Uint8Array;
+  /** A status with which the handler itself may refuse this request, because success would disrupt the victim or cannot repeat. */
+  readonly refusal?: number | undefined;
+  /** Whether the response is a stream without an end. The attacker then reconnects several times a second. */
+  readonly isOpenEnded?: boolean | undefined;
+  /** Whether the flood destroys data that other floods need. */
+  readonly needsOwnVictim?: boolean | undefined;
+}
+
+export type Floods = Readonly<Record<string, Flood>>;
+
+export interface HttpOptions extends Pick<Flood, "port" | "refusal" | "isOpenEnded"> {
+  /** Distinguishes floods of one route in their names. */
+  readonly variant?: string;
+  readonly headers?: Readonly<Record<string, string>>;
+  /** The default type is a form. */
+  readonly body?: string | Uint8Array;
+}
+
+export type HttpTable = readonly (readonly [route: string, options?: HttpOptions])[];
+
+export const PAGE = {
+  variant: "page",
+  headers: { Accept: "text/html", "Sec-Fetch-Mode": "navigate", "Upgrade-Insecure-Requests": "1" },
+};
+export const EVENTS = { variant: "events", headers: { Accept: "text/event-stream" }, isOpenEnded: true };
+
+/** In a route, a header or a text body, `{n}` stands for the request's number, and any other `{name}` for a fact of the victim. */
+export function httpFloods(target: Flood["target"], prefix: string, table: HttpTable): Floods {
+  const floods = table.map(([route, { variant, headers, body = "", ...options } = {}]): [string, Flood] => {
+    const request = ({ facts }: Victim, n: number): Buffer => {
+      const fill = (text: string): string =>
+        text.replace(/\{(\w+)\}/g, (_, name: string) => facts[name] ?? String(n + 1));
+      const filled = Object.entries(headers ?? {}).map(([name, value]) => [name, fill(value)] as const);
+      return httpRequest(
+        fill(route),
+        typeof body === "string" ? fill(body) : body,
+        Object.fromEntries(filled),
+      );
+    };
+    const name = `${prefix} ${route}${variant === undefined ? "" : ` (${variant})`}`;
+    return [name, { target, protocol: "http", route, request, ...options }];
+  });
+  return Object.fromEntries(floods);
+}
+
+export function httpRequest(
+  route: string,
+  body: string | Uint8Array,
+  headers: HttpOptions["headers"],
+): Buffer {
+  const bytes = Buffer.from(body);
+  const described = { "Content-Type": "application/x-www-form-urlencoded", "Content-Length": bytes.length };
+  const all = { Host: "localhost", ...(bytes.length > 0 && described), ...headers };
+  const lines = Object.entries(all).map(([name, value]) => `${name}: ${value}\r\n`);
+  return Buffer.concat([Buffer.from(`${route} HTTP/1.1\r\n${lines.join("")}\r\n`), bytes]);
+}

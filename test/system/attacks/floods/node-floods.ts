@@ -1,0 +1,283 @@
+/** A flood of each method and route of a node, and the data that makes their requests expensive. */
+import { callOnce, GrpcConnection } from "#bench/load/grpc-connection.ts";
+import { must } from "#lib/assert.ts";
+import { httpStatusOf } from "#node/api/v3/gateway/http-status.ts";
+import { GATEWAY_ROUTES } from "#node/api/v3/gateway/routes.ts";
+import { MessageType, message } from "#raft/message.ts";
+import { encodeMessage } from "#raft/raftpb.ts";
+import { METHODS } from "#test/support/api-methods.ts";
+import { newPermission } from "#wire/proto/gen/auth.ts";
+import { MESSAGES } from "#wire/proto/gen/descriptors.ts";
+import { Election, newLeaderKey } from "#wire/proto/gen/election.ts";
+import { Health } from "#wire/proto/gen/health.ts";
+import { encodeLeaseInternalRequest } from "#wire/proto/gen/lease.ts";
+import * as rpc from "#wire/proto/gen/rpc.ts";
+import { Code } from "#wire/proto/rpc-error.ts";
+import type { RpcMethodInfo } from "#wire/proto/rpc-method.ts";
+import { assetName } from "#wire/web/assets.ts";
+import type { Facts, Victim } from "../attacks.ts";
+import { FORM, HOST, sendOk } from "../traffic.ts";
+import { EVENTS, type Flood, type Floods, type HttpTable, httpFloods, httpRequest } from "./flood.ts";
+
+type Fields = Readonly<Record<string, unknown>>;
+
+interface Arguments extends Pick<Flood, "needsOwnVictim"> {
+  readonly fields?: Fields | ((facts: Facts, n: number) => Fields);
+  readonly refusal?: Code;
+}
+
+const KEYS = 10_000;
+const V2_KEYS = 1000;
+const VALUE_BYTES = 400;
+const LARGE_VALUE_BYTES = 1_000_000;
+const LEASE = 1n;
+const PUTS_PER_TXN = 25;
+
+const bytes = (text: string): Buffer => Buffer.from(text);
+const ALL_KEYS = { key: bytes("many/"), rangeEnd: bytes("many0") };
+const SORTED = { ...ALL_KEYS, sortTarget: 4, sortOrder: 2 };
+const COUNT = rpc.newRequestOp({ requestRange: rpc.newRangeRequest({ ...ALL_KEYS, countOnly: true }) });
+const USER = { name: "user", password: "password" };
+const PERMISSION = { name: "role", perm: newPermission(ALL_KEYS) };
+const NO_MEMBER = { fields: { id: 1n }, refusal: Code.notFound };
+const MISSING = { fields: { name: "none", role: "none" }, refusal: Code.failedPrecondition };
+const leaderKey = (rev: number) =>
+  newLeaderKey({ name: bytes("vote"), key: bytes("vote/1"), rev, lease: LEASE });
+
+/** A method without an entry gets an empty request. A name in brackets adds a further flood of the method. */
+const ARGUMENTS: Readonly<Record<string, Arguments>> = {
+  "KV/Range": { fields: ALL_KEYS },
+  "KV/Range (sorted)": { fields: { ...SORTED, limit: 1 } },
+  "KV/Range (one key)": { fields: { key: bytes("many/1") } },
+  "KV/RangeStream": { fields: ALL_KEYS },
+  "KV/Put": { fields: { key: bytes("put"), value: Buffer.alloc(100) } },
+  "KV/DeleteRange": { fields: { key: bytes("none/"), rangeEnd: bytes("none0"), prevKv: true } },
+  "KV/Txn": { fields: { success: Array.from({ length: 128 }, () => COUNT) } },
+  "KV/Txn (write)": {
+    fields: {
+      compare: [
+        rpc.newCompare({ ...ALL_KEYS, target: rpc.CompareTarget.value, result: 3, value: bytes("x") }),
+      ],
+      success: [rpc.newRequestOp({ requestPut: rpc.newPutRequest({ key: bytes("txn") }) })],
+    },
+  },
+  "KV/Compact": { fields: (_, n) => ({ revision: n + 1 }), refusal: Code.outOfRange, needsOwnVictim: true },
+  "Watch/Watch": { fields: { createRequest: rpc.newWatchCreateRequest({ ...ALL_KEYS, startRevision: 1 }) } },
+  "Lease/LeaseGrant": { fields: { ttl: 3600 } },
+  "Lease/LeaseRevoke": { fields: { id: 2n }, refusal: Code.notFound },
+  "Lease/LeaseKeepAlive": { fields: { id: LEASE } },
+  "Lease/LeaseTimeToLive": { fields: { id: LEASE, keys: true } },
+  // These requests would change the cluster, so they name an invalid member or repeat its state.
+  "Cluster/MemberAdd": {
+    fields: ({ peerUrl }) => ({ peerUrls: [peerUrl], isLearner: true }),
+    refusal: Code.failedPrecondition,
+  },
+  "Cluster/MemberRemove": NO_MEMBER,
+  "Cluster/MemberUpdate": {
+    fields: ({ member, peerUrl }) => ({ id: BigInt(member ?? 0), peerUrls: [peerUrl] }),
+  },
+  "Cluster/MemberList": { fields: { linearizable: true } },
+  "Cluster/MemberPromote": NO_MEMBER,
+  "Maintenance/MoveLeader": { fields: ({ member }) => ({ targetId: BigInt(member ?? 0) }) },
+  "Maintenance/Downgrade": { fields: { version: "3.0" }, refusal: Code.invalidArgument },
+  // The victim has no root user, so authentication stays off.
+  "Auth/AuthEnable": { refusal: Code.failedPrecondition },
+  "Auth/Authenticate": { fields: USER, refusal: Code.failedPrecondition },
+  "Auth/UserAdd": { fields: USER, refusal: Code.failedPrecondition },
+  "Auth/UserGet": { fields: USER },
+  "Auth/UserDelete": MISSING,
+  "Auth/UserChangePassword": { fields: USER },
+  "Auth/UserGrantRole": { fields: { user: "user", role: "role" } },
+  "Auth/UserRevokeRole": MISSING,
+  "Auth/RoleAdd": { fields: (_, n) => ({ name: `role${n}` }), refusal: Code.failedPrecondition },
+  "Auth/RoleGet": { fields: { role: "role" } },
+  "Auth/RoleDelete": MISSING,
+  "Auth/RoleGrantPermission": { fields: PERMISSION },
+  "Auth/RoleRevokePermission": MISSING,
+  "Lock/Lock": { fields: { name: bytes("lock"), lease: LEASE } },
+  "Lock/Unlock": { fields: { key: bytes("lock/1") } },
+  "Election/Campaign": { fields: { name: bytes("vote"), lease: LEASE } },
+  "Election/Proclaim": { fields: ({ electedAt }) => ({ leader: leaderKey(Number(electedAt)) }) },
+  "Election/Leader": { fields: { name: bytes("vote") } },
+  "Election/Observe": { fields: { name: bytes("vote") } },
+  "Election/Resign": { fields: { leader: leaderKey(1) } },
+};
+
+const OPEN_ENDED = new Set(["Watch/Watch", "Election/Observe", "Health/Watch"]);
+const JSON_BODY = { "Content-Type": "application/json" };
+const ORIGIN = { Origin: "http://localhost" };
+const PEER = {
+  port: "peerPort",
+  headers: { "X-Etcd-Cluster-Id": "{cluster}", "X-Server-Version": "3.5.0" },
+} as const;
+const LEASE_KEYS = rpc.newLeaseTimeToLiveRequest({ id: LEASE, keys: true });
+const CHECKS = ["/livez", "/livez/serializable_read", "/readyz"].concat(
+  ["data_corruption", "serializable_read", "linearizable_read", "non_learner"].map(
+    (name) => `/readyz/${name}`,
+  ),
+);
+
+const CLIENT_ROUTES: HttpTable = [
+  ["GET /version"],
+  ["GET /metrics"],
+  ["GET /health"],
+  ["PUT /config/local/log", { body: '{"Level":"INFO"}', headers: JSON_BODY }],
+  ["GET /v2/keys/many/1"],
+  ["GET /v2/keys/many?recursive=true&sorted=true"],
+  ["GET /v2/keys/many?recursive=true&quorum=true"],
+  ["GET /v2/keys/many?wait=true&recursive=true&stream=true", { isOpenEnded: true }],
+  ["PUT /v2/keys/put", { body: "value=v&ttl=1000" }],
+  ["POST /v2/keys/queue", { body: "value=v" }],
+  ["DELETE /v2/keys/none?recursive=true", { refusal: 404 }],
+  ["GET /v2/members"],
+  ["POST /v2/members", { body: '{"peerURLs":["{peerUrl}"]}', headers: JSON_BODY, refusal: 409 }],
+  ["PUT /v2/members/1", { body: '{"peerURLs":["http://a.test:1"]}', headers: JSON_BODY, refusal: 404 }],
+  ["DELETE /v2/members/1", { refusal: 404 }],
+  ["GET /v2/machines"],
+  ["GET /v2/stats/self"],
+  ["GET /v2/stats/leader"],
+  ["GET /v2/stats/store"],
+  ["GET /v2/auth/users"],
+  ["PUT /v2/auth/users/user", { body: '{"user":"user","password":"{n}"}', refusal: 409 }],
+  ["DELETE /v2/auth/users/none", { refusal: 404 }],
+  ["GET /v2/auth/roles"],
+  ["PUT /v2/auth/roles/role", { body: '{"role":"role"}', refusal: 409 }],
+  ["DELETE /v2/auth/roles/none", { refusal: 404 }],
+  ["GET /v2/auth/enable"],
+  ["PUT /v2/auth/enable", { refusal: 409 }],
+  ["DELETE /v2/auth/enable", { refusal: 409 }],
+  ["GET /ui/"],
+  ["GET /ui/", EVENTS],
+  ["GET /ui/keys?folder=many/"],
+  ["GET /ui/keys?key=large"],
+  ["POST /ui/keys", { body: "key=ui{n}&revision=0&value=v", headers: ORIGIN }],
+  ["GET /ui/v2?folder=/many/"],
+  ["POST /ui/v2", { body: "key=/ui/{n}&revision=0&value=v", headers: ORIGIN }],
+  ["POST /ui/sign-in", { body: "name=user&password=password", headers: ORIGIN, refusal: 401 }],
+  ["POST /ui/sign-out", { body: "a=b", headers: ORIGIN }],
+  [`GET /ui/assets/${assetName("page.css")}`],
+  ["GET /ui/docs/"],
+  ["GET /ui/docs/search?q=cluster+member+{n}"],
+  ...["/metrics", "/health", ...CHECKS].map(
+    (path) => [`GET ${path}`, { port: "metricsPort", variant: "metrics port" }] as const,
+  ),
+];
+
+/** A member's own messages could disrupt the cluster by design, so these come from an unknown member in an old term. */
+const PEER_ROUTES: HttpTable = [
+  ["GET /members", PEER],
+  ["GET /version", PEER],
+  ["GET /downgrade/enabled", PEER],
+  ["GET /quorate/status", PEER],
+  ["GET /members/hashkv", { ...PEER, body: "{}" }],
+  ["POST /members/promote/1", { ...PEER, refusal: 404 }],
+  ["POST /leases", { ...PEER, body: rpc.encodeLeaseKeepAliveRequest({ id: LEASE }) }],
+  [
+    "POST /leases/internal",
+    { ...PEER, body: encodeLeaseInternalRequest({ leaseTimeToLiveRequest: LEASE_KEYS }) },
+  ],
+  [
+    "POST /raft",
+    { ...PEER, body: encodeMessage(message(MessageType.heartbeatResp, 1n, 2n, 1)), refusal: 500 },
+  ],
+  ["POST /raft/snapshot", { ...PEER, body: Buffer.alloc(8), refusal: 400 }],
+  ["GET /raft/probing", PEER],
+  ["GET /raft/stream/message/1", { ...PEER, refusal: 404 }],
+  ["GET /raft/stream/msgapp/1", { ...PEER, refusal: 404 }],
+];
+
+export const NODE_FLOODS: Floods = {
+  ...Object.fromEntries([...METHODS, ...Object.values(Health)].flatMap((method) => floodsOf(method))),
+  ...Object.fromEntries(Object.entries(GATEWAY_ROUTES).flatMap(([path, method]) => floodsOf(method, path))),
+  ...httpFloods("filled-node", "node http", CLIENT_ROUTES),
+  ...httpFloods("filled-node", "node peer", PEER_ROUTES),
+};
+
+/** @param path The route in the JSON gateway, or undefined for gRPC. */
+function floodsOf(method: RpcMethodInfo, path?: string): [string, Flood][] {
+  const name = method.path.slice(method.path.lastIndexOf(".") + 1);
+  const variants = Object.keys(ARGUMENTS).filter((key) => key.startsWith(`${name} (`));
+  return [name, ...variants].map((key) => {
+    const { fields = {}, refusal, needsOwnVictim } = ARGUMENTS[key] ?? {};
+    const fieldsOf = ({ facts }: Victim, n: number): Fields =>
+      typeof fields === "function" ? fields(facts, n) : fields;
+    const common = { target: "filled-node", isOpenEnded: OPEN_ENDED.has(name), needsOwnVictim } as const;
+    if (path === undefined) {
+      const request = (victim: Victim, n: number) => encode(method, fieldsOf(victim, n));
+      return [`node grpc ${key}`, { ...common, protocol: "grpc", route: method.path, request, refusal }];
+    }
+    const route = `POST ${path}`;
+    const request = (victim: Victim, n: number): Buffer =>
+      httpRequest(route, JSON.stringify(jsonOf(fieldsOf(victim, n), method.requestName)), JSON_BODY);
+    const flood = {
+      ...common,
+      protocol: "http",
+      route,
+      request,
+      refusal: refusal && httpStatusOf(refusal),
+    } as const;
+    return [`node json ${path}${key.slice(name.length)}`, flood];
+  });
+}
+
+function encode({ requestName }: RpcMethodInfo, fields: Fields): Uint8Array {
+  if (Object.keys(fields).length === 0) return Buffer.alloc(0);
+  return must(MESSAGES[requestName], () => `${requestName} has no descriptor`).encode(fields);
+}
+
+function jsonOf(value: unknown, type = ""): unknown {
+  if (value instanceof Uint8Array)
+    return value.length === 0 ? undefined : Buffer.from(value).toString("base64");
+  if (Array.isArray(value)) return value.map((item) => jsonOf(item, type));
+  if (typeof value !== "object") return typeof value === "bigint" ? String(value) : value || undefined;
+  const fields = MESSAGES[type]?.fields ?? [];
+  return Object.fromEntries(
+    fields.map((field) => [field.name, jsonOf((value as Fields)[field.property], field.type)]),
+  );
+}
+
+/** Stores 4 MB in leased keys, a large value, a v2 folder, a user, a role and the winner of an election. */
+export async function fillNode({ port, peerPort }: Victim): Promise<Facts> {
+  const connection = await GrpcConnection.open(`http://${HOST}:${port}`);
+  const call = (method: RpcMethodInfo, fields: Fields) =>
+    callOnce(connection, method.path, encode(method, fields));
+  await call(rpc.Lease.LeaseGrant, { id: LEASE, ttl: 86_400 });
+  const put = (at: number): rpc.RequestOp => {
+    const value = bytes(String(at).padEnd(VALUE_BYTES, "v"));
+    return rpc.newRequestOp({
+      requestPut: rpc.newPutRequest({ key: bytes(`many/${at}`), value, lease: LEASE }),
+    });
+  };
+  await inParallel(KEYS / PUTS_PER_TXN, (txn) =>
+    call(rpc.KV.Txn, {
+      success: Array.from({ length: PUTS_PER_TXN }, (_, at) => put(txn * PUTS_PER_TXN + at)),
+    }),
+  );
+  await inParallel(V2_KEYS, (at) =>
+    sendOk(
+      { port, method: "PUT", path: `/v2/keys/many/${at}`, headers: FORM },
+      `value=${"v".repeat(VALUE_BYTES)}`,
+    ),
+  );
+  const large = { key: btoa("large"), value: btoa("<".repeat(LARGE_VALUE_BYTES)) };
+  await sendOk({ port, method: "POST", path: "/v3/kv/put" }, JSON.stringify(large));
+  await call(rpc.Auth.UserAdd, USER);
+  await call(rpc.Auth.RoleAdd, PERMISSION);
+  const elected = await call(Election.Campaign, { name: bytes("vote"), lease: LEASE });
+  const { header, leader } = Election.Campaign.decodeResponse(elected);
+  connection.close();
+  return {
+    member: String(header?.memberId),
+    cluster: header?.clusterId.toString(16) ?? "",
+    electedAt: String(leader?.rev),
+    peerUrl: `http://${HOST}:${peerPort}`,
+  };
+}
+
+async function inParallel(count: number, work: (at: number) => Promise<unknown>): Promise<void> {
+  let next = 0;
+  const worker = async (): Promise<void> => {
+    while (next < count) await work(next++);
+  };
+  await Promise.all(Array.from({ length: 20 }, worker));
+}

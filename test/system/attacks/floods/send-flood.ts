@@ -1,0 +1,171 @@
+/** Sends a flood and counts the responses. The attacker shares the victim's cores, so it skips over response bodies. */
+import { createSocket } from "node:dgram";
+import { connect, type Socket } from "node:net";
+import { GrpcConnection } from "#bench/load/grpc-connection.ts";
+import { RCODE } from "#discovery/dns/protocol.ts";
+import { Code } from "#wire/proto/rpc-error.ts";
+import type { Victim } from "../attacks.ts";
+import { ATTACKER, every, HOST, onStop } from "../traffic.ts";
+import type { Flood } from "./flood.ts";
+import { responseReader } from "./response-reader.ts";
+
+export interface Tally {
+  /** Responses from the route's handler. */
+  accepted: number;
+  /** Responses that ask the client to retry later. */
+  shed: number;
+  /** All other responses and lost connections, by status. */
+  readonly others: Record<string, number>;
+}
+
+export interface Intensity {
+  readonly connections: number;
+  /** The most unanswered requests on one connection. */
+  readonly depth: number;
+  /** The most requests in all. */
+  readonly requests: number;
+}
+
+const FULL: Intensity = { connections: 32, depth: 16, requests: Number.POSITIVE_INFINITY };
+const BYTES_PER_SECOND = 1_000_000;
+const TICK_MS = 5;
+/** The size of a gRPC call's frames without its message. */
+const CALL_BYTES = 30;
+const OPEN_ENDED_MS = 300;
+const SHARED_INPUT = Buffer.allocUnsafe(1024 * 1024);
+
+interface Listener {
+  /** Called once for each request, as soon as its status is known. */
+  readonly onStatus: (status: number | string) => void;
+  readonly onEnd: () => void;
+}
+
+interface Channel {
+  readonly socket: Socket;
+  readonly send: (requests: readonly Uint8Array[]) => void;
+  unanswered: number;
+  /** The time of the first response. */
+  answeredAt: number;
+}
+
+/** Runs until `stopTraffic`. @returns a tally that keeps growing. */
+export function sendFlood(flood: Flood, victim: Victim, intensity = FULL): Tally {
+  const tally: Tally = { accepted: 0, shed: 0, others: {} };
+  const onStatus = (status: number | string): void => {
+    const kind = kindOf(flood, status);
+    if (kind === undefined) tally.others[status] = (tally.others[status] ?? 0) + 1;
+    else tally[kind]++;
+  };
+  const first = flood.request(victim, 0);
+  const varies = Buffer.compare(first, flood.request(victim, 1)) !== 0;
+  const bytes = first.length + (flood.protocol === "grpc" ? CALL_BYTES : 0);
+  let [sent, credit, last] = [0, 0, performance.now()];
+  const take = (most: number): Uint8Array[] => {
+    const length = Math.max(0, Math.min(most, Math.ceil(credit / bytes), intensity.requests - sent));
+    credit -= length * bytes;
+    sent += length;
+    return Array.from({ length }, (_, at) => (varies ? flood.request(victim, sent - length + at) : first));
+  };
+  const send = (flood.protocol === "udp" ? overUdp : overTcp)(flood, victim, onStatus, intensity);
+  every(TICK_MS, () => {
+    const now = performance.now();
+    credit = Math.min(credit + ((now - last) * BYTES_PER_SECOND) / 1000, BYTES_PER_SECOND / 20);
+    last = now;
+    send(take);
+  });
+  return tally;
+}
+
+function kindOf({ protocol, refusal }: Flood, status: number | string): "accepted" | "shed" | undefined {
+  if (typeof status === "string") return undefined;
+  if (status === refusal || (protocol === "http" ? status < 400 : status === RCODE.NOERROR))
+    return "accepted";
+  const isShed = protocol === "grpc" ? status === Code.resourceExhausted : status === 429 || status === 503;
+  return isShed ? "shed" : undefined;
+}
+
+/** Sends as many requests as `take` allows. */
+type Sender = (take: (most: number) => Uint8Array[]) => void;
+
+function overUdp(_: Flood, { dnsPort }: Victim, onStatus: Listener["onStatus"]): Sender {
+  const socket = createSocket("udp4", (reply) => onStatus(reply.readUInt8(3) & 0xf)).bind(0, ATTACKER);
+  onStop(() => socket.close());
+  return (take) => {
+    for (const query of take(Number.POSITIVE_INFINITY)) socket.send(query, dnsPort, HOST);
+  };
+}
+
+function overTcp(flood: Flood, victim: Victim, onStatus: Listener["onStatus"], intensity: Intensity): Sender {
+  // HTTP and DNS responses cannot overtake an open-ended one.
+  const depth = flood.isOpenEnded === true && flood.protocol !== "grpc" ? 1 : intensity.depth;
+  const open = (): Channel => {
+    const channel: Channel = {
+      ...connectTo(flood, victim, {
+        onStatus(status) {
+          channel.answeredAt ||= performance.now();
+          if (!channel.socket.destroyed) onStatus(status);
+        },
+        onEnd: () => channel.unanswered--,
+      }),
+      unanswered: 0,
+      answeredAt: 0,
+    };
+    const lose = (): void =>
+      channel.unanswered > 0 && channel.answeredAt === 0 ? onStatus("connection lost") : undefined;
+    channel.socket.on("error", lose).on("end", lose);
+    return channel;
+  };
+  const channels = Array.from({ length: intensity.connections }, open);
+  onStop(() => {
+    for (const { socket } of channels) socket.destroy();
+  });
+  let next = 0;
+  return (take) => {
+    for (const _ of channels) {
+      const at = next % channels.length;
+      const channel = channels[at] ?? open();
+      const { socket, answeredAt, unanswered } = channel;
+      const isOld = answeredAt > 0 && performance.now() - answeredAt > OPEN_ENDED_MS;
+      if (socket.destroyed || (flood.isOpenEnded === true && isOld)) {
+        socket.destroy();
+        channels[at] = open();
+      } else if (unanswered <= depth / 2) {
+        const requests = take(depth - Math.max(0, unanswered));
+        if (requests.length === 0) return;
+        channel.unanswered += requests.length;
+        channel.send(requests);
+      }
+      next++;
+    }
+  };
+}
+
+function connectTo(flood: Flood, victim: Victim, listener: Listener): Pick<Channel, "socket" | "send"> {
+  const port = victim[flood.port ?? (flood.protocol === "tcp" ? "dnsPort" : "port")];
+  const address = { host: HOST, port, localAddress: ATTACKER, noDelay: true };
+  if (flood.protocol === "grpc") {
+    const socket = connect(address);
+    const connection = new GrpcConnection(socket, "localhost");
+    const call = (request: Uint8Array): void => {
+      let isAnswered = false;
+      const answer = (status: number | string): void => {
+        if (!isAnswered) listener.onStatus(status);
+        isAnswered = true;
+      };
+      const onEnd = (status: string | undefined, text: string): void => {
+        answer(status === undefined ? text : Number(status));
+        listener.onEnd();
+      };
+      const stream = connection.open(flood.route, { onData: () => answer(Code.ok), onEnd });
+      connection.send(stream, request, true);
+    };
+    return { socket, send: (requests) => requests.forEach(call) };
+  }
+  const read = responseReader(flood.protocol === "http" ? "http" : "dns", listener.onStatus, listener.onEnd);
+  const callback = (length: number): boolean => {
+    read(SHARED_INPUT.subarray(0, length));
+    return true;
+  };
+  const socket = connect({ ...address, onread: { buffer: SHARED_INPUT, callback } });
+  return { socket, send: (requests) => socket.write(Buffer.concat(requests)) };
+}

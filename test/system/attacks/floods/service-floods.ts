@@ -1,0 +1,157 @@
+/** A flood of each route, gRPC method and DNS type of the service, and the tokens that make their requests expensive. */
+import { encode, streamEncode } from "dns-packet";
+import { RCODE, TYPE } from "#discovery/dns/protocol.ts";
+import { PAGE_TOKENS_MAX } from "#wire/discovery/admin-api.ts";
+import { Health } from "#wire/proto/gen/health.ts";
+import * as rpc from "#wire/proto/gen/rpc.ts";
+import { Code } from "#wire/proto/rpc-error.ts";
+import { TokenKey } from "#wire/signed/token-key.ts";
+import { assetName } from "#wire/web/assets.ts";
+import { domainOf, type Facts, newLargeToken, newToken, type Victim } from "../attacks.ts";
+import { sendOk } from "../traffic.ts";
+import { EVENTS, type Flood, type Floods, type HttpTable, httpFloods, PAGE } from "./flood.ts";
+
+export const ADMIN_KEY = "0123456789abcdef0123456789abcdef";
+const ADMIN = { headers: { Authorization: `Bearer ${ADMIN_KEY}` } };
+const ZONE = "discovery.internal";
+const TOKENS = 300;
+const NO_TOKEN = "0".repeat(32);
+const DECLARED = [1, 2, 3].map((at) => `member=m${at}=http://m${at}.test:2380`).join("&");
+
+const ROUTES: HttpTable = [
+  ["GET /new?size=3"],
+  ["PUT /new"],
+  ["POST /new", { body: `size=3&label=flood&${DECLARED}` }],
+  ["GET /new", PAGE],
+  ["GET /health"],
+  ["GET /readyz"],
+  ["GET /metrics"],
+  ["GET /version"],
+  ["GET /"],
+  ["GET /", PAGE],
+  ["GET /docs/"],
+  ["GET /docs/search?q=cluster+member+{n}"],
+  [`GET /assets/${assetName("page.css")}`],
+  ["GET /robots.txt"],
+  [`GET /admin/tokens?limit=${PAGE_TOKENS_MAX}`, ADMIN],
+  ["GET /admin/tokens/{token}", ADMIN],
+  ["PATCH /admin/tokens/{token}?extend=1h", ADMIN],
+  [`DELETE /admin/tokens/${NO_TOKEN}`, { ...ADMIN, refusal: 404 }],
+  ["GET /{token}?sorted=true"],
+  ["GET /{token}", PAGE],
+  ["GET /{token}", EVENTS],
+  ["GET /{token}?status"],
+  ["GET /{token}?domain"],
+  ["GET /{token}?wait=true&recursive=true&waitIndex=1"],
+  ["GET /{open}?wait=true&recursive=true", { isOpenEnded: true }],
+  ["GET /{token}/1"],
+  ["GET /{token}/_config/size"],
+  ["GET /{signed}?signed"],
+  ["POST /{signed}?signed", { body: "{descriptor}", headers: { "Content-Type": "application/json" } }],
+  // A token has room for a limited number of members.
+  ["PUT /{forHttp}/{n}", { body: "value=m{n}=http://m{n}.test:2380", refusal: 403 }],
+  ["PUT /v2/keys/flood/{n}/_config/size", { body: "value=3" }],
+  ["DELETE /{token}/fff", { refusal: 404 }],
+  [`DELETE /${NO_TOKEN}`, { refusal: 404 }],
+];
+
+const members = (token = "") => ({
+  key: Buffer.from(`/_etcd/registry/${token}/members/`),
+  rangeEnd: Buffer.from(`/_etcd/registry/${token}/members0`),
+});
+const empty = (): Uint8Array => Buffer.alloc(0);
+const REFUSED = { request: empty, refusal: Code.permissionDenied };
+
+const CALLS: Readonly<Record<string, Pick<Flood, "request" | "refusal" | "isOpenEnded">>> = {
+  [rpc.KV.Range.path]: {
+    request: ({ facts }) => rpc.encodeRangeRequest(rpc.newRangeRequest(members(facts["token"]))),
+  },
+  [rpc.KV.Put.path]: {
+    request({ facts }, n) {
+      const key = Buffer.concat([members(facts["forGrpc"]).key, Buffer.from(String(n + 1))]);
+      return rpc.encodePutRequest(
+        rpc.newPutRequest({ key, value: Buffer.from(`m${n}=http://m${n}.test:2380`) }),
+      );
+    },
+    refusal: Code.failedPrecondition,
+  },
+  [rpc.KV.DeleteRange.path]: REFUSED,
+  [rpc.KV.Txn.path]: REFUSED,
+  [rpc.KV.Compact.path]: REFUSED,
+  [rpc.Watch.Watch.path]: {
+    request({ facts }) {
+      const createRequest = rpc.newWatchCreateRequest({ ...members(facts["token"]), startRevision: 1 });
+      return rpc.encodeWatchRequest(rpc.newWatchRequest({ createRequest }));
+    },
+    isOpenEnded: true,
+  },
+  [rpc.Auth.Authenticate.path]: { request: empty, refusal: Code.failedPrecondition },
+  [Health.Check.path]: { request: empty },
+};
+
+/** OPT is a record that no question may ask for. */
+const QUESTION_TYPES = Object.keys(TYPE).filter((type) => type !== "OPT");
+
+export const SERVICE_FLOODS: Floods = {
+  ...httpFloods("filled-service", "service http", ROUTES),
+  ...Object.fromEntries(
+    Object.entries(CALLS).map(([route, call]): [string, Flood] => [
+      `service grpc ${route.slice(route.lastIndexOf(".") + 1)}`,
+      { target: "filled-service", protocol: "grpc", route, ...call },
+    ]),
+  ),
+  ...Object.fromEntries(
+    (["udp", "tcp"] as const).flatMap((protocol) =>
+      [...QUESTION_TYPES, "unknown names"].map((type) => [
+        `service ${protocol} ${type}`,
+        dnsFlood(protocol, type),
+      ]),
+    ),
+  ),
+};
+
+function dnsFlood(protocol: "udp" | "tcp", type: string): Flood {
+  const isTransfer = type.endsWith("XFR");
+  const nameOf = ({ facts: { domain } }: Victim, n: number): string => {
+    if (type === "unknown names") return `_etcd-server._tcp.${String(n).padStart(32, "0")}.${ZONE}`;
+    if (isTransfer || type === "SOA" || type === "NS") return ZONE;
+    return type === "SRV" || type === "ANY" ? `_etcd-server._tcp.${domain}` : `${domain}`;
+  };
+  const request = (victim: Victim, n: number): Buffer =>
+    (protocol === "tcp" ? streamEncode : encode)({
+      type: "query",
+      id: 1,
+      questions: [{ type: (type in TYPE ? type : "SRV") as "SRV", name: nameOf(victim, n) }],
+      authorities:
+        type === "IXFR" ? [{ type: "SOA", name: ZONE, data: { mname: ZONE, rname: ZONE, serial: 1 } }] : [],
+    });
+  const refusal =
+    type === "unknown names"
+      ? RCODE.NXDOMAIN
+      : type === "AXFR" && protocol === "udp"
+        ? RCODE.FORMERR
+        : undefined;
+  return { target: "filled-service", protocol, route: type, request, refusal };
+}
+
+/** Creates many small tokens, a large one, a signed one, and empty ones for registrations. */
+export async function fillService({ port }: Victim): Promise<Facts> {
+  for (let at = 0; at < TOKENS; at += 20)
+    await Promise.all(Array.from({ length: 20 }, () => sendOk({ port, path: `/new?size=3&${DECLARED}` })));
+  const token = await newLargeToken(port, 9, 32);
+  const key = new TokenKey();
+  const time = Date.now();
+  const descriptor = JSON.stringify(
+    key.sign({ purpose: "descriptor", size: 3, time, foundUntil: time + 1e7 }),
+  );
+  await sendOk({ port, method: "POST", path: `/${key.token}?signed` }, descriptor);
+  return {
+    token,
+    domain: await domainOf(port, token),
+    signed: key.token,
+    descriptor,
+    open: await newToken(port, 3),
+    forHttp: await newToken(port, 99),
+    forGrpc: await newToken(port, 99),
+  };
+}

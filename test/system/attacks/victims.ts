@@ -1,0 +1,136 @@
+/** Starts the service or cluster that is attacked, with its ordinary client. */
+import { createSocket } from "node:dgram";
+import { EventEmitter, once } from "node:events";
+import { symlinkSync, writeFileSync } from "node:fs";
+import { join, resolve } from "node:path";
+import type { Lab } from "#test/support/lab/lab.ts";
+import type { Program } from "#test/support/lab/program.ts";
+import { freePort } from "#test/support/ports.ts";
+import { type Attack, domainOf, newToken, srvQuery, type Victim } from "./attacks.ts";
+import type { Flood } from "./floods/flood.ts";
+import { fillNode } from "./floods/node-floods.ts";
+import { ADMIN_KEY, fillService } from "./floods/service-floods.ts";
+import { FORM, HOST, sendOk } from "./traffic.ts";
+
+export type VictimKind = (Attack | Flood)["target"];
+
+export interface VictimOptions {
+  readonly nodes: number;
+  /** The built checkout to attack. The default is this one. */
+  readonly checkout?: string | undefined;
+  readonly needsCopy?: boolean;
+}
+
+export interface RunningVictim {
+  readonly programs: readonly Program[];
+  readonly victim: Victim;
+  /** One operation of the ordinary client. */
+  readonly probe: (signal: AbortSignal) => Promise<unknown>;
+  /** The Raft term, or 0 for the service. */
+  readonly term: () => Promise<number>;
+}
+
+const FLAGS: Readonly<Record<VictimKind, string>> = {
+  service:
+    "--rate-limit 2 --registration-limit 100 --client-limit 200 --token-ttl 24h --report-ttl 720h --max-size 9 --allow-custom-tokens=false --dns-rate-limit 200",
+  "default-service": "",
+  // A limit would keep a flood from its handler.
+  "filled-service":
+    "--rate-limit 0 --registration-limit 0 --client-limit 0 --dns-rate-limit 0 --dns-allow-transfer 127.0.0.0/8 --admin-key keys",
+  node: "",
+  "filled-node": "--enable-v2 --ui-write",
+};
+const PACKAGE = ["bin", "dist", "docs", "migrations", "public", "src", "package.json", "README.md"];
+const NOTHING = { dnsPort: 0, peerPort: 0, metricsPort: 0, facts: {} };
+
+export async function startVictim(
+  lab: Lab,
+  kind: VictimKind,
+  options: VictimOptions,
+): Promise<RunningVictim> {
+  const { nodes, checkout = join(import.meta.dirname, "../../.."), needsCopy } = options;
+  const quorate = resolve(needsCopy === true ? await copyPackage(lab, checkout) : checkout, "bin/quorate");
+  const flags = FLAGS[kind].split(" ").filter((flag) => flag !== "");
+  const isNode = kind.endsWith("node");
+  const running = await (isNode
+    ? startCluster(lab, quorate, flags, nodes)
+    : startService(lab, quorate, flags));
+  if (!kind.startsWith("filled-")) return running;
+  const facts = await (isNode ? fillNode : fillService)(running.victim);
+  return { ...running, victim: { ...running.victim, facts } };
+}
+
+/** @returns the folder of the copy. */
+async function copyPackage(lab: Lab, checkout: string): Promise<string> {
+  await lab.ok("cp", ["-a", ...PACKAGE.map((file) => join(checkout, file)), lab.dir]);
+  symlinkSync(join(checkout, "node_modules"), join(lab.dir, "node_modules"));
+  return lab.dir;
+}
+
+/** The ordinary client reads its own token over HTTP and DNS. */
+async function startService(lab: Lab, quorate: string, flags: readonly string[]): Promise<RunningVictim> {
+  const [port, dnsPort] = [await freePort(), await freePort()];
+  const listen = [`--listen-http=${urlOf(port)}`, `--listen-dns=${HOST}:${dnsPort}`];
+  writeFileSync(join(lab.dir, "keys"), `admin ${ADMIN_KEY}\n`, { mode: 0o600 });
+  const program = lab.start("service", quorate, ["serve", ...listen, ...flags]);
+  await program.says(/ready to serve discovery requests/);
+  const token = await newToken(port, 1);
+  await sendOk({ port, method: "PUT", path: `/${token}/1`, headers: FORM }, "value=a=http://a.test:2380");
+  const domain = await domainOf(port, token);
+  const replies = new EventEmitter().setMaxListeners(0);
+  const socket = createSocket("udp4", (reply) => replies.emit(String(reply.readUInt16BE())));
+  lab.onClose(() => socket.close());
+  let id = 0;
+  const probe = (signal: AbortSignal): Promise<unknown> => {
+    id = (id + 1) % 65_536;
+    socket.send(srvQuery(domain, id), dnsPort, HOST);
+    return Promise.all([once(replies, String(id), { signal }), sendOk({ port, path: `/${token}`, signal })]);
+  };
+  const victim = { ...NOTHING, port, dnsPort, installation: lab.dir };
+  return { programs: [program], victim, probe, term: () => Promise.resolve(0) };
+}
+
+/** The leader is attacked, and the ordinary client writes a key to it. */
+async function startCluster(
+  lab: Lab,
+  quorate: string,
+  flags: readonly string[],
+  size: number,
+): Promise<RunningVictim> {
+  const members = await Promise.all(
+    Array.from({ length: size }, async (_, at) => ({
+      name: `n${at}`,
+      port: await freePort(),
+      peerPort: await freePort(),
+      metricsPort: await freePort(),
+    })),
+  );
+  const programs = members.map(({ name, port, peerPort, metricsPort }) =>
+    lab.start(name, quorate, [
+      "node",
+      `--name=${name}`,
+      `--listen-client-urls=${urlOf(port)}`,
+      `--advertise-client-urls=${urlOf(port)}`,
+      `--listen-peer-urls=${urlOf(peerPort)}`,
+      `--initial-advertise-peer-urls=${urlOf(peerPort)}`,
+      `--listen-metrics-urls=${urlOf(metricsPort)}`,
+      `--initial-cluster=${members.map((member) => `${member.name}=${urlOf(member.peerPort)}`).join(",")}`,
+      ...flags,
+    ]),
+  );
+  await Promise.all(programs.map((program) => program.says(/ready to serve client requests/)));
+  for (const member of members) {
+    const { port } = member;
+    if (!(await sendOk({ port, path: "/metrics" })).includes("\netcd_server_is_leader 1")) continue;
+    const probe = (signal: AbortSignal): Promise<unknown> =>
+      sendOk({ port, method: "POST", path: "/v3/kv/put", signal }, '{"key":"YQ==","value":"Yg=="}');
+    const term = async (): Promise<number> => {
+      const status = await sendOk({ port, method: "POST", path: "/v3/maintenance/status" }, "{}");
+      return Number((JSON.parse(status) as { raftTerm: string }).raftTerm);
+    };
+    return { programs, victim: { ...NOTHING, ...member, installation: lab.dir }, probe, term };
+  }
+  throw new Error("the cluster has no leader");
+}
+
+const urlOf = (port: number): string => `http://${HOST}:${port}`;
