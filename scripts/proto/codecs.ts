@@ -168,11 +168,6 @@ function messageText(type: protobuf.Type): string {
     return `  const ${field.name} = base.${field.name}.slice();\n`;
   });
   const isEmpty = fields.length === 0;
-  const list = fields.find(({ repeated, message }) => repeated && message?.fullName === ENCODED);
-  const writeLarge =
-    list === undefined
-      ? ""
-      : `  const large = listWriter(message.${list.name});\n  if (large !== undefined) {\n    write${name}(large, message);\n    return large.take();\n  }\n`;
   const read = isEmpty
     ? `function read${name}(reader: Reader, base: ${name}): ${name} {\n  while (reader.next()) reader.skip();\n  return base;\n}\n`
     : [
@@ -203,7 +198,7 @@ function messageText(type: protobuf.Type): string {
           .join("")}  };\n}\n`,
     `\n/** @throws RefusedError malformed_message */\nexport function decode${name}(bytes: Uint8Array): ${name} {\n  return read${name}(new Reader(bytes, "${name}"), ${upper(name)});\n}\n`,
     `\n/** Merges the fields into a copy of \`base\`, as protobuf requires for a message field that occurs twice. */\nexport ${read}`,
-    `\nexport function encode${name}(message: ${name}): Uint8Array {\n${writeLarge}  const writer = emptyWriter();\n  write${name}(writer, message);\n  return slab.copy(writer.view());\n}\n`,
+    `\nexport function encode${name}(message: ${name}): Uint8Array {\n  const writer = emptyWriter();\n  write${name}(writer, message);\n  return slab.copy(writer.view());\n}\n`,
     `\nexport function write${name}(${isEmpty ? "_writer: Writer, _message" : "writer: Writer, message"}: ${name}): void {${isEmpty ? "" : "\n"}${fields.map(writeText).join("")}}\n`,
   ].join("");
 }
@@ -235,15 +230,9 @@ function importsText(
         .toSorted((a, b) => a.replace("type ", "").localeCompare(b.replace("type ", ""), "en"));
       return `import {\n${names.map((name) => `  ${name},\n`).join("")}} from "./${generatedName(from)}";\n`;
     });
-  const wire = [
-    "decoded",
-    "EMPTY_BYTES",
-    "type Encoded",
-    "emptyWriter",
-    "listWriter",
-    "Reader",
-    "type Writer",
-  ].filter((name) => uses(name.replace("type ", "")));
+  const wire = ["decoded", "EMPTY_BYTES", "type Encoded", "emptyWriter", "Reader", "type Writer"].filter(
+    (name) => uses(name.replace("type ", "")),
+  );
   return `import { Slab } from "../slab.ts";\nimport { ${wire.join(", ")} } from "../wire.ts";\n${lines.join("")}`;
 }
 

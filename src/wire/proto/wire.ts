@@ -455,22 +455,6 @@ export class Writer {
   }
 }
 
-/** The maximum size of the tag and length of a list item. */
-const HEAD_BYTES = 6;
-
-/** Room for the other fields of a message with a long list, such as its header and count. */
-const REST_BYTES = 256;
-
-/**
- * Returns a dedicated writer if the list is too large for the shared writer's buffer. The new writer does not have to
- * grow, and its message can be taken without a copy.
- */
-export function listWriter(list: readonly (object | Encoded)[]): Writer | undefined {
-  let bytes = 0;
-  for (const item of list) if ("encoded" in item) bytes += HEAD_BYTES + item.encoded.length;
-  return bytes <= KEPT_BYTES ? undefined : new Writer(bytes + REST_BYTES);
-}
-
 const shared = new Writer();
 
 /** Returns the shared writer. The caller must finish its message before anything else is encoded. */

@@ -3,6 +3,7 @@
  * first node to apply a change records it, and all others must agree.
  */
 
+import { runToEnd } from "#lib/limits/steps.ts";
 import type { Outcome as NodeOutcome } from "#node/replica/effects.ts";
 import type { Replica } from "#node/replica/replica.ts";
 import { type Watch, type WatchBatch, WatchHub } from "#node/state/mvcc/watch-hub.ts";
@@ -183,7 +184,7 @@ export class V3Clients {
     const read = (): void => {
       const { kv } = node.replica.v3;
       if (message.kind === "range") hear(outcomeOf("range", kv.range(message.request)));
-      else if (message.kind === "txn") hear(outcomeOf("txn", kv.readTxn(message.request)));
+      else if (message.kind === "txn") hear(outcomeOf("txn", runToEnd(kv.readTxn(message.request))));
     };
     if (isSerializable) {
       read();

@@ -1,9 +1,9 @@
 /** `etcdserverpb.KV`. Source: etcd `server/etcdserver/api/v3rpc/key.go`, `server/etcdserver/v3_server.go`. */
 
-import { deferred } from "#lib/deferred.ts";
 import { SMALL_DEBT_BYTES } from "#lib/limits/slow-client-budget.ts";
-import { TimeShare } from "#lib/limits/time-share.ts";
+import type { Steps } from "#lib/limits/steps.ts";
 import type { Caller } from "#node/state/auth/caller.ts";
+import type { KeySpace } from "#node/state/mvcc/key-space.ts";
 import {
   checkDeleteRequest,
   checkPutRequest,
@@ -11,42 +11,50 @@ import {
   checkTxn,
   isReadOnlyTxn,
 } from "#node/state/mvcc/txn-check.ts";
+import type { OpenDeletion } from "#node/state/mvcc/write.ts";
 import { checkProposal } from "#node/state/permissions.ts";
 import type { Call } from "#wire/grpc/service.ts";
 import { isAtLeast } from "#wire/proto/etcd-version.ts";
-import type {
-  CompactionRequest,
-  CompactionResponse,
-  DeleteRangeRequest,
-  DeleteRangeResponse,
-  PutRequest,
-  PutResponse,
-  RangeRequest,
-  RangeResponse,
-  RequestOp,
-  TxnRequest,
-  TxnResponse,
+import {
+  type CompactionRequest,
+  type CompactionResponse,
+  type DeleteRangeRequest,
+  encodeDeleteRangeResponse,
+  encodeRangeResponse,
+  encodeTxnResponse,
+  type PutRequest,
+  type PutResponse,
+  type RangeRequest,
+  type RequestOp,
+  type TxnRequest,
+  type TxnResponse,
 } from "#wire/proto/gen/rpc.ts";
-import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
+import { joined, type Pieces } from "#wire/proto/pieces.ts";
+import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import type { Authenticator } from "./authenticator.ts";
 import { decodeBoundedTxn } from "./bounded-txn.ts";
 import { COMPARES_TOO_MANY_KEYS, comparesTooManyKeys } from "./compare-limit.ts";
 import type { V3Context } from "./context.ts";
+import { deletionPieces, isShortTxn, rangePieces, txnPieces } from "./kv-responses.ts";
 import type { DatabasePort, V3NodePort } from "./node-port.ts";
 import type { Proposer } from "./proposer.ts";
 import type { RequestTimers } from "./request-timers.ts";
+import type { ResponseHeaders } from "./response-headers.ts";
 
-/** A range with more keys is read in slices, so that it does not block other clients. */
-const SHORT_RANGE_KEYS = 1000;
-/** Long ranges that are read at the same time. Each holds all its values until it is complete, so the others wait. */
-const LONG_RANGES_MAX = 4;
+/** A read starts again after this error, because the new keyspace is more recent. */
+const REPLACED = new RpcError(
+  Code.aborted,
+  "etcdserver: a snapshot replaced the keyspace while the response was read; the request's writes were applied",
+);
+
+type Answer = Uint8Array | Promise<Uint8Array>;
 
 export interface KvOptions extends V3Context {
   /** `--max-txn-ops`. */
   readonly maxTxnOps: number;
 }
 
-/** Response headers contain at most the revision. The method table fills in the rest. */
+/** Methods whose response may be long encode it themselves. For the others, the method table completes the header. */
 export class Kv {
   readonly #node: V3NodePort;
   readonly #database: DatabasePort;
@@ -54,14 +62,11 @@ export class Kv {
   readonly #proposer: Proposer;
   readonly #timers: RequestTimers;
   readonly #maxTxnOps: number;
-  /** Spreads long ranges over turns of the event loop, so that a small request does not wait for all of them. */
-  readonly #share = new TimeShare();
+  readonly #headers: ResponseHeaders;
   readonly #isStrict = (): boolean => isAtLeast(this.#node.serverVersion, "3.6");
-  #longRanges = 0;
-  /** Each of these reads a waiting long range again from its start. */
-  readonly #waitingRanges: (() => void)[] = [];
 
-  constructor({ node, database, authenticator, proposer, timers, maxTxnOps }: KvOptions) {
+  constructor({ node, database, authenticator, proposer, timers, headers, maxTxnOps }: KvOptions) {
+    this.#headers = headers;
     this.#node = node;
     this.#database = database;
     this.#authenticator = authenticator;
@@ -70,10 +75,9 @@ export class Kv {
     this.#maxTxnOps = maxTxnOps;
   }
 
-  /** @param encode Encodes the response. For a long range this is expensive, so it runs within the time share. */
-  range<T>(request: RangeRequest, call: Call, encode: (found: RangeResponse) => T): T | Promise<T> {
+  range(request: RangeRequest, call: Call): Answer {
     checkRangeRequest(request, this.#isStrict);
-    const read = (): T | Promise<T> => this.#timers.range(() => this.#readRange(request, call, encode));
+    const read = (): Answer => this.#timers.range(() => this.#readRange(request, call));
     return this.#timers.request("range", () =>
       request.serializable ? read() : this.#node.linearize().then(read),
     );
@@ -84,26 +88,36 @@ export class Kv {
     return this.#proposer.propose("put", request, call);
   }
 
-  deleteRange(request: DeleteRangeRequest, call: Call): Promise<DeleteRangeResponse> {
+  deleteRange(request: DeleteRangeRequest, call: Call): Answer {
     checkDeleteRequest(request);
-    return this.#proposer.propose("deleteRange", request, call);
+    const respond = (done: OpenDeletion, kv: KeySpace): Answer => {
+      const header = this.#headers.filled(done.header);
+      if (done.previous === undefined) return encodeDeleteRangeResponse({ ...done, header });
+      return this.#inSlices(call, kv, deletionPieces(done, header));
+    };
+    return this.#write(() => this.#proposer.propose("deleteRange", request, call), respond);
   }
 
   decodeTxn(bytes: Uint8Array): TxnRequest {
     return decodeBoundedTxn(bytes, this.#maxTxnOps);
   }
 
-  txn<T>(request: TxnRequest, call: Call, encode: (done: TxnResponse) => T): T | Promise<T> {
+  txn(request: TxnRequest, call: Call): Answer {
     checkTxn(request, this.#maxTxnOps, this.#isStrict);
-    if (comparesTooManyKeys(this.#node.machine.kv, request)) {
+    const isReadOnly = isReadOnlyTxn(request);
+    if (comparesTooManyKeys(this.#node.machine.kv, request, isReadOnly)) {
       // Permissions are checked first, because the refusal reveals how many keys a range has.
       return andThen(this.#authenticator.callerOf(call), (caller) => {
         checkProposal(this.#node.machine, caller, { kind: "txn", request });
         throw COMPARES_TOO_MANY_KEYS;
       });
     }
-    if (!isReadOnlyTxn(request)) return this.#proposer.propose("txn", request, call).then(encode);
-    const read = (): T | Promise<T> => this.#readTxn(request, call, encode);
+    if (!isReadOnly)
+      return this.#write(
+        () => this.#proposer.propose("txn", request, call),
+        (done, kv) => this.#txnAnswer(done, call, kv),
+      );
+    const read = (): Answer => this.#readTxn(request, call);
     return this.#timers.request("readonlyTxn", () =>
       isSerializable(request) ? read() : this.#node.linearize().then(read),
     );
@@ -124,23 +138,15 @@ export class Kv {
     );
   }
 
-  /** @param hasTime The read runs within the time share already. */
-  #readRange<T>(
-    request: RangeRequest,
-    call: Call,
-    encode: (found: RangeResponse) => T,
-    hasTime = false,
-  ): T | Promise<T> {
-    const read = (caller: Caller): T | Promise<T> => {
+  #readRange(request: RangeRequest, call: Call): Answer {
+    const read = (caller: Caller): Answer => {
       const { machine } = this.#node;
       if (machine.auth.isEnabled) checkProposal(machine, caller, { kind: "range", request });
-      if (isShort(request)) return encode(machine.kv.range(request));
-      if (hasTime || this.#longRanges < LONG_RANGES_MAX)
-        return this.#readSlices(request, caller, call, encode);
-      return deferred(
-        (run) => this.#share.whenTime(run),
-        () => this.#readRange(request, call, encode, true),
-      );
+      const found = machine.kv.openRange(request);
+      const header = this.#headers.filled(found.header);
+      if (found.rest === undefined) return encodeRangeResponse({ ...found, header });
+      const answer = this.#inSlices(call, machine.kv, rangePieces(found, header));
+      return this.#checked(answer, caller, () => this.#readRange(request, call));
     };
     return this.#read(call, read, () => this.#isSmall(request));
   }
@@ -153,84 +159,75 @@ export class Kv {
     return kvs.every((kv) => ("encoded" in kv ? kv.encoded : kv.value).length < SMALL_DEBT_BYTES);
   }
 
-  /** Returns synchronously if the range fits into the first slice. */
-  #readSlices<T>(
-    request: RangeRequest,
-    caller: Caller,
-    call: Call,
-    encode: (found: RangeResponse) => T,
-  ): T | Promise<T> {
-    const { kv } = this.#node.machine;
-    const slices = kv.rangeInSlices(request);
-    const first = slices.next();
-    if (first.done === true) return encode(first.value);
-    const restart = (): T | Promise<T> => this.#readRange(request, call, encode, true);
-    if (this.#longRanges >= LONG_RANGES_MAX) {
-      slices.return(EMPTY_RESPONSE);
-      return deferred((run) => this.#waitingRanges.push(run), restart);
-    }
-    this.#longRanges++;
-    return new Promise((resolve, reject) => {
-      const readNextSlice = (): void => {
-        try {
-          if (call.isCanceled || this.#node.machine.kv !== kv) {
-            // A snapshot that has replaced the keyspace is newer, so the range may be read from it.
-            slices.return(EMPTY_RESPONSE);
-            resolve(call.isCanceled ? encode(EMPTY_RESPONSE) : restart());
-          } else {
-            const step = slices.next();
-            if (step.done !== true) {
-              this.#share.whenTime(readNextSlice);
-              return;
-            }
-            this.#checkUnchanged(caller);
-            this.#share.endTurn();
-            resolve(encode(step.value));
-          }
-        } catch (error) {
-          reject(error);
-        }
-        this.#longRanges--;
-        this.#resumeWaitingRanges();
-      };
-      this.#share.whenTime(readNextSlice);
-    });
-  }
-
-  /** Continues until no slot is free, because a resumed range may be cancelled or may wait for its client. */
-  #resumeWaitingRanges(): void {
-    if (this.#waitingRanges.length === 0) return;
-    this.#share.whenTime(() => {
-      if (this.#longRanges >= LONG_RANGES_MAX) return;
-      this.#waitingRanges.shift()?.();
-      this.#resumeWaitingRanges();
-    });
-  }
-
-  #readTxn<T>(request: TxnRequest, call: Call, encode: (done: TxnResponse) => T): T | Promise<T> {
+  #readTxn(request: TxnRequest, call: Call): Answer {
     return this.#read(call, (caller) => {
       const { machine } = this.#node;
       if (machine.auth.isEnabled) checkProposal(machine, caller, { kind: "txn", request });
-      return encode(machine.kv.readTxn(request));
+      const answer = this.#inSlices(call, machine.kv, this.#txnSteps(machine.kv.readTxn(request)));
+      return this.#checked(answer, caller, () => this.#readTxn(request, call));
     });
   }
 
-  /** Permissions may have changed between slices. @throws RpcError authOldRevision */
-  #checkUnchanged({ authRevision }: Caller): void {
-    if (authRevision !== 0 && authRevision !== this.#node.machine.auth.revision)
-      throw RPC_ERRORS.authOldRevision;
+  *#txnSteps(steps: Steps<TxnResponse>): Steps<Uint8Array | Pieces> {
+    const done = yield* steps;
+    const header = this.#headers.filled(done.header);
+    return isShortTxn(done) ? encodeTxnResponse({ ...done, header }) : yield* txnPieces(done, header);
   }
-}
 
-const EMPTY_RESPONSE: RangeResponse = { header: undefined, kvs: [], more: false, count: 0 };
+  #txnAnswer(done: TxnResponse, call: Call, kv: KeySpace): Answer {
+    const header = this.#headers.filled(done.header);
+    return isShortTxn(done)
+      ? encodeTxnResponse({ ...done, header })
+      : this.#inSlices(call, kv, txnPieces(done, header));
+  }
 
-/** Whether the request is for a count, a single key, or a few keys in index order. */
-function isShort(request: RangeRequest): boolean {
-  if (request.rangeEnd.length === 0 || request.countOnly) return true;
-  if (request.limit <= 0 || request.limit > SHORT_RANGE_KEYS) return false;
-  const isPlain = request.sortOrder === 0 && request.sortTarget === 0;
-  const isModFiltered = request.minModRevision !== 0 || request.maxModRevision !== 0;
-  return isPlain && !isModFiltered && request.minCreateRevision === 0 && request.maxCreateRevision === 0;
+  /** Proposes a write whose response is read afterwards. A compaction may be the very next entry, so it has to wait. */
+  async #write<R>(
+    propose: () => Promise<R>,
+    respond: (done: R, kv: KeySpace) => Answer,
+  ): Promise<Uint8Array> {
+    const { kv } = this.#node.machine;
+    const release = kv.hold();
+    try {
+      const answer = respond(await propose(), kv);
+      return answer instanceof Promise ? await answer : answer;
+    } finally {
+      release();
+    }
+  }
+
+  /** Builds a response from `kv` in the caller's lane. */
+  #inSlices(call: Call, kv: KeySpace, steps: Steps<Uint8Array | Pieces>): Answer {
+    const node = this.#node;
+    const release = kv.hold();
+    function* guarded(): Steps<Uint8Array> {
+      try {
+        for (;;) {
+          if (call.isCanceled) throw call.signal.reason;
+          if (node.machine.kv !== kv) throw REPLACED;
+          const step = steps.next();
+          if (step.done === true) return yield* joined(step.value);
+          yield;
+        }
+      } finally {
+        release();
+      }
+    }
+    return call.lane.inSlices(guarded());
+  }
+
+  /** Handles the changes that may happen between the slices of a read. @throws RpcError authOldRevision */
+  #checked(answer: Answer, { authRevision }: Caller, readAgain: () => Answer): Answer {
+    if (!(answer instanceof Promise)) return answer;
+    return answer.then(
+      (bytes) => {
+        if (authRevision !== 0 && authRevision !== this.#node.machine.auth.revision)
+          throw RPC_ERRORS.authOldRevision;
+        return bytes;
+      },
+      (error: unknown) => (error === REPLACED ? readAgain() : Promise.reject(error)),
+    );
+  }
 }
 
 /** A transaction without operations is also serializable. */

@@ -56,21 +56,20 @@ export function addServices(table: MethodTable, services: V3Services): void {
   const proposed = <K extends AuthKind>(method: ServerMethod<V3Requests[K], V3Responses[K]>, kind: K): void =>
     table.unary(withHeader(method), (request, call) => proposer.propose(kind, request, call));
 
-  // Range and Txn encode their own responses, so that the encoding is subject to time sharing and flow control.
-  const encodeRange = withHeader(rpc.KV.Range).encodeResponse;
-  const encodeTxn = withHeader(rpc.KV.Txn).encodeResponse;
   table.unary(
     { ...rpc.KV.Range, encodeResponse: alreadyEncoded },
-    (request, call) => kv.range(request, call, encodeRange),
+    (request, call) => kv.range(request, call),
     ({ serializable }) => serializable,
   );
   table.unary(
     { ...rpc.KV.Txn, decodeRequest: (bytes) => kv.decodeTxn(bytes), encodeResponse: alreadyEncoded },
-    (request, call) => kv.txn(request, call, encodeTxn),
+    (request, call) => kv.txn(request, call),
   );
   table.serverStream(rpc.KV.RangeStream, (request, stream) => void services.ranges.serve(request, stream));
   table.unary(withHeader(rpc.KV.Put), (request, call) => kv.put(request, call));
-  table.unary(withHeader(rpc.KV.DeleteRange), (request, call) => kv.deleteRange(request, call));
+  table.unary({ ...rpc.KV.DeleteRange, encodeResponse: alreadyEncoded }, (request, call) =>
+    kv.deleteRange(request, call),
+  );
   table.unary(withHeader(rpc.KV.Compact), (request, call) => kv.compact(request, call));
 
   table.bidiStream(rpc.Watch.Watch, (stream) => watch.open(stream));

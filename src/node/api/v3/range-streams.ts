@@ -4,7 +4,6 @@
  */
 
 import { deferred } from "#lib/deferred.ts";
-import { TimeShare } from "#lib/limits/time-share.ts";
 import { isFiltered } from "#node/state/mvcc/range.ts";
 import { RangeCursor } from "#node/state/mvcc/range-cursor.ts";
 import { checkRangeRequest } from "#node/state/mvcc/txn-check.ts";
@@ -24,7 +23,6 @@ type Stream = ServerStream<never, RangeStreamResponse>;
 
 export class RangeStreams {
   readonly #context: V3Context;
-  readonly #share = new TimeShare();
 
   constructor(context: V3Context) {
     this.#context = context;
@@ -65,7 +63,7 @@ export class RangeStreams {
       else if (part.kvs.length > 0) return writer.send({ rangeResponse: part });
       return undefined;
     };
-    while (!writer.isClosed) await deferred((run) => this.#share.whenTime(run), sendPart);
+    while (!writer.isClosed) await deferred((run) => stream.call.lane.later(run), sendPart);
   }
 }
 

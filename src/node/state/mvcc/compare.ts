@@ -2,32 +2,43 @@
  * Evaluates transaction conditions against the current state. Pure.
  * Source: etcd `server/etcdserver/apply.go` (applyCompare, compareKV).
  */
+
 import { compareBytes } from "#lib/bytes/bytes.ts";
+import type { StepMeter, Steps } from "#lib/limits/steps.ts";
 import { KEY_VALUE, type KeyValue } from "#wire/proto/gen/kv.ts";
 import { type Compare, CompareResult, CompareTarget } from "#wire/proto/gen/rpc.ts";
 import { keyRangeOf } from "#wire/proto/key-range.ts";
 import { EMPTY_BYTES } from "#wire/proto/wire.ts";
-import type { KeyHistory } from "./key-history.ts";
+import type { KeyHistory, View } from "./key-history.ts";
 import type { KeyStore } from "./key-store.ts";
+import { fieldsAt } from "./range.ts";
 
 /** Every key in the range must meet the condition. An empty range is treated like a missing key. */
-export function compareHolds(store: KeyStore, compare: Compare): boolean {
-  const found = store.live(keyRangeOf(compare.key, compare.rangeEnd));
+export function* compareHolds(
+  store: KeyStore,
+  compare: Compare,
+  view: View,
+  meter: StepMeter,
+): Steps<boolean> {
+  const range = keyRangeOf(compare.key, compare.rangeEnd);
+  let holds: boolean | undefined;
+  const visit = (history: KeyHistory, at: number): boolean => {
+    holds = holdsFor(compare, fieldsAt(store, history, at, readsValues(compare), meter));
+    return holds;
+  };
+  if (range.isSingle) {
+    const history = store.index.get(range.start);
+    const at = history?.liveAt(view.revision) ?? -1;
+    if (history !== undefined && at !== -1) visit(history, at);
+    if (meter.ends()) yield;
+  } else yield* store.walk(range, view, meter, visit);
   // Every comparison with a missing value is false, even `!=`.
-  if (found.length === 0) return compare.target !== CompareTarget.value && holdsFor(compare, KEY_VALUE);
-  return found.every((history) => holdsFor(compare, fieldsFor(store, history, compare.target)));
+  return holds ?? (compare.target !== CompareTarget.value && holdsFor(compare, KEY_VALUE));
 }
 
-/** Reads the backend only if the index lacks the target field. */
-function fieldsFor(store: KeyStore, history: KeyHistory, target: number): KeyValue {
-  if (target === CompareTarget.value || target === CompareTarget.lease) return store.current(history);
-  return {
-    ...KEY_VALUE,
-    createRevision: history.created,
-    modRevision: history.main,
-    version: history.version,
-  };
-}
+/** Whether the index lacks the target field. */
+export const readsValues = ({ target }: Compare): boolean =>
+  target === CompareTarget.value || target === CompareTarget.lease;
 
 function holdsFor(compare: Compare, kv: KeyValue): boolean {
   const order = orderOf(compare, kv);

@@ -13,13 +13,27 @@ export interface Chunk {
   live: number;
   /** Whether a compaction could remove anything from this chunk. */
   isCompactable: boolean;
+  /** No key was created or deleted after this revision, so `live` is also the count from there on. */
+  changedAt: number;
+  /** The count at one earlier revision. All pages of a list ask for the same revision. */
+  countedAt: number;
+  counted: number;
 }
+
+/** A point in the keyspace's history, which may be in the middle of a transaction. */
+export interface View {
+  readonly revision: number;
+  /** The number of the revision's changes that are visible. */
+  readonly changes: number;
+}
+
+export const ALL_CHANGES = 2 ** 30 - 1;
 
 /** A flat list of pairs: main, packedSub. */
 export type DroppedRevisions = number[];
 
 /** The chunk of a history that is not in an index yet. */
-const NO_CHUNK: Chunk = { items: [], live: 0, isCompactable: false };
+const NO_CHUNK: Chunk = { items: [], live: 0, isCompactable: false, changedAt: 0, countedAt: 0, counted: 0 };
 
 /** Shorter lists grow by copying, because `push` reserves spare capacity that most keys never use. */
 const COPIED_MAX = 8;
@@ -94,8 +108,10 @@ export class KeyHistory {
   }
 
   /** Returns the position of the key's value at `revision`, for `mainAt` and `subAt`, or -1 if it had no value. */
-  liveAt(revision: number): number {
-    const at = this.#newestAt(revision);
+  liveAt(revision: number, changes = ALL_CHANGES): number {
+    let at = this.#newestAt(revision);
+    if (changes !== ALL_CHANGES)
+      while (at !== -1 && this.mainAt(at) === revision && this.subAt(at) >= changes) at -= 1;
     return at === -1 || (this.#packedSubAt(at) & 1) === 1 ? -1 : at;
   }
 

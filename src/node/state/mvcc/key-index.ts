@@ -4,8 +4,10 @@
  *
  * There is no hash table for single keys. An insert needs the search anyway, and a Map would add memory for every key.
  */
+
 import { must } from "#lib/assert.ts";
-import { type Chunk, KeyHistory } from "./key-history.ts";
+import type { StepMeter, Steps } from "#lib/limits/steps.ts";
+import { ALL_CHANGES, type Chunk, KeyHistory, type View } from "./key-history.ts";
 
 /** A chunk with more keys is split. */
 const CHUNK_MAX = 256;
@@ -46,7 +48,7 @@ export class KeyIndex {
   }
 
   put(history: KeyHistory, main: number, sub: number): void {
-    if (!history.isLive) this.#countLive(history, 1);
+    if (!history.isLive) this.#countLive(history, 1, main);
     history.put(main, sub);
     history.chunk.isCompactable = true;
   }
@@ -54,7 +56,7 @@ export class KeyIndex {
   /** The key must be live. */
   tombstone(history: KeyHistory, main: number, sub: number): void {
     history.tombstone(main, sub);
-    this.#countLive(history, -1);
+    this.#countLive(history, -1, main);
     history.chunk.isCompactable = true;
   }
 
@@ -73,7 +75,7 @@ export class KeyIndex {
       this.#insert(new KeyHistory(key, main, packedSub, created, version));
       return;
     }
-    if (found.isLive === isTombstone) this.#countLive(found, isTombstone ? -1 : 1);
+    if (found.isLive === isTombstone) this.#countLive(found, isTombstone ? -1 : 1, main);
     found.add(main, packedSub, created, version);
     found.chunk.isCompactable = true;
   }
@@ -101,6 +103,25 @@ export class KeyIndex {
   /** @param end Exclusive and greater than `start`, or undefined for an unbounded range. */
   countLive(start: string, end: string | undefined): number {
     return (end === undefined ? this.#live : this.#liveBefore(end)) - this.#liveBefore(start);
+  }
+
+  /** Like `countLive` for a past view. It visits only the chunks that have gained or lost a key since, each once. */
+  *countAt(start: string, end: string | undefined, view: View, meter: StepMeter): Steps<number> {
+    let count = 0;
+    for (let from: string | undefined = start; from !== undefined; ) {
+      if (end !== undefined) this.#seek(end);
+      const [last, lastEnd] = end === undefined ? [this.#chunks.length, 0] : [this.#chunk, this.#at];
+      this.#seek(from);
+      from = undefined;
+      for (let at = this.#chunk; at <= last && at < this.#chunks.length && from === undefined; at += 1) {
+        const chunk = this.#chunkAt(at);
+        const first = at === this.#chunk ? this.#at : 0;
+        count += countIn(chunk, first, at === last ? lastEnd : chunk.items.length, view, meter);
+        if (at < last && meter.isFull && meter.ends()) from = this.#firsts[at + 1];
+      }
+      if (from !== undefined) yield;
+    }
+    return count;
   }
 
   /**
@@ -176,6 +197,7 @@ export class KeyIndex {
     }
     if (this.#at === 0) this.#firsts[this.#chunk] = history.key;
     history.chunk = chunk;
+    chunk.changedAt = history.main;
     if (this.#at === chunk.items.length) chunk.items.push(history);
     else chunk.items.splice(this.#at, 0, history);
     if (history.isLive) chunk.live += 1;
@@ -209,7 +231,8 @@ export class KeyIndex {
     return at;
   }
 
-  #countLive(history: KeyHistory, change: 1 | -1): void {
+  #countLive(history: KeyHistory, change: 1 | -1, main: number): void {
+    history.chunk.changedAt = main;
     this.#live += change;
     history.chunk.live += change;
   }
@@ -219,9 +242,30 @@ export class KeyIndex {
   }
 }
 
+function countIn(
+  chunk: Chunk,
+  from: number,
+  to: number,
+  { revision, changes }: View,
+  meter: StepMeter,
+): number {
+  const isWhole = to - from === chunk.items.length;
+  if (isWhole && chunk.changedAt < revision) return chunk.live;
+  const isLasting = isWhole && changes === ALL_CHANGES;
+  if (isLasting && chunk.countedAt === revision) return chunk.counted;
+  let count = 0;
+  for (let at = from; at < to; at += 1) {
+    if (itemAt(chunk.items, at).liveAt(revision, changes) !== -1) count += 1;
+    meter.add();
+  }
+  if (isLasting) [chunk.countedAt, chunk.counted] = [revision, count];
+  return count;
+}
+
 function newChunk(items: KeyHistory[]): Chunk {
-  const chunk = { items, live: 0, isCompactable: false };
+  const chunk = { items, live: 0, isCompactable: false, changedAt: 0, countedAt: 0, counted: 0 };
   for (const history of items) {
+    chunk.changedAt = Math.max(chunk.changedAt, history.main);
     history.chunk = chunk;
     if (history.isLive) chunk.live += 1;
     if (history.isCompactable) chunk.isCompactable = true;

@@ -5,12 +5,12 @@
  */
 
 import { latin1Of } from "#lib/bytes/latin1.ts";
+import { runToEnd, StepMeter, type Steps } from "#lib/limits/steps.ts";
 import type { Backend } from "#node/storage/backend/backend.ts";
 import { decodeKeyValue } from "#wire/proto/gen/kv.ts";
 import {
   type CompactionResponse,
   type DeleteRangeRequest,
-  type DeleteRangeResponse,
   newResponseHeader,
   type PutRequest,
   type PutResponse,
@@ -24,10 +24,10 @@ import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import { Compaction, readFinished, readScheduled, SLICE_DELETES } from "./compaction.ts";
 import { type KeyChange, type KeyLeases, KeyStore, type OpCounts } from "./key-store.ts";
 import { indexedFields } from "./key-value.ts";
-import { readRange, readRangeInSlices } from "./range.ts";
+import { type OpenRange, openRange } from "./range.ts";
 import type { RangeCursor } from "./range-cursor.ts";
 import { applyTxn, checkTxnNow, readTxn, type TxnOutcome } from "./txn.ts";
-import { checkIgnored, checkLease, deleteRange, put } from "./write.ts";
+import { checkIgnored, checkLease, deleteRange, type OpenDeletion, put } from "./write.ts";
 
 /** A slice of this many revisions takes a few milliseconds. */
 const SLICE_REVISIONS = 2000;
@@ -36,8 +36,8 @@ const SLICE_REVISIONS = 2000;
 export class KeySpace {
   readonly #store: KeyStore;
   readonly #compaction: Compaction;
-  /** The revisions that `rangeInSlices` calls are reading. Compaction waits for them. */
-  readonly #pinned: number[] = [];
+  /** The number of holders by the compact revision at which they began. */
+  readonly #holders = new Map<number, number>();
 
   constructor(store: KeyStore) {
     this.#store = store;
@@ -84,27 +84,29 @@ export class KeySpace {
 
   /** Counts the current keys of a range without visiting them. */
   count(range: KeyRange): number {
-    return this.#store.count(range, this.#store.visible);
+    return this.#store.countLive(range);
   }
 
-  /** @throws RpcError invalidSortOption, futureRevision, compacted */
+  /** Reads a whole range at once. @throws RpcError invalidSortOption, futureRevision, compacted */
   range(request: RangeRequest): RangeResponse {
-    return readRange(this.#store, request);
+    const found = this.openRange(request);
+    if (found.rest !== undefined) runToEnd(found.rest);
+    return { header: found.header, kvs: found.kvs, more: found.more, count: found.count };
   }
 
-  /**
-   * Like `range`, but other calls may run between slices. The first `next()` fixes the revision. Finish the generator
-   * or call `return()`, because it can block a compaction.
-   * @throws RpcError invalidSortOption, futureRevision, compacted
-   */
-  *rangeInSlices(request: RangeRequest): Generator<void, RangeResponse, void> {
-    const revision = this.#store.readable(request.revision);
-    this.#pinned.push(revision);
-    try {
-      return yield* readRangeInSlices(this.#store, request);
-    } finally {
-      this.#pinned.splice(this.#pinned.indexOf(revision), 1);
-    }
+  /** Reads the first step of a range. @throws RpcError invalidSortOption, futureRevision, compacted */
+  openRange(request: RangeRequest): OpenRange {
+    const found = openRange(this.#store, request, new StepMeter());
+    this.#store.counts.ranges += 1;
+    return found;
+  }
+
+  /** Keeps later compactions from removing anything, for the rest of open ranges. @returns a function that ends this. */
+  hold(): () => void {
+    const { compactRevision } = this;
+    const holders = this.#holders;
+    holders.set(compactRevision, (holders.get(compactRevision) ?? 0) + 1);
+    return () => holders.set(compactRevision, (holders.get(compactRevision) ?? 0) - 1);
   }
 
   /** @throws RpcError futureRevision, compacted */
@@ -121,8 +123,8 @@ export class KeySpace {
     return response;
   }
 
-  deleteRange(request: DeleteRangeRequest): DeleteRangeResponse {
-    const response = deleteRange(this.#store, request);
+  deleteRange(request: DeleteRangeRequest): OpenDeletion {
+    const response = deleteRange(this.#store, request, new StepMeter());
     this.#store.endEntry();
     return response;
   }
@@ -137,6 +139,7 @@ export class KeySpace {
   }
 
   /**
+   * The response holds `OpenRange`s and `OpenDeletion`s, so that an entry reads for one step at most.
    * @param isServing Whether a client of this member is waiting. On other members etcd skips the top-level ranges, so
    *   they cannot fail there. If one fails here, the writes still happen and the outcome is an error.
    * @throws RpcError leaseNotFound, keyNotFound, invalidSortOption, futureRevision, compacted: nothing has changed.
@@ -153,10 +156,10 @@ export class KeySpace {
   }
 
   /**
-   * Runs a read-only transaction (`isReadOnlyTxn`), which needs no log entry.
+   * Runs a read-only transaction (`isReadOnlyTxn`), which needs no log entry. Its ranges are `OpenRange`s.
    * @throws RpcError invalidSortOption, futureRevision, compacted
    */
-  readTxn(request: TxnRequest): TxnResponse {
+  readTxn(request: TxnRequest): Steps<TxnResponse> {
     return readTxn(this.#store, request);
   }
 
@@ -200,7 +203,9 @@ export class KeySpace {
 
   /** Removes up to `deletesMax` compacted revisions. @returns whether there is more to do. */
   compactSlice(deletesMax = SLICE_DELETES): boolean {
-    return this.#compaction.slice((revision) => this.#pinned.some((pinned) => pinned < revision), deletesMax);
+    for (const [since, count] of this.#holders) if (count === 0) this.#holders.delete(since);
+    const isHeld = (revision: number): boolean => [...this.#holders.keys()].some((since) => since < revision);
+    return this.#compaction.slice(isHeld, deletesMax);
   }
 }
 

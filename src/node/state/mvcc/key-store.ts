@@ -5,17 +5,20 @@
 
 import { must } from "#lib/assert.ts";
 import { bytesOfLatin1 } from "#lib/bytes/latin1.ts";
+import type { StepMeter, Steps } from "#lib/limits/steps.ts";
 import type { Backend } from "#node/storage/backend/backend.ts";
 import { decodeKeyValue, encodeKeyValue, type KeyValue } from "#wire/proto/gen/kv.ts";
 import type { KeyRange } from "#wire/proto/key-range.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import { EMPTY_BYTES } from "#wire/proto/wire.ts";
-import type { KeyHistory } from "./key-history.ts";
+import { ALL_CHANGES, type KeyHistory, type View } from "./key-history.ts";
 import { KeyIndex } from "./key-index.ts";
 
 export const NEVER_COMPACTED = -1;
 /** The revision of a new keyspace. */
 const FIRST_REVISION = 1;
+/** A count adds up the chunks of the index, so its cost for a `StepMeter` grows slowly with the number of keys. */
+const KEYS_PER_COUNTED_BYTE = 32;
 
 /** One change of one key, as input for watches. */
 export interface KeyChange {
@@ -56,8 +59,6 @@ export class KeyStore {
   /** The revision of the last entry that changed a key. */
   revision = FIRST_REVISION;
   compactRevision = NEVER_COMPACTED;
-  /** The cost of reads since a transaction reset it: bytes of stored values, and a fixed amount for each visited key. */
-  readBytes = 0;
   /** Called for each change, before the entry ends. */
   onChange: ((change: KeyChange) => void) | undefined;
   /** The number of changes in the entry being applied. */
@@ -71,6 +72,10 @@ export class KeyStore {
   /** The revision that a read sees. After an entry's first change, this is already the next revision. */
   get visible(): number {
     return this.#changes === 0 ? this.revision : this.revision + 1;
+  }
+
+  get now(): View {
+    return { revision: this.visible, changes: this.#changes || ALL_CHANGES };
   }
 
   /** Advances the revision if the entry changed anything. */
@@ -89,17 +94,40 @@ export class KeyStore {
     return revision;
   }
 
-  /** Counts the keys of the range that exist at `revision`. */
-  count(range: KeyRange, revision: number): number {
-    if (range.isSingle) return (this.index.get(range.start)?.liveAt(revision) ?? -1) === -1 ? 0 : 1;
-    if (range.end !== undefined && range.end <= range.start) return 0;
-    if (revision === this.visible) return this.index.countLive(range.start, range.end);
-    let count = 0;
-    this.index.visit(range.start, range.end, (history) => {
-      if (history.liveAt(revision) !== -1) count += 1;
-      return true;
-    });
-    return count;
+  /** Counts the current keys of a range without visiting them. */
+  countLive({ start, end }: KeyRange): number {
+    return end !== undefined && end <= start ? 0 : this.index.countLive(start, end);
+  }
+
+  *count(range: KeyRange, view: View, meter: StepMeter): Steps<number> {
+    const { start, end } = range;
+    meter.add(this.index.live / KEYS_PER_COUNTED_BYTE);
+    const isCurrent = view.revision === this.visible && view.changes === ALL_CHANGES;
+    if (isCurrent || (end !== undefined && end <= start)) return this.countLive(range);
+    return yield* this.index.countAt(start, end, view, meter);
+  }
+
+  /**
+   * Calls `visit` for each key of the range that exists in the view, in order, until it returns false.
+   * @param visit Gets the position of the key's value in its history, which is valid until the step ends.
+   */
+  *walk(
+    { start, end }: KeyRange,
+    { revision, changes }: View,
+    meter: StepMeter,
+    visit: (history: KeyHistory, at: number) => boolean,
+  ): Steps<void> {
+    for (let next: string | undefined = start; next !== undefined; ) {
+      const from: string = next;
+      next = undefined;
+      this.index.visit(from, end, (history) => {
+        if (meter.ends()) next = history.key;
+        if (next !== undefined) return false;
+        const at = history.liveAt(revision, changes);
+        return at === -1 || visit(history, at);
+      });
+      if (next !== undefined) yield;
+    }
   }
 
   /** Returns the keys of the range that currently exist. */
@@ -118,13 +146,11 @@ export class KeyStore {
 
   /** Returns the encoded KeyValue of a revision, which must be in the index. */
   stored(main: number, sub: number): Uint8Array {
-    const stored = must(
+    return must(
       this.backend.getRevision(main, sub),
       () =>
         `the backend has no revision ${main}/${sub}, which the index has: was the file changed by another program?`,
     );
-    this.readBytes += stored.length;
-    return stored;
   }
 
   /** The key must exist. */

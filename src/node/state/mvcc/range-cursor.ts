@@ -6,10 +6,14 @@ import { newResponseHeader, type RangeRequest, type RangeResponse } from "#wire/
 import { keyRangeOf } from "#wire/proto/key-range.ts";
 import type { Encoded } from "#wire/proto/wire.ts";
 import type { KeyStore } from "./key-store.ts";
-import { responseKv, SLICE_BYTES, SLICE_KEYS, SLICE_VALUES } from "./range.ts";
+import { responseKv } from "./range.ts";
 
 /** The first part is short and each later one may be twice as long, as in etcd. */
 const FIRST_VALUES = 10;
+/** A part ends at any of these limits: keys visited, bytes read and values read. */
+const PART_KEYS = 10_000;
+const PART_BYTES = 1024 * 1024;
+const PART_VALUES = 1000;
 
 export class RangeCursor {
   readonly #request: RangeRequest;
@@ -45,9 +49,9 @@ export class RangeCursor {
     store.index.visit(this.#start, this.#end, (history) => {
       const at = history.liveAt(revision);
       const isWanted = at !== -1 && this.#count < this.#wanted;
-      const hasRoom = kvs.length < this.#valuesMax && part.bytes < SLICE_BYTES;
+      const hasRoom = kvs.length < this.#valuesMax && part.bytes < PART_BYTES;
       this.#start = history.key;
-      part.isFull = part.keys++ === SLICE_KEYS || (isWanted && !hasRoom);
+      part.isFull = part.keys++ === PART_KEYS || (isWanted && !hasRoom);
       if (part.isFull) return false;
       if (at !== -1) this.#count += 1;
       if (!isWanted) return true;
@@ -56,7 +60,7 @@ export class RangeCursor {
       kvs.push(responseKv(stored, request));
       return true;
     });
-    this.#valuesMax = Math.min(2 * this.#valuesMax, SLICE_VALUES);
+    this.#valuesMax = Math.min(2 * this.#valuesMax, PART_VALUES);
     if (part.isFull) return { header: undefined, kvs, more: false, count: 0 };
     const more = !request.countOnly && this.#count > this.#wanted;
     return { header: newResponseHeader({ revision: current }), kvs, more, count: this.#count };

@@ -2,8 +2,10 @@
  * Executes a RangeRequest. Pure.
  * Source: etcd `server/etcdserver/apply.go` (Range), `server/mvcc/kvstore_txn.go` (rangeKeys).
  */
+
 import { compareBytes } from "#lib/bytes/bytes.ts";
-import { decodeKeyValue, type KeyValue } from "#wire/proto/gen/kv.ts";
+import { STEP_BYTES, type StepMeter, type Steps, sortInSteps } from "#lib/limits/steps.ts";
+import { decodeKeyValue, KEY_VALUE, type KeyValue } from "#wire/proto/gen/kv.ts";
 import {
   newResponseHeader,
   type RangeRequest,
@@ -14,138 +16,132 @@ import {
 import { type KeyRange, keyRangeOf } from "#wire/proto/key-range.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import type { Encoded } from "#wire/proto/wire.ts";
-import type { KeyHistory } from "./key-history.ts";
+import { ALL_CHANGES, type KeyHistory, type View } from "./key-history.ts";
 import type { KeyStore } from "./key-store.ts";
 import { withoutValue } from "./key-value.ts";
 
-/** The number of index keys visited in one slice. */
-export const SLICE_KEYS = 10_000;
-/** A slice of backend reads ends at either limit. */
-export const SLICE_BYTES = 1024 * 1024;
-export const SLICE_VALUES = 1000;
-/** The amount that visiting a key adds to `KeyStore.readBytes`. */
-const VISIT_BYTES = 256;
+/** The cost of reading a value from the backend, apart from its bytes, for a `StepMeter`. */
+const READ_BYTES = 2048;
+
+/** The response to a range, which may be incomplete. */
+export interface OpenRange extends RangeResponse {
+  readonly kvs: Encoded[];
+  more: boolean;
+  count: number;
+  /**
+   * Each step appends to `kvs`, which the caller may empty meanwhile, and the last one sets `more` and `count`. Later
+   * writes do not change the result, but the caller must hold off compaction (`KeySpace.hold`).
+   */
+  rest?: Steps<void>;
+}
 
 /** @throws RpcError invalidSortOption for an unknown target, which would crash etcd. */
 export function checkSort({ sortTarget }: RangeRequest): void {
   if (sortTarget < SortTarget.key || sortTarget > SortTarget.value) throw RPC_ERRORS.invalidSortOption;
 }
 
-/** @throws RpcError invalidSortOption, futureRevision, compacted */
-export function checkRange(store: KeyStore, request: RangeRequest): void {
-  checkSort(request);
-  store.readable(request.revision);
-}
-
-/** @throws RpcError invalidSortOption, futureRevision, compacted */
-export function readRange(store: KeyStore, request: RangeRequest): RangeResponse {
-  const range = keyRangeOf(request.key, request.rangeEnd);
-  if (range.isSingle) return readKey(store, request, range);
-  const slices = readRangeInSlices(store, request, range);
-  for (;;) {
-    const { done, value } = slices.next();
-    if (done === true) return value;
-  }
-}
-
 /**
- * The first slice fixes the revision. The caller must keep compaction from removing it until the last slice.
+ * Reads as much of a range as fits into the current step of `meter`.
  * @throws RpcError invalidSortOption, futureRevision, compacted
  */
-export function* readRangeInSlices(
+export function openRange(
   store: KeyStore,
   request: RangeRequest,
-  range: KeyRange = keyRangeOf(request.key, request.rangeEnd),
-): Generator<void, RangeResponse, void> {
+  meter: StepMeter,
+  now: View = store.now,
+): OpenRange {
   checkSort(request);
-  store.counts.ranges += 1;
-  const header = newResponseHeader({ revision: store.visible });
-  const revision = store.readable(request.revision);
-  const found = yield* collect(store, request, range, revision);
-  if (request.countOnly) return { header, kvs: [], more: false, count: found.count };
-  const stored: Uint8Array[] = [];
-  let bytes = 0;
-  let values = 0;
-  for (let at = 0; at < found.revisions.length; at += 2) {
-    const value = store.stored(found.revisions[at] ?? 0, found.revisions[at + 1] ?? 0);
-    stored.push(value);
-    bytes += value.length;
-    values += 1;
-    if (bytes < SLICE_BYTES && values < SLICE_VALUES) continue;
-    yield;
-    bytes = 0;
-    values = 0;
+  const isPast = request.revision > 0 && request.revision !== now.revision;
+  const view = isPast ? { revision: store.readable(request.revision), changes: ALL_CHANGES } : now;
+  const range = keyRangeOf(request.key, request.rangeEnd);
+  const header = newResponseHeader({ revision: now.revision });
+  const found: OpenRange = { header, kvs: [], more: false, count: 0 };
+  if (range.isSingle && !meter.isFull && !isFiltered(request)) {
+    // The fast path for the most common request.
+    const history = store.index.get(range.start);
+    const at = history?.liveAt(view.revision, view.changes) ?? -1;
+    if (history === undefined || at === -1) return found;
+    found.count = 1;
+    if (request.countOnly) return found;
+    const stored = store.stored(history.mainAt(at), history.subAt(at));
+    meter.add(READ_BYTES + stored.length);
+    found.kvs.push(responseKv(stored, request));
+    return found;
   }
-  const chosen = filterAndSort(stored, request);
-  const more = request.limit > 0 && chosen.length > request.limit;
-  if (more) chosen.length = request.limit;
-  return { header, kvs: chosen.map((value) => responseKv(value, request)), more, count: found.count };
+  const rest = readRange(store, request, range, view, meter, found);
+  if (!meter.isFull && rest.next().done === true) return found;
+  // The step is over, also for the further ranges of a transaction.
+  meter.add(STEP_BYTES);
+  found.rest = rest;
+  return found;
 }
 
-/** The fast path for the most common request, a single key. */
-function readKey(store: KeyStore, request: RangeRequest, range: KeyRange): RangeResponse {
-  checkSort(request);
-  store.counts.ranges += 1;
-  const header = newResponseHeader({ revision: store.visible });
-  const revision = store.readable(request.revision);
-  const history = store.index.get(range.start);
-  const at = history?.liveAt(revision) ?? -1;
-  if (history === undefined || at === -1) return { header, kvs: [], more: false, count: 0 };
-  if (request.countOnly) return { header, kvs: [], more: false, count: 1 };
+function* readRange(
+  store: KeyStore,
+  request: RangeRequest,
+  range: KeyRange,
+  view: View,
+  meter: StepMeter,
+  found: OpenRange,
+): Steps<void> {
+  const { limit, sortTarget, sortOrder } = request;
+  const hasFilters = isFiltered(request);
+  const isDescending = sortOrder === SortOrder.descend;
+  // A sort target other than the key implies ascending order.
+  const isSorted =
+    isDescending || (sortTarget !== SortTarget.key && sortOrder <= SortOrder.ascend && sortOrder >= 0);
+  // One key beyond the limit determines `more`. Without an explicit order, etcd sorts only these keys.
+  const isLimited = sortOrder === SortOrder.none || (sortOrder === SortOrder.ascend && !isSorted);
+  const wanted = limit > 0 && isLimited && !hasFilters ? limit + 1 : Number.POSITIVE_INFINITY;
+  /** Parallel lists: the revision of each key, and the value to sort it by. */
+  const mains: number[] = [];
+  const subs: number[] = [];
+  const ranks: (number | Uint8Array)[] = [];
+  const needsCreated = request.minCreateRevision !== 0 || request.maxCreateRevision !== 0;
+  const isRanked = isSorted && sortTarget !== SortTarget.key;
+  const needsFields = needsCreated || (isRanked && sortTarget !== SortTarget.mod);
+  const needsValue = isRanked && sortTarget === SortTarget.value;
+  if (!request.countOnly)
+    yield* store.walk(range, view, meter, (history, at) => {
+      found.count += 1;
+      const kv = needsFields ? fieldsAt(store, history, at, needsValue, meter) : undefined;
+      const main = history.mainAt(at);
+      if (hasFilters && !passes(main, kv?.createRevision ?? 0, request)) return true;
+      mains.push(main);
+      subs.push(history.subAt(at));
+      if (isRanked) ranks.push(kv === undefined ? main : kv[RANKS[sortTarget] ?? "value"]);
+      return found.count < wanted;
+    });
+  if (request.countOnly || found.count === wanted) found.count = yield* store.count(range, view, meter);
+  const order = isRanked ? yield* orderOf(ranks, isDescending ? -1 : 1, meter) : undefined;
+  found.more = limit > 0 && mains.length > limit;
+  for (let place = 0; place < (found.more ? limit : mains.length); place += 1) {
+    const at = order?.[place] ?? (isDescending ? mains.length - 1 - place : place);
+    const stored = store.stored(mains[at] ?? 0, subs[at] ?? 0);
+    found.kvs.push(responseKv(stored, request));
+    if (meter.ends(READ_BYTES + stored.length)) yield;
+  }
+}
+
+/** Returns the fields of a key's revision. It reads the backend only for an old revision, or if `needsStored`. */
+export function fieldsAt(
+  store: KeyStore,
+  history: KeyHistory,
+  at: number,
+  needsStored: boolean,
+  meter: StepMeter,
+): KeyValue {
+  const { created, main, version, olderCount } = history;
+  if (at === olderCount && !needsStored)
+    return { ...KEY_VALUE, createRevision: created, modRevision: main, version };
   const stored = store.stored(history.mainAt(at), history.subAt(at));
-  const kvs =
-    isFiltered(request) && !passes(decodeKeyValue(stored), request) ? [] : [responseKv(stored, request)];
-  return { header, kvs, more: false, count: 1 };
+  meter.add(READ_BYTES + stored.length);
+  return decodeKeyValue(stored);
 }
 
 export const responseKv = (stored: Uint8Array, request: RangeRequest): Encoded => ({
   encoded: request.keysOnly ? withoutValue(stored) : stored,
 });
-
-/** Returns main and sub of each revision to read, in key order, and the key count before limits and filters. */
-function* collect(
-  store: KeyStore,
-  request: RangeRequest,
-  range: KeyRange,
-  revision: number,
-): Generator<void, { readonly revisions: readonly number[]; readonly count: number }, void> {
-  const wanted = request.countOnly ? 0 : keysToRead(request);
-  const revisions: number[] = [];
-  // The index can count the current keys without visiting them.
-  const known = revision === store.visible ? store.count(range, revision) : undefined;
-  let count = 0;
-  let start: string | undefined = range.start;
-  let visited = 0;
-  const visit = (history: KeyHistory): boolean => {
-    if (visited === SLICE_KEYS) {
-      start = history.key;
-      return false;
-    }
-    visited += 1;
-    const at = history.liveAt(revision);
-    if (at === -1) return true;
-    if (count < wanted) revisions.push(history.mainAt(at), history.subAt(at));
-    count += 1;
-    return known === undefined || count < wanted;
-  };
-  if (known !== undefined && wanted === 0) return { revisions, count: known };
-  while (start !== undefined) {
-    const from: string = start;
-    start = undefined;
-    visited = 0;
-    store.index.visit(from, range.end, visit);
-    store.readBytes += visited * VISIT_BYTES;
-    if (start !== undefined) yield;
-  }
-  return { revisions, count: known ?? count };
-}
-
-/** One key beyond the limit determines `more`. Sorting and filtering need the whole range. */
-function keysToRead(request: RangeRequest): number {
-  if (request.limit <= 0 || request.sortOrder !== SortOrder.none || isFiltered(request))
-    return Number.POSITIVE_INFINITY;
-  return request.limit + 1;
-}
 
 export const isFiltered = (request: RangeRequest): boolean =>
   request.minModRevision !== 0 ||
@@ -154,7 +150,7 @@ export const isFiltered = (request: RangeRequest): boolean =>
   request.maxCreateRevision !== 0;
 
 /** Whether a key passes the request's revision filters. */
-function passes({ modRevision, createRevision }: KeyValue, request: RangeRequest): boolean {
+function passes(modRevision: number, createRevision: number, request: RangeRequest): boolean {
   return (
     (request.maxModRevision === 0 || modRevision <= request.maxModRevision) &&
     (request.minModRevision === 0 || modRevision >= request.minModRevision) &&
@@ -163,32 +159,21 @@ function passes({ modRevision, createRevision }: KeyValue, request: RangeRequest
   );
 }
 
-/** Ties stay in key order. */
-function filterAndSort(stored: Uint8Array[], request: RangeRequest): Uint8Array[] {
-  const { sortTarget } = request;
-  // A sort target other than the key implies ascending order.
-  const sortOrder =
-    request.sortOrder === SortOrder.none && sortTarget !== SortTarget.key
-      ? SortOrder.ascend
-      : request.sortOrder;
-  const isSorted = sortOrder === SortOrder.ascend || sortOrder === SortOrder.descend;
-  const isKeyOrder = sortTarget === SortTarget.key && sortOrder === SortOrder.ascend;
-  if (!isFiltered(request) && (!isSorted || isKeyOrder)) return stored;
-  let decoded = stored.map((bytes) => ({ bytes, kv: decodeKeyValue(bytes) }));
-  if (isFiltered(request)) decoded = decoded.filter(({ kv }) => passes(kv, request));
-  const order = isSorted ? ORDERS[sortTarget] : undefined;
-  if (order !== undefined && !isKeyOrder) {
-    const sign = sortOrder === SortOrder.ascend ? 1 : -1;
-    decoded.sort((a, b) => sign * order(a.kv, b.kv));
-  }
-  return decoded.map(({ bytes }) => bytes);
-}
+/** The field to sort by, indexed by SortTarget. */
+const RANKS = ["key", "version", "createRevision", "modRevision", "value"] as const;
 
-/** Comparators, indexed by SortTarget. */
-const ORDERS: readonly ((a: KeyValue, b: KeyValue) => number)[] = [
-  (a, b) => compareBytes(a.key, b.key),
-  (a, b) => a.version - b.version,
-  (a, b) => a.createRevision - b.createRevision,
-  (a, b) => a.modRevision - b.modRevision,
-  (a, b) => compareBytes(a.value, b.value),
-];
+/** Returns the positions of the ranks in sorted order. Ties stay in key order. */
+function orderOf(ranks: readonly (number | Uint8Array)[], sign: number, meter: StepMeter): Steps<number[]> {
+  const compare = (left: number, right: number): number => {
+    const a = ranks[left] ?? 0;
+    const b = ranks[right] ?? 0;
+    if (typeof a === "number" || typeof b === "number") return sign * (Number(a) - Number(b));
+    meter.add(Math.min(a.length, b.length));
+    return sign * compareBytes(a, b);
+  };
+  return sortInSteps(
+    ranks.map((_, at) => at),
+    compare,
+    meter,
+  );
+}

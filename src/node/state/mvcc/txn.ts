@@ -3,35 +3,21 @@
  * It then checks the operations on the chosen path, and finally applies them as one revision. Pure.
  * Source: etcd `server/etcdserver/apply.go` (Txn, compareToPath, checkRequests, applyTxn).
  */
+import { runToEnd, StepMeter, type Steps } from "#lib/limits/steps.ts";
 import {
   newResponseHeader,
   newResponseOp,
-  type RangeRequest,
   type RequestOp,
   type ResponseOp,
   type TxnRequest,
   type TxnResponse,
 } from "#wire/proto/gen/rpc.ts";
-import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
+import { RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import { compareHolds } from "./compare.ts";
+import type { View } from "./key-history.ts";
 import type { KeyStore } from "./key-store.ts";
-import { checkRange, readRange } from "./range.ts";
+import { checkSort, openRange } from "./range.ts";
 import { checkIgnored, checkLease, deleteRange, put } from "./write.ts";
-
-/**
- * Once the ranges of a transaction have read this much, its remaining ranges are skipped and the client gets an error.
- * Thousands of ranges could otherwise each read the whole keyspace. Writes still happen, as on every other member.
- */
-const READ_BYTES_MAX = 64 * 2 ** 20;
-const READS_TOO_MUCH = new RpcError(
-  Code.resourceExhausted,
-  `etcdserver: the ranges of the txn read more than ${READ_BYTES_MAX / 2 ** 20} MiB; its writes were applied; send the ranges separately`,
-);
-
-interface ReadBudget {
-  bytesLeft: number;
-  hasSkipped: boolean;
-}
 
 /** The branch that a transaction takes. */
 interface Path {
@@ -45,13 +31,13 @@ export type TxnOutcome = { readonly response: TxnResponse } | { readonly error: 
 
 /** Implements `KeySpace.txn`. */
 export function applyTxn(store: KeyStore, request: TxnRequest, isServing: boolean): TxnOutcome {
-  const path = pathOf(store, request);
+  const path = runToEnd(pathOf(store, request, store.now, new StepMeter()));
   check(path, (op) => checkPutOp(store, op));
   for (const nested of path.nested) check(nested, (op) => checkRangeOp(store, op));
   const error = isServing ? firstRangeError(store, path.ops) : undefined;
   const isAnswered = isServing && error === undefined;
   const responses = applyPath(store, path, isAnswered);
-  if (error !== undefined || responses === undefined) return { error: error ?? READS_TOO_MUCH };
+  if (error !== undefined) return { error };
   return {
     response: {
       header: newResponseHeader({ revision: store.visible }),
@@ -63,35 +49,36 @@ export function applyTxn(store: KeyStore, request: TxnRequest, isServing: boolea
 
 /** Implements `KeySpace.checkTxnNow`. */
 export function checkTxnNow(store: KeyStore, request: TxnRequest): void {
-  const path = pathOf(store, request);
+  const path = runToEnd(pathOf(store, request, store.now, new StepMeter()));
   check(path, (op) => checkPutOp(store, op));
   check(path, (op) => checkRangeOp(store, op));
 }
 
 /** Implements `KeySpace.readTxn`. */
-export function readTxn(store: KeyStore, request: TxnRequest): TxnResponse {
-  const path = pathOf(store, request);
-  check(path, (op) => checkRangeOp(store, op));
-  const responses = applyPath(store, path, true);
-  if (responses === undefined) throw READS_TOO_MUCH;
-  return { header: newResponseHeader({ revision: store.visible }), succeeded: path.succeeded, responses };
+export function* readTxn(store: KeyStore, request: TxnRequest): Steps<TxnResponse> {
+  const { now } = store;
+  const path = yield* pathOf(store, request, now, new StepMeter());
+  check(path, (op) => checkRangeOp(store, op, now));
+  const responses = applyPath(store, path, true, now);
+  return { header: newResponseHeader({ revision: now.revision }), succeeded: path.succeeded, responses };
 }
 
-/** @returns undefined if a range was skipped. */
-function applyPath(store: KeyStore, path: Path, isAnswered: boolean): readonly ResponseOp[] | undefined {
+/** @param view The state that a read-only transaction reads. */
+function applyPath(store: KeyStore, path: Path, isAnswered: boolean, view?: View): readonly ResponseOp[] {
   const { counts } = store;
   const before = counts.ranges + counts.puts + counts.deletes;
-  const budget: ReadBudget = { bytesLeft: READ_BYTES_MAX, hasSkipped: false };
-  const responses = applyOps(store, path, isAnswered, budget);
+  const responses = applyOps(store, path, isAnswered, new StepMeter(), view);
   if (counts.ranges + counts.puts + counts.deletes > before + 1) counts.txns += 1;
-  return budget.hasSkipped ? undefined : responses;
+  return responses;
 }
 
-function pathOf(store: KeyStore, request: TxnRequest): Path {
-  const succeeded = request.compare.every((compare) => compareHolds(store, compare));
+function* pathOf(store: KeyStore, request: TxnRequest, view: View, meter: StepMeter): Steps<Path> {
+  let succeeded = true;
+  for (const compare of request.compare) succeeded &&= yield* compareHolds(store, compare, view, meter);
   const ops = succeeded ? request.success : request.failure;
   const nested: Path[] = [];
-  for (const { requestTxn } of ops) if (requestTxn !== undefined) nested.push(pathOf(store, requestTxn));
+  for (const { requestTxn } of ops)
+    if (requestTxn !== undefined) nested.push(yield* pathOf(store, requestTxn, view, meter));
   return { succeeded, ops, nested };
 }
 
@@ -112,10 +99,12 @@ function checkPutOp(store: KeyStore, { requestPut }: RequestOp): void {
 }
 
 /** Inside a transaction, etcd compares a negative revision with the compact revision. A plain range does not. */
-function checkRangeOp(store: KeyStore, { requestRange }: RequestOp): void {
+function checkRangeOp(store: KeyStore, { requestRange }: RequestOp, now?: View): void {
   if (requestRange === undefined) return;
   if (requestRange.revision < 0 && requestRange.revision < store.compactRevision) throw RPC_ERRORS.compacted;
-  checkRange(store, requestRange);
+  checkSort(requestRange);
+  if (requestRange.revision > (now?.revision ?? store.visible)) throw RPC_ERRORS.futureRevision;
+  store.readable(requestRange.revision);
 }
 
 /** Returns the error of the first range that cannot be read. */
@@ -134,29 +123,24 @@ function applyOps(
   store: KeyStore,
   { ops, nested }: Path,
   areRangesRead: boolean,
-  budget: ReadBudget,
+  meter: StepMeter,
+  view: View | undefined,
 ): readonly ResponseOp[] {
   const paths = nested.values();
   return ops.map((op) => {
-    if (op.requestRange !== undefined)
-      return areRangesRead ? readWithin(budget, store, op.requestRange) : newResponseOp();
+    if (op.requestRange !== undefined) {
+      if (!areRangesRead) return newResponseOp();
+      store.counts.ranges += 1;
+      return newResponseOp({ responseRange: openRange(store, op.requestRange, meter, view) });
+    }
     if (op.requestPut !== undefined) return newResponseOp({ responsePut: put(store, op.requestPut) });
     if (op.requestDeleteRange !== undefined)
-      return newResponseOp({ responseDeleteRange: deleteRange(store, op.requestDeleteRange) });
+      return newResponseOp({ responseDeleteRange: deleteRange(store, op.requestDeleteRange, meter) });
     const path = op.requestTxn === undefined ? undefined : paths.next().value;
     if (path === undefined) return newResponseOp();
-    const responses = applyOps(store, path, true, budget);
+    const responses = applyOps(store, path, true, meter, view);
     return newResponseOp({
       responseTxn: { header: newResponseHeader(), succeeded: path.succeeded, responses },
     });
   });
-}
-
-function readWithin(budget: ReadBudget, store: KeyStore, request: RangeRequest): ResponseOp {
-  budget.hasSkipped = budget.bytesLeft < 0;
-  if (budget.hasSkipped) return newResponseOp();
-  store.readBytes = 0;
-  const responseRange = readRange(store, request);
-  budget.bytesLeft -= store.readBytes;
-  return newResponseOp({ responseRange });
 }

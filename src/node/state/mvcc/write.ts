@@ -4,9 +4,11 @@
  */
 
 import { latin1Of } from "#lib/bytes/latin1.ts";
+import type { StepMeter } from "#lib/limits/steps.ts";
 import {
   type DeleteRangeRequest,
   type DeleteRangeResponse,
+  newRangeRequest,
   newResponseHeader,
   type PutRequest,
   type PutResponse,
@@ -15,6 +17,7 @@ import { keyRangeOf } from "#wire/proto/key-range.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import { EMPTY_BYTES } from "#wire/proto/wire.ts";
 import type { KeyStore } from "./key-store.ts";
+import { type OpenRange, openRange } from "./range.ts";
 
 /** @throws RpcError leaseNotFound */
 export function checkLease(store: KeyStore, { lease }: PutRequest): void {
@@ -47,10 +50,20 @@ export function put(store: KeyStore, request: PutRequest): PutResponse {
   return { header: newResponseHeader({ revision: store.visible }), prevKv };
 }
 
-export function deleteRange(store: KeyStore, request: DeleteRangeRequest): DeleteRangeResponse {
+/** The response to a deletion, which may be incomplete. */
+export interface OpenDeletion extends DeleteRangeResponse {
+  /** Replaces `prevKvs` if they take more than the current step to read. */
+  readonly previous?: OpenRange;
+}
+
+export function deleteRange(store: KeyStore, request: DeleteRangeRequest, meter: StepMeter): OpenDeletion {
+  const { key, rangeEnd, prevKv } = request;
   store.counts.deletes += 1;
-  const found = store.live(keyRangeOf(request.key, request.rangeEnd));
-  const prevKvs = request.prevKv ? found.map(({ main, sub }) => ({ encoded: store.stored(main, sub) })) : [];
+  const previous = prevKv ? openRange(store, newRangeRequest({ key, rangeEnd }), meter) : undefined;
+  const found = store.live(keyRangeOf(key, rangeEnd));
   for (const history of found) store.delete(history);
-  return { header: newResponseHeader({ revision: store.visible }), deleted: found.length, prevKvs };
+  const header = newResponseHeader({ revision: store.visible });
+  return previous?.rest === undefined
+    ? { header, deleted: found.length, prevKvs: previous?.kvs ?? [] }
+    : { header, deleted: found.length, prevKvs: [], previous };
 }

@@ -1,7 +1,7 @@
 /** Messages of `rpc.proto`, written by `scripts/generate-proto.ts`: do not edit. Pure. */
 import type { RpcMethod } from "../rpc-method.ts";
 import { Slab } from "../slab.ts";
-import { decoded, EMPTY_BYTES, type Encoded, emptyWriter, listWriter, Reader, type Writer } from "../wire.ts";
+import { decoded, EMPTY_BYTES, type Encoded, emptyWriter, Reader, type Writer } from "../wire.ts";
 import {
   type Permission,
   PERMISSION,
@@ -308,11 +308,6 @@ export function readRangeResponse(reader: Reader, base: RangeResponse): RangeRes
 }
 
 export function encodeRangeResponse(message: RangeResponse): Uint8Array {
-  const large = listWriter(message.kvs);
-  if (large !== undefined) {
-    writeRangeResponse(large, message);
-    return large.take();
-  }
   const writer = emptyWriter();
   writeRangeResponse(writer, message);
   return slab.copy(writer.view());
@@ -640,11 +635,6 @@ export function readDeleteRangeResponse(reader: Reader, base: DeleteRangeRespons
 }
 
 export function encodeDeleteRangeResponse(message: DeleteRangeResponse): Uint8Array {
-  const large = listWriter(message.prevKvs);
-  if (large !== undefined) {
-    writeDeleteRangeResponse(large, message);
-    return large.take();
-  }
   const writer = emptyWriter();
   writeDeleteRangeResponse(writer, message);
   return slab.copy(writer.view());

@@ -181,23 +181,51 @@ test("a long range is read in slices at one revision, while writes continue", as
   const call = new TestCall(RANGE.path);
   const lost = ask(api, RANGE, request, call);
   call.cancel();
-  expect((await lost).kvs).toEqual([]);
+  await expect(lost).rejects.toThrow("context canceled");
 });
 
-test("concurrent long ranges are answered one per event loop turn", async () => {
-  const { api, node } = openApi();
-  const value = new Uint8Array(600_000);
-  for (const key of ["k1", "k2", "k3"]) node.machine.kv.put(newPutRequest({ key: bytes(key), value }));
-  const request = newRangeRequest({ key: bytes("k"), rangeEnd: bytes("l") });
-  const counts: number[] = [];
-  for (let at = 0; at < 5; at += 1) void ask(api, RANGE, request).then(({ kvs }) => counts.push(kvs.length));
-  const seen = new Set<number>();
-  while (counts.length < 5) {
-    await turns(1);
-    seen.add(counts.length);
-  }
-  expect([...seen]).toEqual(expect.arrayContaining([1, 2, 3, 4, 5]));
-  expect(counts).toEqual([3, 3, 3, 3, 3]);
+function openWithKeys(count: number): ReturnType<typeof openApi> {
+  const opened = openApi();
+  for (let at = 0; at < count; at += 1) opened.node.machine.kv.put(newPutRequest({ key: bytes(`k${at}`) }));
+  return opened;
+}
+
+const ALL_KEYS = { key: bytes("k"), rangeEnd: bytes("l") };
+
+test("a short read is answered before the long reads that began a turn earlier", async () => {
+  const { api } = openWithKeys(30_000);
+  const order: string[] = [];
+  const requestRange = newRangeRequest(ALL_KEYS);
+  const long = [
+    ask(api, RANGE, requestRange),
+    ask(api, TXN, newTxnRequest({ success: [newRequestOp({ requestRange })] })),
+    ask(api, TXN, newTxnRequest({ success: [newRequestOp({ requestRange }), put("z")] })),
+  ].map((answer) => answer.then(() => order.push("long")));
+  await turns(1);
+  await valueOf(api, "k1");
+  order.push("short");
+  await Promise.all(long);
+  expect(order).toEqual(["short", "long", "long", "long"]);
+});
+
+test("a long deletion returns all previous values, even if a compaction follows at once", async () => {
+  const { api, node } = openWithKeys(30_000);
+  const { kv } = node.machine;
+  const deleting = ask(api, DELETE, newDeleteRangeRequest({ ...ALL_KEYS, prevKv: true }));
+  while (kv.keyCount > 0) await turns(1);
+  kv.compact(kv.revision);
+  for (let at = 0; at < 100; at += 1) kv.compactSlice();
+  expect((await deleting).prevKvs).toHaveLength(30_000);
+  for (let at = 0; at < 100; at += 1) kv.compactSlice();
+  expect(kv.finishedCompactRevision).toBe(kv.revision);
+});
+
+test("a transaction may compare more than 10,000 values only if it does not write", async () => {
+  const { api } = openWithKeys(10_001);
+  const compare = [newCompare({ ...ALL_KEYS, target: CompareTarget.value })];
+  expect((await ask(api, TXN, newTxnRequest({ compare }))).succeeded).toBe(true);
+  const writing = ask(api, TXN, newTxnRequest({ compare, success: [put("z")] }));
+  expect(await refusalOf(writing)).toContain("cover too many keys");
 });
 
 test("a KV request without permission, even a nested one, is rejected before it is proposed", async () => {

@@ -1,11 +1,11 @@
 /** Tests of the keyspace as a whole. against-model.test.ts compares its responses with a model. */
 
 import { describe, expect, test } from "vitest";
+import { runToEnd } from "#lib/limits/steps.ts";
 import { KeySpace } from "#node/state/mvcc/key-space.ts";
 import { NEVER_COMPACTED } from "#node/state/mvcc/key-store.ts";
 import { encodeRevisionKey } from "#node/storage/backend/revision-key.ts";
 import { MemoryBackend } from "#test/support/memory-backend.ts";
-import { runToEnd } from "#test/support/run-to-end.ts";
 import { decodeKeyValue } from "#wire/proto/gen/kv.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import { PlainLeases } from "./support/leases.ts";

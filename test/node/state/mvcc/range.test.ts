@@ -2,9 +2,9 @@
 
 import { describe, expect, test } from "vitest";
 import { latin1Of } from "#lib/bytes/latin1.ts";
+import { runToEnd } from "#lib/limits/steps.ts";
 import { KeySpace } from "#node/state/mvcc/key-space.ts";
 import { MemoryBackend } from "#test/support/memory-backend.ts";
-import { runToEnd } from "#test/support/run-to-end.ts";
 import { decodeKeyValue } from "#wire/proto/gen/kv.ts";
 import type { RangeRequest, RangeResponse } from "#wire/proto/gen/rpc.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
@@ -161,13 +161,20 @@ describe("a range read in slices", () => {
     ["an old revision", { revision: 20_000 }],
     ["a limit", { limit: 12_345 }],
     ["countOnly", { countOnly: true, revision: 20_000 }],
+    ["a sort by value", { sortTarget: 4, sortOrder: 2, limit: 3 }],
+    ["a sort by version", { sortTarget: 1, sortOrder: 2, limit: 3 }],
+    ["a filter", { minCreateRevision: 24_000 }],
   ])("with %s matches a single read, despite changes between the slices", (_what, request) => {
     const space = large();
+    for (let at = 0; at < COUNT; at += 200) space.deleteRange(deleteOf(keyOf(at)));
+    // This revision's counts replace those that the index has cached for the expected result.
+    const evict = (): unknown => space.range(rangeOf(...ALL, { countOnly: true, revision: 5 }));
     const expected = space.range(rangeOf(...ALL, request));
-    const slices = space.rangeInSlices(rangeOf(...ALL, request));
+    evict();
+    const release = space.hold();
+    const found = space.openRange(rangeOf(...ALL, request));
     let count = 0;
-    let next = slices.next();
-    for (; next.done !== true; next = slices.next()) {
+    while (found.rest?.next().done === false) {
       space.put(putOf(keyOf((count * 17) % COUNT), "new"));
       space.put(putOf(`${keyOf((count * 29) % COUNT)}+`, "new"));
       space.deleteRange(deleteOf(keyOf(count * 3)));
@@ -175,7 +182,8 @@ describe("a range read in slices", () => {
       space.compactSlice();
       count += 1;
     }
-    expect(textOf(next.value)).toBe(textOf(expected));
+    release();
+    expect(textOf(found)).toBe(textOf(expected));
     expect(count).toBeGreaterThan(1);
     while (space.compactSlice());
     expect(space.finishedCompactRevision).toBe(space.compactRevision);
@@ -183,23 +191,32 @@ describe("a range read in slices", () => {
 
   test("delays a later compaction until it ends", () => {
     const space = large();
-    const slices = space.rangeInSlices(rangeOf(...ALL));
-    slices.next();
+    const release = space.hold();
     for (let at = 0; at < 3; at += 1) space.put(putOf(keyOf(at), "new"));
     space.compact(space.revision);
     for (let at = 0; at < 100; at += 1) expect(space.compactSlice()).toBe(true);
-    slices.return({ header: undefined, kvs: [], more: false, count: 0 });
+    release();
     while (space.compactSlice());
     expect(space.finishedCompactRevision).toBe(space.compactRevision);
   });
 
+  test("counts the pages of a list at an old revision without visiting the keys again", () => {
+    const space = large();
+    const { revision } = space;
+    for (let at = 0; at < COUNT; at += 100) space.deleteRange(deleteOf(keyOf(at)));
+    const page = (first: number) => {
+      const found = space.openRange(rangeOf(keyOf(first), "\0", { limit: 10, revision }));
+      return { steps: [...(found.rest ?? [])].length, count: found.count };
+    };
+    expect(page(0).steps).toBeGreaterThan(10);
+    for (const first of [10, 777, 24_995]) expect(page(first)).toEqual({ steps: 0, count: COUNT - first });
+  });
+
   test("throws validation errors at the first slice", () => {
     const space = large();
-    expect(() => space.rangeInSlices(rangeOf(...ALL, { revision: COUNT + 2 })).next()).toThrow(
+    expect(() => space.openRange(rangeOf(...ALL, { revision: COUNT + 2 }))).toThrow(
       RPC_ERRORS.futureRevision,
     );
-    expect(() => space.rangeInSlices(rangeOf(...ALL, { sortTarget: 9 })).next()).toThrow(
-      RPC_ERRORS.invalidSortOption,
-    );
+    expect(() => space.openRange(rangeOf(...ALL, { sortTarget: 9 }))).toThrow(RPC_ERRORS.invalidSortOption);
   });
 });

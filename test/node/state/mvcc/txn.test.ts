@@ -2,9 +2,9 @@
 
 import { describe, expect, test } from "vitest";
 import { latin1Of } from "#lib/bytes/latin1.ts";
+import { runToEnd } from "#lib/limits/steps.ts";
 import { KeySpace } from "#node/state/mvcc/key-space.ts";
 import { MemoryBackend } from "#test/support/memory-backend.ts";
-import { runToEnd } from "#test/support/run-to-end.ts";
 import {
   type Compare,
   CompareResult,
@@ -231,8 +231,10 @@ describe("a transaction with a top-level range at a compacted revision", () => {
   test("is rejected like a plain range if it is read-only", () => {
     const space = keySpace("a", "b");
     space.compact(2);
-    expect(() => space.readTxn(txnOf([rangeOp("a", "", { revision: 1 })]))).toThrow(RPC_ERRORS.compacted);
-    expect(space.readTxn(txnOf([rangeOp("a", "", { revision: 2 })])).header?.revision).toBe(3);
+    expect(() => runToEnd(space.readTxn(txnOf([rangeOp("a", "", { revision: 1 })])))).toThrow(
+      RPC_ERRORS.compacted,
+    );
+    expect(runToEnd(space.readTxn(txnOf([rangeOp("a", "", { revision: 2 })]))).header?.revision).toBe(3);
   });
 });
 

@@ -1,12 +1,12 @@
 /** One test for each rule of watches; what they make together is held to a model in watches-against-model.test.ts. */
 
 import { describe, expect, test } from "vitest";
+import { runToEnd } from "#lib/limits/steps.ts";
 import { KeySpace } from "#node/state/mvcc/key-space.ts";
 import type { WatchBatch } from "#node/state/mvcc/watch-event.ts";
 import type { WatchOptions } from "#node/state/mvcc/watch-group.ts";
 import { type Watch, WatchHub } from "#node/state/mvcc/watch-hub.ts";
 import { MemoryBackend } from "#test/support/memory-backend.ts";
-import { runToEnd } from "#test/support/run-to-end.ts";
 import { PlainLeases } from "./support/leases.ts";
 import { deleteOf, deleteOp, putOf, putOp, txnOf } from "./support/requests.ts";
 import { Watcher } from "./support/watcher.ts";

@@ -1,12 +1,12 @@
 /** One member's state machines, and what they leave in their backend. */
 
 import { bytesOfLatin1 } from "#lib/bytes/latin1.ts";
+import { runToEnd } from "#lib/limits/steps.ts";
 import type { Caller } from "#node/state/auth/caller.ts";
 import { SimpleTokens } from "#node/state/auth/simple-tokens.ts";
 import { type AppliedEntry, V3Machine, type V3Options, type V3Outcome } from "#node/state/v3-machine.ts";
 import { type Backend, BUCKETS } from "#node/storage/backend/backend.ts";
 import { MemoryBackend } from "#test/support/memory-backend.ts";
-import { runToEnd } from "#test/support/run-to-end.ts";
 import { type InternalRaftRequest, newInternalRaftRequest } from "#wire/proto/gen/raft-internal.ts";
 import type { V3Kind, V3Requests, V3Response } from "#wire/proto/v3-requests.ts";
 

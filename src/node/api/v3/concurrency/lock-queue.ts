@@ -11,6 +11,9 @@ import { decodeKeyValue, EventType, type KeyValue } from "#wire/proto/gen/kv.ts"
 import {
   CompareResult,
   CompareTarget,
+  decodeDeleteRangeResponse,
+  decodeRangeResponse,
+  decodeTxnResponse,
   newCompare,
   newDeleteRangeRequest,
   newPutRequest,
@@ -57,19 +60,21 @@ export class LockQueue {
   /** Returns the first key in a range. */
   async first(request: RangeRequest, call: Call): Promise<WithHeader<KeyValue | undefined>> {
     const { kv, headers } = this.#options;
-    const { header, kvs } = await withoutCode(async () => kv.range(request, call, (found) => found));
+    const { header, kvs } = decodeRangeResponse(await withoutCode(async () => kv.range(request, call)));
     return { header: headers.filled(header), found: kvs[0] && decodedKeyValue(kvs[0]) };
   }
 
   async txn(request: TxnRequest, call: Call): Promise<WithHeader<TxnResponse>> {
     const { kv, headers } = this.#options;
-    const response = await withoutCode(async () => kv.txn(request, call, (done) => done));
+    const response = decodeTxnResponse(await withoutCode(async () => kv.txn(request, call)));
     return { header: headers.filled(response.header), found: response };
   }
 
   async delete(key: Uint8Array, call: Call): Promise<ResponseHeader> {
     const { kv, headers } = this.#options;
-    const { header } = await withoutCode(() => kv.deleteRange(newDeleteRangeRequest({ key }), call));
+    const { header } = decodeDeleteRangeResponse(
+      await withoutCode(async () => kv.deleteRange(newDeleteRangeRequest({ key }), call)),
+    );
     return headers.filled(header);
   }
 

@@ -1,5 +1,6 @@
 /** A cluster of one member in memory: what is proposed is applied at once, in the next turn of the event loop. */
 
+import { runToEnd } from "#lib/limits/steps.ts";
 import type { DatabaseCopy, LeaseTimes, V3NodePort } from "#node/api/v3/node-port.ts";
 import type { Member } from "#node/membership/member.ts";
 import type { AuthTokens } from "#node/state/auth/auth-tokens.ts";
@@ -9,7 +10,6 @@ import { SimpleTokens } from "#node/state/auth/simple-tokens.ts";
 import { WatchHub } from "#node/state/mvcc/watch-hub.ts";
 import { V3Machine } from "#node/state/v3-machine.ts";
 import { MemoryBackend } from "#test/support/memory-backend.ts";
-import { runToEnd } from "#test/support/run-to-end.ts";
 import { newInternalRaftRequest } from "#wire/proto/gen/raft-internal.ts";
 import { RPC_ERRORS, type RpcError } from "#wire/proto/rpc-error.ts";
 import type { V3Kind, V3Requests, V3Responses } from "#wire/proto/v3-requests.ts";

@@ -3,10 +3,10 @@
 import assert from "node:assert/strict";
 import * as fc from "fast-check";
 import { bytesOfLatin1, latin1Of } from "#lib/bytes/latin1.ts";
+import { runToEnd } from "#lib/limits/steps.ts";
 import { KeySpace } from "#node/state/mvcc/key-space.ts";
 import { checkTxn } from "#node/state/mvcc/txn-check.ts";
 import { MemoryBackend } from "#test/support/memory-backend.ts";
-import { runToEnd } from "#test/support/run-to-end.ts";
 import { encodeKeyValue, newKeyValue } from "#wire/proto/gen/kv.ts";
 import {
   type CompactionResponse,
@@ -117,7 +117,7 @@ export class KeySpacePair {
         break;
       case "readTxn":
         same(
-          () => encodeTxnResponse(keySpace.readTxn(step.request)),
+          () => encodeTxnResponse(runToEnd(keySpace.readTxn(step.request))),
           () => unwrapped(model.txn(step.request, true)),
         );
         break;

@@ -3,12 +3,12 @@
 import assert from "node:assert/strict";
 import * as fc from "fast-check";
 import { bytesOfLatin1 } from "#lib/bytes/latin1.ts";
+import { runToEnd } from "#lib/limits/steps.ts";
 import { KeySpace } from "#node/state/mvcc/key-space.ts";
 import { checkTxn } from "#node/state/mvcc/txn-check.ts";
 import type { WatchOptions } from "#node/state/mvcc/watch-group.ts";
 import { type Watch, WatchHub } from "#node/state/mvcc/watch-hub.ts";
 import { MemoryBackend } from "#test/support/memory-backend.ts";
-import { runToEnd } from "#test/support/run-to-end.ts";
 import { newKeyValue } from "#wire/proto/gen/kv.ts";
 import type { DeleteRangeRequest, PutRequest, TxnRequest } from "#wire/proto/gen/rpc.ts";
 import { RpcError } from "#wire/proto/rpc-error.ts";

@@ -1,0 +1,61 @@
+/**
+ * Long work is a generator that yields between short steps. `Lane.inSlices` runs it beside other work. Steps end by the
+ * amount of work and not by the clock, so they are the same on every member and in every test. Pure.
+ */
+
+export type Steps<T> = Generator<void, T, void>;
+
+/** The work of one step, as bytes copied. It takes about 0.2 ms. */
+export const STEP_BYTES = 128 * 1024;
+/** The cost of looking at one object in memory. */
+const ITEM_BYTES = 128;
+
+export class StepMeter {
+  #bytes = 0;
+
+  /** Whether the step has no room for more work. */
+  get isFull(): boolean {
+    return this.#bytes >= STEP_BYTES;
+  }
+
+  /** Records the work on one item, with the bytes that were read or written for it. */
+  add(bytes = 0): void {
+    this.#bytes += ITEM_BYTES + bytes;
+  }
+
+  /** Like `add`. @returns true if the step is full. The caller then yields, and a new step begins. */
+  ends(bytes = 0): boolean {
+    this.add(bytes);
+    if (!this.isFull) return false;
+    this.#bytes = 0;
+    return true;
+  }
+}
+
+/** Runs all steps without a pause. */
+export function runToEnd<T>(steps: Steps<T>): T {
+  let step = steps.next();
+  while (step.done !== true) step = steps.next();
+  return step.value;
+}
+
+/** A stable merge sort, which may reuse `items`. @param meter An expensive `compare` adds its own cost to it. */
+export function* sortInSteps<T>(
+  items: T[],
+  compare: (a: T, b: T) => number,
+  meter: StepMeter = new StepMeter(),
+): Steps<T[]> {
+  const { length } = items;
+  let [from, to] = [items, items.slice()];
+  for (let width = 1; width < length; width *= 2, [from, to] = [to, from])
+    for (let at = 0; at < length; ) {
+      const middle = Math.min(at + width, length);
+      const end = Math.min(middle + width, length);
+      for (let left = at, right = middle; at < end; at += 1) {
+        const isLeft = right === end || (left < middle && compare(from[left] as T, from[right] as T) <= 0);
+        to[at] = from[isLeft ? left++ : right++] as T;
+        if (meter.ends()) yield;
+      }
+    }
+  return from;
+}

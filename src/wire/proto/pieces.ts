@@ -1,0 +1,57 @@
+/** Builds a long message as a list of pieces, so that it needs no large buffer and long values are not copied. Pure. */
+import { StepMeter, type Steps } from "#lib/limits/steps.ts";
+import { Writer } from "./wire.ts";
+
+/** Shorter parts are packed into pieces of about `PACKED_BYTES`. */
+const SHARED_BYTES_MIN = 16_384;
+const PACKED_BYTES = 65_536;
+
+export class Pieces {
+  readonly #pieces: Uint8Array[] = [];
+  readonly #packed = new Writer();
+  #piecesBytes = 0;
+
+  get length(): number {
+    return this.#piecesBytes + this.#packed.length;
+  }
+
+  get list(): readonly Uint8Array[] {
+    this.#closePacked();
+    return this.#pieces;
+  }
+
+  /** Appends encoded fields, which must not change afterwards. */
+  raw(bytes: Uint8Array): void {
+    if (bytes.length < SHARED_BYTES_MIN) this.#packed.raw(bytes);
+    if (bytes.length >= SHARED_BYTES_MIN || this.#packed.length >= PACKED_BYTES) this.#closePacked();
+    if (bytes.length >= SHARED_BYTES_MIN) this.#push(bytes);
+  }
+
+  /** Appends a field of bytes, or a nested message. */
+  field(field: number, value: Uint8Array | Pieces): void {
+    this.#packed.head(field, value.length);
+    if (value instanceof Pieces) for (const piece of value.list) this.raw(piece);
+    else this.raw(value);
+  }
+
+  #closePacked(): void {
+    if (this.#packed.length > 0) this.#push(this.#packed.finish());
+  }
+
+  #push(piece: Uint8Array): void {
+    this.#pieces.push(piece);
+    this.#piecesBytes += piece.length;
+  }
+}
+
+/** Returns a message in one buffer. */
+export function* joined(message: Uint8Array | Pieces): Steps<Uint8Array> {
+  if (!(message instanceof Pieces)) return message;
+  const writer = new Writer(message.length);
+  const meter = new StepMeter();
+  for (const piece of message.list) {
+    writer.raw(piece);
+    if (meter.ends(piece.length)) yield;
+  }
+  return writer.take();
+}
