@@ -7,7 +7,7 @@
 import type { Logger } from "#lib/log/logger.ts";
 import { isAtLeast } from "#wire/proto/etcd-version.ts";
 import { DowngradeAction } from "#wire/proto/gen/rpc.ts";
-import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
+import { Code, errorOfRelease, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import type { DowngradePort } from "../api/v3/node-port.ts";
 import { compareVersions, formatVersion, parseVersion, type Version } from "../membership/version.ts";
 import { mayHaveOldMembers } from "../state/old-members.ts";
@@ -116,13 +116,16 @@ export class Downgrades implements DowngradePort {
 
   /** An unknown request in the log crashes etcd 3.4 on every start. */
   #refuseWithOldMembers(): void {
-    if (mayHaveOldMembers(this.#options.engine.replica.cluster.version)) throw RPC_ERRORS.notCapable;
+    const { replica, serverVersion } = this.#options.engine;
+    if (mayHaveOldMembers(replica.cluster.version))
+      throw errorOfRelease(serverVersion, RPC_ERRORS.notCapable);
   }
 
   /** @throws RpcError clusterVersionUnavailable */
   #clusterVersion(): string {
-    const { version } = this.#options.engine.replica.cluster;
-    if (version === undefined) throw RPC_ERRORS.clusterVersionUnavailable;
+    const { replica, serverVersion } = this.#options.engine;
+    const { version } = replica.cluster;
+    if (version === undefined) throw errorOfRelease(serverVersion, RPC_ERRORS.clusterVersionUnavailable);
     return version;
   }
 }

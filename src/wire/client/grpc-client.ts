@@ -101,15 +101,24 @@ export class GrpcClient {
     }
     const deadline = deadlineOf(options);
     let mayLogIn = user !== undefined && method.path !== Auth.Authenticate.path;
+    let channels = this.#channelsFor(options);
     for (let attempt = 1; ; attempt++) {
+      let asked: GrpcChannel | undefined;
       try {
-        const stream = await this.#open(method, options, deadline);
+        const stream = await this.#open(method, options, deadline, channels);
+        asked = channels.find(({ isReady }) => isReady);
         return await stream.exchange(bytes);
       } catch (error) {
         if (!(error instanceof RpcError)) throw error;
         if (mayLogIn && NEEDS_LOGIN.includes(error.message)) {
           mayLogIn = false;
           await this.logIn({ ...options, timeoutMs: deadline - performance.now() });
+          continue;
+        }
+        // A learner rejects the call before it has any effect, so another endpoint can take it.
+        if (error.message === RPC_ERRORS.learnerUnsupported.message && asked && channels.length > 1) {
+          channels = channels.filter((channel) => channel !== asked);
+          asked.disconnect();
           continue;
         }
         const isRetryable =
@@ -125,7 +134,7 @@ export class GrpcClient {
     const deadline = deadlineOf(options);
     // Watches and keep-alives reopen long after the last login, so each gets a new token, as in etcd's client.
     if (method.type === "bidi_stream") await this.logIn({ ...options, metadata: undefined });
-    return this.#open(method, options, deadline);
+    return this.#open(method, options, deadline, this.#channelsFor(options));
   }
 
   /** Cancels all calls. */
@@ -137,8 +146,9 @@ export class GrpcClient {
 
   async #open<Q, R>(
     method: ClientMethod<Q, R>,
-    { endpoint, signal, metadata }: CallOptions,
+    { signal, metadata }: CallOptions,
     deadline: number,
+    channels: readonly GrpcChannel[],
   ): Promise<GrpcClientStream<Q, R>> {
     const { receiveBytesMax = Number.POSITIVE_INFINITY } = this.#options;
     const closed = this.#closing.signal;
@@ -146,7 +156,7 @@ export class GrpcClient {
       const timeoutMs = Math.ceil(deadline - performance.now());
       if (closed.aborted || signal?.aborted) throw CANCELED;
       if (timeoutMs <= 0) throw DEADLINE_EXCEEDED;
-      const channel = this.#pick(endpoint === undefined ? this.#channels : [this.#pin(endpoint)]);
+      const channel = this.#pick(channels);
       if (channel === undefined) {
         await this.#waitForChange(timeoutMs, signal);
         continue;
@@ -181,10 +191,11 @@ export class GrpcClient {
     return picked;
   }
 
-  #pin(endpoint: string): GrpcChannel {
+  #channelsFor({ endpoint }: CallOptions): readonly GrpcChannel[] {
+    if (endpoint === undefined) return this.#channels;
     const channel = this.#pinned.get(endpoint) ?? this.#newChannel(endpoint);
     this.#pinned.set(endpoint, channel);
-    return channel;
+    return [channel];
   }
 
   #newChannel(endpoint: string): GrpcChannel {

@@ -2,6 +2,7 @@
  * The errors of the v3 API, each a gRPC code and a message. Clients compare the messages exactly, so each is defined
  * only here. Pure. Source: etcd `api/v3rpc/rpctypes/error.go@v3.5.16`, `server/etcdserver/api/v3rpc/util.go@v3.5.16`.
  */
+import { isAtLeast } from "./etcd-version.ts";
 
 /** gRPC status codes (github.com/grpc/grpc `doc/statuscodes.md`). */
 export const Code = {
@@ -46,6 +47,7 @@ const TEXTS = {
     tooManyOps: "etcdserver: too many operations in txn request",
     duplicateKey: "etcdserver: duplicate key given in txn request",
     invalidSortOption: "etcdserver: invalid sort option",
+    invalidClientApiVersion: "etcdserver: invalid client api version",
     invalidAlarm: "etcdserver: invalid alarm",
     memberBadUrls: "etcdserver: given member URLs are invalid",
     requestTooLarge: "etcdserver: request is too large",
@@ -148,3 +150,15 @@ export const RPC_ERRORS: Readonly<Record<RpcErrorName, RpcError>> = Object.fromE
     Object.entries(texts).map(([name, text]) => [name, new RpcError(Code[code as keyof Texts], text)]),
   ),
 ) as Record<RpcErrorName, RpcError>;
+
+/** The errors that etcd 3.6 changed from Unavailable. Its clients leave a learner only on the new code. */
+const SINCE_36: ReadonlyMap<RpcError, RpcError> = new Map(
+  [RPC_ERRORS.learnerUnsupported, RPC_ERRORS.notCapable, RPC_ERRORS.clusterVersionUnavailable].map(
+    (error) => [error, new RpcError(Code.failedPrecondition, error.message)],
+  ),
+);
+
+/** Returns an error of `RPC_ERRORS` with the code that it has in an etcd release, such as `3.6.14`. */
+export function errorOfRelease(version: string, error: RpcError): RpcError {
+  return (isAtLeast(version, "3.6") && SINCE_36.get(error)) || error;
+}

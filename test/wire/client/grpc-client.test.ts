@@ -57,6 +57,23 @@ function framed(text: string): Buffer {
   return Buffer.concat([Buffer.of(0, 0, 0, 0, text.length), Buffer.from(text)]);
 }
 
+test("the gRPC client leaves a learner for another endpoint, even with a call that is not repeatable", async () => {
+  const message = "etcdserver: rpc not supported for learner";
+  const refuse: Handler = (stream) =>
+    stream.respond({ ...HEAD, "grpc-status": "9", "grpc-message": message }, { endStream: true });
+  // Either endpoint may connect first, so the first call that arrives anywhere is refused.
+  let learner: number | undefined;
+  const member = (id: number): Promise<string> =>
+    serve((stream, ...rest) => {
+      learner ??= id;
+      if (learner === id) refuse(stream, ...rest);
+      else reply(stream, framed("hello"));
+    });
+  const client = connect([await member(1), await member(2)]);
+  expect([await call(client), await call(client)]).toEqual(["hello", "hello"]);
+  await expect(call(connect([await serve(refuse), await serve(refuse)]))).rejects.toThrow(message);
+});
+
 test("the gRPC client reassembles a response that arrives byte by byte", async () => {
   const client = await clientOf((stream) => {
     stream.respond(HEAD, { waitForTrailers: true });

@@ -3,9 +3,11 @@
  * etcd `server/etcdserver/api/v3rpc/interceptor.go`, `server/etcdserver/api/capability.go`.
  */
 
+import { isUtf8 } from "node:buffer";
 import { isBelowCluster } from "#node/membership/version.ts";
 import type { Call } from "#wire/grpc/service.ts";
-import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
+import { isAtLeast } from "#wire/proto/etcd-version.ts";
+import { errorOfRelease, RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import type { V3NodePort } from "./node-port.ts";
 
 export interface ClientRequests {
@@ -26,13 +28,17 @@ export class CallChecks {
 
   /**
    * @param isForLearners Whether a learner may serve the call. @throws RpcError notCapable, learnerUnsupported,
-   *   noLeader
+   *   invalidClientApiVersion, noLeader
    */
   enter(call: Call, type: "unary" | "stream", isForLearners: boolean): void {
     const { clusterVersion, isLearner } = this.#node;
     if (clusterVersion !== this.#capable) this.#checkVersion(clusterVersion);
-    if (isLearner && !isForLearners) throw RPC_ERRORS.learnerUnsupported;
-    this.#metrics.countRequest(type, call.metadata("client-api-version"));
+    if (isLearner && !isForLearners)
+      throw errorOfRelease(this.#node.serverVersion, RPC_ERRORS.learnerUnsupported);
+    const apiVersion = call.metadata("client-api-version");
+    if (isMalformed(apiVersion) && isAtLeast(this.#node.serverVersion, "3.6"))
+      throw RPC_ERRORS.invalidClientApiVersion;
+    this.#metrics.countRequest(type, apiVersion);
     if (needsLeader(call) && this.#node.leader === 0n) throw RPC_ERRORS.noLeader;
   }
 
@@ -42,9 +48,14 @@ export class CallChecks {
       version !== undefined &&
       (!version.startsWith("3.") || isBelowCluster(this.#node.serverVersion, version))
     )
-      throw RPC_ERRORS.notCapable;
+      throw errorOfRelease(this.#node.serverVersion, RPC_ERRORS.notCapable);
     this.#capable = version;
   }
+}
+
+/** @param header One character for each byte. */
+function isMalformed(header = ""): boolean {
+  return /[\x80-\xff]/.test(header) && !isUtf8(Buffer.from(header, "latin1"));
 }
 
 export function needsLeader(call: Call): boolean {

@@ -6,6 +6,8 @@
 
 import { exponentialBuckets, type Registry } from "prom-client";
 import { Metrics } from "#lib/metrics.ts";
+import { isAtLeast } from "#wire/proto/etcd-version.ts";
+import { AlarmType } from "#wire/proto/gen/rpc.ts";
 import type { DatabasePort, V3NodePort } from "./node-port.ts";
 
 export interface MetricSources {
@@ -60,9 +62,33 @@ export function registerV3Metrics(registry: Registry, sources: MetricSources): v
   const metrics = new Metrics(registry, "etcd_");
   registerGauges(metrics, sources);
   registerCounters(metrics, sources);
+  registerSince36(metrics, sources.node);
   metrics.computedHistogram("debugging_lease_ttl_total", "Bucketed histogram of lease TTLs.", () => [
     { labels: {}, histogram: sources.node.machine.lessor.ttls },
   ]);
+}
+
+/** Source: etcd `server/etcdserver/api/membership/metrics.go`, `server/etcdserver/apply/metrics.go`. */
+function registerSince36(metrics: Metrics, node: V3NodePort): void {
+  const since36 = <T>(items: readonly T[]): readonly T[] =>
+    isAtLeast(node.serverVersion, "3.6") ? items : [];
+  metrics.computedGauge(
+    "network_known_peers",
+    "The current number of known peers.",
+    () => since36(node.members).map(({ id }) => [node.memberId.toString(16), id.toString(16), 1]),
+    ["Local", "Remote"],
+  );
+  metrics.computedGauge(
+    "debugging_server_alarms",
+    "1 for each active alarm of each member.",
+    () =>
+      since36(node.machine.alarms.get(AlarmType.none)).map(({ alarm, memberId }) => [
+        alarm === AlarmType.nospace ? "NOSPACE" : "CORRUPT",
+        memberId.toString(16),
+        1,
+      ]),
+    ["alarm_type", "server_id"],
+  );
 }
 
 function registerGauges(metrics: Metrics, { node, database, watchStreams, quotaBytes }: MetricSources): void {

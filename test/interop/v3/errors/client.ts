@@ -2,6 +2,7 @@
 import { join } from "node:path";
 import { type CallOptions, Client, credentials, Metadata, type ServiceError } from "@grpc/grpc-js";
 import protobuf from "protobufjs";
+import { GATEWAY_ROUTES } from "#node/api/v3/gateway/routes.ts";
 
 const PROTOS = join(import.meta.dirname, "../../../../src/wire/proto");
 const FILES = ["rpc.proto", "lock.proto", "election.proto"];
@@ -28,10 +29,12 @@ interface Served {
 
 export class RawClient {
   readonly #client: Client;
+  readonly #address: string;
 
   /** @param address `127.0.0.1:2379` */
   constructor(address: string) {
     const most = { "grpc.max_receive_message_length": -1, "grpc.max_send_message_length": -1 };
+    this.#address = address;
     this.#client = new Client(address, credentials.createInsecure(), most);
   }
 
@@ -57,6 +60,22 @@ export class RawClient {
         (error, value) => resolve(error === null ? answered(response, value) : refused(error)),
       );
     });
+  }
+
+  /** Sends the same request to the JSON gateway. @returns The HTTP status and the body. */
+  async askGateway(
+    name: string,
+    message: Message,
+    { token }: Readonly<Record<string, string>>,
+  ): Promise<string> {
+    const [url] = Object.entries(GATEWAY_ROUTES).find(([, { path }]) => path === `/${name}`) ?? [];
+    const response = await fetch(`http://${this.#address}${url}`, {
+      method: "POST",
+      headers: token === undefined ? {} : { authorization: token },
+      body: JSON.stringify(message),
+    });
+    // Go's protojson puts a space after commas in some builds.
+    return `HTTP ${response.status} ${JSON.stringify(await response.json())}`;
   }
 
   /** Calls a path that no service has. */
@@ -198,8 +217,10 @@ export function masked(value: unknown): unknown {
   );
 }
 
-/** Normalises the remaining time of a 100 s lease, and the patch release in a version. */
+/** Normalises the remaining time of a 100 s lease, the patch release in a version, and the spaces in an alarm. */
 function common(key: string, value: unknown): unknown {
+  if (key === "errors" && Array.isArray(value))
+    return value.map((text) => String(text).split(/ +/).join(" ").trim());
   if (key === "version" && typeof value === "string") return value.replace(/^3\.5\.\d\d$/, "3.5.…");
   return key === "TTL" && Number(value) > 10 && Number(value) <= 100 ? "up to 100" : value;
 }

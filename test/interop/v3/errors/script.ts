@@ -44,15 +44,21 @@ export class Session {
   readonly lines: string[] = [];
   readonly #client: RawClient;
   readonly #tokens = new Map<string, string>();
+  readonly #usesGateway: boolean;
 
-  constructor(client: RawClient) {
+  /** @param usesGateway Whether each rejected request is repeated as JSON. */
+  constructor(client: RawClient, usesGateway: boolean) {
     this.#client = client;
+    this.#usesGateway = usesGateway;
   }
 
   async ask(name: string, message: Message = {}, user = ""): Promise<Record<string, unknown>> {
     const metadata = this.#metadata(user);
     const { line, message: answer } = await this.#client.ask(name, message, metadata);
-    this.#note(`${user}> ${name} ${JSON.stringify(masked(message)).slice(0, 160)}`, [line]);
+    const lines = [line];
+    if (answer === undefined && this.#usesGateway)
+      lines.push(await this.#client.askGateway(name, message, metadata));
+    this.#note(`${user}> ${name} ${JSON.stringify(masked(message)).slice(0, 160)}`, lines);
     return answer ?? {};
   }
 
@@ -384,9 +390,10 @@ export async function users(s: Session): Promise<void> {
   await s.ask(`${AUTH}/AuthEnable`);
 }
 
-/** Calls that etcd allowed without permission up to 3.5.27 or 3.5.29, even with auth enabled. */
+/** Calls that etcd allowed up to 3.5.27 or 3.5.29, most of them without permission and with auth enabled. */
 export async function strangers(s: Session): Promise<void> {
   await s.logIn("alice", "a");
+  await s.talk(WATCH, [[{ createRequest: { ...key("a"), startRevision: -5 } }, 1]], "alice");
   for (const user of ["", "bad", "alice"]) {
     await s.ask(`${KV}/Compact`, { revision: 1 }, user);
     await s.ask(`${LEASE}/LeaseGrant`, { TTL: "100", ID: "22" }, user);
@@ -459,4 +466,6 @@ export async function callers(s: Session): Promise<void> {
   await s.ask(`${KV}/Put`, put("a"), "alice");
   await s.ask(`${AUTH}/AuthDisable`, {}, "root");
   await s.ask(`${KV}/Range`, range("z"), "root");
+  // An alarm stays active, so that its metric can be compared.
+  await s.ask(`${MAINTENANCE}/Alarm`, { action: 1, memberID: "7", alarm: 1 });
 }

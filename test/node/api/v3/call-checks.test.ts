@@ -25,6 +25,31 @@ test("a learner serves only serializable reads, status and snapshots", async () 
   expect(snapshot.status).toBe("ok");
 });
 
+test.each([
+  ["3.4.23", 14],
+  ["3.5.16", 14],
+  ["3.6.14", 9],
+  ["3.7.1", 9],
+])("as etcd %s, a learner and an outdated member reject calls with code %i", async (version, code) => {
+  const { api, node } = openApi();
+  node.serverVersion = version;
+  node.clusterVersion = "3.4.0";
+  node.isLearner = true;
+  expect(await refusalOf(ask(api, PUT, put))).toBe(`${code} etcdserver: rpc not supported for learner`);
+  node.clusterVersion = "3.8.0";
+  expect(await refusalOf(ask(api, STATUS, {}))).toBe(`${code} etcdserver: not capable`);
+});
+
+test("a client API version that is not UTF-8 is rejected from etcd 3.6 on", async () => {
+  const { api, node } = openApi();
+  const status = (version: string): Promise<unknown> =>
+    ask(api, STATUS, {}, new TestCall("", { "client-api-version": version }));
+  await status("\xff");
+  node.serverVersion = "3.6.14";
+  await status("\xc3\xa9");
+  expect(await refusalOf(status("\xff"))).toBe("3 etcdserver: invalid client api version");
+});
+
 test("a call that requires a leader fails when there is none", async () => {
   const { api, node } = openApi();
   node.leader = 0n;

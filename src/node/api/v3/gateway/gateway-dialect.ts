@@ -19,6 +19,9 @@ export interface GatewayDialect {
 export const gatewayDialect = (serverVersion: string): GatewayDialect =>
   isAtLeast(serverVersion, "3.6") ? V2 : V1;
 
+/** The status of a cancelled call in grpc-gateway 2. */
+const CLIENT_CLOSED_REQUEST = 499;
+
 const V1: GatewayDialect = {
   errorJson,
   errorResponse: (error) => jsonResponse(httpStatusOf(error.code), errorJson(error)),
@@ -42,7 +45,8 @@ function statusJson({ code, message }: RpcError): string {
 }
 
 function statusResponse(error: RpcError): ApiResponse {
-  const response = jsonResponse(httpStatusOf(error.code), statusJson(error));
+  const status = error.code === Code.canceled ? CLIENT_CLOSED_REQUEST : httpStatusOf(error.code);
+  const response = jsonResponse(status, statusJson(error));
   if (error.code !== Code.unauthenticated) return response;
   return { ...response, headers: [...response.headers, "Www-Authenticate", error.message] };
 }

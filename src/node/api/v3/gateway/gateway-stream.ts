@@ -13,7 +13,6 @@ import type { MessageDescriptor } from "#wire/proto/descriptor.ts";
 import { Code, RpcError } from "#wire/proto/rpc-error.ts";
 import { GatewayCall, type GatewayCallOptions } from "./gateway-call.ts";
 import type { GatewayDialect } from "./gateway-dialect.ts";
-import { httpStatusOf } from "./http-status.ts";
 import { fieldsOfJson, requestSplitter, UNEXPECTED_END } from "./json-message.ts";
 import { resultLine } from "./message-json.ts";
 
@@ -156,7 +155,7 @@ export class GatewayStream implements ServerStream<Uint8Array, Uint8Array> {
   }
 
   #sendError(error: RpcError): void {
-    this.#writeHead(httpStatusOf(error.code), ERROR_HEADERS);
+    this.#writeHead(this.#options.dialect.errorResponse(error).status, ERROR_HEADERS);
     this.#body.end(this.#options.dialect.errorChunk(error));
   }
 

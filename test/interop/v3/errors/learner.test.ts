@@ -1,0 +1,61 @@
+/** The errors that need a second member, and the failover of clients that depends on their codes. */
+import { expect, test } from "vitest";
+import { both, type EtcdBinaries, etcd35, etcd36, etcd37, quorateAs } from "#test/support/lab/binaries.ts";
+import { etcdctl, etcdctlOnce, type Member, READY, startLoner, startMember } from "#test/support/lab/etcd.ts";
+import { type Lab, openLab } from "#test/support/lab/lab.ts";
+import { freePort } from "#test/support/ports.ts";
+import { RawClient } from "./client.ts";
+
+const PUTS = 20;
+
+async function startWithLearner(
+  lab: Lab,
+  server: EtcdBinaries,
+): Promise<readonly [voter: Member, learner: Member]> {
+  const voter = await startLoner(lab, server, "v");
+  const peerPort = await freePort();
+  const peerUrl = `http://127.0.0.1:${peerPort}`;
+  await etcdctl(
+    lab,
+    server,
+    [voter.clientUrl],
+    "3",
+    "member",
+    "add",
+    "l",
+    "--learner",
+    `--peer-urls=${peerUrl}`,
+  );
+  const flags = [`--initial-cluster=v=${voter.peerUrl},l=${peerUrl}`, "--initial-cluster-state=existing"];
+  const learner = await startMember(lab, server, { name: "l", peerPort, flags });
+  await learner.program.says(READY);
+  return [voter, learner];
+}
+
+async function refusalsOf(lab: Lab, { clientPort }: Member): Promise<readonly string[]> {
+  const client = new RawClient(`127.0.0.1:${clientPort}`);
+  lab.onClose(() => client.close());
+  return [
+    (await client.ask("etcdserverpb.KV/Put", { key: "YQ==" })).line,
+    ...(await client.talk("etcdserverpb.Watch/Watch", [[{ createRequest: { key: "YQ==" } }, 1]])),
+    (await client.askGateway("etcdserverpb.KV/Put", { key: "YQ==" }, {})).slice(0, "HTTP 400".length),
+  ];
+}
+
+test.for([
+  ["3.5", etcd35, etcd35, 14, 503],
+  ["3.6", etcd36, etcd37, 9, 400],
+  ["3.7", etcd37, etcd37, 9, 400],
+] as const)(
+  "a learner answers like etcd %s, so that etcdctl fails over",
+  async ([minor, real, client, code, status], context) => {
+    const [lab, [[etcd, ctl], node]] = openLab(context, both(both(real, client), quorateAs(minor)));
+    const [theirs, ours] = await Promise.all([startWithLearner(lab, etcd), startWithLearner(lab, node)]);
+    const refusal = `${code} etcdserver: rpc not supported for learner`;
+    for (const [, learner] of [theirs, ours])
+      expect(await refusalsOf(lab, learner)).toEqual([refusal, refusal, `HTTP ${status}`]);
+    const endpoints = ours.map(({ clientUrl }) => clientUrl);
+    for (let put = 0; put < PUTS; put++)
+      expect(await etcdctlOnce(lab, ctl, endpoints, "3", "put", "k", "v")).toMatch(/^OK$/m);
+  },
+);
