@@ -26,7 +26,6 @@ import { earlyLogger, NodeLog } from "#node/node-log.ts";
 import { startMember } from "#node/start.ts";
 import { logStartFailure } from "#node/start-failure.ts";
 import { refuseRemoved } from "#tools/removed-commands.ts";
-import { ETCD_VERSION } from "#wire/proto/etcd-version.ts";
 import { type Command, EXIT_FULL, printHelp } from "../support/command.ts";
 import { helpText } from "../support/manual.ts";
 import { endBySignal, logSignal, stopSignal } from "../support/stop-signal.ts";
@@ -89,7 +88,7 @@ function readConfig(argv: readonly string[], early: Logger): NodeConfig | number
   try {
     const command = readNodeConfig(argv, process.env, early);
     if (command.type === "run") return command.config;
-    return printHelp(command.type === "help" ? nodeHelp(argv) : versionText());
+    return printHelp(command.type === "help" ? nodeHelp(argv) : versionText(command.etcdVersion));
   } catch (error) {
     return failedFlags(error, early);
   }
@@ -224,10 +223,10 @@ function nodeHelp(argv: readonly string[]): string {
   return helpText(node, describeFlags(Object.fromEntries(shown), undefined, true));
 }
 
-function versionText(): string {
+function versionText(etcdVersion: string): string {
   const { platform, arch, version } = process;
   return (
-    `etcd Version: ${ETCD_VERSION}\nquorate Version: ${VERSION}\n` +
+    `etcd Version: ${etcdVersion}\nquorate Version: ${VERSION}\n` +
     `Node.js Version: ${version}\nNode.js OS/Arch: ${platform}/${arch}\n`
   );
 }

@@ -7,6 +7,7 @@ import type { GivenFlags } from "#lib/flags/parse.ts";
 import { formatGoDuration, parseGoDuration } from "#lib/go/duration.ts";
 import { hasJoinSecret } from "#lib/hide-secrets.ts";
 import { LOG_FORMATS } from "#lib/log/log-format-flag.ts";
+import { isAtLeast } from "#wire/proto/etcd-version.ts";
 import { refuseBothNames } from "./former-flags.ts";
 import { DEFAULT_LOG_OUTPUT, type NodeSettings } from "./node-flags.ts";
 
@@ -33,6 +34,10 @@ export function checkNodeSettings(settings: NodeSettings, given: GivenFlags): vo
   if (settings.maxLearners < 0) refuse(`--max-learners must be >=0 (set to ${settings.maxLearners})`);
   if (settings.enableV2 && settings.v2Deprecation !== "not-yet")
     refuse(`--enable-v2 and --v2-deprecation=${settings.v2Deprecation} are mutually exclusive`);
+  if (!settings.enableV2 && settings.v2Deprecation === "not-yet" && isAtLeast(settings.clusterVersion, "3.6"))
+    refuse(
+      `invalid value "not-yet" for flag -v2-deprecation: etcd ${settings.clusterVersion} has no such stage; use write-only, or set --enable-v2`,
+    );
   if (settings.metrics !== "basic" && settings.metrics !== "extensive")
     refuse(`unknown --metrics ${JSON.stringify(settings.metrics)}; expected basic or extensive`);
 }

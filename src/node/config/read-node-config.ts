@@ -11,6 +11,7 @@ import type { Environment, GivenFlags } from "#lib/flags/parse.ts";
 import { joinHostPort } from "#lib/host-port.ts";
 import { LOG_FORMATS } from "#lib/log/log-format-flag.ts";
 import { LOG_THRESHOLDS, type Logger } from "#lib/log/logger.ts";
+import { ETCD_RELEASES, ETCD_VERSION } from "#wire/proto/etcd-version.ts";
 import { findDefaultHost } from "./default-host.ts";
 import { discoveryV3Config } from "./discovery-v3.ts";
 import { type LogNote, readEtcdFlags, withEtcdVariables } from "./etcd-dialect.ts";
@@ -32,7 +33,7 @@ import { v3Config } from "./v3-config.ts";
 
 export type NodeCommand =
   | { readonly type: "help" }
-  | { readonly type: "version" }
+  | { readonly type: "version"; readonly etcdVersion: string }
   | { readonly type: "run"; readonly config: NodeConfig };
 
 export interface EarlyLogger extends Logger {
@@ -58,7 +59,14 @@ export function readNodeConfig(
   const commandLine = readEtcdFlags(NODE_FLAGS, argv);
   if (commandLine === "help") return { type: "help" };
   const flags = nodeSettings(commandLine);
-  if (flags.version) return { type: "version" };
+  if (flags.version) {
+    const pinned = commandLine.has("cluster-version")
+      ? flags.clusterVersion
+      : environment["ETCD_CLUSTER_VERSION"];
+    const [, etcdVersion = ETCD_VERSION] =
+      Object.entries(ETCD_RELEASES).find(([minor]) => minor === pinned) ?? [];
+    return { type: "version", etcdVersion };
+  }
   if (commandLine.has("log-format")) early.useFormat?.(flags.logFormat);
   const file = flags.configFile === "" ? (environment["ETCD_CONFIG_FILE"] ?? "") : flags.configFile;
   const log = ({ level, msg, fields }: LogNote): void => early[level](msg, fields);

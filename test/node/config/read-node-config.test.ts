@@ -312,3 +312,21 @@ describe("the settings of etcd 3.6 and 3.7", () => {
     expect(() => read(line.split(" "))).toThrow(message);
   });
 });
+
+test.for([
+  [[], {}, "3.5.16"],
+  [["--cluster-version=3.7"], {}, "3.7.1"],
+  [[], { ETCD_CLUSTER_VERSION: "3.6" }, "3.6.14"],
+  [["--cluster-version=auto"], { ETCD_CLUSTER_VERSION: "3.6" }, "3.5.16"],
+] as const)("--version with %j and %j names etcd %s", ([argv, environment, etcdVersion]) => {
+  const log = createLogger("debug", () => undefined);
+  expect(readNodeConfig(["--version", ...argv], environment, log)).toEqual({ type: "version", etcdVersion });
+});
+
+test("--v2-deprecation=not-yet is rejected from --cluster-version 3.6 on, unless the v2 API is enabled", () => {
+  for (const minor of ["3.6", "3.7"]) {
+    const argv = [`--cluster-version=${minor}`, "--v2-deprecation=not-yet"];
+    expect(() => config(...argv)).toThrow('invalid value "not-yet" for flag -v2-deprecation');
+    expect(config(...argv, "--enable-v2").v2Deprecation).toBe("not-yet");
+  }
+});
