@@ -12,11 +12,18 @@ const KINDS: ReadonlyMap<string, Wanted> = new Map([
 /** Longer headers are ignored, because they are slow to parse. Browsers send a few hundred characters at most. */
 const ACCEPT_LENGTH_MAX = 1000;
 
-/** Clients that name none of these types, such as curl and etcd, get data. */
+/**
+ * Clients that name none of these types, such as curl and etcd, get data. So do libraries that name HTML but accept
+ * anything, such as Java's. A browser's navigation differs in also naming XHTML (Fetch Standard, "document `Accept` header
+ * value"). `Sec-Fetch-Mode` cannot replace this test, because browsers omit it over plain HTTP.
+ */
 export function wantedBy(accept: string | undefined): Wanted {
   if (accept === undefined || accept === "*/*" || accept.length > ACCEPT_LENGTH_MAX) return "data";
-  const [first] = parseAccept(accept)
-    .filter(({ type, q }) => KINDS.has(type) && q > 0)
+  const ranges = parseAccept(accept).filter(({ q }) => q > 0);
+  const names = (wanted: string): boolean => ranges.some(({ type }) => type === wanted);
+  const isLibrary = names("*/*") && !names("application/xhtml+xml");
+  const [first] = ranges
+    .filter(({ type }) => KINDS.has(type) && !(isLibrary && type === "text/html"))
     .toSorted((a, b) => b.q - a.q);
   return KINDS.get(first?.type ?? "") ?? "data";
 }

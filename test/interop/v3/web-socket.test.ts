@@ -61,7 +61,7 @@ async function listen(
   for (const [path, message] of [
     ["/v3/kv/range", '{"key":"YQ=="}'],
     ["/v3/kv/put", '{"key":""}'],
-    ["/v3/kv/range", '{"key":"YQ==","count_only":true}'],
+    ["/v3beta/kv/range", '{"key":"YQ==","count_only":true}'],
   ] as const) {
     const once = await connect(path);
     once.socket.send(message);

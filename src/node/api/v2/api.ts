@@ -13,6 +13,7 @@ import { ApiError } from "#node/replica/api-error.ts";
 import { DEFAULT_COST } from "#node/state/auth/bcrypt.ts";
 import { isAtLeast } from "#wire/proto/etcd-version.ts";
 import { failRequest } from "#wire/server/fail-request.ts";
+import { wantedBy } from "#wire/web/accept.ts";
 import { muxPath, parseTarget, type RequestTarget } from "../http/go-path.ts";
 import { HostAndOriginPolicy } from "../http/host-and-origin.ts";
 import {
@@ -143,7 +144,7 @@ export class V2Api {
   /** Serves the client URLs. */
   readonly listener = this.#guarded((incoming, outgoing) => {
     const url = incoming.url ?? "";
-    const target = url === "*" ? WHOLE_SERVER : parseTarget(url);
+    const target = url === "*" ? WHOLE_SERVER : withoutBeta(parseTarget(url));
     if (target === undefined) {
       sendBadRequest(outgoing);
       return;
@@ -361,10 +362,17 @@ function createV2Disabled(logger: Logger): Handler {
 }
 
 function isFromBrowser(request: ApiRequest): boolean {
-  return request.method === "GET" && request.header("accept").startsWith("text/html");
+  return request.method === "GET" && wantedBy(request.header("accept")) === "page";
 }
 
 const GATEWAY_PREFIX = "/v3/";
+/** The prefix of etcd 3.3, which every later release still accepts (`server/embed/serve.go`). */
+const BETA_PREFIX = "/v3beta/";
+
+function withoutBeta(target: RequestTarget | undefined): RequestTarget | undefined {
+  if (target?.path.startsWith(BETA_PREFIX) !== true) return target;
+  return { ...target, path: target.path.replace(BETA_PREFIX, GATEWAY_PREFIX) };
+}
 
 /** `OPTIONS *`, RFC 9110 §9.3.7. */
 const WHOLE_SERVER: RequestTarget = { path: "*", query: "", host: undefined };
