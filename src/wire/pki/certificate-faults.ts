@@ -56,10 +56,18 @@ export function certificateFaults(
         (names.length === 0
           ? "it has no subject alternative names, and the common name is ignored"
           : `its names are ${names.join(", ")}`),
-      fix: `create a certificate with ${host} in --hosts, or use a URL that matches the certificate`,
+      fix: nameAdvice(host),
     });
   }
   return faults;
+}
+
+/** The service names an SRV target after the member's ID, which is unknown when its certificate is made. */
+function nameAdvice(host: string): string {
+  const domain = /^[0-9a-f]{12,16}(?:-client)?\.([\w.-]+?)\.?$/.exec(host)?.[1];
+  return domain === undefined
+    ? `create a certificate with ${host} in --hosts, or use a URL that matches the certificate`
+    : `create a certificate for ${domain} and *.${domain}: add \`--discovery-srv ${domain}\` to \`quorate pki server\` and \`quorate pki peer\``;
 }
 
 function* faultsOfDates(

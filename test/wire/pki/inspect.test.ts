@@ -75,6 +75,16 @@ test("certificate inspection reports a missing usage or host name", () => {
   ]);
 });
 
+test.for(["8e9e05c52164694d.dns1.zone", "e9e05c52164694d-client.dns1.zone."])(
+  "the advice for the SRV target %s names its domain, which is known in advance",
+  (host) => {
+    const faults = readCertificates(make().issue("a")).flatMap((certificate) =>
+      certificateFaults(certificate, { now: NOW, usages: [], hosts: [host] }),
+    );
+    expect(faults.map(({ fix }) => fix)).toEqual([expect.stringContaining("`--discovery-srv dns1.zone`")]);
+  },
+);
+
 test("inspectFile reports a key that is world-readable or does not match", () => {
   const { folder, issue } = make();
   const [one, two] = [issue("one"), issue("two")];

@@ -30,6 +30,7 @@ const SERVER: CertificateKind = {
   summary: "create a member's certificate for client connections",
   explanation: `--hosts must include every host in --advertise-client-urls. localhost, 127.0.0.1 and ::1 are added.
 The certificate also allows client authentication, which etcd's JSON gateway needs.
+Set --discovery-srv if clients find the members in DNS.
 
 \`quorate serve\` takes the same flags, with an https:// address in --listen-http.
 Give it only --cert-file and --key-file if members use --discovery, which sends no client certificate.
@@ -96,6 +97,11 @@ function issueCommand({
           placeholder: "HOST",
           each: parseHost,
         }),
+        "discovery-srv": withoutVariable({
+          ...text("domain of the cluster's SRV records; adds DOMAIN and *.DOMAIN to the hosts", "", "DOMAIN"),
+          parse: parseDomain,
+          isHidden: !needsHosts,
+        }),
         name: withoutVariable({
           ...text(
             `common name${needsHosts ? " (by default the first host)" : ""}; the files are NAME-${kind}.pem ` +
@@ -119,7 +125,7 @@ ${explanation}`,
     examples: [
       `quorate pki ${kind} --name ${needsHosts ? "infra1 --hosts infra1.example.com,10.0.1.11" : "root"}`,
     ],
-    run({ hosts, name: given, validity, dir }) {
+    run({ hosts, discoverySrv, name: given, validity, dir }) {
       const name = given === "" ? (hosts[0] ?? "") : given;
       if (needsHosts && hosts.length === 0) {
         throw new UsageError("--hosts is missing: list this member's host names and IP addresses");
@@ -128,7 +134,9 @@ ${explanation}`,
       if (name.startsWith("*")) throw new UsageError("--name is required when the first host is a wildcard");
       const authority = openAuthority(dir);
       const files = filesOf(dir, `${name}-${kind}`);
-      const all = [...new Set([...hosts, ...always])];
+      // etcdctl checks the SRV target, or the domain itself with --insecure-discovery=false.
+      const srvHosts = discoverySrv === "" ? [] : [discoverySrv, `*.${discoverySrv}`];
+      const all = [...new Set([...hosts, ...srvHosts, ...always])];
       issuePair(authority, files, { commonName: name, hosts: all, usages }, validity, new Date());
       const [made] = readCertificates(files.certFile);
       const until = made === undefined ? "" : `, valid until ${dayOf(made.validToDate)}`;
@@ -151,12 +159,21 @@ export const pkiServer = issueCommand(SERVER);
 export const pkiPeer = issueCommand(PEER);
 export const pkiClient = issueCommand(CLIENT);
 
+function isName(given: string): boolean {
+  return /^[a-z0-9_](?:[a-z0-9_-]*[a-z0-9_])?(?:\.[a-z0-9_](?:[a-z0-9_-]*[a-z0-9_])?)*$/i.test(given);
+}
+
 function parseHost(given: string): string {
-  const isName =
-    /^(?:\*\.)?[a-z0-9_](?:[a-z0-9_-]*[a-z0-9_])?(?:\.[a-z0-9_](?:[a-z0-9_-]*[a-z0-9_])?)*$/i.test(given);
-  if (isIP(given) === 0 && !isName)
+  if (isIP(given) === 0 && !isName(given.replace(/^\*\./, "")))
     throw new Error("expected a host name or IP address without scheme, port or brackets, such as 10.0.1.11");
   return withoutZone(given);
+}
+
+function parseDomain(given: string): string {
+  const domain = given.replace(/\.$/, "");
+  if (isIP(domain) !== 0 || !isName(domain))
+    throw new Error('expected a domain, as printed by curl "$URL?domain"');
+  return domain;
 }
 
 function parseName(given: string): string {
