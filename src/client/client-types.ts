@@ -34,6 +34,8 @@ export interface NewToken {
   readonly domain?: string | undefined;
   /** The port in the client SRV records; the service's `--dns-client-port` by default. */
   readonly clientPort?: number | undefined;
+  /** The name that members and clients pass as `--discovery-srv-name`. */
+  readonly srvName?: string | undefined;
   /** Creates a signed token, for `quorate join` and `quorate node`. Its secret is made here, and never sent. */
   readonly signed?: boolean | undefined;
   /** How long machines may found the cluster of a signed token, in milliseconds; 24 hours by default. */

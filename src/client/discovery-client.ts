@@ -75,9 +75,9 @@ export class DiscoveryClient {
   /** Creates a token. This also works with discovery.etcd.io, which knows only `size`. */
   async create(token: NewToken, { signal }: CallOptions = {}): Promise<CreatedToken> {
     const { url } = this.#service;
-    const { size, members: member, label, domain, clientPort } = token;
+    const { size, members: member, label, domain, clientPort, srvName } = token;
     if (token.signed) return this.#createSigned(token, signal);
-    const query = { size, member, label, domain, "client-port": clientPort };
+    const query = { size, member, label, domain, "client-port": clientPort, "srv-name": srvName };
     const response = await send({ ...this.#service, signal }, { method: "POST", path: "new", query });
     const { status, headers } = response;
     const body = response.body.trim();
@@ -191,7 +191,15 @@ export class DiscoveryClient {
   }
 
   async #createSigned(token: NewToken, signal: AbortSignal | undefined): Promise<CreatedToken> {
-    const { size, members = [], label, domain, clientPort, foundingWindowMs = FOUNDING_WINDOW_MS } = token;
+    const {
+      size,
+      members = [],
+      label,
+      domain,
+      clientPort,
+      srvName,
+      foundingWindowMs = FOUNDING_WINDOW_MS,
+    } = token;
     if (members.length > 0)
       throw new UsageError(
         "a signed token cannot declare members, because each machine signs its own registration; leave them out, or create an open token",
@@ -199,7 +207,7 @@ export class DiscoveryClient {
     const key = new TokenKey();
     const url = `${this.#server.replace(/\/+$/, "")}/${key.token}`;
     const signed = new SignedToken(withPatience({ ...this.#service, url: parseTokenUrl(url), signal }), key);
-    await createToken(signed, { size, label, domain, clientPort }, foundingWindowMs);
+    await createToken(signed, { size, label, domain, clientPort, srvName }, foundingWindowMs);
     // The token exists now, so a failure here must not lose its secret.
     const status = await this.status(url, { signal }).catch(() => undefined);
     const lifetimeMs = Date.parse(status?.expires_at ?? "") - Date.parse(status?.created_at ?? "");

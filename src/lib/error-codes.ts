@@ -16,6 +16,7 @@ export type RefusalCode =
   | "bad_declaration"
   | "bad_domain"
   | "bad_label"
+  | "bad_srv_name"
   | "domain_not_allowed"
   | "domain_taken"
   /** A custom token exists with another size. */

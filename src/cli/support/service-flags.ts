@@ -21,6 +21,7 @@ export const SERVICE_FLAGS = {
 export const SETTING_FLAGS = {
   label: text("label that helps the operator find the token, such as team-a", "", "LABEL"),
   domain: text("domain for the cluster's SRV records; needs --dns-allow-domain on the service", "", "DOMAIN"),
+  "srv-name": text("name that members and clients pass as --discovery-srv-name", "", "NAME"),
   "client-port": integer(
     "port in the client SRV records; 0 uses the service's --dns-client-port",
     0,
@@ -33,8 +34,14 @@ export function settingsOf({
   label,
   domain,
   clientPort,
-}: FlagValues<typeof SETTING_FLAGS>): Pick<NewToken, "label" | "domain" | "clientPort"> {
-  return { label: label || undefined, domain: domain || undefined, clientPort: clientPort || undefined };
+  srvName,
+}: FlagValues<typeof SETTING_FLAGS>): Pick<NewToken, "label" | "domain" | "clientPort" | "srvName"> {
+  return {
+    label: label || undefined,
+    domain: domain || undefined,
+    clientPort: clientPort || undefined,
+    srvName: srvName || undefined,
+  };
 }
 
 export type ServiceValues = FlagValues<MergedGroups<typeof SERVICE_FLAGS>>;

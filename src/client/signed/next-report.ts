@@ -39,7 +39,7 @@ export function nextReport(
   settings: TokenSettings = { size: votersIn({ members }) },
 ): ReportContent {
   const last = trustedReport(kept, shown);
-  const { size, label, domain, clientPort } = last ?? settings;
+  const { size, label, domain, clientPort, srvName } = last ?? settings;
   const { generation = 1, resizedAt } = last ?? {};
   const sequences = [kept, shown].map((each) => (each?.generation === generation ? each.sequence : 0));
   const sequence = Math.max(...sequences) + 1;
@@ -49,6 +49,7 @@ export function nextReport(
     label,
     domain,
     clientPort,
+    srvName,
     resizedAt,
     clusterId,
     generation,
@@ -59,7 +60,16 @@ export function nextReport(
 
 /** Whether the service already shows what `next` says, in the report that directly precedes it. */
 export function isCurrent(shown: Report | undefined, next: ReportContent): boolean {
-  const same = ["clusterId", "generation", "size", "resizedAt", "label", "domain", "clientPort"] as const;
+  const same = [
+    "clusterId",
+    "generation",
+    "size",
+    "resizedAt",
+    "label",
+    "domain",
+    "clientPort",
+    "srvName",
+  ] as const;
   return (
     shown?.sequence === next.sequence - 1 &&
     same.every((field) => shown[field] === next[field]) &&

@@ -78,9 +78,9 @@ export async function readIfKnown(token: Pick<SignedToken, "read">): Promise<Ver
 }
 
 /** The service takes a token's settings only when it creates the token, so the command must repeat them. */
-function explainLoss(cause: unknown, { label, domain, clientPort }: TokenSettings): never {
+function explainLoss(cause: unknown, { label, domain, clientPort, srvName }: TokenSettings): never {
   if (!hasCode(cause, "key_required")) throw cause;
-  const flags = Object.entries({ label, domain, "client-port": clientPort })
+  const flags = Object.entries({ label, domain, "client-port": clientPort, "srv-name": srvName })
     .map(([name, value]) => (value === undefined ? "" : ` --${name} ${shellQuoted(String(value))}`))
     .join("");
   throw new RefusedError(

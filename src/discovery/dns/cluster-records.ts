@@ -29,6 +29,8 @@ export interface Site {
 
 /** Service names of etcd's clients and peers (etcd `client/pkg/srv/srv.go`). */
 const SERVICES = ["_etcd-server", "_etcd-server-ssl", "_etcd-client", "_etcd-client-ssl"] as const;
+/** confd looks up `_BACKEND._tcp` for both schemes, and takes the scheme from its own flag. */
+const CONFD_SERVICES = ["_etcd", "_etcdv3"] as const;
 const SUFFIX: Readonly<Record<Scheme, string>> = { http: "", https: "-ssl" };
 
 /** `new URL` would change the case of the host, and peers compare URLs as text. */
@@ -42,8 +44,24 @@ interface Peer {
 }
 
 /** Returns the names that exist even before they have records, so that an early query never gets NXDOMAIN. */
-export function clusterNames(origin: string): readonly string[] {
-  return [origin, ...SERVICES.map((service) => `${service}._tcp.${origin}`)].filter(isName);
+export function clusterNames(origin: string, srvName?: string): readonly string[] {
+  return [origin, ...srvNames(origin, srvName).map(([name]) => name)].filter(isName);
+}
+
+/**
+ * Returns each SRV name with the services whose records it shows: those of the first service that has any. A wildcard
+ * cannot match part of a label, so secondaries could not answer for a suffix that the token does not name.
+ */
+function srvNames(origin: string, srvName: string | undefined): (readonly [string, readonly string[]])[] {
+  const suffixes = srvName === undefined ? [""] : ["", `-${srvName}`];
+  return [
+    ...suffixes.flatMap((suffix) =>
+      SERVICES.map((service) => [`${service}${suffix}._tcp.${origin}`, [service]] as const),
+    ),
+    ...CONFD_SERVICES.map(
+      (service) => [`${service}._tcp.${origin}`, ["_etcd-client", "_etcd-client-ssl"]] as const,
+    ),
+  ];
 }
 
 /** Returns all records of a cluster's current members at a site. Proxies are not published. */
@@ -82,9 +100,9 @@ export function clusterRecords(cluster: Cluster, site: Site): readonly RRset[] {
     if (clientName !== ownName && isName(clientName))
       addresses.push(...addressSets(clientName, ttl, forClients));
   }
-  const srv = [...services].flatMap(([service, set]): RRset[] => {
-    const name = `${service}._tcp.${site.origin}`;
-    return set.size > 0 && isName(name) ? [{ name, type: "SRV", ttl, data: [...set.values()] }] : [];
+  const srv = srvNames(site.origin, cluster.srvName).flatMap(([name, sources]): RRset[] => {
+    const set = sources.map((service) => services.get(service)).find((each) => each?.size !== 0);
+    return set !== undefined && isName(name) ? [{ name, type: "SRV", ttl, data: [...set.values()] }] : [];
   });
   return [summary, ...srv, ...addresses];
 }

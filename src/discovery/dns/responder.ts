@@ -211,7 +211,7 @@ export class Responder {
     const { clientPort } = this.#options;
     const partAt = (origin: string, labels: Site["labels"]): ZonePart => ({
       records: clusterRecords(cluster, { origin, labels, taken: zone.taken, clientPort }),
-      names: clusterNames(origin),
+      names: clusterNames(origin, cluster.srvName),
     });
     const parts: ZonePart[] = [];
     const origin = zone.holdsTokens ? originOf(cluster, zone) : undefined;

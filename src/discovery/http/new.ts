@@ -1,7 +1,7 @@
 /**
  * Serves `/new`, which creates a token and returns its URL as plain text without a newline, like discovery.etcd.io. The
- * parameters are `size`, `label`, `domain`, `member` and `client-port`. `createCluster` in ../rules/cluster-rules.ts applies
- * the rules.
+ * parameters are `size`, `label`, `domain`, `member`, `client-port` and `srv-name`. `createCluster` in
+ * ../rules/cluster-rules.ts applies the rules.
  */
 
 import { RefusedError } from "#lib/errors.ts";
@@ -84,6 +84,7 @@ async function requestOf(c: HttpContext, baseUrl: string): Promise<CreateRequest
     size: sizeOf(one("size", all("size"))),
     label: one("label", all("label")),
     clientPort: clientPortOf(one("client-port", all("client-port"))),
+    srvName: one("srv-name", all("srv-name")),
     baseUrl,
     ...(domain === undefined ? {} : { domain }),
     ...(declared.length === 0 ? {} : { declared }),

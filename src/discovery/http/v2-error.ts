@@ -43,6 +43,7 @@ const BY_CODE: ByRefusalCode<V2RefusalName> = {
   size_out_of_range: "invalidField",
   bad_declaration: "invalidField",
   bad_label: "invalidField",
+  bad_srv_name: "invalidField",
   bad_domain: "invalidField",
   domain_not_allowed: "readOnly",
   domain_taken: "conflict",

@@ -28,7 +28,7 @@ import {
   sameMachine,
 } from "./conflicts.ts";
 import { isHostLabel } from "./domain-name.ts";
-import { checkLabel } from "./label.ts";
+import { checkLabel, checkSrvName } from "./label.ts";
 import { idIn, memberIdOf } from "./member-id.ts";
 import { type MemberValue, parseMemberValue } from "./member-value.ts";
 import { isLocalOnly } from "./peer-url.ts";
@@ -67,8 +67,8 @@ export interface Moment {
 
 /**
  * Creates a cluster for a minted token. Uses one index, plus one for each declared member.
- * @throws RefusedError size_out_of_range, bad_declaration, bad_domain, domain_not_allowed, or a conflict between two
- *   declared members.
+ * @throws RefusedError size_out_of_range, bad_declaration, bad_domain, domain_not_allowed, bad_srv_name, or a conflict
+ *   between two declared members.
  */
 export function createCluster(rules: Rules, token: Token, request: CreateRequest, moment: Moment): Cluster {
   checkSize(rules, request.size);
@@ -83,6 +83,7 @@ export function createCluster(rules: Rules, token: Token, request: CreateRequest
     expiresAt: domain === undefined ? moment.now + rules.tokenTtlMs : undefined,
     domain,
     clientPort: request.clientPort,
+    ...(request.srvName && { srvName: checkSrvName(request.srvName) }),
     label: checkLabel(request.label),
     createdBy: request.caller?.keyName,
     ownerKeyHash: request.ownerKeyHash,

@@ -94,6 +94,8 @@ export interface Cluster {
   readonly isTokenLabel?: true | undefined;
   /** The port in the client SRV records. The default is `--dns-client-port`. */
   readonly clientPort?: number | undefined;
+  /** A suffix under which the SRV records are also published, for `--discovery-srv-name`. Lower case. */
+  readonly srvName?: string | undefined;
   readonly label?: string | undefined;
   /** The name of the key that created the token. */
   readonly createdBy?: string | undefined;

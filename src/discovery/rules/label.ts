@@ -1,4 +1,4 @@
-/** The syntax of token labels and key names, which appear unquoted in tables. Pure. */
+/** The syntax of token labels and key names, which appear unquoted in tables, and of SRV names. Pure. */
 import { truncate } from "#lib/truncate.ts";
 import { refuse } from "./refusal.ts";
 
@@ -13,4 +13,17 @@ export function checkLabel(given: string | undefined): string | undefined {
   if (given === undefined || given === "") return undefined;
   if (isLabel(given)) return given;
   return refuse("bad_label", `label is ${JSON.stringify(truncate(given, 80))}; expected ${LABEL_SYNTAX}`);
+}
+
+/**
+ * Returns the name in lower case. It must fit into a DNS label after `_etcd-client-ssl-`. The name `ssl` would turn the
+ * records for http into those for https.
+ * @throws RefusedError bad_srv_name.
+ */
+export function checkSrvName(given: string): string {
+  if (/^(?!ssl$)[a-z0-9][\w-]{0,45}$/i.test(given)) return given.toLowerCase();
+  return refuse(
+    "bad_srv_name",
+    `srv-name is ${JSON.stringify(truncate(given, 80))}; expected up to 46 letters, digits, _ and -, and not "ssl"`,
+  );
 }

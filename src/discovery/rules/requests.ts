@@ -26,6 +26,8 @@ export interface CreateRequest extends Ownership {
   readonly domain?: string;
   /** The port for the client SRV records, from 1 to 65535. */
   readonly clientPort?: number | undefined;
+  /** The value of `--discovery-srv-name`. Empty means none. */
+  readonly srvName?: string | undefined;
   readonly declared?: readonly Declaration[];
   /** The discovery URL without the token. A trailing slash is optional. Declared members' IDs depend on it. */
   readonly baseUrl: string;

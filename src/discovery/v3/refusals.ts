@@ -8,6 +8,7 @@ const BY_CODE: ByRefusalCode<Code> = {
   size_out_of_range: Code.invalidArgument,
   bad_declaration: Code.invalidArgument,
   bad_label: Code.invalidArgument,
+  bad_srv_name: Code.invalidArgument,
   bad_domain: Code.invalidArgument,
   domain_not_allowed: Code.permissionDenied,
   domain_taken: Code.alreadyExists,

@@ -20,6 +20,7 @@ export interface TokenSettings {
   /** A DNS domain of the cluster's own. */
   readonly domain?: string | undefined;
   readonly clientPort?: number | undefined;
+  readonly srvName?: string | undefined;
 }
 
 /** Creates a token, and allows `size` machines to found its cluster from `time` until `foundUntil`. */

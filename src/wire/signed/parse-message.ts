@@ -57,12 +57,13 @@ export function parseMessage(text: string): Message {
   };
 }
 
-function settingsOf({ size, label, domain, clientPort }: JsonObject): TokenSettings {
+function settingsOf({ size, label, domain, clientPort, srvName }: JsonObject): TokenSettings {
   return {
     size: integerOf("size", size, 1),
     ...(label !== undefined && { label: textOf("label", label, ...PRINTABLE) }),
     ...(domain !== undefined && { domain: textOf("domain", domain, ...PRINTABLE) }),
     ...(clientPort !== undefined && { clientPort: integerOf("clientPort", clientPort, 1, 65_535) }),
+    ...(srvName !== undefined && { srvName: textOf("srvName", srvName, ...PRINTABLE) }),
   };
 }
 

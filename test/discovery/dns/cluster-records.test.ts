@@ -32,7 +32,7 @@ const cluster = fc
 const labels = fc.constantFrom("id" as const, "name" as const);
 
 describe("a cluster's records, for any registrations,", () => {
-  test("have at most one server and one client SRV name, both of the same scheme", () => {
+  test("have at most one server and one client SRV name, both of the same scheme, beside those of confd", () => {
     fc.assert(
       fc.property(cluster, labels, (given, style) => {
         const names = clusterRecords(given, { ...site, labels: style }).flatMap((set) =>
@@ -40,8 +40,8 @@ describe("a cluster's records, for any registrations,", () => {
         );
         expect([
           [],
-          ["_etcd-server", "_etcd-client"],
-          ["_etcd-server-ssl", "_etcd-client-ssl"],
+          ["_etcd-server", "_etcd-client", "_etcd", "_etcdv3"],
+          ["_etcd-server-ssl", "_etcd-client-ssl", "_etcd", "_etcdv3"],
         ]).toContainEqual(names);
       }),
       { numRuns: 2000 },

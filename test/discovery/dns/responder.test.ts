@@ -303,7 +303,7 @@ describe("the records of a zone transfer", () => {
     if (zone === undefined) throw new Error("no zone");
     const srv: number[] = [];
     for await (const set of responder.zoneRecords(zone)) if (set.type === "SRV") srv.push(set.data.length);
-    expect(srv).toEqual([100, 100, 50, 100, 100, 50]);
+    expect(srv).toEqual([100, 100, 50, 100, 100, 50, 100, 100, 50, 100, 100, 50]);
   });
 
   test("delegate a child zone once, and leave out the child's names", async () => {

@@ -73,13 +73,17 @@ test("an AXFR has the SOA first and last, and every record between", async () =>
     "_etcd-server._tcp.example.com SRV 2380 infra1.example.com",
     "_etcd-client._tcp.example.com SRV 2379 infra0.example.com",
     "_etcd-client._tcp.example.com SRV 2379 infra1.example.com",
+    "_etcd._tcp.example.com SRV 2379 infra0.example.com",
+    "_etcd._tcp.example.com SRV 2379 infra1.example.com",
+    "_etcdv3._tcp.example.com SRV 2379 infra0.example.com",
+    "_etcdv3._tcp.example.com SRV 2379 infra1.example.com",
     'infra0.example.com A "10.0.1.10"',
     'infra1.example.com A "10.0.1.11"',
     "example.com SOA 4",
   ]);
   expect(transfers.completed).toBe(1);
   expect(log).toMatchObject([
-    { msg: "transferred a zone", zone: "example.com", to: SECONDARY, serial: 4, records: 10 },
+    { msg: "transferred a zone", zone: "example.com", to: SECONDARY, serial: 4, records: 14 },
   ]);
 });
 
@@ -98,7 +102,7 @@ test("a large zone is sent in several messages, all with the id and only the fir
     ...messages.slice(1).map(() => 0),
   ]);
   const records = recordsOf(messages);
-  expect(records.filter(({ type }) => type === "SRV")).toHaveLength(clusters * 6);
+  expect(records.filter(({ type }) => type === "SRV")).toHaveLength(clusters * 12);
   expect(records.filter(({ type }) => type === "SOA")).toHaveLength(2);
   expect(records.at(-1)?.type).toBe("SOA");
 });
@@ -239,7 +243,7 @@ describe("on IXFR,", () => {
   ])("a client with %s gets the whole zone", async (_name, query) => {
     const { registry, transfers } = primary();
     registry.textbook(TOKEN, 2, "example.com");
-    expect(recordsOf(await messagesOf(transfers.answer(query, SECONDARY)))).toHaveLength(10);
+    expect(recordsOf(await messagesOf(transfers.answer(query, SECONDARY)))).toHaveLength(14);
   });
 
   test("an SOA that is cut off before its serial is ignored, and the whole zone is sent", async () => {

@@ -176,3 +176,19 @@ test("the status shows the client port, and the form keeps an invalid one", asyn
   const refused = await app.request("/new?client-port=x", { headers: { Accept: "text/html" } });
   expect(await refused.text()).toMatch(/<input name="client-port" value="x"[^>]* aria-invalid/);
 });
+
+test.each(["ssl", "SSL", "a.b", "-a", "a".repeat(47)])("/new rejects srv-name=%s", async (name) => {
+  const { app } = await openHarness();
+  const response = await app.request(`/new?srv-name=${name}`);
+  expect([response.status, await response.text()]).toEqual([
+    400,
+    `srv-name is "${name}"; expected up to 46 letters, digits, _ and -, and not "ssl"\n`,
+  ]);
+});
+
+test("/new gives Java's default Accept header the discovery URL", async () => {
+  const { app } = await openHarness();
+  const headers = { Accept: "text/html, image/gif, image/jpeg, *; q=.2, */*; q=.2" };
+  const response = await app.request("/new", { headers });
+  expect([response.status, await response.text()]).toEqual([200, expect.stringMatching(/\/[0-9a-f]{32}$/)]);
+});

@@ -121,7 +121,7 @@ describe("reading the registry", () => {
 
   test("after a restart returns the same tokens, counts, time and serial", async () => {
     const { registry, restart } = await open();
-    const { token } = await mint(registry, { domain: "example.com", clientPort: 4001 });
+    const { token } = await mint(registry, { domain: "example.com", clientPort: 4001, srvName: "blue" });
     await createCustom(registry);
     const tombstone = (await retire(registry, CUSTOM)).result;
     const { result, index } = await register(registry, token, 1, {

@@ -89,6 +89,7 @@ const cluster = shape({
   expiresAt: optional(isTime),
   domain: optional(text),
   clientPort: optional(integer),
+  srvName: optional(text),
   label: optional(text),
   createdBy: optional(text),
   ownerKeyHash: optional((value) => typeof value === "string" && /^[0-9a-f]{64}$/.test(value)),

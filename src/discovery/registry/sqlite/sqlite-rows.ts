@@ -25,6 +25,7 @@ export interface ClusterRow {
   readonly forget_at: number | null;
   readonly is_token_label: 1 | null;
   readonly client_port: number | null;
+  readonly srv_name: string | null;
   readonly label: string | null;
   readonly created_by: string | null;
   readonly owner_key_hash: string | null;
@@ -67,6 +68,7 @@ export function toCluster(
     domain: row.domain_path === null ? undefined : reverseLabels(row.domain_path),
     ...(row.is_token_label === 1 && { isTokenLabel: true }),
     clientPort: row.client_port ?? undefined,
+    ...(row.srv_name !== null && { srvName: row.srv_name }),
     label: row.label ?? undefined,
     createdBy: row.created_by ?? undefined,
     ownerKeyHash: row.owner_key_hash ?? undefined,

@@ -32,6 +32,7 @@ export interface Statements {
       string | null,
       string | null,
       string | null,
+      string | null,
     ]
   >;
   readonly seal: Database.Statement<[number | null, number]>;
@@ -89,7 +90,7 @@ export function prepareStatements(db: Database.Database): Statements {
       "SELECT * FROM clusters WHERE expires_at <= ? AND gone_at IS NULL ORDER BY expires_at LIMIT ?",
     ),
     insertCluster: db.prepare(
-      "INSERT INTO clusters VALUES (?, ?, ?, ?, ?, ?, ?, ?, NULL, NULL, NULL, ?, ?, ?, ?, NULL, NULL, NULL)",
+      "INSERT INTO clusters VALUES (?, ?, ?, ?, ?, ?, ?, ?, NULL, NULL, NULL, ?, ?, ?, ?, NULL, NULL, NULL, ?)",
     ),
     seal: db.prepare("UPDATE clusters SET sealed_index = ? WHERE created_index = ?"),
     setExpiry: db.prepare("UPDATE clusters SET expires_at = ? WHERE created_index = ?"),

@@ -290,6 +290,7 @@ export class SqliteStore implements Store {
         after.label ?? null,
         after.createdBy ?? null,
         after.ownerKeyHash ?? null,
+        after.srvName ?? null,
       );
       if (after.isTokenLabel === true) sql.setTokenLabel.run(after.createdIndex);
       if (after.kind === "minted") this.#tokens.addMinted(after.token, after.createdIndex);

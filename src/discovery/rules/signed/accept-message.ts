@@ -103,8 +103,8 @@ function create(
     if (message.foundUntil === 0) checkClock(message, moment);
     checkWindow(message, moment);
   }
-  const { token, size, label, domain, clientPort } = message;
-  const settings = { size, label, clientPort, ...(domain !== undefined && { domain }) };
+  const { token, size, label, domain, clientPort, srvName } = message;
+  const settings = { size, label, clientPort, srvName, ...(domain !== undefined && { domain }) };
   const cluster: Live = {
     ...createCluster(rules, token as Token, { ...settings, caller: request.creator(), baseUrl: "" }, moment),
     kind: "signed",

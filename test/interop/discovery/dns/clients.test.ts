@@ -1,6 +1,6 @@
 /** Tests our DNS responses with real clients, on the standard example and on edge cases. */
 import { afterAll, beforeEach, describe, expect, type TestContext, test } from "vitest";
-import { both, type Found, findProgram } from "#test/support/lab/binaries.ts";
+import { both, type Found, findProgram, QUORATE } from "#test/support/lab/binaries.ts";
 import { makeAuthority } from "#test/support/lab/certificates.ts";
 import { Lab, openLab } from "#test/support/lab/lab.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
@@ -83,6 +83,20 @@ test("a token's client port overrides --dns-client-port and survives a restart",
   expect(await ask()).toEqual(expected);
   await service.restart("SIGKILL");
   expect(await ask()).toEqual(expected);
+});
+
+test("a signed token answers under its SRV name and no other, and confd finds HTTPS members", async (context) => {
+  const [lab, binary] = openLab(context, dig);
+  const port = String(await freePort());
+  const service = await Quorate.start(lab, { dns: `127.0.0.1:${port}` });
+  const ask = (name: string): Promise<string> => lab.ok(binary, ["@127.0.0.1", "-p", port, "SRV", name]);
+  const args = ["new", "--server", service.url, "--signed", "--size=1", "--srv-name=blue"];
+  const [signed = ""] = /^http\S+?(?=#)/m.exec(await lab.ok(QUORATE, args)) ?? [];
+  const domain = await service.domain(signed);
+  expect(await ask(`_etcd-server-ssl-blue._tcp.${domain}`)).toContain("status: NOERROR");
+  expect(await ask(`_etcd-server-ssl-green._tcp.${domain}`)).toContain("status: NXDOMAIN");
+  const secure = await service.domain(await service.newToken("size=1&member=a=https://a.example:2380"));
+  expect(await ask(`_etcd._tcp.${secure}`)).toContain("0 0 2379 a.example.");
 });
 
 describe("dig", () => {

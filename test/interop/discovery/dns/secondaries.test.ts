@@ -146,7 +146,7 @@ describe.each([knot, bind])("$program as a secondary", (kind) => {
       flags: ["--dns-secondary", `127.0.0.1:${port}`, "--dns-allow-domain", DOMAIN],
     });
     const members = [0, 1, 2].map((i) => `member=infra${i}=http://10.0.1.${10 + i}:2380`).join("&");
-    await service.newToken(`size=3&domain=${DOMAIN}&${members}`);
+    await service.newToken(`size=3&domain=${DOMAIN}&srv-name=Blue&${members}`);
     const discovery = await service.newToken("size=2");
     const domain = await service.domain(discovery);
     const srv = `_etcd-server._tcp.${domain}`;
@@ -165,6 +165,16 @@ describe.each([knot, bind])("$program as a secondary", (kind) => {
     expect(await ask(lab, digBinary, at, "SRV", `_etcd-server._tcp.${DOMAIN}`)).toEqual(
       [0, 1, 2].map((i) => `0 0 2380 infra${i}.${DOMAIN}.`),
     );
+    // These are the names of --discovery-srv-name and of confd.
+    for (const [name, target] of [
+      ["_etcd-server-blue", 2380],
+      ["_etcd-client-blue", 2379],
+      ["_etcd", 2379],
+      ["_etcdv3", 2379],
+    ])
+      expect(await ask(lab, digBinary, at, "SRV", `${name}._tcp.${DOMAIN}`)).toEqual(
+        [0, 1, 2].map((i) => `0 0 ${target} infra${i}.${DOMAIN}.`),
+      );
     expect(await ask(lab, digBinary, at, "A", `infra1.${DOMAIN}`)).toEqual(["10.0.1.11"]);
     expect(await ask(lab, digBinary, at, "SRV", srv)).toEqual([]);
 
