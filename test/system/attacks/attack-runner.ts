@@ -50,6 +50,7 @@ const ALL: Readonly<Record<string, Pick<Attack | Flood, "target"> & Partial<Atta
 
 const PROBE_INTERVAL_MS = 17;
 const PROBE_TIMEOUT_MS = 20_000;
+const WARM_UP_ROUNDS = 50;
 const QUIET_SECONDS_MAX = 10;
 /** A victim is replaced if an attack leaves it busy for longer, or larger, because that would distort the next row. */
 const SETTLE_MS_MAX = 3000;
@@ -111,6 +112,8 @@ export class AttackRunner {
     try {
       const running = await startVictim(lab, kind, { ...this.#options, needsCopy: needsCopy(name) });
       // Code that has not warmed up would make the quiet period look slow, and the attack harmless.
+      // The limits of `service` would refuse that many requests.
+      if (kind !== "service") await warmUp(running.probe);
       const quietMs = Math.min(seconds, QUIET_SECONDS_MAX) * 1000;
       await measureLatency(running.probe, Promise.all([sleep(quietMs / 4), settles(running.programs)]));
       return { ...running, kind, lab, quiet: await measureLatency(running.probe, sleep(quietMs / 2)) };
@@ -138,6 +141,11 @@ export class AttackRunner {
     if (reply.done === true) throw new Error("the attacker's process has ended; see its output above");
     return reply.value[0];
   }
+}
+
+async function warmUp(probe: Session["probe"]): Promise<void> {
+  for (let round = 0; round < WARM_UP_ROUNDS; round++)
+    await Promise.all([1, 2, 3].map(() => probe(AbortSignal.timeout(PROBE_TIMEOUT_MS))));
 }
 
 /** Probes on a fixed schedule. A client that waited for each response would record a long stall as one slow request. */

@@ -13,6 +13,8 @@ export const FORM: OutgoingHttpHeaders = { "Content-Type": "application/x-www-fo
 const RECONNECT_MS = 20;
 
 let stoppers: (() => unknown)[] = [];
+/** Each attack is prepared from another network, so that it does not meet the rate limits that the last one used up. */
+let network = 0;
 
 export function onStop(stop: () => unknown): void {
   stoppers.push(stop);
@@ -22,6 +24,7 @@ export function onStop(stop: () => unknown): void {
 export function stopTraffic(): void {
   for (const stop of stoppers) stop();
   stoppers = [];
+  network = (network + 1) % 255;
 }
 
 function untilStop(): AbortSignal {
@@ -41,7 +44,8 @@ export function send(
   body: string | Buffer = "",
 ): Promise<{ status: number; body: string }> {
   return new Promise((resolve, reject) => {
-    const sent = request({ host: HOST, maxHeaderSize: 1_000_000, ...options }, (response) => {
+    const localAddress = `127.${network}.0.1`;
+    const sent = request({ host: HOST, localAddress, maxHeaderSize: 1_000_000, ...options }, (response) => {
       text(response).then((read) => resolve({ status: response.statusCode ?? 0, body: read }), reject);
     });
     sent.on("error", reject).end(body);
