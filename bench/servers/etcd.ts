@@ -1,14 +1,15 @@
 /** Starts real etcd nodes: as a competitor, as the backend of etcd-discovery and for bootstrap measurements. */
-import { type Cores, freePort, outputOf, type Running } from "../processes.ts";
+import { type Cores, freePort, type Running } from "../processes.ts";
 import { folderFor, type Run } from "../run.ts";
+import { newestEtcd } from "./nodes.ts";
 
 export interface Etcd extends Running {
   readonly url: string;
 }
 
-/** Returns a version such as `3.4.23`, or undefined if etcd is not installed. */
+/** Returns the version of the newest etcd with the v2 API, such as `3.5.16`, or undefined if none is installed. */
 export function etcdVersion(): string | undefined {
-  return /etcd Version: (\S+)/.exec(outputOf("etcd", ["--version"]))?.[1];
+  return newestEtcd("v2")?.name.replace("etcd ", "");
 }
 
 /** Starts a single-node cluster on the server core, with the v2 API and normal fsync. */
@@ -37,8 +38,9 @@ async function start(
     "--listen-peer-urls": peerUrl,
     "--initial-advertise-peer-urls": peerUrl,
   };
+  const program = newestEtcd("v2")?.program ?? "etcd";
   const args = [...Object.entries(flags).flat(), ...bootstrap(peerUrl)];
-  const running = await run.processes.start(cores, "etcd", args, () => isHealthy(url));
+  const running = await run.processes.start(cores, program, args, () => isHealthy(url));
   return { ...running, url };
 }
 

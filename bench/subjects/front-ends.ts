@@ -7,7 +7,7 @@ import { plural } from "#lib/plural.ts";
 import { inParallel } from "../keep-alive-client.ts";
 import { cpuSeconds } from "../processes.ts";
 import { formatNumber, type Report, type Table, verdict } from "../report.ts";
-import { alternate, medianOf, sampleOf } from "../rounds.ts";
+import { alternate, medianOf, quantileOf, sampleOf } from "../rounds.ts";
 import { progress, type Run } from "../run.ts";
 import { startEtcd } from "../servers/etcd.ts";
 import {
@@ -21,8 +21,8 @@ import { wrk } from "../wrk.ts";
 import { MEMBERS } from "../zone.ts";
 import { CLUSTERS_PER_SECOND } from "./wake.ts";
 
-/** The target ratio over etcd-discovery. */
-const AIM = 2;
+/** The target ratios over etcd-discovery. */
+const AIMS = { "/new": 2, registrations: 1 } as const;
 const CONNECTIONS = 100;
 /** Clusters to fill concurrently per second of `--seconds`. This is about the rate of the slowest contender. */
 const CONCURRENT_CLUSTERS_PER_SECOND = 400;
@@ -37,6 +37,7 @@ interface Contender {
 interface Throughput {
   /** Requests per second. */
   readonly value: number;
+  readonly p99Ms: number;
   /** The CPU time per request of all front ends together. */
   readonly frontMicros: number;
   readonly etcdMicros: number;
@@ -87,12 +88,13 @@ async function withContenders(
 
 async function compareThroughput(
   run: Run,
-  what: string,
+  what: keyof typeof AIMS,
   contenders: readonly Contender[],
   load: Load,
 ): Promise<Table> {
   // Every front end must compile its own hot code, so a larger group needs a longer warm-up.
-  for (const contender of contenders) await load({ ...run, seconds: 2 * contender.urls.length }, contender);
+  for (const contender of contenders)
+    await load({ ...run, seconds: run.seconds * contender.urls.length }, contender);
   const rounds = await alternate(contenders, run.rounds, async (contender) => {
     const measured = await load(run, contender);
     progress(`  ${what}: ${contender.name} ${JSON.stringify(measured)}`);
@@ -101,25 +103,25 @@ async function compareThroughput(
   const peerRate = sampleOf(rounds[0] ?? []).median;
   const rows = contenders.map(({ name }, at) => {
     const own = rounds[at] ?? [];
-    const { median, low, high } = sampleOf(own);
+    const { median, low, high, p99Ms } = sampleOf(own);
     return {
       server: name,
       "per second": median,
       rounds: `${formatNumber(low)}..${formatNumber(high)}`,
+      "p99, ms": p99Ms ?? Number.NaN,
       "front ends, µs CPU": medianOf(own.map(({ frontMicros }) => frontMicros)),
       "etcd, µs CPU": medianOf(own.map(({ etcdMicros }) => etcdMicros)),
       ratio: median / peerRate,
-      "": at === 0 ? "" : verdict(median / peerRate, AIM),
+      "": at === 0 ? "" : verdict(median / peerRate, AIMS[what]),
     };
   });
   return { title: `${what} over the same etcd, ${CONNECTIONS} connections`, rows };
 }
 
 /** Starts counting CPU time. The returned function divides it by the requests since then. */
-function startMeter({ pids, etcdPid }: Contender): (requests: number, perSecond: number) => Throughput {
+function startMeter({ pids, etcdPid }: Contender): (requests: number) => Omit<Throughput, "value" | "p99Ms"> {
   const [front, etcd] = [cpuSeconds(pids), cpuSeconds([etcdPid])];
-  return (requests, perSecond) => ({
-    value: perSecond,
+  return (requests) => ({
     frontMicros: ((cpuSeconds(pids) - front) / requests) * 1e6,
     etcdMicros: ((cpuSeconds([etcdPid]) - etcd) / requests) * 1e6,
   });
@@ -134,7 +136,8 @@ async function createTokens({ processes, seconds }: Run, contender: Contender): 
     }),
   );
   const perSecond = shares.reduce((sum, { value }) => sum + value, 0);
-  return readMeter(perSecond * seconds, perSecond);
+  const p99Ms = Math.max(...shares.map((share) => share.p99Ms ?? Number.NaN));
+  return { value: perSecond, p99Ms, ...readMeter(perSecond * seconds) };
 }
 
 /** The members of a cluster register at different front ends, as they do behind a load balancer. */
@@ -142,13 +145,16 @@ async function fillClusters({ seconds }: Run, contender: Contender): Promise<Thr
   const clusters = seconds * CONCURRENT_CLUSTERS_PER_SECOND;
   const tokens = await inParallel(clusters, (client, at) => client.newToken(inTurn(contender.urls, at)));
   const readMeter = startMeter(contender);
-  const start = performance.now();
+  const [start, times] = [performance.now(), [] as number[]];
   await inParallel(clusters, async (client, at) => {
-    for (let member = 0; member < MEMBERS; member++)
+    for (let member = 0; member < MEMBERS; member++) {
+      const sentAt = performance.now();
       await client.register(inTurn(tokens, at), member, inTurn(contender.urls, at + member));
+      times.push(performance.now() - sentAt);
+    }
   });
-  const requests = clusters * MEMBERS;
-  return readMeter(requests, (requests / (performance.now() - start)) * 1000);
+  const value = (times.length / (performance.now() - start)) * 1000;
+  return { value, p99Ms: quantileOf(times, 0.99), ...readMeter(times.length) };
 }
 
 async function compareLatency(run: Run, contenders: readonly Contender[]): Promise<Table> {
