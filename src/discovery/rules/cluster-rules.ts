@@ -31,7 +31,7 @@ import { isHostLabel } from "./domain-name.ts";
 import { checkLabel, checkSrvName } from "./label.ts";
 import { idIn, memberIdOf } from "./member-id.ts";
 import { type MemberValue, parseMemberValue } from "./member-value.ts";
-import { isLocalOnly } from "./peer-url.ts";
+import { isLocalOnly, textsOf } from "./peer-url.ts";
 import { refuse, TokenGoneError } from "./refusal.ts";
 import type { CreateRequest, Declaration, Ownership, RegisterRequest } from "./requests.ts";
 import { descriptorOf } from "./signed/stored-messages.ts";
@@ -273,7 +273,8 @@ function addMember(
       "too_many_members",
       `the values of all members would be ${length} characters long, more than ${VALUES_LENGTH_MAX} for one token: give each member one short peer URL`,
     );
-  const discoveryUrl = matchDiscoveryUrl(request, parsed, cluster);
+  const peerUrls = textsOf(parsed.peerUrls);
+  const discoveryUrl = matchDiscoveryUrl(request, peerUrls, cluster);
   if (role === "member") {
     const newMember: NewMember = { ...parsed, protocol: request.protocol, from: request.from, discoveryUrl };
     refuseConflicts(newMember, votersOf(cluster));
@@ -286,7 +287,7 @@ function addMember(
     protocol: request.protocol,
     value: request.value,
     name: parsed.name,
-    peerUrls: parsed.peerUrls.map((url) => url.text),
+    peerUrls,
     createdIndex: nextIndex,
     registeredAt: now,
     from: request.from,
@@ -304,15 +305,16 @@ function addMember(
 
 /** Finds the spelling of the discovery URL that hashes to the request's member ID. */
 function matchDiscoveryUrl(
-  request: RegisterRequest,
-  parsed: MemberValue,
+  { protocol, id, discoveryUrls }: RegisterRequest,
+  peerUrls: readonly string[],
   cluster: Cluster,
 ): string | undefined {
-  if (request.protocol === "v3") return undefined;
-  const urls = parsed.peerUrls.map((url) => url.text);
-  const known = votersOf(cluster).flatMap((member) => member.discoveryUrl ?? []);
-  const candidates = new Set([...request.discoveryUrls, ...known]);
-  return [...candidates].find((candidate) => memberIdOf(urls, candidate) === request.id);
+  if (protocol === "v3") return undefined;
+  const matches = (url?: string): boolean => url !== undefined && memberIdOf(peerUrls, url) === id;
+  return (
+    discoveryUrls.find(matches) ??
+    [...new Set(votersOf(cluster).map(({ discoveryUrl }) => discoveryUrl))].find(matches)
+  );
 }
 
 function repeatMember(

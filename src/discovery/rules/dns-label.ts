@@ -12,10 +12,18 @@ const CONTEXT = "quorate DNS label 1\n";
 /** 128 bits. */
 const DIGITS = 32;
 
+/** One change needs its token's label up to nine times. Beyond this number of labels, all are forgotten. */
+const RECENT_MAX = 1000;
+const recent = new Map<string, string>();
+
 /** Returns the hash of a minted or signed token, which is the same at every service. A custom token has none. */
 export function hashedLabelOf(token: string): string | undefined {
-  if (!isMintedToken(token) && !SIGNED_TOKEN.test(token)) return undefined;
-  return HASHED_LABEL_PREFIX + hash("sha256", CONTEXT + token).slice(0, DIGITS);
+  let label = recent.get(token);
+  if (label !== undefined || !(isMintedToken(token) || SIGNED_TOKEN.test(token))) return label;
+  if (recent.size === RECENT_MAX) recent.clear();
+  label = HASHED_LABEL_PREFIX + hash("sha256", CONTEXT + token).slice(0, DIGITS);
+  recent.set(token, label);
+  return label;
 }
 
 /** Returns the one label that a cluster answers to, if it has any. */

@@ -70,6 +70,13 @@ export function knownPeerUrls(texts: readonly string[]): readonly PeerUrl[] {
   return urls;
 }
 
+/** The inverse of `knownPeerUrls`, which then does not parse these URLs again. */
+export function textsOf(urls: readonly PeerUrl[]): readonly string[] {
+  const texts = urls.map(({ text }) => text);
+  parsedUrls.set(texts, urls);
+  return texts;
+}
+
 /** Returns a form that is equal for all spellings of the same URL. */
 export function canonicalUrl(url: PeerUrl): string {
   return `${url.scheme}://${authorityOf(url)}`;

@@ -17,7 +17,7 @@ const cache = new WeakMap<Cluster, readonly string[]>();
 
 /** Returns the warnings about a cluster's size and voting members. */
 export function warningsOf(cluster: Cluster): readonly string[] {
-  if (cluster.members.length === 0) return findWarnings(cluster);
+  if (cluster.members.length === 0 && cluster.kind === "minted") return sizeWarnings(cluster.size);
   const warnings = cache.get(cluster) ?? findWarnings(cluster);
   cache.set(cluster, warnings);
   return warnings;

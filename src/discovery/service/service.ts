@@ -241,8 +241,10 @@ class DiscoveryService implements Discovery {
 
   // ---- members
 
-  async register(request: RegisterRequest): Promise<Registration> {
+  async register(received: RegisterRequest): Promise<Registration> {
     this.#refuseWhenClosing();
+    // The member stays in a cache, where a slice of the request's text would keep the whole request alive.
+    const request = structuredClone(received);
     const charge = this.#quotas.chargeFor(request.from);
     const decide: Decide<RegistrationPlan> = (stored, nextIndex) => {
       const cluster = this.#mustBeLive(stored);

@@ -23,6 +23,13 @@ export interface TokenVersion {
   readonly bytes: number;
 }
 
+interface Pin {
+  calls: number;
+  newest: TokenVersion | undefined;
+  /** The last record that this front end sent, so that `decode` need not parse and check it again. */
+  sent?: { readonly value: string; readonly record: TokenRecord };
+}
+
 /** DNS has its own lane with one request in flight, so that a flood of random names delays only DNS. */
 export type Lane = "members" | "dns";
 
@@ -42,7 +49,7 @@ export class TokenReader {
   /** The cache holds every change after this revision. An older response may lack a change that is no longer known. */
   #completeSince = 0;
   /** Tokens with a call in flight. The watch can overtake the response, and its version must survive until then. */
-  readonly #pinned = new Map<Token, { calls: number; newest: TokenVersion | undefined }>();
+  readonly #pinned = new Map<Token, Pin>();
 
   constructor(link: StoreLink) {
     this.#link = link;
@@ -116,12 +123,18 @@ export class TokenReader {
     }
   }
 
+  /** Announces the value that a pinned call is about to write. */
+  sending(token: Token, value: string, record: TokenRecord): void {
+    const pin = this.#pinned.get(token);
+    if (pin !== undefined) pin.sent = { value, record };
+  }
+
   decode(token: Token, pair: Pair | undefined, revision: number): TokenVersion {
     if (pair === undefined) return { revision, modRevision: 0, record: undefined, bytes: 0 };
     const { modRevision, value } = pair;
-    const known = this.cached(token);
-    const record = known?.modRevision === modRevision ? known.record : parseRecord(token, value);
-    return { revision, modRevision, record, bytes: value.length };
+    const [cached, sent] = [this.cached(token), this.#pinned.get(token)?.sent];
+    const known = cached?.modRevision === modRevision ? cached : sent?.value === value ? sent : undefined;
+    return { revision, modRevision, record: known?.record ?? parseRecord(token, value), bytes: value.length };
   }
 
   /** @returns the newest known version, which may be newer than the given one. */

@@ -115,6 +115,8 @@ export class TokenSwapper {
         "too_many_members",
         `this token would take ${valueBytes} bytes, more than ${RECORD_BYTES_MAX}: use shorter peer URLs and a shorter discovery URL`,
       );
+    // A new token's texts may be slices of a large request, which the cache must not keep alive.
+    if (base.record !== undefined) this.#reader.sending(token, value, record);
     const movesDomain = before?.domain !== after?.domain;
     const claim = movesDomain ? after?.domain : undefined;
     const compare = [{ key: layout.token(token, record), modRevision: base.modRevision }];
