@@ -3,6 +3,7 @@
  */
 
 import { Counter, Gauge, Histogram, type Metric, type MetricValueWithName, type Registry } from "prom-client";
+import { Lane } from "./limits/scheduler.ts";
 import type { PlainHistogram } from "./plain-histogram.ts";
 
 /** One time series: the values of its labels, in the order of their names, and its value. */
@@ -64,6 +65,22 @@ export class Metrics {
   #options(name: string, help: string, labelNames: readonly string[]): Options {
     return { name: this.#prefix + name, help, labelNames, registers: [this.#registry] };
   }
+}
+
+const renderings = new WeakMap<Registry, Promise<string>>();
+/** All scrapers together get the time of one client. */
+const lane = new Lane("metrics");
+
+/** Returns the text of `/metrics`. Callers share the next rendering, so none gets values from before its request. */
+export function metricsText(registry: Registry): Promise<string> {
+  const next =
+    renderings.get(registry) ??
+    new Promise<void>((resolve) => lane.later(resolve)).then(() => {
+      renderings.delete(registry);
+      return registry.metrics();
+    });
+  renderings.set(registry, next);
+  return next;
 }
 
 function collector(read: Read): (this: Counter | Gauge) => Promise<void> {

@@ -1,6 +1,6 @@
 import { Registry } from "prom-client";
 import { expect, test } from "vitest";
-import { Metrics } from "#lib/metrics.ts";
+import { Metrics, metricsText } from "#lib/metrics.ts";
 import { PlainHistogram } from "#lib/plain-histogram.ts";
 
 test("histogram buckets are cumulative and separate for each label set", async () => {
@@ -37,4 +37,13 @@ test("computed metrics show the current values, and forget the series that are g
   calls.set("put", 3);
   const lines = (await registry.metrics()).split("\n").filter((line) => line.startsWith("app_"));
   expect(lines).toEqual(['app_calls{method="put"} 3', "app_idle 0", 'app_up{from="a",to="b"} 0']);
+});
+
+test("concurrent scrapes share one rendering, and a later scrape gets newer values", async () => {
+  const registry = new Registry();
+  let reads = 0;
+  new Metrics(registry).computedGauge("reads", "Reads.", () => ++reads);
+  const texts = await Promise.all(Array.from({ length: 30 }, () => metricsText(registry)));
+  expect(new Set(texts.map((text) => text.trim().split("\n").at(-1)))).toEqual(new Set(["reads 1"]));
+  expect(await metricsText(registry)).toContain("reads 2");
 });

@@ -1,4 +1,5 @@
 /** The small endpoints: health, metrics, version, robots.txt, static files and the home page. */
+import { metricsText } from "#lib/metrics.ts";
 import { VERSION } from "#lib/version.ts";
 import { wantedBy } from "#wire/web/accept.ts";
 import { findAsset } from "#wire/web/assets.ts";
@@ -35,17 +36,11 @@ export function readiness(discovery: Pick<Discovery, "checkReady">): HttpHandler
   };
 }
 
-/** Concurrent requests share one rendering, because it takes a millisecond and one packet can hold 1,500 requests. */
 export function metricsPage({ registry }: ServiceMetrics): HttpHandler {
-  let rendering: Promise<string> | undefined;
-  return async () => {
-    rendering ??= registry.metrics().finally(() => {
-      rendering = undefined;
-    });
-    return new Response(await rendering, {
+  return async () =>
+    new Response(await metricsText(registry), {
       headers: { "Content-Type": registry.contentType, "Cache-Control": "no-store" },
     });
-  };
 }
 
 export const version: HttpHandler = () =>

@@ -2,9 +2,11 @@
  * Routes a proxy's HTTP/1.1 requests: it serves a few paths itself and forwards the rest. Source: etcd
  * `server/etcdmain/etcd.go` `startProxy`, `server/proxy/httpproxy/proxy.go`.
  */
+
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { goString } from "#lib/go/json.ts";
 import type { Logger } from "#lib/log/logger.ts";
+import { metricsText } from "#lib/metrics.ts";
 import { failRequest } from "#wire/server/fail-request.ts";
 import { muxPath, parseTarget } from "../api/http/go-path.ts";
 import type { HostAndOriginPolicy } from "../api/http/host-and-origin.ts";
@@ -73,5 +75,5 @@ function configPage(method: string, endpoints: Pick<Endpoints, "available">): Ap
 }
 
 async function metricsPage({ registry }: ProxyMetrics): Promise<ApiResponse> {
-  return { status: 200, headers: ["Content-Type", registry.contentType], body: await registry.metrics() };
+  return { status: 200, headers: ["Content-Type", registry.contentType], body: await metricsText(registry) };
 }

@@ -1,6 +1,8 @@
 /** Serves this version's documentation as HTML. Each page is rendered at its first request and then kept as bytes. */
+
 import { posix } from "node:path";
 import { html } from "hono/html";
+import type { Lane } from "#lib/limits/scheduler.ts";
 import { DOCUMENTS, PICTURES, pageNameOf } from "./documents.ts";
 import type { Part } from "./outline.ts";
 import { type Link, type Markup, type PageContent, pageResponse, rootOf } from "./page.ts";
@@ -42,7 +44,7 @@ export class Documentation {
   }
 
   /** @param url The URL of a request for the documentation folder or anything in it. */
-  async respond(url: string): Promise<Response> {
+  async respond(url: string, lane: Lane): Promise<Response> {
     const { pathname: path, searchParams } = new URL(url);
     const root = rootOf(url, this.#base);
     const prefix = this.#base + FOLDER;
@@ -55,14 +57,8 @@ export class Documentation {
     }
     if (name === SEARCH) {
       const query = searchParams.get("q")?.trim() ?? "";
-      // Neither response waits in the queue, so neither may cost the rendering of a page.
       if (query === "") return redirect(root + FOLDER);
-      if (this.#search.isBusy)
-        return new Response("Too many searches are waiting. Try again in a few seconds.\n", {
-          status: 503,
-          headers: { "Retry-After": "5" },
-        });
-      return this.#page(await this.#search.content(query, root + FOLDER), name, root);
+      return this.#page(await this.#search.content(query, root + FOLDER, lane), name, root);
     }
 
     if (name.endsWith(".md")) {

@@ -1,5 +1,8 @@
 /** Parses a Markdown document into the parts that a link can lead to: sections, and table rows that define a name. */
-import type { MarkedToken, Token, Tokens } from "marked";
+
+import type { Lexer as MarkedLexer, MarkedToken, Token, Tokens } from "marked";
+import { ownLane } from "#lib/limits/scheduler.ts";
+import type { Steps } from "#lib/limits/steps.ts";
 import { loadMarked } from "./documents.ts";
 
 export interface Part {
@@ -22,9 +25,19 @@ export interface Outline {
 }
 
 export async function outlineOf(source: string): Promise<Outline> {
-  const { Marked } = await loadMarked();
+  const { Lexer, Marked } = await loadMarked();
   // Bare URLs are examples, such as a default listen address, so they do not become links.
-  const tokens = new Marked({ tokenizer: { url: () => undefined } }).lexer(source);
+  const lexer = new Lexer(new Marked({ tokenizer: { url: () => undefined } }).defaults);
+  return ownLane.inSlices(parse(lexer, source));
+}
+
+/** Like `Lexer.lex`, with one step for the text of each block. */
+function* parse(lexer: MarkedLexer, source: string): Steps<Outline> {
+  const tokens = lexer.blockTokens(source.replaceAll(/\r\n?/g, "\n"), lexer.tokens);
+  for (const inline of lexer.inlineQueue) {
+    yield;
+    lexer.inlineTokens(inline.src, inline.tokens);
+  }
   const parts = new Map<object, Part>();
   const ids = new Set<string>();
   const add = (key: object, part: Part): Part => {

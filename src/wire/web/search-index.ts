@@ -1,7 +1,8 @@
 /** A full-text index of the documentation. */
-import { setImmediate } from "node:timers/promises";
+
 import MiniSearch from "minisearch";
 import { must } from "#lib/assert.ts";
+import { ownLane } from "#lib/limits/scheduler.ts";
 import { outlineOf, type Part } from "./outline.ts";
 import { termsOf, withPieces } from "./search-terms.ts";
 
@@ -48,7 +49,7 @@ export class SearchIndex {
       const parts = [...(await outlineOf(source.toString())).parts.values()];
       const pageTitle = parts[0]?.title ?? page;
       for (const part of parts.filter(({ passages }) => passages.length > 0)) {
-        await setImmediate();
+        await new Promise<void>((resolve) => ownLane.later(resolve));
         const id = index.#entries.push({ ...part, page, pageTitle }) - 1;
         index.#index.add({ id, title: part.title, pageTitle, text: part.passages.join("\n") });
       }

@@ -1,6 +1,7 @@
 /** The documentation's search. It runs on the server, so it needs no JavaScript and no download. */
-import { setTimeout as pause } from "node:timers/promises";
+
 import { html } from "hono/html";
+import type { Lane } from "#lib/limits/scheduler.ts";
 import { DOCUMENTS } from "./documents.ts";
 import type { Markup, PageContent } from "./page.ts";
 import { type Hit, SearchIndex } from "./search-index.ts";
@@ -11,10 +12,6 @@ export const SEARCH = "search";
 
 /** The rest of a longer query is ignored. */
 const QUERY_LENGTH_MAX = 500;
-/** Searches run one at a time with this pause between them, so that a flood leaves the process free for its real work. */
-const PAUSE_MS = 50;
-/** Further searches get status 503. */
-export const SEARCHES_WAITING_MAX = 50;
 /** The index is built at the first search, and freed after this time without one. */
 const INDEX_IDLE_MS = 600_000;
 const EXCERPT_LENGTH = 220;
@@ -22,24 +19,17 @@ const EXCERPT_LENGTH = 220;
 const EXCERPT_LEAD = 60;
 
 export class SearchPage {
-  #index: SearchIndex | undefined;
+  #index: Promise<SearchIndex> | undefined;
   #expiry: NodeJS.Timeout | undefined;
-  #queue: Promise<unknown> = Promise.resolve();
-  #waiting = 0;
-
-  /** Whether too many searches are waiting to accept another. */
-  get isBusy(): boolean {
-    return this.#waiting >= SEARCHES_WAITING_MAX;
-  }
 
   /** @param folder The relative path to the documentation folder. */
-  async content(typed: string, folder: string): Promise<PageContent> {
+  async content(typed: string, folder: string, lane: Lane): Promise<PageContent> {
     const query = typed.slice(0, QUERY_LENGTH_MAX).toWellFormed();
     const page = (title: string, body: Markup): PageContent => ({
       title,
       main: html`${searchForm(folder, query)}<h1>${title}</h1>${body}`,
     });
-    const hits = await this.#find(query);
+    const hits = await this.#find(query, lane);
     return hits.length === 0
       ? page(
           "No results",
@@ -48,19 +38,13 @@ export class SearchPage {
       : page("Search results", html`<ol class="hits">${hits.map((hit) => renderHit(hit, folder))}</ol>`);
   }
 
-  #find(query: string): Promise<Hit[]> {
-    this.#waiting++;
-    const hits = this.#queue.then(async () => {
-      this.#index ??= await SearchIndex.of(DOCUMENTS);
-      this.#expiry ??= setTimeout(() => (this.#index = undefined), INDEX_IDLE_MS).unref();
-      this.#expiry.refresh();
-      return this.#index.find(query);
-    });
-    this.#queue = Promise.allSettled([hits]).then(() => {
-      this.#waiting--;
-      return pause(PAUSE_MS);
-    });
-    return hits;
+  async #find(query: string, lane: Lane): Promise<Hit[]> {
+    const index = await (this.#index ??= SearchIndex.of(DOCUMENTS));
+    this.#expiry ??= setTimeout(() => (this.#index = undefined), INDEX_IDLE_MS).unref();
+    this.#expiry.refresh();
+    // All searches that have waited for the index resume together.
+    await new Promise<void>((resolve) => lane.later(resolve));
+    return index.find(query);
   }
 }
 

@@ -1,4 +1,5 @@
 import { expect, onTestFinished, test, vi } from "vitest";
+import { ownLane } from "#lib/limits/scheduler.ts";
 import { findAsset } from "#wire/web/assets.ts";
 import { Documentation } from "#wire/web/documentation.ts";
 import { DOCUMENTS } from "#wire/web/documents.ts";
@@ -12,7 +13,7 @@ test.for([
   ["/ui/docs/architecture.md", "../docs/"],
   ["/ui/docs/internals/raft.md", "../../docs/internals/raft"],
 ] as const)("%s redirects to %s", async ([path, location]) => {
-  const { status, headers } = await documentation.respond(`http://node${path}`);
+  const { status, headers } = await documentation.respond(`http://node${path}`, ownLane);
   expect([status, headers.get("location")]).toEqual([302, location]);
 });
 
@@ -21,7 +22,7 @@ test.for([
   ["a/..%2f..%2fpackage.json", "../../"],
   ["a/".repeat(20), "/ui/"],
 ])("the 404 page for %s finds its style under %s", async ([name, root]) => {
-  const response = await documentation.respond(`http://node/ui/docs/${name}`);
+  const response = await documentation.respond(`http://node/ui/docs/${name}`, ownLane);
   expect(response.status).toBe(404);
   expect(response.headers.get("content-security-policy")).toContain("default-src 'none'");
   expect(await response.text()).toContain(`href="${root}assets/docs.`);
@@ -31,7 +32,7 @@ test.for([
   ["discovery.svg", "image/svg+xml"],
   ["node-status.png", "image/png"],
 ])("the picture %s is served as %s, and cannot run scripts", async ([name, type]) => {
-  const { headers } = await documentation.respond(`http://node/ui/docs/images/${name}`);
+  const { headers } = await documentation.respond(`http://node/ui/docs/images/${name}`, ownLane);
   expect(headers.get("content-type")).toBe(type);
   expect(headers.get("content-security-policy")).toContain("default-src 'none'");
 });
@@ -39,7 +40,7 @@ test.for([
 test("every documentation page stays below 60 KB with its styles and scripts", async () => {
   const large: string[] = [];
   for (const name of DOCUMENTS.keys()) {
-    const text = await (await documentation.respond(`http://node/ui/docs/${name}`)).text();
+    const text = await (await documentation.respond(`http://node/ui/docs/${name}`, ownLane)).text();
     const assets = [...new Set(text.match(/(?<=assets\/)[^"]+/g))].map(
       (file) => findAsset(file)?.body.length ?? 0,
     );
@@ -50,7 +51,8 @@ test("every documentation page stays below 60 KB with its styles and scripts", a
 });
 
 test("a page is rendered once, and unknown paths share a page", async () => {
-  const textOf = async (name: string) => (await documentation.respond(`http://node/ui/docs/${name}`)).text();
+  const textOf = async (name: string) =>
+    (await documentation.respond(`http://node/ui/docs/${name}`, ownLane)).text();
   const first = [await textOf("internals/raft"), await textOf("one")];
   const reads = vi.spyOn(DOCUMENTS, "get");
   onTestFinished(() => reads.mockRestore());

@@ -1,12 +1,14 @@
 import * as fc from "fast-check";
 import { expect, onTestFinished, test, vi } from "vitest";
+import { Lane, ownLane } from "#lib/limits/scheduler.ts";
 import { Documentation } from "#wire/web/documentation.ts";
 import { DOCUMENTS } from "#wire/web/documents.ts";
 import { SearchIndex } from "#wire/web/search-index.ts";
-import { SEARCHES_WAITING_MAX, SearchPage } from "#wire/web/search-page.ts";
+import { SearchPage } from "#wire/web/search-page.ts";
 
 const search = new SearchPage();
-const htmlOf = async (query: string): Promise<string> => String(await (await search.content(query, "")).main);
+const htmlOf = async (query: string): Promise<string> =>
+  String(await (await search.content(query, "", ownLane)).main);
 
 const SMALL = new Map([["a", Buffer.from("# A\n\nshown <b>\n\n<!-- test: hidden -->\n")]]);
 
@@ -40,10 +42,10 @@ test.for([
 test("a result highlights the match and escapes the text, and comments are not searched", async () => {
   spyOnBuilds();
   const page = new SearchPage();
-  expect(String(await (await page.content("show", "")).main)).toContain(
+  expect(String(await (await page.content("show", "", ownLane)).main)).toContain(
     "<p><mark>shown</mark> &lt;b&gt;</p>",
   );
-  expect((await page.content("hidden", "")).title).toBe("No results");
+  expect((await page.content("hidden", "", ownLane)).title).toBe("No results");
 });
 
 test("no query makes the search fail or adds markup to its page", async () => {
@@ -86,20 +88,23 @@ test("the search index is built once at the first query, and freed when nobody s
   onTestFinished(() => void vi.useRealTimers());
   const page = new SearchPage();
   expect(builds).toHaveBeenCalledTimes(0);
-  await Promise.all([page.content("a", ""), page.content("b", "")]);
+  await Promise.all([page.content("a", "", ownLane), page.content("b", "", ownLane)]);
   expect(builds).toHaveBeenCalledTimes(1);
   vi.runOnlyPendingTimers();
-  await page.content("a", "");
+  await page.content("a", "", ownLane);
   expect(builds).toHaveBeenCalledTimes(2);
 });
 
-test("a search gets 503 while too many are waiting, and works again afterwards", async () => {
+test("a search is answered before the searches of a client that has sent many", async () => {
   spyOnBuilds();
   const documentation = new Documentation([], "/");
-  const ask = () => documentation.respond("http://service/docs/search?q=shown");
-  const waiting = Array.from({ length: SEARCHES_WAITING_MAX }, ask);
-  expect((await ask()).status).toBe(503);
-  await waiting[1];
-  expect((await ask()).status).toBe(200);
-  await Promise.all(waiting);
+  const order: string[] = [];
+  const ask = (name: string, lane: Lane) =>
+    documentation.respond("http://service/docs/search?q=shown", lane).then(() => order.push(name));
+  const greedy = new Lane("192.0.2.1");
+  await Promise.all([
+    ...Array.from({ length: 50 }, () => ask("greedy", greedy)),
+    ask("other", new Lane("192.0.2.2")),
+  ]);
+  expect(order.indexOf("other")).toBeLessThan(10);
 });

@@ -1,10 +1,12 @@
 /** Serves browsers: the home page, live cluster pages and error pages. */
+
 import type { Next } from "hono";
 import { html } from "hono/html";
 import { pacer } from "#discovery/access/pacer.ts";
 import type { TokenLookup } from "#discovery/service/discovery-port.ts";
 import { logFailure } from "#discovery/service/log-failure.ts";
 import { RefusedError } from "#lib/errors.ts";
+import { ownLane } from "#lib/limits/scheduler.ts";
 import { wantedBy } from "#wire/web/accept.ts";
 import { Documentation } from "#wire/web/documentation.ts";
 import { errorPage, notFoundPage } from "#wire/web/error-page.ts";
@@ -67,7 +69,7 @@ export class BrowserPages {
   }
 
   documentation(c: HttpContext): Promise<Response> {
-    return this.#documentation.respond(c.req.raw.url);
+    return this.#documentation.respond(c.req.raw.url, ownLane);
   }
 
   /** Middleware for `/new`. A browser is redirected to the new cluster, or gets the form again with the error. */

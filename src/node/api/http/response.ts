@@ -22,7 +22,7 @@ export interface LongResponse {
   readonly heldBytes?: () => number;
   readonly status: number;
   readonly headers: HeaderList;
-  /** Pieces are generated only as fast as the client reads them. */
+  /** Pieces are generated only as fast as the client reads them. An empty piece only ends a step. */
   readonly pieces: Iterator<string, void, void>;
 }
 

@@ -3,7 +3,7 @@ import type { ServerResponse } from "node:http";
 import type { Http2ServerResponse } from "node:http2";
 import type { Writable } from "node:stream";
 import { Http1Meter } from "#lib/limits/http1-meter.ts";
-import type { TimeShare } from "#lib/limits/time-share.ts";
+import { laneOf } from "#lib/limits/scheduler.ts";
 import type { ApiResponse, HeaderList, LongResponse, StreamResponse } from "./response.ts";
 
 export type Outgoing = ServerResponse | Http2ServerResponse;
@@ -29,13 +29,8 @@ export function sendResponse(outgoing: Outgoing, response: ApiResponse, extra: H
   else outgoing.end(body);
 }
 
-/** Sends the pieces one by one, limited by the time share and by how fast the client reads. */
-export function sendLong(
-  outgoing: Outgoing,
-  response: LongResponse,
-  extra: HeaderList,
-  share: TimeShare,
-): void {
+/** Sends the pieces one by one, in the client's lane and as fast as it reads. */
+export function sendLong(outgoing: Outgoing, response: LongResponse, extra: HeaderList): void {
   writeHead(outgoing, response.status, [...extra, ...response.headers]);
   const body: Writable = outgoing;
   if (outgoing.req.method === "HEAD") {
@@ -47,12 +42,12 @@ export function sendLong(
   body.once("close", () => {
     isGone = true;
   });
-  const next = (): void => share.whenTime(step);
+  const next = (): void => laneOf(outgoing.req).later(step);
   const step = (): void => {
     if (isGone) return;
     const piece = response.pieces.next();
     if (piece.done === true) body.end();
-    else if (body.write(piece.value)) next();
+    else if (piece.value === "" || body.write(piece.value)) next();
     else body.once("drain", next);
   };
   next();

@@ -124,7 +124,7 @@ export class Ui {
       return asset === undefined ? c.notFound() : new Response(asset.body, { headers: asset.headers });
     });
     const documentation = new Documentation(this.#links, UI_PREFIX);
-    app.get("/ui/docs/*", (c) => documentation.respond(c.req.url));
+    app.get("/ui/docs/*", (c) => documentation.respond(c.req.url, laneOf(c.env.incoming)));
     app.notFound((c) => this.#page(c, notFoundPage(rootOf(c.req.url, UI_PREFIX)), { status: 404 }));
     app.onError((error, c) => {
       if (error instanceof KeysRefusal) return this.#refuse(c, 400, error.message);

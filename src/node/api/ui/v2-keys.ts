@@ -1,9 +1,8 @@
 /** The key browser's access to v2 keys, with the same authorization as the v2 API. */
 
-import { deferred } from "#lib/deferred.ts";
 import { formatGoDuration } from "#lib/go/duration.ts";
-import type { TimeShare } from "#lib/limits/time-share.ts";
-import type { Event } from "#node/state/v2store/event.ts";
+import type { Lane } from "#lib/limits/scheduler.ts";
+import type { Event, NodeView } from "#node/state/v2store/event.ts";
 import { V2_ERRORS, V2Error } from "#node/state/v2store/v2-error.ts";
 import { muxPath } from "../http/go-path.ts";
 import type { ApiRequest } from "../http/request.ts";
@@ -17,7 +16,7 @@ import { previewOf } from "./value-text.ts";
 export interface V2Access {
   readonly authorizer: Authorizer;
   readonly keys: KeysHandler;
-  readonly share: TimeShare;
+  readonly lane: Lane;
 }
 
 /**
@@ -37,9 +36,12 @@ export class V2Keys implements Keys {
 
   async level(folder: string, from: string): Promise<Level> {
     const { nodes = [] } = (await this.#read(folder))?.node ?? {};
+    const keyOf = ({ key, dir }: NodeView): string => key.slice(USERS_ROOT.length) + (dir ? "/" : "");
+    const start = USERS_ROOT + from;
     const rest = nodes
-      .map((node) => ({ node, key: node.key.slice(USERS_ROOT.length) + (node.dir ? "/" : "") }))
-      .filter(({ key }) => key >= from);
+      .filter((node) => (node.dir ? keyOf(node) >= from : node.key >= start))
+      .slice(0, LEVEL_MAX + 1)
+      .map((node) => ({ node, key: keyOf(node) }));
     // Counting the keys of a v2 directory would mean walking it.
     const entries = rest
       .slice(0, LEVEL_MAX)
@@ -92,11 +94,11 @@ export class V2Keys implements Keys {
     const key = muxPath(path);
     if (!(await this.#v2.authorizer.mayAccessKey(withCredentials(this.#request, "GET"), key, false)))
       throw unauthorized(this.#request);
-    const found = await deferred(
-      (run) => this.#v2.share.whenTime(run),
-      () => this.#node.store.get(USERS_ROOT + key, false, true, nowNanoseconds()),
-    );
-    if (!(found instanceof V2Error)) return found;
+    const found = this.#node.store.open(USERS_ROOT + key, false, true, nowNanoseconds());
+    if (!(found instanceof V2Error)) {
+      if (found.listing !== undefined) await this.#v2.lane.inSlices(found.listing.rest);
+      return found;
+    }
     if (found.name === "keyNotFound") return undefined;
     throw new KeysRefusal("failed", V2_ERRORS[found.name].message);
   }

@@ -5,9 +5,10 @@
 
 import { RegExpRouter } from "hono/router/reg-exp-router";
 import type { Registry } from "prom-client";
-import { TimeShare } from "#lib/limits/time-share.ts";
+import { laneOf } from "#lib/limits/scheduler.ts";
 import type { Logger, LogLevel } from "#lib/log/logger.ts";
 import { throttledLog } from "#lib/log/throttled-log.ts";
+import { metricsText } from "#lib/metrics.ts";
 import { storageVersion } from "#node/membership/presented-version.ts";
 import { ApiError } from "#node/replica/api-error.ts";
 import { DEFAULT_COST } from "#node/state/auth/bcrypt.ts";
@@ -101,7 +102,6 @@ export class V2Api {
   readonly #access: HostAndOriginPolicy;
   readonly #warnOfHost = throttledLog((msg, fields) => this.#logger.warn(msg, fields));
   readonly #passwords = new Passwords(DEFAULT_COST, PASSWORD_REFUSALS);
-  readonly #share = new TimeShare();
   readonly #authorizer: Authorizer;
   readonly #keys: KeysHandler | undefined;
   readonly #clientRouter: RegExpRouter<Handler>;
@@ -120,9 +120,7 @@ export class V2Api {
     this.#logger = logger;
     this.#access = new HostAndOriginPolicy(options.cors, options.hostWhitelist);
     this.#authorizer = authorizer;
-    this.#keys = enableV2
-      ? new KeysHandler({ node, authorizer, metrics, share: this.#share, logger })
-      : undefined;
+    this.#keys = enableV2 ? new KeysHandler({ node, authorizer, metrics, logger }) : undefined;
 
     const health = { node, metrics, logger };
     const v3Health: Routes = [
@@ -214,7 +212,7 @@ export class V2Api {
         (error) => this.#fail(outgoing, error),
       );
     } else if (this.#ui !== undefined && `${path}/`.startsWith(UI_PREFIX)) {
-      const v2 = keys && { authorizer: this.#authorizer, keys, share: this.#share };
+      const v2 = keys && { authorizer: this.#authorizer, keys, lane: laneOf(incoming) };
       if (path.startsWith(UI_PREFIX)) this.#ui.handle(incoming, outgoing, v2, extra);
       else sendResponse(outgoing, redirect(request.method, UI_PREFIX, query), extra);
     } else if (this.#ui !== undefined && path === "/" && isFromBrowser(request)) {
@@ -243,12 +241,7 @@ export class V2Api {
       sendStream(outgoing, response, extra);
       if (this.#isClosed) outgoing.destroy();
     } else if ("pieces" in response)
-      sendLong(
-        outgoing,
-        { ...response, pieces: this.#guardedPieces(outgoing, response) },
-        extra,
-        this.#share,
-      );
+      sendLong(outgoing, { ...response, pieces: this.#guardedPieces(outgoing, response) }, extra);
     else sendResponse(outgoing, response, extra);
   }
 
@@ -313,7 +306,7 @@ function createMetrics(registry: Registry): Handler {
   return async () => ({
     status: 200,
     headers: ["Content-Type", registry.contentType],
-    body: await registry.metrics(),
+    body: await metricsText(registry),
   });
 }
 

@@ -3,11 +3,10 @@
  * `server/etcdserver/api/v2http/client.go` keysHandler.
  */
 
-import type { TimeShare } from "#lib/limits/time-share.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { throttledLog } from "#lib/log/throttled-log.ts";
 import { ApiError } from "#node/replica/api-error.ts";
-import { type Event, isCreated } from "#node/state/v2store/event.ts";
+import { type Event, isCreated, type OpenListing } from "#node/state/v2store/event.ts";
 import { cleanPath } from "#node/state/v2store/path.ts";
 import { PIECE_CHARACTERS, renderEvent, renderPieces, valueLengthOf } from "#node/state/v2store/render.ts";
 import { V2Error } from "#node/state/v2store/v2-error.ts";
@@ -41,8 +40,6 @@ export interface KeysOptions {
   readonly node: NodePort;
   readonly authorizer: Authorizer;
   readonly metrics: ApiMetrics;
-  /** Limits the time spent on reads, because the cost of listing a directory is not known in advance. */
-  readonly share: TimeShare;
   readonly logger: Logger;
 }
 
@@ -55,16 +52,14 @@ export class KeysHandler {
   readonly #node: NodePort;
   readonly #authorizer: Authorizer;
   readonly #metrics: ApiMetrics;
-  readonly #share: TimeShare;
   readonly #clusterHeaders: HeaderList;
   readonly #warnExpected: ReturnType<typeof throttledLog>;
   readonly #warnUnexpected: ReturnType<typeof throttledLog>;
 
-  constructor({ node, authorizer, metrics, share, logger }: KeysOptions) {
+  constructor({ node, authorizer, metrics, logger }: KeysOptions) {
     this.#node = node;
     this.#authorizer = authorizer;
     this.#metrics = metrics;
-    this.#share = share;
     this.#clusterHeaders = ["X-Etcd-Cluster-Id", node.clusterId.toString(16)];
     this.#warnExpected = throttledLog((msg, fields) => logger.warn(msg, fields));
     this.#warnUnexpected = throttledLog((msg, fields) => logger.warn(msg, fields));
@@ -149,17 +144,9 @@ export class KeysHandler {
       return;
     }
     this.#metrics.received(label);
-    if (this.#share.hasTime) send(this.#read(parsed, label));
-    else this.#share.whenTime(catching<void>(() => send(this.#read(parsed, label)), fail));
-  }
-
-  #read(parsed: KeyRequest, label: string): ApiResponse | LongResponse {
     const startedAt = performance.now();
-    const { path, recursive, sorted } = parsed.request;
-    const result = this.#node.store.get(path, recursive, sorted, nowNanoseconds());
-    const response = this.#finish(parsed, label, startedAt, result);
-    this.#share.spent(performance.now() - startedAt);
-    return response;
+    const result = this.#node.store.open(request.path, request.recursive, request.sorted, nowNanoseconds());
+    send(this.#finish(parsed, label, startedAt, result));
   }
 
   #finish(
@@ -173,6 +160,14 @@ export class KeysHandler {
     const headers = this.#eventHeaders(result.etcdIndex);
     const status = isCreated(result) ? 201 : 200;
     const isShort = noValueOnSuccess && WITHOUT_VALUE.has(result.action);
+    const { listing } = result;
+    if (listing !== undefined)
+      return {
+        status,
+        headers,
+        pieces: afterListing(listing, result),
+        heldBytes: () => listing.count * LISTED_NODE_BYTES,
+      };
     const mayBeLong = (result.node.nodes?.length ?? 0) > 0 || valueLengthOf(result) >= PIECE_CHARACTERS;
     if (mayBeLong && !isShort) return inPieces(result, status, headers);
     return {
@@ -246,6 +241,11 @@ function countNodes({ node }: Event): number {
     for (const child of nodes) if (child.nodes !== undefined) directories.push(child);
   }
   return count;
+}
+
+function* afterListing(listing: OpenListing, found: Event): Generator<string, void, void> {
+  while (listing.rest.next().done !== true) yield "";
+  yield* rest("", renderPieces(found));
 }
 
 function* rest(first: string, pieces: Iterable<string>): Generator<string, void, void> {

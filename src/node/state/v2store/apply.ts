@@ -26,7 +26,10 @@ export function applyRequest(
         ? store.compareAndDelete(path, request.prevValue, request.prevIndex, now)
         : store.delete(path, dir, recursive, now);
     case "QGET":
-      return store.get(path, recursive, request.sorted, now);
+      // The member that answers a client finishes a long listing after the entry.
+      return `${path}/`.startsWith("/1/")
+        ? store.open(path, recursive, request.sorted, now)
+        : store.get(path, recursive, request.sorted, now);
     case "SYNC":
       store.deleteExpired(request.time);
       return undefined;

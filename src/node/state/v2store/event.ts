@@ -1,4 +1,5 @@
 /** The result of a v2 read or write. Source: etcd `server/etcdserver/api/v2store/{event,node_extern}.go`. Pure. */
+import type { Steps } from "#lib/limits/steps.ts";
 
 export const ACTIONS = [
   "get",
@@ -37,6 +38,15 @@ export interface Event {
   readonly etcdIndex: number;
   /** A TTL refresh, which does not notify watchers. */
   readonly refresh: boolean;
+  /** Present if the `nodes` of a directory are incomplete. */
+  readonly listing?: OpenListing;
+}
+
+export interface OpenListing {
+  /** The number of nodes, including hidden ones. */
+  readonly count: number;
+  /** Fills in the `nodes`, as they were when the listing began. */
+  readonly rest: Steps<void>;
 }
 
 /** Whether the event created a node, which means HTTP 201 (etcd `Event.IsCreated`). */

@@ -6,15 +6,17 @@
 
 import { must } from "#lib/assert.ts";
 import { concatBytes } from "#lib/bytes/bytes.ts";
+import { runToEnd } from "#lib/limits/steps.ts";
 import type { Action, Event, NodeView } from "./event.ts";
 import { EventHistory } from "./event-history.ts";
-import { cleanPath, compareAsBytes, nameOf } from "./path.ts";
+import { cleanPath, nameOf } from "./path.ts";
 import { readStore } from "./snapshot-reader.ts";
 import { SnapshotWriter } from "./snapshot-writer.ts";
 import { renderStats, Statistics, type StoreMetrics, type Write } from "./statistics.ts";
-import { Children, isHiddenName, TreeNode } from "./tree-node.ts";
+import { Children, TreeNode } from "./tree-node.ts";
 import { TtlHeap } from "./ttl-heap.ts";
 import { V2Error } from "./v2-error.ts";
+import { openListing, viewOf } from "./views.ts";
 import { type V2Watch, WatcherHub, type WatchRequest } from "./watcher-hub.ts";
 
 /** Nanoseconds since 1970. */
@@ -34,7 +36,6 @@ const READ_ONLY: ReadonlySet<string> = new Set(["/", ...ROOTS]);
 /** 2000-01-01. An earlier expiration on a new node is treated as a client's mistake, and the node is permanent. */
 const EXPIRATION_MIN: Nanoseconds = 946_684_800_000_000_000n;
 
-const SECOND: Nanoseconds = 1_000_000_000n;
 /** The width of the names that POST generates from the index. */
 const INDEX_DIGITS = 20;
 
@@ -79,11 +80,22 @@ export class TreeStore {
   }
 
   get(path: string, recursive: boolean, sorted: boolean, now: Nanoseconds): Event | V2Error {
+    const found = this.open(path, recursive, sorted, now);
+    if (!(found instanceof V2Error) && found.listing !== undefined) runToEnd(found.listing.rest);
+    return found;
+  }
+
+  /** Like `get`, but leaves the rest of a long listing to the caller. */
+  open(path: string, recursive: boolean, sorted: boolean, now: Nanoseconds): Event | V2Error {
     const found = this.#find(cleanPath(path));
     this.#statistics.read(recursive, found instanceof TreeNode);
     if (found instanceof V2Error) return found;
-    const nodes = found.children === undefined ? undefined : listOf(found.children, recursive, sorted, now);
-    return eventOf("get", viewOf(found, now, nodes), undefined, this.#index, false);
+    if (found.children === undefined)
+      return eventOf("get", viewOf(found, now, undefined), undefined, this.#index, false);
+    const nodes: NodeView[] = [];
+    const event = eventOf("get", viewOf(found, now, nodes), undefined, this.#index, false);
+    const listing = openListing(found, recursive, sorted, now, nodes);
+    return listing.rest.next().done === true ? event : { ...event, listing };
   }
 
   set(path: string, dir: boolean, value: string, ttl: TtlOptions, now: Nanoseconds): Event | V2Error {
@@ -421,49 +433,6 @@ function eventOf(
   refresh: boolean,
 ): Event {
   return { action, node, prevNode, etcdIndex, refresh };
-}
-
-function viewOf(node: TreeNode, now: Nanoseconds, nodes: readonly NodeView[] | undefined): NodeView {
-  const { path, value, children, expiration, modifiedIndex, createdIndex } = node;
-  return {
-    key: path,
-    value: children === undefined ? value : undefined,
-    dir: children !== undefined,
-    expiration,
-    ttl: expiration === undefined ? 0 : secondsUntil(expiration, now),
-    nodes,
-    modifiedIndex,
-    createdIndex,
-  };
-}
-
-/** Rounds up. The result is negative for a past expiration. */
-function secondsUntil(expiration: Nanoseconds, now: Nanoseconds): number {
-  const left = expiration - now;
-  return Number(left / SECOND) + (left % SECOND > 0n ? 1 : 0);
-}
-
-interface Listing {
-  readonly children: Children;
-  readonly views: NodeView[];
-}
-
-/** Uses an explicit stack, because a deep path could overflow the call stack. */
-function listOf(children: Children, recursive: boolean, sorted: boolean, now: Nanoseconds): NodeView[] {
-  const views: NodeView[] = [];
-  const open: Listing[] = [{ children, views }];
-  for (let listing = open.pop(); listing !== undefined; listing = open.pop()) {
-    for (const [name, node] of listing.children.entries) {
-      if (isHiddenName(name)) continue;
-      const nodes: NodeView[] | undefined = recursive && node.children !== undefined ? [] : undefined;
-      listing.views.push(viewOf(node, now, nodes));
-      if (nodes !== undefined && node.children !== undefined) {
-        open.push({ children: node.children, views: nodes });
-      }
-    }
-    if (sorted) listing.views.sort((a, b) => compareAsBytes(a.key, b.key));
-  }
-  return views;
 }
 
 /** Yields a node and all its descendants, including hidden ones. */
