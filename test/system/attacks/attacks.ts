@@ -19,6 +19,7 @@ import {
   send,
   sendOk,
 } from "./traffic.ts";
+import { UNREAD_RESPONSES } from "./unread-responses.ts";
 
 /** The names and numbers of a filled victim's data. */
 export type Facts = Readonly<Record<string, string>>;
@@ -130,6 +131,7 @@ export const ATTACKS: Readonly<Record<string, Attack>> = {
       leaveWatchesUnread(port, "large", 1000, 1);
     },
   },
+  ...UNREAD_RESPONSES,
   "slashes-in-a-key": {
     target: "node",
     start: ({ port }) => void repeat({ port, path: `/ui/keys?key=${"/".repeat(60_000)}` }),

@@ -66,12 +66,20 @@ export async function repeat(options: RequestOptions, body?: Buffer): Promise<vo
     await send({ localAddress: ATTACKER, signal, ...options }, body).catch(() => sleep(RECONNECT_MS));
 }
 
+/** A separate loopback address for each connection. */
+export const ownAddress = (index: number): string => `127.1.${index >> 7}.${1 + (index % 128)}`;
+
 /** Keeps `count` connections open, and replaces each one that the server closes. */
-export function hold(port: number, count: number, use: (socket: Socket, index: number) => void): void {
+export function hold(
+  port: number,
+  count: number,
+  use: (socket: Socket, index: number) => void,
+  addressOf = (_index: number): string => ATTACKER,
+): void {
   const signal = untilStop();
   const open = (index: number): void => {
     if (signal.aborted) return;
-    const socket = connect({ host: HOST, port, localAddress: ATTACKER, signal }, () => use(socket, index));
+    const socket = connect({ host: HOST, port, localAddress: addressOf(index), signal }, () => use(socket, index));
     socket.on("error", () => undefined).on("close", () => setTimeout(open, RECONNECT_MS, index));
   };
   for (let index = 0; index < count; index++) open(index);
@@ -85,10 +93,10 @@ export function pour(socket: Socket, intervalMs: number, batch: () => Uint8Array
   socket.resume().on("close", () => clearInterval(timer));
 }
 
-/** The frames of `count` gRPC calls with the same message, on streams 1, 3, 5 and so on. */
-export function grpcCalls(count: number, method: string, payload: Uint8Array): Buffer {
+/** The frames of `count` gRPC calls with the same message, on streams `firstId`, `firstId + 2` and so on. */
+export function grpcCalls(count: number, method: string, payload: Uint8Array, firstId = 1): Buffer {
   const list = httpHeaders("POST", `/etcdserverpb.${method}`, "content-type", "application/grpc");
   const isUnary = method !== "Watch/Watch";
-  const ids = Array.from({ length: count }, (_, at) => at * 2 + 1);
+  const ids = Array.from({ length: count }, (_, at) => at * 2 + firstId);
   return Buffer.concat(ids.flatMap((id) => [headers(id, list), data(id, message(payload), isUnary)]));
 }

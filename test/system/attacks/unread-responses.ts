@@ -1,0 +1,100 @@
+/** Small requests with large responses, which the attacker never reads. */
+import { HELLO, settings } from "#test/wire/grpc/support/frames.ts";
+import { Setting } from "#wire/grpc/http2/http2.ts";
+import * as rpc from "#wire/proto/gen/rpc.ts";
+import type { Attack } from "./attacks.ts";
+import { FORM, grpcCalls, hold, ownAddress, sendOk } from "./traffic.ts";
+
+const CLOSED_WINDOW = Buffer.concat([HELLO, settings([Setting.initialWindowSize, 0])]);
+const MEGABYTE = "v".repeat(1_000_000);
+const KEY = Buffer.from("large/0");
+const FOLDER = { key: Buffer.from("large/"), rangeEnd: Buffer.from("large0") };
+const READ = rpc.newRequestOp({ requestRange: rpc.newRangeRequest(FOLDER) });
+const WRITE = rpc.newRequestOp({ requestPut: rpc.newPutRequest({ key: Buffer.from("small") }) });
+const PREVIOUS = rpc.encodePutRequest(rpc.newPutRequest({ key: KEY, prevKv: true, ignoreValue: true }));
+
+const txn = (...success: rpc.RequestOp[]): Uint8Array => rpc.encodeTxnRequest(rpc.newTxnRequest({ success }));
+const post = (port: number, path: string, body: object): Promise<string> =>
+  sendOk({ port, method: "POST", path: `/v3/${path}` }, JSON.stringify(body));
+
+async function fill(port: number, megabytes: number): Promise<void> {
+  for (let at = 0; at < megabytes; at++)
+    await post(port, "kv/put", { key: btoa(`large/${at}`), value: btoa(MEGABYTE) });
+}
+
+/** Stores `megabytes`, and sends `calls` on each connection. Several connections come from as many addresses. */
+function unread(megabytes: number, connections: number, ...calls: Buffer[]): Attack {
+  return {
+    target: "node",
+    async start({ port }) {
+      await fill(port, megabytes);
+      const bytes = Buffer.concat([CLOSED_WINDOW, ...calls]);
+      hold(port, connections, (socket) => socket.resume().write(bytes), ownAddress);
+    },
+  };
+}
+
+function leaveHttpUnread(port: number, target: string, body = ""): void {
+  const request = `${target} HTTP/1.1\r\nHost: x\r\nContent-Length: ${body.length}\r\n\r\n${body}`;
+  hold(port, 300, (socket) => socket.write(request.repeat(8)), ownAddress);
+}
+
+export const UNREAD_RESPONSES: Readonly<Record<string, Attack>> = {
+  "unread-previous-values": unread(1, 1, grpcCalls(900, "KV/Put", PREVIOUS)),
+  "unread-transactions": unread(1, 1, grpcCalls(900, "KV/Txn", txn(WRITE, READ))),
+  "unread-transactions-on-many-connections": unread(20, 300, grpcCalls(3, "KV/Txn", txn(WRITE, READ, READ))),
+  "unread-huge-ranges-on-many-connections": unread(
+    100,
+    300,
+    grpcCalls(1, "KV/Range", rpc.encodeRangeRequest(rpc.newRangeRequest(FOLDER))),
+    grpcCalls(1, "KV/Txn", txn(WRITE, ...Array.from({ length: 127 }, () => READ)), 3),
+  ),
+  // The first transaction copies nothing, but makes the range of the later ones 1 MB long after they were proposed.
+  "unread-responses-that-grow": {
+    target: "node",
+    start({ port }) {
+      const calls = Buffer.concat([CLOSED_WINDOW, grpcCalls(900, "KV/Txn", txn(WRITE, READ))]);
+      hold(port, 4, (socket, index) => {
+        if (index === 0) void fill(port, 1);
+        socket.resume().write(calls);
+      });
+    },
+  },
+  "unread-lease-keys-on-many-connections": {
+    target: "node",
+    async start({ port }) {
+      await post(port, "lease/grant", { ID: 1, TTL: 3600 });
+      for (const name of "abcde") await post(port, "kv/put", { key: btoa(name + MEGABYTE), lease: 1 });
+      const request = rpc.encodeLeaseTimeToLiveRequest({ id: 1n, keys: true });
+      const calls = Buffer.concat([CLOSED_WINDOW, grpcCalls(10, "Lease/LeaseTimeToLive", request)]);
+      hold(port, 100, (socket) => socket.resume().write(calls), ownAddress);
+    },
+  },
+  "unread-json-transactions-on-many-connections": {
+    target: "node",
+    async start({ port }) {
+      await fill(port, 10);
+      const range = { key: btoa("large/"), range_end: btoa("large0") };
+      const success = [{ request_put: { key: "YQ==" } }, { request_range: range }];
+      leaveHttpUnread(port, "POST /v3/kv/txn", JSON.stringify({ success }));
+    },
+  },
+  "unread-previous-events-on-many-connections": {
+    target: "node",
+    async start({ port }) {
+      await fill(port, 20);
+      await post(port, "kv/deleterange", { key: btoa("large/"), range_end: btoa("large0") });
+      const createRequest = rpc.newWatchCreateRequest({ ...FOLDER, startRevision: 22, prevKv: true });
+      const watch = rpc.encodeWatchRequest(rpc.newWatchRequest({ createRequest }));
+      const calls = Buffer.concat([CLOSED_WINDOW, grpcCalls(1, "Watch/Watch", watch)]);
+      hold(port, 300, (socket) => socket.resume().write(calls), ownAddress);
+    },
+  },
+  "unread-v2-values-on-many-connections": {
+    target: "node",
+    async start({ port }) {
+      await sendOk({ port, method: "PUT", path: "/v2/keys/a", headers: FORM }, `value=${MEGABYTE.repeat(8)}`);
+      leaveHttpUnread(port, "PUT /v2/keys/a?refresh=true&ttl=1000");
+    },
+  },
+};
