@@ -1,5 +1,6 @@
 /** The gRPC methods that etcd 3.6 and later call for `--discovery-token`. They apply the same rules as the v2 API. */
 
+import { USUAL_BYTES } from "#lib/limits/reservation.ts";
 import { bidiStream, type Method, type Methods, type ServerStream, unary } from "#wire/grpc/service.ts";
 import { Health, newHealthCheckResponse, ServingStatus } from "#wire/proto/gen/health.ts";
 import { Auth, KV, Watch, type WatchRequest, type WatchResponse } from "#wire/proto/gen/rpc.ts";
@@ -31,7 +32,12 @@ export function createV3Service(services: ProtocolServices): V3Service {
   const methods = new Map<string, Method>([
     [
       KV.Range.path,
-      unary(KV.Range.decodeRequest, KV.Range.encodeResponse, (request, call) => kv.range(request, call)),
+      unary(
+        KV.Range.decodeRequest,
+        KV.Range.encodeResponse,
+        (request, call) => kv.range(request, call),
+        () => USUAL_BYTES,
+      ),
     ],
     [
       KV.Put.path,

@@ -4,6 +4,7 @@
  */
 
 import { bytesOfLatin1 } from "#lib/bytes/latin1.ts";
+import { USUAL_BYTES } from "#lib/limits/reservation.ts";
 import type { ServerStream } from "#wire/grpc/service.ts";
 import { type Event, EventType, newKeyValue } from "#wire/proto/gen/kv.ts";
 import {
@@ -176,7 +177,7 @@ export class TokenWatchStream {
 
   /** Whether a batch of events should be built now. After false, the watches catch up when the stream drains. */
   checkRoom(): boolean {
-    if (this.#stream.call.flow?.checkRoom() === false) this.isReading = false;
+    if (!this.#stream.checkRoom(USUAL_BYTES)) this.isReading = false;
     return this.isReading;
   }
 

@@ -6,25 +6,22 @@
 import type { Socket } from "node:net";
 import type { Logger } from "../log/logger.ts";
 import { throttledLog } from "../log/throttled-log.ts";
-import { ClientThrottle } from "./client-throttle.ts";
 import { clientKey } from "./per-client-limit.ts";
+import { ResponseRoom, SMALL_BYTES } from "./response-room.ts";
 import { transferredBytes } from "./transferred-bytes.ts";
 
 export interface BudgetLimits {
-  /**
-   * Above this total, stalled connections are closed, and gRPC connections in debt get no further responses. A client
-   * that exceeds it alone is throttled on all its connections.
-   */
+  /** Above this total, stalled connections are closed. */
   readonly softBytes: number;
-  /** Above this total, connections are closed at once, stalled or not. */
+  /** Above this total, connections are closed at once, stalled or not. Responses wait for room in half of it. */
   readonly hardBytes: number;
 }
 
 const MEBIBYTE = 1024 * 1024;
 /** Limits for the discovery service, whose responses are small. */
-export const DISCOVERY_LIMITS: BudgetLimits = { softBytes: 32 * MEBIBYTE, hardBytes: 96 * MEBIBYTE };
-/** Limits for nodes and proxies, where a single read may return hundreds of megabytes. */
-export const KEYSPACE_LIMITS: BudgetLimits = { softBytes: 64 * MEBIBYTE, hardBytes: 1024 * MEBIBYTE };
+export const DISCOVERY_LIMITS: BudgetLimits = { softBytes: 16 * MEBIBYTE, hardBytes: 96 * MEBIBYTE };
+/** Limits for nodes and proxies. */
+export const KEYSPACE_LIMITS: BudgetLimits = { softBytes: 48 * MEBIBYTE, hardBytes: 256 * MEBIBYTE };
 
 const SWEEP_MS = 250;
 /**
@@ -38,16 +35,12 @@ const PROGRESS_BYTES = 65_536;
  * therefore get this many sweeps (five minutes), unless they exceed the soft limit among themselves.
  */
 const PATIENT_SWEEPS = 1200;
+/** They get only ten seconds while another connection waits for room. */
+const CONTENDED_SWEEPS = 40;
 /** In that sum a connection counts as at most this share of the limit, so that a few large downloads fit. */
 const STALLED_SHARE_MAX = 0.25;
-/** Every waiting request has a small debt. Such a connection is not stalled, and closing it would free little. */
-export const SMALL_DEBT_BYTES = 16_384;
 /** Closing continues down to this share of a limit, so that the next byte does not start another search. */
 const LOW_WATER = 0.75;
-/** A client that has lost a connection stays restricted this long, so that reconnecting does not refill the budget. */
-const RESTRICTED_MS = 60_000;
-/** Beyond this many restricted clients, all restrictions are forgotten. */
-const RESTRICTED_CLIENTS_MAX = 10_000;
 
 const accounts = new WeakMap<object, Account>();
 
@@ -64,31 +57,22 @@ export function shareAccount(socket: object, stream: object): Account | undefine
 }
 
 export class SlowClientBudget {
-  readonly throttle: ClientThrottle;
+  readonly room: ResponseRoom;
   readonly #limits: BudgetLimits;
   readonly #warn: ReturnType<typeof throttledLog>;
   readonly #accounts = new Set<Account>();
-  readonly #restrictedUntil = new Map<string, number>();
   #bytes = 0;
   #timer: NodeJS.Timeout | undefined;
 
   constructor(limits: BudgetLimits, logger: Logger) {
     this.#limits = limits;
-    this.throttle = new ClientThrottle(limits.softBytes);
+    this.room = new ResponseRoom(limits.hardBytes / 2);
     this.#warn = throttledLog((msg, fields) => logger.warn(msg, fields));
   }
 
   /** The total debt, as last measured. */
   get bytes(): number {
     return this.#bytes;
-  }
-
-  /** Whether a connection should be kept from running up more debt. */
-  restricts(account: Account): boolean {
-    return (
-      this.#bytes > this.#limits.softBytes ||
-      (this.#restrictedUntil.get(account.client) ?? 0) > performance.now()
-    );
   }
 
   /** Opens the account of a connection. It closes with the socket. */
@@ -99,13 +83,15 @@ export class SlowClientBudget {
     this.#timer ??= setInterval(() => this.#sweep(), SWEEP_MS).unref();
     if (socket.destroyed) this.#close(account);
     else socket.once("close", () => this.#close(account));
+    // Responses may be waiting for the room that this one has freed.
+    socket.on("drain", () => account.measure());
     return account;
   }
 
   /** Records a change in the debt of an account. Only meters call this. */
   record(account: Account, change: number): void {
     if (!this.#accounts.has(account)) return;
-    this.throttle.record(account, this.#weightOf(account.bytes + change) - this.#weightOf(account.bytes));
+    this.room.record(account, change);
     account.bytes += change;
     this.#bytes += change;
   }
@@ -119,9 +105,8 @@ export class SlowClientBudget {
     this.#dropLargest([...this.#accounts], hardBytes);
   }
 
-  /** Throttling and closing use the same weights, so stalled connections that throttle their client are soon closed. */
   #weightOf(debtBytes: number): number {
-    return debtBytes < SMALL_DEBT_BYTES ? 0 : Math.min(debtBytes, this.#limits.softBytes * STALLED_SHARE_MAX);
+    return Math.min(debtBytes, this.#limits.softBytes * STALLED_SHARE_MAX);
   }
 
   #sweep(): void {
@@ -132,7 +117,8 @@ export class SlowClientBudget {
       account.measure();
       const sweeps = account.countIdleSweep();
       if (sweeps >= STALLED_SWEEPS) stalled.push(account);
-      if (sweeps >= PATIENT_SWEEPS) overdue.push(account);
+      if (sweeps >= (this.room.hasWaitersBeside(account) ? CONTENDED_SWEEPS : PATIENT_SWEEPS))
+        overdue.push(account);
     }
     const stalledBytes = stalled.reduce((sum, { bytes }) => sum + this.#weightOf(bytes), 0);
     if (this.#bytes > softBytes) this.#dropLargest(stalledBytes > softBytes ? stalled : overdue, softBytes);
@@ -147,8 +133,6 @@ export class SlowClientBudget {
         "waiting-bytes": account.bytes,
         "budget-bytes": limitBytes,
       });
-      if (this.#restrictedUntil.size >= RESTRICTED_CLIENTS_MAX) this.#restrictedUntil.clear();
-      this.#restrictedUntil.set(account.client, performance.now() + RESTRICTED_MS);
       this.#close(account);
       account.socket.destroy();
     }
@@ -192,6 +176,7 @@ export class Account {
   readonly budget: SlowClientBudget;
   readonly socket: Socket;
   bytes = 0;
+  heldBytes = 0;
   /** Each meter's function and its last reading. */
   readonly #readings = new Map<() => number, number>();
   #transferredBytes = 0;
@@ -229,7 +214,7 @@ export class Account {
 
   /** @returns the number of sweeps in a row that found the connection in debt and without progress. */
   countIdleSweep(): number {
-    if (this.bytes >= SMALL_DEBT_BYTES) {
+    if (this.bytes >= SMALL_BYTES) {
       const transferred = transferredBytes(this.socket);
       if (transferred - this.#transferredBytes < PROGRESS_BYTES) return ++this.#idleSweeps;
       this.#transferredBytes = transferred;

@@ -71,7 +71,14 @@ const SKIPPED: V3Outcome = { type: "skipped" };
 const UNKNOWN: V3Outcome = { type: "unknown" };
 
 /** Read-only requests, which only the serving member executes. */
-const READS: ReadonlySet<V3Kind> = new Set<V3Kind>(["range", "authUserGet", "authRoleGet", "authStatus"]);
+const READS: ReadonlySet<V3Kind> = new Set<V3Kind>([
+  "range",
+  "authUserGet",
+  "authUserList",
+  "authRoleGet",
+  "authRoleList",
+  "authStatus",
+]);
 const REFUSED_WHEN_CORRUPT: ReadonlySet<V3Kind> = new Set<V3Kind>([
   "range",
   "put",
@@ -173,16 +180,16 @@ export class V3Machine {
   /** @throws RpcError, leaving the state unchanged. */
   #execute(
     command: Exclude<StoreCommand, { kind: "txn" }>,
-    { index, now, clusterVersion }: AppliedEntry,
+    { index, now, clusterVersion, isServing }: AppliedEntry,
   ): V3Response {
     const { auth, kv, lessor } = this;
     switch (command.kind) {
       case "range":
         return kv.range(command.request);
       case "put":
-        return kv.put(command.request);
+        return kv.put(command.request, isServing);
       case "deleteRange":
-        return kv.deleteRange(command.request);
+        return kv.deleteRange(command.request, isServing);
       case "compaction":
         return kv.compact(command.request.revision);
       case "leaseGrant": {

@@ -10,6 +10,7 @@ import { type Duplex, duplexPair } from "node:stream";
 import type { TLSSocket } from "node:tls";
 import { BodyBuffer } from "#lib/bytes/body-buffer.ts";
 import { Http1Meter } from "#lib/limits/http1-meter.ts";
+import { Reservation, USUAL_BYTES } from "#lib/limits/reservation.ts";
 import { assignLane } from "#lib/limits/scheduler.ts";
 import type { Meter } from "#lib/limits/slow-client-budget.ts";
 import { http } from "#lib/node-http.ts";
@@ -30,6 +31,7 @@ export class BridgedRequest extends Stream implements QueuedRequest {
   readonly #bridge: Bridge;
   /** The part of the body that has not been passed on. */
   readonly #body = new BodyBuffer();
+  readonly #reservation: Reservation | undefined;
   #hasBody = false;
   #isWriting = false;
   #request: ClientRequest | undefined;
@@ -41,6 +43,7 @@ export class BridgedRequest extends Stream implements QueuedRequest {
     super(connection, id, head.contentLength);
     this.#head = head;
     this.#bridge = bridge;
+    this.#reservation = connection.account && new Reservation(connection.account);
   }
 
   override get resetCost(): number {
@@ -53,8 +56,8 @@ export class BridgedRequest extends Stream implements QueuedRequest {
   }
 
   start(): void {
-    if (this.connection.isOverfull) this.connection.park(this, () => this.#bridge.enqueue(this));
-    else this.#connect();
+    if (this.#reservation?.checkRoom(USUAL_BYTES, () => this.#bridge.enqueue(this)) !== false)
+      this.#connect();
   }
 
   received(bytes: Uint8Array, from: number, to: number): void {
@@ -81,6 +84,7 @@ export class BridgedRequest extends Stream implements QueuedRequest {
   closed(): void {
     this.#bridge.delete(this);
     this.#meter?.close();
+    this.#reservation?.release();
     // The response can be complete before the request body is. The rest of the body is not needed.
     if (this.#request?.writableEnded === false) this.#disconnect();
   }

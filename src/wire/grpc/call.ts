@@ -3,11 +3,11 @@
  * `ServerStream`. Source: gRPC `doc/PROTOCOL-HTTP2.md`; grpc-go `server.go`, `rpc_util.go`.
  */
 
+import { Reservation, USUAL_BYTES } from "#lib/limits/reservation.ts";
 import { logBug } from "#lib/log/log-bug.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { Code, RPC_ERRORS, RpcError } from "../proto/rpc-error.ts";
 import { CallContext } from "./call-context.ts";
-import { CallFlow } from "./call-flow.ts";
 import { COMPRESSED_BYTES_MIN, compress, decompressed } from "./compression.ts";
 import type { CallDeadlines, Expiring } from "./deadlines.ts";
 import type { Http2Connection } from "./http2/connection.ts";
@@ -27,7 +27,7 @@ import { statusOfError } from "./status-of-error.ts";
  */
 const WRITE_BYTES_MAX = 131_072;
 const WRITE_BYTES_LOW = 32_768;
-/** A stream with at most this much unsent may write on an overfull connection, so that leases are still renewed. */
+/** A stream with at most this much unsent may write without room, so that leases are still renewed. */
 const WRITE_BYTES_FREE = 256;
 /** A write resets its stream if more than this is still unsent. */
 const STREAM_BYTES_MAX = 64 * 1024 * 1024;
@@ -58,13 +58,15 @@ export class GrpcCall
   extends CallContext
   implements ServerStream<Uint8Array, Uint8Array>, MessageSink, Expiring
 {
-  readonly flow = new CallFlow(this);
+  readonly reservation: Reservation | undefined;
   readonly #host: CallHost;
   readonly #reader = new MessageReader(this);
   #served: ServedMethod | undefined;
   #startedAt = 0;
   readonly #messages = new MessageQueue();
   #longMessage: LongMessage | undefined;
+  /** The handler has been asked to stop writing, and waits for `onDrain`. */
+  #wantsDrain = false;
   #isPaused = false;
   #isDelivering = false;
   #isEndDelivered = false;
@@ -83,6 +85,7 @@ export class GrpcCall
   constructor(connection: Http2Connection, id: number, head: RequestHead, grpc: GrpcHead, host: CallHost) {
     super(connection, id, head, grpc);
     this.#host = host;
+    this.reservation = connection.account && new Reservation(connection.account);
   }
 
   get call(): Call {
@@ -174,11 +177,7 @@ export class GrpcCall
     const method = this.#served?.method;
     if (method?.type === "unary" || method?.type === "server_stream") {
       if (this.#messages.length === 0 || this.#reader.partialBytes > 0) this.fail(UNEXPECTED_EOF);
-      else if (this.connection.isOverfull) {
-        // The message counts against the receive budget while it waits, which may reset the stream.
-        this.settle();
-        if (!this.isClosed) this.connection.park(this, () => this.receivedAll());
-      } else this.#invoke(method, this.#messages.shift() ?? NOTHING);
+      else this.#invoke(method, this.#messages.shift() ?? NOTHING);
       return;
     }
     if (this.#reader.partialBytes > 0) this.#refuse(UNEXPECTED_EOF);
@@ -200,8 +199,8 @@ export class GrpcCall
   }
 
   drained(): void {
-    if (!this.flow.wantsDrain || this.out.queuedBytes + this.#compressingBytes > WRITE_BYTES_LOW) return;
-    this.flow.wantsDrain = false;
+    if (!this.#wantsDrain || this.out.queuedBytes + this.#compressingBytes > WRITE_BYTES_LOW) return;
+    this.#wantsDrain = false;
     const listener = this.#onDrain;
     if (listener !== undefined) this.#guarded(listener);
   }
@@ -210,7 +209,7 @@ export class GrpcCall
     this.#reader.stop();
     this.#endLong();
     this.#messages.clear();
-    this.flow.release();
+    this.reservation?.release();
     this.#host.deadlines.delete(this);
     if (this.#isHandlerRunning) this.connection.streams.abandon(1);
   }
@@ -250,12 +249,19 @@ export class GrpcCall
       return true;
     }
     this.#send(message);
+    this.reservation?.wrote(message.length);
     connection.scheduleFlush();
     const unsentBytes = out.queuedBytes + this.#compressingBytes;
     if (unsentBytes <= WRITE_BYTES_FREE) return true;
-    const hasRoom = unsentBytes < WRITE_BYTES_MAX;
-    if (!hasRoom) this.flow.wantsDrain = true;
-    return this.flow.checkRoom() && hasRoom;
+    if (unsentBytes < WRITE_BYTES_MAX) return this.checkRoom(USUAL_BYTES);
+    this.#wantsDrain = true;
+    return false;
+  }
+
+  checkRoom(bytes: number): boolean {
+    if (this.isClosed || this.reservation?.checkRoom(bytes, () => this.drained()) !== false) return true;
+    this.#wantsDrain = true;
+    return false;
   }
 
   #sendHeaders(): void {
@@ -325,7 +331,6 @@ export class GrpcCall
 
   #respond(message: Uint8Array): void {
     if (this.#isHandled) return;
-    this.flow.release();
     this.#send(message);
     this.end();
   }
@@ -339,7 +344,7 @@ export class GrpcCall
       return;
     }
     this.#compressingBytes += message.length;
-    this.connection.reservedBytes += message.length;
+    this.connection.compressingBytes += message.length;
     const sent = this.#sendCompressed(message, this.#compressing).then(() => {
       if (this.#compressing === sent) this.#compressing = undefined;
       return undefined;
@@ -350,7 +355,7 @@ export class GrpcCall
   async #sendCompressed(message: Uint8Array, before: Promise<void> | undefined): Promise<void> {
     const [packed] = await Promise.all([compress(message), before]);
     this.#compressingBytes -= message.length;
-    this.connection.reservedBytes -= message.length;
+    this.connection.compressingBytes -= message.length;
     const { sender } = this.connection;
     sender.sendMessage(this, 1, packed);
     this.connection.scheduleFlush();
@@ -360,6 +365,7 @@ export class GrpcCall
   #sendStatus(code: Code, message: string, httpStatus = "200"): void {
     if (this.#isHandled) return;
     this.#handled(code);
+    this.reservation?.release();
     const compressing = this.#compressing;
     if (compressing === undefined) this.#writeStatus(code, message, httpStatus);
     else void compressing.then(() => this.#writeStatus(code, message, httpStatus));

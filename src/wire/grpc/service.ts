@@ -11,8 +11,10 @@
  */
 
 import { RefusedError } from "#lib/errors.ts";
+import { type Reservation, USUAL_BYTES } from "#lib/limits/reservation.ts";
 import type { Lane } from "#lib/limits/scheduler.ts";
 import { Code, RpcError } from "../proto/rpc-error.ts";
+import { whenRoom } from "./when-room.ts";
 
 /** The context of a call, as its handler sees it. */
 export interface Call {
@@ -36,19 +38,8 @@ export interface Call {
   metadataAll(name: string): readonly string[];
   /** Calls the listener once with the reason, immediately if the call is already cancelled. */
   onCancel(listener: (reason: RpcError) => void): void;
-  /** Absent for a call from inside the process, or a gateway call outside the slow-client budget. */
-  readonly flow?: ResponseFlow | undefined;
-}
-
-/** Lets a handler delay a large response until the client has read its earlier responses. */
-export interface ResponseFlow {
-  /** After false, a stream's `onDrain` listener is called when there is room again. */
-  checkRoom(): boolean;
-  /**
-   * Builds a unary response as soon as there is room for it. Rejects if the call is cancelled first.
-   * @param isSmall Exempts the response from waiting for the client's other connections.
-   */
-  whenRoom<T>(build: () => T | Promise<T>, isSmall?: () => boolean): T | Promise<T>;
+  /** Absent for a call outside the slow-client budget, such as one from inside the process. */
+  readonly reservation?: Reservation | undefined;
 }
 
 /**
@@ -71,6 +62,8 @@ export interface ServerStream<Request, Response> {
   write(message: Response): boolean;
   /** Like `write` for an encoded message, so that an event for a thousand watchers is encoded once. */
   writeEncoded(message: Uint8Array): boolean;
+  /** Whether a message of about this size may be built now. After false, `onDrain` fires when there is room. */
+  checkRoom(bytes: number): boolean;
   /** Fires each time writing may continue after `write` returned false. */
   onDrain(listener: () => void): void;
   /** Sends the status OK after all written messages. */
@@ -105,18 +98,35 @@ export type Decode<T> = (bytes: Uint8Array) => T;
 export type Encode<T> = (message: T) => Uint8Array;
 
 /**
+ * A method with one response. Its handler runs when the client has room for the request and the response.
  * @param handler Fails the call by throwing or rejecting with an RpcError. Other errors are logged and become Internal.
+ * @param estimate Returns the expected size of the response in bytes. The default is the size of the last one.
  */
 export function unary<Request, Response>(
   decode: Decode<Request>,
   encode: Encode<Response>,
   handler: (request: Request, call: Call) => Response | Promise<Response>,
+  estimate?: (request: Request) => number,
 ): UnaryMethod {
+  let lastBytes = USUAL_BYTES;
+  const settled = (response: Response, call: Call): Uint8Array => {
+    if (call.reservation !== undefined && call.isCanceled) throw call.signal.reason;
+    const bytes = encode(response);
+    lastBytes = bytes.length;
+    call.reservation?.settle(lastBytes);
+    return bytes;
+  };
+  const run = (request: Request, call: Call): Uint8Array | Promise<Uint8Array> => {
+    const answer = handler(request, call);
+    return answer instanceof Promise ? answer.then((known) => settled(known, call)) : settled(answer, call);
+  };
   return {
     type: "unary",
     answer(message, call) {
-      const answer = handler(decoded(decode, message), call);
-      return answer instanceof Promise ? answer.then(encode) : encode(answer);
+      const request = decoded(decode, message);
+      const { length } = message;
+      const size = (): number => length + (estimate?.(request) ?? lastBytes);
+      return whenRoom(call, size, () => run(request, call), length);
     },
   };
 }
@@ -182,6 +192,10 @@ class TypedStream<Request, Response> implements ServerStream<Request, Response> 
 
   writeEncoded(message: Uint8Array): boolean {
     return this.#bytes.writeEncoded(message);
+  }
+
+  checkRoom(bytes: number): boolean {
+    return this.#bytes.checkRoom(bytes);
   }
 
   onDrain(listener: () => void): void {

@@ -1,5 +1,6 @@
 import { EventEmitter } from "node:events";
 import { beforeEach, expect, test, vi } from "vitest";
+import { Reservation } from "#lib/limits/reservation.ts";
 import { SlowClientBudget } from "#lib/limits/slow-client-budget.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 
@@ -76,14 +77,6 @@ test("below the soft limit a connection may stall, and closing it frees its shar
   expect([budget.bytes, vi.getTimerCount()]).toEqual([0, 0]);
 });
 
-test("a client whose connection was closed for slowness is restricted for a minute, and others are not", () => {
-  expect(new Debtor("192.0.2.1", 200).destroyed).toBe(true);
-  const accounts = ["192.0.2.1", "192.0.2.2"].map((address) => budget.open(new Debtor(address, 0) as never));
-  expect(accounts.map((account) => budget.restricts(account))).toEqual([true, false]);
-  vi.advanceTimersByTime(61_000);
-  expect(accounts.map((account) => budget.restricts(account))).toEqual([false, false]);
-});
-
 test("a few large downloads may pause for five minutes", () => {
   const all = [30, 20, 0.1].map((size) => new Debtor("192.0.2.1", size));
   vi.advanceTimersByTime(290_000);
@@ -92,29 +85,12 @@ test("a few large downloads may pause for five minutes", () => {
   expect(closed(all)).toEqual([30, 20]);
 });
 
-test("a client with many unread responses waits until it reads them, except for small responses", () => {
-  const [own, other] = [{ client: "192.0.2.1" }, { client: "192.0.2.2" }];
-  const { throttle } = budget;
-  const download = new Debtor(own.client, 50);
-  expect(throttle.delays(own)).toBe(false);
-  const rest = [2, 2, 2, 2].map((size) => new Debtor(own.client, size));
-  expect([throttle.delays(own), throttle.delays(other)]).toEqual([true, false]);
-  expect([true, false].map((isSmall) => throttle.delaysResponse(own, () => isSmall))).toEqual([false, true]);
-
-  const ran: string[] = [];
-  const canceled = (): void => void ran.push("canceled");
-  throttle.wait(own, canceled);
-  for (const name of ["first", "second"]) throttle.wait(own, () => ran.push(name));
-  throttle.cancel(own, canceled);
-  vi.advanceTimersByTime(500);
-  expect(ran).toEqual([]);
-  download.megabytes = 0;
-  vi.advanceTimersByTime(500);
-  expect([ran, closed(rest)]).toEqual([["first", "second"], []]);
-});
-
-test("while many addresses hold unread responses, only a client without any gets another", () => {
-  const debtors = Array.from({ length: 11 }, (_, at) => new Debtor(`192.0.2.${at}`, 2));
-  expect(debtors.every(({ remoteAddress }) => budget.throttle.delays({ client: remoteAddress }))).toBe(true);
-  expect(budget.throttle.delays({ client: "192.0.2.99" })).toBe(false);
+test("a download may pause for only ten seconds while another connection waits for room", () => {
+  const download = new Debtor("192.0.2.1", 45);
+  const onRoom = vi.fn<() => void>();
+  new Reservation(budget.open(new Debtor("192.0.2.2", 0) as never)).wait(20 * MB, 0, onRoom);
+  vi.advanceTimersByTime(9000);
+  expect(download.destroyed).toBe(false);
+  vi.advanceTimersByTime(2000);
+  expect([download.destroyed, onRoom.mock.calls.length]).toEqual([true, 1]);
 });

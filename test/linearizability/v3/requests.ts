@@ -1,5 +1,8 @@
 /** Converts model calls to v3 requests, and v3 responses to outcomes. Pure. */
+
 import { must } from "#lib/assert.ts";
+import { runToEnd } from "#lib/limits/steps.ts";
+import type { OpenRange } from "#node/state/mvcc/range.ts";
 import { decodeKeyValue } from "#wire/proto/gen/kv.ts";
 import {
   CompareTarget,
@@ -86,7 +89,9 @@ export function outcomeOf(kind: Message["kind"], response: object): Outcome {
   return { type: "done", revision, succeeded, results };
 }
 
-function foundOf({ kvs }: RangeResponse): Result {
+function foundOf({ kvs, rest }: RangeResponse & Pick<OpenRange, "rest">): Result {
+  // The simulation takes responses straight from the state machine.
+  if (rest !== undefined) runToEnd(rest);
   const found = kvs.map((each): readonly [string, Stored] => {
     const { key, value, modRevision } = "encoded" in each ? decodeKeyValue(each.encoded) : each;
     return [textOf(key), { value: textOf(value), modRevision }];

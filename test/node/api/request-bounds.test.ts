@@ -100,13 +100,13 @@ test("the operations of nested transactions are limited in total", async () => {
   expect(await refusalOf(ask(api, TXN, cube(26)))).toContain("too many operations");
 });
 
-test("a transaction stops reading after 64 MiB, and still applies its writes", async () => {
+test("a transaction that would read more than 64 MiB is refused before it writes", async () => {
   const { api } = openApi();
   await ask(api, PUT, newPutRequest({ key: bytes("a"), value: new Uint8Array(2 ** 20) }));
   const write = newRequestOp({ requestPut: newPutRequest({ key: bytes("b"), value: bytes("written") }) });
   for (const success of [times(70, READ), [nest(times(70, READ)), write]])
-    expect(await refusalOf(ask(api, TXN, newTxnRequest({ success })))).toContain("read more than 64 MiB");
-  expect(await valueOf(api, "b")).toBe("written");
+    expect(await refusalOf(ask(api, TXN, newTxnRequest({ success })))).toContain("needs more than 64 MiB");
+  expect(await valueOf(api, "b")).toBeUndefined();
   expect((await ask(api, TXN, newTxnRequest({ success: [READ] }))).responses).toHaveLength(1);
 });
 

@@ -120,7 +120,7 @@ test("read-only requests are skipped on a member where no client waits", () => {
     expect(member.apply(requestOf(kind, { name: "x", role: "x" }), {})).toEqual({ type: "skipped" });
   }
   expect(member.apply(requestOf("authStatus", {}), {})).toEqual({ type: "skipped" });
-  expect(member.apply(requestOf("authUserList", {}), {}).type).toBe("answered");
+  expect(member.apply(requestOf("authUserList", {}), {})).toEqual({ type: "skipped" });
 });
 
 test("membership commands are passed on, and unknown ones are reported", () => {

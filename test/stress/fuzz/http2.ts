@@ -132,12 +132,13 @@ export async function fuzzHttp2(seed: number): Promise<number> {
       }
       pipe.break();
       await pipe.settled();
-      const { sender, budget: received, reservedBytes } = pipe.connection;
+      const { sender, budget: received, compressingBytes } = pipe.connection;
       const left = {
         unsent: sender.queuedBytes,
         held: received.heldBytes,
-        reservedBytes,
+        compressingBytes,
         debt: budget.bytes,
+        reserved: budget.room.heldBytes,
         streams: open.streams,
         openResponses,
       };

@@ -5,6 +5,8 @@ import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { gzipSync } from "node:zlib";
 import { expect, test, vi } from "vitest";
+import { SlowClientBudget } from "#lib/limits/slow-client-budget.ts";
+import { silentLogger } from "#lib/log/logger.ts";
 import { http } from "#lib/node-http.ts";
 import { stopClock } from "#test/support/stop-clock.ts";
 import { ECHO, echoMethods } from "#test/wire/grpc/support/echo.ts";
@@ -210,7 +212,8 @@ async function servingLarge(): Promise<Serving & { readonly begun: () => number 
     ],
     [`${ECHO}/Echo`, unary(same, same, (bytes) => bytes)],
   ]);
-  return { ...(await serve({ methods })), begun: () => begun };
+  const budget = new SlowClientBudget({ softBytes: 96 * MEBIBYTE, hardBytes: 96 * MEBIBYTE }, silentLogger);
+  return { ...(await serve({ methods }, budget)), begun: () => begun };
 }
 
 test("few responses are built for a client whose window stays closed", async () => {

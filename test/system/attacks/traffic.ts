@@ -79,7 +79,9 @@ export function hold(
   const signal = untilStop();
   const open = (index: number): void => {
     if (signal.aborted) return;
-    const socket = connect({ host: HOST, port, localAddress: addressOf(index), signal }, () => use(socket, index));
+    const socket = connect({ host: HOST, port, localAddress: addressOf(index), signal }, () =>
+      use(socket, index),
+    );
     socket.on("error", () => undefined).on("close", () => setTimeout(open, RECONNECT_MS, index));
   };
   for (let index = 0; index < count; index++) open(index);

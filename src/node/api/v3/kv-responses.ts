@@ -4,23 +4,24 @@
  */
 import { StepMeter, type Steps } from "#lib/limits/steps.ts";
 import type { OpenRange } from "#node/state/mvcc/range.ts";
-import type { OpenDeletion } from "#node/state/mvcc/write.ts";
+import { RESPONSE_BYTES_MAX, RESPONSE_TOO_LARGE, type ResponseSize } from "#node/state/mvcc/range-size.ts";
+import type { OpenWrite } from "#node/state/mvcc/write.ts";
 import * as rpc from "#wire/proto/gen/rpc.ts";
 import { Pieces } from "#wire/proto/pieces.ts";
-import { Code, RpcError } from "#wire/proto/rpc-error.ts";
 
-const FIELD = { kvs: 2, prevKvs: 3, responses: 3, range: 1, deleteRange: 3, txn: 4 } as const;
+const FIELD = {
+  kvs: 2,
+  prevKv: 2,
+  prevKvs: 3,
+  responses: 3,
+  range: 1,
+  put: 2,
+  deleteRange: 3,
+  txn: 4,
+} as const;
 
-/**
- * Once the ranges of a transaction have returned this much or taken this many steps, a further range is an error.
- * Thousands of ranges could otherwise each read the whole keyspace. Writes still happen, as on every other member.
- */
-const READ_BYTES_MAX = 64 * 2 ** 20;
+/** After this many steps, a further range is an error. Thousands of ranges could otherwise each read the whole keyspace. */
 const READ_STEPS_MAX = 10_000;
-const READS_TOO_MUCH = new RpcError(
-  Code.resourceExhausted,
-  `etcdserver: the ranges of the txn read more than ${READ_BYTES_MAX / 2 ** 20} MiB; its writes were applied; send the ranges separately`,
-);
 
 export function* rangePieces(range: OpenRange, header = range.header): Steps<Pieces> {
   const pieces = new Pieces();
@@ -30,7 +31,17 @@ export function* rangePieces(range: OpenRange, header = range.header): Steps<Pie
   return pieces;
 }
 
-export function* deletionPieces(deletion: OpenDeletion, header = deletion.header): Steps<Pieces> {
+export function* putPieces(put: OpenWrite<rpc.PutResponse>, header = put.header): Steps<Pieces> {
+  const pieces = new Pieces();
+  pieces.raw(rpc.encodePutResponse({ ...put, header }));
+  if (put.previous !== undefined) yield* addValues(pieces, FIELD.prevKv, put.previous);
+  return pieces;
+}
+
+export function* deletionPieces(
+  deletion: OpenWrite<rpc.DeleteRangeResponse>,
+  header = deletion.header,
+): Steps<Pieces> {
   const pieces = new Pieces();
   pieces.raw(rpc.encodeDeleteRangeResponse({ ...deletion, header }));
   if (deletion.previous !== undefined) yield* addValues(pieces, FIELD.prevKvs, deletion.previous);
@@ -46,20 +57,22 @@ export function* txnPieces(
   const pieces = new Pieces();
   pieces.raw(rpc.encodeTxnResponse({ header, succeeded: txn.succeeded, responses: [] }));
   for (const op of txn.responses) {
-    const { responseRange, responseDeleteRange, responseTxn } = op;
+    const { responseRange, responsePut, responseDeleteRange, responseTxn } = op;
     const body = new Pieces();
     if (responseRange !== undefined) {
-      if (used.bytes > READ_BYTES_MAX || used.steps > READ_STEPS_MAX) throw READS_TOO_MUCH;
+      if (used.steps > READ_STEPS_MAX) throw RESPONSE_TOO_LARGE;
       const steps = rangePieces(responseRange as OpenRange);
       let step = steps.next();
       for (; step.done !== true; step = steps.next(), used.steps += 1) yield;
       body.field(FIELD.range, step.value);
-      used.bytes += body.length;
-    } else if (responseDeleteRange !== undefined)
+    } else if (responsePut !== undefined) body.field(FIELD.put, yield* putPieces(responsePut));
+    else if (responseDeleteRange !== undefined)
       body.field(FIELD.deleteRange, yield* deletionPieces(responseDeleteRange));
     else if (responseTxn !== undefined)
       body.field(FIELD.txn, yield* txnPieces(responseTxn, responseTxn.header, used));
     else body.raw(rpc.encodeResponseOp(op));
+    if (responseTxn === undefined) used.bytes += body.length;
+    if (used.bytes > RESPONSE_BYTES_MAX) throw RESPONSE_TOO_LARGE;
     pieces.field(FIELD.responses, body);
     if (used.meter.ends(OP_BYTES + body.length)) yield;
   }
@@ -73,17 +86,32 @@ const OP_BYTES = 4096;
 export function isShortTxn({ responses }: rpc.TxnResponse): boolean {
   return (
     responses.length <= 4 &&
-    responses.every(
-      ({ responseRange = {}, responseDeleteRange = {}, responseTxn }) =>
-        responseTxn === undefined && !("rest" in responseRange || "previous" in responseDeleteRange),
-    )
+    responses.every((op) => op.responseTxn === undefined && openRangeOf(op)?.rest === undefined)
   );
+}
+
+/** Adds the parts of a response that have not been read yet. */
+export function addUnread(size: ResponseSize, op: Partial<rpc.ResponseOp>): ResponseSize {
+  const source = openRangeOf(op)?.source;
+  if (source !== undefined) size.addRange(...source);
+  for (const nested of op.responseTxn?.responses ?? []) addUnread(size, nested);
+  return size;
+}
+
+function openRangeOf({
+  responseRange,
+  responsePut,
+  responseDeleteRange,
+}: Partial<rpc.ResponseOp>): OpenRange | undefined {
+  const write: OpenWrite<object> | undefined = responsePut ?? responseDeleteRange;
+  return write?.previous ?? (responseRange as OpenRange | undefined);
 }
 
 function* addValues(pieces: Pieces, field: number, { kvs, rest }: OpenRange): Steps<void> {
   for (;;) {
     const isDone = rest?.next().done ?? true;
     for (const kv of kvs.splice(0)) pieces.field(field, kv.encoded);
+    if (pieces.length > RESPONSE_BYTES_MAX) throw RESPONSE_TOO_LARGE;
     if (isDone) return;
     yield;
   }

@@ -1,9 +1,9 @@
 /** `etcdserverpb.KV`. Source: etcd `server/etcdserver/api/v3rpc/key.go`, `server/etcdserver/v3_server.go`. */
 
-import { SMALL_DEBT_BYTES } from "#lib/limits/slow-client-budget.ts";
 import type { Steps } from "#lib/limits/steps.ts";
 import type { Caller } from "#node/state/auth/caller.ts";
-import type { KeySpace } from "#node/state/mvcc/key-space.ts";
+import type { V3Command } from "#node/state/command.ts";
+import { RESPONSE_BYTES_MAX, RESPONSE_TOO_LARGE } from "#node/state/mvcc/range-size.ts";
 import {
   checkDeleteRequest,
   checkPutRequest,
@@ -11,21 +11,25 @@ import {
   checkTxn,
   isReadOnlyTxn,
 } from "#node/state/mvcc/txn-check.ts";
-import type { OpenDeletion } from "#node/state/mvcc/write.ts";
+import type { OpenWrite } from "#node/state/mvcc/write.ts";
 import { checkProposal } from "#node/state/permissions.ts";
 import type { Call } from "#wire/grpc/service.ts";
+import { whenRoom } from "#wire/grpc/when-room.ts";
 import { isAtLeast } from "#wire/proto/etcd-version.ts";
 import {
   type CompactionRequest,
   type CompactionResponse,
   type DeleteRangeRequest,
+  type DeleteRangeResponse,
   encodeDeleteRangeResponse,
+  encodePutResponse,
   encodeRangeResponse,
   encodeTxnResponse,
   type PutRequest,
   type PutResponse,
   type RangeRequest,
   type RequestOp,
+  type ResponseOp,
   type TxnRequest,
   type TxnResponse,
 } from "#wire/proto/gen/rpc.ts";
@@ -35,17 +39,12 @@ import type { Authenticator } from "./authenticator.ts";
 import { decodeBoundedTxn } from "./bounded-txn.ts";
 import { COMPARES_TOO_MANY_KEYS, comparesTooManyKeys } from "./compare-limit.ts";
 import type { V3Context } from "./context.ts";
-import { deletionPieces, isShortTxn, rangePieces, txnPieces } from "./kv-responses.ts";
+import { Hold, REPLACED } from "./hold.ts";
+import { addUnread, deletionPieces, isShortTxn, putPieces, rangePieces, txnPieces } from "./kv-responses.ts";
 import type { DatabasePort, V3NodePort } from "./node-port.ts";
 import type { Proposer } from "./proposer.ts";
 import type { RequestTimers } from "./request-timers.ts";
 import type { ResponseHeaders } from "./response-headers.ts";
-
-/** A read starts again after this error, because the new keyspace is more recent. */
-const REPLACED = new RpcError(
-  Code.aborted,
-  "etcdserver: a snapshot replaced the keyspace while the response was read; the request's writes were applied",
-);
 
 type Answer = Uint8Array | Promise<Uint8Array>;
 
@@ -83,17 +82,32 @@ export class Kv {
     );
   }
 
-  put(request: PutRequest, call: Call): Promise<PutResponse> {
+  /** The bytes to reserve before a request runs. A request that is too large is refused, which needs none. */
+  estimate(op: Partial<RequestOp>): number {
+    const bytes = this.#bytesOf(op);
+    return bytes > RESPONSE_BYTES_MAX ? 0 : bytes;
+  }
+
+  /** @returns the encoded response if it has a previous value. */
+  put(request: PutRequest, call: Call): Promise<PutResponse | Uint8Array> {
     checkPutRequest(request);
-    return this.#proposer.propose("put", request, call);
+    if (!request.prevKv) return this.#proposer.propose("put", request, call);
+    const respond = (done: OpenWrite<PutResponse>, hold: Hold): Answer => {
+      const header = this.#headers.filled(done.header);
+      if (done.previous === undefined) return encodePutResponse({ ...done, header });
+      return this.#whenRoom(call, hold, { responsePut: done }, putPieces(done, header));
+    };
+    return this.#write(() => this.#proposer.propose("put", request, call), respond);
   }
 
   deleteRange(request: DeleteRangeRequest, call: Call): Answer {
     checkDeleteRequest(request);
-    const respond = (done: OpenDeletion, kv: KeySpace): Answer => {
+    if (this.#bytesOf({ requestDeleteRange: request }) > RESPONSE_BYTES_MAX)
+      return this.#refuse(call, { kind: "deleteRange", request }, RESPONSE_TOO_LARGE);
+    const respond = (done: OpenWrite<DeleteRangeResponse>, hold: Hold): Answer => {
       const header = this.#headers.filled(done.header);
       if (done.previous === undefined) return encodeDeleteRangeResponse({ ...done, header });
-      return this.#inSlices(call, kv, deletionPieces(done, header));
+      return this.#whenRoom(call, hold, { responseDeleteRange: done }, deletionPieces(done, header));
     };
     return this.#write(() => this.#proposer.propose("deleteRange", request, call), respond);
   }
@@ -105,17 +119,14 @@ export class Kv {
   txn(request: TxnRequest, call: Call): Answer {
     checkTxn(request, this.#maxTxnOps, this.#isStrict);
     const isReadOnly = isReadOnlyTxn(request);
-    if (comparesTooManyKeys(this.#node.machine.kv, request, isReadOnly)) {
-      // Permissions are checked first, because the refusal reveals how many keys a range has.
-      return andThen(this.#authenticator.callerOf(call), (caller) => {
-        checkProposal(this.#node.machine, caller, { kind: "txn", request });
-        throw COMPARES_TOO_MANY_KEYS;
-      });
-    }
+    if (comparesTooManyKeys(this.#node.machine.kv, request, isReadOnly))
+      return this.#refuse(call, { kind: "txn", request }, COMPARES_TOO_MANY_KEYS);
+    if (this.#bytesOf({ requestTxn: request }) > RESPONSE_BYTES_MAX)
+      return this.#refuse(call, { kind: "txn", request }, RESPONSE_TOO_LARGE);
     if (!isReadOnly)
       return this.#write(
         () => this.#proposer.propose("txn", request, call),
-        (done, kv) => this.#txnAnswer(done, call, kv),
+        (done, hold) => this.#txnAnswer(done, call, hold),
       );
     const read = (): Answer => this.#readTxn(request, call);
     return this.#timers.request("readonlyTxn", () =>
@@ -130,11 +141,22 @@ export class Kv {
     return { header: header && { ...header, revision: 0 } };
   }
 
+  #bytesOf(op: Partial<RequestOp>): number {
+    return this.#node.machine.kv.responseSize().addOp(op).bytes;
+  }
+
+  /** Checks permissions first, because the refusal reveals how large a range is. */
+  async #refuse(call: Call, command: V3Command, error: RpcError): Promise<never> {
+    const caller = await this.#authenticator.callerOf(call);
+    checkProposal(this.#node.machine, caller, command);
+    throw error;
+  }
+
   /** Runs a read once its caller is known and the client has room for the response. */
-  #read<T>(call: Call, read: (caller: Caller) => T | Promise<T>, isSmall?: () => boolean): T | Promise<T> {
-    const { flow } = call;
+  #read(call: Call, op: Partial<RequestOp>, read: (caller: Caller) => Answer): Answer {
+    const size = (): number => Math.min(this.#bytesOf(op), RESPONSE_BYTES_MAX);
     return andThen(this.#authenticator.callerOf(call), (caller) =>
-      flow === undefined ? read(caller) : flow.whenRoom(() => read(caller), isSmall),
+      whenRoom(call, size, () => read(caller), 0),
     );
   }
 
@@ -145,25 +167,17 @@ export class Kv {
       const found = machine.kv.openRange(request);
       const header = this.#headers.filled(found.header);
       if (found.rest === undefined) return encodeRangeResponse({ ...found, header });
-      const answer = this.#inSlices(call, machine.kv, rangePieces(found, header));
+      const answer = this.#inSlices(call, new Hold(this.#node), rangePieces(found, header));
       return this.#checked(answer, caller, () => this.#readRange(request, call));
     };
-    return this.#read(call, read, () => this.#isSmall(request));
-  }
-
-  /** Whether the request is for a count, or for the current version of one key with a short value. */
-  #isSmall(request: RangeRequest): boolean {
-    if (request.countOnly) return true;
-    if (request.rangeEnd.length > 0 || request.revision > 0) return false;
-    const { kvs } = this.#node.machine.kv.range(request);
-    return kvs.every((kv) => ("encoded" in kv ? kv.encoded : kv.value).length < SMALL_DEBT_BYTES);
+    return this.#read(call, { requestRange: request }, read);
   }
 
   #readTxn(request: TxnRequest, call: Call): Answer {
-    return this.#read(call, (caller) => {
+    return this.#read(call, { requestTxn: request }, (caller) => {
       const { machine } = this.#node;
       if (machine.auth.isEnabled) checkProposal(machine, caller, { kind: "txn", request });
-      const answer = this.#inSlices(call, machine.kv, this.#txnSteps(machine.kv.readTxn(request)));
+      const answer = this.#inSlices(call, new Hold(this.#node), this.#txnSteps(machine.kv.readTxn(request)));
       return this.#checked(answer, caller, () => this.#readTxn(request, call));
     });
   }
@@ -174,43 +188,61 @@ export class Kv {
     return isShortTxn(done) ? encodeTxnResponse({ ...done, header }) : yield* txnPieces(done, header);
   }
 
-  #txnAnswer(done: TxnResponse, call: Call, kv: KeySpace): Answer {
+  #txnAnswer(done: TxnResponse, call: Call, hold: Hold): Answer {
     const header = this.#headers.filled(done.header);
     return isShortTxn(done)
       ? encodeTxnResponse({ ...done, header })
-      : this.#inSlices(call, kv, txnPieces(done, header));
+      : this.#whenRoom(call, hold, { responseTxn: done }, txnPieces(done, header));
   }
 
-  /** Proposes a write whose response is read afterwards. A compaction may be the very next entry, so it has to wait. */
-  async #write<R>(
-    propose: () => Promise<R>,
-    respond: (done: R, kv: KeySpace) => Answer,
-  ): Promise<Uint8Array> {
-    const { kv } = this.#node.machine;
-    const release = kv.hold();
+  /**
+   * Proposes a write whose response is read afterwards. A compaction may be the very next entry, so it has to wait.
+   * @throws RpcError unknown if the write was applied, because clients retry after a refusal.
+   */
+  async #write<R>(propose: () => Promise<R>, respond: (done: R, hold: Hold) => Answer): Promise<Uint8Array> {
+    const hold = new Hold(this.#node);
+    let done: R | undefined;
     try {
-      const answer = respond(await propose(), kv);
-      return answer instanceof Promise ? await answer : answer;
+      done = await propose();
+      const answer = respond(done, hold);
+      if (!(answer instanceof Promise)) return answer;
+      hold.limit();
+      return await answer;
+    } catch (error) {
+      if (done === undefined || !(error instanceof RpcError)) throw error;
+      throw new RpcError(
+        Code.unknown,
+        `etcdserver: the request was applied, but its response is lost (${error.message})`,
+      );
     } finally {
-      release();
+      hold.release();
     }
   }
 
-  /** Builds a response from `kv` in the caller's lane. */
-  #inSlices(call: Call, kv: KeySpace, steps: Steps<Uint8Array | Pieces>): Answer {
-    const node = this.#node;
-    const release = kv.hold();
+  /** Reads the rest of an applied write's response. The values may have grown since the first estimate. */
+  #whenRoom(call: Call, hold: Hold, op: Partial<ResponseOp>, steps: Steps<Pieces>): Answer {
+    const { bytes } = addUnread(hold.kv.responseSize(), op);
+    if (bytes > RESPONSE_BYTES_MAX) throw RESPONSE_TOO_LARGE;
+    return whenRoom(
+      call,
+      () => bytes,
+      () => this.#inSlices(call, hold, steps),
+    );
+  }
+
+  /** Builds a response in the caller's lane, and releases the hold. */
+  #inSlices(call: Call, hold: Hold, steps: Steps<Uint8Array | Pieces>): Answer {
     function* guarded(): Steps<Uint8Array> {
       try {
         for (;;) {
           if (call.isCanceled) throw call.signal.reason;
-          if (node.machine.kv !== kv) throw REPLACED;
+          hold.check();
           const step = steps.next();
           if (step.done === true) return yield* joined(step.value);
           yield;
         }
       } finally {
-        release();
+        hold.release();
       }
     }
     return call.lane.inSlices(guarded());

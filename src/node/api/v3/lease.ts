@@ -19,6 +19,9 @@ import { needsLeader } from "./call-checks.ts";
 import type { V3Context } from "./context.ts";
 import { KeepAliveStream } from "./keep-alive-stream.ts";
 
+/** The objects that hold one item of a list. */
+const ITEM_BYTES = 100;
+
 /** Except for keep-alives, response headers contain at most the revision. The method table fills in the rest. */
 export class Leases {
   readonly #context: V3Context;
@@ -57,6 +60,18 @@ export class Leases {
     const ids = this.#context.node.machine.lessor.list();
     for (const id of ids) this.#checkKeys(caller, id);
     return { header: undefined, leases: ids.map((id) => ({ id })) };
+  }
+
+  /** Estimates the memory for the keys of a lease. */
+  keyBytes(id: bigint): number {
+    let bytes = 0;
+    for (const key of this.#context.node.machine.lessor.keysOf(id) ?? []) bytes += ITEM_BYTES + key.length;
+    return bytes;
+  }
+
+  /** Estimates the memory for the list of all leases. */
+  listBytes(): number {
+    return this.#context.node.machine.lessor.size * ITEM_BYTES;
   }
 
   keepAlive(stream: ServerStream<LeaseKeepAliveRequest, LeaseKeepAliveResponse>): void {

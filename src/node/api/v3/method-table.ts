@@ -16,6 +16,13 @@ export type ServerMethod<Request, Response, Type extends RpcType = "unary"> = Pi
   "path" | "type" | "decodeRequest" | "encodeResponse"
 >;
 
+export interface UnaryOptions<Request> {
+  /** Selects the requests that a learner may serve. */
+  readonly isForLearners?: (request: Request) => boolean;
+  /** The bytes to reserve before the handler runs. The default is the size of the method's last response. */
+  readonly estimate?: (request: Request) => number;
+}
+
 export class MethodTable {
   readonly methods: Map<string, Method> = new Map();
   readonly #checks: CallChecks;
@@ -24,17 +31,16 @@ export class MethodTable {
     this.#checks = checks;
   }
 
-  /** @param isForLearners Selects the requests that a learner may serve. */
   unary<Request, Response>(
     { path, decodeRequest, encodeResponse }: ServerMethod<Request, Response>,
     handler: (request: Request, call: Call) => Response | Promise<Response>,
-    isForLearners?: (request: Request) => boolean,
+    { isForLearners, estimate }: UnaryOptions<Request> = {},
   ): void {
-    const method = unary(decodeRequest, encodeResponse, (request, call) => {
+    const checked = (request: Request, call: Call): Response | Promise<Response> => {
       this.#checks.enter(call, "unary", isForLearners?.(request) ?? false);
       return handler(request, call);
-    });
-    this.methods.set(path, method);
+    };
+    this.methods.set(path, unary(decodeRequest, encodeResponse, checked, estimate));
   }
 
   serverStream<Request, Response>(

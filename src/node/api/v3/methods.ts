@@ -59,16 +59,25 @@ export function addServices(table: MethodTable, services: V3Services): void {
   table.unary(
     { ...rpc.KV.Range, encodeResponse: alreadyEncoded },
     (request, call) => kv.range(request, call),
-    ({ serializable }) => serializable,
+    // A range reserves its memory after it has waited for the leader.
+    { isForLearners: ({ serializable }) => serializable, estimate: () => 0 },
   );
   table.unary(
     { ...rpc.KV.Txn, decodeRequest: (bytes) => kv.decodeTxn(bytes), encodeResponse: alreadyEncoded },
     (request, call) => kv.txn(request, call),
+    { estimate: (requestTxn) => kv.estimate({ requestTxn }) },
   );
+  const { encodeResponse: encodePlainPut } = withHeader(rpc.KV.Put);
+  const encodePut = (done: rpc.PutResponse | Uint8Array): Uint8Array =>
+    done instanceof Uint8Array ? done : encodePlainPut(done);
   table.serverStream(rpc.KV.RangeStream, (request, stream) => void services.ranges.serve(request, stream));
-  table.unary(withHeader(rpc.KV.Put), (request, call) => kv.put(request, call));
-  table.unary({ ...rpc.KV.DeleteRange, encodeResponse: alreadyEncoded }, (request, call) =>
-    kv.deleteRange(request, call),
+  table.unary({ ...rpc.KV.Put, encodeResponse: encodePut }, (request, call) => kv.put(request, call), {
+    estimate: (requestPut) => (requestPut.prevKv || requestPut.ignoreValue ? kv.estimate({ requestPut }) : 0),
+  });
+  table.unary(
+    { ...rpc.KV.DeleteRange, encodeResponse: alreadyEncoded },
+    (request, call) => kv.deleteRange(request, call),
+    { estimate: (requestDeleteRange) => kv.estimate({ requestDeleteRange }) },
   );
   table.unary(withHeader(rpc.KV.Compact), (request, call) => kv.compact(request, call));
 
@@ -76,8 +85,12 @@ export function addServices(table: MethodTable, services: V3Services): void {
 
   table.unary(withHeader(rpc.Lease.LeaseGrant), (request, call) => leases.grant(request, call));
   table.unary(withHeader(rpc.Lease.LeaseRevoke), (request, call) => leases.revoke(request, call));
-  table.unary(withHeader(rpc.Lease.LeaseTimeToLive), (request, call) => leases.timeToLive(request, call));
-  table.unary(withHeader(rpc.Lease.LeaseLeases), (_request, call) => leases.list(call));
+  table.unary(withHeader(rpc.Lease.LeaseTimeToLive), (request, call) => leases.timeToLive(request, call), {
+    estimate: ({ id, keys }) => (keys ? leases.keyBytes(id) : 0),
+  });
+  table.unary(withHeader(rpc.Lease.LeaseLeases), (_request, call) => leases.list(call), {
+    estimate: () => leases.listBytes(),
+  });
   table.bidiStream(rpc.Lease.LeaseKeepAlive, (stream) => leases.keepAlive(stream));
 
   table.unary(withHeader(rpc.Auth.Authenticate), (request) => auth.authenticate(request));
@@ -105,11 +118,9 @@ export function addServices(table: MethodTable, services: V3Services): void {
   table.unary(rpc.Cluster.MemberPromote, (request, call) => cluster.promote(request, call));
 
   table.unary(rpc.Maintenance.Alarm, (request, call) => maintenance.alarm(request, call));
-  table.unary(
-    rpc.Maintenance.Status,
-    (_request, call) => maintenance.status(call),
-    () => true,
-  );
+  table.unary(rpc.Maintenance.Status, (_request, call) => maintenance.status(call), {
+    isForLearners: () => true,
+  });
   table.unary(rpc.Maintenance.Defragment, (_request, call) => maintenance.defragment(call));
   table.unary(rpc.Maintenance.Hash, (_request, call) => maintenance.hash(call));
   table.unary(rpc.Maintenance.HashKV, (request, call) => maintenance.hashKv(request, call));

@@ -5,7 +5,7 @@
 
 import { deferred } from "#lib/deferred.ts";
 import { isFiltered } from "#node/state/mvcc/range.ts";
-import { RangeCursor } from "#node/state/mvcc/range-cursor.ts";
+import { PART_BYTES, RangeCursor } from "#node/state/mvcc/range-cursor.ts";
 import { checkRangeRequest } from "#node/state/mvcc/txn-check.ts";
 import { checkProposal } from "#node/state/permissions.ts";
 import type { ServerStream } from "#wire/grpc/service.ts";
@@ -54,7 +54,7 @@ export class RangeStreams {
     const cursor = new RangeCursor(request);
     /** Checks for room and writes in one step, so that many streams cannot all claim the same room. */
     const sendPart = (): Promise<unknown> | undefined => {
-      if (writer.isClosed || stream.call.flow?.checkRoom() === false) return writer.drained();
+      if (writer.isClosed || !stream.checkRoom(PART_BYTES)) return writer.drained();
       // Permissions may change while the client reads.
       checkProposal(node.machine, caller, { kind: "range", request });
       const part = node.machine.kv.nextPart(cursor);

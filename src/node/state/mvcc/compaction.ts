@@ -86,6 +86,7 @@ export class Compaction {
     const some: RevisionId[] = [];
     for (let list = this.#dropped.at(-1); list !== undefined; list = this.#dropped.at(-1)) {
       while (list.length > 0 && some.length < deletesMax) {
+        list.pop();
         const sub = subOf(list.pop() ?? 0);
         some.push({ main: list.pop() ?? 0, sub });
       }

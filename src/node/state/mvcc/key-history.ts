@@ -29,14 +29,14 @@ export interface View {
 
 export const ALL_CHANGES = 2 ** 30 - 1;
 
-/** A flat list of pairs: main, packedSub. */
+/** A flat list of triples: main, packedSub, bytes. */
 export type DroppedRevisions = number[];
 
 /** The chunk of a history that is not in an index yet. */
 const NO_CHUNK: Chunk = { items: [], live: 0, isCompactable: false, changedAt: 0, countedAt: 0, counted: 0 };
 
 /** Shorter lists grow by copying, because `push` reserves spare capacity that most keys never use. */
-const COPIED_MAX = 8;
+const COPIED_MAX = 12;
 
 /**
  * There may be millions of instances, so the newest revision is stored inline.
@@ -50,18 +50,21 @@ export class KeyHistory {
   main: number;
   /** The newest revision's `sub * 2`, plus 1 if it is a tombstone. */
   packedSub: number;
+  /** The size of the newest revision's encoded KeyValue. */
+  bytes: number;
   /** The create revision, or 0 if the key is deleted. */
   created: number;
   /** The number of puts since the key was created, or 0 if it is deleted. */
   version: number;
   chunk = NO_CHUNK;
-  /** Pairs of main and packedSub for the earlier revisions, oldest first. */
+  /** Triples of main, packedSub and bytes for the earlier revisions, oldest first. */
   #older: number[] | undefined;
 
-  constructor(key: string, main: number, packedSub: number, created: number, version: number) {
+  constructor(key: string, main: number, packedSub: number, created: number, version: number, bytes: number) {
     this.key = key;
     this.main = main;
     this.packedSub = packedSub;
+    this.bytes = bytes;
     this.created = created;
     this.version = version;
     this.#older = undefined;
@@ -77,7 +80,7 @@ export class KeyHistory {
   }
 
   get olderCount(): number {
-    return this.#older === undefined ? 0 : this.#older.length / 2;
+    return this.#older === undefined ? 0 : this.#older.length / 3;
   }
 
   /** Whether a compaction at any revision could remove something. */
@@ -85,24 +88,25 @@ export class KeyHistory {
     return this.#older !== undefined || !this.isLive;
   }
 
-  put(main: number, sub: number): void {
+  put(main: number, sub: number, bytes: number): void {
     const isNew = !this.isLive;
-    this.add(main, sub * 2, isNew ? main : this.created, isNew ? 1 : this.version + 1);
+    this.add(main, sub * 2, isNew ? main : this.created, isNew ? 1 : this.version + 1, bytes);
   }
 
   tombstone(main: number, sub: number): void {
     assert(this.isLive, () => `cannot delete a missing key at revision ${main}`);
-    this.add(main, sub * 2 + 1, 0, 0);
+    this.add(main, sub * 2 + 1, 0, 0, 0);
   }
 
-  add(main: number, packedSub: number, created: number, version: number): void {
+  add(main: number, packedSub: number, created: number, version: number, bytes: number): void {
     assert(
       main > this.main || (main === this.main && packedSub > this.packedSub),
       () => `revision ${main} (${packedSub}) of a key comes after ${this.main} (${this.packedSub})`,
     );
-    this.#older = appended(this.#older, this.main, this.packedSub);
+    this.#older = appended(this.#older, this.main, this.packedSub, this.bytes);
     this.main = main;
     this.packedSub = packedSub;
+    this.bytes = bytes;
     this.created = created;
     this.version = version;
   }
@@ -116,7 +120,11 @@ export class KeyHistory {
   }
 
   mainAt(position: number): number {
-    return position === this.olderCount ? this.main : (this.#older?.[position * 2] ?? 0);
+    return position === this.olderCount ? this.main : (this.#older?.[position * 3] ?? 0);
+  }
+
+  bytesAt(position: number): number {
+    return position === this.olderCount ? this.bytes : (this.#older?.[position * 3 + 2] ?? 0);
   }
 
   subAt(position: number): number {
@@ -138,13 +146,13 @@ export class KeyHistory {
     const list = this.#older ?? [];
     this.#older = undefined;
     dropped.push(list);
-    if (first * 2 > list.length) {
-      list.push(this.main, this.packedSub);
+    if (first * 3 > list.length) {
+      list.push(this.main, this.packedSub, this.bytes);
       return true;
     }
-    if (first * 2 < list.length) {
-      this.#older = list.slice(first * 2);
-      list.length = first * 2;
+    if (first * 3 < list.length) {
+      this.#older = list.slice(first * 3);
+      list.length = first * 3;
     }
     return false;
   }
@@ -155,26 +163,26 @@ export class KeyHistory {
     const older = this.#older;
     if (older === undefined) return -1;
     let low = 0;
-    let high = older.length / 2;
+    let high = older.length / 3;
     while (low < high) {
       const middle = (low + high) >>> 1;
-      if ((older[middle * 2] ?? 0) <= revision) low = middle + 1;
+      if ((older[middle * 3] ?? 0) <= revision) low = middle + 1;
       else high = middle;
     }
     return low - 1;
   }
 
   #packedSubAt(position: number): number {
-    return position === this.olderCount ? this.packedSub : (this.#older?.[position * 2 + 1] ?? 0);
+    return position === this.olderCount ? this.packedSub : (this.#older?.[position * 3 + 1] ?? 0);
   }
 }
 
 export const subOf = (packedSub: number): number =>
   (packedSub & 1) === 1 ? (packedSub - 1) / 2 : packedSub / 2;
 
-function appended(list: number[] | undefined, main: number, packedSub: number): number[] {
-  if (list === undefined) return [main, packedSub];
-  if (list.length < COPIED_MAX) return [...list, main, packedSub];
-  list.push(main, packedSub);
+function appended(list: number[] | undefined, main: number, packedSub: number, bytes: number): number[] {
+  if (list === undefined) return [main, packedSub, bytes];
+  if (list.length < COPIED_MAX) return [...list, main, packedSub, bytes];
+  list.push(main, packedSub, bytes);
   return list;
 }

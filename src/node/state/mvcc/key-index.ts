@@ -42,14 +42,14 @@ export class KeyIndex {
   }
 
   /** Records the first put of a key without a history. */
-  add(key: string, main: number, sub: number): void {
+  add(key: string, main: number, sub: number, bytes = 0): void {
     this.#seek(key);
-    this.#insert(new KeyHistory(key, main, sub * 2, main, 1));
+    this.#insert(new KeyHistory(key, main, sub * 2, main, 1, bytes));
   }
 
-  put(history: KeyHistory, main: number, sub: number): void {
+  put(history: KeyHistory, main: number, sub: number, bytes = 0): void {
     if (!history.isLive) this.#countLive(history, 1, main);
-    history.put(main, sub);
+    history.put(main, sub, bytes);
     history.chunk.isCompactable = true;
   }
 
@@ -68,15 +68,16 @@ export class KeyIndex {
     isTombstone: boolean,
     created: number,
     version: number,
+    bytes: number,
   ): void {
     const packedSub = sub * 2 + (isTombstone ? 1 : 0);
     const found = this.get(key);
     if (found === undefined) {
-      this.#insert(new KeyHistory(key, main, packedSub, created, version));
+      this.#insert(new KeyHistory(key, main, packedSub, created, version, bytes));
       return;
     }
     if (found.isLive === isTombstone) this.#countLive(found, isTombstone ? -1 : 1, main);
-    found.add(main, packedSub, created, version);
+    found.add(main, packedSub, created, version, bytes);
     found.chunk.isCompactable = true;
   }
 

@@ -11,6 +11,7 @@ import { decodeKeyValue } from "#wire/proto/gen/kv.ts";
 import {
   type CompactionResponse,
   type DeleteRangeRequest,
+  type DeleteRangeResponse,
   newResponseHeader,
   type PutRequest,
   type PutResponse,
@@ -26,8 +27,9 @@ import { type KeyChange, type KeyLeases, KeyStore, type OpCounts } from "./key-s
 import { indexedFields } from "./key-value.ts";
 import { type OpenRange, openRange } from "./range.ts";
 import type { RangeCursor } from "./range-cursor.ts";
+import { ResponseSize } from "./range-size.ts";
 import { applyTxn, checkTxnNow, readTxn, type TxnOutcome } from "./txn.ts";
-import { checkIgnored, checkLease, deleteRange, type OpenDeletion, put } from "./write.ts";
+import { checkIgnored, checkLease, deleteRange, entryMeter, type OpenWrite, put } from "./write.ts";
 
 /** A slice of this many revisions takes a few milliseconds. */
 const SLICE_REVISIONS = 2000;
@@ -101,6 +103,11 @@ export class KeySpace {
     return found;
   }
 
+  /** Starts an estimate of a response's memory. */
+  responseSize(): ResponseSize {
+    return new ResponseSize(this.#store);
+  }
+
   /** Keeps later compactions from removing anything, for the rest of open ranges. @returns a function that ends this. */
   hold(): () => void {
     const { compactRevision } = this;
@@ -115,16 +122,16 @@ export class KeySpace {
   }
 
   /** @throws RpcError leaseNotFound, keyNotFound: nothing has changed. */
-  put(request: PutRequest): PutResponse {
+  put(request: PutRequest, isServing = true): OpenWrite<PutResponse> {
     checkLease(this.#store, request);
     checkIgnored(this.#store, request);
-    const response = put(this.#store, request);
+    const response = put(this.#store, request, isServing && request.prevKv ? entryMeter() : undefined);
     this.#store.endEntry();
     return response;
   }
 
-  deleteRange(request: DeleteRangeRequest): OpenDeletion {
-    const response = deleteRange(this.#store, request, new StepMeter());
+  deleteRange(request: DeleteRangeRequest, isServing = true): OpenWrite<DeleteRangeResponse> {
+    const response = deleteRange(this.#store, request, isServing ? entryMeter() : undefined);
     this.#store.endEntry();
     return response;
   }
@@ -139,7 +146,7 @@ export class KeySpace {
   }
 
   /**
-   * The response holds `OpenRange`s and `OpenDeletion`s, so that an entry reads for one step at most.
+   * The response holds `OpenRange`s and `OpenWrite`s, so that an entry reads very little.
    * @param isServing Whether a client of this member is waiting. On other members etcd skips the top-level ranges, so
    *   they cannot fail there. If one fails here, the writes still happen and the outcome is an error.
    * @throws RpcError leaseNotFound, keyNotFound, invalidSortOption, futureRevision, compacted: nothing has changed.
@@ -216,7 +223,7 @@ function* restore(store: KeyStore): Generator<void, void, void> {
   let read = 0;
   for (const { main, sub, isTombstone, value } of backend.revisions(1)) {
     const { key, createRevision, version, lease } = indexedFields(value);
-    index.restore(key, main, sub, isTombstone, createRevision, version);
+    index.restore(key, main, sub, isTombstone, createRevision, version, value.length);
     if (lease !== 0n && !isTombstone) leaseOf.set(key, lease);
     else if (leaseOf.size > 0) leaseOf.delete(key);
     store.revision = Math.max(store.revision, main);

@@ -173,8 +173,8 @@ export class KeyStore {
       lease,
     });
     this.backend.putRevision(main, sub, false, stored);
-    if (before === undefined) this.index.add(key, main, sub);
-    else this.index.put(before, main, sub);
+    if (before === undefined) this.index.add(key, main, sub, stored.length);
+    else this.index.put(before, main, sub, stored.length);
     this.#changes += 1;
     if (lease !== 0n) this.leases.attach(lease, key);
     else if (wasLive) this.leases.detach(key);

@@ -12,7 +12,7 @@ import { responseKv } from "./range.ts";
 const FIRST_VALUES = 10;
 /** A part ends at any of these limits: keys visited, bytes read and values read. */
 const PART_KEYS = 10_000;
-const PART_BYTES = 1024 * 1024;
+export const PART_BYTES: number = 1024 * 1024;
 const PART_VALUES = 1000;
 
 export class RangeCursor {

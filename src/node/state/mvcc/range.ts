@@ -19,6 +19,7 @@ import type { Encoded } from "#wire/proto/wire.ts";
 import { ALL_CHANGES, type KeyHistory, type View } from "./key-history.ts";
 import type { KeyStore } from "./key-store.ts";
 import { withoutValue } from "./key-value.ts";
+import { RESPONSE_BYTES_MAX, RESPONSE_TOO_LARGE } from "./range-size.ts";
 
 /** The cost of reading a value from the backend, apart from its bytes, for a `StepMeter`. */
 const READ_BYTES = 2048;
@@ -33,6 +34,8 @@ export interface OpenRange extends RangeResponse {
    * writes do not change the result, but the caller must hold off compaction (`KeySpace.hold`).
    */
   rest?: Steps<void>;
+  /** Set with `rest`, for estimating the memory that it needs. */
+  source?: readonly [RangeRequest, View];
 }
 
 /** @throws RpcError invalidSortOption for an unknown target, which would crash etcd. */
@@ -61,18 +64,20 @@ export function openRange(
     const history = store.index.get(range.start);
     const at = history?.liveAt(view.revision, view.changes) ?? -1;
     if (history === undefined || at === -1) return found;
-    found.count = 1;
-    if (request.countOnly) return found;
-    const stored = store.stored(history.mainAt(at), history.subAt(at));
-    meter.add(READ_BYTES + stored.length);
-    found.kvs.push(responseKv(stored, request));
-    return found;
+    if (!request.countOnly) meter.add(READ_BYTES + history.bytesAt(at));
+    if (!meter.isFull) {
+      found.count = 1;
+      if (!request.countOnly)
+        found.kvs.push(responseKv(store.stored(history.mainAt(at), history.subAt(at)), request));
+      return found;
+    }
   }
   const rest = readRange(store, request, range, view, meter, found);
   if (!meter.isFull && rest.next().done === true) return found;
   // The step is over, also for the further ranges of a transaction.
   meter.add(STEP_BYTES);
   found.rest = rest;
+  found.source = [request, view];
   return found;
 }
 
@@ -93,9 +98,11 @@ function* readRange(
   // One key beyond the limit determines `more`. Without an explicit order, etcd sorts only these keys.
   const isLimited = sortOrder === SortOrder.none || (sortOrder === SortOrder.ascend && !isSorted);
   const wanted = limit > 0 && isLimited && !hasFilters ? limit + 1 : Number.POSITIVE_INFINITY;
-  /** Parallel lists: the revision of each key, and the value to sort it by. */
+  /** Parallel lists: the revision and size of each key, and the value to sort it by. */
   const mains: number[] = [];
   const subs: number[] = [];
+  const sizes: number[] = [];
+  let rankedBytes = 0;
   const ranks: (number | Uint8Array)[] = [];
   const needsCreated = request.minCreateRevision !== 0 || request.maxCreateRevision !== 0;
   const isRanked = isSorted && sortTarget !== SortTarget.key;
@@ -109,6 +116,9 @@ function* readRange(
       if (hasFilters && !passes(main, kv?.createRevision ?? 0, request)) return true;
       mains.push(main);
       subs.push(history.subAt(at));
+      sizes.push(history.bytesAt(at));
+      if (needsValue) rankedBytes += history.bytesAt(at);
+      if (rankedBytes > RESPONSE_BYTES_MAX) throw RESPONSE_TOO_LARGE;
       if (isRanked) ranks.push(kv === undefined ? main : kv[RANKS[sortTarget] ?? "value"]);
       return found.count < wanted;
     });
@@ -117,9 +127,9 @@ function* readRange(
   found.more = limit > 0 && mains.length > limit;
   for (let place = 0; place < (found.more ? limit : mains.length); place += 1) {
     const at = order?.[place] ?? (isDescending ? mains.length - 1 - place : place);
-    const stored = store.stored(mains[at] ?? 0, subs[at] ?? 0);
-    found.kvs.push(responseKv(stored, request));
-    if (meter.ends(READ_BYTES + stored.length)) yield;
+    // A value is read in the step after the one that it fills, so an unfinished range holds no long value.
+    if (meter.ends(READ_BYTES + (sizes[at] ?? 0))) yield;
+    found.kvs.push(responseKv(store.stored(mains[at] ?? 0, subs[at] ?? 0), request));
   }
 }
 

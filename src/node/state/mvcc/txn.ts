@@ -17,7 +17,7 @@ import { compareHolds } from "./compare.ts";
 import type { View } from "./key-history.ts";
 import type { KeyStore } from "./key-store.ts";
 import { checkSort, openRange } from "./range.ts";
-import { checkIgnored, checkLease, deleteRange, put } from "./write.ts";
+import { checkIgnored, checkLease, deleteRange, entryMeter, put } from "./write.ts";
 
 /** The branch that a transaction takes. */
 interface Path {
@@ -67,7 +67,7 @@ export function* readTxn(store: KeyStore, request: TxnRequest): Steps<TxnRespons
 function applyPath(store: KeyStore, path: Path, isAnswered: boolean, view?: View): readonly ResponseOp[] {
   const { counts } = store;
   const before = counts.ranges + counts.puts + counts.deletes;
-  const responses = applyOps(store, path, isAnswered, new StepMeter(), view);
+  const responses = applyOps(store, path, isAnswered ? entryMeter() : undefined, view);
   if (counts.ranges + counts.puts + counts.deletes > before + 1) counts.txns += 1;
   return responses;
 }
@@ -118,27 +118,26 @@ function firstRangeError(store: KeyStore, ops: readonly RequestOp[]): RpcError |
   return undefined;
 }
 
-/** @param areRangesRead False skips this level's ranges, because no client sees the response. */
+/** @param meter Undefined skips all reads, because no client sees the response. */
 function applyOps(
   store: KeyStore,
   { ops, nested }: Path,
-  areRangesRead: boolean,
-  meter: StepMeter,
+  meter: StepMeter | undefined,
   view: View | undefined,
 ): readonly ResponseOp[] {
   const paths = nested.values();
   return ops.map((op) => {
     if (op.requestRange !== undefined) {
-      if (!areRangesRead) return newResponseOp();
+      if (meter === undefined) return newResponseOp();
       store.counts.ranges += 1;
       return newResponseOp({ responseRange: openRange(store, op.requestRange, meter, view) });
     }
-    if (op.requestPut !== undefined) return newResponseOp({ responsePut: put(store, op.requestPut) });
+    if (op.requestPut !== undefined) return newResponseOp({ responsePut: put(store, op.requestPut, meter) });
     if (op.requestDeleteRange !== undefined)
       return newResponseOp({ responseDeleteRange: deleteRange(store, op.requestDeleteRange, meter) });
     const path = op.requestTxn === undefined ? undefined : paths.next().value;
     if (path === undefined) return newResponseOp();
-    const responses = applyOps(store, path, true, meter, view);
+    const responses = applyOps(store, path, meter, view);
     return newResponseOp({
       responseTxn: { header: newResponseHeader(), succeeded: path.succeeded, responses },
     });

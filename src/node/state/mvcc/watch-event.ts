@@ -40,16 +40,19 @@ export class WatchBatch {
   readonly revision: number;
   /** At least one event, in order. All events of a revision are in the same batch. */
   readonly events: readonly WatchEvent[];
+  /** The length of `fields`. */
+  readonly bytes: number;
   #fields: Uint8Array | undefined;
 
   constructor(revision: number, events: readonly WatchEvent[]) {
     this.revision = revision;
     this.events = events;
+    this.bytes = events.reduce((length, { field }) => length + field.length, 0);
   }
 
   /** All events, as the fields of a WatchResponse. */
   get fields(): Uint8Array {
-    this.#fields ??= joined(this.events);
+    this.#fields ??= joined(this);
     return this.#fields;
   }
 
@@ -89,10 +92,10 @@ export function batchesOf(revision: number, events: readonly WatchEvent[]): read
   return batches;
 }
 
-function joined(events: readonly WatchEvent[]): Uint8Array {
+function joined({ events, bytes }: WatchBatch): Uint8Array {
   const [first] = events;
   if (first !== undefined && events.length === 1) return first.field;
-  const fields = new Uint8Array(events.reduce((length, { field }) => length + field.length, 0));
+  const fields = new Uint8Array(bytes);
   let at = 0;
   for (const { field } of events) {
     fields.set(field, at);

@@ -27,6 +27,8 @@ const SLICE_WATCHES = 512;
 export interface WatchReceiver {
   /** Whether it can take a batch now. If not, its watches pause until `WatchHub.resume`. */
   readonly isReady: boolean;
+  /** Like `isReady`, for a batch of this size. */
+  hasRoomFor?(bytes: number): boolean;
   events(watch: Watch, batch: WatchBatch): void;
   /** The watch has ended because it needs compacted revisions. It does not need to be cancelled. */
   compacted(watch: Watch, compactRevision: number): void;
@@ -212,7 +214,7 @@ export class WatchHub {
     // The watch may have been created after some of these events, or may start at a future revision.
     const unseen = batch.from(watch.next);
     if (unseen === undefined) return;
-    if (watch.receiver.isReady) {
+    if (takes(watch.receiver, unseen)) {
       watch.receiver.events(watch, unseen);
       return;
     }
@@ -257,7 +259,10 @@ export class WatchHub {
       groups.forEachContaining(change.key, ({ kind, events }) => {
         if (!passesFilters(kind, change)) return;
         if (kind.prevKv) {
-          withPrevious ??= watchEvent(change, this.#previousOf(change));
+          if (withPrevious === undefined) {
+            withPrevious = watchEvent(change, this.#previousOf(change));
+            bytes += withPrevious.field.length - change.stored.length;
+          }
           events.push(withPrevious);
         } else {
           plain ??= watchEvent(change, undefined);
@@ -277,7 +282,7 @@ export class WatchHub {
       if (!this.#unsynced.has(watch) || watch.next > read) continue;
       this.#unsynced.delete(watch);
       const unseen = batch?.from(watch.next);
-      if (unseen !== undefined && !watch.receiver.isReady) {
+      if (unseen !== undefined && !takes(watch.receiver, unseen)) {
         this.#block(watch);
         continue;
       }
@@ -330,3 +335,6 @@ export class WatchHub {
     if (blocked.size === 0) this.#blocked.delete(watch.receiver);
   }
 }
+
+const takes = (receiver: WatchReceiver, batch: WatchBatch): boolean =>
+  receiver.isReady && receiver.hasRoomFor?.(batch.bytes) !== false;

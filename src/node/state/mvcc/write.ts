@@ -4,7 +4,7 @@
  */
 
 import { latin1Of } from "#lib/bytes/latin1.ts";
-import type { StepMeter } from "#lib/limits/steps.ts";
+import { STEP_BYTES, StepMeter } from "#lib/limits/steps.ts";
 import {
   type DeleteRangeRequest,
   type DeleteRangeResponse,
@@ -30,36 +30,62 @@ export function checkIgnored(store: KeyStore, request: PutRequest): void {
   if (store.index.get(latin1Of(request.key))?.isLive !== true) throw RPC_ERRORS.keyNotFound;
 }
 
-/** The request must have passed `checkLease` and `checkIgnored`. */
-export function put(store: KeyStore, request: PutRequest): PutResponse {
+/** The response to a put or a deletion, which may be incomplete. */
+export type OpenWrite<Response> = Response & {
+  /** Replaces the previous values if they take more than the current step to read. */
+  readonly previous?: OpenRange;
+};
+
+/**
+ * Thousands of entries may be applied before their responses are charged, so each reads only this much. The rest is read
+ * when the client has room for it.
+ */
+const ENTRY_READ_BYTES = 16_384;
+
+export function entryMeter(): StepMeter {
+  const meter = new StepMeter();
+  meter.add(STEP_BYTES - ENTRY_READ_BYTES);
+  return meter;
+}
+
+/** The request must have passed `checkLease` and `checkIgnored`. @param meter Undefined if no client waits. */
+export function put(
+  store: KeyStore,
+  request: PutRequest,
+  meter: StepMeter | undefined,
+): OpenWrite<PutResponse> {
   const key = latin1Of(request.key);
   let { value, lease } = request;
-  let prevKv: PutResponse["prevKv"];
-  if (request.prevKv || request.ignoreValue || request.ignoreLease) {
+  const previous =
+    request.prevKv && meter !== undefined
+      ? openRange(store, newRangeRequest({ key: request.key }), meter)
+      : undefined;
+  if (request.ignoreValue || request.ignoreLease) {
     const before = store.index.get(key);
-    const exists = before?.isLive === true;
-    if (exists && request.prevKv) prevKv = { encoded: store.stored(before.main, before.sub) };
     // If the key is missing, the same transaction has deleted it. etcd crashes permanently in this case.
-    const kept = exists && (request.ignoreValue || request.ignoreLease) ? store.current(before) : undefined;
+    const kept = before?.isLive === true ? store.current(before) : undefined;
     if (request.ignoreValue) value = kept?.value ?? EMPTY_BYTES;
     if (request.ignoreLease) lease = kept?.lease ?? 0n;
   }
   store.put(key, request.key, value, lease);
   store.counts.puts += 1;
   store.counts.putBytes += key.length + value.length;
-  return { header: newResponseHeader({ revision: store.visible }), prevKv };
+  const header = newResponseHeader({ revision: store.visible });
+  return previous?.rest === undefined
+    ? { header, prevKv: previous?.kvs[0] }
+    : { header, prevKv: undefined, previous };
 }
 
-/** The response to a deletion, which may be incomplete. */
-export interface OpenDeletion extends DeleteRangeResponse {
-  /** Replaces `prevKvs` if they take more than the current step to read. */
-  readonly previous?: OpenRange;
-}
-
-export function deleteRange(store: KeyStore, request: DeleteRangeRequest, meter: StepMeter): OpenDeletion {
+/** @param meter Undefined if no client waits. */
+export function deleteRange(
+  store: KeyStore,
+  request: DeleteRangeRequest,
+  meter: StepMeter | undefined,
+): OpenWrite<DeleteRangeResponse> {
   const { key, rangeEnd, prevKv } = request;
   store.counts.deletes += 1;
-  const previous = prevKv ? openRange(store, newRangeRequest({ key, rangeEnd }), meter) : undefined;
+  const previous =
+    prevKv && meter !== undefined ? openRange(store, newRangeRequest({ key, rangeEnd }), meter) : undefined;
   const found = store.live(keyRangeOf(key, rangeEnd));
   for (const history of found) store.delete(history);
   const header = newResponseHeader({ revision: store.visible });

@@ -25,10 +25,6 @@ const SETTINGS_MS = 10_000;
 /** After the final GOAWAY, the client has this long to close the connection. */
 const LINGER_MS = 1000;
 
-/** While more response bytes than this wait, the connection produces no further responses. */
-const UNSENT_BYTES_MAX = 16 * 1024 * 1024;
-/** The same limit while the slow-client budget restricts it. Clients that keep up with their responses stay below it. */
-const UNSENT_BYTES_FAIR = 65_536;
 /** Headers up to this size are part of a stream's fixed cost. */
 const ORDINARY_HEAD_BYTES = 2048;
 /** A connection whose input has taken this long is not read again before the next turn of the event loop. */
@@ -70,16 +66,14 @@ export class Http2Connection implements FrameContext, StreamHost {
   readonly client: ClientIdentity;
   readonly headerListBytesMax: number;
   readonly account: Account | undefined;
-  /** The size of responses that have been built but have not reached the sender yet. */
-  reservedBytes = 0;
+  /** The size of the messages that are being compressed. */
+  compressingBytes = 0;
   now: number;
   readonly #meter: Meter | undefined;
   readonly #host: ConnectionHost;
   readonly #handler: FrameHandler;
   readonly #reader: FrameReader;
   readonly #startedAt: number;
-  /** Work that waits until the connection is no longer overfull. */
-  readonly #parked = new Map<Stream, () => void>();
   #isFlushScheduled = false;
   #isPaused = false;
   #isYielding = false;
@@ -105,7 +99,13 @@ export class Http2Connection implements FrameContext, StreamHost {
     this.budget = new ReceiveBudget();
     this.account = accountOf(socket);
     this.#meter = this.account?.meter(
-      () => this.#unsentBytes + socket.writableLength + this.budget.heldBytes + this.#headBytes,
+      () =>
+        this.sender.queuedBytes +
+        this.sender.output.pendingBytes +
+        this.compressingBytes +
+        socket.writableLength +
+        this.budget.heldBytes +
+        this.#headBytes,
     );
     this.client = new ClientIdentity(socket);
     this.#handler = new FrameHandler(this);
@@ -126,27 +126,6 @@ export class Http2Connection implements FrameContext, StreamHost {
     });
     this.scheduleFlush();
     socket.resume();
-  }
-
-  /**
-   * Whether further responses should wait until the client has read earlier ones. The largest stream does not count,
-   * because one large read or one unread watch must not block the other calls of its connection.
-   */
-  get isOverfull(): boolean {
-    if (this.#unsentBytes <= UNSENT_BYTES_FAIR) return false;
-    this.#meter?.update();
-    const limit =
-      this.account?.budget.restricts(this.account) === true ? UNSENT_BYTES_FAIR : UNSENT_BYTES_MAX;
-    return this.#unsentBytes - this.sender.largestQueueBytes > limit || this.socket.destroyed;
-  }
-
-  get #unsentBytes(): number {
-    return this.sender.queuedBytes + this.reservedBytes;
-  }
-
-  /** Defers `work` until the connection is no longer overfull. The work is dropped if the stream closes first. */
-  park(stream: Stream, work: () => void): void {
-    this.#parked.set(stream, work);
   }
 
   /** Schedules a flush for the end of this tick. */
@@ -170,7 +149,6 @@ export class Http2Connection implements FrameContext, StreamHost {
     if (stream.isClosed) return;
     stream.isClosed = true;
     this.streams.delete(stream);
-    this.#parked.delete(stream);
     this.#headBytes -= stream.headBytes;
     this.sender.forget(stream);
     if (stream.heldBytes > 0) stream.release(stream.heldBytes);
@@ -208,8 +186,6 @@ export class Http2Connection implements FrameContext, StreamHost {
       this.#fail(new ConnectionError(ErrorCode.settingsTimeout, "no SETTINGS frame received"));
       return;
     }
-    // Other connections may have freed the budget.
-    if (this.#parked.size > 0) this.scheduleFlush();
     const due = this.keepalive.due(now);
     if (due === "close") this.destroy();
     else if (due === "ping") {
@@ -268,7 +244,6 @@ export class Http2Connection implements FrameContext, StreamHost {
       do {
         sender.pump();
         sender.output.flush(socket);
-        this.#unpark();
       } while (sender.canPump || sender.output.pendingBytes > 0);
     } catch (error) {
       this.#abort(error);
@@ -291,14 +266,6 @@ export class Http2Connection implements FrameContext, StreamHost {
       if (!this.#isYielding) this.socket.resume();
     }
     this.#flush();
-  }
-
-  #unpark(): void {
-    for (const [stream, work] of this.#parked) {
-      if (this.isOverfull) return;
-      this.#parked.delete(stream);
-      work();
-    }
   }
 
   #finishIfDrained(): void {

@@ -14,8 +14,6 @@ const SOCKET_BYTES_MAX = 524_288;
 const DATA_FRAME_BYTES_MAX = 65_536;
 /** The approximate memory overhead of a queued item. */
 const OVERHEAD_BYTES = 256;
-/** A larger message counts as this size, so that a single huge response always fits into the slow-client budget. */
-const PIECE_COST_MAX = 512 * 1024 * 1024;
 
 /** A stream's sending side. */
 export interface OutStream {
@@ -56,7 +54,6 @@ export class Sender {
   readonly #waiting = new Set<OutStream>();
   readonly #socket: Writable;
   #queuedBytes = 0;
-  #largest: OutState | undefined;
 
   constructor(socket: Writable) {
     this.#socket = socket;
@@ -65,11 +62,6 @@ export class Sender {
   /** The queued bytes of all streams, including overhead. */
   get queuedBytes(): number {
     return this.#queuedBytes;
-  }
-
-  /** The part of `queuedBytes` that belongs to the stream with the largest queue. */
-  get largestQueueBytes(): number {
-    return this.#largest?.costBytes ?? 0;
   }
 
   /** Whether data must wait for the socket's `drain` event. */
@@ -239,12 +231,7 @@ export class Sender {
     stream.out.queue.push(bytes);
     stream.out.queuedBytes += bytes.length;
     stream.out.costBytes += costOf(bytes);
-    this.#noteSize(stream.out);
     this.#wait(stream, costOf(bytes));
-  }
-
-  #noteSize(out: OutState): void {
-    if (out.costBytes > this.largestQueueBytes) this.#largest = out;
   }
 
   #wait(stream: OutStream, bytes: number): void {
@@ -278,7 +265,6 @@ export class Sender {
       if (left === 0) break;
     }
     out.queue.splice(0, done);
-    this.#noteSize(out);
     this.#window -= bytes;
     out.used += bytes;
     out.queuedBytes -= bytes;
@@ -315,7 +301,7 @@ export class Sender {
 
 /** A piece stays in memory until its last byte has been sent. */
 function costOf(piece: Uint8Array): number {
-  return Math.min(piece.length, PIECE_COST_MAX) + OVERHEAD_BYTES;
+  return piece.length + OVERHEAD_BYTES;
 }
 
 function overheadOf(out: OutState): number {

@@ -17,9 +17,7 @@ export interface StreamHost {
   readonly budget: ReceiveBudget;
   readonly client: ClientIdentity;
   readonly account: Account | undefined;
-  readonly isOverfull: boolean;
-  reservedBytes: number;
-  park(stream: Stream, work: () => void): void;
+  compressingBytes: number;
   remove(stream: Stream, mayStillReceive: boolean): void;
   scheduleFlush(): void;
 }

@@ -103,11 +103,11 @@ test("RangeStream stops sending after the caller's role is revoked", async () =>
 });
 
 test("RangeStream sends nothing while the client's other responses fill its budget", async () => {
-  let hasRoom = false;
-  const stream = withKeys(1).open(ALL, Object.assign(new TestCall(), { flow: { checkRoom: () => hasRoom } }));
+  const stream = withKeys(1).open(ALL);
+  stream.hasRoom = false;
   await turns(20);
   expect(stream.written).toEqual([]);
-  hasRoom = true;
+  stream.hasRoom = true;
   expect(await partsOf(stream)).toHaveLength(1);
 });
 

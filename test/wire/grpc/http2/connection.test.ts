@@ -212,7 +212,7 @@ test("a lost connection releases its budget bytes and its streams", async () => 
 });
 
 test("when the shared budget is exhausted, clients with much unsent output must wait", async () => {
-  const budget = budgetOf(275_000);
+  const budget = new SlowClientBudget({ softBytes: 1_000_000, hardBytes: 1_000_000 }, silentLogger);
   const slow = [0, 1, 2].map(() => new Pipe({ accept, budget }));
   const closed = settings([Setting.initialWindowSize, 0]);
   const large = [
@@ -226,18 +226,20 @@ test("when the shared budget is exhausted, clients with much unsent output must 
     for (let at = 0; at < 10; at++) pipe.receive(ask(at * 2 + 1));
     await pipe.settled();
   }
-  const begun = slow.map((pipe) => pipe.seen.filter(({ type }) => type === "headers").length);
-  // The first two clients exhaust the shared budget, so the third gets only its fair share.
-  expect(begun).toEqual([10, 6, 5]);
+  const begun = slow.map(
+    (pipe) => pipe.seen.filter(({ type, isLast }) => type === "headers" && !isLast).length,
+  );
+  // Each connection must leave as much room as it and its address hold.
+  expect(begun).toEqual([10, 3, 0]);
   const quick = new Pipe({ accept, budget });
-  quick.receive(HELLO, ask(1));
+  quick.receive(HELLO, headers(1, grpcHeaders("Echo")), data(1, message(Buffer.alloc(10))));
   await quick.settled();
   expect(quick.seen.filter(({ type, isLast }) => type === "headers" && isLast)).toHaveLength(1);
   slow[0]?.break();
   await slow[0]?.settled();
   slow[2]?.receive(settings([Setting.initialWindowSize, 65_535]));
   await slow[2]?.settled();
-  expect(slow[2]?.seen.filter(({ type }) => type === "headers").length).toBeGreaterThan(6);
+  expect(slow[2]?.seen.filter(({ type }) => type === "data").length).toBeGreaterThan(0);
   for (const pipe of slow) pipe.break();
   await quick.settled();
   expect(budget.bytes).toBe(0);

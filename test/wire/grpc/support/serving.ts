@@ -2,6 +2,7 @@
 
 import { type AddressInfo, createServer } from "node:net";
 import { onTestFinished } from "vitest";
+import type { SlowClientBudget } from "#lib/limits/slow-client-budget.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { GrpcServer, type GrpcServerOptions } from "#wire/grpc/server.ts";
 import { echoMethods } from "./echo.ts";
@@ -15,7 +16,10 @@ export interface Serving {
   readonly address: string;
 }
 
-export async function serve(options: Partial<GrpcServerOptions> = {}): Promise<Serving> {
+export async function serve(
+  options: Partial<GrpcServerOptions> = {},
+  budget?: SlowClientBudget,
+): Promise<Serving> {
   const server = new GrpcServer({
     methods: echoMethods(),
     limits: { receiveBytesMax: RECEIVE_BYTES_MAX, concurrentStreamsMax: 2 ** 32 - 1 },
@@ -24,7 +28,10 @@ export async function serve(options: Partial<GrpcServerOptions> = {}): Promise<S
     logger: silentLogger,
     ...options,
   });
-  const listener = createServer({ noDelay: true, allowHalfOpen: true }, (socket) => server.serve(socket));
+  const listener = createServer({ noDelay: true, allowHalfOpen: true }, (socket) => {
+    budget?.open(socket);
+    server.serve(socket);
+  });
   await new Promise<void>((resolve) => {
     listener.listen(0, "127.0.0.1", resolve);
   });

@@ -60,6 +60,7 @@ export class LeaderObserver implements OpenStream {
   /** Reports one leader and its updates until its key is deleted. */
   async #follow(): Promise<void> {
     const { header, found } = await this.#queue.first(firstCreated(this.#prefix), this.#stream.call);
+    this.#stream.call.reservation?.release();
     if (this.#isClosed) return;
     const leader = found ?? (await this.#firstPut(header.revision + 1));
     const from = found === undefined ? leader.modRevision : header.revision;
@@ -101,7 +102,12 @@ export class LeaderObserver implements OpenStream {
 
   /** Resolves when the client has room for more. */
   async #send(revision: number, kv: KeyValue): Promise<void> {
-    if (this.#isClosed || this.#stream.write({ header: this.#context.headers.at(revision), kv })) return;
+    while (!this.#isClosed && !this.#stream.checkRoom(kv.key.length + kv.value.length)) await this.#room();
+    if (!this.#isClosed && !this.#stream.write({ header: this.#context.headers.at(revision), kv }))
+      await this.#room();
+  }
+
+  async #room(): Promise<void> {
     await new Promise<void>((resolve) => {
       this.#drained = resolve;
     });

@@ -101,6 +101,8 @@ export class LockQueue {
   async waitDeletes(prefix: string, maxCreateRevision: number, call: Call): Promise<void> {
     for (;;) {
       const { header, found } = await this.first(lastCreated(prefix, maxCreateRevision), call);
+      // The call may wait for its turn much longer than it holds any keys.
+      call.reservation?.release();
       if (found === undefined) return;
       const key = latin1Of(found.key);
       const after = { startRevision: header.revision + 1, noPut: true };

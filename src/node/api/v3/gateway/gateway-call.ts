@@ -1,5 +1,6 @@
 /** The `Call` that handlers see for a unary or streaming request from the JSON gateway or the web UI. */
 
+import { Reservation } from "#lib/limits/reservation.ts";
 import type { Lane } from "#lib/limits/scheduler.ts";
 import type { Account } from "#lib/limits/slow-client-budget.ts";
 import { timerMs } from "#lib/timer-ms.ts";
@@ -7,10 +8,11 @@ import type { MethodMetrics } from "#wire/grpc/metrics.ts";
 import type { Call } from "#wire/grpc/service.ts";
 import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import type { CallLimiter } from "./call-limiter.ts";
-import { GatewayFlow } from "./gateway-flow.ts";
 import type { GatewayMetadata } from "./gateway-metadata.ts";
 
 const CANCELED = new RpcError(Code.canceled, "context canceled");
+/** A response is in memory both as a message and as JSON. */
+const JSON_FACTOR = 2;
 
 export interface GatewayCallOptions {
   /** The method's path, for example `/etcdserverpb.KV/Range`. */
@@ -34,7 +36,7 @@ export class GatewayCall implements Call {
   readonly lane: Lane;
   readonly commonName: string | undefined;
   readonly metrics: MethodMetrics;
-  readonly flow: GatewayFlow | undefined;
+  readonly reservation: Reservation | undefined;
   readonly #metadata: GatewayMetadata;
   readonly #limiter: CallLimiter;
   readonly #sendError: (error: RpcError) => void;
@@ -53,7 +55,7 @@ export class GatewayCall implements Call {
     this.lane = options.lane;
     this.commonName = options.commonName;
     this.metrics = options.metrics;
-    this.flow = options.account && new GatewayFlow(this, options.account);
+    this.reservation = options.account && new Reservation(options.account, JSON_FACTOR);
     this.#metadata = options.metadata;
     this.#limiter = options.limiter;
     this.#sendError = sendError;
@@ -104,7 +106,7 @@ export class GatewayCall implements Call {
     if (this.#isFinished) return false;
     this.#isFinished = true;
     clearTimeout(this.#timer);
-    this.flow?.release();
+    this.reservation?.release();
     if (this.#run !== undefined) this.#limiter.leave(this.#run);
     this.metrics.handled(code, (performance.now() - this.#startedAt) / 1000);
     return true;

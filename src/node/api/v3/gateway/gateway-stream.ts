@@ -62,6 +62,7 @@ export class GatewayStream implements ServerStream<Uint8Array, Uint8Array> {
   #onMessage: ((message: Uint8Array) => void) | undefined;
   #onEnd: (() => void) | undefined;
   #onDrain: (() => void) | undefined;
+  readonly #drained = (): void => this.guard(() => this.#onDrain?.());
 
   constructor(incoming: Readable, body: Writable, options: GatewayStreamOptions) {
     this.#options = options;
@@ -70,9 +71,7 @@ export class GatewayStream implements ServerStream<Uint8Array, Uint8Array> {
     this.#body = body;
     this.call = new GatewayCall(options, (error) => this.#sendError(error));
     this.#body.once("close", () => this.call.disconnect());
-    const drained = (): void => this.guard(() => this.#onDrain?.());
-    this.#body.on("drain", drained);
-    if (this.call.flow !== undefined) this.call.flow.onRoom = drained;
+    this.#body.on("drain", this.#drained);
     incoming.pause();
     incoming.on("data", (chunk: Uint8Array) => {
       incoming.pause();
@@ -110,6 +109,10 @@ export class GatewayStream implements ServerStream<Uint8Array, Uint8Array> {
     this.#onDrain = listener;
   }
 
+  checkRoom(bytes: number): boolean {
+    return this.call.isFinished || this.call.reservation?.checkRoom(bytes, this.#drained) !== false;
+  }
+
   write(message: Uint8Array): boolean {
     return this.writeEncoded(message);
   }
@@ -131,7 +134,9 @@ export class GatewayStream implements ServerStream<Uint8Array, Uint8Array> {
     this.#hasMessages = true;
     this.#writeHead(200, [...RESULT_HEADERS]);
     const { response } = this.#options;
-    return this.guard(() => this.#body.write(resultLine(response.decode(message), response))) ?? true;
+    const hasRoom = this.guard(() => this.#body.write(resultLine(response.decode(message), response)));
+    call.reservation?.wrote(message.length);
+    return hasRoom ?? true;
   }
 
   end(): void {

@@ -85,6 +85,8 @@ export class WatchStream implements WatchReceiver, OpenStream {
   #bytes = 0;
   /** False while the client reads too slowly. */
   #isReading = true;
+  /** True while a batch of events waits for memory. */
+  #lacksRoom = false;
   /** True while a request waits for authentication, which also holds back later requests. */
   #isChecking = false;
   #isClosed = false;
@@ -104,7 +106,12 @@ export class WatchStream implements WatchReceiver, OpenStream {
   }
 
   get isReady(): boolean {
-    return this.#isReading && this.#stream.call.flow?.checkRoom() !== false;
+    return this.#isReading && !this.#lacksRoom;
+  }
+
+  hasRoomFor(bytes: number): boolean {
+    this.#lacksRoom = !this.#stream.checkRoom(bytes);
+    return !this.#lacksRoom;
   }
 
   /** Never throws: the store calls it, and an exception there would stop the node. */
@@ -307,6 +314,7 @@ export class WatchStream implements WatchReceiver, OpenStream {
   #drained(): void {
     if (this.#isClosed) return;
     this.#isReading = true;
+    this.#lacksRoom = false;
     this.#applyBackpressure();
     this.#options.node.watches.resume(this);
   }

@@ -84,6 +84,12 @@ export class TestStream implements ServerStream<Uint8Array, Uint8Array> {
     this.#deliver();
   }
 
+  hasRoom = true;
+
+  checkRoom(): boolean {
+    return this.hasRoom;
+  }
+
   onDrain(listener: () => void): void {
     this.#onDrain = listener;
   }

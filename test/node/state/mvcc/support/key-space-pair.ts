@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import * as fc from "fast-check";
 import { bytesOfLatin1, latin1Of } from "#lib/bytes/latin1.ts";
 import { runToEnd } from "#lib/limits/steps.ts";
+import { txnPieces } from "#node/api/v3/kv-responses.ts";
 import { KeySpace } from "#node/state/mvcc/key-space.ts";
 import { checkTxn } from "#node/state/mvcc/txn-check.ts";
 import { MemoryBackend } from "#test/support/memory-backend.ts";
@@ -20,6 +21,7 @@ import {
   type RangeRequest,
   type TxnRequest,
 } from "#wire/proto/gen/rpc.ts";
+import { joined } from "#wire/proto/pieces.ts";
 import { RpcError } from "#wire/proto/rpc-error.ts";
 import * as arbitrary from "./arbitrary.ts";
 import { PlainLeases } from "./leases.ts";
@@ -117,7 +119,7 @@ export class KeySpacePair {
         break;
       case "readTxn":
         same(
-          () => encodeTxnResponse(runToEnd(keySpace.readTxn(step.request))),
+          () => runToEnd(joined(runToEnd(txnPieces(runToEnd(keySpace.readTxn(step.request)))))),
           () => unwrapped(model.txn(step.request, true)),
         );
         break;
@@ -180,8 +182,15 @@ export class KeySpacePair {
       return;
     }
     const { keySpace, model } = this;
-    const ours = outcomeOf(() => unwrapped(keySpace.txn(request, isServing)));
-    const theirs = outcomeOf(() => unwrapped(model.txn(request, isServing)));
+    // A member without a waiting client reads nothing for the response.
+    const seen = (outcome: ReturnType<Model["txn"]>): ReturnType<Model["txn"]> =>
+      isServing || "error" in outcome ? outcome : { response: { ...outcome.response, responses: [] } };
+    const ours = outcomeOf(() => {
+      const outcome = seen(keySpace.txn(request, isServing));
+      if ("error" in outcome) throw outcome.error;
+      return runToEnd(joined(runToEnd(txnPieces(outcome.response))));
+    });
+    const theirs = outcomeOf(() => unwrapped(seen(model.txn(request, isServing))));
     assert.deepEqual(ours, theirs);
   }
 }

@@ -1,0 +1,111 @@
+/** The memory of one call's response, from before it is built until the transport has it. All protocols use this. */
+import { SMALL_BYTES, type Waiter } from "./response-room.ts";
+import type { Account, Meter } from "./slow-client-budget.ts";
+
+/** A shorter response is part of a call's fixed cost, so it is neither reserved nor delayed. */
+export const TINY_BYTES = 1024;
+/** The estimate for a response that is usually small. */
+export const USUAL_BYTES = 4096;
+/** The fixed cost of a waiting call. */
+const CALL_BYTES = 4096;
+
+export class Reservation {
+  readonly #account: Account;
+  readonly #factor: number;
+  #bytes = 0;
+  #built: Meter | undefined;
+  #waiter: Waiter | undefined;
+  /** The room has just chosen this call, so it no longer queues behind others. */
+  #isChosen = false;
+
+  /** @param factor The memory that the protocol needs for each byte of a large response. */
+  constructor(account: Account, factor = 1) {
+    this.#account = account;
+    this.#factor = factor;
+  }
+
+  /** Replaces the reservation. @returns false, with nothing reserved, if the response must wait. */
+  take(bytes: number): boolean {
+    if (bytes < TINY_BYTES) return true;
+    const isCovered = this.#costOf(bytes) <= this.#bytes;
+    this.#set(0);
+    if (!isCovered && !this.#isAdmitted(bytes)) return false;
+    this.#set(this.#costOf(bytes));
+    return true;
+  }
+
+  /** False if the client has too many waiting requests, so that a new one should be refused. */
+  get mayWait(): boolean {
+    return this.#account.budget.room.mayWait(this.#account);
+  }
+
+  /**
+   * Calls `run` when `take(bytes)` will succeed, unless the reservation is released first. A call waits only once at a time.
+   * @param requestBytes The memory that the call holds meanwhile.
+   */
+  wait(bytes: number, requestBytes: number, run: () => void): void {
+    if (this.#waiter !== undefined) return;
+    this.#waiter = {
+      holder: this.#account,
+      bytes: this.#costOf(bytes),
+      requestBytes: CALL_BYTES + requestBytes,
+      run: () => {
+        this.#waiter = undefined;
+        this.#isChosen = true;
+        run();
+      },
+    };
+    this.#account.budget.room.wait(this.#waiter);
+  }
+
+  /** For streams, which write at once: whether a message may be built now. If not, `onRoom` is called later. */
+  checkRoom(bytes: number, onRoom: () => void): boolean {
+    if (bytes < TINY_BYTES || this.#isAdmitted(bytes)) return true;
+    this.wait(bytes, 0, onRoom);
+    return false;
+  }
+
+  /** Counts a stream's message at once, because a thousand other streams may write in the same turn. */
+  wrote(bytes: number): void {
+    if (bytes >= TINY_BYTES) this.#account.measure();
+  }
+
+  /** Replaces the estimate with the real size, which counts as debt. This may close any connection. */
+  settle(bytes: number): void {
+    if (bytes < SMALL_BYTES) {
+      this.#set(bytes < TINY_BYTES ? 0 : bytes);
+      return;
+    }
+    this.#set(0);
+    this.#built = this.#account.meter(() => this.#costOf(bytes));
+    this.#built.update();
+  }
+
+  /** Stops counting and waiting. Call it after the transport has the response, or when the call has ended. */
+  release(): void {
+    if (this.#waiter !== undefined) this.#account.budget.room.cancel(this.#waiter);
+    this.#waiter = undefined;
+    if (this.#bytes === 0 && this.#built === undefined) return;
+    this.#set(0);
+    this.#built?.close();
+    this.#built = undefined;
+    this.#account.measure();
+  }
+
+  #isAdmitted(bytes: number): boolean {
+    const cost = this.#costOf(bytes);
+    const { room } = this.#account.budget;
+    if (!this.#isChosen || cost < SMALL_BYTES) return room.admits(this.#account, cost);
+    this.#isChosen = false;
+    return room.fits(this.#account, cost);
+  }
+
+  #costOf(bytes: number): number {
+    return bytes < SMALL_BYTES ? bytes : bytes * this.#factor;
+  }
+
+  #set(bytes: number): void {
+    this.#account.budget.room.record(this.#account, bytes - this.#bytes);
+    this.#bytes = bytes;
+  }
+}

@@ -1,0 +1,91 @@
+/** Estimates from the index how much memory a response needs, without reading a value. Pure. */
+import {
+  newRangeRequest,
+  type RangeRequest,
+  type RequestOp,
+  SortOrder,
+  SortTarget,
+} from "#wire/proto/gen/rpc.ts";
+import { keyRangeOf } from "#wire/proto/key-range.ts";
+import { Code, RpcError } from "#wire/proto/rpc-error.ts";
+import { ALL_CHANGES, type KeyHistory, type View } from "./key-history.ts";
+import type { KeyStore } from "./key-store.ts";
+
+/** No larger response is built in memory. */
+export const RESPONSE_BYTES_MAX: number = 64 * 2 ** 20;
+export const RESPONSE_TOO_LARGE: RpcError = new RpcError(
+  Code.resourceExhausted,
+  `etcdserver: the response needs more than ${RESPONSE_BYTES_MAX / 2 ** 20} MiB of memory; read the keys in pages, with a limit`,
+);
+
+/** An estimate visits this many keys at most, which takes less than a millisecond. */
+const VISITS_MAX = 20_000;
+/** The memory for a key apart from its stored bytes, and for an operation of a transaction. */
+export const KEY_BYTES = 32;
+const OP_BYTES = 256;
+
+/** Adds up the parts of one response. */
+export class ResponseSize {
+  readonly #store: KeyStore;
+  #bytes = 0;
+  #visitsLeft = VISITS_MAX;
+
+  constructor(store: KeyStore) {
+    this.#store = store;
+  }
+
+  /** Exceeds `RESPONSE_BYTES_MAX` only if the keys seen do. It equals that limit if there are too many keys to tell. */
+  get bytes(): number {
+    return this.#visitsLeft > 0 ? this.#bytes : Math.max(this.#bytes, RESPONSE_BYTES_MAX);
+  }
+
+  /** A put that keeps its value counts like a read, because the member copies that value. */
+  addOp({ requestRange, requestPut, requestDeleteRange, requestTxn }: Partial<RequestOp>): this {
+    if (requestRange !== undefined) this.addRange(requestRange);
+    else if (requestDeleteRange?.prevKv === true) {
+      const { key, rangeEnd } = requestDeleteRange;
+      this.addRange(newRangeRequest({ key, rangeEnd }));
+    } else if (requestPut !== undefined && (requestPut.prevKv || requestPut.ignoreValue))
+      this.addRange(newRangeRequest({ key: requestPut.key }));
+    else if (requestTxn !== undefined) {
+      // The conditions may change before the transaction is applied, so the larger branch counts.
+      const before = this.#bytes;
+      for (const op of requestTxn.success) this.addOp(op).#bytes += OP_BYTES;
+      const afterSuccess = this.#bytes;
+      this.#bytes = before;
+      for (const op of requestTxn.failure) this.addOp(op).#bytes += OP_BYTES;
+      this.#bytes = Math.max(this.#bytes, afterSuccess);
+    }
+    return this;
+  }
+
+  addRange(request: RangeRequest, view?: View): this {
+    if (request.countOnly || this.#visitsLeft <= 0) return this;
+    const { index, visible } = this.#store;
+    const { limit, sortOrder, sortTarget, minModRevision, maxModRevision } = request;
+    const { start, end, isSingle } = keyRangeOf(request.key, request.rangeEnd);
+    const revision = view?.revision ?? (request.revision > 0 ? request.revision : visible);
+    const isPlain = sortTarget === SortTarget.key && sortOrder !== SortOrder.descend;
+    const isFirstKeys = isPlain && request.minCreateRevision === 0 && request.maxCreateRevision === 0;
+    const holdsAll = sortTarget === SortTarget.value;
+    let keys = 0;
+    let sum = 0;
+    let largest = 0;
+    const visit = (history: KeyHistory): boolean => {
+      const at = history.liveAt(revision, view?.changes ?? ALL_CHANGES);
+      const main = at === -1 ? -1 : history.mainAt(at);
+      if (at !== -1 && main >= minModRevision && (maxModRevision === 0 || main <= maxModRevision)) {
+        const bytes = request.keysOnly && !holdsAll ? history.key.length + KEY_BYTES : history.bytesAt(at);
+        keys += 1;
+        sum += bytes;
+        largest = Math.max(largest, bytes);
+      }
+      return --this.#visitsLeft > 0 && !(isFirstKeys && keys === limit && limit > 0);
+    };
+    const single = isSingle ? index.get(start) : undefined;
+    if (single !== undefined) visit(single);
+    else if (!isSingle) index.visit(start, end, visit);
+    this.#bytes += keys * KEY_BYTES + (limit > 0 && !holdsAll ? Math.min(sum, limit * largest) : sum);
+    return this;
+  }
+}

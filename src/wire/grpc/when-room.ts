@@ -1,0 +1,39 @@
+/** Delays work until the client of a call has room for its response. */
+import { deferred } from "#lib/deferred.ts";
+import { Code, RpcError } from "../proto/rpc-error.ts";
+import type { Call } from "./service.ts";
+
+const NO_ROOM = new RpcError(
+  Code.resourceExhausted,
+  "grpc: too many requests wait for memory, and this one was not executed; read earlier responses and retry in 1s",
+);
+
+/**
+ * Reserves `size()` bytes and runs `work`. The size is taken again after a wait, because it may have grown.
+ * @param requestBytes The size of a request that has changed nothing yet. Only such a call may be refused.
+ * @throws RpcError resourceExhausted, or the reason of the call's cancellation
+ */
+export function whenRoom<T>(
+  call: Call,
+  size: () => number,
+  work: () => T | Promise<T>,
+  requestBytes?: number,
+): T | Promise<T> {
+  const { reservation } = call;
+  if (reservation !== undefined && call.isCanceled) throw call.signal.reason;
+  const bytes = size();
+  if (reservation === undefined || reservation.take(bytes)) return work();
+  if (requestBytes !== undefined && !reservation.mayWait) throw NO_ROOM;
+  let resume: (() => void) | undefined;
+  return deferred(
+    (run) => {
+      resume = run;
+      reservation.wait(bytes, requestBytes ?? 0, run);
+      call.onCancel(() => resume?.());
+    },
+    () => {
+      resume = undefined;
+      return whenRoom(call, size, work, requestBytes);
+    },
+  );
+}
