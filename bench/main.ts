@@ -15,12 +15,14 @@ import { measureDns } from "./subjects/dns.ts";
 import { measureFootprint } from "./subjects/footprint.ts";
 import { measureNewOverEtcd, measureWakeOverEtcd } from "./subjects/front-ends.ts";
 import { measureGrpc } from "./subjects/grpc.ts";
+import { measureKubernetes } from "./subjects/kubernetes.ts";
 import { measureNew } from "./subjects/new.ts";
 import { measureNode } from "./subjects/node.ts";
 import { measureTokens } from "./subjects/tokens.ts";
 import { measureManyKeys, measureV3 } from "./subjects/v3.ts";
 import { measureWaiters } from "./subjects/waiters.ts";
 import { measureWake } from "./subjects/wake.ts";
+import { measureWatchDelay } from "./subjects/watch-delay.ts";
 
 interface Subject {
   readonly measure: (run: Run) => Promise<Report>;
@@ -43,6 +45,8 @@ const SUBJECTS: Readonly<Record<string, Subject>> = {
   grpc: { measure: measureGrpc, load: "h2load" },
   v3: { measure: measureV3 },
   "v3/keys": { measure: measureManyKeys },
+  watch: { measure: measureWatchDelay },
+  kubernetes: { measure: measureKubernetes },
 };
 
 const subject = (name: string): string => {
@@ -53,7 +57,7 @@ const subject = (name: string): string => {
 const FLAGS = {
   "What to measure": {
     only: list(
-      "Only these subjects: new (tokens), wake (registration and long poll), new/etcd and wake/etcd (only their part with --store etcd), tokens and waiters (growth), dns, boot (three etcd), footprint (start and rest of nodes), node (v2 API), grpc (the transport alone), v3 (v3 API), v3/keys (only its part with many keys)",
+      "Only these subjects: new (tokens), wake (registration and long poll), new/etcd and wake/etcd (only their part with --store etcd), tokens and waiters (growth), dns, boot (three etcd), footprint (start and rest of nodes), node (v2 API), grpc (the transport alone), v3 (v3 API), v3/keys (only its part with many keys), watch (events beside large reads), kubernetes (its kind of load)",
       {
         placeholder: "SUBJECT",
         each: subject,
@@ -61,6 +65,7 @@ const FLAGS = {
     ),
     clusters: integer("Clusters in the larger DNS zone", 300, 2, 60_000),
     keys: integer("Keys of the v3 keyspace that is restarted", 1_000_000, 1000, 10_000_000),
+    megabytes: integer("Size of the data in the Kubernetes-like load", 2000, 20, 6000),
     tokens: integer("Tokens that the registry grows to, in powers of ten", 1_000_000, 1000, 1_000_000),
     waiters: integer("Waiting members that one process grows to, in powers of ten", 100_000, 100, 100_000),
   },
@@ -94,6 +99,7 @@ async function main(argv: readonly string[]): Promise<number> {
     rounds: values.quick && !given.has("rounds") ? 2 : values.rounds,
     clusters: values.clusters,
     keys: values.keys,
+    megabytes: values.megabytes,
     tokens: values.tokens,
     waiters: values.waiters,
   };

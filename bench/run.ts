@@ -14,6 +14,8 @@ export interface Run {
   readonly clusters: number;
   /** The number of keys in the v3 restart measurement. */
   readonly keys: number;
+  /** The size of the data in the Kubernetes-like load. */
+  readonly megabytes: number;
   /** The most tokens and waiting members in the growth measurement. */
   readonly tokens: number;
   readonly waiters: number;

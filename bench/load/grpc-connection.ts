@@ -299,16 +299,29 @@ function deliver(stream: LoadStream, payload: Buffer): void {
   stream.parts = at === bytes.length ? [] : [bytes.subarray(at)];
 }
 
-/** Makes one unmeasured call, for setup. @throws EnvironmentError if it fails. */
-export function callOnce(connection: GrpcConnection, path: string, message: Uint8Array): Promise<Uint8Array> {
+/** Makes one call. @throws EnvironmentError if it fails. */
+export async function callOnce(
+  connection: GrpcConnection,
+  path: string,
+  message: Uint8Array,
+): Promise<Uint8Array> {
+  let response: Uint8Array = new Uint8Array(0);
+  await callUnread(connection, path, message, { onMessage: (bytes) => (response = bytes.slice()) });
+  return response;
+}
+
+/** Like `callOnce`, but spends no time on a large response unless `listener` asks for it. */
+export function callUnread(
+  connection: GrpcConnection,
+  path: string,
+  message: Uint8Array,
+  listener: Omit<Listener, "onEnd"> = {},
+): Promise<void> {
   return new Promise((resolve, reject) => {
-    let response: Uint8Array = new Uint8Array(0);
     connection.call(path, message, {
-      onMessage: (bytes) => {
-        response = bytes.slice();
-      },
+      ...listener,
       onEnd: (status, text) => {
-        if (status === "0") resolve(response);
+        if (status === "0") resolve();
         else reject(new EnvironmentError("benchmark_failed", `${path}: status ${status}: ${text}`));
       },
     });

@@ -2,24 +2,32 @@
  * The v3 load generator: `node bench/load/main.ts JSON`. Prints its result as JSON, or exits with 1 if a call fails.
  */
 import { EnvironmentError } from "#lib/errors.ts";
-import { compact, fill, keepAlive, type Load, type Method, type Result, unary, watch } from "./work.ts";
+import { fillObjects, kubernetes } from "./kubernetes.ts";
+import { type ReadLoad, watchBesideReads } from "./watch-beside-reads.ts";
+import { compact, fill, keepAlive, type Load, type Method, unary, watch } from "./work.ts";
 
 export type Work = Method | "watch" | "keepAlive" | "fill" | "compact";
 
-const WORK: Readonly<Record<Work, (load: Load) => Promise<Result>>> = {
-  put: (load) => unary("put", load),
-  range: (load) => unary("range", load),
-  serializable: (load) => unary("serializable", load),
-  txn: (load) => unary("txn", load),
+const LOADS = {
+  put: (load: Load) => unary("put", load),
+  range: (load: Load) => unary("range", load),
+  serializable: (load: Load) => unary("serializable", load),
+  txn: (load: Load) => unary("txn", load),
   watch,
   keepAlive,
   fill,
   compact,
+  watchBesideGrpc: (load: ReadLoad) => watchBesideReads("grpc", load),
+  watchBesideJson: (load: ReadLoad) => watchBesideReads("json", load),
+  fillObjects,
+  kubernetes,
 };
 
+export type Loads = typeof LOADS;
+
 try {
-  const { work, ...load } = JSON.parse(process.argv[2] ?? "") as Load & { readonly work: Work };
-  process.stdout.write(JSON.stringify(await WORK[work](load)));
+  const { work, ...load } = JSON.parse(process.argv[2] ?? "") as { readonly work: keyof Loads };
+  process.stdout.write(JSON.stringify(await LOADS[work](load as never)));
   process.exit(0);
 } catch (error) {
   if (!(error instanceof EnvironmentError)) throw error;

@@ -40,6 +40,16 @@ export function newestEtcd(api: "v2" | "v3"): NodeKind | undefined {
   return installed.toSorted((a, b) => b.name.localeCompare(a.name, "en", { numeric: true }))[0];
 }
 
+/** Returns quorate and the newest etcd, or else the line of the report that says why etcd is absent. */
+export function v3Kinds(subject: string): { kinds: readonly NodeKind[]; missing: readonly string[] } {
+  const etcd = newestEtcd("v3");
+  if (etcd !== undefined) return { kinds: [QUORATE_NODE, etcd], missing: [] };
+  const missing = [
+    `${subject} against etcd: etcd is not installed (run scripts/fetch-etcd.sh, or set ETCD_37)`,
+  ];
+  return { kinds: [QUORATE_NODE], missing };
+}
+
 export interface Node extends Running {
   readonly url: string;
   /** Restarts a stopped node with its existing data. */
@@ -85,6 +95,32 @@ export async function startByToken(
   return start(run, kind, { name, url, peerUrl }, ["--discovery", discoveryUrl]);
 }
 
+/** Adds a learner to a cluster and starts it, without waiting for it. */
+export async function addLearner(
+  run: Run,
+  kind: NodeKind,
+  name: string,
+  member: Node,
+  flags: readonly string[],
+): Promise<Node> {
+  const [url, peerUrl] = [`http://127.0.0.1:${await freePort()}`, `http://127.0.0.1:${await freePort()}`];
+  const added = await post(member.url, "/v3/cluster/member/add", { peerURLs: [peerUrl], isLearner: true });
+  const { members } = added as { members: { name?: string; peerURLs: string[] }[] };
+  const list = members.map((each) => `${each.name ?? name}=${each.peerURLs[0]}`).join(",");
+  const bootstrap = ["--initial-cluster", list, "--initial-cluster-state", "existing", ...flags];
+  return start(run, kind, { name, url, peerUrl }, bootstrap, () => Promise.resolve(true));
+}
+
+/** Calls the JSON gateway. @throws EnvironmentError unless the call succeeds. */
+export async function post(url: string, path: string, body: object): Promise<unknown> {
+  const response = await fetch(`${url}${path}`, { method: "POST", body: JSON.stringify(body) });
+  if (response.ok) return response.json();
+  throw new EnvironmentError(
+    "benchmark_failed",
+    `${url}${path}: ${response.status} ${await response.text()}`,
+  );
+}
+
 export async function leaderOf(nodes: readonly Node[]): Promise<Node> {
   for (const node of nodes) {
     const response = await fetch(`${node.url}/v3/maintenance/status`, { method: "POST", body: "{}" });
@@ -106,6 +142,7 @@ async function start(
   kind: NodeKind,
   member: MemberConfig,
   bootstrap: readonly string[],
+  isReady = isHealthy,
 ): Promise<Node> {
   const { name, url, peerUrl } = member;
   const flags: Readonly<Record<string, string>> = {
@@ -118,7 +155,7 @@ async function start(
   };
   const args = [...kind.command, ...Object.entries(flags).flat(), ...bootstrap];
   const begin = async (): Promise<Node> => {
-    const running = await run.processes.start("server", kind.program, args, () => isHealthy(url));
+    const running = await run.processes.start("server", kind.program, args, () => isReady(url));
     return { ...running, url, restart: begin };
   };
   return begin();

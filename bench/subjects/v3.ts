@@ -1,10 +1,10 @@
 /** Compares the v3 API with the newest installed etcd, on one node and three. Also measures memory and restart time with many keys. */
-import { join } from "node:path";
 import { must } from "#lib/assert.ts";
 import { plural } from "#lib/plural.ts";
 import { compare } from "../compare.ts";
 import type { Work } from "../load/main.ts";
-import type { Load, Result } from "../load/work.ts";
+import { runLoad } from "../load/run-load.ts";
+import type { Result } from "../load/work.ts";
 import { cpuSeconds } from "../processes.ts";
 import type { Comparison, Report } from "../report.ts";
 import { alternate, type Measured } from "../rounds.ts";
@@ -13,10 +13,9 @@ import {
   leaderOf,
   type Node,
   type NodeKind,
-  newestEtcd,
-  QUORATE_NODE,
   residentMebibytes,
   startCluster,
+  v3Kinds,
 } from "../servers/nodes.ts";
 
 const KEYS = 10_000;
@@ -25,8 +24,6 @@ const MANY_CONNECTIONS = 100;
 const WARM_UP_SECONDS = 1;
 const WARM_UP_CLIENTS = 1000;
 const QUOTA = ["--quota-backend-bytes", String(8 * 2 ** 30)];
-
-const NO_ETCD = "v3 against etcd: etcd is not installed (run scripts/fetch-etcd.sh, or set ETCD_37)";
 
 interface Step {
   readonly work: Work;
@@ -53,8 +50,7 @@ interface Contender {
 }
 
 export async function measureV3(run: Run): Promise<Report> {
-  const etcd = newestEtcd("v3");
-  const kinds = [QUORATE_NODE, ...(etcd === undefined ? [] : [etcd])];
+  const { kinds, missing } = v3Kinds("v3");
   const comparisons: Comparison[] = [];
   for (const size of [1, 3]) {
     const contenders: Contender[] = [];
@@ -71,7 +67,7 @@ export async function measureV3(run: Run): Promise<Report> {
     }
     for (const { nodes } of contenders) await Promise.all(nodes.map((node) => node.stop()));
   }
-  return { comparisons, missing: etcd === undefined ? [NO_ETCD] : [] };
+  return { comparisons, missing };
 }
 
 async function measureStep(
@@ -96,8 +92,7 @@ async function measureStep(
 
 /** The kinds run one after another, so that only one large keyspace is in memory. */
 export async function measureManyKeys(run: Run): Promise<Report> {
-  const etcd = newestEtcd("v3");
-  const kinds = [QUORATE_NODE, ...(etcd === undefined ? [] : [etcd])];
+  const { kinds, missing } = v3Kinds("v3");
   const filled: Measured[][] = [];
   const memory: Measured[][] = [];
   const starts: Measured[][] = [];
@@ -130,17 +125,15 @@ export async function measureManyKeys(run: Run): Promise<Report> {
     compare(`v3 restart with ${many}, to healthy`, "s", "less", kinds, starts, 1),
     compare(`v3 memory after a restart with ${many}`, "MiB", "less", kinds, sizes, 1),
   ];
-  return { comparisons, missing: etcd === undefined ? [NO_ETCD] : [] };
+  return { comparisons, missing };
 }
 
-async function load(
+function load(
   run: Run,
   { url }: Node,
   { work, clients = 1, keys = KEYS }: { work: Work; clients?: number; keys?: number },
 ): Promise<Result> {
-  const script = join(import.meta.dirname, "../load/main.ts");
-  const order: Load & { work: Work } = {
-    work,
+  return runLoad(run, work, {
     url,
     clients,
     connections: MANY_CONNECTIONS,
@@ -148,7 +141,5 @@ async function load(
     warmUpSeconds: WARM_UP_SECONDS,
     keys,
     valueBytes: VALUE_BYTES,
-  };
-  const output = await run.processes.run("load", process.execPath, [script, JSON.stringify(order)]);
-  return JSON.parse(output) as Result;
+  });
 }

@@ -1,0 +1,57 @@
+/** Watches keys whose values begin with the time of their write, and records how late each event arrives. */
+import { setTimeout as delay } from "node:timers/promises";
+import { EnvironmentError } from "#lib/errors.ts";
+import {
+  newWatchCreateRequest,
+  newWatchRequest,
+  Watch,
+  type WatchCreateRequest,
+} from "#wire/proto/gen/rpc.ts";
+import type { GrpcConnection } from "./grpc-connection.ts";
+
+const POLL_MS = 10;
+const PATIENCE_MS = 60_000;
+
+/** @param writtenAt On the clock of `performance.now`. */
+export function timedValue(writtenAt: number, bytes: number): Uint8Array {
+  const value = Buffer.alloc(bytes, "quorate");
+  value.writeDoubleBE(writtenAt);
+  return value;
+}
+
+export class EventDelays {
+  /** In milliseconds, in the order of arrival. */
+  readonly delays: number[] = [];
+  #uncreated = 0;
+  #failure: string | undefined;
+
+  /** Opens the watches on one stream. */
+  watch(connection: GrpcConnection, watches: readonly Partial<WatchCreateRequest>[]): void {
+    const stream = connection.open(Watch.Watch.path, {
+      onMessage: (message) => {
+        const { created, canceled, cancelReason, events } = Watch.Watch.decodeResponse(message);
+        if (canceled) this.#failure = `a watch was canceled: ${cancelReason}`;
+        if (created) this.#uncreated--;
+        for (const { kv } of events) {
+          if (kv === undefined || !("value" in kv)) continue;
+          this.delays.push(performance.now() - new DataView(kv.value.buffer).getFloat64(kv.value.byteOffset));
+        }
+      },
+      onEnd: (status, text) => (this.#failure = `a watch ended with status ${status}: ${text}`),
+    });
+    this.#uncreated += watches.length;
+    for (const watch of watches) {
+      const request = newWatchRequest({ createRequest: newWatchCreateRequest(watch) });
+      connection.send(stream, Watch.Watch.encodeRequest(request), false);
+    }
+  }
+
+  /** Waits until all watches exist and `count` events have arrived. @throws EnvironmentError */
+  async received(count: number): Promise<void> {
+    for (let waited = 0; this.#uncreated > 0 || this.delays.length < count; waited += POLL_MS) {
+      if (waited > PATIENCE_MS) this.#failure ??= `only ${this.delays.length} of ${count} events arrived`;
+      if (this.#failure !== undefined) throw new EnvironmentError("benchmark_failed", this.#failure);
+      await delay(POLL_MS);
+    }
+  }
+}

@@ -1,0 +1,151 @@
+/** The requests of a Kubernetes API server. Source: kubernetes `staging/src/k8s.io/apiserver/pkg/storage/etcd3`. */
+import { readFileSync, writeFileSync } from "node:fs";
+import { setTimeout as delay } from "node:timers/promises";
+import { EnvironmentError } from "#lib/errors.ts";
+import * as rpc from "#wire/proto/gen/rpc.ts";
+import { quantileOf } from "../rounds.ts";
+import { atRate } from "./at-rate.ts";
+import { EventDelays, timedValue } from "./event-delays.ts";
+import { callOnce, callUnread, GrpcConnection } from "./grpc-connection.ts";
+
+export const OBJECT_BYTES = 4000;
+export const WRITES_PER_SECOND = 500;
+/** Each namespace has a watch, and one more watch covers them all. */
+export const NAMESPACES = 999;
+const WATCH_CONNECTIONS = 10;
+const PAGE_OBJECTS = 500;
+const PAGES_PER_SECOND = 5;
+const COMPACTIONS = 3;
+/** A transaction of this many objects fits in one frame. */
+const FILL_OPS = 4;
+const FILL_AT_A_TIME = 64;
+/** The step between written objects. It is prime, so an object is written again only after all others. */
+const STRIDE = 1_000_003;
+const PREFIX = "/registry/pods/";
+
+export interface KubernetesLoad {
+  readonly url: string;
+  readonly objects: number;
+  readonly seconds: number;
+  /** `fillObjects` writes each object's revision to this file, which stands for an API server's cache. */
+  readonly cacheFile: string;
+}
+
+/** Median, 99th percentile and maximum, in milliseconds. */
+export type Latencies = readonly [p50: number, p99: number, max: number];
+export type KubernetesResult = Readonly<Record<"writes" | "events" | "pages", Latencies>>;
+
+const namespaceOf = (at: number): string => `${PREFIX}namespace-${String(at).padStart(4, "0")}/`;
+const under = (prefix: string) => ({
+  key: Buffer.from(prefix),
+  rangeEnd: Buffer.from(`${prefix.slice(0, -1)}0`),
+});
+
+/** Keys ascend with `at`. */
+export function objectKey(at: number, objects: number): Buffer {
+  return Buffer.from(
+    `${namespaceOf(Math.floor((at * NAMESPACES) / objects))}pod-${String(at).padStart(9, "0")}`,
+  );
+}
+
+const putOf = (key: Uint8Array, writtenAt: number): rpc.RequestOp =>
+  rpc.newRequestOp({ requestPut: rpc.newPutRequest({ key, value: timedValue(writtenAt, OBJECT_BYTES) }) });
+
+async function txn(connection: GrpcConnection, request: Partial<rpc.TxnRequest>): Promise<number> {
+  const bytes = await callOnce(connection, rpc.KV.Txn.path, rpc.encodeTxnRequest(rpc.newTxnRequest(request)));
+  const { succeeded, header } = rpc.decodeTxnResponse(bytes);
+  if (!succeeded)
+    throw new EnvironmentError("benchmark_failed", "an object does not have the revision of its last write");
+  return header?.revision ?? 0;
+}
+
+/** Creates the objects in a scattered order, so that the order of revisions is not that of the keys. */
+export async function fillObjects({ url, objects, cacheFile }: KubernetesLoad): Promise<object> {
+  const connection = await GrpcConnection.open(url);
+  const revisions = Array.from({ length: objects }, () => 0);
+  let next = 0;
+  const worker = async (): Promise<void> => {
+    while (next < objects) {
+      const batch = Array.from(
+        { length: Math.min(FILL_OPS, objects - next) },
+        () => (next++ * STRIDE) % objects,
+      );
+      const revision = await txn(connection, {
+        success: batch.map((at) => putOf(objectKey(at, objects), 0)),
+      });
+      for (const at of batch) revisions[at] = revision;
+    }
+  };
+  await Promise.all(Array.from({ length: FILL_AT_A_TIME }, worker));
+  writeFileSync(cacheFile, JSON.stringify(revisions));
+  return {};
+}
+
+/** Updates objects at a fixed rate, beside watches, paged lists and compactions. */
+export async function kubernetes({
+  url,
+  objects,
+  seconds,
+  cacheFile,
+}: KubernetesLoad): Promise<KubernetesResult> {
+  const revisions = JSON.parse(readFileSync(cacheFile, "utf8")) as number[];
+  const connection = await GrpcConnection.open(url);
+  const events = new EventDelays();
+  events.watch(connection, [{ ...under(PREFIX), prevKv: true }]);
+  const watches = Array.from({ length: NAMESPACES }, (_, at) => ({
+    ...under(namespaceOf(at)),
+    prevKv: true,
+  }));
+  for (const some of Map.groupBy(watches, (_, at) => at % WATCH_CONNECTIONS).values())
+    events.watch(await GrpcConnection.open(url), some);
+  await events.received(0);
+
+  const writes: number[] = [];
+  const pages: number[] = [];
+  let newest = revisions.reduce((a, b) => Math.max(a, b));
+  /** Lists read at this revision. It is always newer than the last compaction's. */
+  let listed = newest;
+  const update = async (dueAt: number, count: number): Promise<void> => {
+    const at = ((count + (objects >> 1)) * STRIDE) % objects;
+    const key = objectKey(at, objects);
+    const compare = rpc.newCompare({ key, target: rpc.CompareTarget.mod, modRevision: revisions[at] ?? 0 });
+    const failure = rpc.newRequestOp({ requestRange: rpc.newRangeRequest({ key }) });
+    newest = await txn(connection, { compare: [compare], success: [putOf(key, dueAt)], failure: [failure] });
+    revisions[at] = newest;
+    writes.push(performance.now() - dueAt);
+  };
+  const end = performance.now() + seconds * 1000;
+  /** The next page waits for the last one. @param rangeOf The keys that are left at each page. */
+  const list = async (rangeOf: (page: number) => Partial<rpc.RangeRequest>): Promise<void> => {
+    for (let page = 0; performance.now() < end; page++) {
+      const start = performance.now();
+      const request = rpc.newRangeRequest({ ...rangeOf(page), limit: PAGE_OBJECTS, revision: listed });
+      await callUnread(connection, rpc.KV.Range.path, rpc.encodeRangeRequest(request));
+      pages.push(performance.now() - start);
+      await delay(Math.max(0, start + 1000 / PAGES_PER_SECOND - performance.now()));
+    }
+  };
+  const compact = async (): Promise<void> => {
+    for (let count = 0; count < COMPACTIONS; count++) {
+      const revision = listed;
+      await delay((seconds * 1000) / (COMPACTIONS + 1));
+      listed = newest;
+      const request = rpc.encodeCompactionRequest(rpc.newCompactionRequest({ revision }));
+      await callOnce(connection, rpc.KV.Compact.path, request);
+    }
+  };
+  await Promise.all([
+    atRate(WRITES_PER_SECOND, seconds, update),
+    list((page) => ({ ...under(PREFIX), key: objectKey((page * PAGE_OBJECTS) % objects, objects) })),
+    list((page) => under(namespaceOf(page % NAMESPACES))),
+    compact(),
+  ]);
+  await events.received(2 * writes.length);
+  return { writes: latenciesOf(writes), events: latenciesOf(events.delays), pages: latenciesOf(pages) };
+}
+
+const latenciesOf = (times: readonly number[]): Latencies => [
+  quantileOf(times, 0.5),
+  quantileOf(times, 0.99),
+  quantileOf(times, 1),
+];

@@ -1,0 +1,143 @@
+/** Compares one node with etcd under a load like that of Kubernetes, and then adds a second member. */
+import { rmSync } from "node:fs";
+import { join } from "node:path";
+import { setTimeout as delay } from "node:timers/promises";
+import { must } from "#lib/assert.ts";
+import { EnvironmentError } from "#lib/errors.ts";
+import { compare } from "../compare.ts";
+import { type Latencies, NAMESPACES, OBJECT_BYTES, WRITES_PER_SECOND } from "../load/kubernetes.ts";
+import { runLoad } from "../load/run-load.ts";
+import { cpuSeconds } from "../processes.ts";
+import type { Report } from "../report.ts";
+import type { Measured } from "../rounds.ts";
+import { folderFor, progress, type Run } from "../run.ts";
+import {
+  addLearner,
+  type Node,
+  type NodeKind,
+  post,
+  residentMebibytes,
+  startCluster,
+  v3Kinds,
+} from "../servers/nodes.ts";
+
+const QUOTA = ["--quota-backend-bytes", String(8 * 2 ** 30)];
+const SAMPLE_MS = 50;
+const CATCH_UP_MS_MAX = 600_000;
+
+/** The title, unit and aim of each figure. */
+const FIGURES = {
+  writes: [`p99 of ${WRITES_PER_SECOND} compare-and-swap writes a second`, "ms", 1],
+  events: [`p99 of their events at ${(NAMESPACES + 1).toLocaleString("en-US")} watches`, "ms", 1],
+  pages: ["p99 of a list's pages", "ms", undefined],
+  cpu: ["CPU time under that load", "ms/s", undefined],
+  resident: ["peak memory, with the resident pages of mapped files such as etcd's database", "MiB", 1],
+  anonymous: ["peak memory without those pages, which the kernel can reclaim", "MiB", 1],
+  fill: ["time to store the data", "s", undefined],
+  catchUp: ["time for a new member to catch up", "s", 1],
+  newcomer: ["the new member's peak memory without mapped files", "MiB", undefined],
+} as const;
+
+type Figures = Readonly<Record<keyof typeof FIGURES, Measured>>;
+
+/** The kinds run one after another, and only once, because storing the data takes most of the time. */
+export async function measureKubernetes(run: Run): Promise<Report> {
+  const { kinds, missing } = v3Kinds("kubernetes");
+  const results: Figures[] = [];
+  for (const [at, kind] of kinds.entries()) results.push(await measureKind(run, kind, `kubernetes-${at}`));
+  const comparisons = Object.entries(FIGURES).map(([name, [title, unit, aim]]) => {
+    const rounds = results.map((figures) => [figures[name as keyof Figures]]);
+    return compare(`Kubernetes-like, ${run.megabytes} MB: ${title}`, unit, "less", kinds, rounds, aim);
+  });
+  return { comparisons, missing };
+}
+
+async function measureKind(parent: Run, kind: NodeKind, name: string): Promise<Figures> {
+  const run = { ...parent, folder: folderFor(parent, name) };
+  const [started] = await startCluster(run, kind, name, 1, QUOTA);
+  const node = must(started, () => "a cluster of one has a node");
+  const load = {
+    url: node.url,
+    objects: Math.round((run.megabytes * 1e6) / OBJECT_BYTES),
+    seconds: 2 * run.seconds * run.rounds,
+    cacheFile: join(run.folder, "revisions.json"),
+  };
+  const peak = new PeakMemory(node);
+  const step = async <T>(
+    what: string,
+    work: () => Promise<T>,
+  ): Promise<readonly [T, seconds: number, cpu: number]> => {
+    const [start, cpuBefore] = [performance.now(), cpuSeconds([node.pid])];
+    const result = await work();
+    const [seconds, cpu] = [(performance.now() - start) / 1000, cpuSeconds([node.pid]) - cpuBefore];
+    const costs = `${cpu.toFixed(1)} s of CPU time; peak so far ${peak.anonymous.toFixed(0)} MiB`;
+    progress(`  ${kind.name}: ${what} in ${seconds.toFixed(1)} s, with ${costs}`);
+    return [result, seconds, cpu];
+  };
+  const [, fill] = await step("stored the data", () => runLoad(run, "fillObjects", load));
+  const [latencies, seconds, cpu] = await step("served the load", () => runLoad(run, "kubernetes", load));
+  progress(`  ${kind.name}: median, p99 and worst ms: ${JSON.stringify(latencies, roundNumbers)}`);
+  const [newcomer, catchUp] = await step("a new member caught up", () => addMember(run, kind, node));
+  peak.stop();
+  await run.processes.stopAll();
+  rmSync(run.folder, { recursive: true });
+  const p99 = ([p50Ms, p99Ms]: Latencies): Measured => ({ value: p99Ms, p50Ms, p99Ms });
+  return {
+    writes: p99(latencies.writes),
+    events: p99(latencies.events),
+    pages: p99(latencies.pages),
+    cpu: { value: (cpu * 1000) / seconds },
+    resident: { value: peak.resident },
+    anonymous: { value: peak.anonymous },
+    fill: { value: fill },
+    catchUp: { value: catchUp },
+    newcomer: { value: newcomer.anonymous },
+  };
+}
+
+const roundNumbers = (_: string, value: unknown): unknown =>
+  typeof value === "number" ? Math.round(value) : value;
+
+/** Resolves when the new member serves reads at the leader's revision. */
+async function addMember(run: Run, kind: NodeKind, leader: Node): Promise<PeakMemory> {
+  const revisionAt = async ({ url }: Node): Promise<number> => {
+    const response = await post(url, "/v3/kv/range", { key: btoa("none"), serializable: true });
+    return Number((response as { header: { revision: string } }).header.revision);
+  };
+  const wanted = await revisionAt(leader);
+  const learner = await addLearner(run, kind, "newcomer", leader, QUOTA);
+  const peak = new PeakMemory(learner);
+  const deadline = performance.now() + CATCH_UP_MS_MAX;
+  while ((await revisionAt(learner).catch(() => 0)) < wanted && performance.now() < deadline)
+    await delay(SAMPLE_MS);
+  peak.stop();
+  progress(`  ${kind.name}: the new member used ${cpuSeconds([learner.pid]).toFixed(1)} s of CPU time`);
+  if (performance.now() < deadline) return peak;
+  throw new EnvironmentError(
+    "benchmark_failed",
+    `a new member of ${kind.name} did not catch up in ten minutes`,
+  );
+}
+
+/** Samples a process, because the kernel keeps no peak of the memory without mapped files. */
+class PeakMemory {
+  resident = 0;
+  anonymous = 0;
+  readonly #timer: NodeJS.Timeout;
+
+  constructor({ pid }: Node) {
+    this.#timer = setInterval(() => {
+      try {
+        this.resident = Math.max(this.resident, residentMebibytes(pid));
+        this.anonymous = Math.max(this.anonymous, residentMebibytes(pid, "RssAnon"));
+      } catch {
+        // The process has ended, which the load reports.
+        this.stop();
+      }
+    }, SAMPLE_MS);
+  }
+
+  stop(): void {
+    clearInterval(this.#timer);
+  }
+}
