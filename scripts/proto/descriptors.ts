@@ -16,6 +16,7 @@ function fieldText(field: protobuf.Field): string {
         : [`kind: "${field.type}"`];
   if (isCount(field)) shape.push("isCount: true");
   const names = [
+    `number: ${field.id}`,
     `name: "${field.name}"`,
     `jsonName: "${jsonName(field.name)}"`,
     `property: "${camel(field.name)}"`,

@@ -4,6 +4,7 @@
 export type ScalarKind = "bool" | "string" | "bytes" | "int32" | "uint32" | "int64" | "uint64";
 
 export interface FieldDescriptor {
+  readonly number: number;
   /** The name in the .proto file: `range_end`. */
   readonly name: string;
   /** The name that protoc derives for JSON: `rangeEnd`. */

@@ -79,6 +79,11 @@ export class Reader {
     this.#depth = depth;
   }
 
+  /** The offset of the next unread byte in the input. */
+  get position(): number {
+    return this.#at;
+  }
+
   /** Advances to the next field. Returns false at the end of the message. */
   next(): boolean {
     if (this.#at >= this.#end) return false;

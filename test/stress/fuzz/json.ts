@@ -2,7 +2,9 @@
  * Fuzzes the JSON that clients send. A valid request must survive the trip to JSON and back. For a damaged request the
  * splitter must agree with `JSON.parse`, and the gateway must either read it or reject it with an RpcError.
  */
+
 import { deepStrictEqual, strictEqual } from "node:assert";
+import { runToEnd } from "#lib/limits/steps.ts";
 import { JsonError, JsonSplitter } from "#node/api/http/json-splitter.ts";
 import { onlyJsonValue } from "#node/api/v2/json-value.ts";
 import { fieldsOfJson } from "#node/api/v3/gateway/json-message.ts";
@@ -38,7 +40,7 @@ export function fuzzJson(seed: number): Promise<number> {
     const encoded = descriptor.encode(randomFields(random, descriptor));
     let json = messageJson(descriptor.decode(encoded), descriptor);
     try {
-      deepStrictEqual(descriptor.encode(fieldsOfJson(Buffer.from(json), descriptor)), encoded);
+      deepStrictEqual(descriptor.encode(runToEnd(fieldsOfJson(Buffer.from(json), descriptor))), encoded);
       json = damage(random, json);
       checkDamaged(json, descriptor);
     } catch (cause) {
@@ -64,7 +66,7 @@ function checkDamaged(json: string, descriptor: MessageDescriptor): void {
     const end = splitter.scan(bytes);
     if (splitter.isIncomplete || json.trim() === "") return;
     const value = end === -1 ? bytes : bytes.subarray(0, end);
-    descriptor.decode(descriptor.encode(fieldsOfJson(value, descriptor)));
+    descriptor.decode(descriptor.encode(runToEnd(fieldsOfJson(value, descriptor))));
     strictEqual(parses(value.toString()), true, "the gateway accepted invalid JSON");
   } catch (error) {
     if (!(error instanceof RpcError || error instanceof JsonError)) throw error;

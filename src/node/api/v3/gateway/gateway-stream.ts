@@ -4,6 +4,7 @@
  */
 import type { Readable, Writable } from "node:stream";
 import { BodyBuffer } from "#lib/bytes/body-buffer.ts";
+import { runToEnd } from "#lib/limits/steps.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { JsonError, type JsonSplitter } from "#node/api/http/json-splitter.ts";
 import type { HeaderList } from "#node/api/http/response.ts";
@@ -13,8 +14,9 @@ import type { MessageDescriptor } from "#wire/proto/descriptor.ts";
 import { Code, RpcError } from "#wire/proto/rpc-error.ts";
 import { GatewayCall, type GatewayCallOptions } from "./gateway-call.ts";
 import type { GatewayDialect } from "./gateway-dialect.ts";
-import { fieldsOfJson, requestSplitter, UNEXPECTED_END } from "./json-message.ts";
-import { resultLine } from "./message-json.ts";
+import { type Fields, fieldsOfJson, requestSplitter, UNEXPECTED_END } from "./json-message.ts";
+import { JsonWriter } from "./json-writer.ts";
+import { isShortMessage } from "./message-json.ts";
 
 /** A slow client is disconnected when its stream has this many unsent bytes. */
 const UNSENT_BYTES_MAX = 64 * 1024 * 1024;
@@ -22,7 +24,7 @@ const UNSENT_BYTES_MAX = 64 * 1024 * 1024;
 /** One WebSocket message can hold millions of requests. After this many, other clients get a turn. */
 const VALUES_PER_TURN = 256;
 
-const RESULT_HEADERS: HeaderList = [
+export const RESULT_HEADERS: HeaderList = [
   "Content-Type",
   "application/json",
   "Grpc-Metadata-Content-Type",
@@ -47,6 +49,7 @@ export class GatewayStream implements ServerStream<Uint8Array, Uint8Array> {
   readonly call: GatewayCall;
   readonly #options: GatewayStreamOptions;
   readonly #body: Writable;
+  readonly #writer: JsonWriter;
   readonly #incoming: Readable;
   readonly #splitter: JsonSplitter;
   /** The start of an incomplete value. */
@@ -59,6 +62,7 @@ export class GatewayStream implements ServerStream<Uint8Array, Uint8Array> {
   #isEndReported = false;
   #isPaused = false;
   #isReading = false;
+  #isParsing = false;
   #onMessage: ((message: Uint8Array) => void) | undefined;
   #onEnd: (() => void) | undefined;
   #onDrain: (() => void) | undefined;
@@ -71,7 +75,7 @@ export class GatewayStream implements ServerStream<Uint8Array, Uint8Array> {
     this.#body = body;
     this.call = new GatewayCall(options, (error) => this.#sendError(error));
     this.#body.once("close", () => this.call.disconnect());
-    this.#body.on("drain", this.#drained);
+    this.#writer = new JsonWriter(body, { ...options, onDrain: this.#drained });
     incoming.pause();
     incoming.on("data", (chunk: Uint8Array) => {
       incoming.pause();
@@ -120,7 +124,7 @@ export class GatewayStream implements ServerStream<Uint8Array, Uint8Array> {
   writeEncoded(message: Uint8Array): boolean {
     const { call } = this;
     if (call.isFinished) return true;
-    if (this.#body.writableLength > UNSENT_BYTES_MAX) {
+    if (this.#writer.unsentBytes > UNSENT_BYTES_MAX) {
       call.abort(
         new RpcError(
           Code.resourceExhausted,
@@ -133,8 +137,7 @@ export class GatewayStream implements ServerStream<Uint8Array, Uint8Array> {
     call.metrics.sent(message.length);
     this.#hasMessages = true;
     this.#writeHead(200, [...RESULT_HEADERS]);
-    const { response } = this.#options;
-    const hasRoom = this.guard(() => this.#body.write(resultLine(response.decode(message), response)));
+    const hasRoom = this.guard(() => this.#writer.write(message, '{"result":', "}\n"));
     call.reservation?.wrote(message.length);
     return hasRoom ?? true;
   }
@@ -142,7 +145,7 @@ export class GatewayStream implements ServerStream<Uint8Array, Uint8Array> {
   end(): void {
     if (!this.call.finish(Code.ok)) return;
     this.#writeHead(200, []);
-    this.#body.end();
+    this.#writer.end();
   }
 
   fail(error: RpcError): void {
@@ -161,7 +164,7 @@ export class GatewayStream implements ServerStream<Uint8Array, Uint8Array> {
 
   #sendError(error: RpcError): void {
     this.#writeHead(this.#options.dialect.errorResponse(error).status, ERROR_HEADERS);
-    this.#body.end(this.#options.dialect.errorChunk(error));
+    this.#writer.end(this.#options.dialect.errorChunk(error));
   }
 
   #writeHead(status: number, headers: HeaderList): void {
@@ -169,11 +172,15 @@ export class GatewayStream implements ServerStream<Uint8Array, Uint8Array> {
     this.#hasHead = true;
   }
 
+  get #mayRead(): boolean {
+    return !this.#isPaused && !this.#isParsing && !this.call.isFinished;
+  }
+
   /** Delivers the buffered messages unless the stream is paused, and then reads more input. */
   #read(): void {
     if (this.#isReading || this.#onMessage === undefined) return;
     this.#isReading = true;
-    for (let count = 0; !this.#isPaused && !this.call.isFinished && this.#rest.length > 0; count += 1) {
+    for (let count = 0; this.#mayRead && this.#rest.length > 0; count += 1) {
       if (count === VALUES_PER_TURN) {
         setImmediate(() => {
           this.#isReading = false;
@@ -184,7 +191,7 @@ export class GatewayStream implements ServerStream<Uint8Array, Uint8Array> {
       this.#readValue();
     }
     this.#isReading = false;
-    if (this.#isPaused || this.call.isFinished) return;
+    if (!this.#mayRead) return;
     if (!this.#isEnded) this.#incoming.resume();
     else if (this.#pieces.length > 0) {
       if (this.#splitter.isIncomplete) this.#stopReading(UNEXPECTED_END);
@@ -222,16 +229,30 @@ export class GatewayStream implements ServerStream<Uint8Array, Uint8Array> {
 
   #deliver(value: Uint8Array): void {
     const { request, dialect } = this.#options;
-    let message: Uint8Array;
-    try {
-      message = request.encode(fieldsOfJson(value, request, dialect.ignoresUnknownEnums));
-    } catch (error) {
+    const refuse = (error: unknown): void =>
       this.#stopReading(statusOfError(this.#options.logger, this.call.path, error));
-      return;
+    const deliver = (fields: Fields): void => {
+      const message = request.encode(fields);
+      this.call.metrics.received(message.length);
+      this.#hasMessages = true;
+      if (!this.call.isFinished) this.guard(() => this.#onMessage?.(message));
+    };
+    try {
+      const steps = fieldsOfJson(value, request, dialect.ignoresUnknownEnums);
+      const fields = isShortMessage(value) ? runToEnd(steps) : this.call.lane.inSlices(steps);
+      this.#isParsing = fields instanceof Promise;
+      if (!(fields instanceof Promise)) deliver(fields);
+      else
+        void fields
+          .then(deliver)
+          .catch(refuse)
+          .finally(() => {
+            this.#isParsing = false;
+            this.#read();
+          });
+    } catch (error) {
+      refuse(error);
     }
-    this.call.metrics.received(message.length);
-    this.#hasMessages = true;
-    this.guard(() => this.#onMessage?.(message));
   }
 
   /** Like etcd, ignores the rest of the body. Unlike etcd, reports the error if no message was exchanged yet. */

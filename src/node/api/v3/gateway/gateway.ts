@@ -9,6 +9,7 @@ import { must } from "#lib/assert.ts";
 import { Http1Meter } from "#lib/limits/http1-meter.ts";
 import { laneOf } from "#lib/limits/scheduler.ts";
 import { accountOf } from "#lib/limits/slow-client-budget.ts";
+import { runToEnd, STEP_BYTES, type Steps } from "#lib/limits/steps.ts";
 import { logBug } from "#lib/log/log-bug.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { JsonError } from "#node/api/http/json-splitter.ts";
@@ -27,9 +28,10 @@ import { CallLimiter } from "./call-limiter.ts";
 import { GatewayCall, type GatewayCallOptions } from "./gateway-call.ts";
 import { type GatewayDialect, gatewayDialect } from "./gateway-dialect.ts";
 import { metadataOf } from "./gateway-metadata.ts";
-import { GatewayStream } from "./gateway-stream.ts";
+import { GatewayStream, RESULT_HEADERS } from "./gateway-stream.ts";
 import { fieldsOfJson, requestSplitter, UNEXPECTED_END } from "./json-message.ts";
-import { messageJson } from "./message-json.ts";
+import { JsonWriter } from "./json-writer.ts";
+import { isShortMessage, messageJson } from "./message-json.ts";
 import { GATEWAY_ROUTES } from "./routes.ts";
 import { headersOfWebSocket, type WebSocketStream, WebSockets } from "./web-socket.ts";
 
@@ -41,9 +43,6 @@ const JSON_SIZE_FACTOR = 4;
  * reading such bodies would keep the node busy if a client repeated its request at once.
  */
 const REJECTED_BYTES_PER_MS = 16 * 1024;
-
-/** A longer body is sent as bytes, because a socket keeps both an unsent string and its encoded copy. */
-const LONG_BODY = 65_536;
 
 export interface JsonGatewayOptions {
   readonly methods: Methods;
@@ -63,8 +62,8 @@ export interface JsonGatewayOptions {
 /** Sends the result of a unary call over HTTP or a WebSocket. */
 interface Reply {
   readonly refuse: (error: RpcError) => void;
-  readonly send: (body: string) => void;
-  readonly onClose: (listener: () => void) => void;
+  readonly body: Writable;
+  readonly sendHead?: (headers: HeaderList) => void;
 }
 
 interface Route {
@@ -151,8 +150,8 @@ export class Gateway {
           outgoing.once("close", () => clearTimeout(timer));
         }
       },
-      send: (body) => sendMessage(outgoing, body, extra),
-      onClose: (listener) => outgoing.once("close", listener),
+      body: outgoing,
+      sendHead: (headers) => writeHead(outgoing, 200, [...extra, ...headers, ...RESULT_HEADERS]),
     };
     new IncomingRequest(incoming).readBody(
       this.#jsonBytesMax,
@@ -174,33 +173,46 @@ export class Gateway {
   }
 
   #callUnary(
-    { refuse, send, onClose }: Reply,
+    { refuse, body, sendHead }: Reply,
     { request, response }: Route,
     method: UnaryMethod,
-    body: Uint8Array,
+    json: Uint8Array,
     callOptions: GatewayCallOptions,
   ): void {
     const call = new GatewayCall(callOptions, refuse);
-    onClose(() => call.disconnect());
+    body.once("close", () => call.disconnect());
     const failed = (error: unknown): void => {
       const status = statusOfError(this.#options.logger, call.path, error);
       if (call.finish(status.code)) refuse(status);
     };
     const succeeded = (bytes: Uint8Array): void => {
       if (call.isFinished) return;
-      const json = messageJson(response.decode(bytes), response);
-      call.finish(Code.ok);
       call.metrics.sent(bytes.length);
-      send(json);
+      if (isShortMessage(bytes)) {
+        const text = messageJson(response.decode(bytes), response);
+        sendHead?.(["Content-Length", String(Buffer.byteLength(text))]);
+        body.end(text);
+      } else {
+        sendHead?.([]);
+        const writer = new JsonWriter(body, { ...callOptions, response, logger: this.#options.logger });
+        writer.write(bytes);
+        writer.end();
+      }
+      call.finish(Code.ok);
+    };
+    const answer = (message: Uint8Array): void => {
+      if (call.isFinished) return;
+      if (message.length > this.#options.receiveBytesMax) throw this.#tooLarge(message.length);
+      call.metrics.received(message.length);
+      const result = method.answer(message, call);
+      if (result instanceof Promise) result.then(succeeded).catch(failed);
+      else succeeded(result);
     };
     call.start(() => {
       try {
-        const message = request.encode(firstValue(body, request, this.#jsonBytesMax, this.#dialect));
-        if (message.length > this.#options.receiveBytesMax) throw this.#tooLarge(message.length);
-        call.metrics.received(message.length);
-        const result = method.answer(message, call);
-        if (result instanceof Promise) result.then(succeeded).catch(failed);
-        else succeeded(result);
+        const steps = firstMessage(json, request, this.#jsonBytesMax, this.#dialect);
+        if (isShortMessage(json)) answer(runToEnd(steps));
+        else Promise.resolve(call.lane.inSlices(steps)).then(answer).catch(failed);
       } catch (error) {
         failed(error);
       }
@@ -254,13 +266,8 @@ export class Gateway {
       this.#openStream(request, incoming, body, route, callOptions, () => undefined);
       return;
     }
-    const reply: Reply = {
-      refuse,
-      send: (text) => body.end(text),
-      onClose: (listener) => body.once("close", listener),
-    };
     incoming.once("data", (message: Uint8Array) =>
-      this.#callUnary(reply, route, method, message, callOptions),
+      this.#callUnary({ refuse, body }, route, method, message, callOptions),
     );
   }
 }
@@ -293,35 +300,26 @@ function callOptionsOf(
   };
 }
 
-/** Returns the fields of the first value in a body. An empty body has no fields. @throws RpcError invalidArgument */
-function firstValue(
+/** Encodes the first value in a body. An empty body has no fields. @throws RpcError invalidArgument */
+function* firstMessage(
   body: Uint8Array,
   request: MessageDescriptor,
   jsonBytesMax: number,
   { ignoresUnknownEnums }: GatewayDialect,
-): Readonly<Record<string, unknown>> {
+): Steps<Uint8Array> {
   const splitter = requestSplitter(jsonBytesMax);
-  let end: number;
+  let value: Uint8Array | undefined;
   try {
-    end = splitter.scan(body);
+    for (let at = 0; at < body.length && value === undefined; at += STEP_BYTES) {
+      if (at > 0) yield;
+      const end = splitter.scan(body.subarray(at, at + STEP_BYTES));
+      if (end !== -1) value = body.subarray(0, at + end);
+    }
   } catch (error) {
     if (!(error instanceof JsonError)) throw error;
     throw new RpcError(Code.invalidArgument, error.message, { cause: error });
   }
-  if (end === -1 && splitter.isBetweenValues) return {};
+  if (value === undefined && splitter.isBetweenValues) return request.encode({});
   if (splitter.isIncomplete) throw UNEXPECTED_END;
-  return fieldsOfJson(end === -1 ? body : body.subarray(0, end), request, ignoresUnknownEnums);
-}
-
-function sendMessage(outgoing: Outgoing, body: string, extra: HeaderList): void {
-  writeHead(outgoing, 200, [
-    ...extra,
-    "Content-Length",
-    String(Buffer.byteLength(body)),
-    "Content-Type",
-    "application/json",
-    "Grpc-Metadata-Content-Type",
-    "application/grpc",
-  ]);
-  outgoing.end(body.length < LONG_BODY ? body : Buffer.from(body));
+  return request.encode(yield* fieldsOfJson(value ?? body, request, ignoresUnknownEnums));
 }

@@ -6,6 +6,7 @@
  */
 
 import { must } from "#lib/assert.ts";
+import { StepMeter, type Steps } from "#lib/limits/steps.ts";
 import { truncate } from "#lib/truncate.ts";
 import {
   JsonError,
@@ -28,6 +29,9 @@ const QUOTED_LENGTH_MAX = 100;
 const BYTES_PER_VALUE = 128;
 const VALUES_MIN = 1024;
 
+/** The cost of reading a value, apart from its text, for a `StepMeter`. */
+const VALUE_BYTES = 512;
+
 /** A splitter for requests of up to `jsonBytesMax` bytes. */
 export function requestSplitter(jsonBytesMax: number): JsonSplitter {
   return new JsonSplitter(Math.max(VALUES_MIN, Math.floor(jsonBytesMax / BYTES_PER_VALUE)));
@@ -35,7 +39,7 @@ export function requestSplitter(jsonBytesMax: number): JsonSplitter {
 
 export const UNEXPECTED_END = new RpcError(Code.invalidArgument, "invalid JSON: unexpected end");
 
-type Fields = Readonly<Record<string, unknown>>;
+export type Fields = Readonly<Record<string, unknown>>;
 
 /**
  * @param bytes One complete value that has passed a `JsonSplitter`.
@@ -46,7 +50,7 @@ export function fieldsOfJson(
   bytes: Uint8Array,
   descriptor: MessageDescriptor,
   ignoresUnknownEnums = false,
-): Fields {
+): Steps<Fields> {
   const { buffer, byteOffset, byteLength } = bytes;
   return new JsonMessage(Buffer.from(buffer, byteOffset, byteLength).toString(), ignoresUnknownEnums).read(
     descriptor,
@@ -57,56 +61,67 @@ export function fieldsOfJson(
 class JsonMessage {
   readonly #text: string;
   readonly #ignoresUnknownEnums: boolean;
+  readonly #meter = new StepMeter();
   #at = 0;
+  #meteredAt = 0;
 
   constructor(text: string, ignoresUnknownEnums: boolean) {
     this.#text = text;
     this.#ignoresUnknownEnums = ignoresUnknownEnums;
   }
 
-  read(descriptor: MessageDescriptor): Fields {
+  read(descriptor: MessageDescriptor): Steps<Fields> {
     this.#space();
     return this.#message(descriptor, 0);
   }
 
-  #message({ byName }: MessageDescriptor, depth: number): Fields {
+  /** Counts one value, and the text since the last one. */
+  #endsStep(): boolean {
+    const length = this.#at - this.#meteredAt;
+    this.#meteredAt = this.#at;
+    return this.#meter.ends(VALUE_BYTES + length);
+  }
+
+  *#message({ byName }: MessageDescriptor, depth: number): Steps<Fields> {
     if (depth === DEPTH_MAX) throw refused("exceeded max depth");
     if (this.#isNull) {
-      this.#skip();
+      yield* this.#skip();
       return {};
     }
     this.#enter("{", "map[string]json.RawMessage");
     /** The members of a oneof share one map key, so that the last member wins. */
     const fields = new Map<string, readonly [property: string, value: unknown]>();
     while (this.#next("}")) {
+      if (this.#endsStep()) yield;
       const field = byName.get(textOf(this.#string()));
       this.#space();
       this.#at += 1;
       this.#space();
-      if (field === undefined || this.#isNull || this.#isIgnoredEnum(field)) this.#skip();
+      if (field === undefined || this.#isNull || this.#isIgnoredEnum(field)) yield* this.#skip();
       else
         fields.set(field.oneof ?? field.property, [
           field.property,
-          field.isRepeated === true ? this.#list(field, depth) : this.#value(field, depth),
+          field.isRepeated === true ? yield* this.#list(field, depth) : yield* this.#value(field, depth),
         ]);
     }
     return Object.fromEntries(fields.values());
   }
 
-  #list(field: FieldDescriptor, depth: number): unknown[] {
+  *#list(field: FieldDescriptor, depth: number): Steps<unknown[]> {
     this.#enter("[", "[]json.RawMessage");
     const list: unknown[] = [];
     while (this.#next("]")) {
-      if (this.#isIgnoredEnum(field)) this.#skip();
-      else list.push(this.#value(field, depth));
+      if (this.#endsStep()) yield;
+      if (this.#isIgnoredEnum(field)) yield* this.#skip();
+      else list.push(yield* this.#value(field, depth));
     }
     return list;
   }
 
-  #value(field: FieldDescriptor, depth: number): unknown {
+  *#value(field: FieldDescriptor, depth: number): Steps<unknown> {
     if (field.kind !== "message") return scalarOf(this.#scalar(), field);
     const descriptor = must(MESSAGES[field.type ?? ""], () => `${field.name} has no type`);
-    return descriptor.create(this.#message(descriptor, depth + 1));
+    return descriptor.create(yield* this.#message(descriptor, depth + 1));
   }
 
   /** Returns the source text of a scalar, or the opening bracket of an object or array. */
@@ -121,9 +136,10 @@ class JsonMessage {
   }
 
   /** Skips a value of any depth without recursion. */
-  #skip(): void {
+  *#skip(): Steps<void> {
     let depth = 0;
     do {
+      if (this.#endsStep()) yield;
       this.#space();
       const first = this.#text.charAt(this.#at);
       if (first === "{" || first === "[") depth += 1;

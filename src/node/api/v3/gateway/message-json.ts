@@ -3,23 +3,20 @@
  * numbers are strings, and bytes are base64. Source: protobuf.dev/programming-guides/json; github.com/golang/protobuf
  * `jsonpb/encode.go`; grpc-gateway 1.16 `runtime/errors.go`, `runtime/handler.go`, `internal/errors.proto`.
  */
+
 import { must } from "#lib/assert.ts";
 import { goString } from "#lib/go/json.ts";
 import { http } from "#lib/node-http.ts";
 import type { FieldDescriptor, MessageDescriptor } from "#wire/proto/descriptor.ts";
 import { ENUMS, MESSAGES } from "#wire/proto/gen/descriptors.ts";
 import type { RpcError } from "#wire/proto/rpc-error.ts";
+import { Reader } from "#wire/proto/wire.ts";
 import { httpStatusOf } from "./http-status.ts";
 
 /** The response body of a failed unary call. */
 export function errorJson({ code, message }: RpcError): string {
   const text = goString(message);
   return message === "" ? `{"code":${code}}` : `{"error":${text},"code":${code},"message":${text}}`;
-}
-
-/** One line of a stream, with its newline. */
-export function resultLine(message: object, descriptor: MessageDescriptor): string {
-  return `{"result":${messageJson(message, descriptor)}}\n`;
 }
 
 /** The last chunk of a failed stream. It has no trailing newline. */
@@ -43,6 +40,59 @@ export function messageJson(message: object, { fields }: MessageDescriptor): str
   return `{${text}}`;
 }
 
+const SHORT_MESSAGE_BYTES = 8192;
+/** A multiple of three, so that only the last part of a value has base64 padding. */
+const BASE64_PART_BYTES = 3 * 16_384;
+
+export const isShortMessage = ({ length }: Uint8Array): boolean => length <= SHORT_MESSAGE_BYTES;
+
+/**
+ * Like `messageJson`, but lazily, in short fragments and without decoding the whole message.
+ * @param message Our own encoding of a response: its fields are in order, without defaults and without packed lists.
+ */
+export function* jsonFragments(
+  message: Uint8Array,
+  descriptor: MessageDescriptor,
+): Generator<string, void, void> {
+  const reader = new Reader(message, descriptor.name);
+  let open: FieldDescriptor | undefined;
+  for (let start = 0; reader.next(); start = reader.position) {
+    const field = must(
+      descriptor.fields.find(({ number }) => number === reader.field),
+      () => `${descriptor.name} has no field ${reader.field}`,
+    );
+    const separator = open === undefined ? "{" : open.isRepeated === true ? "]," : ",";
+    const head = field === open ? "," : `${separator}"${field.name}":${field.isRepeated === true ? "[" : ""}`;
+    open = field;
+    if (field.kind === "message") {
+      const [nested, type] = [
+        reader.bytes(),
+        must(MESSAGES[field.type ?? ""], () => `no message ${field.type}`),
+      ];
+      const isShort = isShortMessage(nested);
+      yield isShort ? head + messageJson(type.decode(nested), type) : head;
+      if (!isShort) yield* jsonFragments(nested, type);
+    } else if (field.kind === "bytes") {
+      const bytes = reader.bytes();
+      let text = `${head}"`;
+      for (let at = 0; at < bytes.length; at += BASE64_PART_BYTES, text = "")
+        yield text + base64Of(bytes.subarray(at, at + BASE64_PART_BYTES));
+      yield `${text}"`;
+    } else {
+      reader.skip();
+      const value: unknown = Reflect.get(
+        descriptor.decode(message.subarray(start, reader.position)),
+        field.property,
+      );
+      yield head + valueText(Array.isArray(value) ? value[0] : value, field);
+    }
+  }
+  yield open === undefined ? "{}" : open.isRepeated === true ? "]}" : "}";
+}
+
+const base64Of = ({ buffer, byteOffset, byteLength }: Uint8Array): string =>
+  Buffer.from(buffer, byteOffset, byteLength).toString("base64");
+
 function isSet(value: unknown, { oneof }: FieldDescriptor): boolean {
   if (value === undefined) return false;
   if (Array.isArray(value)) return value.length > 0;
@@ -63,10 +113,8 @@ function valueText(value: unknown, { kind, type = "" }: FieldDescriptor): string
         value as number,
         must(ENUMS[type], () => `no enum ${type}`),
       );
-    case "bytes": {
-      const { buffer, byteOffset, byteLength } = value as Uint8Array;
-      return `"${Buffer.from(buffer, byteOffset, byteLength).toString("base64")}"`;
-    }
+    case "bytes":
+      return `"${base64Of(value as Uint8Array)}"`;
     case "int64":
     case "uint64":
       return `"${String(value)}"`;

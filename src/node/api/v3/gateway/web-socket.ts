@@ -13,7 +13,7 @@ import type { Upgrade } from "#wire/server/upgrade.ts";
 export interface WebSocketStream {
   /** The client's messages, each followed by a newline. */
   readonly incoming: Readable;
-  /** Accepts one line per write. Like etcd, ending it closes the connection without a close frame. */
+  /** A string ends a message, and bytes begin or continue it. Like etcd, ending it closes the connection without a close frame. */
   readonly body: Writable;
 }
 
@@ -41,7 +41,10 @@ function streamOf(webSocket: WebSocket, socket: Upgrade["socket"]): WebSocketStr
   const incoming = new Readable({ read: () => webSocket.resume() });
   const body = new Writable({
     decodeStrings: false,
-    write: (line: string, _encoding, done) => webSocket.send(line.trimEnd(), done),
+    write(piece: string | Buffer, _encoding, done) {
+      const fin = typeof piece === "string";
+      webSocket.send(fin ? piece.trimEnd() : piece, { binary: false, fin }, done);
+    },
     final(done) {
       socket.destroySoon();
       done();

@@ -1,15 +1,18 @@
 /** Every message of every service as JSON, and back. */
+
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { utf8Encode } from "#lib/bytes/utf8.ts";
+import { runToEnd, STEP_BYTES } from "#lib/limits/steps.ts";
 import { fieldsOfJson } from "#node/api/v3/gateway/json-message.ts";
-import { errorChunk, errorJson, messageJson, resultLine } from "#node/api/v3/gateway/message-json.ts";
+import { errorChunk, errorJson, jsonFragments, messageJson } from "#node/api/v3/gateway/message-json.ts";
 import { GATEWAY_ROUTES } from "#node/api/v3/gateway/routes.ts";
 import { METHODS } from "#test/support/api-methods.ts";
 import { codePoint } from "#test/support/code-point.ts";
 import type { FieldDescriptor, MessageDescriptor } from "#wire/proto/descriptor.ts";
 import { ENUMS, MESSAGES } from "#wire/proto/gen/descriptors.ts";
-import { newWatchResponse } from "#wire/proto/gen/rpc.ts";
+import { newKeyValue } from "#wire/proto/gen/kv.ts";
+import { newRangeResponse, newResponseOp, newWatchResponse } from "#wire/proto/gen/rpc.ts";
 import { Code, RpcError } from "#wire/proto/rpc-error.ts";
 
 const of = (name: string): MessageDescriptor => {
@@ -64,8 +67,11 @@ function messages(descriptor: MessageDescriptor, depth = 0): fc.Arbitrary<object
   });
 }
 
+const fieldsOf = (json: Uint8Array, descriptor: MessageDescriptor) =>
+  runToEnd(fieldsOfJson(json, descriptor));
+
 const read = (json: string, descriptor: MessageDescriptor): object =>
-  descriptor.create(fieldsOfJson(utf8Encode(json), descriptor));
+  descriptor.create(fieldsOf(utf8Encode(json), descriptor));
 
 test("every gRPC method has message descriptors and, except RangeStream, a gateway route", () => {
   expect(METHODS).toHaveLength(49);
@@ -81,8 +87,9 @@ test.each(Object.values(MESSAGES).map((descriptor) => [descriptor.name, descript
     fc.assert(
       fc.property(messages(descriptor), (message) => {
         expect(read(messageJson(message, descriptor), descriptor)).toEqual(message);
-        const { result } = JSON.parse(resultLine(message, descriptor)) as { result: unknown };
-        expect(result).toEqual(JSON.parse(messageJson(message, descriptor)));
+        const fragments = [...jsonFragments(descriptor.encode({ ...message }), descriptor)];
+        if (!descriptor.name.endsWith("Request"))
+          expect(fragments.join("")).toBe(messageJson(message, descriptor));
         expect(descriptor.decode(descriptor.encode({ ...message }))).toEqual(message);
       }),
       { numRuns: 30 },
@@ -93,8 +100,28 @@ test.each(Object.values(MESSAGES).map((descriptor) => [descriptor.name, descript
 test("gateway JSON escapes strings as Go's encoding/json does", () => {
   const cancelReason = "<a> & \u2028 é\u0001";
   expect(
-    resultLine(newWatchResponse({ canceled: true, cancelReason }), of("etcdserverpb.WatchResponse")),
-  ).toBe('{"result":{"canceled":true,"cancel_reason":"\\u003ca\\u003e \\u0026 \\u2028 é\\u0001"}}\n');
+    messageJson(newWatchResponse({ canceled: true, cancelReason }), of("etcdserverpb.WatchResponse")),
+  ).toBe('{"canceled":true,"cancel_reason":"\\u003ca\\u003e \\u0026 \\u2028 é\\u0001"}');
+});
+
+test("a long message becomes the same JSON in short fragments", () => {
+  const descriptor = of("etcdserverpb.TxnResponse");
+  const kvs = [0, 1, 49_152, 49_153, 1_000_000].map((length) =>
+    newKeyValue({ value: new Uint8Array(length).fill(length) }),
+  );
+  const responseRange = newRangeResponse({
+    kvs: [...kvs, ...Array.from({ length: 9000 }, () => newKeyValue({ version: 1 }))],
+    count: 3,
+  });
+  const message = { succeeded: true, responses: [newResponseOp({ responseRange })] };
+  const fragments = [...jsonFragments(descriptor.encode(message), descriptor)];
+  expect(fragments.join("") === messageJson(message, descriptor)).toBe(true);
+  expect(Math.max(...fragments.map(({ length }) => length))).toBeLessThan(STEP_BYTES);
+});
+
+test("a request with many values is read in steps", () => {
+  const json = utf8Encode(JSON.stringify({ unknown: Array.from({ length: 5000 }, () => "a"), limit: 7 }));
+  expect([...fieldsOfJson(json, of("etcdserverpb.RangeRequest"))].length).toBeGreaterThan(10);
 });
 
 test("gateway errors are encoded with their code and, if there is one, their message", () => {
@@ -111,7 +138,7 @@ test("gateway errors are encoded with their code and, if there is one, their mes
 function complaint(json: string | Uint8Array): string {
   const bytes = typeof json === "string" ? utf8Encode(json) : json;
   try {
-    fieldsOfJson(bytes, of("etcdserverpb.PutRequest"));
+    fieldsOf(bytes, of("etcdserverpb.PutRequest"));
     return "";
   } catch (error) {
     return error instanceof RpcError ? error.message : "not refused";
@@ -120,7 +147,7 @@ function complaint(json: string | Uint8Array): string {
 
 test("invalid Unicode in gateway JSON is replaced with U+FFFD", () => {
   const name = (json: string | Uint8Array): unknown =>
-    fieldsOfJson(typeof json === "string" ? utf8Encode(json) : json, of("etcdserverpb.AuthRoleAddRequest"));
+    fieldsOf(typeof json === "string" ? utf8Encode(json) : json, of("etcdserverpb.AuthRoleAddRequest"));
   const notUtf8 = Buffer.concat([Buffer.from('{"name":"a'), Buffer.from([0xff]), Buffer.from('"}')]);
   expect(name(notUtf8)).toEqual({ name: "a\ufffd" });
   expect(name('{"name":"\\ud83d\\ude00\\ud83d \\\\\\""}')).toEqual({ name: '\u{1f600}\ufffd \\"' });
@@ -167,8 +194,8 @@ test("gateway JSON limits the nesting depth of messages", () => {
   const nested = (depth: number): Uint8Array =>
     utf8Encode(`${'{"success":[{"request_txn":'.repeat(depth)}{}${"}]}".repeat(depth)}`);
   const descriptor = of("etcdserverpb.TxnRequest");
-  expect(() => fieldsOfJson(nested(290), descriptor)).not.toThrow();
-  expect(() => fieldsOfJson(nested(310), descriptor)).toThrow("exceeded max depth");
+  expect(() => fieldsOf(nested(290), descriptor)).not.toThrow();
+  expect(() => fieldsOf(nested(310), descriptor)).toThrow("exceeded max depth");
   const unknown = utf8Encode(`{"x":${"[".repeat(9000)}${"]".repeat(9000)}}`);
-  expect(fieldsOfJson(unknown, descriptor)).toEqual({});
+  expect(fieldsOf(unknown, descriptor)).toEqual({});
 });

@@ -1,12 +1,14 @@
 import { expect, onTestFinished, test } from "vitest";
 import { type ConnectOptions, connectWebSocket, type WebSocketClient } from "#test/support/web-socket.ts";
 import { bidiStream, type Call, type ServerStream, serverStream } from "#wire/grpc/service.ts";
+import { newEvent, newKeyValue } from "#wire/proto/gen/kv.ts";
 import {
   decodeSnapshotRequest,
   decodeWatchRequest,
   encodeSnapshotResponse,
   encodeWatchResponse,
   newSnapshotResponse,
+  newWatchResponse,
   type SnapshotResponse,
   type WatchRequest,
   type WatchResponse,
@@ -106,4 +108,21 @@ test("the WebSocket gateway applies back-pressure to a slow reader", async () =>
   stream.end();
   await closed;
   expect(count).toBe(written);
+});
+
+test("long requests and responses keep their order, and each response is one WebSocket message", async () => {
+  const method = bidiStream(decodeWatchRequest, encodeWatchResponse, (stream) =>
+    stream.onMessage(({ createRequest }) => {
+      const events = [newEvent({ kv: newKeyValue({ key: createRequest?.key ?? new Uint8Array(0) }) })];
+      stream.write(newWatchResponse({ events }));
+      if (createRequest?.key.length === 1) stream.end();
+    }),
+  );
+  const gateway = await serveGateway({}, new Map([["/etcdserverpb.Watch/Watch", method]]));
+  const { socket, received } = await connect(gateway, "/v3/watch");
+  const keys = ["a".repeat(600_000), "bbbb", "c".repeat(400_000), "YQ=="];
+  const unknown = Array.from({ length: 9000 }, () => 0);
+  socket.send(keys.map((key) => JSON.stringify({ create_request: { key }, unknown })).join(""));
+  const lines = keys.map((key) => `{"result":{"events":[{"kv":{"key":"${key}"}}]}}`);
+  expect((await received(4)).map((line, at) => line === lines[at])).toEqual([true, true, true, true]);
 });

@@ -1,0 +1,108 @@
+/** Writes encoded messages to a body as JSON, in order. A long one is converted in steps, as fast as the client reads. */
+
+import type { Writable } from "node:stream";
+import type { Lane } from "#lib/limits/scheduler.ts";
+import type { Account, Meter } from "#lib/limits/slow-client-budget.ts";
+import { StepMeter } from "#lib/limits/steps.ts";
+import { logBug } from "#lib/log/log-bug.ts";
+import type { Logger } from "#lib/log/logger.ts";
+import type { MessageDescriptor } from "#wire/proto/descriptor.ts";
+import { isShortMessage, jsonFragments, messageJson } from "./message-json.ts";
+
+/** The cost of converting a short message or field, apart from its text, for a `StepMeter`. */
+const FRAGMENT_BYTES = 2048;
+
+export interface JsonWriterOptions {
+  readonly response: MessageDescriptor;
+  readonly lane: Lane;
+  readonly account?: Account | undefined;
+  /** Called when writing may continue after `write` has returned false. */
+  readonly onDrain?: () => void;
+  readonly logger: Logger;
+}
+
+/** Each message ends with a write of a string, and its earlier pieces are bytes. A WebSocket relies on that. */
+export class JsonWriter {
+  readonly #body: Writable;
+  readonly #options: JsonWriterOptions;
+  readonly #queue: Generator<Buffer | string, void, void>[] = [];
+  /** The size of the messages in the queue. */
+  #queuedBytes = 0;
+  #meter: Meter | undefined;
+  #isBlocked = false;
+  #end: (() => void) | undefined;
+
+  constructor(body: Writable, options: JsonWriterOptions) {
+    this.#body = body;
+    this.#options = options;
+    body.once("close", () => {
+      this.#queue.length = 0;
+      this.#meter?.close();
+    });
+    body.on("drain", () => {
+      if (this.#isBlocked) this.#continue();
+      else if (this.#queue.length === 0) options.onDrain?.();
+    });
+  }
+
+  get unsentBytes(): number {
+    return this.#queuedBytes + this.#body.writableLength;
+  }
+
+  /** Writes a message between two texts. @returns false if the next message should wait for `onDrain`. */
+  write(message: Uint8Array, before = "", after = ""): boolean {
+    const { response, account } = this.#options;
+    if (this.#queue.length === 0 && isShortMessage(message))
+      return this.#body.write(before + messageJson(response.decode(message), response) + after);
+    this.#queuedBytes += message.length;
+    if (this.#queue.push(this.#pieces(message, before, after)) === 1) this.#continue();
+    this.#meter ??= account?.meter(() => this.#queuedBytes);
+    this.#meter?.update();
+    return false;
+  }
+
+  /** Ends the body after all messages. */
+  end(text?: string): void {
+    this.#end = () => this.#body.end(text);
+    if (this.#queue.length === 0) this.#end();
+  }
+
+  *#pieces(message: Uint8Array, before: string, after: string): Generator<Buffer | string, void, void> {
+    const meter = new StepMeter();
+    let text = before;
+    for (const fragment of jsonFragments(message, this.#options.response)) {
+      if (meter.ends(FRAGMENT_BYTES + fragment.length)) {
+        yield Buffer.from(text);
+        text = "";
+      }
+      text += fragment;
+    }
+    this.#queuedBytes -= message.length;
+    this.#meter?.update();
+    yield text + after;
+  }
+
+  #continue(): void {
+    this.#isBlocked = false;
+    this.#options.lane.later(() => {
+      try {
+        this.#step();
+      } catch (error) {
+        logBug(this.#options.logger, this.#options.response.name, error);
+        this.#body.destroy();
+      }
+    });
+  }
+
+  #step(): void {
+    const piece = this.#queue[0]?.next().value;
+    if (piece === undefined) return;
+    if (typeof piece === "string") this.#queue.shift();
+    const hasRoom = this.#body.write(piece);
+    if (this.#queue.length > 0) {
+      if (hasRoom) this.#continue();
+      else this.#isBlocked = true;
+    } else if (this.#end !== undefined) this.#end();
+    else if (hasRoom) this.#options.onDrain?.();
+  }
+}
