@@ -22,9 +22,6 @@ import { snapshotOf } from "./snapshot.ts";
 import type { Change, Store, StoreStats } from "./store.ts";
 import { TokenCache, type TokenEntry } from "./token-cache.ts";
 
-/** The number of clusters that `all` reads at a time. */
-const PAGE_CLUSTERS = 200;
-
 export class LocalRegistry implements Registry {
   readonly listeners: ChangeListeners;
   readonly #store: Store;
@@ -157,13 +154,10 @@ export class LocalRegistry implements Registry {
   }
 
   async *#walk(): AsyncIterable<Cluster> {
-    let after = 0;
-    for (;;) {
-      const page = await this.#store.page(after, PAGE_CLUSTERS);
-      yield* page;
-      const last = page.at(-1);
-      if (last === undefined) return;
-      after = last.createdIndex;
+    for (let after: number | undefined = 0; after !== undefined; ) {
+      const { clusters, until } = await this.#store.search(after, {});
+      yield* clusters;
+      after = until;
       // The store may be synchronous. Without this, a zone transfer would block all other requests.
       await nextTurn();
     }

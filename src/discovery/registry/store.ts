@@ -81,12 +81,10 @@ export interface Store {
   expired(now: number, limit: number): Promise<readonly Cluster[]>;
   /** Drops up to `limit` tombstones with `forgetAt <= now` and returns their number. */
   forget(now: number, limit: number): Promise<number>;
-  /** Returns up to `limit` clusters by `createdIndex`, fewer if they are large. Only an empty page marks the end. */
-  page(afterCreatedIndex: number, limit: number): Promise<readonly Cluster[]>;
   /** Returns at least the matches among the next few tokens. `until` is the index to continue after, if more may follow. */
   search(
     afterCreatedIndex: number,
-    query: TokenQuery,
+    query: Partial<TokenQuery>,
   ): Promise<{ readonly clusters: readonly Cluster[]; readonly until: number | undefined }>;
   /** Tests a write that clients cannot see. @throws EnvironmentError if it fails. */
   checkWritable(): Promise<void>;

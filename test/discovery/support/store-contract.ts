@@ -52,13 +52,14 @@ export function storeContract(name: string, makePlace: () => Promise<Place>): vo
     const token = (n: number): Token => n.toString(16).padStart(32, "0") as Token;
     const make = (n: number, createdIndex: number, now = NOW): Cluster =>
       createCluster(rules(), token(n), { size: 3, baseUrl: BASE_URL }, { now, nextIndex: createdIndex });
-    const everything = async (limit = 2): Promise<Cluster[]> => {
+    const everything = async (): Promise<Cluster[]> => {
       const all: Cluster[] = [];
-      for (;;) {
-        const page = await store.page(all.at(-1)?.createdIndex ?? 0, limit);
-        all.push(...page);
-        if (page.length === 0) return all;
+      for (let after: number | undefined = 0; after !== undefined; ) {
+        const { clusters, until } = await store.search(after, {});
+        all.push(...clusters);
+        after = until;
       }
+      return all;
     };
 
     test("starts with the last index 1, so that members get 2 or more", async () => {
@@ -240,7 +241,17 @@ export function storeContract(name: string, makePlace: () => Promise<Place>): vo
       );
       await store.commit([retire(clusters[2] ?? newCluster(3), NOW)], 7);
       expect((await everything()).map(({ createdIndex }) => createdIndex)).toEqual([2, 3, 5, 6]);
-      expect(await everything(100)).toEqual(await everything(1));
+    });
+
+    test("ends a page inside a long run of tombstones, and continues after it", async () => {
+      const clusters = Array.from({ length: 500 }, (_, at) => make(at + 1, at + 2));
+      const changes = [
+        ...clusters.map((each) => save(each)),
+        ...clusters.slice(0, -1).map((each) => retire(each, NOW)),
+      ];
+      await store.commit(changes, 1000);
+      expect(await store.search(0, {})).toEqual({ clusters: [], until: 201 });
+      expect(await everything()).toEqual(clusters.slice(-1));
     });
 
     test("omits no cluster when paging through large ones", async () => {
@@ -260,7 +271,7 @@ export function storeContract(name: string, makePlace: () => Promise<Place>): vo
         clusters.map((cluster) => save(cluster)),
         9000,
       );
-      expect(await everything(100)).toEqual(clusters);
+      expect(await everything()).toEqual(clusters);
       expect((await store.expired(NOW + HOUR_MS, 100)).length).toBeGreaterThan(0);
     });
 

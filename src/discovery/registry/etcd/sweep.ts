@@ -12,8 +12,8 @@ import type { StoreLink } from "./store-link.ts";
 import { isUnreadable, type TokenReader, type TokenVersion } from "./token-reader.ts";
 import { clusterIn } from "./token-record.ts";
 
-/** etcd counts all due keys for each page, so pages are much larger than the collector's batches. */
-const PAGE_KEYS = 5000;
+/** etcd counts all due keys for each page, so pages are as large as a front end can decode in a few milliseconds. */
+const PAGE_KEYS = 1000;
 
 interface DueToken extends TokenVersion {
   readonly token: Token;

@@ -21,12 +21,12 @@ import { migrate, refuseForeign } from "./migrations.ts";
 /** How long to wait for a previous process to release the lock. */
 const LOCK_WAIT_MS = 3000;
 /**
- * The WAL length, in 4 KiB pages, that triggers a checkpoint. New tokens touch the same few pages, so a longer WAL
- * would save little and make each checkpoint block for longer.
+ * The WAL length, in 4 KiB pages, that triggers a checkpoint, which blocks the event loop. With 1,000 scattered pages,
+ * it takes 15 ms of CPU time instead of 8 (measured while deleting from 600,000 tokens).
  */
-const WAL_PAGES = 1000;
-/** The preallocated WAL size, slightly more than WAL_PAGES need. */
-const WAL_BYTES_RESERVED = 4.5 * 1024 * 1024;
+const WAL_PAGES = 250;
+/** The preallocated WAL size. The commit that reaches WAL_PAGES may add as many pages again. */
+const WAL_BYTES_RESERVED = 2 * 1024 * 1024;
 /** The size to which the WAL is truncated after a very large transaction. */
 const WAL_BYTES_KEPT = 64 * 1024 * 1024;
 const PAGE_CACHE_KIB = 32 * 1024;

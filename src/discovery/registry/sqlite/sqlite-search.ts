@@ -11,7 +11,7 @@ const WINDOW_ROWS = 200;
 /** `until` is the last examined index, or undefined at the end of the table. */
 export type SqliteSearch = (
   after: number,
-  query: TokenQuery,
+  query: Partial<TokenQuery>,
 ) => { readonly rows: readonly ClusterRow[]; readonly until: number | undefined };
 
 export function prepareSearch(db: Database.Database): SqliteSearch {

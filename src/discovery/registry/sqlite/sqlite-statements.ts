@@ -16,7 +16,6 @@ export interface Statements {
   readonly setTokenLabel: Database.Statement<[number]>;
   readonly clusterByDomain: Database.Statement<[string], ClusterRow>;
   readonly domainBetween: Database.Statement<[string, string]>;
-  readonly page: Database.Statement<[number, number], ClusterRow>;
   readonly expired: Database.Statement<[number, number], ClusterRow>;
   readonly insertCluster: Database.Statement<
     [
@@ -83,9 +82,6 @@ export function prepareStatements(db: Database.Database): Statements {
     setTokenLabel: db.prepare("UPDATE clusters SET is_token_label = 1 WHERE created_index = ?"),
     clusterByDomain: db.prepare("SELECT * FROM clusters WHERE domain_path = ?"),
     domainBetween: db.prepare("SELECT 1 FROM clusters WHERE domain_path > ? AND domain_path < ? LIMIT 1"),
-    page: db.prepare(
-      "SELECT * FROM clusters WHERE created_index > ? AND gone_at IS NULL ORDER BY created_index LIMIT ?",
-    ),
     expired: db.prepare(
       "SELECT * FROM clusters WHERE expires_at <= ? AND gone_at IS NULL ORDER BY expires_at LIMIT ?",
     ),

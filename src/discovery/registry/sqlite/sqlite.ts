@@ -182,11 +182,7 @@ export class SqliteStore implements Store {
     });
   }
 
-  page(afterCreatedIndex: number, limit: number): Promise<readonly Cluster[]> {
-    return settle(this.#path, () => this.#loadPage(this.#sql.page.all(afterCreatedIndex, limit)));
-  }
-
-  search(afterCreatedIndex: number, query: TokenQuery): ReturnType<Store["search"]> {
+  search(afterCreatedIndex: number, query: Partial<TokenQuery>): ReturnType<Store["search"]> {
     return settle(this.#path, () => {
       this.#search ??= prepareSearch(this.#db);
       const { rows, until } = this.#search(afterCreatedIndex, query);
