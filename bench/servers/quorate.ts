@@ -31,7 +31,6 @@ export async function startQuorate(run: Run, name: string, store?: Etcd): Promis
       : { "--store": "etcd", "--store-endpoints": store.url, "--store-prefix": `/${name}/` }),
     "--wait-timeout": "10m",
     "--rate-limit": "0",
-    "--registration-limit": "0",
     "--client-limit": "0",
     "--dns-rate-limit": "0",
   };

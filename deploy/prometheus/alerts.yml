@@ -69,6 +69,13 @@ groups:
         annotations:
           summary: "the discovery service on {{ $labels.instance }} cannot store registrations: see its /health for the reason"
 
+      - alert: DiscoveryStorageLow
+        expr: quorate_storage_bytes{of="free"} < ignoring (of) 0.1 * quorate_storage_bytes{of="limit"}
+        for: 10m
+        labels: { severity: ticket }
+        annotations:
+          summary: "the registry of {{ $labels.instance }} is nearly full and will refuse new tokens: delete tokens, or add space"
+
   # These metrics exist only with --store etcd. Conflicts have no alert, because members that start together cause them.
   - name: quorate-store
     rules:

@@ -66,8 +66,6 @@ export async function startServing(options: ServeOptions, logger: Logger): Promi
     const discovery = await createDiscovery({
       ...options,
       registry: store.registry,
-      // SQLite keeps no old versions of a token, so the other limits are enough for it.
-      storeWriteLimit: options.etcd === undefined ? 0 : options.storeWriteLimit,
       allowedDomains: options.dnsAllowedDomains,
       logger: logger.named("discovery"),
     });

@@ -26,8 +26,10 @@ export type RefusalCode =
   | "token_expired"
   /** A client deleted the token. */
   | "token_retired"
-  /** The client has reached `--store-write-limit`. */
-  | "too_many_writes"
+  /** The registry has reached `--storage-limit`. */
+  | "storage_full"
+  /** The client's network has used its share of `--storage-limit`. */
+  | "share_used"
   // a member's registration
   | "value_malformed"
   /** The ID is registered with another value, or with the same value in a complete cluster. */
@@ -42,8 +44,6 @@ export type RefusalCode =
   /** The other members use the other discovery protocol. */
   | "protocol_mismatch"
   | "too_many_members"
-  /** The client has reached `--registration-limit`. */
-  | "too_many_registrations"
   // a member's deletion
   | "member_unknown"
   | "sealed"

@@ -11,6 +11,8 @@ const LOOK_MS = 2000;
 const CHECK_MS = 20_000;
 /** How long a follower leaves a report to the leader, which may run without a reporter. Also the delay of a retry. */
 const GRACE_MS = 6000;
+/** A longer Retry-After is shortened, so that a wrong one cannot stop the reports. */
+const PAUSE_MS_MAX = 300_000;
 /** A failure that may pass by itself, such as an election or etcd's start, is logged only after this long. */
 const PATIENCE_MS = 10_000;
 
@@ -22,13 +24,13 @@ export async function keepReporting(
 ): Promise<never> {
   const failures = new FailureLog(logger);
   let seen: ClusterView | undefined;
-  let [checkAt, isOverdue] = [0, false];
+  let [checkAt, pausedUntil, isOverdue] = [0, 0, false];
   for (let now = 0; ; now += LOOK_MS) {
     try {
       const view = await reporter.readCluster();
       const hasChanged = view.isLeader !== seen?.isLeader || !sameMembers(view.members, seen.members);
       seen = view;
-      if (hasChanged || now >= checkAt) {
+      if (now >= pausedUntil && (hasChanged || now >= checkAt)) {
         checkAt = now + CHECK_MS;
         const outcome = await reportCluster(reporter, view.isLeader || (isOverdue && !hasChanged));
         if (outcome === "sent") logger.info("reported the members to the discovery service");
@@ -39,6 +41,8 @@ export async function keepReporting(
     } catch (error) {
       if (!(error instanceof RefusedError || error instanceof EnvironmentError)) throw error;
       if (error instanceof EnvironmentError) checkAt = Math.min(checkAt, now + GRACE_MS);
+      if (error.code === "service_unavailable")
+        pausedUntil = now + Math.min(reporter.token.retryAfterMs ?? 0, PAUSE_MS_MAX);
       if (error.code !== "learner_not_ready") failures.add(error, now);
     }
     await sleep(LOOK_MS);

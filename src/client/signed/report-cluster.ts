@@ -8,7 +8,9 @@ import type { SignedToken } from "./signed-token.ts";
 import { type VerifiedState, verifyAs } from "./verify-state.ts";
 
 export interface Reporter {
-  readonly token: Pick<SignedToken, "key" | "read" | "post" | "checkClock">;
+  readonly token: Pick<SignedToken, "key" | "read" | "post" | "checkClock"> & {
+    readonly retryAfterMs?: number;
+  };
   /** Calls `readCluster` for one member, always the same. */
   readonly readCluster: () => Promise<ClusterView>;
   readonly memory: ReportMemory;

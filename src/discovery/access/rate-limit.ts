@@ -1,4 +1,4 @@
-/** Applies `--rate-limit` to the requests that are costly before the service sees them: new tokens and signed messages. */
+/** Applies `--rate-limit` to new tokens. */
 import { ClientBuckets } from "#lib/limits/client-buckets.ts";
 import { RetryLaterError } from "../rules/refusal.ts";
 
@@ -16,13 +16,12 @@ export class RateLimit {
   }
 
   /** Counts a request. @throws RetryLaterError too_many_requests. */
-  admit(from: string, kind: "new tokens" | "signed messages"): void {
+  admit(from: string): void {
     const seconds = this.#buckets.take(from, this.#monotonicNow());
     if (seconds === 0) return;
-    const flag = kind === "new tokens" ? "" : " (--rate-limit)";
     throw new RetryLaterError(
       "too_many_requests",
-      `too many ${kind} from your address${flag}; try again in ${seconds} s`,
+      `too many new tokens from your address; try again in ${seconds} s`,
       seconds,
     );
   }

@@ -33,6 +33,9 @@ export interface HttpAddress extends HostPort {
   readonly scheme: "http" | "https";
 }
 
+/** Existing configurations must still start. */
+const RETIRED_LIMIT = integer("ignored; replaced by --storage-limit", 0, 0, 1_000_000_000);
+
 export const SERVE_FLAGS = {
   HTTP: {
     "listen-http": list("URLs to listen on; https:// needs --cert-file and --key-file", {
@@ -53,17 +56,12 @@ export const SERVE_FLAGS = {
       each: parseNetworkText,
     }),
     "rate-limit": integer(
-      "maximum new tokens and signed messages per second per client address (IPv6: per /64); 0 is unlimited",
+      "maximum new tokens per second per client address (IPv6: per /64); 0 is unlimited, and lets one network fill the registry",
       1000,
       0,
       1_000_000,
     ),
-    "registration-limit": integer(
-      "maximum registrations and reports per hour per client address; 0 is unlimited",
-      10_000,
-      0,
-      1_000_000_000,
-    ),
+    "registration-limit": RETIRED_LIMIT,
     "client-limit": integer(
       "maximum open connections and long polls per client address (IPv6: per /64); 0 is unlimited",
       5000,
@@ -104,6 +102,12 @@ export const SERVE_FLAGS = {
   Registry: {
     "data-dir": formerly("data", text("directory for the registry", "./quorate-data", "DIR")),
     "max-size": integer("maximum cluster size", 100, 1, 1000),
+    "storage-limit": integer(
+      "maximum MiB of tokens, of which one network gets about a ninth; 0 is half of the free disk or of etcd's quota, up to 4096",
+      0,
+      0,
+      1_000_000_000,
+    ),
     "token-ttl": duration("lifetime of a token, from its creation", "168h", 1000, LIFETIME_MS_MAX),
     "report-ttl": duration(
       "lifetime of a signed token, from its last report; 0s is unlimited",
@@ -116,12 +120,7 @@ export const SERVE_FLAGS = {
   },
   Store: {
     ...STORE_FLAGS,
-    "store-write-limit": integer(
-      "maximum MiB written to etcd per day per client address; 0 is unlimited, and implied by --rate-limit 0",
-      64,
-      0,
-      1_000_000,
-    ),
+    "store-write-limit": RETIRED_LIMIT,
   },
   DNS: {
     "listen-dns": list("addresses to serve DNS on, over UDP and TCP; an empty value disables DNS", {
@@ -197,8 +196,8 @@ export function readServeOptions(
     trustProxy: values.trustProxy,
     rateLimit: values.rateLimit,
     clientLimit: values.clientLimit,
-    registrationLimit: values.registrationLimit,
-    storeWriteLimit: values.rateLimit === 0 && !given.has("store-write-limit") ? 0 : values.storeWriteLimit,
+    storageBytesMax: values.storageLimit === 0 ? undefined : values.storageLimit * 1024 * 1024,
+    trustsClients: values.rateLimit === 0,
     waitTimeoutMs: values.waitTimeout,
     tls:
       values.certFile === ""

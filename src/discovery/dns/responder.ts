@@ -4,7 +4,7 @@ import type { ClusterChange } from "../registry/change-listeners.ts";
 import type { Cluster } from "../rules/cluster.ts";
 import { dnsLabelOf } from "../rules/dns-label.ts";
 import type { RRset } from "../rules/dns-records.ts";
-import { isWithin, normalName } from "../rules/domain-name.ts";
+import { isHashedLabel, isWithin, normalName } from "../rules/domain-name.ts";
 import type { Discovery } from "../service/discovery-port.ts";
 import { AnswerCache, createScopes, type Scopes, UNCHANGING } from "./answer-cache.ts";
 import { clusterNames, clusterRecords, type Site } from "./cluster-records.ts";
@@ -15,6 +15,7 @@ import { FLAG, MESSAGE_BYTES_MAX, OPCODE, OPT_BYTES, RCODE, type Rcode, TYPE } f
 import { type Query, questionLabels, readQuery, refusalOf, UNUSABLE_LABEL } from "./query.ts";
 import { RecordCache } from "./record-cache.ts";
 import { bareReply, type DnsAnswer, type DnsReply, replyBytesMax, replyWith } from "./reply.ts";
+import { isTransferable } from "./transferable.ts";
 import { negativeSoaOf, serialOf, soaOf, type Zone, type ZoneOptions, zoneOf, zonesOf } from "./zone.ts";
 
 export type Transport = "udp" | "tcp";
@@ -45,10 +46,12 @@ export interface ResponderStats {
   readonly bytes: number;
 }
 
+interface ClusterPart extends ZonePart {
+  readonly origin: string;
+}
+
 /** The most queries waiting for the registry. Further queries get SERVFAIL, which resolvers retry. */
 const PENDING_MAX = 4096;
-/** The number of records that always fit in one transfer message, at up to 330 bytes each. */
-const PIECE_RECORDS = 100;
 
 export class Responder {
   /** Longest name first. */
@@ -115,14 +118,23 @@ export class Responder {
   }
 
   /**
-   * Yields a snapshot of a zone without its SOA record, with large sets split to fit in a message.
+   * Yields a snapshot of a zone without its SOA record, and without the sets that a secondary could reject.
    * This lists the addresses of all clusters, so it is only for secondaries.
    */
   async *zoneRecords(zone: Zone): AsyncIterable<RRset> {
     yield* zone.records;
     yield* zone.delegations;
+    // A secondary would merge the sets of a token and a domain with the same name.
+    const origins = new Set<string>();
     for await (const cluster of this.#source.all()) {
-      for (const part of this.#partsIn(zone, cluster)) for (const set of part.records) yield* piecesOf(set);
+      for (const { origin, records } of this.#partsIn(zone, cluster)) {
+        if (isContested(zone, origin)) {
+          if (origins.has(origin) || (origin !== cluster.domain && (await this.#source.findByDomain(origin))))
+            continue;
+          origins.add(origin);
+        }
+        yield* records.filter(isTransferable);
+      }
     }
   }
 
@@ -194,10 +206,13 @@ export class Responder {
         const cluster = await this.#source[method](key);
         return cluster === undefined ? [] : this.#partsIn(zone, cluster);
       });
-    const found = await Promise.all([
-      ...(zone.holdsTokens && label !== undefined ? [partsOf("findByLabel", label)] : []),
+    const [labelled, ...owned] = await Promise.all([
+      zone.holdsTokens && label !== undefined ? partsOf("findByLabel", label) : [],
       ...domains.map((domain) => partsOf("findByDomain", domain)),
     ]);
+    // The owner of a domain takes precedence over a custom token with the same name.
+    const isOwned = owned[domains.indexOf(`${label}.${zone.name}`)]?.length;
+    const found = isOwned ? owned : [labelled, ...owned];
     const outcome = lookup(join([fixedPartOf(zone), ...found.flat()]), name, type);
     // A name also exists if a cluster owns a domain below it.
     if (outcome.type === "nameError" && domains.length > 0 && (await this.#source.domainBelow(name))) {
@@ -207,13 +222,17 @@ export class Responder {
   }
 
   /** Returns a cluster's records in a zone: those below its label and those in its own domain. */
-  #partsIn(zone: Zone, cluster: Cluster): readonly ZonePart[] {
+  #partsIn(zone: Zone, cluster: Cluster): readonly ClusterPart[] {
     const { clientPort } = this.#options;
-    const partAt = (origin: string, labels: Site["labels"]): ZonePart => ({
-      records: clusterRecords(cluster, { origin, labels, taken: zone.taken, clientPort }),
+    // A member's ID or a custom token can spell the name of a child zone or a name server.
+    const isAllowed = ({ name, type }: RRset): boolean =>
+      zoneOf(this.zones, name.toLowerCase()) === zone && (type === "TXT" || !zone.taken.has(name));
+    const partAt = (origin: string, labels: Site["labels"]): ClusterPart => ({
+      origin,
+      records: clusterRecords(cluster, { origin, labels, taken: zone.taken, clientPort }).filter(isAllowed),
       names: clusterNames(origin, cluster.srvName),
     });
-    const parts: ZonePart[] = [];
+    const parts: ClusterPart[] = [];
     const origin = zone.holdsTokens ? originOf(cluster, zone) : undefined;
     if (origin !== undefined) parts.push(partAt(origin, "id"));
     const { domain } = cluster;
@@ -242,6 +261,12 @@ export class Responder {
 
 export function randomSeed(): number {
   return getRandomValues(new Uint32Array(1))[0] ?? 0;
+}
+
+/** Whether both a custom token and a cluster's own domain can have this name. */
+function isContested(zone: Zone, origin: string): boolean {
+  const isShared = zone.holdsTokens && zone.holdsDomains && parentOf(origin) === zone.name;
+  return isShared && !isHashedLabel(childLabel(origin, zone.name));
 }
 
 function originOf(cluster: Cluster, zone: Zone): string | undefined {
@@ -298,10 +323,4 @@ function encode(
   const wire = Buffer.allocUnsafeSlow(writer.length);
   wire.set(writer.finish());
   return { wire, additionalAt, serialAt: writer.serialAt };
-}
-
-function* piecesOf(set: RRset): Iterable<RRset> {
-  for (let from = 0; from < set.data.length; from += PIECE_RECORDS) {
-    yield { ...set, data: set.data.slice(from, from + PIECE_RECORDS) } as RRset;
-  }
 }

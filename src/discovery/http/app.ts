@@ -33,7 +33,7 @@ export function createApp(services: HttpServices): App {
   app.on(["GET", "PUT", "POST"], "/new", admitCreator(services), createToken(services)).all(createOnly);
 
   app.use("/health", observe(services, "health"));
-  app.get("/health", health(healthCheck)).all(readOnly);
+  app.get("/health", health(healthCheck, services.discovery)).all(readOnly);
   app.get("/readyz", readiness(services.discovery)).all(readOnly);
   app.get("/metrics", metricsPage(services.metrics)).all(readOnly);
   app.get("/version", version).all(readOnly);

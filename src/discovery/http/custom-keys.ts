@@ -45,7 +45,7 @@ export async function putSize(
     const given = value === null ? "is missing" : `is ${quote(value)}`;
     throw new V2Refusal("invalidField", `the size ${given}; expected value=N, the number of members`);
   }
-  rateLimit.admit(clients.addressOf(c), "new tokens");
+  rateLimit.admit(clients.addressOf(c));
   const caller = access.creator(credentialsOf(services, c), SEND_KEY);
   if (prevExist !== undefined) {
     const exists = (await discovery.find(key.token)).type === "live";

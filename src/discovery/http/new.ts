@@ -28,7 +28,7 @@ export function admitCreator(services: HttpServices): HttpMiddleware {
   const { access, rateLimit, clients } = services;
   return async (c, next) => {
     const from = clients.addressOf(c);
-    rateLimit.admit(from, "new tokens");
+    rateLimit.admit(from);
     c.set("caller", access.newKeys === undefined ? { from } : await creatorOf(services, c));
     await next();
   };

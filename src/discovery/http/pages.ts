@@ -11,16 +11,19 @@ import type { HttpHandler } from "./context.ts";
 import type { HealthCheck } from "./health.ts";
 import type { HttpServices } from "./services.ts";
 import { plainError } from "./v2-error.ts";
+import { warningHeader } from "./warning-header.ts";
 
 const PLAIN = { "Content-Type": "text/plain; charset=utf-8", "Cache-Control": "no-store" };
 
 /** Responds with `OK`, like discovery.etcd.io, or with 503 and the reason. */
-export function health(check: HealthCheck): HttpHandler {
+export function health(check: HealthCheck, discovery: Pick<Discovery, "storage">): HttpHandler {
   return async () => {
     const reason = await check();
-    return reason === undefined
-      ? new Response("OK", { headers: PLAIN })
-      : plainError(503, `registrations cannot be stored: ${reason}`);
+    if (reason !== undefined) return plainError(503, `registrations cannot be stored: ${reason}`);
+    // Existing tokens still work in a full registry, so a container must not be restarted for it.
+    return new Response("OK", {
+      headers: { ...PLAIN, ...warningHeader([discovery.storage.problem ?? []].flat()) },
+    });
   };
 }
 

@@ -52,12 +52,17 @@ async function post(services: HttpServices, c: HttpContext, token: Token): Promi
   const { access, discovery, metrics, rateLimit } = services;
   const credentials = credentialsOf(services, c);
   const { from } = credentials;
-  rateLimit.admit(from, "signed messages");
   const body =
     parseJsonObject(await bodyText(c)) ??
     refuse("value_malformed", "the body is not a JSON object; expected key, message and signature");
   const verified = verifyMessage(token, body);
-  const creator = (): Caller => access.creator(credentials, "pass it with --access-key-file");
+  let caller: Caller | undefined;
+  // Only a message that creates its token counts, so a neighbour at the same address cannot block a cluster's reports.
+  const creator = (): Caller => {
+    if (caller === undefined) rateLimit.admit(from);
+    caller ??= access.creator(credentials, "pass it with --access-key-file");
+    return caller;
+  };
   const { cluster, plan, index } = await discovery.accept({ ...verified, from, creator });
   if (plan !== undefined) metrics.registered(plan.role, plan.created);
   return { cluster, index };

@@ -21,9 +21,11 @@ import type { ClusterPage, Decide, ExpiredTokens, Registry, TokenRead, Updated }
 import { snapshotOf } from "./snapshot.ts";
 import type { Change, Store, StoreStats } from "./store.ts";
 import { TokenCache, type TokenEntry } from "./token-cache.ts";
+import type { Usage } from "./usage.ts";
 
 export class LocalRegistry implements Registry {
   readonly listeners: ChangeListeners;
+  readonly usage: Usage;
   readonly #store: Store;
   readonly #commits: GroupCommit;
   readonly #tokens: TokenCache;
@@ -38,6 +40,7 @@ export class LocalRegistry implements Registry {
   private constructor(store: Store, lastIndex: number, logger: Logger) {
     const logFailedBatch = throttledLog((msg, fields) => logger.error(msg, fields));
     this.listeners = new ChangeListeners(logger);
+    this.usage = store.usage();
     this.#store = store;
     this.#tokens = new TokenCache((token) => store.load(token));
     this.#commits = new GroupCommit(store, lastIndex, {

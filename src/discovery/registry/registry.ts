@@ -8,6 +8,7 @@ import type { RegistrationPlan, TokenState } from "../rules/cluster-rules.ts";
 import type { TokenQuery } from "../rules/requests.ts";
 import type { ChangeListeners } from "./change-listeners.ts";
 import type { Store } from "./store.ts";
+import type { Usage } from "./usage.ts";
 
 export interface ClusterPage {
   readonly clusters: readonly Cluster[];
@@ -53,6 +54,7 @@ export interface Registry
   /** See `Discovery.baseIndex`. */
   readonly baseIndex: number;
   readonly listeners: ChangeListeners;
+  readonly usage: Usage;
   /** A caller that subscribes in the same turn of the event loop misses no later change. */
   read(token: Token, freshness: Freshness): Promise<TokenRead>;
   /** Stores a cluster with a newly minted token. `build` may run again. @throws RefusedError domain_taken. */

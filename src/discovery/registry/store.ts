@@ -1,12 +1,12 @@
 /**
  * The storage behind local-registry.ts, implemented by sqlite/sqlite.ts. It persists changes that the rules have approved.
- * Pure.
  */
 
 import type { ErrorCode } from "#lib/error-codes.ts";
 import { EnvironmentError, messageOf } from "#lib/errors.ts";
 import type { Cluster, Token, Tombstone } from "../rules/cluster.ts";
 import type { TokenQuery } from "../rules/requests.ts";
+import type { Usage } from "./usage.ts";
 
 /** A change to one token: it saves a cluster or replaces it with a tombstone. A new cluster has no `before`. */
 export type Change = { readonly token: Token } & (
@@ -58,6 +58,8 @@ export interface StoreStats {
 }
 
 export interface Store {
+  /** The first call starts to count the stored tokens. */
+  usage(): Usage;
   /** Returns the index of the last durable event. An empty registry returns 1, as member indexes must be at least 2. */
   lastIndex(): Promise<number>;
   /** Returns the time last given to `saveTime`, or undefined for a new registry. */

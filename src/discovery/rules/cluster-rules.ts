@@ -86,6 +86,7 @@ export function createCluster(rules: Rules, token: Token, request: CreateRequest
     ...(request.srvName && { srvName: checkSrvName(request.srvName) }),
     label: checkLabel(request.label),
     createdBy: request.caller?.keyName,
+    createdFrom: request.caller?.from,
     ownerKeyHash: request.ownerKeyHash,
     refusals: undefined,
     signed: undefined,
@@ -135,6 +136,7 @@ export function createCustomCluster(
     clientPort: undefined,
     label: checkLabel(label),
     createdBy: caller?.keyName,
+    createdFrom: caller?.from,
     ownerKeyHash,
     refusals: undefined,
     signed: undefined,
@@ -410,18 +412,23 @@ export function stateAt(rules: Rules, stored: TokenState, now: number): TokenSta
 
 /** Returns the tombstone of a cluster that has expired or is deleted now. */
 export function tombstoneOf(rules: Rules, cluster: Cluster, now: number): Tombstone {
-  const { token, expiresAt } = cluster;
+  const { token, expiresAt, createdFrom } = cluster;
   if (expiresAt === undefined || now < expiresAt) return deletionOf(rules, cluster, now);
-  return { token, reason: "expired", at: expiresAt, forgetAt: expiresAt + rules.tokenTtlMs };
+  return { token, reason: "expired", at: expiresAt, forgetAt: expiresAt + rules.tokenTtlMs, createdFrom };
 }
 
 /** Returns the tombstone of a token that is deleted now. */
-export function deletionOf(rules: Rules, cluster: Pick<Cluster, "token" | "signed">, now: number): Tombstone {
+export function deletionOf(
+  rules: Rules,
+  cluster: Pick<Cluster, "token" | "signed" | "createdFrom">,
+  now: number,
+): Tombstone {
   const deletion = {
     token: cluster.token,
     reason: "deleted",
     at: now,
     forgetAt: now + rules.tokenTtlMs,
+    createdFrom: cluster.createdFrom,
   } as const;
   if (cluster.signed === undefined) return deletion;
   // Anybody may have read the token's messages, so the tombstone must refuse them for as long as they could create it.

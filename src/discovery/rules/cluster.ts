@@ -60,6 +60,8 @@ export interface RemovedMember {
   readonly id: MemberId;
   readonly createdIndex: number;
   readonly removedIndex: number;
+  /** The address of the client that deleted the member. */
+  readonly from?: string | undefined;
 }
 
 export interface RefusedRegistration {
@@ -75,6 +77,10 @@ export interface RefusedRegistration {
 export interface SignedMessages extends SignedState {
   /** When the report arrived, in milliseconds since 1970. */
   readonly reportedAt?: number;
+  /** The address that pays for a report beyond the prepaid size. */
+  readonly reportedFrom?: string;
+  /** When the token has regained all its prepaid messages (stored-size.ts), in milliseconds since 1970. */
+  readonly busyUntil?: number;
 }
 
 export interface Cluster {
@@ -99,6 +105,8 @@ export interface Cluster {
   readonly label?: string | undefined;
   /** The name of the key that created the token. */
   readonly createdBy?: string | undefined;
+  /** The address that pays for the token (stored-size.ts). Older tokens have none. */
+  readonly createdFrom?: string | undefined;
   /** The SHA-256 of the owner key, in hex. */
   readonly ownerKeyHash?: string | undefined;
   /** The last refused registrations, oldest first. */
@@ -146,4 +154,5 @@ export interface Tombstone {
   readonly at: number;
   /** When the tombstone may be dropped, in milliseconds since 1970. */
   readonly forgetAt: number;
+  readonly createdFrom?: string | undefined;
 }

@@ -15,6 +15,7 @@ export function removeMember(
   cluster: Cluster,
   id: MemberId,
   { nextIndex }: Moment,
+  from?: string,
 ): { readonly cluster: Cluster; readonly member: Member } {
   const member = cluster.members.find((candidate) => candidate.id === id);
   if (member === undefined)
@@ -39,7 +40,7 @@ export function removeMember(
       "too_many_removals",
       `${REMOVALS_MAX} members were deleted from this token, which is the limit; get a new token`,
     );
-  const removed = { id, createdIndex: member.createdIndex, removedIndex: nextIndex };
+  const removed = { id, createdIndex: member.createdIndex, removedIndex: nextIndex, from };
   return {
     member,
     cluster: {

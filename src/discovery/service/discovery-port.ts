@@ -13,6 +13,7 @@ import type {
   SignedRequest,
   TokenQuery,
 } from "../rules/requests.ts";
+import type { StorageState } from "./storage-limit.ts";
 
 export interface Registration extends RegistrationPlan {
   readonly index: number;
@@ -97,6 +98,7 @@ export interface Discovery {
   checkReady(): void;
   /** @throws EnvironmentError if a registration could not be stored now. */
   checkWritable(): Promise<void>;
+  readonly storage: StorageState;
   stats(): Promise<StoreStats>;
   /** Finishes pending writes, ends the long polls and closes the store. */
   close(): Promise<void>;

@@ -65,6 +65,18 @@ export class ServiceMetrics {
       () => discovery.index,
     );
     this.#collectSize(discovery);
+    this.#metrics.computedGauge(
+      "quorate_storage_bytes",
+      "The storage limit, and the part of it that is free for new tokens",
+      () => (["limit", "free"] as const).map((kind): Sample => [kind, discovery.storage[kind]]),
+      ["of"],
+    );
+    this.#metrics.computedCounter(
+      "quorate_storage_refusals_total",
+      "Changes refused because a network's share or the whole registry was full",
+      () => Object.entries(discovery.storage.refused),
+      ["of"],
+    );
   }
 
   /** Adds the metrics that another component keeps. */

@@ -4,12 +4,12 @@
  */
 
 import { TokenBucket } from "#lib/limits/token-bucket.ts";
-import type { Quotas } from "../access/quotas.ts";
 import type { Registry } from "../registry/registry.ts";
 import { estimateBytes } from "../registry/token-cache.ts";
 import type { Cluster, RefusedRegistration, Token } from "../rules/cluster.ts";
 import { isCluster } from "../rules/cluster-rules.ts";
 import { withRefusal } from "../rules/refused-registrations.ts";
+import type { StorageLimit } from "./storage-limit.ts";
 
 const BYTES_PER_SECOND = 32 * 1024;
 const BURST_BYTES = 1024 * 1024;
@@ -28,15 +28,15 @@ interface Unwritten {
 
 export class RefusalWriter {
   readonly #registry: Pick<Registry, "update">;
-  readonly #quotas: Quotas;
+  readonly #storage: StorageLimit;
   readonly #monotonicNow: () => number;
   readonly #waiting = new Map<Token, Unwritten>();
   readonly #budget: TokenBucket;
   #timer: NodeJS.Timeout | undefined;
 
-  constructor(registry: Pick<Registry, "update">, quotas: Quotas, monotonicNow: () => number) {
+  constructor(registry: Pick<Registry, "update">, storage: StorageLimit, monotonicNow: () => number) {
     this.#registry = registry;
-    this.#quotas = quotas;
+    this.#storage = storage;
     this.#budget = new TokenBucket(BURST_BYTES, BYTES_PER_SECOND, monotonicNow());
     this.#monotonicNow = monotonicNow;
   }
@@ -56,7 +56,15 @@ export class RefusalWriter {
       structuredClone(refusal),
     );
     const after = { ...cluster, refusals: [...stored, ...refusals] };
-    if (!this.#quotas.chargeIfSpare(refusal.address, after)) return;
+    const bill = this.#storage.billFor(refusal.address);
+    try {
+      bill.pay(cluster, { ...cluster, refusals: withRefusal(stored, refusal) });
+    } catch {
+      // The log has the refusal.
+      return;
+    } finally {
+      bill.close();
+    }
     const bytes = Math.max(WRITE_BYTES_MIN, estimateBytes(after));
     this.#waiting.set(token, { createdIndex, refusals, bytes });
     await this.#drain();

@@ -7,7 +7,6 @@ import { customAlphabet } from "nanoid";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { ExpiryClock } from "#lib/expiry-clock.ts";
 import { type Logger, silentLogger } from "#lib/log/logger.ts";
-import { type QuotaOptions, Quotas } from "../access/quotas.ts";
 import type { ChangeListener, SyncListeners } from "../registry/change-listeners.ts";
 import type { ClusterPage, Decide, Decision, Freshness, Registry, Updated } from "../registry/registry.ts";
 import { isOutage, type StoreStats } from "../registry/store.ts";
@@ -48,8 +47,10 @@ import {
   isSignedCluster,
   registerRequestOf,
 } from "../rules/signed/accept-message.ts";
+import { placesOf } from "../rules/stored-size.ts";
 import { tokenHash } from "../rules/token-hash.ts";
 import { warningsOf } from "../rules/warnings.ts";
+import type { DiscoveryOptions } from "./discovery-options.ts";
 import type {
   Accepted,
   Discovery,
@@ -63,29 +64,13 @@ import { ExpiryCollector } from "./expiry.ts";
 import { listTokens } from "./list-tokens.ts";
 import { LongPolls } from "./long-polls.ts";
 import { RefusalWriter } from "./refusal-writer.ts";
-
-export interface DiscoveryOptions extends QuotaOptions {
-  /** The service closes it. */
-  readonly registry: Registry;
-  /** Milliseconds since 1970. Default: the system's clock. */
-  readonly now?: () => number;
-  /** Milliseconds on a clock that never jumps. Default: `performance.now`. */
-  readonly monotonicNow?: () => number;
-  /** Returns a unique token. Default: 128 cryptographically random bits. */
-  readonly mintToken?: () => Token;
-  /** Default: a week. */
-  readonly tokenTtlMs?: number;
-  readonly reportTtlMs?: Rules["reportTtlMs"];
-  /** Default: 100. */
-  readonly maxSize?: number;
-  /** Domains that clusters may own, including subdomains. Default: none. */
-  readonly allowedDomains?: readonly string[];
-  /** The most open long polls. Beyond this number, the oldest ends without an event. Default: 100,000. */
-  readonly maxWaits?: number;
-  /** How often to delete expired tokens. 0 disables it. Default: 5 minutes. */
-  readonly gcIntervalMs?: number;
-  readonly logger?: Logger;
-}
+import {
+  type Bill,
+  CREATION_WRITES,
+  payRegistration,
+  StorageLimit,
+  type StorageState,
+} from "./storage-limit.ts";
 
 const WEEK_MS = 7 * 24 * 3_600_000;
 /** How often the trusted time is stored. After a crash, the next start continues from the stored time. */
@@ -93,10 +78,6 @@ const SAVE_TIME_INTERVAL_MS = 30_000;
 const CLOCK_TOLERANCE_MS = 60_000;
 /** Tokens live for days, so a clock jump must last an hour before it can expire any. */
 const CLOCK_JUMP_SETTLES_MS = 3_600_000;
-/** A new token also pays for its tombstone, so that deleting it is never refused. */
-const CREATION_WRITES = 2;
-/** A voting member also pays for recording that its response was sent, and then that it was lost. */
-const REGISTRATION_WRITES = { member: 3, proxy: 1 } as const;
 const mintHex = customAlphabet("0123456789abcdef", 32);
 
 /** @throws EnvironmentError when the store cannot be read. */
@@ -115,7 +96,7 @@ class DiscoveryService implements Discovery {
   readonly #mintToken: () => Token;
   readonly #logger: Logger;
   readonly #polls: LongPolls;
-  readonly #quotas: Quotas;
+  readonly #storage: StorageLimit;
   readonly #collector: ExpiryCollector;
   readonly #events: EventLog;
   readonly #refusals: RefusalWriter;
@@ -133,8 +114,8 @@ class DiscoveryService implements Discovery {
     this.#mintToken = options.mintToken ?? (() => mintHex() as Token);
     this.#logger = logger.named("discovery/service");
     this.#events = new EventLog(logger);
-    this.#quotas = new Quotas(options, monotonicNow);
-    this.#refusals = new RefusalWriter(registry, this.#quotas, monotonicNow);
+    this.#storage = new StorageLimit(registry.usage, options);
+    this.#refusals = new RefusalWriter(registry, this.#storage, monotonicNow);
     this.#systemNow = options.now ?? Date.now;
     this.#clock = new ExpiryClock({
       systemNow: this.#systemNow,
@@ -173,6 +154,10 @@ class DiscoveryService implements Discovery {
     return this.#registry.baseIndex;
   }
 
+  get storage(): StorageState {
+    return this.#storage.state;
+  }
+
   get waiting(): number {
     return this.#polls.size;
   }
@@ -200,18 +185,20 @@ class DiscoveryService implements Discovery {
   // ---- creating
 
   async create(request: CreateRequest): Promise<Cluster> {
-    const charge = this.#quotas.chargeFor(request.caller?.from);
+    const bill = this.#storage.billFor(request.caller?.from);
     try {
       const cluster = await this.#registry.insert((nextIndex) => {
         this.#refuseWhenClosing();
         const built = createCluster(this.#rules, this.#mintToken(), request, this.#moment(nextIndex));
-        charge(built, { writes: CREATION_WRITES });
+        bill.pay(undefined, built, { writes: CREATION_WRITES });
         return built;
       });
       this.#events.created(cluster, request.caller);
       return cluster;
     } catch (error) {
       return this.#events.rethrow("token refused", undefined, request.caller, error);
+    } finally {
+      bill.close();
     }
   }
 
@@ -220,19 +207,22 @@ class DiscoveryService implements Discovery {
     size: number,
     ownership?: Ownership,
   ): ReturnType<Discovery["createCustom"]> {
-    const charge = this.#quotas.chargeFor(ownership?.caller?.from);
-    const { result, index } = await this.#update(token, (stored, moment) => {
-      const now = this.#now();
-      const state = stateAt(this.#rules, stored, now);
-      const existing = isCluster(state) ? state : undefined;
-      const expired = existing === undefined && isCluster(stored) ? stored : undefined;
-      const cluster = createCustomCluster(this.#rules, token, size, existing, moment, ownership);
-      const outcome = { cluster, created: cluster !== existing, expired };
-      if (!outcome.created) return { result: outcome };
-      charge(cluster, { writes: CREATION_WRITES });
-      const ended = expired === undefined ? [] : [tombstoneOf(this.#rules, expired, now)];
-      return { result: outcome, states: [...ended, cluster], events: 1 };
-    }).catch((error: unknown) => this.#events.rethrow("token refused", token, ownership?.caller, error));
+    const { result, index } = await this.#updateFor(
+      ownership?.caller?.from,
+      token,
+      (stored, moment, bill) => {
+        const now = this.#now();
+        const state = stateAt(this.#rules, stored, now);
+        const existing = isCluster(state) ? state : undefined;
+        const expired = existing === undefined && isCluster(stored) ? stored : undefined;
+        const cluster = createCustomCluster(this.#rules, token, size, existing, moment, ownership);
+        const outcome = { cluster, created: cluster !== existing, expired };
+        if (!outcome.created) return { result: outcome };
+        bill.pay(undefined, cluster, { writes: CREATION_WRITES });
+        const ended = expired === undefined ? [] : [tombstoneOf(this.#rules, expired, now)];
+        return { result: outcome, states: [...ended, cluster], events: 1 };
+      },
+    ).catch((error: unknown) => this.#events.rethrow("token refused", token, ownership?.caller, error));
     const { cluster, created, expired } = result;
     if (expired !== undefined) this.#events.write("token expired", expired, undefined, progressOf(expired));
     if (created) this.#events.created(cluster, ownership?.caller);
@@ -245,14 +235,12 @@ class DiscoveryService implements Discovery {
     this.#refuseWhenClosing();
     // The member stays in a cache, where a slice of the request's text would keep the whole request alive.
     const request = structuredClone(received);
-    const charge = this.#quotas.chargeFor(request.from);
+    const bill = this.#storage.billFor(request.from);
     const decide: Decide<RegistrationPlan> = (stored, nextIndex) => {
       const cluster = this.#mustBeLive(stored);
       const plan = registerMember(cluster, request, this.#moment(nextIndex));
-      if (plan.cluster === cluster) return { result: plan };
-      const added = plan.created ? 1 : 0;
-      charge(plan.cluster, { registrations: added, writes: REGISTRATION_WRITES[plan.role] });
-      return { result: plan, states: [plan.cluster], events: added };
+      if (plan.cluster === cluster || !payRegistration(bill, cluster, plan)) return { result: plan };
+      return { result: plan, states: [plan.cluster], events: plan.created ? 1 : 0 };
     };
     try {
       const { result: plan, index } = await this.#registry.register(
@@ -265,6 +253,8 @@ class DiscoveryService implements Discovery {
     } catch (error) {
       if (error instanceof RefusedError) await this.#recordRefusal(request, error);
       throw error;
+    } finally {
+      bill.close();
     }
   }
 
@@ -295,10 +285,10 @@ class DiscoveryService implements Discovery {
   }
 
   async remove(token: Token, id: MemberId, caller?: Caller): ReturnType<Discovery["remove"]> {
-    const charge = this.#quotas.chargeFor(caller?.from);
-    const { result } = await this.#update(token, (stored, moment) => {
-      const removal = removeMember(this.#mustBeLive(stored, caller), id, moment);
-      charge(removal.cluster);
+    const { result } = await this.#updateFor(caller?.from, token, (stored, moment, bill) => {
+      const before = this.#mustBeLive(stored, caller);
+      const removal = removeMember(before, id, moment, caller?.from);
+      bill.pay(before, removal.cluster, { isPrepaid: before.removed.length < placesOf(before) });
       return { result: { ...removal, index: moment.nextIndex }, states: [removal.cluster], events: 1 };
     }).catch((error: unknown) => this.#events.rethrow("deletion refused", token, caller, error));
     const { cluster, member, index } = result;
@@ -315,17 +305,16 @@ class DiscoveryService implements Discovery {
   async accept(request: SignedRequest): Promise<Accepted> {
     const { message, from } = request;
     const token = message.token as Token;
-    const charge = this.#quotas.chargeFor(from);
-    const { result, index } = await this.#update(token, (stored, moment) => {
+    const { result, index } = await this.#updateFor(from, token, (stored, moment, bill) => {
       const now = this.#now();
       const old = stateAt(this.#rules, stored, now);
       const outcome = acceptMessage(this.#rules, old, request, { ...moment, systemNow: this.#systemNow() });
-      const { state, events = 0, registrations = 0, plan } = outcome;
+      const { state, events = 0, isPrepaid = false, plan } = outcome;
       const before = isSignedCluster(old) ? old : undefined;
       const ended = before === undefined && isCluster(stored) ? stored : undefined;
       const change = { before, after: isCluster(state) ? state : undefined, ended, plan };
       if (state === old) return { result: change };
-      if (isCluster(state)) charge(state, { registrations, writes: before ? 1 : CREATION_WRITES });
+      if (isCluster(state)) bill.pay(before, state, { isPrepaid, writes: before ? 1 : CREATION_WRITES });
       return {
         result: change,
         states: ended ? [tombstoneOf(this.#rules, ended, now), state] : [state],
@@ -440,8 +429,9 @@ class DiscoveryService implements Discovery {
     this.#registry.checkReady();
   }
 
-  checkWritable(): Promise<void> {
-    return this.#registry.checkWritable();
+  async checkWritable(): Promise<void> {
+    await this.#registry.checkWritable();
+    this.#storage.checkWritable();
   }
 
   stats(): Promise<StoreStats> {
@@ -465,6 +455,16 @@ class DiscoveryService implements Discovery {
   #update<T>(token: Token, decide: (stored: TokenState, moment: Moment) => Decision<T>): Promise<Updated<T>> {
     this.#refuseWhenClosing();
     return this.#registry.update(token, (stored, nextIndex) => decide(stored, this.#moment(nextIndex)));
+  }
+
+  /** Like `#update`, for a change that a client pays for. */
+  #updateFor<T>(
+    from: string | undefined,
+    token: Token,
+    decide: (stored: TokenState, moment: Moment, bill: Bill) => Decision<T>,
+  ): Promise<Updated<T>> {
+    const bill = this.#storage.billFor(from);
+    return this.#update(token, (stored, moment) => decide(stored, moment, bill)).finally(bill.close);
   }
 
   /** @throws RefusedError token_expired, token_retired, token_unknown, key_required. */

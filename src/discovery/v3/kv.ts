@@ -118,7 +118,7 @@ export class RegistryKv {
       );
     }
     const from = clients.addressOfCall(call);
-    rateLimit.admit(from, "new tokens");
+    rateLimit.admit(from);
     const key = call.metadata("token") ?? keyIn(call.metadata("authorization"));
     const caller = access.creator({ from, key }, "pass it to etcdctl as --user NAME:KEY");
     // etcdctl could not show an owner key, so the token gets none.

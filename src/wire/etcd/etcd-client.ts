@@ -1,6 +1,8 @@
 /** A client for programs that must keep working while members of an etcd cluster fail. */
 import { setTimeout as sleep } from "node:timers/promises";
+import { dialTarget } from "../client/dial-target.ts";
 import type { ClientMethod } from "../client/grpc-client-stream.ts";
+import { requestMember } from "../client/http-client.ts";
 import { type EtcdError, toEtcdError, unavailable } from "./etcd-error.ts";
 import { Failover, type FailoverOptions } from "./failover.ts";
 import type { MemberConnection } from "./member-connection.ts";
@@ -11,10 +13,12 @@ const STREAM_OPEN_MS = 3000;
 
 export class EtcdClient {
   readonly #failover: Failover;
+  readonly #tls: FailoverOptions["tls"];
 
   /** Starts connecting. */
   constructor(options: FailoverOptions) {
     this.#failover = new Failover(options);
+    this.#tls = options.tls;
   }
 
   /** The URL of the member in use. */
@@ -46,6 +50,14 @@ export class EtcdClient {
     } catch (error) {
       if (!signal.aborted) throw member?.explain(error, true) ?? error;
     }
+  }
+
+  /** Reads `/metrics` of the member in use. @throws EnvironmentError peer_unreachable */
+  async metricsPage(timeoutMs: number): Promise<string> {
+    const url = this.endpoint ?? "";
+    const [target, source] = [dialTarget(url), this.#tls];
+    const tls = source && target && (() => source.options(target));
+    return (await requestMember(url, { method: "GET", path: "/metrics" }, { tls, timeoutMs })).body;
   }
 
   /** Fails all calls. */

@@ -21,12 +21,16 @@ import type {
   TxnResult,
 } from "./keyspace.ts";
 
+const QUOTA_METRIC = /^etcd_server_quota_backend_bytes (\S+)$/m;
+const QUOTA_KEPT_MS = 60_000;
 const READ_ONLY_TXN = { ...rpc.KV.Txn, isRepeatable: true };
 
-type Client = Pick<EtcdClient, "call" | "stream" | "close">;
+type Client = Pick<EtcdClient, "call" | "stream" | "close"> & Partial<Pick<EtcdClient, "metricsPage">>;
 
 export class EtcdKeyspace implements Keyspace {
   readonly #client: Client;
+  /** The quota changes only when a member restarts, so its metrics are read once a minute. */
+  #quota: { readonly bytes: number | undefined; readonly until: number } | undefined;
 
   constructor(client: Client) {
     this.#client = client;
@@ -84,6 +88,22 @@ export class EtcdKeyspace implements Keyspace {
       // This also frees a lock that was taken by a transaction with an unknown outcome.
       if (lock === undefined) void release();
     }
+  }
+
+  async space(timeoutMs: number): Promise<{ used: number; capacity: number | undefined }> {
+    const status = await this.#client.call(rpc.Maintenance.Status, {}, { timeoutMs });
+    const used = status.dbSizeInUse || status.dbSize;
+    if (status.dbSizeQuota > 0) return { used, capacity: status.dbSizeQuota };
+    // Before etcd 3.6, only the metrics have the quota.
+    if (this.#quota === undefined || performance.now() > this.#quota.until) {
+      const page = await this.#client.metricsPage?.(timeoutMs).catch(() => undefined);
+      const bytes = Number(QUOTA_METRIC.exec(page ?? "")?.[1]);
+      this.#quota = {
+        bytes: bytes > 0 ? bytes : this.#quota?.bytes,
+        until: performance.now() + QUOTA_KEPT_MS,
+      };
+    }
+    return { used, capacity: this.#quota.bytes };
   }
 
   close(): void {

@@ -79,6 +79,8 @@ export interface Keyspace {
   watch(span: KeySpan, startRevision: number, signal: AbortSignal): AsyncIterable<readonly KeyEvent[]>;
   /** @returns undefined if another client holds the lock. */
   tryLock(key: string, ttlSeconds: number, timeoutMs: number): Promise<HeldLock | undefined>;
+  /** Returns the bytes in use in one member's database, and its quota if the member reveals it. */
+  space?(timeoutMs: number): Promise<{ readonly used: number; readonly capacity: number | undefined }>;
   close(): void;
 }
 

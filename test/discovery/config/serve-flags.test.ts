@@ -16,8 +16,7 @@ test("without flags, every option has its default", () => {
     trustProxy: [],
     rateLimit: 1000,
     clientLimit: 5000,
-    registrationLimit: 10_000,
-    storeWriteLimit: 64,
+    trustsClients: false,
     waitTimeoutMs: 50_000,
     tls: undefined,
     data: "./quorate-data",
@@ -184,8 +183,12 @@ test("--help lists the flags by group, and skips validation", () => {
   expect(text).toContain("(default 168h; QUORATE_TOKEN_TTL)");
 });
 
-test("--rate-limit=0 also lifts the store's write limit, unless that is set explicitly", () => {
-  const flags = ["--store=etcd", "--store-endpoints=http://a:2379", "--rate-limit=0"];
-  expect(readServeOptions(flags, {})?.storeWriteLimit).toBe(0);
-  expect(readServeOptions(flags, { QUORATE_STORE_WRITE_LIMIT: "5" })?.storeWriteLimit).toBe(5);
+test("--rate-limit=0 lifts the shares of networks, and the limits that --storage-limit replaced are accepted", () => {
+  const flags = ["--rate-limit=0", "--storage-limit=2", "--registration-limit=100"];
+  expect(readServeOptions(flags, {})).toMatchObject({
+    trustsClients: true,
+    storageBytesMax: 2 * 1024 * 1024,
+  });
+  const etcd = ["--store=etcd", "--store-endpoints=http://a:2379"];
+  expect(readServeOptions(etcd, { QUORATE_STORE_WRITE_LIMIT: "5" })?.storageBytesMax).toBeUndefined();
 });

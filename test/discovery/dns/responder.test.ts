@@ -296,14 +296,14 @@ describe("the records of a zone transfer", () => {
     }
   });
 
-  test("are split into sets that fit in a message", async () => {
+  test("leave out the sets that have more than 100 records", async () => {
     const { discovery, responder } = setUp();
-    fill(discovery, 250);
+    fill(discovery, 101);
     const zone = responder.zoneNamed(ZONE.toUpperCase());
     if (zone === undefined) throw new Error("no zone");
     const srv: number[] = [];
     for await (const set of responder.zoneRecords(zone)) if (set.type === "SRV") srv.push(set.data.length);
-    expect(srv).toEqual([100, 100, 50, 100, 100, 50, 100, 100, 50, 100, 100, 50]);
+    expect(srv).toEqual([]);
   });
 
   test("delegate a child zone once, and leave out the child's names", async () => {

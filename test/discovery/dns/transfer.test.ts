@@ -1,5 +1,6 @@
 /** AXFR and IXFR: who gets them, what is in them, and that they are one moment (RFC 5936, RFC 1995). */
 import dnsPacket, { type Answer } from "dns-packet";
+import * as fc from "fast-check";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { Responder } from "#discovery/dns/responder.ts";
 import { ZoneTransfers } from "#discovery/dns/transfer.ts";
@@ -17,11 +18,11 @@ interface Primary {
   readonly log: readonly Record<string, unknown>[];
 }
 
-function primary(registry = new FakeDiscovery()): Primary {
+function primary(registry = new FakeDiscovery(), allowedDomains = ["example.com"]): Primary {
   const log: Record<string, unknown>[] = [];
   const responder = new Responder({
     zones: ["discovery.internal"],
-    allowedDomains: ["example.com"],
+    allowedDomains,
     clientPort: 2379,
     nameServers: [],
     nameServerAddresses: [],
@@ -107,18 +108,74 @@ test("a large zone is sent in several messages, all with the id and only the fir
   expect(records.at(-1)?.type).toBe("SOA");
 });
 
-test("a cluster with a thousand members is transferred completely", async () => {
+test("a cluster with a hundred members is transferred completely", async () => {
   const { registry, transfers } = primary();
   const token = "f".repeat(32);
-  registry.create(token, { size: 1000 });
-  for (let i = 0; i < 1000; i++)
+  registry.create(token, { size: 100 });
+  for (let i = 0; i < 100; i++)
     registry.register(token, `m${i}=http://${"long-host-name-".repeat(4)}${i}.example.net:2380`);
   const records = recordsOf(
     await messagesOf(transfers.answer(queryFor("discovery.internal", "AXFR"), SECONDARY)),
   );
   expect(records.filter(({ type, name }) => type === "SRV" && name.startsWith("_etcd-server"))).toHaveLength(
-    1000,
+    100,
   );
+});
+
+test("no tokens put anything in a transfer that a secondary would reject", async () => {
+  const zone = "discovery.internal";
+  const host = fc.constantFrom(
+    "10.0.0.N",
+    "[2001:db8::N]",
+    "hN",
+    "a_N",
+    `${`${"h".repeat(61)}.`.repeat(4)}xN`,
+  );
+  const member = fc.record({
+    name: fc.constantFrom("a", "b", "ns", "_tcp", "*", "x".repeat(64)),
+    host,
+    urls: fc.constantFrom(1, 16),
+  });
+  const tokens = fc.uniqueArray(
+    fc.record({
+      name: fc.constantFrom("a", "b", "a1", "ns", "other"),
+      domain: fc.constantFrom(undefined, "", "a.", "b.", "a.b.", "ns.", `${"d".repeat(56)}.`.repeat(4)),
+      members: fc.oneof(
+        fc.array(member, { maxLength: 3 }),
+        member.map((one) => Array.from({ length: 6 }, () => one)),
+        fc.array(member, { minLength: 9, maxLength: 12 }),
+      ),
+    }),
+    { selector: ({ name }) => name, maxLength: 4 },
+  );
+  const property = fc.asyncProperty(tokens, async (list) => {
+    const { registry, transfers } = primary(new FakeDiscovery(), [zone, `a1.${zone}`]);
+    let n = 0;
+    for (const [at, { name, domain, members }] of list.entries()) {
+      const isFree = domain !== undefined && list.findIndex((other) => other.domain === domain) === at;
+      const { token } = registry.create(`discovery/${name}`, {
+        size: 12,
+        domain: isFree ? domain + zone : undefined,
+      });
+      for (const each of members) {
+        const urlOf = (): string => `${each.name}=http://${each.host.replace("N", String(++n % 256))}:${n}`;
+        registry.register(token, Array.from({ length: each.urls }, urlOf).join(","));
+      }
+    }
+    const records = recordsOf(await messagesOf(transfers.answer(queryFor(zone, "AXFR"), SECONDARY)));
+    const sets = Map.groupBy(records, ({ name, type }) => `${name.toLowerCase()} ${type}`);
+    const hosts = records.flatMap((record) =>
+      record.type === "SRV" ? record.data.target : record.type.startsWith("A") ? record.name : [],
+    );
+    expect({
+      large: [...sets]
+        .filter(([key, { length }]) => length > (key.endsWith("TXT") ? 1 : 100))
+        .map(([key]) => key),
+      badNames: hosts.filter((name) => name.length > 253 || !/^(?:[a-z\d-]{1,63}\.)+$/i.test(`${name}.`)),
+      inChildZone: records.filter(({ name, type }) => `.${name}`.endsWith(`.a1.${zone}`) && type !== "NS"),
+    }).toEqual({ large: [], badNames: [], inChildZone: [] });
+  });
+  await fc.assert(property, { numRuns: 60 });
 });
 
 test("a registration during a transfer raises the serial of the next transfer only", async () => {

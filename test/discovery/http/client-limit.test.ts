@@ -115,23 +115,30 @@ test("a page's event stream beyond the client limit ends at once", async () => {
   expect(polls.size).toBe(0);
 });
 
-test("new members beyond --registration-limit get 429 or RESOURCE_EXHAUSTED, but retries succeed", async () => {
-  const harness = await openServer({ registrationLimit: 2 });
-  const path = await harness.newToken("?size=5");
-  const put = async (n: number, from = "127.0.0.1"): Promise<Response> =>
-    harness.put(`${path}/a${n}`, `m${n}=http://10.0.0.${n}:2380`, connectionFrom(from));
-  expect([(await put(1)).status, (await put(2)).status]).toEqual([201, 201]);
-  const third = await put(3);
-  expect(third.headers.get("retry-after")).toBe("1800");
-  expect(await refusal(third)).toMatchObject({
-    status: 429,
-    cause: expect.stringContaining("--registration-limit"),
-  });
-  expect([(await put(1)).status, (await put(3, "10.0.0.3")).status]).toEqual([201, 201]);
-
-  const client = new FaceClient(harness.url);
-  const key = `/_etcd/registry${await harness.newToken()}/members/b1`;
-  expect(await client.refusal(client.put(key, "m1=http://10.0.0.1:2380"))).toMatch(
-    /^8 127\.0\.0\.1 has reached --registration-limit, which allows 2 new members/,
+test("in a full registry, new tokens and proxies get 429 or RESOURCE_EXHAUSTED, and /health warns", async () => {
+  const harness = await openServer({ storageBytesMax: 40_000 });
+  const path = await harness.newToken("?size=1");
+  let response = await harness.app.request("/new");
+  for (let n = 0; n < 20 && response.ok; n++) response = await harness.app.request("/new");
+  expect([response.status, response.headers.get("retry-after")]).toEqual([429, "60"]);
+  const health = await harness.app.request("/health");
+  expect([health.status, health.headers.get("x-quorate-warning")]).toEqual([
+    200,
+    (await response.text()).trim(),
+  ]);
+  expect(await (await harness.app.request("/metrics")).text()).toContain(
+    'quorate_storage_refusals_total{of="total"} 1',
   );
+
+  const put = (n: number): Promise<Response> =>
+    harness.put(`${path}/a${n}`, `m${n}=http://10.0.0.${n}:2380`, connectionFrom("10.0.0.1"));
+  expect((await put(1)).status).toBe(201);
+  expect(await refusal(await put(2))).toMatchObject({
+    status: 429,
+    cause: expect.stringContaining("--storage-limit"),
+  });
+  const client = new FaceClient(harness.url);
+  expect(
+    await client.refusal(client.put(`/_etcd/registry${path}/members/b1`, "m3=http://10.0.0.3:2380")),
+  ).toMatch(/^8 the registry is nearly full/);
 });

@@ -27,7 +27,7 @@ export interface HarnessOptions {
   readonly trustProxy?: readonly string[];
   readonly rateLimit?: number;
   readonly clientLimit?: number;
-  readonly registrationLimit?: number;
+  readonly storageBytesMax?: number;
   readonly waitTimeoutMs?: number;
   readonly allowCustomTokens?: boolean;
   readonly allowedDomains?: readonly string[];
@@ -70,7 +70,7 @@ export async function openHarness(options: HarnessOptions = {}): Promise<Harness
     gcIntervalMs: 0,
     logger,
     reportTtlMs: options.reportTtlMs,
-    registrationLimit: options.registrationLimit ?? 0,
+    storageBytesMax: options.storageBytesMax,
     ...(options.allowedDomains === undefined ? {} : { allowedDomains: options.allowedDomains }),
     ...(options.maxSize === undefined ? {} : { maxSize: options.maxSize }),
     ...(options.tokenTtlMs === undefined ? {} : { tokenTtlMs: options.tokenTtlMs }),

@@ -196,11 +196,10 @@ test("a deleted token's descriptor cannot be replayed, even if its window is lon
   expect(await send(descriptor(now))).toBe(403);
 });
 
-test("with --report-ttl, a token lives only while its cluster reports, and renewals pass every limit", async () => {
+test("with --report-ttl, a token lives only while its cluster reports", async () => {
   const { send, read, clock, now } = await open({
     tokenTtlMs: 1000,
     reportTtlMs: 60_000,
-    registrationLimit: 1,
   });
   await send(descriptor(now));
   for (const sequence of [1, 2, 3, 4]) {
@@ -234,28 +233,19 @@ test.for([{}, { domain: "example.com" }])(
   },
 );
 
-test("signed registrations and reports count for --registration-limit, and a large report as several", async () => {
-  const { send, now } = await open({ registrationLimit: 4 });
-  await send(descriptor(now));
-  await send(registration(now, 1));
-  expect(await send(report(now, 1, { members: Array.from({ length: 100 }, (_, n) => member(n)) }))).toBe(200);
-  expect([await send(report(now, 2)), await send(report(now, 3))]).toEqual([200, 429]);
+test("a report may have two members more than --max-size", async () => {
+  const { send, now } = await open({ maxSize: 3 });
+  const reportOf = (length: number) =>
+    report(now, 1, { members: Array.from({ length }, (_, n) => member(n)) });
+  expect([await send(reportOf(6)), await send(reportOf(5))]).toEqual([400, 200]);
 });
 
-test("a padded descriptor counts for --registration-limit, and an ordinary one does not", async () => {
-  const { send, now } = await open({ registrationLimit: 1 });
-  const create = (padding: string) => {
-    const padded = { ...descriptor(now), padding };
-    return send(padded, { to: new TokenKey() });
-  };
-  const long = "x".repeat(60_000);
-  expect([await create(long), await create(long), await create("")]).toEqual([200, 429, 200]);
-});
-
-test("--rate-limit refuses a flood of messages before their signatures are checked", async () => {
+test("--rate-limit counts only the messages that create a token, so a neighbour cannot block reports", async () => {
   const { send, now } = await open({ rateLimit: 1 });
-  const forged = new TokenKey().sign(descriptor(now));
-  expect(await Promise.all(Array.from({ length: 20 }, () => send(forged)))).toContain(429);
+  expect([await send(descriptor(now)), await send(descriptor(now), { to: new TokenKey() })]).toEqual([
+    200, 429,
+  ]);
+  expect([await send(registration(now, 1)), await send(report(now, 1))]).toEqual([200, 200]);
 });
 
 test("a report resizes within --max-size, and needs URLs that DNS can use", async () => {

@@ -25,6 +25,42 @@ async function serialAt(front: Quorate): Promise<number> {
   return (await resolverOf(front).resolveSoa("discovery.internal")).serial;
 }
 
+async function compact(ctl: (...args: string[]) => Promise<string>): Promise<void> {
+  const [, revision = ""] = /"revision":(\d+)/.exec(await ctl("get", "any", "-w", "json")) ?? [];
+  await ctl("compact", "--physical", revision);
+}
+
+test("many networks cannot fill a small store, and a compaction frees their history", async (context) => {
+  const [lab, etcd] = openLab(context, etcd34);
+  const store = await startMember(lab, etcd, { name: "store", flags: ["--quota-backend-bytes=4000000"] });
+  await store.program.says(READY);
+  const ctl = (...args: string[]): Promise<string> => etcdctl(lab, etcd, [store.clientUrl], "3", ...args);
+  const flags = ["--store=etcd", `--store-endpoints=${store.clientUrl}`, "--trust-proxy=127.0.0.1"];
+  const front = await Quorate.start(lab, { flags });
+  await front.program.says(/has never been compacted/);
+  expect(await front.curl("/metrics")).toContain('quorate_storage_bytes{of="limit"} 2000000');
+  const url = await front.newToken("size=1");
+  let networks = 0;
+  const create = (zoneLength: number): Promise<Response> =>
+    fetch(`${front.url}/new`, {
+      method: "POST",
+      headers: { "x-forwarded-for": `2001:db8:${++networks}::1` },
+      body: new URLSearchParams({ size: "1", member: `a=http://[fe80::1%25${"a".repeat(zoneLength)}]:2380` }),
+    });
+  for (const zoneLength of [8000, 2000]) while ((await create(zoneLength)).ok);
+  expect(await (await create(2000)).text()).toContain("the registry is nearly full");
+  const body = new URLSearchParams({ value: "a=http://10.0.0.1:2380" });
+  expect((await fetch(`${url}/a1`, { method: "PUT", body })).status).toBe(201);
+  expect((await fetch(url, { method: "DELETE" })).status).toBe(200);
+  expect(await ctl("alarm", "list")).toBe("");
+  // The front end frees the older half of the history at each compaction that it sees.
+  await eventually("a token is created", async () => {
+    await ctl("put", "any", "");
+    await compact(ctl);
+    return (await create(2000)).ok || undefined;
+  });
+});
+
 test("front ends agree, delete expired tokens, and report a store that is down or full", async (context) => {
   const [lab, etcd] = openLab(context, etcd34);
   const store = await startMember(lab, etcd, { name: "store", flags: ["--quota-backend-bytes=1000000"] });

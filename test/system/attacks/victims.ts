@@ -32,11 +32,11 @@ export interface RunningVictim {
 
 const FLAGS: Readonly<Record<VictimKind, string>> = {
   service:
-    "--rate-limit 2 --registration-limit 100 --client-limit 200 --token-ttl 24h --report-ttl 720h --max-size 9 --allow-custom-tokens=false --dns-rate-limit 200",
+    "--rate-limit 2 --client-limit 200 --token-ttl 24h --report-ttl 720h --max-size 9 --allow-custom-tokens=false --dns-rate-limit 200",
   "default-service": "",
   // A limit would keep a flood from its handler.
   "filled-service":
-    "--rate-limit 0 --registration-limit 0 --client-limit 0 --dns-rate-limit 0 --dns-allow-transfer 127.0.0.0/8 --admin-key keys",
+    "--rate-limit 0 --client-limit 0 --dns-rate-limit 0 --dns-allow-transfer 127.0.0.0/8 --admin-key keys",
   node: "",
   "filled-node": "--enable-v2 --ui-write",
 };

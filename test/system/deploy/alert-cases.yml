@@ -132,6 +132,25 @@ tests:
             exp_annotations:
               summary: "the discovery service on b cannot store registrations: see its /health for the reason"
 
+  - name: one registry is nearly full
+    interval: 1m
+    input_series:
+      - series: quorate_storage_bytes{instance="a", of="limit"}
+        values: 100x15
+      - series: quorate_storage_bytes{instance="a", of="free"}
+        values: 9x15
+      - series: quorate_storage_bytes{instance="b", of="limit"}
+        values: 100x15
+      - series: quorate_storage_bytes{instance="b", of="free"}
+        values: 11x15
+    alert_rule_test:
+      - eval_time: 12m
+        alertname: DiscoveryStorageLow
+        exp_alerts:
+          - exp_labels: { severity: ticket, instance: a }
+            exp_annotations:
+              summary: "the registry of a is nearly full and will refuse new tokens: delete tokens, or add space"
+
   - name: one front end loses the store, and later the other
     interval: 1m
     input_series:

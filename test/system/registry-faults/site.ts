@@ -72,7 +72,6 @@ async function openFront(lab: Lab, stores: readonly Server[], machine: Machine):
     `--dns-allow-domain=${DOMAIN}`,
     `--trust-proxy=${BALANCER_ADDRESSES.join(",")}`,
     // All members share one address.
-    "--registration-limit=0",
     "--gc-interval=5s",
   ];
   const start = (): Program => lab.start(machine.name, QUORATE, args, { place: machine });

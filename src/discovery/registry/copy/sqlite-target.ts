@@ -90,7 +90,7 @@ function refuseOccupied(file: string, purpose: Purpose): void {
 }
 
 /** SQLite keeps a tombstone in the row of its former cluster. */
-function placeholderFor({ token, at }: Tombstone): Cluster {
+function placeholderFor({ token, at, createdFrom }: Tombstone): Cluster {
   const absent = { expiresAt: undefined, domain: undefined, sealedIndex: undefined };
   return {
     token,
@@ -98,6 +98,7 @@ function placeholderFor({ token, at }: Tombstone): Cluster {
     size: 1,
     createdIndex: 0,
     createdAt: at,
+    createdFrom,
     members: [],
     removed: [],
     ...absent,

@@ -15,7 +15,6 @@ export class ChangeFeed {
   readonly #deliver: (events: readonly KeyEvent[]) => void;
   readonly #waiting = new Map<() => void, number>();
   #watch: AbortController | undefined;
-  /** All changes up to this revision have been delivered. */
   #revision = 0;
   #silentProbes = 0;
 
@@ -27,6 +26,11 @@ export class ChangeFeed {
   /** False before `start`, after `stop`, and when the missing changes cannot be delivered. */
   get isRunning(): boolean {
     return this.#watch !== undefined;
+  }
+
+  /** All changes up to this revision have been delivered. */
+  get revision(): number {
+    return this.#revision;
   }
 
   /** Delivers the changes after `revision`. */

@@ -29,6 +29,7 @@ import type {
 import { StoreError, type StoreStats, UNREACHABLE } from "../store.ts";
 import { ChangeFeed } from "./change-feed.ts";
 import { Counts } from "./counts.ts";
+import { EtcdUsage } from "./etcd-usage.ts";
 import { Layout } from "./layout.ts";
 import { parseMeta } from "./meta.ts";
 import { PeerClocks } from "./peer-clocks.ts";
@@ -62,6 +63,7 @@ export interface EtcdRegistryOptions {
 export class EtcdRegistry implements Registry {
   readonly baseIndex = BASE_INDEX;
   readonly listeners: ChangeListeners;
+  readonly usage: EtcdUsage;
   readonly #link: StoreLink;
   readonly #reader: TokenReader;
   readonly #writer: TokenWriter;
@@ -91,6 +93,8 @@ export class EtcdRegistry implements Registry {
     const registry = new EtcdRegistry(options);
     try {
       await registry.#probe();
+      // This joins the measurement that the probe has started, so that the first request already has a limit.
+      await registry.usage.refresh(registry.#feed.revision);
       registry.#probeAfter(PROBE_INTERVAL_MS);
     } catch (error) {
       if (!hasCode(error, UNREACHABLE)) {
@@ -122,6 +126,7 @@ export class EtcdRegistry implements Registry {
     this.#feed = new ChangeFeed(link, (events) => this.#deliver(events));
     this.#counts = new Counts(link);
     this.#clocks = new PeerClocks(id, link);
+    this.usage = new EtcdUsage(link, this.#clocks);
     this.#writer = new TokenWriter(
       link,
       this.#reader,
@@ -246,8 +251,8 @@ export class EtcdRegistry implements Registry {
 
   #deleteAbandoned(): void {
     for (const cluster of this.#abandoned.splice(0)) {
-      const { token, createdAt: at } = cluster;
-      const tombstone: Tombstone = { token, reason: "deleted", at, forgetAt: at + ABANDONED_MS };
+      const { token, createdAt: at, createdFrom } = cluster;
+      const tombstone: Tombstone = { token, reason: "deleted", at, forgetAt: at + ABANDONED_MS, createdFrom };
       this.update(token, () => ({ result: undefined, states: [tombstone], events: 1 })).catch(() =>
         this.#abandoned.push(cluster),
       );
@@ -277,6 +282,7 @@ export class EtcdRegistry implements Registry {
     if (!isUnused) reader.remember(token, current);
     // A compaction can remove the previous value before etcd sends the event. The next probe then resynchronises.
     if (isUnreadable(current) || (old.record === undefined && !event.isCreation)) return this.#feed.stop();
+    this.usage.replaced(event.modRevision, old.record?.state, current.record?.state);
     if (before?.domain !== after?.domain) this.#domains.clear();
     const index = current.record?.index ?? (old.record?.index ?? BASE_INDEX) + 1;
     const isSameLife = before?.createdIndex === after?.createdIndex;
@@ -307,8 +313,10 @@ export class EtcdRegistry implements Registry {
       [this.#serialBase, this.#updated] = [serialBase, position];
       this.#feed.start(revision);
       this.#dropCaches(revision);
+      this.usage.reset();
     }
     this.#currentAt = startedAt;
+    void this.usage.refresh(Math.max(revision, this.#feed.revision));
     void this.#counts.save();
     void this.#raiseSerial();
     this.#deleteAbandoned();

@@ -18,6 +18,11 @@ export class PeerClocks {
     this.#link = link;
   }
 
+  /** The number of front ends that are known to run, including this one. */
+  get frontEnds(): number {
+    return this.#peers.size + 1;
+  }
+
   /** Returns the last time that any front end announced. */
   async last(): Promise<number | undefined> {
     return parseAnnouncement((await this.#link.get(this.#link.layout.wallClock))?.value ?? "")?.time;

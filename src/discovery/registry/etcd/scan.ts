@@ -8,6 +8,8 @@ import type { Layout } from "./layout.ts";
 import { clusterIn, parseRecord, type TokenRecord } from "./token-record.ts";
 
 const PAGE_TOKENS = 200;
+/** A page of the largest tokens has 200 MB and can time out. This many always fit in a call. */
+const SMALL_PAGE_TOKENS = 8;
 /** etcd counts all keys of a span for each page. A larger registry is read in 256 spans, to avoid quadratic work. */
 const SINGLE_SPAN_TOKENS_MAX = 10_000;
 /** The same limit for a caller that knows only the size of the registry. */
@@ -34,7 +36,7 @@ export async function* scanTokens(
   let { key } = tokens;
   for (const end of [...ends, tokens.end]) {
     while (key !== end) {
-      const { pairs, more } = await range({ key, end, revision, limit: PAGE_TOKENS });
+      const { pairs, more } = await readSome(range, { key, end, revision });
       for (const pair of pairs) {
         const token = layout.tokenOf(pair);
         yield { token, pair, record: parseRecord(token, pair.value) };
@@ -56,12 +58,19 @@ export async function readPage(
   const first = cursor.slice(1);
   const spanEnd = registryBytes > SINGLE_SPAN_BYTES_MAX ? SPAN_ENDS.find((end) => end > first) : undefined;
   const end = spanEnd === undefined ? tokens.end : tokens.key + spanEnd;
-  const { pairs, more } = await range({ key: tokens.key + first, end, limit: PAGE_TOKENS });
+  const { pairs, more } = await readSome(range, { key: tokens.key + first, end });
   const last = more ? pairs.at(-1) : undefined;
   return {
     clusters: pairs.flatMap((pair) => clusterIn(parseRecord(layout.tokenOf(pair), pair.value)) ?? []),
     next: last === undefined ? spanEnd && `/${spanEnd}` : cursorAfter(layout, last.key),
   };
+}
+
+function readSome(
+  range: (query: RangeQuery) => Promise<RangeResult>,
+  query: RangeQuery,
+): Promise<RangeResult> {
+  return range({ ...query, limit: PAGE_TOKENS }).catch(() => range({ ...query, limit: SMALL_PAGE_TOKENS }));
 }
 
 /** A cursor is a slash and the lowest key in `tokens` that is still to be read. */

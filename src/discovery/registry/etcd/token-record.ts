@@ -78,6 +78,8 @@ const signed = shape({
   registrations: listOf(envelope("registration")),
   report: optional(envelope("report")),
   reportedAt: optional(isTime),
+  reportedFrom: optional(text),
+  busyUntil: optional(isTime),
 });
 
 const cluster = shape({
@@ -92,10 +94,11 @@ const cluster = shape({
   srvName: optional(text),
   label: optional(text),
   createdBy: optional(text),
+  createdFrom: optional(text),
   ownerKeyHash: optional((value) => typeof value === "string" && /^[0-9a-f]{64}$/.test(value)),
   refusals: optional(listOf(shape({ time: isTime, name: text, address: text, reason: text }))),
   members: listOf(member),
-  removed: listOf(shape({ id: text, createdIndex: integer, removedIndex: integer })),
+  removed: listOf(shape({ id: text, createdIndex: integer, removedIndex: integer, from: optional(text) })),
   sealedIndex: optional(integer),
   signed: optional(signed),
 });
@@ -104,6 +107,7 @@ const tombstone = shape({
   reason: oneOf("expired", "deleted"),
   at: isTime,
   forgetAt: isTime,
+  createdFrom: optional(text),
   members: oneOf(undefined),
 });
 

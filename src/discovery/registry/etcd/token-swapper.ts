@@ -2,7 +2,6 @@
 
 import type { Token } from "#discovery/rules/cluster.ts";
 import { refuseTakenDomain } from "#discovery/rules/cluster-rules.ts";
-import { refuse } from "#discovery/rules/refusal.ts";
 import { hasCode, toError } from "#lib/errors.ts";
 import type { Condition, Operation, Txn, TxnResult } from "#wire/etcd/keyspace.ts";
 import { type StoreError, UNREACHABLE } from "../store.ts";
@@ -18,8 +17,6 @@ import { clusterIn, FORMAT, type TokenRecord } from "./token-record.ts";
 const WRITERS_MAX = 32;
 /** Two batches keep etcd's disk busy while responses are sent. More would only make the batches smaller. */
 const BATCHES_IN_FLIGHT_MAX = 2;
-/** No member is added to a larger record. The rest of etcd's request limit is left for changes to the existing members. */
-const RECORD_BYTES_MAX = 1024 * 1024;
 
 export interface Swap {
   readonly token: Token;
@@ -62,7 +59,7 @@ export class TokenSwapper {
    * Swaps of one token must not overlap.
    * @returns undefined if the record was stored. Otherwise it never will be, and the result is the current version.
    * @throws StoreError registry_uncertain if the outcome is unknown. After any other error, nothing was stored.
-   * @throws RefusedError domain_taken, too_many_members.
+   * @throws RefusedError domain_taken.
    */
   async swap(swap: Swap): Promise<TokenVersion | undefined> {
     const { token, base, next } = swap;
@@ -110,11 +107,6 @@ export class TokenSwapper {
     const success = layout.operations(token, base.record, record);
     const value = success[0]?.type === "put" ? success[0].value : "";
     const valueBytes = Buffer.byteLength(value);
-    if (valueBytes > RECORD_BYTES_MAX && (after?.members.length ?? 0) > (before?.members.length ?? 0))
-      refuse(
-        "too_many_members",
-        `this token would take ${valueBytes} bytes, more than ${RECORD_BYTES_MAX}: use shorter peer URLs and a shorter discovery URL`,
-      );
     // A new token's texts may be slices of a large request, which the cache must not keep alive.
     if (base.record !== undefined) this.#reader.sending(token, value, record);
     const movesDomain = before?.domain !== after?.domain;

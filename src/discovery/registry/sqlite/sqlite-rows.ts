@@ -28,6 +28,7 @@ export interface ClusterRow {
   readonly srv_name: string | null;
   readonly label: string | null;
   readonly created_by: string | null;
+  readonly created_from: string | null;
   readonly owner_key_hash: string | null;
   readonly refusals: string | null;
   readonly signed: string | null;
@@ -49,6 +50,7 @@ export interface MemberRow {
 
 export interface RemovedRow {
   readonly removed_index: number;
+  readonly client: string | null;
   readonly member_id: string;
   readonly created_index: number;
 }
@@ -71,6 +73,7 @@ export function toCluster(
     ...(row.srv_name !== null && { srvName: row.srv_name }),
     label: row.label ?? undefined,
     createdBy: row.created_by ?? undefined,
+    createdFrom: row.created_from ?? undefined,
     ownerKeyHash: row.owner_key_hash ?? undefined,
     refusals: row.refusals === null ? undefined : (JSON.parse(row.refusals) as RefusedRegistration[]),
     members,
@@ -97,14 +100,19 @@ export function toMember(row: MemberRow): Member {
 }
 
 export function toRemoved(row: RemovedRow): RemovedMember {
-  return { id: row.member_id as MemberId, createdIndex: row.created_index, removedIndex: row.removed_index };
+  return {
+    id: row.member_id as MemberId,
+    createdIndex: row.created_index,
+    removedIndex: row.removed_index,
+    from: row.client ?? undefined,
+  };
 }
 
 /** @returns undefined for the row of a live cluster. */
 export function toTombstone(row: ClusterRow): Tombstone | undefined {
   const { gone_reason: reason, gone_at: at, forget_at: forgetAt } = row;
   if (reason === null || at === null || forgetAt === null) return undefined;
-  return { token: row.token as Token, reason, at, forgetAt };
+  return { token: row.token as Token, reason, at, forgetAt, createdFrom: row.created_from ?? undefined };
 }
 
 /** Turns `infra.example.com` into `com.example.infra` and back. Reversed subdomains form one index range. */

@@ -32,6 +32,7 @@ export interface Statements {
       string | null,
       string | null,
       string | null,
+      string | null,
     ]
   >;
   readonly seal: Database.Statement<[number | null, number]>;
@@ -61,7 +62,7 @@ export interface Statements {
   >;
   readonly deleteMember: Database.Statement<[number, number]>;
   readonly removed: Database.Statement<[number], RemovedRow>;
-  readonly insertRemoved: Database.Statement<[number, number, string, number]>;
+  readonly insertRemoved: Database.Statement<[number, number, string, number, string | null]>;
   readonly setTombstone: Database.Statement<[string, number, number, number]>;
   readonly deleteMembers: Database.Statement<[number]>;
   readonly deleteRemoved: Database.Statement<[number]>;
@@ -86,7 +87,7 @@ export function prepareStatements(db: Database.Database): Statements {
       "SELECT * FROM clusters WHERE expires_at <= ? AND gone_at IS NULL ORDER BY expires_at LIMIT ?",
     ),
     insertCluster: db.prepare(
-      "INSERT INTO clusters VALUES (?, ?, ?, ?, ?, ?, ?, ?, NULL, NULL, NULL, ?, ?, ?, ?, NULL, NULL, NULL, ?)",
+      "INSERT INTO clusters VALUES (?, ?, ?, ?, ?, ?, ?, ?, NULL, NULL, NULL, ?, ?, ?, ?, NULL, NULL, NULL, ?, ?)",
     ),
     seal: db.prepare("UPDATE clusters SET sealed_index = ? WHERE created_index = ?"),
     setExpiry: db.prepare("UPDATE clusters SET expires_at = ? WHERE created_index = ?"),
@@ -100,7 +101,7 @@ export function prepareStatements(db: Database.Database): Statements {
     ),
     deleteMember: db.prepare("DELETE FROM members WHERE cluster = ? AND created_index = ?"),
     removed: db.prepare("SELECT * FROM removed_members WHERE cluster = ? ORDER BY removed_index"),
-    insertRemoved: db.prepare("INSERT INTO removed_members VALUES (?, ?, ?, ?)"),
+    insertRemoved: db.prepare("INSERT INTO removed_members VALUES (?, ?, ?, ?, ?)"),
     setTombstone: db.prepare(
       "UPDATE clusters SET gone_reason = ?, gone_at = ?, forget_at = ?, domain_path = NULL, refusals = NULL, signed = NULL WHERE created_index = ?",
     ),

@@ -23,6 +23,7 @@ import {
 } from "./sqlite-rows.ts";
 import { prepareSearch, type SqliteSearch } from "./sqlite-search.ts";
 import { prepareStatements, type Statements } from "./sqlite-statements.ts";
+import { SqliteUsage } from "./sqlite-usage.ts";
 import { TokenIndex } from "./token-index.ts";
 
 /** A probe writes more than any registration, so the health check fails before registrations do. */
@@ -68,6 +69,7 @@ export class SqliteStore implements Store {
   readonly #tokens: TokenIndex;
   readonly #files: FileGuard;
   #search: SqliteSearch | undefined;
+  #usage: SqliteUsage | undefined;
   #clusters: number;
   #complete: number;
   #members: number;
@@ -88,6 +90,11 @@ export class SqliteStore implements Store {
     this.#complete = counts?.complete ?? 0;
     this.#members = counts?.members ?? 0;
     this.#lastIndex = counts?.last_index ?? 1;
+  }
+
+  usage(): SqliteUsage {
+    this.#usage ??= new SqliteUsage(this.#db, (row) => toTombstone(row) ?? this.#loadCluster(row));
+    return this.#usage;
   }
 
   lastIndex(): Promise<number> {
@@ -158,6 +165,8 @@ export class SqliteStore implements Store {
         this.#tokens.advance();
         this.#sql.setLastIndex.run(index);
       });
+      for (const { before, after, tombstone } of changes)
+        this.#usage?.replaced((after ?? before).createdIndex, before, after ?? tombstone);
       this.#lastIndex = index;
       this.#clusters += clusters;
       this.#complete += complete;
@@ -178,6 +187,7 @@ export class SqliteStore implements Store {
           this.#tokens.drop(token, created_index);
         }
       });
+      for (const row of rows) this.#usage?.replaced(row.created_index, toTombstone(row), undefined);
       return rows.length;
     });
   }
@@ -287,6 +297,7 @@ export class SqliteStore implements Store {
         after.createdBy ?? null,
         after.ownerKeyHash ?? null,
         after.srvName ?? null,
+        after.createdFrom ?? null,
       );
       if (after.isTokenLabel === true) sql.setTokenLabel.run(after.createdIndex);
       if (after.kind === "minted") this.#tokens.addMinted(after.token, after.createdIndex);
@@ -301,7 +312,13 @@ export class SqliteStore implements Store {
     if (before?.signed !== after.signed) sql.setSigned.run(JSON.stringify(after.signed), after.createdIndex);
     this.#saveMembers(after.createdIndex, before?.members ?? [], after.members);
     for (const removed of after.removed.slice(before?.removed.length ?? 0))
-      sql.insertRemoved.run(removed.removedIndex, after.createdIndex, removed.id, removed.createdIndex);
+      sql.insertRemoved.run(
+        removed.removedIndex,
+        after.createdIndex,
+        removed.id,
+        removed.createdIndex,
+        removed.from ?? null,
+      );
     return after.members.length - (before?.members.length ?? 0);
   }
 

@@ -25,15 +25,17 @@ import {
   VALUES_LENGTH_MAX,
 } from "../cluster-rules.ts";
 import { memberIdOf } from "../member-id.ts";
-import { VALUE_LENGTH_MAX } from "../member-value.ts";
 import { parsePeerUrl } from "../peer-url.ts";
 import { refuse } from "../refusal.ts";
 import type { RegisterRequest, SignedRequest } from "../requests.ts";
+import { placesOf, usePrepaidMessage } from "../stored-size.ts";
 import { wantedSizeOf } from "./current-members.ts";
 import { descriptorOf, messageIn, reportOf } from "./stored-messages.ts";
 
 /** An unchanged cluster is asked for a report this rarely, because each report rewrites its token. */
 const REPORT_DUE_MS = 3_600_000;
+/** A report may exceed `--max-size` by this many members, because a replacement can join before the old member leaves. */
+const SPARE_MEMBERS = 2;
 
 export interface SignedMoment extends Moment {
   /** The system's clock, which clients see in the Date header. `now` ignores a correction for an hour. */
@@ -45,8 +47,8 @@ export interface Outcome {
   readonly state: Cluster | Tombstone;
   /** The number of indexes used. Default: 0. */
   readonly events?: number;
-  /** The number of registrations to charge to `--registration-limit`. Default: 0. */
-  readonly registrations?: number;
+  /** Whether the token has paid for this change in advance. */
+  readonly isPrepaid?: boolean;
   /** Set if the message added a founder. */
   readonly plan?: RegistrationPlan;
 }
@@ -110,9 +112,9 @@ function create(
     kind: "signed",
     signed: { registrations: [], ...(message.purpose === "descriptor" && { descriptor: envelope }) },
   };
-  if (message.purpose === "descriptor")
-    return { state: cluster, events: 1, registrations: costOf(envelope.message) - 1 };
-  return follow(rules, { ...cluster, expiresAt: undefined }, message, request, moment);
+  if (message.purpose === "descriptor") return { state: cluster, events: 1 };
+  const { state } = follow(rules, { ...cluster, expiresAt: undefined }, message, request, moment);
+  return { state, events: 1 };
 }
 
 /** Returns the registration as the discovery protocols would carry it. Its ID stands for its URLs: see `withFinalIds`. */
@@ -158,14 +160,15 @@ function register(
       `the registrations would be ${length} characters long, more than ${VALUES_LENGTH_MAX} for one token: give each member one short peer URL`,
     );
   const state = { ...plan.cluster, signed: { ...cluster.signed, registrations } };
-  return { state, events: plan.created ? 1 : 0, registrations: costOf(envelope.message), plan };
+  const isFounder = plan.created && plan.rank < placesOf(cluster);
+  return { ...prepay(state, isFounder, moment.now), events: plan.created ? 1 : 0, plan };
 }
 
 function follow(
   rules: Rules,
   cluster: Live,
   report: Report,
-  { envelope }: SignedRequest,
+  { envelope, from }: SignedRequest,
   { now, nextIndex }: Moment,
 ): Outcome {
   const last = reportOf(cluster);
@@ -177,6 +180,12 @@ function follow(
   if (last !== undefined && last.clusterId !== report.clusterId) checkThisLife(cluster, report);
   // A lower --max-size must not stop the reports of an existing cluster.
   if (report.size !== wantedSizeOf(cluster)) checkSize(rules, report.size);
+  const membersMax = Math.max(rules.maxSize, report.size) + SPARE_MEMBERS;
+  if (report.members.length > Math.max(membersMax, last?.members.length ?? 0))
+    refuse(
+      "size_out_of_range",
+      `the report has ${report.members.length} members, more than ${membersMax}; remove members, or ask the operator to raise --max-size`,
+    );
   for (const { peerUrls, clientUrls } of report.members) {
     for (const url of peerUrls) parsePeerUrl(url);
     for (const url of clientUrls) parsePeerUrl(url, "client");
@@ -185,24 +194,24 @@ function follow(
     ...cluster,
     expiresAt: expiryAfterReport(rules, cluster, now),
     sealedIndex: cluster.sealedIndex ?? nextIndex,
-    signed: { ...cluster.signed, report: envelope, reportedAt: now },
+    signed: { ...cluster.signed, report: envelope, reportedAt: now, reportedFrom: from },
   };
-  if (last?.size !== report.size || !sameMembers(report.members, last.members))
-    return { state, events: 1, registrations: costOf(envelope.message) };
-  // A renewal leaves the DNS serial alone. A due one is free, so that a busy neighbour behind the same NAT cannot make a token expire.
-  const isPadded = costOf(envelope.message) > costOf(cluster.signed.report?.message ?? "");
-  return { state, registrations: isReportDue(cluster, now) && !isPadded ? 0 : costOf(envelope.message) };
+  // A renewal leaves the DNS serial alone.
+  const isRenewal = last?.size === report.size && sameMembers(report.members, last.members);
+  return { ...prepay(state, isReportDue(cluster, now), now), events: isRenewal ? 0 : 1 };
+}
+
+/** @param isFree Whether the change is prepaid without using one of the token's prepaid messages. */
+function prepay(state: Live, isFree: boolean, now: number): Outcome {
+  const busyUntil = isFree ? undefined : usePrepaidMessage(state.signed.busyUntil, now);
+  if (busyUntil === undefined) return { state, isPrepaid: isFree };
+  return { state: { ...state, signed: { ...state.signed, busyUntil } }, isPrepaid: true };
 }
 
 function retire(rules: Rules, cluster: Live, deletion: Deletion, moment: SignedMoment): Outcome {
   checkClock(deletion, moment);
   checkThisLife(cluster, deletion);
   return { state: deletionOf(rules, cluster, moment.now), events: 1 };
-}
-
-/** A message uses the disk as that many of the longest registrations do. */
-function costOf(text: string): number {
-  return Math.ceil(text.length / VALUE_LENGTH_MAX);
 }
 
 /** A report does not undo an extension. */

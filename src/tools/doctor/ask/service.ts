@@ -39,6 +39,7 @@ export async function askService(token: TokenService, spelling: string): Promise
       healthUrl,
       state,
       reason,
+      fullness: health.headers["x-quorate-warning"]?.slice(0, REASON_LENGTH_MAX),
       label: textAt(parsed, "label"),
       founders:
         textAt(parsed, "cluster_id") === ""

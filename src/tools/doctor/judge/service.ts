@@ -7,6 +7,8 @@ export interface ServiceFacts {
   readonly healthUrl: string;
   readonly state: "ok" | "failing" | "unknown";
   readonly reason: string;
+  /** The reason why the service refuses new tokens, if it does. */
+  readonly fullness?: string | undefined;
   readonly label?: string;
   /** With the IDs under which they registered. Undefined unless all have. */
   readonly founders?: Listing | undefined;
@@ -17,7 +19,7 @@ export interface ServiceFacts {
 
 /** @param isWaiting True while the token is incomplete. Later refusals affect only the refused machine. */
 export function* judgeService(
-  { healthUrl, state, reason, refusals }: ServiceFacts,
+  { healthUrl, state, reason, fullness, refusals }: ServiceFacts,
   isWaiting: boolean,
 ): Generator<Finding> {
   if (state === "failing")
@@ -25,6 +27,12 @@ export function* judgeService(
       "service_unhealthy",
       `the discovery service is unhealthy: ${reason}`,
       `check the service's log and disk space (\`df -h\`); \`curl ${healthUrl}\` prints OK once it has recovered`,
+    );
+  if (fullness !== undefined)
+    yield warning(
+      "service_full",
+      `the discovery service refuses new tokens and proxies: ${fullness}`,
+      "this token's voting members can still register; tell the service's operator",
     );
   if (state === "unknown")
     yield unchecked(

@@ -21,7 +21,7 @@ interface Kind {
   start(lab: Lab, binary: string, port: number, primary: string): Program;
   /** The log lines for receiving a NOTIFY and for serving the zone with a given serial. */
   notified(zone: string): RegExp;
-  serves(zone: string, serial: number): RegExp;
+  serves(zone: string, serial: number | string): RegExp;
 }
 
 const splitPort = (address: string): readonly [host: string, port: string] => {
@@ -88,6 +88,7 @@ const bind: Kind = {
     listen-on port ${port} { 127.0.0.1; };
     listen-on-v6 { none; };
     recursion no;
+    check-names secondary fail;
     dnssec-validation no;
 };
 controls { };
@@ -205,6 +206,40 @@ describe.each([knot, bind])("$program as a secondary", (kind) => {
     );
     expect(await recordsAt(at)).toEqual(records);
     expect(secondary.program.output).not.toMatch(/REFUSED|NOTAUTH|FORMERR|SERVFAIL|malformed/);
+  });
+
+  test("accepts a zone with hostile tokens", async (context) => {
+    const [lab, [binary, digBinary]] = openLab(context, needed);
+    const port = await freePort();
+    const domains = [TOKENS, DOMAIN, `abc.${DOMAIN}`].join(",");
+    const service = await Quorate.start(lab, {
+      dns: `127.0.0.1:${await freePort()}`,
+      flags: ["--dns-secondary", `127.0.0.1:${port}`, "--dns-allow-domain", domains],
+    });
+    const fill = async (url: string, members: number, hostOf: (n: number) => string): Promise<void> => {
+      for (let i = 0; i < members; i++) {
+        const urls = Array.from(
+          { length: 16 },
+          (_, at) => `m_${i}=http://${hostOf(16 * i + at)}:${2380 + at}`,
+        );
+        const body = new URLSearchParams({ value: urls.join(",") });
+        expect((await fetch(`${url}/${(0xabc + i).toString(16)}`, { method: "PUT", body })).status).toBe(201);
+      }
+    };
+    const long = `${"h".repeat(60)}.`.repeat(4);
+    await fill(await service.newToken("size=7"), 7, (n) => `10.0.0.${n + 1}`);
+    await fill(await service.newToken("size=1"), 1, (n) => `under_score${n}`);
+    await fill(await service.newToken(`size=1&domain=${DOMAIN}`), 1, (n) => `10.0.0.${n + 1}`);
+    // Each of these has 96 records a set, under the same names.
+    await fill(await service.newToken(`size=6&domain=same.${TOKENS}`), 6, (n) => `${long}a${n}`);
+    await fill(await service.customToken("same", 6), 6, (n) => `${long}b${n}`);
+
+    const secondary = kind.start(lab, binary, port, service.dns);
+    for (const zone of [TOKENS, DOMAIN]) await secondary.says(kind.serves(zone, "\\d+"));
+    const srv = (at: string) => ask(lab, digBinary, at, "+tcp", "SRV", `_etcd-server._tcp.same.${TOKENS}`);
+    const answers = await srv(service.dns);
+    expect(answers.filter((answer) => /\.a\d+\.$/.test(answer))).toHaveLength(96);
+    await expect.poll(() => srv(`127.0.0.1:${port}`)).toEqual(answers);
   });
 
   test("is refused a zone transfer when it is not allowed one", async (context) => {

@@ -1,0 +1,118 @@
+/** The usage of a registry in etcd: its tokens, their uncompacted versions, and the size of the whole database. */
+import type { TokenState } from "#discovery/rules/cluster-rules.ts";
+import { EtcdError } from "#wire/etcd/etcd-error.ts";
+import { type Space, Tally, Usage } from "../usage.ts";
+import type { PeerClocks } from "./peer-clocks.ts";
+import { scanTokens } from "./scan.ts";
+import type { StoreLink } from "./store-link.ts";
+
+const CALL_TIMEOUT_MS = 2000;
+/** A cluster with more revisions that has never been compacted is probably not configured to compact. */
+const NEW_REVISIONS_MAX = 10_000;
+
+export class EtcdUsage extends Usage {
+  readonly keepsHistory = true;
+  readonly #link: StoreLink;
+  readonly #clocks: PeerClocks;
+  /** The versions written up to `#olderUntil`, and those since. A compaction of that revision frees the older ones. */
+  #older = new Tally();
+  #newer = new Tally();
+  #olderUntil = 1;
+  #isCompacted = false;
+  #warnAt = 0;
+  /** The count includes the changes up to this revision. Undefined while a count is needed. */
+  #countedAt: number | undefined;
+  #measured: Space = { capacity: undefined, used: 0 };
+  /** The bytes that the last measurement may lack, and the part of them written since it began. */
+  #unmeasured = 0;
+  #recent = 0;
+  #measuring: Promise<void> | undefined;
+
+  constructor(link: StoreLink, clocks: PeerClocks) {
+    super();
+    this.#link = link;
+    this.#clocks = clocks;
+  }
+
+  get space(): Space {
+    return { capacity: this.#measured.capacity, used: this.#measured.used + this.#unmeasured };
+  }
+
+  override get total(): number {
+    return super.total + this.#older.total + this.#newer.total;
+  }
+
+  override of(name: string): number {
+    return super.of(name) + this.#older.of(name) + this.#newer.of(name);
+  }
+
+  /** A record does not name its writer, so each front end assumes that the client does the same at all others. */
+  override wrote(address: string, bytes: number): void {
+    const everywhere = bytes * this.#clocks.frontEnds;
+    this.#newer.add(address, everywhere);
+    this.#unmeasured += everywhere;
+    this.#recent += everywhere;
+  }
+
+  /** Follows a change that the watch has delivered. */
+  replaced(revision: number, before: TokenState, after: TokenState): void {
+    if (this.#countedAt === undefined || revision <= this.#countedAt) return;
+    this.count(after, 1);
+    this.count(before, -1);
+  }
+
+  /** Call this when the watch may have missed changes. */
+  reset(): void {
+    this.#countedAt = undefined;
+  }
+
+  /** Call this after each probe. Never rejects. @param revision No later change has been delivered. */
+  refresh(revision: number): Promise<void> {
+    if (this.#countedAt === undefined) void this.#countAll(revision);
+    this.#measuring ??= this.#measure(revision).finally(() => (this.#measuring = undefined));
+    return this.#measuring;
+  }
+
+  async #countAll(revision: number): Promise<void> {
+    const held = new Tally();
+    [this.held, this.#countedAt] = [held, revision];
+    try {
+      for await (const { record } of scanTokens(this.#link.range, this.#link.layout, revision)) {
+        if (this.held !== held) return;
+        this.count(record?.state, 1);
+      }
+    } catch {
+      if (this.held === held) this.reset();
+    }
+  }
+
+  async #measure(revision: number): Promise<void> {
+    const { keyspace, layout } = this.#link;
+    // etcd commits its file a moment after a write, so the writes of the last interval still count.
+    [this.#unmeasured, this.#recent] = [this.#recent, 0];
+    if (keyspace.space === undefined) return;
+    // An outage is the probe's to report. If etcd denies its status, the tallies remain.
+    this.#measured = await keyspace.space(CALL_TIMEOUT_MS).catch(() => this.#measured);
+    try {
+      const at = Math.min(this.#olderUntil, revision);
+      await keyspace.range({ key: layout.meta, revision: at, countOnly: true }, CALL_TIMEOUT_MS);
+      if (at < this.#olderUntil) this.#olderUntil = at;
+      if (!this.#isCompacted) this.#warnOfHistory(revision);
+    } catch (error) {
+      if (!(error instanceof EtcdError && error.is("compacted"))) return;
+      [this.#older, this.#newer, this.#olderUntil] = [this.#newer, new Tally(), revision];
+      this.#isCompacted = true;
+    }
+  }
+
+  /** etcd does not reveal its settings, so a new cluster gets only a hint. */
+  #warnOfHistory(revision: number): void {
+    if (revision < this.#warnAt) return;
+    const isNew = revision < NEW_REVISIONS_MAX;
+    this.#warnAt = isNew ? NEW_REVISIONS_MAX : Number.POSITIVE_INFINITY;
+    this.#link.logger[isNew ? "info" : "warn"](
+      "the registry's etcd cluster has never been compacted; without --auto-compaction-retention, its history fills it",
+      { revision },
+    );
+  }
+}

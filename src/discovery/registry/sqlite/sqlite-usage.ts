@@ -1,0 +1,63 @@
+/** The usage of a SQLite registry, and the free space on its disk. */
+import { statfsSync } from "node:fs";
+import { dirname } from "node:path";
+import type Database from "better-sqlite3";
+import type { TokenState } from "#discovery/rules/cluster-rules.ts";
+import { ownLane } from "#lib/limits/scheduler.ts";
+import { type Space, Usage } from "../usage.ts";
+import type { ClusterRow } from "./sqlite-rows.ts";
+
+const MEASURE_INTERVAL_MS = 1000;
+
+export class SqliteUsage extends Usage {
+  readonly keepsHistory = false;
+  readonly #db: Database.Database;
+  /** The rows up to this creation index are counted. */
+  #counted = 0;
+  #space: Space = { capacity: undefined, used: 0 };
+  #measuredAt = Number.NEGATIVE_INFINITY;
+
+  constructor(db: Database.Database, stateOf: (row: ClusterRow) => TokenState) {
+    super();
+    this.#db = db;
+    void ownLane.inSlices(this.#countAll(stateOf));
+  }
+
+  get space(): Space {
+    if (performance.now() - this.#measuredAt < MEASURE_INTERVAL_MS) return this.#space;
+    this.#measuredAt = performance.now();
+    try {
+      const read = (name: string): number => Number(this.#db.pragma(name, { simple: true }));
+      const [pages, pageBytes] = [read("page_count"), read("page_size")];
+      const { bavail, bsize } = statfsSync(dirname(this.#db.name));
+      const used = (pages - read("freelist_count")) * pageBytes;
+      this.#space = { capacity: pages * pageBytes + bavail * bsize, used };
+    } catch {
+      // The write that follows reports a failing disk.
+    }
+    return this.#space;
+  }
+
+  /** Follows a durable change to the row with this creation index. */
+  replaced(createdIndex: number, before: TokenState, after: TokenState): void {
+    if (createdIndex > this.#counted) return;
+    this.count(after, 1);
+    this.count(before, -1);
+  }
+
+  *#countAll(stateOf: (row: ClusterRow) => TokenState): Generator<void, void> {
+    try {
+      const next = this.#db.prepare<[number], ClusterRow>(
+        "SELECT * FROM clusters WHERE created_index > ? ORDER BY created_index LIMIT 1",
+      );
+      for (let row = next.get(0); row !== undefined; row = next.get(this.#counted)) {
+        this.count(stateOf(row), 1);
+        this.#counted = row.created_index;
+        yield;
+      }
+    } catch {
+      // The store is closed, or damaged, which its requests report. New tokens must still count.
+    }
+    this.#counted = Number.POSITIVE_INFINITY;
+  }
+}

@@ -1,0 +1,120 @@
+/**
+ * The space that a token takes in either store, and the clients that pay for it. The creator pays in advance for an
+ * ordinary cluster of the token's size. Every other byte is charged to the client that sent it.
+ */
+import type { Envelope } from "#wire/signed/messages.ts";
+import { type Cluster, hasRegistered, type Member, type Tombstone, votersOf } from "./cluster.ts";
+import { isCluster } from "./cluster-rules.ts";
+
+/** Field names, numbers and keys, which add to the texts. The values are for etcd's JSON, which is larger than a row. */
+const FIXED_BYTES = { token: 544, tombstone: 320, member: 200, removal: 128, refusal: 64, envelope: 256 };
+/** The prepaid bytes for a member, for its signed registration, and for its entry in a report. */
+const MEMBER_ROOM = 768;
+/** A token pays in advance for at most this many members. Further ones pay for themselves. */
+const PLACES_MAX = 15;
+/** A signed token has paid for this many messages in quick succession, and regains one every MESSAGE_REFILL_MS. */
+const MESSAGES_PREPAID = 4;
+const MESSAGE_REFILL_MS = 1_800_000;
+
+/** Members are immutable, and a token can have a thousand. */
+const memberSizes = new WeakMap<Member, number>();
+
+/** Returns the number of members that the creator has paid for. */
+export function placesOf({ size }: Cluster): number {
+  return Math.min(size, PLACES_MAX);
+}
+
+/** Returns an upper estimate of the bytes of one version of a token. */
+export function storedBytes(state: Cluster | Tombstone): number {
+  let total = ownBytes(state);
+  if (isCluster(state)) eachPart(state, (_, bytes) => (total += bytes));
+  return total;
+}
+
+/**
+ * Calls `charge` with each payer's address, possibly several times. The sum is at least `storedBytes`.
+ * @param keepsHistory Whether the store keeps old versions. The creator then also pays for those of the prepaid changes.
+ */
+export function eachCharge(
+  state: Cluster | Tombstone,
+  keepsHistory: boolean,
+  charge: (address: string, bytes: number) => void,
+): void {
+  const creator = state.createdFrom ?? "";
+  if (!isCluster(state)) return charge(creator, ownBytes(state));
+  charge(creator, prepaidBytes(state) * (1 + (keepsHistory ? prepaidVersions(state) : 0)));
+  eachPart(state, (address, bytes, room) => {
+    if (bytes > room) charge(address || creator, bytes - room);
+  });
+}
+
+/** Returns the size up to which a token can grow without a further charge. */
+export function prepaidBytes(cluster: Cluster): number {
+  const open = ownBytes(cluster) + placesOf(cluster) * (MEMBER_ROOM + FIXED_BYTES.removal);
+  return cluster.signed === undefined ? open : open + placesOf(cluster) * MEMBER_ROOM + reportRoom(cluster);
+}
+
+/**
+ * Uses one of a signed token's prepaid messages. Only a holder of the secret can cause this.
+ * @returns the new `SignedMessages.busyUntil`, or undefined if no message is left.
+ */
+export function usePrepaidMessage(busyUntil: number | undefined, now: number): number | undefined {
+  const next = Math.max(now, busyUntil ?? 0) + MESSAGE_REFILL_MS;
+  return next - now <= MESSAGES_PREPAID * MESSAGE_REFILL_MS ? next : undefined;
+}
+
+/** A founder causes two writes, and the token has half of its final size on average. */
+function prepaidVersions(cluster: Cluster): number {
+  const isFounded =
+    cluster.signed?.report !== undefined ||
+    (cluster.members.length >= cluster.size && votersOf(cluster).every(hasRegistered));
+  return Math.max(isFounded ? 0 : placesOf(cluster), cluster.signed === undefined ? 0 : MESSAGES_PREPAID);
+}
+
+/** Visits everything that is added to a token after its creation, and its declared members. `room` is the prepaid part. */
+function eachPart(cluster: Cluster, visit: (address: string, bytes: number, room: number) => void): void {
+  const { members, removed, refusals = [], signed } = cluster;
+  const places = placesOf(cluster);
+  for (const [rank, member] of members.entries()) {
+    const room = rank < places ? MEMBER_ROOM : 0;
+    visit(member.from, memberBytes(member), room);
+    if (signed !== undefined) visit(member.from, envelopeBytes(signed.registrations[rank]), room);
+  }
+  for (const [at, { from = "" }] of removed.entries())
+    visit(from, FIXED_BYTES.removal, at < places ? FIXED_BYTES.removal : 0);
+  for (const { address, name, reason } of refusals)
+    visit(address, FIXED_BYTES.refusal + textBytes(address + name + reason), 0);
+  if (signed !== undefined)
+    visit(signed.reportedFrom ?? "", envelopeBytes(signed.report), reportRoom(cluster));
+}
+
+/** The name is also in the token's key, and in the key and value that schedule its expiry. */
+function ownBytes(state: Cluster | Tombstone): number {
+  const name = 4 * textBytes(state.token);
+  if (!isCluster(state)) return FIXED_BYTES.tombstone + name;
+  const { domain = "", label = "", createdBy = "", srvName = "", signed } = state;
+  const settings = 2 * domain.length + label.length + createdBy.length + srvName.length;
+  return FIXED_BYTES.token + name + settings + envelopeBytes(signed?.descriptor);
+}
+
+function reportRoom(cluster: Cluster): number {
+  return (placesOf(cluster) + 1) * MEMBER_ROOM;
+}
+
+function memberBytes(member: Member): number {
+  let bytes = memberSizes.get(member);
+  if (bytes === undefined) {
+    const { value, name, peerUrls, from, discoveryUrl = "", connection = "" } = member;
+    bytes = FIXED_BYTES.member + textBytes([value, name, from, discoveryUrl, connection, ...peerUrls]);
+    memberSizes.set(member, bytes);
+  }
+  return bytes;
+}
+
+function envelopeBytes(envelope: Envelope | undefined): number {
+  return envelope === undefined ? 0 : FIXED_BYTES.envelope + textBytes(envelope.message);
+}
+
+function textBytes(text: string | readonly string[]): number {
+  return Buffer.byteLength(JSON.stringify(text));
+}

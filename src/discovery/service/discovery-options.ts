@@ -1,0 +1,29 @@
+/** The settings of `createDiscovery`. */
+import type { Logger } from "#lib/log/logger.ts";
+import type { Registry } from "../registry/registry.ts";
+import type { Token } from "../rules/cluster.ts";
+import type { Rules } from "../rules/cluster-rules.ts";
+import type { StorageOptions } from "./storage-limit.ts";
+
+export interface DiscoveryOptions extends StorageOptions {
+  /** The service closes it. */
+  readonly registry: Registry;
+  /** Milliseconds since 1970. Default: the system's clock. */
+  readonly now?: () => number;
+  /** Milliseconds on a clock that never jumps. Default: `performance.now`. */
+  readonly monotonicNow?: () => number;
+  /** Returns a unique token. Default: 128 cryptographically random bits. */
+  readonly mintToken?: () => Token;
+  /** Default: a week. */
+  readonly tokenTtlMs?: number;
+  readonly reportTtlMs?: Rules["reportTtlMs"];
+  /** Default: 100. */
+  readonly maxSize?: number;
+  /** Domains that clusters may own, including subdomains. Default: none. */
+  readonly allowedDomains?: readonly string[];
+  /** The most open long polls. Beyond this number, the oldest ends without an event. Default: 100,000. */
+  readonly maxWaits?: number;
+  /** How often to delete expired tokens. 0 disables it. Default: 5 minutes. */
+  readonly gcIntervalMs?: number;
+  readonly logger?: Logger;
+}

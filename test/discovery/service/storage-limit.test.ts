@@ -1,0 +1,204 @@
+/** Hostile clients repeat each kind of request that writes, until the service refuses it. */
+import { expect, onTestFinished, test } from "vitest";
+import { accountOf } from "#discovery/registry/usage.ts";
+import type { Token } from "#discovery/rules/cluster.ts";
+import type { DiscoveryOptions } from "#discovery/service/discovery-options.ts";
+import type { Discovery } from "#discovery/service/discovery-port.ts";
+import { createDiscovery } from "#discovery/service/service.ts";
+import { codeOf } from "#lib/errors.ts";
+import { Deployment } from "#test/sim/registry/deployment.ts";
+import { writesOf } from "#test/sim/registry/memory-etcd.ts";
+import { openTestRegistry } from "#test/support/test-store.ts";
+import { TokenKey, type Unsigned } from "#wire/signed/token-key.ts";
+import { verifyMessage } from "#wire/signed/verify-message.ts";
+import { BASE_URL, HOUR_MS, idOf, longValueOf, NOW, request } from "../support/make.ts";
+import { descriptor, member, registration, report } from "../support/signed-messages.ts";
+import { temporaryFolder } from "../support/temporary-folder.ts";
+
+const MIB = 1024 * 1024;
+const token = "discovery/a" as Token;
+const from = "2001:db8::1";
+const caller = { from };
+
+const outcomeOf = (work: Promise<unknown>) => work.then(() => "ok", codeOf);
+
+function create(discovery: Discovery, address: string, bytes = 0) {
+  const declared =
+    bytes === 0 ? [] : [{ name: "a", peerUrl: `http://[fe80::1%25${"a".repeat(bytes / 2)}]:2380` }];
+  return discovery.create({ size: 3, baseUrl: BASE_URL, caller: { from: address }, declared });
+}
+
+function send(discovery: Discovery, key: TokenKey, message: Unsigned, address = from) {
+  const signed = verifyMessage(key.token, key.sign(message));
+  return discovery.accept({ ...signed, from: address, creator: () => ({ from: address }) });
+}
+
+/** Creates large and then small tokens until each address is refused. */
+async function fill(discovery: Discovery, ...addresses: readonly string[]): Promise<void> {
+  for (const bytes of [16_000, 0])
+    await Promise.all(
+      addresses.map(async (address) => {
+        for (let n = 0; n < 1000 && (await outcomeOf(create(discovery, address, bytes))) === "ok"; n++);
+      }),
+    );
+}
+
+async function open(options: Partial<DiscoveryOptions> = {}, folder = temporaryFolder()) {
+  const clock = { now: NOW };
+  const now = (): number => clock.now;
+  const registry = await openTestRegistry(folder);
+  const settings = { registry, now, monotonicNow: now, storageBytesMax: 4 * MIB, gcIntervalMs: 0 };
+  const discovery = await createDiscovery({ ...settings, ...options });
+  onTestFinished(() => discovery.close());
+  return { discovery, usage: registry.usage, clock, folder };
+}
+
+test.each([
+  ["192.0.2.7", "192.0.2.7", "192.0.2.0/24"],
+  ["2001:db8:1:2ff::1", "2001:db8:1:200::/56", "2001:db8:1::/48"],
+  ["::ffff:192.0.2.7", "192.0.2.7", "192.0.2.0/24"],
+])("%s is the client %s in the network %s", (address, client, network) => {
+  expect(accountOf(address)).toMatchObject({ client, network });
+});
+
+test.each([
+  ["an IPv4 /24", (n: number) => `192.0.2.${n}`, "192.0.2.200", "192.0.3.1"],
+  ["an IPv6 /48", (n: number) => `2001:db8:1:${n}::1`, "2001:db8:1:ff00::1", "2001:db8:2::1"],
+])(
+  "the addresses of %s have one share, and a quiet neighbour still gets a token",
+  async (_, addressOf, near, far) => {
+    const { discovery, usage } = await open();
+    await fill(discovery, ...[1, 2, 3, 4, 5, 6].map(addressOf));
+    expect(usage.total / (4 * MIB)).toSatisfy((part: number) => part > 0.09 && part < 0.13);
+    await expect(create(discovery, addressOf(1))).rejects.toMatchObject({
+      code: "share_used",
+      retryAfterSeconds: 60,
+    });
+    expect([await outcomeOf(create(discovery, near)), await outcomeOf(create(discovery, far))]).toEqual([
+      "ok",
+      "ok",
+    ]);
+  },
+);
+
+test("concurrent requests cannot overdraw a share", async () => {
+  const { discovery, usage } = await open();
+  await Promise.allSettled(Array.from({ length: 200 }, () => create(discovery, from, 16_000)));
+  expect(usage.total).toBeLessThan(0.125 * 4 * MIB);
+});
+
+test("in a full registry, existing tokens complete, report and can be deleted, even from a hostile address", async () => {
+  const { discovery, clock } = await open({ storageBytesMax: MIB });
+  const key = new TokenKey();
+  await send(discovery, key, descriptor(NOW));
+  await discovery.createCustom(token, 3, { caller });
+  await fill(discovery, from);
+  await fill(discovery, ...Array.from({ length: 40 }, (_, n) => `198.51.${n}.1`));
+  expect(await outcomeOf(create(discovery, "203.0.113.1"))).toBe("storage_full");
+
+  const register = (n: number) => discovery.register(request(n, { token, from }));
+  await register(9);
+  await discovery.remove(token, idOf(9), caller);
+  for (const n of [1, 2, 3]) await send(discovery, key, registration(NOW, n));
+  for (const n of [1, 2]) await register(n);
+  const last = await register(3);
+  discovery.responseLost(token, last.member.id, last.member.createdIndex);
+  await register(3);
+  const members = [1, 2, 3].map((n) => member(n));
+  for (let hour = 0; hour < 6; hour++, clock.now += HOUR_MS)
+    await send(discovery, key, report(clock.now, hour + 1, { members }));
+  await discovery.retire(token, caller);
+  await send(discovery, key, { purpose: "deletion", time: clock.now });
+});
+
+test("a stranger's proxies, refusals and deletions are charged to the stranger, not to the token's creator", async () => {
+  const { discovery, usage } = await open({ storageBytesMax: 2 * MIB });
+  await discovery.createCustom(token, 1, { caller: { from: "192.0.2.1" } });
+  await discovery.register(request(1, { token }));
+  const other = await discovery.createCustom("discovery/b" as Token, 2, { caller: { from: "192.0.2.1" } });
+  const before = usage.of("192.0.2.1");
+  for (let n = 2; n < 8; n++) {
+    await discovery.register(request(n, { token: other.cluster.token, from }));
+    await discovery.remove(other.cluster.token, idOf(n), caller);
+    await outcomeOf(discovery.register(request(n, { token, from, value: `m${n}=nonsense` })));
+  }
+  let outcome: string | undefined = "ok";
+  for (let n = 2; n < 32 && outcome === "ok"; n++)
+    outcome = await outcomeOf(discovery.register(request(n, { token, from, value: longValueOf(n) })));
+  expect([outcome, usage.of("192.0.2.1")]).toEqual(["share_used", before]);
+});
+
+test("a restart counts the same charges, including those for tombstones", async () => {
+  const first = await open();
+  await fill(first.discovery, "192.0.2.1");
+  await first.discovery.retire((await create(first.discovery, from)).token);
+  await first.discovery.close();
+  const { discovery, usage } = await open({}, first.folder);
+  await expect.poll(() => usage.of("2001:db8:0::/48")).toBe(456);
+  // The history in etcd, which is half of this share, then counts only towards the total.
+  await expect.poll(() => usage.of("192.0.2.1")).toBeGreaterThan((usage.keepsHistory ? 0.04 : 0.1) * 4 * MIB);
+  await fill(discovery, "192.0.2.1");
+  expect(usage.total).toBeLessThan(0.125 * 4 * MIB);
+});
+
+test("expiry returns a network's share", async () => {
+  const { discovery, usage, clock } = await open({ tokenTtlMs: HOUR_MS, gcIntervalMs: 20 });
+  await create(discovery, from, 16_000);
+  clock.now += 3 * HOUR_MS;
+  // The history in etcd stays until a compaction.
+  await expect.poll(() => usage.total).toBeLessThan(usage.keepsHistory ? 36_000 : 1);
+});
+
+type Attack = (discovery: Discovery, n: number) => Promise<unknown>;
+
+const KEY = new TokenKey();
+const ATTACKS: Readonly<Record<string, Attack>> = {
+  "declared members": (discovery) => create(discovery, from, 16_000),
+  "custom tokens and deletions": async (discovery) => {
+    const long = "é".repeat(500) as Token;
+    await discovery.createCustom(long, 3, { caller });
+    await discovery.retire(long, caller);
+  },
+  proxies: (discovery, n) => discovery.register(request(n, { token, from: `2001:db8::${n}` })),
+  reports: (discovery, n) => {
+    const members = Array.from({ length: 50 }, (_, at) => member(at + (n % 2)));
+    return send(discovery, KEY, report(0, n, { members }));
+  },
+  removals: async (discovery) => {
+    await discovery.register(request(1, { token, from }));
+    await discovery.remove(token, idOf(1), caller);
+  },
+  "lost responses": async (discovery) => {
+    const { member: lost } = await discovery.register(request(1, { token, from, value: longValueOf(1) }));
+    await discovery.find(token);
+    discovery.responseLost(token, lost.id, lost.createdIndex);
+  },
+  refusals: (discovery, n) =>
+    discovery.register(request(n, { token, from, value: n === 1 ? longValueOf(1) : `m${n}=nonsense` })),
+};
+
+test.each(Object.entries(ATTACKS))(
+  "%s write at most one share to etcd, through all front ends together",
+  async (_, attack) => {
+    const site = new Deployment();
+    onTestFinished(() => site.stop());
+    const { time } = site;
+    const start = () => time.run(site.start(undefined, { storageBytesMax: 4 * MIB }));
+    const [a, b] = [await start(), await start()];
+    await time.run(a.registry.saveTime(time.now));
+    await time.run(a.discovery.createCustom(token, 3));
+    let bytes = 0;
+    for (const { machine } of [a, b])
+      machine.plan = (txn) => {
+        for (const write of writesOf(txn))
+          if (write.type === "put") bytes += Buffer.byteLength(write.key + write.value);
+        return {};
+      };
+    for (let n = 1; n <= 150; n++) {
+      await time.run(outcomeOf(attack((n % 2 === 0 ? a : b).discovery, n)));
+      await time.run(time.sleep(100));
+    }
+    expect(bytes / (4 * MIB)).toSatisfy((part: number) => part > 0.005 && part < 0.125);
+    expect(await time.run(outcomeOf(create(a.discovery, "10.0.0.1")))).toBe("ok");
+  },
+);
