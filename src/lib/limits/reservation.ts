@@ -72,6 +72,8 @@ export class Reservation {
 
   /** Replaces the estimate with the real size, which counts as debt. This may close any connection. */
   settle(bytes: number): void {
+    this.#built?.close();
+    this.#built = undefined;
     if (bytes < SMALL_BYTES) {
       this.#set(bytes < TINY_BYTES ? 0 : bytes);
       return;

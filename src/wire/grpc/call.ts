@@ -13,12 +13,13 @@ import type { CallDeadlines, Expiring } from "./deadlines.ts";
 import type { Http2Connection } from "./http2/connection.ts";
 import { ErrorCode, INITIAL_WINDOW } from "./http2/http2.ts";
 import type { LongMessage } from "./http2/receive-budget.ts";
+import { messagePrefix } from "./http2/sender.ts";
 import { MessageQueue } from "./message-queue.ts";
 import { MessageReader, type MessageSink, PREFIX_BYTES } from "./message-reader.ts";
 import type { MethodMetrics } from "./metrics.ts";
 import { percentEncode } from "./percent-encode.ts";
 import type { GrpcHead, RequestHead } from "./request-head.ts";
-import type { Call, Method, ServerStream } from "./service.ts";
+import type { Call, Method, PartWriter, ServerStream } from "./service.ts";
 import { statusOfError } from "./status-of-error.ts";
 
 /**
@@ -75,6 +76,7 @@ export class GrpcCall
   /** The call has a status or was reset, so further actions of its handler are ignored. */
   #isHandled = false;
   #hasSentHeaders = false;
+  #isInParts = false;
   /** Pending compression, which later messages and the status must wait for. */
   #compressing: Promise<void> | undefined;
   #compressingBytes = 0;
@@ -264,6 +266,24 @@ export class GrpcCall
     return false;
   }
 
+  /** The message is not compressed, because its compressed length is not known in advance. */
+  startParts(length: number): PartWriter {
+    const { connection } = this;
+    this.#isInParts = true;
+    this.#served?.metrics?.sent(length);
+    this.#sendHeaders();
+    connection.sender.sendData(this, messagePrefix(0, length));
+    this.onCancel(() => this.#onDrain?.());
+    return (part) =>
+      new Promise((resolve) => {
+        connection.sender.sendData(this, part);
+        connection.scheduleFlush();
+        this.#onDrain = resolve;
+        this.#wantsDrain = this.out.queuedBytes >= WRITE_BYTES_MAX;
+        if (!this.#wantsDrain || this.isCanceled) resolve();
+      });
+  }
+
   #sendHeaders(): void {
     if (this.#hasSentHeaders || this.#isHandled) return;
     this.#hasSentHeaders = true;
@@ -331,7 +351,8 @@ export class GrpcCall
 
   #respond(message: Uint8Array): void {
     if (this.#isHandled) return;
-    this.#send(message);
+    if (this.#isInParts) this.connection.sender.sendData(this, message);
+    else this.#send(message);
     this.end();
   }
 

@@ -40,7 +40,12 @@ export interface Call {
   onCancel(listener: (reason: RpcError) => void): void;
   /** Absent for a call outside the slow-client budget, such as one from inside the process. */
   readonly reservation?: Reservation | undefined;
+  /** Starts a unary response of `length` bytes that is sent in parts. The handler returns the last part. */
+  readonly startParts?: ((length: number) => PartWriter) | undefined;
 }
+
+/** Sends whole fields of a message. Resolves when the client has room for more, or the call is cancelled. */
+export type PartWriter = (part: Uint8Array) => Promise<void>;
 
 /**
  * The server's end of a stream. An exception from a listener ends the stream and cancels the call. An RpcError becomes

@@ -1,5 +1,8 @@
 /** Keeps the values of an unfinished response from being compacted. */
+import type { Steps } from "#lib/limits/steps.ts";
 import type { KeySpace } from "#node/state/mvcc/key-space.ts";
+import type { Call } from "#wire/grpc/service.ts";
+import { joined, type Pieces } from "#wire/proto/pieces.ts";
 import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import type { V3NodePort } from "./node-port.ts";
 
@@ -31,11 +34,30 @@ export class Hold {
     this.#timer ??= setTimeout(() => this.release(), HOLD_MS).unref();
   }
 
-  /** Call it before each step of reading. @throws RpcError compacted, `REPLACED` */
-  check(): void {
-    if (this.#node.machine.kv !== this.kv) throw REPLACED;
-    if (this.#release === undefined && this.kv.compactRevision !== this.#compactRevision)
-      throw RPC_ERRORS.compacted;
+  /** Builds a response in the caller's lane, and releases the hold. */
+  build(call: Call, steps: Steps<Uint8Array | Pieces>): Uint8Array | Promise<Uint8Array> {
+    return call.lane.inSlices(this.#build(call, steps));
+  }
+
+  *#build(call: Call, steps: Steps<Uint8Array | Pieces>): Steps<Uint8Array> {
+    try {
+      return yield* joined(yield* this.guarded(call, steps));
+    } finally {
+      this.release();
+    }
+  }
+
+  /** Stops reading if the call or its values are gone. @throws RpcError compacted, `REPLACED`, or the cancellation */
+  *guarded<T>(call: Call, steps: Steps<T>): Steps<T> {
+    for (;;) {
+      if (call.isCanceled) throw call.signal.reason;
+      if (this.#node.machine.kv !== this.kv) throw REPLACED;
+      if (this.#release === undefined && this.kv.compactRevision !== this.#compactRevision)
+        throw RPC_ERRORS.compacted;
+      const step = steps.next();
+      if (step.done === true) return step.value;
+      yield;
+    }
   }
 
   release(): void {

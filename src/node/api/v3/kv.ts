@@ -3,7 +3,12 @@
 import type { Steps } from "#lib/limits/steps.ts";
 import type { Caller } from "#node/state/auth/caller.ts";
 import type { V3Command } from "#node/state/command.ts";
-import { RESPONSE_BYTES_MAX, RESPONSE_TOO_LARGE } from "#node/state/mvcc/range-size.ts";
+import {
+  KEY_BYTES,
+  RESPONSE_BYTES_MAX,
+  RESPONSE_TOO_LARGE,
+  WHOLE_RANGE_BYTES,
+} from "#node/state/mvcc/range-size.ts";
 import {
   checkDeleteRequest,
   checkPutRequest,
@@ -30,17 +35,20 @@ import {
   type RangeRequest,
   type RequestOp,
   type ResponseOp,
+  SortTarget,
   type TxnRequest,
   type TxnResponse,
 } from "#wire/proto/gen/rpc.ts";
-import { joined, type Pieces } from "#wire/proto/pieces.ts";
+import { keyRangeOf } from "#wire/proto/key-range.ts";
+import type { Pieces } from "#wire/proto/pieces.ts";
 import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import type { Authenticator } from "./authenticator.ts";
 import { decodeBoundedTxn } from "./bounded-txn.ts";
 import { COMPARES_TOO_MANY_KEYS, comparesTooManyKeys } from "./compare-limit.ts";
 import type { V3Context } from "./context.ts";
 import { Hold, REPLACED } from "./hold.ts";
-import { addUnread, deletionPieces, isShortTxn, putPieces, rangePieces, txnPieces } from "./kv-responses.ts";
+import { addUnread, deletionPieces, isShortTxn, putPieces, txnPieces } from "./kv-responses.ts";
+import { longRange } from "./long-range.ts";
 import type { DatabasePort, V3NodePort } from "./node-port.ts";
 import type { Proposer } from "./proposer.ts";
 import type { RequestTimers } from "./request-timers.ts";
@@ -153,8 +161,7 @@ export class Kv {
   }
 
   /** Runs a read once its caller is known and the client has room for the response. */
-  #read(call: Call, op: Partial<RequestOp>, read: (caller: Caller) => Answer): Answer {
-    const size = (): number => Math.min(this.#bytesOf(op), RESPONSE_BYTES_MAX);
+  #read(call: Call, size: () => number, read: (caller: Caller) => Answer): Answer {
     return andThen(this.#authenticator.callerOf(call), (caller) =>
       whenRoom(call, size, () => read(caller), 0),
     );
@@ -167,19 +174,32 @@ export class Kv {
       const found = machine.kv.openRange(request);
       const header = this.#headers.filled(found.header);
       if (found.rest === undefined) return encodeRangeResponse({ ...found, header });
-      const answer = this.#inSlices(call, new Hold(this.#node), rangePieces(found, header));
+      const answer = longRange(found, header, call, new Hold(this.#node));
       return this.#checked(answer, caller, () => this.#readRange(request, call));
     };
-    return this.#read(call, { requestRange: request }, read);
+    return this.#read(call, () => this.#rangeBytes(request, call), read);
+  }
+
+  /** A range that is sent in parts holds only the revisions of its keys. */
+  #rangeBytes(request: RangeRequest, call: Call): number {
+    const { kv } = this.#node.machine;
+    let { bytes } = kv.responseSize().addRange(request);
+    if (bytes > WHOLE_RANGE_BYTES && call.startParts !== undefined && request.sortTarget !== SortTarget.value)
+      bytes = WHOLE_RANGE_BYTES + kv.count(keyRangeOf(request.key, request.rangeEnd)) * KEY_BYTES;
+    return Math.min(bytes, RESPONSE_BYTES_MAX);
   }
 
   #readTxn(request: TxnRequest, call: Call): Answer {
-    return this.#read(call, { requestTxn: request }, (caller) => {
-      const { machine } = this.#node;
-      if (machine.auth.isEnabled) checkProposal(machine, caller, { kind: "txn", request });
-      const answer = this.#inSlices(call, new Hold(this.#node), this.#txnSteps(machine.kv.readTxn(request)));
-      return this.#checked(answer, caller, () => this.#readTxn(request, call));
-    });
+    return this.#read(
+      call,
+      () => Math.min(this.#bytesOf({ requestTxn: request }), RESPONSE_BYTES_MAX),
+      (caller) => {
+        const { machine } = this.#node;
+        if (machine.auth.isEnabled) checkProposal(machine, caller, { kind: "txn", request });
+        const answer = new Hold(this.#node).build(call, this.#txnSteps(machine.kv.readTxn(request)));
+        return this.#checked(answer, caller, () => this.#readTxn(request, call));
+      },
+    );
   }
 
   *#txnSteps(steps: Steps<TxnResponse>): Steps<Uint8Array | Pieces> {
@@ -226,26 +246,8 @@ export class Kv {
     return whenRoom(
       call,
       () => bytes,
-      () => this.#inSlices(call, hold, steps),
+      () => hold.build(call, steps),
     );
-  }
-
-  /** Builds a response in the caller's lane, and releases the hold. */
-  #inSlices(call: Call, hold: Hold, steps: Steps<Uint8Array | Pieces>): Answer {
-    function* guarded(): Steps<Uint8Array> {
-      try {
-        for (;;) {
-          if (call.isCanceled) throw call.signal.reason;
-          hold.check();
-          const step = steps.next();
-          if (step.done === true) return yield* joined(step.value);
-          yield;
-        }
-      } finally {
-        hold.release();
-      }
-    }
-    return call.lane.inSlices(guarded());
   }
 
   /** Handles the changes that may happen between the slices of a read. @throws RpcError authOldRevision */

@@ -13,6 +13,8 @@ import type { KeyStore } from "./key-store.ts";
 
 /** No larger response is built in memory. */
 export const RESPONSE_BYTES_MAX: number = 64 * 2 ** 20;
+/** A larger response to a range is sent in parts, as its values are read. */
+export const WHOLE_RANGE_BYTES: number = 8 * 2 ** 20;
 export const RESPONSE_TOO_LARGE: RpcError = new RpcError(
   Code.resourceExhausted,
   `etcdserver: the response needs more than ${RESPONSE_BYTES_MAX / 2 ** 20} MiB of memory; read the keys in pages, with a limit`,

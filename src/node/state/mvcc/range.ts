@@ -15,11 +15,11 @@ import {
 } from "#wire/proto/gen/rpc.ts";
 import { type KeyRange, keyRangeOf } from "#wire/proto/key-range.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
-import type { Encoded } from "#wire/proto/wire.ts";
+import { type Encoded, varintSize } from "#wire/proto/wire.ts";
 import { ALL_CHANGES, type KeyHistory, type View } from "./key-history.ts";
 import type { KeyStore } from "./key-store.ts";
 import { withoutValue } from "./key-value.ts";
-import { RESPONSE_BYTES_MAX, RESPONSE_TOO_LARGE } from "./range-size.ts";
+import { KEY_BYTES, RESPONSE_BYTES_MAX, RESPONSE_TOO_LARGE, WHOLE_RANGE_BYTES } from "./range-size.ts";
 
 /** The cost of reading a value from the backend, apart from its bytes, for a `StepMeter`. */
 const READ_BYTES = 2048;
@@ -36,6 +36,8 @@ export interface OpenRange extends RangeResponse {
   rest?: Steps<void>;
   /** Set with `rest`, for estimating the memory that it needs. */
   source?: readonly [RangeRequest, View];
+  /** Set before the first value is read, if the values are too large to be held at once. Returns their encoded length. */
+  measure?: Steps<number>;
 }
 
 /** @throws RpcError invalidSortOption for an unknown target, which would crash etcd. */
@@ -102,7 +104,7 @@ function* readRange(
   const mains: number[] = [];
   const subs: number[] = [];
   const sizes: number[] = [];
-  let rankedBytes = 0;
+  let bytes = 0;
   const ranks: (number | Uint8Array)[] = [];
   const needsCreated = request.minCreateRevision !== 0 || request.maxCreateRevision !== 0;
   const isRanked = isSorted && sortTarget !== SortTarget.key;
@@ -117,19 +119,35 @@ function* readRange(
       mains.push(main);
       subs.push(history.subAt(at));
       sizes.push(history.bytesAt(at));
-      if (needsValue) rankedBytes += history.bytesAt(at);
-      if (rankedBytes > RESPONSE_BYTES_MAX) throw RESPONSE_TOO_LARGE;
+      bytes += request.keysOnly && !needsValue ? history.key.length + KEY_BYTES : history.bytesAt(at);
+      if (needsValue && bytes > RESPONSE_BYTES_MAX) throw RESPONSE_TOO_LARGE;
       if (isRanked) ranks.push(kv === undefined ? main : kv[RANKS[sortTarget] ?? "value"]);
       return found.count < wanted;
     });
   if (request.countOnly || found.count === wanted) found.count = yield* store.count(range, view, meter);
   const order = isRanked ? yield* orderOf(ranks, isDescending ? -1 : 1, meter) : undefined;
   found.more = limit > 0 && mains.length > limit;
-  for (let place = 0; place < (found.more ? limit : mains.length); place += 1) {
-    const at = order?.[place] ?? (isDescending ? mains.length - 1 - place : place);
+  const length = found.more ? limit : mains.length;
+  const positionOf = (place: number): number =>
+    order?.[place] ?? (isDescending ? mains.length - 1 - place : place);
+  if (bytes > WHOLE_RANGE_BYTES) found.measure = measure();
+  for (let place = 0; place < length; place += 1) {
+    const at = positionOf(place);
     // A value is read in the step after the one that it fills, so an unfinished range holds no long value.
     if (meter.ends(READ_BYTES + (sizes[at] ?? 0))) yield;
     found.kvs.push(responseKv(store.stored(mains[at] ?? 0, subs[at] ?? 0), request));
+  }
+
+  function* measure(): Steps<number> {
+    let sum = 0;
+    for (let place = 0; place < length; place += 1) {
+      const at = positionOf(place);
+      let size = sizes[at] ?? 0;
+      if (meter.ends(request.keysOnly ? READ_BYTES + size : 0)) yield;
+      if (request.keysOnly) size = withoutValue(store.stored(mains[at] ?? 0, subs[at] ?? 0)).length;
+      sum += 1 + varintSize(size) + size;
+    }
+    return sum;
   }
 }
 

@@ -95,7 +95,7 @@ export class Sender {
       this.output.uint32(length);
       this.output.bytes(message);
     } else {
-      this.#queue(stream, Uint8Array.of(flag, length >>> 24, length >>> 16, length >>> 8, length));
+      this.#queue(stream, messagePrefix(flag, length));
       this.#queue(stream, message);
     }
   }
@@ -298,6 +298,9 @@ export class Sender {
     }
   }
 }
+
+export const messagePrefix = (flag: number, length: number): Uint8Array =>
+  Uint8Array.of(flag, length >>> 24, length >>> 16, length >>> 8, length);
 
 /** A piece stays in memory until its last byte has been sent. */
 function costOf(piece: Uint8Array): number {

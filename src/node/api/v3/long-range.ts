@@ -1,0 +1,59 @@
+/** Answers a range that takes more than one step. A large one is read only as fast as the client takes it. */
+import type { Steps } from "#lib/limits/steps.ts";
+import type { OpenRange } from "#node/state/mvcc/range.ts";
+import { KEY_BYTES, RESPONSE_BYTES_MAX, RESPONSE_TOO_LARGE } from "#node/state/mvcc/range-size.ts";
+import type { Call } from "#wire/grpc/service.ts";
+import {
+  encodeRangeResponse,
+  newRangeResponse,
+  type RangeResponse,
+  type ResponseHeader,
+} from "#wire/proto/gen/rpc.ts";
+import { Code, RpcError } from "#wire/proto/rpc-error.ts";
+import { type Hold, REPLACED } from "./hold.ts";
+import { rangePieces } from "./kv-responses.ts";
+
+/** The limit of protocol buffers. */
+const MESSAGE_BYTES_MAX = 2 ** 31 - 1;
+
+const encoded = (fields: Partial<RangeResponse>): Uint8Array => encodeRangeResponse(newRangeResponse(fields));
+
+/** Releases `hold`. @returns the response, or its last part. @throws RpcError `REPLACED` only if nothing was sent */
+export async function longRange(
+  found: OpenRange,
+  header: ResponseHeader,
+  call: Call,
+  hold: Hold,
+): Promise<Uint8Array> {
+  const run = <T>(steps: Steps<T>): T | Promise<T> => call.lane.inSlices(hold.guarded(call, steps));
+  let hasStarted = false;
+  try {
+    const length = call.startParts === undefined ? undefined : await run(measured(found));
+    if (length === undefined || call.startParts === undefined)
+      return await hold.build(call, rangePieces(found, header));
+    if (length > MESSAGE_BYTES_MAX) throw RESPONSE_TOO_LARGE;
+    const [first, last] = [encoded({ header }), encoded({ more: found.more, count: found.count })];
+    hold.limit();
+    call.reservation?.settle(Math.min(found.count * KEY_BYTES, RESPONSE_BYTES_MAX));
+    hasStarted = true;
+    const write = call.startParts(first.length + length + last.length);
+    for (let part: Uint8Array | undefined = first; part !== undefined; part = await run(nextPart(found)))
+      await write(part);
+    return last;
+  } catch (error) {
+    throw hasStarted && error === REPLACED ? new RpcError(Code.unavailable, REPLACED.message) : error;
+  } finally {
+    hold.release();
+  }
+}
+
+/** Finds the keys. @returns the encoded length of their values, or undefined if they fit into memory. */
+function* measured(found: OpenRange): Steps<number | undefined> {
+  while (found.measure === undefined && found.kvs.length === 0 && found.rest?.next().done === false) yield;
+  return found.measure && (yield* found.measure);
+}
+
+function* nextPart({ kvs, rest }: OpenRange): Steps<Uint8Array | undefined> {
+  while (kvs.length === 0 && rest?.next().done === false) yield;
+  return kvs.length === 0 ? undefined : encoded({ kvs: kvs.splice(0) });
+}
