@@ -3,8 +3,17 @@ import type { ServerResponse } from "node:http";
 import type { Http2ServerResponse } from "node:http2";
 import type { Writable } from "node:stream";
 import { Http1Meter } from "#lib/limits/http1-meter.ts";
+import { Reservation, TINY_BYTES } from "#lib/limits/reservation.ts";
 import { laneOf } from "#lib/limits/scheduler.ts";
-import type { ApiResponse, HeaderList, LongResponse, StreamResponse } from "./response.ts";
+import { type Account, accountOf } from "#lib/limits/slow-client-budget.ts";
+import type { Incoming } from "./request.ts";
+import {
+  type ApiResponse,
+  type HeaderList,
+  type LongResponse,
+  plainError,
+  type StreamResponse,
+} from "./response.ts";
 
 export type Outgoing = ServerResponse | Http2ServerResponse;
 
@@ -70,6 +79,30 @@ export function sendStream(outgoing: Outgoing, response: StreamResponse, extra: 
     },
   });
   whenClosed(outgoing, stop);
+}
+
+/**
+ * Runs `work` when the client has room for a response of `bytes`, which stay reserved until the response ends.
+ * A client that has too many waiting requests gets 429 instead.
+ */
+export function whenRoom(outgoing: Outgoing, bytes: number, extra: HeaderList, work: () => void): void {
+  const account = bytes < TINY_BYTES ? undefined : accountOfRequest(outgoing.req);
+  if (account === undefined) {
+    work();
+    return;
+  }
+  const reservation = new Reservation(account);
+  const attempt = (): void => {
+    if (reservation.take(bytes)) work();
+    else if (reservation.mayWait) reservation.wait(bytes, 0, attempt);
+    else sendResponse(outgoing, plainError(429, "Too Many Requests", ["Retry-After", "1"]), extra);
+  };
+  attempt();
+  whenClosed(outgoing, () => reservation.release());
+}
+
+export function accountOfRequest(incoming: Incoming): Account | undefined {
+  return "stream" in incoming ? accountOf(incoming.stream) : Http1Meter.of(incoming.socket)?.account;
 }
 
 function chargeHeldBytes({ req }: Outgoing, { heldBytes }: LongResponse | StreamResponse): void {

@@ -47,6 +47,7 @@ import {
   sendResponse,
   sendStream,
   whenClosed,
+  whenRoom,
 } from "../http/send.ts";
 import { type PasswordRefusals, Passwords } from "../passwords.ts";
 import type { LazyUi } from "../ui/lazy-ui.ts";
@@ -210,6 +211,7 @@ export class V2Api {
         request,
         (response) => this.#send(outgoing, response, extra),
         (error) => this.#fail(outgoing, error),
+        (bytes, work) => whenRoom(outgoing, bytes, extra, work),
       );
     } else if (this.#ui !== undefined && `${path}/`.startsWith(UI_PREFIX)) {
       const v2 = keys && { authorizer: this.#authorizer, keys, lane: laneOf(incoming) };

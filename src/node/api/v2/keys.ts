@@ -47,6 +47,8 @@ type KeysResponse = ApiResponse | LongResponse | StreamResponse;
 type Send = (response: KeysResponse) => void;
 /** Takes a BodyLostError or an unexpected exception. */
 type Fail = (error: unknown) => void;
+/** Runs work when the client has room for a response of this size. */
+type WhenRoom = (bytes: number, work: () => void) => void;
 
 export class KeysHandler {
   readonly #node: NodePort;
@@ -66,19 +68,19 @@ export class KeysHandler {
   }
 
   /** Calls `send` or `fail`. Callbacks are faster here than a promise for every step. */
-  handle(request: ApiRequest, send: Send, fail: Fail): void {
+  handle(request: ApiRequest, send: Send, fail: Fail, whenRoom: WhenRoom = (_bytes, work) => work()): void {
     const { method } = request;
     if (!isKeyMethod(method)) {
       send(methodNotAllowed(ALLOW));
       return;
     }
     if (method !== "PUT" && method !== "POST") {
-      this.#proceed(request, method, undefined, send, fail);
+      this.#proceed(request, method, undefined, send, fail, whenRoom);
       return;
     }
     const { type, error } = mediaTypeOf(request.header("content-type"));
     if (type !== FORM_TYPE) {
-      this.#proceed(request, method, { values: new Map(), error }, send, fail);
+      this.#proceed(request, method, { values: new Map(), error }, send, fail, whenRoom);
       return;
     }
     const take = (body: Buffer | undefined): void => {
@@ -86,7 +88,7 @@ export class KeysHandler {
         send(v2ErrorResponse(TOO_LARGE, [...this.#clusterHeaders, "Connection", "close"]));
       } else {
         const form = parseParameters(body.toString());
-        this.#proceed(request, method, error === undefined ? form : { ...form, error }, send, fail);
+        this.#proceed(request, method, error === undefined ? form : { ...form, error }, send, fail, whenRoom);
       }
     };
     request.readBody(FORM_BYTES_MAX, catching(take, fail), fail);
@@ -98,6 +100,7 @@ export class KeysHandler {
     form: Parameters | undefined,
     send: Send,
     fail: Fail,
+    whenRoom: WhenRoom,
   ): void {
     const query = parseParameters(request.query);
     const key = request.path.slice(KEYS_PREFIX.length);
@@ -114,11 +117,23 @@ export class KeysHandler {
     const label = parsed.request.method === "QGET" ? "QGET" : method;
     const allowed = this.#authorizer.mayAccessKey(request, key, parsed.request.recursive);
     const decide = (isAllowed: boolean): void => {
-      if (isAllowed) this.#perform(parsed, label, send, fail);
+      if (isAllowed)
+        whenRoom(
+          this.#estimate(parsed),
+          catching<void>(() => this.#perform(parsed, label, send, fail), fail),
+        );
       else send(this.#refuse(UNAUTHORIZED));
     };
     if (typeof allowed === "boolean") decide(allowed);
     else allowed.then(decide, (error: unknown) => send(this.#internal(error))).catch(fail);
+  }
+
+  /** The memory for the key's present value or listing. A watch is charged for its events when they arrive. */
+  #estimate({ request: { method, path, recursive, wait } }: KeyRequest): number {
+    if (wait) return 0;
+    const isRead = method === "GET" || method === "QGET";
+    const { characters, nodes } = this.#node.store.sizeOf(path, isRead && recursive);
+    return characters + (isRead ? nodes * LISTED_NODE_BYTES : 0);
   }
 
   #perform(parsed: KeyRequest, label: string, send: Send, fail: Fail): void {

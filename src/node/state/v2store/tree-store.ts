@@ -98,6 +98,21 @@ export class TreeStore {
     return listing.rest.next().done === true ? event : { ...event, listing };
   }
 
+  /** The length of a key's value, or the number of nodes that its listing has. Neither counts as a read. */
+  sizeOf(clean: string, recursive: boolean): { readonly characters: number; readonly nodes: number } {
+    const found = this.#find(clean);
+    if (found instanceof V2Error) return { characters: 0, nodes: 0 };
+    const directories = [found];
+    let nodes = 0;
+    for (const { children } of directories) {
+      nodes += children?.entries.size ?? 0;
+      if (recursive)
+        for (const child of children?.entries.values() ?? [])
+          if (child.children !== undefined) directories.push(child);
+    }
+    return { characters: found.value.length, nodes };
+  }
+
   set(path: string, dir: boolean, value: string, ttl: TtlOptions, now: Nanoseconds): Event | V2Error {
     const clean = cleanPath(path);
     const found = this.#find(clean);

@@ -8,14 +8,13 @@ import type { Readable, Writable } from "node:stream";
 import { must } from "#lib/assert.ts";
 import { Http1Meter } from "#lib/limits/http1-meter.ts";
 import { laneOf } from "#lib/limits/scheduler.ts";
-import { accountOf } from "#lib/limits/slow-client-budget.ts";
 import { runToEnd, STEP_BYTES, type Steps } from "#lib/limits/steps.ts";
 import { logBug } from "#lib/log/log-bug.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { JsonError } from "#node/api/http/json-splitter.ts";
 import { type Incoming, IncomingRequest } from "#node/api/http/request.ts";
 import { type ApiResponse, type HeaderList, plainError } from "#node/api/http/response.ts";
-import { type Outgoing, sendResponse, writeHead } from "#node/api/http/send.ts";
+import { accountOfRequest, type Outgoing, sendResponse, writeHead } from "#node/api/http/send.ts";
 import type { MethodMetrics } from "#wire/grpc/metrics.ts";
 import type { Method, Methods, MethodType, UnaryMethod } from "#wire/grpc/service.ts";
 import { statusOfError } from "#wire/grpc/status-of-error.ts";
@@ -296,7 +295,7 @@ function callOptionsOf(
     metrics,
     lane: laneOf(incoming),
     limiter,
-    account: "stream" in incoming ? accountOf(incoming.stream) : Http1Meter.of(socket)?.account,
+    account: accountOfRequest(incoming),
   };
 }
 
