@@ -42,6 +42,31 @@ test("unsent nodes of a v2 listing count against the slow-client budget", async 
   expect(debt()).toBeGreaterThan(1000);
 });
 
+test("a v2 write waits for room for its previous value before it is proposed", async () => {
+  const served = await serveApi();
+  const url = `${served.url}/v2/keys/a`;
+  await (
+    await fetch(url, { method: "PUT", body: new URLSearchParams({ value: "v".repeat(100_000) }) })
+  ).text();
+  const { room } = new SlowClientBudget(KEYSPACE_LIMITS, silentLogger);
+  const hog = { client: "192.0.2.1", heldBytes: 0 };
+  room.record(hog, KEYSPACE_LIMITS.hardBytes);
+  served.server.on("connection", (socket: Socket) => {
+    Http1Meter.attach(
+      socket,
+      Object.assign(new SlowClientBudget(KEYSPACE_LIMITS, silentLogger), { room }).open(socket),
+    );
+  });
+  const { index } = served.node.store;
+  const client = connect(served.port, "127.0.0.1");
+  onTestFinished(() => void client.destroy());
+  client.write("DELETE /v2/keys/a HTTP/1.1\r\nHost: q\r\n\r\n");
+  await expect.poll(() => room.hasWaitersBeside(hog)).toBe(true);
+  expect(served.node.store.index).toBe(index);
+  room.record(hog, -KEYSPACE_LIMITS.hardBytes);
+  expect(String(await once(client, "data"))).toContain("200 OK");
+});
+
 test.each(["", "?wait=true&waitIndex=1"])(
   "a long value is escaped only as fast as the client of GET /a%s reads it",
   async (query) => {

@@ -1,0 +1,186 @@
+/** Responses are charged to the slow-client budget before they are built. */
+import { EventEmitter } from "node:events";
+import { connect } from "node:http2";
+import { buffer } from "node:stream/consumers";
+import { setImmediate as turn } from "node:timers/promises";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { Reservation } from "#lib/limits/reservation.ts";
+import { SlowClientBudget } from "#lib/limits/slow-client-budget.ts";
+import { silentLogger } from "#lib/log/logger.ts";
+import { message } from "#test/wire/grpc/support/frames.ts";
+import * as rpc from "#wire/proto/gen/rpc.ts";
+import { Code } from "#wire/proto/rpc-error.ts";
+import { ask, type Method, TestCall } from "./support/calls.ts";
+import { TestNode } from "./support/node.ts";
+import { bytes, openApi } from "./support/open.ts";
+import { serveV3 } from "./support/serve.ts";
+
+const MB = 1_000_000;
+const { KV, Lease } = rpc;
+const KEY = bytes("a");
+const ALL = { key: KEY, rangeEnd: bytes("b") };
+const READ = rpc.newRequestOp({ requestRange: rpc.newRangeRequest(ALL) });
+const WRITE = rpc.newRequestOp({ requestPut: rpc.newPutRequest({ key: bytes("written") }) });
+const PREVIOUS = rpc.newPutRequest({ key: KEY, prevKv: true, ignoreValue: true });
+const txn = (...success: rpc.RequestOp[]): rpc.TxnRequest => rpc.newTxnRequest({ success });
+
+function store(node: TestNode, key: Uint8Array, length: number): void {
+  node.applyNow("put", rpc.newPutRequest({ key, value: new Uint8Array(length).fill(key.at(-1) ?? 0) }));
+}
+
+/** One connection that may hold four responses of a megabyte. A response stays unread until `read`. */
+function openConnection() {
+  const { api, node } = openApi();
+  const budget = new SlowClientBudget({ softBytes: 200 * MB, hardBytes: 24 * MB }, silentLogger);
+  const socket = Object.assign(new EventEmitter(), { remoteAddress: "192.0.2.1" });
+  const account = budget.open(socket as never);
+  onTestFinished(() => void socket.emit("close"));
+  const unread: Reservation[] = [];
+  const send = async <Q, R>(method: Method<Q, R>, request: Q): Promise<R> => {
+    const call = Object.assign(new TestCall(method.path), { reservation: new Reservation(account) });
+    try {
+      return await ask(api, method, request, call);
+    } finally {
+      unread.push(call.reservation);
+    }
+  };
+  const read = (): void => {
+    for (const reservation of unread.splice(0)) reservation.release();
+  };
+  const readAll = async <T>(answers: readonly Promise<T>[]): Promise<T[]> => {
+    const reading = setInterval(read, 1);
+    return Promise.all(answers).finally(() => clearInterval(reading));
+  };
+  const settled = async (count: number): Promise<void> => {
+    await expect.poll(() => unread.length).toBe(count);
+    for (let at = 0; at < 20; at++) await turn();
+    expect(unread).toHaveLength(count);
+  };
+  return { node, send, read, readAll, settled, megabytes: () => Math.round(budget.room.heldBytes / MB) };
+}
+
+type Send = ReturnType<typeof openConnection>["send"];
+const REQUESTS: Readonly<Record<string, (send: Send) => Promise<unknown>>> = {
+  ranges: (send) => send(KV.Range, rpc.newRangeRequest(ALL)),
+  "puts with prevKv": (send) => send(KV.Put, PREVIOUS),
+  transactions: (send) => send(KV.Txn, txn(WRITE, READ)),
+  "nested transactions": (send) => send(KV.Txn, txn(WRITE, rpc.newRequestOp({ requestTxn: txn(READ) }))),
+  "read-only transactions": (send) => send(KV.Txn, txn(READ)),
+  "lists of a lease's keys": (send) => send(Lease.LeaseTimeToLive, { id: 1n, keys: true }),
+};
+
+test.for(Object.entries(REQUESTS))(
+  "unread %s make further ones wait, and small calls pass",
+  async ([, start]) => {
+    const { node, send, read, readAll, settled, megabytes } = openConnection();
+    store(node, KEY, MB);
+    node.applyNow("leaseGrant", { id: 1n, ttl: 100 });
+    node.applyNow("put", rpc.newPutRequest({ key: new Uint8Array(MB).fill(1), lease: 1n }));
+    const answers = Array.from({ length: 12 }, () => start(send));
+    await settled(4);
+    expect(megabytes()).toBe(4);
+    expect(node.proposed.length).toBeLessThanOrEqual(4);
+    await send(KV.Put, rpc.newPutRequest({ key: bytes("small"), value: new Uint8Array(5000) }));
+    await readAll(answers);
+    read();
+    expect(megabytes()).toBe(0);
+  },
+);
+
+test.for(["puts with prevKv", "transactions", "nested transactions"])(
+  "%s whose value has grown since they were proposed read it only when there is room",
+  async (name) => {
+    const { node, send, readAll, settled, megabytes } = openConnection();
+    store(node, KEY, 1);
+    const answers = Array.from({ length: 12 }, async () => REQUESTS[name]?.(send));
+    store(node, KEY, MB);
+    const reads = vi.spyOn(node.backend, "getRevision");
+    await settled(4);
+    // A put that keeps its value also reads it.
+    expect([node.proposed.length, megabytes(), reads.mock.calls.length]).toEqual([
+      12,
+      4,
+      name.startsWith("puts") ? 16 : 4,
+    ]);
+    node.applyNow("deleteRange", rpc.newDeleteRangeRequest(ALL));
+    node.applyNow("compaction", { revision: node.machine.kv.revision, physical: false });
+    for (let at = 0; at < 20; at++) node.machine.kv.compactSlice();
+    await readAll(answers);
+  },
+);
+
+test("a deletion whose previous values need more than 64 MiB is refused before it deletes", async () => {
+  const { api, node } = openApi();
+  for (let at = 0; at < 68; at++) store(node, bytes(`a${at}`), MB);
+  const refused = ask(api, KV.DeleteRange, rpc.newDeleteRangeRequest({ ...ALL, prevKv: true }));
+  await expect(refused).rejects.toMatchObject({ code: Code.resourceExhausted, message: expect.stringContaining("in pages") });
+  expect(node.machine.kv.keyCount).toBe(68);
+});
+
+test("a write whose response has grown too large is not answered as if it was refused", async () => {
+  const { api, node } = openApi();
+  const answer = ask(api, KV.Txn, txn(WRITE, ...Array.from({ length: 127 }, () => READ)));
+  store(node, KEY, MB);
+  await expect(answer).rejects.toMatchObject({ code: Code.unknown, message: expect.stringContaining("the request was applied") });
+  expect(node.machine.kv.keyCount).toBe(2);
+});
+
+test("a client with too many waiting requests is refused before they are proposed", async () => {
+  const { node, send, readAll } = openConnection();
+  const put = rpc.newPutRequest({ key: KEY, value: new Uint8Array(MB) });
+  const codes = await readAll(
+    Array.from({ length: 12 }, () =>
+      send(KV.Put, put).then(
+        () => Code.ok,
+        (error: { code: Code }) => error.code,
+      ),
+    ),
+  );
+  expect(codes.slice(9)).toEqual([Code.ok, Code.resourceExhausted, Code.resourceExhausted]);
+  expect(node.proposed).toHaveLength(10);
+});
+
+test("a member reads nothing for a response that no client waits for", () => {
+  const node = new TestNode();
+  store(node, KEY, 1);
+  const reads = vi.spyOn(node.backend, "getRevision");
+  const { kv } = node.machine;
+  const put = rpc.newPutRequest({ key: KEY, prevKv: true });
+  kv.put(put, false);
+  kv.txn(txn(rpc.newRequestOp({ requestTxn: txn(READ, rpc.newRequestOp({ requestPut: put })) })), false);
+  kv.deleteRange(rpc.newDeleteRangeRequest({ ...ALL, prevKv: true }), false);
+  expect(reads).not.toHaveBeenCalled();
+});
+
+test.for([
+  ["values", {}],
+  ["descending values with a limit", { sortOrder: rpc.SortOrder.descend, limit: 30 }],
+  ["keys", { keysOnly: true }],
+] as const)("a large range of %s is read only as fast as its client takes it", async ([, options]) => {
+  const served = await serveV3();
+  const session = connect(`http://${served.address}`);
+  onTestFinished(() => (session.destroy(), served.close()));
+  const { node } = served;
+  for (let at = 0; at < 40; at++) store(node, bytes(`a${at}`.padEnd(250_000, "k")), 1000 * at);
+  const request = rpc.newRangeRequest({ ...ALL, ...options });
+  const { kvs, more } = rpc.decodeRangeResponse(rpc.encodeRangeResponse(node.machine.kv.range(request)));
+  const reads = vi.spyOn(node.backend, "getRevision");
+  const stream = session.request({
+    ":method": "POST",
+    ":path": KV.Range.path,
+    "content-type": "application/grpc",
+  });
+  await new Promise((resolve) => {
+    stream.end(message(rpc.encodeRangeRequest(request))).once("readable", resolve);
+  });
+  for (let at = 0; at < 50; at++) await turn();
+  // The length of keys without their values is known only after reading them once.
+  expect(reads.mock.calls.length).toBeLessThan(request.keysOnly ? 45 : 5);
+  node.applyNow("deleteRange", rpc.newDeleteRangeRequest(ALL));
+  const body = await buffer(stream);
+  const found = rpc.decodeRangeResponse(new Uint8Array(body.subarray(5)));
+  expect([body.readUInt32BE(1), found.count, found.more]).toEqual([body.length - 5, 40, more]);
+  const listOf = (list: typeof kvs): Uint8Array =>
+    rpc.encodeRangeResponse(rpc.newRangeResponse({ kvs: list }));
+  expect(Buffer.compare(listOf(found.kvs), listOf(kvs))).toBe(0);
+});
