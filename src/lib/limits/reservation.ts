@@ -11,26 +11,23 @@ const CALL_BYTES = 4096;
 
 export class Reservation {
   readonly #account: Account;
-  readonly #factor: number;
   #bytes = 0;
   #built: Meter | undefined;
   #waiter: Waiter | undefined;
   /** The room has just chosen this call, so it no longer queues behind others. */
   #isChosen = false;
 
-  /** @param factor The memory that the protocol needs for each byte of a large response. */
-  constructor(account: Account, factor = 1) {
+  constructor(account: Account) {
     this.#account = account;
-    this.#factor = factor;
   }
 
   /** Replaces the reservation. @returns false, with nothing reserved, if the response must wait. */
   take(bytes: number): boolean {
     if (bytes < TINY_BYTES) return true;
-    const isCovered = this.#costOf(bytes) <= this.#bytes;
+    const isCovered = bytes <= this.#bytes;
     this.#set(0);
     if (!isCovered && !this.#isAdmitted(bytes)) return false;
-    this.#set(this.#costOf(bytes));
+    this.#set(bytes);
     return true;
   }
 
@@ -47,7 +44,7 @@ export class Reservation {
     if (this.#waiter !== undefined) return;
     this.#waiter = {
       holder: this.#account,
-      bytes: this.#costOf(bytes),
+      bytes,
       requestBytes: CALL_BYTES + requestBytes,
       run: () => {
         this.#waiter = undefined;
@@ -79,7 +76,7 @@ export class Reservation {
       return;
     }
     this.#set(0);
-    this.#built = this.#account.meter(() => this.#costOf(bytes));
+    this.#built = this.#account.meter(() => bytes);
     this.#built.update();
   }
 
@@ -95,15 +92,10 @@ export class Reservation {
   }
 
   #isAdmitted(bytes: number): boolean {
-    const cost = this.#costOf(bytes);
     const { room } = this.#account.budget;
-    if (!this.#isChosen || cost < SMALL_BYTES) return room.admits(this.#account, cost);
+    if (!this.#isChosen || bytes < SMALL_BYTES) return room.admits(this.#account, bytes);
     this.#isChosen = false;
-    return room.fits(this.#account, cost);
-  }
-
-  #costOf(bytes: number): number {
-    return bytes < SMALL_BYTES ? bytes : bytes * this.#factor;
+    return room.fits(this.#account, bytes);
   }
 
   #set(bytes: number): void {

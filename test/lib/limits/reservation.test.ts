@@ -89,11 +89,11 @@ test("a client whose waiting requests hold half of the room may not add more, an
 
 test("a built response replaces its estimate, and one beyond the hard limit closes its connection", () => {
   const account = connect();
-  const reservation = new Reservation(account, 2);
+  const reservation = new Reservation(account);
   reservation.take(MB);
   reservation.settle(3 * MB);
-  expect([budget.room.heldBytes, budget.bytes]).toEqual([6 * MB, 6 * MB]);
-  new Reservation(account).settle(115 * MB);
+  expect([budget.room.heldBytes, budget.bytes]).toEqual([3 * MB, 3 * MB]);
+  new Reservation(account).settle(118 * MB);
   expect(account.socket.destroyed).toBe(true);
   reservation.release();
   expect(budget.room.heldBytes).toBe(0);

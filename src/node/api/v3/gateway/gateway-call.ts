@@ -11,8 +11,6 @@ import type { CallLimiter } from "./call-limiter.ts";
 import type { GatewayMetadata } from "./gateway-metadata.ts";
 
 const CANCELED = new RpcError(Code.canceled, "context canceled");
-/** A response is in memory both as a message and as JSON. */
-const JSON_FACTOR = 2;
 
 export interface GatewayCallOptions {
   /** The method's path, for example `/etcdserverpb.KV/Range`. */
@@ -37,6 +35,7 @@ export class GatewayCall implements Call {
   readonly commonName: string | undefined;
   readonly metrics: MethodMetrics;
   readonly reservation: Reservation | undefined;
+  startParts: Call["startParts"];
   readonly #metadata: GatewayMetadata;
   readonly #limiter: CallLimiter;
   readonly #sendError: (error: RpcError) => void;
@@ -55,7 +54,7 @@ export class GatewayCall implements Call {
     this.lane = options.lane;
     this.commonName = options.commonName;
     this.metrics = options.metrics;
-    this.reservation = options.account && new Reservation(options.account, JSON_FACTOR);
+    this.reservation = options.account && new Reservation(options.account);
     this.#metadata = options.metadata;
     this.#limiter = options.limiter;
     this.#sendError = sendError;

@@ -29,6 +29,7 @@ import { type GatewayDialect, gatewayDialect } from "./gateway-dialect.ts";
 import { metadataOf } from "./gateway-metadata.ts";
 import { GatewayStream, RESULT_HEADERS } from "./gateway-stream.ts";
 import { fieldsOfJson, requestSplitter, UNEXPECTED_END } from "./json-message.ts";
+import { JsonParts } from "./json-parts.ts";
 import { JsonWriter } from "./json-writer.ts";
 import { isShortMessage, messageJson } from "./message-json.ts";
 import { GATEWAY_ROUTES } from "./routes.ts";
@@ -178,16 +179,26 @@ export class Gateway {
     json: Uint8Array,
     callOptions: GatewayCallOptions,
   ): void {
-    const call = new GatewayCall(callOptions, refuse);
+    let parts: JsonParts | undefined;
+    // An error after the first part can only break the connection.
+    const sendError = (error: RpcError): unknown => (parts === undefined ? refuse(error) : body.destroy());
+    const call = new GatewayCall(callOptions, sendError);
+    call.startParts = (length) => {
+      call.metrics.sent(length);
+      sendHead?.([]);
+      parts = new JsonParts(body, response);
+      return parts.write.bind(parts);
+    };
     body.once("close", () => call.disconnect());
     const failed = (error: unknown): void => {
       const status = statusOfError(this.#options.logger, call.path, error);
-      if (call.finish(status.code)) refuse(status);
+      if (call.finish(status.code)) sendError(status);
     };
     const succeeded = (bytes: Uint8Array): void => {
       if (call.isFinished) return;
-      call.metrics.sent(bytes.length);
-      if (isShortMessage(bytes)) {
+      if (parts === undefined) call.metrics.sent(bytes.length);
+      if (parts !== undefined) parts.end(bytes);
+      else if (isShortMessage(bytes)) {
         const text = messageJson(response.decode(bytes), response);
         sendHead?.(["Content-Length", String(Buffer.byteLength(text))]);
         body.end(text);

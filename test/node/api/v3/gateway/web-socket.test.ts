@@ -126,3 +126,21 @@ test("long requests and responses keep their order, and each response is one Web
   const lines = keys.map((key) => `{"result":{"events":[{"kv":{"key":"${key}"}}]}}`);
   expect((await received(4)).map((line, at) => line === lines[at])).toEqual([true, true, true, true]);
 });
+
+test("a range that is sent in parts is one JSON value, over HTTP and over a WebSocket", async () => {
+  const gateway = await serveGateway();
+  const post = (path: string, body: object): Promise<Response> =>
+    fetch(`http://127.0.0.1:${gateway.port}/v3/kv/${path}`, { method: "POST", body: JSON.stringify(body) });
+  const value = btoa("v".repeat(1_000_000));
+  const keys = Array.from("abcdefghi", (key) => btoa(key));
+  for (const key of keys) await (await post("put", { key, value })).text();
+  const range = { key: "AA==", range_end: "AA==" };
+  const { socket, received } = await connect(gateway, "/v3/kv/range");
+  socket.send(JSON.stringify(range));
+  for (const text of [await (await post("range", range)).text(), ...(await received(1))])
+    expect(JSON.parse(text.replaceAll(/"value":"[^"]{1333336}"/g, '"value":"v"'))).toMatchObject({
+      header: { revision: "10" },
+      kvs: keys.map((key) => ({ key, value: "v" })),
+      count: "9",
+    });
+});

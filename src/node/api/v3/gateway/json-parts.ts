@@ -1,0 +1,43 @@
+/** Writes the parts of one message to a body as a single JSON object. A list may continue from one part to the next. */
+import type { Writable } from "node:stream";
+import type { MessageDescriptor } from "#wire/proto/descriptor.ts";
+import { messageJson } from "./message-json.ts";
+
+export class JsonParts {
+  readonly #body: Writable;
+  readonly #descriptor: MessageDescriptor;
+  #separator = "{";
+  /** The start of the list that the last part has left open, such as `"kvs":[`. */
+  #openList: string | undefined;
+  #onRoom: (() => void) | undefined;
+
+  constructor(body: Writable, descriptor: MessageDescriptor) {
+    this.#body = body;
+    this.#descriptor = descriptor;
+    for (const event of ["drain", "close"]) body.on(event, () => this.#onRoom?.());
+  }
+
+  /** @param part Has at least one field. If it has a list, it has nothing else. */
+  write(part: Uint8Array): Promise<void> {
+    return new Promise((resolve) => {
+      this.#onRoom = resolve;
+      if (this.#body.write(Buffer.from(this.#textOf(part))) || this.#body.destroyed) resolve();
+    });
+  }
+
+  /** @param part Has no list. */
+  end(part: Uint8Array): void {
+    this.#body.end(`${this.#textOf(part)}}`);
+  }
+
+  #textOf(part: Uint8Array): string {
+    const fields = messageJson(this.#descriptor.decode(part), this.#descriptor).slice(1, -1);
+    const before = this.#openList;
+    const list = /^"\w+":\[/.exec(fields)?.[0];
+    const head = before === undefined ? this.#separator : "],";
+    this.#separator = ",";
+    this.#openList = list;
+    if (list === undefined) return head + fields;
+    return list === before ? `,${fields.slice(list.length, -1)}` : head + fields.slice(0, -1);
+  }
+}
