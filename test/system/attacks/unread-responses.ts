@@ -1,4 +1,5 @@
 /** Small requests with large responses, which the attacker never reads. */
+import type { Socket } from "node:net";
 import { HELLO, settings } from "#test/wire/grpc/support/frames.ts";
 import { Setting } from "#wire/grpc/http2/http2.ts";
 import * as rpc from "#wire/proto/gen/rpc.ts";
@@ -49,15 +50,18 @@ export const UNREAD_RESPONSES: Readonly<Record<string, Attack>> = {
     grpcCalls(1, "KV/Range", rpc.encodeRangeRequest(rpc.newRangeRequest(FOLDER))),
     grpcCalls(1, "KV/Txn", txn(WRITE, ...Array.from({ length: 127 }, () => READ)), 3),
   ),
-  // The first transaction copies nothing, but makes the range of the later ones 1 MB long after they were proposed.
-  "unread-responses-that-grow": {
+  // The transactions are proposed while their key is missing, and applied after the put that creates it.
+  "unread-responses-that-grow-on-many-connections": {
     target: "node",
     start({ port }) {
-      const calls = Buffer.concat([CLOSED_WINDOW, grpcCalls(900, "KV/Txn", txn(WRITE, READ))]);
-      hold(port, 4, (socket, index) => {
-        if (index === 0) void fill(port, 1);
-        socket.resume().write(calls);
-      });
+      const attack = (socket: Socket, index: number): void => {
+        const key = Buffer.from(String(index));
+        const put = rpc.encodePutRequest(rpc.newPutRequest({ key, value: new Uint8Array(16_000) }));
+        const read = rpc.newRequestOp({ requestRange: rpc.newRangeRequest({ key }) });
+        const reads = grpcCalls(30, "KV/Txn", txn(WRITE, ...Array.from({ length: 127 }, () => read)), 3);
+        socket.resume().write(Buffer.concat([CLOSED_WINDOW, grpcCalls(1, "KV/Put", put), reads]));
+      };
+      hold(port, 50, attack, ownAddress);
     },
   },
   "unread-lease-keys-on-many-connections": {

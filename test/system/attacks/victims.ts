@@ -37,7 +37,7 @@ const FLAGS: Readonly<Record<VictimKind, string>> = {
   // A limit would keep a flood from its handler.
   "filled-service":
     "--rate-limit 0 --client-limit 0 --dns-rate-limit 0 --dns-allow-transfer 127.0.0.0/8 --admin-key keys",
-  node: "",
+  node: "--enable-v2",
   "filled-node": "--enable-v2 --ui-write",
 };
 const PACKAGE = ["bin", "dist", "docs", "migrations", "public", "src", "package.json", "README.md"];
