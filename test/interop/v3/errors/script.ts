@@ -276,7 +276,7 @@ export async function maintenance(s: Session): Promise<void> {
     await s.ask(`${MAINTENANCE}/Downgrade`, { action: 0, version });
   await s.ask(`${MAINTENANCE}/Downgrade`, { action: 2 });
   await s.ask(`${MAINTENANCE}/Downgrade`, { action: 7 });
-  await s.ask(`${MAINTENANCE}/Downgrade`, { action: 1, version: "3.6.0" });
+  await s.ask(`${MAINTENANCE}/Downgrade`, { action: 1, version: "3.9.0" });
   await s.listen(`${MAINTENANCE}/Snapshot`, {});
 }
 

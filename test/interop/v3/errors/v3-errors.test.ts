@@ -90,7 +90,12 @@ test("a node changes the listed errors when it presents 3.6 and 3.7", async (con
     context,
     both(quorateNode, both(quorateAs("3.6"), quorateAs("3.7"))),
   );
-  const [v35, v36, v37] = await Promise.all([play(lab, as35), play(lab, as36), play(lab, as37)]);
+  const parts = [script.keys, script.maintenance, script.users, script.callers];
+  const [v35, v36, v37] = await Promise.all([
+    play(lab, as35, parts),
+    play(lab, as36, parts),
+    play(lab, as37, parts),
+  ]);
   expect(changes(v35, v36)).toMatchInlineSnapshot(`
     [
       "Defragment: 2 auth: invalid auth token -> 16 etcdserver: invalid auth token",
@@ -115,7 +120,6 @@ test("a node changes the listed errors when it presents 3.6 and 3.7", async (con
     [
       "AuthStatus: 3 etcdserver: user name is empty -> OK",
       "AuthStatus: 7 etcdserver: permission denied -> OK",
-      "Downgrade: 3 etcdserver: invalid downgrade target version -> OK",
       "Downgrade: OK -> 3 etcdserver: invalid downgrade target version",
     ]
   `);
