@@ -1,6 +1,6 @@
 /** Fetches the versions of other members. Source: etcd `server/etcdserver/cluster_util.go` (getVersions). */
 import type { Logger } from "#lib/log/logger.ts";
-import type { ConnectTls } from "#wire/client/dial.ts";
+import type { MemberRequestOptions } from "#wire/client/http-client.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import type { Member } from "../membership/member.ts";
 import { getVersion, type RemoteVersion, VERSION_TIMEOUT_MS } from "../peer/cluster-http.ts";
@@ -8,21 +8,23 @@ import { getVersion, type RemoteVersion, VERSION_TIMEOUT_MS } from "../peer/clus
 /** A member that responds on none of its URLs maps to undefined. Never rejects. */
 export type FetchVersions = (members: readonly Member[]) => Promise<ReadonlyMap<bigint, string | undefined>>;
 
-export function versionFetcher(tls: ConnectTls | undefined, logger: Logger): FetchVersions {
+type Connection = Pick<MemberRequestOptions, "tls" | "pool">;
+
+export function versionFetcher(connection: Connection, logger: Logger): FetchVersions {
   return async (members) => {
-    const versions = await Promise.all(members.map((member) => fetchVersion(member, tls, logger)));
+    const versions = await Promise.all(members.map((member) => fetchVersion(member, connection, logger)));
     return new Map(members.map(({ id }, at) => [id, versions[at]?.server]));
   };
 }
 
 async function fetchVersion(
   { id, peerUrls }: Member,
-  tls: ConnectTls | undefined,
+  connection: Connection,
   logger: Logger,
 ): Promise<RemoteVersion | undefined> {
   for (const url of peerUrls) {
     try {
-      return await getVersion(url, { tls, timeoutMs: VERSION_TIMEOUT_MS });
+      return await getVersion(url, { ...connection, timeoutMs: VERSION_TIMEOUT_MS });
     } catch (error) {
       logger.warn("failed to get version", { "remote-member-id": formatId(id), url, error });
     }

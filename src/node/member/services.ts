@@ -65,12 +65,12 @@ export class Services {
     });
     const v2Support = new V2Support({
       others: () => engine.peers,
-      fetchVersions: versionFetcher(peerTls, log),
+      fetchVersions: versionFetcher({ tls: peerTls }, log),
       now: () => performance.now(),
     });
     const downgrades = new Downgrades({
       engine,
-      fetchVersions: versionFetcher(peerTls, log),
+      fetchVersions: versionFetcher({ tls: peerTls }, log),
       logger,
     });
     this.downgrades = downgrades;

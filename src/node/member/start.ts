@@ -155,7 +155,10 @@ function assembleEngine(options: StartOptions, data: MemberData): Engine {
     snapshots: data.snapshots,
     transport,
     peerStats,
-    fetchVersions: versionFetcher(peerTls, logger.named("node/member/fetch-versions")),
+    fetchVersions: versionFetcher(
+      { tls: peerTls, pool: transport.pool },
+      logger.named("node/member/fetch-versions"),
+    ),
     installDatabase: (index) => data.databases.install(index),
     v3: config.v3,
     metrics,

@@ -1,12 +1,17 @@
 /**
- * The Raft clock. After a pause of the process it ticks once and skips the missed ticks, so that queued messages are
- * read before an election can start.
+ * The Raft clock. After a pause of the process it skips the missed ticks, and ticks once when the queued messages have been
+ * read. A heartbeat among them then prevents an election.
  */
+
+/** A tick is late after this many intervals. */
+const LATE_INTERVALS = 1.5;
+
 export class Ticker {
   readonly #intervalMs: number;
   readonly #onTick: (sinceLastMs: number) => void;
   #lastAt = 0;
   #timer: NodeJS.Timeout | undefined = undefined;
+  #lateTick: NodeJS.Immediate | undefined = undefined;
 
   constructor(intervalMs: number, onTick: (sinceLastMs: number) => void) {
     this.#intervalMs = intervalMs;
@@ -19,11 +24,13 @@ export class Ticker {
       const now = performance.now();
       const since = now - this.#lastAt;
       this.#lastAt = now;
-      this.#onTick(since);
+      if (since < LATE_INTERVALS * this.#intervalMs) this.#onTick(since);
+      else this.#lateTick = setImmediate(this.#onTick, since);
     }, this.#intervalMs);
   }
 
   stop(): void {
     clearInterval(this.#timer);
+    clearImmediate(this.#lateTick);
   }
 }

@@ -8,8 +8,11 @@
  */
 import { type Message, MessageType } from "#raft/message.ts";
 
-/** The longest wait of a notice, and the longest pause within a run of writes. */
-export const NOTICE_WAIT_MS = 3;
+/** The bounds of `waitMs`. */
+const WAIT_MS_MIN = 3;
+const WAIT_MS_MAX = 50;
+/** About this many commits make up their mean duration. */
+const COMMITS_AVERAGED = 8;
 /** Notices do not wait for this long after a follower has forwarded a request. */
 const FORWARDING_MS = 1000;
 
@@ -19,21 +22,37 @@ export class CommitNotices {
   #forwardedAt = Number.NEGATIVE_INFINITY;
   /** Whether the last entries followed a notice closely. */
   #isInRun = false;
+  /** When the last entries were sent. Undefined once a notice has followed them. */
+  #appendedAt: number | undefined = undefined;
+  #meanCommitMs = 0;
+
+  /**
+   * The longest wait of a notice, and the longest pause within a run of writes. It is as long as a commit takes. A fixed
+   * time would end the run on a busy machine, and double the messages when they cost the most.
+   */
+  get waitMs(): number {
+    return Math.max(WAIT_MS_MIN, Math.round(this.#meanCommitMs));
+  }
 
   /** Call for each message from the follower. */
   received({ type }: Message, now: number): void {
     if (type === MessageType.prop || type === MessageType.readIndex) this.#forwardedAt = now;
   }
 
-  /** Call for each message to the follower. @returns The messages to send now, in order. If none, call `release` in time. */
+  /** Call for each message to the follower. @returns The messages to send now, in order. If none, call `release` after `waitMs`. */
   offer(m: Message, now: number): readonly Message[] {
     const held = this.release();
     const before = held === undefined || supersedes(m, held) ? [] : [held];
     if (m.type !== MessageType.app) return [...before, m];
     if (m.entries.length > 0) {
-      this.#isInRun = now - this.#noticedAt <= NOTICE_WAIT_MS;
+      this.#isInRun = now - this.#noticedAt <= this.waitMs;
+      this.#appendedAt = now;
       return [...before, m];
     }
+    if (this.#appendedAt !== undefined)
+      this.#meanCommitMs +=
+        (Math.min(now - this.#appendedAt, WAIT_MS_MAX) - this.#meanCommitMs) / COMMITS_AVERAGED;
+    this.#appendedAt = undefined;
     this.#noticedAt = now;
     // Only the first notice after entries waits, so that a series of notices cannot postpone each other.
     const mayWait = this.#isInRun && now - this.#forwardedAt > FORWARDING_MS;

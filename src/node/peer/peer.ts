@@ -3,7 +3,7 @@ import type { ServerResponse } from "node:http";
 import type { Message } from "#raft/message.ts";
 import type { DialTarget } from "#wire/client/dial-target.ts";
 import { channelFor } from "./channel-choice.ts";
-import { CommitNotices, NOTICE_WAIT_MS } from "./commit-notices.ts";
+import { CommitNotices } from "./commit-notices.ts";
 import { PeerStatus } from "./peer-status.ts";
 import { Pipeline } from "./pipeline.ts";
 import { Prober } from "./prober.ts";
@@ -74,9 +74,10 @@ export class Peer implements SnapshotTarget {
   /** @returns false if the message was dropped. Stream messages are buffered until `flush`. */
   send(m: Message): boolean {
     const due = this.#notices.offer(m, performance.now());
-    if (!due.includes(m))
-      this.#noticeTimer =
-        this.#noticeTimer?.refresh() ?? setTimeout(() => this.#sendNotice(), NOTICE_WAIT_MS);
+    if (!due.includes(m)) {
+      clearTimeout(this.#noticeTimer);
+      this.#noticeTimer = setTimeout(() => this.#sendNotice(), this.#notices.waitMs);
+    }
     return due.every((each) => this.#sendNow(each));
   }
 
@@ -89,9 +90,9 @@ export class Peer implements SnapshotTarget {
     this.#writers[type].attach(response);
   }
 
-  beat(now: number): void {
-    this.#writers.msgapp.beat(now);
-    this.#writers.message.beat(now);
+  beat(intervalMs: number): void {
+    this.#writers.msgapp.beat(intervalMs);
+    this.#writers.message.beat(intervalMs);
   }
 
   update(urls: readonly DialTarget[]): void {

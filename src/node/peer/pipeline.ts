@@ -10,7 +10,6 @@ import { encodeMessage } from "#raft/raftpb.ts";
 import type { DialTarget } from "#wire/client/dial-target.ts";
 import { failureText } from "#wire/client/failure-text.ts";
 import { responseOf } from "#wire/client/http-request.ts";
-import { formatId } from "#wire/proto/member-id.ts";
 import type { FollowerStats } from "./follower-stats.ts";
 import type { PeerStatus } from "./peer-status.ts";
 import type { TransportContext } from "./transport-context.ts";
@@ -119,14 +118,10 @@ export class Pipeline {
   }
 
   #begin(url: DialTarget, type: MessageType, length: number): ClientRequest {
-    const { readTimeoutMs } = this.#context;
     // A duplicate proposal would be applied twice. Proposals use a new connection, so they are never retried.
     const pool = type === MessageType.prop ? undefined : this.#context.pool;
     const headers = { "Content-Type": "application/protobuf", "Content-Length": String(length) };
-    const outgoing = this.#context.request(url, "POST", "/raft", headers, pool);
-    outgoing.setTimeout(readTimeoutMs, () => {
-      outgoing.destroy(new Error(`${formatId(this.#peerId)} did not respond for ${readTimeoutMs} ms`));
-    });
+    const outgoing = this.#context.request(url, "POST", "/raft", headers, { pool });
     this.#requests.add(outgoing);
     return outgoing;
   }

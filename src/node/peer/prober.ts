@@ -69,10 +69,15 @@ export class Prober {
 
   /** @returns the peer's time, in milliseconds since 1970. */
   async #fetchTime(): Promise<number> {
-    const { tls, dialTimeoutMs } = this.#context;
+    const target = this.#picker.pick();
     const request = { method: "GET", path: "/raft/probing", responseBytesMax: RESPONSE_BYTES_MAX } as const;
-    const options = { tls, dialTimeoutMs, timeoutMs: INTERVAL_MS, signal: this.#abort.signal };
-    const { body } = await requestMember(this.#picker.pick().text, request, options);
+    const options = {
+      ...this.#context.dialOptions(target),
+      pool: this.#context.pool,
+      timeoutMs: INTERVAL_MS,
+      signal: this.#abort.signal,
+    };
+    const { body } = await requestMember(target.text, request, options);
     const { Now } = JSON.parse(body) as { readonly Now?: unknown };
     const remoteMs = typeof Now === "string" ? Date.parse(Now) : Number.NaN;
     if (Number.isNaN(remoteMs)) throw new Error("the response has no timestamp");

@@ -1,6 +1,8 @@
 /** Reads request bodies from peers, with limits on pauses and memory. */
+
 import type { IncomingMessage } from "node:http";
 import { BodyBuffer } from "#lib/bytes/body-buffer.ts";
+import { IoTimeout } from "#lib/io-timeout.ts";
 import { plainBytes } from "#wire/client/http-request.ts";
 
 /** The other side stopped sending, or sends more than is allowed. */
@@ -45,7 +47,7 @@ export async function* chunksOf(request: IncomingMessage, silenceMs: number): As
   };
   try {
     for (;;) {
-      const timer = setTimeout(end, silenceMs);
+      const timer = new IoTimeout(silenceMs, end);
       let next: IteratorResult<Buffer>;
       try {
         next = await pieces.next();
@@ -53,7 +55,7 @@ export async function* chunksOf(request: IncomingMessage, silenceMs: number): As
         if (isSilent) throw new BodyError("silent", `no data received for ${silenceMs} ms`, { cause: error });
         throw new BodyError("broken", "unexpected EOF", { cause: error });
       } finally {
-        clearTimeout(timer);
+        timer.clear();
       }
       if (next.done === true) break;
       yield plainBytes(next.value);

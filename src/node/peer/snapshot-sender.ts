@@ -120,10 +120,7 @@ export class SnapshotSender {
 
   #begin(url: DialTarget, signal: AbortSignal): ClientRequest {
     const headers = { "Content-Type": "application/octet-stream" };
-    const outgoing = this.#context.request(url, "POST", "/raft/snapshot", headers);
-    outgoing.setTimeout(STALLED_MS, () => {
-      outgoing.destroy(new Error(`no progress for ${STALLED_MS} ms`));
-    });
+    const outgoing = this.#context.request(url, "POST", "/raft/snapshot", headers, { silenceMs: STALLED_MS });
     signal.addEventListener("abort", () => outgoing.destroy(signal.reason as Error));
     return outgoing;
   }

@@ -6,9 +6,10 @@ import type { LogFields, Logger } from "#lib/log/logger.ts";
 import { throttledLog } from "#lib/log/throttled-log.ts";
 import { isLocalThread, type Message, MessageType, NONE } from "#raft/message.ts";
 import { messageSize } from "#raft/raftpb.ts";
-import type { ConnectTls } from "#wire/client/dial.ts";
+import type { ConnectTls, DialOptions } from "#wire/client/dial.ts";
 import { type DialTarget } from "#wire/client/dial-target.ts";
-import { ConnectionPool, startRequest } from "#wire/client/http-request.ts";
+import { HandshakeAllowance } from "#wire/client/handshake-allowance.ts";
+import { ConnectionPool, limitSilence, startRequest } from "#wire/client/http-request.ts";
 import { ETCD_VERSION, MIN_CLUSTER_VERSION } from "#wire/proto/etcd-version.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import type { PeerSink, PeerTransportOptions } from "./ports.ts";
@@ -35,8 +36,9 @@ export class TransportContext {
   readonly readTimeoutMs: number;
   readonly writeTimeoutMs: number;
   readonly messageBytesMax: number;
-  /** Used by the pipelines. */
+  /** For the pipelines, probes and version requests. A TLS handshake costs as much as dozens of writes. */
   readonly pool = new ConnectionPool();
+  readonly #allowances = new WeakMap<DialTarget, HandshakeAllowance>();
   readonly #headers: OutgoingHttpHeaders;
   readonly #advertised: readonly string[];
   /** Throttled, because streams reconnect ten times a second. */
@@ -64,20 +66,28 @@ export class TransportContext {
     };
   }
 
-  /** Starts a Raft request. The headers are in Go's canonical spelling. */
+  /** Starts a Raft request, which fails after `silenceMs` without progress. The headers are in Go's canonical spelling. */
   request(
     target: DialTarget,
     method: string,
     path: string,
     more: OutgoingHttpHeaders,
-    pool?: ConnectionPool,
+    { pool, silenceMs = this.readTimeoutMs }: { pool?: ConnectionPool | undefined; silenceMs?: number } = {},
   ): ClientRequest {
     // Peers reply to these URLs, so the cluster's view takes precedence over the flags.
     const known = this.sink.members.find(({ id }) => id === this.id)?.peerUrls ?? [];
     const peerUrls = known.length > 0 ? known : this.#advertised;
     const headers = { ...this.#headers, "X-Peerurls": peerUrls.join(","), ...more };
-    const { tls, dialTimeoutMs } = this;
-    return startRequest({ target, method, path, headers, tls, dialTimeoutMs, pool });
+    const dialing = this.dialOptions(target);
+    const request = startRequest({ ...dialing, target, method, path, headers, pool });
+    limitSilence(request, silenceMs, dialing.allowance.extend(silenceMs));
+    return request;
+  }
+
+  dialOptions(target: DialTarget): DialOptions & { readonly allowance: HandshakeAllowance } {
+    const allowance = this.#allowances.get(target) ?? new HandshakeAllowance();
+    this.#allowances.set(target, allowance);
+    return { tls: this.tls, dialTimeoutMs: this.dialTimeoutMs, allowance };
   }
 
   /** Ignores senders that are not members, which bounds the map. */

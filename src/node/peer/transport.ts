@@ -4,6 +4,7 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import { type Message, MessageType } from "#raft/message.ts";
 import { messageSize } from "#raft/raftpb.ts";
 import { type DialTarget, dialTarget } from "#wire/client/dial-target.ts";
+import type { ConnectionPool } from "#wire/client/http-request.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import { messagesToSend } from "./channel-choice.ts";
 import { Peer, RemotePeer } from "./peer.ts";
@@ -35,15 +36,20 @@ export class HttpTransport implements PeerTransport, PeerDirectory {
     this.#context = new TransportContext(options);
     this.#handler = new RaftHandler(this.#context, this);
     this.#snapshots = new SnapshotSender(this.#context);
+    const beatMs = Math.ceil(this.#context.readTimeoutMs / BEATS);
     this.#beats = setInterval(() => {
-      const now = performance.now();
-      for (const peer of this.#peers.values()) peer.beat(now);
-    }, this.#context.readTimeoutMs / BEATS);
+      for (const peer of this.#peers.values()) peer.beat(beatMs);
+    }, beatMs);
     this.#beats.unref();
   }
 
   get peerVersions(): ReadonlyMap<bigint, string> {
     return this.#context.peerVersions;
+  }
+
+  /** The idle connections to the peers, which close with the transport. */
+  get pool(): ConnectionPool {
+    return this.#context.pool;
   }
 
   get snapshotsInFlight(): number {

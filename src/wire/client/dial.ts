@@ -1,13 +1,16 @@
 /** Outgoing connections for every client in the program: TCP or a Unix socket, with optional TLS and HTTP proxy. */
+
 import { once } from "node:events";
 import type { IncomingMessage } from "node:http";
 import { connect as connectPlain, isIP, type Socket } from "node:net";
 import type { ConnectionOptions } from "node:tls";
+import { IoTimeout } from "#lib/io-timeout.ts";
 import { withoutZone } from "#lib/ipv6-zone.ts";
 import { http } from "#lib/node-http.ts";
 import { nodeTls } from "#lib/node-tls.ts";
 import { socketLookup } from "#lib/resolver.ts";
 import { type DialTarget, hostHeaderOf, urlTarget } from "./dial-target.ts";
+import type { HandshakeAllowance } from "./handshake-allowance.ts";
 
 /** Called for each new connection, so that renewed certificates take effect. */
 export type ConnectTls = () => ConnectionOptions;
@@ -15,10 +18,14 @@ export type ConnectTls = () => ConnectionOptions;
 export interface DialOptions {
   /** Used if the target is secure. It may set `ALPNProtocols`. */
   readonly tls?: ConnectTls | undefined;
-  /** The limit for connecting, including the TLS handshake. Absent or 0 means no limit. */
+  /** The limit for connecting. Absent or 0 means no limit. */
   readonly dialTimeoutMs?: number | undefined;
-  /** Gives the TLS handshake a separate limit. */
+  /** The limit for the TLS handshake that follows. The default is `dialTimeoutMs`. */
   readonly handshakeTimeoutMs?: number;
+  /** Records how long the handshake lasts, and extends the limits of the next attempt. */
+  readonly allowance?: HandshakeAllowance | undefined;
+  /** Called when the server has accepted the connection, and again after the TLS handshake. */
+  readonly onProgress?: () => void;
 }
 
 export interface ProxyDialOptions extends DialOptions {
@@ -50,26 +57,36 @@ export async function dial(target: DialTarget, options: ProxyDialOptions): Promi
 /** Starts connecting. The socket emits `readyEvent(target)` or an error, and destroying it cancels the attempt. */
 export function openSocket(target: DialTarget, options: DialOptions, tunnel?: Socket): Socket {
   const { host, port, socketPath, secure } = target;
-  const { tls, dialTimeoutMs = 0, handshakeTimeoutMs } = options;
+  const { tls, dialTimeoutMs = 0, handshakeTimeoutMs = dialTimeoutMs, allowance, onProgress } = options;
   const address = socketPath === undefined ? { host, port, lookup: socketLookup() } : { path: socketPath };
   const socket = secure
     ? nodeTls().connect({ ...address, ...tlsOptions(target, tls?.()), socket: tunnel })
     : connectPlain(address);
   socket.setNoDelay(true).setKeepAlive(true, TCP_KEEP_ALIVE_MS);
 
-  let timer: NodeJS.Timeout | undefined;
-  const stopTimer = (): void => clearTimeout(timer);
-  const startTimer = (ms: number): void => {
-    stopTimer();
-    timer = setTimeout(
-      () => socket.destroy(new Error(`no connection to ${target.text} within ${ms} ms`)),
-      ms,
-    );
+  const limit = (ms: number): IoTimeout | undefined => {
+    const fail = (): void =>
+      void socket.destroy(new Error(`no connection to ${target.text} within ${ms} ms`));
+    return ms > 0 ? new IoTimeout(ms, fail) : undefined;
   };
-  if (dialTimeoutMs > 0) startTimer(dialTimeoutMs);
-  if (secure && handshakeTimeoutMs !== undefined)
-    socket.once("connect", () => startTimer(handshakeTimeoutMs));
-  return socket.once(readyEvent(target), stopTimer).once("close", stopTimer);
+  let timeout = limit(dialTimeoutMs);
+  let connectedAt: number | undefined;
+  const onConnect = (): void => {
+    connectedAt = performance.now();
+    timeout?.clear();
+    timeout = limit(handshakeTimeoutMs && (allowance?.extend(handshakeTimeoutMs) ?? handshakeTimeoutMs));
+    onProgress?.();
+  };
+  const finish = (): void => {
+    socket.off("error", finish).off("close", finish);
+    timeout?.clear();
+    allowance?.record(connectedAt === undefined ? 0 : performance.now() - connectedAt);
+    if (!socket.destroyed) onProgress?.();
+  };
+  if (tunnel !== undefined) onConnect();
+  else if (secure) socket.once("connect", onConnect);
+  // A caller may retry between the error and "close".
+  return socket.once(readyEvent(target), finish).once("error", finish).once("close", finish);
 }
 
 export function readyEvent({ secure }: DialTarget): string {

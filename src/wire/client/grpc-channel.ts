@@ -2,16 +2,19 @@
  * A gRPC client's HTTP/2 connection to one endpoint, opened on demand and reopened with backoff. Source: gRPC
  * `doc/connection-backoff.md`, grpc-go `internal/transport/http2_client.go`.
  */
+
 import { once } from "node:events";
 import { type ClientHttp2Session, type ClientHttp2Stream, connect, constants } from "node:http2";
 import type { Socket } from "node:net";
 import type { ConnectionOptions } from "node:tls";
 import { must } from "#lib/assert.ts";
+import { IoTimeout } from "#lib/io-timeout.ts";
 import { timerMs } from "#lib/timer-ms.ts";
 import { dial } from "./dial.ts";
 import { type DialTarget, hostHeaderOf } from "./dial-target.ts";
 import { failureText } from "./failure-text.ts";
 import { grpcTarget } from "./grpc-target.ts";
+import type { HandshakeAllowance } from "./handshake-allowance.ts";
 import { proxyFor } from "./proxy-for.ts";
 
 export interface GrpcChannelOptions {
@@ -25,6 +28,8 @@ export interface GrpcChannelOptions {
   readonly ignoresHttpProxy?: boolean;
   /** Never replaces a connection that has ended, because another server may have the address by then. */
   readonly connectsOnce?: boolean;
+  /** Records how long each TLS handshake lasts. */
+  readonly allowance?: HandshakeAllowance | undefined;
 }
 
 const BACKOFF_MS_MIN = 100;
@@ -113,7 +118,7 @@ export class GrpcChannel {
   async #tryConnect(): Promise<void> {
     const attempt = new AbortController();
     this.#attempt = attempt;
-    const timer = setTimeout(() => attempt.abort(), CONNECT_TIMEOUT_MS);
+    const timer = new IoTimeout(CONNECT_TIMEOUT_MS, () => attempt.abort());
     try {
       await this.#handshake(await this.#dial(attempt.signal), attempt);
       this.#backoffMs = BACKOFF_MS_MIN;
@@ -123,7 +128,7 @@ export class GrpcChannel {
       const cause: unknown = error instanceof AggregateError ? error.errors[0] : error;
       this.#backOff(attempt.signal.aborted ? `no connection to ${this.endpoint}` : failureText(cause));
     } finally {
-      clearTimeout(timer);
+      timer.clear();
     }
     this.#attempt = undefined;
     this.#onChange();
@@ -148,7 +153,7 @@ export class GrpcChannel {
       // A socket file has no host name to look for in the certificate. The chain is still verified.
       return isUnix && !options.servername ? { ...options, checkServerIdentity: () => undefined } : options;
     };
-    return dial(target, { tls, proxy, signal });
+    return dial(target, { tls, proxy, signal, allowance: this.#options.allowance });
   }
 
   /** Waits for SETTINGS, the first frame of every HTTP/2 server. Takes ownership of the socket. */
@@ -195,8 +200,8 @@ export class GrpcChannel {
     if (keepalive === undefined || keepalive.intervalMs <= 0) return;
     const interval = setInterval(() => {
       if (session.destroyed || this.#streamCount === 0) return;
-      const timeout = setTimeout(destroy, timerMs(keepalive.timeoutMs)).unref();
-      session.ping(() => clearTimeout(timeout));
+      const timeout = new IoTimeout(keepalive.timeoutMs, destroy);
+      session.ping(() => timeout.clear());
     }, timerMs(this.#keepaliveMs)).unref();
     session.on("close", () => clearInterval(interval));
     session.on("goaway", (code) => {

@@ -2,7 +2,7 @@
 import { type ClientHttp2Stream, constants, type Http2Session, type IncomingHttpHeaders } from "node:http2";
 import { unescape as percentDecode } from "node:querystring";
 import { RefusedError } from "#lib/errors.ts";
-import { timerMs } from "#lib/timer-ms.ts";
+import { IoTimeout } from "#lib/io-timeout.ts";
 import { MessageReader, PREFIX_BYTES } from "../grpc/message-reader.ts";
 import { Code, RpcError } from "../proto/rpc-error.ts";
 import type { RpcMethod } from "../proto/rpc-method.ts";
@@ -56,7 +56,7 @@ export class GrpcClientStream<Q, R> implements AsyncIterable<R, void, void> {
   /** Kept because a destroyed stream forgets its session. */
   readonly #session: Http2Session | undefined;
   readonly #limits: StreamLimits;
-  readonly #timer: NodeJS.Timeout | undefined;
+  readonly #timer: IoTimeout | undefined;
   readonly #messages: Uint8Array[] = [];
   readonly #reader = new MessageReader({
     begins: (length) => this.#checkLength(length),
@@ -80,7 +80,7 @@ export class GrpcClientStream<Q, R> implements AsyncIterable<R, void, void> {
     stream.on("end", onEnd).on("error", onEnd).on("close", onEnd);
     limits.signal?.addEventListener("abort", this.cancel);
     if (limits.timeoutMs !== Number.POSITIVE_INFINITY)
-      this.#timer = setTimeout(() => this.#finish(DEADLINE_EXCEEDED), timerMs(limits.timeoutMs));
+      this.#timer = new IoTimeout(limits.timeoutMs, () => this.#finish(DEADLINE_EXCEEDED));
   }
 
   /** Has no effect after the call has ended. */
@@ -187,7 +187,7 @@ export class GrpcClientStream<Q, R> implements AsyncIterable<R, void, void> {
   #finish(outcome: RpcError | "ok"): void {
     if (this.#outcome !== undefined) return;
     this.#outcome = outcome;
-    clearTimeout(this.#timer);
+    this.#timer?.clear();
     this.#limits.signal?.removeEventListener("abort", this.cancel);
     this.#reader.stop();
     const stream = this.#stream;

@@ -6,13 +6,15 @@
 import { readFileSync } from "node:fs";
 import type { IncomingMessage, OutgoingHttpHeaders } from "node:http";
 import { readBody } from "#lib/bytes/read-body.ts";
-import { EnvironmentError, messageOf } from "#lib/errors.ts";
+import { codeOf, EnvironmentError, messageOf } from "#lib/errors.ts";
 import { settingName } from "#lib/flags/setting-name.ts";
+import { IoTimeout } from "#lib/io-timeout.ts";
 import { discoveryAuthorities } from "../pki/secure-context.ts";
 import type { TlsFiles } from "../pki/tls.ts";
 import { basicAuth, type DialOptions, dial } from "./dial.ts";
 import { type DialTarget, dialTarget, urlTarget } from "./dial-target.ts";
 import { failureText } from "./failure-text.ts";
+import { HandshakeAllowance } from "./handshake-allowance.ts";
 import { type ConnectionPool, finishRequest, plainBytes, startRequest } from "./http-request.ts";
 import { ZonedUrl } from "./zoned-url.ts";
 
@@ -28,14 +30,14 @@ export interface MemberRequest extends RequestContent {
 }
 
 export interface MemberRequestOptions extends DialOptions {
-  /** The limit for the whole request, including the response body. */
+  /** The limit for each step: connecting, the TLS handshake, and the request with its whole response. */
   readonly timeoutMs: number;
   readonly signal?: AbortSignal;
   readonly pool?: ConnectionPool;
 }
 
 export interface HttpRequest extends RequestContent {
-  /** The limit for the whole request, including redirects. Without it, only `signal` ends the wait. */
+  /** The limit for each step: connecting, the TLS handshake, and the whole response. Without it, only `signal` ends the wait. */
   readonly timeoutMs?: number | undefined;
   readonly signal?: AbortSignal;
   /** As in `fetch`: `manual` returns a redirect instead of following it. */
@@ -45,6 +47,8 @@ export interface HttpRequest extends RequestContent {
 export interface HttpClientOptions extends DialOptions {
   readonly proxyFor?: (target: DialTarget) => URL | undefined;
 }
+
+type Attempt = DialOptions & { readonly signal: AbortSignal };
 
 export interface HttpResponse {
   readonly status: number;
@@ -84,7 +88,8 @@ export async function requestMember(
   options: MemberRequestOptions,
 ): Promise<HttpResponse> {
   const { method, path } = request;
-  const { tls, timeoutMs, dialTimeoutMs, pool, signal } = options;
+  const { tls, dialTimeoutMs, allowance, pool, signal } = options;
+  const timeoutMs = allowance?.extend(options.timeoutMs) ?? options.timeoutMs;
   const unreachable = (reason: string, cause?: unknown): EnvironmentError =>
     new EnvironmentError("peer_unreachable", `cannot request ${url}${path}: ${reason}`, { cause });
   const target = dialTarget(url);
@@ -97,13 +102,15 @@ export async function requestMember(
     headers: headersOf(request),
     tls,
     dialTimeoutMs,
+    allowance,
+    onProgress: () => timer.refresh(),
     pool,
   });
   let timeout: Error | undefined;
-  const timer = setTimeout(() => {
+  const timer = new IoTimeout(timeoutMs, () => {
     timeout = new Error(`no answer within ${timeoutMs / 1000} s`);
     outgoing.destroy(timeout);
-  }, timeoutMs);
+  });
   const cancel = (): void => void outgoing.destroy(new Error(CANCELED));
   signal?.addEventListener("abort", cancel);
   try {
@@ -114,16 +121,20 @@ export async function requestMember(
     );
   } catch (error) {
     outgoing.destroy();
-    throw unreachable(failureText(timeout ?? error), error);
+    // The member may have closed the idle connection.
+    const isStale = outgoing.reusedSocket && method === "GET" && codeOf(error) === "ECONNRESET";
+    if (!isStale || timeout !== undefined) throw unreachable(failureText(timeout ?? error), error);
   } finally {
-    clearTimeout(timer);
+    timer.clear();
     signal?.removeEventListener("abort", cancel);
   }
+  return requestMember(url, request, options);
 }
 
 /** Has no pool, because an idle connection could close just as a registration is sent over it. */
 export class HttpClient {
   readonly #options: HttpClientOptions;
+  readonly #allowance = new HandshakeAllowance();
 
   constructor(options: HttpClientOptions) {
     this.#options = options;
@@ -141,17 +152,19 @@ export class HttpClient {
 
   /** @throws UnreachableError, or the abort reason of `signal`. */
   async request(url: URL, request: HttpRequest): Promise<HttpResponse> {
-    const { timeoutMs, signal } = request;
+    const { signal } = request;
+    const timeoutMs = request.timeoutMs && this.#allowance.extend(request.timeoutMs);
     const timeout = new AbortController();
     const timer =
       timeoutMs === undefined
         ? undefined
-        : setTimeout(() => timeout.abort(`no answer within ${timeoutMs / 1000}s`), timeoutMs);
+        : new IoTimeout(timeoutMs, () => timeout.abort(`no answer within ${timeoutMs / 1000}s`));
     const either = signal === undefined ? timeout.signal : AbortSignal.any([timeout.signal, signal]);
+    const attempt = { signal: either, allowance: this.#allowance, onProgress: () => timer?.refresh() };
     try {
       const response = await (request.redirect === "manual"
-        ? this.#send(url, request, either)
-        : this.#followRedirects(url, request, either));
+        ? this.#send(url, request, attempt)
+        : this.#followRedirects(url, request, attempt));
       return bufferedResponse(response, await readBody(response, RESPONSE_BYTES_MAX));
     } catch (cause) {
       signal?.throwIfAborted();
@@ -162,20 +175,16 @@ export class HttpClient {
         reason += maybeCertificate();
       throw new UnreachableError(url, reason, timedOut, { cause });
     } finally {
-      clearTimeout(timer);
+      timer?.clear();
     }
   }
 
   /** @returns the first response that is not a redirect, or the redirect that exceeds the limit. */
-  async #followRedirects(
-    first: URL,
-    original: RequestContent,
-    signal: AbortSignal,
-  ): Promise<IncomingMessage> {
+  async #followRedirects(first: URL, original: RequestContent, attempt: Attempt): Promise<IncomingMessage> {
     const seen = new Set([first.href]);
     let [url, request] = [first, original];
     for (;;) {
-      const response = await this.#send(url, request, signal);
+      const response = await this.#send(url, request, attempt);
       const { statusCode } = response;
       const { location } = response.headers;
       if (!REDIRECTS.has(statusCode) || location === undefined || seen.size > REDIRECTS_MAX) return response;
@@ -192,12 +201,12 @@ export class HttpClient {
     }
   }
 
-  async #send(url: URL, request: RequestContent, signal: AbortSignal): Promise<IncomingMessage> {
+  async #send(url: URL, request: RequestContent, attempt: Attempt): Promise<IncomingMessage> {
     const target = urlTarget(url);
     const proxy = this.#options.proxyFor?.(target);
     const path = url.pathname + url.search;
     const headers = { Host: url.host, ...basicAuth("Authorization", url), ...headersOf(request) };
-    const options = { ...this.#options, target, method: request.method, path, headers, signal };
+    const options = { ...this.#options, ...attempt, target, method: request.method, path, headers };
     if (proxy === undefined || target.secure) {
       const socket = proxy && (await dial(target, { ...options, proxy }));
       return finishRequest(startRequest({ ...options, socket }), request.body);

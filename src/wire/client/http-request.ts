@@ -1,4 +1,5 @@
 /** The streaming layer of the HTTP/1.1 client: one request, with headers sent exactly as given. */
+
 import type {
   Agent,
   ClientRequest,
@@ -7,6 +8,7 @@ import type {
   OutgoingHttpHeaders,
 } from "node:http";
 import type { Socket } from "node:net";
+import { IoTimeout } from "#lib/io-timeout.ts";
 import { http } from "#lib/node-http.ts";
 import { type DialOptions, openSocket, readyEvent, TCP_KEEP_ALIVE_MS } from "./dial.ts";
 import { type DialTarget, hostHeaderOf } from "./dial-target.ts";
@@ -81,6 +83,37 @@ export function startRequest(request: RequestOptions): ClientRequest {
 function connect(request: RequestOptions): Socket {
   const socket = openSocket(request.target, request);
   return socket.once(readyEvent(request.target), () => request.onConnect?.(socket));
+}
+
+/**
+ * Fails the request if its connection moves no data for `ms`. The last quarter of that time is an `IoTimeout`, so a pause
+ * of this process is not mistaken for silence.
+ * @param handshakeMs Replaces `ms` until the TLS handshake is complete.
+ */
+export function limitSilence(request: ClientRequest, ms: number, handshakeMs: number): void {
+  request.once("socket", (socket) => {
+    let rest: IoTimeout | undefined;
+    const state = (): string =>
+      [socket.connecting, socket.bytesRead, socket.bytesWritten, socket.writableLength].join();
+    const watch = (limitMs = ms): void => {
+      rest?.clear();
+      socket.setTimeout(0.75 * limitMs);
+    };
+    const onQuiet = (): void => {
+      const before = state();
+      rest?.clear();
+      rest = new IoTimeout((socket.timeout ?? 0) / 3, () => {
+        if (state() === before) request.destroy(new Error(`no progress for ${ms} ms`));
+        else socket.setTimeout(socket.timeout ?? 0);
+      });
+    };
+    watch(socket.connecting ? handshakeMs : ms);
+    socket.on("timeout", onQuiet).once("secureConnect", watch);
+    request.once("close", () => {
+      rest?.clear();
+      socket.off("timeout", onQuiet).off("secureConnect", watch);
+    });
+  });
 }
 
 /** Resolves when the response's headers arrive, whatever its status. */

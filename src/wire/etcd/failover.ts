@@ -3,9 +3,11 @@
  * case that matters: the member is dead, paused, cut off from the client, or cut off from the quorum. HTTP/2 pings miss
  * the last case, and etcd allows only one in 5 s. A slow member is left only for one that answers first.
  */
+
 import { setTimeout as sleep } from "node:timers/promises";
 import { utf8Encode } from "#lib/bytes/utf8.ts";
 import { messageOf } from "#lib/errors.ts";
+import type { HandshakeAllowance } from "../client/handshake-allowance.ts";
 import { KV, newRangeRequest, type ResponseHeader } from "../proto/gen/rpc.ts";
 import { OTHER_CLUSTER_ADVICE, toEtcdError, unavailable } from "./etcd-error.ts";
 import { type ConnectionOptions, MemberConnection } from "./member-connection.ts";
@@ -30,6 +32,8 @@ export class Failover {
   /** The connections whose first probe is in progress, by endpoint. */
   readonly #candidates = new Map<string, MemberConnection>();
   readonly #failures = new Map<string, string>();
+  /** The allowances of the endpoints whose last probe failed. */
+  readonly #allowances = new Map<string, HandshakeAllowance>();
   #endpoints: readonly string[] = [];
   #lookupFailure = "the lookup of the endpoints has not finished";
   #nextLookupAt = 0;
@@ -67,10 +71,10 @@ export class Failover {
   }
 
   /** Also renews an expired token. @throws EtcdError if the member cannot serve calls. */
-  async probe(member: MemberConnection): Promise<void> {
+  async probe(member: MemberConnection, timeoutMs = PROBE_TIMEOUT_MS): Promise<void> {
     const request = newRangeRequest({ key: utf8Encode(this.#options.probeKey), countOnly: true });
     try {
-      const { header } = await member.call(KV.Range, request, performance.now() + PROBE_TIMEOUT_MS);
+      const { header } = await member.call(KV.Range, request, performance.now() + timeoutMs);
       if (header !== undefined) this.#observe(header);
     } catch (error) {
       // Every member would reject the same credentials, and the calls report that better.
@@ -129,9 +133,9 @@ export class Failover {
   }
 
   async #try(endpoint: string): Promise<void> {
-    const member = new MemberConnection(endpoint, this.#options);
+    const member = new MemberConnection(endpoint, this.#options, this.#allowances.get(endpoint));
     this.#candidates.set(endpoint, member);
-    const failure = await this.probe(member).then(
+    const failure = await this.probe(member, member.allowance.extend(PROBE_TIMEOUT_MS)).then(
       () => undefined,
       (error: unknown) => toEtcdError(error, true),
     );
@@ -139,6 +143,7 @@ export class Failover {
     this.#candidates.delete(endpoint);
     if (failure === undefined) return this.#use(member);
     this.#failures.set(endpoint, failure.message);
+    this.#allowances.set(endpoint, member.allowance);
     member.close();
   }
 
@@ -153,6 +158,7 @@ export class Failover {
     for (const candidate of this.#candidates.values()) candidate.close();
     this.#candidates.clear();
     this.#failures.clear();
+    this.#allowances.clear();
   }
 
   #observe({ clusterId, raftTerm }: ResponseHeader): void {

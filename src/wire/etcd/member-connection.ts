@@ -1,5 +1,7 @@
 /** The connection and the authentication token for one member of an etcd cluster. */
+
 import { setMaxListeners } from "node:events";
+import { IoTimeout } from "#lib/io-timeout.ts";
 import { GrpcClient, type GrpcClientOptions, NEEDS_LOGIN } from "../client/grpc-client.ts";
 import {
   CANCELED,
@@ -7,6 +9,7 @@ import {
   DEADLINE_EXCEEDED,
   type GrpcClientStream,
 } from "../client/grpc-client-stream.ts";
+import { HandshakeAllowance } from "../client/handshake-allowance.ts";
 import {
   Auth,
   newWatchCreateRequest,
@@ -33,6 +36,7 @@ const REQUIRE_LEADER = { hasleader: "true" };
 export class MemberConnection {
   readonly endpoint: string;
   readonly identity: MemberIdentity | undefined;
+  readonly allowance: HandshakeAllowance;
   readonly #user: ConnectionOptions["user"];
   readonly #grpc: GrpcClient;
   #calls = newController();
@@ -43,14 +47,17 @@ export class MemberConnection {
   constructor(
     endpoint: string,
     { tls, user, identity }: ConnectionOptions & { readonly identity?: MemberIdentity },
+    allowance = new HandshakeAllowance(),
   ) {
     this.endpoint = endpoint;
     this.identity = identity;
+    this.allowance = allowance;
     this.#user = user;
     this.#grpc = new GrpcClient({
       endpoints: [endpoint],
       isSecure: false,
       tls,
+      allowance,
       attemptsMax: 1,
       receiveBytesMax: RESPONSE_BYTES_MAX,
       connectsOnce: identity !== undefined,
@@ -129,7 +136,8 @@ export class MemberConnection {
   async #logIn(): Promise<string | undefined> {
     if (this.#user === undefined) return undefined;
     try {
-      const options = { timeoutMs: LOGIN_TIMEOUT_MS, metadata: REQUIRE_LEADER, signal: this.#calls.signal };
+      const timeoutMs = this.allowance.extend(LOGIN_TIMEOUT_MS);
+      const options = { timeoutMs, metadata: REQUIRE_LEADER, signal: this.#calls.signal };
       return this.#checked(await this.#grpc.call(Auth.Authenticate, this.#user, options)).token;
     } catch (error) {
       const failure = this.explain(error, true);
@@ -153,7 +161,7 @@ function newController(): AbortController {
 function byDeadline<T>(work: Promise<T>, deadline: number): Promise<T> {
   return new Promise((resolve, reject) => {
     const giveUp = (): void => reject(new EtcdError("unavailable", DEADLINE_EXCEEDED));
-    const timer = setTimeout(giveUp, Math.max(1, Math.ceil(deadline - performance.now())));
-    void work.then(resolve, reject).finally(() => clearTimeout(timer));
+    const timer = new IoTimeout(deadline - performance.now(), giveUp);
+    void work.then(resolve, reject).finally(() => timer.clear());
   });
 }

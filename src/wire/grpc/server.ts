@@ -96,10 +96,13 @@ export class GrpcServer {
       return;
     }
     this.#connections.add(new Http2Connection(socket, this.#host, performance.now()));
-    this.#ticker ??= setInterval(() => {
-      const now = performance.now();
-      for (const connection of this.#connections) connection.tick(now);
-    }, this.#tickMs);
+    // After a pause of this process, pending input is read before any client is found silent.
+    this.#ticker ??= setInterval(() => setImmediate(() => this.#tick()), this.#tickMs);
+  }
+
+  #tick(): void {
+    const now = performance.now();
+    for (const connection of this.#connections) connection.tick(now);
   }
 
   /** Refuses new calls and waits until all connections have closed. It destroys any that remain after `deadlineMs`. */

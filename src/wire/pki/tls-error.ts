@@ -36,7 +36,6 @@ const LOCAL_ERRORS: Readonly<Record<string, string>> = {
   ERR_SSL_NO_SHARED_CIPHER: "tls: no cipher suite supported by both client and server",
   ERR_SSL_UNSUPPORTED_PROTOCOL: "tls: client offered only unsupported versions",
   ERR_SSL_NO_APPLICATION_PROTOCOL: "tls: client requested unsupported application protocols",
-  ERR_TLS_HANDSHAKE_TIMEOUT: "tls: handshake timed out",
   ECONNRESET: "EOF",
   UNABLE_TO_VERIFY_LEAF_SIGNATURE: "x509: certificate signed by unknown authority",
   UNABLE_TO_GET_ISSUER_CERT: "x509: certificate signed by unknown authority",

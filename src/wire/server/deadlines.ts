@@ -21,25 +21,22 @@ const CHECKS_PER_DEADLINE = 5;
 export function holdToDeadlines(socket: Socket, { writeMs, readMs, reading }: Deadlines): void {
   const shortest = Math.min(writeMs || Number.POSITIVE_INFINITY, readMs || Number.POSITIVE_INFINITY);
   if (!Number.isFinite(shortest)) return;
+  const checkMs = Math.ceil(shortest / CHECKS_PER_DEADLINE);
+  // Counting checks, each after pending input was read, keeps a pause of this process from closing the connection.
   let written = 0;
-  let writtenAt = performance.now();
+  let writeStalledMs = 0;
   let read = 0;
-  let readAt = writtenAt;
+  let readStalledMs = 0;
   const check = (): void => {
-    const now = performance.now();
     const flushed = socket.bytesWritten - socket.writableLength;
-    if (flushed !== written || socket.writableLength === 0) {
-      written = flushed;
-      writtenAt = now;
-    }
-    if (socket.bytesRead !== read || !reading()) {
-      read = socket.bytesRead;
-      readAt = now;
-    }
-    if (writeMs > 0 && now - writtenAt >= writeMs) socket.destroy(timeout("write"));
-    else if (readMs > 0 && now - readAt >= readMs) socket.destroy(timeout("read"));
+    writeStalledMs = flushed !== written || socket.writableLength === 0 ? 0 : writeStalledMs + checkMs;
+    readStalledMs = socket.bytesRead !== read || !reading() ? 0 : readStalledMs + checkMs;
+    written = flushed;
+    read = socket.bytesRead;
+    if (writeMs > 0 && writeStalledMs >= writeMs) socket.destroy(timeout("write"));
+    else if (readMs > 0 && readStalledMs >= readMs) socket.destroy(timeout("read"));
   };
-  const timer = setInterval(check, Math.max(1, shortest / CHECKS_PER_DEADLINE)).unref();
+  const timer = setInterval(() => setImmediate(check), checkMs).unref();
   socket.once("close", () => clearInterval(timer));
 }
 

@@ -2,7 +2,9 @@
  * Detects a connection's protocol. A TLS client starts with a handshake record (RFC 8446 §5.1), and an HTTP/2 client
  * with a 24-byte preface (RFC 9113 §3.3). The first byte is usually enough.
  */
+
 import type { Socket } from "node:net";
+import { IoTimeout } from "#lib/io-timeout.ts";
 
 export type DetectedProtocol = "tls" | "http1" | "http2";
 
@@ -23,7 +25,7 @@ export function whenProtocolIsKnown(
     socket.destroy();
   };
   const cleanUp = (): void => {
-    clearTimeout(timer);
+    timer.clear();
     socket.off("data", onData).off("end", disconnect).off("error", disconnect).off("close", cleanUp);
   };
   const onData = (chunk: Buffer): void => {
@@ -35,7 +37,7 @@ export function whenProtocolIsKnown(
     socket.unshift(seen);
     known(protocol);
   };
-  const timer = setTimeout(disconnect, timeoutMs);
+  const timer = new IoTimeout(timeoutMs, disconnect);
   socket.on("data", onData).on("end", disconnect).on("error", disconnect).on("close", cleanUp);
 }
 

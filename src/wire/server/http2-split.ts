@@ -6,7 +6,9 @@
  * frame. The gRPC server ignores it and can also serve plain requests, so it gets the clients that have not
  * acknowledged yet.
  */
+
 import type { Socket } from "node:net";
+import { IoTimeout } from "#lib/io-timeout.ts";
 import { accountOf } from "#lib/limits/slow-client-budget.ts";
 import { HeadCache } from "../grpc/http2/head-cache.ts";
 import { HeaderBlock } from "../grpc/http2/header-block.ts";
@@ -66,7 +68,7 @@ function route(socket: Socket, { grpc, http, headersMs }: SplitOptions, decided:
   const meter = accountOf(socket)?.meter(() => socket.bytesRead);
   let isSettingsSent = false;
   const cleanUp = (): void => {
-    clearTimeout(timer);
+    timer.clear();
     clearTimeout(settingsTimer);
     socket.off("data", onData).off("end", drop).off("error", drop).off("close", cleanUp);
     meter?.close();
@@ -97,7 +99,7 @@ function route(socket: Socket, { grpc, http, headersMs }: SplitOptions, decided:
     (kind === "http" && isAcknowledged ? http : grpc)(socket);
   };
   let settingsTimer: NodeJS.Timeout | undefined;
-  const timer = setTimeout(disconnect, headersMs);
+  const timer = new IoTimeout(headersMs, disconnect);
   socket.on("data", onData).on("end", drop).on("error", drop).on("close", cleanUp);
   socket.resume();
   return disconnect;

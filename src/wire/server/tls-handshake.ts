@@ -2,10 +2,12 @@
  * The server side of TLS for accepted connections: handshake, client certificate check and logging of rejections. Each
  * connection uses the certificate files as they are when it arrives.
  */
+
 import type { Socket } from "node:net";
 import type { SecureContextOptions, Server, TLSSocket } from "node:tls";
 import { toError } from "#lib/errors.ts";
 import { joinHostPort } from "#lib/host-port.ts";
+import { IoTimeout } from "#lib/io-timeout.ts";
 import type { LogFields } from "#lib/log/logger.ts";
 import { nodeTls } from "#lib/node-tls.ts";
 import { alternativeNames } from "../pki/host-name.ts";
@@ -29,6 +31,8 @@ export class TlsAcceptor {
   readonly #server: Server;
   /** The TLS 1.3 traffic secrets needed to encrypt an alert. They are kept only if client certificates are checked. */
   readonly #secrets = new WeakMap<TLSSocket, Buffer>();
+  /** By the TCP socket. */
+  readonly #timeouts = new WeakMap<Socket, IoTimeout>();
   #material: SecureContextOptions;
 
   constructor(options: TlsAcceptorOptions) {
@@ -39,7 +43,6 @@ export class TlsAcceptor {
       ...this.#material,
       requestCert: tls.clientCertAuth,
       rejectUnauthorized: tls.clientCertAuth,
-      handshakeTimeout: options.handshakeMs,
       ALPNProtocols: [...options.protocols],
     });
     if (tls.clientCertAuth) this.#server.on("keylog", (line, socket) => this.#keepSecret(line, socket));
@@ -56,7 +59,15 @@ export class TlsAcceptor {
     remoteOf(raw);
     // A client that half-closes during the handshake can never finish it.
     raw.allowHalfOpen = false;
-    this.#server.emit("connection", raw);
+    // Node's own `handshakeTimeout` would count a pause of this process against the client.
+    const timeout = new IoTimeout(this.#options.handshakeMs, () =>
+      raw.destroy(new Error("tls: handshake timed out")),
+    );
+    this.#timeouts.set(raw, timeout);
+    this.#server.emit(
+      "connection",
+      raw.once("close", () => timeout.clear()),
+    );
   }
 
   #keepSecret(line: Buffer, socket: TLSSocket): void {
@@ -70,6 +81,7 @@ export class TlsAcceptor {
 
   #authorize(socket: TLSSocket): void {
     const { tls, onSecure } = this.#options;
+    this.#timeouts.get(rawOf(socket))?.clear();
     // The socket has no other error handler yet.
     socket.on("error", ignore);
     let admission: Promise<void> | undefined;

@@ -30,6 +30,23 @@ test("in a run of writes, the next append replaces the commit notice", () => {
 });
 
 test.each([
+  [20, 10, 19, true],
+  [20, 25, 19, false],
+  [500, 60, 47, false],
+])(
+  "if commits take %i ms and the client pauses %i ms, a notice may wait %i ms: %s",
+  (commitMs, pauseMs, waitMs, waits) => {
+    const notices = new CommitNotices();
+    let sent: readonly Message[] = [];
+    for (let index = 1, now = 0; index <= 22; index += 1, now += commitMs + pauseMs) {
+      notices.offer(entryAfter(index), now);
+      sent = notices.offer(notice(index + 1), now + commitMs);
+    }
+    expect([notices.waitMs, sent.length === 0]).toEqual([waitMs, waits]);
+  },
+);
+
+test.each([
   ["a heartbeat", heartbeat(LEADER, FOLLOWER)],
   ["an append of another term", { ...entryAfter(3), term: 2 }],
   ["an append at another index", entryAfter(4)],

@@ -1,4 +1,5 @@
 import { createServer } from "node:http";
+import type { Socket } from "node:net";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { createLogger } from "#lib/log/logger.ts";
 import { listen } from "./support/serve.ts";
@@ -7,6 +8,8 @@ import { openWire, type Wire } from "./support/wire.ts";
 interface Probed {
   readonly wire: Wire;
   readonly lines: string[];
+  /** The connection of each probe. */
+  readonly sockets: Socket[];
 }
 
 /** A member whose only peer answers probes with this. */
@@ -15,12 +18,15 @@ async function probing(body: () => string): Promise<Probed> {
   onTestFinished(() => void vi.useRealTimers());
   const lines: string[] = [];
   const wire = await openWire(1n, { logger: createLogger("warn", (line) => lines.push(line)) });
+  const sockets: Socket[] = [];
   const server = createServer((request, response) => {
-    if (request.url === "/raft/probing") response.end(body());
-    else response.writeHead(404).end();
+    if (request.url === "/raft/probing") {
+      sockets.push(request.socket);
+      response.end(body());
+    } else response.writeHead(404).end();
   });
   wire.transport.addPeer(2n, [`http://127.0.0.1:${await listen(server)}`]);
-  return { wire, lines };
+  return { wire, lines, sockets };
 }
 
 const saying = (lines: readonly string[], text: string): string[] =>
@@ -34,6 +40,17 @@ test("the prober measures the round-trip time every four seconds", async () => {
     await expect.poll(() => roundTripSeconds.count).toBe(count);
   }
   expect(roundTripSeconds.sum).toBeLessThan(10);
+  expect(saying(lines, "prober")).toEqual([]);
+});
+
+test("the prober reuses its connection, and replaces it without a warning when the peer closes it", async () => {
+  const { wire, lines, sockets } = await probing(() => `{"Now":"${new Date().toISOString()}"}`);
+  for (const count of [1, 2, 3]) {
+    if (count === 3) sockets[1]?.destroy();
+    vi.advanceTimersByTime(4_000);
+    await expect.poll(() => wire.stats.counters(2n).roundTripSeconds.count).toBe(count);
+  }
+  expect(sockets.map((socket) => sockets.indexOf(socket))).toEqual([0, 0, 2]);
   expect(saying(lines, "prober")).toEqual([]);
 });
 

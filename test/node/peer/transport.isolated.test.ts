@@ -1,8 +1,10 @@
 import { createServer, type ServerResponse } from "node:http";
 import { connect } from "node:net";
+import { setImmediate } from "node:timers/promises";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { type Message, MessageType, message } from "#raft/message.ts";
 import { messageSize } from "#raft/raftpb.ts";
+import { pauseProcess } from "#test/support/pause-process.ts";
 import { stopClock } from "#test/support/stop-clock.ts";
 import { open } from "./support/request.ts";
 import { listen, listenTcp } from "./support/serve.ts";
@@ -67,6 +69,29 @@ test("the transport reopens broken connections to a peer", async () => {
   }
   expect(one.stats.counters(2n)).toMatchObject({ active: true });
   expect(one.stats.counters(2n).disconnected).toBeGreaterThan(0);
+});
+
+test("streams outlast a pause of the process that is longer than the read and write timeouts", async () => {
+  const [one, two] = await openPair({ readTimeoutMs: 300, writeTimeoutMs: 300 });
+  const before = [...one.streams, ...two.streams].filter(({ destroyed }) => !destroyed);
+  await setImmediate();
+  pauseProcess(400);
+  await connected(one, two);
+  await connected(two, one);
+  expect(before.map(({ destroyed }) => destroyed)).toEqual([false, false, false, false]);
+});
+
+test("a stream that stays silent is closed and requested again", async () => {
+  const one = await openWire(1n, { readTimeoutMs: 40 });
+  const closed: unknown[] = [];
+  const server = createServer((request, response) => {
+    response
+      .on("close", () => closed.push(request.url))
+      .writeHead(200, { "X-Server-Version": "3.5.0" })
+      .flushHeaders();
+  });
+  one.transport.addPeer(2n, [`http://127.0.0.1:${await listen(server)}`]);
+  await expect.poll(() => closed.filter((url) => url === "/raft/stream/message/1").length).toBeGreaterThan(1);
 });
 
 test("a peer with invalid URLs connects once its URLs are updated", async () => {

@@ -1,6 +1,10 @@
 /** Deadlines on single reads and writes. */
+
+import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
+import { setImmediate } from "node:timers/promises";
 import { expect, onTestFinished, test } from "vitest";
+import { pauseProcess } from "#test/support/pause-process.ts";
 import { holdToDeadlines } from "#wire/server/deadlines.ts";
 
 /** Both ends of one connection. */
@@ -51,4 +55,14 @@ test("holdToDeadlines installs nothing when both deadlines are 0", async () => {
   const before = here.listenerCount("close");
   holdToDeadlines(here, { writeMs: 0, readMs: 0, reading: () => true });
   expect(here.listenerCount("close")).toBe(before);
+});
+
+test("input that arrives during a pause of the process meets the read deadline", async () => {
+  const { here, there } = await pair();
+  await setImmediate();
+  holdToDeadlines(here, { writeMs: 0, readMs: 20, reading: () => true });
+  const received = once(here, "data");
+  there.write("x");
+  pauseProcess(40);
+  expect(String(await received)).toBe("x");
 });

@@ -79,16 +79,11 @@ export class StreamReader {
   }
 
   async #attempt(): Promise<void> {
-    const { id, readTimeoutMs } = this.#context;
+    const { id } = this.#context;
     const url = this.#picker.pick();
     const path = `/raft/stream/${this.#type}/${formatId(id)}`;
     const outgoing = this.#context.request(url, "GET", path, { "X-Raft-To": formatId(this.#peerId) });
     this.#outgoing = outgoing;
-    outgoing.on("socket", (socket) => {
-      socket.setTimeout(readTimeoutMs, () => {
-        outgoing.destroy(new Error(`no data received for ${readTimeoutMs} ms`));
-      });
-    });
     let action: "dial" | "read" = "dial";
     try {
       outgoing.end();

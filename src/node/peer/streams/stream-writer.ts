@@ -43,8 +43,8 @@ interface Attached {
   pending: number;
   /** Written bytes that the kernel has not accepted yet. */
   inFlight: number;
-  /** The time of the last write progress. */
-  movedAt: number;
+  /** The beats since a write last made progress. Unlike a clock, they do not count a pause of this process. */
+  stalledBeats: number;
 }
 
 export class StreamWriter {
@@ -87,7 +87,14 @@ export class StreamWriter {
     const hadOne = this.#attached !== undefined;
     if (this.#detach()) this.#context.sink.reportUnreachable(this.#peerId);
     const encoder = this.#type === "message" ? new MessageEncoder() : new MsgAppEncoder();
-    const attached: Attached = { response, encoder, out: new Writer(), pending: 0, inFlight: 0, movedAt: 0 };
+    const attached: Attached = {
+      response,
+      encoder,
+      out: new Writer(),
+      pending: 0,
+      inFlight: 0,
+      stalledBeats: 0,
+    };
     this.#attached = attached;
     response.on("close", () => this.#lost(attached, "write", "the connection was closed"));
     response.on("error", (error) => this.#lost(attached, "write", error.message));
@@ -127,14 +134,14 @@ export class StreamWriter {
     for (let i = 0; i < count; i += 1) this.#followerStats.succeeded(each);
   }
 
-  /** Sends a keep-alive frame or detects a stalled write. Call it three times per read timeout. */
-  beat(now: number): void {
+  /** Sends a keep-alive frame or detects a stalled write. Call it every `intervalMs`. */
+  beat(intervalMs: number): void {
     const attached = this.#attached;
     if (attached === undefined) return;
     if (attached.inFlight === 0) {
       attached.encoder.heartbeat(attached.out);
       this.#write(attached);
-    } else if (now - attached.movedAt > this.#context.writeTimeoutMs) {
+    } else if (attached.stalledBeats++ * intervalMs >= this.#context.writeTimeoutMs) {
       this.#lost(attached, "heartbeat", `the peer read no data for ${this.#context.writeTimeoutMs} ms`);
     }
   }
@@ -147,14 +154,13 @@ export class StreamWriter {
     const { response, out } = attached;
     const { length } = out;
     const bytes = response.chunkedEncoding ? chunkOf(out.view()) : out.finish();
-    if (attached.inFlight === 0) attached.movedAt = performance.now();
     attached.inFlight += length;
     // `response.write` would send each chunk in four pieces, and only in the next tick.
     response.socket?.write(bytes, (error) => {
       // A failed write is followed by the end of the response.
       if (error !== null && error !== undefined) return;
       attached.inFlight -= length;
-      attached.movedAt = performance.now();
+      attached.stalledBeats = 0;
       this.#context.stats.counters(this.#peerId).sentBytes += length;
       if (attached === this.#attached) this.#drain(attached);
     });
