@@ -1,6 +1,7 @@
 /**
  * `npm run bench`: measures quorate and the installed competitors in one run. docs/internals/benchmarks.md explains the report.
  */
+
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { EnvironmentError, UsageError } from "#lib/errors.ts";
@@ -18,6 +19,7 @@ import { measureGrpc } from "./subjects/grpc.ts";
 import { measureKubernetes } from "./subjects/kubernetes.ts";
 import { measureNew } from "./subjects/new.ts";
 import { measureNode } from "./subjects/node.ts";
+import { measureOverload } from "./subjects/overload.ts";
 import { measureTokens } from "./subjects/tokens.ts";
 import { measureManyKeys, measureV3 } from "./subjects/v3.ts";
 import { measureWaiters } from "./subjects/waiters.ts";
@@ -47,6 +49,7 @@ const SUBJECTS: Readonly<Record<string, Subject>> = {
   "v3/keys": { measure: measureManyKeys },
   watch: { measure: measureWatchDelay },
   kubernetes: { measure: measureKubernetes },
+  overload: { measure: measureOverload },
 };
 
 const subject = (name: string): string => {
@@ -57,7 +60,7 @@ const subject = (name: string): string => {
 const FLAGS = {
   "What to measure": {
     only: list(
-      "Only these subjects: new (tokens), wake (registration and long poll), new/etcd and wake/etcd (only their part with --store etcd), tokens and waiters (growth), dns, boot (three etcd), footprint (start and rest of nodes), node (v2 API), grpc (the transport alone), v3 (v3 API), v3/keys (only its part with many keys), watch (events beside large reads), kubernetes (its kind of load)",
+      "Only these subjects: new (tokens), wake (registration and long poll), new/etcd and wake/etcd (only their part with --store etcd), tokens and waiters (growth), dns, boot (three etcd), footprint (start and rest of nodes), node (v2 API), grpc (the transport alone), v3 (v3 API), v3/keys (only its part with many keys), watch (events beside large reads), kubernetes (its kind of load), overload (three nodes beside busy loops)",
       {
         placeholder: "SUBJECT",
         each: subject,

@@ -8,8 +8,8 @@ import { delimiter, join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { EnvironmentError } from "#lib/errors.ts";
 
-/** How long a server may take from its start to its first answer. */
-const READY_TIMEOUT_MS = 20_000;
+/** How long a server may take from its start to its first answer, even beside busy loops. */
+const READY_TIMEOUT_MS = 90_000;
 const READY_POLL_MS = 20;
 /** How long a server may take to end on SIGTERM before it is killed. */
 const STOP_TIMEOUT_MS = 5000;

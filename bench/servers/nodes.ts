@@ -75,7 +75,7 @@ export async function startCluster(
     members.push({
       name: `${name}-${at}`,
       url: `http://127.0.0.1:${await freePort()}`,
-      peerUrl: `http://127.0.0.1:${await freePort()}`,
+      peerUrl: `${flags.includes("--peer-auto-tls") ? "https" : "http"}://127.0.0.1:${await freePort()}`,
     });
   }
   const list = members.map((member) => `${member.name}=${member.peerUrl}`).join(",");
@@ -121,10 +121,19 @@ export async function post(url: string, path: string, body: object): Promise<unk
   );
 }
 
+interface Status {
+  readonly header: { readonly member_id: string };
+  readonly leader?: string;
+  readonly raftTerm: string;
+}
+
+export async function statusOf({ url }: Node): Promise<Status> {
+  return (await post(url, "/v3/maintenance/status", {})) as Status;
+}
+
 export async function leaderOf(nodes: readonly Node[]): Promise<Node> {
   for (const node of nodes) {
-    const response = await fetch(`${node.url}/v3/maintenance/status`, { method: "POST", body: "{}" });
-    const { header, leader } = (await response.json()) as { header: { member_id: string }; leader?: string };
+    const { header, leader } = await statusOf(node);
     if (header.member_id === leader) return node;
   }
   throw new EnvironmentError("no_leader", `none of ${nodes.map(({ url }) => url).join(", ")} leads`);

@@ -60,8 +60,7 @@ export async function measureV3(run: Run): Promise<Report> {
     }
     // Filling first gives reads something to find and keeps the number of keys constant.
     for (const { leader } of contenders) await load(run, leader, { work: "fill", keys: KEYS });
-    // The JIT compiler needs tens of thousands of requests to warm up.
-    for (const { leader } of contenders) await load(run, leader, { work: "put", clients: WARM_UP_CLIENTS });
+    for (const { leader } of contenders) await warmUp(run, leader);
     for (const step of STEPS) {
       for (const clients of step.clients) comparisons.push(await measureStep(run, contenders, step, clients));
     }
@@ -128,7 +127,12 @@ export async function measureManyKeys(run: Run): Promise<Report> {
   return { comparisons, missing };
 }
 
-function load(
+/** The JIT compiler needs thousands of calls of each function. Many clients alone would leave the code of a batch cold. */
+export async function warmUp(run: Run, leader: Node): Promise<void> {
+  for (const clients of [WARM_UP_CLIENTS, 1]) await load(run, leader, { work: "put", clients });
+}
+
+export function load(
   run: Run,
   { url }: Node,
   { work, clients = 1, keys = KEYS }: { work: Work; clients?: number; keys?: number },

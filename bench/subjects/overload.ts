@@ -1,0 +1,74 @@
+/** Compares three members with peer TLS on a machine whose cores are all taken by busy loops. */
+import { compare } from "../compare.ts";
+import { cpuSeconds, Processes } from "../processes.ts";
+import type { Comparison, Report, Row } from "../report.ts";
+import { alternate } from "../rounds.ts";
+import { progress, type Run } from "../run.ts";
+import { leaderOf, type Node, startCluster, statusOf, v3Kinds } from "../servers/nodes.ts";
+import { load, warmUp } from "./v3.ts";
+
+const BUSY_LOOPS = [8, 32];
+const PEER_TLS = ["--peer-auto-tls"];
+
+export async function measureOverload(run: Run): Promise<Report> {
+  // The loops compete with the members and the client for every core, so nothing is pinned.
+  const processes = new Processes(false);
+  try {
+    return await measure({ ...run, processes });
+  } finally {
+    await processes.stopAll();
+  }
+}
+
+async function measure(run: Run): Promise<Report> {
+  const { kinds, missing } = v3Kinds("overload");
+  const clusters: (readonly Node[])[] = [];
+  for (const [at, kind] of kinds.entries()) {
+    const nodes = await startCluster(run, kind, `overload-${at}`, 3, PEER_TLS);
+    await warmUp(run, await leaderOf(nodes));
+    clusters.push(nodes);
+  }
+  const comparisons: Comparison[] = [];
+  const rows: Row[] = [];
+  let running = 0;
+  for (const loops of BUSY_LOOPS) {
+    // Linux shares a core between sessions first (autogroups), so the loops must stay in the session of the servers.
+    for (; running < loops; running++)
+      await run.processes.start("any", "sh", ["-c", "while :; do :; done"], () => Promise.resolve(true));
+    const title = `v3 put, 3 nodes with peer TLS, 1 client, beside ${loops} busy loops`;
+    const termsBefore = await Promise.all(clusters.map(termOf));
+    const rounds = await alternate(clusters, run.rounds, async (nodes) => {
+      const pids = nodes.map(({ pid }) => pid);
+      const before = cpuSeconds(pids);
+      const { perSecond, answers, p50, p99 } = await load(run, await leaderOf(nodes), { work: "put" });
+      progress(`  ${title}: ${Math.round(perSecond)}/s, p99 ${p99.toFixed(1)} ms`);
+      return {
+        value: perSecond,
+        cpuMicros: ((cpuSeconds(pids) - before) / answers) * 1e6,
+        p50Ms: p50,
+        p99Ms: p99,
+      };
+    });
+    comparisons.push(compare(title, "/s", "more", kinds, rounds, 0.9));
+    const terms = await Promise.all(clusters.map(termOf));
+    for (const [at, kind] of kinds.entries()) {
+      const startedAt = performance.now();
+      const fresh = await startCluster(run, kind, `overload-${at}-beside-${loops}`, 3, PEER_TLS);
+      rows.push({
+        server: kind.name,
+        "busy loops": String(loops),
+        "elections during the puts": String((terms[at] ?? 0) - (termsBefore[at] ?? 0)),
+        "start to healthy, s": (performance.now() - startedAt) / 1000,
+      });
+      await Promise.all(fresh.map((node) => node.stop()));
+    }
+  }
+  const tables = [{ title: "3 nodes with peer TLS beside busy loops", rows }];
+  return { comparisons, tables, missing };
+}
+
+/** Every election advances the term. */
+async function termOf(nodes: readonly Node[]): Promise<number> {
+  const statuses = await Promise.all(nodes.map(statusOf));
+  return Math.max(...statuses.map(({ raftTerm }) => Number(raftTerm)));
+}
