@@ -11,7 +11,7 @@ import { plainFailure } from "./error-response.ts";
 import { keepGetResponse } from "./head.ts";
 import { createHealthCheck } from "./health.ts";
 import { pathOf } from "./key-path.ts";
-import { admitCreator, createToken } from "./new.ts";
+import { createToken } from "./new.ts";
 import { observe } from "./observe.ts";
 import { asset, health, home, metricsPage, readiness, robots, version } from "./pages.ts";
 import type { HttpServices } from "./services.ts";
@@ -29,8 +29,10 @@ export function createApp(services: HttpServices): App {
   app.onError((error, c) => plainFailure(services, c, error));
 
   app.use("/new", (c, next) => browser.showCreated(c, next), observe(services, "new"));
-  app.get("/new", (c, next) => (c.req.method === "HEAD" ? createOnly(c) : next()));
-  app.on(["GET", "PUT", "POST"], "/new", admitCreator(services), createToken(services)).all(createOnly);
+  const create = createToken(services);
+  app
+    .on(["GET", "PUT", "POST"], "/new", (c) => (c.req.method === "HEAD" ? createOnly(c) : create(c)))
+    .all(createOnly);
 
   app.use("/health", observe(services, "health"));
   app.get("/health", health(healthCheck, services.discovery)).all(readOnly);

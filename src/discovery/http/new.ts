@@ -9,7 +9,7 @@ import { wantedBy } from "#wire/web/accept.ts";
 import { SEND_KEY } from "../access/access.ts";
 import type { Caller, CreateRequest, Declaration } from "../rules/requests.ts";
 import { warningsOf } from "../rules/warnings.ts";
-import type { HttpContext, HttpHandler, HttpMiddleware } from "./context.ts";
+import type { HttpContext, HttpHandler } from "./context.ts";
 import { credentialsOf, OWNER_KEY_HEADER } from "./credentials.ts";
 import { formOf, parametersOf, queryText, quote } from "./parameters.ts";
 import type { HttpServices } from "./services.ts";
@@ -23,27 +23,17 @@ const ONLY_SIZE = /^size=([1-9]\d{0,8})$/;
 
 const HEADERS = { "Content-Type": "text/plain; charset=utf-8", "Cache-Control": "no-store" };
 
-/** Applies `--rate-limit` and `--new-key`. */
-export function admitCreator(services: HttpServices): HttpMiddleware {
-  const { access, rateLimit, clients } = services;
-  return async (c, next) => {
+/** Also applies `--rate-limit` and `--new-key`. */
+export function createToken(services: HttpServices): HttpHandler {
+  const { access, clients, discovery, rateLimit, urls } = services;
+  return async (c) => {
     const from = clients.addressOf(c);
     rateLimit.admit(from);
-    c.set("caller", access.newKeys === undefined ? { from } : await creatorOf(services, c));
-    await next();
-  };
-}
-
-export function createToken({ access, discovery, urls }: HttpServices): HttpHandler {
-  return async (c) => {
+    const caller = access.newKeys === undefined ? { from } : await creatorOf(services, c);
     const baseUrl = urls.baseOf(c);
     const owner = access.mintOwnerKey();
     const request = await requestOf(c, baseUrl);
-    const cluster = await discovery.create({
-      caller: c.get("caller"),
-      ownerKeyHash: owner?.hash,
-      ...request,
-    });
+    const cluster = await discovery.create({ caller, ownerKeyHash: owner?.hash, ...request });
     const warnings = warningsOf(cluster);
     const headers =
       warnings.length === 0 && owner === undefined

@@ -116,5 +116,7 @@ function envelopeBytes(envelope: Envelope | undefined): number {
 }
 
 function textBytes(text: string | readonly string[]): number {
-  return Buffer.byteLength(JSON.stringify(text));
+  return typeof text === "string" && /^[\w/-]*$/.test(text)
+    ? text.length + 2
+    : Buffer.byteLength(JSON.stringify(text));
 }

@@ -234,7 +234,8 @@ class DiscoveryService implements Discovery {
   async register(received: RegisterRequest): Promise<Registration> {
     this.#refuseWhenClosing();
     // The member stays in a cache, where a slice of the request's text would keep the whole request alive.
-    const request = structuredClone(received);
+    const { id, value, from, connection } = received;
+    const request = { ...received, ...structuredClone({ id, value, from, connection }) };
     const bill = this.#storage.billFor(request.from);
     const decide: Decide<RegistrationPlan> = (stored, nextIndex) => {
       const cluster = this.#mustBeLive(stored);
