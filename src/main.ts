@@ -1,7 +1,7 @@
 /** Picks the command. */
 import { enableCompileCache } from "node:module";
 import { join } from "node:path";
-import { useFlagNames } from "#lib/flags/setting-name.ts";
+import { useFlagNames } from "./lib/flags/setting-name.ts";
 
 // The compile cache is kept inside the installation, because other users could plant code in a shared folder.
 // `bin/quorate` sets the variable for this file only, and child processes must not inherit it.

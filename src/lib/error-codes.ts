@@ -68,7 +68,6 @@ type ServiceCode =
   | "address_unknown"
   | "backup_failed"
   | "bad_parameter"
-  | "busy"
   | "client_port_malformed"
   | "copy_differs"
   | "copy_failed"

@@ -1,5 +1,8 @@
-/** prom-client's process and runtime metrics, for any number of registries. */
+/** prom-client's process and runtime metrics and those of the scheduler, for any number of registries. */
+
 import { collectDefaultMetrics, type Metric, Registry } from "prom-client";
+import { schedulerStats } from "./limits/scheduler.ts";
+import { Metrics } from "./metrics.ts";
 
 /** Each sample wakes an idle process. The reported delays include this interval. */
 const EVENT_LOOP_PRECISION_MS = 100;
@@ -11,6 +14,22 @@ export function registerProcessMetrics(registry: Registry): void {
   if (shared === undefined) {
     shared = new Registry();
     collectDefaultMetrics({ register: shared, eventLoopMonitoringPrecision: EVENT_LOOP_PRECISION_MS });
+    const metrics = new Metrics(shared, "quorate_scheduler_");
+    metrics.computedGauge(
+      "waiting",
+      "Pieces of client work that wait for their turn.",
+      () => schedulerStats.waiting,
+    );
+    metrics.computedCounter(
+      "refused_total",
+      "Requests refused because too much of their client's work was waiting.",
+      () => schedulerStats.refused,
+    );
+    metrics.computedCounter(
+      "used_seconds_total",
+      "Event loop time charged to clients and background work.",
+      () => schedulerStats.usedMs / 1000,
+    );
   }
   for (const { name } of shared.getMetricsAsArray())
     registry.registerMetric(shared.getSingleMetric(name) as Metric);

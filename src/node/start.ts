@@ -221,7 +221,6 @@ class MemberLifecycle {
       methods: v3Api.methods,
       metrics: v3Api.ofMethod,
       receiveBytesMax: maxRequestBytes + GRPC_OVERHEAD_BYTES,
-      concurrentStreamsMax: v3.maxConcurrentStreams,
       clientCertAuth: clientTls.clientCertAuth,
       serverVersion: () => node.v3.node.serverVersion,
       isAuthEnabled: () => node.v3.node.machine.auth.isEnabled,

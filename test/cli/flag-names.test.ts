@@ -5,9 +5,9 @@ import { flagsOf, variablesOf } from "#lib/flags/flags.ts";
 import { parseFlags } from "#lib/flags/parse.ts";
 import { readEtcdFlags, withEtcdVariables } from "#node/config/etcd-dialect.ts";
 import { NODE_FLAGS } from "#node/config/node-flags.ts";
-import { allManuals } from "#test/cli/support/all-manuals.ts";
 import { readFlags } from "#tools/ctl/command-line/etcdctl-dialect.ts";
 import { GLOBAL_FLAGS } from "#tools/ctl/global-flags.ts";
+import { allManuals } from "./support/all-manuals.ts";
 
 /** The variables that several commands describe in different words, and the one thing that each means. */
 const MEANINGS = {

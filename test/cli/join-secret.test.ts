@@ -5,8 +5,8 @@ import { afterEach, expect, test, vi } from "vitest";
 import { COMMANDS, runCli } from "#cli/run.ts";
 import { secretFrom } from "#client/signed/secret-from.ts";
 import { hideUrlSecrets } from "#lib/hide-secrets.ts";
-import { temporaryFolder } from "#test/support/temporary-folder.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
+import { temporaryFolder } from "../support/temporary-folder.ts";
 
 const key = new TokenKey();
 const [url, secret] = [`http://127.0.0.1:1/${key.token}`, key.reveal()];

@@ -17,11 +17,11 @@ import { startServing } from "#discovery/server.ts";
 import { must } from "#lib/assert.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { silentLogger } from "#lib/log/logger.ts";
-import { HAS_OPENSSL, makeAuthority } from "#test/support/certificates.ts";
-import { freePort } from "#test/support/ports.ts";
-import { temporaryFolder } from "#test/support/temporary-folder.ts";
 import { NO_TLS } from "#wire/pki/tls.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
+import { HAS_OPENSSL, makeAuthority } from "../support/certificates.ts";
+import { freePort } from "../support/ports.ts";
+import { temporaryFolder } from "../support/temporary-folder.ts";
 
 const KEY = "0123456789abcdef0123456789abcdef";
 const member = (n: number) => ({ name: `m${n}`, peerUrls: [`http://10.0.0.${n}:2380`] });

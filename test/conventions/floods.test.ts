@@ -7,10 +7,10 @@ import { createV3Service } from "#discovery/v3/service.ts";
 import { History } from "#node/api/ui/history.ts";
 import { Ui, type UiOptions } from "#node/api/ui/ui.ts";
 import type { V2Access } from "#node/api/ui/v2-keys.ts";
-import { openHarness } from "#test/discovery/http/harness.ts";
-import { serveApi } from "#test/node/api/v2/support/serve.ts";
-import type { Flood } from "#test/system/attacks/floods/flood.ts";
-import { FLOODS } from "#test/system/attacks/floods/floods.ts";
+import { openHarness } from "../discovery/http/harness.ts";
+import { serveApi } from "../node/api/v2/support/serve.ts";
+import type { Flood } from "../system/attacks/floods/flood.ts";
+import { FLOODS } from "../system/attacks/floods/floods.ts";
 import { read, tracked } from "./support/files.ts";
 
 const routesOf = (target: Flood["target"], isPeer = false): string[] =>

@@ -8,9 +8,9 @@ import {
   systemResolver,
   useNameServers,
 } from "#lib/resolver.ts";
-import { FakeDiscovery } from "#test/discovery/support/fake-discovery.ts";
 import { dial } from "#wire/client/dial.ts";
 import { urlTarget } from "#wire/client/dial-target.ts";
+import { FakeDiscovery } from "../discovery/support/fake-discovery.ts";
 
 const TOKEN = "a".repeat(32);
 

@@ -31,7 +31,7 @@ export class ClientAddresses {
    * Returns the normalised address, or an empty string without a socket. Every client on the service's own machine is
    * `127.0.0.1`, so that the rules do not mistake them for different machines.
    */
-  addressOf(c: HttpOrigin): string {
+  addressOf(c: Pick<HttpOrigin, "env">): string {
     const incoming = c.env?.incoming;
     if (incoming === undefined) return "";
     const address = normalise(incoming.socket.remoteAddress ?? "");
@@ -44,6 +44,17 @@ export class ClientAddresses {
     const address = normalise(withoutPort(call.remoteAddress));
     if (!this.#isTrusted(address)) return isOfThisMachine(address) ? LOOPBACK : address;
     return this.#clientBehind(address, call.metadataAll("x-forwarded-for").join(","));
+  }
+
+  /** Like `addressOf`, but undefined unless the request came through a trusted proxy. */
+  forwardedFor(incoming: Incoming): string | undefined {
+    if (this.#proxies === undefined || this.directClientOf(incoming.socket) !== undefined) return undefined;
+    return this.addressOf({ env: { incoming } });
+  }
+
+  forwardedForCall(call: Pick<Call, "remoteAddress" | "metadataAll">): string | undefined {
+    const isForwarded = this.#proxies?.has(normalise(withoutPort(call.remoteAddress))) === true;
+    return isForwarded ? this.addressOfCall(call) : undefined;
   }
 
   /** Returns a socket's remote address, or undefined for a trusted proxy, which carries many clients. */

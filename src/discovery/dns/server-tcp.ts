@@ -2,12 +2,12 @@
  * DNS over TCP (RFC 7766), with pipelined queries, out-of-order replies and zone transfers. Each client's connections,
  * pending queries, unsent bytes and idle time are limited.
  */
+
 import { createServer, type Server, type Socket } from "node:net";
-import { setImmediate as nextTurn } from "node:timers/promises";
 import { PerClientLimit } from "#lib/limits/per-client-limit.ts";
+import { laneOf } from "#lib/limits/scheduler.ts";
 import type { Meter, SlowClientBudget } from "#lib/limits/slow-client-budget.ts";
 import { plainAddress } from "#lib/networks.ts";
-import { LARGE_ANSWER_BYTES, Pacer } from "../access/pacer.ts";
 import { DnsFrameReader, frame } from "./framing.ts";
 import { HEADER_BYTES } from "./protocol.ts";
 import type { DnsReply } from "./reply.ts";
@@ -41,13 +41,7 @@ export const TCP_LIMITS: TcpLimits = {
   inFlightMax: 64,
 };
 
-/** After this many pipelined queries, a connection lets the event loop serve other clients. */
-const QUERIES_PER_TURN = 32;
-/** After this many queries that missed the answer cache, a connection waits for the pacer. */
-const MISSES_PER_TURN = 16;
-
 interface Shared {
-  readonly pacer: Pacer;
   readonly limits: TcpLimits;
   readonly answer: TcpHandler;
   readonly onError: (error: unknown) => void;
@@ -63,7 +57,7 @@ export class TcpServer {
   readonly #idleTimer: NodeJS.Timeout;
 
   constructor(answer: TcpHandler, onError: (error: unknown) => void, limits: TcpLimits) {
-    this.#shared = { limits, answer, onError, connections: new Set(), pacer: new Pacer() };
+    this.#shared = { limits, answer, onError, connections: new Set() };
     this.#clients = new PerClientLimit(limits.connectionsPerClientMax);
     this.#idleTimer = setInterval(() => this.#closeIdle(), Math.ceil(limits.idleMs / 10)).unref();
     this.server = createServer({ allowHalfOpen: true, noDelay: true }, (socket) => this.#accept(socket));
@@ -119,8 +113,6 @@ class TcpConnection {
   readonly #meter: Meter | undefined;
   #reader = new DnsFrameReader();
   #inFlight = 0;
-  #queries = 0;
-  #cacheMisses = 0;
   /** True while further queries wait for the connection's next turn. */
   #isYielding = false;
   /** Set when no more input is accepted: after end of stream, after a framing error or during shutdown. */
@@ -178,7 +170,7 @@ class TcpConnection {
     const socket = this.#socket;
     if (socket.destroyed) return;
     socket.cork();
-    while (!this.#saturated) {
+    while (!this.#saturated && this.#reader.pending > 0 && this.#takeTurn()) {
       const query = this.#reader.next();
       if (query === undefined) break;
       if (query.length < HEADER_BYTES) {
@@ -204,24 +196,17 @@ class TcpConnection {
     const answer = this.#shared.answer(query, this.#client);
     if (answer === undefined || answer instanceof Uint8Array) this.#send(answer);
     else void this.#sendLater(answer);
-    const isExpensive =
-      answer instanceof Uint8Array
-        ? answer.length > LARGE_ANSWER_BYTES
-        : ++this.#cacheMisses % MISSES_PER_TURN === 0;
-    if (isExpensive) this.#yieldUntil(this.#shared.pacer.turn(this.#client));
-    else if (++this.#queries % QUERIES_PER_TURN === 0) this.#yieldUntil(nextTurn());
   }
 
-  #yieldUntil(turn: Promise<void>): void {
+  #takeTurn(): boolean {
+    const lane = laneOf(this.#socket);
+    if (lane.takeTurn()) return true;
     this.#isYielding = true;
-    const resume = (): void => {
+    lane.later(() => {
       this.#isYielding = false;
       this.#processQueries();
-    };
-    turn.then(resume).catch((error: unknown) => {
-      this.#shared.onError(error);
-      this.destroy();
     });
+    return false;
   }
 
   #send(reply: Uint8Array | undefined): void {
@@ -244,6 +229,7 @@ class TcpConnection {
       for await (const message of messages) {
         this.#send(message);
         if (this.#socket.writableNeedDrain) await this.#drained();
+        await laneOf(this.#socket).nextTurn();
         if (this.#socket.destroyed) break;
       }
     } catch (error) {

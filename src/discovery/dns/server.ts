@@ -28,6 +28,7 @@ import {
 import { TCP_LIMITS, type TcpHandler, TcpServer } from "./server-tcp.ts";
 import {
   createStats,
+  inUdpLane,
   type Respond,
   respondAlways,
   STAT,
@@ -168,7 +169,7 @@ export class DnsServer {
     this.#udp =
       threads > 0 && !isUpgraded()
         ? await startUdpThreads({ threads, udp, settings: this.#settings, discovery, onError })
-        : await serveUdp(udp, this.#respond, createStats(), onError);
+        : await serveUdp(udp, inUdpLane(this.#respond), createStats(), onError);
 
     for (const { host, port } of this.#bound)
       this.#logger.info("serving DNS", { address: joinHostPort(host, port), zones });

@@ -1,6 +1,7 @@
 /** The error handling and UDP rate limiting that every DNS thread puts around its responder. */
 
 import type { HostPort } from "#lib/host-port.ts";
+import { Lane } from "#lib/limits/scheduler.ts";
 import { bindUdp } from "./bind.ts";
 import { FLAG, RCODE } from "./protocol.ts";
 import { readQuery } from "./query.ts";
@@ -41,6 +42,21 @@ export function respondAlways(
     } catch (error) {
       return fail(message, error);
     }
+  };
+}
+
+/** All UDP queries are one client of the main thread, because anybody can forge their addresses. */
+export const udpLane: Lane = new Lane("udp");
+/** Further queries are dropped, as a full socket buffer would drop them. */
+const WAITING_MAX = 4096;
+
+/** Wraps the responder for serving UDP on the main thread. */
+export function inUdpLane(respond: Respond): Respond {
+  return (query, transport) => {
+    if (udpLane.pieces === 0 && udpLane.takeTurn()) return respond(query, transport);
+    return udpLane.pieces < WAITING_MAX
+      ? udpLane.nextTurn().then(() => respond(query, transport))
+      : undefined;
   };
 }
 

@@ -10,7 +10,7 @@ import { EnvironmentError } from "#lib/errors.ts";
 import { startThread } from "#lib/start-thread.ts";
 import { answerCall, type RegistryCall, type RegistryResult } from "./registry-port.ts";
 import type { ClusterSource, ResponderSettings } from "./responder.ts";
-import { createStats, type UdpService, type UdpSettings } from "./serving.ts";
+import { createStats, type UdpService, type UdpSettings, udpLane } from "./serving.ts";
 import { serialOf } from "./zone.ts";
 
 /** Only Linux distributes datagrams among sockets that share a port. */
@@ -93,7 +93,7 @@ function listenOnThread(
   worker.on("message", (message: ThreadMessage) => {
     switch (message.type) {
       case "call":
-        void answerCall(worker, message, discovery, onError);
+        udpLane.run(() => void answerCall(worker, message, discovery, onError));
         break;
       case "listening":
         listening.resolve();

@@ -1,6 +1,8 @@
 /** The service's types for hono: what routes and middleware find in a request's context. */
+
 import type { Http2Bindings, HttpBindings } from "@hono/node-server";
 import type { Context, Hono, MiddlewareHandler } from "hono";
+import { type Lane, laneOf, ownLane } from "#lib/limits/scheduler.ts";
 import type { Caller } from "../rules/requests.ts";
 
 /** Node's request and response objects, for HTTP/1.1 or HTTP/2. */
@@ -37,4 +39,10 @@ export function bindingsOf(c: HttpContext): NodeBindings | undefined {
   // `app.request()` passes no env, despite the type.
   const env = c.env as Partial<NodeBindings> | undefined;
   return env?.incoming !== undefined && env.outgoing !== undefined ? (env as NodeBindings) : undefined;
+}
+
+/** The lane for work that follows an `await`, and may be long. */
+export function requestLane(c: HttpContext): Lane {
+  const incoming = bindingsOf(c)?.incoming;
+  return incoming === undefined ? ownLane : laneOf(incoming);
 }

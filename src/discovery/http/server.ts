@@ -54,7 +54,7 @@ export interface HttpServerOptions {
   readonly tls: ServerTls | undefined;
   readonly polls: OpenPolls;
   readonly budget?: SlowClientBudget;
-  readonly clients: Pick<ClientAddresses, "directClientOf">;
+  readonly clients: Pick<ClientAddresses, "directClientOf" | "forwardedFor" | "forwardedForCall">;
   /** The most connections, and the most HTTP/2 requests, that one client may have open. 0 disables the limit. */
   readonly clientLimit: number;
   /** Called for each connection that exceeds `clientLimit`. */
@@ -102,6 +102,7 @@ export class HttpServer {
     this.#connections = new PerClientLimit(options.clientLimit);
     this.#http2 = new Http2Server({
       onRequest: respond,
+      forwardedFor: (incoming) => options.clients.forwardedFor(incoming),
       onFlood: (socket) => this.#grpc.serve(socket),
       // This matches HTTP/1.1, which has one active request per connection.
       requestsMax: CONNECTIONS_MAX,
@@ -119,6 +120,7 @@ export class HttpServer {
       limits: { receiveBytesMax: MESSAGE_BYTES_MAX, concurrentStreamsMax: CALLS_MAX, rejectsGzip: true },
       keepalive: GRPC_KEEPALIVE,
       slotsOf,
+      forwardedFor: (call) => options.clients.forwardedForCall(call),
       fallback: this.#onRequest,
       logger,
     });
@@ -170,6 +172,7 @@ export class HttpServer {
         limits,
         budget: options.budget,
         admits: (socket) => this.#admit(socket),
+        forwardedFor: (incoming) => options.clients.forwardedFor(incoming),
         onRequest: this.#onRequest,
         onHttp2: (socket) => this.#split.serve(socket),
         hostOptional: true,

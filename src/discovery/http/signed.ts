@@ -3,14 +3,13 @@ import { hasCode, RefusedError } from "#lib/errors.ts";
 import { parseJsonObject } from "#lib/json-object.ts";
 import type { SignedState } from "#wire/signed/messages.ts";
 import { verifyMessage } from "#wire/signed/verify-message.ts";
-import { isLarge, pacer } from "../access/pacer.ts";
 import type { Token } from "../rules/cluster.ts";
 import { refuseGone } from "../rules/cluster-rules.ts";
 import { refuse, TokenGoneError } from "../rules/refusal.ts";
 import type { Caller } from "../rules/requests.ts";
 import { isSignedCluster } from "../rules/signed/accept-message.ts";
 import type { Accepted } from "../service/discovery-port.ts";
-import type { HttpContext, HttpMiddleware } from "./context.ts";
+import { type HttpContext, type HttpMiddleware, requestLane } from "./context.ts";
 import { credentialsOf } from "./credentials.ts";
 import { keyNamesOf } from "./key-path.ts";
 import { bodyText, queryOf } from "./parameters.ts";
@@ -40,11 +39,11 @@ export function serveSigned(services: HttpServices): HttpMiddleware {
 
 type Answer = Pick<Accepted, "cluster" | "index">;
 
-async function read({ discovery, clients }: HttpServices, c: HttpContext, token: Token): Promise<Answer> {
+async function read({ discovery }: HttpServices, c: HttpContext, token: Token): Promise<Answer> {
   const found = await discovery.find(token);
   if (found.type !== "live") return refuseGone(found.tombstone);
   if (!isSignedCluster(found.cluster)) return refuseGone(undefined);
-  if (isLarge(found.cluster)) await pacer.turn(clients.addressOf(c));
+  await requestLane(c).nextTurn();
   return found;
 }
 

@@ -6,7 +6,6 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { RefusedError } from "#lib/errors.ts";
 import { wantedBy } from "#wire/web/accept.ts";
-import { isLarge, pacer } from "../access/pacer.ts";
 import type { Cluster } from "../rules/cluster.ts";
 import { refuseGone } from "../rules/cluster-rules.ts";
 import { CONNECTION_HEADER, connectionNameOf } from "../rules/connection-name.ts";
@@ -14,7 +13,7 @@ import { refuseSigned } from "../rules/signed/signed-only.ts";
 import { NO_DNS_NAME } from "../rules/warnings.ts";
 import type { BrowserPages, KeyLookup } from "./browser/pages.ts";
 import { onResponseLost } from "./connection-loss.ts";
-import { bindingsOf, type HttpContext, type HttpMiddleware } from "./context.ts";
+import { bindingsOf, type HttpContext, type HttpMiddleware, requestLane } from "./context.ts";
 import { credentialsOf } from "./credentials.ts";
 import { customTokensRefusal, putSize, unknownCustomTokenRefusal } from "./custom-keys.ts";
 import { plainFailure, refusalOf } from "./error-response.ts";
@@ -108,7 +107,7 @@ export async function getKey(services: HttpServices, c: HttpContext): Promise<Re
       services.discovery.checkReady();
     return answerPoll(services, c, key, parameters, located.index);
   }
-  if (key.node.type === "directory" && isLarge(cluster)) await pacer.turn(services.clients.addressOf(c));
+  if (key.node.type === "directory") await requestLane(c).nextTurn();
   if (key.node.type === "directory" && wantsStatus(c, parameters))
     return answerStatus(services, cluster, located.index);
   refuseSigned(key.token);

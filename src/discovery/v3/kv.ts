@@ -7,7 +7,6 @@ import type { Call } from "#wire/grpc/service.ts";
 import type { PutRequest, PutResponse, RangeRequest, RangeResponse } from "#wire/proto/gen/rpc.ts";
 import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import { keyIn } from "../access/access.ts";
-import { isLarge, pacer } from "../access/pacer.ts";
 import type { MemberId, Token } from "../rules/cluster.ts";
 import { refuseGone } from "../rules/cluster-rules.ts";
 import { CONNECTION_HEADER, connectionNameOf } from "../rules/connection-name.ts";
@@ -50,8 +49,7 @@ export class RegistryKv {
       const isForSize = range.isSingle && keyNameOf(request.key)?.type === "size";
       if (found.type !== "live" && isForSize && this.#missing.isFirst(call.remoteAddress))
         refuseMissing(range.token, found);
-      if (found.type === "live" && !range.isSingle && isLarge(found.cluster))
-        await pacer.turn(this.#services.clients.addressOfCall(call));
+      if (!range.isSingle) await call.lane.nextTurn();
       const pairs = found.type === "live" ? pairsIn(found.cluster, range) : [];
       return answerRange(pairs, request, headerAt(found.index));
     } catch (error) {

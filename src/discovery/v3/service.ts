@@ -88,7 +88,6 @@ function serveWatch(
   const watchStream = new TokenWatchStream(stream, {
     discovery,
     watches,
-    address,
     onFailure,
     onClose: () => forget?.(),
   });

@@ -15,7 +15,6 @@ import {
   type WatchResponse,
 } from "#wire/proto/gen/rpc.ts";
 import { RPC_ERRORS, type RpcError } from "#wire/proto/rpc-error.ts";
-import { LARGE_ANSWER_BYTES, pacer } from "../access/pacer.ts";
 import type { ClusterChange } from "../registry/change-listeners.ts";
 import type { Cluster, Token } from "../rules/cluster.ts";
 import { isSignedToken, SIGNED_ONLY } from "../rules/signed/signed-only.ts";
@@ -55,8 +54,6 @@ export function trackWatches(discovery: Pick<Discovery, "onChange">, max?: numbe
 export interface TokenWatchStreamOptions {
   readonly discovery: Discovery;
   readonly watches: Watches;
-  /** The client's address. */
-  readonly address: string;
   readonly onFailure: (error: unknown) => void;
   /** Called when the stream ends for any reason. */
   readonly onClose: () => void;
@@ -67,7 +64,7 @@ export class TokenWatchStream {
   readonly #options: TokenWatchStreamOptions;
   readonly #watches = new Map<number, OpenWatch>();
   #nextId = 0;
-  /** False while backpressure or the pacer holds back events. */
+  /** False while backpressure or the lane holds back events. */
   isReading = true;
   #isCreating = false;
   #hasTurn = false;
@@ -181,21 +178,17 @@ export class TokenWatchStream {
     return this.isReading;
   }
 
-  /** Whether a large batch may be built now. After false, the watches catch up when the pacer grants a turn. */
+  /** Whether it is the client's turn. After false, the watches catch up later, and one of them is sure to send. */
   takeTurn(): boolean {
-    if (this.#hasTurn) {
-      this.#hasTurn = false;
-      return true;
-    }
+    const { lane } = this.#stream.call;
+    const hasTurn = this.#hasTurn || lane.takeTurn();
+    this.#hasTurn = false;
+    if (hasTurn) return true;
     this.isReading = false;
-    const resume = (): void => {
+    lane.later(() => {
       this.#hasTurn = true;
       this.#drained();
-    };
-    pacer
-      .turn(this.#options.address)
-      .then(resume)
-      .catch((error: unknown) => this.fail(rpcErrorOf(error, this.#options.onFailure)));
+    });
     return false;
   }
 
@@ -272,8 +265,7 @@ class OpenWatch {
     if (!this.#stream.checkRoom()) return;
     const pairs = pairsIn(cluster, this.#range, this.#next).toSorted((a, b) => a.revision - b.revision);
     const wanted = this.#request.filters.includes(FilterType.noput) ? [] : pairs;
-    const bytes = wanted.reduce((sum, { value }) => sum + value.length, 0);
-    if (bytes > LARGE_ANSWER_BYTES && !this.#stream.takeTurn()) return;
+    if (wanted.length > 0 && !this.#stream.takeTurn()) return;
     for (let from = 0; from < wanted.length && this.#stream.isReading; from += EVENTS_MAX) {
       const part = wanted.slice(from, from + EVENTS_MAX);
       this.#next = (part.at(-1)?.revision ?? 0) + 1;

@@ -2,41 +2,66 @@
  * Shares a thread's event loop between clients. Their work gets a short budget in each turn of the loop, so everything
  * outside the lanes, such as Raft's messages and ticks, comes first. See docs/internals/fairness.md.
  */
-import { performance } from "node:perf_hooks";
-import { setImmediate } from "node:timers";
+import { performance as hooks } from "node:perf_hooks";
+import { clearTimeout, setImmediate, setTimeout } from "node:timers";
 import { FairQueue, FairUser } from "./fair-queue.ts";
 import { clientKey } from "./per-client-limit.ts";
+import { RightOfWay, Usage } from "./right-of-way.ts";
 
 /** The time for all lanes in one turn of the event loop. */
-const TURN_MS = 1;
+const TURN_MS = 2;
+/** The same for a heavy client beside a light one, which then waits less but makes batches smaller. */
+const SHORT_TURN_MS = 0.25;
 /** A longer measurement probably includes a pause of the whole process, which is not the client's fault. */
 const CHARGE_MS_MAX = 100;
+/** How often the busy time outside all lanes is divided between the lanes that have run. */
+const APPORTION_MS = 5;
+/** A lane's part is at most this multiple of its measured time, because the rest probably has another cause. */
+const APPORTION_FACTOR_MAX = 5;
 /** Clients without waiting work are forgotten when there are more than this. */
 const CLIENTS_MAX = 10_000;
+/** A request is refused only if all three are exceeded, so neither brief bursts nor modest connections are. */
+const BACKLOG_MAX = { clientMs: 2000, clientPieces: 1000, lanePieces: 8 };
 
 type Work = () => void;
 
 class Client extends FairUser {
   readonly lanes = new FairQueue<Lane>();
+  readonly usage = new Usage(clock());
+  /** The waiting pieces of work in all lanes, and a moving average of a piece's time. */
+  pieces = 0;
+  pieceMs = 0;
+  sharedLane: Lane | undefined;
 }
 
+/** Totals for `/metrics`. */
+export const schedulerStats = { waiting: 0, refused: 0, usedMs: 0 };
+
+const time = { reading: 0, elapsedMs: 0 };
 const clients = new Map<string, Client>();
 const waiting = new FairQueue<Client>();
+const rightOfWay = new RightOfWay();
 /** The lane that pays for the time since `startedAt`. */
 let running: Lane | undefined;
 let startedAt = 0;
+let turnMs = TURN_MS;
 let turnUsedMs = 0;
 let isTurnScheduled = false;
 let isServing = false;
+let restTimer: NodeJS.Timeout | undefined;
+/** The measured time of each lane since `apportioned`. */
+const recent = new Map<Lane, number>();
+let apportioned = { at: 0, busyMs: 0, usedMs: 0 };
 
 /** One connection's queue of work. Work must catch its own exceptions, because it may run later. */
 export class Lane extends FairUser {
   readonly #key: string;
   /** New work and the further slices of long work take turns, so that neither waits for the end of the other. */
-  readonly #queues: [Work[], Work[]] = [[], []];
+  readonly #fresh: Work[] = [];
+  readonly #slices: Work[] = [];
   #isSliceNext = false;
 
-  /** @param address The client's IP address. */
+  /** @param address The client's IP address, or a name for work that has none. */
   constructor(address: string) {
     super();
     this.#key = clientKey(address);
@@ -44,13 +69,29 @@ export class Lane extends FairUser {
 
   /** Runs `work` now if it is this lane's turn, and otherwise later. Either way, the lane's work starts in order. */
   run(work: Work): void {
-    if (this.#enter()) work();
+    if (this.#fresh.length === 0 && this.takeTurn()) work();
     else this.later(work);
   }
 
   /** Like `run`, but never runs `work` before returning. */
   later(work: Work): void {
-    this.#enqueue(this.#queues[0], work);
+    this.#enqueue(this.#fresh, work);
+  }
+
+  /** Waits for a turn of its own. The caller's work until its next I/O is charged to this lane. */
+  nextTurn(): Promise<void> {
+    return new Promise((resolve) => this.later(resolve));
+  }
+
+  /** Starts or continues this lane's turn, for loops over input. After false, the caller continues with `later`. */
+  takeTurn(): boolean {
+    const now = clock();
+    if (running === this) return hasTime(now);
+    // After a gap, the event loop has had time for other things.
+    if (running === undefined && !isTurnScheduled && now - startedAt > turnMs) turnUsedMs = 0;
+    if (waiting.size > 0 || !hasTime(now) || rightOfWay.restMs(this.client.usage, now) > 0) return false;
+    start(this, now);
+    return true;
   }
 
   /**
@@ -58,7 +99,7 @@ export class Lane extends FairUser {
    * @returns The result itself if it is this lane's turn and one slice is enough. An exception is thrown or rejected alike.
    */
   inSlices<T>(steps: Generator<void, T>): T | Promise<T> {
-    const hasStarted = running === this || this.#enter();
+    const hasStarted = this.takeTurn();
     const first = hasStarted ? slice(steps) : undefined;
     if (first?.done === true) return first.value;
     return new Promise((resolve, reject) => {
@@ -66,66 +107,60 @@ export class Lane extends FairUser {
         try {
           const step = slice(steps);
           if (step.done === true) resolve(step.value);
-          else this.#enqueue(this.#queues[1], resume);
+          else this.#enqueue(this.#slices, resume);
         } catch (error) {
           reject(error);
         }
       };
-      this.#enqueue(this.#queues[hasStarted ? 1 : 0], resume);
+      this.#enqueue(hasStarted ? this.#slices : this.#fresh, resume);
     });
   }
 
   /** Books time that was spent for this lane's client outside the lane. */
   charge(ms: number): void {
-    const client = this.#client;
-    client.lanes.charge(this, ms);
-    waiting.charge(client, ms);
+    book(this, clock(), ms);
+    if (running === this) turnUsedMs += ms;
   }
 
-  /** Removes the next work from the queue. Only the scheduler calls this. */
+  /** Counts a refusal if a new request would wait too long. @returns The seconds until a retry, or 0 to serve it. */
+  refusal(): number {
+    if (this.pieces <= BACKLOG_MAX.lanePieces) return 0;
+    const { pieces, pieceMs } = this.client;
+    if (pieces <= BACKLOG_MAX.clientPieces || pieces * pieceMs <= BACKLOG_MAX.clientMs) return 0;
+    schedulerStats.refused++;
+    return Math.ceil((pieces * pieceMs) / 1000);
+  }
+
+  /** The amount of waiting work. */
+  get pieces(): number {
+    return this.#fresh.length + this.#slices.length;
+  }
+
+  /** The same object for all lanes of a client. */
+  get client(): Client {
+    return clientOf(this.#key);
+  }
+
+  /** Removes the next work from the queue. Only for the scheduler. */
   take(): Work | undefined {
-    const [fresh, slices] = this.#queues;
-    const isSlice = fresh.length === 0 || (this.#isSliceNext && slices.length > 0);
+    const isSlice = this.#fresh.length === 0 || (this.#isSliceNext && this.#slices.length > 0);
     this.#isSliceNext = !isSlice;
-    const work = (isSlice ? slices : fresh).shift();
-    if (fresh.length + slices.length === 0) {
-      const client = this.#client;
-      client.lanes.remove(this);
-      if (client.lanes.size === 0) waiting.remove(client);
-    }
+    const work = (isSlice ? this.#slices : this.#fresh).shift();
+    const { client } = this;
+    schedulerStats.waiting--;
+    if (--client.pieces === 0) waiting.remove(client);
+    if (this.pieces === 0) client.lanes.remove(this);
     return work;
   }
 
-  get #client(): Client {
-    let client = clients.get(this.#key);
-    if (client === undefined) {
-      if (clients.size >= CLIENTS_MAX + 2 * waiting.size)
-        for (const [key, { lanes }] of clients) if (lanes.size === 0) clients.delete(key);
-      client = new Client();
-      clients.set(this.#key, client);
-    }
-    return client;
-  }
-
-  #enter(): boolean {
-    if (this.#queues[0].length > 0) return false;
-    const now = performance.now();
-    if (running === this) return hasTime(now);
-    // After a gap, the event loop has had time for other things.
-    if (running === undefined && !isTurnScheduled && now - startedAt > TURN_MS) turnUsedMs = 0;
-    if (waiting.size > 0 || !hasTime(now)) return false;
-    start(this, now);
-    return true;
-  }
-
   #enqueue(queue: Work[], work: Work): void {
+    const { client } = this;
     queue.push(work);
-    const client = this.#client;
+    schedulerStats.waiting++;
+    client.pieces++;
     client.lanes.add(this);
     waiting.add(client);
-    if (isTurnScheduled) return;
-    isTurnScheduled = true;
-    setImmediate(turn);
+    scheduleTurn();
   }
 }
 
@@ -152,53 +187,137 @@ export function assignLane(owner: object, lane: Lane): void {
   lanes.set(owner, lane);
 }
 
+/** Returns the one lane of a client whose connections are not visible, because it is behind a proxy. */
+export function laneOfAddress(address: string): Lane {
+  const client = clientOf(clientKey(address));
+  client.sharedLane ??= new Lane(address);
+  return client.sharedLane;
+}
+
+/** Never runs backwards, because the state here outlives any fake clock of code that shares the thread. */
+function clock(): number {
+  const reading = performance.now();
+  time.elapsedMs += Math.abs(reading - time.reading);
+  time.reading = reading;
+  return time.elapsedMs;
+}
+
+function clientOf(key: string): Client {
+  let client = clients.get(key);
+  if (client !== undefined) return client;
+  if (clients.size >= CLIENTS_MAX + 2 * waiting.size)
+    for (const [other, { pieces }] of clients) if (pieces === 0) clients.delete(other);
+  client = new Client();
+  clients.set(key, client);
+  return client;
+}
+
 function hasTime(now: number): boolean {
-  return turnUsedMs + (running === undefined ? 0 : now - startedAt) < TURN_MS;
+  return turnUsedMs + (running === undefined ? 0 : now - startedAt) < turnMs;
 }
 
 function slice<T>(steps: Generator<void, T>): IteratorResult<void, T> {
   for (;;) {
     const step = steps.next();
-    if (step.done === true || !hasTime(performance.now())) return step;
+    if (step.done === true || !hasTime(clock())) return step;
   }
 }
 
-/** Charges the running lane, and starts the clock for the next one. */
-function start(lane: Lane | undefined, now: number): void {
-  if (running === undefined) queueMicrotask(afterMicrotasks);
-  else {
-    turnUsedMs += now - startedAt;
-    running.charge(Math.min(now - startedAt, CHARGE_MS_MAX));
-  }
+function start(lane: Lane, now: number): void {
+  if (running === undefined) afterContinuations();
+  else stop(running, now);
   running = lane;
   startedAt = now;
+  const { usage } = lane.client;
+  if (lane !== ownLane) rightOfWay.began(usage, now);
+  turnMs = rightOfWay.yields(usage, now) ? SHORT_TURN_MS : TURN_MS;
 }
 
-/** A tick that a microtask queues runs after all microtasks, so the lane pays for its promises' continuations. */
-function afterMicrotasks(): void {
-  process.nextTick(stop);
+function stop(lane: Lane, now: number): void {
+  const ms = Math.min(now - startedAt, CHARGE_MS_MAX);
+  running = undefined;
+  startedAt = now;
+  turnUsedMs += ms;
+  lane.client.pieceMs += (ms - lane.client.pieceMs) / 16;
+  book(lane, now, ms);
+  recent.set(lane, (recent.get(lane) ?? 0) + ms);
+  if (now - apportioned.at >= APPORTION_MS) apportion(now);
 }
 
-function stop(): void {
-  start(undefined, performance.now());
-  if (isServing) serve();
+function book(lane: Lane, now: number, ms: number): void {
+  const { client } = lane;
+  client.lanes.charge(lane, ms);
+  waiting.charge(client, ms);
+  rightOfWay.used(client.usage, now, ms);
+  schedulerStats.usedMs += ms;
+}
+
+/** Charges for the time that no lane has measured, such as Node's parsers, Raft and garbage collection. */
+function apportion(now: number): void {
+  const busyMs = hooks.eventLoopUtilization().active;
+  const otherMs = busyMs - apportioned.busyMs - (schedulerStats.usedMs - apportioned.usedMs);
+  let measuredMs = 0;
+  for (const ms of recent.values()) measuredMs += ms;
+  const factor = Math.min(otherMs / measuredMs, APPORTION_FACTOR_MAX);
+  if (factor > 0) for (const [lane, ms] of recent) book(lane, now, Math.min(ms * factor, CHARGE_MS_MAX));
+  recent.clear();
+  apportioned = { at: now, busyMs, usedMs: schedulerStats.usedMs };
+}
+
+const RESOLVED = Promise.resolve();
+const viaTick =
+  (then: Work): Work =>
+  () =>
+    process.nextTick(then);
+const viaMicrotask =
+  (then: Work): Work =>
+  () =>
+    void RESOLVED.then(then);
+
+/**
+ * A tick that a microtask queues runs after all microtasks. Two such rounds let the running lane pay for the
+ * continuations of its promises, and for the writes that these schedule.
+ */
+const afterContinuations = viaMicrotask(viaTick(viaMicrotask(viaTick(finish))));
+
+function finish(): void {
+  const now = clock();
+  if (running !== undefined) stop(running, now);
+  if (isServing) serve(now);
+}
+
+function scheduleTurn(): void {
+  if (isTurnScheduled) return;
+  isTurnScheduled = true;
+  setImmediate(turn);
+}
+
+/** A timer may fire early. */
+function endRest(until: number): void {
+  time.elapsedMs = Math.max(clock(), until);
+  scheduleTurn();
 }
 
 function turn(): void {
+  clearTimeout(restTimer);
   turnUsedMs = 0;
   isServing = true;
-  serve();
+  serve(clock());
 }
 
-function serve(): void {
-  const lane = waiting.next?.lanes.next;
-  if (lane !== undefined && turnUsedMs < TURN_MS) {
-    start(lane, performance.now());
+/** Starts the next piece of work, or ends the turn. */
+function serve(now: number): void {
+  const client = waiting.next;
+  const lane = client?.lanes.next;
+  const restMs = client === undefined ? 0 : rightOfWay.restMs(client.usage, now);
+  if (lane !== undefined && restMs === 0 && hasTime(now)) {
+    start(lane, now);
     lane.take()?.();
     return;
   }
   isServing = false;
-  isTurnScheduled = lane !== undefined;
-  if (isTurnScheduled) setImmediate(turn);
-  else turnUsedMs = 0;
+  isTurnScheduled = false;
+  if (lane === undefined) turnUsedMs = 0;
+  else if (restMs > 0) restTimer = setTimeout(endRest, restMs, now + restMs);
+  else scheduleTurn();
 }

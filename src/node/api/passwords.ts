@@ -2,13 +2,15 @@
  * Checks and hashes passwords off the main thread, so that password guessing cannot stall Raft. Correct passwords are
  * cached for a while as keyed digests, because v2 clients send the password with every request.
  */
+
 import { createHmac, randomBytes } from "node:crypto";
 import { LRUCache } from "lru-cache";
 import { rawOfText } from "#lib/bytes/raw-text.ts";
 import { EnvironmentError } from "#lib/errors.ts";
+import { type Lane, ownLane } from "#lib/limits/scheduler.ts";
 import { hashPasswordAsync, isPassword } from "../state/auth/bcrypt.ts";
 
-/** The limit on queued hash operations. Further ones are rejected. */
+/** The limit on queued hash operations. Beyond it, only a client without any may add one. */
 const WAITING_MAX = 128;
 /** The limit on cached passwords. */
 const REMEMBERED_MAX = 1000;
@@ -24,8 +26,17 @@ export interface PasswordRefusals {
   readonly noBcrypt: (message: string) => Error;
 }
 
-/** The end of the process's queue. Hashes run one at a time, because the log's writes share the thread pool. */
-let queue: Promise<unknown> = Promise.resolve();
+/** The process's waiting hashes, by client. They run one at a time, because the log's writes share the thread pool. */
+const queues = new Map<object, (() => Promise<void>)[]>();
+
+/** Serves the clients in rotation, so that one that guesses passwords delays a login by one hash. */
+async function runQueues(): Promise<void> {
+  for (const [client, queue] of queues) {
+    await queue.shift()?.();
+    queues.delete(client);
+    if (queue.length > 0) queues.set(client, queue);
+  }
+}
 
 /** Promises may reject with the errors of `PasswordRefusals`. */
 export class Passwords {
@@ -42,13 +53,13 @@ export class Passwords {
     this.#refusals = refusals;
   }
 
-  matches(password: string, hash: string): boolean | Promise<boolean> {
+  matches(password: string, hash: string, lane: Lane = ownLane): boolean | Promise<boolean> {
     const digest = createHmac("sha256", this.#key)
       .update(`${hash}\n`)
       .update(rawOfText(password))
       .digest("base64");
     if (this.#verified.has(digest)) return true;
-    return this.#enqueue(() => isPassword(password, hash)).then((matches) => {
+    return this.#enqueue(lane, () => isPassword(password, hash)).then((matches) => {
       if (matches) this.#verified.set(digest, true);
       return matches;
     });
@@ -56,7 +67,7 @@ export class Passwords {
 
   /** The hash has the version prefix that Go's bcrypt writes. */
   hash(password: string): Promise<string> {
-    return this.#enqueue(() => hashPasswordAsync(password, this.#cost));
+    return this.#enqueue(ownLane, () => hashPasswordAsync(password, this.#cost));
   }
 
   close(): Promise<void> {
@@ -65,17 +76,24 @@ export class Passwords {
     return Promise.resolve();
   }
 
-  #enqueue<T>(work: () => Promise<T>): Promise<T> {
+  #enqueue<T>({ client }: Lane, work: () => Promise<T>): Promise<T> {
     if (this.#isClosed) return Promise.reject(this.#refusals.stopped());
-    if (this.#waiting.size >= WAITING_MAX) return Promise.reject(this.#refusals.tooMany());
+    if (this.#waiting.size >= WAITING_MAX && queues.has(client))
+      return Promise.reject(this.#refusals.tooMany());
     return new Promise((resolve, reject) => {
       this.#waiting.add(reject);
-      queue = queue
-        .then(() => (this.#isClosed ? undefined : work().then(resolve)))
-        .catch((error: unknown) =>
-          reject(error instanceof EnvironmentError ? this.#refusals.noBcrypt(error.message) : error),
-        )
-        .finally(() => this.#waiting.delete(reject));
+      const isIdle = queues.size === 0;
+      const queue = queues.get(client) ?? [];
+      queues.set(client, queue);
+      queue.push(async () => {
+        try {
+          if (!this.#isClosed) resolve(await work());
+        } catch (error) {
+          reject(error instanceof EnvironmentError ? this.#refusals.noBcrypt(error.message) : error);
+        }
+        this.#waiting.delete(reject);
+      });
+      if (isIdle) void runQueues();
     });
   }
 }

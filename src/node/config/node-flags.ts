@@ -61,7 +61,7 @@ const GROUPS = {
     "max-txn-ops": goInteger("maximum operations per transaction", 128, "uint"),
     "max-request-bytes": goInteger("maximum size of a write request, in bytes", 1_572_864, "uint"),
     "max-concurrent-streams": goInteger(
-      "maximum concurrent requests per gRPC connection, and for the whole JSON gateway; 0 is unlimited",
+      "maximum concurrent requests per gRPC connection; 0 is unlimited",
       4_294_967_295,
       "uint32",
     ),

@@ -181,6 +181,7 @@ export async function openPeerListeners(
       return {
         ...serving,
         admits: admitConnections("peer", logger),
+        isForPeers: true,
         address: addressOf(url),
         namedBy: `--listen-peer-urls ${url.text}`,
         plain: !secure,

@@ -14,7 +14,7 @@ import { Reservation, USUAL_BYTES } from "#lib/limits/reservation.ts";
 import { assignLane } from "#lib/limits/scheduler.ts";
 import type { Meter } from "#lib/limits/slow-client-budget.ts";
 import { http } from "#lib/node-http.ts";
-import type { Bridge, QueuedRequest } from "./bridge.ts";
+import type { Bridge } from "./bridge.ts";
 import type { Http2Connection } from "./http2/connection.ts";
 import { ErrorCode } from "./http2/http2.ts";
 import { Stream } from "./http2/stream.ts";
@@ -26,7 +26,7 @@ const UNSENT_BYTES_MAX = 131_072;
 /** Resetting a request that has started wastes about as much work as resetting this many gRPC calls. */
 const STARTED_RESET_COST = 10;
 
-export class BridgedRequest extends Stream implements QueuedRequest {
+export class BridgedRequest extends Stream {
   readonly #head: RequestHead;
   readonly #bridge: Bridge;
   /** The part of the body that has not been passed on. */
@@ -52,12 +52,16 @@ export class BridgedRequest extends Stream implements QueuedRequest {
 
   begun(): void {
     this.#hasBody = !this.isRemoteEnded;
-    this.#bridge.add(this);
+    this.#bridge.count(this.connection, 1);
+    this.#startLater();
   }
 
-  start(): void {
-    if (this.#reservation?.checkRoom(USUAL_BYTES, () => this.#bridge.enqueue(this)) !== false)
-      this.#connect();
+  /** It never starts at once, so a request that is reset right away costs almost nothing (CVE-2023-44487). */
+  #startLater(): void {
+    this.connection.lane.later(() => {
+      if (this.isClosed) return;
+      if (this.#reservation?.checkRoom(USUAL_BYTES, () => this.#startLater()) !== false) this.#connect();
+    });
   }
 
   received(bytes: Uint8Array, from: number, to: number): void {
@@ -82,7 +86,7 @@ export class BridgedRequest extends Stream implements QueuedRequest {
   }
 
   closed(): void {
-    this.#bridge.delete(this);
+    this.#bridge.count(this.connection, -1);
     this.#meter?.close();
     this.#reservation?.release();
     // The response can be complete before the request body is. The rest of the body is not needed.

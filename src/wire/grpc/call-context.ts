@@ -15,6 +15,7 @@ export abstract class CallContext extends Stream implements Call {
   readonly path: string;
   /** A `performance.now()` value in milliseconds, or undefined if the client set no deadline. */
   readonly deadline: number | undefined;
+  lane: Lane = this.connection.lane;
   protected readonly grpc: GrpcHead;
   readonly #head: RequestHead;
   #cancelReason: RpcError | undefined;
@@ -47,10 +48,6 @@ export abstract class CallContext extends Stream implements Call {
 
   get remoteAddress(): string {
     return this.connection.client.address;
-  }
-
-  get lane(): Lane {
-    return this.connection.lane;
   }
 
   get origin(): string {

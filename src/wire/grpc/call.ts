@@ -4,19 +4,19 @@
  */
 
 import { Reservation, USUAL_BYTES } from "#lib/limits/reservation.ts";
+import { laneOfAddress } from "#lib/limits/scheduler.ts";
 import { logBug } from "#lib/log/log-bug.ts";
-import type { Logger } from "#lib/log/logger.ts";
 import { Code, RPC_ERRORS, RpcError } from "../proto/rpc-error.ts";
 import { CallContext } from "./call-context.ts";
+import { type CallHost, type ServedMethod, unknownMethodText } from "./call-host.ts";
 import { COMPRESSED_BYTES_MIN, compress, decompressed } from "./compression.ts";
-import type { CallDeadlines, Expiring } from "./deadlines.ts";
+import type { Expiring } from "./deadlines.ts";
 import type { Http2Connection } from "./http2/connection.ts";
 import { ErrorCode, INITIAL_WINDOW } from "./http2/http2.ts";
 import type { LongMessage } from "./http2/receive-budget.ts";
 import { messagePrefix } from "./http2/sender.ts";
 import { MessageQueue } from "./message-queue.ts";
 import { MessageReader, type MessageSink, PREFIX_BYTES } from "./message-reader.ts";
-import type { MethodMetrics } from "./metrics.ts";
 import { percentEncode } from "./percent-encode.ts";
 import type { GrpcHead, RequestHead } from "./request-head.ts";
 import type { Call, Method, PartWriter, ServerStream } from "./service.ts";
@@ -32,24 +32,8 @@ const WRITE_BYTES_LOW = 32_768;
 const WRITE_BYTES_FREE = 256;
 /** A write resets its stream if more than this is still unsent. */
 const STREAM_BYTES_MAX = 64 * 1024 * 1024;
-
-/** State shared by all calls of a server. */
-export interface CallHost {
-  /** Keyed by path. */
-  readonly methods: ReadonlyMap<string, ServedMethod>;
-  /** Service names, such as `etcdserverpb.KV`. */
-  readonly services: ReadonlySet<string>;
-  readonly receiveBytesMax: number;
-  /** The accepted values of `grpc-encoding`. */
-  readonly encodings: readonly string[];
-  readonly deadlines: CallDeadlines;
-  readonly logger: Logger;
-}
-
-export interface ServedMethod {
-  readonly method: Method;
-  readonly metrics: MethodMetrics | undefined;
-}
+/** A frame can hold thousands of a stream's messages, and compressed input can expand a thousandfold. */
+const PIECE_BYTES = 256;
 
 const OPEN: readonly string[] = Object.freeze([":status", "200", "content-type", "application/grpc"]);
 const OK: readonly string[] = Object.freeze(["grpc-status", "0"]);
@@ -70,6 +54,8 @@ export class GrpcCall
   #wantsDrain = false;
   #isPaused = false;
   #isDelivering = false;
+  /** Above 0 if the call was refused because its client has too much waiting work. */
+  #retrySeconds = 0;
   #isEndDelivered = false;
   /** The promise of a unary handler has not settled yet. */
   #isHandlerRunning = false;
@@ -101,7 +87,7 @@ export class GrpcCall
       return;
     }
     const served = this.#host.methods.get(this.path);
-    if (served === undefined) this.#sendStatus(Code.unimplemented, this.#unknownMethodText());
+    if (served === undefined) this.#sendStatus(Code.unimplemented, unknownMethodText(this.#host, this.path));
     else if (encoding !== "" && !this.#host.encodings.includes(encoding)) {
       const text = `grpc: Decompressor is not installed for grpc-encoding ${JSON.stringify(encoding)}`;
       this.#sendStatus(Code.unimplemented, text);
@@ -118,8 +104,13 @@ export class GrpcCall
         }
         this.#host.deadlines.add(this);
       }
+      const address = this.#host.forwardedFor?.(this);
+      if (address !== undefined) this.lane = laneOfAddress(address);
+      this.#retrySeconds = this.lane.refusal();
       const { method } = served;
-      if (method.type === "bidi_stream") this.#guarded(() => method.open(this));
+      if (method.type === "bidi_stream" || encoding === "gzip") this.pieceBytesMax = PIECE_BYTES;
+      if (this.#retrySeconds > 0) this.fail(TOO_MUCH_WAITING);
+      else if (method.type === "bidi_stream") this.#guarded(() => method.open(this));
     }
   }
 
@@ -160,7 +151,7 @@ export class GrpcCall
       return false;
     }
     this.#served?.metrics?.received(message.length);
-    if (this.#messages.length === 0 && this.#canDeliver) {
+    if (this.#messages.length === 0 && this.#canDeliver && this.lane === this.connection.lane) {
       this.#deliver(message);
       return !this.#isHandled;
     }
@@ -170,7 +161,7 @@ export class GrpcCall
       this.fail(
         new RpcError(Code.internal, "grpc: received a second message, but the method accepts only one"),
       );
-    }
+    } else if (this.#canDeliver) this.#deliverLater();
     return !this.#isHandled;
   }
 
@@ -179,7 +170,8 @@ export class GrpcCall
     const method = this.#served?.method;
     if (method?.type === "unary" || method?.type === "server_stream") {
       if (this.#messages.length === 0 || this.#reader.partialBytes > 0) this.fail(UNEXPECTED_EOF);
-      else this.#invoke(method, this.#messages.shift() ?? NOTHING);
+      else if (this.lane === this.connection.lane) this.#invoke(method);
+      else this.lane.later(() => this.#invoke(method));
       return;
     }
     if (this.#reader.partialBytes > 0) this.#refuse(UNEXPECTED_EOF);
@@ -315,8 +307,9 @@ export class GrpcCall
   }
 
   /** Calls the handler of a method that takes a single request message. */
-  #invoke(method: Exclude<Method, { type: "bidi_stream" }>, message: Uint8Array): void {
+  #invoke(method: Exclude<Method, { type: "bidi_stream" }>): void {
     if (this.#isHandled) return;
+    const message = this.#messages.shift() ?? NOTHING;
     this.settle();
     if (method.type === "server_stream") {
       this.#guarded(() => method.open(message, this));
@@ -401,6 +394,7 @@ export class GrpcCall
         : [":status", httpStatus, "content-type", this.grpc.contentType];
       trailers.push("grpc-status", String(code));
       if (message !== "") trailers.push("grpc-message", percentEncode(message));
+      if (this.#retrySeconds > 0) trailers.push("grpc-retry-pushback-ms", String(this.#retrySeconds * 1000));
       sender.end(this, trailers);
     }
     // The rest of a partly received message is no longer needed.
@@ -413,16 +407,6 @@ export class GrpcCall
     this.#isHandled = true;
     const metrics = this.#served?.metrics;
     if (metrics !== undefined) metrics.handled(code, (performance.now() - this.#startedAt) / 1000);
-  }
-
-  #unknownMethodText(): string {
-    const { path } = this;
-    const at = path.lastIndexOf("/");
-    if (!path.startsWith("/") || at === 0) return `malformed method name: ${JSON.stringify(path)}`;
-    const service = path.slice(1, at);
-    return this.#host.services.has(service)
-      ? `unknown method ${path.slice(at + 1)} for service ${service}`
-      : `unknown service ${service}`;
   }
 
   #deliver(message: Uint8Array): void {
@@ -438,8 +422,8 @@ export class GrpcCall
     if (this.#isDelivering) return;
     const hadMessages = this.#messages.length > 0;
     while (this.#messages.length > 0 && this.#canDeliver) {
-      const message = this.#messages.shift() ?? NOTHING;
-      this.#deliver(message);
+      if (this.lane.takeTurn()) this.#deliver(this.#messages.shift() ?? NOTHING);
+      else this.#deliverLater();
     }
     if (hadMessages && !this.isClosed) {
       this.settle();
@@ -450,6 +434,14 @@ export class GrpcCall
     if (!isEnd || this.#isEndDelivered || listener === undefined || this.isClosed) return;
     this.#isEndDelivered = true;
     this.#guarded(listener);
+  }
+
+  #deliverLater(): void {
+    this.#isDelivering = true;
+    this.lane.later(() => {
+      this.#isDelivering = false;
+      this.#deliverAll();
+    });
   }
 
   #endLong(): void {
@@ -493,6 +485,7 @@ export class GrpcCall
 }
 
 const NOTHING: Uint8Array = new Uint8Array(0);
+const TOO_MUCH_WAITING = new RpcError(Code.resourceExhausted, RPC_ERRORS.tooManyRequests.message);
 const UNEXPECTED_EOF = new RpcError(Code.internal, "unexpected EOF");
 const TOO_MUCH_UNSENT = new RpcError(
   Code.resourceExhausted,

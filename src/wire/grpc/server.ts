@@ -1,4 +1,5 @@
 /** Serves gRPC on sockets that a listener has accepted. This file and `connection.ts` set the transport's limits. */
+
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import { assert } from "#lib/assert.ts";
@@ -8,7 +9,8 @@ import type { Logger } from "#lib/log/logger.ts";
 import { throttledLog } from "#lib/log/throttled-log.ts";
 import { Bridge } from "./bridge.ts";
 import { BridgedRequest } from "./bridged-request.ts";
-import { type CallHost, GrpcCall, type ServedMethod } from "./call.ts";
+import { GrpcCall } from "./call.ts";
+import type { CallHost, ServedMethod } from "./call-host.ts";
 import { CallDeadlines } from "./deadlines.ts";
 import { type ConnectionHost, Http2Connection } from "./http2/connection.ts";
 import { ConnectionError } from "./http2/http2.ts";
@@ -17,7 +19,7 @@ import type { Stream } from "./http2/stream.ts";
 import type { MethodMetrics } from "./metrics.ts";
 import { RefusedRequest } from "./refused-request.ts";
 import { type RequestHead } from "./request-head.ts";
-import type { Methods, MethodType } from "./service.ts";
+import type { Call, Methods, MethodType } from "./service.ts";
 
 /** Bounds on what a client can make the server keep. */
 export interface GrpcLimits {
@@ -35,6 +37,8 @@ export interface GrpcServerOptions {
   readonly keepalive: KeepaliveTimes;
   /** Returns the limit on the streams that a client may have open across its connections, if it has one. */
   readonly slotsOf?: (socket: Socket) => ClientSlots | undefined;
+  /** Returns the address of the client behind a trusted proxy, or undefined for a direct call. */
+  readonly forwardedFor?: (call: Call) => string | undefined;
   /** Handles HTTP/2 requests that are not gRPC. */
   readonly fallback: (incoming: IncomingMessage, outgoing: ServerResponse) => void;
   /** Called once for each method. */
@@ -124,6 +128,9 @@ export class GrpcServer {
     const { grpc } = head;
     if (grpc !== undefined) return new GrpcCall(connection, id, head, grpc, this.#calls);
     if (head.method === "CONNECT") return new RefusedRequest(connection, id, NO_TUNNEL);
+    const seconds = connection.lane.refusal();
+    if (seconds > 0)
+      return new RefusedRequest(connection, id, [":status", "429", "retry-after", `${seconds}`]);
     if (!this.#bridge.hasRoomFor(connection)) return new RefusedRequest(connection, id, BUSY);
     return new BridgedRequest(connection, id, head, this.#bridge);
   }
@@ -141,7 +148,7 @@ const HEADERS_TOO_LARGE: readonly string[] = Object.freeze([":status", "431"]);
 const BUSY: readonly string[] = Object.freeze([":status", "503"]);
 const NO_TUNNEL: readonly string[] = Object.freeze([":status", "405"]);
 
-function callHost({ methods, metrics, limits, logger }: GrpcServerOptions): CallHost {
+function callHost({ methods, metrics, limits, forwardedFor, logger }: GrpcServerOptions): CallHost {
   const served = new Map<string, ServedMethod>();
   const services = new Set<string>();
   for (const [path, method] of methods) {
@@ -156,6 +163,7 @@ function callHost({ methods, metrics, limits, logger }: GrpcServerOptions): Call
     receiveBytesMax: limits.receiveBytesMax,
     encodings: limits.rejectsGzip === true ? ["identity"] : ["identity", "gzip"],
     deadlines: new CallDeadlines(),
+    forwardedFor,
     logger,
   };
 }

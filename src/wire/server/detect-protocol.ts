@@ -10,18 +10,23 @@ export type DetectedProtocol = "tls" | "http1" | "http2";
 
 const PREFACE: Buffer = Buffer.from("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n");
 const HANDSHAKE_RECORD = 0x16;
+const RECORD_HEAD_BYTES = 5;
+const RECORD_BYTES_MAX = 16_384;
 
 /**
  * Calls `known` at most once, with the socket paused and its first bytes put back.
  * @param timeoutMs The connection is closed if its protocol is still unknown after this time.
+ * @param lost Called instead of `known` if that time passes or the client leaves.
  */
 export function whenProtocolIsKnown(
   socket: Socket,
   timeoutMs: number,
   known: (protocol: DetectedProtocol) => void,
+  lost?: (isLate: boolean) => void,
 ): void {
   let seen: Buffer | undefined;
   const disconnect = (): void => {
+    lost?.(false);
     socket.destroy();
   };
   const cleanUp = (): void => {
@@ -37,15 +42,25 @@ export function whenProtocolIsKnown(
     socket.unshift(seen);
     known(protocol);
   };
-  const timer = new IoTimeout(timeoutMs, disconnect);
+  const timer = new IoTimeout(timeoutMs, () => {
+    lost?.(true);
+    socket.destroy();
+  });
   socket.on("data", onData).on("end", disconnect).on("error", disconnect).on("close", cleanUp);
 }
 
 /** @returns undefined if more bytes are needed. */
 function protocolOf(seen: Buffer): DetectedProtocol | undefined {
-  if (seen[0] === HANDSHAKE_RECORD) return "tls";
+  if (seen[0] === HANDSHAKE_RECORD) return isRecordPending(seen) ? undefined : "tls";
   const length = Math.min(seen.length, PREFACE.length);
   const isHttp2 = seen[0] === PREFACE[0] && PREFACE.compare(seen, 0, length, 0, length) === 0;
   if (!isHttp2) return "http1";
   return length < PREFACE.length ? undefined : "http2";
+}
+
+/** Waiting for the whole ClientHello lets the handshake's signature be made during the client's turn. */
+function isRecordPending(seen: Buffer): boolean {
+  if (seen.length < RECORD_HEAD_BYTES) return true;
+  const length = seen.readUInt16BE(3);
+  return length <= RECORD_BYTES_MAX && seen.length < RECORD_HEAD_BYTES + length;
 }

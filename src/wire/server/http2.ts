@@ -2,6 +2,7 @@
  * An HTTP/2 server with the same per-connection limits as HTTP/1.1. node:http2 does framing, header compression and
  * flow control. It also closes connections on CONTINUATION floods, unread acknowledgements and invalid frames.
  */
+
 import {
   constants,
   createServer,
@@ -16,10 +17,12 @@ import type { Socket } from "node:net";
 import { LRUCache } from "lru-cache";
 import { ClientBuckets } from "#lib/limits/client-buckets.ts";
 import { type ClientSlots, clientKey } from "#lib/limits/per-client-limit.ts";
+import { assignLane, laneOf } from "#lib/limits/scheduler.ts";
 import { shareAccount } from "#lib/limits/slow-client-budget.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { INITIAL_WINDOW } from "../grpc/http2/http2.ts";
 import { headerListBytes } from "../grpc/request-head.ts";
+import { type ForwardedFor, inLane } from "./in-lane.ts";
 import { limitFragments, SMALL_BODIES } from "./limit-fragments.ts";
 
 /** Concurrent requests per connection, including long polls. RFC 9113 §6.5.2 recommends at least 100. */
@@ -39,6 +42,7 @@ const LINGER_MS = 2000;
 export interface Http2Options {
   /** May return a promise, which resolves when the response has been written. */
   readonly onRequest: (incoming: Http2ServerRequest, outgoing: Http2ServerResponse) => unknown;
+  readonly forwardedFor?: ForwardedFor;
   /** Takes the new connections of a client that has abandoned too many requests. It must handle resets cheaply. */
   readonly onFlood?: (socket: Socket) => void;
   /** Concurrent requests on all connections. More get REFUSED_STREAM, which is safe to retry (RFC 9113 §8.7). */
@@ -138,7 +142,10 @@ export class Http2Server {
       slots?.release();
       meter?.close();
     });
-    void Promise.resolve(this.#options.onRequest(incoming, outgoing)).then(() => meter?.update());
+    if (socket !== undefined) assignLane(incoming, laneOf(socket));
+    inLane(incoming, outgoing, this.#options.forwardedFor, () => {
+      void Promise.resolve(this.#options.onRequest(incoming, outgoing)).then(() => meter?.update());
+    });
   }
 
   /** @returns false if the client has abandoned too many requests. */

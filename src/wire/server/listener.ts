@@ -2,11 +2,14 @@
  * A listening address that serves HTTP/1.1 and HTTP/2, with or without TLS, and detects each from a connection's first
  * bytes. It applies the limits that a public server needs, and closes without interrupting responses.
  */
+
 import type { IncomingMessage, Server, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
 import { assert } from "#lib/assert.ts";
 import { Http1Meter, MeteredResponse } from "#lib/limits/http1-meter.ts";
+import { clientKey } from "#lib/limits/per-client-limit.ts";
+import { assignLane, Lane, laneOf } from "#lib/limits/scheduler.ts";
 import type { SlowClientBudget } from "#lib/limits/slow-client-budget.ts";
 import type { LogFields, Logger } from "#lib/log/logger.ts";
 import { throttledLog } from "#lib/log/throttled-log.ts";
@@ -15,6 +18,7 @@ import type { ServerTls } from "../pki/tls.ts";
 import { holdToDeadlines } from "./deadlines.ts";
 import { whenProtocolIsKnown } from "./detect-protocol.ts";
 import { failRequest } from "./fail-request.ts";
+import { type ForwardedFor, inLane } from "./in-lane.ts";
 import { limitFragments, SMALL_BODIES, STREAMED_BODIES } from "./limit-fragments.ts";
 import { boundTo, type ListenOptions, listen } from "./listen.ts";
 import { admit, inTurn } from "./pipeline.ts";
@@ -53,6 +57,9 @@ export interface ListenerOptions extends ListenOptions {
   readonly tls: ServerTls | undefined;
   /** Called for each new connection. If it returns false, the connection is closed. */
   readonly admits?: (socket: Socket) => boolean;
+  readonly forwardedFor?: ForwardedFor;
+  /** Keeps the time of these connections apart from that of clients at the same address. */
+  readonly isForPeers?: boolean;
   readonly limits: ListenerLimits;
   /** Charged with the bytes that wait for these connections. Connections between members have their own limits. */
   readonly budget?: SlowClientBudget | undefined;
@@ -170,34 +177,49 @@ export class Listener {
   }
 
   #accept(socket: Socket): void {
+    // A socket has no owner while it waits for its turn. A `close` event follows every error.
+    socket.on("error", ignore);
     if (this.#options.admits?.(socket) === false) {
-      socket.on("error", () => undefined).destroy();
+      socket.destroy();
       return;
     }
+    const address = socket.remoteAddress ?? "";
+    assignLane(socket, new Lane(this.#options.isForPeers === true ? `peer ${clientKey(address)}` : address));
     this.#sockets.add(socket);
     this.#undetected.add(socket);
     socket.once("close", () => {
       this.#sockets.delete(socket);
       this.#undetected.delete(socket);
     });
-    if (this.#options.plain || this.#tls === undefined) this.#detect(socket);
-    else this.#tls.accept(socket);
+    this.#detect(socket);
   }
 
   /** @param socket A new connection, or the decrypted side of a TLS connection. */
   #detect(socket: Socket): void {
     const raw = rawOf(socket);
     this.#undetected.add(raw);
-    whenProtocolIsKnown(socket, this.#options.limits.headersMs, (protocol) => {
-      this.#undetected.delete(raw);
-      if (protocol === "http2") this.#serveHttp2(socket);
-      // The HTTP parser rejects TLS inside TLS as a malformed request.
-      else if (protocol === "http1" || socket !== raw || this.#tls === undefined) this.#serveHttp1(socket);
-      else this.#tls.accept(socket);
-    });
+    // The next owner's first step can be expensive: a handshake, or parsing everything that has arrived.
+    whenProtocolIsKnown(
+      socket,
+      this.#options.limits.headersMs,
+      (protocol) =>
+        laneOf(socket).run(() => {
+          if (socket.destroyed) return;
+          // The HTTP parser rejects TLS inside TLS as a malformed request.
+          const tls = socket === raw && (protocol === "tls" || !this.#options.plain) ? this.#tls : undefined;
+          if (tls !== undefined) return tls.accept(socket);
+          this.#undetected.delete(raw);
+          return protocol === "http2" ? this.#serveHttp2(socket) : this.#serveHttp1(socket);
+        }),
+      (isLate) => {
+        if (socket === raw && !this.#options.plain) this.#tls?.rejectEarly(socket, isLate);
+      },
+    );
   }
 
   #serveSecure(socket: TLSSocket): void {
+    socket.on("error", ignore);
+    assignLane(socket, laneOf(rawOf(socket)));
     this.#undetected.delete(rawOf(socket));
     if (socket.alpnProtocol === "h2") this.#serveHttp2(socket);
     else this.#detect(socket);
@@ -238,15 +260,19 @@ export class Listener {
   }
 
   #handle(incoming: IncomingMessage, outgoing: ServerResponse): void {
-    const { hostOptional, onRequest, logger } = this.#options;
-    try {
-      if (hostOptional !== true && lacksHost(incoming)) writeRefusal(outgoing, this.#refusal("noHost"));
-      else onRequest?.(incoming, outgoing);
-    } catch (error) {
-      failRequest(logger, outgoing, error);
-    }
+    const { hostOptional, onRequest, forwardedFor, logger } = this.#options;
+    inLane(incoming, outgoing, forwardedFor, () => {
+      try {
+        if (hostOptional !== true && lacksHost(incoming)) writeRefusal(outgoing, this.#refusal("noHost"));
+        else onRequest?.(incoming, outgoing);
+      } catch (error) {
+        failRequest(logger, outgoing, error);
+      }
+    });
   }
 }
+
+const ignore = (): void => undefined;
 
 function createHttp1Server({ limits, webSockets, endsEmptyBodies }: ListenerOptions): Server {
   const server = http.createServer({

@@ -70,6 +70,12 @@ export class TlsAcceptor {
     );
   }
 
+  /** Logs a client that never sent a whole first record. */
+  rejectEarly(raw: Socket, isLate: boolean): void {
+    const error = isLate ? "tls: handshake timed out" : "EOF";
+    this.#options.onRejected({ "remote-addr": remoteOf(raw), "server-name": "", error });
+  }
+
   #keepSecret(line: Buffer, socket: TLSSocket): void {
     const secret = firstSecretIn(line);
     if (secret === undefined) return;

@@ -3,8 +3,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { listText } from "#cli/commands/token/text.ts";
-import { quorate, serveHttp } from "#test/cli/support/command.ts";
 import type { TokenSummary } from "#wire/discovery/admin-api.ts";
+import { quorate, serveHttp } from "../support/command.ts";
 
 const rowOf = (problem: string): string => {
   const token = {

@@ -270,11 +270,8 @@ test("unread replies count against the slow-client budget", async () => {
   await expect.poll(() => tcp.connections).toBe(0);
 });
 
-test.each([
-  ["small", 32],
-  ["uncached", 16],
-  ["large", 2],
-])("a pipelining client gets %s answers at most %i at a time", async (kind, limit) => {
+test("a pipelining client gets only a few slow answers in each turn of the event loop", async () => {
+  stopClock();
   let [inThisTurn, most] = [0, 0];
   const server = await serve(() => {
     if (inThisTurn++ === 0)
@@ -282,10 +279,11 @@ test.each([
         inThisTurn = 0;
       });
     most = Math.max(most, inThisTurn);
-    return kind === "uncached" ? Promise.resolve(numbered(0)) : numbered(0, kind === "large" ? 9000 : 16);
+    vi.advanceTimersByTime(1);
+    return numbered(0);
   });
   const client = await server.open();
   client.write(...Array.from({ length: 100 }, (_value, i) => numbered(i)));
   for (let i = 0; i < 100; i++) await client.next();
-  expect(most).toBeLessThanOrEqual(limit);
+  expect(most).toBeLessThanOrEqual(4);
 });

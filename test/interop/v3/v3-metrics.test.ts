@@ -20,6 +20,7 @@ const NOT_OURS: readonly (readonly [names: RegExp, why: string])[] = [
 const NOT_THEIRS: readonly (readonly [names: RegExp, why: string])[] = [
   [/^etcd_server_feature_enabled$/, "etcd has feature gates since 3.6, and a node always has them"],
   [/^nodejs_|^process_cpu_(user|system)_|^process_heap_bytes/, "the runtime"],
+  [/^quorate_scheduler_/, "etcd leaves scheduling to Go"],
   [/^etcd_debugging_store_(reads|writes)_failed_total$/, "etcd defines them and never registers them"],
   [/^etcd_network_(peer|snapshot)_/, "etcd counts nothing for a peer before the first; a node begins with 0"],
 ];

@@ -1,5 +1,7 @@
 /** Hashes: those of a real etcd, our own, and how many are computed. */
+
 import { expect, test } from "vitest";
+import { Lane } from "#lib/limits/scheduler.ts";
 import { Passwords } from "#node/api/passwords.ts";
 import { DEFAULT_COST } from "#node/state/auth/bcrypt.ts";
 import { openPasswords, REFUSALS } from "./support/passwords.ts";
@@ -49,4 +51,17 @@ test("password checks are rejected when the queue is full, and queued checks fai
   expect(reasons.filter((reason) => reason === "etcdserver: too many requests")).toHaveLength(200 - 128);
   expect(reasons.filter((reason) => reason === "etcdserver: server stopped")).toHaveLength(128);
   await expect(passwords.hash("x")).rejects.toThrow("server stopped");
+});
+
+test("a client that fills the queue with guesses delays another client's login by one check", async () => {
+  const passwords = new Passwords(DEFAULT_COST, REFUSALS);
+  const guesser = new Lane("192.0.2.1");
+  let checked = 0;
+  const guesses = Array.from({ length: 128 }, async (_, at) => {
+    await passwords.matches(`guess ${at}`, ETCD_HASH, guesser);
+    checked++;
+  });
+  expect(await passwords.matches("b", ETCD_HASH, new Lane("192.0.2.2"))).toBe(true);
+  expect(checked).toBe(1);
+  await Promise.allSettled([...guesses, passwords.close()]);
 });

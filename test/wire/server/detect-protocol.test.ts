@@ -40,8 +40,8 @@ test.each([
   ["PUT /v2/keys/a", "http1"],
   ["PRI * HTTP/1.1\r\n", "http1"],
   [`${PREFACE}more`, "http2"],
-  ["\x16\x03\x01\x02\x00", "tls"],
-  ["\x16", "tls"],
+  ["\x16\x03\x01\x00\x01\x01", "tls"],
+  ["\x16\x03\x01\xff\xff", "tls"],
   ["\x00\xff", "http1"],
 ] as const)("%j is detected as %s, and no byte is consumed", async (bytes, protocol) => {
   const { client, known } = await open(60_000);
@@ -55,12 +55,15 @@ test("the HTTP/2 preface is detected when it arrives byte by byte", async () => 
   expect((await known).protocol).toBe("http2");
 });
 
-test.each(["", "PRI * HT"])("protocol detection times out on a client that sends only %j", async (bytes) => {
-  const { client, gone } = await open(20);
-  client.write(bytes);
-  await gone;
-  expect(client.destroyed).toBe(true);
-});
+test.each(["", "PRI * HT", "\x16", "\x16\x03\x01\x02\x00"])(
+  "protocol detection times out on a client that sends only %j",
+  async (bytes) => {
+    const { client, gone } = await open(20);
+    client.write(bytes);
+    await gone;
+    expect(client.destroyed).toBe(true);
+  },
+);
 
 test.each(["", "PRI * HT"])("protocol detection closes a socket that ends after %j", async (bytes) => {
   const { client, gone } = await open(60_000);

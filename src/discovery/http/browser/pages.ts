@@ -2,7 +2,6 @@
 
 import type { Next } from "hono";
 import { html } from "hono/html";
-import { pacer } from "#discovery/access/pacer.ts";
 import type { TokenLookup } from "#discovery/service/discovery-port.ts";
 import { logFailure } from "#discovery/service/log-failure.ts";
 import { RefusedError } from "#lib/errors.ts";
@@ -13,7 +12,7 @@ import { errorPage, notFoundPage } from "#wire/web/error-page.ts";
 import { EventStreams, type View } from "#wire/web/event-stream.ts";
 import { type Link, type PageContent, pageResponse, rootOf } from "#wire/web/page.ts";
 import { banner, sentence } from "#wire/web/status.ts";
-import { type HttpContext, replaceResponse } from "../context.ts";
+import { type HttpContext, replaceResponse, requestLane } from "../context.ts";
 import { OWNER_KEY_HEADER } from "../credentials.ts";
 import type { HealthCheck } from "../health.ts";
 import { discoveryUrlOf, type KeyName } from "../key-path.ts";
@@ -96,13 +95,13 @@ export class BrowserPages {
 
   /** Serves a cluster's page, or the reason why its token is missing. */
   async cluster(c: HttpContext, lookup: KeyLookup): Promise<Response> {
-    const { clients, urls } = this.#services;
+    const { urls } = this.#services;
     const root = rootOf(c.req.url);
     if (lookup.key === undefined && !LIKE_A_TOKEN.test(c.req.path))
       return pageResponse({ links: LINKS, ...notFoundPage(root), root, status: 404 });
     const failure = await this.#health();
     const isLive = lookup.found.type === "live";
-    if (isLive) await pacer.turn(clients.addressOf(c));
+    if (isLive) await requestLane(c).nextTurn();
     const page = { links: LINKS, ...withHealth(this.#render(urls.baseOf(c), root, lookup), failure), root };
     return pageResponse(isLive ? { ...page, live: "open" } : { ...page, status: 404 });
   }
@@ -112,9 +111,10 @@ export class BrowserPages {
     const { discovery, clients, urls, polls, metrics } = this.#services;
     const [base, root, token] = [urls.baseOf(c), rootOf(c.req.url), lookup.key?.token];
     const address = clients.addressOf(c);
+    const lane = requestLane(c);
     const render = async (): Promise<View> => {
       const failure = await this.#health();
-      await pacer.turn(address);
+      await lane.nextTurn();
       const found = token === undefined ? lookup.found : await discovery.find(token);
       const { main } = withHealth(this.#render(base, root, { key: lookup.key, found }), failure);
       return { content: String(await main), over: found.type !== "live" };

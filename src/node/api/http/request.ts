@@ -1,9 +1,11 @@
 /** The handlers' view of an HTTP/1.1 or HTTP/2 request. */
+
 import type { IncomingMessage } from "node:http";
 import type { Http2ServerRequest } from "node:http2";
 import type { Socket } from "node:net";
 import type { DetailedPeerCertificate, TLSSocket } from "node:tls";
 import { BodyBuffer } from "#lib/bytes/body-buffer.ts";
+import { type Lane, laneOf } from "#lib/limits/scheduler.ts";
 import { commonNameOf } from "#wire/pki/common-name.ts";
 import type { ApiResponse } from "./response.ts";
 
@@ -15,6 +17,7 @@ export interface ApiRequest {
   readonly path: string;
   /** The raw query, without `?`. */
   readonly query: string;
+  readonly lane: Lane;
   /** Returns a header by its lower-case name, or "" if it is missing. */
   header(name: string): string;
   /**
@@ -41,11 +44,6 @@ export class BodyLostError extends Error {
   }
 }
 
-/** After this much of a body, other clients get a turn. libuv would otherwise read 2 MiB at a time. */
-const TURN_BYTES = 128 * 1024;
-/** A chunk costs at least as much time as this many bytes. */
-const CHUNK_COST_MIN = 256;
-
 /** A chain of certificates is not followed further than this. */
 const CHAIN_LENGTH_MAX = 16;
 
@@ -60,6 +58,10 @@ export class IncomingRequest implements ApiRequest {
     this.path = path;
     this.query = query;
     this.#incoming = incoming;
+  }
+
+  get lane(): Lane {
+    return laneOf(this.#incoming);
   }
 
   header(name: string): string {
@@ -85,23 +87,20 @@ export class IncomingRequest implements ApiRequest {
     }
     const body = new BodyBuffer();
     let bytes = 0;
-    let turnBytes = 0;
+    const { lane } = this;
     let isFinished = false;
     incoming.on("data", (chunk: Buffer) => {
       bytes += chunk.length;
       // Read and discard the excess, so that the client can receive the response.
       if (bytes > bytesMax) body.clear();
       else body.push(chunk);
-      turnBytes += Math.max(chunk.length, CHUNK_COST_MIN);
-      if (turnBytes < TURN_BYTES) return;
-      turnBytes = 0;
+      if (lane.takeTurn()) return;
       incoming.pause();
-      setImmediate(() => incoming.resume());
+      lane.later(() => incoming.resume());
     });
     incoming.on("end", () => {
       isFinished = true;
-      if (bytes > bytesMax) done(undefined);
-      else done(body.take());
+      lane.run(() => done(bytes > bytesMax ? undefined : body.take()));
     });
     const fail = (cause?: Error): void => {
       if (isFinished) return;

@@ -110,6 +110,7 @@ function withCredentials(request: ApiRequest, method: string, path = "", query =
     method,
     path,
     query,
+    lane: request.lane,
     header: (name) => (name === "content-type" ? "" : request.header(name)),
     readBody: (_bytesMax, done) => done(Buffer.alloc(0)),
     certificateNames: () => request.certificateNames(),

@@ -5,6 +5,7 @@
  */
 
 import { rawOfText } from "#lib/bytes/raw-text.ts";
+import { type Lane } from "#lib/limits/scheduler.ts";
 import type { AuthTokens } from "#node/state/auth/auth-tokens.ts";
 import { newTokenPrefix } from "#node/state/auth/token-prefix.ts";
 import { canBeProposed, passwordFields } from "#node/state/old-members.ts";
@@ -45,11 +46,11 @@ export class Auth {
     this.#options = options;
   }
 
-  async authenticate({ name, password }: AuthenticateRequest): Promise<AuthenticateResponse> {
+  async authenticate({ name, password }: AuthenticateRequest, { lane }: Call): Promise<AuthenticateResponse> {
     const { node, timers, tokens } = this.#options;
     await node.linearize();
     for (;;) {
-      const revision = await this.#checkPassword(name, password);
+      const revision = await this.#checkPassword(name, password, lane);
       if (tokens.simple === undefined && tokens.jwt === undefined) throw RPC_ERRORS.authFailed;
       const request = { name, password: "", simpleToken: newTokenPrefix() };
       const response = await timers.request("authenticate", () => node.propose("authenticate", request));
@@ -99,11 +100,11 @@ export class Auth {
   /**
    * @returns The auth revision at the time of the check. @throws RpcError authNotEnabled, authFailed, noPasswordUser
    */
-  async #checkPassword(name: string, password: string): Promise<number> {
+  async #checkPassword(name: string, password: string, lane: Lane): Promise<number> {
     const { node, passwords, logger } = this.#options;
     try {
       const { hash, revision } = node.machine.auth.passwordHash(name);
-      if (!(await passwords.matches(password, hash))) throw RPC_ERRORS.authFailed;
+      if (!(await passwords.matches(password, hash, lane))) throw RPC_ERRORS.authFailed;
       return revision;
     } catch (error) {
       if (error instanceof RpcError && error !== RPC_ERRORS.authNotEnabled)

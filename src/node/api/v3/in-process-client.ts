@@ -9,16 +9,12 @@ import type { MethodMetrics } from "#wire/grpc/metrics.ts";
 import type { Methods, MethodType } from "#wire/grpc/service.ts";
 import { Code, RpcError } from "#wire/proto/rpc-error.ts";
 import type { RpcMethod } from "#wire/proto/rpc-method.ts";
-import { CallLimiter } from "./gateway/call-limiter.ts";
 import { GatewayCall } from "./gateway/gateway-call.ts";
 
 export interface InProcessClientOptions {
   readonly methods: Methods;
   readonly metrics: (path: string, type: MethodType) => MethodMetrics;
 }
-
-/** The limit on concurrent calls of all in-process clients. Further calls wait. */
-const CALLS_MAX = 100;
 
 export interface CallCredentials {
   /** The token from `Authenticate`, if the user has signed in. */
@@ -28,8 +24,6 @@ export interface CallCredentials {
   readonly remoteAddress: string;
   readonly lane: Lane;
 }
-
-const limiter = new CallLimiter(CALLS_MAX);
 
 export class InProcessClient {
   readonly #options: InProcessClientOptions;
@@ -52,12 +46,10 @@ export class InProcessClient {
     const metadata = new Map(token === undefined ? [] : [["token", [token]]]);
     const metrics = this.#options.metrics(path, "unary");
     const call = new GatewayCall(
-      { path, metadata, remoteAddress, lane, commonName, timeoutMs: 0, metrics, limiter },
+      { path, metadata, remoteAddress, lane, commonName, timeoutMs: 0, metrics },
       () => undefined,
     );
-    await new Promise<void>((resolve) => {
-      call.start(resolve);
-    });
+    await lane.nextTurn();
     metrics.received(message.length);
     try {
       const response = await method.answer(message, call);

@@ -1,8 +1,10 @@
 /** `etcdserverpb.KV`. Source: etcd `server/etcdserver/api/v3rpc/key.go`, `server/etcdserver/v3_server.go`. */
 
+import { oneAtATime } from "#lib/limits/one-at-a-time.ts";
 import type { Steps } from "#lib/limits/steps.ts";
 import type { Caller } from "#node/state/auth/caller.ts";
 import type { V3Command } from "#node/state/command.ts";
+import { COMPARES_TOO_MANY_KEYS, compareMs } from "#node/state/mvcc/compare-limit.ts";
 import {
   KEY_BYTES,
   RESPONSE_BYTES_MAX,
@@ -44,7 +46,6 @@ import type { Pieces } from "#wire/proto/pieces.ts";
 import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import type { Authenticator } from "./authenticator.ts";
 import { decodeBoundedTxn } from "./bounded-txn.ts";
-import { COMPARES_TOO_MANY_KEYS, comparesTooManyKeys } from "./compare-limit.ts";
 import type { V3Context } from "./context.ts";
 import { Hold, REPLACED } from "./hold.ts";
 import { addUnread, deletionPieces, isShortTxn, putPieces, txnPieces } from "./kv-responses.ts";
@@ -127,13 +128,19 @@ export class Kv {
   txn(request: TxnRequest, call: Call): Answer {
     checkTxn(request, this.#maxTxnOps, this.#isStrict);
     const isReadOnly = isReadOnlyTxn(request);
-    if (comparesTooManyKeys(this.#node.machine.kv, request, isReadOnly))
+    const ms = compareMs(this.#node.machine.kv, request, isReadOnly);
+    if (ms === Number.POSITIVE_INFINITY)
       return this.#refuse(call, { kind: "txn", request }, COMPARES_TOO_MANY_KEYS);
     if (this.#bytesOf({ requestTxn: request }) > RESPONSE_BYTES_MAX)
       return this.#refuse(call, { kind: "txn", request }, RESPONSE_TOO_LARGE);
     if (!isReadOnly)
       return this.#write(
-        () => this.#proposer.propose("txn", request, call),
+        () =>
+          oneAtATime(call.lane, ms, () =>
+            call.isCanceled
+              ? Promise.reject(call.signal.reason as Error)
+              : this.#proposer.propose("txn", request, call),
+          ),
         (done, hold) => this.#txnAnswer(done, call, hold),
       );
     const read = (): Answer => this.#readTxn(request, call);

@@ -93,7 +93,7 @@ export function addServices(table: MethodTable, services: V3Services): void {
   });
   table.bidiStream(rpc.Lease.LeaseKeepAlive, (stream) => leases.keepAlive(stream));
 
-  table.unary(withHeader(rpc.Auth.Authenticate), (request) => auth.authenticate(request));
+  table.unary(withHeader(rpc.Auth.Authenticate), (request, call) => auth.authenticate(request, call));
   table.unary(withHeader(rpc.Auth.AuthStatus), (_request, call) => auth.status(call));
   table.unary(withHeader(rpc.Auth.UserAdd), (request, call) => auth.addUser(request, call));
   table.unary(withHeader(rpc.Auth.UserChangePassword), (request, call) => auth.changePassword(request, call));

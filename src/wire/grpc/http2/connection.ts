@@ -27,10 +27,6 @@ const LINGER_MS = 1000;
 
 /** Headers up to this size are part of a stream's fixed cost. */
 const ORDINARY_HEAD_BYTES = 2048;
-/** A connection whose input has taken this long is not read again before the next turn of the event loop. */
-const READ_SLICE_MS = 5;
-/** Compressed input can expand a thousandfold, so the time is checked after each piece of this size. */
-const COMPRESSED_PIECE_BYTES = 2048;
 
 const KEEPALIVE_PING: Uint8Array = new Uint8Array(8);
 /** The acknowledgement of this ping proves that the client has read the preceding GOAWAY. */
@@ -76,8 +72,8 @@ export class Http2Connection implements FrameContext, StreamHost {
   readonly #startedAt: number;
   #isFlushScheduled = false;
   #isPaused = false;
-  #isYielding = false;
-  #readMs = 0;
+  #isWaitingForTurn = false;
+  readonly #takeTurn = (): boolean => this.lane.takeTurn();
   #headBytes = 0;
   /** While draining, open streams may finish but new ones are not served. */
   #state: "open" | "draining" | "closed" = "open";
@@ -136,7 +132,6 @@ export class Http2Connection implements FrameContext, StreamHost {
   }
 
   accept(id: number, head: RequestHead | undefined): Stream {
-    if (head?.grpc?.encoding === "gzip") this.#reader.pieceBytesMax = COMPRESSED_PIECE_BYTES;
     const stream = this.#host.accept(this, id, head);
     if (head !== undefined && head.bytes > ORDINARY_HEAD_BYTES) {
       stream.headBytes = head.bytes;
@@ -203,14 +198,16 @@ export class Http2Connection implements FrameContext, StreamHost {
     if (this.#state === "closed") return;
     this.now = performance.now();
     this.keepalive.received(this.now);
+    if (!this.lane.takeTurn()) {
+      this.#readLater(chunk);
+      return;
+    }
     // Responses produced during this read are flushed together at its end.
     const wasScheduled = this.#isFlushScheduled;
     this.#isFlushScheduled = true;
     let at: number;
     try {
-      at = this.#reader.read(chunk);
-      while (at < chunk.length && performance.now() - this.now < READ_SLICE_MS)
-        at += this.#reader.read(chunk.subarray(at));
+      at = this.#reader.read(chunk, this.#takeTurn);
       this.#handler.settle();
     } catch (error) {
       if (error instanceof ConnectionError) this.#fail(error);
@@ -219,18 +216,15 @@ export class Http2Connection implements FrameContext, StreamHost {
     }
     this.#isFlushScheduled = wasScheduled;
     if (!wasScheduled) this.#flush();
-    this.#readMs += performance.now() - this.now;
-    if (this.#readMs >= READ_SLICE_MS) this.#yield();
-    if (at < chunk.length) this.socket.unshift(chunk.subarray(at));
+    if (at < chunk.length) this.#readLater(chunk.subarray(at));
   }
 
-  /** Lets other connections run. libuv would otherwise deliver up to 2 MiB from this one in a single turn. */
-  #yield(): void {
-    this.#readMs = 0;
-    this.#isYielding = true;
-    this.socket.pause();
-    setImmediate(() => {
-      this.#isYielding = false;
+  /** The input waits in the socket, so TCP slows down a client that sends faster than its turns allow. */
+  #readLater(rest: Uint8Array): void {
+    this.#isWaitingForTurn = true;
+    this.socket.pause().unshift(rest);
+    this.lane.later(() => {
+      this.#isWaitingForTurn = false;
       if (!this.#isPaused) this.socket.resume();
     });
   }
@@ -263,7 +257,7 @@ export class Http2Connection implements FrameContext, StreamHost {
     this.guard.drained();
     if (this.#isPaused && this.#state !== "closed") {
       this.#isPaused = false;
-      if (!this.#isYielding) this.socket.resume();
+      if (!this.#isWaitingForTurn) this.socket.resume();
     }
     this.#flush();
   }

@@ -62,6 +62,10 @@ export class FrameHandler implements FrameSink {
     this.#heads = new HeadCache(context.headerListBytesMax);
   }
 
+  get pieceBytesMax(): number | undefined {
+    return this.#dataStream?.pieceBytesMax;
+  }
+
   /** Called after each chunk from the socket has been processed. */
   settle(): void {
     this.#dataStream?.settle();

@@ -14,6 +14,8 @@ import {
 
 /** An exception from a sink ends the reading. Bytes are views of the input or of a buffer that is never reused. */
 export interface FrameSink {
+  /** Limits the pieces of the current DATA frame. */
+  readonly pieceBytesMax?: number | undefined;
   /** @param length The payload length including padding, as flow control counts it. */
   dataBegins(streamId: number, length: number): void;
   /** The range from `from` to `to` is never empty. */
@@ -26,8 +28,6 @@ export interface FrameSink {
 type State = "preface" | "head" | "payload" | "padLength" | "data" | "padding";
 
 export class FrameReader {
-  /** If set, `read` returns after each piece of DATA, and a piece has at most this size. */
-  pieceBytesMax: number | undefined;
   readonly #sink: FrameSink;
   readonly #frameBytesMax: number;
   #state: State = "preface";
@@ -50,30 +50,31 @@ export class FrameReader {
   }
 
   /**
-   * @returns the number of bytes consumed, which is all of them unless `pieceBytesMax` is set.
+   * @param mayContinue Asked after each frame or piece of DATA.
+   * @returns the number of bytes consumed, which is all of them unless `mayContinue` returned false.
    * @throws ConnectionError for invalid framing, or the sink's exception. The reader is unusable afterwards.
    */
-  read(chunk: Uint8Array): number {
+  read(chunk: Uint8Array, mayContinue = (): boolean => true): number {
     const end = chunk.length;
     let at = 0;
     for (;;) {
       switch (this.#state) {
         case "head":
-          if (at === end) return at;
+          if (at === end || (at > 0 && !mayContinue())) return at;
           if (this.#headBytes === 0 && end - at >= FRAME_HEAD_BYTES) {
             this.#begin(chunk, at);
             at += FRAME_HEAD_BYTES;
           } else at = this.#collectHead(chunk, at);
           break;
         case "data": {
-          const to = Math.min(end, at + this.#left, at + (this.pieceBytesMax ?? end));
+          const to = Math.min(end, at + this.#left, at + (this.#sink.pieceBytesMax ?? end));
           if (to > at) this.#sink.dataPiece(chunk, at, to);
           this.#left -= to - at;
           at = to;
-          if (this.#left > 0) return at;
-          if (this.#padding > 0) this.#expect("padding", this.#padding);
+          if (this.#left > 0) {
+            if (at === end || !mayContinue()) return at;
+          } else if (this.#padding > 0) this.#expect("padding", this.#padding);
           else this.#endData();
-          if (this.pieceBytesMax !== undefined) return at;
           break;
         }
         case "payload": {

@@ -38,6 +38,8 @@ export abstract class Stream implements OutStream {
   bodyBytes = 0;
   /** The size of unusually large headers, which count as the connection's debt while the stream is open. */
   headBytes = 0;
+  /** Set if a few bytes of the body can cause much work, so that reading can stop inside a frame. */
+  pieceBytesMax: number | undefined;
   readonly contentLength: number | undefined;
 
   constructor(connection: StreamHost, id: number, contentLength: number | undefined) {

@@ -113,7 +113,10 @@ test("a deletion whose previous values need more than 64 MiB is refused before i
   const { api, node } = openApi();
   for (let at = 0; at < 68; at++) store(node, bytes(`a${at}`), MB);
   const refused = ask(api, KV.DeleteRange, rpc.newDeleteRangeRequest({ ...ALL, prevKv: true }));
-  await expect(refused).rejects.toMatchObject({ code: Code.resourceExhausted, message: expect.stringContaining("in pages") });
+  await expect(refused).rejects.toMatchObject({
+    code: Code.resourceExhausted,
+    message: expect.stringContaining("in pages"),
+  });
   expect(node.machine.kv.keyCount).toBe(68);
 });
 
@@ -121,7 +124,10 @@ test("a write whose response has grown too large is not answered as if it was re
   const { api, node } = openApi();
   const answer = ask(api, KV.Txn, txn(WRITE, ...Array.from({ length: 127 }, () => READ)));
   store(node, KEY, MB);
-  await expect(answer).rejects.toMatchObject({ code: Code.unknown, message: expect.stringContaining("the request was applied") });
+  await expect(answer).rejects.toMatchObject({
+    code: Code.unknown,
+    message: expect.stringContaining("the request was applied"),
+  });
   expect(node.machine.kv.keyCount).toBe(2);
 });
 

@@ -288,3 +288,34 @@ test("a connection with many idle streams leaves streams for other connections",
   await other.settled();
   expect(kinds(other)).toContain("data 1");
 });
+
+test("a frame with hundreds of slow stream messages is spread over many turns of the event loop", async () => {
+  const pipe = new Pipe({ accept });
+  pipe.receive(HELLO, headers(1, grpcHeaders("Chat")));
+  await pipe.settled();
+  const send = pipe.connection.sender.sendMessage.bind(pipe.connection.sender);
+  const sent = vi.spyOn(pipe.connection.sender, "sendMessage").mockImplementation((...all) => {
+    vi.advanceTimersByTime(1);
+    send(...all);
+  });
+  pipe.receive(data(1, Buffer.concat(Array.from({ length: 500 }, () => message(Buffer.alloc(27)))), false));
+  await pipe.settled();
+  expect(sent.mock.calls.length).toBeLessThan(50);
+  expect(pipe.isPaused).toBe(true);
+  while (sent.mock.calls.length < 500) await pipe.settled();
+});
+
+test("a call that the scheduler refuses gets ResourceExhausted with a retry time", async () => {
+  const pipe = new Pipe({ accept });
+  vi.spyOn(pipe.connection.lane, "refusal").mockReturnValue(3);
+  pipe.receive(HELLO, call(1, "Echo"));
+  await pipe.settled();
+  expect(pipe.seen.find(({ type }) => type === "headers")?.headers?.slice(4)).toEqual([
+    "grpc-status",
+    "8",
+    "grpc-message",
+    "etcdserver: too many requests",
+    "grpc-retry-pushback-ms",
+    "3000",
+  ]);
+});

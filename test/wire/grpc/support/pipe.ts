@@ -1,8 +1,10 @@
 /** A connection without a network, whose input and output the test controls. */
+
 import { Duplex } from "node:stream";
 import type { SlowClientBudget } from "#lib/limits/slow-client-budget.ts";
 import { createLogger } from "#lib/log/logger.ts";
-import { type CallHost, GrpcCall } from "#wire/grpc/call.ts";
+import { GrpcCall } from "#wire/grpc/call.ts";
+import type { CallHost } from "#wire/grpc/call-host.ts";
 import { CallDeadlines } from "#wire/grpc/deadlines.ts";
 import { type ConnectionHost, Http2Connection } from "#wire/grpc/http2/connection.ts";
 import { RefusedRequest } from "#wire/grpc/refused-request.ts";

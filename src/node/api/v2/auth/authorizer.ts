@@ -47,7 +47,7 @@ export class Authorizer {
       if (!isAllowed) this.#warn("invalid access for user on key", { "user-name": user.user, key });
       return isAllowed;
     };
-    const user = certified ?? this.#fromPassword(header);
+    const user = certified ?? this.#fromPassword(header, request);
     return user instanceof Promise ? user.then(decide) : decide(user);
   }
 
@@ -67,11 +67,13 @@ export class Authorizer {
       return isAllowed;
     };
     const user =
-      header === "" && this.#clientCertAuth ? this.#fromCertificate(request) : this.#fromPassword(header);
+      header === "" && this.#clientCertAuth
+        ? this.#fromCertificate(request)
+        : this.#fromPassword(header, request);
     return user instanceof Promise ? user.then(decide) : decide(user);
   }
 
-  #fromPassword(header: string): V2User | undefined | Promise<V2User | undefined> {
+  #fromPassword(header: string, { lane }: ApiRequest): V2User | undefined | Promise<V2User | undefined> {
     const credentials = basicAuthOf(header);
     if (credentials === undefined) {
       this.#warn("malformed basic auth encoding");
@@ -83,7 +85,7 @@ export class Authorizer {
       if (!matches) this.#warn("incorrect password", { "user-name": credentials.name });
       return matches ? user : undefined;
     };
-    const matches = this.#passwords.matches(credentials.password, user.password);
+    const matches = this.#passwords.matches(credentials.password, user.password, lane);
     return typeof matches === "boolean" ? settle(matches) : matches.then(settle);
   }
 

@@ -7,7 +7,6 @@ import { timerMs } from "#lib/timer-ms.ts";
 import type { MethodMetrics } from "#wire/grpc/metrics.ts";
 import type { Call } from "#wire/grpc/service.ts";
 import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
-import type { CallLimiter } from "./call-limiter.ts";
 import type { GatewayMetadata } from "./gateway-metadata.ts";
 
 const CANCELED = new RpcError(Code.canceled, "context canceled");
@@ -24,7 +23,6 @@ export interface GatewayCallOptions {
   /** Zero means no timeout. */
   readonly timeoutMs: number;
   readonly metrics: MethodMetrics;
-  readonly limiter: CallLimiter;
   readonly account?: Account | undefined;
 }
 
@@ -37,12 +35,10 @@ export class GatewayCall implements Call {
   readonly reservation: Reservation | undefined;
   startParts: Call["startParts"];
   readonly #metadata: GatewayMetadata;
-  readonly #limiter: CallLimiter;
   readonly #sendError: (error: RpcError) => void;
   readonly #startedAt: number = performance.now();
   readonly #timer: NodeJS.Timeout | undefined;
   readonly #onCancel: ((reason: RpcError) => void)[] = [];
-  #run: (() => void) | undefined;
   #isFinished = false;
   #cancelReason: RpcError | undefined;
   #aborter: AbortController | undefined;
@@ -56,7 +52,6 @@ export class GatewayCall implements Call {
     this.metrics = options.metrics;
     this.reservation = options.account && new Reservation(options.account);
     this.#metadata = options.metadata;
-    this.#limiter = options.limiter;
     this.#sendError = sendError;
     this.metrics.started();
     if (options.timeoutMs === 0) return;
@@ -88,12 +83,11 @@ export class GatewayCall implements Call {
     else listener(this.#cancelReason);
   }
 
-  /** Calls `run` as soon as the limiter allows it, unless the call has finished by then. */
+  /** Calls `run` in the lane's turn, unless the call has finished by then. */
   start(run: () => void): void {
-    this.#run = () => {
+    this.lane.run(() => {
       if (!this.#isFinished) run();
-    };
-    this.#limiter.enter(this.#run);
+    });
   }
 
   get isFinished(): boolean {
@@ -106,7 +100,6 @@ export class GatewayCall implements Call {
     this.#isFinished = true;
     clearTimeout(this.#timer);
     this.reservation?.release();
-    if (this.#run !== undefined) this.#limiter.leave(this.#run);
     this.metrics.handled(code, (performance.now() - this.#startedAt) / 1000);
     return true;
   }

@@ -21,9 +21,6 @@ import { isShortMessage } from "./message-json.ts";
 /** A slow client is disconnected when its stream has this many unsent bytes. */
 const UNSENT_BYTES_MAX = 64 * 1024 * 1024;
 
-/** One WebSocket message can hold millions of requests. After this many, other clients get a turn. */
-const VALUES_PER_TURN = 256;
-
 export const RESULT_HEADERS: HeaderList = [
   "Content-Type",
   "application/json",
@@ -180,9 +177,9 @@ export class GatewayStream implements ServerStream<Uint8Array, Uint8Array> {
   #read(): void {
     if (this.#isReading || this.#onMessage === undefined) return;
     this.#isReading = true;
-    for (let count = 0; this.#mayRead && this.#rest.length > 0; count += 1) {
-      if (count === VALUES_PER_TURN) {
-        setImmediate(() => {
+    while (this.#mayRead && this.#rest.length > 0) {
+      if (!this.call.lane.takeTurn()) {
+        this.call.lane.later(() => {
           this.#isReading = false;
           this.#read();
         });

@@ -23,7 +23,6 @@ import type { MessageDescriptor } from "#wire/proto/descriptor.ts";
 import { MESSAGES } from "#wire/proto/gen/descriptors.ts";
 import { Code, RpcError } from "#wire/proto/rpc-error.ts";
 import { takeUpgrade } from "#wire/server/upgrade.ts";
-import { CallLimiter } from "./call-limiter.ts";
 import { GatewayCall, type GatewayCallOptions } from "./gateway-call.ts";
 import { type GatewayDialect, gatewayDialect } from "./gateway-dialect.ts";
 import { metadataOf } from "./gateway-metadata.ts";
@@ -49,8 +48,6 @@ export interface JsonGatewayOptions {
   readonly metrics: (path: string, type: MethodType) => MethodMetrics;
   /** The gRPC server's size limit for one message. */
   readonly receiveBytesMax: number;
-  /** Calls that all clients together may have open: `--max-concurrent-streams`. */
-  readonly concurrentStreamsMax: number;
   /** `--client-cert-auth`. */
   readonly clientCertAuth: boolean;
   /** The etcd version that the node presents. */
@@ -78,14 +75,12 @@ export class Gateway {
   readonly #options: JsonGatewayOptions;
   readonly #jsonBytesMax: number;
   readonly #webSockets: WebSockets;
-  readonly #limiter: CallLimiter;
   readonly #routes = new Map<string, Route>();
 
   constructor(options: JsonGatewayOptions) {
     this.#options = options;
     this.#jsonBytesMax = options.receiveBytesMax * JSON_SIZE_FACTOR;
     this.#webSockets = new WebSockets(this.#jsonBytesMax);
-    this.#limiter = new CallLimiter(options.concurrentStreamsMax);
     for (const [url, { path, type, requestName, responseName }] of Object.entries(GATEWAY_ROUTES))
       this.#routes.set(url, {
         path,
@@ -127,7 +122,7 @@ export class Gateway {
   }
 
   #overHttp(incoming: Incoming, outgoing: Outgoing, route: Route, extra: HeaderList): void {
-    const call = callOptionsOf(incoming, incoming.headers, route, this.#limiter);
+    const call = callOptionsOf(incoming, incoming.headers, route);
     const refuse = (error: RpcError): void =>
       sendResponse(outgoing, this.#dialect.errorResponse(error), extra);
     if (call instanceof RpcError) {
@@ -266,7 +261,7 @@ export class Gateway {
       body.end("Not Found");
       return;
     }
-    const callOptions = callOptionsOf(request, headersOfWebSocket(request.headers), route, this.#limiter);
+    const callOptions = callOptionsOf(request, headersOfWebSocket(request.headers), route);
     if (callOptions instanceof RpcError) {
       refuse(callOptions);
       return;
@@ -290,7 +285,6 @@ function callOptionsOf(
   incoming: Incoming,
   headers: IncomingHttpHeaders,
   { path, metrics }: Route,
-  limiter: CallLimiter,
 ): GatewayCallOptions | RpcError {
   const { "grpc-timeout": timeout = "" } = headers;
   const timeoutMs = timeout === "" ? 0 : parseTimeout(String(timeout));
@@ -305,7 +299,6 @@ function callOptionsOf(
     timeoutMs,
     metrics,
     lane: laneOf(incoming),
-    limiter,
     account: accountOfRequest(incoming),
   };
 }

@@ -3,9 +3,11 @@
  * and each response line is sent as a message. Source: github.com/tmc/grpc-websocket-proxy
  * `wsproxy/websocket_proxy.go@e5319fd`, which etcd 3.5 wraps around its gateway.
  */
+
 import type { IncomingHttpHeaders } from "node:http";
 import { Readable, Writable } from "node:stream";
 import type { WebSocket, WebSocketServer } from "ws";
+import { laneOf } from "#lib/limits/scheduler.ts";
 import { accountOf } from "#lib/limits/slow-client-budget.ts";
 import { loadLate } from "#lib/load-late.ts";
 import type { Upgrade } from "#wire/server/upgrade.ts";
@@ -18,6 +20,8 @@ export interface WebSocketStream {
 }
 
 const NEWLINE = Buffer.from("\n");
+/** The library handles all frames of a piece at once, and a frame can have as few as six bytes. */
+const PIECE_BYTES = 512;
 const BEARER = "Bearer";
 
 export class WebSockets {
@@ -38,7 +42,28 @@ export class WebSockets {
 }
 
 function streamOf(webSocket: WebSocket, socket: Upgrade["socket"]): WebSocketStream {
-  const incoming = new Readable({ read: () => webSocket.resume() });
+  const lane = laneOf(socket);
+  let isFull = false;
+  let isWaiting = false;
+  // With a `readable` listener, the library gets only the bytes that this function reads.
+  const feed = (): void => {
+    while (!isFull && !isWaiting) {
+      isWaiting = socket.readableLength > 0 && !lane.takeTurn();
+      if (isWaiting)
+        lane.later(() => {
+          isWaiting = false;
+          feed();
+        });
+      else if (socket.read(Math.min(socket.readableLength, PIECE_BYTES)) === null) return;
+    }
+  };
+  socket.on("readable", feed);
+  const incoming = new Readable({
+    read() {
+      if (isFull) process.nextTick(feed);
+      isFull = false;
+    },
+  });
   const body = new Writable({
     decodeStrings: false,
     write(piece: string | Buffer, _encoding, done) {
@@ -58,7 +83,7 @@ function streamOf(webSocket: WebSocket, socket: Upgrade["socket"]): WebSocketStr
   // The `close` event that follows ends the call.
   body.on("error", () => undefined);
   webSocket.on("message", (message: Buffer) => {
-    if (!incoming.push(Buffer.concat([message, NEWLINE]))) webSocket.pause();
+    if (!incoming.push(Buffer.concat([message, NEWLINE]))) isFull = true;
   });
   // The library reports the error to the client in the close code.
   webSocket.on("error", () => undefined);

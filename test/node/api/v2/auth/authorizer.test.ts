@@ -1,5 +1,7 @@
 /** Authorization by certificate, by password and as a guest. Passwords on their own are in the transcripts. */
+
 import { expect, test } from "vitest";
+import { ownLane } from "#lib/limits/scheduler.ts";
 import { createLogger } from "#lib/log/logger.ts";
 import type { ApiRequest } from "#node/api/http/request.ts";
 import { V2AuthStore } from "#node/api/v2/auth/auth-store.ts";
@@ -28,6 +30,7 @@ async function open(clientCertAuth: boolean): Promise<Authorizer> {
 
 function from(names: readonly string[], authorization = "", method = "GET"): ApiRequest {
   return {
+    lane: ownLane,
     method,
     path: "/v2/keys",
     query: "",

@@ -196,7 +196,6 @@ test("with auth enabled, the gateway rejects a client certificate that has a com
     metrics: api.ofMethod,
     serverVersion: () => "3.5.16",
     receiveBytesMax: 1,
-    concurrentStreamsMax: 1,
     clientCertAuth: true,
     isAuthEnabled: () => isAuthEnabled,
   });
@@ -209,26 +208,14 @@ test("with auth enabled, the gateway rejects a client certificate that has a com
   expect(gateway.refuseNames(["root"])).toBeUndefined();
 });
 
-test("gateway clients share one limit on concurrent streams, and wait for a free slot", async () => {
+test("a gateway client's open stream does not hold up other calls", async () => {
   const { methods, opened } = heldWatch();
-  const { port, url, counted } = await serveGateway({ concurrentStreamsMax: 1 }, methods);
+  const { port, url } = await serveGateway({}, methods);
   post(port, "/v3/watch").end("{}");
   const watch = await opened;
-  const range = (headers: Record<string, string> = {}) =>
-    fetch(`${url}/v3/kv/range`, { method: "POST", body: '{"key":"YQ=="}', headers });
-  expect((await range({ "Grpc-Timeout": "20m" })).status).toBe(504);
-  const left = post(port, "/v3/kv/range");
-  left.on("error", () => undefined);
-  left.end("{}");
-  await expect.poll(() => counted.get(RANGE)?.started).toBe(2);
-  const waiting = [range(), range()];
-  await expect.poll(() => counted.get(RANGE)?.started).toBe(4);
-  left.destroy();
-  await expect.poll(() => counted.get(RANGE)?.handled).toEqual([Code.deadlineExceeded, Code.canceled]);
-  expect(counted.get(RANGE)?.received).toBe(0);
+  const response = await fetch(`${url}/v3/kv/range`, { method: "POST", body: '{"key":"YQ=="}' });
+  expect(response.status).toBe(200);
   watch.end();
-  expect((await Promise.all(waiting)).map(({ status }) => status)).toEqual([200, 200]);
-  expect(counted.get(RANGE)?.received).toBe(2);
 });
 
 test("the gateway reads stream messages across chunk boundaries and answers each at once", async () => {

@@ -45,7 +45,6 @@ export async function serveGateway(
     methods: new Map([...api.methods, ...methods]),
     metrics,
     receiveBytesMax: 2_097_152,
-    concurrentStreamsMax: 100,
     clientCertAuth: false,
     serverVersion: () => node.serverVersion,
     isAuthEnabled: () => node.machine.auth.isEnabled,

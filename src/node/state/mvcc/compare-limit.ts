@@ -3,35 +3,40 @@
  * yielding. All must reach the same result, so the limit applies before the transaction is proposed.
  */
 
-import { readsValues } from "#node/state/mvcc/compare.ts";
-import type { KeySpace } from "#node/state/mvcc/key-space.ts";
 import type { TxnRequest } from "#wire/proto/gen/rpc.ts";
 import { keyRangeOf } from "#wire/proto/key-range.ts";
 import { Code, RpcError } from "#wire/proto/rpc-error.ts";
+import { readsValues } from "./compare.ts";
+import type { KeySpace } from "./key-space.ts";
 
 /** The conditions may cover the whole keyspace this many times, plus `EXTRA_KEYS_MAX` keys. */
 const PASSES_MAX = 2;
 const EXTRA_KEYS_MAX = 100_000;
 /** Comparing a value or a lease may read the disk, which takes a hundred times as long. */
 const VALUES_MAX = 10_000;
+/** Rough costs of comparing, which only need to tell long transactions from short ones. */
+const KEY_MS = 0.0001;
+const VALUE_MS = 0.01;
 
 export const COMPARES_TOO_MANY_KEYS = new RpcError(
   Code.resourceExhausted,
   "etcdserver: the conditions of the txn cover too many keys; compare fewer or smaller ranges",
 );
 
-export function comparesTooManyKeys(kv: KeySpace, request: TxnRequest, isReadOnly: boolean): boolean {
-  let keysLeft = kv.keyCount * PASSES_MAX + EXTRA_KEYS_MAX;
-  let valuesLeft = isReadOnly ? keysLeft : VALUES_MAX;
+/** Estimates the time for a transaction's conditions. @returns Infinity if they cover too many keys. */
+export function compareMs(kv: KeySpace, request: TxnRequest, isReadOnly: boolean): number {
+  const keysMax = kv.keyCount * PASSES_MAX + EXTRA_KEYS_MAX;
+  const valuesMax = isReadOnly ? keysMax : VALUES_MAX;
+  let [keys, values] = [0, 0];
   const exceeds = ({ compare, success, failure }: TxnRequest): boolean => {
     for (const each of compare) {
       if (each.rangeEnd.length === 0) continue;
       const count = kv.count(keyRangeOf(each.key, each.rangeEnd));
-      keysLeft -= count;
-      if (readsValues(each)) valuesLeft -= count;
-      if (keysLeft < 0 || valuesLeft < 0) return true;
+      keys += count;
+      if (readsValues(each)) values += count;
+      if (keys > keysMax || values > valuesMax) return true;
     }
     return [...success, ...failure].some(({ requestTxn }) => requestTxn !== undefined && exceeds(requestTxn));
   };
-  return exceeds(request);
+  return exceeds(request) ? Number.POSITIVE_INFINITY : keys * KEY_MS + values * VALUE_MS;
 }

@@ -1,0 +1,48 @@
+import { expect, test } from "vitest";
+import { must } from "#lib/assert.ts";
+import { FairQueue, FairUser } from "#lib/limits/fair-queue.ts";
+
+const nextOf = (queue: FairQueue<FairUser>): FairUser => must(queue.next, () => "nobody waits");
+
+test("waiting users get equal time, however long their pieces of work are", () => {
+  const queue = new FairQueue<FairUser>();
+  const [slow, quick] = [new FairUser(), new FairUser()];
+  queue.add(slow);
+  queue.add(quick);
+  let slowPieces = 0;
+  for (let n = 0; n < 1100; n++) {
+    const user = nextOf(queue);
+    if (user === slow) slowPieces++;
+    queue.charge(user, user === slow ? 10 : 1);
+  }
+  expect(slowPieces).toBe(100);
+});
+
+test("an idle user goes first, but cannot save up more than 20 ms", () => {
+  const queue = new FairQueue<FairUser>();
+  const [idle, busy] = [new FairUser(), new FairUser()];
+  queue.charge(idle, 1);
+  queue.add(busy);
+  queue.charge(busy, 60_000);
+  queue.add(idle);
+  let usedMs = 0;
+  for (; queue.next === idle; usedMs++) queue.charge(idle, 1);
+  expect(usedMs).toBeGreaterThan(0);
+  expect(usedMs).toBeLessThanOrEqual(20);
+});
+
+test("an endless stream of new users does not starve one that has used more", () => {
+  const queue = new FairQueue<FairUser>();
+  const old = new FairUser();
+  queue.add(old);
+  queue.charge(old, 50);
+  let newcomers = 0;
+  for (; newcomers < 1000; newcomers++) {
+    queue.add(new FairUser());
+    const user = nextOf(queue);
+    if (user === old) break;
+    queue.remove(user);
+    queue.charge(user, 1);
+  }
+  expect(newcomers).toBeLessThan(10);
+});

@@ -1,0 +1,147 @@
+import { once } from "node:events";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { beforeEach, expect, onTestFinished, test, vi } from "vitest";
+import { Lane, laneOfAddress, schedulerStats } from "#lib/limits/scheduler.ts";
+import { inLane } from "#wire/server/in-lane.ts";
+
+let now = 0;
+let addresses = 0;
+const newAddress = (): string => `192.0.2.${++addresses}`;
+
+async function idle(): Promise<void> {
+  do {
+    await nextTurn();
+    // This ends any rest.
+    now += 100;
+  } while (schedulerStats.waiting > 0);
+}
+
+beforeEach(async () => {
+  vi.spyOn(performance, "now").mockImplementation(() => now);
+  vi.spyOn(performance, "eventLoopUtilization").mockReturnValue({ idle: 0, active: 0, utilization: 0 });
+  await idle();
+});
+
+function* steps(count: number, log: string[] = []): Generator<void, number> {
+  for (let n = 0; n < count; n++) {
+    now += 1;
+    log.push("step");
+    yield;
+  }
+  return count;
+}
+
+test("short work runs at once when nothing waits", () => {
+  const lane = new Lane(newAddress());
+  const work = vi.fn<() => void>();
+  lane.run(work);
+  expect(work).toHaveBeenCalledOnce();
+  expect(lane.inSlices(steps(0))).toBe(0);
+});
+
+test("a client with 50 connections delays another client by one request", async () => {
+  const [greedy, log] = [newAddress(), [] as string[]];
+  for (let n = 0; n < 50; n++)
+    new Lane(greedy).run(() => {
+      now += 8;
+      log.push("greedy");
+    });
+  new Lane(newAddress()).run(() => log.push("small"));
+  await idle();
+  expect(log.indexOf("small")).toBe(1);
+});
+
+test("a modest connection goes before greedy ones at the same address", async () => {
+  const [address, log] = [newAddress(), [] as string[]];
+  const greedy = new Lane(address);
+  for (let n = 0; n < 10; n++)
+    greedy.run(() => {
+      now += 8;
+      log.push("greedy");
+    });
+  new Lane(address).run(() => log.push("small"));
+  await idle();
+  expect(log.indexOf("small")).toBe(1);
+});
+
+test("work outside the lanes runs between the turns of a backlog", async () => {
+  const log: string[] = [];
+  const done = new Lane(newAddress()).inSlices(steps(100, log));
+  setImmediate(() => log.push("tick"));
+  expect(await done).toBe(100);
+  expect(log.indexOf("tick")).toBeLessThan(6);
+});
+
+test("a short request does not wait for the end of sliced work in its lane", async () => {
+  const [lane, log] = [new Lane(newAddress()), [] as string[]];
+  for (let n = 0; n < 3; n++) void lane.inSlices(steps(100, log));
+  lane.run(() => log.push("short"));
+  await idle();
+  expect(log.indexOf("short")).toBeLessThan(20);
+});
+
+test("a lane pays for the continuations of its promises", async () => {
+  const before = schedulerStats.usedMs;
+  await new Lane(newAddress()).nextTurn();
+  for (let n = 0; n < 5; n++) await Promise.resolve();
+  now += 7;
+  await nextTurn();
+  expect(schedulerStats.usedMs - before).toBeCloseTo(7);
+});
+
+test("an exception in a later slice rejects the result", async () => {
+  function* failing(): Generator<void, void> {
+    yield* steps(10);
+    throw new Error("late");
+  }
+  await expect(new Lane(newAddress()).inSlices(failing())).rejects.toThrow("late");
+});
+
+test("a thousand slow requests are never refused, and a modest connection beside more is not either", async () => {
+  const address = newAddress();
+  const lane = new Lane(address);
+  const add = (count: number): void => {
+    for (let n = 0; n < count; n++) lane.later(() => (now += 50));
+  };
+  add(20);
+  await idle();
+  add(1000);
+  expect(lane.refusal()).toBe(0);
+  add(1);
+  expect(lane.refusal()).toBeGreaterThan(2);
+  expect(new Lane(address).refusal()).toBe(0);
+});
+
+test("behind a proxy, a client with seconds of waiting work gets 429 and its neighbour is served", async () => {
+  const greedy = newAddress();
+  const server = createServer((incoming, outgoing) =>
+    inLane(
+      incoming,
+      outgoing,
+      ({ url }) => url?.slice(1),
+      () => outgoing.end(),
+    ),
+  ).listen(0, "127.0.0.1");
+  await once(server, "listening");
+  const lane = laneOfAddress(greedy);
+  let isFlooding = true;
+  onTestFinished(() => {
+    isFlooding = false;
+    server.close();
+  });
+  const flood = (): void => {
+    now += 10;
+    if (isFlooding) lane.later(flood);
+  };
+  for (let n = 0; n < 2000; n++) lane.later(flood);
+  const clock = setInterval(() => (now += 100), 1);
+  onTestFinished(() => clearInterval(clock));
+  await expect.poll(() => lane.refusal()).toBeGreaterThan(0);
+  const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const refused = await fetch(`${url}/${greedy}`);
+  expect(refused.status).toBe(429);
+  expect(Number(refused.headers.get("retry-after"))).toBeGreaterThan(2);
+  expect((await fetch(`${url}/${newAddress()}`)).status).toBe(200);
+});
