@@ -2,6 +2,8 @@
  * Renews leases and reports their TTL. Only the leader tracks expiry, so followers forward both requests. Source: etcd
  * `server/etcdserver/v3_server.go` (LeaseRenew, LeaseTimeToLive), `server/lease/leasehttp/http.go`.
  */
+import { ownLane } from "#lib/limits/scheduler.ts";
+import { StepMeter, type Steps, sortInSteps } from "#lib/limits/steps.ts";
 import { setTimeout as sleep } from "node:timers/promises";
 import { bytesOfLatin1 } from "#lib/bytes/latin1.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
@@ -99,8 +101,8 @@ export class LeaseService implements LeasePort, LeaseKeeper {
     if (!lessor.isPrimary) return NOT_PRIMARY;
     const times = lessor.timeToLive(id, performance.now());
     if (times === undefined) return { type: "notFound" };
-    const keys = withKeys ? (lessor.keysOf(id) ?? []) : [];
-    return { type: "found", ...times, keys: keys.map(bytesOfLatin1) };
+    const keys = withKeys ? await ownLane.inSlices(sortedBytes(lessor.keysOf(id) ?? [])) : [];
+    return { type: "found", ...times, keys };
   }
 
   async #renewOnLeader(id: bigint, deadline: number): Promise<number> {
@@ -196,4 +198,14 @@ function found<T extends { readonly type: string }>(
   result: T,
 ): Exclude<T, { readonly type: LeaseRefusal }> | undefined {
   return result.type === "notFound" ? undefined : (result as Exclude<T, { readonly type: LeaseRefusal }>);
+}
+
+function* sortedBytes(keys: string[]): Steps<Uint8Array[]> {
+  const meter = new StepMeter();
+  const all: Uint8Array[] = [];
+  for (const key of yield* sortInSteps(keys, (a, b) => (a < b ? -1 : 1))) {
+    all.push(bytesOfLatin1(key));
+    if (meter.ends(key.length)) yield;
+  }
+  return all;
 }

@@ -1,4 +1,5 @@
 /** A real member under a system clock that jumps. */
+import { runToEnd } from "#lib/limits/steps.ts";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
@@ -62,6 +63,6 @@ test("a clock jump expires v2 keys and JWTs only if it persists, and never lease
   clock.skipped += 61_000;
   await until(() => read(node, "before") === undefined);
   await expect(tokens.callerOf(token)).rejects.toBe(RPC_ERRORS.invalidAuthToken);
-  expect(node.v3.node.machine.lessor.list()).toEqual([1n]);
+  expect(runToEnd(node.v3.node.machine.lessor.list())).toEqual([1n]);
   expect(node.v3.node.machine.kv.compactRevision).toBe(-1);
 });

@@ -2,6 +2,7 @@
  * Any log leaves three members with equal state: one that serves, one that follows, and one that restarts from its
  * backend now and then. This does not hold for etcd; see docs/internals/differences.md.
  */
+import { runToEnd } from "#lib/limits/steps.ts";
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import type { Caller } from "#node/state/auth/caller.ts";
@@ -216,7 +217,7 @@ test("members that apply the same log reach the same state", () => {
           restarted.apply(made, { isServing: false });
         }
         const leasesOf = ({ machine: { lessor } }: Member): unknown =>
-          lessor.list().map((id) => [id, lessor.keysOf(id)]);
+          runToEnd(lessor.list()).map((id) => [id, lessor.keysOf(id)?.toSorted()]);
         for (const other of [following, restarted]) {
           expect(other.contents).toEqual(asked.contents);
           expect(leasesOf(other)).toEqual(leasesOf(asked));

@@ -1,5 +1,6 @@
 /** Checks that members at the same index have equal trees, histories, memberships, leases and permissions. */
 
+import { runToEnd } from "#lib/limits/steps.ts";
 import { renderMembers } from "#node/membership/member-json.ts";
 import type { Replica } from "#node/replica/replica.ts";
 import type { V3Machine } from "#node/state/v3-machine.ts";
@@ -66,7 +67,7 @@ function textOf({ store, cluster, applied }: Replica): string {
 }
 
 function leasesAndUsers({ lessor, backend }: V3Machine): string {
-  const leases = lessor.list().map((id) => `${id}: ${lessor.keysOf(id)?.join(" ")}`);
+  const leases = runToEnd(lessor.list()).map((id) => `${id}: ${lessor.keysOf(id)?.toSorted()?.join(" ")}`);
   const buckets = (["lease", "auth", "authUsers", "authRoles"] as const).flatMap((bucket) =>
     [...backend.entries(bucket)].map(
       ([key, value]) => `${bucket} ${Buffer.from(key).toString("hex")} ${Buffer.from(value).toString("hex")}`,

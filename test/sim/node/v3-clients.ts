@@ -111,12 +111,12 @@ export class V3Clients {
       known.hub.moveTo(kv);
     }
     known.hub.flush();
-    while (known.hub.catchUp());
+    while (runToEnd(known.hub.catchUp()));
   }
 
   /** Whether all leases have expired. */
   isAtRest({ replica }: SimNode): boolean {
-    return replica.v3.lessor.list().length === 0;
+    return runToEnd(replica.v3.lessor.list()).length === 0;
   }
 
   /** @throws Violation */

@@ -1,5 +1,6 @@
 /** `etcdserverpb.Lease`. Source: etcd `server/etcdserver/api/v3rpc/lease.go`, `server/etcdserver/v3_server.go`. */
 
+import { StepMeter, type Steps } from "#lib/limits/steps.ts";
 import type { Caller } from "#node/state/auth/caller.ts";
 import { checkRenewal } from "#node/state/permissions.ts";
 import type { Call, ServerStream } from "#wire/grpc/service.ts";
@@ -47,7 +48,7 @@ export class Leases {
     const before = node.machine.auth.revision;
     const caller = await this.#userOf(call);
     // Listing the keys of a lease requires read permission for each key.
-    if (request.keys) this.#checkKeys(caller, request.id);
+    if (request.keys) await call.lane.inSlices(this.#checkKeys(caller, [request.id]));
     const { ttl, grantedTtl, keys } = await this.#context.leases.leaseTimeToLive(request.id, request.keys);
     const { auth } = node.machine;
     if (request.keys && auth.isEnabled && auth.revision !== before) throw RPC_ERRORS.authOldRevision;
@@ -57,8 +58,8 @@ export class Leases {
   /** Lists the leases in order of expiry. */
   async list(call: Call): Promise<LeaseLeasesResponse> {
     const caller = await this.#userOf(call);
-    const ids = this.#context.node.machine.lessor.list();
-    for (const id of ids) this.#checkKeys(caller, id);
+    const ids = await call.lane.inSlices(this.#context.node.machine.lessor.list());
+    await call.lane.inSlices(this.#checkKeys(caller, ids));
     return { header: undefined, leases: ids.map((id) => ({ id })) };
   }
 
@@ -105,10 +106,15 @@ export class Leases {
     return caller;
   }
 
-  #checkKeys(caller: Caller, id: bigint): void {
+  *#checkKeys(caller: Caller, ids: readonly bigint[]): Steps<void> {
     const { auth, lessor } = this.#context.node.machine;
     if (!auth.isEnabled) return;
-    for (const key of lessor.keysOf(id) ?? []) auth.checkKey(caller, "read", key);
+    const meter = new StepMeter();
+    for (const id of ids)
+      for (const key of lessor.keysOf(id) ?? []) {
+        auth.checkKey(caller, "read", key);
+        if (meter.ends(key.length)) yield;
+      }
   }
 
   /** Returns an id that is positive as an int64. */

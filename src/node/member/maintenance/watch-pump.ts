@@ -1,10 +1,12 @@
 /** Delivers past events to watchers that are behind. */
+import { ownLane } from "#lib/limits/scheduler.ts";
+import type { Steps } from "#lib/limits/steps.ts";
 import type { WatchHub } from "#node/state/mvcc/watch-hub.ts";
 
 export class WatchPump {
   readonly #hub: WatchHub;
   readonly #failed: (error: unknown) => void;
-  #next: NodeJS.Immediate | undefined = undefined;
+  #isRunning = false;
   #isStopped = false;
 
   /** @param failed Called when delivery throws, which is a bug. */
@@ -20,22 +22,25 @@ export class WatchPump {
   stop(): void {
     this.#isStopped = true;
     this.#hub.onBehind = undefined;
-    clearImmediate(this.#next);
   }
 
   /** Deferred, so that a new watcher receives its "created" response first. */
   #schedule(): void {
-    this.#next ??= setImmediate(() => this.#runBatch());
+    if (this.#isRunning) return;
+    this.#isRunning = true;
+    ownLane.later(() => void ownLane.inSlices(this.#steps()));
   }
 
-  /** Delivers one batch per turn of the event loop, so that other work can run. */
-  #runBatch(): void {
-    this.#next = undefined;
-    if (this.#isStopped) return;
+  *#steps(): Steps<void> {
     try {
-      if (this.#hub.catchUp()) this.#schedule();
+      for (let steps = this.#hub.catchUp(); !this.#isStopped; yield) {
+        const step = steps.next();
+        if (step.value === false) break;
+        if (step.done === true) steps = this.#hub.catchUp();
+      }
     } catch (error) {
       this.#failed(error);
     }
+    this.#isRunning = false;
   }
 }

@@ -8,6 +8,7 @@
  * Source: etcd `server/lease/lessor.go`.
  */
 
+import { type Steps, sortInSteps } from "#lib/limits/steps.ts";
 import { Heap } from "#lib/heap.ts";
 import { exponentialBounds, PlainHistogram } from "#lib/plain-histogram.ts";
 import type { Backend } from "#node/storage/backend/backend.ts";
@@ -109,9 +110,9 @@ export class Lessor {
   }
 
   /** Returns the keys in byte order, in which every member deletes them, or undefined for an unknown lease. */
-  keysOf(id: bigint): readonly string[] | undefined {
+  keysOf(id: bigint): string[] | undefined {
     const lease = this.#leases.get(id);
-    return lease && [...(lease.keys ?? [])].toSorted();
+    return lease && [...(lease.keys ?? [])];
   }
 
   /** Removes a lease. The caller deletes its keys first. @throws RpcError leaseNotFound */
@@ -183,8 +184,8 @@ export class Lessor {
   }
 
   /** Returns all lease ids in order of expiry. */
-  list(): readonly bigint[] {
-    return [...this.#leases.values()].toSorted(byExpiry).map(({ id }) => id);
+  *list(): Steps<readonly bigint[]> {
+    return (yield* sortInSteps([...this.#leases.values()], byExpiry)).map(({ id }) => id);
   }
 
   /**

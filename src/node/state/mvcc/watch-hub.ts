@@ -5,6 +5,7 @@
  *
  * Source: etcd `server/mvcc/watchable_store.go`, `watcher_group.go`.
  */
+import { StepMeter, type Steps } from "#lib/limits/steps.ts";
 import { assert } from "#lib/assert.ts";
 import type { KeySpace } from "./key-space.ts";
 import type { KeyChange } from "./key-store.ts";
@@ -22,6 +23,10 @@ export type { WatchBatch, WatchEvent } from "./watch-event.ts";
 
 /** The number of unsynced watches handled in one slice (etcd's maxWatchersPerSync). */
 const SLICE_WATCHES = 512;
+/** After a flush has sent this much, the remaining watches get their events from the history, in steps. */
+export const FLUSH_BYTES = 4 * 1024 * 1024;
+/** The cost of reading and encoding a change, apart from its bytes, for a `StepMeter`. */
+const CHANGE_BYTES = 1024;
 
 /** A client stream that receives events. Its callbacks may create or cancel watches. */
 export interface WatchReceiver {
@@ -126,16 +131,23 @@ export class WatchHub {
     const dirty = this.#dirty;
     this.#dirty = [];
     this.#flushedRevision = this.#keySpace.revision;
+    let bytesLeft = FLUSH_BYTES;
     for (const group of dirty) {
       const { pending } = group;
       group.pending = [];
       for (const batch of batchesOf(this.#flushedRevision, pending))
-        for (const watch of group.watches) this.#deliver(watch, batch);
+        for (const watch of group.watches) {
+          this.#deliver(watch, batch, bytesLeft > 0);
+          bytesLeft -= batch.bytes;
+        }
     }
   }
 
-  /** Sends one slice of history to unsynced watches. @returns whether there is more to do without a `resume`. */
-  catchUp(): boolean {
+  /**
+   * Sends one slice of history to unsynced watches. Anything but another `catchUp` may happen between its steps.
+   * @returns whether there is more to do without a `resume`.
+   */
+  *catchUp(): Steps<boolean> {
     const chosen = this.#choose();
     const [first] = chosen;
     if (first === undefined) return this.#unsynced.size > 0;
@@ -152,8 +164,10 @@ export class WatchHub {
       }
       group.watches.push(watch);
     }
-    const read = this.#read(groups, first.next);
-    for (const { watches, events } of all) this.#deliverHistory(watches, events, read);
+    const meter = new StepMeter();
+    const read = yield* this.#read(groups, first.next, meter);
+    if (read !== undefined)
+      for (const { watches, events } of all) yield* this.#deliverHistory(watches, events, read, meter);
     return this.#unsynced.size > 0;
   }
 
@@ -210,17 +224,18 @@ export class WatchHub {
   }
 
   /** Delivers live events to a grouped watch. */
-  #deliver(watch: Watch, batch: WatchBatch): void {
+  #deliver(watch: Watch, batch: WatchBatch, hasTime: boolean): void {
     // The watch may have been created after some of these events, or may start at a future revision.
     const unseen = batch.from(watch.next);
     if (unseen === undefined) return;
-    if (takes(watch.receiver, unseen)) {
+    if (hasTime && takes(watch.receiver, unseen)) {
       watch.receiver.events(watch, unseen);
       return;
     }
     watch.next = unseen.firstRevision;
     this.#leave(watch);
-    this.#block(watch);
+    if (hasTime) this.#block(watch);
+    else this.#addUnsynced(watch);
   }
 
   /** Selects the next unsynced watches to serve. Blocked and compacted ones leave the queue. */
@@ -242,12 +257,13 @@ export class WatchHub {
     return chosen;
   }
 
-  /** Reads a slice of the history into `groups`. @returns the last revision read. */
-  #read(groups: GroupIndex<CatchUpGroup>, from: number): number {
+  /** Reads a slice of the history into `groups`. @returns the last revision read, or undefined if the history is gone. */
+  *#read(groups: GroupIndex<CatchUpGroup>, from: number, meter: StepMeter): Steps<number | undefined> {
+    const keySpace = this.#keySpace;
     let revisions = 0;
     let bytes = 0;
     let last = from - 1;
-    for (const change of this.#keySpace.changesSince(from)) {
+    for (const change of keySpace.changesSince(from)) {
       if (change.main !== last) {
         if (revisions === BATCH_REVISIONS || bytes >= BATCH_BYTES) return last;
         revisions += 1;
@@ -269,15 +285,18 @@ export class WatchHub {
           events.push(plain);
         }
       });
+      if (!meter.ends(CHANGE_BYTES + (withPrevious?.field ?? change.stored).length)) continue;
+      yield;
+      if (this.#keySpace !== keySpace || keySpace.compactRevision > from) return undefined;
     }
-    return this.#keySpace.revision;
+    return keySpace.revision;
   }
 
   /** @param read The revision up to which `events` is complete. */
-  #deliverHistory(watches: readonly Watch[], events: readonly WatchEvent[], read: number): void {
-    const { revision } = this.#keySpace;
-    const batch = events.length === 0 ? undefined : new WatchBatch(revision, events);
+  *#deliverHistory(watches: readonly Watch[], events: readonly WatchEvent[], read: number, meter: StepMeter): Steps<void> {
+    const batch = events.length === 0 ? undefined : new WatchBatch(this.#keySpace.revision, events);
     for (const watch of watches) {
+      if (meter.ends(batch?.bytes)) yield;
       // The watch may have been cancelled meanwhile, or may start after this slice.
       if (!this.#unsynced.has(watch) || watch.next > read) continue;
       this.#unsynced.delete(watch);
@@ -287,7 +306,7 @@ export class WatchHub {
         continue;
       }
       watch.next = read + 1;
-      if (read >= revision) this.#join(watch);
+      if (read >= this.#keySpace.revision) this.#join(watch);
       else this.#unsynced.add(watch);
       if (unseen !== undefined) watch.receiver.events(watch, unseen);
     }

@@ -1,3 +1,4 @@
+import { runToEnd } from "#lib/limits/steps.ts";
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { bytesOfLatin1 } from "#lib/bytes/latin1.ts";
@@ -25,7 +26,7 @@ test("a grant raises a TTL to the minimum, and rejects an excessive TTL or a dup
   expect(() => lessor.grant(1n, 60, 0)).toThrow(RPC_ERRORS.leaseExists);
   expect(() => lessor.grant(5n, 9_000_000_001, 0)).toThrow(RPC_ERRORS.leaseTtlTooLarge);
   expect(() => lessor.grant(0n, 60, 0)).toThrow(RPC_ERRORS.leaseNotFound);
-  expect(lessor.list()).toHaveLength(4);
+  expect(runToEnd(lessor.list())).toHaveLength(4);
 });
 
 test("leases are stored in etcd's format and survive a restart", () => {
@@ -38,7 +39,7 @@ test("leases are stored in etcd's format and survive a restart", () => {
     ["fffffffffffffffe", "08feffffffffffffffff011005"],
   ]);
   const again = lessorOf({ ...OPTIONS, minTtl: 10 }, backend);
-  expect(again.list()).toEqual([-2n, 0x694d_8f1a_2b3c_4d5en]);
+  expect(runToEnd(again.list())).toEqual([-2n, 0x694d_8f1a_2b3c_4d5en]);
   expect(again.timeToLive(-2n, 0)?.grantedTtl).toBe(10);
   again.revoke(-2n);
   expect(backend.entries("lease")).toHaveLength(1);
@@ -50,7 +51,7 @@ test("a key belongs to the lease that it was attached to last", () => {
   lessor.grant(1n, 60, 0);
   lessor.grant(2n, 60, 0);
   for (const key of ["b", "a\xff", "a"]) lessor.attach(1n, key);
-  expect(lessor.keysOf(1n)).toEqual(["a", "a\xff", "b"]);
+  expect(lessor.keysOf(1n)?.toSorted()).toEqual(["a", "a\xff", "b"]);
   lessor.attach(2n, "a");
   lessor.detach("b");
   lessor.detach("nobody's");
@@ -60,7 +61,7 @@ test("a key belongs to the lease that it was attached to last", () => {
   lessor.revoke(2n);
   // The key's previous lease is revoked, so attach() has nothing to detach it from.
   lessor.attach(1n, "a");
-  expect(lessor.keysOf(1n)).toEqual(["a", "a\xff"]);
+  expect(lessor.keysOf(1n)?.toSorted()).toEqual(["a", "a\xff"]);
 });
 
 test("a lessor that is not primary neither renews nor expires leases", () => {
@@ -127,7 +128,7 @@ test("leases are listed in the order in which they expire", () => {
   lessor.grant(1n, 20, 0);
   lessor.grant(4n, 15, 0);
   lessor.renew(4n, 12_000);
-  expect(lessor.list()).toEqual([1n, 2n, 4n, 3n]);
+  expect(runToEnd(lessor.list())).toEqual([1n, 2n, 4n, 3n]);
 });
 
 test("with 1000 or more leases, at most 750 expire per second after a leader change", () => {

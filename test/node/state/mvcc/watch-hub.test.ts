@@ -28,7 +28,7 @@ class Lab {
   /** @returns slices that it took. */
   catchUp(): number {
     let slices = 1;
-    while (this.hub.catchUp()) slices += 1;
+    while (runToEnd(this.hub.catchUp())) slices += 1;
     return slices;
   }
 }
@@ -144,7 +144,7 @@ describe("a watch receiver that is not ready", () => {
     lab.put("a", "3");
     lab.hub.flush();
     expect([watch.isSynced, lab.hub.unsyncedCount, lab.hub.watchCount]).toEqual([false, 1, 1]);
-    expect(lab.hub.catchUp()).toBe(false);
+    expect(runToEnd(lab.hub.catchUp())).toBe(false);
     watcher.isReady = true;
     let wakes = 0;
     lab.hub.onBehind = () => {
@@ -211,9 +211,9 @@ describe("catching up from history", () => {
     for (let at = 0; at < 5000; at += 1) lab.put("a", String(at));
     const first = lab.watch(slow, "a", { startRevision: 2 });
     const second = lab.watch(near, "a", { startRevision: 5000 });
-    lab.hub.catchUp();
+    runToEnd(lab.hub.catchUp());
     expect([slow.linesOf(first).length, near.linesOf(second).length]).toEqual([1000, 0]);
-    lab.hub.catchUp();
+    runToEnd(lab.hub.catchUp());
     expect([slow.linesOf(first).length, near.linesOf(second).length]).toEqual([1000, 2]);
     expect(lab.catchUp()).toBe(4);
     expect(slow.linesOf(first).length).toBe(5000);

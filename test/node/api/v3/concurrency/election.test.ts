@@ -1,4 +1,5 @@
 /** Elections, as the server holds them for clients. */
+import { runToEnd } from "#lib/limits/steps.ts";
 import { expect, test } from "vitest";
 import { decodeLeaderResponse, encodeLeaderRequest, type LeaderKey } from "#wire/proto/gen/election.ts";
 import { newDeleteRangeRequest } from "#wire/proto/gen/rpc.ts";
@@ -90,7 +91,7 @@ const said = (stream: TestStream): readonly string[] =>
 async function settle({ node }: Opened): Promise<void> {
   for (let i = 0; i < 5; i += 1) {
     await turns();
-    node.watches.catchUp();
+    runToEnd(node.watches.catchUp());
   }
   await turns();
 }

@@ -1,4 +1,5 @@
 /** Locks, as the server takes them for clients. */
+import { runToEnd } from "#lib/limits/steps.ts";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { newPutRequest } from "#wire/proto/gen/rpc.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
@@ -72,7 +73,7 @@ test("Lock fails if the waiter's lease is revoked before its turn", async () => 
 test("Lock without a lease grants a 60-second lease", async () => {
   const { api, node } = openApi();
   const { key } = await ask(api, LOCK, { name, lease: 0n });
-  const [lease = 0n] = node.machine.lessor.list();
+  const [lease = 0n] = runToEnd(node.machine.lessor.list());
   expect(text(key)).toBe(`l/${lease.toString(16)}`);
   expect(node.machine.lessor.timeToLive(lease, performance.now())?.grantedTtl).toBe(60);
 });

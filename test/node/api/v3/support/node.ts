@@ -166,7 +166,7 @@ export class TestNode implements V3NodePort {
     const { lessor } = this.machine;
     const times = lessor.timeToLive(id, performance.now());
     if (times === undefined) return { ttl: -1, grantedTtl: 0, keys: [] };
-    const keys = withKeys ? (lessor.keysOf(id) ?? []) : [];
+    const keys = withKeys ? (lessor.keysOf(id)?.toSorted() ?? []) : [];
     return { ...times, keys: keys.map((key) => Buffer.from(key, "latin1")) };
   }
 
@@ -212,7 +212,7 @@ export class TestNode implements V3NodePort {
   }
 
   #catchUp(): void {
-    if (this.watches.catchUp()) setImmediate(() => this.#catchUp());
+    if (runToEnd(this.watches.catchUp())) setImmediate(() => this.#catchUp());
   }
 
   async #turn(): Promise<void> {

@@ -1,4 +1,5 @@
 /** Streams of watches: names, answers in their order, progress, fragments, who may watch, and clients that read slowly. */
+import { runToEnd } from "#lib/limits/steps.ts";
 import { expect, onTestFinished, test, vi } from "vitest";
 import {
   decodeWatchResponse,
@@ -90,7 +91,7 @@ test("a watch gets new events as they happen, and past events after its created 
   create(stream, "", { rangeEnd: bytes("\0") });
   create(stream, "a", { startRevision: 2, prevKv: true });
   expect(said(stream)).toEqual(["0@3 created", "1@3 created"]);
-  node.watches.catchUp();
+  runToEnd(node.watches.catchUp());
   expect(said(stream)).toEqual(["1@3 a=1 a=2 was 1"]);
   put(node, "b", "1");
   put(node, "a", "3");
@@ -98,7 +99,7 @@ test("a watch gets new events as they happen, and past events after its created 
   expect(said(stream).toSorted()).toEqual(["0@4 b=1", "0@5 a=3", "0@6 -a", "1@5 a=3 was 2", "1@6 -a was 3"]);
   create(stream, "a", { startRevision: 2, filters: [0, 7] });
   create(stream, "a", { startRevision: 2, filters: [1] });
-  while (node.watches.catchUp());
+  while (runToEnd(node.watches.catchUp()));
   expect(said(stream)).toEqual(["2@6 created", "3@6 created", "2@6 -a", "3@6 a=1 a=2 a=3"]);
 });
 
@@ -109,7 +110,7 @@ test("a watch of a compacted revision reports the compaction, and keeps its ID u
   node.applyNow("compaction", newCompactionRequest({ revision: 3 }));
   create(stream, "a", { startRevision: 2 });
   create(stream, "a", { startRevision: 3 });
-  node.watches.catchUp();
+  runToEnd(node.watches.catchUp());
   expect(said(stream)).toEqual(["0@3 created", "1@3 created", "0@0 canceled compact=3", "1@3 a=2"]);
   askProgress(stream);
   expect(said(stream)).toEqual([]);
@@ -126,7 +127,7 @@ test("a progress request is answered only when all watches of the stream have ca
   create(stream, "a", { startRevision: 1 });
   askProgress(stream);
   expect(said(stream)).toEqual(["0@2 created"]);
-  node.watches.catchUp();
+  runToEnd(node.watches.catchUp());
   askProgress(stream);
   expect(said(stream)).toEqual(["0@2 a=1", "-1@2"]);
 });
@@ -208,11 +209,11 @@ test("a slow watch client gets all events later, and its requests are paused mea
   create(stream, "b");
   expect(said(stream)).toEqual(["0@2 a=1", "0@3 a=2"]);
   expect(stream.isPaused).toBe(true);
-  node.watches.catchUp();
+  runToEnd(node.watches.catchUp());
   expect(said(stream)).toEqual([]);
   stream.drain();
   expect(stream.isPaused).toBe(false);
-  node.watches.catchUp();
+  runToEnd(node.watches.catchUp());
   expect(said(stream)).toEqual(["1@5 created", "0@5 a=3 a=4"]);
 });
 

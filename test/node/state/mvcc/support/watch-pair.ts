@@ -148,7 +148,7 @@ export class WatchPair {
         hub.flush();
         break;
       case "catchUp":
-        hub.catchUp();
+        runToEnd(hub.catchUp());
         break;
       case "compactSlice":
         keySpace.compactSlice();
@@ -164,7 +164,7 @@ export class WatchPair {
   finish(): void {
     for (const receiver of this.receivers) this.#resume(receiver);
     this.hub.flush();
-    while (this.hub.catchUp());
+    while (runToEnd(this.hub.catchUp()));
     assert.deepEqual(this.hub.unsyncedCount, 0);
     for (const promised of this.watches) {
       this.#check(promised);
@@ -250,7 +250,7 @@ export class WatchPair {
     promised.isCancelled = true;
     const before = promised.receiver.linesOf(promised.watch).length;
     this.hub.flush();
-    this.hub.catchUp();
+    runToEnd(this.hub.catchUp());
     assert.deepEqual(promised.receiver.linesOf(promised.watch).length, before);
   }
 
