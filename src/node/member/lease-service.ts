@@ -2,10 +2,11 @@
  * Renews leases and reports their TTL. Only the leader tracks expiry, so followers forward both requests. Source: etcd
  * `server/etcdserver/v3_server.go` (LeaseRenew, LeaseTimeToLive), `server/lease/leasehttp/http.go`.
  */
-import { ownLane } from "#lib/limits/scheduler.ts";
-import { StepMeter, type Steps, sortInSteps } from "#lib/limits/steps.ts";
+
 import { setTimeout as sleep } from "node:timers/promises";
 import { bytesOfLatin1 } from "#lib/bytes/latin1.ts";
+import { ownLane } from "#lib/limits/scheduler.ts";
+import { StepMeter, type Steps, sortInSteps } from "#lib/limits/steps.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import type { LeasePort, LeaseTimes } from "../api/v3/node-port.ts";
 import type { Member } from "../membership/member.ts";

@@ -6,6 +6,7 @@
 import { Reservation, USUAL_BYTES } from "#lib/limits/reservation.ts";
 import { laneOfAddress } from "#lib/limits/scheduler.ts";
 import { logBug } from "#lib/log/log-bug.ts";
+import { joined, type Message } from "../proto/pieces.ts";
 import { Code, RPC_ERRORS, RpcError } from "../proto/rpc-error.ts";
 import { CallContext } from "./call-context.ts";
 import { type CallHost, type ServedMethod, unknownMethodText } from "./call-host.ts";
@@ -315,7 +316,7 @@ export class GrpcCall
       this.#guarded(() => method.open(message, this));
       return;
     }
-    let answer: Uint8Array | Promise<Uint8Array>;
+    let answer: Message | Promise<Message>;
     try {
       answer = method.answer(message, this);
     } catch (error) {
@@ -327,7 +328,7 @@ export class GrpcCall
       return;
     }
     this.#isHandlerRunning = true;
-    const settle = (settled: Uint8Array): void => {
+    const settle = (settled: Message): void => {
       this.#handlerSettled();
       this.#guarded(() => this.#respond(settled));
     };
@@ -342,14 +343,14 @@ export class GrpcCall
     if (this.isClosed) this.connection.streams.abandon(-1);
   }
 
-  #respond(message: Uint8Array): void {
+  #respond(message: Message): void {
     if (this.#isHandled) return;
-    if (this.#isInParts) this.connection.sender.sendData(this, message);
+    if (this.#isInParts && message instanceof Uint8Array) this.connection.sender.sendData(this, message);
     else this.#send(message);
     this.end();
   }
 
-  #send(message: Uint8Array): void {
+  #send(message: Message): void {
     this.#served?.metrics?.sent(message.length);
     this.#sendHeaders();
     const { sender } = this.connection;
@@ -366,8 +367,9 @@ export class GrpcCall
     this.#compressing = sent;
   }
 
-  async #sendCompressed(message: Uint8Array, before: Promise<void> | undefined): Promise<void> {
-    const [packed] = await Promise.all([compress(message), before]);
+  async #sendCompressed(message: Message, before: Promise<void> | undefined): Promise<void> {
+    const whole = await this.lane.inSlices(joined(message));
+    const [packed] = await Promise.all([compress(whole), before]);
     this.#compressingBytes -= message.length;
     this.connection.compressingBytes -= message.length;
     const { sender } = this.connection;

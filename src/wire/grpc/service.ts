@@ -13,6 +13,7 @@
 import { RefusedError } from "#lib/errors.ts";
 import { type Reservation, USUAL_BYTES } from "#lib/limits/reservation.ts";
 import type { Lane } from "#lib/limits/scheduler.ts";
+import { joined, type Message } from "../proto/pieces.ts";
 import { Code, RpcError } from "../proto/rpc-error.ts";
 import { whenRoom } from "./when-room.ts";
 
@@ -83,7 +84,7 @@ export type MethodType = "unary" | "server_stream" | "bidi_stream";
 /** A method may return its response synchronously, which is cheaper than a promise. */
 export type UnaryMethod = {
   readonly type: "unary";
-  readonly answer: (message: Uint8Array, call: Call) => Uint8Array | Promise<Uint8Array>;
+  readonly answer: (message: Uint8Array, call: Call) => Message | Promise<Message>;
 };
 export type ServerStreamMethod = {
   readonly type: "server_stream";
@@ -109,19 +110,19 @@ export type Encode<T> = (message: T) => Uint8Array;
  */
 export function unary<Request, Response>(
   decode: Decode<Request>,
-  encode: Encode<Response>,
+  encode: (response: Response) => Message,
   handler: (request: Request, call: Call) => Response | Promise<Response>,
   estimate?: (request: Request) => number,
 ): UnaryMethod {
   let lastBytes = USUAL_BYTES;
-  const settled = (response: Response, call: Call): Uint8Array => {
+  const settled = (response: Response, call: Call): Message => {
     if (call.reservation !== undefined && call.isCanceled) throw call.signal.reason;
     const bytes = encode(response);
     lastBytes = bytes.length;
     call.reservation?.settle(lastBytes);
     return bytes;
   };
-  const run = (request: Request, call: Call): Uint8Array | Promise<Uint8Array> => {
+  const run = (request: Request, call: Call): Message | Promise<Message> => {
     const answer = handler(request, call);
     return answer instanceof Promise ? answer.then((known) => settled(known, call)) : settled(answer, call);
   };
@@ -228,4 +229,10 @@ function decoded<T>(decode: Decode<T>, message: Uint8Array): T {
 
 function decodesNothing(): never {
   throw new RpcError(Code.internal, "grpc: received a second message, but the method accepts only one");
+}
+
+/** Waits for a method's answer, and joins its pieces in the caller's lane. */
+export async function wholeMessage(answer: Message | Promise<Message>, call: Call): Promise<Uint8Array> {
+  const message = await answer;
+  return message instanceof Uint8Array ? message : call.lane.inSlices(joined(message));
 }

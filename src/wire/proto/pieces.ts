@@ -5,6 +5,10 @@ import { Writer } from "./wire.ts";
 /** Shorter parts are packed into pieces of about `PACKED_BYTES`. */
 const SHARED_BYTES_MIN = 16_384;
 const PACKED_BYTES = 65_536;
+const ITEMS_PER_STEP = 1000;
+
+/** An encoded message. */
+export type Message = Uint8Array | Pieces;
 
 export class Pieces {
   readonly #pieces: Uint8Array[] = [];
@@ -28,7 +32,7 @@ export class Pieces {
   }
 
   /** Appends a field of bytes, or a nested message. */
-  field(field: number, value: Uint8Array | Pieces): void {
+  field(field: number, value: Message): void {
     this.#packed.head(field, value.length);
     if (value instanceof Pieces) for (const piece of value.list) this.raw(piece);
     else this.raw(value);
@@ -45,7 +49,7 @@ export class Pieces {
 }
 
 /** Returns a message in one buffer. */
-export function* joined(message: Uint8Array | Pieces): Steps<Uint8Array> {
+export function* joined(message: Message): Steps<Uint8Array> {
   if (!(message instanceof Pieces)) return message;
   const writer = new Writer(message.length);
   const meter = new StepMeter();
@@ -54,4 +58,19 @@ export function* joined(message: Uint8Array | Pieces): Steps<Uint8Array> {
     if (meter.ends(piece.length)) yield;
   }
   return writer.take();
+}
+
+/** Encodes a response whose last field is a list. @param encode Encodes a response that has only the given items. */
+export function* withList<T>(
+  head: Uint8Array,
+  items: readonly T[],
+  encode: (some: readonly T[]) => Uint8Array,
+): Steps<Pieces> {
+  const pieces = new Pieces();
+  pieces.raw(head);
+  for (let at = 0; at < items.length; at += ITEMS_PER_STEP) {
+    if (at > 0) yield;
+    pieces.raw(encode(items.slice(at, at + ITEMS_PER_STEP)));
+  }
+  return pieces;
 }

@@ -1,8 +1,9 @@
 /** A real member under a system clock that jumps. */
-import { runToEnd } from "#lib/limits/steps.ts";
+
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
+import { runToEnd } from "#lib/limits/steps.ts";
 import { JwtTokens } from "#node/state/auth/jwt-tokens.ts";
 import { createOneMemberNode } from "#test/support/one-member-node.ts";
 import { newPutRequest } from "#wire/proto/gen/rpc.ts";

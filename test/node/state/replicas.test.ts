@@ -2,9 +2,10 @@
  * Any log leaves three members with equal state: one that serves, one that follows, and one that restarts from its
  * backend now and then. This does not hold for etcd; see docs/internals/differences.md.
  */
-import { runToEnd } from "#lib/limits/steps.ts";
+
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
+import { runToEnd } from "#lib/limits/steps.ts";
 import type { Caller } from "#node/state/auth/caller.ts";
 import type { InternalRaftRequest } from "#wire/proto/gen/raft-internal.ts";
 import {

@@ -2,6 +2,7 @@
  * Sends well-formed random calls of every v3 method to a real member in this process. Any status is fine, except for an
  * unexpected exception. The member must keep running, and must have the same keys after a restart.
  */
+
 import { deepStrictEqual } from "node:assert";
 import { Registry } from "prom-client";
 import { must } from "#lib/assert.ts";
@@ -15,6 +16,7 @@ import { Lab, neverAsked, newCluster } from "#test/node/member/running.ts";
 import { Random } from "#test/sim/random.ts";
 import { METHODS } from "#test/support/api-methods.ts";
 import type { Methods } from "#wire/grpc/service.ts";
+import { wholeMessage } from "#wire/grpc/service.ts";
 import { AlarmAction, encodeRangeResponse, newAlarmRequest, newRangeRequest } from "#wire/proto/gen/rpc.ts";
 import { RpcError } from "#wire/proto/rpc-error.ts";
 import { descriptorOf, randomFields } from "./random-message.ts";
@@ -113,7 +115,7 @@ async function sendCall(random: Random, methods: Methods, call: TestCall): Promi
   const stream = new TestStream(call);
   stream.room = random.pick([1, Number.POSITIVE_INFINITY]);
   if (method.type === "unary")
-    messageJson(response.decode(await method.answer(nextRequest(), call)), response);
+    messageJson(response.decode(await wholeMessage(method.answer(nextRequest(), call), call)), response);
   else if (method.type === "server_stream") method.open(nextRequest(), stream);
   else {
     const requests = Array.from({ length: random.between(1, 5) }, nextRequest);

@@ -2,7 +2,7 @@
 import type { Steps } from "#lib/limits/steps.ts";
 import type { KeySpace } from "#node/state/mvcc/key-space.ts";
 import type { Call } from "#wire/grpc/service.ts";
-import { joined, type Pieces } from "#wire/proto/pieces.ts";
+import type { Message } from "#wire/proto/pieces.ts";
 import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import type { V3NodePort } from "./node-port.ts";
 
@@ -35,13 +35,13 @@ export class Hold {
   }
 
   /** Builds a response in the caller's lane, and releases the hold. */
-  build(call: Call, steps: Steps<Uint8Array | Pieces>): Uint8Array | Promise<Uint8Array> {
+  build(call: Call, steps: Steps<Message>): Message | Promise<Message> {
     return call.lane.inSlices(this.#build(call, steps));
   }
 
-  *#build(call: Call, steps: Steps<Uint8Array | Pieces>): Steps<Uint8Array> {
+  *#build(call: Call, steps: Steps<Message>): Steps<Message> {
     try {
-      return yield* joined(yield* this.guarded(call, steps));
+      return yield* this.guarded(call, steps);
     } finally {
       this.release();
     }

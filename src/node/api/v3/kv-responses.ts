@@ -81,12 +81,17 @@ export function* txnPieces(
 
 /** The cost of encoding one operation, for a `StepMeter`. */
 const OP_BYTES = 4096;
+/** The values of a complete response were read in one step, so only the number of operations can make it long. */
+const SHORT_OPS = 512;
 
 /** Whether a transaction's response is complete, and short enough to be encoded at once. */
-export function isShortTxn({ responses }: rpc.TxnResponse): boolean {
+export function isShortTxn({ responses }: rpc.TxnResponse, left = { ops: SHORT_OPS }): boolean {
+  left.ops -= responses.length;
   return (
-    responses.length <= 4 &&
-    responses.every((op) => op.responseTxn === undefined && openRangeOf(op)?.rest === undefined)
+    left.ops >= 0 &&
+    responses.every((op) =>
+      op.responseTxn === undefined ? openRangeOf(op)?.rest === undefined : isShortTxn(op.responseTxn, left),
+    )
   );
 }
 

@@ -42,7 +42,7 @@ import {
   type TxnResponse,
 } from "#wire/proto/gen/rpc.ts";
 import { keyRangeOf } from "#wire/proto/key-range.ts";
-import type { Pieces } from "#wire/proto/pieces.ts";
+import type { Message, Pieces } from "#wire/proto/pieces.ts";
 import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import type { Authenticator } from "./authenticator.ts";
 import { decodeBoundedTxn } from "./bounded-txn.ts";
@@ -55,7 +55,7 @@ import type { Proposer } from "./proposer.ts";
 import type { RequestTimers } from "./request-timers.ts";
 import type { ResponseHeaders } from "./response-headers.ts";
 
-type Answer = Uint8Array | Promise<Uint8Array>;
+type Answer = Message | Promise<Message>;
 
 export interface KvOptions extends V3Context {
   /** `--max-txn-ops`. */
@@ -98,7 +98,7 @@ export class Kv {
   }
 
   /** @returns the encoded response if it has a previous value. */
-  put(request: PutRequest, call: Call): Promise<PutResponse | Uint8Array> {
+  put(request: PutRequest, call: Call): Promise<PutResponse | Message> {
     checkPutRequest(request);
     if (!request.prevKv) return this.#proposer.propose("put", request, call);
     const respond = (done: OpenWrite<PutResponse>, hold: Hold): Answer => {
@@ -209,7 +209,7 @@ export class Kv {
     );
   }
 
-  *#txnSteps(steps: Steps<TxnResponse>): Steps<Uint8Array | Pieces> {
+  *#txnSteps(steps: Steps<TxnResponse>): Steps<Message> {
     const done = yield* steps;
     const header = this.#headers.filled(done.header);
     return isShortTxn(done) ? encodeTxnResponse({ ...done, header }) : yield* txnPieces(done, header);
@@ -226,7 +226,7 @@ export class Kv {
    * Proposes a write whose response is read afterwards. A compaction may be the very next entry, so it has to wait.
    * @throws RpcError unknown if the write was applied, because clients retry after a refusal.
    */
-  async #write<R>(propose: () => Promise<R>, respond: (done: R, hold: Hold) => Answer): Promise<Uint8Array> {
+  async #write<R>(propose: () => Promise<R>, respond: (done: R, hold: Hold) => Answer): Promise<Message> {
     const hold = new Hold(this.#node);
     let done: R | undefined;
     try {

@@ -9,12 +9,12 @@ import type {
   LeaseGrantResponse,
   LeaseKeepAliveRequest,
   LeaseKeepAliveResponse,
-  LeaseLeasesResponse,
   LeaseRevokeRequest,
   LeaseRevokeResponse,
   LeaseTimeToLiveRequest,
-  LeaseTimeToLiveResponse,
 } from "#wire/proto/gen/rpc.ts";
+import { Lease, newLeaseTimeToLiveResponse } from "#wire/proto/gen/rpc.ts";
+import { type Message, withList } from "#wire/proto/pieces.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import { needsLeader } from "./call-checks.ts";
 import type { V3Context } from "./context.ts";
@@ -23,7 +23,7 @@ import { KeepAliveStream } from "./keep-alive-stream.ts";
 /** The objects that hold one item of a list. */
 const ITEM_BYTES = 100;
 
-/** Except for keep-alives, response headers contain at most the revision. The method table fills in the rest. */
+/** The method table completes the headers of grants and revocations. */
 export class Leases {
   readonly #context: V3Context;
 
@@ -43,7 +43,7 @@ export class Leases {
     return this.#context.proposer.propose("leaseRevoke", request, call);
   }
 
-  async timeToLive(request: LeaseTimeToLiveRequest, call: Call): Promise<LeaseTimeToLiveResponse> {
+  async timeToLive(request: LeaseTimeToLiveRequest, call: Call): Promise<Message> {
     const { node } = this.#context;
     const before = node.machine.auth.revision;
     const caller = await this.#userOf(call);
@@ -52,15 +52,30 @@ export class Leases {
     const { ttl, grantedTtl, keys } = await this.#context.leases.leaseTimeToLive(request.id, request.keys);
     const { auth } = node.machine;
     if (request.keys && auth.isEnabled && auth.revision !== before) throw RPC_ERRORS.authOldRevision;
-    return { header: undefined, id: request.id, ttl, grantedTtl, keys };
+    const { encodeResponse: encode } = Lease.LeaseTimeToLive;
+    const head = encode({
+      header: this.#context.headers.filled(),
+      id: request.id,
+      ttl,
+      grantedTtl,
+      keys: [],
+    });
+    if (keys.length === 0) return head;
+    return call.lane.inSlices(
+      withList(head, keys, (some) => encode(newLeaseTimeToLiveResponse({ keys: some }))),
+    );
   }
 
   /** Lists the leases in order of expiry. */
-  async list(call: Call): Promise<LeaseLeasesResponse> {
+  async list(call: Call): Promise<Message> {
     const caller = await this.#userOf(call);
     const ids = await call.lane.inSlices(this.#context.node.machine.lessor.list());
     await call.lane.inSlices(this.#checkKeys(caller, ids));
-    return { header: undefined, leases: ids.map((id) => ({ id })) };
+    const { encodeResponse: encode } = Lease.LeaseLeases;
+    const head = encode({ header: this.#context.headers.filled(), leases: [] });
+    return call.lane.inSlices(
+      withList(head, ids, (some) => encode({ header: undefined, leases: some.map((id) => ({ id })) })),
+    );
   }
 
   /** Estimates the memory for the keys of a lease. */

@@ -9,6 +9,7 @@ import {
   type RangeResponse,
   type ResponseHeader,
 } from "#wire/proto/gen/rpc.ts";
+import type { Message } from "#wire/proto/pieces.ts";
 import { Code, RpcError } from "#wire/proto/rpc-error.ts";
 import { type Hold, REPLACED } from "./hold.ts";
 import { rangePieces } from "./kv-responses.ts";
@@ -24,7 +25,7 @@ export async function longRange(
   header: ResponseHeader,
   call: Call,
   hold: Hold,
-): Promise<Uint8Array> {
+): Promise<Message> {
   const run = <T>(steps: Steps<T>): T | Promise<T> => call.lane.inSlices(hold.guarded(call, steps));
   let hasStarted = false;
   try {

@@ -1,4 +1,5 @@
 /** Binds the generated methods to their handlers, and runs the call checks before each handler. */
+
 import {
   bidiStream,
   type Call,
@@ -7,6 +8,7 @@ import {
   serverStream,
   unary,
 } from "#wire/grpc/service.ts";
+import type { Message } from "#wire/proto/pieces.ts";
 import type { RpcMethod, RpcType } from "#wire/proto/rpc-method.ts";
 import type { CallChecks } from "./call-checks.ts";
 
@@ -32,7 +34,13 @@ export class MethodTable {
   }
 
   unary<Request, Response>(
-    { path, decodeRequest, encodeResponse }: ServerMethod<Request, Response>,
+    {
+      path,
+      decodeRequest,
+      encodeResponse,
+    }: Omit<ServerMethod<Request, Response>, "encodeResponse"> & {
+      readonly encodeResponse: (response: Response) => Message;
+    },
     handler: (request: Request, call: Call) => Response | Promise<Response>,
     { isForLearners, estimate }: UnaryOptions<Request> = {},
   ): void {

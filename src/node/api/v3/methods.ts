@@ -1,8 +1,10 @@
 /** Maps each method of the v3 API to its handler. Source: etcd `api/etcdserverpb/rpc.proto`, `server/embed/serve.go`. */
+
 import * as election from "#wire/proto/gen/election.ts";
 import * as healthpb from "#wire/proto/gen/health.ts";
 import * as lock from "#wire/proto/gen/lock.ts";
 import * as rpc from "#wire/proto/gen/rpc.ts";
+import type { Message } from "#wire/proto/pieces.ts";
 import type { V3Kind, V3Requests, V3Responses } from "#wire/proto/v3-requests.ts";
 import type { Auth } from "./auth.ts";
 import type { ClusterApi } from "./cluster.ts";
@@ -39,7 +41,7 @@ interface HasHeader {
 
 type AuthKind = Extract<V3Kind, `auth${string}`>;
 
-const alreadyEncoded = (bytes: Uint8Array): Uint8Array => bytes;
+const alreadyEncoded = (message: Message): Message => message;
 
 export function addServices(table: MethodTable, services: V3Services): void {
   const { kv, watch, leases, auth, proposer, cluster, maintenance, locks, elections, health, headers } =
@@ -68,8 +70,8 @@ export function addServices(table: MethodTable, services: V3Services): void {
     { estimate: (requestTxn) => kv.estimate({ requestTxn }) },
   );
   const { encodeResponse: encodePlainPut } = withHeader(rpc.KV.Put);
-  const encodePut = (done: rpc.PutResponse | Uint8Array): Uint8Array =>
-    done instanceof Uint8Array ? done : encodePlainPut(done);
+  const encodePut = (done: rpc.PutResponse | Message): Message =>
+    "length" in done ? done : encodePlainPut(done);
   table.serverStream(rpc.KV.RangeStream, (request, stream) => void services.ranges.serve(request, stream));
   table.unary({ ...rpc.KV.Put, encodeResponse: encodePut }, (request, call) => kv.put(request, call), {
     estimate: (requestPut) => (requestPut.prevKv || requestPut.ignoreValue ? kv.estimate({ requestPut }) : 0),
@@ -85,12 +87,20 @@ export function addServices(table: MethodTable, services: V3Services): void {
 
   table.unary(withHeader(rpc.Lease.LeaseGrant), (request, call) => leases.grant(request, call));
   table.unary(withHeader(rpc.Lease.LeaseRevoke), (request, call) => leases.revoke(request, call));
-  table.unary(withHeader(rpc.Lease.LeaseTimeToLive), (request, call) => leases.timeToLive(request, call), {
-    estimate: ({ id, keys }) => (keys ? leases.keyBytes(id) : 0),
-  });
-  table.unary(withHeader(rpc.Lease.LeaseLeases), (_request, call) => leases.list(call), {
-    estimate: () => leases.listBytes(),
-  });
+  table.unary(
+    { ...rpc.Lease.LeaseTimeToLive, encodeResponse: alreadyEncoded },
+    (request, call) => leases.timeToLive(request, call),
+    {
+      estimate: ({ id, keys }) => (keys ? leases.keyBytes(id) : 0),
+    },
+  );
+  table.unary(
+    { ...rpc.Lease.LeaseLeases, encodeResponse: alreadyEncoded },
+    (_request, call) => leases.list(call),
+    {
+      estimate: () => leases.listBytes(),
+    },
+  );
   table.bidiStream(rpc.Lease.LeaseKeepAlive, (stream) => leases.keepAlive(stream));
 
   table.unary(withHeader(rpc.Auth.Authenticate), (request, call) => auth.authenticate(request, call));

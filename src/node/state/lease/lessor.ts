@@ -8,8 +8,8 @@
  * Source: etcd `server/lease/lessor.go`.
  */
 
-import { type Steps, sortInSteps } from "#lib/limits/steps.ts";
 import { Heap } from "#lib/heap.ts";
+import { type Steps, sortInSteps } from "#lib/limits/steps.ts";
 import { exponentialBounds, PlainHistogram } from "#lib/plain-histogram.ts";
 import type { Backend } from "#node/storage/backend/backend.ts";
 import { decodeLease, encodeLease } from "#wire/proto/gen/lease.ts";
@@ -109,7 +109,7 @@ export class Lessor {
     return lease.ttl;
   }
 
-  /** Returns the keys in byte order, in which every member deletes them, or undefined for an unknown lease. */
+  /** Returns the keys in any order, or undefined for an unknown lease. */
   keysOf(id: bigint): string[] | undefined {
     const lease = this.#leases.get(id);
     return lease && [...(lease.keys ?? [])];

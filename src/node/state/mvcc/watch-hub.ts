@@ -5,8 +5,9 @@
  *
  * Source: etcd `server/mvcc/watchable_store.go`, `watcher_group.go`.
  */
-import { StepMeter, type Steps } from "#lib/limits/steps.ts";
+
 import { assert } from "#lib/assert.ts";
+import { StepMeter, type Steps } from "#lib/limits/steps.ts";
 import type { KeySpace } from "./key-space.ts";
 import type { KeyChange } from "./key-store.ts";
 import {
@@ -293,7 +294,12 @@ export class WatchHub {
   }
 
   /** @param read The revision up to which `events` is complete. */
-  *#deliverHistory(watches: readonly Watch[], events: readonly WatchEvent[], read: number, meter: StepMeter): Steps<void> {
+  *#deliverHistory(
+    watches: readonly Watch[],
+    events: readonly WatchEvent[],
+    read: number,
+    meter: StepMeter,
+  ): Steps<void> {
     const batch = events.length === 0 ? undefined : new WatchBatch(this.#keySpace.revision, events);
     for (const watch of watches) {
       if (meter.ends(batch?.bytes)) yield;

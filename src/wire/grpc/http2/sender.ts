@@ -2,7 +2,9 @@
  * Schedules a connection's outgoing frames. Control frames are written at once. Data is queued per stream and sent
  * round-robin, as the flow-control windows and the socket allow. Source: RFC 9113 §5.2, §6.9.
  */
+
 import type { Writable } from "node:stream";
+import { type Message, Pieces } from "../../proto/pieces.ts";
 import { PREFIX_BYTES } from "../message-reader.ts";
 import { HpackEncoder } from "./hpack-encoder.ts";
 import { ErrorCode, FRAME_BYTES_MAX, FrameFlag, FrameType, INITIAL_WINDOW, WINDOW_MAX } from "./http2.ts";
@@ -79,14 +81,15 @@ export class Sender {
   }
 
   /** @param flag 1 if the message is compressed. @param message Must not change until it has been sent. */
-  sendMessage(stream: OutStream, flag: number, message: Uint8Array): void {
+  sendMessage(stream: OutStream, flag: number, message: Message): void {
     const { out, id } = stream;
     if (out.isOver) return;
     const { length } = message;
     const bytes = PREFIX_BYTES + length;
+    const isWhole = !(message instanceof Pieces);
     const fits =
       bytes <= this.#frameBytesMax && bytes <= this.#window && bytes <= this.#initialWindow - out.used;
-    if (fits && out.queuedBytes === 0 && out.headers === undefined && !this.isCongested) {
+    if (isWhole && fits && out.queuedBytes === 0 && out.headers === undefined && !this.isCongested) {
       this.hasSentSincePing = true;
       this.#window -= bytes;
       out.used += bytes;
@@ -96,7 +99,7 @@ export class Sender {
       this.output.bytes(message);
     } else {
       this.#queue(stream, messagePrefix(flag, length));
-      this.#queue(stream, message);
+      for (const piece of isWhole ? [message] : message.list) this.#queue(stream, piece);
     }
   }
 

@@ -19,7 +19,7 @@ function check({ api }: Opened, service = ""): ServingStatus {
     encodeHealthCheckRequest(newHealthCheckRequest({ service })),
     new TestCall(CHECK),
   );
-  if (answer instanceof Promise) throw new Error("it is known at once");
+  if (!(answer instanceof Uint8Array)) throw new Error("it is known at once");
   return decodeHealthCheckResponse(answer).status;
 }
 

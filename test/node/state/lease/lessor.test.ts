@@ -1,7 +1,7 @@
-import { runToEnd } from "#lib/limits/steps.ts";
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { bytesOfLatin1 } from "#lib/bytes/latin1.ts";
+import { runToEnd } from "#lib/limits/steps.ts";
 import { Lessor, type LessorOptions } from "#node/state/lease/lessor.ts";
 import { MemoryBackend } from "#test/support/memory-backend.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";

@@ -5,7 +5,7 @@ import { runToEnd } from "#lib/limits/steps.ts";
 import { KeySpace } from "#node/state/mvcc/key-space.ts";
 import type { WatchBatch } from "#node/state/mvcc/watch-event.ts";
 import type { WatchOptions } from "#node/state/mvcc/watch-group.ts";
-import { type Watch, WatchHub } from "#node/state/mvcc/watch-hub.ts";
+import { FLUSH_BYTES, type Watch, WatchHub } from "#node/state/mvcc/watch-hub.ts";
 import { MemoryBackend } from "#test/support/memory-backend.ts";
 import { PlainLeases } from "./support/leases.ts";
 import { deleteOf, deleteOp, putOf, putOp, txnOf } from "./support/requests.ts";
@@ -206,6 +206,37 @@ describe("a watch receiver that is not ready", () => {
 });
 
 describe("catching up from history", () => {
+  test("takes over when a flush has sent enough, and then serves one watch of a long event per step", () => {
+    const [lab, watcher] = [new Lab(), new Watcher()];
+    const watches = Array.from({ length: 12 }, () => lab.watch(watcher, "a"));
+    lab.put("a", "x".repeat(FLUSH_BYTES / 8));
+    lab.hub.flush();
+    const counts = new Set([watcher.told.length]);
+    for (const steps = lab.hub.catchUp(); steps.next().done !== true; ) {
+      counts.add(watcher.told.length);
+      if (watcher.told.length === 10) lab.put("a", "later");
+    }
+    expect([...counts]).toEqual([8, 9, 10, 11]);
+    lab.hub.flush();
+    lab.catchUp();
+    expect(watches.map((watch) => watcher.linesOf(watch).length)).toEqual(watches.map(() => 2));
+  });
+
+  test("reads one long revision in steps, and sends none of it if a compaction comes between them", () => {
+    const [lab, watcher] = [new Lab(), new Watcher()];
+    for (let at = 0; at < 1000; at += 1) lab.put(`k${at}`);
+    lab.space.deleteRange(deleteOf("k", "l"));
+    const watch = lab.watch(watcher, "k", { rangeEnd: "l", startRevision: lab.space.revision });
+    const steps = lab.hub.catchUp();
+    expect(steps.next().done).toBe(false);
+    lab.put("z");
+    lab.space.compact(lab.space.revision);
+    while (lab.space.compactSlice());
+    expect(runToEnd(steps)).toBe(true);
+    lab.catchUp();
+    expect([watcher.linesOf(watch), lab.hub.watchCount]).toEqual([[], 0]);
+  });
+
   test("proceeds in slices, and watches take turns", () => {
     const [lab, slow, near] = [new Lab(), new Watcher(), new Watcher()];
     for (let at = 0; at < 5000; at += 1) lab.put("a", String(at));

@@ -6,7 +6,7 @@
 
 import { bytesOfLatin1, latin1Of } from "#lib/bytes/latin1.ts";
 import { logBug } from "#lib/log/log-bug.ts";
-import type { Call } from "#wire/grpc/service.ts";
+import { type Call, wholeMessage } from "#wire/grpc/service.ts";
 import { decodeKeyValue, EventType, type KeyValue } from "#wire/proto/gen/kv.ts";
 import {
   CompareResult,
@@ -60,20 +60,24 @@ export class LockQueue {
   /** Returns the first key in a range. */
   async first(request: RangeRequest, call: Call): Promise<WithHeader<KeyValue | undefined>> {
     const { kv, headers } = this.#options;
-    const { header, kvs } = decodeRangeResponse(await withoutCode(async () => kv.range(request, call)));
+    const { header, kvs } = decodeRangeResponse(
+      await withoutCode(async () => wholeMessage(kv.range(request, call), call)),
+    );
     return { header: headers.filled(header), found: kvs[0] && decodedKeyValue(kvs[0]) };
   }
 
   async txn(request: TxnRequest, call: Call): Promise<WithHeader<TxnResponse>> {
     const { kv, headers } = this.#options;
-    const response = decodeTxnResponse(await withoutCode(async () => kv.txn(request, call)));
+    const response = decodeTxnResponse(
+      await withoutCode(async () => wholeMessage(kv.txn(request, call), call)),
+    );
     return { header: headers.filled(response.header), found: response };
   }
 
   async delete(key: Uint8Array, call: Call): Promise<ResponseHeader> {
     const { kv, headers } = this.#options;
     const { header } = decodeDeleteRangeResponse(
-      await withoutCode(async () => kv.deleteRange(newDeleteRangeRequest({ key }), call)),
+      await withoutCode(async () => wholeMessage(kv.deleteRange(newDeleteRangeRequest({ key }), call), call)),
     );
     return headers.filled(header);
   }

@@ -17,6 +17,7 @@ import { type ApiResponse, type HeaderList, plainError } from "#node/api/http/re
 import { accountOfRequest, type Outgoing, sendResponse, writeHead } from "#node/api/http/send.ts";
 import type { MethodMetrics } from "#wire/grpc/metrics.ts";
 import type { Method, Methods, MethodType, UnaryMethod } from "#wire/grpc/service.ts";
+import { wholeMessage } from "#wire/grpc/service.ts";
 import { statusOfError } from "#wire/grpc/status-of-error.ts";
 import { parseTimeout } from "#wire/grpc/timeout.ts";
 import type { MessageDescriptor } from "#wire/proto/descriptor.ts";
@@ -210,8 +211,8 @@ export class Gateway {
       if (message.length > this.#options.receiveBytesMax) throw this.#tooLarge(message.length);
       call.metrics.received(message.length);
       const result = method.answer(message, call);
-      if (result instanceof Promise) result.then(succeeded).catch(failed);
-      else succeeded(result);
+      if (result instanceof Uint8Array) succeeded(result);
+      else wholeMessage(result, call).then(succeeded).catch(failed);
     };
     call.start(() => {
       try {

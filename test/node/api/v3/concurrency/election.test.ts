@@ -1,6 +1,7 @@
 /** Elections, as the server holds them for clients. */
-import { runToEnd } from "#lib/limits/steps.ts";
+
 import { expect, test } from "vitest";
+import { runToEnd } from "#lib/limits/steps.ts";
 import { decodeLeaderResponse, encodeLeaderRequest, type LeaderKey } from "#wire/proto/gen/election.ts";
 import { newDeleteRangeRequest } from "#wire/proto/gen/rpc.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";

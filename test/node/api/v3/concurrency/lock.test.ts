@@ -1,6 +1,7 @@
 /** Locks, as the server takes them for clients. */
-import { runToEnd } from "#lib/limits/steps.ts";
+
 import { expect, onTestFinished, test, vi } from "vitest";
+import { runToEnd } from "#lib/limits/steps.ts";
 import { newPutRequest } from "#wire/proto/gen/rpc.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import { ask, refusalOf, TestCall, turns } from "../support/calls.ts";

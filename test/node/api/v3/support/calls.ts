@@ -4,6 +4,7 @@ import { getEventListeners } from "node:events";
 import { Lane } from "#lib/limits/scheduler.ts";
 import type { V3Api } from "#node/api/v3/api.ts";
 import type { Call, Decode, Encode, ServerStream } from "#wire/grpc/service.ts";
+import { wholeMessage } from "#wire/grpc/service.ts";
 import { Code, RpcError } from "#wire/proto/rpc-error.ts";
 
 export class TestCall implements Call {
@@ -168,7 +169,7 @@ export async function ask<Request, Response>(
 ): Promise<Response> {
   const method = api.methods.get(path);
   if (method?.type !== "unary") throw new Error(`${path} is not unary`);
-  return decodeResponse(await method.answer(encodeRequest(request), call));
+  return decodeResponse(await wholeMessage(method.answer(encodeRequest(request), call), call));
 }
 
 export function openStream(

@@ -1,6 +1,7 @@
 /** Streams of watches: names, answers in their order, progress, fragments, who may watch, and clients that read slowly. */
-import { runToEnd } from "#lib/limits/steps.ts";
+
 import { expect, onTestFinished, test, vi } from "vitest";
+import { runToEnd } from "#lib/limits/steps.ts";
 import {
   decodeWatchResponse,
   encodeWatchRequest,
