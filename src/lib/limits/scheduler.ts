@@ -12,6 +12,8 @@ import { RightOfWay, Usage } from "./right-of-way.ts";
 const TURN_MS = 2;
 /** The same for a heavy client beside a light one, which then waits less but makes batches smaller. */
 const SHORT_TURN_MS = 0.25;
+/** A heavy client skips at most this many turns in a row for new connections. */
+const ACCEPT_TURNS_MAX = 32;
 /** A longer measurement probably includes a pause of the whole process, which is not the client's fault. */
 const CHARGE_MS_MAX = 100;
 /** How often the busy time outside all lanes is divided between the lanes that have run. */
@@ -48,6 +50,9 @@ let turnMs = TURN_MS;
 let turnUsedMs = 0;
 let isTurnScheduled = false;
 let isServing = false;
+let hasAccepted = false;
+/** The number of turns in a row that heavy clients have skipped. */
+let acceptTurns = 0;
 let restTimer: NodeJS.Timeout | undefined;
 /** The measured time of each lane since `apportioned`. */
 const recent = new Map<Lane, number>();
@@ -89,7 +94,7 @@ export class Lane extends FairUser {
     if (running === this) return hasTime(now);
     // After a gap, the event loop has had time for other things.
     if (running === undefined && !isTurnScheduled && now - startedAt > turnMs) turnUsedMs = 0;
-    if (waiting.size > 0 || !hasTime(now) || rightOfWay.restMs(this.client.usage, now) > 0) return false;
+    if (waiting.size > 0 || !mayStart(this.client, now)) return false;
     start(this, now);
     return true;
   }
@@ -212,6 +217,21 @@ function clientOf(key: string): Client {
   return client;
 }
 
+/**
+ * Call this for each new connection. Node accepts only one in each turn of the event loop, so a burst of connections
+ * would wait for as many long turns. A heavy client therefore skips turns until the burst has been accepted.
+ */
+export function connectionAccepted(): void {
+  hasAccepted = true;
+  scheduleTurn();
+}
+
+function mayStart({ usage }: Client, now: number): boolean {
+  // Skipping the first of several waiting clients would also delay the others.
+  const isSkipped = acceptTurns > 0 && usage.isHeavy && waiting.size <= 1;
+  return !isSkipped && hasTime(now) && rightOfWay.restMs(usage, now) === 0;
+}
+
 function hasTime(now: number): boolean {
   return turnUsedMs + (running === undefined ? 0 : now - startedAt) < turnMs;
 }
@@ -300,6 +320,8 @@ function endRest(until: number): void {
 
 function turn(): void {
   clearTimeout(restTimer);
+  acceptTurns = hasAccepted && acceptTurns < ACCEPT_TURNS_MAX ? acceptTurns + 1 : 0;
+  hasAccepted = false;
   turnUsedMs = 0;
   isServing = true;
   serve(clock());
@@ -309,15 +331,15 @@ function turn(): void {
 function serve(now: number): void {
   const client = waiting.next;
   const lane = client?.lanes.next;
-  const restMs = client === undefined ? 0 : rightOfWay.restMs(client.usage, now);
-  if (lane !== undefined && restMs === 0 && hasTime(now)) {
+  if (client !== undefined && lane !== undefined && mayStart(client, now)) {
     start(lane, now);
     lane.take()?.();
     return;
   }
   isServing = false;
   isTurnScheduled = false;
+  const restMs = client === undefined ? 0 : rightOfWay.restMs(client.usage, now);
   if (lane === undefined) turnUsedMs = 0;
-  else if (restMs > 0) restTimer = setTimeout(endRest, restMs, now + restMs);
-  else scheduleTurn();
+  if (restMs > 0) restTimer = setTimeout(endRest, restMs, now + restMs);
+  else if (lane !== undefined || acceptTurns > 0) scheduleTurn();
 }

@@ -9,7 +9,7 @@ import type { TLSSocket } from "node:tls";
 import { assert } from "#lib/assert.ts";
 import { Http1Meter, MeteredResponse } from "#lib/limits/http1-meter.ts";
 import { clientKey } from "#lib/limits/per-client-limit.ts";
-import { assignLane, Lane, laneOf } from "#lib/limits/scheduler.ts";
+import { assignLane, connectionAccepted, Lane, laneOf } from "#lib/limits/scheduler.ts";
 import type { SlowClientBudget } from "#lib/limits/slow-client-budget.ts";
 import type { LogFields, Logger } from "#lib/log/logger.ts";
 import { throttledLog } from "#lib/log/throttled-log.ts";
@@ -177,6 +177,7 @@ export class Listener {
   }
 
   #accept(socket: Socket): void {
+    connectionAccepted();
     // A socket has no owner while it waits for its turn. A `close` event follows every error.
     socket.on("error", ignore);
     if (this.#options.admits?.(socket) === false) {

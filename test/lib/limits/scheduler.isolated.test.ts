@@ -3,7 +3,7 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { beforeEach, expect, onTestFinished, test, vi } from "vitest";
-import { Lane, laneOfAddress, schedulerStats } from "#lib/limits/scheduler.ts";
+import { connectionAccepted, Lane, laneOfAddress, schedulerStats } from "#lib/limits/scheduler.ts";
 import { inLane } from "#wire/server/in-lane.ts";
 
 let now = 0;
@@ -81,6 +81,30 @@ test("a short request does not wait for the end of sliced work in its lane", asy
   await idle();
   expect(log.indexOf("short")).toBeLessThan(20);
 });
+
+test.for([
+  { connections: 20, accepted: 20 },
+  { connections: 100, accepted: 33 },
+])(
+  "a heavy client waits for $accepted of $connections new connections, and a light one for none",
+  async ({ connections, accepted }) => {
+    const [heavy, light] = [new Lane(newAddress()), new Lane(newAddress())];
+    const ranAfter = { heavy: 0, light: 0 };
+    let count = 0;
+    heavy.charge(100);
+    heavy.later(() => (now += 0.1));
+    heavy.later(() => (ranAfter.heavy = count));
+    light.later(() => (ranAfter.light = count));
+    // The light client's right of way must not be the reason for the wait.
+    light.later(() => (now += 50));
+    for (; count < connections; await nextTurn()) {
+      connectionAccepted();
+      count++;
+    }
+    await idle();
+    expect(ranAfter).toEqual({ heavy: accepted, light: 1 });
+  },
+);
 
 test("a lane pays for the continuations of its promises", async () => {
   const before = schedulerStats.usedMs;
