@@ -16,18 +16,24 @@ export interface Account {
   readonly network: string;
 }
 
-/** Consecutive charges mostly have one address, and parsing IPv6 is slow. */
-let last = { address: "", client: "", network: "/" };
+/** Every change looks its addresses up several times, and parsing IPv6 is slow. The cache is emptied at this size. */
+const CACHED_ACCOUNTS_MAX = 1000;
+const accounts = new Map<string, Account>();
 
-export function accountOf(address: string): Account {
-  if (address === last.address) return last;
+export function accountOf(given: string): Account {
+  const cached = accounts.get(given);
+  if (cached !== undefined) return cached;
+  // An address from a header is a substring, which keeps the whole header in memory. A copy does not.
+  const address = Buffer.from(given).toString();
   const key = clientKey(address);
   const [a, b, c, d] = key.split(":");
-  last =
+  const account =
     d === undefined
-      ? { address, client: key, network: `${key.slice(0, key.lastIndexOf(".") + 1)}0/24` }
-      : { address, client: `${a}:${b}:${c}:${d.slice(0, -2)}00::/56`, network: `${a}:${b}:${c}::/48` };
-  return last;
+      ? { client: key, network: `${key.slice(0, key.lastIndexOf(".") + 1)}0/24` }
+      : { client: `${a}:${b}:${c}:${d.slice(0, -2)}00::/56`, network: `${a}:${b}:${c}::/48` };
+  if (accounts.size === CACHED_ACCOUNTS_MAX) accounts.clear();
+  accounts.set(address, account);
+  return account;
 }
 
 /** Bytes by client, by network and in total. */
@@ -48,11 +54,9 @@ export class Tally {
   }
 
   #add(name: string, bytes: number): void {
-    const old = this.#bytes.get(name);
-    // An address from a header is a substring, which keeps the whole header in memory. A copy does not.
-    if (old === undefined) this.#bytes.set(Buffer.from(name).toString(), bytes);
-    else if (old + bytes === 0) this.#bytes.delete(name);
-    else this.#bytes.set(name, old + bytes);
+    const sum = this.of(name) + bytes;
+    if (sum === 0) this.#bytes.delete(name);
+    else this.#bytes.set(name, sum);
   }
 }
 

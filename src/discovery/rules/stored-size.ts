@@ -75,7 +75,7 @@ function prepaidVersions(cluster: Cluster): number {
 function eachPart(cluster: Cluster, visit: (address: string, bytes: number, room: number) => void): void {
   const { members, removed, refusals = [], signed } = cluster;
   const places = placesOf(cluster);
-  for (const [rank, member] of members.entries()) {
+  for (let rank = 0, member = members[0]; member !== undefined; member = members[++rank]) {
     const room = rank < places ? MEMBER_ROOM : 0;
     visit(member.from, memberBytes(member), room);
     if (signed !== undefined) visit(member.from, envelopeBytes(signed.registrations[rank]), room);
@@ -90,8 +90,8 @@ function eachPart(cluster: Cluster, visit: (address: string, bytes: number, room
 
 /** The name is also in the token's key, and in the key and value that schedule its expiry. */
 function ownBytes(state: Cluster | Tombstone): number {
-  const name = 4 * textBytes(state.token);
-  if (!isCluster(state)) return FIXED_BYTES.tombstone + name;
+  if (!isCluster(state)) return FIXED_BYTES.tombstone + 4 * textBytes(state.token);
+  const name = 4 * (state.kind === "custom" ? textBytes(state.token) : state.token.length);
   const { domain = "", label = "", createdBy = "", srvName = "", signed } = state;
   const settings = 2 * domain.length + label.length + createdBy.length + srvName.length;
   return FIXED_BYTES.token + name + settings + envelopeBytes(signed?.descriptor);

@@ -164,7 +164,7 @@ export class StorageLimit {
     if (this.#usage.of(client) + this.#pending.of(client) + bytes <= own) return;
     this.#refuse(
       "network",
-      `the network ${network} has used its share of the registry: it holds ${humanBytes(used)} of ${humanBytes(share)}, and this needs ${humanBytes(bytes)}; delete tokens that you no longer need, or try again later`,
+      `the network ${network} holds ${humanBytes(used)} of the registry, and another ${humanBytes(bytes)} would exceed its share of ${humanBytes(share)}; delete tokens that you no longer need, or try again later`,
     );
   }
 

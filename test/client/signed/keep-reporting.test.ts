@@ -23,6 +23,7 @@ class Service {
   failure: Error | undefined;
   postFailure: Error | undefined;
   isReportDue = false;
+  retryAfterMs = 0;
   reads = 0;
 
   read(): Promise<VerifiedState> {
@@ -215,6 +216,23 @@ test("a change during an outage is reported afterwards, and only a lasting outag
     expect.stringContaining("cannot report"),
     expect.stringContaining("current members"),
   ]);
+});
+
+test("a reporter waits for the service's Retry-After, and then reports the latest members", async () => {
+  const member = await start();
+  const { token, pass } = member;
+  Object.assign(token, {
+    postFailure: new EnvironmentError("service_unavailable", "429"),
+    retryAfterMs: 60_000,
+  });
+  member.view = viewOf("abd");
+  await pass(2);
+  Object.assign(token, { postFailure: undefined, reads: 0 });
+  member.view = viewOf("abe");
+  await pass(56);
+  expect(token.reads).toBe(0);
+  await pass(4);
+  expect(namesIn(token)).toBe("abe");
 });
 
 test("a reporter that loses against another reads the members again", async () => {

@@ -75,7 +75,7 @@ test("on a phone, the keyboard alone searches for a flag and reaches its whole d
     viewport: SMALL,
     javaScriptEnabled: false,
   });
-  await page.getByRole("searchbox").fill("--store-password-file");
+  await page.getByRole("searchbox").fill("--storage-limit");
   await page.keyboard.press("Enter");
   await headline(page, "Search results");
   await page.getByRole("button", { name: "Search" }).press("Tab");
