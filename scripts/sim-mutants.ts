@@ -15,6 +15,7 @@ const COPIED = [
   "package.json",
   "src",
   "test/sim",
+  "test/discovery/support",
   "test/linearizability",
   "test/raft/support",
   "test/support",
