@@ -4,8 +4,8 @@
  */
 import { TokenBucket } from "./token-bucket.ts";
 
-/** A client is heavy while it uses more than this. */
-const LIGHT = { burstMs: 30, msPerSecond: 150 };
+/** A client is heavy while its own work takes more than this. */
+const LIGHT = { burstMs: 30, msPerSecond: 100 };
 /** A light client counts as active for this long after its work has begun. */
 const ACTIVE_MS = 40;
 /** Meanwhile, heavy clients rest this many times as long as they work, but never longer than the maximum. */
@@ -35,10 +35,18 @@ export class RightOfWay {
     this.#activeUntil = now + ACTIVE_MS;
   }
 
+  /** Records a client's own work. */
   used(client: Usage, now: number, ms: number): void {
     const { allowance } = client;
+    // Counting the rest keeps a client from becoming light just because it is held back.
+    const cost = this.yields(client, now) ? ms * (1 + REST_FACTOR) : ms;
     // The debt is limited, so that a client soon counts as light again.
-    if (!allowance.take(now, Math.min(ms, allowance.tokensAt(now) + LIGHT.burstMs))) client.isHeavy = true;
+    if (!allowance.take(now, Math.min(cost, allowance.tokensAt(now) + LIGHT.burstMs))) client.isHeavy = true;
+    this.caused(client, now, ms);
+  }
+
+  /** Records time that the client has probably caused. A guess must not make a client heavy. */
+  caused(client: Usage, now: number, ms: number): void {
     if (this.yields(client, now))
       this.#restsUntil = Math.min(Math.max(this.#restsUntil, now) + ms * REST_FACTOR, now + REST_MS_MAX);
   }

@@ -16,10 +16,12 @@ const SHORT_TURN_MS = 0.25;
 const ACCEPT_TURNS_MAX = 32;
 /** A longer measurement probably includes a pause of the whole process, which is not the client's fault. */
 const CHARGE_MS_MAX = 100;
-/** How often the busy time outside all lanes is divided between the lanes that have run. */
+/** How often the busy time outside all lanes is divided between the clients that have run. */
 const APPORTION_MS = 5;
-/** A lane's part is at most this multiple of its measured time, because the rest probably has another cause. */
+/** A client's part is at most this multiple of its measured time, because the rest probably has another cause. */
 const APPORTION_FACTOR_MAX = 5;
+/** Work causes other work for a while, so its weight fades by this factor each time, down to the minimum. */
+const FADING = { factor: 0.8, msMin: 0.01 };
 /** Clients without waiting work are forgotten when there are more than this. */
 const CLIENTS_MAX = 10_000;
 /** A request is refused only if all three are exceeded, so neither brief bursts nor modest connections are. */
@@ -54,8 +56,8 @@ let hasAccepted = false;
 /** The number of turns in a row that heavy clients have skipped. */
 let acceptTurns = 0;
 let restTimer: NodeJS.Timeout | undefined;
-/** The measured time of each lane since `apportioned`. */
-const recent = new Map<Lane, number>();
+/** The recently measured time of each client. */
+const recent = new Map<Client, number>();
 let apportioned = { at: 0, busyMs: 0, usedMs: 0 };
 
 /** One connection's queue of work. Work must catch its own exceptions, because it may run later. */
@@ -258,9 +260,10 @@ function stop(lane: Lane, now: number): void {
   running = undefined;
   startedAt = now;
   turnUsedMs += ms;
-  lane.client.pieceMs += (ms - lane.client.pieceMs) / 16;
+  const { client } = lane;
+  client.pieceMs += (ms - client.pieceMs) / 16;
   book(lane, now, ms);
-  recent.set(lane, (recent.get(lane) ?? 0) + ms);
+  recent.set(client, (recent.get(client) ?? 0) + ms);
   if (now - apportioned.at >= APPORTION_MS) apportion(now);
 }
 
@@ -276,11 +279,19 @@ function book(lane: Lane, now: number, ms: number): void {
 function apportion(now: number): void {
   const busyMs = hooks.eventLoopUtilization().active;
   const otherMs = busyMs - apportioned.busyMs - (schedulerStats.usedMs - apportioned.usedMs);
-  let measuredMs = 0;
-  for (const ms of recent.values()) measuredMs += ms;
-  const factor = Math.min(otherMs / measuredMs, APPORTION_FACTOR_MAX);
-  if (factor > 0) for (const [lane, ms] of recent) book(lane, now, Math.min(ms * factor, CHARGE_MS_MAX));
-  recent.clear();
+  // While heavy clients rest, a light one would otherwise pay for their writes.
+  const heavy = [...recent].filter(([{ usage }]) => rightOfWay.yields(usage, now));
+  const payers = heavy.length > 0 ? heavy : [...recent];
+  const factor = Math.min(otherMs / payers.reduce((sum, [, ms]) => sum + ms, 0), APPORTION_FACTOR_MAX);
+  for (const [client, measuredMs] of factor > 0 ? payers : []) {
+    const ms = Math.min(measuredMs * factor, CHARGE_MS_MAX);
+    waiting.charge(client, ms);
+    rightOfWay.caused(client.usage, now, ms);
+    schedulerStats.usedMs += ms;
+  }
+  for (const [client, ms] of recent)
+    if (ms > FADING.msMin) recent.set(client, ms * FADING.factor);
+    else recent.delete(client);
   apportioned = { at: now, busyMs, usedMs: schedulerStats.usedMs };
 }
 
