@@ -9,7 +9,7 @@ import { clientKey } from "./per-client-limit.ts";
 import { RightOfWay, Usage } from "./right-of-way.ts";
 
 /** The time for all lanes in one turn of the event loop. */
-const TURN_MS = 2;
+const TURN_MS = 5;
 /** The same for a heavy client beside a light one, which then waits less but makes batches smaller. */
 const SHORT_TURN_MS = 0.25;
 /** A heavy client skips at most this many turns in a row for new connections. */

@@ -285,5 +285,5 @@ test("a pipelining client gets only a few slow answers in each turn of the event
   const client = await server.open();
   client.write(...Array.from({ length: 100 }, (_value, i) => numbered(i)));
   for (let i = 0; i < 100; i++) await client.next();
-  expect(most).toBeLessThanOrEqual(4);
+  expect(most).toBeLessThanOrEqual(10);
 });

@@ -1,8 +1,10 @@
 /** Every protocol of a listener charges the same slow-client budget. */
+
 import { once } from "node:events";
 import { expect, test } from "vitest";
 import { SlowClientBudget } from "#lib/limits/slow-client-budget.ts";
 import { silentLogger } from "#lib/log/logger.ts";
+import { stopClock } from "#test/support/stop-clock.ts";
 import { ECHO, echoMethods } from "#test/wire/grpc/support/echo.ts";
 import {
   call,
@@ -99,6 +101,8 @@ test("reconnecting does not renew a client's allowance of resets, and its other 
   };
   for (let round = 0; round < 30; round++) await send().catch(() => undefined);
   paths.length = 0;
+  // On a busy machine, a turn could end between a request and its reset.
+  stopClock();
   await send();
   expect(paths).toEqual(["/"]);
 });

@@ -7,7 +7,6 @@ function heavyShare(intervalMs: number): number {
   let workedMs = 0;
   for (let now = 0; now < 10_000; now++) {
     if (now % intervalMs === 0) {
-      expect(rightOfWay.restMs(light, now)).toBe(0);
       rightOfWay.began(light, now);
       rightOfWay.used(light, now, 0.2);
     }

@@ -71,7 +71,7 @@ test("work outside the lanes runs between the turns of a backlog", async () => {
   const done = new Lane(newAddress()).inSlices(steps(100, log));
   setImmediate(() => log.push("tick"));
   expect(await done).toBe(100);
-  expect(log.indexOf("tick")).toBeLessThan(6);
+  expect(log.indexOf("tick")).toBeLessThan(12);
 });
 
 test("a short request does not wait for the end of sliced work in its lane", async () => {
@@ -79,7 +79,7 @@ test("a short request does not wait for the end of sliced work in its lane", asy
   for (let n = 0; n < 3; n++) void lane.inSlices(steps(100, log));
   lane.run(() => log.push("short"));
   await idle();
-  expect(log.indexOf("short")).toBeLessThan(20);
+  expect(log.indexOf("short")).toBeLessThan(30);
 });
 
 test.for([

@@ -47,7 +47,8 @@ function streamOf(webSocket: WebSocket, socket: Upgrade["socket"]): WebSocketStr
   let isWaiting = false;
   // With a `readable` listener, the library gets only the bytes that this function reads.
   const feed = (): void => {
-    while (!isFull && !isWaiting) {
+    while (!isWaiting) {
+      if (isFull) return;
       isWaiting = socket.readableLength > 0 && !lane.takeTurn();
       if (isWaiting)
         lane.later(() => {
