@@ -75,7 +75,7 @@ const lane = new Lane("metrics");
 export function metricsText(registry: Registry): Promise<string> {
   const next =
     renderings.get(registry) ??
-    new Promise<void>((resolve) => lane.later(resolve)).then(() => {
+    lane.nextTurn().then(() => {
       renderings.delete(registry);
       return registry.metrics();
     });

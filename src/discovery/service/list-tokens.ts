@@ -1,5 +1,5 @@
 /** Searches the registry in bounded steps. No filter has an index, because every index would slow down `/new`. */
-import { setImmediate as nextTurn } from "node:timers/promises";
+import { ownLane } from "#lib/limits/scheduler.ts";
 import type { ClusterPage, Registry } from "../registry/registry.ts";
 import { estimateBytes } from "../registry/token-cache.ts";
 import { type Cluster, stateOf } from "../rules/cluster.ts";
@@ -30,7 +30,7 @@ export async function listTokens(
     next = page.next;
     if (next === undefined) break;
     // The store may be synchronous, and registrations must not wait for a search.
-    await nextTurn();
+    await ownLane.nextTurn();
   }
   return { clusters, next };
 }

@@ -59,3 +59,23 @@ export function* sortInSteps<T>(
     }
   return from;
 }
+
+/** Concatenates pieces, which may be generated lazily. */
+export function* concatInSteps(pieces: Iterable<Uint8Array>): Steps<Uint8Array> {
+  const meter = new StepMeter();
+  const made: Uint8Array[] = [];
+  let length = 0;
+  for (const piece of pieces) {
+    made.push(piece);
+    length += piece.length;
+    if (meter.ends(piece.length)) yield;
+  }
+  const whole = new Uint8Array(length);
+  length = 0;
+  for (const piece of made) {
+    whole.set(piece, length);
+    length += piece.length;
+    if (meter.ends(piece.length)) yield;
+  }
+  return whole;
+}

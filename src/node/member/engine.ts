@@ -2,8 +2,11 @@
  * Drives a replica. It batches the inputs of one turn of the event loop, then performs the resulting effects on the
  * disk, the transport and the pending requests. The rules are in the replica.
  */
+
 import { setTimeout as sleep } from "node:timers/promises";
 import { EnvironmentError, toError } from "#lib/errors.ts";
+import { ownLane } from "#lib/limits/scheduler.ts";
+import { concatInSteps } from "#lib/limits/steps.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { throttledLog } from "#lib/log/throttled-log.ts";
 import { wallClock } from "#lib/wall-clock.ts";
@@ -32,7 +35,6 @@ import type { V3Machine } from "../state/v3-machine.ts";
 import type { SnapshotFolder } from "../storage/snap/snapshot-folder.ts";
 import type { Wal } from "../storage/wal/ports.ts";
 import { AppliedWaits } from "./applied-waits.ts";
-import { concatInSlices } from "./concat-in-slices.ts";
 import type { FetchVersions } from "./fetch-versions.ts";
 import { BackendMaintenance } from "./maintenance/backend-maintenance.ts";
 import type { NodeMetrics } from "./node-metrics.ts";
@@ -408,7 +410,7 @@ export class Engine extends ReplicaView implements V3NodePort {
 
   async #gatherSnapshot(pieces: Iterable<Uint8Array>): Promise<void> {
     try {
-      const data = await concatInSlices(pieces);
+      const data = await ownLane.inSlices(concatInSteps(pieces));
       this.input((replica) => replica.snapshotGathered(data));
     } catch (error) {
       this.#fail(error);

@@ -1,5 +1,5 @@
 /** Builds a long message as a list of pieces, so that it needs no large buffer and long values are not copied. Pure. */
-import { StepMeter, type Steps } from "#lib/limits/steps.ts";
+import { concatInSteps, type Steps } from "#lib/limits/steps.ts";
 import { Writer } from "./wire.ts";
 
 /** Shorter parts are packed into pieces of about `PACKED_BYTES`. */
@@ -50,17 +50,13 @@ export class Pieces {
 
 /** Returns a message in one buffer. */
 export function* joined(message: Message): Steps<Uint8Array> {
-  if (!(message instanceof Pieces)) return message;
-  const writer = new Writer(message.length);
-  const meter = new StepMeter();
-  for (const piece of message.list) {
-    writer.raw(piece);
-    if (meter.ends(piece.length)) yield;
-  }
-  return writer.take();
+  return message instanceof Pieces ? yield* concatInSteps(message.list) : message;
 }
 
-/** Encodes a response whose last field is a list. @param encode Encodes a response that has only the given items. */
+/**
+ * Encodes a response whose last field is a list.
+ * @param head The other fields. @param encode Encodes a response that has only the given items.
+ */
 export function* withList<T>(
   head: Uint8Array,
   items: readonly T[],

@@ -49,7 +49,7 @@ export class SearchIndex {
       const parts = [...(await outlineOf(source.toString())).parts.values()];
       const pageTitle = parts[0]?.title ?? page;
       for (const part of parts.filter(({ passages }) => passages.length > 0)) {
-        await new Promise<void>((resolve) => ownLane.later(resolve));
+        await ownLane.nextTurn();
         const id = index.#entries.push({ ...part, page, pageTitle }) - 1;
         index.#index.add({ id, title: part.title, pageTitle, text: part.passages.join("\n") });
       }

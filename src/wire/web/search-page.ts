@@ -43,7 +43,7 @@ export class SearchPage {
     this.#expiry ??= setTimeout(() => (this.#index = undefined), INDEX_IDLE_MS).unref();
     this.#expiry.refresh();
     // All searches that have waited for the index resume together.
-    await new Promise<void>((resolve) => lane.later(resolve));
+    await lane.nextTurn();
     return index.find(query);
   }
 }

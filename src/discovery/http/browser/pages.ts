@@ -5,7 +5,6 @@ import { html } from "hono/html";
 import type { TokenLookup } from "#discovery/service/discovery-port.ts";
 import { logFailure } from "#discovery/service/log-failure.ts";
 import { RefusedError } from "#lib/errors.ts";
-import { ownLane } from "#lib/limits/scheduler.ts";
 import { wantedBy } from "#wire/web/accept.ts";
 import { Documentation } from "#wire/web/documentation.ts";
 import { errorPage, notFoundPage } from "#wire/web/error-page.ts";
@@ -68,7 +67,7 @@ export class BrowserPages {
   }
 
   documentation(c: HttpContext): Promise<Response> {
-    return this.#documentation.respond(c.req.raw.url, ownLane);
+    return this.#documentation.respond(c.req.raw.url, requestLane(c));
   }
 
   /** Middleware for `/new`. A browser is redirected to the new cluster, or gets the form again with the error. */

@@ -1,5 +1,5 @@
 /** The key browser's access to v3 keys. */
-import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
+import { setTimeout as sleep } from "node:timers/promises";
 import { bytesOfLatin1, latin1Of } from "#lib/bytes/latin1.ts";
 import { rawOfText } from "#lib/bytes/raw-text.ts";
 import { formatGoDuration } from "#lib/go/duration.ts";
@@ -102,9 +102,7 @@ export class V3Keys implements Keys {
   }
 
   /** Reads are serializable, so that the key browser works without a leader. */
-  async #range(fields: Partial<rpc.RangeRequest>): Promise<rpc.RangeResponse> {
-    // A listing makes many reads, and other clients must get their turns in between.
-    await nextTurn();
+  #range(fields: Partial<rpc.RangeRequest>): Promise<rpc.RangeResponse> {
     return this.#call(rpc.KV.Range, rpc.newRangeRequest({ ...fields, serializable: true }));
   }
 

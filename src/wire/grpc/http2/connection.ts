@@ -71,6 +71,7 @@ export class Http2Connection implements FrameContext, StreamHost {
   readonly #reader: FrameReader;
   readonly #startedAt: number;
   #isFlushScheduled = false;
+  #hasSendTurn = false;
   #isPaused = false;
   #isWaitingForTurn = false;
   readonly #takeTurn = (): boolean => this.lane.takeTurn();
@@ -238,7 +239,7 @@ export class Http2Connection implements FrameContext, StreamHost {
       do {
         sender.pump();
         sender.output.flush(socket);
-      } while (sender.canPump || sender.output.pendingBytes > 0);
+      } while (sender.output.pendingBytes > 0 || (sender.canPump && this.#maySendMore()));
     } catch (error) {
       this.#abort(error);
       return;
@@ -251,6 +252,18 @@ export class Http2Connection implements FrameContext, StreamHost {
       this.#isPaused = true;
       socket.pause();
     }
+  }
+
+  /** A client that reads as fast as we write would otherwise get all its responses in one turn. */
+  #maySendMore(): boolean {
+    if (this.lane.takeTurn()) return true;
+    if (!this.#hasSendTurn)
+      this.lane.later(() => {
+        this.#hasSendTurn = false;
+        this.#flush();
+      });
+    this.#hasSendTurn = true;
+    return false;
   }
 
   #drained(): void {
