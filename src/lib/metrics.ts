@@ -21,7 +21,11 @@ interface Options {
   readonly registers: Registry[];
 }
 
+type Value = MetricValueWithName<string>;
 type Read = () => number | Iterable<Sample> | Promise<Iterable<Sample>>;
+
+/** A metric with more values is rendered in a turn of its own, after all metrics have been read. */
+const SHORT_METRIC_VALUES = 20;
 
 export class Metrics {
   readonly #registry: Registry;
@@ -47,18 +51,27 @@ export class Metrics {
   }
 
   computedCounter(name: string, help: string, read: Read, labelNames: readonly string[] = []): void {
-    void new Counter({ ...this.#options(name, help, labelNames), collect: collector(read) });
+    this.#computed(name, help, "counter", () => valuesOf(read, labelNames));
   }
 
   computedGauge(name: string, help: string, read: Read, labelNames: readonly string[] = []): void {
-    void new Gauge({ ...this.#options(name, help, labelNames), collect: collector(read) });
+    this.#computed(name, help, "gauge", () => valuesOf(read, labelNames));
   }
 
-  /** prom-client's `Histogram` can only observe single values, so this registers a metric with its own `get`. */
   computedHistogram(name: string, help: string, read: () => Iterable<LabelledHistogram>): void {
-    const head = { name: this.#prefix + name, help, type: "histogram", aggregator: "sum" };
-    const get = (): Promise<object> =>
-      Promise.resolve({ ...head, values: [...read()].flatMap((each) => lines(head.name, each)) });
+    this.#computed(name, help, "histogram", () =>
+      [...read()].flatMap((each) => lines(this.#prefix + name, each)),
+    );
+  }
+
+  /** Registers a metric with its own `get`. prom-client's classes would have to be emptied and refilled at each scrape. */
+  #computed(name: string, help: string, type: string, values: () => Value[] | Promise<Value[]>): void {
+    const head = { name: this.#prefix + name, help, type, aggregator: "sum" };
+    const get = async (): Promise<object> => {
+      const all = await values();
+      if (all.length > SHORT_METRIC_VALUES) await lane.nextTurn();
+      return { ...head, values: all };
+    };
     this.#registry.registerMetric({ ...head, get, reset: () => {} } as unknown as Metric);
   }
 
@@ -83,20 +96,23 @@ export function metricsText(registry: Registry): Promise<string> {
   return next;
 }
 
-function collector(read: Read): (this: Counter | Gauge) => Promise<void> {
-  return async function () {
-    const result = read();
-    // Without a needless `await`, all metrics of a scrape are read in the same turn, and therefore agree.
-    const samples = result instanceof Promise ? await result : result;
-    this.reset();
-    if (typeof samples === "number") this.inc(samples);
-    else
-      for (const sample of samples)
-        this.labels(...(sample.slice(0, -1) as string[])).inc(sample.at(-1) as number);
-  };
+async function valuesOf(read: Read, labelNames: readonly string[]): Promise<Value[]> {
+  const result = read();
+  // Without a needless `await`, all metrics of a scrape are read in the same turn, and therefore agree.
+  const samples = result instanceof Promise ? await result : result;
+  if (typeof samples === "number") return [{ labels: {}, value: samples }];
+  const values = new Map<string, Value>();
+  for (const sample of samples) {
+    const key = sample.slice(0, -1).join("\n");
+    const value = values.get(key) ?? { labels: {}, value: 0 };
+    for (const [at, name] of labelNames.entries()) value.labels[name] = sample[at] ?? "";
+    value.value += sample.at(-1) as number;
+    values.set(key, value);
+  }
+  return values.size === 0 && labelNames.length === 0 ? [{ labels: {}, value: 0 }] : [...values.values()];
 }
 
-function lines(name: string, { labels, histogram }: LabelledHistogram): MetricValueWithName<string>[] {
+function lines(name: string, { labels, histogram }: LabelledHistogram): Value[] {
   let below = 0;
   const buckets = histogram.bounds.map((le, at) => {
     below += histogram.counts[at] ?? 0;

@@ -1,5 +1,7 @@
 /** Turns DNS queries into replies, without any sockets. It tries the cache (answer-cache.ts) and then the registry. */
+
 import { getRandomValues } from "node:crypto";
+import { ownLane } from "#lib/limits/scheduler.ts";
 import type { ClusterChange } from "../registry/change-listeners.ts";
 import type { Cluster } from "../rules/cluster.ts";
 import { dnsLabelOf } from "../rules/dns-label.ts";
@@ -17,6 +19,9 @@ import { RecordCache } from "./record-cache.ts";
 import { bareReply, type DnsAnswer, type DnsReply, replyBytesMax, replyWith } from "./reply.ts";
 import { isTransferable } from "./transferable.ts";
 import { negativeSoaOf, serialOf, soaOf, type Zone, type ZoneOptions, zoneOf, zonesOf } from "./zone.ts";
+
+/** A zone transfer builds the records of this many clusters at a time. */
+const CLUSTERS_PER_TURN = 8;
 
 export type Transport = "udp" | "tcp";
 
@@ -126,7 +131,9 @@ export class Responder {
     yield* zone.delegations;
     // A secondary would merge the sets of a token and a domain with the same name.
     const origins = new Set<string>();
+    let count = 0;
     for await (const cluster of this.#source.all()) {
+      if (++count % CLUSTERS_PER_TURN === 0) await ownLane.nextTurn();
       for (const { origin, records } of this.#partsIn(zone, cluster)) {
         if (isContested(zone, origin)) {
           if (origins.has(origin) || (origin !== cluster.domain && (await this.#source.findByDomain(origin))))
