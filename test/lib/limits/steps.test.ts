@@ -30,6 +30,8 @@ test("concatenation generates only one step's pieces at a time", () => {
   const steps = concatInSteps(pieces());
   steps.next();
   expect(made).toBe(2);
-  expect([...runToEnd(steps).filter((_, at) => at % (STEP_BYTES / 2) === 0)]).toEqual([0, 1, 2, 3, 4, 5]);
+  expect(runToEnd(steps).filter((_, at) => at % (STEP_BYTES / 2) === 0)).toEqual(
+    Uint8Array.of(0, 1, 2, 3, 4, 5),
+  );
   expect(runToEnd(concatInSteps([]))).toHaveLength(0);
 });

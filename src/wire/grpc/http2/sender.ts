@@ -4,7 +4,7 @@
  */
 
 import type { Writable } from "node:stream";
-import { type Message, Pieces } from "../../proto/pieces.ts";
+import { type Message, Pieces } from "#wire/proto/pieces.ts";
 import { PREFIX_BYTES } from "../message-reader.ts";
 import { HpackEncoder } from "./hpack-encoder.ts";
 import { ErrorCode, FRAME_BYTES_MAX, FrameFlag, FrameType, INITIAL_WINDOW, WINDOW_MAX } from "./http2.ts";

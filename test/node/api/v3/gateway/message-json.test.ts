@@ -87,15 +87,23 @@ test.each(Object.values(MESSAGES).map((descriptor) => [descriptor.name, descript
     fc.assert(
       fc.property(messages(descriptor), (message) => {
         expect(read(messageJson(message, descriptor), descriptor)).toEqual(message);
-        const fragments = [...jsonFragments(descriptor.encode({ ...message }), descriptor)];
-        if (!descriptor.name.endsWith("Request"))
-          expect(fragments.join("")).toBe(messageJson(message, descriptor));
         expect(descriptor.decode(descriptor.encode({ ...message }))).toEqual(message);
       }),
       { numRuns: 30 },
     );
   },
 );
+
+test("every response has the same JSON whether it is converted whole or in fragments", () => {
+  for (const descriptor of METHODS.map(({ responseName }) => of(responseName)))
+    fc.assert(
+      fc.property(messages(descriptor), (message) => {
+        const fragments = [...jsonFragments(descriptor.encode({ ...message }), descriptor)];
+        expect(fragments.join("")).toBe(messageJson(message, descriptor));
+      }),
+      { numRuns: 20 },
+    );
+});
 
 test("gateway JSON escapes strings as Go's encoding/json does", () => {
   const cancelReason = "<a> & \u2028 é\u0001";
