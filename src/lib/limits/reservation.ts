@@ -12,6 +12,8 @@ const CALL_BYTES = 4096;
 export class Reservation {
   readonly #account: Account;
   #bytes = 0;
+  /** A call that outgrows its reservation may still hold that much while it waits. */
+  #replacedBytes = 0;
   #built: Meter | undefined;
   #waiter: Waiter | undefined;
   /** The room has just chosen this call, so it no longer queues behind others. */
@@ -25,6 +27,7 @@ export class Reservation {
   take(bytes: number): boolean {
     if (bytes < TINY_BYTES) return true;
     const isCovered = bytes <= this.#bytes;
+    this.#replacedBytes = this.#bytes;
     this.#set(0);
     if (!isCovered && !this.#isAdmitted(bytes)) return false;
     this.#set(bytes);
@@ -45,7 +48,7 @@ export class Reservation {
     this.#waiter = {
       holder: this.#account,
       bytes,
-      requestBytes: CALL_BYTES + requestBytes,
+      requestBytes: CALL_BYTES + Math.max(requestBytes, this.#replacedBytes),
       run: () => {
         this.#waiter = undefined;
         this.#isChosen = true;

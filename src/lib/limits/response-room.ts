@@ -9,6 +9,8 @@
 export const SMALL_BYTES = 16_384;
 /** Small responses may fill this share of the room, so that they pass beside a download on their connection. */
 const SMALL_SHARE = 0.75;
+/** Applied writes cannot be refused, so they wait beyond the bound. From this share of it on, no new request starts. */
+const OVERRUN_SHARE = 1.125;
 
 export interface Holder {
   readonly client: string;
@@ -69,7 +71,10 @@ export class ResponseRoom {
 
   /** Whether a response may be built now. It does not overtake its client's waiting responses, unless it is small. */
   admits(holder: Holder, bytes: number): boolean {
-    return this.fits(holder, bytes) && (bytes < SMALL_BYTES || this.#waitingRequests.of(holder.client) === 0);
+    if (bytes < SMALL_BYTES) return this.fits(holder, bytes);
+    const waiting = this.#waitingRequests;
+    const isOverrun = waiting.total > this.#roomBytes * OVERRUN_SHARE;
+    return !isOverrun && waiting.of(holder.client) === 0 && this.fits(holder, bytes);
   }
 
   /** Waiting requests have a room of their own, which is shared by the same rule. */

@@ -3,7 +3,10 @@ import { deferred } from "#lib/deferred.ts";
 import { Code, RpcError } from "../proto/rpc-error.ts";
 import type { Call } from "./service.ts";
 
-const NO_ROOM = new RpcError(
+/** A decoded request may be this many times as large as its message. The estimate of its response is also a bound. */
+const DECODED_FACTOR = 32;
+
+export const NO_ROOM: RpcError = new RpcError(
   Code.resourceExhausted,
   "grpc: too many requests wait for memory, and this one was not executed; read earlier responses and retry in 1s",
 );
@@ -28,7 +31,7 @@ export function whenRoom<T>(
   return deferred(
     (run) => {
       resume = run;
-      reservation.wait(bytes, requestBytes ?? 0, run);
+      reservation.wait(bytes, Math.min(bytes, (requestBytes ?? 0) * DECODED_FACTOR), run);
       call.onCancel(() => resume?.());
     },
     () => {

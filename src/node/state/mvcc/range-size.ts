@@ -22,9 +22,9 @@ export const RESPONSE_TOO_LARGE: RpcError = new RpcError(
 
 /** An estimate visits this many keys at most, which takes less than a millisecond. */
 const VISITS_MAX = 20_000;
-/** The memory for a key apart from its stored bytes, and for an operation of a transaction. */
+/** The memory for a key apart from its stored bytes, and for the objects of a transaction's condition or operation. */
 export const KEY_BYTES = 32;
-const OP_BYTES = 256;
+const OP_BYTES = 1024;
 
 /** Adds up the parts of one response. */
 export class ResponseSize {
@@ -51,11 +51,14 @@ export class ResponseSize {
       this.addRange(newRangeRequest({ key: requestPut.key }));
     else if (requestTxn !== undefined) {
       // The conditions may change before the transaction is applied, so the larger branch counts.
-      const before = this.#bytes;
-      for (const op of requestTxn.success) this.addOp(op).#bytes += OP_BYTES;
+      const before =
+        this.#bytes +
+        (requestTxn.compare.length + requestTxn.success.length + requestTxn.failure.length) * OP_BYTES;
+      this.#bytes = before;
+      for (const op of requestTxn.success) this.addOp(op);
       const afterSuccess = this.#bytes;
       this.#bytes = before;
-      for (const op of requestTxn.failure) this.addOp(op).#bytes += OP_BYTES;
+      for (const op of requestTxn.failure) this.addOp(op);
       this.#bytes = Math.max(this.#bytes, afterSuccess);
     }
     return this;

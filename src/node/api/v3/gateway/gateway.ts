@@ -20,6 +20,7 @@ import type { Method, Methods, MethodType, UnaryMethod } from "#wire/grpc/servic
 import { wholeMessage } from "#wire/grpc/service.ts";
 import { statusOfError } from "#wire/grpc/status-of-error.ts";
 import { parseTimeout } from "#wire/grpc/timeout.ts";
+import { NO_ROOM } from "#wire/grpc/when-room.ts";
 import type { MessageDescriptor } from "#wire/proto/descriptor.ts";
 import { MESSAGES } from "#wire/proto/gen/descriptors.ts";
 import { Code, RpcError } from "#wire/proto/rpc-error.ts";
@@ -125,7 +126,11 @@ export class Gateway {
   #overHttp(incoming: Incoming, outgoing: Outgoing, route: Route, extra: HeaderList): void {
     const call = callOptionsOf(incoming, incoming.headers, route);
     const refuse = (error: RpcError): void =>
-      sendResponse(outgoing, this.#dialect.errorResponse(error), extra);
+      sendResponse(
+        outgoing,
+        this.#dialect.errorResponse(error),
+        error === NO_ROOM ? [...extra, "Retry-After", "1"] : extra,
+      );
     if (call instanceof RpcError) {
       refuse(call);
       return;
