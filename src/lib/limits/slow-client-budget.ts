@@ -21,7 +21,7 @@ const MEBIBYTE = 1024 * 1024;
 /** Limits for the discovery service, whose responses are small. */
 export const DISCOVERY_LIMITS: BudgetLimits = { softBytes: 16 * MEBIBYTE, hardBytes: 96 * MEBIBYTE };
 /** Limits for nodes and proxies. */
-export const KEYSPACE_LIMITS: BudgetLimits = { softBytes: 48 * MEBIBYTE, hardBytes: 256 * MEBIBYTE };
+export const KEYSPACE_LIMITS: BudgetLimits = { softBytes: 36 * MEBIBYTE, hardBytes: 192 * MEBIBYTE };
 
 const SWEEP_MS = 250;
 /**

@@ -22,6 +22,7 @@ import { percentEncode } from "./percent-encode.ts";
 import type { GrpcHead, RequestHead } from "./request-head.ts";
 import type { Call, Method, PartWriter, ServerStream } from "./service.ts";
 import { statusOfError } from "./status-of-error.ts";
+import { NO_ROOM } from "./when-room.ts";
 
 /**
  * High and low water marks for a stream's unsent bytes: `write` returns false at the first, `onDrain` fires at the
@@ -464,6 +465,7 @@ export class GrpcCall
   #refuse(error: unknown): void {
     const status = statusOfError(this.#host.logger, this.path, error);
     if (this.#isHandled) return;
+    if (status === NO_ROOM) this.#retrySeconds = 1;
     this.fail(status);
     // The handler of a stream does not know that it has ended, and must release what it holds.
     if (this.#served?.method.type !== "unary") this.#cancel(status);

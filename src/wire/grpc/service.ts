@@ -126,13 +126,21 @@ export function unary<Request, Response>(
     const answer = handler(request, call);
     return answer instanceof Promise ? answer.then((known) => settled(known, call)) : settled(answer, call);
   };
+  const sizeOf = (request: Request, length: number): number => length + (estimate?.(request) ?? lastBytes);
+  const runLater = (request: Request, length: number, call: Call): Uint8Array | Promise<Uint8Array> =>
+    whenRoom(
+      call,
+      () => sizeOf(request, length),
+      () => run(request, call),
+      length,
+    );
   return {
     type: "unary",
     answer(message, call) {
       const request = decoded(decode, message);
       const { length } = message;
-      const size = (): number => length + (estimate?.(request) ?? lastBytes);
-      return whenRoom(call, size, () => run(request, call), length);
+      if (call.reservation?.take(sizeOf(request, length)) !== false) return run(request, call);
+      return runLater(request, length, call);
     },
   };
 }

@@ -167,24 +167,29 @@ export class Kv {
     throw error;
   }
 
-  /** Runs a read once its caller is known and the client has room for the response. */
-  #read(call: Call, size: () => number, read: (caller: Caller) => Answer): Answer {
-    return andThen(this.#authenticator.callerOf(call), (caller) =>
-      whenRoom(call, size, () => read(caller), 0),
-    );
-  }
-
+  /** Reads the first step at once, because that costs less than an estimate. Without room, it is read again later. */
   #readRange(request: RangeRequest, call: Call): Answer {
-    const read = (caller: Caller): Answer => {
+    return andThen(this.#authenticator.callerOf(call), (caller) => {
       const { machine } = this.#node;
       if (machine.auth.isEnabled) checkProposal(machine, caller, { kind: "range", request });
       const found = machine.kv.openRange(request);
       const header = this.#headers.filled(found.header);
-      if (found.rest === undefined) return encodeRangeResponse({ ...found, header });
+      const whole = found.rest === undefined ? encodeRangeResponse({ ...found, header }) : undefined;
+      const bytes = whole?.length ?? this.#rangeBytes(request, call);
+      if (call.reservation?.take(bytes) === false) return this.#readRangeLater(request, call, bytes);
+      if (whole !== undefined) return whole;
       const answer = longRange(found, header, call, new Hold(this.#node));
       return this.#checked(answer, caller, () => this.#readRange(request, call));
-    };
-    return this.#read(call, () => this.#rangeBytes(request, call), read);
+    });
+  }
+
+  #readRangeLater(request: RangeRequest, call: Call, bytes: number): Answer {
+    return whenRoom(
+      call,
+      () => bytes,
+      () => this.#readRange(request, call),
+      request.key.length + request.rangeEnd.length,
+    );
   }
 
   /** A range that is sent in parts holds only the revisions of its keys. */
@@ -197,16 +202,14 @@ export class Kv {
   }
 
   #readTxn(request: TxnRequest, call: Call): Answer {
-    return this.#read(
-      call,
-      () => Math.min(this.#bytesOf({ requestTxn: request }), RESPONSE_BYTES_MAX),
-      (caller) => {
-        const { machine } = this.#node;
-        if (machine.auth.isEnabled) checkProposal(machine, caller, { kind: "txn", request });
-        const answer = new Hold(this.#node).build(call, this.#txnSteps(machine.kv.readTxn(request)));
-        return this.#checked(answer, caller, () => this.#readTxn(request, call));
-      },
-    );
+    const size = (): number => Math.min(this.#bytesOf({ requestTxn: request }), RESPONSE_BYTES_MAX);
+    const read = (caller: Caller): Answer => {
+      const { machine } = this.#node;
+      if (machine.auth.isEnabled) checkProposal(machine, caller, { kind: "txn", request });
+      const answer = new Hold(this.#node).build(call, this.#txnSteps(machine.kv.readTxn(request)));
+      return this.#checked(answer, caller, () => this.#readTxn(request, call));
+    };
+    return whenRoom(call, size, () => andThen(this.#authenticator.callerOf(call), read), 0);
   }
 
   *#txnSteps(steps: Steps<TxnResponse>): Steps<Message> {

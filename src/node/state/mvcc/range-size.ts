@@ -24,7 +24,7 @@ export const RESPONSE_TOO_LARGE: RpcError = new RpcError(
 const VISITS_MAX = 20_000;
 /** The memory for a key apart from its stored bytes, and for the objects of a transaction's condition or operation. */
 export const KEY_BYTES = 32;
-const OP_BYTES = 1024;
+const OP_BYTES = 2048;
 
 /** Adds up the parts of one response. */
 export class ResponseSize {
