@@ -127,7 +127,7 @@ export function unary<Request, Response>(
     return answer instanceof Promise ? answer.then((known) => settled(known, call)) : settled(answer, call);
   };
   const sizeOf = (request: Request, length: number): number => length + (estimate?.(request) ?? lastBytes);
-  const runLater = (request: Request, length: number, call: Call): Uint8Array | Promise<Uint8Array> =>
+  const runLater = (request: Request, length: number, call: Call): Message | Promise<Message> =>
     whenRoom(
       call,
       () => sizeOf(request, length),

@@ -237,9 +237,10 @@ test("when the shared budget is exhausted, clients with much unsent output must 
   expect(quick.seen.filter(({ type, isLast }) => type === "headers" && isLast)).toHaveLength(1);
   slow[0]?.break();
   await slow[0]?.settled();
-  slow[2]?.receive(settings([Setting.initialWindowSize, 65_535]));
-  await slow[2]?.settled();
-  expect(slow[2]?.seen.filter(({ type }) => type === "data").length).toBeGreaterThan(0);
+  const begunLater = (): number =>
+    slow[1]?.seen.filter(({ type, isLast }) => type === "headers" && !isLast).length ?? 0;
+  for (let turn = 0; turn < 10; turn++) await quick.settled();
+  expect(begunLater()).toBeGreaterThan(3);
   for (const pipe of slow) pipe.break();
   await quick.settled();
   expect(budget.bytes).toBe(0);
