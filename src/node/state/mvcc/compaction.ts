@@ -4,12 +4,15 @@
  * Source: etcd `server/mvcc/kvstore_compaction.go`.
  */
 import type { Backend, RevisionId } from "#node/storage/backend/backend.ts";
-import { decodeRevisionKey, encodeRevisionKey } from "#node/storage/backend/revision-key.ts";
+import {
+  decodeRevisionKey,
+  encodeRevisionKey,
+  FINISHED_COMPACTION,
+} from "#node/storage/backend/revision-key.ts";
 import { type DroppedRevisions, subOf } from "./key-history.ts";
 import { type KeyStore, NEVER_COMPACTED } from "./key-store.ts";
 
 const SCHEDULED = "scheduledCompactRev";
-const FINISHED = "finishedCompactRev";
 
 /** The number of key histories visited in one slice. */
 const SLICE_HISTORIES = 2000;
@@ -18,7 +21,7 @@ export const SLICE_DELETES = 1000;
 
 /** Both readers return NEVER_COMPACTED if the backend has no such mark. */
 export const readScheduled = (backend: Backend): number => readMark(backend, SCHEDULED);
-export const readFinished = (backend: Backend): number => readMark(backend, FINISHED);
+export const readFinished = (backend: Backend): number => readMark(backend, FINISHED_COMPACTION);
 
 function readMark(backend: Backend, key: string): number {
   const value = backend.get("meta", key);
@@ -99,6 +102,6 @@ export class Compaction {
 
   #finish(): void {
     this.#finished = this.#current;
-    this.#store.backend.put("meta", FINISHED, encodeRevisionKey(this.#finished, 0, false));
+    this.#store.backend.put("meta", FINISHED_COMPACTION, encodeRevisionKey(this.#finished, 0, false));
   }
 }

@@ -9,9 +9,9 @@ import { utf8Encode } from "#lib/bytes/utf8.ts";
 import { Reader } from "#wire/proto/wire.ts";
 import { BUCKETS, type Bucket, KEY_BUCKET, type StoredRevision } from "./backend.ts";
 import type { Contents } from "./contents.ts";
-import { encodeRevisionKey } from "./revision-key.ts";
+import { decodeRevisionKey, encodeRevisionKey, FINISHED_COMPACTION } from "./revision-key.ts";
 
-type Revisions = Pick<Contents, "revisions">;
+type Revisions = Pick<Contents, "revisions" | "entries">;
 
 /** Members with equal data may be at different log positions (etcd `DefaultIgnores`). */
 const IGNORED_META: ReadonlySet<string> = new Set(["consistent_index", "term", "storageVersion"]);
@@ -53,13 +53,13 @@ export function hashKvOf(
   compactRevision: number,
   isCompaction = false,
 ): number {
-  const kept = keptOf(contents, revision, compactRevision, isCompaction);
+  const isKept = keptOf(contents, revision, compactRevision, isCompaction);
   const crc = new Crc();
   crc.add(utf8Encode(KEY_BUCKET));
-  let ordinal = 0;
-  for (const { main, sub, isTombstone, value } of contents.revisions()) {
+  for (const stored of contents.revisions()) {
+    const { main, sub, isTombstone, value } = stored;
     if (main > revision) break;
-    if (main <= compactRevision && kept[ordinal++] !== 1) continue;
+    if (main <= compactRevision && !isKept(stored)) continue;
     crc.add(encodeRevisionKey(main, sub, isTombstone));
     crc.add(value);
   }
@@ -67,8 +67,8 @@ export function hashKvOf(
 }
 
 /**
- * Returns a flag for each revision up to `compactRevision`, by ordinal. The flag is 1 if that is its key's newest
- * revision at `revision` and not a tombstone. Other members may already have removed the unflagged ones.
+ * Returns a filter for the revisions up to `compactRevision`, to be called with each in order. It passes a revision
+ * that is its key's newest at `revision` and not a tombstone. Other members may already have removed the others.
  *
  * If no key is left at `revision`, etcd hashes everything that the compaction kept. For a compaction's hash, a key
  * deleted exactly at `revision` is still left, because its tombstone is kept.
@@ -78,22 +78,31 @@ function keptOf(
   revision: number,
   compactRevision: number,
   isCompaction: boolean,
-): Uint8Array {
-  const ordinals = new Map<string, number>();
-  const after = (): Iterable<StoredRevision> => revisionsAfter(contents, compactRevision, revision);
-  const count = newestAt(contents, compactRevision, ordinals);
-  const compacted = flagsOf(ordinals, count);
-  if (ordinals.size === 0) return compacted;
-  for (const { value } of after()) {
-    ordinals.delete(keyOf(value));
-    if (ordinals.size === 0)
-      return isAnyLeft(after(), isCompaction ? revision : undefined) ? flagsOf(ordinals, count) : compacted;
+): (stored: StoredRevision) => boolean {
+  if (compactRevision < 1) return () => false;
+  const changed = new Set<string>();
+  const left = new Set<string>();
+  for (const { main, isTombstone, value } of contents.revisions(compactRevision + 1)) {
+    if (main > revision) break;
+    const key = keyOf(value);
+    changed.add(key);
+    if (isTombstone && !(isCompaction && main === revision)) left.delete(key);
+    else left.add(key);
   }
-  return flagsOf(ordinals, count);
+  // A finished compaction leaves one revision of each key. This usual case needs no further scan, and no list of all keys.
+  const finished = contents.entries("meta").find(([name]) => name === FINISHED_COMPACTION)?.[1];
+  const isFinished = finished !== undefined && decodeRevisionKey(finished).main === compactRevision;
+  if (isFinished && (left.size > 0 || changed.size === 0))
+    return ({ isTombstone, value }) => !isTombstone && !changed.has(keyOf(value));
+  const newest = newestAt(contents, compactRevision);
+  if (left.size === 0 && newest.keys().every((key) => changed.has(key))) changed.clear();
+  let ordinal = 0;
+  return ({ value }) => newest.get(keyOf(value)) === ordinal++ && !changed.has(keyOf(value));
 }
 
-/** Collects the ordinal of each live key's newest revision up to `revision`. @returns the revisions scanned. */
-function newestAt(contents: Revisions, revision: number, ordinals: Map<string, number>): number {
+/** Returns the ordinal of each live key's newest revision up to `revision`. */
+function newestAt(contents: Revisions, revision: number): ReadonlyMap<string, number> {
+  const ordinals = new Map<string, number>();
   let ordinal = 0;
   for (const { main, isTombstone, value } of contents.revisions()) {
     if (main > revision) break;
@@ -101,33 +110,7 @@ function newestAt(contents: Revisions, revision: number, ordinals: Map<string, n
     else ordinals.set(keyOf(value), ordinal);
     ordinal += 1;
   }
-  return ordinal;
-}
-
-function flagsOf(ordinals: ReadonlyMap<string, number>, count: number): Uint8Array {
-  const marked = new Uint8Array(count);
-  for (const ordinal of ordinals.values()) marked[ordinal] = 1;
-  return marked;
-}
-
-function* revisionsAfter(contents: Revisions, after: number, to: number): Generator<StoredRevision> {
-  for (const revision of contents.revisions(after + 1)) {
-    if (revision.main > to) return;
-    yield revision;
-  }
-}
-
-/**
- * Whether any key survives these revisions.
- * @param last A key deleted at this revision also counts as surviving.
- */
-function isAnyLeft(revisions: Iterable<StoredRevision>, last: number | undefined): boolean {
-  const left = new Set<string>();
-  for (const { main, isTombstone, value } of revisions) {
-    if (isTombstone && main !== last) left.delete(keyOf(value));
-    else left.add(keyOf(value));
-  }
-  return left.size > 0;
+  return ordinals;
 }
 
 const KEY_TAG = 0x0a;

@@ -64,3 +64,6 @@ function readNumber(bytes: Uint8Array, at: number): number {
 
 const malformed = (key: Uint8Array): RefusedError =>
   new RefusedError("revision_key", `invalid revision key ${[...key.subarray(0, 32)].join(" ")}`);
+
+/** The item in the bucket `meta` whose value is the revision key of the last completed compaction. */
+export const FINISHED_COMPACTION = "finishedCompactRev";

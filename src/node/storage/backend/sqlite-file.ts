@@ -55,10 +55,11 @@ const SLICE_BYTES_MAX = 1024 * 1024;
  * this way, 1.6 s row by row and 2.5 s with an iterator, mostly for allocations. Casting a blob to text and back
  * preserves its bytes in a UTF-8 database.
  */
-const ROWS = "(SELECT * FROM revision WHERE number >= ? ORDER BY number LIMIT ?)";
-const NUMBERS =
-  "max(number), group_concat(main), group_concat(sub * 2 + tombstone), group_concat(length(value))";
-const VALUES = "CAST(group_concat(value, '') AS BLOB)";
+const ROWS = "FROM revision WHERE number >= ? ORDER BY number LIMIT ?";
+const VALUES = `SELECT CAST(group_concat(value, '') AS BLOB) FROM (SELECT value ${ROWS})`;
+/** The length is taken in the inner query, where SQLite need not read the value for it. */
+const NUMBERS = `SELECT max(number), group_concat(main), group_concat(mark), group_concat(bytes)
+  FROM (SELECT number, main, sub * 2 + tombstone AS mark, length(value) AS bytes ${ROWS})`;
 
 interface Slice {
   readonly revisions: readonly StoredRevision[];
@@ -168,8 +169,8 @@ export class FileContents implements Contents {
         "SELECT number FROM revision WHERE (main, sub) >= (?, ?) ORDER BY main, sub LIMIT 1",
       )
       .pluck();
-    this.#values = db.prepare<[number, number], Buffer>(`SELECT ${VALUES} FROM ${ROWS}`).pluck();
-    this.#sizes = db.prepare<[number, number], Numbers | NoRows>(`SELECT ${NUMBERS} FROM ${ROWS}`).raw();
+    this.#values = db.prepare<[number, number], Buffer>(VALUES).pluck();
+    this.#sizes = db.prepare<[number, number], Numbers | NoRows>(NUMBERS).raw();
     this.#item = db
       .prepare<[string, Uint8Array], Buffer>("SELECT value FROM item WHERE bucket = ? AND key = ?")
       .pluck();

@@ -11,7 +11,7 @@ import { ThreadCalls, type ThreadReply } from "./thread-calls.ts";
 import { type ViewCommand, type ViewData, ViewReader, type ViewRequest } from "./view-reader.ts";
 import { BARRIER, BARRIER_STATE } from "./writer-protocol.ts";
 
-const CHUNK_BYTES = 64 * 1024;
+const CHUNK_BYTES = 512 * 1024;
 
 export class SqliteView implements BackendView {
   readonly #folder: string;

@@ -11,8 +11,8 @@ export const PAGE_SIZE = 4096;
 
 /** Pages are filled to 90 %, as in etcd, which leaves room for later changes. */
 const FILL = Math.floor(PAGE_SIZE * 0.9);
-/** A page overflows rather than hold fewer elements (bbolt `minKeysPerPage`). */
-const ELEMENTS_MIN = 2;
+/** A page overflows rather than hold fewer elements. bbolt does not split such a page either (`node.splitTwo`). */
+const ELEMENTS_MIN = 4;
 /** The element count in a page header has 16 bits. */
 const ELEMENTS_MAX = 0xffff - 1;
 

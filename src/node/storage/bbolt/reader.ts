@@ -2,11 +2,14 @@
 import { closeSync, fstatSync, openSync, readSync } from "node:fs";
 import { BboltDatabase } from "./database.ts";
 
+/** A read that continues the previous one fetches this much, which saves a system call and an allocation for each page. */
+const AHEAD_BYTES = 256 * 1024;
+
 export class BboltReader extends BboltDatabase {
   readonly #fd: number;
 
   constructor(path: string, fd: number) {
-    super({ name: path, size: fstatSync(fd).size, read: (at, length) => readFrom(fd, at, length) });
+    super({ name: path, size: fstatSync(fd).size, read: readingAhead(fd) });
     this.#fd = fd;
   }
 
@@ -26,8 +29,21 @@ export class BboltReader extends BboltDatabase {
   }
 }
 
+function readingAhead(fd: number): (at: number, length: number) => Uint8Array {
+  let start = 0;
+  let held: Uint8Array = new Uint8Array(0);
+  return (at, length) => {
+    const end = start + held.length;
+    if (at < start || at + length > end) {
+      held = readFrom(fd, at, at > start && at <= end ? Math.max(length, AHEAD_BYTES) : length);
+      start = at;
+    }
+    return held.subarray(at - start, at - start + length);
+  };
+}
+
 function readFrom(fd: number, at: number, length: number): Uint8Array {
-  const bytes = new Uint8Array(length);
+  const bytes = new Uint8Array(Buffer.allocUnsafeSlow(length).buffer);
   let read = 0;
   while (read < length) {
     const more = readSync(fd, bytes, read, length - read, at + read);

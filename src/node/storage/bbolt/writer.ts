@@ -4,7 +4,7 @@
  */
 
 import { assert } from "#lib/assert.ts";
-import { compareBytes, concatBytes } from "#lib/bytes/bytes.ts";
+import { compareBytes } from "#lib/bytes/bytes.ts";
 import { utf8Encode } from "#lib/bytes/utf8.ts";
 import {
   BUCKET_ELEMENT,
@@ -46,8 +46,8 @@ export interface BboltFile {
   readonly chunks: () => Generator<Uint8Array>;
 }
 
-/** The minimum size of every chunk except the last. */
-const CHUNK_BYTES = 64 * 1024;
+/** A chunk ends with the page that takes it to this size. */
+const CHUNK_BYTES = 512 * 1024;
 /** A bucket up to this size is inlined in its parent's page (bbolt `maxInlineBucketSize`). */
 const INLINE_BYTES_MAX = PAGE_SIZE / 4;
 
@@ -88,7 +88,7 @@ export function layOutFile(buckets: readonly BboltBucket[], txid = 1): BboltFile
       BUCKET_ELEMENT,
     );
   }
-  return { size: root.end * PAGE_SIZE, chunks: () => chunksOf(pages()) };
+  return { size: root.end * PAGE_SIZE, chunks: pages };
 }
 
 function planBucket(name: Uint8Array, bucket: BboltBucket, next: number): PlannedBucket {
@@ -118,21 +118,18 @@ function* treePages(
   elementFlags: number,
 ): Generator<Uint8Array> {
   const iterator = iteratorOf(items);
-  for (const leaf of tree.leaves) {
-    const page = new Uint8Array(pagesFor(leaf.bytes) * PAGE_SIZE);
-    fillLeaf(page, leaf, pagesFor(leaf.bytes) - 1, iterator, elementFlags);
-    yield page;
-  }
+  yield* chunksOf(tree.leaves, (page, leaf) =>
+    fillLeaf(page, leaf, pagesFor(leaf.bytes) - 1, iterator, elementFlags),
+  );
   assert(iterator.next().done === true, () => "a bucket returned more items the second time");
   let below = tree.leaves;
   for (const level of tree.branches) {
+    const children = below;
     let child = 0;
-    for (const branch of level) {
-      const page = new Uint8Array(pagesFor(branch.bytes) * PAGE_SIZE);
-      fillBranch(page, branch, below.slice(child, child + branch.count));
+    yield* chunksOf(level, (page, branch) => {
+      fillBranch(page, branch, children.slice(child, child + branch.count));
       child += branch.count;
-      yield page;
-    }
+    });
     below = level;
   }
 }
@@ -187,16 +184,20 @@ function fillBranch(
   }
 }
 
-function* chunksOf(pages: Iterable<Uint8Array>): Generator<Uint8Array> {
-  let buffered: Uint8Array[] = [];
-  let bytes = 0;
-  for (const page of pages) {
-    buffered.push(page);
-    bytes += page.length;
-    if (bytes < CHUNK_BYTES) continue;
-    yield concatBytes(buffered);
-    buffered = [];
-    bytes = 0;
+/** Fills consecutive pages in place, because an allocation and a write for each page would cost more than its bytes. */
+function* chunksOf(
+  layouts: readonly PageLayout[],
+  fill: (page: Uint8Array, layout: PageLayout) => void,
+): Generator<Uint8Array> {
+  let group: PageLayout[] = [];
+  for (const layout of layouts) {
+    group.push(layout);
+    const first = (group[0] ?? layout).id;
+    const bytes = (layout.id - first + pagesFor(layout.bytes)) * PAGE_SIZE;
+    if (bytes < CHUNK_BYTES && layout !== layouts.at(-1)) continue;
+    const chunk = new Uint8Array(bytes);
+    for (const each of group) fill(chunk.subarray((each.id - first) * PAGE_SIZE), each);
+    yield chunk;
+    group = [];
   }
-  if (bytes > 0) yield concatBytes(buffered);
 }

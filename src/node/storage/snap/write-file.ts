@@ -10,6 +10,8 @@ export const TEMPORARY_PREFIX = "tmp";
 
 /** Large files are synced in steps, so that one long final sync does not stall the WAL. */
 const SYNC_EVERY_BYTES = 16 * 1024 * 1024;
+/** Smaller chunks, such as those from a socket, are joined, because each write is a round trip to a thread. */
+const WRITE_BYTES = 512 * 1024;
 
 /**
  * Writes a temporary file, syncs it and renames it to `path`, replacing an existing file.
@@ -48,15 +50,23 @@ async function writeAll(
   chunks: Iterable<Uint8Array> | AsyncIterable<Uint8Array>,
 ): Promise<void> {
   let unsynced = 0;
+  let held: Uint8Array[] = [];
+  let heldBytes = 0;
+  // Unlike `write`, `appendFile` continues after a short write.
+  const write = (): Promise<void> => attempt(path, file.appendFile(Buffer.concat(held)));
   for await (const chunk of chunks) {
-    // Unlike `write`, `appendFile` continues after a short write.
-    await attempt(path, file.appendFile(chunk));
-    unsynced += chunk.length;
+    held.push(chunk);
+    heldBytes += chunk.length;
+    if (heldBytes < WRITE_BYTES) continue;
+    await write();
+    unsynced += heldBytes;
+    [held, heldBytes] = [[], 0];
     if (unsynced >= SYNC_EVERY_BYTES) {
       await attempt(path, file.datasync());
       unsynced = 0;
     }
   }
+  if (heldBytes > 0) await write();
 }
 
 async function attempt<T>(path: string, work: Promise<T>): Promise<T> {

@@ -1,6 +1,8 @@
 import { crc32c } from "@node-rs/crc32";
-import { expect, test } from "vitest";
-import { encodeRevisionKey } from "#node/storage/backend/revision-key.ts";
+import fc from "fast-check";
+import { expect, test, vi } from "vitest";
+import { hashKvOf } from "#node/storage/backend/hashes.ts";
+import { encodeRevisionKey, FINISHED_COMPACTION } from "#node/storage/backend/revision-key.ts";
 import { MemoryBackend } from "#test/support/memory-backend.ts";
 import { keyValue } from "./support/key-values.ts";
 
@@ -60,9 +62,9 @@ test.each([
 );
 
 /** The newest of its key up to there, and no older tombstone. */
-function keptByCompaction(main: number, compact: number): boolean {
-  const [, key, value] = HISTORY.find(([each]) => each === main) ?? [0, ""];
-  const newer = HISTORY.some(([each, other]) => other === key && each > main && each <= compact);
+function keptByCompaction(main: number, compact: number, history = HISTORY): boolean {
+  const [, key, value] = history.find(([each]) => each === main) ?? [0, ""];
+  const newer = history.some(([each, other]) => other === key && each > main && each <= compact);
   return !newer && (value !== undefined || main === compact);
 }
 
@@ -97,6 +99,25 @@ test("a compaction's hash counts a key deleted at the hashed revision as still p
   const view = backendOf(gone).takeView();
   expect(await view.hashKv(5, 3)).toBe(hashOfAll(gone));
   expect(await view.hashKv(5, 3, true)).toBe(hashOfAll(gone.slice(2)));
+});
+
+test("a finished compaction spares HashKV a scan, and changes no hash", () => {
+  const steps = fc.array(fc.tuple(fc.constantFrom("a", "b", "c"), fc.boolean()), { minLength: 1 });
+  fc.assert(
+    fc.property(steps, fc.nat(), fc.nat(), fc.boolean(), (drawn, first, second, isCompaction) => {
+      const all = drawn.map(([key, isPut], at): Change => (isPut ? [at + 2, key, "v"] : [at + 2, key]));
+      const compact = 2 + (first % all.length);
+      const revision = compact + (second % (all.length + 2 - compact));
+      const finished = backendOf(
+        all.filter(([main]) => main > compact || keptByCompaction(main, compact, all)),
+      );
+      finished.put("meta", FINISHED_COMPACTION, encodeRevisionKey(compact, 0, false));
+      const scans = vi.spyOn(finished, "revisions");
+      const expected = hashKvOf(backendOf(all), revision, compact, isCompaction);
+      expect(hashKvOf(finished, revision, compact, isCompaction)).toBe(expected);
+      if (all[revision - 2]?.[2] !== undefined) expect(scans.mock.calls).toEqual([[compact + 1], []]);
+    }),
+  );
 });
 
 test("the whole-database hash ignores the consistent index and term", async () => {
