@@ -30,7 +30,8 @@ export class EventDelays {
     const stream = connection.open(Watch.Watch.path, {
       onMessage: (message) => {
         const { created, canceled, cancelReason, events } = Watch.Watch.decodeResponse(message);
-        if (canceled) this.#failure = `a watch was canceled: ${cancelReason}`;
+        if (canceled)
+          this.#failure = `a watch was canceled: ${cancelReason || "it fell behind a compaction"}`;
         if (created) this.#uncreated--;
         for (const { kv } of events) {
           if (kv === undefined || !("value" in kv)) continue;

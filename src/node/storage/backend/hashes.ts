@@ -95,7 +95,7 @@ function keptOf(
   if (isFinished && (left.size > 0 || changed.size === 0))
     return ({ isTombstone, value }) => !isTombstone && !changed.has(keyOf(value));
   const newest = newestAt(contents, compactRevision);
-  if (left.size === 0 && newest.keys().every((key) => changed.has(key))) changed.clear();
+  if (left.size === 0 && [...newest.keys()].every((key) => changed.has(key))) changed.clear();
   let ordinal = 0;
   return ({ value }) => newest.get(keyOf(value)) === ordinal++ && !changed.has(keyOf(value));
 }
