@@ -1,7 +1,15 @@
 /** Delays work until the client of a call has room for its response. */
 import { deferred } from "#lib/deferred.ts";
+import type { Reservation } from "#lib/limits/reservation.ts";
 import { Code, RpcError } from "../proto/rpc-error.ts";
-import type { Call } from "./service.ts";
+
+/** The part of a `Call` that waiting needs. */
+interface WaitingCall {
+  readonly reservation?: Reservation | undefined;
+  readonly isCanceled: boolean;
+  readonly signal: AbortSignal;
+  onCancel(listener: () => void): void;
+}
 
 /** A decoded request may be this many times as large as its message. The estimate of its response is also a bound. */
 const DECODED_FACTOR = 32;
@@ -17,7 +25,7 @@ export const NO_ROOM: RpcError = new RpcError(
  * @throws RpcError resourceExhausted, or the reason of the call's cancellation
  */
 export function whenRoom<T>(
-  call: Call,
+  call: WaitingCall,
   size: () => number,
   work: () => T | Promise<T>,
   requestBytes?: number,
