@@ -97,7 +97,7 @@ function describeTally(tally: Tally): string {
   const shares = Object.entries({ accepted: tally.accepted, shed: tally.shed, ...tally.others })
     .filter(([, count]) => count > 0)
     .map(([kind, count]) => `${percent(count / total)} ${/^\d/.test(kind) ? `status ${kind}` : kind}`);
-  return [total, ...shares].join(", ");
+  return total === 0 ? "none in time" : [total, ...shares].join(", ");
 }
 
 function faultsOf({ quiet, attacked, hadElection, peakMegabytes, tally }: Measurement): string[] {

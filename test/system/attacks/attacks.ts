@@ -7,7 +7,7 @@ import { block, frame, HELLO, httpHeaders, rstStream, settings } from "#test/wir
 import { FrameFlag, FrameType, Setting } from "#wire/grpc/http2/http2.ts";
 import * as rpc from "#wire/proto/gen/rpc.ts";
 import {
-  ATTACKER,
+  attackerAddress,
   every,
   FORM,
   grpcCalls,
@@ -73,7 +73,7 @@ export const ATTACKS: Readonly<Record<string, Attack>> = {
     target: "service",
     async start({ port, dnsPort }) {
       const query = srvQuery(await domainOf(port, await newLargeToken(port, 9, 9)), 1);
-      const socket = createSocket("udp4").bind(0, ATTACKER);
+      const socket = createSocket("udp4").bind(0, attackerAddress());
       every(5, () => socket.send(query, dnsPort, HOST));
       onStop(() => socket.close());
     },

@@ -7,14 +7,15 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { data, headers, httpHeaders, message } from "#test/wire/grpc/support/frames.ts";
 
 export const HOST = "127.0.0.1";
-/** In another /24 than the ordinary client, because DNS rate limits apply to networks. */
-export const ATTACKER = "127.0.1.2";
 export const FORM: OutgoingHttpHeaders = { "Content-Type": "application/x-www-form-urlencoded" };
 const RECONNECT_MS = 20;
 
 let stoppers: (() => unknown)[] = [];
-/** Each attack is prepared from another network, so that it does not meet the rate limits that the last one used up. */
+/** Each attack comes from another network, so that it does not inherit the rate limits and the time that the last one used up. */
 let network = 0;
+
+/** In another /24 than the ordinary client, because DNS rate limits apply to networks. */
+export const attackerAddress = (): string => `127.${network}.1.2`;
 
 export function onStop(stop: () => unknown): void {
   stoppers.push(stop);
@@ -63,7 +64,9 @@ export async function sendOk(options: RequestOptions, body?: string): Promise<st
 export async function repeat(options: RequestOptions, body?: Buffer): Promise<void> {
   const signal = untilStop();
   while (!signal.aborted)
-    await send({ localAddress: ATTACKER, signal, ...options }, body).catch(() => sleep(RECONNECT_MS));
+    await send({ localAddress: attackerAddress(), signal, ...options }, body).catch(() =>
+      sleep(RECONNECT_MS),
+    );
 }
 
 /** A separate loopback address for each connection. */
@@ -74,7 +77,7 @@ export function hold(
   port: number,
   count: number,
   use: (socket: Socket, index: number) => void,
-  addressOf = (_index: number): string => ATTACKER,
+  addressOf = (_index: number): string => attackerAddress(),
 ): void {
   const signal = untilStop();
   const open = (index: number): void => {

@@ -5,7 +5,7 @@ import { GrpcConnection } from "#bench/load/grpc-connection.ts";
 import { RCODE } from "#discovery/dns/protocol.ts";
 import { Code } from "#wire/proto/rpc-error.ts";
 import type { Victim } from "../attacks.ts";
-import { ATTACKER, every, HOST, onStop } from "../traffic.ts";
+import { attackerAddress, every, HOST, onStop } from "../traffic.ts";
 import type { Flood } from "./flood.ts";
 import { responseReader } from "./response-reader.ts";
 
@@ -88,7 +88,10 @@ function kindOf({ protocol, refusal }: Flood, status: number | string): "accepte
 type Sender = (take: (most: number) => Uint8Array[]) => void;
 
 function overUdp(_: Flood, { dnsPort }: Victim, onStatus: Listener["onStatus"]): Sender {
-  const socket = createSocket("udp4", (reply) => onStatus(reply.readUInt8(3) & 0xf)).bind(0, ATTACKER);
+  const socket = createSocket("udp4", (reply) => onStatus(reply.readUInt8(3) & 0xf)).bind(
+    0,
+    attackerAddress(),
+  );
   onStop(() => socket.close());
   return (take) => {
     for (const query of take(Number.POSITIVE_INFINITY)) socket.send(query, dnsPort, HOST);
@@ -142,7 +145,7 @@ function overTcp(flood: Flood, victim: Victim, onStatus: Listener["onStatus"], i
 
 function connectTo(flood: Flood, victim: Victim, listener: Listener): Pick<Channel, "socket" | "send"> {
   const port = victim[flood.port ?? (flood.protocol === "tcp" ? "dnsPort" : "port")];
-  const address = { host: HOST, port, localAddress: ATTACKER, noDelay: true };
+  const address = { host: HOST, port, localAddress: attackerAddress(), noDelay: true };
   if (flood.protocol === "grpc") {
     const socket = connect(address);
     const connection = new GrpcConnection(socket, "localhost");
