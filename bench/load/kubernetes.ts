@@ -66,10 +66,9 @@ export async function fillObjects({ url, objects, cacheFile }: KubernetesLoad): 
   let next = 0;
   const worker = async (): Promise<void> => {
     while (next < objects) {
-      const batch = Array.from(
-        { length: Math.min(FILL_OPS, objects - next) },
-        () => (next++ * STRIDE) % objects,
-      );
+      const from = next;
+      next = Math.min(from + FILL_OPS, objects);
+      const batch = Array.from({ length: next - from }, (_, at) => ((from + at) * STRIDE) % objects);
       const revision = await txn(connection, {
         success: batch.map((at) => putOf(objectKey(at, objects), 0)),
       });

@@ -32,6 +32,13 @@ const TICK_MS = 5;
 /** The size of a gRPC call's frames without its message. */
 const CALL_BYTES = 30;
 const OPEN_ENDED_MS = 300;
+/** The statuses that ask a client to retry later. */
+const SHED: Readonly<Record<Flood["protocol"], readonly number[]>> = {
+  http: [429, 503],
+  grpc: [Code.resourceExhausted],
+  tcp: [RCODE.SERVFAIL],
+  udp: [],
+};
 const SHARED_INPUT = Buffer.allocUnsafe(1024 * 1024);
 
 interface Listener {
@@ -80,8 +87,7 @@ function kindOf({ protocol, refusal }: Flood, status: number | string): "accepte
   if (typeof status === "string") return undefined;
   if (status === refusal || (protocol === "http" ? status < 400 : status === RCODE.NOERROR))
     return "accepted";
-  const isShed = protocol === "grpc" ? status === Code.resourceExhausted : status === 429 || status === 503;
-  return isShed ? "shed" : undefined;
+  return SHED[protocol].includes(status) ? "shed" : undefined;
 }
 
 /** Sends as many requests as `take` allows. */
