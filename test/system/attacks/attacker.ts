@@ -1,7 +1,8 @@
 /** Runs attacks in its own process, so that they do not delay the measuring client. It takes one `Order` at a time. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { must } from "#lib/assert.ts";
-import { ATTACKS, type Victim } from "./attacks.ts";
+import type { Victim } from "./attack.ts";
+import { ATTACKS } from "./attacks.ts";
 import { FLOODS } from "./floods/floods.ts";
 import { sendFlood, type Tally } from "./floods/send-flood.ts";
 import { stopTraffic } from "./traffic.ts";

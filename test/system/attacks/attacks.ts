@@ -6,6 +6,7 @@ import { encode } from "dns-packet";
 import { block, frame, HELLO, httpHeaders, rstStream, settings } from "#test/wire/grpc/support/frames.ts";
 import { FrameFlag, FrameType, Setting } from "#wire/grpc/http2/http2.ts";
 import * as rpc from "#wire/proto/gen/rpc.ts";
+import type { Attack, Victim } from "./attack.ts";
 import {
   attackerAddress,
   every,
@@ -20,29 +21,6 @@ import {
   sendOk,
 } from "./traffic.ts";
 import { UNREAD_RESPONSES } from "./unread-responses.ts";
-
-/** The names and numbers of a filled victim's data. */
-export type Facts = Readonly<Record<string, string>>;
-
-export interface Victim {
-  /** The HTTP port of the service, or the client port of the leader. */
-  readonly port: number;
-  readonly dnsPort: number;
-  readonly peerPort: number;
-  readonly metricsPort: number;
-  readonly facts: Facts;
-  /** A temporary folder. For an attack that `needsCopy`, it holds the package from which the victim runs. */
-  readonly installation: string;
-}
-
-export interface Attack {
-  /** `service` has the limits of docs/discovery/production.md, and `default-service` has none. */
-  readonly target: "service" | "default-service" | "node";
-  /** Whether the attack changes the victim's installed files. A copy is slow to make, and has no compile cache. */
-  readonly needsCopy?: boolean;
-  /** Prepares the victim and starts the traffic. */
-  readonly start: (victim: Victim) => void | Promise<void>;
-}
 
 const CLOSED_WINDOW = Buffer.concat([HELLO, settings([Setting.initialWindowSize, 0])]);
 

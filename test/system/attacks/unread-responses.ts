@@ -3,7 +3,7 @@ import type { Socket } from "node:net";
 import { HELLO, settings } from "#test/wire/grpc/support/frames.ts";
 import { Setting } from "#wire/grpc/http2/http2.ts";
 import * as rpc from "#wire/proto/gen/rpc.ts";
-import type { Attack } from "./attacks.ts";
+import type { Attack } from "./attack.ts";
 import { FORM, grpcCalls, hold, ownAddress, sendOk } from "./traffic.ts";
 
 const CLOSED_WINDOW = Buffer.concat([HELLO, settings([Setting.initialWindowSize, 0])]);

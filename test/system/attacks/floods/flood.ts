@@ -1,5 +1,5 @@
 /** The description of a flood: one valid request, which the attacker sends on many connections. */
-import type { Victim } from "../attacks.ts";
+import type { Victim } from "../attack.ts";
 
 export interface Flood {
   readonly target: "filled-service" | "filled-node";
@@ -12,6 +12,8 @@ export interface Flood {
   readonly request: (victim: Victim, n: number) => Uint8Array;
   /** A status with which the handler itself may refuse this request, because success would disrupt the victim or cannot repeat. */
   readonly refusal?: number | undefined;
+  /** A further status that means "too many requests". etcd's API gives some of these errors the code Unknown. */
+  readonly busy?: number | undefined;
   /** Whether the response is a stream without an end. The attacker then reconnects several times a second. */
   readonly isOpenEnded?: boolean | undefined;
   /** Whether the flood destroys data that other floods need. */
@@ -20,7 +22,7 @@ export interface Flood {
 
 export type Floods = Readonly<Record<string, Flood>>;
 
-export interface HttpOptions extends Pick<Flood, "port" | "refusal" | "isOpenEnded"> {
+export interface HttpOptions extends Pick<Flood, "port" | "refusal" | "busy" | "isOpenEnded"> {
   /** Distinguishes floods of one route in their names. */
   readonly variant?: string;
   readonly headers?: Readonly<Record<string, string>>;

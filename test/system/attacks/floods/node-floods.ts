@@ -15,7 +15,7 @@ import * as rpc from "#wire/proto/gen/rpc.ts";
 import { Code } from "#wire/proto/rpc-error.ts";
 import type { RpcMethodInfo } from "#wire/proto/rpc-method.ts";
 import { assetName } from "#wire/web/assets.ts";
-import type { Facts, Victim } from "../attacks.ts";
+import type { Facts, Victim } from "../attack.ts";
 import { FORM, HOST, sendOk } from "../traffic.ts";
 import { EVENTS, type Flood, type Floods, type HttpTable, httpFloods, httpRequest } from "./flood.ts";
 
@@ -104,6 +104,8 @@ const ARGUMENTS: Readonly<Record<string, Arguments>> = {
 };
 
 const OPEN_ENDED = new Set(["Watch/Watch", "Election/Observe", "Health/Watch"]);
+/** These methods wait in a bounded queue, for a scan of the database or a password hash. */
+const QUEUED = /^Maintenance\/(Hash|Snapshot)|^Auth\/(UserAdd|UserChangePassword)/;
 const JSON_BODY = { "Content-Type": "application/json" };
 const ORIGIN = { Origin: "http://localhost" };
 const PEER = {
@@ -169,7 +171,7 @@ const PEER_ROUTES: HttpTable = [
   ["GET /version", PEER],
   ["GET /downgrade/enabled", PEER],
   ["GET /quorate/status", PEER],
-  ["GET /members/hashkv", { ...PEER, body: "{}" }],
+  ["GET /members/hashkv", { ...PEER, body: "{}", busy: 500 }],
   ["POST /members/promote/1", { ...PEER, refusal: 404 }],
   ["POST /leases", { ...PEER, body: rpc.encodeLeaseKeepAliveRequest({ id: LEASE }) }],
   [
@@ -201,10 +203,14 @@ function floodsOf(method: RpcMethodInfo, path?: string): [string, Flood][] {
     const { fields = {}, refusal, needsOwnVictim } = ARGUMENTS[key] ?? {};
     const fieldsOf = ({ facts }: Victim, n: number): Fields =>
       typeof fields === "function" ? fields(facts, n) : fields;
+    const busy = QUEUED.test(name) ? Code.unknown : undefined;
     const common = { target: "filled-node", isOpenEnded: OPEN_ENDED.has(name), needsOwnVictim } as const;
     if (path === undefined) {
       const request = (victim: Victim, n: number) => encode(method, fieldsOf(victim, n));
-      return [`node grpc ${key}`, { ...common, protocol: "grpc", route: method.path, request, refusal }];
+      return [
+        `node grpc ${key}`,
+        { ...common, protocol: "grpc", route: method.path, request, refusal, busy },
+      ];
     }
     const route = `POST ${path}`;
     const request = (victim: Victim, n: number): Buffer =>
@@ -215,6 +221,7 @@ function floodsOf(method: RpcMethodInfo, path?: string): [string, Flood][] {
       route,
       request,
       refusal: refusal && httpStatusOf(refusal),
+      busy: busy && httpStatusOf(busy),
     } as const;
     return [`node json ${path}${key.slice(name.length)}`, flood];
   });

@@ -4,7 +4,7 @@ import { connect, type Socket } from "node:net";
 import { GrpcConnection } from "#bench/load/grpc-connection.ts";
 import { RCODE } from "#discovery/dns/protocol.ts";
 import { Code } from "#wire/proto/rpc-error.ts";
-import type { Victim } from "../attacks.ts";
+import type { Victim } from "../attack.ts";
 import { attackerAddress, every, HOST, onStop } from "../traffic.ts";
 import type { Flood } from "./flood.ts";
 import { responseReader } from "./response-reader.ts";
@@ -83,11 +83,14 @@ export function sendFlood(flood: Flood, victim: Victim, intensity = FULL): Tally
   return tally;
 }
 
-function kindOf({ protocol, refusal }: Flood, status: number | string): "accepted" | "shed" | undefined {
+function kindOf(
+  { protocol, refusal, busy }: Flood,
+  status: number | string,
+): "accepted" | "shed" | undefined {
   if (typeof status === "string") return undefined;
   if (status === refusal || (protocol === "http" ? status < 400 : status === RCODE.NOERROR))
     return "accepted";
-  return SHED[protocol].includes(status) ? "shed" : undefined;
+  return status === busy || SHED[protocol].includes(status) ? "shed" : undefined;
 }
 
 /** Sends as many requests as `take` allows. */

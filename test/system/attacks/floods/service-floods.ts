@@ -7,7 +7,8 @@ import * as rpc from "#wire/proto/gen/rpc.ts";
 import { Code } from "#wire/proto/rpc-error.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
 import { assetName } from "#wire/web/assets.ts";
-import { domainOf, type Facts, newLargeToken, newToken, type Victim } from "../attacks.ts";
+import type { Facts, Victim } from "../attack.ts";
+import { domainOf, newLargeToken, newToken } from "../attacks.ts";
 import { sendOk } from "../traffic.ts";
 import { EVENTS, type Flood, type Floods, type HttpTable, httpFloods, PAGE } from "./flood.ts";
 

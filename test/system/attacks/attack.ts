@@ -1,0 +1,24 @@
+/** The description of an attack, and what it knows about its victim. */
+
+/** The names and numbers of a filled victim's data. */
+export type Facts = Readonly<Record<string, string>>;
+
+export interface Victim {
+  /** The HTTP port of the service, or the client port of the leader. */
+  readonly port: number;
+  readonly dnsPort: number;
+  readonly peerPort: number;
+  readonly metricsPort: number;
+  readonly facts: Facts;
+  /** A temporary folder. For an attack that `needsCopy`, it holds the package from which the victim runs. */
+  readonly installation: string;
+}
+
+export interface Attack {
+  /** `service` has the limits of docs/discovery/production.md, and `default-service` has none. */
+  readonly target: "service" | "default-service" | "node";
+  /** Whether the attack changes the victim's installed files. A copy is slow to make, and has no compile cache. */
+  readonly needsCopy?: boolean;
+  /** Prepares the victim and starts the traffic. */
+  readonly start: (victim: Victim) => void | Promise<void>;
+}
