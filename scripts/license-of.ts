@@ -9,7 +9,9 @@ export function licenseOf(folder: string): string {
   // The binary of a native addon is a package of its own, under the licence of the addon.
   const addon = /^(@node-rs\/\w+)-/.exec(name)?.[1];
   const files = readdirSync(folder).filter((file) => /^(?:licen[cs]e|notice|copyright)/i.test(file));
-  const text = addon === undefined ? files.map(read).join("\n") : `See ${addon}.\n`;
+  // Some packages have their licence at the end of the README.
+  const inReadme = (): string => /^\(The MIT License\)[^]*/m.exec(read("README.md"))?.[0] ?? "";
+  const text = addon === undefined ? files.map(read).join("\n") || inReadme() : `See ${addon}.\n`;
   assert(text !== "", () => `${name} has no licence file`);
   return `== ${name} ${version}\n\n${text}`;
 }

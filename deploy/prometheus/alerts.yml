@@ -76,6 +76,13 @@ groups:
         annotations:
           summary: "the registry of {{ $labels.instance }} is nearly full and will refuse new tokens: delete tokens, or add space"
 
+      - alert: DiscoveryCannotRenew
+        expr: quorate_certificate_failures > 0
+        for: 1h
+        labels: { severity: ticket }
+        annotations:
+          summary: "{{ $labels.instance }} cannot obtain a certificate: see its log for the reason"
+
   # These metrics exist only with --store etcd. Conflicts have no alert, because members that start together cause them.
   - name: quorate-store
     rules:

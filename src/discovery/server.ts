@@ -12,12 +12,15 @@ import { ClientAddresses } from "./access/client-address.ts";
 import { OpenPolls } from "./access/open-polls.ts";
 import { PublicUrls } from "./access/public-url.ts";
 import { RateLimit } from "./access/rate-limit.ts";
+import type { ManagedCertificate } from "./acme/managed-certificate.ts";
 import type { ServeOptions } from "./config/serve-flags.ts";
 import { dnsMetrics } from "./dns/metrics.ts";
 import { DnsServer } from "./dns/server.ts";
 import { firstCommand } from "./first-command.ts";
 import { createApp } from "./http/app.ts";
+import { createRedirectApp } from "./http/redirect-app.ts";
 import { HttpServer } from "./http/server.ts";
+import { logPublicNotices } from "./public-notices.ts";
 import { openRegistry } from "./registry/open-registry.ts";
 import type { Discovery } from "./service/discovery-port.ts";
 import { EventLog } from "./service/event-log.ts";
@@ -41,6 +44,7 @@ export interface RunningService {
 /** The parts that exist before the first port is opened. */
 interface Core {
   readonly tls: ServerTls | undefined;
+  readonly certificate: ManagedCertificate | undefined;
   readonly access: Access;
   readonly discovery: Discovery;
   readonly metrics: ServiceMetrics;
@@ -75,8 +79,11 @@ export async function startServing(options: ServeOptions, logger: Logger): Promi
 
     const metrics = new ServiceMetrics(discovery);
     if (store.metrics !== undefined) metrics.include(store.metrics);
+    // The registry's lock on the data directory also protects the certificate's files.
+    const certificate = await openCertificate(options, logger);
+    if (certificate !== undefined) metrics.include(certificate.metrics);
     const budget = new SlowClientBudget(DISCOVERY_LIMITS, logger);
-    const core: Core = { tls, access, discovery, metrics, budget, logger };
+    const core: Core = { tls: tls ?? certificate, certificate, access, discovery, metrics, budget, logger };
 
     const dns = options.listenDns.length === 0 ? undefined : await startDns(options, core);
     if (dns !== undefined) closers.push(() => dns.close());
@@ -92,11 +99,24 @@ export async function startServing(options: ServeOptions, logger: Logger): Promi
       registry: store.location,
       try: firstCommand(options, http.addresses[0] ?? "").command,
     });
+    if (options.publicHost !== undefined) logPublicNotices(options.publicHost, options, logger);
+    if (certificate !== undefined) closers.push(() => certificate.close());
+    certificate?.start();
     return { httpAddresses: http.addresses, dnsAddresses, close };
   } catch (error) {
     await close();
     throw error;
   }
+}
+
+async function openCertificate(
+  { acme, data }: ServeOptions,
+  logger: Logger,
+): Promise<ManagedCertificate | undefined> {
+  if (acme === undefined) return undefined;
+  // The ACME library is slow to load.
+  const module = await import("./acme/managed-certificate.ts");
+  return new module.ManagedCertificate(acme, data, logger.named("discovery/acme"));
 }
 
 async function startDns(
@@ -149,6 +169,7 @@ function startHttpAndGrpc(
   const app = createApp({
     ...services,
     waitTimeoutMs,
+    privateMetrics: options.privateMetrics,
     logsRequests: options.logLevel === "debug",
     tokenLimits: {
       needsKey: access.newKeys !== undefined,
@@ -162,6 +183,9 @@ function startHttpAndGrpc(
   });
   return HttpServer.start({
     app,
+    redirectApp: options.redirectsHttp
+      ? createRedirectApp(options.publicUrl ?? `https://${options.publicHost}`, core.certificate)
+      : undefined,
     grpcMethods: createV3Service({ ...services, logger: core.logger.named("discovery/v3") }).methods,
     listen: listenHttp,
     tls,

@@ -4,6 +4,7 @@ import { type Phrase, quoted, textOf, type Wording } from "#lib/log/pretty-line.
 import { alignColumns } from "#lib/terminal/align-columns.ts";
 import type { ServeOptions } from "./config/serve-flags.ts";
 import { firstCommand } from "./first-command.ts";
+import { DELEGATE } from "./public-notices.ts";
 
 export function serviceWording(options: ServeOptions): Wording {
   return (msg, { token, ...others }) => {
@@ -19,6 +20,13 @@ export function serviceWording(options: ServeOptions): Wording {
         return fields["code"] === "report_stale" ? "hidden" : { text: msg, fields };
       case "ready to serve discovery requests":
         return banner(options, fields);
+      case DELEGATE: {
+        const records = textOf(fields["records"]).replaceAll(",", "\n  ");
+        return {
+          text: `Delegate DNS with these records in the parent zone:\n\n  ${records}\n`,
+          isBanner: true,
+        };
+      }
       case "member registered": {
         const how = role === "member" ? "" : ` as a ${textOf(role)}`;
         return { text: `member ${quoted(textOf(name))} registered${how} (${count})`, fields: rest };
@@ -46,6 +54,7 @@ function banner(options: ServeOptions, fields: LogFields): Phrase {
     ],
     ["DNS", listenDns.length === 0 ? "off" : `${list("listen-dns")}, zone ${list("dns-zones")}`],
     ["Data", etcd === undefined ? data : textOf(fields["registry"])],
+    ...(access.generatesAdminKey ? [["Admin key", `in ${access.adminKeyFile}`]] : []),
     ["Docs", `${url}/docs/`],
   ];
   const lines = [

@@ -221,6 +221,7 @@ type ToolCode =
 type SharedCode =
   | "address_absent"
   | "authority_expired"
+  | "certificate_not_issued"
   | "certificate_unreadable"
   | "certificate_unusable"
   | "certificate_unwritable"

@@ -14,7 +14,15 @@ const ROWS: Readonly<Record<string, readonly (readonly string[])[]>> = {
   ".": [["."], ["cli"], ["tools"], ["discovery", "node"], ["client", "raft"], ["wire"], ["lib"]],
   cli: [["."], ["commands"], ["support"]],
   tools: [["doctor", "up"], ["ctl", "join"], ["."]],
-  discovery: [["."], ["http", "v3", "dns"], ["service"], ["registry"], ["config"], ["access"], ["rules"]],
+  discovery: [
+    ["."],
+    ["http", "v3", "dns", "acme"],
+    ["service"],
+    ["registry"],
+    ["config"],
+    ["access"],
+    ["rules"],
+  ],
   client: [["."], ["signed", "v2", "v3"], ["http", "registration"]],
   node: [
     ["."],

@@ -13,6 +13,7 @@ const AT_START = [
   "src/cli/run.ts",
   "src/discovery/registry/sqlite/migrations.ts",
   "src/discovery/registry/open-registry.ts",
+  "src/discovery/server.ts",
   "src/lib/files/warn-if-stale.ts",
   "src/lib/version.ts",
   "src/main.ts",

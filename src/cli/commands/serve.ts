@@ -25,7 +25,8 @@ export const serve: Command = {
   examples: [
     "# Serve this machine: HTTP on 127.0.0.1:8087, DNS on 127.0.0.1:8053\nquorate serve",
     "# Serve other machines\nquorate serve --listen-http http://0.0.0.0:8087 --public-url http://10.0.1.5:8087",
-    "# Serve HTTPS\nquorate serve --listen-http https://0.0.0.0:443 --cert-file server.pem --key-file server.key",
+    "# Serve the internet, with a certificate from Let's Encrypt\nquorate serve --public discovery.example.com --contact ops@example.com",
+    "# Serve HTTPS with your own certificate\nquorate serve --listen-http https://0.0.0.0:443 --cert-file server.pem --key-file server.key",
   ],
   argumentWords: [],
   flags: SERVE_FLAGS,

@@ -1,8 +1,10 @@
 /** Decides which clients may create, delete and administer tokens. Members need no key, because etcd cannot send one. */
 
 import { timingSafeEqual } from "node:crypto";
+import { existsSync } from "node:fs";
 import { customAlphabet } from "nanoid";
 import type { Logger } from "#lib/log/logger.ts";
+import { writePrivateFile } from "#wire/pki/key-files.ts";
 import type { Cluster } from "../rules/cluster.ts";
 import { refuse } from "../rules/refusal.ts";
 import type { Caller } from "../rules/requests.ts";
@@ -13,6 +15,8 @@ export interface AccessOptions {
   readonly newKeyFile?: string | undefined;
   /** Without this file, the admin API is off. */
   readonly adminKeyFile?: string | undefined;
+  /** Creates `adminKeyFile` with one key if the file is missing. */
+  readonly generatesAdminKey?: boolean;
   readonly requireOwnerKey?: boolean;
 }
 
@@ -39,10 +43,14 @@ export class Access {
 
   /** @throws EnvironmentError if a key file is unreadable or invalid. */
   constructor(
-    { newKeyFile, adminKeyFile, requireOwnerKey = false }: AccessOptions,
+    { newKeyFile, adminKeyFile, generatesAdminKey = false, requireOwnerKey = false }: AccessOptions,
     logger: Logger,
     events: KeyEvents,
   ) {
+    if (generatesAdminKey && adminKeyFile !== undefined && !existsSync(adminKeyFile)) {
+      writePrivateFile(adminKeyFile, `admin ${mintKey()}\n`);
+      logger.info("generated an admin key", { file: adminKeyFile });
+    }
     this.newKeys = newKeyFile === undefined ? undefined : new KeyFile(newKeyFile, logger);
     this.#adminKeys = adminKeyFile === undefined ? undefined : new KeyFile(adminKeyFile, logger);
     this.requiresOwnerKey = requireOwnerKey;

@@ -6,9 +6,11 @@ import { networkInterfaces } from "node:os";
 import ipaddr from "ipaddr.js";
 import { Networks } from "#lib/networks.ts";
 import type { Call } from "#wire/grpc/service.ts";
+import { isLoopbackAddress } from "../rules/peer-url.ts";
 
 /** The most X-Forwarded-For entries examined, counting from the right. */
 const PROXY_CHAIN_MAX = 32;
+const PROXY_HEADER = /^(?:x-forwarded-|forwarded$|x-real-ip$|via$)/;
 const LOOPBACK = "127.0.0.1";
 
 type Incoming = IncomingMessage | Http2ServerRequest;
@@ -61,6 +63,14 @@ export class ClientAddresses {
   directClientOf({ remoteAddress = "" }: Pick<Socket, "remoteAddress">): string | undefined {
     const address = normalise(remoteAddress);
     return this.#isTrusted(address) ? undefined : address;
+  }
+
+  /** Whether the request came over loopback, with no sign of a proxy that could have relayed it from outside. */
+  isLocal(c: HttpOrigin): boolean {
+    const incoming = c.env?.incoming;
+    if (incoming === undefined || Object.keys(incoming.headers).some((name) => PROXY_HEADER.test(name)))
+      return false;
+    return isLoopbackAddress(this.directClientOf(incoming.socket) ?? "");
   }
 
   /** Returns the host and scheme that the outermost proxy saw, if the request came through a trusted proxy. */

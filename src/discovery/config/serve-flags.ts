@@ -1,5 +1,6 @@
 /** Defines, parses and validates the flags of `quorate serve`. */
 import { isIP } from "node:net";
+import { join } from "node:path";
 import ipaddr from "ipaddr.js";
 import { UsageError } from "#lib/errors.ts";
 import {
@@ -11,9 +12,11 @@ import {
   integer,
   list,
   type MergedGroups,
+  QUORATE_PREFIX,
   text,
+  variableName,
 } from "#lib/flags/flags.ts";
-import { parseFlags, refuseArguments } from "#lib/flags/parse.ts";
+import { type Environment, parseFlags, refuseArguments } from "#lib/flags/parse.ts";
 import { type HostPort, joinHostPort } from "#lib/host-port.ts";
 import { decodeZone } from "#lib/ipv6-zone.ts";
 import { LOG_FORMAT_FLAG } from "#lib/log/log-format-flag.ts";
@@ -22,6 +25,8 @@ import { parseNetwork } from "#lib/networks.ts";
 import { ZonedUrl } from "#wire/client/zoned-url.ts";
 import { normalName } from "../rules/domain-name.ts";
 import { LIFETIME_MS_MAX } from "../rules/extend-cluster.ts";
+import { isLoopbackAddress } from "../rules/peer-url.ts";
+import { ADMIN_KEY_FILE, publicDefaults } from "./public-defaults.ts";
 import { readStoreOptions, STORE_FLAGS } from "./store-flags.ts";
 
 const HOUR_MS = 3_600_000;
@@ -37,8 +42,31 @@ export interface HttpAddress extends HostPort {
 const RETIRED_LIMIT = integer("ignored; replaced by --storage-limit", 0, 0, 1_000_000_000);
 
 export const SERVE_FLAGS = {
+  "Public service": {
+    public: {
+      ...text(
+        "serve the internet under this name, with ports 443, 80 and 53, a certificate through ACME, safe limits and an " +
+          "admin key. It only changes defaults; see `quorate docs reference/public`",
+        "",
+        "HOST",
+      ),
+      parse: (given: string) => given && parseDomain(given),
+    },
+    contact: {
+      ...text("the operator's email address, which the CA also gets", "", "ADDRESS"),
+      parse: parseEmail,
+    },
+    "acme-directory": {
+      ...text(
+        "the CA that issues the certificate of --public; using it accepts its terms",
+        "https://acme-v02.api.letsencrypt.org/directory",
+        "URL",
+      ),
+      parse: parseDirectory,
+    },
+  },
   HTTP: {
-    "listen-http": list("URLs to listen on; https:// needs --cert-file and --key-file", {
+    "listen-http": list("URLs to listen on; https:// needs --public, or --cert-file and --key-file", {
       fallback: ["http://127.0.0.1:8087"],
       placeholder: "URL",
       each: parseHttpAddress,
@@ -95,6 +123,7 @@ export const SERVE_FLAGS = {
       "FILE",
     ),
     "admin-key": text("keys for `quorate token` and the admin API, in the format of --new-key", "", "FILE"),
+    "private-metrics": boolean("serve /metrics only to an admin key, or over loopback without a proxy"),
     "require-owner-key": boolean(
       "return an owner key with each new token, and require it to delete the token or a member",
     ),
@@ -145,8 +174,7 @@ export const SERVE_FLAGS = {
       65_535,
     ),
     "dns-rate-limit": integer(
-      "maximum UDP responses per second per client network (IPv4 /24, IPv6 /56); 0 is unlimited. Use " +
-        "about 200 on a public server",
+      "maximum UDP responses per second per client network (IPv4 /24, IPv6 /56); 0 is unlimited",
       0,
       0,
       10_000_000,
@@ -186,10 +214,25 @@ export function readServeOptions(
   argv: readonly string[],
   environment: Readonly<Record<string, string | undefined>>,
 ) {
-  const { values, given, rest, help } = parseFlags(SERVE_FLAGS, argv, environment);
+  const { values, given, rest, help } = parseWithDefaults(argv, environment);
   if (help) return undefined;
-  check(values, rest);
+  const publicHost = values.public || undefined;
+  const contact = values.contact || undefined;
+  const isSecure = publicHost !== undefined && values.listenHttp.some(({ scheme }) => scheme === "https");
+  const usesAcme = isSecure && values.certFile === "" && values.keyFile === "";
+  check(values, rest, usesAcme);
+  if (given.has("acme-directory") && !usesAcme)
+    throw new UsageError("--acme-directory needs --public and an https:// address, without --cert-file");
+  const generatesAdminKey = publicHost !== undefined && !given.has("admin-key");
   return {
+    /** The host name of `--public`. */
+    publicHost,
+    /** The operator's email address. */
+    contact,
+    acme: usesAcme ? { host: publicHost, contact, directory: values.acmeDirectory } : undefined,
+    /** Whether the addresses for which `isExposed` holds only redirect and answer ACME challenges. */
+    redirectsHttp: isSecure,
+    privateMetrics: values.privateMetrics,
     listenHttp: values.listenHttp,
     /** Canonical, without a trailing slash. */
     publicUrl: values.publicUrl === "" ? undefined : values.publicUrl,
@@ -210,7 +253,8 @@ export function readServeOptions(
           },
     access: {
       newKeyFile: values.newKey || undefined,
-      adminKeyFile: values.adminKey || undefined,
+      adminKeyFile: generatesAdminKey ? join(values.dataDir, ADMIN_KEY_FILE) : values.adminKey || undefined,
+      generatesAdminKey,
       requireOwnerKey: values.requireOwnerKey,
     },
     data: values.dataDir,
@@ -237,7 +281,26 @@ export function readServeOptions(
   };
 }
 
-function check(options: FlagValues<MergedGroups<typeof SERVE_FLAGS>>, rest: readonly string[]): void {
+/** Whether other machines can connect to the address without TLS. */
+export function isExposed({ scheme, host }: HttpAddress): boolean {
+  return scheme === "http" && host !== "localhost" && !(isIP(host) !== 0 && isLoopbackAddress(host));
+}
+
+/** Passes the defaults of `--public` as the variables of the flags that were not set. */
+function parseWithDefaults(argv: readonly string[], environment: Environment) {
+  const parsed = parseFlags(SERVE_FLAGS, argv, environment);
+  if (parsed.values.public === "") return parsed;
+  const defaults = Object.entries(publicDefaults(parsed.values.public))
+    .filter(([name]) => !parsed.given.has(name))
+    .map(([name, value]) => [variableName(name, QUORATE_PREFIX), value] as const);
+  return parseFlags(SERVE_FLAGS, argv, { ...environment, ...Object.fromEntries(defaults) });
+}
+
+function check(
+  options: FlagValues<MergedGroups<typeof SERVE_FLAGS>>,
+  rest: readonly string[],
+  usesAcme: boolean,
+): void {
   const [extra] = rest;
   if (extra === "true" || extra === "false")
     throw new UsageError(`unexpected argument "${extra}"; write a boolean flag as --NAME=${extra}`);
@@ -247,7 +310,14 @@ function check(options: FlagValues<MergedGroups<typeof SERVE_FLAGS>>, rest: read
   refuseRepeated("--listen-dns", options.listenDns);
   if (options.dataDir === "") throw new UsageError("--data-dir must not be empty");
   const https = options.listenHttp.find(({ scheme }) => scheme === "https");
-  if (https !== undefined && (options.certFile === "" || options.keyFile === "")) {
+  if (usesAcme && !options.listenHttp.some(isExposed)) {
+    throw new UsageError(
+      "--public needs port 80 to obtain a certificate; add http://0.0.0.0:80 to --listen-http, or set --cert-file and --key-file",
+    );
+  }
+  if (usesAcme && options.clientCertAuth)
+    throw new UsageError("--client-cert-auth needs --cert-file and --key-file");
+  if (https !== undefined && !usesAcme && (options.certFile === "" || options.keyFile === "")) {
     throw new UsageError(
       `--listen-http https://${https.host}:${https.port} needs --cert-file and --key-file`,
     );
@@ -327,6 +397,20 @@ function parseDomain(given: string): string {
     throw new Error("expected a domain name such as discovery.example.com");
   }
   return domain;
+}
+
+/** The characters are limited to those that need no escaping in a `mailto:` URL or in HTML. */
+function parseEmail(given: string): string {
+  if (given !== "" && !/^[\w.+-]{1,64}@[a-z\d-]+(?:\.[a-z\d-]+)+$/i.test(given))
+    throw new Error("expected an email address such as ops@example.com");
+  return given;
+}
+
+function parseDirectory(given: string): string {
+  const url = URL.canParse(given) ? new URL(given) : undefined;
+  if (url?.protocol !== "https:" || url.username !== "" || url.password !== "")
+    throw new Error("expected a URL such as https://ca.example.com/directory");
+  return url.href;
 }
 
 /** Returns the canonical URL: lower-case host, no default port and no trailing slash. */

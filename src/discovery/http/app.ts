@@ -37,7 +37,7 @@ export function createApp(services: HttpServices): App {
   app.use("/health", observe(services, "health"));
   app.get("/health", health(healthCheck, services.discovery)).all(readOnly);
   app.get("/readyz", readiness(services.discovery)).all(readOnly);
-  app.get("/metrics", metricsPage(services.metrics)).all(readOnly);
+  app.get("/metrics", metricsPage(services)).all(readOnly);
   app.get("/version", version).all(readOnly);
 
   app.get("/", home(services, browser)).all(readOnly);

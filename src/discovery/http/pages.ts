@@ -5,9 +5,9 @@ import { wantedBy } from "#wire/web/accept.ts";
 import { findAsset } from "#wire/web/assets.ts";
 import { clientMessageOf } from "../registry/store.ts";
 import type { Discovery } from "../service/discovery-port.ts";
-import type { ServiceMetrics } from "../service/metrics.ts";
 import type { BrowserPages } from "./browser/pages.ts";
 import type { HttpHandler } from "./context.ts";
+import { credentialsOf } from "./credentials.ts";
 import type { HealthCheck } from "./health.ts";
 import type { HttpServices } from "./services.ts";
 import { plainError } from "./v2-error.ts";
@@ -39,11 +39,15 @@ export function readiness(discovery: Pick<Discovery, "checkReady">): HttpHandler
   };
 }
 
-export function metricsPage({ registry }: ServiceMetrics): HttpHandler {
-  return async () =>
-    new Response(await metricsText(registry), {
+export function metricsPage(services: HttpServices): HttpHandler {
+  const { registry } = services.metrics;
+  return async (c) => {
+    if (services.privateMetrics === true && !services.clients.isLocal(c))
+      services.access.admin(credentialsOf(services, c));
+    return new Response(await metricsText(registry), {
       headers: { "Content-Type": registry.contentType, "Cache-Control": "no-store" },
     });
+  };
 }
 
 export const version: HttpHandler = () =>

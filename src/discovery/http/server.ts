@@ -21,7 +21,7 @@ import { Listener, type ListenerLimits } from "#wire/server/listener.ts";
 import { type HttpRefusal, type RefusalReason, statusOf } from "#wire/server/refusal.ts";
 import type { ClientAddresses } from "../access/client-address.ts";
 import type { OpenPolls } from "../access/open-polls.ts";
-import type { HttpAddress } from "../config/serve-flags.ts";
+import { type HttpAddress, isExposed } from "../config/serve-flags.ts";
 import type { App, NodeBindings } from "./context.ts";
 import { fetchHead } from "./head.ts";
 import { JSON_TYPE, type V2RefusalName, v2Error, v2ErrorBody } from "./v2-error.ts";
@@ -49,6 +49,8 @@ const GRPC_KEEPALIVE = { minTimeMs: 5_000, intervalMs: 60_000, timeoutMs: 20_000
 
 export interface HttpServerOptions {
   readonly app: Pick<App, "fetch">;
+  /** Replaces `app` and gRPC on the addresses that other machines reach without TLS. */
+  readonly redirectApp?: Pick<App, "fetch"> | undefined;
   readonly listen: readonly HttpAddress[];
   /** Needed when an address is https. */
   readonly tls: ServerTls | undefined;
@@ -161,6 +163,7 @@ export class HttpServer {
       writeMs: 0,
     };
     warnOfLowConnectionLimit(logger);
+    const redirect = options.redirectApp && requestHandler({ ...options, app: options.redirectApp });
     for (const { scheme, host, port } of options.listen) {
       const secure = scheme === "https";
       if (secure && options.tls === undefined) throw new Error("an https address without certificate files");
@@ -175,6 +178,11 @@ export class HttpServer {
         forwardedFor: (incoming) => options.clients.forwardedFor(incoming),
         onRequest: this.#onRequest,
         onHttp2: (socket) => this.#split.serve(socket),
+        ...(redirect !== undefined &&
+          isExposed({ scheme, host, port }) && {
+            onRequest: (incoming, outgoing) => void redirect(incoming, outgoing),
+            onHttp2: undefined,
+          }),
         hostOptional: true,
         hasSmallBodies: true,
         refusal: (reason) => refusalInJson(reason, options.index()),

@@ -11,6 +11,8 @@ export interface HttpServices extends ProtocolServices {
   readonly waitTimeoutMs: number;
   /** Whether each request gets a line at debug level. */
   readonly logsRequests: boolean;
+  /** Whether `/metrics` needs an admin key, except on this machine. */
+  readonly privateMetrics?: boolean;
   readonly tokenLimits: TokenLimits;
   /** Returns a cluster's DNS records, or an empty list if DNS is disabled. */
   readonly recordsOf: (cluster: Cluster) => readonly RRset[];

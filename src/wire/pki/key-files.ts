@@ -46,6 +46,20 @@ export function replaceFile(path: string, content: string | Uint8Array): void {
   }
 }
 
+/** Creates or replaces a file atomically, for its owner alone. Also creates the folder. @throws EnvironmentError */
+export function writePrivateFile(path: string, content: string): void {
+  const temporary = `${path}.new`;
+  try {
+    makeDirectory(dirname(path), FOLDER_MODE);
+    rmSync(temporary, { force: true });
+    writeFileSync(temporary, content, { mode: KEY_MODE, flag: "wx", flush: true });
+    renameSync(temporary, path);
+    syncPath(dirname(path));
+  } catch (error) {
+    throw unwritable(path, error);
+  }
+}
+
 function unwritable(path: string, error: unknown): EnvironmentError {
   return new EnvironmentError("certificate_unwritable", `cannot write ${path}: ${messageOf(error)}`, {
     cause: error,

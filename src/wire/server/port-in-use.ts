@@ -1,8 +1,11 @@
 /** Explains EADDRINUSE. Pure. */
 
 const ETCD = "an etcd that the system started (`systemctl status etcd`), or another quorate";
+const WEB_SERVER = "a web server such as nginx";
 const USUAL_HOLDERS: Readonly<Record<number, string>> = {
   53: "systemd-resolved or another DNS server",
+  80: WEB_SERVER,
+  443: WEB_SERVER,
   2379: ETCD,
   2380: ETCD,
 };

@@ -12,7 +12,9 @@ test("without flags, every option has its default", () => {
   expect(read([])).toEqual({
     listenHttp: [{ scheme: "http", host: "127.0.0.1", port: 8087 }],
     publicUrl: undefined,
-    access: { requireOwnerKey: false },
+    redirectsHttp: false,
+    privateMetrics: false,
+    access: { generatesAdminKey: false, requireOwnerKey: false },
     trustProxy: [],
     rateLimit: 1000,
     clientLimit: 5000,

@@ -12,7 +12,15 @@ const read = (file: string): string => readFileSync(join(import.meta.dirname, ".
 test("docs/reference/metrics.md lists exactly the metrics that are exported", async (context) => {
   const [lab, node] = openLab(context, quorateNode);
   const { clientUrl } = await startLoner(lab, node, "m");
-  const service = await Quorate.start(lab, { flags: ["--store=etcd", `--store-endpoints=${clientUrl}`] });
+  // Nothing answers at the CA's address, but the service has the certificate's metrics.
+  const acme = [
+    "--public=localhost",
+    "--acme-directory=https://127.0.0.1:1",
+    "--listen-http=https://127.0.0.1:0,http://:0",
+  ];
+  const service = await Quorate.start(lab, {
+    flags: ["--store=etcd", `--store-endpoints=${clientUrl}`, ...acme],
+  });
   const [, ofNode = "", ofService = ""] = read("docs/reference/metrics.md").split(
     /^## (?:Member|Discovery service)$/m,
   );

@@ -151,6 +151,21 @@ tests:
             exp_annotations:
               summary: "the registry of a is nearly full and will refuse new tokens: delete tokens, or add space"
 
+  - name: one service keeps failing to renew its certificate, and another recovers
+    interval: 1m
+    input_series:
+      - series: quorate_certificate_failures{instance="a"}
+        values: 1x70
+      - series: quorate_certificate_failures{instance="b"}
+        values: 1x30 0x40
+    alert_rule_test:
+      - eval_time: 65m
+        alertname: DiscoveryCannotRenew
+        exp_alerts:
+          - exp_labels: { severity: ticket, instance: a }
+            exp_annotations:
+              summary: "a cannot obtain a certificate: see its log for the reason"
+
   - name: one front end loses the store, and later the other
     interval: 1m
     input_series:

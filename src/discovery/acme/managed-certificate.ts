@@ -1,0 +1,225 @@
+/** Keeps the service's certificate valid: stores it, renews it, and backs off after failures. */
+import { createPrivateKey, generateKeyPairSync } from "node:crypto";
+import { existsSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import type { SecureContextOptions } from "node:tls";
+import { Registry as MetricRegistry } from "prom-client";
+import { messageOf } from "#lib/errors.ts";
+import type { Logger } from "#lib/log/logger.ts";
+import { Metrics } from "#lib/metrics.ts";
+import { printable } from "#lib/terminal/printable.ts";
+import { truncate } from "#lib/truncate.ts";
+import { matchesHost } from "#wire/pki/host-name.ts";
+import { writePrivateFile } from "#wire/pki/key-files.ts";
+import { certificatesIn, isSignedBy, privateKeyIn } from "#wire/pki/key-pair.ts";
+import { readFileOf, unusable } from "#wire/pki/reloading.ts";
+import { checkContext, DEFAULT_PROTOCOL } from "#wire/pki/secure-context.ts";
+import type { ServerTls } from "#wire/pki/tls.ts";
+import { type CertificateOrder, orderCertificate } from "./order-certificate.ts";
+import { renewalTime, retryDelay, type Validity } from "./renewal-times.ts";
+
+export type AcmeOptions = Pick<CertificateOrder, "directory" | "host" | "contact">;
+
+interface Issued extends Validity {
+  readonly material: SecureContextOptions;
+}
+
+interface Retry {
+  readonly failures: number;
+  /** In ms since the epoch. */
+  readonly notBeforeMs: number;
+  readonly error: string;
+}
+
+const ORDER_MS = 300_000;
+/** Timers ignore changes of the clock and suspended machines, so a long wait has steps. */
+const WAIT_STEP_MS = 600_000;
+/** A longer Retry-After is shortened. Let's Encrypt's longest limit spans a week. */
+const RETRY_AFTER_MS_MAX = 7 * 24 * 3_600_000;
+/** The CA's clock may be this far ahead of ours. */
+const CLOCK_SKEW_MS = 300_000;
+const ERROR_CHARS_MAX = 1000;
+
+export class ManagedCertificate implements ServerTls {
+  readonly clientCertAuth = false;
+  readonly metrics = new MetricRegistry();
+  /** The responses to the pending HTTP-01 challenges, by token. */
+  readonly challenges = new Map<string, string>();
+  readonly #options: AcmeOptions;
+  readonly #logger: Logger;
+  readonly #files: Readonly<Record<"account" | "certificate" | "retry", string>>;
+  readonly #stop = new AbortController();
+  #issued: Issued | undefined;
+  #retry: Retry;
+  #running: Promise<void> | undefined;
+
+  /** Loads the stored certificate, or creates the account's key. @throws EnvironmentError for an unusable account key. */
+  constructor(options: AcmeOptions, dataDir: string, logger: Logger) {
+    const ca = options.directory.replace("https://", "").replaceAll(/[^\w.]+/g, "-");
+    const path = (name: string): string => join(dataDir, "acme", ca, name);
+    const [account, certificate] = [path("account.key"), path(`${options.host}.pem`)];
+    this.#options = options;
+    this.#logger = logger;
+    this.#files = { account, certificate, retry: path(`${options.host}.retry.json`) };
+    if (!existsSync(account)) writePrivateFile(account, newKey());
+    privateKeyIn(account, readFileOf("key", account));
+    this.#retry = readRetry(this.#files.retry);
+    try {
+      if (existsSync(certificate)) this.#issued = parse(certificate, readFileSync(certificate), options.host);
+    } catch (error) {
+      logger.warn("the stored certificate cannot be used; ordering a new one", { error: messageOf(error) });
+    }
+    const metrics = new Metrics(this.metrics, "quorate_certificate_");
+    metrics.computedGauge(
+      "expiry_timestamp_seconds",
+      "When the ACME certificate expires; 0 before the first one",
+      () => (this.#issued?.toMs ?? 0) / 1000,
+    );
+    metrics.computedGauge(
+      "failures",
+      "Consecutive failed attempts to obtain a certificate",
+      () => this.#retry.failures,
+    );
+  }
+
+  get isIssued(): boolean {
+    return this.#issued !== undefined;
+  }
+
+  /** Every handshake fails until the first certificate arrives. */
+  material(): SecureContextOptions {
+    return this.#issued?.material ?? DEFAULT_PROTOCOL;
+  }
+
+  admit(): undefined {
+    return undefined;
+  }
+
+  /** Call this once port 80 serves `challenges`. */
+  start(): void {
+    this.#running = this.#run();
+  }
+
+  async close(): Promise<void> {
+    this.#stop.abort();
+    await this.#running;
+  }
+
+  async #run(): Promise<void> {
+    const { signal } = this.#stop;
+    if (this.#retry.failures > 0 && this.#retry.notBeforeMs > Date.now()) this.#logFailure();
+    while (!signal.aborted) {
+      const waitMs = Math.max(renewalTime(this.#issued), this.#retry.notBeforeMs) - Date.now();
+      if (waitMs <= 0) await this.#attempt();
+      else await sleep(Math.min(waitMs, WAIT_STEP_MS), undefined, { signal }).catch(() => undefined);
+    }
+  }
+
+  async #attempt(): Promise<void> {
+    const failures = this.#retry.failures + 1;
+    const failed = (error: string, afterMs = 0): Retry => ({
+      failures,
+      notBeforeMs: Math.max(Date.now() + retryDelay(failures, this.#issued), afterMs),
+      error: truncate(printable(error), ERROR_CHARS_MAX),
+    });
+    const timeout = AbortSignal.timeout(ORDER_MS);
+    let retryAfterMs = 0;
+    try {
+      this.#store(failed("the service stopped during the attempt"));
+      this.#issued = await this.#obtain(AbortSignal.any([this.#stop.signal, timeout]), (timeMs) => {
+        retryAfterMs = Math.min(timeMs, Date.now() + RETRY_AFTER_MS_MAX) || 0;
+      });
+      // The pause matters if the new certificate is already due for renewal.
+      this.#retry = { failures: 0, notBeforeMs: Date.now() + retryDelay(1, this.#issued), error: "" };
+      this.#logger.info("obtained a certificate; new connections use it", {
+        host: this.#options.host,
+        "not-after": new Date(this.#issued.toMs).toISOString(),
+        "renew-at": new Date(renewalTime(this.#issued)).toISOString(),
+      });
+    } catch (error) {
+      if (this.#stop.signal.aborted) return;
+      const reason = timeout.aborted ? `the CA did not finish in ${ORDER_MS / 1000} s` : messageOf(error);
+      this.#retry = failed(reason, retryAfterMs);
+      this.#logFailure();
+    }
+    this.challenges.clear();
+    try {
+      this.#store(this.#retry);
+    } catch {
+      // The next attempt reports the error.
+    }
+  }
+
+  async #obtain(signal: AbortSignal, onRetryAfter: (timeMs: number) => void): Promise<Issued> {
+    const { host, directory } = this.#options;
+    const key = newKey();
+    const chain = await orderCertificate({
+      ...this.#options,
+      accountKey: String(readFileOf("key", this.#files.account)),
+      key,
+      challenges: this.challenges,
+      onTerms: (terms) =>
+        this.#logger.info("ordering a certificate, which accepts the CA's terms", {
+          host,
+          "acme-directory": directory,
+          terms: truncate(printable(terms), ERROR_CHARS_MAX),
+        }),
+      onRetryAfter,
+      signal,
+    });
+    const issued = parse("the CA's certificate", Buffer.from(key + chain), host);
+    if (issued.fromMs > Date.now() + CLOCK_SKEW_MS || issued.toMs <= Date.now())
+      throw unusable(
+        "the CA's certificate",
+        "it has expired or is not yet valid; check this machine's clock",
+      );
+    writePrivateFile(this.#files.certificate, key + chain);
+    return issued;
+  }
+
+  #store(retry: Retry): void {
+    writePrivateFile(this.#files.retry, JSON.stringify(retry));
+  }
+
+  #logFailure(): void {
+    const expiry = this.#issued && new Date(this.#issued.toMs).toISOString();
+    const effect = expiry === undefined ? "HTTPS does not work yet" : "the old one stays in use";
+    this.#logger.error(`cannot obtain a certificate; ${effect}`, {
+      error: this.#retry.error,
+      "not-after": expiry,
+      "next-attempt": new Date(this.#retry.notBeforeMs).toISOString(),
+      "retry-now": `delete ${this.#files.retry} and restart`,
+    });
+  }
+}
+
+/** @param pem A key and its chain. @throws EnvironmentError that begins with `name`. */
+function parse(name: string, pem: Buffer, host: string): Issued {
+  const chain = certificatesIn(name, pem);
+  const [leaf] = chain;
+  if (leaf === undefined || !matchesHost(leaf, host)) throw unusable(name, `it is not valid for ${host}`);
+  if (!leaf.checkPrivateKey(createPrivateKey(pem))) throw unusable(name, "it does not match its key");
+  if (chain.slice(1).some((issuer, at) => !isSignedBy(chain[at] ?? leaf, issuer)))
+    throw unusable(name, "its chain is broken");
+  const material = { cert: pem, key: pem, ...DEFAULT_PROTOCOL };
+  checkContext(material, [name]);
+  return { material, fromMs: leaf.validFromDate.getTime(), toMs: leaf.validToDate.getTime() };
+}
+
+/** A missing or damaged file allows an attempt at once, and so does a time from a clock that was far ahead. */
+function readRetry(file: string): Retry {
+  try {
+    const { failures, notBeforeMs, error } = JSON.parse(readFileSync(file, "utf8")) as Retry;
+    if (Number.isInteger(failures) && notBeforeMs > 0 && notBeforeMs <= Date.now() + RETRY_AFTER_MS_MAX)
+      return { failures, notBeforeMs, error };
+  } catch {
+    // The next attempt replaces the file.
+  }
+  return { failures: 0, notBeforeMs: 0, error: "" };
+}
+
+function newKey(): string {
+  const { privateKey } = generateKeyPairSync("ec", { namedCurve: "prime256v1" });
+  return String(privateKey.export({ type: "pkcs8", format: "pem" }));
+}

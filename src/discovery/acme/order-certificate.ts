@@ -1,0 +1,117 @@
+/** One ACME order with the HTTP-01 challenge (RFC 8555 §7.4, §8.3). */
+import { setTimeout as sleep } from "node:timers/promises";
+import acme from "acme-client";
+import { EnvironmentError } from "#lib/errors.ts";
+import { HttpClient, UnreachableError } from "#wire/client/http-client.ts";
+import { proxyFor } from "#wire/client/proxy-for.ts";
+import { discoveryAuthorities } from "#wire/pki/secure-context.ts";
+
+export interface CertificateOrder {
+  readonly directory: string;
+  readonly host: string;
+  readonly contact: string | undefined;
+  /** Private keys in PEM. */
+  readonly accountKey: string;
+  readonly key: string;
+  /** The order adds the responses that port 80 must give, by challenge token. */
+  readonly challenges: Map<string, string>;
+  /** Called with the URL of the CA's terms before the account accepts them. */
+  readonly onTerms: (url: string) => void;
+  /** Called for a Retry-After header in an error response, with its time in ms since the epoch. */
+  readonly onRetryAfter: (timeMs: number) => void;
+  readonly signal: AbortSignal;
+}
+
+const REQUEST_MS = 30_000;
+/** The pause between two polls doubles up to the second value. */
+const POLL_MS = { first: 250, max: 8000 };
+
+/** @returns the certificate chain in PEM, unchecked. @throws Error whose message may quote the CA. */
+export async function orderCertificate(request: CertificateOrder): Promise<string> {
+  const { host, contact, signal } = request;
+  useOwnTransport(request);
+  const client = new acme.Client({ directoryUrl: request.directory, accountKey: request.accountKey });
+  const terms = await client.getTermsOfServiceUrl();
+  if (typeof terms === "string") request.onTerms(terms);
+  await client.createAccount({
+    termsOfServiceAgreed: true,
+    ...(contact !== undefined && { contact: [`mailto:${contact}`] }),
+  });
+  let order = await client.createOrder({ identifiers: [{ type: "dns", value: host }] });
+  // The library's own polling cannot be aborted, and would delay a shutdown.
+  const leave = async (status: string): Promise<void> => {
+    for (let ms = POLL_MS.first; order.status === status; ms = Math.min(2 * ms, POLL_MS.max)) {
+      await sleep(ms, undefined, { signal });
+      order = await client.getOrder(order);
+    }
+  };
+
+  for (const { status, challenges } of await client.getAuthorizations(order)) {
+    if (status === "valid") continue;
+    const challenge = challenges.find(({ type }) => type === "http-01");
+    if (challenge === undefined) throw failure("the CA does not offer the HTTP-01 challenge");
+    request.challenges.set(challenge.token, await client.getChallengeKeyAuthorization(challenge));
+    if (challenge.status === "pending") await client.completeChallenge(challenge);
+  }
+  await leave("pending");
+  if (order.status !== "ready") {
+    const challenges = (await client.getAuthorizations(order)).flatMap((each) => each.challenges);
+    const problem = challenges.find(({ error }) => error !== undefined)?.error;
+    throw failure(
+      `the CA could not validate ${host}: ${detailOf(problem)}`,
+      "check that the name's A and AAAA records point to this machine, and that port 80 is open to the internet",
+    );
+  }
+
+  const [, signingRequest] = await acme.crypto.createCsr({ altNames: [host] }, request.key);
+  order = await client.finalizeOrder(order, signingRequest);
+  await leave("processing");
+  if (order.status !== "valid") throw failure(`the CA did not issue a certificate: ${detailOf(order.error)}`);
+  return client.getCertificate(order);
+}
+
+/**
+ * Sends the library's requests with our client, which has the system's CAs, proxies, and limits on time and size. The
+ * library then also leaves retries to us. The setting is global, so a process runs one order at a time.
+ */
+function useOwnTransport({ signal, onRetryAfter }: CertificateOrder): void {
+  const client = new HttpClient({
+    tls: () => ({ ca: discoveryAuthorities() }),
+    proxyFor: ({ host, port }) => proxyFor(host, port, process.env),
+  });
+  acme.axios.defaults.adapter = async (config) => {
+    const url = new URL(config.url ?? "");
+    if (url.protocol !== "https:") throw failure(`the CA named ${url.href}, which is not an https URL`);
+    const { status, headers, body } = await client
+      .request(url, {
+        // GET also returns a nonce (RFC 8555 §7.2), so it replaces HEAD.
+        method: config.method === "post" ? "POST" : "GET",
+        headers: {
+          "Content-Type": "application/jose+json",
+          "User-Agent": String(config.headers["User-Agent"]),
+        },
+        body: config.data as string | undefined,
+        timeoutMs: REQUEST_MS,
+        redirect: "manual",
+        signal,
+      })
+      .catch((error: unknown) => {
+        if (!(error instanceof UnreachableError)) throw error;
+        // The client's own advice names flags of other commands.
+        throw failure(
+          error.message.replace(/; .*/, ""),
+          "check --acme-directory and HTTPS_PROXY; for a private CA, set SSL_CERT_FILE to its root certificate",
+        );
+      });
+    const after = headers["retry-after"];
+    if (status >= 400 && after !== undefined)
+      onRetryAfter(/^\d+$/.test(after) ? Date.now() + 1000 * Number(after) : Date.parse(after));
+    return { status, statusText: "", headers: { ...headers }, data: body, config };
+  };
+}
+
+const detailOf = (problem: object | undefined): string =>
+  problem !== undefined && "detail" in problem ? String(problem.detail) : "it gave no reason";
+
+const failure = (...parts: string[]): EnvironmentError =>
+  new EnvironmentError("certificate_not_issued", parts.join("; "));

@@ -1,0 +1,24 @@
+/** Decides when to renew a certificate and when to retry. All times are in ms. Pure. */
+
+export interface Validity {
+  readonly fromMs: number;
+  readonly toMs: number;
+}
+
+/** Doubling from here stays within Let's Encrypt's limit on failed validations: five at once, then one in 12 minutes. */
+const FIRST_RETRY_MS = 60_000;
+const RETRY_MS_MAX = 6 * 3_600_000;
+const RETRY_MS_MIN = 1000;
+/** The last third of a lifetime has room for at least ten attempts. */
+const RETRIES_PER_LIFETIME = 30;
+
+/** A certificate is renewed after two thirds of its lifetime, however short that is. */
+export function renewalTime(validity: Validity | undefined): number {
+  return validity === undefined ? 0 : validity.toMs - (validity.toMs - validity.fromMs) / 3;
+}
+
+/** @param failures The number of consecutive failures, including the latest one. */
+export function retryDelay(failures: number, validity: Validity | undefined): number {
+  const share = validity === undefined ? Infinity : (validity.toMs - validity.fromMs) / RETRIES_PER_LIFETIME;
+  return Math.max(RETRY_MS_MIN, Math.min(FIRST_RETRY_MS * 2 ** (failures - 1), RETRY_MS_MAX, share));
+}

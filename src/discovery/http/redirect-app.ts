@@ -1,0 +1,33 @@
+/**
+ * Port 80 of a public service. It answers ACME challenges and redirects browsers. Programs get an error instead, because
+ * one that followed a redirect would keep sending its token in clear text, and nobody would notice.
+ */
+import { Hono } from "hono";
+import { wantedBy } from "#wire/web/accept.ts";
+import type { App, HttpEnv } from "./context.ts";
+import { plainError, v2Error } from "./v2-error.ts";
+
+export interface PendingCertificate {
+  readonly isIssued: boolean;
+  /** The responses to HTTP-01 challenges, by token. */
+  readonly challenges: ReadonlyMap<string, string>;
+}
+
+/** @param certificate Undefined without ACME. */
+export function createRedirectApp(publicUrl: string, certificate: PendingCertificate | undefined): App {
+  const app = new Hono<HttpEnv>();
+  app.get("/.well-known/acme-challenge/:token", (c) => {
+    const response = certificate?.challenges.get(c.req.param("token"));
+    return response === undefined ? plainError(404, "no such challenge is pending") : c.text(response);
+  });
+  app.get("*", (c, next) => {
+    if (wantedBy(c.req.header("accept")) !== "page") return next();
+    if (certificate?.isIssued === false)
+      return plainError(503, `${publicUrl} has no certificate yet; the operator finds the reason in the log`);
+    const { pathname, search } = new URL(c.req.url);
+    return c.redirect(`${publicUrl}${pathname}${search}`, 308);
+  });
+  // etcd prints the cause of this error and exits.
+  app.all("*", () => v2Error("readOnly", `plain HTTP would expose your token; use ${publicUrl}`, 0));
+  return app;
+}

@@ -1,0 +1,122 @@
+/** The options that `--public` leads to, and the service that runs with them. */
+import { readFileSync } from "node:fs";
+import { connect } from "node:http2";
+import { join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+import { readServeOptions } from "#discovery/config/serve-flags.ts";
+import { startServing } from "#discovery/server.ts";
+import { must } from "#lib/assert.ts";
+import { createLogger, silentLogger } from "#lib/log/logger.ts";
+import { temporaryFolder } from "#test/support/temporary-folder.ts";
+import { selfSigned } from "#wire/pki/self-signed.ts";
+
+const HOST = "discovery.example.com";
+const read = (flags: readonly string[], environment = {}) =>
+  must(readServeOptions([`--public=${HOST}`, ...flags], environment), () => "no options");
+
+test("--public sets the ports, names and limits of a public service", () => {
+  const options = read(["--contact=ops@example.com"]);
+  expect(options).toMatchObject({
+    acme: { host: HOST, contact: "ops@example.com" },
+    listenHttp: [{ scheme: "https", port: 443 }, { scheme: "http", port: 80 }, { host: "127.0.0.1" }],
+    publicUrl: `https://${HOST}`,
+    dnsZones: [`d.${HOST}`],
+    allowCustomTokens: false,
+    maxSize: 9,
+    tokenTtlMs: 86_400_000,
+    reportTtlMs: 30 * 86_400_000,
+    rateLimit: 2,
+    clientLimit: 200,
+    dnsRateLimit: 200,
+  });
+  expect(options.listenDns.filter(({ host, port }) => port !== 53 || host.startsWith("127."))).toEqual([]);
+});
+
+test("flags and variables override the defaults of --public, but an empty variable does not", () => {
+  const environment = { QUORATE_MAX_SIZE: "5", QUORATE_RATE_LIMIT: "", QUORATE_LISTEN_DNS: "" };
+  expect(read(["--private-metrics=false", "--admin-key=keys"], environment)).toMatchObject({
+    privateMetrics: false,
+    access: { adminKeyFile: "keys", generatesAdminKey: false },
+    maxSize: 5,
+    rateLimit: 2,
+    listenDns: [],
+  });
+});
+
+test.each(["--cert-file=c --key-file=k", "--listen-http=http://:8087"])("%s turns ACME off", (flags) => {
+  expect(read(flags.split(" ")).acme).toBeUndefined();
+});
+
+test.each([
+  ["--public=https://discovery.example.com", "expected a domain name"],
+  ["--contact=ops", "expected an email address"],
+  ["--acme-directory=http://ca.test/dir", "expected a URL such as https://"],
+  [
+    "--listen-http=http://:80 --acme-directory=https://ca.test",
+    "--acme-directory needs --public and an https",
+  ],
+  ["--listen-http=https://:443", "--public needs port 80"],
+  ["--cert-file=c", "needs --cert-file and --key-file"],
+  ["--client-cert-auth --trusted-ca-file=ca", "--client-cert-auth needs --cert-file"],
+])("--public with %s is rejected", (flags, message) => {
+  expect(() => read(flags.split(" "))).toThrow(message);
+});
+
+async function serve(...flags: string[]) {
+  const data = temporaryFolder();
+  const { certFile, keyFile } = await selfSigned(data, [HOST], 1, silentLogger);
+  const listen = "--listen-http=http://0.0.0.0:0,http://127.0.0.1:0,https://127.0.0.1:0";
+  const files = [`--data-dir=${data}`, `--cert-file=${certFile}`, `--key-file=${keyFile}`];
+  const lines: string[] = [];
+  const service = await startServing(
+    read([listen, "--listen-dns=127.0.0.1:0", "--dns-threads=0", ...files, ...flags]),
+    createLogger("debug", (line) => lines.push(line)),
+  );
+  onTestFinished(() => service.close());
+  const [exposed = "", local = ""] = service.httpAddresses.map((url) => url.replace("0.0.0.0", "127.0.0.1"));
+  const [, key = ""] = readFileSync(join(data, "admin.key"), "utf8").trim().split(" ");
+  return { exposed, local, key, log: () => lines.join("") };
+}
+
+test("port 80 redirects browsers, and rejects programs and gRPC", async () => {
+  const { exposed } = await serve();
+  const page = await fetch(`${exposed}//other.test/?a=b`, {
+    headers: { Accept: "text/html" },
+    redirect: "manual",
+  });
+  expect(page.headers.get("location")).toBe(`https://${HOST}//other.test/?a=b`);
+  for (const method of ["GET", "PUT", "POST"]) {
+    const response = await fetch(`${exposed}/new`, { method, redirect: "manual" });
+    expect([response.status, await response.text()]).toEqual([
+      403,
+      expect.stringContaining(`use https://${HOST}`),
+    ]);
+  }
+  const session = connect(exposed).on("error", () => undefined);
+  const first = await new Promise((resolve) => {
+    for (const event of ["remoteSettings", "close"]) session.once(event, () => resolve(event));
+  });
+  session.destroy();
+  expect(first).toBe("close");
+});
+
+test("/metrics needs the generated admin key, except over loopback without a proxy", async () => {
+  const { local, key, log } = await serve();
+  const status = async (url: string, headers = {}) => (await fetch(`${url}/metrics`, { headers })).status;
+  const proxied = { "X-Forwarded-For": "127.0.0.1" };
+  expect(await status(local)).toBe(200);
+  expect(await status(local, proxied)).toBe(401);
+  expect(await status(local, { ...proxied, Authorization: `Bearer ${key}` })).toBe(200);
+  expect(await status((await serve("--trust-proxy=127.0.0.1")).local)).toBe(401);
+  expect(log()).not.toContain(key);
+});
+
+test("the start logs the delegation, and warns of a zone that shares the host's domain", async () => {
+  const shared = (await serve()).log();
+  expect(shared).toContain(`"d.${HOST}. IN NS ${HOST}."`);
+  expect(shared).toContain("cookies of example.com");
+  const glue = ["--dns-name-server=ns.example.net", "--dns-name-server-address=192.0.2.53"];
+  const apart = (await serve("--dns-zone=example.net", ...glue)).log();
+  expect(apart).toContain('["example.net. IN NS ns.example.net.","ns.example.net. IN A 192.0.2.53"]');
+  expect(apart).not.toContain("cookies");
+});

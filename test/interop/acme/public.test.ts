@@ -1,0 +1,149 @@
+/** `quorate serve --public` with pebble, the test CA of Let's Encrypt, and with real etcd. */
+import { globSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { createServer } from "node:https";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { both, etcd35, etcd37, findProgram, QUORATE, quorateNode } from "#test/support/lab/binaries.ts";
+import { makeAuthority } from "#test/support/lab/certificates.ts";
+import { allReady, startMember } from "#test/support/lab/etcd.ts";
+import { eventually } from "#test/support/lab/eventually.ts";
+import { type Lab, openLab } from "#test/support/lab/lab.ts";
+import { freePort } from "#test/support/ports.ts";
+
+const pebble = findProgram("pebble");
+const OBTAINED = /obtained a certificate/;
+const FAILED = /\{.*cannot obtain a certificate.*\}/;
+
+/** Prepares the ports and the directory's certificate of a CA, and the command of a service that uses it. */
+async function prepare(lab: Lab) {
+  const [acme, management, secure, plain, local] = [
+    await freePort(),
+    await freePort(),
+    await freePort(),
+    await freePort(),
+    await freePort(),
+  ];
+  const authority = await makeAuthority(lab);
+  const { cert, key } = await authority.issue("ca-server", ["DNS:localhost"]);
+  const url = `https://localhost:${secure}`;
+  const root = join(lab.dir, "root.pem");
+  const flags = [
+    "--public=localhost",
+    "--contact=ops@example.com",
+    `--acme-directory=https://localhost:${acme}/dir`,
+    `--public-url=${url}`,
+    `--listen-http=https://127.0.0.1:${secure},http://0.0.0.0:${plain},http://127.0.0.1:${local}`,
+    "--listen-dns=",
+  ];
+  const curl = (...args: string[]) => lab.ok("curl", ["-sS", ...args]);
+  return {
+    url,
+    root,
+    curl,
+    plainUrl: `http://127.0.0.1:${plain}`,
+    ca: { port: acme, cert: readFileSync(cert), key: readFileSync(key) },
+    metrics: () => curl(`http://127.0.0.1:${local}/metrics`),
+    serial: async () =>
+      /Serial Number:(\w+)/.exec(await curl("-k", "-o/dev/null", "-w%{certs}", `${url}/health`))?.[1],
+    serve: (env = { SSL_CERT_FILE: authority.ca }) =>
+      lab.start("service", QUORATE, ["serve", ...flags], { env }),
+    async startPebble(settings: object = {}) {
+      const config = {
+        listenAddress: `127.0.0.1:${acme}`,
+        managementListenAddress: `127.0.0.1:${management}`,
+        certificate: cert,
+        privateKey: key,
+        httpPort: plain,
+        ...settings,
+      };
+      writeFileSync(join(lab.dir, "pebble.json"), JSON.stringify({ pebble: config }));
+      const env = { PEBBLE_VA_NOSLEEP: "1", PEBBLE_WFE_NONCEREJECT: "0" };
+      const program = lab.start("pebble", "pebble", ["-config", "pebble.json"], { env });
+      for (const path of [`${acme}/dir`, `${management}/roots/0`])
+        await eventually("pebble listens", () =>
+          curl("--cacert", authority.ca, "-o", root, `https://localhost:${path}`),
+        );
+      return program;
+    },
+  };
+}
+
+const entryOf = ([line]: RegExpExecArray) => JSON.parse(line) as Record<string, string>;
+
+test.concurrent("etcd boots over the ACME certificate with v2 and gRPC, and a restart keeps the keys", async (context) => {
+  const newest = etcd37.type === "found" ? etcd37 : quorateNode;
+  const [lab, [, [v2, v3]]] = openLab(context, both(pebble, both(etcd35, newest)));
+  const site = await prepare(lab);
+  const ca = await site.startPebble();
+  const service = site.serve();
+  await service.says(OBTAINED);
+
+  const newToken = () => site.curl("--cacert", site.root, `${site.url}/new?size=1`);
+  const [first, second] = [await newToken(), await newToken()];
+  const env = { SSL_CERT_FILE: site.root };
+  const grpc = [`--discovery-token=${second.slice(-32)}`, "--discovery-insecure-transport=false"];
+  const plain = await startMember(lab, v2, {
+    name: "plain",
+    flags: [`--discovery=${first.replace(site.url, site.plainUrl)}`],
+  });
+  await plain.program.says(/plain HTTP would expose your token/);
+  await allReady([
+    await startMember(lab, v2, { name: "a", flags: [`--discovery=${first}`], env }),
+    await startMember(lab, v3, { name: "b", flags: [...grpc, `--discovery-endpoints=${site.url}`], env }),
+  ]);
+
+  const files = globSync(join(lab.dir, "quorate-data/{admin.key,acme/*/*}"));
+  expect(files.map((file) => statSync(file).mode & 0o777)).toEqual([0o600, 0o600, 0o600, 0o600]);
+  const contents = () => files.map((file) => readFileSync(file, "utf8"));
+  const before = contents();
+  await Promise.all([service.stop(), ca.stop()]);
+  await site.serve().says(/ready to serve/);
+  expect(await site.curl("--cacert", site.root, `${site.url}/health`)).toBe("OK");
+  expect(contents()).toEqual(before);
+});
+
+test.concurrent("a short-lived certificate is renewed without a restart, and stays when the CA is gone", async (context) => {
+  const [lab] = openLab(context, pebble);
+  const site = await prepare(lab);
+  const ca = await site.startPebble({ certificateValidityPeriod: 5 });
+  const service = site.serve();
+  await service.says(OBTAINED);
+  const first = await site.serial();
+  await service.says(OBTAINED, service.mark());
+  await ca.stop();
+  const renewed = await site.serial();
+  expect(renewed).not.toBe(first);
+  expect(entryOf(await service.says(FAILED, service.mark()))).toMatchObject({
+    msg: "cannot obtain a certificate; the old one stays in use",
+    error: expect.stringContaining("connection refused; check --acme-directory"),
+  });
+  expect(await site.serial()).toBe(renewed);
+  expect(await site.metrics()).toMatch(/^quorate_certificate_failures [1-9]/m);
+});
+
+test.concurrent("a failed validation says what to check, and visitors learn that there is no certificate", async (context) => {
+  const [lab] = openLab(context, pebble);
+  const site = await prepare(lab);
+  await site.startPebble({ httpPort: await freePort() });
+  const { error } = entryOf(await site.serve().says(FAILED));
+  expect(error).toMatch(/could not validate localhost: .*refused.*port 80 is open/);
+  expect(await site.curl("-HAccept: text/html", site.plainUrl)).toContain("has no certificate yet");
+  await expect(site.serial()).rejects.toThrow("handshake failure");
+});
+
+test.concurrent("Retry-After is honoured, also after a restart", async (context) => {
+  const [lab] = openLab(context, findProgram("openssl"));
+  const site = await prepare(lab);
+  let requests = 0;
+  const ca = createServer(site.ca, (_request, response) => {
+    requests++;
+    response.writeHead(429, { "Retry-After": "86400" }).end();
+  }).listen(site.ca.port, "127.0.0.1");
+  lab.onClose(() => ca.close());
+  const service = site.serve();
+  const { "next-attempt": next = "" } = entryOf(await service.says(FAILED));
+  expect(Date.parse(next) - Date.now()).toBeGreaterThan(23 * 3_600_000);
+  await service.stop("SIGKILL");
+  expect(entryOf(await site.serve().says(FAILED))["next-attempt"]).toBe(next);
+  expect(requests).toBe(1);
+});
