@@ -36,6 +36,8 @@ export interface NewToken {
   readonly clientPort?: number | undefined;
   /** The name that members and clients pass as `--discovery-srv-name`. */
   readonly srvName?: string | undefined;
+  /** A secret of 32 to 255 characters, such as a UUID. A call with the same key and settings returns the same open token. */
+  readonly idempotencyKey?: string | undefined;
   /** Creates a signed token, for `quorate join` and `quorate node`. Its secret is made here, and never sent. */
   readonly signed?: boolean | undefined;
   /** How long machines may found the cluster of a signed token, in milliseconds; 24 hours by default. */
@@ -45,7 +47,7 @@ export interface NewToken {
 export interface CreatedToken {
   /** The discovery URL, for etcd's `--discovery`, or a signed token's join URL. Keep it secret, because it lets anyone register. */
   readonly url: string;
-  /** Only from a service with `--require-owner-key`, which cannot repeat it. */
+  /** Only from a service with `--require-owner-key`, which repeats it only for the same `idempotencyKey`. */
   readonly ownerKey: string | undefined;
   /** The service's advice, for example about a size of 1. */
   readonly warning: string | undefined;

@@ -9,6 +9,12 @@ import { parseJsonObject } from "#lib/json-object.ts";
 import { HttpClient, type HttpResponse } from "#wire/client/http-client.ts";
 import { ZonedUrl } from "#wire/client/zoned-url.ts";
 import { PAGE_TOKENS_MAX, type TokenDetails, type TokenSummary } from "#wire/discovery/admin-api.ts";
+import {
+  IDEMPOTENCY_HEADER,
+  IDEMPOTENCY_KEY,
+  IDEMPOTENCY_KEY_FORM,
+  REPLAYED_HEADER,
+} from "#wire/discovery/idempotency-key.ts";
 import type { TokenStatus } from "#wire/discovery/token-status.ts";
 import type { TlsFiles } from "#wire/pki/tls.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
@@ -75,17 +81,22 @@ export class DiscoveryClient {
   /** Creates a token. This also works with discovery.etcd.io, which knows only `size`. */
   async create(token: NewToken, { signal }: CallOptions = {}): Promise<CreatedToken> {
     const { url } = this.#service;
-    const { size, members: member, label, domain, clientPort, srvName } = token;
+    const { size, members: member, label, domain, clientPort, srvName, idempotencyKey } = token;
+    const keyHeader = idempotencyHeaderOf(token);
     if (token.signed) return this.#createSigned(token, signal);
     const query = { size, member, label, domain, "client-port": clientPort, "srv-name": srvName };
-    const response = await send({ ...this.#service, signal }, { method: "POST", path: "new", query });
+    const response = await send(
+      { ...this.#service, signal },
+      { method: "POST", path: "new", query, headers: keyHeader },
+    );
     const { status, headers } = response;
     const body = response.body.trim();
+    const isKeyIgnored = idempotencyKey !== undefined && !(REPLAYED_HEADER.toLowerCase() in headers);
     if (status === 200 && /^https?:\/\/[^\s\p{C}]+$/u.test(body) && ZonedUrl.canParse(body))
       return {
         url: url.addZone(body),
         ownerKey: headers["x-quorate-owner-key"],
-        warning: headers["x-quorate-warning"],
+        warning: isKeyIgnored ? KEY_IGNORED : headers["x-quorate-warning"],
       };
     if (status >= 400 && status !== 404) throw refusalOf(response);
     throw new RefusedError(
@@ -288,6 +299,21 @@ export class DiscoveryClient {
       `${this.#server} has no admin API (status ${status}); check ${serverSetting()} and the service's version`,
     );
   }
+}
+
+const KEY_IGNORED = "the service ignored the idempotency key, so each request creates another token";
+
+function idempotencyHeaderOf({ idempotencyKey: key, signed }: NewToken): Record<string, string> {
+  if (key === undefined) return {};
+  if (signed)
+    throw new UsageError(
+      "a signed token takes no idempotency key, because the service cannot repeat its secret; save the join URL instead",
+    );
+  if (!IDEMPOTENCY_KEY.test(key))
+    throw new UsageError(
+      `the idempotency key has ${key.length} characters; expected ${IDEMPOTENCY_KEY_FORM}`,
+    );
+  return { [IDEMPOTENCY_HEADER]: key };
 }
 
 const serverSetting = (): string => settingName("--server", "the server's URL");

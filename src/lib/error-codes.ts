@@ -19,6 +19,8 @@ export type RefusalCode =
   | "bad_srv_name"
   | "domain_not_allowed"
   | "domain_taken"
+  | "idempotency_key_spent"
+  | "idempotency_key_used"
   /** A custom token exists with another size. */
   | "size_fixed"
   // any request for a token

@@ -1,8 +1,9 @@
 /** `quorate new`: gets a token and prints its discovery URL, alone on standard output. */
 
-import { existsSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { messageOf, UsageError } from "#lib/errors.ts";
 import { boolean, duration, integer, list, text } from "#lib/flags/flags.ts";
+import { readFileOf } from "#wire/pki/reloading.ts";
 import { defineCommand, printNote } from "../support/command.ts";
 import { SERVICE_FLAGS, SETTING_FLAGS, serviceClient, settingsOf } from "../support/service-flags.ts";
 
@@ -20,6 +21,7 @@ const FLAGS = {
     member: list("declare a member for DNS bootstrap; repeat for each member", {
       placeholder: "NAME=URL",
     }),
+    "idempotency-key-file": text("file with a secret that makes each run print the same URL", "", "FILE"),
     "owner-key-file": text(
       "new file for the owner key, if the service returns one; defaults to standard error",
       "",
@@ -53,7 +55,11 @@ export const newToken = defineCommand({
         "a signed token has no owner key, because its secret does that job; remove --owner-key-file",
       );
     const service = serviceClient(values);
-    if (existsSync(values.ownerKeyFile))
+    const idempotencyKey =
+      values.idempotencyKeyFile === ""
+        ? undefined
+        : String(readFileOf("key", values.idempotencyKeyFile)).trim();
+    if (idempotencyKey === undefined && existsSync(values.ownerKeyFile))
       throw new UsageError(
         `--owner-key-file ${values.ownerKeyFile} exists and may hold another token's key; choose a new file`,
       );
@@ -62,6 +68,7 @@ export const newToken = defineCommand({
       signed: values.signed,
       foundingWindowMs: values.foundingWindow,
       members: values.member,
+      idempotencyKey,
       ...settingsOf(values),
     });
     if (warning !== undefined) printNote(`warning: ${warning}`);
@@ -87,7 +94,9 @@ function saveOwnerKey(key: string | undefined, file: string): number {
   const shown = `owner key, shown only once: ${key}`;
   try {
     if (file === "") printNote(shown);
-    else writeFileSync(file, `${key}\n`, { mode: 0o600, flag: "wx" });
+    // A run with an idempotency key may find the file of the previous run.
+    else if (!existsSync(file) || readFileSync(file, "utf8").trim() !== key)
+      writeFileSync(file, `${key}\n`, { mode: 0o600, flag: "wx" });
     return 0;
   } catch (error) {
     printNote(`cannot write --owner-key-file: ${messageOf(error)}; ${shown}`);

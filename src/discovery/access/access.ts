@@ -86,9 +86,9 @@ export class Access {
   }
 
   /** Returns the owner key for a new token, if the service issues them. Only the hash may be stored. */
-  mintOwnerKey(): { readonly key: string; readonly hash: string } | undefined {
+  mintOwnerKey(derived?: string): { readonly key: string; readonly hash: string } | undefined {
     if (!this.requiresOwnerKey) return undefined;
-    const key = mintKey();
+    const key = derived ?? mintKey();
     return { key, hash: digestOf(key).toString("hex") };
   }
 

@@ -1,12 +1,13 @@
 /**
- * Serves `/new`, which creates a token and returns its URL as plain text without a newline, like discovery.etcd.io. The
- * parameters are `size`, `label`, `domain`, `member`, `client-port` and `srv-name`. `createCluster` in
- * ../rules/cluster-rules.ts applies the rules.
+ * Serves `/new`, which creates a token and returns its URL as plain text without a newline, like discovery.etcd.io.
+ * `createCluster` in ../rules/cluster-rules.ts applies the rules.
  */
 
 import { RefusedError } from "#lib/errors.ts";
+import { IDEMPOTENCY_HEADER, REPLAYED_HEADER } from "#wire/discovery/idempotency-key.ts";
 import { wantedBy } from "#wire/web/accept.ts";
 import { SEND_KEY } from "../access/access.ts";
+import { idempotencyOf } from "../rules/idempotency.ts";
 import type { Caller, CreateRequest, Declaration } from "../rules/requests.ts";
 import { warningsOf } from "../rules/warnings.ts";
 import type { HttpContext, HttpHandler } from "./context.ts";
@@ -17,6 +18,23 @@ import { warningHeader } from "./warning-header.ts";
 
 const DEFAULT_SIZE = 3;
 const PORT_MAX = 65_535;
+
+/** Every parameter that `requestOf` can read, with its JSON Schema for `/openapi.json`. */
+export const NEW_PARAMETERS = {
+  size: { type: "integer", minimum: 1, default: DEFAULT_SIZE, description: "number of voting members" },
+  label: { type: "string", description: "label that helps the operator find the token" },
+  domain: { type: "string", description: "domain for the SRV records; needs --dns-allow-domain" },
+  "client-port": {
+    type: "integer",
+    minimum: 1,
+    maximum: PORT_MAX,
+    description: "port in client SRV records",
+  },
+  "srv-name": { type: "string", description: "name that members and clients pass as --discovery-srv-name" },
+  member: { type: "array", items: { type: "string" }, description: "a declared member, as `NAME=PEER_URL`" },
+} as const;
+
+type Parameter = keyof typeof NEW_PARAMETERS;
 
 /** Nearly every request has this query, so it gets a fast path. */
 const ONLY_SIZE = /^size=([1-9]\d{0,8})$/;
@@ -29,16 +47,27 @@ export function createToken(services: HttpServices): HttpHandler {
   return async (c) => {
     const from = clients.addressOf(c);
     rateLimit.admit(from);
-    const caller = access.newKeys === undefined ? { from } : await creatorOf(services, c);
+    const caller: Caller = access.newKeys === undefined ? { from } : await creatorOf(services, c);
     const baseUrl = urls.baseOf(c);
-    const owner = access.mintOwnerKey();
     const request = await requestOf(c, baseUrl);
-    const cluster = await discovery.create({ caller, ownerKeyHash: owner?.hash, ...request });
+    const key = c.req.header(IDEMPOTENCY_HEADER);
+    const idempotency = key === undefined ? undefined : idempotencyOf(key, request, caller.keyName);
+    const owner = access.mintOwnerKey(idempotency?.ownerKey);
+    const wanted = { caller, ownerKeyHash: owner?.hash, ...request };
+    const once = idempotency && (await discovery.createOnce({ ...wanted, ...idempotency.hashes }));
+    const cluster = once?.cluster ?? (await discovery.create(wanted));
+    // The token decides, because `--require-owner-key` may have changed since the first request.
+    const ownerKey = cluster.ownerKeyHash && (idempotency?.ownerKey ?? owner?.key);
     const warnings = warningsOf(cluster);
     const headers =
-      warnings.length === 0 && owner === undefined
+      warnings.length === 0 && ownerKey === undefined && once === undefined
         ? HEADERS
-        : { ...HEADERS, ...warningHeader(warnings), ...(owner && { [OWNER_KEY_HEADER]: owner.key }) };
+        : {
+            ...HEADERS,
+            ...warningHeader(warnings),
+            ...(ownerKey && { [OWNER_KEY_HEADER]: ownerKey }),
+            ...(once && { [REPLAYED_HEADER]: String(!once.created) }),
+          };
     return new Response(`${baseUrl}/${cluster.token}`, { headers });
   };
 }
@@ -62,26 +91,27 @@ async function requestOf(c: HttpContext, baseUrl: string): Promise<CreateRequest
     if (plain !== null) return { size: Number(plain[1]), baseUrl };
   }
   const parameters = await parametersOf(c);
-  const all = (name: string): string[] => parameters.getAll(name);
+  const all = (name: Parameter): string[] => parameters.getAll(name);
+  const one = (name: Parameter): string | undefined => single(name, all(name));
 
-  const given = one("domain", all("domain"));
+  const given = one("domain");
   // The browser form sends its optional field even if it is empty. From a script, an empty domain is a mistake.
   const domain = given === "" && wantedBy(c.req.header("accept")) === "page" ? undefined : given;
   // The browser form sends all members in one field, one per line, even if the field is empty.
   const members = all("member").flatMap((value) => value.split(/\r?\n/));
   const declared = members.filter((line) => line !== "").map(declarationOf);
   return {
-    size: sizeOf(one("size", all("size"))),
-    label: one("label", all("label")),
-    clientPort: clientPortOf(one("client-port", all("client-port"))),
-    srvName: one("srv-name", all("srv-name")),
+    size: sizeOf(one("size")),
+    label: one("label"),
+    clientPort: clientPortOf(one("client-port")),
+    srvName: one("srv-name"),
     baseUrl,
     ...(domain === undefined ? {} : { domain }),
     ...(declared.length === 0 ? {} : { declared }),
   };
 }
 
-function one(name: string, values: readonly string[]): string | undefined {
+function single(name: string, values: readonly string[]): string | undefined {
   if (values.length > 1) {
     throw new RefusedError("parameter_repeated", `${name} is given ${values.length} times; give it once`);
   }

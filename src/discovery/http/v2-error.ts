@@ -13,6 +13,7 @@ export type V2RefusalName =
   | "readOnly"
   | "unauthorized"
   | "invalidField"
+  | "otherParameters"
   | "invalidForm"
   | "bodyTooLarge"
   | "methodNotAllowed"
@@ -20,7 +21,9 @@ export type V2RefusalName =
   | "notStored"
   | "unavailable";
 
-const V2_ERRORS: Readonly<Record<V2RefusalName, { status: number; errorCode: number; message: string }>> = {
+export const V2_ERRORS: Readonly<
+  Record<V2RefusalName, { status: number; errorCode: number; message: string }>
+> = {
   keyNotFound: { status: 404, errorCode: 100, message: "Key not found" },
   deleted: { status: 410, errorCode: 100, message: "Key not found" },
   alreadyExists: { status: 412, errorCode: 105, message: "Key already exists" },
@@ -28,6 +31,7 @@ const V2_ERRORS: Readonly<Record<V2RefusalName, { status: number; errorCode: num
   readOnly: { status: 403, errorCode: 107, message: "Root is read only" },
   unauthorized: { status: 401, errorCode: 110, message: "The request requires user authentication" },
   invalidField: { status: 400, errorCode: 209, message: "Invalid field" },
+  otherParameters: { status: 422, errorCode: 209, message: "Invalid field" },
   invalidForm: { status: 400, errorCode: 210, message: "Invalid POST form" },
   bodyTooLarge: { status: 413, errorCode: 210, message: "Invalid POST form" },
   // etcd has no code for these two errors. Its client reads a missing code as 0.
@@ -47,6 +51,8 @@ const BY_CODE: ByRefusalCode<V2RefusalName> = {
   bad_domain: "invalidField",
   domain_not_allowed: "readOnly",
   domain_taken: "conflict",
+  idempotency_key_spent: "deleted",
+  idempotency_key_used: "otherParameters",
   size_fixed: "readOnly",
   token_unknown: "keyNotFound",
   token_expired: "keyNotFound",

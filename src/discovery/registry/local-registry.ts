@@ -13,6 +13,7 @@ import {
   refuseTakenDomain,
   type TokenState,
 } from "../rules/cluster-rules.ts";
+import { refuseUsedKey } from "../rules/idempotency.ts";
 import { refuseCursor } from "../rules/refusal.ts";
 import type { TokenQuery } from "../rules/requests.ts";
 import { ChangeListeners } from "./change-listeners.ts";
@@ -29,7 +30,7 @@ export class LocalRegistry implements Registry {
   readonly #store: Store;
   readonly #commits: GroupCommit;
   readonly #tokens: TokenCache;
-  /** The domains of new clusters that are not durable yet. Each promise resolves when its claim has ended. */
+  /** The domains and idempotency hashes of new clusters that are not durable yet. Each promise resolves when its claim has ended. */
   readonly #claims = new Map<string, Promise<void>>();
 
   /** The registry closes the store. @throws EnvironmentError if the store cannot be read. */
@@ -71,20 +72,31 @@ export class LocalRegistry implements Registry {
 
   insert(build: (nextIndex: number) => Cluster): Promise<Cluster> {
     const cluster = build(this.#commits.nextIndex);
-    if (cluster.domain === undefined) return this.#stageNew(cluster);
-    return this.#claim(cluster.domain, cluster.token, () => this.#stageNew(build(this.#commits.nextIndex)));
+    const { token, domain, idempotencyHash } = cluster;
+    if (domain === undefined && idempotencyHash === undefined) return this.#stageNew(cluster);
+    const stage = (): Promise<Cluster> => this.#stageNew(build(this.#commits.nextIndex));
+    const claim = domain === undefined ? stage : () => this.#claim(domain, token, stage);
+    if (idempotencyHash === undefined) return claim();
+    return this.#exclusively(idempotencyHash, async () =>
+      (await this.tokenOfIdempotencyHash(idempotencyHash)) === undefined ? claim() : refuseUsedKey(),
+    );
   }
 
   /** Runs `work` while no other token has the domain or can get it. @throws RefusedError domain_taken. */
-  async #claim<T>(domain: string, token: Token, work: () => Promise<T>): Promise<T> {
-    while (this.#claims.has(domain)) await this.#claims.get(domain);
+  #claim<T>(domain: string, token: Token, work: () => Promise<T>): Promise<T> {
+    return this.#exclusively(domain, async () =>
+      ((await this.ownerOf(domain)) ?? token) === token ? work() : refuseTakenDomain(domain),
+    );
+  }
+
+  async #exclusively<T>(name: string, work: () => Promise<T>): Promise<T> {
+    while (this.#claims.has(name)) await this.#claims.get(name);
     const ended = Promise.withResolvers<void>();
-    this.#claims.set(domain, ended.promise);
+    this.#claims.set(name, ended.promise);
     try {
-      if (((await this.ownerOf(domain)) ?? token) !== token) refuseTakenDomain(domain);
       return await work();
     } finally {
-      this.#claims.delete(domain);
+      this.#claims.delete(name);
       ended.resolve();
     }
   }
@@ -142,6 +154,10 @@ export class LocalRegistry implements Registry {
 
   tokenOfLabel(label: string): Promise<Token | undefined> {
     return this.#store.tokenOfLabel(label);
+  }
+
+  tokenOfIdempotencyHash(hash: string): Promise<Token | undefined> {
+    return this.#store.tokenOfIdempotencyHash(hash);
   }
 
   async ownerOf(domain: string): Promise<Token | undefined> {

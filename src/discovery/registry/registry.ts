@@ -47,7 +47,14 @@ export type ExpiredTokens = Pick<Store, "expired" | "forget">;
 export interface Registry
   extends Pick<
     Store,
-    "tokenOfLabel" | "domainBelow" | "savedTime" | "saveTime" | "checkWritable" | "stats" | "close"
+    | "tokenOfLabel"
+    | "tokenOfIdempotencyHash"
+    | "domainBelow"
+    | "savedTime"
+    | "saveTime"
+    | "checkWritable"
+    | "stats"
+    | "close"
   > {
   /** See `Discovery.index`. */
   readonly index: number;
@@ -57,7 +64,7 @@ export interface Registry
   readonly usage: Usage;
   /** A caller that subscribes in the same turn of the event loop misses no later change. */
   read(token: Token, freshness: Freshness): Promise<TokenRead>;
-  /** Stores a cluster with a newly minted token. `build` may run again. @throws RefusedError domain_taken. */
+  /** Stores a cluster with a newly minted token. `build` may run again. @throws RefusedError domain_taken, idempotency_key_used. */
   insert(build: (nextIndex: number) => Cluster): Promise<Cluster>;
   /** Returns or refuses only when the state behind the decision is durable. Updates of one token keep their order. */
   update<T>(token: Token, decide: Decide<T>): Promise<Updated<T>>;

@@ -69,6 +69,8 @@ export interface Store {
   load(token: Token): Promise<Cluster | Tombstone | undefined>;
   /** Returns the stored token with this `hashedLabelOf`. It may have expired or been deleted. */
   tokenOfLabel(label: string): Promise<Token | undefined>;
+  /** Returns the token that has this `idempotencyHash`, until its tombstone is dropped. It sees every acknowledged change. */
+  tokenOfIdempotencyHash(hash: string): Promise<Token | undefined>;
   /** Returns the cluster that owns exactly this domain (lower case, no trailing dot). */
   loadByDomain(domain: string): Promise<Cluster | undefined>;
   /** Returns whether a cluster owns a subdomain of `domain` (lower case, no trailing dot). */

@@ -73,7 +73,7 @@ export interface Moment {
 export function createCluster(rules: Rules, token: Token, request: CreateRequest, moment: Moment): Cluster {
   checkSize(rules, request.size);
   const domain = request.domain === undefined ? undefined : checkDomain(rules.allowedDomains, request.domain);
-  const declared = request.declared ?? [];
+  const { declared = [], idempotencyHash, parametersHash } = request;
   const cluster: Cluster = {
     token,
     kind: "minted",
@@ -88,6 +88,7 @@ export function createCluster(rules: Rules, token: Token, request: CreateRequest
     createdBy: request.caller?.keyName,
     createdFrom: request.caller?.from,
     ownerKeyHash: request.ownerKeyHash,
+    ...(idempotencyHash && { idempotencyHash, parametersHash }),
     refusals: undefined,
     signed: undefined,
     members: [],
@@ -412,15 +413,15 @@ export function stateAt(rules: Rules, stored: TokenState, now: number): TokenSta
 
 /** Returns the tombstone of a cluster that has expired or is deleted now. */
 export function tombstoneOf(rules: Rules, cluster: Cluster, now: number): Tombstone {
-  const { token, expiresAt, createdFrom } = cluster;
+  const { expiresAt } = cluster;
   if (expiresAt === undefined || now < expiresAt) return deletionOf(rules, cluster, now);
-  return { token, reason: "expired", at: expiresAt, forgetAt: expiresAt + rules.tokenTtlMs, createdFrom };
+  return { ...deletionOf(rules, { ...cluster, signed: undefined }, expiresAt), reason: "expired" };
 }
 
 /** Returns the tombstone of a token that is deleted now. */
 export function deletionOf(
   rules: Rules,
-  cluster: Pick<Cluster, "token" | "signed" | "createdFrom">,
+  cluster: Pick<Cluster, "token" | "signed" | "createdFrom" | "idempotencyHash">,
   now: number,
 ): Tombstone {
   const deletion = {
@@ -429,6 +430,7 @@ export function deletionOf(
     at: now,
     forgetAt: now + rules.tokenTtlMs,
     createdFrom: cluster.createdFrom,
+    ...(cluster.idempotencyHash && { idempotencyHash: cluster.idempotencyHash }),
   } as const;
   if (cluster.signed === undefined) return deletion;
   // Anybody may have read the token's messages, so the tombstone must refuse them for as long as they could create it.

@@ -109,6 +109,9 @@ export interface Cluster {
   readonly createdFrom?: string | undefined;
   /** The SHA-256 of the owner key, in hex. */
   readonly ownerKeyHash?: string | undefined;
+  /** The hashes of the `Idempotency-Key` that created the token, and of that request's parameters (idempotency.ts). */
+  readonly idempotencyHash?: string | undefined;
+  readonly parametersHash?: string | undefined;
   /** The last refused registrations, oldest first. */
   readonly refusals?: readonly RefusedRegistration[] | undefined;
   /** Sorted by `createdIndex`. A member's position is its rank. */
@@ -155,4 +158,5 @@ export interface Tombstone {
   /** When the tombstone may be dropped, in milliseconds since 1970. */
   readonly forgetAt: number;
   readonly createdFrom?: string | undefined;
+  readonly idempotencyHash?: string | undefined;
 }

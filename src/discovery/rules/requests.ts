@@ -21,7 +21,7 @@ export interface Ownership extends Pick<Cluster, "label" | "ownerKeyHash"> {
   readonly caller?: Caller;
 }
 
-export interface CreateRequest extends Ownership {
+export interface CreateRequest extends Ownership, Pick<Cluster, "idempotencyHash" | "parametersHash"> {
   readonly size: number;
   readonly domain?: string;
   /** The port for the client SRV records, from 1 to 65535. */

@@ -8,6 +8,8 @@ import { isCluster } from "./cluster-rules.ts";
 
 /** Field names, numbers and keys, which add to the texts. The values are for etcd's JSON, which is larger than a row. */
 const FIXED_BYTES = { token: 544, tombstone: 320, member: 200, removal: 128, refusal: 64, envelope: 256 };
+/** The two hashes of an idempotency key, and the entry that finds the token by the first. */
+const IDEMPOTENCY_BYTES = 256;
 /** The prepaid bytes for a member, for its signed registration, and for its entry in a report. */
 const MEMBER_ROOM = 768;
 /** A token pays in advance for at most this many members. Further ones pay for themselves. */
@@ -90,11 +92,12 @@ function eachPart(cluster: Cluster, visit: (address: string, bytes: number, room
 
 /** The name is also in the token's key, and in the key and value that schedule its expiry. */
 function ownBytes(state: Cluster | Tombstone): number {
-  if (!isCluster(state)) return FIXED_BYTES.tombstone + 4 * textBytes(state.token);
+  const hashes = state.idempotencyHash === undefined ? 0 : IDEMPOTENCY_BYTES;
+  if (!isCluster(state)) return FIXED_BYTES.tombstone + hashes + 4 * textBytes(state.token);
   const name = 4 * (state.kind === "custom" ? textBytes(state.token) : state.token.length);
   const { domain = "", label = "", createdBy = "", srvName = "", signed } = state;
   const settings = 2 * domain.length + label.length + createdBy.length + srvName.length;
-  return FIXED_BYTES.token + name + settings + envelopeBytes(signed?.descriptor);
+  return FIXED_BYTES.token + hashes + name + settings + envelopeBytes(signed?.descriptor);
 }
 
 function reportRoom(cluster: Cluster): number {

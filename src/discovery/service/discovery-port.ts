@@ -52,6 +52,8 @@ export interface Discovery {
   readonly baseIndex: number;
   /** @throws RefusedError size_out_of_range, domain_not_allowed, domain_taken, bad_declaration … */
   create(request: CreateRequest): Promise<Cluster>;
+  /** Like `create`, but returns the token that has the request's `idempotencyHash`. @throws like `repeatedCluster`. */
+  createOnce(request: CreateRequest): Promise<{ readonly cluster: Cluster; readonly created: boolean }>;
   /** Creates a custom token. Repeating the call succeeds only with the same size. */
   createCustom(
     token: Token,

@@ -50,6 +50,7 @@ import {
 import { placesOf } from "../rules/stored-size.ts";
 import { tokenHash } from "../rules/token-hash.ts";
 import { warningsOf } from "../rules/warnings.ts";
+import { createOnce } from "./create-once.ts";
 import type { DiscoveryOptions } from "./discovery-options.ts";
 import type {
   Accepted,
@@ -196,10 +197,18 @@ class DiscoveryService implements Discovery {
       this.#events.created(cluster, request.caller);
       return cluster;
     } catch (error) {
+      // `createOnce` may still find the token, and logs the refusal otherwise.
+      if (request.idempotencyHash !== undefined) throw error;
       return this.#events.rethrow("token refused", undefined, request.caller, error);
     } finally {
       bill.close();
     }
+  }
+
+  createOnce(request: CreateRequest): ReturnType<Discovery["createOnce"]> {
+    return createOnce(this, this.#registry, request).catch((error: unknown) =>
+      this.#events.rethrow("token refused", undefined, request.caller, error),
+    );
   }
 
   async createCustom(

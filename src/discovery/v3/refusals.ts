@@ -12,6 +12,8 @@ const BY_CODE: ByRefusalCode<Code> = {
   bad_domain: Code.invalidArgument,
   domain_not_allowed: Code.permissionDenied,
   domain_taken: Code.alreadyExists,
+  idempotency_key_spent: Code.notFound,
+  idempotency_key_used: Code.alreadyExists,
   size_fixed: Code.failedPrecondition,
   token_unknown: Code.notFound,
   token_expired: Code.notFound,

@@ -168,3 +168,33 @@ test("quorate new sends exactly one key, and never loses or overwrites an owner 
   writeFileSync(`${folder}/key`, "-----BEGIN PRIVATE KEY-----\nabc\n");
   expect(await run()).toMatchObject({ code: 2, asked: [] });
 });
+
+test("quorate new sends an idempotency key, and accepts the owner key file of its previous run", async () => {
+  const folder = temporaryFolder();
+  const [key, flag] = ["k".repeat(32), `--idempotency-key-file=${folder}/key`];
+  const run = (headers: Record<string, string>, ...args: string[]) =>
+    against(
+      (request, response) =>
+        response.writeHead(request.headers["idempotency-key"] === key ? 200 : 404, headers).end(URL_GIVEN),
+      flag,
+      ...args,
+    );
+  writeFileSync(`${folder}/key`, `${key}\n`);
+  const repeat = (ownerKey: string) =>
+    run(
+      { "Idempotent-Replayed": "true", "X-Quorate-Owner-Key": ownerKey },
+      `--owner-key-file=${folder}/owner`,
+    );
+  for (const _ of [1, 2])
+    expect(await repeat("one")).toMatchObject({ code: 0, stdout: `${URL_GIVEN}\n`, stderr: "" });
+  expect(await repeat("two")).toMatchObject({ code: 1 });
+  expect(readFileSync(`${folder}/owner`, "utf8")).toBe("one\n");
+  expect((await run({})).stderr).toContain("the service ignored the idempotency key");
+  expect(await run({}, "--signed")).toMatchObject({ code: 2, asked: [] });
+  writeFileSync(`${folder}/key`, "\n");
+  expect(await run({})).toMatchObject({
+    code: 2,
+    asked: [],
+    stderr: expect.stringContaining("has 0 characters"),
+  });
+});

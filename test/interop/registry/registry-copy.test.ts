@@ -37,15 +37,18 @@ const storeUrl = shared(async (lab) =>
   etcd35.type === "found" ? (await startLoner(lab, etcd35.value, "store")).clientUrl : "",
 );
 
-test("a registry copy carries labels, key names, owner keys and refusals both ways", async (context) => {
+test("a registry copy carries labels, key names, owner keys, idempotency keys and refusals both ways", async (context) => {
   const [lab] = openLab(context, etcd35);
   const [store, key] = [await storeUrl(lab), "0123456789abcdef"];
   await lab.ok("sh", ["-c", `echo team-a ${key} > keys`]);
   const serve = (...flags: string[]) => Quorate.start(lab, { flags: ["--admin-key=keys", ...flags] });
   let service = await serve("--new-key=keys", "--require-owner-key");
-  const created = await fetch(`${service.url}/new?size=1&label=blue`, {
-    headers: { Authorization: `Bearer ${key}` },
-  });
+  const create = (secret: string) =>
+    fetch(`${service.url}/new?size=1&label=blue`, {
+      headers: { Authorization: `Bearer ${key}`, "Idempotency-Key": secret.repeat(32) },
+    });
+  await service.curl("--fail", "-XDELETE", "-u", `:${key}`, await (await create("d")).text());
+  const created = await create("k");
   const { pathname } = new URL(await created.text());
   for (const value of ["a=http://10.0.0.1:2380", "b=nonsense"])
     await service.curl("-XPUT", "-d", `value=${value}`, `${service.url}${pathname}/a`);
@@ -59,7 +62,9 @@ test("a registry copy carries labels, key names, owner keys and refusals both wa
   ] as const) {
     await service.program.stop();
     await lab.ok(QUORATE, ["registry", "copy", "--from", from, "--to", to, "--store-prefix=/access/"]);
-    service = await serve(...flags);
+    service = await serve("--new-key=keys", ...flags);
+    expect(await (await create("k")).text()).toContain(pathname);
+    expect((await create("d")).status).toBe(410);
     expect(await list()).toBe(before);
     expect(await service.curl(`${service.url}/metrics`)).toContain('quorate_tokens{state="complete"} 1');
     expect(await service.curl("-XDELETE", service.url + pathname)).toContain("needs the owner key");

@@ -90,7 +90,7 @@ function refuseOccupied(file: string, purpose: Purpose): void {
 }
 
 /** SQLite keeps a tombstone in the row of its former cluster. */
-function placeholderFor({ token, at, createdFrom }: Tombstone): Cluster {
+function placeholderFor({ token, at, createdFrom, idempotencyHash }: Tombstone): Cluster {
   const absent = { expiresAt: undefined, domain: undefined, sealedIndex: undefined };
   return {
     token,
@@ -99,6 +99,7 @@ function placeholderFor({ token, at, createdFrom }: Tombstone): Cluster {
     createdIndex: 0,
     createdAt: at,
     createdFrom,
+    idempotencyHash,
     members: [],
     removed: [],
     ...absent,

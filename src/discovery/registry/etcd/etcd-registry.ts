@@ -177,6 +177,11 @@ export class EtcdRegistry implements Registry {
     return this.#reader.tokenOfLabel(label);
   }
 
+  async tokenOfIdempotencyHash(hash: string): Promise<Token | undefined> {
+    const { pairs } = await this.#reader.range({ key: this.#link.layout.idempotency(hash) }, "members");
+    return pairs[0]?.value as Token | undefined;
+  }
+
   ownerOf(domain: string): Promise<Token | undefined> {
     return this.#firstOwner({ key: this.#link.layout.domain(domain) });
   }
@@ -232,7 +237,9 @@ export class EtcdRegistry implements Registry {
     try {
       return (await this.#writer.update(cluster.token, create, true)).result;
     } catch (error) {
-      if (cluster.domain !== undefined && hasCode(error, "registry_uncertain")) this.#abandoned.push(cluster);
+      // With an idempotency key, the client's retry gets this token.
+      const isLost = cluster.idempotencyHash === undefined && hasCode(error, "registry_uncertain");
+      if (cluster.domain !== undefined && isLost) this.#abandoned.push(cluster);
       throw error;
     }
   }

@@ -44,7 +44,9 @@ export class Layout {
 
   /** The spans of all tokens and their pointers. */
   get folders(): readonly KeySpan[] {
-    return ["domains", "expire", "forget", "tokens"].map((name) => prefixSpan(`${this.prefix}${name}/`));
+    return ["domains", "expire", "forget", "idempotency", "tokens"].map((name) =>
+      prefixSpan(`${this.prefix}${name}/`),
+    );
   }
 
   /** @param record The token's stored record. Without it, the result is the key of a new token. */
@@ -69,6 +71,10 @@ export class Layout {
     return `${this.prefix}domains/${reverseLabels(domain)}`;
   }
 
+  idempotency(hash: string): string {
+    return `${this.prefix}idempotency/${hash}`;
+  }
+
   /** Returns the start of a schedule's keys for one millisecond. */
   due(schedule: Schedule, time: number): string {
     return `${this.prefix}${schedule}/${String(Math.ceil(time)).padStart(TIME_DIGITS, "0")}/`;
@@ -77,8 +83,10 @@ export class Layout {
   /** Returns the keys that point to a token in this state. Their value is the token. */
   pointers(state: TokenState): readonly string[] {
     if (state === undefined) return [];
-    if (!isCluster(state)) return [this.due("forget", state.forgetAt) + state.token];
+    const byKey = state.idempotencyHash === undefined ? [] : [this.idempotency(state.idempotencyHash)];
+    if (!isCluster(state)) return [...byKey, this.due("forget", state.forgetAt) + state.token];
     return [
+      ...byKey,
       ...(state.domain === undefined ? [] : [this.domain(state.domain)]),
       ...(state.expiresAt === undefined ? [] : [this.due("expire", state.expiresAt) + state.token]),
     ];

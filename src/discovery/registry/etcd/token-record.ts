@@ -96,6 +96,8 @@ const cluster = shape({
   createdBy: optional(text),
   createdFrom: optional(text),
   ownerKeyHash: optional((value) => typeof value === "string" && /^[0-9a-f]{64}$/.test(value)),
+  idempotencyHash: optional(text),
+  parametersHash: optional(text),
   refusals: optional(listOf(shape({ time: isTime, name: text, address: text, reason: text }))),
   members: listOf(member),
   removed: listOf(shape({ id: text, createdIndex: integer, removedIndex: integer, from: optional(text) })),
@@ -108,6 +110,7 @@ const tombstone = shape({
   at: isTime,
   forgetAt: isTime,
   createdFrom: optional(text),
+  idempotencyHash: optional(text),
   members: oneOf(undefined),
 });
 

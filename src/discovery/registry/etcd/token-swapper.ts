@@ -2,6 +2,7 @@
 
 import type { Token } from "#discovery/rules/cluster.ts";
 import { refuseTakenDomain } from "#discovery/rules/cluster-rules.ts";
+import { refuseUsedKey } from "#discovery/rules/idempotency.ts";
 import { hasCode, toError } from "#lib/errors.ts";
 import type { Condition, Operation, Txn, TxnResult } from "#wire/etcd/keyspace.ts";
 import { type StoreError, UNREACHABLE } from "../store.ts";
@@ -28,12 +29,19 @@ export interface Swap {
   readonly isWanted: () => boolean;
 }
 
+interface Sent {
+  readonly result: TxnResult & { error?: Error };
+  readonly wasRepeated: boolean;
+}
+
 export class TokenSwapper {
   readonly #link: StoreLink;
   readonly #reader: TokenReader;
   readonly #counts: Counts;
   readonly #batcher: Batcher<Txn, TxnResult>;
   readonly #writer: string;
+  /** The idempotency hashes that are being written in a shared batch. */
+  readonly #batchedHashes = new Set<string>();
   #writes = 0;
 
   /** @param id Identifies this run of this front end. */
@@ -59,7 +67,7 @@ export class TokenSwapper {
    * Swaps of one token must not overlap.
    * @returns undefined if the record was stored. Otherwise it never will be, and the result is the current version.
    * @throws StoreError registry_uncertain if the outcome is unknown. After any other error, nothing was stored.
-   * @throws RefusedError domain_taken.
+   * @throws RefusedError domain_taken, idempotency_key_used.
    */
   async swap(swap: Swap): Promise<TokenVersion | undefined> {
     const { token, base, next } = swap;
@@ -71,8 +79,10 @@ export class TokenSwapper {
       ...next,
       writes: [...others, write].slice(-WRITERS_MAX),
     };
-    const { txn, bytes, weight, claim } = this.#prepare(swap, record);
-    const { result, wasRepeated } = await this.#send(swap, txn, weight);
+    const { txn, bytes, weight, claim, hash } = this.#prepare(swap, record);
+    const { result, wasRepeated } = await (hash === undefined
+      ? this.#send(swap, txn, weight)
+      : this.#sendWithHash(swap, txn, weight, hash));
     const { succeeded, revision, ranges } = result;
     const current = succeeded
       ? { revision, modRevision: revision, record, bytes }
@@ -85,8 +95,10 @@ export class TokenSwapper {
     }
     if (wasRepeated && !provesAbsence(base, current)) throw this.uncertain();
     if (result.error !== undefined) throw result.error;
-    if (claim !== undefined && current.modRevision === base.modRevision && ranges[1]?.count === 1)
-      refuseTakenDomain(claim);
+    if (current.modRevision === base.modRevision) {
+      if (claim !== undefined && ranges[1]?.count === 1) refuseTakenDomain(claim);
+      if (hash !== undefined && ranges.at(-1)?.count === 1) refuseUsedKey();
+    }
     this.#link.metrics.conflicts.inc();
     return current;
   }
@@ -101,7 +113,7 @@ export class TokenSwapper {
   #prepare(
     { token, base, guards }: Swap,
     record: TokenRecord,
-  ): { txn: Txn; bytes: number; weight: number; claim: string | undefined } {
+  ): { txn: Txn; bytes: number; weight: number; claim: string | undefined; hash: string | undefined } {
     const { layout } = this.#link;
     const [before, after] = [clusterIn(base.record), clusterIn(record)];
     const success = layout.operations(token, base.record, record);
@@ -113,6 +125,8 @@ export class TokenSwapper {
     const claim = movesDomain ? after?.domain : undefined;
     const compare = [{ key: layout.token(token, record), modRevision: base.modRevision }];
     if (claim !== undefined) compare.push({ key: layout.domain(claim), modRevision: 0 });
+    const hash = base.record === undefined ? after?.idempotencyHash : undefined;
+    if (hash !== undefined) compare.push({ key: layout.idempotency(hash), modRevision: 0 });
     const failure = compare.map(({ key }): Operation => ({ type: "range", key }));
     // etcd rejects a transaction that writes one key twice, so a change to a domain gets a batch of its own.
     const weight = movesDomain ? BATCH_BYTES_MAX : valueBytes;
@@ -121,18 +135,22 @@ export class TokenSwapper {
       bytes: value.length,
       weight,
       claim,
+      hash,
     };
+  }
+
+  /** One batch must not write a hash twice, so a concurrent request with the same key gets a batch of its own. */
+  #sendWithHash(swap: Swap, txn: Txn, weight: number, hash: string): Promise<Sent> {
+    if (this.#batchedHashes.has(hash)) return this.#send(swap, txn, BATCH_BYTES_MAX);
+    this.#batchedHashes.add(hash);
+    return this.#send(swap, txn, weight).finally(() => this.#batchedHashes.delete(hash));
   }
 
   /**
    * Repeats an unanswered transaction unchanged. At most one copy can pass the comparison, so a copy that arrives after
    * the token has changed does nothing.
    */
-  async #send(
-    { token, base, isWanted }: Swap,
-    txn: Txn,
-    weight: number,
-  ): Promise<{ result: TxnResult & { error?: Error }; wasRepeated: boolean }> {
+  async #send({ token, base, isWanted }: Swap, txn: Txn, weight: number): Promise<Sent> {
     const link = this.#link;
     for (let wasRepeated = false; ; wasRepeated = true) {
       try {

@@ -30,6 +30,8 @@ export interface ClusterRow {
   readonly created_by: string | null;
   readonly created_from: string | null;
   readonly owner_key_hash: string | null;
+  readonly idempotency_hash: string | null;
+  readonly parameters_hash: string | null;
   readonly refusals: string | null;
   readonly signed: string | null;
 }
@@ -75,6 +77,10 @@ export function toCluster(
     createdBy: row.created_by ?? undefined,
     createdFrom: row.created_from ?? undefined,
     ownerKeyHash: row.owner_key_hash ?? undefined,
+    ...(row.idempotency_hash !== null && {
+      idempotencyHash: row.idempotency_hash,
+      parametersHash: row.parameters_hash ?? undefined,
+    }),
     refusals: row.refusals === null ? undefined : (JSON.parse(row.refusals) as RefusedRegistration[]),
     members,
     removed,
@@ -112,7 +118,14 @@ export function toRemoved(row: RemovedRow): RemovedMember {
 export function toTombstone(row: ClusterRow): Tombstone | undefined {
   const { gone_reason: reason, gone_at: at, forget_at: forgetAt } = row;
   if (reason === null || at === null || forgetAt === null) return undefined;
-  return { token: row.token as Token, reason, at, forgetAt, createdFrom: row.created_from ?? undefined };
+  return {
+    token: row.token as Token,
+    reason,
+    at,
+    forgetAt,
+    createdFrom: row.created_from ?? undefined,
+    ...(row.idempotency_hash !== null && { idempotencyHash: row.idempotency_hash }),
+  };
 }
 
 /** Turns `infra.example.com` into `com.example.infra` and back. Reversed subdomains form one index range. */

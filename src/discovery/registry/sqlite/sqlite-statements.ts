@@ -13,6 +13,7 @@ export interface Statements {
   readonly probe: Database.Statement<[number]>;
   readonly cluster: Database.Statement<[number], ClusterRow>;
   readonly token: Database.Statement<[number], { token: Token }>;
+  readonly tokenOfIdempotencyHash: Database.Statement<[string], { token: Token }>;
   readonly setTokenLabel: Database.Statement<[number]>;
   readonly clusterByDomain: Database.Statement<[string], ClusterRow>;
   readonly domainBetween: Database.Statement<[string, string]>;
@@ -28,6 +29,8 @@ export interface Statements {
       string | null,
       number | null,
       number | null,
+      string | null,
+      string | null,
       string | null,
       string | null,
       string | null,
@@ -80,6 +83,7 @@ export function prepareStatements(db: Database.Database): Statements {
     probe: db.prepare("UPDATE probe SET padding = randomblob(?)"),
     cluster: db.prepare("SELECT * FROM clusters WHERE created_index = ?"),
     token: db.prepare("SELECT token FROM clusters WHERE created_index = ?"),
+    tokenOfIdempotencyHash: db.prepare("SELECT token FROM clusters WHERE idempotency_hash = ?"),
     setTokenLabel: db.prepare("UPDATE clusters SET is_token_label = 1 WHERE created_index = ?"),
     clusterByDomain: db.prepare("SELECT * FROM clusters WHERE domain_path = ?"),
     domainBetween: db.prepare("SELECT 1 FROM clusters WHERE domain_path > ? AND domain_path < ? LIMIT 1"),
@@ -87,7 +91,7 @@ export function prepareStatements(db: Database.Database): Statements {
       "SELECT * FROM clusters WHERE expires_at <= ? AND gone_at IS NULL ORDER BY expires_at LIMIT ?",
     ),
     insertCluster: db.prepare(
-      "INSERT INTO clusters VALUES (?, ?, ?, ?, ?, ?, ?, ?, NULL, NULL, NULL, ?, ?, ?, ?, NULL, NULL, NULL, ?, ?)",
+      "INSERT INTO clusters VALUES (?, ?, ?, ?, ?, ?, ?, ?, NULL, NULL, NULL, ?, ?, ?, ?, NULL, NULL, NULL, ?, ?, ?, ?)",
     ),
     seal: db.prepare("UPDATE clusters SET sealed_index = ? WHERE created_index = ?"),
     setExpiry: db.prepare("UPDATE clusters SET expires_at = ? WHERE created_index = ?"),

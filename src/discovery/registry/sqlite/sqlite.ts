@@ -124,6 +124,10 @@ export class SqliteStore implements Store {
     });
   }
 
+  tokenOfIdempotencyHash(hash: string): Promise<Token | undefined> {
+    return settle(this.#path, () => this.#sql.tokenOfIdempotencyHash.get(hash)?.token);
+  }
+
   loadByDomain(domain: string): Promise<Cluster | undefined> {
     return settle(this.#path, () => {
       const row = this.#sql.clusterByDomain.get(reverseLabels(domain));
@@ -298,6 +302,8 @@ export class SqliteStore implements Store {
         after.ownerKeyHash ?? null,
         after.srvName ?? null,
         after.createdFrom ?? null,
+        after.idempotencyHash ?? null,
+        after.parametersHash ?? null,
       );
       if (after.isTokenLabel === true) sql.setTokenLabel.run(after.createdIndex);
       if (after.kind === "minted") this.#tokens.addMinted(after.token, after.createdIndex);

@@ -1,0 +1,67 @@
+/**
+ * The rules for `Idempotency-Key` (draft-ietf-httpapi-idempotency-key-header). The registry maps the key's hash to a
+ * random token. A token derived from the key would come back after its end, and old machines would found a second cluster.
+ */
+import { hash } from "node:crypto";
+import { RefusedError } from "#lib/errors.ts";
+import { IDEMPOTENCY_KEY, IDEMPOTENCY_KEY_FORM } from "#wire/discovery/idempotency-key.ts";
+import type { Cluster } from "./cluster.ts";
+import { isCluster, type TokenState } from "./cluster-rules.ts";
+import { refuse } from "./refusal.ts";
+import type { CreateRequest } from "./requests.ts";
+
+export interface Idempotency {
+  readonly hashes: Pick<Cluster, "idempotencyHash" | "parametersHash">;
+  /** A repeated request must return the same owner key, which is never stored. */
+  readonly ownerKey: string;
+}
+
+/**
+ * Stored tokens depend on these hashes, so they must never change.
+ * @param header The key, bare or in the draft's double quotes.
+ * @param keyName The name of the client's `--new-key`. Each name has its own idempotency keys.
+ * @throws RefusedError bad_parameter, whose message does not quote the key.
+ */
+export function idempotencyOf(header: string, request: CreateRequest, keyName = ""): Idempotency {
+  const key = header.replace(/^"(.*)"$/, "$1");
+  if (!IDEMPOTENCY_KEY.test(key))
+    throw new RefusedError(
+      "bad_parameter",
+      `the Idempotency-Key has ${key.length} characters; expected ${IDEMPOTENCY_KEY_FORM}`,
+    );
+  const derive = (purpose: string, digits: number, ...values: unknown[]): string =>
+    hash("sha256", JSON.stringify([`quorate ${purpose} 1`, keyName, key, ...values])).slice(0, digits);
+  const { size, label = "", domain, clientPort, srvName = "", declared = [] } = request;
+  const members = declared.map(({ name, peerUrl }) => `${name}=${peerUrl}`).toSorted();
+  return {
+    hashes: {
+      idempotencyHash: derive("idempotency key", 32),
+      parametersHash: derive("parameters", 16, size, label, domain, clientPort, srvName, members),
+    },
+    ownerKey: derive("owner key", 48),
+  };
+}
+
+/**
+ * Returns the cluster for a repeated request.
+ * @param state The state of the token that the key created.
+ * @throws RefusedError idempotency_key_spent, idempotency_key_used.
+ */
+export function repeatedCluster(state: TokenState, { parametersHash }: CreateRequest): Cluster {
+  if (!isCluster(state)) {
+    const end = state?.reason === "deleted" ? "was deleted" : "expired";
+    const when = state === undefined ? "" : ` at ${new Date(state.at).toISOString()}`;
+    refuse(
+      "idempotency_key_spent",
+      `the token of this Idempotency-Key ${end}${when}; a running cluster needs no new token, and a new cluster needs a new key`,
+    );
+  }
+  return state.parametersHash === parametersHash ? state : refuseUsedKey();
+}
+
+export function refuseUsedKey(): never {
+  return refuse(
+    "idempotency_key_used",
+    "this Idempotency-Key already created a token with other parameters; repeat those parameters, or use a new key for a new cluster",
+  );
+}

@@ -1,0 +1,100 @@
+/** `/new` with an `Idempotency-Key` creates one token, and never returns a URL that has ended. */
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { bearer } from "#client/http/token-service.ts";
+import { temporaryFolder } from "#test/support/temporary-folder.ts";
+import { type HarnessOptions, openHarness } from "./harness.ts";
+
+const KEY = "8e0f5a1c-77b2-4c0e-9d35-0b6f1e2a4c98";
+
+async function open(options: HarnessOptions = {}) {
+  const harness = await openHarness(options);
+  const create = async (query = "", key = KEY, accessKey?: string) => {
+    const response = await harness.app.request(`/new?${query}`, {
+      headers: { "Idempotency-Key": key, ...bearer(accessKey) },
+    });
+    const { status, headers } = response;
+    const [replayed, ownerKey] = [headers.get("idempotent-replayed"), headers.get("x-quorate-owner-key")];
+    return { status, text: await response.text(), replayed, ownerKey };
+  };
+  return { ...harness, create };
+}
+
+test("a repeated request gets the same token, also with a quoted key or an explicit default", async () => {
+  const { create, logged } = await open();
+  const first = await create();
+  expect(first).toMatchObject({ status: 200, replayed: "false" });
+  expect(await create("size=3&label=", `"${KEY}"`)).toEqual({ ...first, replayed: "true" });
+  expect((await create("", `${KEY}0`)).text).not.toBe(first.text);
+  expect(logged.filter((line) => line.includes("token created"))).toHaveLength(2);
+});
+
+test.each(["", "domain=a.example.com"])("concurrent requests for /new?%s create one token", async (query) => {
+  const { create, logged } = await open({ allowedDomains: ["example.com"] });
+  const answers = await Promise.all(Array.from({ length: 20 }, () => create(query)));
+  expect(new Set(answers.map(({ status, text }) => `${status} ${text}`)).size).toBe(1);
+  expect(answers.filter(({ replayed }) => replayed === "false")).toHaveLength(1);
+  expect(logged.join("")).not.toContain("token refused");
+});
+
+test.each([
+  "size=5",
+  "label=a",
+  "domain=a.example.com",
+  "client-port=1",
+  "srv-name=a",
+  "member=a=http://a:1",
+])("the same key with %s gets 422", async (query) => {
+  const { create } = await open({ allowedDomains: ["example.com"] });
+  await create();
+  expect(await create(query)).toMatchObject({
+    status: 422,
+    text: expect.stringContaining("other parameters"),
+  });
+});
+
+test.each(["", "s".repeat(31), "s".repeat(256), `${KEY}, ${KEY}`])("the key %j gets 400", async (key) => {
+  const { create } = await open();
+  const { status, text } = await create("", key);
+  expect([status, text]).toEqual([
+    400,
+    expect.stringContaining(`has ${key.length} characters; expected a secret`),
+  ]);
+});
+
+test("a refused request does not use up its key", async () => {
+  const { create } = await open();
+  expect((await create("size=0")).status).toBe(400);
+  expect(await create()).toMatchObject({ status: 200, replayed: "false" });
+});
+
+test.each(["expired", "was deleted"])("a key whose token %s gets 410", async (end) => {
+  const { create, app, clock } = await open({ tokenTtlMs: 1000 });
+  const { text: url } = await create();
+  if (end === "expired") clock.now += 1000;
+  else await app.request(url, { method: "DELETE" });
+  expect(await create()).toMatchObject({ status: 410, text: expect.stringContaining(`${end} at 2026-`) });
+});
+
+test("each name in --new-key has its own idempotency keys, which survive a change of the access key", async () => {
+  const newKeyFile = join(temporaryFolder(), "keys");
+  const [old, rotated, other] = ["a".repeat(16), "b".repeat(16), "c".repeat(16)];
+  writeFileSync(newKeyFile, `team ${old}\nteam ${rotated}\nother ${other}`);
+  const { create } = await open({ access: { newKeyFile } });
+  const { text } = await create("", KEY, old);
+  expect((await create()).status).toBe(401);
+  expect(await create("", KEY, rotated)).toMatchObject({ text });
+  expect(await create("", KEY, other)).toMatchObject({ status: 200, replayed: "false" });
+});
+
+test("a repeated request returns the owner key again, and neither key is stored or logged", async () => {
+  const { create, app, discovery, logged } = await open({ access: { requireOwnerKey: true } });
+  const { text: url, ownerKey } = await create();
+  expect(ownerKey).toMatch(/^[0-9a-f]{48}$/);
+  expect((await create()).ownerKey).toBe(ownerKey);
+  await create("size=5");
+  const kept = JSON.stringify([await discovery.list({ limit: 1 }), logged]);
+  for (const secret of [KEY, ownerKey]) expect(kept).not.toContain(secret);
+  expect((await app.request(url, { method: "DELETE", headers: bearer(ownerKey ?? "") })).status).toBe(200);
+});

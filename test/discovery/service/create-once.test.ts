@@ -1,0 +1,75 @@
+/** An idempotency key across restarts, front ends and the end of its token. */
+import { expect, onTestFinished, test, vi } from "vitest";
+import { idempotencyOf } from "#discovery/rules/idempotency.ts";
+import { storedBytes } from "#discovery/rules/stored-size.ts";
+import { createDiscovery } from "#discovery/service/service.ts";
+import { temporaryFolder } from "#test/support/temporary-folder.ts";
+import { openTestRegistry, STORE } from "#test/support/test-store.ts";
+import { HOUR_MS, NOW, rejectionOf } from "../support/make.ts";
+
+const PLAIN = { size: 3, baseUrl: "http://quorate.test" };
+const REQUEST = { ...PLAIN, ...idempotencyOf("k".repeat(32), PLAIN).hashes };
+
+function setUp() {
+  const [folder, clock] = [temporaryFolder(), { now: NOW }];
+  const now = (): number => clock.now;
+  const open = async (gcIntervalMs = 0) => {
+    const registry = await openTestRegistry(folder);
+    const discovery = await createDiscovery({
+      registry,
+      now,
+      monotonicNow: now,
+      tokenTtlMs: HOUR_MS,
+      gcIntervalMs,
+    });
+    onTestFinished(() => discovery.close());
+    return discovery;
+  };
+  return { open, clock };
+}
+
+test("the hashes of an idempotency key never change, because stored tokens depend on them", () => {
+  expect(idempotencyOf("k".repeat(32), PLAIN, "team")).toEqual({
+    hashes: { idempotencyHash: "fa545764ba7170f2ea9040c798b0ddb4", parametersHash: "46ec37b65457ec89" },
+    ownerKey: "00bad9ba247cdbd9c1d71f9bf93e01f7bfb06b93cf2859b7",
+  });
+});
+
+test("an idempotency key finds its token, and later its tombstone, after a restart", async () => {
+  const { open } = setUp();
+  const first = await open();
+  const { cluster } = await first.createOnce(REQUEST);
+  await first.close();
+  const second = await open();
+  expect(await second.createOnce(REQUEST)).toEqual({ cluster, created: false });
+  await second.retire(cluster.token);
+  await second.close();
+  expect((await rejectionOf((await open()).createOnce(REQUEST))).code).toBe("idempotency_key_spent");
+});
+
+test("an idempotency key whose tombstone was dropped creates a token with another URL", async () => {
+  const { open, clock } = setUp();
+  const discovery = await open(10);
+  const { cluster } = await discovery.createOnce(REQUEST);
+  clock.now += 2 * HOUR_MS;
+  const again = await vi.waitFor(() => discovery.createOnce(REQUEST), { timeout: 60_000 });
+  expect(again.created).toBe(true);
+  expect(again.cluster.token).not.toBe(cluster.token);
+});
+
+test("front ends that race with one idempotency key create one token", async ({ skip }) => {
+  skip(STORE !== "etcd", "only etcd has several front ends");
+  const { open } = setUp();
+  const frontEnds = [await open(), await open(), await open()];
+  const results = await Promise.all([...frontEnds, ...frontEnds].map((each) => each.createOnce(REQUEST)));
+  expect(new Set(results.map(({ cluster }) => cluster.token)).size).toBe(1);
+  expect(results.filter(({ created }) => created)).toHaveLength(1);
+});
+
+test("the creator of a token pays for the hashes of its idempotency key", async () => {
+  const discovery = await setUp().open();
+  const [plain, { cluster }] = [await discovery.create(PLAIN), await discovery.createOnce(REQUEST)];
+  const entry = `/quorate/idempotency/${cluster.idempotencyHash}${cluster.token}`;
+  const added = JSON.stringify(cluster).length - JSON.stringify(plain).length + entry.length;
+  expect(storedBytes(cluster) - storedBytes(plain)).toBeGreaterThanOrEqual(added);
+});
