@@ -21,12 +21,14 @@ const ROOT = "/admin/tokens";
 const VALUE_LENGTH_MAX = 2048;
 const HEADERS = { "Content-Type": JSON_TYPE, "Cache-Control": "no-store" };
 
-const LIST_PARAMETERS = {
+export const LIST_PARAMETERS = {
   ...TOKEN_FILTERS,
   hash: optional(text("only the token with this hash")),
   limit: integer("maximum number of tokens", 100, 1, PAGE_TOKENS_MAX),
   cursor: text("the `next` of the previous response"),
 };
+
+export const EXTEND_PARAMETERS = { extend: EXTENSION };
 
 export function requireAdminKey(services: HttpServices): HttpMiddleware {
   return (c, next) => {
@@ -62,7 +64,7 @@ export function extendToken(services: HttpServices): HttpHandler {
   return async (c) => {
     const token = tokenOf(c);
     const given = await parametersOf(c);
-    const { extend } = readParameters({ extend: EXTENSION }, given);
+    const { extend } = readParameters(EXTEND_PARAMETERS, given);
     if (given.size === 0) refuseParameter("the request changes nothing; send extend=DURATION");
     return details(services, c, await services.discovery.extend(token, extend, c.get("caller")));
   };

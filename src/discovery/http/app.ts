@@ -13,7 +13,7 @@ import { createHealthCheck } from "./health.ts";
 import { pathOf } from "./key-path.ts";
 import { createToken } from "./new.ts";
 import { observe } from "./observe.ts";
-import { asset, health, home, metricsPage, readiness, robots, version } from "./pages.ts";
+import { asset, health, home, metricsPage, openApi, readiness, robots, version } from "./pages.ts";
 import type { HttpServices } from "./services.ts";
 import { serveSigned } from "./signed.ts";
 import { deleteKey, getDomain, getKey, getKeyAsPage, keyFailure, limitReads, putKey } from "./token.ts";
@@ -39,6 +39,7 @@ export function createApp(services: HttpServices): App {
   app.get("/readyz", readiness(services.discovery)).all(readOnly);
   app.get("/metrics", metricsPage(services)).all(readOnly);
   app.get("/version", version).all(readOnly);
+  app.get("/openapi.json", openApi(services)).all(readOnly);
 
   app.get("/", home(services, browser)).all(readOnly);
   app.get("/docs/*", (c) => browser.documentation(c)).all(readOnly);

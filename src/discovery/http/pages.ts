@@ -1,8 +1,9 @@
 /** The small endpoints: health, metrics, version, robots.txt, static files and the home page. */
+import { parseJsonObject } from "#lib/json-object.ts";
 import { metricsText } from "#lib/metrics.ts";
 import { VERSION } from "#lib/version.ts";
 import { wantedBy } from "#wire/web/accept.ts";
-import { findAsset } from "#wire/web/assets.ts";
+import { assetName, findAsset } from "#wire/web/assets.ts";
 import { clientMessageOf } from "../registry/store.ts";
 import type { Discovery } from "../service/discovery-port.ts";
 import type { BrowserPages } from "./browser/pages.ts";
@@ -55,6 +56,14 @@ export const version: HttpHandler = () =>
     headers: { "Content-Type": "application/json", "Cache-Control": "no-store" },
   });
 
+/** Serves public/openapi.json, which scripts/reference/openapi generates. */
+export function openApi({ urls }: HttpServices): HttpHandler {
+  return (c) => {
+    const document = parseJsonObject(new TextDecoder().decode(findAsset(assetName("openapi.json"))?.body));
+    return c.json({ ...document, servers: [{ url: urls.baseOf(c) }] }, 200, { "Cache-Control": "no-store" });
+  };
+}
+
 /** Tokens are secrets: no crawler may follow a link that holds one. */
 export const robots: HttpHandler = () =>
   new Response("User-agent: *\nDisallow: /", { headers: { "Content-Type": "text/plain; charset=utf-8" } });
@@ -72,6 +81,7 @@ GET /TOKEN?status   list the members that have registered
 GET /TOKEN?domain   print the domain for etcd --discovery-srv
 GET /health         check that registrations can be stored
 GET /metrics        Prometheus metrics
+GET /openapi.json   describe the whole API
 
 Start each member with one of:
   etcd --discovery ${baseUrl}/TOKEN   (etcd 2 to 3.6)

@@ -19,7 +19,7 @@ import type { HttpServices } from "./services.ts";
 import { v2Response } from "./v2-error.ts";
 import { warningHeader } from "./warning-header.ts";
 
-const STATUS_TYPE = "application/vnd.quorate+json";
+export const STATUS_TYPE = "application/vnd.quorate+json";
 
 export function wantsStatus(c: HttpContext, parameters: URLSearchParams): boolean {
   return parameters.has("status") || (c.req.header("accept")?.includes(STATUS_TYPE) ?? false);

@@ -10,6 +10,7 @@ const FOLDER = join(PACKAGE_FOLDER, "public");
 const TYPES: Readonly<Record<string, string>> = {
   ".css": "text/css; charset=utf-8",
   ".js": "text/javascript; charset=utf-8",
+  ".json": "application/json",
   ".svg": "image/svg+xml",
 };
 

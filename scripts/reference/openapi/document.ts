@@ -1,0 +1,116 @@
+/** Builds public/openapi.json, which the service serves with its own URL in `servers`. */
+import { JSON_TYPE, statusOf } from "#discovery/http/v2-error.ts";
+import {
+  CAUSES,
+  KEYS_ROUTE,
+  OPERATIONS,
+  type Operation,
+  PAGES,
+  PATH_PARAMETERS,
+  type Table,
+} from "./operations.ts";
+import { integer, ref, SCHEMAS, type Schema, text } from "./schemas.ts";
+
+export const KEYS = {
+  newKey: "a key from --new-key, if the service has that flag",
+  ownerKey: "the token's owner key or an admin key, with --require-owner-key",
+  adminKey: "a key from --admin-key",
+};
+
+export const PAGES_NOTE = `These paths are for browsers and crawlers, and are not part of the API: ${Object.entries(
+  PAGES,
+)
+  .map(([path, purpose]) => `\`${path}\` (${purpose})`)
+  .join(", ")}.`;
+
+const RETRY_AFTER = { "Retry-After": integer("seconds until a retry may succeed") };
+
+export function openApiDocument(): Record<string, unknown> {
+  const paths: Record<string, Record<string, unknown>> = {};
+  for (const [tag, operations] of Object.entries(OPERATIONS))
+    for (const operation of operations)
+      for (const method of operation.methods)
+        (paths[operation.path] ??= {})[method.toLowerCase()] = operationObject(operation, method, tag);
+  return {
+    openapi: "3.1.0",
+    info: {
+      title: "quorate discovery service",
+      description: `Creates and manages etcd discovery tokens. ${PAGES_NOTE}`,
+      // The version of the API. `/version` has the release.
+      version: "1",
+      license: { name: "Apache-2.0", identifier: "Apache-2.0" },
+    },
+    servers: [{ url: "http://127.0.0.1:8087" }],
+    tags: Object.keys(OPERATIONS).map((name) => ({ name })),
+    paths,
+    components: {
+      schemas: SCHEMAS,
+      securitySchemes: mapValues(KEYS, (description) => ({ type: "http", scheme: "bearer", description })),
+    },
+  };
+}
+
+function operationObject(operation: Operation, method: string, tag: string): object {
+  const { id, methods, path, summary, description, key, query = {}, headers = {}, form, json } = operation;
+  const inPath = Object.entries(PATH_PARAMETERS).filter(([name]) => path.includes(`{${name}}`));
+  const isRequired = (name: string, place: string): boolean =>
+    place === "path" || (json !== undefined && name === "signed");
+  const parameters = Object.entries({ path: Object.fromEntries(inPath), query, header: headers }).flatMap(
+    ([place, table]) =>
+      Object.entries(table).map(([name, schema]) => ({
+        name,
+        in: place,
+        ...(isRequired(name, place) && { required: true }),
+        ...described(schema),
+      })),
+  );
+  const body: Table | undefined = json
+    ? { [JSON_TYPE]: json }
+    : form && { "application/x-www-form-urlencoded": { type: "object", properties: form } };
+  return {
+    operationId: method === methods[0] ? id : `${id}With${method[0]}${method.slice(1).toLowerCase()}`,
+    tags: [tag],
+    summary,
+    description,
+    security: key === undefined ? [] : [{ [key]: [] }, ...(key === "adminKey" ? [] : [{}])],
+    parameters,
+    requestBody:
+      body && method !== "GET" ? { required: json !== undefined, content: contentOf(body) } : undefined,
+    responses: responsesOf(operation),
+  };
+}
+
+function responsesOf({
+  route,
+  query,
+  statuses = [200],
+  result,
+  resultHeaders,
+  errors = [],
+}: Operation): object {
+  const response = (description: string, content: Table, headers: Table | undefined): object => ({
+    description,
+    headers: headers && mapValues(headers, described),
+    content: contentOf(content),
+  });
+  const failures = [...Map.groupBy(errors, statusOf)].map(([status, names]) => {
+    const isPlain = route !== KEYS_ROUTE || query?.["domain"] !== undefined;
+    const content = {
+      ...(route === KEYS_ROUTE && { [JSON_TYPE]: ref("Error") }),
+      ...(isPlain && { "text/plain": text("the explanation") }),
+    };
+    const causes = names.map((name) => CAUSES[name]).join("; ");
+    return [status, response(causes, content, status === 429 || status === 503 ? RETRY_AFTER : undefined)];
+  });
+  return Object.fromEntries([
+    ...statuses.map((status) => [status, response("success", result, resultHeaders)]),
+    ...failures,
+  ]);
+}
+
+const described = ({ description, ...schema }: Schema): object => ({ description, schema });
+const contentOf = (table: Table): object => mapValues(table, (schema) => ({ schema }));
+
+function mapValues<T>(record: Readonly<Record<string, T>>, map: (value: T) => object): object {
+  return Object.fromEntries(Object.entries(record).map(([name, value]) => [name, map(value)]));
+}

@@ -1,0 +1,91 @@
+/** The reference page of the HTTP API, from the same operations and schemas as `/openapi.json`. */
+import { V2_ERRORS, type V2RefusalName } from "#discovery/http/v2-error.ts";
+import { code, prose, table } from "../markdown.ts";
+import { KEYS, PAGES_NOTE } from "./document.ts";
+import { CAUSES, CUSTOM_TOKEN, OPERATIONS, type Operation } from "./operations.ts";
+import { SCHEMAS, type Schema } from "./schemas.ts";
+
+export function httpApiPage(): string[] {
+  return [
+    "# HTTP API",
+    "The service describes this API at `/openapi.json`, in OpenAPI 3.1. [Discovery protocol](protocol.md) explains the rules behind it.",
+    "Send a key as `Authorization: Bearer KEY`, or as the password of HTTP basic authentication. A URL-encoded body overrides the query.",
+    PAGES_NOTE,
+    ...Object.entries(OPERATIONS).flatMap(([tag, operations]) => [
+      `## ${tag}`,
+      ...operations.filter((operation) => !CUSTOM_TOKEN.includes(operation)).flatMap(operationBlocks),
+    ]),
+    "## Errors",
+    "Errors on a token's paths have [etcd's format](#error). All others are plain text, with the same statuses. 429 and most 503 responses have `Retry-After`.",
+    table(
+      ["Status", "`errorCode`", "Cause"],
+      Object.entries(CAUSES).map(([name, cause]) => {
+        const { status, errorCode } = V2_ERRORS[name as V2RefusalName];
+        return [String(status), String(errorCode), prose(cause)];
+      }),
+    ),
+    "## Objects",
+    "A later version may add fields. Fields marked with `?` can be absent.",
+    ...Object.entries(SCHEMAS).flatMap(([name, schema]) => [`### ${name}`, ...schemaBlocks(name, schema)]),
+  ];
+}
+
+function operationBlocks(operation: Operation): string[] {
+  const { methods, path, summary, description, key, query, form, json, headers, result, resultHeaders } =
+    operation;
+  const { statuses = [200], errors = [] } = operation;
+  const inputs = [
+    ...Object.entries({ ...query, ...form }).map(([name, it]) =>
+      row(code(name) + (query?.[name] ? "" : " (body only)"), it),
+    ),
+    ...Object.entries(headers ?? {}).map(([name, it]) => row(`${code(name)} (header)`, it)),
+  ];
+  const bodies = Object.entries(result).map(
+    ([type, it]) => `${it.description ?? typeOf(it)} (${code(type)})`,
+  );
+  const failures = [...new Set(errors.map((name) => V2_ERRORS[name].status))].toSorted((a, b) => a - b);
+  return [
+    `### ${summary}`,
+    methods.map((method) => code(`${method} ${path}`)).join(", "),
+    ...(description === undefined ? [] : [prose(description)]),
+    ...(inputs.length === 0 ? [] : [table(["Parameter", "Type", "Description"], inputs)]),
+    [
+      ...(key === undefined ? [] : [`Key: ${prose(KEYS[key])}`]),
+      ...(json === undefined ? [] : [`Body: ${typeOf(json)}`]),
+      `Response ${statuses.join(" or ")}: ${bodies.join("; ")}`,
+      ...Object.entries(resultHeaders ?? {}).map(
+        ([name, it]) => `${code(name)}: ${prose(it.description ?? "")}`,
+      ),
+      ...(failures.length === 0 ? [] : [`[Errors](#errors): ${failures.join(", ")}`]),
+    ]
+      .map((item) => `- ${item}`)
+      .join("\n"),
+  ];
+}
+
+function schemaBlocks(name: string, { properties = {}, required = [] }: Schema): string[] {
+  const bases = name === "TokenDetails" ? ["TokenSummary", "Status"] : [];
+  const rows = Object.entries(properties)
+    .filter(([field]) => !bases.some((base) => SCHEMAS[base]?.properties?.[field]))
+    .map(([field, it]) => row(code(required.includes(field) ? field : `${field}?`), it));
+  return [
+    ...(bases.length === 0 ? [] : [`The fields of ${bases.map(link).join(" and ")}, and:`]),
+    table(["Field", "Type", "Description"], rows),
+  ];
+}
+
+function row(name: string, schema: Schema): string[] {
+  const fallback = schema.default === undefined ? "" : ` (default ${JSON.stringify(schema.default)})`;
+  return [name, typeOf(schema), prose(schema.description ?? "") + fallback];
+}
+
+function typeOf({ $ref, anyOf, items, enum: values, format, type = "" }: Schema): string {
+  if ($ref !== undefined) return link($ref.replace(/.*\//, ""));
+  if (anyOf !== undefined) return anyOf.map(typeOf).join(" or ");
+  if (items !== undefined) return `list of ${typeOf(items)}`;
+  if (values?.includes("")) return "no value";
+  if (values !== undefined && type === "string") return values.map((value) => code(String(value))).join(", ");
+  return format === "date-time" ? "RFC 3339 time" : type;
+}
+
+const link = (name: string): string => `[${name}](#${name.toLowerCase()})`;

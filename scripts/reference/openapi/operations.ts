@@ -1,0 +1,322 @@
+/**
+ * Describes the routes of src/discovery/http/app.ts. test/conventions/openapi.test.ts fails for a route that is not here,
+ * and test/discovery/http/openapi.test.ts for a parameter, header or response that differs from the real one.
+ */
+import { EXTEND_PARAMETERS, LIST_PARAMETERS } from "#discovery/http/admin.ts";
+import { OWNER_KEY_HEADER } from "#discovery/http/credentials.ts";
+import { NEW_PARAMETERS } from "#discovery/http/new.ts";
+import { STATUS_TYPE } from "#discovery/http/status.ts";
+import { JSON_TYPE, type V2RefusalName } from "#discovery/http/v2-error.ts";
+import type { FlagTable } from "#lib/flags/flags.ts";
+import { IDEMPOTENCY_HEADER, IDEMPOTENCY_KEY, REPLAYED_HEADER } from "#wire/discovery/idempotency-key.ts";
+import { boolean, integer, ref, type Schema, text } from "./schemas.ts";
+
+export type Table = Readonly<Record<string, Schema>>;
+
+export interface Operation {
+  readonly id: string;
+  /** Several methods are equivalent. */
+  readonly methods: readonly string[];
+  readonly path: string;
+  /** The path in app.ts, if it differs. */
+  readonly route?: string;
+  readonly summary: string;
+  readonly description?: string;
+  /** The key in `Authorization`. Only an admin key is always required. */
+  readonly key?: "newKey" | "ownerKey" | "adminKey";
+  readonly query?: Table;
+  /** Fields of a URL-encoded body. A GET request has none. */
+  readonly form?: Table;
+  readonly json?: Schema;
+  readonly headers?: Table;
+  /** The statuses of a success; 200 by default. */
+  readonly statuses?: readonly number[];
+  /** The body of a success, by media type. */
+  readonly result: Table;
+  readonly resultHeaders?: Table;
+  readonly errors?: readonly V2RefusalName[];
+}
+
+/** The routes that serve people and crawlers. Their content is not part of the API. */
+export const PAGES: Readonly<Record<string, string>> = {
+  "/": "the home page",
+  "/docs/*": "this documentation",
+  "/assets/*": "styles and scripts",
+  "/robots.txt": "rules for crawlers",
+};
+
+/** The route of the discovery protocol, whose errors are etcd's JSON. All other errors are plain text. */
+export const KEYS_ROUTE = "/*";
+
+export const CAUSES: Readonly<Record<V2RefusalName, string>> = {
+  invalidField: "invalid, conflicting or unsupported value",
+  invalidForm: "malformed form",
+  unauthorized: "missing or invalid key",
+  readOnly: "the token or the service's settings do not allow this",
+  notStored: "the change could not be stored; etcd would hide the cause of a 5xx",
+  keyNotFound: "unknown, expired or deleted token; unknown member",
+  methodNotAllowed: "unsupported method",
+  conflict: "the domain is taken, or a report is not newer than the last one",
+  deleted: "the token of an idempotency key has ended, or a signed token was deleted",
+  alreadyExists: "the member or custom token already exists",
+  bodyTooLarge: "the body is too large",
+  otherParameters: "the idempotency key was used with other parameters",
+  tooManyRequests: "--rate-limit, --storage-limit or the network's share of it is reached",
+  unavailable: "overload, or the registry cannot be used; retry",
+};
+
+export const PATH_PARAMETERS: Table = {
+  token: text("the token"),
+  path: text("name of a custom token, such as `discovery/my-cluster`; its slashes may be escaped"),
+  member: { ...text("etcd's member ID"), pattern: "^[0-9a-f]{1,16}$" },
+};
+
+function fromFlags(flags: FlagTable): Table {
+  const types: Readonly<Record<string, string>> = { bool: "boolean", int: "integer" };
+  return Object.fromEntries(
+    Object.entries(flags).map(([name, { type, help, choices, fallback, shown }]) => [
+      name,
+      {
+        type: types[type] ?? "string",
+        description: type === "time.Duration" ? `${help}, such as \`90m\` or \`2d\`` : help,
+        ...(choices && { enum: choices }),
+        ...(type === "int" && shown !== "" && { default: fallback }),
+      },
+    ]),
+  );
+}
+
+const PLAIN = "text/plain";
+const json = (name: string): Table => ({ [JSON_TYPE]: ref(name) });
+/** The value does not matter, so `?status` equals `?status=true`. */
+const variant = (description: string): Schema => ({ ...text(description), enum: ["", "true"] });
+
+const WARNING = { "X-Quorate-Warning": text("advice about a risky setting") };
+const OWNER_KEY = { [OWNER_KEY_HEADER]: text("key that deletes the token, with --require-owner-key") };
+const INDEX = { "X-Etcd-Index": integer("the token's index; wait from the next one") };
+const FORM_ERRORS = ["invalidField", "invalidForm", "bodyTooLarge"] as const;
+const READ_ERRORS = ["invalidField", "readOnly", "keyNotFound", "unavailable"] as const;
+const WRITE_ERRORS = [
+  ...FORM_ERRORS,
+  "readOnly",
+  "notStored",
+  "keyNotFound",
+  "alreadyExists",
+  "tooManyRequests",
+] as const;
+const ADMIN_ERRORS = ["unauthorized", "readOnly", "unavailable"] as const;
+
+const WAIT = {
+  wait: boolean("waits for one registration; the body is empty after --wait-timeout"),
+  waitIndex: integer("index of the first wanted registration; the next one by default"),
+};
+const REGISTRATION = {
+  value: text("the member, as `NAME=PEER_URL[,NAME=PEER_URL…]`"),
+  prevExist: boolean("if true, the member must be registered already"),
+};
+const CUSTOM_SIZE = {
+  value: integer("number of voting members"),
+  label: NEW_PARAMETERS.label,
+  prevExist: boolean("whether the token must exist already, or must not"),
+};
+const KEYS = { route: KEYS_ROUTE, result: json("Event"), resultHeaders: INDEX, errors: READ_ERRORS };
+const DELETE = {
+  ...KEYS,
+  methods: ["DELETE"],
+  key: "ownerKey",
+  errors: [...READ_ERRORS, "unauthorized", "tooManyRequests"],
+} as const;
+
+const TOKEN: readonly Operation[] = [
+  {
+    ...KEYS,
+    id: "readToken",
+    methods: ["GET"],
+    path: "/{token}",
+    summary: "Read a token",
+    description: `Lists the registrations. One of \`status\`, \`domain\`, \`signed\` and \`wait\` selects another response. \`Accept: ${STATUS_TYPE}\` equals \`status\`. Browsers get a page.`,
+    query: {
+      status: variant("returns the progress, warnings and refusals"),
+      domain: variant("returns the DNS domain; its errors are plain text"),
+      signed: variant("returns the messages of a signed token"),
+      ...WAIT,
+      sorted: boolean("sorts by member ID instead of arrival"),
+    },
+    result: {
+      [JSON_TYPE]: { anyOf: [ref("Event"), ref("SignedState")] },
+      [STATUS_TYPE]: ref("Status"),
+      [PLAIN]: text("the DNS domain"),
+    },
+    resultHeaders: { ...INDEX, ...WARNING },
+    errors: [...READ_ERRORS, "deleted"],
+  },
+  { ...DELETE, id: "deleteToken", path: "/{token}", summary: "Delete a token" },
+  { ...KEYS, id: "readSize", methods: ["GET"], path: "/{token}/_config/size", summary: "Read the size" },
+  {
+    ...KEYS,
+    id: "registerMember",
+    methods: ["PUT"],
+    path: "/{token}/{member}",
+    summary: "Register a member",
+    description:
+      "The parameters `ttl`, `prevValue`, `prevIndex`, `dir` and `refresh` of etcd's v2 API are refused.",
+    query: REGISTRATION,
+    form: REGISTRATION,
+    headers: { "X-Quorate-Connection": text("a load balancer's name for the client's connection") },
+    statuses: [201],
+    resultHeaders: { ...INDEX, ...WARNING },
+    errors: WRITE_ERRORS,
+  },
+  {
+    ...KEYS,
+    id: "readMember",
+    methods: ["GET"],
+    path: "/{token}/{member}",
+    summary: "Read a registration",
+    query: WAIT,
+  },
+  { ...DELETE, id: "deleteMember", path: "/{token}/{member}", summary: "Delete a registration" },
+];
+
+/** These equal the operations on `/{token}`, so the reference page does not repeat them. */
+export const CUSTOM_TOKEN: readonly Operation[] = TOKEN.map((operation) => ({
+  ...operation,
+  id: operation.id.replace(/[A-Z]/, "Custom$&"),
+  path: operation.path.replace("{token}", "v2/keys/{path}"),
+  summary: `${operation.summary} (custom token)`,
+}));
+
+const ADMIN = {
+  path: "/admin/tokens/{token}",
+  route: "/admin/tokens/*",
+  key: "adminKey",
+  result: json("TokenDetails"),
+  errors: [...ADMIN_ERRORS, "keyNotFound"],
+} as const;
+
+function monitor(
+  id: string,
+  path: string,
+  summary: string,
+  result: Table,
+  more: Partial<Operation> = {},
+): Operation {
+  return { id, methods: ["GET"], path, summary, result, ...more };
+}
+
+export const OPERATIONS: Readonly<Record<string, readonly Operation[]>> = {
+  Tokens: [
+    {
+      id: "createToken",
+      methods: ["POST", "GET", "PUT"],
+      path: "/new",
+      summary: "Create a token",
+      key: "newKey",
+      query: NEW_PARAMETERS,
+      form: { ...NEW_PARAMETERS, key: text("the key for --new-key, instead of `Authorization`") },
+      headers: {
+        [IDEMPOTENCY_HEADER]: {
+          ...text("secret of 32 to 255 characters that returns the same token again"),
+          pattern: IDEMPOTENCY_KEY.source.replace(/^\^(.*)\$$/, '^"?$1"?$'),
+        },
+      },
+      result: {
+        [PLAIN]: { ...text("the discovery URL, without a newline"), pattern: "^https?://.+/[0-9a-f]{32}$" },
+      },
+      resultHeaders: {
+        ...OWNER_KEY,
+        ...WARNING,
+        [REPLAYED_HEADER]: boolean("whether the idempotency key had a token already"),
+      },
+      errors: [
+        ...FORM_ERRORS,
+        "unauthorized",
+        "readOnly",
+        "conflict",
+        "deleted",
+        "otherParameters",
+        "tooManyRequests",
+        "unavailable",
+      ],
+    },
+    ...TOKEN,
+    {
+      ...KEYS,
+      id: "sendSignedMessage",
+      methods: ["POST"],
+      path: "/{token}",
+      summary: "Send a signed message",
+      description: "Only a message that creates its token needs a key.",
+      key: "newKey",
+      query: { signed: variant("selects this request") },
+      json: ref("Envelope"),
+      result: json("SignedState"),
+      errors: [...READ_ERRORS, "unauthorized", "conflict", "deleted", "bodyTooLarge", "tooManyRequests"],
+    },
+    {
+      ...KEYS,
+      id: "createCustomToken",
+      methods: ["PUT"],
+      path: "/v2/keys/{path}/_config/size",
+      summary: "Create a custom token",
+      description:
+        "The status is 200 if the token exists with this size. Use `/v2/keys/{path}` like `/{token}` afterwards.",
+      key: "newKey",
+      query: CUSTOM_SIZE,
+      form: CUSTOM_SIZE,
+      statuses: [200, 201],
+      resultHeaders: { ...INDEX, ...OWNER_KEY },
+      errors: [...WRITE_ERRORS, "unauthorized"],
+    },
+    ...CUSTOM_TOKEN,
+  ],
+  Administration: [
+    {
+      id: "adminListTokens",
+      methods: ["GET"],
+      path: "/admin/tokens",
+      summary: "List tokens",
+      key: "adminKey",
+      query: fromFlags(LIST_PARAMETERS),
+      result: json("TokenList"),
+      errors: [...ADMIN_ERRORS, "invalidField"],
+    },
+    { ...ADMIN, id: "adminShowToken", methods: ["GET"], summary: "Show any token" },
+    {
+      ...ADMIN,
+      id: "adminExtendToken",
+      methods: ["PATCH"],
+      summary: "Extend any token",
+      query: fromFlags(EXTEND_PARAMETERS),
+      form: fromFlags(EXTEND_PARAMETERS),
+      errors: [...ADMIN.errors, ...FORM_ERRORS],
+    },
+    { ...ADMIN, id: "adminDeleteToken", methods: ["DELETE"], summary: "Delete any token" },
+  ],
+  Monitoring: [
+    monitor(
+      "checkHealth",
+      "/health",
+      "Check that registrations can be stored",
+      { [PLAIN]: text("`OK`") },
+      {
+        resultHeaders: { "X-Quorate-Warning": text("the reason why new tokens are refused") },
+        errors: ["unavailable"],
+      },
+    ),
+    monitor(
+      "checkReadiness",
+      "/readyz",
+      "Check that a front end can take traffic",
+      { [PLAIN]: text("`OK`") },
+      {
+        errors: ["unavailable"],
+      },
+    ),
+    monitor("readMetrics", "/metrics", "Read the metrics", { [PLAIN]: text("Prometheus' text format") }),
+    monitor("readVersion", "/version", "Read the version", json("Version")),
+    monitor("readOpenApi", "/openapi.json", "Read this description", {
+      [JSON_TYPE]: { type: "object", description: "an OpenAPI 3.1 document" },
+    }),
+  ],
+};

@@ -1,0 +1,30 @@
+/** `/openapi.json` is valid and covers every route. test/discovery/http/openapi.test.ts compares it with real responses. */
+import { Validator } from "@seriousme/openapi-schema-validator";
+import { expect, test } from "vitest";
+import { OPERATIONS, PAGES } from "#scripts/reference/openapi/operations.ts";
+import { openHarness } from "#test/discovery/http/harness.ts";
+
+const operations = Object.values(OPERATIONS).flat();
+
+test("every route is in scripts/reference/openapi/operations.ts, as an operation or in PAGES", async () => {
+  const { routes } = (await openHarness()).app;
+  const described = [
+    ...operations.flatMap(({ methods, path, route = path }) =>
+      [...methods, "ALL"].map((method) => `${method} ${route}`),
+    ),
+    ...Object.keys(PAGES).flatMap((path) => [`GET ${path}`, `ALL ${path}`]),
+  ];
+  const real = routes.map(({ method, path }) => `${method} ${path}`);
+  expect(real.filter((route) => !described.includes(route))).toEqual([]);
+  expect(Object.keys(PAGES).filter((page) => !routes.some(({ path }) => path === page))).toEqual([]);
+});
+
+test("a validator accepts /openapi.json, which names the service's own URL", async () => {
+  const { app } = await openHarness({ publicUrl: "https://example.com/discovery" });
+  const text = await (await app.request("/openapi.json")).text();
+  const document = JSON.parse(text) as Record<string, unknown>;
+  expect(document["servers"]).toEqual([{ url: "https://example.com/discovery" }]);
+  expect(await new Validator().validate(document)).toEqual({ valid: true });
+  const ids = text.match(/"operationId":"\w+"/g) ?? [];
+  expect(new Set(ids).size).toBe(operations.flatMap(({ methods }) => methods).length);
+});
