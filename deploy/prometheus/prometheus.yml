@@ -17,6 +17,7 @@ scrape_configs:
   #     - names: ["_etcd-client._tcp.DOMAIN"]
 
   # With --store etcd, list every front end instead of the load balancer.
+  # With --public, scrape 127.0.0.1:8087, or send an admin key: scheme: https, authorization: {credentials_file: …}
   - job_name: quorate
     static_configs:
       - targets: ["192.0.2.53:8087"]

@@ -6,6 +6,9 @@ export type Facts = Readonly<Record<string, string>>;
 export interface Victim {
   /** The HTTP port of the service, or the client port of the leader. */
   readonly port: number;
+  /** The ports that stand for 443 and 80 of a service with `--public`. */
+  readonly tlsPort: number;
+  readonly redirectPort: number;
   readonly dnsPort: number;
   readonly peerPort: number;
   readonly metricsPort: number;
@@ -15,7 +18,7 @@ export interface Victim {
 }
 
 export interface Attack {
-  /** `service` has the limits of docs/discovery/production.md, and `default-service` has none. */
+  /** `service` runs with `--public`, and `default-service` has no limits. */
   readonly target: "service" | "default-service" | "node";
   /** Whether the attack changes the victim's installed files. A copy is slow to make, and has no compile cache. */
   readonly needsCopy?: boolean;

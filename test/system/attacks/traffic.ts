@@ -4,6 +4,7 @@ import { type OutgoingHttpHeaders, type RequestOptions, request } from "node:htt
 import { connect, type Socket } from "node:net";
 import { text } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
+import { connect as connectTls } from "node:tls";
 import { data, headers, httpHeaders, message } from "#test/wire/grpc/support/frames.ts";
 
 export const HOST = "127.0.0.1";
@@ -88,6 +89,14 @@ export function hold(
     socket.on("error", () => undefined).on("close", () => setTimeout(open, RECONNECT_MS, index));
   };
   for (let index = 0; index < count; index++) open(index);
+}
+
+/** Calls `use` after a TLS handshake on the socket. */
+export function overTls(socket: Socket, protocol: string, use: (secure: Socket) => void): void {
+  const secure = connectTls({ socket, ALPNProtocols: [protocol], rejectUnauthorized: false }, () =>
+    use(secure),
+  );
+  secure.on("error", () => socket.destroy());
 }
 
 /** Writes a batch every `intervalMs` while the socket takes it. */

@@ -3,9 +3,11 @@ import { createSocket } from "node:dgram";
 import { EventEmitter, once } from "node:events";
 import { symlinkSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
+import { silentLogger } from "#lib/log/logger.ts";
 import type { Lab } from "#test/support/lab/lab.ts";
 import type { Program } from "#test/support/lab/program.ts";
 import { freePort } from "#test/support/ports.ts";
+import { selfSigned } from "#wire/pki/self-signed.ts";
 import type { Attack, Victim } from "./attack.ts";
 import { domainOf, newToken, srvQuery } from "./attacks.ts";
 import type { Flood } from "./floods/flood.ts";
@@ -32,8 +34,7 @@ export interface RunningVictim {
 }
 
 const FLAGS: Readonly<Record<VictimKind, string>> = {
-  service:
-    "--rate-limit 2 --client-limit 200 --token-ttl 24h --report-ttl 720h --max-size 9 --allow-custom-tokens=false --dns-rate-limit 200",
+  service: "--public discovery.test",
   "default-service": "",
   // A limit would keep a flood from its handler.
   "filled-service":
@@ -42,7 +43,7 @@ const FLAGS: Readonly<Record<VictimKind, string>> = {
   "filled-node": "--enable-v2 --ui-write",
 };
 const PACKAGE = ["bin", "dist", "docs", "migrations", "public", "src", "package.json", "README.md"];
-const NOTHING = { dnsPort: 0, peerPort: 0, metricsPort: 0, facts: {} };
+const NOTHING = { tlsPort: 0, redirectPort: 0, dnsPort: 0, peerPort: 0, metricsPort: 0, facts: {} };
 
 export async function startVictim(
   lab: Lab,
@@ -72,6 +73,15 @@ async function copyPackage(lab: Lab, checkout: string): Promise<string> {
 async function startService(lab: Lab, quorate: string, flags: readonly string[]): Promise<RunningVictim> {
   const [port, dnsPort] = [await freePort(), await freePort()];
   const listen = [`--listen-http=${urlOf(port)}`, `--listen-dns=${HOST}:${dnsPort}`];
+  const [tlsPort, redirectPort] = [await freePort(), await freePort()];
+  if (flags.includes("--public")) {
+    const { certFile, keyFile } = await selfSigned(lab.dir, ["discovery.test"], 1, silentLogger);
+    listen.push(
+      `--listen-http=https://${HOST}:${tlsPort},http://0.0.0.0:${redirectPort}`,
+      `--cert-file=${certFile}`,
+      `--key-file=${keyFile}`,
+    );
+  }
   writeFileSync(join(lab.dir, "keys"), `admin ${ADMIN_KEY}\n`, { mode: 0o600 });
   const program = lab.start("service", quorate, ["serve", ...listen, ...flags]);
   await program.says(/ready to serve discovery requests/);
@@ -87,7 +97,7 @@ async function startService(lab: Lab, quorate: string, flags: readonly string[])
     socket.send(srvQuery(domain, id), dnsPort, HOST);
     return Promise.all([once(replies, String(id), { signal }), sendOk({ port, path: `/${token}`, signal })]);
   };
-  const victim = { ...NOTHING, port, dnsPort, installation: lab.dir };
+  const victim = { ...NOTHING, port, tlsPort, redirectPort, dnsPort, installation: lab.dir };
   return { programs: [program], victim, probe, term: () => Promise.resolve(0) };
 }
 

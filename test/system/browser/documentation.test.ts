@@ -94,7 +94,9 @@ test("a Copy button takes a session's commands without prompts and output, and a
     await page.locator(".command", { hasText }).getByRole("button").click();
     return page.evaluate<string>("navigator.clipboard.readText()");
   };
-  expect(await copy("apt-get install")).toMatch(/^apt-get install .*\ncd \/etc\/quorate$/);
+  expect(await copy("apt-get install")).toMatch(
+    /^apt-get install .*\nprintf .*\nsystemctl enable .*discovery$/,
+  );
   expect(await copy("runuser")).toContain("registry.db &&\n  rm -f registry.db-wal\nsystemctl start");
-  expect(await copy("IN NS")).toMatch(/^d\.example\.net\. .*\nns\.d\..*192\.0\.2\.53\n?$/);
+  expect(await copy("IN NS")).toMatch(/^d\.discovery\.example\.com\. IN NS \S+\n?$/);
 });

@@ -30,3 +30,48 @@ registered() { curl -sS $1 | grep -o 'infra[0-9]=' | tr -d = | sort | xargs; }
 
 # running UNIT: prints the installation that the unit's process was started from.
 running() { tr '\0' '\n' < /proc/$(systemctl show --value --property MainPID $1)/cmdline | sed -n '1s,/node_modules/.*,,p'; }
+
+# from_host PROGRAM ARGUMENT…: runs a program of the machine that runs the tests, with its own libraries.
+from_host() { /mnt/usr/lib/*-linux-gnu/ld-linux*.so.? --library-path /mnt/usr/lib/$(uname -m)-linux-gnu /mnt/usr/"$@"; }
+
+# Starts a resolver that has the zone example.com, at the address of systemd-resolved, and pebble as Let's Encrypt.
+# The machine trusts pebble's CA.
+start_internet() (
+  mkdir -p /run/internet /etc/ssl/certs && cd /run/internet || return
+  printf '%s\n' '@ 1 SOA ns ops 1 1 1 1 1' '@ NS ns' 'discovery A 192.0.2.53' > zone
+  printf '%s\n' server: 'interface: 127.0.0.53' 'access-control: 0.0.0.0/0 allow' 'username: ""' 'chroot: ""' \
+    'directory: /run/internet' 'pidfile: pid' 'module-config: iterator' 'so-reuseport: no' \
+    auth-zone: 'name: example.com' 'zonefile: zone' 'for-downstream: no' > unbound.conf
+  from_host sbin/unbound -c /run/internet/unbound.conf || return
+  rm -f /etc/resolv.conf && echo nameserver 127.0.0.53 > /etc/resolv.conf
+
+  local ca=acme-v02.api.letsencrypt.org trusted=/etc/ssl/certs/ca-certificates.crt
+  echo 127.0.0.2 $ca >> /etc/hosts
+  from_host bin/openssl req -config /dev/null -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes \
+    -subj /CN=$ca -addext subjectAltName=DNS:$ca -keyout key -out cert 2> /dev/null
+  cat cert >> $trusted
+  echo '{"pebble":{"listenAddress":"127.0.0.2:14000","managementListenAddress":"127.0.0.2:15000",
+    "certificate":"cert","privateKey":"key","httpPort":80}}' > pebble.json
+  PEBBLE_VA_NOSLEEP=1 PEBBLE_WFE_NONCEREJECT=0 from_host bin/pebble -config pebble.json &> pebble.log &
+  until curl -fs https://$ca:15000/roots/0 >> $trusted; do kill -0 $! && sleep 0.1 || return; done
+  mkdir -p /run/systemd/system/quorate-discovery.service.d
+  printf '[Service]\nEnvironment=QUORATE_ACME_DIRECTORY=https://%s:14000/dir\n' $ca > /run/systemd/system/quorate-discovery.service.d/ca.conf
+)
+
+# Adds the record in the service's log to the resolver's zone.
+delegate_as_logged() {
+  journalctl -u quorate-discovery -o cat | grep -o '[a-z.]* IN NS [a-z.]*' >> /run/internet/zone && kill -HUP $(< /run/internet/pid)
+}
+
+# Starts infra2 and infra3 with the token in URL.
+start_other_etcds() {
+  for n in 1 2; do
+    etcd --name infra$((n + 1)) --discovery $URL --{listen,initial-advertise}-peer-urls=http://10.0.1.1$n:2380 \
+      --{listen,advertise}-client-urls=http://10.0.1.1$n:2379 &> /dev/null &
+  done
+}
+
+stop_etcds() { kill $(jobs -p); }
+
+# statuses URL…: prints the HTTP status of each.
+statuses() { for url; do curl -s -o /dev/null -w '%{http_code} ' $url; done; }

@@ -2,6 +2,7 @@
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
+import { both, findProgram } from "#test/support/lab/binaries.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { bootServer, servers } from "#test/support/lab/server.ts";
 import { shared } from "#test/support/lab/shared.ts";
@@ -15,6 +16,7 @@ const PREVIOUS = join(ROOT, ".cache/previous-release");
 const NEXT_VERSION = "0.2.1";
 /** Sessions with Docker or the previous release run only in CI. */
 const SLOW = /^\$ docker |install_previous/m;
+const INTERNET = both(findProgram("pebble", ["/usr/bin"]), findProgram("unbound", ["/usr/sbin"]));
 const SETUP = readFileSync(join(import.meta.dirname, "server-setup.sh"), "utf8");
 
 const packages = shared(async (release) => {
@@ -29,8 +31,9 @@ for (const { name, text } of findSessions("server")) {
     if (SLOW.test(text) && process.env["CI"] === undefined) context.skip("it is slow; set CI=true");
     const needsPrevious = text.includes("install_previous");
     if (needsPrevious && !existsSync(PREVIOUS)) context.skip("run scripts/build-previous-release.sh");
+    if (text.includes("start_internet") && INTERNET.type === "missing") context.skip(INTERNET.reason);
     const [lab, cgroup] = openLab(context, servers);
-    const mounts = { release: await packages(lab), deploy: join(ROOT, "deploy") };
+    const mounts = { release: await packages(lab), deploy: join(ROOT, "deploy"), usr: "/usr" };
     const place = await bootServer(lab, cgroup, needsPrevious ? { ...mounts, previous: PREVIOUS } : mounts);
     const shell = new Shell(lab, place, {});
     expect(await shell.run(SETUP)).toBe("");
