@@ -86,6 +86,13 @@ export class ResponseRoom {
     return this.#queues.size > (this.#queues.has(holder) ? 1 : 0);
   }
 
+  /** Returns a test for whether a connection's client holds more than some client that waits now. */
+  crowdsOut(): (holder: Holder) => boolean {
+    let least = Number.POSITIVE_INFINITY;
+    for (const { client } of this.#queues.keys()) least = Math.min(least, this.#held.of(client));
+    return ({ client }) => this.#held.of(client) > least;
+  }
+
   wait(waiter: Waiter): void {
     const { holder } = waiter;
     this.#queues.set(holder, (this.#queues.get(holder) ?? new Set()).add(waiter));

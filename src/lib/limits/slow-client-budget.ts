@@ -30,6 +30,8 @@ const SWEEP_MS = 250;
  */
 const STALLED_SWEEPS = 12;
 const PROGRESS_BYTES = 65_536;
+/** While a client that holds less waits, progress is this share of the debt. A trickle could otherwise keep the room full. */
+const CONTENDED_PROGRESS_SHARE = 0.25;
 /**
  * A slow reader looks stalled, because the operating system takes its bytes in bursts of megabytes. Stalled connections
  * therefore get this many sweeps (five minutes), unless they exceed the soft limit among themselves.
@@ -113,9 +115,10 @@ export class SlowClientBudget {
     const { softBytes } = this.#limits;
     const stalled: Account[] = [];
     const overdue: Account[] = [];
+    const crowdsOut = this.room.crowdsOut();
     for (const account of this.#accounts) {
       account.measure();
-      const sweeps = account.countIdleSweep();
+      const sweeps = account.countIdleSweep(crowdsOut(account) ? CONTENDED_PROGRESS_SHARE : 0);
       if (sweeps >= STALLED_SWEEPS) stalled.push(account);
       if (sweeps >= (this.room.hasWaitersBeside(account) ? CONTENDED_SWEEPS : PATIENT_SWEEPS))
         overdue.push(account);
@@ -213,10 +216,11 @@ export class Account {
   }
 
   /** @returns the number of sweeps in a row that found the connection in debt and without progress. */
-  countIdleSweep(): number {
+  countIdleSweep(debtShare: number): number {
     if (this.bytes >= SMALL_BYTES) {
       const transferred = transferredBytes(this.socket);
-      if (transferred - this.#transferredBytes < PROGRESS_BYTES) return ++this.#idleSweeps;
+      const progressBytes = Math.max(PROGRESS_BYTES, this.bytes * debtShare);
+      if (transferred - this.#transferredBytes < progressBytes) return ++this.#idleSweeps;
       this.#transferredBytes = transferred;
     }
     this.#idleSweeps = 0;

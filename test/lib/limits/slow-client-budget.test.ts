@@ -94,3 +94,17 @@ test("a download may pause for only ten seconds while another connection waits f
   vi.advanceTimersByTime(2000);
   expect([download.destroyed, onRoom.mock.calls.length]).toEqual([true, 1]);
 });
+
+test("while a client that holds less waits, a trickle keeps no room, but a quick download does", () => {
+  const all = [new Debtor("192.0.2.1", 25), new Debtor("192.0.2.2", 20)] as const;
+  setInterval(() => {
+    all[0].bytesRead += MB;
+    all[1].bytesRead += 100_000;
+  }, 1000);
+  vi.advanceTimersByTime(60_000);
+  expect(closed(all)).toEqual([]);
+  const onRoom = vi.fn<() => void>();
+  new Reservation(budget.open(new Debtor("192.0.2.3", 0) as never)).wait(20 * MB, 0, onRoom);
+  vi.advanceTimersByTime(11_000);
+  expect([closed(all), onRoom.mock.calls.length]).toEqual([[20], 1]);
+});

@@ -12,7 +12,7 @@ export const REPLACED: RpcError = new RpcError(
   "etcdserver: a snapshot replaced the keyspace while the response was read",
 );
 
-/** A response that depends on its client's speed delays compactions for this long at most. */
+/** A response delays compactions for this long at most. It then continues until the next compaction. */
 const HOLD_MS = 60_000;
 
 export class Hold {
@@ -20,18 +20,13 @@ export class Hold {
   readonly #node: V3NodePort;
   readonly #compactRevision: number;
   #release: (() => void) | undefined;
-  #timer: NodeJS.Timeout | undefined;
+  readonly #timer = setTimeout(() => this.release(), HOLD_MS).unref();
 
   constructor(node: V3NodePort) {
     this.#node = node;
     this.kv = node.machine.kv;
     this.#compactRevision = this.kv.compactRevision;
     this.#release = this.kv.hold();
-  }
-
-  /** Releases the hold after `HOLD_MS`. The response then continues until the next compaction. */
-  limit(): void {
-    this.#timer ??= setTimeout(() => this.release(), HOLD_MS).unref();
   }
 
   /** Builds a response in the caller's lane, and releases the hold. */

@@ -235,9 +235,7 @@ export class Kv {
     try {
       done = await propose();
       const answer = respond(done, hold);
-      if (!(answer instanceof Promise)) return answer;
-      hold.limit();
-      return await answer;
+      return answer instanceof Promise ? await answer : answer;
     } catch (error) {
       if (done === undefined || !(error instanceof RpcError)) throw error;
       throw new RpcError(

@@ -34,7 +34,6 @@ export async function longRange(
       return await hold.build(call, rangePieces(found, header));
     if (length > MESSAGE_BYTES_MAX) throw RESPONSE_TOO_LARGE;
     const [first, last] = [encoded({ header }), encoded({ more: found.more, count: found.count })];
-    hold.limit();
     call.reservation?.settle(Math.min(found.count * KEY_BYTES, RESPONSE_BYTES_MAX));
     hasStarted = true;
     const write = call.startParts(first.length + length + last.length);

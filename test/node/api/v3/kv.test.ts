@@ -1,5 +1,5 @@
 /** Puts, reads, deletes, transactions and compactions, and what is refused before it gets into the log. */
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import {
   CompareTarget,
   newCompactionRequest,
@@ -218,6 +218,22 @@ test("a long deletion returns all previous values, even if a compaction follows 
   expect((await deleting).prevKvs).toHaveLength(30_000);
   for (let at = 0; at < 100; at += 1) kv.compactSlice();
   expect(kv.finishedCompactRevision).toBe(kv.revision);
+});
+
+test("a slow read-only transaction delays a compaction for a minute at most", async () => {
+  const { api, node } = openWithKeys(30_000);
+  const { kv } = node.machine;
+  vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
+  onTestFinished(() => void vi.useRealTimers());
+  const holds = vi.spyOn(kv, "hold");
+  const read = newRequestOp({ requestRange: newRangeRequest({ ...ALL_KEYS, keysOnly: true }) });
+  const reading = refusalOf(ask(api, TXN, newTxnRequest({ success: [read, read, read] })));
+  while (holds.mock.calls.length === 0) await turns(1);
+  kv.compact(kv.revision);
+  vi.advanceTimersByTime(60_000);
+  for (let at = 0; at < 100; at += 1) kv.compactSlice();
+  expect(kv.finishedCompactRevision).toBe(kv.revision);
+  expect(await reading).toContain("compacted");
 });
 
 test("a transaction may compare more than 10,000 values only if it does not write", async () => {
