@@ -12,12 +12,12 @@ const ignore = (): void => undefined;
  * Starts slow work after the client's earlier slow work has ended, and charges it in advance. Quick work starts at once.
  * @param ms The estimated time for the work.
  */
-export function oneAtATime<T>(lane: Lane, ms: number, start: () => Promise<T>): Promise<T> {
-  if (ms < SLOW_MS) return start();
+export function oneAtATime<T>(lane: Lane, ms: number, start: (hasWaited: boolean) => Promise<T>): Promise<T> {
+  if (ms < SLOW_MS) return start(false);
   const result = (latest.get(lane.client) ?? Promise.resolve()).then(async () => {
     await lane.nextTurn();
     lane.charge(ms);
-    return start();
+    return start(true);
   });
   latest.set(lane.client, result.then(ignore, ignore));
   return result;

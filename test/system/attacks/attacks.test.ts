@@ -2,6 +2,7 @@
 import { afterAll, expect, test } from "vitest";
 import { ATTACK_NAMES, AttackRunner, type Measurement } from "./attack-runner.ts";
 import { ATTACKS } from "./attacks.ts";
+import { HIDDEN_COSTS } from "./hidden-costs.ts";
 
 /** These limits are generous, because the machine may be busy. */
 const MEDIAN_RATIO_MAX = 10;
@@ -13,8 +14,13 @@ const SECONDS = [1, 4, 8, 16];
 const isFast = ({ quiet, attacked }: Measurement): boolean =>
   attacked.medianMs < MEDIAN_RATIO_MAX * quiet.medianMs && attacked.worstMs < WORST_RATIO_MAX * quiet.worstMs;
 
-/** The omitted attacks make the ordinary client time out on an overloaded machine. `npm run attacks` runs them. */
-const NAMES = ATTACK_NAMES.filter((name) => name in ATTACKS && !name.endsWith("-on-many-connections"));
+/**
+ * Attacks on many connections make the ordinary client time out on an overloaded machine. Hidden costs are slow to
+ * prepare, and have quick tests. `npm run attacks` runs both kinds.
+ */
+const NAMES = ATTACK_NAMES.filter(
+  (name) => name in ATTACKS && !(name in HIDDEN_COSTS) && !name.endsWith("-on-many-connections"),
+);
 
 const runner = new AttackRunner({ nodes: 1 });
 afterAll(() => runner.close());

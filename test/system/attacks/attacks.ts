@@ -8,6 +8,7 @@ import { block, frame, HELLO, httpHeaders, rstStream, settings } from "#test/wir
 import { FrameFlag, FrameType, Setting } from "#wire/grpc/http2/http2.ts";
 import * as rpc from "#wire/proto/gen/rpc.ts";
 import type { Attack, Victim } from "./attack.ts";
+import { HIDDEN_COSTS } from "./hidden-costs.ts";
 import {
   attackerAddress,
   every,
@@ -127,6 +128,7 @@ export const ATTACKS: Readonly<Record<string, Attack>> = {
     },
   },
   ...UNREAD_RESPONSES,
+  ...HIDDEN_COSTS,
   "slashes-in-a-key": {
     target: "node",
     start: ({ port }) => void repeat({ port, path: `/ui/keys?key=${"/".repeat(60_000)}` }),

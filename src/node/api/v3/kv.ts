@@ -128,7 +128,8 @@ export class Kv {
   txn(request: TxnRequest, call: Call): Answer {
     checkTxn(request, this.#maxTxnOps, this.#isStrict);
     const isReadOnly = isReadOnlyTxn(request);
-    const ms = compareMs(this.#node.machine.kv, request, isReadOnly);
+    const estimateMs = (): number => compareMs(this.#node.machine.kv, request, isReadOnly);
+    const ms = estimateMs();
     if (ms === Number.POSITIVE_INFINITY)
       return this.#refuse(call, { kind: "txn", request }, COMPARES_TOO_MANY_KEYS);
     if (this.#bytesOf({ requestTxn: request }) > RESPONSE_BYTES_MAX)
@@ -136,11 +137,12 @@ export class Kv {
     if (!isReadOnly)
       return this.#write(
         () =>
-          oneAtATime(call.lane, ms, () =>
-            call.isCanceled
-              ? Promise.reject(call.signal.reason as Error)
-              : this.#proposer.propose("txn", request, call),
-          ),
+          oneAtATime(call.lane, ms, (hasWaited) => {
+            if (call.isCanceled) return Promise.reject(call.signal.reason as Error);
+            return hasWaited && estimateMs() === Number.POSITIVE_INFINITY
+              ? this.#refuse(call, { kind: "txn", request }, COMPARES_TOO_MANY_KEYS)
+              : this.#proposer.propose("txn", request, call);
+          }),
         (done, hold) => this.#txnAnswer(done, call, hold),
       );
     const read = (): Answer => this.#readTxn(request, call);

@@ -3,20 +3,24 @@
  * yielding. All must reach the same result, so the limit applies before the transaction is proposed.
  */
 
-import type { TxnRequest } from "#wire/proto/gen/rpc.ts";
+import { newRangeRequest, type TxnRequest } from "#wire/proto/gen/rpc.ts";
 import { keyRangeOf } from "#wire/proto/key-range.ts";
 import { Code, RpcError } from "#wire/proto/rpc-error.ts";
 import { readsValues } from "./compare.ts";
 import type { KeySpace } from "./key-space.ts";
+import { RESPONSE_BYTES_MAX } from "./range-size.ts";
 
 /** The conditions may cover the whole keyspace this many times, plus `EXTRA_KEYS_MAX` keys. */
 const PASSES_MAX = 2;
 const EXTRA_KEYS_MAX = 100_000;
 /** Comparing a value or a lease may read the disk, which takes a hundred times as long. */
 const VALUES_MAX = 10_000;
+/** A range counts as at least this many keys, because entries that are not applied yet may fill it. */
+const RANGE_KEYS_MIN = 100;
 /** Rough costs of comparing, which only need to tell long transactions from short ones. */
 const KEY_MS = 0.0001;
 const VALUE_MS = 0.01;
+const VALUE_BYTE_MS = 0.000_000_5;
 
 export const COMPARES_TOO_MANY_KEYS = new RpcError(
   Code.resourceExhausted,
@@ -25,18 +29,25 @@ export const COMPARES_TOO_MANY_KEYS = new RpcError(
 
 /** Estimates the time for a transaction's conditions. @returns Infinity if they cover too many keys. */
 export function compareMs(kv: KeySpace, request: TxnRequest, isReadOnly: boolean): number {
-  const keysMax = kv.keyCount * PASSES_MAX + EXTRA_KEYS_MAX;
-  const valuesMax = isReadOnly ? keysMax : VALUES_MAX;
+  const read = kv.responseSize();
+  let keysMax: number | undefined;
   let [keys, values] = [0, 0];
   const exceeds = ({ compare, success, failure }: TxnRequest): boolean => {
     for (const each of compare) {
-      if (each.rangeEnd.length === 0) continue;
-      const count = kv.count(keyRangeOf(each.key, each.rangeEnd));
-      keys += count;
-      if (readsValues(each)) values += count;
-      if (keys > keysMax || values > valuesMax) return true;
+      const { key, rangeEnd } = each;
+      const blocksOnDisk = !isReadOnly && readsValues(each);
+      if (blocksOnDisk && read.addRange(newRangeRequest({ key, rangeEnd })).bytes >= RESPONSE_BYTES_MAX)
+        return true;
+      if (rangeEnd.length === 0) continue;
+      const range = keyRangeOf(key, rangeEnd);
+      keysMax ??= kv.countKnown({ start: "", end: undefined }) * PASSES_MAX + EXTRA_KEYS_MAX;
+      keys += Math.max(kv.countKnown(range), isReadOnly ? 0 : RANGE_KEYS_MIN);
+      if (blocksOnDisk) values += kv.count(range);
+      if (keys > keysMax || values > VALUES_MAX) return true;
     }
     return [...success, ...failure].some(({ requestTxn }) => requestTxn !== undefined && exceeds(requestTxn));
   };
-  return exceeds(request) ? Number.POSITIVE_INFINITY : keys * KEY_MS + values * VALUE_MS;
+  return exceeds(request)
+    ? Number.POSITIVE_INFINITY
+    : keys * KEY_MS + values * VALUE_MS + read.bytes * VALUE_BYTE_MS;
 }

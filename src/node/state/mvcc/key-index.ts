@@ -84,15 +84,22 @@ export class KeyIndex {
   /**
    * Calls `visit` for each history in the range, in order, until it returns false. It must not change the index.
    * @param end Exclusive, or undefined for an unbounded range.
+   * @param wantsLive Whether it may leave out deleted keys.
    */
-  visit(start: string, end: string | undefined, visit: (history: KeyHistory) => boolean): void {
+  visit(
+    start: string,
+    end: string | undefined,
+    visit: (history: KeyHistory) => boolean,
+    wantsLive = false,
+  ): void {
     this.#seek(start);
     let at = this.#at;
     for (let chunk = this.#chunk; chunk < this.#chunks.length; chunk += 1) {
-      const { items } = this.#chunkAt(chunk);
+      const { items, live } = this.#chunkAt(chunk);
       // Only the last chunk needs key comparisons.
       const next = this.#firsts[chunk + 1];
       const isInside = end === undefined || (next !== undefined && next <= end);
+      if (wantsLive && isInside && live === 0) at = items.length;
       for (; at < items.length; at += 1) {
         const history = itemAt(items, at);
         if ((!isInside && history.key >= end) || !visit(history)) return;
@@ -104,6 +111,16 @@ export class KeyIndex {
   /** @param end Exclusive and greater than `start`, or undefined for an unbounded range. */
   countLive(start: string, end: string | undefined): number {
     return (end === undefined ? this.#live : this.#liveBefore(end)) - this.#liveBefore(start);
+  }
+
+  /** Like `countLive`, including deleted keys that still have a history. */
+  countKnown(start: string, end: string | undefined): number {
+    if (end !== undefined) this.#seek(end);
+    const [last, lastEnd] = end === undefined ? [this.#chunks.length, 0] : [this.#chunk, this.#at];
+    this.#seek(start);
+    let count = lastEnd - this.#at;
+    for (let at = this.#chunk; at < last; at += 1) count += this.#chunkAt(at).items.length;
+    return count;
   }
 
   /** Like `countLive` for a past view. It visits only the chunks that have gained or lost a key since, each once. */

@@ -89,6 +89,11 @@ export class KeySpace {
     return this.#store.countLive(range);
   }
 
+  /** Counts the keys that a walk through the range visits, which includes deleted ones until their compaction. */
+  countKnown({ start, end }: Pick<KeyRange, "start" | "end">): number {
+    return end !== undefined && end <= start ? 0 : this.#store.index.countKnown(start, end);
+  }
+
   /** Reads a whole range at once. @throws RpcError invalidSortOption, futureRevision, compacted */
   range(request: RangeRequest): RangeResponse {
     const found = this.openRange(request);

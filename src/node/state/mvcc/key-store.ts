@@ -137,10 +137,8 @@ export class KeyStore {
       return history?.isLive === true ? [history] : [];
     }
     const found: KeyHistory[] = [];
-    this.index.visit(range.start, range.end, (history) => {
-      if (history.isLive) found.push(history);
-      return true;
-    });
+    const add = (history: KeyHistory): boolean => !history.isLive || found.push(history) > 0;
+    this.index.visit(range.start, range.end, add, true);
     return found;
   }
 

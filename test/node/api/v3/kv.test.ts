@@ -1,6 +1,7 @@
 /** Puts, reads, deletes, transactions and compactions, and what is refused before it gets into the log. */
 import { expect, onTestFinished, test, vi } from "vitest";
 import {
+  type Compare,
   CompareTarget,
   newCompactionRequest,
   newCompare,
@@ -10,6 +11,7 @@ import {
   newRequestOp,
   newTxnRequest,
   type RequestOp,
+  type TxnRequest,
 } from "#wire/proto/gen/rpc.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import { ask, refusalOf, TestCall, turns } from "./support/calls.ts";
@@ -242,6 +244,38 @@ test("a transaction may compare more than 10,000 values only if it does not writ
   expect((await ask(api, TXN, newTxnRequest({ compare }))).succeeded).toBe(true);
   const writing = ask(api, TXN, newTxnRequest({ compare, success: [put("z")] }));
   expect(await refusalOf(writing)).toContain("cover too many keys");
+});
+
+const comparing = (count: number, compare: Partial<Compare>): TxnRequest =>
+  newTxnRequest({ compare: Array.from({ length: count }, () => newCompare(compare)), success: [put("z")] });
+
+test("deleted keys count towards the limit on conditions until they are compacted", async () => {
+  const { api, node } = openWithKeys(2000);
+  const { kv } = node.machine;
+  await ask(api, DELETE, newDeleteRangeRequest(ALL_KEYS));
+  expect(await refusalOf(ask(api, TXN, comparing(128, ALL_KEYS)))).toContain("cover too many keys");
+  await ask(api, PUT, newPutRequest({ key: bytes("a") }));
+  kv.compact(kv.revision);
+  while (kv.compactSlice());
+  expect((await ask(api, TXN, comparing(128, ALL_KEYS))).responses).toBeDefined();
+});
+
+test("a transaction that writes may compare 64 MiB of stored values at most", async () => {
+  const { api } = openApi();
+  const compare = { key: bytes("a"), target: CompareTarget.lease };
+  await ask(api, PUT, newPutRequest({ key: compare.key, value: new Uint8Array(2 ** 20) }));
+  expect((await ask(api, TXN, comparing(63, compare))).succeeded).toBe(true);
+  expect(await refusalOf(ask(api, TXN, comparing(64, compare)))).toContain("cover too many keys");
+});
+
+test("conditions are also limited for keys that appear after their transaction has arrived", async () => {
+  const { api, node } = openApi();
+  const inner = newRequestOp({ requestTxn: newTxnRequest({ compare: comparing(60, ALL_KEYS).compare }) });
+  const many = newTxnRequest({ success: [put("z"), ...Array.from({ length: 60 }, () => inner)] });
+  expect(await refusalOf(ask(api, TXN, many))).toContain("cover too many keys");
+  const waiting = refusalOf(ask(api, TXN, comparing(128, ALL_KEYS)));
+  for (let at = 0; at < 2000; at++) node.machine.kv.put(newPutRequest({ key: bytes(`k${at}`) }));
+  expect(await waiting).toContain("cover too many keys");
 });
 
 test("a KV request without permission, even a nested one, is rejected before it is proposed", async () => {

@@ -112,3 +112,17 @@ test("deleting a missing key or adding a revision out of order fails an assertio
   index.tombstone(history, 6, 0);
   expect(() => index.tombstone(history, 7, 0)).toThrow("cannot delete a missing key at revision 7");
 });
+
+test("a search for live keys passes over runs of deleted ones, which still count as known", () => {
+  const index = new KeyIndex();
+  for (let at = 0; at < 10_000; at++) put(index, keyOf(at), 2);
+  for (let at = 0; at < 10_000; at++)
+    if (at % 5000 !== 7) index.tombstone(historyOf(index, keyOf(at)), 3, at);
+  const seen: KeyHistory[] = [];
+  index.visit(keyOf(1), keyOf(9000), (history) => seen.push(history) > 0, true);
+  expect(seen.filter(({ isLive }) => isLive).map(({ key }) => key)).toEqual([keyOf(7), keyOf(5007)]);
+  expect(seen.length).toBeLessThan(600);
+  expect([index.countKnown(keyOf(1), keyOf(9000)), index.countKnown(keyOf(300), undefined)]).toEqual([
+    8999, 9700,
+  ]);
+});
