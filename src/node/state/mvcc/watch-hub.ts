@@ -26,6 +26,13 @@ export type { WatchBatch, WatchEvent } from "./watch-event.ts";
 const SLICE_WATCHES = 512;
 /** After a flush has sent this much, the remaining watches get their events from the history, in steps. */
 export const FLUSH_BYTES = 4 * 1024 * 1024;
+/**
+ * Overlapping ranges multiply the work for each change. Matches beyond the free ones are limited between two flushes,
+ * and further groups get their events from the history.
+ */
+const MATCHES = { freePerChange: 8, max: 131_072 };
+/** A slice of the history leaves groups for later if together they would hold more events. */
+const SLICE_EVENTS = 1_000_000;
 /** The cost of reading and encoding a change, apart from its bytes, for a `StepMeter`. */
 const CHANGE_BYTES = 1024;
 
@@ -89,6 +96,7 @@ export class WatchHub {
   readonly #blocked = new Map<WatchReceiver, Set<Watch>>();
   #blockedCount = 0;
   #groupedCount = 0;
+  #matchesLeft = MATCHES.max;
   /** Called when there is new work for `catchUp`. */
   onBehind: (() => void) | undefined;
 
@@ -132,6 +140,7 @@ export class WatchHub {
     const dirty = this.#dirty;
     this.#dirty = [];
     this.#flushedRevision = this.#keySpace.revision;
+    this.#matchesLeft = MATCHES.max;
     let bytesLeft = FLUSH_BYTES;
     for (const group of dirty) {
       const { pending } = group;
@@ -166,7 +175,7 @@ export class WatchHub {
       group.watches.push(watch);
     }
     const meter = new StepMeter();
-    const read = yield* this.#read(groups, first.next, meter);
+    const read = yield* this.#read(groups, all, first.next, meter);
     if (read !== undefined)
       for (const { watches, events } of all) yield* this.#deliverHistory(watches, events, read, meter);
     return this.#unsynced.size > 0;
@@ -205,7 +214,9 @@ export class WatchHub {
     if (this.#groupedCount === 0) return;
     let plain: WatchEvent | undefined;
     let withPrevious: WatchEvent | undefined;
+    let extraMatches = -MATCHES.freePerChange;
     this.#groups.forEachContaining(change.key, (group) => {
+      extraMatches += 1;
       if (!passesFilters(group.kind, change)) return;
       let event: WatchEvent;
       if (group.kind.prevKv) {
@@ -218,6 +229,24 @@ export class WatchHub {
       if (group.pending.length === 0) this.#dirty.push(group);
       group.pending.push(event);
     });
+    if (extraMatches <= 0) return;
+    this.#matchesLeft -= extraMatches;
+    if (this.#matchesLeft < 0) this.#leaveToHistory(change);
+  }
+
+  /** Dissolves the groups that contain the key, so that the next change does not visit them. */
+  #leaveToHistory({ key, main }: KeyChange): void {
+    const groups: Group[] = [];
+    this.#groups.forEachContaining(key, (group) => groups.push(group));
+    for (const group of groups) {
+      const from = group.pending[0]?.modRevision ?? main;
+      group.pending = [];
+      for (const watch of group.watches) {
+        watch.next = Math.max(watch.next, from);
+        this.#leave(watch);
+        this.#addUnsynced(watch);
+      }
+    }
   }
 
   #previousOf({ isCreate, main, key }: KeyChange): Uint8Array | undefined {
@@ -258,11 +287,21 @@ export class WatchHub {
     return chosen;
   }
 
-  /** Reads a slice of the history into `groups`. @returns the last revision read, or undefined if the history is gone. */
-  *#read(groups: GroupIndex<CatchUpGroup>, from: number, meter: StepMeter): Steps<number | undefined> {
+  /**
+   * Reads a slice of the history into `groups`.
+   * @param all The same groups in order. The last ones may be removed.
+   * @returns the last revision read, or undefined if the history is gone.
+   */
+  *#read(
+    groups: GroupIndex<CatchUpGroup>,
+    all: CatchUpGroup[],
+    from: number,
+    meter: StepMeter,
+  ): Steps<number | undefined> {
     const keySpace = this.#keySpace;
     let revisions = 0;
     let bytes = 0;
+    let held = 0;
     let last = from - 1;
     for (const change of keySpace.changesSince(from)) {
       if (change.main !== last) {
@@ -274,7 +313,9 @@ export class WatchHub {
       let plain: WatchEvent | undefined;
       let withPrevious: WatchEvent | undefined;
       groups.forEachContaining(change.key, ({ kind, events }) => {
+        meter.add();
         if (!passesFilters(kind, change)) return;
+        held += 1;
         if (kind.prevKv) {
           if (withPrevious === undefined) {
             withPrevious = watchEvent(change, this.#previousOf(change));
@@ -286,6 +327,11 @@ export class WatchHub {
           events.push(plain);
         }
       });
+      while (held > SLICE_EVENTS && all.length > 1) {
+        const group = all.pop() as CatchUpGroup;
+        groups.delete(group);
+        held -= group.events.length;
+      }
       if (!meter.ends(CHANGE_BYTES + (withPrevious?.field ?? change.stored).length)) continue;
       yield;
       if (this.#keySpace !== keySpace || keySpace.compactRevision > from) return undefined;
@@ -304,7 +350,11 @@ export class WatchHub {
     for (const watch of watches) {
       if (meter.ends(batch?.bytes)) yield;
       // The watch may have been cancelled meanwhile, or may start after this slice.
-      if (!this.#unsynced.has(watch) || watch.next > read) continue;
+      if (!this.#unsynced.has(watch)) continue;
+      if (watch.next > read) {
+        if (watch.next > this.#keySpace.revision && this.#unsynced.delete(watch)) this.#join(watch);
+        continue;
+      }
       this.#unsynced.delete(watch);
       const unseen = batch?.from(watch.next);
       if (unseen !== undefined && !takes(watch.receiver, unseen)) {

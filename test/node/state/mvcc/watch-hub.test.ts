@@ -222,6 +222,29 @@ describe("catching up from history", () => {
     expect(watches.map((watch) => watcher.linesOf(watch).length)).toEqual(watches.map(() => 2));
   });
 
+  test("takes over from many overlapping ranges while a long revision is applied, and serves some at a time", () => {
+    const [lab, watcher] = [new Lab(), new Watcher()];
+    for (let at = 0; at < 2500; at += 1) lab.put(`k${at}`);
+    const sizes = new Map<Watch, number[]>();
+    watcher.events = (watch, { events }) =>
+      void sizes.set(watch, [...(sizes.get(watch) ?? []), events.length]);
+    const future = lab.watch(watcher, "a", { rangeEnd: "z", startRevision: lab.space.revision + 3 });
+    const watches = Array.from({ length: 500 }, (_, at) => lab.watch(watcher, `a${at}`, { rangeEnd: "z" }));
+    lab.put("b");
+    lab.space.deleteRange(deleteOf("k", "l"));
+    expect(lab.hub.pendingCount).toBe(0);
+    lab.hub.flush();
+    while (sizes.size === 0) runToEnd(lab.hub.catchUp());
+    expect(sizes.size).toBeLessThan(500);
+    lab.catchUp();
+    lab.put("c");
+    lab.hub.flush();
+    expect([future, ...watches].map((watch) => sizes.get(watch))).toEqual([
+      [1],
+      ...watches.map(() => [2501, 1]),
+    ]);
+  });
+
   test("reads one long revision in steps, and sends none of it if a compaction comes between them", () => {
     const [lab, watcher] = [new Lab(), new Watcher()];
     for (let at = 0; at < 1000; at += 1) lab.put(`k${at}`);
