@@ -7,6 +7,8 @@ export interface DiscoveryClientOptions {
   readonly timeoutMs?: number | undefined;
   /** Paths of PEM files. `caFile` replaces the system's authorities, and the other two are a client certificate. */
   readonly tls?: Partial<Record<"caFile" | "certFile" | "keyFile", string | undefined>> | undefined;
+  /** The name to expect in the certificate, if the URLs have another host. `register` and `waitUntilComplete` ignore it. */
+  readonly serverName?: string | undefined;
 }
 
 export interface CallOptions {

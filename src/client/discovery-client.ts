@@ -68,14 +68,19 @@ export class DiscoveryClient {
    * @param server The base URL of the service, such as `https://discovery.example.com`.
    * @throws RefusedError `usage` for an invalid URL, or EnvironmentError `file_unreadable` for a TLS file.
    */
-  constructor(server: string, { key, timeoutMs, tls }: DiscoveryClientOptions = {}) {
+  constructor(server: string, { key, timeoutMs, tls, serverName }: DiscoveryClientOptions = {}) {
     if (!/^https?:\/\//i.test(server) || hideSecrets(server) !== server || !ZonedUrl.canParse(server))
       throw new UsageError(
         `the server is ${JSON.stringify(hideSecrets(server))}; expected a URL such as http://127.0.0.1:8087`,
       );
     this.#server = server;
     this.#tls = { caFile: tls?.caFile ?? "", certFile: tls?.certFile ?? "", keyFile: tls?.keyFile ?? "" };
-    this.#service = { key, timeoutMs, url: new ZonedUrl(server), http: HttpClient.fromFiles(this.#tls) };
+    this.#service = {
+      key,
+      timeoutMs,
+      url: new ZonedUrl(server),
+      http: HttpClient.fromFiles(this.#tls, undefined, serverName),
+    };
   }
 
   /** Creates a token. This also works with discovery.etcd.io, which knows only `size`. */
@@ -255,7 +260,7 @@ export class DiscoveryClient {
       const query = { ...filters, limit: Math.min(PAGE_TOKENS_MAX, count - tokens.length), cursor };
       const response = await send(
         { ...this.#service, signal },
-        { method: "GET", path: "admin/tokens", query },
+        { method: "GET", path: "admin/tokens", query, redirect: "manual" },
       );
       const page = this.#adminResult(response, isTokenList);
       if (page.next !== undefined && page.next === cursor)
@@ -271,7 +276,10 @@ export class DiscoveryClient {
 
   async #token(name: string, request: ServiceRequest, options: CallOptions): Promise<TokenDetails> {
     const path = `admin/tokens/${encodeURIComponent(await this.#resolve(name, options))}`;
-    const response = await send({ ...this.#service, signal: options.signal }, { ...request, path });
+    const response = await send(
+      { ...this.#service, signal: options.signal },
+      { ...request, path, redirect: "manual" },
+    );
     return this.#adminResult(response, isTokenDetails, response.status === 404 ? "token_unknown" : undefined);
   }
 
@@ -279,6 +287,11 @@ export class DiscoveryClient {
     const token = tokenIn(name);
     if (token === "")
       throw new UsageError("missing token; give its hash, its discovery URL or the token itself");
+    // A custom token may end with a long hash, but it also has a folder.
+    if (hideSecrets(token) !== token && !/^[^#]+\/[^#]+$/.test(token))
+      throw new UsageError(
+        "this looks like the secret of a join URL, so it was not sent; give the whole join URL, or the token's hash",
+      );
     if (!/^[0-9a-f]{12}$/.test(name)) return token;
     const [found] = await this.#list({ hash: name }, 1, options);
     if (found !== undefined) return found.token;
@@ -292,6 +305,11 @@ export class DiscoveryClient {
     const { status, headers, body } = response;
     const result = parseJsonObject(body);
     if (status === 200 && isValid(result)) return result;
+    if (status >= 300 && status < 400)
+      throw new RefusedError(
+        "not_a_service",
+        `${this.#server} responds with a redirect${excerpt(headers["location"] ?? "")}; a key is never sent on, so set ${serverSetting()} to the service's own URL`,
+      );
     if (status >= 500 || (status >= 400 && headers["content-type"]?.startsWith("text/plain")))
       throw refusalOf(response, undefined, code);
     throw new RefusedError(

@@ -14,6 +14,7 @@ import { PublicUrls } from "./access/public-url.ts";
 import { RateLimit } from "./access/rate-limit.ts";
 import type { ManagedCertificate } from "./acme/managed-certificate.ts";
 import type { ServeOptions } from "./config/serve-flags.ts";
+import { serviceProfile } from "./config/service-profile.ts";
 import { dnsMetrics } from "./dns/metrics.ts";
 import { DnsServer } from "./dns/server.ts";
 import { firstCommand } from "./first-command.ts";
@@ -171,6 +172,7 @@ function startHttpAndGrpc(
     waitTimeoutMs,
     privateMetrics: options.privateMetrics,
     logsRequests: options.logLevel === "debug",
+    profile: serviceProfile(options),
     tokenLimits: {
       needsKey: access.newKeys !== undefined,
       maxSize: options.maxSize,

@@ -97,3 +97,27 @@ test("the client's errors name its own arguments, not the flags of a command", a
   await expect(client.create({ size: 3 })).rejects.toThrow("the path in the server's URL is wrong");
   await expect(client.list()).rejects.toThrow("check the server's URL");
 });
+
+test("an admin request does not follow a redirect", async () => {
+  const paths: string[] = [];
+  const client = await clientOf(({ url = "" }, response) => {
+    paths.push(url);
+    response.writeHead(307, { location: "/elsewhere" }).end();
+  });
+  await expect(client.list()).rejects.toThrow("responds with a redirect: /elsewhere");
+  await expect(client.delete("a")).rejects.toThrow("responds with a redirect: /elsewhere");
+  expect(paths).not.toContain("/elsewhere");
+});
+
+test("a secret in place of a token is not sent, but a custom token may end with a long hash", async () => {
+  const paths: string[] = [];
+  const client = await clientOf(({ url = "" }, response) => {
+    paths.push(url);
+    response.end(JSON.stringify(DETAILS));
+  });
+  const secret = "5e".repeat(32);
+  for (const name of [secret, `#${secret}`, `http://host/${secret}`, `host/damaged#${secret}`])
+    await expect(client.show(name)).rejects.toThrow(/^this looks like the secret of a join URL[^5]*$/);
+  await client.show(`discovery/${secret}`);
+  expect(paths).toEqual([`/admin/tokens/discovery%2F${secret}`]);
+});

@@ -43,6 +43,8 @@ export const PAGES: Readonly<Record<string, string>> = {
   "/docs/*": "this documentation",
   "/assets/*": "styles and scripts",
   "/robots.txt": "rules for crawlers",
+  "/.well-known/security.txt": "contact",
+  "/about": "doctor",
 };
 
 /** The route of the discovery protocol, whose errors are etcd's JSON. All other errors are plain text. */

@@ -9,6 +9,7 @@ import { countOf, describeReport, isHealthy } from "#tools/doctor/report.ts";
 import { readSubject } from "#tools/doctor/subject.ts";
 import { clientTls } from "../support/client-flags.ts";
 import { defineCommand } from "../support/command.ts";
+import { InstalledService } from "../support/installed-service.ts";
 
 const FLAGS = {
   Output: {
@@ -35,6 +36,7 @@ Usage: quorate doctor [FLAGS] [TARGET…] [-- ETCD COMMAND LINE]
 A TARGET is one of:
 
   http://10.0.1.5:8087/d1f3…          a discovery URL, or a join URL with or without its secret
+  https://discovery.example.com       a discovery service: its certificate, ports and DNS delegation
   example.com                         a --discovery-srv domain
   http://10.0.1.11:2379,…             client URLs of members
   /var/lib/etcd                       a data directory
@@ -42,7 +44,8 @@ A TARGET is one of:
   /etc/default/etcd, etcd.conf.yml    a file of ETCD_ variables, or a YAML configuration
   etcd.yaml, compose.yaml, user-data  a Kubernetes manifest, a compose file or a cloud-config
 
-Without a target, doctor checks this shell's ETCD_ variables, or else http://127.0.0.1:2379.
+Without a target, doctor checks this shell's ETCD_ variables, or else http://127.0.0.1:2379
+and the discovery service that the package runs on this machine.
 It changes nothing. Exit codes: 0 no errors found, 1 errors found, 2 bad usage.
 `;
 
@@ -51,6 +54,7 @@ export const doctor = defineCommand({
   help: HELP,
   examples: [
     '# Find out why a cluster does not form\nquorate doctor "$URL"',
+    "# Check a public service, best from another machine\nquorate doctor https://discovery.example.com",
     "# Check a running cluster\nquorate doctor http://10.0.1.11:2379",
     '# If a member does not start, check its command line on its machine\nquorate doctor -- etcd --name infra1 --discovery "$URL"',
   ],
@@ -59,12 +63,14 @@ export const doctor = defineCommand({
   async run(values, args, { afterDashes }) {
     const { json, timeout: timeoutMs } = values;
     const tls = clientTls(values);
-    const sections = await diagnose(readSubject(args, afterDashes, process.env), {
-      tls,
-      timeoutMs,
-      nameServers: values.nameServer,
-      secret: secretFrom(values.secretFile),
-    });
+    const subject = readSubject(args, afterDashes, process.env);
+    const installed = args.length + subject.nodes.length === 0 ? InstalledService.find() : undefined;
+    const local = installed?.address();
+    const sections = await diagnose(
+      subject,
+      { tls, timeoutMs, nameServers: values.nameServer, secret: secretFrom(values.secretFile) },
+      local && { url: local.url, certFile: local.caFile, publicUrl: installed?.options().publicUrl },
+    );
     process.stdout.write(
       json
         ? `${JSON.stringify({ well: isHealthy(sections), sections }, undefined, 2)}\n`

@@ -5,7 +5,13 @@ import { messageOf, UsageError } from "#lib/errors.ts";
 import { boolean, duration, integer, list, text } from "#lib/flags/flags.ts";
 import { readFileOf } from "#wire/pki/reloading.ts";
 import { defineCommand, printNote } from "../support/command.ts";
-import { SERVICE_FLAGS, SETTING_FLAGS, serviceClient, settingsOf } from "../support/service-flags.ts";
+import {
+  installedIfReadable,
+  SERVICE_FLAGS,
+  SETTING_FLAGS,
+  serviceClient,
+  settingsOf,
+} from "../support/service-flags.ts";
 
 const FLAGS = {
   Token: {
@@ -54,7 +60,9 @@ export const newToken = defineCommand({
       throw new UsageError(
         "a signed token has no owner key, because its secret does that job; remove --owner-key-file",
       );
-    const service = serviceClient(values);
+    const installed = installedIfReadable(given);
+    const service = serviceClient(values, installed);
+    const server = installed?.address().url ?? values.server;
     const idempotencyKey =
       values.idempotencyKeyFile === ""
         ? undefined
@@ -72,13 +80,13 @@ export const newToken = defineCommand({
       ...settingsOf(values),
     });
     if (warning !== undefined) printNote(`warning: ${warning}`);
-    process.stdout.write(`${url}\n`);
+    // The client builds a join URL from the address that it used, which other machines may not reach.
+    const base = (values.signed && installed?.options().publicUrl) || undefined;
+    process.stdout.write(`${base === undefined ? url : base + url.slice(server.length)}\n`);
     const code = saveOwnerKey(ownerKey, values.ownerKeyFile);
     // The URL may have a public address that this machine cannot reach. Other services have no DNS, which is no error.
     const token = url.replace(/#.*/, "").replace(/.*\//, "");
-    const domain = await service
-      .domain(`${values.server.replace(/\/+$/, "")}/${token}`)
-      .catch(() => undefined);
+    const domain = await service.domain(`${server.replace(/\/+$/, "")}/${token}`).catch(() => undefined);
     if (domain !== undefined) printNote(`DNS domain: ${domain}`);
     return code;
   },

@@ -7,6 +7,7 @@ import { duration, type FlagValues, integer, type MergedGroups, text, withAlias 
 import { ZonedUrl } from "#wire/client/zoned-url.ts";
 import { readFileOf } from "#wire/pki/reloading.ts";
 import { clientTls, TLS_FLAGS } from "./client-flags.ts";
+import { InstalledService } from "./installed-service.ts";
 
 export const SERVICE_FLAGS = {
   Service: {
@@ -46,12 +47,35 @@ export function settingsOf({
 
 export type ServiceValues = FlagValues<MergedGroups<typeof SERVICE_FLAGS>>;
 
-export function serviceClient(values: ServiceValues): DiscoveryClient {
+/** Returns the service that the package runs on this machine, unless the user has named a server. */
+export function installedUnlessNamed(given: ReadonlySet<string>): InstalledService | undefined {
+  return given.has("server") ? undefined : InstalledService.find();
+}
+
+/** Like `installedUnlessNamed`, but a user who may not read the service's settings gets the default address. */
+export function installedIfReadable(given: ReadonlySet<string>): InstalledService | undefined {
+  const installed = installedUnlessNamed(given);
+  return installed?.isReadable() ? installed : undefined;
+}
+
+/**
+ * @param installed Replaces `--server`, and supplies the default of `--cacert`.
+ * @param isAdmin Uses the admin key of `installed`, unless the user has given a key.
+ */
+export function serviceClient(
+  values: ServiceValues,
+  installed?: InstalledService,
+  isAdmin = false,
+): DiscoveryClient {
+  const { url = values.server, caFile = "", serverName } = installed?.address() ?? {};
+  const files = { ...values, cacert: values.cacert || caFile };
   // --key-file is also the former name of --key, and keeps that meaning if the certificate has no other key.
   const isTlsKey = values.cert !== "" && values.key === "";
-  return new DiscoveryClient(values.server, {
-    tls: clientTls(isTlsKey ? { ...values, key: values.accessKeyFile } : values),
-    key: isTlsKey || values.accessKeyFile === "" ? undefined : readKey(values.accessKeyFile),
+  const key = isTlsKey || values.accessKeyFile === "" ? undefined : readKey(values.accessKeyFile);
+  return new DiscoveryClient(url, {
+    tls: clientTls(isTlsKey ? { ...files, key: values.accessKeyFile } : files),
+    serverName,
+    key: key ?? (isAdmin ? installed?.adminKey() : undefined),
     timeoutMs: values.timeout,
   });
 }

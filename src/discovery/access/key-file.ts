@@ -10,6 +10,7 @@ const KEYS_MAX = 1000;
 
 interface NamedKey {
   readonly name: string;
+  readonly key: string;
   readonly digest: Buffer;
 }
 
@@ -63,7 +64,7 @@ export function parseKeys(path: string, content: string): readonly NamedKey[] {
       );
     if (keys.has(key)) throw invalid("an earlier line has the same key; give each name its own");
     if (keys.size === KEYS_MAX) throw invalid(`there are more than ${KEYS_MAX} keys; remove the unused ones`);
-    keys.set(key, { name, digest: digestOf(key) });
+    keys.set(key, { name, key, digest: digestOf(key) });
   }
   return [...keys.values()];
 }

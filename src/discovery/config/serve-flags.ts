@@ -53,7 +53,7 @@ export const SERVE_FLAGS = {
       parse: (given: string) => given && parseDomain(given),
     },
     contact: {
-      ...text("the operator's email address, which the CA also gets", "", "ADDRESS"),
+      ...text("the operator's email address, for the home page, security.txt and the CA", "", "ADDRESS"),
       parse: parseEmail,
     },
     "acme-directory": {

@@ -13,7 +13,18 @@ import { createHealthCheck } from "./health.ts";
 import { pathOf } from "./key-path.ts";
 import { createToken } from "./new.ts";
 import { observe } from "./observe.ts";
-import { asset, health, home, metricsPage, openApi, readiness, robots, version } from "./pages.ts";
+import {
+  about,
+  asset,
+  health,
+  home,
+  metricsPage,
+  openApi,
+  readiness,
+  robots,
+  securityText,
+  version,
+} from "./pages.ts";
 import type { HttpServices } from "./services.ts";
 import { serveSigned } from "./signed.ts";
 import { deleteKey, getDomain, getKey, getKeyAsPage, keyFailure, limitReads, putKey } from "./token.ts";
@@ -40,11 +51,13 @@ export function createApp(services: HttpServices): App {
   app.get("/metrics", metricsPage(services)).all(readOnly);
   app.get("/version", version).all(readOnly);
   app.get("/openapi.json", openApi(services)).all(readOnly);
+  app.get("/about", about(services)).all(readOnly);
 
   app.get("/", home(services, browser)).all(readOnly);
   app.get("/docs/*", (c) => browser.documentation(c)).all(readOnly);
   app.get("/assets/*", asset).all(readOnly);
   app.get("/robots.txt", robots).all(readOnly);
+  app.get("/.well-known/security.txt", securityText(services)).all(readOnly);
 
   app.route("/admin/tokens", adminApi(services));
   app.route("/", discoveryProtocol(services, browser));

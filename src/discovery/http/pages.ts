@@ -1,12 +1,14 @@
-/** The small endpoints: health, metrics, version, robots.txt, static files and the home page. */
+/** The small endpoints: health, metrics, version, about, robots.txt, security.txt, static files and the home page. */
 import { parseJsonObject } from "#lib/json-object.ts";
 import { metricsText } from "#lib/metrics.ts";
 import { VERSION } from "#lib/version.ts";
+import type { About } from "#wire/discovery/about.ts";
 import { wantedBy } from "#wire/web/accept.ts";
 import { assetName, findAsset } from "#wire/web/assets.ts";
 import { clientMessageOf } from "../registry/store.ts";
 import type { Discovery } from "../service/discovery-port.ts";
 import type { BrowserPages } from "./browser/pages.ts";
+import { durationText } from "./browser/time-text.ts";
 import type { HttpHandler } from "./context.ts";
 import { credentialsOf } from "./credentials.ts";
 import type { HealthCheck } from "./health.ts";
@@ -15,6 +17,7 @@ import { plainError } from "./v2-error.ts";
 import { warningHeader } from "./warning-header.ts";
 
 const PLAIN = { "Content-Type": "text/plain; charset=utf-8", "Cache-Control": "no-store" };
+const SECURITY_TEXT_VALID_MS = 30 * 86_400_000;
 
 /** Responds with `OK`, like discovery.etcd.io, or with 503 and the reason. */
 export function health(check: HealthCheck, discovery: Pick<Discovery, "storage">): HttpHandler {
@@ -64,15 +67,33 @@ export function openApi({ urls }: HttpServices): HttpHandler {
   };
 }
 
+export function about({ profile, urls }: HttpServices): HttpHandler {
+  const { acme, contact, zones } = profile;
+  return (c) => {
+    const body: About = { url: urls.baseOf(c), public: profile.public, acme, contact, zones };
+    return Response.json(body, { headers: { "Cache-Control": "no-store" } });
+  };
+}
+
+/** RFC 9116. The file comes from the current settings, so its expiry moves with the clock. */
+export function securityText({ profile: { contact } }: HttpServices): HttpHandler {
+  return () => {
+    if (contact === undefined) return plainError(404, "the operator has not set --contact");
+    const day = new Date(Date.now() + SECURITY_TEXT_VALID_MS).toISOString().slice(0, 10);
+    return new Response(`Contact: mailto:${contact}\nExpires: ${day}T00:00:00Z\n`, { headers: PLAIN });
+  };
+}
+
 /** Tokens are secrets: no crawler may follow a link that holds one. */
 export const robots: HttpHandler = () =>
   new Response("User-agent: *\nDisallow: /", { headers: { "Content-Type": "text/plain; charset=utf-8" } });
 
-export function home({ urls }: HttpServices, browser: BrowserPages): HttpHandler {
-  return (c) => (wantedBy(c.req.header("accept")) === "page" ? browser.home(c) : usage(urls.baseOf(c)));
+export function home({ urls, profile }: HttpServices, browser: BrowserPages): HttpHandler {
+  return (c) =>
+    wantedBy(c.req.header("accept")) === "page" ? browser.home(c) : usage(urls.baseOf(c), profile);
 }
 
-const usage = (baseUrl: string): Response =>
+const usage = (baseUrl: string, { contact, tokenTtlMs }: HttpServices["profile"]): Response =>
   new Response(
     `quorate ${VERSION}: discovery and bootstrap for etcd clusters
 
@@ -88,7 +109,9 @@ Start each member with one of:
   etcd --discovery-token TOKEN --discovery-endpoints ${baseUrl}   (etcd 3.6 and later)
 
 etcd 3.7 ignores ETCD_DISCOVERY and needs --discovery-token.
-`,
+
+A token expires after ${durationText(tokenTtlMs)}. Open this page in a browser to see what the service stores.
+${contact === undefined ? "" : `Operator: ${contact}\n`}`,
     { headers: PLAIN },
   );
 

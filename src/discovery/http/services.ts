@@ -1,6 +1,7 @@
 /** The dependencies and settings that all routes share. */
 
 import type { HostPort } from "#lib/host-port.ts";
+import type { ServiceProfile } from "../config/service-profile.ts";
 import type { Cluster } from "../rules/cluster.ts";
 import type { RRset } from "../rules/dns-records.ts";
 import type { ProtocolServices } from "../service/protocol-services.ts";
@@ -13,6 +14,7 @@ export interface HttpServices extends ProtocolServices {
   readonly logsRequests: boolean;
   /** Whether `/metrics` needs an admin key, except on this machine. */
   readonly privateMetrics?: boolean;
+  readonly profile: ServiceProfile;
   readonly tokenLimits: TokenLimits;
   /** Returns a cluster's DNS records, or an empty list if DNS is disabled. */
   readonly recordsOf: (cluster: Cluster) => readonly RRset[];

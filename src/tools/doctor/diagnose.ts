@@ -16,6 +16,12 @@ import {
   type Founders,
 } from "./diagnose-cluster.ts";
 import { diagnoseNode } from "./diagnose-node.ts";
+import {
+  diagnoseLocalService,
+  diagnoseService,
+  type LocalService,
+  leadsToService,
+} from "./diagnose-service.ts";
 import { likeliestFirst, type ReportSection } from "./finding.ts";
 import { judgeDisk, judgeNamedDirectory } from "./judge/disk.ts";
 import { judgeHealth } from "./judge/health.ts";
@@ -31,6 +37,7 @@ const ELECTION_MS = 1000;
 export async function diagnose(
   subject: Subject,
   options: DiagnoseOptions,
+  service?: LocalService,
 ): Promise<readonly ReportSection[]> {
   const tls = openTlsFiles(options.tls);
   const sections: ReportSection[] = [];
@@ -72,9 +79,22 @@ export async function diagnose(
   }
   for (const domain of subject.domains)
     await follow(await diagnoseDns({ domain, suffix: "" }, undefined, options));
+  if (service !== undefined) sections.push(...(await diagnoseLocalService(service, tls, options.timeoutMs)));
   if (subject.endpoints.length > 0) {
     const health = await askHealth(subject.endpoints, tls, options.timeoutMs);
-    sections.push(judgeHealth({ ...health, now: new Date(), isAutoTls: false }));
+    const endpoints = [];
+    for (const endpoint of health.endpoints) {
+      if (
+        subject.endpoints.includes(endpoint.url) &&
+        (await leadsToService(endpoint, tls, options.timeoutMs))
+      )
+        sections.push(...(await diagnoseService(endpoint.url, tls, options.timeoutMs)));
+      // The service's machine need not run a member.
+      else if (service === undefined || health.members.length > 0 || endpoint.connection.type !== "refused")
+        endpoints.push(endpoint);
+    }
+    if (endpoints.length > 0)
+      sections.push(judgeHealth({ ...health, endpoints, now: new Date(), isAutoTls: false }));
   }
   // Any message that quotes a setting may quote a join URL.
   return sections.map(({ name, seen, findings }) => ({

@@ -6,7 +6,7 @@ const PORT = 53;
 /** A datagram may get lost. */
 export const DNS_TRIES = 2;
 
-type RecordType = "SRV" | "A" | "AAAA";
+type RecordType = "SRV" | "SOA" | "A" | "AAAA";
 
 /** Asks without recursion. @returns undefined if no answer arrives in time. */
 export async function queryServer(
@@ -31,7 +31,7 @@ export async function queryServer(
 }
 
 /** dns2's own TCP client has no time limit, and cannot connect to an IPv6 address. */
-async function queryOverTcp(
+export async function queryOverTcp(
   host: string,
   name: string,
   type: RecordType,

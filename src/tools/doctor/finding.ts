@@ -13,7 +13,7 @@ export interface Finding {
 }
 
 export interface ReportSection {
-  readonly name: "flags" | "listen" | "token" | "dns" | "join" | "peers" | "health" | "disk";
+  readonly name: "service" | "flags" | "listen" | "token" | "dns" | "join" | "peers" | "health" | "disk";
   /** A summary of the observed state, which the user can compare with the intended one. */
   readonly seen: string;
   readonly findings: readonly Finding[];

@@ -101,7 +101,7 @@ function tlsOptions({ host, socketPath }: DialTarget, given: ConnectionOptions =
   return {
     ...given,
     // SNI does not allow IP addresses (RFC 6066 §3).
-    ...(isIP(name) === 0 && { servername: name }),
+    servername: isIP(name) === 0 ? name : "",
     checkServerIdentity: (_host, certificate) => check(name, certificate),
   };
 }

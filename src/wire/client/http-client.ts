@@ -141,8 +141,15 @@ export class HttpClient {
   }
 
   /** @throws EnvironmentError file_unreadable */
-  static fromFiles({ caFile, certFile, keyFile }: TlsFiles, proxy?: URL): HttpClient {
-    const tls = { ca: readPem(caFile), cert: readPem(certFile), key: readPem(keyFile) };
+  static fromFiles({ caFile, certFile, keyFile }: TlsFiles, proxy?: URL, serverName?: string): HttpClient {
+    const tls = {
+      ca: readPem(caFile),
+      cert: readPem(certFile),
+      key: readPem(keyFile),
+      // Like Go and curl, we trust every certificate in the file, even if it is not a root.
+      allowPartialTrustChain: caFile !== "",
+      ...(serverName !== undefined && { servername: serverName }),
+    };
     return new HttpClient({
       tls: () => ({ ...tls, ca: tls.ca ?? discoveryAuthorities() }),
       proxyFor: () => proxy,

@@ -24,6 +24,7 @@ import { openTestRegistry, STORE } from "#test/support/test-store.ts";
 export interface HarnessOptions {
   readonly access?: AccessOptions;
   readonly publicUrl?: string;
+  readonly contact?: string;
   readonly trustProxy?: readonly string[];
   readonly rateLimit?: number;
   readonly clientLimit?: number;
@@ -105,6 +106,14 @@ export async function openHarness(options: HarnessOptions = {}): Promise<Harness
     polls,
     waitTimeoutMs: options.waitTimeoutMs ?? 50_000,
     allowCustomTokens,
+    profile: {
+      public: false,
+      acme: false,
+      contact: options.contact,
+      zones: [],
+      tokenTtlMs: options.tokenTtlMs ?? 7 * 86_400_000,
+      reportTtlMs: options.reportTtlMs,
+    },
     tokenLimits: {
       maxSize: options.maxSize ?? 100,
       allowedDomains: options.allowedDomains ?? [],

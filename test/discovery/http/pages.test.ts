@@ -201,3 +201,28 @@ test("no token is ever logged", async () => {
   expect(text).toContain(tokenHash(token as Token));
   expect(logged.filter((line) => line.includes('"msg":"request"'))).toHaveLength(5);
 });
+
+test("security.txt names the operator and expires within a year, and is missing without --contact", async () => {
+  const path = "/.well-known/security.txt";
+  const response = await (await openHarness({ contact: "ops@example.com" })).app.request(path);
+  expect(response.headers.get("content-type")).toBe("text/plain; charset=utf-8");
+  const [, expires = ""] =
+    /^Contact: mailto:ops@example\.com\nExpires: (\S+Z)\n$/.exec(await response.text()) ?? [];
+  expect(Math.round((Date.parse(expires) - Date.now()) / (30 * 86_400_000))).toBe(1);
+  expect((await (await openHarness()).app.request(path)).status).toBe(404);
+});
+
+test("the home page names the operator, the lifetimes and the stored addresses", async () => {
+  const { app } = await openHarness({
+    contact: "ops@example.com",
+    tokenTtlMs: 5_400_000,
+    reportTtlMs: 86_400_000,
+  });
+  const page = await (await app.request("/", { headers: { Accept: "text/html" } })).text();
+  expect(page).toContain('<a href="mailto:ops@example.com">');
+  expect(page).toContain("A token expires 90 minutes after its creation. A signed token expires 1 day after");
+  expect(page).toContain("IP address for 90 minutes");
+  expect(await (await app.request("/")).text()).toMatch(
+    /after 90 minutes\..*\nOperator: ops@example\.com\n$/,
+  );
+});

@@ -114,6 +114,7 @@ function serviceOf(discovery: Discovery, logger: Logger): Service {
     waitTimeoutMs: 1,
     logsRequests: false,
     allowCustomTokens: true,
+    profile: { public: false, acme: false, zones: [], tokenTtlMs: 86_400_000, reportTtlMs: undefined },
     tokenLimits: { clientPort: 2379, maxSize: 100, allowedDomains: [] },
     recordsOf: () => [],
   };

@@ -3,7 +3,13 @@
 import { defineCommand, printNote } from "#cli/support/command.ts";
 import { commandGroup } from "#cli/support/command-group.ts";
 import type { Manual } from "#cli/support/manual.ts";
-import { SERVICE_FLAGS, type ServiceValues, serviceClient } from "#cli/support/service-flags.ts";
+import {
+  installedIfReadable,
+  installedUnlessNamed,
+  SERVICE_FLAGS,
+  type ServiceValues,
+  serviceClient,
+} from "#cli/support/service-flags.ts";
 import type { DiscoveryClient } from "#client/discovery-client.ts";
 import { tokenIn } from "#client/http/token-url.ts";
 import { isSigned, readJoinUrl, withSecret } from "#client/signed/join-url.ts";
@@ -26,7 +32,9 @@ const HELP = `quorate token: list, inspect, extend, resize and delete discovery 
 
 Usage: quorate token COMMAND [FLAGS]
 
-A join URL is enough for \`resize\` and \`delete\`. Otherwise, set \`--access-key-file\` to a key from the service's \`--admin-key\` file.
+A join URL is enough for \`resize\` and \`delete\`. Otherwise, you need an admin key.
+On the server, run the command with sudo: it finds the installed service and its key.
+Elsewhere, set \`--server\`, and \`--access-key-file\` to a key from the service's \`--admin-key\` file.
 To create a token, use \`quorate new\`.
 `;
 
@@ -36,10 +44,10 @@ const list = defineCommand({
     ...COMMON_FLAGS,
   },
   ...manualOf("list", "list tokens, and why their clusters do not form", "--state waiting"),
-  async run(values) {
+  async run(values, _, { given }) {
     const { label, domain, state, refused, createdBy, olderThan, newerThan, limit } = values;
     const ages = { olderThanMs: olderThan, newerThanMs: newerThan };
-    const found = await adminClient(values).list({
+    const found = await adminClient(values, given).list({
       label,
       domain,
       state,
@@ -62,8 +70,8 @@ const show = defineCommand({
   flags: COMMON_FLAGS,
   ...manualOf("show", "show a token's members and refused registrations", '"$URL"'),
   argumentsMax: 1,
-  async run(values, [name = ""]) {
-    const details = await adminClient(values).show(name);
+  async run(values, [name = ""], { given }) {
+    const details = await adminClient(values, given).show(name);
     print(values, details, detailsText(details));
     return 0;
   },
@@ -73,8 +81,8 @@ const extend = defineCommand({
   flags: { Lifetime: { by: EXTENSION }, ...COMMON_FLAGS },
   ...manualOf("extend", "postpone a token's expiry", '"$URL" --by 30d'),
   argumentsMax: 1,
-  async run(values, [name = ""]) {
-    const details = await adminClient(values).extend(name, values.by);
+  async run(values, [name = ""], { given }) {
+    const details = await adminClient(values, given).extend(name, values.by);
     print(values, details, printable(`Token ${nameOf(details)} now expires at ${details.expires_at}`));
     return 0;
   },
@@ -85,15 +93,17 @@ const remove = defineCommand({
   help: `quorate token delete: delete a token and its DNS names
 
 Usage: quorate token delete JOIN_URL [FLAGS]
-       quorate token delete HASH|TOKEN|URL --access-key-file FILE [FLAGS]
+       quorate token delete HASH|TOKEN|URL [FLAGS]
 `,
   examples: ['quorate token delete "$JOIN_URL"', 'quorate token delete "$URL" --access-key-file admin.key'],
   argumentWords: [],
   argumentsMax: 1,
-  async run(values, [name = ""]) {
-    const details = await (values.accessKeyFile === "" && isSigned(name) && name.includes("://")
+  async run(values, [name = ""], { given }) {
+    const isJoinUrl = values.accessKeyFile === "" && isSigned(name) && name.includes("://");
+    const hasSecret = isJoinUrl && (name.includes("#") || secretFrom(values.secretFile) !== undefined);
+    const details = await (hasSecret || (isJoinUrl && installedIfReadable(given) === undefined)
       ? serviceClient(values).delete(joinUrlOf(name, values.secretFile))
-      : adminClient(values).delete(isSigned(name) ? tokenIn(name) : name));
+      : adminClient(values, given).delete(isSigned(name) ? tokenIn(name) : name));
     print(
       values,
       details ?? { token: tokenIn(name) },
@@ -112,14 +122,15 @@ function joinUrlOf(url: string, secretFile: string): string {
   return joinUrl;
 }
 
-function adminClient(values: ServiceValues): DiscoveryClient {
-  if (values.accessKeyFile === "")
+function adminClient(values: ServiceValues, given: ReadonlySet<string>): DiscoveryClient {
+  const installed = values.accessKeyFile === "" ? installedUnlessNamed(given) : installedIfReadable(given);
+  if (values.accessKeyFile === "" && installed === undefined)
     throw new UsageError("missing --access-key-file; it needs a key from the service's --admin-key file");
-  return serviceClient(values);
+  return serviceClient(values, installed, true);
 }
 
 function manualOf(name: string, summary: string, example: string): Omit<Manual, "flags"> {
-  const usage = `quorate token ${name}${name === "list" ? "" : " HASH|TOKEN|URL"} --access-key-file FILE [FLAGS]`;
+  const usage = `quorate token ${name}${name === "list" ? "" : " HASH|TOKEN|URL"} [FLAGS]`;
   return {
     help: `quorate token ${name}: ${summary}\n\nUsage: ${usage}\n`,
     examples: [`quorate token ${name} ${example} --access-key-file admin.key`],

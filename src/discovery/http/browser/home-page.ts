@@ -1,10 +1,12 @@
 /** The pages with the form that creates a token: the home page and the page for a missing token. */
 import { html } from "hono/html";
+import type { ServiceProfile } from "#discovery/config/service-profile.ts";
 import type { Tombstone } from "#discovery/rules/cluster.ts";
 import type { ErrorCode } from "#lib/error-codes.ts";
 import { copyable } from "#wire/web/copyable.ts";
 import type { Markup, PageContent } from "#wire/web/page.ts";
 import { banner, sentence, verdict } from "#wire/web/status.ts";
+import { aboutSection } from "./about-section.ts";
 import { dateText } from "./time-text.ts";
 
 /** The operator's limits and defaults for new tokens, which determine the choices in the form. */
@@ -48,6 +50,7 @@ const USUAL_SIZE = 3;
 /** @param base The service's URL, without a trailing slash. */
 export function homePage(
   limits: TokenLimits,
+  profile: ServiceProfile,
   base: string,
   root: string,
   refused?: RefusedForm,
@@ -68,7 +71,8 @@ ${copyable(`curl ${limits.needsKey ? '-H "Authorization: Bearer $KEY" ' : ""}"${
 <a href="${root}docs/discovery/bootstrap-etcd"><b>Bootstrap etcd</b> With a token or DNS SRV</a>
 <a href="${root}docs/discovery/production"><b>Run in production</b> TLS, DNS and backups</a>
 <a href="${root}docs/troubleshoot/doctor"><b>Troubleshoot</b> When a cluster does not form</a>
-</nav>`,
+</nav>
+${aboutSection(profile, limits.allowedDomains.length > 0)}`,
   };
 }
 

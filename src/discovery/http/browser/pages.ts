@@ -60,9 +60,12 @@ export class BrowserPages {
   }
 
   async home(c: HttpContext, status = 200, refused?: RefusedForm): Promise<Response> {
-    const { tokenLimits, urls } = this.#services;
+    const { tokenLimits, profile, urls } = this.#services;
     const root = rootOf(c.req.url);
-    const content = withHealth(homePage(tokenLimits, urls.baseOf(c), root, refused), await this.#health());
+    const content = withHealth(
+      homePage(tokenLimits, profile, urls.baseOf(c), root, refused),
+      await this.#health(),
+    );
     return pageResponse({ links: LINKS, ...content, root, status });
   }
 

@@ -24,6 +24,12 @@ export function agoText(ms: number, now: number): Markup {
   return timeElement(ms, "just now");
 }
 
+/** Formats milliseconds exactly, as `7 days` or `90 minutes`. */
+export function durationText(ms: number): string {
+  const [unit, length] = UNITS.find(([, each]) => ms % each === 0) ?? ["second", 1000];
+  return plural(ms / length, unit);
+}
+
 function timeElement(ms: number, text: string): Markup {
   return html`<time datetime="${new Date(ms).toISOString()}">${text}</time>`;
 }

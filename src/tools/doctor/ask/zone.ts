@@ -135,7 +135,7 @@ async function askServer(
   };
 }
 
-const hasAuthority = (answer: Packet | undefined): boolean =>
+export const hasAuthority = (answer: Packet | undefined): boolean =>
   answer?.header.aa === 1 &&
   (answer.header.rcode === RCODE.NOERROR || answer.header.rcode === RCODE.NXDOMAIN);
 

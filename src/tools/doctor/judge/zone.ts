@@ -37,7 +37,8 @@ export interface ResolverView extends DnsView {
   readonly failure: string | undefined;
 }
 
-const nameOf = ({ name, address }: NameServer): string => (address === "" ? name : `${name} (${address})`);
+export const nameOf = ({ name, address }: Pick<NameServer, "name" | "address">): string =>
+  address === "" ? name : `${name} (${address})`;
 const listOf = (texts: readonly string[] = []): string => texts.join(", ") || "none";
 
 export function describeZone({ name, parent, servers }: ObservedZone): string {

@@ -36,6 +36,8 @@ const ROUTES: HttpTable = [
   ["GET /docs/search?q=cluster+member+{n}"],
   [`GET /assets/${assetName("page.css")}`],
   ["GET /robots.txt"],
+  ["GET /about"],
+  ["GET /.well-known/security.txt"],
   [`GET /admin/tokens?limit=${PAGE_TOKENS_MAX}`, ADMIN],
   ["GET /admin/tokens/{token}", ADMIN],
   ["PATCH /admin/tokens/{token}?extend=1h", ADMIN],

@@ -1,0 +1,113 @@
+/** Finds the discovery service that the package runs on this machine, so that the operator's commands need no flags. */
+import { X509Certificate } from "node:crypto";
+import { accessSync, constants, existsSync, readFileSync } from "node:fs";
+import { isIP } from "node:net";
+import { resolve } from "node:path";
+import { parseKeys } from "#discovery/access/key-file.ts";
+import { isExposed, readServeOptions, type ServeOptions } from "#discovery/config/serve-flags.ts";
+import { codeOf, EnvironmentError, messageOf, UsageError } from "#lib/errors.ts";
+import { joinHostPort } from "#lib/host-port.ts";
+import { readEnvironmentFile } from "#tools/doctor/files/environment-file.ts";
+import { alternativeNames } from "#wire/pki/host-name.ts";
+
+/** The paths of deploy/systemd/quorate-discovery.service. systemd creates `dataDir` at the first start. */
+const UNIT = { settings: "/etc/quorate/discovery.env", dataDir: "/var/lib/quorate/discovery" };
+
+const LOOPBACK_OF: Readonly<Record<string, string>> = { "0.0.0.0": "127.0.0.1", "::": "127.0.0.1" };
+
+export interface LocalAddress {
+  /** A URL that works without DNS. */
+  readonly url: string;
+  /** The service's own certificate, which makes its CA unnecessary. Empty for the system's CAs. */
+  readonly caFile: string;
+  /** A name in the certificate, which may lack the address in `url`. */
+  readonly serverName: string | undefined;
+}
+
+/** Each method throws EnvironmentError file_unreadable, whose message names sudo if that would help. */
+export class InstalledService {
+  readonly #unit: typeof UNIT;
+
+  private constructor(unit: typeof UNIT) {
+    this.#unit = unit;
+  }
+
+  /** Returns undefined if the service has never run, because the package is also installed on members. */
+  static find(unit = UNIT): InstalledService | undefined {
+    return existsSync(unit.dataDir) ? new InstalledService(unit) : undefined;
+  }
+
+  isReadable(): boolean {
+    try {
+      accessSync(this.#unit.settings, constants.R_OK);
+      return true;
+    } catch {
+      return false;
+    }
+  }
+
+  /** Ignores this process's variables, as the unit does. */
+  options(): ServeOptions {
+    const { settings, dataDir } = this.#unit;
+    const { variables } = readEnvironmentFile(settings, read(settings, ""), true);
+    try {
+      return readServeOptions([], { QUORATE_DATA: dataDir, ...variables }) as ServeOptions;
+    } catch (error) {
+      throw error instanceof UsageError ? new UsageError(`${settings}: ${error.message}`) : error;
+    }
+  }
+
+  /** Prefers plain HTTP over loopback, which also works before the first certificate has arrived. */
+  address(): LocalAddress {
+    const { listenHttp, tls, publicHost } = this.options();
+    const chosen =
+      listenHttp.find((each) => each.scheme === "http" && !isExposed(each)) ??
+      listenHttp.find((each) => each.scheme === "https") ??
+      listenHttp[0];
+    const { scheme = "http", host = "", port = 0 } = chosen ?? {};
+    const url = `${scheme}://${joinHostPort(LOOPBACK_OF[host] ?? host, port)}`;
+    if (scheme === "http") return { url, caFile: "", serverName: undefined };
+    if (tls === undefined) return { url, caFile: "", serverName: publicHost };
+    return { url, caFile: unitPath(tls.certFile), serverName: nameIn(unitPath(tls.certFile)) };
+  }
+
+  dataDir(): string {
+    return unitPath(this.options().data);
+  }
+
+  /** Returns the first admin key. Send it only to `address()`. @throws UsageError if there is no key. */
+  adminKey(): string {
+    const file = this.options().access.adminKeyFile;
+    const [first] = file === undefined ? [] : parseKeys(file, read(unitPath(file)));
+    if (first !== undefined) return first.key;
+    throw new UsageError(
+      `the service on this machine has no admin key; add one to ${file ?? `a file, and set QUORATE_ADMIN_KEY in ${this.#unit.settings}`} (see \`quorate docs discovery/access\`)`,
+    );
+  }
+}
+
+/** The unit runs in the root directory. */
+const unitPath = (path: string): string => resolve("/", path);
+
+function nameIn(certFile: string): string | undefined {
+  const pem = read(certFile);
+  try {
+    const { dns, ip } = alternativeNames(new X509Certificate(pem));
+    return dns[0]?.replace("*", "discovery") ?? ip.find((address) => isIP(address) !== 0);
+  } catch (cause) {
+    throw new EnvironmentError("file_unreadable", `${certFile} is not a PEM certificate`, { cause });
+  }
+}
+
+function read(file: string, ifMissing?: string): string {
+  try {
+    return readFileSync(file, "utf8");
+  } catch (cause) {
+    if (codeOf(cause) === "ENOENT" && ifMissing !== undefined) return ifMissing;
+    const reason =
+      codeOf(cause) === "EACCES" ? "permission denied; run this command with sudo" : messageOf(cause);
+    throw new EnvironmentError("file_unreadable", `cannot read ${file} of the installed service: ${reason}`, {
+      cause,
+    });
+  }
+}

@@ -1,0 +1,78 @@
+/** Examines a discovery service and its zones. */
+
+import type { ProbeResult } from "#wire/client/probe-connection.ts";
+import { ZonedUrl } from "#wire/client/zoned-url.ts";
+import type { About } from "#wire/discovery/about.ts";
+import { readCertificates } from "#wire/pki/authority.ts";
+import type { ClientTls } from "#wire/pki/tls.ts";
+import type { EndpointFacts } from "./ask/health.ts";
+import { askDelegation, askOutside, isService } from "./ask/outside.ts";
+import type { ReportSection } from "./finding.ts";
+import { judgeDelegation } from "./judge/delegation.ts";
+import { judgeOutside } from "./judge/outside.ts";
+
+/** The discovery service that the package runs on this machine. */
+export interface LocalService {
+  /** An address that works without DNS. */
+  readonly url: string;
+  /** Empty unless the service has `--cert-file`. */
+  readonly certFile: string;
+  readonly publicUrl: string | undefined;
+}
+
+/** Whether a URL that gave no member's status is a discovery service. A member's URL always has a port. */
+export async function leadsToService(
+  { url, status, connection }: EndpointFacts,
+  tls: ClientTls,
+  timeoutMs: number,
+): Promise<boolean> {
+  if (status !== undefined || !ZonedUrl.canParse(url)) return false;
+  if (/:\d+$/.test(url)) return connection.type === "connected" && isService(url, tls, timeoutMs);
+  return url.startsWith("https:") || isService(url, tls, timeoutMs);
+}
+
+/**
+ * @param known The service's own description, for the case that `url` is unreachable.
+ * @param certFile The service's own certificate, if it is known.
+ */
+export async function diagnoseService(
+  url: string,
+  tls: ClientTls,
+  timeoutMs: number,
+  known?: About,
+  certFile = "",
+): Promise<readonly ReportSection[]> {
+  const found = await askOutside(url, tls, timeoutMs);
+  const facts = found.about?.public ? found : { ...found, connection: trusting(found.connection, certFile) };
+  const about = facts.about ?? known;
+  const zones = await Promise.all(
+    (about?.zones ?? []).map(async (zone) =>
+      judgeDelegation(await askDelegation(zone, timeoutMs), about?.public === true),
+    ),
+  );
+  return [judgeOutside(facts, new Date()), ...zones];
+}
+
+/** Checks the service at its local address, and then at the address that its users have. */
+export async function diagnoseLocalService(
+  { url, certFile, publicUrl }: LocalService,
+  tls: ClientTls,
+  timeoutMs: number,
+): Promise<readonly ReportSection[]> {
+  const facts = await askOutside(url, tls, timeoutMs);
+  // The certificate, the returned URL and the exposed ports matter only at the public address.
+  const connection =
+    facts.connection.type === "connected" ? { ...facts.connection, shown: undefined } : facts.connection;
+  const about = facts.about && { ...facts.about, url, public: false };
+  const local = judgeOutside({ ...facts, connection, about }, new Date());
+  if (publicUrl === undefined || connection.type !== "connected") return [local];
+  return [local, ...(await diagnoseService(publicUrl, tls, timeoutMs, facts.about, certFile))];
+}
+
+/** A private service's own certificate needs no CA. Its names and dates are still checked. */
+function trusting(connection: ProbeResult, certFile: string): ProbeResult {
+  if (connection.type !== "connected" || connection.shown === undefined || certFile === "") return connection;
+  const { certificate } = connection.shown;
+  const isOwn = readCertificates(certFile)[0]?.raw.equals(certificate.raw) === true;
+  return isOwn ? { ...connection, shown: { certificate, refusal: undefined } } : connection;
+}

@@ -1,0 +1,85 @@
+/** Checks that resolvers can find a discovery service's zone. Pure. */
+import { delegationRecords, type ServedZone } from "#wire/discovery/about.ts";
+import { error, type Finding, type ReportSection, unchecked, warning } from "../finding.ts";
+import { nameOf, type ObservedZone } from "./zone.ts";
+
+export interface DelegationFacts {
+  readonly zone: ServedZone;
+  /** The zone itself, or the closest zone above it if there is no delegation. */
+  readonly observed: Pick<ObservedZone, "name" | "parent" | "servers"> | undefined;
+  /** Undefined if this machine's resolver returns the zone's SOA record. */
+  readonly resolverFailure: string | undefined;
+  /** Whether each address answers with authority. `address` is empty if the name has no address. */
+  readonly servers: readonly { name: string; address: string; udp: boolean; tcp: boolean }[];
+}
+
+/** @param isPublic A private service's zone may be forwarded instead of delegated, or be unused. */
+export function judgeDelegation(facts: DelegationFacts, isPublic: boolean): ReportSection {
+  const { zone, observed, resolverFailure, servers } = facts;
+  const parent = observed?.name === zone.name ? observed.parent : undefined;
+  const good = servers.filter(({ udp, tcp }) => udp && tcp);
+  const state = [
+    parent === undefined ? "no delegation found" : `delegated by ${parent}`,
+    resolverFailure === undefined ? "resolves here" : "does not resolve here",
+    ...(good.length > 0 ? [`served over UDP and TCP by ${good.map(nameOf).join(", ")}`] : []),
+  ];
+  const findings =
+    isPublic || parent !== undefined ? [...judgePath(facts, parent), ...judgeServers(facts)] : [];
+  return { name: "dns", seen: `zone ${zone.name}, ${state.join(", ")}`, findings };
+}
+
+function* judgePath(facts: DelegationFacts, parent: string | undefined): Generator<Finding> {
+  const { zone, observed, resolverFailure, servers } = facts;
+  const records = delegationRecords(zone)
+    .map((record) => `\`${record}\``)
+    .join(", ");
+  const hasAnswer = observed?.servers.some(({ problem }) => problem === undefined) === true;
+  if (parent !== undefined) {
+    if (!observed?.servers.some(({ name }) => zone.name_servers.some((own) => own.name === name)))
+      yield error(
+        "delegation_differs",
+        `${parent} delegates ${zone.name} to other name servers than the service's`,
+        `replace the zone's NS records in ${parent} with ${records}, or correct --dns-name-server`,
+      );
+    else if (resolverFailure !== undefined && servers.some(({ udp }) => udp))
+      yield error(
+        "resolver_failing",
+        `${zone.name} is delegated, but this machine's resolver fails: ${resolverFailure}`,
+        `wait until its cache expires; if \`dig +cd ${zone.name} SOA\` works, remove the zone's DS record from ${parent}`,
+      );
+  } else if (observed !== undefined && observed.name !== zone.name && hasAnswer)
+    yield error(
+      "zone_not_delegated",
+      `${observed.name} does not delegate ${zone.name}`,
+      `add to ${observed.name}: ${records}`,
+    );
+  else
+    yield (resolverFailure === undefined ? unchecked : error)(
+      "delegation_unknown",
+      `no name server above ${zone.name} confirms its delegation${resolverFailure === undefined ? "" : `, and the resolver fails: ${resolverFailure}`}`,
+      `check that this machine may send DNS queries to other servers, and that the parent zone has ${records}`,
+    );
+}
+
+function* judgeServers({ zone, servers }: DelegationFacts): Generator<Finding> {
+  for (const server of servers) {
+    const { name, address, udp, tcp } = server;
+    // This machine may lack IPv6, so a silent IPv6 address is no fault if the server answers at another one.
+    const mayBeLocal =
+      !udp && !tcp && address.includes(":") && servers.some((each) => each.name === name && each.udp);
+    if ((udp && tcp) || mayBeLocal) continue;
+    const report = servers.some((each) => each.udp && each.tcp) ? warning : error;
+    const failed = [...(udp ? [] : ["UDP"]), ...(tcp ? [] : ["TCP"])].join(" and ");
+    yield address === ""
+      ? report(
+          "name_server_nameless",
+          `the name server ${name} has no address`,
+          "add its A record, or set --dns-name-server-address if it is inside the zone",
+        )
+      : report(
+          "name_server_lame",
+          `${nameOf(server)} does not answer for ${zone.name} over ${failed}`,
+          `allow ${failed} port 53 in the firewall, and check --listen-dns; test with \`dig +norecurse ${udp ? "+tcp " : ""}@${address} ${zone.name} SOA\``,
+        );
+  }
+}
