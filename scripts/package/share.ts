@@ -10,7 +10,9 @@ import { referencePages } from "../write-flags.ts";
 /** Returns the content of each file by its path below a `share` folder, such as /usr/local/share. */
 export async function shareFiles(version: string): Promise<ReadonlyMap<string, string>> {
   const pages = new Map([["quorate", [...helpBlocks(QUORATE, "#"), prose(MORE_HELP)].join("\n\n")]]);
-  for (const [path, page] of await referencePages()) pages.set(`quorate-${basename(path, ".md")}`, page);
+  // The reference also has files about the HTTP API, which describe no command.
+  for (const [path, page] of await referencePages())
+    if (page.startsWith("# quorate ")) pages.set(`quorate-${basename(path, ".md")}`, page);
   // The variable is the convention of reproducible builds.
   const seconds = Number(process.env["SOURCE_DATE_EPOCH"] || Date.now() / 1000);
   const date = new Date(seconds * 1000).toISOString().slice(0, 10);
