@@ -138,7 +138,8 @@ export class Kv {
       return this.#write(
         () =>
           oneAtATime(call.lane, ms, (hasWaited) => {
-            if (call.isCanceled) return Promise.reject(call.signal.reason as Error);
+            // A canceled campaign still removes its key, with a quick transaction.
+            if (hasWaited && call.isCanceled) return Promise.reject(call.signal.reason as Error);
             return hasWaited && estimateMs() === Number.POSITIVE_INFINITY
               ? this.#refuse(call, { kind: "txn", request }, COMPARES_TOO_MANY_KEYS)
               : this.#proposer.propose("txn", request, call);
