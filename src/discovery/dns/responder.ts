@@ -11,10 +11,12 @@ import type { Discovery } from "../service/discovery-port.ts";
 import { AnswerCache, createScopes, type Scopes, UNCHANGING } from "./answer-cache.ts";
 import { clusterNames, clusterRecords, type Site } from "./cluster-records.ts";
 import { type LookupOutcome, lookup, type ZonePart } from "./lookup.ts";
+import { LookupQueues } from "./lookup-queues.ts";
 import { MessageWriter, type Section } from "./message.ts";
 import { childLabel, parentOf } from "./name.ts";
 import { FLAG, MESSAGE_BYTES_MAX, OPCODE, OPT_BYTES, RCODE, type Rcode, TYPE } from "./protocol.ts";
 import { type Query, questionLabels, readQuery, refusalOf, UNUSABLE_LABEL } from "./query.ts";
+import { networkOf } from "./rate-limit.ts";
 import { RecordCache } from "./record-cache.ts";
 import { bareReply, type DnsAnswer, type DnsReply, replyBytesMax, replyWith } from "./reply.ts";
 import { isTransferable } from "./transferable.ts";
@@ -65,6 +67,7 @@ export class Responder {
   readonly #source: ClusterSource;
   readonly #answers: AnswerCache;
   readonly #records = new RecordCache();
+  readonly #queues = new LookupQueues();
   readonly #unsubscribe: () => void;
   #hits = 0;
   #misses = 0;
@@ -83,9 +86,10 @@ export class Responder {
 
   /**
    * Accepts any bytes, which must not change until the reply is ready. The caller owns the reply.
+   * @param from The source address of a UDP query. TCP clients take turns in their lanes instead.
    * @returns a promise only if the registry is needed. It rejects if the registry cannot be read.
    */
-  respond(message: Uint8Array, transport: Transport): DnsReply | Promise<DnsReply> {
+  respond(message: Uint8Array, transport: Transport, from?: string): DnsReply | Promise<DnsReply> {
     const query = readQuery(message);
     if (query === undefined) return undefined;
     const refusal = refusalOf(query);
@@ -110,7 +114,7 @@ export class Responder {
     const zone = zoneOf(this.zones, name);
     if (zone === undefined) return bareReply(query, message, RCODE.REFUSED);
     this.#misses++;
-    return this.#lookUp(query, message, bytesMax, zone, name);
+    return this.#lookUp(query, message, bytesMax, zone, name, from && networkOf(from));
   }
 
   zoneNamed(name: string): Zone | undefined {
@@ -183,6 +187,7 @@ export class Responder {
     bytesMax: number,
     zone: Zone,
     name: string,
+    network: string | undefined,
   ): DnsReply | Promise<DnsReply> {
     const label = name === zone.name ? undefined : childLabel(name, zone.name);
     const scope = this.#scopeOf(zone, label);
@@ -193,9 +198,14 @@ export class Responder {
       return replyWith(answer, query, message, bytesMax, serialOf(this.#source.index));
     };
     if (scope === UNCHANGING) return cacheAndReply(lookup(fixedPartOf(zone), name, query.type));
+    // The address may be forged, so its owner must still be able to ask over TCP.
+    if (network !== undefined && this.#queues.isFull(network))
+      return bareReply(query, message, RCODE.NOERROR, FLAG.TC);
     if (this.#pending >= PENDING_MAX) return bareReply(query, message, RCODE.SERVFAIL);
     this.#pending++;
-    return this.#lookUpInRegistry(zone, name, label, query.type, generation)
+    const lookUp = (): Promise<LookupOutcome> =>
+      this.#lookUpInRegistry(zone, name, label, query.type, generation);
+    return (network === undefined ? lookUp() : this.#queues.run(network, lookUp))
       .then(cacheAndReply)
       .finally(() => this.#pending--);
   }

@@ -24,7 +24,11 @@ export function createStats(): Float64Array {
 }
 
 /** Answers a message, with SERVFAIL on any error. Never throws or rejects. */
-export type Respond = (query: Uint8Array, transport: Transport) => DnsReply | Promise<DnsReply>;
+export type Respond = (
+  query: Uint8Array,
+  transport: Transport,
+  from?: string,
+) => DnsReply | Promise<DnsReply>;
 
 /** @param onError Called with the exception behind each SERVFAIL. */
 export function respondAlways(
@@ -35,9 +39,9 @@ export function respondAlways(
     onError(error);
     return serverFailure(message);
   };
-  return (message, transport) => {
+  return (message, transport, from) => {
     try {
-      const reply = responder.respond(message, transport);
+      const reply = responder.respond(message, transport, from);
       return reply instanceof Promise ? reply.catch((error: unknown) => fail(message, error)) : reply;
     } catch (error) {
       return fail(message, error);
@@ -52,10 +56,10 @@ const WAITING_MAX = 4096;
 
 /** Wraps the responder for serving UDP on the main thread. */
 export function inUdpLane(respond: Respond): Respond {
-  return (query, transport) => {
-    if (udpLane.pieces === 0 && udpLane.takeTurn()) return respond(query, transport);
+  return (query, transport, from) => {
+    if (udpLane.pieces === 0 && udpLane.takeTurn()) return respond(query, transport, from);
     return udpLane.pieces < WAITING_MAX
-      ? udpLane.nextTurn().then(() => respond(query, transport))
+      ? udpLane.nextTurn().then(() => respond(query, transport, from))
       : undefined;
   };
 }
@@ -112,7 +116,7 @@ function rateLimited(respond: Respond, rate: RateSettings, stats: Float64Array):
   return (query, from) => {
     stats[STAT.queries] = (stats[STAT.queries] ?? 0) + 1;
     // Only the wall clock is the same in all threads.
-    if (limiter === undefined || limiter.allow(from, Date.now())) return respond(query, "udp");
+    if (limiter === undefined || limiter.allow(from, Date.now())) return respond(query, "udp", from);
     stats[STAT.rateLimited] = (stats[STAT.rateLimited] ?? 0) + 1;
     return truncated(query);
   };

@@ -209,6 +209,21 @@ describe("when the registry cannot be read", () => {
     expect(answersIn(await ask(responder, { name: SERVERS, type: "SRV" }))).toBe(1);
   });
 
+  test("a network's backlog of lookups does not delay other networks, and its excess is sent to TCP", async () => {
+    const { discovery, responder } = setUp();
+    const gate = Promise.withResolvers<void>();
+    discovery.gate = gate.promise;
+    const from = async (address: string, label: string): Promise<string> =>
+      replyText(await responder.respond(query({ name: `${label}.${ZONE}`, type: "A" }), UDP, address));
+    const flood = Array.from({ length: 516 }, (_value, i) => from(`192.0.2.${i % 256}`, `n${i}`));
+    expect(await from("192.0.2.1", "excess")).toMatch(/^NOERROR.* tc/i);
+    const other = from("198.51.100.1", "other");
+    expect(discovery.reads).toHaveLength(5);
+    gate.resolve();
+    for (const reply of await Promise.all([other, ...flood])) expect(reply).toMatch(/^NXDOMAIN/);
+    expect(await from("192.0.2.1", "excess")).toMatch(/^NXDOMAIN/);
+  });
+
   test("queries beyond the limit on pending ones get SERVFAIL at once", async () => {
     const { discovery, responder } = setUp();
     let open = (): void => {};
