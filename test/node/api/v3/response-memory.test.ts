@@ -1,5 +1,5 @@
 /** Responses are charged to the slow-client budget before they are built. */
-import { EventEmitter } from "node:events";
+import { EventEmitter, once } from "node:events";
 import { connect } from "node:http2";
 import { buffer } from "node:stream/consumers";
 import { setImmediate as turn } from "node:timers/promises";
@@ -144,6 +144,24 @@ test("a client with too many waiting requests is refused before they are propose
   );
   expect(codes.slice(9)).toEqual([Code.ok, Code.resourceExhausted, Code.resourceExhausted]);
   expect(node.proposed).toHaveLength(10);
+});
+
+test("a call that finds no room to wait gets its retry time in a trailer", async () => {
+  const served = await serveV3();
+  const session = connect(`http://${served.address}`);
+  const take = vi.spyOn(Reservation.prototype, "take").mockReturnValue(false);
+  const mayWait = vi.spyOn(Reservation.prototype, "mayWait", "get").mockReturnValue(false);
+  onTestFinished(() => (take.mockRestore(), mayWait.mockRestore(), session.destroy(), served.close()));
+  const stream = session.request({
+    ":method": "POST",
+    ":path": KV.Put.path,
+    "content-type": "application/grpc",
+  });
+  const [trailers] = (await once(
+    stream.end(message(rpc.encodePutRequest(PREVIOUS))),
+    "response",
+  )) as unknown[];
+  expect(trailers).toMatchObject({ "grpc-status": "8", "grpc-retry-pushback-ms": "1000" });
 });
 
 test("a member reads nothing for a response that no client waits for", () => {
