@@ -91,9 +91,9 @@ export class SlowClientBudget {
   }
 
   /** Records a change in the debt of an account. Only meters call this. */
-  record(account: Account, change: number): void {
+  record(account: Account, change: number, takesRoom: boolean): void {
     if (!this.#accounts.has(account)) return;
-    this.room.record(account, change);
+    if (takesRoom) this.room.record(account, change);
     account.bytes += change;
     this.#bytes += change;
   }
@@ -142,7 +142,7 @@ export class SlowClientBudget {
   }
 
   #close(account: Account): void {
-    this.record(account, -account.bytes);
+    account.clear();
     this.#accounts.delete(account);
     if (this.#accounts.size > 0) return;
     clearInterval(this.#timer);
@@ -181,7 +181,7 @@ export class Account {
   bytes = 0;
   heldBytes = 0;
   /** Each meter's function and its last reading. */
-  readonly #readings = new Map<() => number, number>();
+  readonly #readings = new Map<() => number, { bytes: number; readonly takesRoom: boolean }>();
   #transferredBytes = 0;
   #idleSweeps = 0;
   #client: string | undefined;
@@ -196,9 +196,12 @@ export class Account {
     return this.#client;
   }
 
-  /** @param read Returns the bytes that wait now. */
-  meter(read: () => number): Meter {
-    this.#readings.set(read, 0);
+  /**
+   * @param read Returns the bytes that wait now.
+   * @param takesRoom False for unfinished requests that wait for earlier ones, which need room to finish.
+   */
+  meter(read: () => number, takesRoom = true): Meter {
+    this.#readings.set(read, { bytes: 0, takesRoom });
     return {
       update: () => {
         this.#set(read, read());
@@ -215,6 +218,10 @@ export class Account {
     for (const read of this.#readings.keys()) this.#set(read, read());
   }
 
+  clear(): void {
+    for (const read of this.#readings.keys()) this.#set(read, 0);
+  }
+
   /** @returns the number of sweeps in a row that found the connection in debt and without progress. */
   countIdleSweep(debtShare: number): number {
     if (this.bytes >= SMALL_BYTES) {
@@ -229,8 +236,8 @@ export class Account {
 
   #set(read: () => number, bytes: number): void {
     const last = this.#readings.get(read);
-    if (last === undefined || last === bytes) return;
-    this.#readings.set(read, bytes);
-    this.budget.record(this, bytes - last);
+    if (last === undefined || last.bytes === bytes) return;
+    this.budget.record(this, bytes - last.bytes, last.takesRoom);
+    last.bytes = bytes;
   }
 }

@@ -144,7 +144,8 @@ export class GrpcCall
   }
 
   message(flag: number, bytes: Uint8Array): boolean {
-    this.#endLong();
+    // A unary request stays in memory until its status, so further long ones wait in the client until then.
+    if (this.#served?.method.type !== "unary") this.#endLong();
     let message: Uint8Array;
     try {
       message = decompressed(flag, bytes, this.grpc.encoding, this.#host.receiveBytesMax);

@@ -300,7 +300,7 @@ test("unread messages do not reopen the stream's window", async () => {
   expect(client.of("windowUpdate", 1)).toEqual([]);
 });
 
-test("incomplete request bodies on one connection are limited to 64 MiB in total", async () => {
+test("incomplete request bodies on one connection are limited to 72 MiB in total", async () => {
   const serving = await servingCounted();
   const client = await RawClient.connect(serving.port);
   const list = block(grpcHeaders("Stuck"));
@@ -315,7 +315,7 @@ test("incomplete request bodies on one connection are limited to 64 MiB in total
   }
   const first = await client.until(({ type }) => type === "rstStream");
   expect(first.payload.readUInt32BE()).toBe(ErrorCode.refusedStream);
-  expect(first.streamId).toBe(odd(Math.floor((64 * MEBIBYTE) / (4 * 16_000))));
+  expect(first.streamId).toBe(odd(Math.floor((72 * MEBIBYTE) / (4 * 16_000))));
   await expectServed(serving);
 });
 

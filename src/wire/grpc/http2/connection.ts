@@ -65,6 +65,7 @@ export class Http2Connection implements FrameContext, StreamHost {
   /** The size of the messages that are being compressed. */
   compressingBytes = 0;
   now: number;
+  readonly #receiveMeter: Meter | undefined;
   readonly #meter: Meter | undefined;
   readonly #host: ConnectionHost;
   readonly #handler: FrameHandler;
@@ -101,9 +102,9 @@ export class Http2Connection implements FrameContext, StreamHost {
         this.sender.output.pendingBytes +
         this.compressingBytes +
         socket.writableLength +
-        this.budget.heldBytes +
         this.#headBytes,
     );
+    this.#receiveMeter = this.account?.meter(() => this.budget.heldBytes, false);
     this.client = new ClientIdentity(socket);
     this.#handler = new FrameHandler(this);
     this.#reader = new FrameReader(this.#handler);
@@ -246,6 +247,7 @@ export class Http2Connection implements FrameContext, StreamHost {
     }
     this.#isFlushScheduled = false;
     this.#meter?.update();
+    this.#receiveMeter?.update();
     if (socket.writableLength === 0) guard.drained();
     // TLS reports completed writes late, and only a socket that was full emits `drain`, which ends the pause.
     else if (guard.isBacklogged && socket.writableNeedDrain && !this.#isPaused) {

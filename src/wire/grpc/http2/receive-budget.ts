@@ -3,10 +3,10 @@
  * message gets a wider window only after its full size is reserved, so partial messages cannot deadlock. Pure.
  */
 
-/** The limit on received but unconsumed bytes. A stream that exceeds it is refused. */
-const HELD_BYTES_MAX = 64 * 1024 * 1024;
+/** The limit on unconsumed bytes: the long messages and 1,024 windows. A stream that exceeds it is refused. */
+const HELD_BYTES_MAX = 72 * 1024 * 1024;
 /** The limit on bytes reserved for long messages. Further messages wait. */
-const LONG_MESSAGE_BYTES_MAX = 32 * 1024 * 1024;
+const LONG_MESSAGE_BYTES_MAX = 8 * 1024 * 1024;
 
 /** A long message that has a reservation or waits for one. */
 export interface LongMessage {
@@ -42,7 +42,7 @@ export class ReceiveBudget {
     return message;
   }
 
-  /** Ends the reservation of a message that is complete or cancelled. */
+  /** Ends the reservation of a message that has been handled or cancelled. */
   endLong(message: LongMessage): void {
     if (this.#waiting.delete(message)) return;
     this.#long -= message.bytes;

@@ -5,7 +5,7 @@ const MEBIBYTE = 1024 * 1024;
 
 test("ReceiveBudget limits the bytes that one connection holds", () => {
   const budget = new ReceiveBudget();
-  expect(budget.hold(64 * MEBIBYTE)).toBe(true);
+  expect(budget.hold(72 * MEBIBYTE)).toBe(true);
   expect(budget.hold(1)).toBe(false);
   budget.release(2);
   expect(budget.hold(1)).toBe(true);
@@ -16,8 +16,8 @@ test("ReceiveBudget admits long messages in arrival order", () => {
   const granted: string[] = [];
   const begin = (name: string, mebibytes: number): LongMessage =>
     budget.beginLong(mebibytes * MEBIBYTE, () => void granted.push(name));
-  const [a, b] = [begin("a", 20), begin("b", 12)];
-  begin("c", 30);
+  const [a, b] = [begin("a", 5), begin("b", 3)];
+  begin("c", 7);
   begin("d", 1);
   expect(granted).toEqual(["a", "b"]);
   budget.endLong(a);
@@ -33,7 +33,7 @@ test("ReceiveBudget skips a canceled long message, and admits one larger than th
     budget.beginLong(mebibytes * MEBIBYTE, () => void granted.push(name));
   const huge = begin("huge", 1000);
   const gone = begin("gone", 1);
-  begin("last", 32);
+  begin("last", 8);
   budget.endLong(gone);
   expect(granted).toEqual(["huge"]);
   budget.endLong(huge);
