@@ -4,7 +4,7 @@ import { oneAtATime } from "#lib/limits/one-at-a-time.ts";
 import type { Steps } from "#lib/limits/steps.ts";
 import type { Caller } from "#node/state/auth/caller.ts";
 import type { V3Command } from "#node/state/command.ts";
-import { COMPARES_TOO_MANY_KEYS, compareMs } from "#node/state/mvcc/compare-limit.ts";
+import { COMPARES_TOO_MANY_KEYS, compareMs, putMs } from "#node/state/mvcc/compare-limit.ts";
 import {
   KEY_BYTES,
   RESPONSE_BYTES_MAX,
@@ -100,13 +100,19 @@ export class Kv {
   /** @returns the encoded response if it has a previous value. */
   put(request: PutRequest, call: Call): Promise<PutResponse | Message> {
     checkPutRequest(request);
-    if (!request.prevKv) return this.#proposer.propose("put", request, call);
+    const propose = (): Promise<PutResponse> =>
+      oneAtATime(call.lane, putMs(this.#node.machine.kv, request), () =>
+        call.isCanceled
+          ? Promise.reject(call.signal.reason as Error)
+          : this.#proposer.propose("put", request, call),
+      );
+    if (!request.prevKv) return propose();
     const respond = (done: OpenWrite<PutResponse>, hold: Hold): Answer => {
       const header = this.#headers.filled(done.header);
       if (done.previous === undefined) return encodePutResponse({ ...done, header });
       return this.#whenRoom(call, hold, { responsePut: done }, putPieces(done, header));
     };
-    return this.#write(() => this.#proposer.propose("put", request, call), respond);
+    return this.#write(propose, respond);
   }
 
   deleteRange(request: DeleteRangeRequest, call: Call): Answer {

@@ -3,7 +3,7 @@
  * yielding. All must reach the same result, so the limit applies before the transaction is proposed.
  */
 
-import { newRangeRequest, type TxnRequest } from "#wire/proto/gen/rpc.ts";
+import { newRangeRequest, type PutRequest, type TxnRequest } from "#wire/proto/gen/rpc.ts";
 import { keyRangeOf } from "#wire/proto/key-range.ts";
 import { Code, RpcError } from "#wire/proto/rpc-error.ts";
 import { readsValues } from "./compare.ts";
@@ -17,21 +17,28 @@ const EXTRA_KEYS_MAX = 100_000;
 const VALUES_MAX = 10_000;
 /** A range counts as at least this many keys, because entries that are not applied yet may fill it. */
 const RANGE_KEYS_MIN = 100;
-/** Rough costs of comparing, which only need to tell long transactions from short ones. */
+/** Rough costs of applying, which only need to tell long transactions from short ones. */
 const KEY_MS = 0.0001;
 const VALUE_MS = 0.01;
 const VALUE_BYTE_MS = 0.000_000_5;
+const RANGE_MS = 0.003;
+const COPIED_BYTE_MS = 0.000_002;
 
 export const COMPARES_TOO_MANY_KEYS = new RpcError(
   Code.resourceExhausted,
   "etcdserver: the conditions of the txn cover too many keys; compare fewer or smaller ranges",
 );
 
-/** Estimates the time for a transaction's conditions. @returns Infinity if they cover too many keys. */
+/** Estimates the time for a put that is short, but makes every member read and store a value again. */
+export function putMs(kv: KeySpace, requestPut: PutRequest): number {
+  return requestPut.ignoreValue ? kv.responseSize().addOp({ requestPut }).bytes * COPIED_BYTE_MS : 0;
+}
+
+/** Estimates the time for a transaction's conditions, reads and copies. @returns Infinity if it compares too many keys. */
 export function compareMs(kv: KeySpace, request: TxnRequest, isReadOnly: boolean): number {
   const read = kv.responseSize();
   let keysMax: number | undefined;
-  let [keys, values] = [0, 0];
+  let [keys, values, ms] = [0, 0, 0];
   const exceeds = ({ compare, success, failure }: TxnRequest): boolean => {
     for (const each of compare) {
       const { key, rangeEnd } = each;
@@ -45,9 +52,13 @@ export function compareMs(kv: KeySpace, request: TxnRequest, isReadOnly: boolean
       if (blocksOnDisk) values += kv.count(range);
       if (keys > keysMax || values > VALUES_MAX) return true;
     }
-    return [...success, ...failure].some(({ requestTxn }) => requestTxn !== undefined && exceeds(requestTxn));
+    return [...success, ...failure].some(({ requestRange, requestPut, requestTxn }) => {
+      if (requestRange !== undefined) ms += RANGE_MS;
+      else if (requestPut !== undefined) ms += putMs(kv, requestPut);
+      return requestTxn !== undefined && exceeds(requestTxn);
+    });
   };
   return exceeds(request)
     ? Number.POSITIVE_INFINITY
-    : keys * KEY_MS + values * VALUE_MS + read.bytes * VALUE_BYTE_MS;
+    : ms + keys * KEY_MS + values * VALUE_MS + read.bytes * VALUE_BYTE_MS;
 }

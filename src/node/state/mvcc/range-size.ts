@@ -65,7 +65,7 @@ export class ResponseSize {
   }
 
   addRange(request: RangeRequest, view?: View): this {
-    if (request.countOnly || this.#visitsLeft <= 0) return this;
+    if (request.countOnly || this.#visitsLeft <= 0 || this.#bytes > RESPONSE_BYTES_MAX) return this;
     const { index, visible } = this.#store;
     const { limit, sortOrder, sortTarget, minModRevision, maxModRevision } = request;
     const { start, end, isSingle } = keyRangeOf(request.key, request.rangeEnd);
