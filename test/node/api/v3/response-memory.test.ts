@@ -8,6 +8,7 @@ import { Reservation } from "#lib/limits/reservation.ts";
 import { SlowClientBudget } from "#lib/limits/slow-client-budget.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { message } from "#test/wire/grpc/support/frames.ts";
+import { NO_ROOM } from "#wire/grpc/when-room.ts";
 import * as rpc from "#wire/proto/gen/rpc.ts";
 import { Code } from "#wire/proto/rpc-error.ts";
 import { ask, type Method, TestCall } from "./support/calls.ts";
@@ -149,9 +150,8 @@ test("a client with too many waiting requests is refused before they are propose
 test("a call that finds no room to wait gets its retry time in a trailer", async () => {
   const served = await serveV3();
   const session = connect(`http://${served.address}`);
-  const take = vi.spyOn(Reservation.prototype, "take").mockReturnValue(false);
-  const mayWait = vi.spyOn(Reservation.prototype, "mayWait", "get").mockReturnValue(false);
-  onTestFinished(() => (take.mockRestore(), mayWait.mockRestore(), session.destroy(), served.close()));
+  vi.spyOn(served.node, "propose").mockRejectedValue(NO_ROOM);
+  onTestFinished(() => (session.destroy(), served.close()));
   const stream = session.request({
     ":method": "POST",
     ":path": KV.Put.path,
