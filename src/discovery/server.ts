@@ -65,7 +65,8 @@ export async function startServing(options: ServeOptions, logger: Logger): Promi
   try {
     const tls =
       options.tls && (await openServerTls({ ...options.tls, files: options.tls }, logger.named("wire/pki")));
-    const access = new Access(options.access, logger.named("discovery/access"), new EventLog(logger));
+    const keyEvents = new EventLog(logger);
+    const access = new Access(options.access, logger.named("discovery/access"), keyEvents);
 
     const store = await openRegistry(options, logger);
     const discovery = await createDiscovery({
@@ -75,6 +76,7 @@ export async function startServing(options: ServeOptions, logger: Logger): Promi
       logger: logger.named("discovery"),
     });
     closers.push(() => discovery.close());
+    discovery.activity.include(() => keyEvents.counts);
     const backups = await store.serveBackups?.();
     if (backups !== undefined) closers.push(() => backups.close());
 
@@ -140,6 +142,7 @@ async function startDns(
     logger: logger.named("discovery/dns"),
   });
   metrics.include(dnsMetrics(dns));
+  discovery.activity.include(() => ({ queries: dns.stats.udpQueries + dns.stats.tcpQueries }));
   return dns;
 }
 
@@ -153,7 +156,14 @@ function startHttpAndGrpc(
   const { listenHttp, clientLimit, waitTimeoutMs } = options;
   const logger = core.logger.named("discovery/http");
   const clients = new ClientAddresses(options.trustProxy);
-  const onClientLimit = clientLimitReporter(clientLimit, metrics, logger);
+  const reportClientLimit = clientLimitReporter(clientLimit, metrics, logger);
+  const rateLimit = new RateLimit(options.rateLimit);
+  let overClientLimit = 0;
+  const onClientLimit: typeof reportClientLimit = (resource, client) => {
+    overClientLimit++;
+    reportClientLimit(resource, client);
+  };
+  discovery.activity.include(() => ({ refused: rateLimit.refused + overClientLimit }));
   const polls = new OpenPolls(clientLimit, (client) => onClientLimit("polls", client));
   const { scheme = "http", host = "127.0.0.1", port = 0 } = listenHttp[0] ?? {};
   const services: ProtocolServices = {
@@ -164,7 +174,7 @@ function startHttpAndGrpc(
     clients,
     polls,
     urls: new PublicUrls(options.publicUrl, clients, `${scheme}://${joinHostPort(host, port)}`),
-    rateLimit: new RateLimit(options.rateLimit),
+    rateLimit,
     allowCustomTokens: options.allowCustomTokens,
   };
   const app = createApp({

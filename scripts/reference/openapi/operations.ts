@@ -39,7 +39,8 @@ export interface Operation {
 
 /** The routes that serve people and crawlers. Their content is not part of the API. */
 export const PAGES: Readonly<Record<string, string>> = {
-  "/": "the home page",
+  "/": "home",
+  "/status": "status",
   "/docs/*": "this documentation",
   "/assets/*": "styles and scripts",
   "/robots.txt": "rules for crawlers",

@@ -6,6 +6,8 @@ import { RetryLaterError } from "../rules/refusal.ts";
 const CLIENTS_MAX = 10_000;
 
 export class RateLimit {
+  /** The requests refused since the start. */
+  refused = 0;
   readonly #buckets: ClientBuckets;
   readonly #monotonicNow: () => number;
 
@@ -19,6 +21,7 @@ export class RateLimit {
   admit(from: string): void {
     const seconds = this.#buckets.take(from, this.#monotonicNow());
     if (seconds === 0) return;
+    this.refused++;
     throw new RetryLaterError(
       "too_many_requests",
       `too many new tokens from your address; try again in ${seconds} s`,

@@ -54,6 +54,7 @@ export function createApp(services: HttpServices): App {
   app.get("/about", about(services)).all(readOnly);
 
   app.get("/", home(services, browser)).all(readOnly);
+  app.get("/status", (c) => browser.status(c)).all(readOnly);
   app.get("/docs/*", (c) => browser.documentation(c)).all(readOnly);
   app.get("/assets/*", asset).all(readOnly);
   app.get("/robots.txt", robots).all(readOnly);

@@ -201,8 +201,16 @@ export class LocalRegistry implements Registry {
     return this.#store.savedTime();
   }
 
-  saveTime(time: number): Promise<void> {
-    return this.#store.saveTime(time);
+  saveTime(time: number, systemTime?: number): Promise<number | undefined> {
+    return this.#store.saveTime(time, systemTime);
+  }
+
+  activity(): Promise<ReadonlyMap<string, string>> {
+    return this.#store.activity();
+  }
+
+  changeActivity(name: string, change: (text: string | undefined) => object): Promise<void> {
+    return this.#store.changeActivity(name, change);
   }
 
   /** An open store can always be read, and no other front end could take its traffic. */

@@ -52,6 +52,8 @@ export interface Registry
     | "domainBelow"
     | "savedTime"
     | "saveTime"
+    | "activity"
+    | "changeActivity"
     | "checkWritable"
     | "stats"
     | "close"

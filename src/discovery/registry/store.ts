@@ -64,8 +64,15 @@ export interface Store {
   lastIndex(): Promise<number>;
   /** Returns the time last given to `saveTime`, or undefined for a new registry. */
   savedTime(): Promise<number | undefined>;
-  /** Stores a time, in milliseconds since 1970, for the next start. */
-  saveTime(time: number): Promise<void>;
+  /**
+   * Stores the trusted time for the next start, and the system's time. Both are in milliseconds since 1970.
+   * @returns the system's time of the previous call, by any front end.
+   */
+  saveTime(time: number, systemTime?: number): Promise<number | undefined>;
+  /** Returns the records of service/activity-recorder.ts by name, as JSON. */
+  activity(): Promise<ReadonlyMap<string, string>>;
+  /** Replaces one of those records atomically, unless it stays the same. `change` may run again. */
+  changeActivity(name: string, change: (text: string | undefined) => object): Promise<void>;
   load(token: Token): Promise<Cluster | Tombstone | undefined>;
   /** Returns the stored token with this `hashedLabelOf`. It may have expired or been deleted. */
   tokenOfLabel(label: string): Promise<Token | undefined>;

@@ -13,6 +13,7 @@ import type {
   SignedRequest,
   TokenQuery,
 } from "../rules/requests.ts";
+import type { ActivityRecorder } from "./activity-recorder.ts";
 import type { StorageState } from "./storage-limit.ts";
 
 export interface Registration extends RegistrationPlan {
@@ -101,6 +102,7 @@ export interface Discovery {
   /** @throws EnvironmentError if a registration could not be stored now. */
   checkWritable(): Promise<void>;
   readonly storage: StorageState;
+  readonly activity: Pick<ActivityRecorder, "include" | "read" | "save">;
   stats(): Promise<StoreStats>;
   /** Finishes pending writes, ends the long polls and closes the store. */
   close(): Promise<void>;

@@ -5,6 +5,7 @@ import type { LogFields, Logger } from "#lib/log/logger.ts";
 import { truncate } from "#lib/truncate.ts";
 import type { Purpose } from "#wire/signed/messages.ts";
 import { sameMembers } from "#wire/signed/messages.ts";
+import { type Counts, durationClassOf } from "../rules/activity.ts";
 import { type Cluster, isSealed, type Token } from "../rules/cluster.ts";
 import type { RegistrationPlan } from "../rules/cluster-rules.ts";
 import type { Caller } from "../rules/requests.ts";
@@ -56,6 +57,8 @@ const REFUSALS_PER_SECOND_MAX = 100;
 const TEXT_LENGTH_MAX = 1000;
 
 export class EventLog {
+  /** The events since the start. */
+  readonly counts: Counts = {};
   readonly #logger: Logger;
   readonly #seconds = new Map<RefusalEvent, { readonly beganAt: number; refusals: number }>();
 
@@ -80,8 +83,17 @@ export class EventLog {
 
   created(cluster: Cluster, caller: Caller | undefined): void {
     this.write("token created", cluster, caller, { size: cluster.size, domain: cluster.domain });
-    if (isSealed(cluster) && cluster.signed === undefined)
-      this.write("token complete", cluster, undefined, progressOf(cluster));
+    this.#count("created");
+    if (isSealed(cluster) && cluster.signed === undefined) this.#completed(cluster);
+  }
+
+  #completed(cluster: Cluster): void {
+    this.write("token complete", cluster, undefined, progressOf(cluster));
+    this.#count("completed");
+  }
+
+  #count(name: keyof Counts): void {
+    this.counts[name] = (this.counts[name] ?? 0) + 1;
   }
 
   /** A repeated registration is no event, but the first contact of a declared member is. */
@@ -94,8 +106,9 @@ export class EventLog {
       { from },
       { name: withoutTokens(name, cluster), id, protocol, role, ...progressOf(cluster) },
     );
-    if (created && cluster.sealedIndex === member.createdIndex)
-      this.write("token complete", cluster, undefined, progressOf(cluster));
+    if (!created || cluster.sealedIndex !== member.createdIndex) return;
+    this.#completed(cluster);
+    this.#count(durationClassOf(member.registeredAt - cluster.createdAt));
   }
 
   accepted({ before, after, ended, plan }: SignedChange, from: string): void {
@@ -137,6 +150,7 @@ export class EventLog {
     caller: Caller | undefined,
     fields: Readonly<Record<string, string>>,
   ): void {
+    this.#count("refused");
     const [now, last] = [performance.now(), this.#seconds.get(event)];
     const second = last !== undefined && now - last.beganAt < 1000 ? last : { beganAt: now, refusals: 0 };
     this.#seconds.set(event, second);

@@ -50,6 +50,7 @@ import {
 import { placesOf } from "../rules/stored-size.ts";
 import { tokenHash } from "../rules/token-hash.ts";
 import { warningsOf } from "../rules/warnings.ts";
+import { ActivityRecorder } from "./activity-recorder.ts";
 import { createOnce } from "./create-once.ts";
 import type { DiscoveryOptions } from "./discovery-options.ts";
 import type {
@@ -74,7 +75,7 @@ import {
 } from "./storage-limit.ts";
 
 const WEEK_MS = 7 * 24 * 3_600_000;
-/** How often the trusted time is stored. After a crash, the next start continues from the stored time. */
+/** How often the trusted time and the activity are stored. After a crash, the next start continues from there. */
 const SAVE_TIME_INTERVAL_MS = 30_000;
 const CLOCK_TOLERANCE_MS = 60_000;
 /** Tokens live for days, so a clock jump must last an hour before it can expire any. */
@@ -89,6 +90,7 @@ export async function createDiscovery(options: DiscoveryOptions): Promise<Discov
 }
 
 class DiscoveryService implements Discovery {
+  readonly activity: ActivityRecorder;
   readonly #registry: Registry;
   readonly #rules: Rules;
   readonly #clock: ExpiryClock;
@@ -118,6 +120,8 @@ class DiscoveryService implements Discovery {
     this.#storage = new StorageLimit(registry.usage, options);
     this.#refusals = new RefusalWriter(registry, this.#storage, monotonicNow);
     this.#systemNow = options.now ?? Date.now;
+    this.activity = new ActivityRecorder(registry, () => this.storage, this.#systemNow, this.#logger);
+    this.activity.include(() => this.#events.counts);
     this.#clock = new ExpiryClock({
       systemNow: this.#systemNow,
       monotonicNow,
@@ -130,7 +134,8 @@ class DiscoveryService implements Discovery {
           { "difference-ms": differenceMs, "wait-ms": CLOCK_JUMP_SETTLES_MS },
         ),
     });
-    this.#saveTimer = setInterval(() => void this.saveTime(), SAVE_TIME_INTERVAL_MS).unref();
+    const save = (): void => void this.saveTime().then(() => this.activity.save());
+    this.#saveTimer = setInterval(save, SAVE_TIME_INTERVAL_MS).unref();
     this.#polls = new LongPolls({
       registry,
       rules: this.#rules,
@@ -177,7 +182,7 @@ class DiscoveryService implements Discovery {
 
   async saveTime(): Promise<void> {
     try {
-      await this.#registry.saveTime(this.#clock.read().trusted);
+      await this.activity.alive(await this.#registry.saveTime(this.#clock.read().trusted, this.#systemNow()));
     } catch (error) {
       if (!isOutage(error)) this.#logger.warn("could not store the time in the registry", { error });
     }
@@ -456,6 +461,7 @@ class DiscoveryService implements Discovery {
     await this.#refusals.close();
     await this.#registry.settled();
     this.#polls.close();
+    await this.activity.close();
     await this.#registry.close();
   }
 

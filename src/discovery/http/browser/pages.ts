@@ -21,6 +21,7 @@ import { statusOf, type V2Refusal } from "../v2-error.ts";
 import { clusterPage } from "./cluster-page.ts";
 import { gonePage, homePage, type RefusedForm } from "./home-page.ts";
 import { ownerKeyPage } from "./owner-key-page.ts";
+import { StatusPage } from "./status-page.ts";
 
 /** The most live pages, in total and per cluster. Beyond either limit, the oldest page has to reconnect. */
 const STREAMS_MAX = 2000;
@@ -33,7 +34,10 @@ const REFRESH_MS = 20_000;
 /** A path that probably holds an incomplete or mistyped token. */
 const LIKE_A_TOKEN = /^\/[0-9a-f]{8}/i;
 
-const LINKS: readonly Link[] = [["Documentation", "docs/"]];
+const LINKS: readonly Link[] = [
+  ["Documentation", "docs/"],
+  ["Status", "status"],
+];
 
 /** `key` is undefined if the path cannot refer to a token. */
 export interface KeyLookup {
@@ -46,9 +50,11 @@ export class BrowserPages {
   readonly #streams: EventStreams;
   readonly #documentation = new Documentation(LINKS, "/");
   readonly #health: HealthCheck;
+  readonly #status: StatusPage;
 
   constructor(services: HttpServices, health: HealthCheck) {
     this.#health = health;
+    this.#status = new StatusPage(services.discovery);
     this.#services = services;
     this.#streams = new EventStreams({
       streamsMax: STREAMS_MAX,
@@ -67,6 +73,11 @@ export class BrowserPages {
       await this.#health(),
     );
     return pageResponse({ links: LINKS, ...content, root, status });
+  }
+
+  async status(c: HttpContext): Promise<Response> {
+    const content = await this.#status.render(await this.#health());
+    return pageResponse({ links: LINKS, here: "status", ...content, root: rootOf(c.req.url) });
   }
 
   documentation(c: HttpContext): Promise<Response> {

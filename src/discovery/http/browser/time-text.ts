@@ -8,6 +8,11 @@ const UNITS = [
   ["hour", 3_600_000],
   ["minute", 60_000],
 ] as const;
+const SHORT_UNITS = [
+  ["days", 86_400_000],
+  ["h", 3_600_000],
+  ["min", 60_000],
+] as const;
 
 /** Formats milliseconds since 1970 as `31 Dec 2026, 18:30 UTC`. */
 export function dateText(ms: number): Markup {
@@ -32,4 +37,10 @@ export function durationText(ms: number): string {
 
 function timeElement(ms: number, text: string): Markup {
   return html`<time datetime="${new Date(ms).toISOString()}">${text}</time>`;
+}
+
+/** Formats a duration as `45 s`, `2.5 min`, `14 h` or `3 days`. */
+export function shortDurationText(ms: number): string {
+  const [unit, length] = SHORT_UNITS.find(([, least]) => ms >= 2 * least) ?? ["s", 1000];
+  return `${Number((ms / length).toFixed(ms < 10 * length ? 1 : 0))} ${unit}`;
 }

@@ -2,7 +2,9 @@
  * Writes a registry to an empty prefix. Until the copy is published, `meta` marks it as unfinished and front ends refuse it.
  * Each write depends on that mark, so neither a delayed write nor a superseded copy can change the result.
  */
+
 import { randomUUID } from "node:crypto";
+import { HOURS_MAX } from "#discovery/rules/activity.ts";
 import { isCluster } from "#discovery/rules/cluster-rules.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { parseJsonObject } from "#lib/json-object.ts";
@@ -94,14 +96,14 @@ export class EtcdTarget implements CopyTarget {
 
   /** Ignores the keys that a front end writes even without tokens. */
   async #refuseOccupied(): Promise<void> {
-    const { prefix, counts, lock, meta, probe, updated, wallClock } = this.#place.layout;
+    const { prefix, activity, counts, lock, meta, probe, updated, wallClock } = this.#place.layout;
     const ignored = [counts, lock, meta, probe, updated, wallClock];
     const { pairs, count } = await this.#place.range({
       ...prefixSpan(prefix),
-      limit: ignored.length + 1,
+      limit: ignored.length + HOURS_MAX + 2,
       keysOnly: true,
     });
-    if (pairs.every(({ key }) => ignored.includes(key))) return;
+    if (pairs.every(({ key }) => ignored.includes(key) || key.startsWith(activity.key))) return;
     throw new RefusedError(
       "target_not_empty",
       `the target is not empty: ${this.location} has ${plural(count, "key")}; choose another prefix, or see what uses this one with \`etcdctl get --keys-only --prefix ${prefix}\``,

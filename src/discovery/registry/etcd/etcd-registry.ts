@@ -410,8 +410,18 @@ export class EtcdRegistry implements Registry {
     return this.#clocks.last().catch(() => undefined);
   }
 
-  saveTime(time: number): Promise<void> {
-    return this.#clocks.announce(time);
+  saveTime(time: number, systemTime = time): Promise<number | undefined> {
+    return this.#clocks.announce(time, systemTime);
+  }
+
+  async activity(): Promise<ReadonlyMap<string, string>> {
+    const span = this.#link.layout.activity;
+    const { pairs } = await this.#link.range(span);
+    return new Map(pairs.map(({ key, value }) => [key.slice(span.key.length), value]));
+  }
+
+  changeActivity(name: string, change: (text: string | undefined) => object): Promise<void> {
+    return this.#link.modify(this.#link.layout.activity.key + name, (pair) => change(pair?.value));
   }
 
   checkReady(): void {

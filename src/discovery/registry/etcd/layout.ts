@@ -19,6 +19,7 @@ const TOKEN_FIELD = /"token":"([0-9a-f]+)"/;
 export class Layout {
   /** Ends with a slash. */
   readonly prefix: string;
+  readonly activity: Required<KeySpan>;
   readonly counts: string;
   readonly lock: string;
   readonly meta: string;
@@ -32,6 +33,7 @@ export class Layout {
 
   constructor(prefix: string) {
     this.prefix = prefix;
+    this.activity = prefixSpan(`${prefix}activity/`);
     this.counts = `${prefix}counts`;
     this.lock = `${prefix}lock`;
     this.meta = `${prefix}meta`;

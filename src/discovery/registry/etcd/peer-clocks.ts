@@ -28,7 +28,8 @@ export class PeerClocks {
     return parseAnnouncement((await this.#link.get(this.#link.layout.wallClock))?.value ?? "")?.time;
   }
 
-  async announce(time: number): Promise<void> {
+  /** @returns the system time of the previous announcement. */
+  async announce(time: number, systemTime: number): Promise<number | undefined> {
     const aheadMs = Math.round(time - this.slowest(time));
     if (aheadMs > 0 && !this.#hasWarned)
       this.#link.logger.warn(
@@ -36,7 +37,17 @@ export class PeerClocks {
         { "difference-ms": aheadMs },
       );
     this.#hasWarned = aheadMs > 0;
-    await this.#link.put(this.#link.layout.wallClock, JSON.stringify({ id: this.#id, time }));
+    const key = this.#link.layout.wallClock;
+    const value = JSON.stringify({ id: this.#id, time, systemTime });
+    const { ranges } = await this.#link.write({
+      compare: [],
+      success: [
+        { type: "range", key },
+        { type: "put", key, value },
+      ],
+    });
+    const previous = parseJsonObject(ranges[0]?.pairs[0]?.value ?? "")?.["systemTime"];
+    return Number.isSafeInteger(previous) ? Number(previous) : undefined;
   }
 
   heard(value: string): void {

@@ -8,8 +8,11 @@ export interface Statements {
   readonly commit: Database.Statement<[]>;
   readonly rollback: Database.Statement<[]>;
   readonly setLastIndex: Database.Statement<[number]>;
-  readonly savedTime: Database.Statement<[], { saved_time: number | null }>;
-  readonly saveTime: Database.Statement<[number]>;
+  readonly savedTime: Database.Statement<[], { saved_time: number | null; system_time: number | null }>;
+  readonly saveTime: Database.Statement<[number, number]>;
+  readonly activity: Database.Statement<[string], { value: string }>;
+  readonly allActivity: Database.Statement<[], { name: string; value: string }>;
+  readonly setActivity: Database.Statement<[string, string]>;
   readonly probe: Database.Statement<[number]>;
   readonly cluster: Database.Statement<[number], ClusterRow>;
   readonly token: Database.Statement<[number], { token: Token }>;
@@ -78,8 +81,11 @@ export function prepareStatements(db: Database.Database): Statements {
     commit: db.prepare("COMMIT"),
     rollback: db.prepare("ROLLBACK"),
     setLastIndex: db.prepare("UPDATE registry SET last_index = ?"),
-    savedTime: db.prepare("SELECT saved_time FROM registry"),
-    saveTime: db.prepare("UPDATE registry SET saved_time = ?"),
+    savedTime: db.prepare("SELECT saved_time, system_time FROM registry"),
+    saveTime: db.prepare("UPDATE registry SET saved_time = ?, system_time = ?"),
+    activity: db.prepare("SELECT value FROM activity WHERE name = ?"),
+    allActivity: db.prepare("SELECT name, value FROM activity"),
+    setActivity: db.prepare("INSERT OR REPLACE INTO activity VALUES (?, ?)"),
     probe: db.prepare("UPDATE probe SET padding = randomblob(?)"),
     cluster: db.prepare("SELECT * FROM clusters WHERE created_index = ?"),
     token: db.prepare("SELECT token FROM clusters WHERE created_index = ?"),

@@ -105,8 +105,24 @@ export class SqliteStore implements Store {
     return settle(this.#path, () => this.#sql.savedTime.get()?.saved_time ?? undefined);
   }
 
-  saveTime(time: number): Promise<void> {
-    return settle(this.#path, () => this.#transact(() => this.#sql.saveTime.run(time)));
+  saveTime(time: number, systemTime = time): Promise<number | undefined> {
+    return settle(this.#path, () => {
+      const previous = this.#sql.savedTime.get()?.system_time ?? undefined;
+      this.#transact(() => this.#sql.saveTime.run(time, systemTime));
+      return previous;
+    });
+  }
+
+  activity(): Promise<ReadonlyMap<string, string>> {
+    return settle(this.#path, () => new Map(this.#sql.allActivity.all().map((it) => [it.name, it.value])));
+  }
+
+  changeActivity(name: string, change: (text: string | undefined) => object): Promise<void> {
+    return settle(this.#path, () => {
+      const before = this.#sql.activity.get(name)?.value;
+      const after = JSON.stringify(change(before));
+      if (after !== before) this.#transact(() => this.#sql.setActivity.run(name, after));
+    });
   }
 
   load(token: Token): Promise<Cluster | Tombstone | undefined> {

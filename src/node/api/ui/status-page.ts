@@ -6,6 +6,7 @@ import { shellQuoted } from "#lib/shell-quoted.ts";
 import type { Member } from "#node/membership/member.ts";
 import type { PeerReport } from "#node/peer/ports.ts";
 import { formatId } from "#wire/proto/member-id.ts";
+import { type Chart, chart } from "#wire/web/chart.ts";
 import { copyable } from "#wire/web/copyable.ts";
 import type { Markup } from "#wire/web/page.ts";
 import { badge, type Tone, verdict } from "#wire/web/status.ts";
@@ -58,9 +59,9 @@ export function statusPage(view: StatusView): { readonly title: string; readonly
 <section id="trouble" aria-label="What to do"${steps.length === 0 ? html` hidden` : ""}>${steps.length === 0 ? "" : html`<h2>What to do</h2>${steps}`}</section>
 <section id="members" aria-label="Members"><h2>Members</h2><ol class="members nodes">${membersOf(node).map((member) => rowOf(member, view))}</ol></section>
 <section id="load" aria-label="Activity"><h2>Activity <span class="hint">up to the last 3 minutes</span></h2><div id="charts">
-${chart("Database", rates.size, humanBytes, quotaBytes)}
-${chart("Writes", rates.changes, perSecond)}
-${chart("Reads", rates.reads, perSecond)}
+${recent("Database", rates.size, humanBytes, quotaBytes)}
+${recent("Writes", rates.changes, perSecond)}
+${recent("Reads", rates.reads, perSecond)}
 </div></section>
 <section id="numbers" aria-label="Details"><h2>Details</h2><dl class="pairs card">
 ${pair("Keys", String(v3.machine.kv.keyCount))}${pair("Revision", String(v3.machine.kv.revision))}
@@ -174,32 +175,15 @@ const perSecond = (value: number): string =>
 
 const pair = (name: string, value: string): Markup => html`<div><dt>${name}</dt><dd>${value}</dd></div>`;
 
-/** The size of a chart in SVG units. The page scales it. */
-const CHART_WIDTH = SAMPLES_MAX - 1;
-const CHART_HEIGHT = 40;
-
-/**
- * Draws a line chart with a text alternative. The newest value comes last and is drawn at the right edge.
- * @param limit The value at the top edge. Without a finite limit, the peak is drawn at two thirds of the height.
- */
-function chart(
+function recent(
   name: string,
-  values: readonly number[],
-  format: (value: number) => string,
+  all: readonly number[],
+  format: Chart["format"],
   limit = Number.POSITIVE_INFINITY,
 ): Markup {
-  const shown = values.slice(-SAMPLES_MAX);
-  const peak = Math.max(...shown, 0);
-  const top = Number.isFinite(limit) ? Math.max(limit, peak) : 1.5 * peak;
-  const scale = Number.isFinite(limit) ? `of ${format(limit)}` : `peak ${format(peak)}`;
-  const last = shown.at(-1);
-  const points = shown
-    .map((value, at) => {
-      const height = top === 0 ? 0 : (value / top) * (CHART_HEIGHT - 2);
-      return `${((at * CHART_WIDTH) / Math.max(1, shown.length - 1)).toFixed(1)},${(CHART_HEIGHT - 1 - height).toFixed(1)}`;
-    })
-    .join(" ");
-  const area = shown.length < 2 ? "" : `0,${CHART_HEIGHT} ${points} ${CHART_WIDTH},${CHART_HEIGHT}`;
-  const summary = last === undefined ? "no value yet" : `now ${format(last)}, ${scale}`;
-  return html`<figure><figcaption>${name} <b>${last === undefined ? "No data" : format(last)}</b> ${scale}</figcaption><svg viewBox="0 0 ${CHART_WIDTH} ${CHART_HEIGHT}" preserveAspectRatio="none" role="img" aria-label="${name} in the last minutes: ${summary}"><polygon points="${area}"/><polyline points="${points}"/></svg></figure>`;
+  const values = all.slice(-SAMPLES_MAX);
+  const last = values.at(-1);
+  const headline = last === undefined ? "No data" : format(last);
+  const summary = `in the last minutes: ${last === undefined ? "no value yet" : `now ${headline}`}`;
+  return chart({ name, headline, summary, values, format, limit });
 }

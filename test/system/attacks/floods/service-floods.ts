@@ -32,6 +32,7 @@ const ROUTES: HttpTable = [
   ["GET /openapi.json"],
   ["GET /"],
   ["GET /", PAGE],
+  ["GET /status"],
   ["GET /docs/"],
   ["GET /docs/search?q=cluster+member+{n}"],
   [`GET /assets/${assetName("page.css")}`],

@@ -3,6 +3,7 @@ import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { descriptor, member, registration, report } from "#test/discovery/support/signed-messages.ts";
 import { TokenKey, type Unsigned } from "#wire/signed/token-key.ts";
+import { tourActivity } from "./activity-tour.ts";
 import { type Service, startService } from "./service.ts";
 import { unfold, type Visitor } from "./tour.ts";
 
@@ -13,6 +14,7 @@ export async function tourService(visitor: Visitor): Promise<void> {
       await tourPublic(visitor, service);
     },
   );
+  await tourActivity(visitor);
   await withService([], async (service) => {
     await tourLocal(visitor, service);
     const keys = join(service.dataDir, "keys");
@@ -74,6 +76,7 @@ async function tourPublic({ open, take }: Visitor, service: Service): Promise<vo
   rmSync(join(service.dataDir, "registry.db"));
   while (!(await page.getByText("cannot be written").isVisible())) await page.goto(service.url);
   await take("service-not-writable");
+  await show("status-failing", `${service.url}/status`);
 }
 
 async function tourLocal({ open, take }: Visitor, service: Service): Promise<void> {

@@ -16,7 +16,7 @@ export interface Service {
   /** Registers as etcd does. @param at Determines the member's ID and address. */
   register(discoveryUrl: string, name: string, at: number, address?: string): Promise<void>;
   /** Imitates a process restart on the same registry. */
-  restart(): Promise<Service>;
+  restart(meanwhile?: (dataDir: string) => Promise<void>): Promise<Service>;
   close(): Promise<void>;
 }
 
@@ -43,8 +43,9 @@ async function serve(data: string, flags: readonly string[]): Promise<Service> {
       });
       if (response.status !== 201) throw new Error(await response.text());
     },
-    async restart() {
+    async restart(meanwhile) {
       await serving.close();
+      await meanwhile?.(data);
       return serve(data, flags);
     },
     async close() {

@@ -1,0 +1,140 @@
+/** The charts, outages and table of one period, for the console's overview and the status page. */
+import { html } from "hono/html";
+import {
+  type Activity,
+  addCounts,
+  type Bucket,
+  bucketsOf,
+  type Interval,
+  medianMsOf,
+  PERIODS,
+  type Period,
+} from "#discovery/rules/activity.ts";
+import type { Discovery } from "#discovery/service/discovery-port.ts";
+import { humanBytes } from "#lib/go/human-bytes.ts";
+import { ownLane } from "#lib/limits/scheduler.ts";
+import { type Bars, type Chart, chart } from "#wire/web/chart.ts";
+import type { Markup } from "#wire/web/page.ts";
+import { dateText, shortDurationText } from "./time-text.ts";
+
+/** Earlier outages appear only in the charts. */
+const LISTED_OUTAGES_MAX = 5;
+const NAMES = {
+  created: "Tokens created",
+  completed: "Clusters completed",
+  refused: "Refusals",
+  queries: "DNS queries",
+};
+export const PERIOD_NAMES: Readonly<Record<Period, string>> = { day: "24 hours", month: "30 days" };
+
+type Series = Omit<Chart, "summary" | "bars">;
+
+/** `toLocaleString` would load the locale data, which blocks the event loop. */
+const countText = (count: number): string => String(count).replaceAll(/\B(?=(\d{3})+$)/g, ",");
+
+export class ActivityView {
+  readonly #activity: Activity;
+  readonly #period: Period;
+  readonly #buckets: readonly Bucket[];
+  readonly #from: number;
+  readonly #outages: readonly Interval[];
+
+  /** @throws EnvironmentError if the registry cannot be read. */
+  static async open(discovery: Discovery, period: Period): Promise<ActivityView> {
+    const activity = await discovery.activity.read();
+    return new ActivityView(activity, period, await ownLane.inSlices(bucketsOf(activity, period)));
+  }
+
+  private constructor(activity: Activity, period: Period, buckets: readonly Bucket[]) {
+    this.#activity = activity;
+    this.#period = period;
+    this.#buckets = buckets;
+    this.#from = this.#buckets[0]?.from ?? 0;
+    this.#outages = activity.outages.filter(([from, to]) => to > this.#from && from < activity.now);
+  }
+
+  get #unit(): string {
+    return this.#period === "day" ? "hour" : "day";
+  }
+
+  count(name: keyof typeof NAMES): Series {
+    const values = this.#buckets.map(({ counts }) => counts && (counts[name] ?? 0));
+    const known = values.map((value) => value ?? 0);
+    const total = known.reduce((sum, value) => sum + value);
+    const peak = `peak ${countText(Math.max(...known))} per ${this.#unit}`;
+    const note = total === 0 ? "in this period" : peak;
+    return { name: NAMES[name], headline: countText(total), note, values, format: countText };
+  }
+
+  timeToComplete(): Series {
+    const median = medianMsOf(addCounts(this.#buckets.map(({ counts }) => counts)));
+    const values = this.#buckets.map(({ counts }) => medianMsOf(counts));
+    const peak = shortDurationText(Math.max(...values.map((value) => value ?? 0)));
+    return {
+      name: "Time to complete",
+      headline: median === undefined ? "No data" : shortDurationText(median),
+      note: median === undefined ? "in this period" : `median, peak ${peak}`,
+      values,
+      format: shortDurationText,
+    };
+  }
+
+  storage(used: number, limit: number): Series {
+    const values = [...this.#buckets.slice(0, -1).map(({ bytes }) => bytes), used];
+    return { name: "Storage", headline: humanBytes(used), values, format: humanBytes, limit };
+  }
+
+  /** Draws the charts and their legend, and repeats their numbers in a table. */
+  charts(all: readonly Series[]): Markup {
+    const { buckets, bucketMs } = PERIODS[this.#period];
+    const place = (ms: number): number => Math.min(1, Math.max(0, (ms - this.#from) / (buckets * bucketMs)));
+    const labels = this.#buckets.map(({ from }) => {
+      const text = new Date(from).toUTCString();
+      return this.#period === "day" ? text.slice(17, 22) : text.slice(5, 11).replace(/^0/, "");
+    });
+    const unknownUntil = Math.floor(this.#activity.since / bucketMs) * bucketMs;
+    const isYoung = unknownUntil > this.#from;
+    const bars: Bars = {
+      labels,
+      axis: [labels[0] ?? "", this.#period === "day" ? "now" : "today"],
+      shades: [
+        ...(isYoung ? [[0, place(unknownUntil), "unknown"] as const] : []),
+        ...this.#shadedOutages(bucketMs / 4).map(([from, to]) => [place(from), place(to), "down"] as const),
+      ],
+    };
+    const summary = `in the last ${PERIOD_NAMES[this.#period]}`;
+    const rows = labels.map(
+      (label, at) =>
+        html`<tr><th scope="row">${label}${all.map(({ values, format }) => html`<td>${values[at] === undefined ? "–" : format(values[at])}`)}`,
+    );
+    return html`<div id="charts" class="bars">${all.map((series) => chart({ ...series, bars, summary: `${summary}: ${series.headline}` }))}</div>
+<p class="hint legend"><span>One bar per ${this.#unit}, in UTC</span> ${this.#outages.length > 0 ? html`<span class="down">Outage</span>` : ""} ${isYoung ? html`<span class="unknown">No data before ${dateText(this.#activity.since)}</span>` : ""}</p>
+<div class="folds"><details><summary>Show as a table</summary><div class="numbers" role="region" aria-label="The numbers of the charts" tabindex="0"><table><thead><tr><th>UTC${all.map(({ name }) => html`<th>${name}`)}<tbody>${rows.toReversed()}</table></div></details></div>`;
+  }
+
+  /** Joins outages that would touch in a chart, so that many short ones do not make the page large. */
+  #shadedOutages(apartMs: number): Interval[] {
+    const joined: Interval[] = [];
+    for (const [from, to] of this.#outages) {
+      const last = joined.at(-1);
+      if (last !== undefined && from - last[1] < apartMs) joined.splice(-1, 1, [last[0], to]);
+      else joined.push([from, to]);
+    }
+    return joined;
+  }
+
+  outages(): Markup {
+    const items = this.#outages
+      .slice(-LISTED_OUTAGES_MAX)
+      .map(
+        ([from, to]) =>
+          html`<li>${dateText(from)} <span>down for ${shortDurationText(to - from)}</span></li>`,
+      );
+    const earlier = this.#outages.length - items.length;
+    const { since } = this.#activity;
+    const none = html`<p class="hint">None ${since > this.#from ? html`since ${dateText(since)}` : `in the last ${PERIOD_NAMES[this.#period]}`}.</p>`;
+    return html`<section aria-labelledby="outages"><h2 id="outages">Outages</h2>
+${items.length === 0 ? none : html`<ul class="members outages">${items.toReversed()}</ul>`}
+${earlier > 0 ? html`<p class="more">The charts show ${earlier} more.</p>` : ""}</section>`;
+  }
+}

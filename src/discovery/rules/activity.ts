@@ -1,0 +1,136 @@
+/** The stored figures about the service's use, and their sums for a day or a month. Pure. */
+import { isJsonObject, parseJsonObject } from "#lib/json-object.ts";
+import type { Steps } from "#lib/limits/steps.ts";
+
+export const HOUR_MS = 3_600_000;
+/** The hours share this many records, so each hour replaces the one from 31 days earlier. */
+export const HOURS_MAX = 31 * 24;
+/** Beyond this number, the shortest outage is forgotten. */
+const OUTAGES_MAX = 100;
+/** The ratio between two classes of durations. A median is therefore within 5% of the exact one. */
+const DURATION_RATIO = 1.1;
+/** About 19 days. Longer durations fall in this class. */
+const DURATION_CLASS_MAX = 150;
+
+/** Numbers that add up over time and over front ends. A numeric name is a class of durations (see `durationClassOf`). */
+export type Counts = Partial<Record<"created" | "completed" | "refused" | "queries" | number, number>>;
+
+export interface Hour {
+  /** Hours since 1970. */
+  readonly hour: number;
+  readonly counts: Counts;
+  /** The part of the storage limit that was last in use. It also holds for later hours that have no record. */
+  readonly bytes: number;
+}
+
+/** Milliseconds since 1970. */
+export type Interval = readonly [from: number, to: number];
+
+export interface Uptime {
+  /** When recording began. */
+  readonly since: number;
+  /** The times at which no front end could write to the registry, in order and without overlaps. */
+  readonly outages: readonly Interval[];
+}
+
+export interface Activity extends Uptime {
+  readonly hours: readonly Hour[];
+  readonly now: number;
+}
+
+export const PERIODS = {
+  day: { buckets: 24, bucketMs: HOUR_MS },
+  month: { buckets: 30, bucketMs: 24 * HOUR_MS },
+};
+export type Period = keyof typeof PERIODS;
+
+/** An hour of a day, or a day of a month, in UTC. */
+export interface Bucket {
+  readonly from: number;
+  /** Absent if nothing was recorded, because the service was down or did not exist yet. */
+  readonly counts?: Counts;
+  readonly bytes?: number | undefined;
+}
+
+export function addCounts(all: readonly (Counts | undefined)[]): Counts {
+  const sum: Record<string, number> = {};
+  for (const counts of all)
+    for (const [name, count] of Object.entries(counts ?? {})) if (count) sum[name] = (sum[name] ?? 0) + count;
+  return sum;
+}
+
+/** Adds to a record, or replaces the record of another hour. */
+export function addHour(stored: Hour | undefined, added: Hour): Hour {
+  return stored?.hour === added.hour ? { ...added, counts: addCounts([stored.counts, added.counts]) } : added;
+}
+
+/** Front ends may report the same outage, so this is a union. */
+export function addUptime(stored: Uptime | undefined, added: Uptime, now: number): Uptime {
+  const outages: Interval[] = [];
+  for (const [from, to] of [...(stored?.outages ?? []), ...added.outages].toSorted(([a], [b]) => a - b)) {
+    const last = outages.at(-1);
+    if (last !== undefined && from <= last[1]) outages.splice(-1, 1, [last[0], Math.max(last[1], to)]);
+    else if (to > now - HOURS_MAX * HOUR_MS) outages.push([from, to]);
+  }
+  const longest = outages.toSorted((a, b) => b[1] - b[0] - (a[1] - a[0])).slice(0, OUTAGES_MAX);
+  return {
+    since: Math.min(stored?.since ?? added.since, added.since),
+    outages: outages.filter((outage) => longest.includes(outage)),
+  };
+}
+
+/** The largest time that a Date can hold is 8.64e15. */
+const isAmount = (value: unknown): value is number => typeof value === "number" && value >= 0 && value < 8e15;
+
+/** @returns undefined for a damaged record, which the next write replaces. */
+export function parseHour(text = ""): Hour | undefined {
+  const { hour, counts, bytes } = parseJsonObject(text) ?? {};
+  const isValid = isAmount(hour) && isAmount(bytes) && isJsonObject(counts);
+  return isValid && Object.values(counts).every(isAmount)
+    ? { hour, counts: counts as Counts, bytes }
+    : undefined;
+}
+
+/** @returns undefined for a damaged record. */
+export function parseUptime(text = ""): Uptime | undefined {
+  const { since, outages } = parseJsonObject(text) ?? {};
+  const isInterval = (it: unknown): it is Interval =>
+    Array.isArray(it) && it.length === 2 && it.every(isAmount);
+  return isAmount(since) && Array.isArray(outages) && outages.every(isInterval)
+    ? { since, outages }
+    : undefined;
+}
+
+/** Durations up to a second are in class 0. */
+export function durationClassOf(ms: number): number {
+  const exact = Math.log(Math.max(1, ms / 1000)) / Math.log(DURATION_RATIO);
+  return Math.min(DURATION_CLASS_MAX, Math.round(exact));
+}
+
+/** @returns undefined if no duration was counted. */
+export function medianMsOf(counts: Counts = {}): number | undefined {
+  const classes = Array.from({ length: DURATION_CLASS_MAX + 1 }, (_, at) => counts[at] ?? 0);
+  let remaining = classes.reduce((sum, count) => sum + count) / 2;
+  if (remaining === 0) return undefined;
+  return 1000 * DURATION_RATIO ** classes.findIndex((count) => (remaining -= count) <= 0);
+}
+
+/** Returns the buckets of a period, oldest first. The last one is still in progress. */
+export function* bucketsOf({ hours, since, outages, now }: Activity, period: Period): Steps<Bucket[]> {
+  const { buckets, bucketMs } = PERIODS[period];
+  const sorted = hours.toSorted((a, b) => a.hour - b.hour);
+  const all: Bucket[] = [];
+  for (let from = (Math.floor(now / bucketMs) - buckets + 1) * bucketMs; from <= now; from += bucketMs) {
+    const to = from + bucketMs;
+    const earlier = sorted.filter(({ hour }) => hour * HOUR_MS < to);
+    const own = earlier.filter(({ hour }) => hour * HOUR_MS >= from);
+    const isGap = own.length === 0 && (to <= since || outages.some(([a, b]) => a <= from && b >= to));
+    all.push(
+      isGap
+        ? { from }
+        : { from, counts: addCounts(own.map((it) => it.counts)), bytes: earlier.at(-1)?.bytes },
+    );
+    yield;
+  }
+  return all;
+}

@@ -1,0 +1,152 @@
+/**
+ * Adds the growth of this front end's counters to the registry. Requests only increase plain numbers, and a front end
+ * whose numbers have not changed writes nothing.
+ */
+import { ownLane } from "#lib/limits/scheduler.ts";
+import type { Steps } from "#lib/limits/steps.ts";
+import type { Logger } from "#lib/log/logger.ts";
+import type { Registry } from "../registry/registry.ts";
+import { isOutage } from "../registry/store.ts";
+import {
+  type Activity,
+  addCounts,
+  addHour,
+  addUptime,
+  type Counts,
+  HOUR_MS,
+  HOURS_MAX,
+  type Hour,
+  parseHour,
+  parseUptime,
+  type Uptime,
+} from "../rules/activity.ts";
+import type { StorageState } from "./storage-limit.ts";
+
+/** Every front end stores the time twice a minute. A longer pause than this is an outage. */
+const PAUSE_MS_MAX = 90_000;
+/** A smaller change in the use of the storage limit is not worth a write of its own. */
+const STORAGE_SHARE_MIN = 0.005;
+const UPTIME = "uptime";
+
+export class ActivityRecorder {
+  readonly #registry: Pick<Registry, "activity" | "changeActivity">;
+  readonly #storage: () => StorageState;
+  readonly #now: () => number;
+  readonly #logger: Logger;
+  readonly #sources: (() => Counts)[] = [];
+  /** The additions that are not stored yet, by the name of their record. */
+  readonly #unsaved = new Map<string, Hour>();
+  #unsavedUptime: Uptime | undefined;
+  #sampled: Counts = {};
+  #sampledBytes = Number.NEGATIVE_INFINITY;
+  #aliveAt = 0;
+  #isClosed = false;
+  /** Reads and writes take turns, or a read could count an addition both as stored and as unsaved. */
+  #queue: Promise<unknown> = Promise.resolve();
+
+  /** @param now Returns the system's time in milliseconds since 1970. */
+  constructor(registry: Registry, storage: () => StorageState, now: () => number, logger: Logger) {
+    this.#registry = registry;
+    this.#storage = storage;
+    this.#now = now;
+    this.#logger = logger;
+    this.#unsavedUptime = { since: now(), outages: [] };
+  }
+
+  /** @param source Returns totals since the start of this process. */
+  include(source: () => Counts): void {
+    this.#sources.push(source);
+  }
+
+  /** Call this after storing the time. @param previous The time that any front end stored before. */
+  async alive(previous: number | undefined): Promise<void> {
+    // This front end's own last write also counts, because the clock of another may be behind.
+    const [from, now] = [Math.max(previous ?? Number.POSITIVE_INFINITY, this.#aliveAt), this.#now()];
+    this.#aliveAt = now;
+    if (now - from <= PAUSE_MS_MAX) return;
+    this.#unsavedUptime = addUptime(this.#unsavedUptime, { since: now, outages: [[from, now]] }, now);
+    await this.save();
+  }
+
+  /** Never rejects. After a failure, the next call stores the rest. */
+  save(): Promise<void> {
+    return this.#inTurn(async () => {
+      if (this.#isClosed) return;
+      this.#sample();
+      const uptime = this.#unsavedUptime;
+      if (uptime !== undefined)
+        await this.#registry.changeActivity(UPTIME, (text) =>
+          addUptime(parseUptime(text), uptime, this.#now()),
+        );
+      if (this.#unsavedUptime === uptime) this.#unsavedUptime = undefined;
+      for (const [name, hour] of this.#unsaved) await this.#saveHour(name, hour);
+    }).catch((error: unknown) => {
+      if (!isOutage(error)) this.#logger.warn("could not store the activity in the registry", { error });
+    });
+  }
+
+  async close(): Promise<void> {
+    await this.save();
+    this.#isClosed = true;
+  }
+
+  /** Returns the figures of all front ends, including those that this one has not stored yet. @throws EnvironmentError */
+  read(): Promise<Activity> {
+    return this.#inTurn(async () => {
+      const [records, now] = [await this.#registry.activity(), this.#now()];
+      this.#sample();
+      const uptime = this.#unsavedUptime ?? { since: now, outages: [] };
+      const hours = await ownLane.inSlices(parseHours(records.values()));
+      return {
+        ...addUptime(parseUptime(records.get(UPTIME)), uptime, now),
+        hours: [...hours, ...this.#unsaved.values()],
+        now,
+      };
+    });
+  }
+
+  async #saveHour(name: string, hour: Hour): Promise<void> {
+    let wasSent = false;
+    try {
+      await this.#registry.changeActivity(name, (text) => {
+        wasSent = true;
+        return addHour(parseHour(text), hour);
+      });
+      this.#unsaved.delete(name);
+    } catch (error) {
+      // A write without a response may have been applied, so repeating it could count everything twice.
+      if (wasSent && isOutage(error)) this.#unsaved.delete(name);
+      throw error;
+    }
+  }
+
+  #sample(): void {
+    const [before, totals] = [this.#sampled, addCounts(this.#sources.map((source) => source()))];
+    const growth = Object.entries(totals).map(([name, total = 0]) => ({
+      [name]: Math.max(0, total - (before[name as keyof Counts] ?? 0)),
+    }));
+    const [counts, { limit, free }] = [addCounts(growth), this.#storage()];
+    const bytes = Math.max(0, limit - free);
+    const isIdle = Object.keys(counts).length === 0;
+    if (isIdle && Math.abs(bytes - this.#sampledBytes) <= limit * STORAGE_SHARE_MIN) return;
+    [this.#sampled, this.#sampledBytes] = [totals, bytes];
+    const hour = Math.floor(this.#now() / HOUR_MS);
+    const name = String(hour % HOURS_MAX);
+    this.#unsaved.set(name, addHour(this.#unsaved.get(name), { hour, counts, bytes }));
+  }
+
+  #inTurn<T>(work: () => Promise<T>): Promise<T> {
+    const result = this.#queue.then(work);
+    this.#queue = result.catch(() => undefined);
+    return result;
+  }
+}
+
+function* parseHours(records: Iterable<string>): Steps<Hour[]> {
+  const hours: (Hour | undefined)[] = [];
+  for (const text of records) {
+    hours.push(parseHour(text));
+    yield;
+  }
+  return hours.filter((hour) => hour !== undefined);
+}
