@@ -8,6 +8,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { chromium } from "playwright-core";
 import { findProgram, quorateNode } from "#test/support/lab/binaries.ts";
 import { Lab } from "#test/support/lab/lab.ts";
+import { tourConsole } from "#test/system/browser/support/console-tour.ts";
 import { tourNode } from "#test/system/browser/support/node-tour.ts";
 import { tourService } from "#test/system/browser/support/service-tour.ts";
 
@@ -84,6 +85,7 @@ const open = async (url: string): Promise<typeof page> => {
 const nodes = new Lab();
 try {
   await tourService({ open, take });
+  await tourConsole({ open, take });
   // Enough load to fill the charts.
   await tourNode({ open, take }, nodes, quorateNode.value, async (call) => {
     for (let at = 0; at < 300; at++) {

@@ -42,6 +42,7 @@ export const PAGES: Readonly<Record<string, string>> = {
   "/": "home",
   "/status": "status",
   "/docs/*": "this documentation",
+  "/admin/*": "the console",
   "/assets/*": "styles and scripts",
   "/robots.txt": "rules for crawlers",
   "/.well-known/security.txt": "contact",

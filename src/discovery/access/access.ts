@@ -38,7 +38,7 @@ const mintKey = customAlphabet("0123456789abcdef", 48);
 export class Access {
   readonly newKeys: KeyFile | undefined;
   readonly requiresOwnerKey: boolean;
-  readonly #adminKeys: KeyFile | undefined;
+  readonly adminKeys: KeyFile | undefined;
   readonly #events: KeyEvents;
 
   /** @throws EnvironmentError if a key file is unreadable or invalid. */
@@ -52,7 +52,7 @@ export class Access {
       logger.info("generated an admin key", { file: adminKeyFile });
     }
     this.newKeys = newKeyFile === undefined ? undefined : new KeyFile(newKeyFile, logger);
-    this.#adminKeys = adminKeyFile === undefined ? undefined : new KeyFile(adminKeyFile, logger);
+    this.adminKeys = adminKeyFile === undefined ? undefined : new KeyFile(adminKeyFile, logger);
     this.requiresOwnerKey = requireOwnerKey;
     this.#events = events;
   }
@@ -65,14 +65,14 @@ export class Access {
 
   /** @throws RefusedError key_required, admin_disabled. */
   admin(credentials: Credentials): Caller {
-    if (this.#adminKeys === undefined)
+    if (this.adminKeys === undefined)
       refuse("admin_disabled", "the admin API is disabled; start the service with --admin-key FILE");
-    return this.#authenticate(this.#adminKeys, credentials, "this request needs an admin key", SEND_KEY);
+    return this.#authenticate(this.adminKeys, credentials, "this request needs an admin key", SEND_KEY);
   }
 
   /** A token with an owner key stays protected even at a front end that runs without `--require-owner-key`. */
   owner({ from, key }: Credentials): Caller {
-    const keyName = this.#adminKeys?.nameOf(key);
+    const keyName = this.adminKeys?.nameOf(key);
     if (keyName !== undefined) return { from, keyName };
     const authorize = (cluster: Cluster): void => {
       if (cluster.signed !== undefined)

@@ -27,15 +27,23 @@ export class KeyFile {
   /** Returns undefined for an unknown key. The time taken does not depend on how much of a key is right. */
   nameOf(key: string | undefined): string | undefined {
     if (key === undefined) return undefined;
+    const given = digestOf(key);
+    return this.#current().filter(({ digest }) => timingSafeEqual(digest, given))[0]?.name;
+  }
+
+  /** Returns the `digestOf` of each key with this name. */
+  digestsOf(name: string): readonly Buffer[] {
+    return this.#current().flatMap((key) => (key.name === name ? [key.digest] : []));
+  }
+
+  #current(): readonly NamedKey[] {
     if (this.#keys === undefined) {
       this.#keys = this.#read();
       setImmediate(() => {
         this.#keys = undefined;
       });
     }
-    const given = digestOf(key);
-    const matches = this.#keys.filter(({ digest }) => timingSafeEqual(digest, given));
-    return matches[0]?.name;
+    return this.#keys;
   }
 }
 

@@ -122,7 +122,11 @@ export const SERVE_FLAGS = {
       "",
       "FILE",
     ),
-    "admin-key": text("keys for `quorate token` and the admin API, in the format of --new-key", "", "FILE"),
+    "admin-key": text(
+      "keys for the console at /admin and `quorate token`, in the format of --new-key",
+      "",
+      "FILE",
+    ),
     "private-metrics": boolean("serve /metrics only to an admin key, or over loopback without a proxy"),
     "require-owner-key": boolean(
       "return an owner key with each new token, and require it to delete the token or a member",

@@ -91,7 +91,7 @@ function json(result: TokenList | TokenDetails): Response {
 }
 
 /** Rejects unknown names, because a script with a mistyped filter would otherwise act on every token. */
-function readParameters<F extends FlagTable>(table: F, parameters: URLSearchParams): FlagValues<F> {
+export function readParameters<F extends FlagTable>(table: F, parameters: URLSearchParams): FlagValues<F> {
   const given = new Map<string, unknown>();
   for (const [name, value] of parameters) {
     const flag = Object.hasOwn(table, name) ? table[name] : undefined;

@@ -3,10 +3,11 @@
  * methods. hono passes HEAD requests to the GET routes. Nothing here needs a socket, so tests can call `app.request()`.
  */
 import { Hono } from "hono";
+import { loadLate } from "#lib/load-late.ts";
 import { deleteToken, extendToken, listTokens, requireAdminKey, showToken } from "./admin.ts";
 import { allowOnly, allowOnlyOnKeys } from "./allow-only.ts";
 import { BrowserPages } from "./browser/pages.ts";
-import type { App, HttpEnv } from "./context.ts";
+import type { App, HttpEnv, HttpHandler } from "./context.ts";
 import { plainFailure } from "./error-response.ts";
 import { keepGetResponse } from "./head.ts";
 import { createHealthCheck } from "./health.ts";
@@ -61,8 +62,17 @@ export function createApp(services: HttpServices): App {
   app.get("/.well-known/security.txt", securityText(services)).all(readOnly);
 
   app.route("/admin/tokens", adminApi(services));
+  app.all("/admin/*", lazyConsole(services));
   app.route("/", discoveryProtocol(services, browser));
   return app;
+}
+
+function lazyConsole(services: HttpServices): HttpHandler {
+  let loaded: Promise<App> | undefined;
+  return async (c) => {
+    loaded ??= loadLate(() => import("./console/console.ts")).then((it) => it.createConsole(services));
+    return (await loaded).fetch(c.req.raw, c.env);
+  };
 }
 
 function adminApi(services: HttpServices): App {

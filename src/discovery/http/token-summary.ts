@@ -21,26 +21,36 @@ export function tokenSummary(cluster: Cluster): TokenSummary {
     reported_at: reportedAt === undefined ? undefined : new Date(reportedAt).toISOString(),
     created_at: new Date(cluster.createdAt).toISOString(),
     ...(cluster.expiresAt === undefined ? {} : { expires_at: new Date(cluster.expiresAt).toISOString() }),
-    problem: problemOf(cluster),
+    problem: problemOf(cluster)?.text,
   };
 }
 
-function problemOf(cluster: Cluster): string | undefined {
+export interface Problem {
+  /** A `fault` is a machine that could not become a member. An `unused` token has no members yet. */
+  readonly kind: "fault" | "incomplete" | "unused";
+  readonly text: string;
+}
+
+export function problemOf(cluster: Cluster): Problem | undefined {
   const [refusal] = openRefusals(cluster);
   if (refusal !== undefined) {
     const { name, address, reason } = refusal;
     const isNamed = reason.includes(`name ${JSON.stringify(name)}`);
-    return `refused ${name === "" || isNamed ? "" : `${name} from `}${address}: ${reason}`;
+    return {
+      kind: "fault",
+      text: `refused ${name === "" || isNamed ? "" : `${name} from `}${address}: ${reason}`,
+    };
   }
   if (isFollowed(cluster))
     return vacanciesOf(cluster) > 0
-      ? `waiting for ${plural(vacanciesOf(cluster), "machine")} to join`
+      ? { kind: "incomplete", text: `waiting for ${plural(vacanciesOf(cluster), "machine")} to join` }
       : undefined;
   const late = cluster.members.length - cluster.size;
-  if (late > 0) return `${plural(late, "machine")} registered after the cluster was full`;
+  if (late > 0)
+    return { kind: "fault", text: `${plural(late, "machine")} registered after the cluster was full` };
   if (isSealed(cluster)) return undefined;
   const registered = votersOf(cluster).filter(hasRegistered).length;
   return registered === 0
-    ? "no member has registered"
-    : `waiting for ${plural(cluster.size - registered, "more member")}`;
+    ? { kind: "unused", text: "no member has registered" }
+    : { kind: "incomplete", text: `waiting for ${plural(cluster.size - registered, "more member")}` };
 }

@@ -87,7 +87,7 @@ export class Documentation {
 
   #page(content: PageContent, name: string | undefined, root: string): Promise<Response> {
     const main = html`<div class="docs"><article>${content.main}</article>${navigation(name, root + FOLDER)}</div>`;
-    return pageResponse({ ...content, links: this.#links, here: FOLDER, root, style: "docs.css", main });
+    return pageResponse({ ...content, links: this.#links, here: FOLDER, root, styles: ["docs.css"], main });
   }
 }
 

@@ -20,8 +20,8 @@ export interface Page {
   /** The relative path from this page to the root, such as `""` or `../../`. */
   readonly root: string;
   readonly main: Markup;
-  /** The style sheet in `public/` that follows base.css. The default is page.css. */
-  readonly style?: string;
+  /** The style sheets in `public/` that follow base.css. The default is page.css. */
+  readonly styles?: readonly string[];
   /** Enables live updates from the page's own URL, either while it is open or only while it is visible. */
   readonly live?: "open" | "seen";
   /** Extra header content, such as a sign-out button. */
@@ -73,7 +73,7 @@ function documentOf({
   title,
   root,
   main,
-  style = "page.css",
+  styles = ["page.css"],
   live,
   aside = html``,
 }: Page): Markup {
@@ -88,8 +88,7 @@ function documentOf({
 <meta name="color-scheme" content="light dark">
 <title>${title} · quorate</title>
 <link rel="icon" href="${asset("icon.svg")}">
-<link rel="stylesheet" href="${asset("base.css")}">
-<link rel="stylesheet" href="${asset(style)}">
+${["base.css", ...styles].map((style) => html`<link rel="stylesheet" href="${asset(style)}">`)}
 <script type="module" src="${asset("copy.js")}"></script>
 ${live === undefined ? "" : html`<script type="module" src="${asset("page.js")}"></script>`}
 </head>

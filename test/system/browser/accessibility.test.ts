@@ -6,6 +6,7 @@ import { both, quorateNode } from "#test/support/lab/binaries.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { violationsOf } from "./support/accessibility.ts";
 import { chromiumFound, closeBrowser, LOADED_BYTES, PAGE_BYTES_MAX, visit } from "./support/browser.ts";
+import { tourConsole } from "./support/console-tour.ts";
 import { tourNode } from "./support/node-tour.ts";
 import { tourService } from "./support/service-tour.ts";
 import type { Visitor } from "./support/tour.ts";
@@ -33,6 +34,21 @@ test("every page of the service is small, and axe-core finds nothing on it", asy
   const findings: string[] = [];
   await tourService(inspector(context, findings));
   expect(findings).toEqual([]);
+});
+
+test("every page of the console is small, and axe-core finds nothing on it", async (context) => {
+  const findings: string[] = [];
+  await tourConsole(inspector(context, findings));
+  expect(findings).toEqual([]);
+});
+
+test("an operator signs in, searches, extends, deletes and signs out without JavaScript", async (context) => {
+  const states: string[] = [];
+  await tourConsole({
+    open: (url) => visit(context, url, { javaScriptEnabled: false }),
+    take: (name) => Promise.resolve(void states.push(name)),
+  });
+  expect(states.at(-1)).toBe("console-missing");
 });
 
 test("every page of a node is small, and axe-core finds nothing on it", async (context) => {

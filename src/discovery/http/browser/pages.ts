@@ -9,6 +9,7 @@ import { wantedBy } from "#wire/web/accept.ts";
 import { Documentation } from "#wire/web/documentation.ts";
 import { errorPage, notFoundPage } from "#wire/web/error-page.ts";
 import { EventStreams, type View } from "#wire/web/event-stream.ts";
+import { seeOther } from "#wire/web/forms.ts";
 import { type Link, type PageContent, pageResponse, rootOf } from "#wire/web/page.ts";
 import { banner, sentence } from "#wire/web/status.ts";
 import { type HttpContext, replaceResponse, requestLane } from "../context.ts";
@@ -103,7 +104,7 @@ export class BrowserPages {
     const [ownerKey, root] = [response.headers.get(OWNER_KEY_HEADER), rootOf(c.req.url)];
     if (ownerKey !== null)
       return pageResponse({ links: LINKS, ...ownerKeyPage(root + token, ownerKey), root });
-    return new Response(null, { status: 303, headers: { Location: token, "Cache-Control": "no-store" } });
+    return seeOther(token);
   }
 
   /** Serves a cluster's page, or the reason why its token is missing. */

@@ -14,7 +14,8 @@ import { findAsset } from "#wire/web/assets.ts";
 import { Documentation } from "#wire/web/documentation.ts";
 import { errorPage, notFoundPage } from "#wire/web/error-page.ts";
 import { EventStreams, type View } from "#wire/web/event-stream.ts";
-import { type Link, type Markup, type Page, pageResponse, rootOf } from "#wire/web/page.ts";
+import { FORM_HEADERS, seeOther, signOutForm } from "#wire/web/forms.ts";
+import { type Link, type Page, pageResponse, rootOf } from "#wire/web/page.ts";
 import { banner } from "#wire/web/status.ts";
 import { type Incoming, IncomingRequest } from "../http/request.ts";
 import type { Outgoing } from "../http/send.ts";
@@ -171,10 +172,9 @@ export class Ui {
       here: c.req.path.slice(UI_PREFIX.length),
       root,
       ...content,
-      ...(token === undefined ? {} : { aside: signedIn(user, root) }),
+      ...(token === undefined ? {} : { aside: signOutForm(user, `${root}sign-out`) }),
       ...more,
-      // With a stricter policy, browsers would withhold the Origin that `isSameOrigin` checks.
-      headers: { "Referrer-Policy": "same-origin", ...more.headers },
+      headers: { ...FORM_HEADERS, ...more.headers },
     });
   }
 
@@ -283,16 +283,6 @@ async function permissionsOf(client: InProcessClient, name: string): Promise<rea
   const permissions: Permission[] = [];
   for (const role of roles) permissions.push(...(await client.call(Auth.RoleGet, { role })).perm);
   return permissions;
-}
-
-function signedIn(user: string, root: string): Markup {
-  return html`<form method="post" action="${root}sign-out">${user} <button class="plain">Sign out</button></form>`;
-}
-
-function seeOther(location: string, cookie?: string): Response {
-  const headers = new Headers({ Location: location, "Cache-Control": "no-store" });
-  if (cookie !== undefined) headers.set("Set-Cookie", cookie);
-  return new Response(null, { status: 303, headers });
 }
 
 async function formOf(c: UiContext): Promise<URLSearchParams> {

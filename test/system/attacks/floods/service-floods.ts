@@ -1,6 +1,7 @@
 /** A flood of each route, gRPC method and DNS type of the service, and the tokens that make their requests expensive. */
 import { encode, streamEncode } from "dns-packet";
 import { RCODE, TYPE } from "#discovery/dns/protocol.ts";
+import { startSession } from "#discovery/http/console/session.ts";
 import { PAGE_TOKENS_MAX } from "#wire/discovery/admin-api.ts";
 import { Health } from "#wire/proto/gen/health.ts";
 import * as rpc from "#wire/proto/gen/rpc.ts";
@@ -14,6 +15,9 @@ import { EVENTS, type Flood, type Floods, type HttpTable, httpFloods, PAGE } fro
 
 export const ADMIN_KEY = "0123456789abcdef0123456789abcdef";
 const ADMIN = { headers: { Authorization: `Bearer ${ADMIN_KEY}` } };
+const SESSION = {
+  headers: { Cookie: (await startSession(undefined, "admin", ADMIN_KEY)).replace(/;.*/, "") },
+};
 const ZONE = "discovery.internal";
 const TOKENS = 300;
 const NO_TOKEN = "0".repeat(32);
@@ -43,6 +47,10 @@ const ROUTES: HttpTable = [
   ["GET /admin/tokens/{token}", ADMIN],
   ["PATCH /admin/tokens/{token}?extend=1h", ADMIN],
   [`DELETE /admin/tokens/${NO_TOKEN}`, { ...ADMIN, refusal: 404 }],
+  ["GET /admin", { refusal: 401 }],
+  ["POST /admin/sign-in", { headers: { "Sec-Fetch-Site": "same-origin" }, body: "key={n}", refusal: 401 }],
+  ["GET /admin/list?deleted", SESSION],
+  ["GET /admin/token?extended&id={n}", { ...SESSION, refusal: 404 }],
   ["GET /{token}?sorted=true"],
   ["GET /{token}", PAGE],
   ["GET /{token}", EVENTS],

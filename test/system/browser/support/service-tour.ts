@@ -25,9 +25,9 @@ export async function tourService(visitor: Visitor): Promise<void> {
   });
 }
 
-const KEY = "0123456789abcdef";
+export const KEY = "0123456789abcdef";
 
-async function withService(
+export async function withService(
   flags: readonly string[],
   tour: (service: Service) => Promise<void>,
 ): Promise<void> {

@@ -1,0 +1,87 @@
+/** The list of tokens, with its search and filters. */
+import { html } from "hono/html";
+import { type Cluster, isSealed } from "#discovery/rules/cluster.ts";
+import { wantedSizeOf } from "#discovery/rules/signed/current-members.ts";
+import { tokenHash } from "#discovery/rules/token-hash.ts";
+import { printable } from "#lib/terminal/printable.ts";
+import { truncate } from "#lib/truncate.ts";
+import type { Markup, PageContent } from "#wire/web/page.ts";
+import { badge, banner } from "#wire/web/status.ts";
+import { agoText } from "../browser/time-text.ts";
+import { registeredCount } from "../status.ts";
+import { problemOf } from "../token-summary.ts";
+import { type CatalogQuery, FILTERS, type Filter, idOf } from "./token-catalog.ts";
+
+export interface ListView {
+  readonly root: string;
+  readonly query: CatalogQuery;
+  readonly counts: Readonly<Record<Filter, number>>;
+  readonly clusters: readonly Cluster[];
+  readonly next: string | undefined;
+  readonly notice: Markup | "";
+  /** Milliseconds since 1970. */
+  readonly now: number;
+}
+
+export const SEARCH_LENGTH_MAX = 400;
+/** The token's own page has the whole reason. */
+const REASON_LENGTH_MAX = 100;
+const FILTER_NAMES = { all: "All", attention: "Needs attention", waiting: "Waiting", complete: "Complete" };
+
+/** Returns the list's path and query, relative to the root. */
+export function listPath({ filter, search, after }: CatalogQuery): string {
+  const given = Object.entries({ filter: filter === "all" ? "" : filter, search, after });
+  const query = new URLSearchParams(given.filter(([, value]) => value !== ""));
+  return `admin/list${query.size === 0 ? "" : `?${query.toString()}`}`;
+}
+
+export function listPage(view: ListView): PageContent {
+  const { root, query, counts, clusters, next, notice } = view;
+  const href = (change: Partial<CatalogQuery>): string => root + listPath({ ...query, after: "", ...change });
+  const title = "Tokens";
+  if (counts.all === 0)
+    return {
+      title,
+      main: html`<h1>${title}</h1>${notice}<div class="empty"><p>There are no tokens. Each new cluster appears here.</p><a class="button" href="${root}">Create a token</a></div>`,
+    };
+  // The counts ignore the search, so they would contradict its results.
+  const count = (filter: Filter): Markup | "" =>
+    query.search === "" ? html` <b>${counts[filter].toLocaleString("en")}</b>` : "";
+  const tab = (filter: Filter): Markup =>
+    html`<a href="${href({ filter })}"${filter === query.filter ? html` aria-current="true"` : ""}>${FILTER_NAMES[filter]}${count(filter)}</a>`;
+  const nothing =
+    query.filter === "attention" && query.search === ""
+      ? "No cluster needs attention."
+      : html`No token matches. <a href="${root}admin/list">Show all tokens</a>`;
+  const main = html`<h1>${title}</h1>${notice}
+<form class="finder" role="search" method="post" action="${root}admin/list"><input type="hidden" name="filter" value="${query.filter}"><label>Search by label, key name, address, domain, hash or URL<input type="search" name="search" value="${query.search}" maxlength="${SEARCH_LENGTH_MAX}" placeholder="payments key:team-a" autocomplete="off" autocapitalize="off" spellcheck="false"></label><button>Search</button></form>
+<nav class="views" aria-label="Filters">${FILTERS.map(tab)}</nav>
+${
+  clusters.length === 0
+    ? html`<p class="empty">${nothing}</p>`
+    : html`<table class="tokens"><thead><tr><th>Token</th><th>Status</th><th>Members</th><th>Created</th></tr></thead><tbody>${clusters.map((cluster) => rowOf(cluster, view))}</tbody></table>`
+}
+<p class="pager">${query.after === "" ? "" : html`<a href="${href({})}">First page</a>`}${next === undefined ? "" : html`<a rel="next" href="${href({ after: next })}">Next page</a>`}</p>`;
+  return { title, main };
+}
+
+/** Appears until the catalog has read the whole registry. */
+export function readingBanner(read: number): Markup {
+  const text = html`${read.toLocaleString("en")} tokens have been read, so some are still missing. <a href="">Reload</a>`;
+  return banner("pending", "Reading the registry", text);
+}
+
+export function statusBadge(cluster: Cluster): Markup {
+  const kind = problemOf(cluster)?.kind;
+  if (kind === "fault") return badge("bad", "Problem");
+  if (kind === "incomplete") return badge("warning", "Incomplete");
+  return isSealed(cluster) ? badge("done", "Complete") : badge("pending", "Waiting");
+}
+
+function rowOf(cluster: Cluster, { root, now }: ListView): Markup {
+  const { label, domain, createdBy, createdFrom } = cluster;
+  const [hash, name] = [tokenHash(cluster.token), label ?? domain];
+  // A refusal's advice follows a semicolon.
+  const reason = truncate(problemOf(cluster)?.text.split("; ")[0] ?? "", REASON_LENGTH_MAX);
+  return html`<tr><td><a href="${root}admin/token?id=${idOf(cluster)}">${name ?? hash}</a><small>${name === undefined ? "" : hash}</small></td><td>${statusBadge(cluster)}<small>${printable(reason)}</small></td><td>${registeredCount(cluster)} of ${wantedSizeOf(cluster)}</td><td>${agoText(cluster.createdAt, now)}<small>${createdBy ?? createdFrom}</small></td></tr>`;
+}

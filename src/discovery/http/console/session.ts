@@ -1,0 +1,47 @@
+/**
+ * A session is a cookie with its end and the name of an admin key, signed with that key. Every front end can therefore
+ * check it, and removing the key from the file ends the session.
+ */
+import { generateCookie, generateSignedCookie, getCookie, getSignedCookie } from "hono/cookie";
+import { digestOf, type KeyFile } from "#discovery/access/key-file.ts";
+import type { HttpContext } from "../context.ts";
+
+const NAME = "quorate-console";
+const LIFETIME_SECONDS = 12 * 3600;
+
+/** Returns the name of the key that the request's session belongs to. */
+export async function signedInKey(c: HttpContext, keys: KeyFile): Promise<string | undefined> {
+  const prefix = getCookie(c, NAME, "host") === undefined ? undefined : "host";
+  const [, end, name = ""] = /^(\d+):(.+)\.[^.]+$/.exec(getCookie(c, NAME, prefix) ?? "") ?? [];
+  if (!(Number(end) > Date.now())) return undefined;
+  for (const digest of keys.digestsOf(name))
+    if ((await getSignedCookie(c, secretOf(digest), NAME, prefix)) === `${end}:${name}`) return name;
+  return undefined;
+}
+
+/** Returns the Set-Cookie value that starts a session. @param origin The Origin header of the form. */
+export function startSession(origin: string | undefined, name: string, key: string): Promise<string> {
+  const value = `${Date.now() + LIFETIME_SECONDS * 1000}:${name}`;
+  return generateSignedCookie(NAME, value, secretOf(digestOf(key)), attributes(origin, LIFETIME_SECONDS));
+}
+
+export function endSession(origin: string | undefined): string {
+  return generateCookie(NAME, "", attributes(origin, 0));
+}
+
+function secretOf(digest: Buffer): string {
+  return `${NAME} ${digest.toString("base64")}`;
+}
+
+/**
+ * The form's Origin shows whether the browser uses https, even behind a proxy. The prefix `__Host-` sets Secure, and keeps
+ * hosts in the DNS zone, whose addresses strangers choose, from replacing the cookie.
+ */
+function attributes(
+  origin: string | undefined,
+  maxAge: number,
+): NonNullable<Parameters<typeof generateCookie>[2]> {
+  const isSecure = origin?.startsWith("http:") !== true;
+  // With an empty path, the browser sends the cookie to `/admin` only. Cookies ignore ports, so this matters on localhost.
+  return { httpOnly: true, sameSite: "Strict", maxAge, ...(isSecure ? { prefix: "host" } : { path: "" }) };
+}

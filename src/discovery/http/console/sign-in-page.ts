@@ -1,0 +1,26 @@
+/** The pages for a visitor without a session. */
+import { html } from "hono/html";
+import { copyable } from "#wire/web/copyable.ts";
+import type { PageContent } from "#wire/web/page.ts";
+import { banner, sentence, verdict } from "#wire/web/status.ts";
+
+/** @param place The path and query to open after signing in. @param refusal Why the last attempt failed. */
+export function signInPage(root: string, place: string, refusal?: string): PageContent {
+  const title = "Admin console";
+  return {
+    title,
+    main: html`<div class="card narrow"><h1>${title}</h1>
+${refusal === undefined ? html`<p class="hint">Sign in to manage this service&rsquo;s tokens.</p>` : banner("bad", "Sign-in failed", sentence(refusal))}
+<form method="post" action="${root}admin/sign-in" class="fields"><input type="hidden" name="place" value="${place}"><input hidden name="user" value="admin" autocomplete="username"><label>Admin key<span>From the service&rsquo;s <code>--admin-key</code> file</span><input name="key" type="password" required autofocus autocomplete="current-password"></label><button>Sign in</button></form></div>`,
+  };
+}
+
+export function disabledPage(root: string): PageContent {
+  const title = "The console needs an admin key";
+  return {
+    title,
+    main: html`${verdict("neutral", title, "This service has none, so nobody can sign in.")}
+<section><h2>1. Create a key file on the server</h2>${copyable('(umask 077; echo "ops $(head -c 24 /dev/urandom | base64)" > admin.keys)', "Copy the command that creates a key file")}</section>
+<section><h2>2. Restart the service with the file</h2><p>Add <code>--admin-key admin.keys</code> to its flags, and reload this page. For the packaged service, follow <a href="${root}docs/discovery/access#create-keys">Create keys</a>.</p></section>`,
+  };
+}

@@ -1,0 +1,96 @@
+/** One token in the console, and the pages that confirm its extension and deletion. */
+import { html } from "hono/html";
+import { type Cluster, isSealed } from "#discovery/rules/cluster.ts";
+import { currentMembers, isFollowed } from "#discovery/rules/signed/current-members.ts";
+import { tokenHash } from "#discovery/rules/token-hash.ts";
+import { printable } from "#lib/terminal/printable.ts";
+import { truncate } from "#lib/truncate.ts";
+import type { Markup, PageContent } from "#wire/web/page.ts";
+import { banner, sentence, verdict } from "#wire/web/status.ts";
+import { dateText } from "../browser/time-text.ts";
+import { discoveryUrlOf } from "../key-path.ts";
+import { summaryOf } from "../status.ts";
+import { problemOf } from "../token-summary.ts";
+import { listPath, statusBadge } from "./list-page.ts";
+import { idOf } from "./token-catalog.ts";
+
+const EXTENSIONS = { "1d": "1 day", "7d": "7 days", "30d": "30 days", "365d": "1 year" };
+/** The cluster's own page lists more members. */
+const MEMBERS_MAX = 9;
+const URLS_LENGTH_MAX = 200;
+
+export function tokenPage(cluster: Cluster, root: string, notice: Markup | ""): PageContent {
+  const { token, kind, createdAt, expiresAt, createdBy, createdFrom, domain } = cluster;
+  const [title, id, problem] = [nameOf(cluster), idOf(cluster), problemOf(cluster)];
+  const related = (field: string, value: string | undefined): Markup | undefined =>
+    value
+      ? html`<a href="${root + listPath({ filter: "all", search: `${field}:${value}`, after: "" })}">${value}</a>`
+      : undefined;
+  const facts = Object.entries({
+    Hash: tokenHash(token),
+    Kind: kind === "minted" ? "open" : kind,
+    Domain: domain,
+    "Created with key": related("key", createdBy),
+    "Created from": related("from", createdFrom),
+    Created: dateText(createdAt),
+    Expires: expiresAt === undefined ? "never" : dateText(expiresAt),
+  }).filter(([, value]) => value !== undefined);
+  const members = currentMembers(cluster).slice(0, MEMBERS_MAX);
+  const hidden = currentMembers(cluster).length - members.length;
+  const clusterPage = root + discoveryUrlOf({ ...cluster, members: [] }, "").slice(1);
+  const main = html`<nav class="crumbs" aria-label="Path"><a href="${root}admin/list">All tokens</a></nav>
+<h1>${title}</h1><p>${statusBadge(cluster)} ${sentence(summaryOf(cluster))} <a href="${clusterPage}">Open the cluster&rsquo;s page</a></p>
+${notice}${problem?.kind === "fault" ? banner("bad", "This cluster needs attention", sentence(printable(problem.text))) : ""}
+<dl class="card pairs">${facts.map(([name, value]) => html`<div><dt>${name}</dt><dd>${value}</dd></div>`)}</dl>
+${members.length === 0 ? "" : html`<section><h2>Members</h2><ol class="members brief">${members.map(({ name, peerUrls }) => html`<li><b>${printable(name) || "New member"}</b><span class="url">${printable(truncate(peerUrls.join(" "), URLS_LENGTH_MAX))}</span></li>`)}</ol>${hidden > 0 ? html`<p class="more">and ${hidden} more</p>` : ""}</section>`}
+<div class="actions">${
+    expiresAt === undefined
+      ? ""
+      : html`<form action="${root}admin/extend"><input type="hidden" name="id" value="${id}"><select name="by" aria-label="Time to add">${Object.entries(EXTENSIONS).map(([value, text]) => html`<option value="${value}"${value === "7d" ? " selected" : ""}>${text}</option>`)}</select><button>Extend…</button></form>`
+  }<a class="button danger" href="${root}admin/delete?id=${id}">Delete…</a></div>`;
+  return { title, main };
+}
+
+/** @param by A duration such as `7d`. @param until The new expiry, in milliseconds since 1970. */
+export function extendPage(cluster: Cluster, root: string, by: string, until: number): PageContent {
+  const text = html`The token will expire on <b>${dateText(until)}</b> instead of ${dateText(cluster.expiresAt ?? until)}.`;
+  const submit = html`<input type="hidden" name="by" value="${by}"><button>Extend token</button>`;
+  return confirmation("Extend", cluster, root, text, submit);
+}
+
+export function deletePage(cluster: Cluster, root: string): PageContent {
+  const effect = isFollowed(cluster)
+    ? "The cluster keeps running, but machines can no longer join it through this token."
+    : isSealed(cluster)
+      ? "A cluster that has formed keeps running."
+      : "Members that are still waiting will fail to start.";
+  const text = html`Its discovery URL and DNS records stop working. ${effect} You cannot undo this.`;
+  return confirmation("Delete", cluster, root, text, html`<button class="danger">Delete token</button>`);
+}
+
+export function missingPage(root: string): PageContent {
+  const title = "Token not found";
+  return {
+    title,
+    main: html`${verdict("neutral", title, "It has expired or been deleted.")}<p><a class="button" href="${root}admin/list">Show all tokens</a></p>`,
+  };
+}
+
+function confirmation(
+  verb: string,
+  cluster: Cluster,
+  root: string,
+  text: Markup,
+  submit: Markup,
+): PageContent {
+  const [title, id] = [`${verb} ${nameOf(cluster)}?`, idOf(cluster)];
+  return {
+    title,
+    main: html`<div class="card dialog"><h1>${title}</h1><p class="hint"><code>${tokenHash(cluster.token)}</code> · ${summaryOf(cluster)}</p><p>${text}</p>
+<form method="post" action="${root}admin/${verb.toLowerCase()}?id=${id}" class="actions"><a href="${root}admin/token?id=${id}">Cancel</a>${submit}</form></div>`,
+  };
+}
+
+function nameOf({ label, domain, token }: Cluster): string {
+  return label ?? domain ?? `Token ${tokenHash(token)}`;
+}

@@ -1,0 +1,243 @@
+/** The console through `app.request()`. test/system/browser takes a real browser through it. */
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { TokenCatalog } from "#discovery/http/console/token-catalog.ts";
+import type { ChangeListener, SyncListeners } from "#discovery/registry/change-listeners.ts";
+import type { Token } from "#discovery/rules/cluster.ts";
+import { hashedLabelOf } from "#discovery/rules/dns-label.ts";
+import { tokenHash } from "#discovery/rules/token-hash.ts";
+import { ownLane } from "#lib/limits/scheduler.ts";
+import { silentLogger } from "#lib/log/logger.ts";
+import { temporaryFolder } from "#test/support/temporary-folder.ts";
+import { connectionFrom, form, openHarness } from "../harness.ts";
+
+const [KEY, SECOND_KEY] = ["admin-secret-0123456789", "other-secret-0123456789"];
+const ORIGIN = "https://quorate.test";
+
+async function open() {
+  const adminKeyFile = join(temporaryFolder(), "admin");
+  writeFileSync(adminKeyFile, `ops ${KEY}\nops ${SECOND_KEY}`);
+  const harness = await openHarness({ access: { adminKeyFile } });
+  const send = async (
+    path: string,
+    headers: Record<string, string>,
+    body?: Record<string, string>,
+    from = "10.0.0.9",
+  ) =>
+    harness.app.request(
+      new URL(path, `${ORIGIN}/admin/`),
+      { headers, ...(body && { method: "POST", body: form(body) }) },
+      connectionFrom(from),
+    );
+  const signIn = (key: string, from?: string, place = "") =>
+    send("sign-in", { Origin: ORIGIN }, { key, place }, from);
+  const cookieOf = async (key: string) => (await signIn(key)).headers.get("set-cookie")?.split(";")[0] ?? "";
+  const cookie = await cookieOf(KEY);
+  const text = async (path: string) => (await send(path, { cookie })).text();
+  return {
+    ...harness,
+    adminKeyFile,
+    send,
+    signIn,
+    cookie,
+    cookieOf,
+    text,
+    post: (path: string, body = {}) => send(path, { cookie, Origin: ORIGIN }, body),
+    names: async (path: string) =>
+      [...(await text(path)).matchAll(/token\?id=\w+">([^<]+)/g)].map(([, it]) => it),
+    firstId: async () => /token\?id=(\w+)/.exec(await text("list"))?.[1] ?? "",
+    create: async (label: string, size = 3, ...members: string[]) => {
+      harness.clock.now++;
+      const path = await harness.newToken(`?size=${size}&label=${label}`);
+      for (const [at, name] of members.entries())
+        await harness.put(
+          `${path}/a${at}`,
+          `${name}=http://10.0.0.${at + 1}:2380`,
+          connectionFrom(`10.0.0.${at + 1}`),
+        );
+      return path;
+    },
+  };
+}
+
+test("without an admin key, the console says how to create one", async () => {
+  const response = await (await openHarness()).app.request("/admin/");
+  expect([response.status, await response.text()]).toEqual([403, expect.stringContaining("--admin-key")]);
+});
+
+test("the session cookie is hidden from scripts and other hosts, and does not contain the key", async () => {
+  const { signIn, app } = await open();
+  expect((await signIn(KEY)).headers.get("set-cookie")).toMatch(
+    /^__Host-quorate-console=\d+%3Aops\.[\w%]+; Max-Age=43200; Path=\/; HttpOnly; Secure; SameSite=Strict$/,
+  );
+  const request = { method: "POST", headers: { Origin: "http://localhost" }, body: form({ key: KEY }) };
+  expect((await app.request("/admin/sign-in", request)).headers.get("set-cookie")).toMatch(
+    /^quorate-console=[^;]+; Max-Age=43200; HttpOnly; SameSite=Strict$/,
+  );
+});
+
+test("a session works at another front end, until its own key is removed or 12 hours have passed", async () => {
+  const { cookie, cookieOf } = await open();
+  const [second, other] = [await cookieOf(SECOND_KEY), await open()];
+  const statuses = () =>
+    Promise.all([cookie, second].map(async (it) => (await other.send("list", { cookie: it })).status));
+  expect(await statuses()).toEqual([200, 200]);
+  writeFileSync(other.adminKeyFile, `ops ${SECOND_KEY}`);
+  await nextTurn();
+  expect(await statuses()).toEqual([401, 200]);
+  vi.setSystemTime(Date.now() + 12 * 3_600_000);
+  onTestFinished(() => void vi.useRealTimers());
+  expect(await statuses()).toEqual([401, 401]);
+});
+
+test("a missing or altered cookie opens no page, and a session does not open the admin API", async () => {
+  const { send, cookie, create, firstId, names } = await open();
+  await create("payments");
+  const id = await firstId();
+  for (const altered of [
+    "",
+    cookie.replace("=", "=9"),
+    cookie.replace(/\..*/, ""),
+    `${cookie}x`,
+    "quorate-console=%",
+  ])
+    for (const path of ["../admin", "list", `token?id=${id}`, `delete?id=${id}`, `extend?id=${id}&by=1d`])
+      for (const body of [undefined, {}])
+        expect((await send(path, { cookie: altered, Origin: ORIGIN }, body)).status).toBe(401);
+  expect((await send("tokens", { cookie })).status).toBe(401);
+  expect(await names("list")).toEqual(["payments"]);
+});
+
+test("a form from another origin is refused, even from a host of the same site", async () => {
+  const { send, cookie, create, firstId } = await open();
+  await create("payments");
+  for (const path of [`delete?id=${await firstId()}`, "sign-in", "sign-out"])
+    for (const headers of [
+      {},
+      { Origin: "null" },
+      { Origin: "http://quorate.test" },
+      { Origin: "https://member.quorate.test", "Sec-Fetch-Site": "same-site" },
+    ])
+      expect((await send(path, { cookie, ...headers }, { key: KEY })).status).toBe(403);
+});
+
+test("after five wrong keys an address must wait, even with the right key, and others need not", async () => {
+  const { signIn } = await open();
+  vi.useFakeTimers({ toFake: ["performance"] });
+  onTestFinished(() => void vi.useRealTimers());
+  const guesses = await Promise.all(Array.from({ length: 7 }, () => signIn("wrong")));
+  expect(guesses.map(({ status }) => status)).toEqual([401, 401, 401, 401, 401, 429, 429]);
+  expect((await signIn(KEY)).headers.get("retry-after")).toBe("12");
+  expect((await signIn(KEY, "10.0.0.8")).status).toBe(303);
+  vi.advanceTimersByTime(12_000);
+  expect((await signIn(KEY)).status).toBe(303);
+});
+
+test("a sign-in returns only to a page of the console", async () => {
+  const { signIn } = await open();
+  const target = async (place: string) => (await signIn(KEY, undefined, place)).headers.get("location");
+  expect(await target("admin/list?filter=attention")).toBe("../admin/list?filter=attention");
+  for (const place of ["//evil.example", "new", "admin/list?\r\nX: y"])
+    expect(await target(place)).toBe("../admin");
+});
+
+test("the list puts faults first, then incomplete clusters, then the newest, and follows changes", async () => {
+  const { create, names, text, put } = await open();
+  await create("late", 1, "a", "b");
+  const half = await create("half", 2, "a");
+  await create("unused");
+  await create("done", 1, "a");
+  expect(await names("list")).toEqual(["late", "half", "done", "unused"]);
+  expect(await text("list")).toContain("waiting for 1 more member");
+  expect(await names("list?filter=attention")).toEqual(["late", "half"]);
+  expect(await names("list?filter=waiting")).toEqual(["half", "unused"]);
+  expect(await names("list?filter=complete&search=D+one")).toEqual(["done"]);
+  expect([await names("list?search=label:hal"), await names("list?search=label:half")]).toEqual([
+    [],
+    ["half"],
+  ]);
+  await put(`${half}/b`, "b=http://10.0.0.2:2380", connectionFrom("10.0.0.2"));
+  await create("refused", 3, "a", "a");
+  await expect.poll(() => names("list")).toEqual(["refused", "late", "done", "unused", "half"]);
+  expect(await text("list")).toContain("Needs attention <b>2</b>");
+});
+
+test("the pages of the list show every token once", async () => {
+  const { create, names, text } = await open();
+  const labels = Array.from({ length: 50 }, (_, at) => `t${at}`);
+  for (const label of labels) await create(label);
+  const next = /rel="next" href="([^"]+)/.exec(await text("list"))?.[1] ?? "";
+  expect([...(await names("list")), ...(await names(next))]).toEqual(labels.toReversed());
+  expect(await text(next)).not.toContain("Next page");
+});
+
+test("a search turns a token, its URL and its DNS name into the hash, and drops a secret", async () => {
+  const { create, post, text } = await open();
+  const token = (await create("payments")).slice(1) as Token;
+  const target = async (search: string) => (await post("list", { search })).headers.get("location");
+  for (const search of [token, `${ORIGIN}/${token}#secret`, `${hashedLabelOf(token)}.discovery.internal`])
+    expect(await target(search)).toBe(`../admin/list?search=${tokenHash(token)}`);
+  expect(await target("_etcd/registry/x")).toContain(tokenHash("_etcd/registry/x" as Token));
+  const page = await text(`list?search=${tokenHash(token)}`);
+  expect([page.includes("payments</a>"), page.includes(token)]).toEqual([true, false]);
+});
+
+test("extending and deleting need a confirmation, and are logged with the key's name", async () => {
+  const { create, firstId, text, post, logged, names } = await open();
+  await create("payments");
+  const id = await firstId();
+  const events = () => logged.filter((line) => /token (extended|deleted)/.test(line));
+  expect(await text(`extend?id=${id}&by=30d`)).toContain("8 Feb 2026");
+  expect(await text(`delete?id=${id}`)).toContain("Delete payments?");
+  expect((await post(`extend?id=${id}`, { by: "soon" })).status).toBe(400);
+  expect(events()).toEqual([]);
+  await post(`extend?id=${id}`, { by: "30d" });
+  expect(await text(`token?id=${id}`)).toContain("8 Feb 2026");
+  await post(`delete?id=${id}`);
+  expect(events()).toEqual(
+    Array(2).fill(expect.stringContaining('"key-name":"ops","remote-addr":"10.0.0.9"')),
+  );
+  expect([await names("list"), (await post(`delete?id=${id}`)).status]).toEqual([[], 404]);
+});
+
+test("names and searches cannot inject markup or reverse the text of a page", async () => {
+  const { create, firstId, text, send, cookie } = await open();
+  const hostile = `"><i>\u202E`;
+  await create("payments", 3, hostile, hostile);
+  for (const path of ["list", `token?id=${await firstId()}`]) {
+    expect(await text(path)).toContain("&lt;i&gt;");
+    expect(await text(path)).not.toMatch(/<i>|\u202E/);
+  }
+  expect(await text(`list?search=${hostile}&after=${hostile}`)).not.toContain("<i>");
+  const { headers } = await send("list", { cookie });
+  expect(headers.get("content-security-policy")).toMatch(/default-src 'none'.*frame-ancestors 'none'/);
+  expect(headers.get("cache-control")).toBe("no-store");
+});
+
+test("the catalog keeps a deletion that overtakes its first reading, and closes if it may have missed one", async () => {
+  const { create, discovery } = await open();
+  for (const label of ["a", "b"]) await create(label);
+  const { clusters } = await discovery.list({ limit: 2 });
+  let subscriber: [ChangeListener, (SyncListeners | undefined)?] | undefined;
+  const catalog = new TokenCatalog(
+    {
+      onChange: (...given) => {
+        subscriber = given;
+        return () => undefined;
+      },
+      async *all() {
+        for (const before of clusters.slice(1))
+          subscriber?.[0]({ token: before.token, before, after: undefined }, 0);
+        await nextTurn();
+        yield* clusters;
+      },
+    },
+    silentLogger,
+  );
+  const { tokens } = await catalog.page({ filter: "all", search: "", after: "" }, 9, ownLane);
+  expect(tokens).toEqual([clusters[0]?.token]);
+  subscriber?.[1]?.onReset?.();
+  expect(catalog.isClosed).toBe(true);
+});

@@ -1,0 +1,71 @@
+/** Every page and state of the console. */
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import type { Service } from "./service.ts";
+import { KEY, withService } from "./service-tour.ts";
+import type { Visitor } from "./tour.ts";
+
+export async function tourConsole(visitor: Visitor): Promise<void> {
+  await withService([], async ({ url, dataDir }) => {
+    await visitor.open(`${url}/admin`);
+    await visitor.take("console-disabled");
+    const keys = join(dataDir, "keys");
+    writeFileSync(keys, `ops ${KEY}`);
+    await withService([`--admin-key=${keys}`, "--dns-allow-domain=example.com"], (it) => tour(visitor, it));
+  });
+}
+
+async function tour({ open, take }: Visitor, service: Service): Promise<void> {
+  const page = await open(`${service.url}/admin/list`);
+  /** Clicks a button or link, and waits for a text on the next page. */
+  const press = async (name: string, text: string, state?: string): Promise<void> => {
+    await page.getByRole("button", { name }).or(page.getByRole("link", { name })).first().click();
+    await page.getByText(text).first().waitFor();
+    await page.waitForLoadState();
+    if (state !== undefined) await take(`console-${state}`);
+  };
+  await take("console-sign-in");
+  await page.getByLabel("Admin key").fill("wrong");
+  await press("Sign in", "Sign-in failed", "sign-in-failed");
+  await page.getByLabel("Admin key").fill(KEY);
+  await press("Sign in", "There are no tokens", "empty");
+
+  const payments = await createTokens(service);
+  await page.reload();
+  await take("console-list");
+  await press("Next page", "First page");
+  await page.getByRole("searchbox").fill("no-such-label");
+  await press("Search", "No token matches", "no-match");
+  await page.getByRole("searchbox").fill(payments);
+  await press("Search", "is taken", "search");
+  await press("payments", "This cluster needs attention", "token");
+  await page.getByLabel("Time to add").selectOption("30 days");
+  await press("Extend…", "Extend payments?", "extend");
+  await press("Extend token", "Token extended", "extended");
+  const deleted = page.url();
+  await press("Delete…", "Delete payments?", "delete");
+  await press("Delete token", "Token deleted");
+  await press("Needs attention", "Needs attention", "attention");
+  await page.goto(deleted);
+  await press("Show all tokens", "Next page");
+  await page.goto(deleted);
+  await take("console-missing");
+  await press("Sign out", "Admin console");
+}
+
+/** @returns the discovery URL of a token with a refused member. */
+async function createTokens(service: Service): Promise<string> {
+  const create = async (query: string, names: readonly string[]): Promise<string> => {
+    const url = await service.newToken(query);
+    // The service refuses a repeated name.
+    for (const [at, name] of names.entries()) await service.register(url, name, at).catch(() => undefined);
+    return url;
+  };
+  const payments = await create("size=3&label=payments", ["infra1", "infra2", "infra1"]);
+  await create(`size=1&label=${"long-label-".repeat(5)}`, ["a", "b"]);
+  await create("size=5&label=search", ["infra1", "infra2"]);
+  for (let count = 0; count < 24; count++) await create("size=3", []);
+  await create("size=3&label=kubernetes/staging", ["a", "b", "c"]);
+  await create("size=1&domain=etcd.example.com", ["a"]);
+  return payments;
+}
