@@ -30,7 +30,7 @@ export const PERIOD_NAMES: Readonly<Record<Period, string>> = { day: "24 hours",
 type Series = Omit<Chart, "summary" | "bars">;
 
 /** `toLocaleString` would load the locale data, which blocks the event loop. */
-const countText = (count: number): string => String(count).replaceAll(/\B(?=(\d{3})+$)/g, ",");
+export const countText = (count: number): string => String(count).replaceAll(/\B(?=(\d{3})+$)/g, ",");
 
 export class ActivityView {
   readonly #activity: Activity;

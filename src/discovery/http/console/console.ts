@@ -15,6 +15,7 @@ import { FORM_HEADERS, seeOther, signOutForm } from "#wire/web/forms.ts";
 import { type Link, type Page, type PageContent, pageResponse, rootOf } from "#wire/web/page.ts";
 import { banner } from "#wire/web/status.ts";
 import { readParameters } from "../admin.ts";
+import { overviewPage } from "../browser/overview-page.ts";
 import { type App, type HttpContext, type HttpEnv, type HttpHandler, requestLane } from "../context.ts";
 import { plainFailure } from "../error-response.ts";
 import { keyNamesOf, pathOf } from "../key-path.ts";
@@ -29,6 +30,7 @@ import { deletePage, extendPage, missingPage, tokenPage } from "./token-page.ts"
 const PAGE_TOKENS = 25;
 const WRONG_KEYS = { burst: 5, perSecond: 1 / 12, clientsMax: 10_000 };
 const LINKS: readonly Link[] = [
+  ["Overview", "admin"],
   ["Tokens", "admin/list"],
   ["Documentation", "docs/"],
 ];
@@ -78,7 +80,10 @@ export function createConsole(services: HttpServices): App {
     return next();
   });
 
-  app.on("GET", ["/admin", "/admin/sign-in"], (c) => seeOther(`${root(c)}admin/list`));
+  app.get("/admin", async (c) =>
+    page(c, await overviewPage(discovery, queryOf(c).get("period") === "month" ? "month" : "day")),
+  );
+  app.get("/admin/sign-in", (c) => seeOther(`${root(c)}admin`));
   app.get("/admin/list", (c) => list(services, c, catalog()));
   app.post("/admin/list", (c) => search(services, c));
   app.get(

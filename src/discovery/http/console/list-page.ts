@@ -1,4 +1,5 @@
 /** The list of tokens, with its search and filters. */
+
 import { html } from "hono/html";
 import { type Cluster, isSealed } from "#discovery/rules/cluster.ts";
 import { wantedSizeOf } from "#discovery/rules/signed/current-members.ts";
@@ -7,6 +8,7 @@ import { printable } from "#lib/terminal/printable.ts";
 import { truncate } from "#lib/truncate.ts";
 import type { Markup, PageContent } from "#wire/web/page.ts";
 import { badge, banner } from "#wire/web/status.ts";
+import { countText } from "../browser/activity-view.ts";
 import { agoText } from "../browser/time-text.ts";
 import { registeredCount } from "../status.ts";
 import { problemOf } from "../token-summary.ts";
@@ -46,7 +48,7 @@ export function listPage(view: ListView): PageContent {
     };
   // The counts ignore the search, so they would contradict its results.
   const count = (filter: Filter): Markup | "" =>
-    query.search === "" ? html` <b>${counts[filter].toLocaleString("en")}</b>` : "";
+    query.search === "" ? html` <b>${countText(counts[filter])}</b>` : "";
   const tab = (filter: Filter): Markup =>
     html`<a href="${href({ filter })}"${filter === query.filter ? html` aria-current="true"` : ""}>${FILTER_NAMES[filter]}${count(filter)}</a>`;
   const nothing =
@@ -67,7 +69,7 @@ ${
 
 /** Appears until the catalog has read the whole registry. */
 export function readingBanner(read: number): Markup {
-  const text = html`${read.toLocaleString("en")} tokens have been read, so some are still missing. <a href="">Reload</a>`;
+  const text = html`${countText(read)} tokens have been read, so some are still missing. <a href="">Reload</a>`;
   return banner("pending", "Reading the registry", text);
 }
 

@@ -29,6 +29,8 @@ async function tour({ open, take }: Visitor, service: Service): Promise<void> {
   await press("Sign in", "Sign-in failed", "sign-in-failed");
   await page.getByLabel("Admin key").fill(KEY);
   await press("Sign in", "There are no tokens", "empty");
+  await press("Overview", "Tokens created", "overview-empty");
+  await press("Tokens", "There are no tokens");
 
   const payments = await createTokens(service);
   await page.reload();
@@ -50,6 +52,7 @@ async function tour({ open, take }: Visitor, service: Service): Promise<void> {
   await press("Show all tokens", "Next page");
   await page.goto(deleted);
   await take("console-missing");
+  await press("Overview", "Tokens created", "overview");
   await press("Sign out", "Admin console");
 }
 
