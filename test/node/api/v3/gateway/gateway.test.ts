@@ -274,9 +274,11 @@ test("the gateway delivers no more messages while a stream is paused", async () 
   });
   await first;
   expect([count, isEnded]).toEqual([1, false]);
-  stream.resume();
-  stream.resume();
-  expect(count).toBe(3);
+  // A resumed stream may wait for its client's turn.
+  for (const expected of [2, 3]) {
+    stream.resume();
+    await expect.poll(() => count, { interval: 1 }).toBe(expected);
+  }
   stream.resume();
   await ended;
   stream.end();
