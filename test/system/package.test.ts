@@ -17,7 +17,8 @@ const RUNTIMES = ["22", "24"] as const;
 const TOO_OLD = "12";
 /** The oldest Node that can import quorate from a clone. */
 const OLDEST_IMPORTER = "18";
-const INSTALLED_BYTES_MAX = 60e6;
+/** The ACME library and its dependencies take 14 MB of this. */
+const INSTALLED_BYTES_MAX = 75e6;
 const RUNTIME = `node-${process.platform}-${process.arch}`;
 
 const PUBLISHED =
