@@ -2,8 +2,10 @@
  * Anything at all over HTTP: no crash, never a 5xx, etcd's JSON on every error below a token, and nothing that grows.
  * A failure prints its seed and the smallest input; `fc.assert(…, { seed, path })` replays it.
  */
+import { setImmediate } from "node:timers/promises";
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
+import { schedulerStats } from "#lib/limits/scheduler.ts";
 import { FLAG, FRAME, fields, frame, get, PREFACE, reset } from "#test/discovery/http/frames.ts";
 import { connectionFrom, openHarness, type V2Answer } from "#test/discovery/http/harness.ts";
 import { openServer, openWire } from "#test/discovery/http/socket.ts";
@@ -228,7 +230,7 @@ test("malformed HTTP/1.1 never causes a 5xx or a logged error", async () => {
 }, 120_000);
 
 /** Generates frames to follow the preface: valid, misplaced or random. */
-function nearlyFrames(path: string): fc.Arbitrary<Buffer> {
+function nearlyFrames(path: string): fc.Arbitrary<Buffer[]> {
   const stream = fc.constantFrom(0, 1, 1, 3, 3, 5, 2);
   const bytes = (max: number): fc.Arbitrary<Uint8Array> => fc.uint8Array({ maxLength: max });
   const below = fc.constantFrom(
@@ -260,15 +262,23 @@ function nearlyFrames(path: string): fc.Arbitrary<Buffer> {
   const settings = fc.constantFrom(frame(FRAME.settings, 0, 0), frame(FRAME.settings, 0, 0), Buffer.alloc(0));
   return fc
     .tuple(settings, fc.array(piece, { maxLength: 20 }))
-    .map(([first, pieces]) => Buffer.concat([PREFACE, first, ...pieces]));
+    .map(([first, pieces]) => [Buffer.concat([PREFACE, first]), ...pieces]);
 }
 
 test("malformed HTTP/2 never causes a logged error or leaks a long poll", async () => {
   const harness = await openServer();
+  const frames = nearlyFrames(await harness.newToken());
   await fc.assert(
-    fc.asyncProperty(nearlyFrames(await harness.newToken()), fc.boolean(), async (bytes, isReset) => {
+    fc.asyncProperty(frames, fc.boolean(), fc.boolean(), async (pieces, isAtOnce, isReset) => {
       const wire = await openWire(harness.port);
-      await new Promise((resolve) => wire.socket.write(bytes, resolve));
+      wire.socket.setNoDelay();
+      // A request that waits for its turn is dropped if a later frame ends the connection, so some runs pause.
+      for (const bytes of isAtOnce ? [Buffer.concat(pieces)] : pieces) {
+        if (!wire.socket.writable) break;
+        await new Promise((resolve) => wire.socket.write(bytes, resolve));
+        if (!isAtOnce)
+          for (let turn = 0; turn < 3 || schedulerStats.waiting > 0; turn++) await setImmediate();
+      }
       if (isReset) wire.socket.resetAndDestroy();
       else wire.socket.end();
       await wire.closed;
