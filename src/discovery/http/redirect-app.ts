@@ -5,6 +5,7 @@
 import { Hono } from "hono";
 import { wantedBy } from "#wire/web/accept.ts";
 import type { App, HttpEnv } from "./context.ts";
+import { pathOf } from "./key-path.ts";
 import { plainError, v2Error } from "./v2-error.ts";
 
 export interface PendingCertificate {
@@ -15,9 +16,10 @@ export interface PendingCertificate {
 
 /** @param certificate Undefined without ACME. */
 export function createRedirectApp(publicUrl: string, certificate: PendingCertificate | undefined): App {
-  const app = new Hono<HttpEnv>();
+  // The path stays encoded, because hono's decoder catches an exception for each invalid escape.
+  const app = new Hono<HttpEnv>({ getPath: (request) => pathOf(request.url) });
   app.get("/.well-known/acme-challenge/:token", (c) => {
-    const response = certificate?.challenges.get(c.req.param("token"));
+    const response = certificate?.challenges.get(c.req.path.slice(c.req.path.lastIndexOf("/") + 1));
     return response === undefined ? plainError(404, "no such challenge is pending") : c.text(response);
   });
   app.get("*", (c, next) => {

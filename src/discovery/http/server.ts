@@ -22,6 +22,7 @@ import { type HttpRefusal, type RefusalReason, statusOf } from "#wire/server/ref
 import type { ClientAddresses } from "../access/client-address.ts";
 import type { OpenPolls } from "../access/open-polls.ts";
 import { type HttpAddress, isExposed } from "../config/serve-flags.ts";
+import { accountOf } from "../registry/usage.ts";
 import type { App, NodeBindings } from "./context.ts";
 import { fetchHead } from "./head.ts";
 import { JSON_TYPE, type V2RefusalName, v2Error, v2ErrorBody } from "./v2-error.ts";
@@ -40,6 +41,8 @@ const KEEP_ALIVE_MS = 75_000;
 const STALLED_MS = 60_000;
 /** The limit per listen address. Further connections are closed at once. An idle one costs about 30 KB (measured). */
 const CONNECTIONS_MAX = 20_000;
+/** An IPv6 /48 has the connections of this many clients. One subscriber may own all of its 65,536 client networks. */
+const CLIENTS_PER_SITE = 10;
 
 /** The largest incoming gRPC message. A registration has a few hundred bytes. */
 const MESSAGE_BYTES_MAX = 64 * 1024;
@@ -76,6 +79,7 @@ export class HttpServer {
   readonly #grpc: GrpcServer;
   readonly #split: Http2Splitter;
   readonly #connections: PerClientLimit;
+  readonly #siteConnections: PerClientLimit;
   readonly #listeners: Listener[] = [];
   #grpcClosed: Promise<void> | undefined;
 
@@ -102,6 +106,7 @@ export class HttpServer {
     this.#options = options;
     this.#onRequest = (incoming, outgoing) => void respond(incoming, outgoing);
     this.#connections = new PerClientLimit(options.clientLimit);
+    this.#siteConnections = new PerClientLimit(CLIENTS_PER_SITE * options.clientLimit);
     this.#http2 = new Http2Server({
       onRequest: respond,
       forwardedFor: (incoming) => options.clients.forwardedFor(incoming),
@@ -197,11 +202,17 @@ export class HttpServer {
     const client = this.#options.clients.directClientOf(socket);
     if (client === undefined) return true;
     const slots = this.#connections.of(client);
-    if (!slots.take()) {
-      this.#options.onClientLimit(client);
+    const network = client.includes(":") ? accountOf(client).network : undefined;
+    const site = network === undefined ? undefined : this.#siteConnections.of(network);
+    if (site?.isFull === true || !slots.take()) {
+      this.#options.onClientLimit(slots.isFull ? client : (network ?? client));
       return false;
     }
-    socket.once("close", () => slots.release());
+    site?.take();
+    socket.once("close", () => {
+      slots.release();
+      site?.release();
+    });
     return true;
   }
 }

@@ -39,6 +39,28 @@ test("a client at its connection limit is rejected until it closes one, and othe
   await expect.poll(() => ask(connectFrom("127.0.0.2", port)), { interval: 5 }).toBe("HTTP/1.1 200 OK");
 });
 
+test("the clients of an IPv6 /48 share ten times --client-limit, and those of an IPv4 /24 do not", async () => {
+  let client = "";
+  const clients = {
+    directClientOf: () => client,
+    forwardedFor: () => undefined,
+    forwardedForCall: () => undefined,
+  };
+  const { port } = await openServer({ clientLimit: 1 }, { clients });
+  const askAs = (address: string, socket = connectFrom("127.0.0.1", port)): Promise<string | undefined> => {
+    client = address;
+    return ask(socket);
+  };
+  const first = connectFrom("127.0.0.1", port);
+  expect(await askAs("2001:db8:1::1", first)).toBe("HTTP/1.1 200 OK");
+  for (let at = 1; at < 10; at++) expect(await askAs(`2001:db8:1:${at}00::1`)).toBe("HTTP/1.1 200 OK");
+  expect(await askAs("2001:db8:1:ffff::1")).toBeUndefined();
+  expect(await askAs("2001:db8:2::1")).toBe("HTTP/1.1 200 OK");
+  for (let at = 1; at <= 11; at++) expect(await askAs(`192.0.2.${at}`)).toBe("HTTP/1.1 200 OK");
+  first.destroy();
+  await expect.poll(() => askAs("2001:db8:1:ffff::1"), { interval: 5 }).toBe("HTTP/1.1 200 OK");
+});
+
 test("a trusted proxy is exempt from --client-limit, but the clients behind it are not", async () => {
   const harness = await openServer({ clientLimit: 1, trustProxy: ["127.0.0.2"] });
   for (const socket of [1, 2, 3].map(() => connectFrom("127.0.0.2", harness.port)))
