@@ -54,7 +54,9 @@ function banner(options: ServeOptions, fields: LogFields): Phrase {
     ],
     ["DNS", listenDns.length === 0 ? "off" : `${list("listen-dns")}, zone ${list("dns-zones")}`],
     ["Data", etcd === undefined ? data : textOf(fields["registry"])],
-    ...(access.generatesAdminKey ? [["Admin key", `in ${access.adminKeyFile}`]] : []),
+    ...(access.generatesAdminKey
+      ? [["Console", `${url}/admin, with the key in ${access.adminKeyFile}`]]
+      : []),
     ["Docs", `${url}/docs/`],
   ];
   const lines = [

@@ -323,7 +323,7 @@ function check(
     throw new UsageError("--client-cert-auth needs --cert-file and --key-file");
   if (https !== undefined && !usesAcme && (options.certFile === "" || options.keyFile === "")) {
     throw new UsageError(
-      `--listen-http https://${https.host}:${https.port} needs --cert-file and --key-file`,
+      `--listen-http https://${joinHostPort(https.host, https.port)} needs --cert-file and --key-file`,
     );
   }
   if (https === undefined && (options.certFile !== "" || options.keyFile !== "")) {

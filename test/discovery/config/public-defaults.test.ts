@@ -56,7 +56,7 @@ test.each([
     "--acme-directory needs --public and an https",
   ],
   ["--listen-http=https://:443", "--public needs port 80"],
-  ["--cert-file=c", "needs --cert-file and --key-file"],
+  ["--cert-file=c", "https://[::]:443 needs --cert-file and --key-file"],
   ["--client-cert-auth --trusted-ca-file=ca", "--client-cert-auth needs --cert-file"],
 ])("--public with %s is rejected", (flags, message) => {
   expect(() => read(flags.split(" "))).toThrow(message);

@@ -96,7 +96,7 @@ export class ActivityView {
     const isYoung = unknownUntil > this.#from;
     const bars: Bars = {
       labels,
-      axis: [labels[0] ?? "", this.#period === "day" ? "now" : "today"],
+      axis: this.#period === "day" ? ["24 h ago", "now"] : [labels[0] ?? "", "today"],
       shades: [
         ...(isYoung ? [[0, place(unknownUntil), "unknown"] as const] : []),
         ...this.#shadedOutages(bucketMs / 4).map(([from, to]) => [place(from), place(to), "down"] as const),
