@@ -17,9 +17,7 @@ export const KEYS = {
   adminKey: "a key from --admin-key",
 };
 
-export const PAGES_NOTE = `These paths are for browsers and crawlers, and are not part of the API: ${Object.entries(
-  PAGES,
-)
+export const PAGES_NOTE = `These paths are not part of the API: ${Object.entries(PAGES)
   .map(([path, purpose]) => `\`${path}\` (${purpose})`)
   .join(", ")}.`;
 
