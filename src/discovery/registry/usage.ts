@@ -1,4 +1,5 @@
 /** The space that each client and network uses in a registry. service/storage-limit.ts decides with these numbers. */
+import { utf8Decode, utf8Encode } from "#lib/bytes/utf8.ts";
 import { clientKey } from "#lib/limits/per-client-limit.ts";
 import type { TokenState } from "../rules/cluster-rules.ts";
 import { eachCharge } from "../rules/stored-size.ts";
@@ -24,7 +25,7 @@ export function accountOf(given: string): Account {
   const cached = accounts.get(given);
   if (cached !== undefined) return cached;
   // An address from a header is a substring, which keeps the whole header in memory. A copy does not.
-  const address = Buffer.from(given).toString();
+  const address = utf8Decode(utf8Encode(given));
   const key = clientKey(address);
   const [a, b, c, d] = key.split(":");
   const account =

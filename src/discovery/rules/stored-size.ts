@@ -2,6 +2,7 @@
  * The space that a token takes in either store, and the clients that pay for it. The creator pays in advance for an
  * ordinary cluster of the token's size. Every other byte is charged to the client that sent it.
  */
+import { utf8Encode } from "#lib/bytes/utf8.ts";
 import type { Envelope } from "#wire/signed/messages.ts";
 import { type Cluster, hasRegistered, type Member, type Tombstone, votersOf } from "./cluster.ts";
 import { isCluster } from "./cluster-rules.ts";
@@ -121,5 +122,5 @@ function envelopeBytes(envelope: Envelope | undefined): number {
 function textBytes(text: string | readonly string[]): number {
   return typeof text === "string" && /^[\w/-]*$/.test(text)
     ? text.length + 2
-    : Buffer.byteLength(JSON.stringify(text));
+    : utf8Encode(JSON.stringify(text)).length;
 }
