@@ -1,6 +1,8 @@
 /** Many large reads on one connection: all are answered, and no faster than the client reads. */
 import { connect } from "node:http2";
 import { expect, onTestFinished, test } from "vitest";
+import { KEYSPACE_LIMITS, SlowClientBudget } from "#lib/limits/slow-client-budget.ts";
+import { silentLogger } from "#lib/log/logger.ts";
 import { turns } from "#test/node/api/v3/support/calls.ts";
 import { RANGE } from "#test/node/api/v3/support/methods.ts";
 import { bytes, openApi } from "#test/node/api/v3/support/open.ts";
@@ -29,7 +31,11 @@ async function serveKeys(count: number): Promise<Serving & { builtBytes: () => n
     node.machine.kv.put(rpc.newPutRequest({ key: bytes(`k${at}`), value: new Uint8Array(MB) }));
   let built = 0;
   const metrics = { started() {}, received() {}, handled() {}, sent: (size: number) => void (built += size) };
-  return { ...(await serve({ methods: api.methods, metrics: () => metrics })), builtBytes: () => built };
+  const budget = new SlowClientBudget(KEYSPACE_LIMITS, silentLogger);
+  return {
+    ...(await serve({ methods: api.methods, metrics: () => metrics }, budget)),
+    builtBytes: () => built,
+  };
 }
 
 test("ten reads of 50 MB at once all succeed", async () => {
