@@ -29,7 +29,10 @@ const NATIVE_PACKAGES = [
   "bufferutil",
   "utf-8-validate",
 ];
-const PACKAGE_FOLDER = /^.*node_modules[\\/](?:@[^\\/]+[\\/])?[^\\/]+/;
+/** The IDs of the bundler's own modules start with a null character. */
+const PACKAGE_FOLDER = /^[^\0]*node_modules[\\/](?:@[^\\/]+[\\/])?[^\\/]+/;
+/** acme-client still exports its deprecated `forge` API, which we never call. It would bring all of node-forge. */
+const UNUSED_MODULES = { "./crypto/forge": false } as const;
 
 /** @param shared Source files to import from their own bundles. */
 function bundle(input: string, shared: readonly string[] = []): BuildOptions {
@@ -39,6 +42,7 @@ function bundle(input: string, shared: readonly string[] = []): BuildOptions {
     input,
     platform: "node",
     external: [...NATIVE_PACKAGES, ...Object.keys(paths)],
+    resolve: { alias: UNUSED_MODULES },
     makeAbsoluteExternalsRelative: false,
     output: {
       // The output is flat, because a thread's file must be next to the file that starts it.
