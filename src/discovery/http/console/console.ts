@@ -35,7 +35,7 @@ const LINKS: readonly Link[] = [
   ["Documentation", "docs/"],
 ];
 /** The pages to which a sign-in may return. */
-const PLACE = /^admin\/(?:list|token)(?:\?[!-~]*)?$/;
+const PLACE = /^admin\/(?:list|token)(?:\?[!-~]{0,2000})?$/;
 
 export function createConsole(services: HttpServices): App {
   const { access, clients, discovery, logger, urls } = services;
@@ -121,7 +121,8 @@ function signIn({ access, clients, logger }: HttpServices): HttpHandler {
   const wrongKeys = new ClientBuckets(WRONG_KEYS);
   return async (c) => {
     const form = await formOf(c);
-    const [from, key, place] = [clients.addressOf(c), form.get("key")?.trim() ?? "", form.get("place") ?? ""];
+    const [from, key] = [clients.addressOf(c), form.get("key")?.trim() ?? ""];
+    const place = PLACE.exec(form.get("place") ?? "")?.[0] ?? "admin";
     const refuse = (status: number, reason: string, headers = {}): Promise<Response> =>
       page(c, signInPage(root(c), place, reason), { status, headers });
     // The right key must also wait, or the response would still tell it from a wrong one.
@@ -133,10 +134,7 @@ function signIn({ access, clients, logger }: HttpServices): HttpHandler {
     try {
       const { keyName = "" } = access.admin({ from, key });
       logger.info("signed in to the console", { "key-name": keyName, "remote-addr": from });
-      return seeOther(
-        root(c) + (PLACE.test(place) ? place : "admin"),
-        await startSession(c.req.header("origin"), keyName, key),
-      );
+      return seeOther(root(c) + place, await startSession(c.req.header("origin"), keyName, key));
     } catch (error) {
       if (!hasCode(error, "key_required")) throw error;
       wrongKeys.spend(from, performance.now(), 1);

@@ -139,7 +139,7 @@ test("a sign-in returns only to a page of the console", async () => {
   const { signIn } = await open();
   const target = async (place: string) => (await signIn(KEY, undefined, place)).headers.get("location");
   expect(await target("admin/list?filter=attention")).toBe("../admin/list?filter=attention");
-  for (const place of ["//evil.example", "new", "admin/list?\r\nX: y"])
+  for (const place of ["//evil.example", "new", "admin/list?\r\nX: y", `admin/list?${"x".repeat(3000)}`])
     expect(await target(place)).toBe("../admin");
 });
 
