@@ -38,7 +38,7 @@ const FLAGS: Readonly<Record<VictimKind, string>> = {
   "default-service": "",
   // A limit would keep a flood from its handler.
   "filled-service":
-    "--rate-limit 0 --client-limit 0 --dns-rate-limit 0 --dns-allow-transfer 127.0.0.0/8 --admin-key keys",
+    "--rate-limit 0 --client-limit 0 --dns-rate-limit 0 --dns-allow-transfer 127.0.0.0/8 --admin-key keys --contact ops@example.com",
   node: "--enable-v2",
   "filled-node": "--enable-v2 --ui-write",
 };

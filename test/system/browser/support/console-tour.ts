@@ -48,11 +48,11 @@ async function tour({ open, take }: Visitor, service: Service): Promise<void> {
   await press("Delete…", "Delete payments?", "delete");
   await press("Delete token", "Token deleted");
   await press("Needs attention", "Needs attention", "attention");
+  await press("Overview", "Tokens created", "overview");
   await page.goto(deleted);
   await press("Show all tokens", "Next page");
   await page.goto(deleted);
   await take("console-missing");
-  await press("Overview", "Tokens created", "overview");
   await press("Sign out", "Admin console");
 }
 
