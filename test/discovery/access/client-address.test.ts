@@ -70,8 +70,7 @@ test("a local client is recorded as 127.0.0.1, whichever of the server's address
 
 test("X-Forwarded-For is honoured from a trusted proxy on the same machine", () => {
   const own = connectionFrom("10.9.0.1", { "x-forwarded-for": "1.2.3.4" }, "10.9.0.1");
-  const asked = (trusted: readonly string[]): string =>
-    new ClientAddresses(trusted).addressOf({ env: own });
+  const asked = (trusted: readonly string[]): string => new ClientAddresses(trusted).addressOf({ env: own });
   expect(asked(PROXIES)).toBe("1.2.3.4");
   expect(asked([])).toBe("127.0.0.1");
 });
