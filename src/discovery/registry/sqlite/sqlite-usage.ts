@@ -8,6 +8,7 @@ import { type Space, Usage } from "../usage.ts";
 import type { ClusterRow } from "./sqlite-rows.ts";
 
 const MEASURE_INTERVAL_MS = 1000;
+const STEP_ROWS = 16;
 
 export class SqliteUsage extends Usage {
   readonly keepsHistory = false;
@@ -20,7 +21,9 @@ export class SqliteUsage extends Usage {
   constructor(db: Database.Database, stateOf: (row: ClusterRow) => TokenState) {
     super();
     this.#db = db;
-    void ownLane.inSlices(this.#countAll(stateOf));
+    const steps = this.#countAll(stateOf);
+    // New tokens are not charged until the count reaches them, so a small registry must not wait for a turn.
+    if (steps.next().done !== true) void ownLane.inSlices(steps);
   }
 
   get space(): Space {
@@ -50,10 +53,11 @@ export class SqliteUsage extends Usage {
       const next = this.#db.prepare<[number], ClusterRow>(
         "SELECT * FROM clusters WHERE created_index > ? ORDER BY created_index LIMIT 1",
       );
+      let rows = 0;
       for (let row = next.get(0); row !== undefined; row = next.get(this.#counted)) {
         this.count(stateOf(row), 1);
         this.#counted = row.created_index;
-        yield;
+        if (++rows % STEP_ROWS === 0) yield;
       }
     } catch {
       // The store is closed, or damaged, which its requests report. New tokens must still count.
