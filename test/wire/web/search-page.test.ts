@@ -71,6 +71,9 @@ test("no query makes the search fail or adds markup to its page", async () => {
 });
 
 test("building the search index lets other work run", async () => {
+  // Each step uses up a turn, however fast the machine is.
+  let now = performance.now();
+  vi.spyOn(performance, "now").mockImplementation(() => (now += 10));
   let turns = 0;
   const count = (): void => {
     turns++;
