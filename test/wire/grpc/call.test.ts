@@ -165,9 +165,10 @@ test("a paused gRPC stream delivers nothing until resumed, and delivers its end 
   await client.settled();
   expect(seen).toEqual(["one"]);
   go?.();
-  expect(seen).toEqual(["one", "two"]);
+  // A resumed stream may wait for its client's turn.
+  await expect.poll(() => seen, { interval: 1 }).toEqual(["one", "two"]);
   go?.();
-  expect(seen).toEqual(["one", "two", "end"]);
+  await expect.poll(() => seen, { interval: 1 }).toEqual(["one", "two", "end"]);
   expect(await client.trailers(1)).toMatchObject({ "grpc-status": "0" });
 });
 
