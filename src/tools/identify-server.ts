@@ -1,11 +1,10 @@
 /** Finds out which server listens at a URL where a member's v3 API was expected, for `ctl` and `doctor`. */
 
 import { EnvironmentError } from "#lib/errors.ts";
-import { GrpcClient } from "#wire/client/grpc-client.ts";
 import { requestMember } from "#wire/client/http-client.ts";
 import type { ClientTls } from "#wire/pki/tls.ts";
 import { Maintenance } from "#wire/proto/gen/rpc.ts";
-import { RpcError } from "#wire/proto/rpc-error.ts";
+import { tryGrpcCall } from "./try-grpc-call.ts";
 
 export interface OtherServer {
   /** The code of doctor's finding. */
@@ -64,18 +63,10 @@ export async function identifyServer(
 }
 
 /** @returns undefined if the server reports a member's status. */
-async function statusFailure(url: string, tls: ClientTls, timeoutMs: number): Promise<string | undefined> {
-  const options = { tls, isSecure: false, attemptsMax: 1, ignoresHttpProxy: true };
-  const client = new GrpcClient({ endpoints: [url], ...options });
-  try {
-    await client.call(Maintenance.Status, {}, { timeoutMs });
-    return undefined;
-  } catch (failure) {
-    if (failure instanceof RpcError) return failure.message;
-    throw failure;
-  } finally {
-    client.close();
-  }
+function statusFailure(url: string, tls: ClientTls, timeoutMs: number): Promise<string | undefined> {
+  return tryGrpcCall({ endpoints: [url], tls }, (client) =>
+    client.call(Maintenance.Status, {}, { timeoutMs }),
+  );
 }
 
 /** @returns undefined without an HTTP response, and an empty string for any status but 200. */

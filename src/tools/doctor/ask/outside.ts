@@ -1,19 +1,19 @@
 /** Examines a discovery service as its users reach it. It sends no key and creates no token. */
+
 import { isIP } from "node:net";
 import { normalName } from "#discovery/rules/domain-name.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { joinHostPort } from "#lib/host-port.ts";
 import { parseJsonObject } from "#lib/json-object.ts";
 import { lookupFailure, openResolver } from "#lib/resolver.ts";
+import { tryGrpcCall } from "#tools/try-grpc-call.ts";
 import { urlTarget } from "#wire/client/dial-target.ts";
-import { GrpcClient } from "#wire/client/grpc-client.ts";
 import { type HttpResponse, requestMember } from "#wire/client/http-client.ts";
 import { probeConnection } from "#wire/client/probe-connection.ts";
 import { ZonedUrl } from "#wire/client/zoned-url.ts";
 import type { About, ServedZone } from "#wire/discovery/about.ts";
 import type { ClientTls } from "#wire/pki/tls.ts";
 import { Health } from "#wire/proto/gen/health.ts";
-import { RpcError } from "#wire/proto/rpc-error.ts";
 import { DNS_TRIES, queryOverTcp, queryServer } from "../dns-query.ts";
 import { listAt, textAt, textsAt } from "../files/yaml-values.ts";
 import type { DelegationFacts } from "../judge/delegation.ts";
@@ -140,16 +140,7 @@ async function get(
 }
 
 /** @returns the error text, or undefined if a call succeeds. */
-async function askGrpc(url: string, tls: ClientTls, timeoutMs: number): Promise<string | undefined> {
-  const options = { tls: unverified(tls), isSecure: false, attemptsMax: 1, ignoresHttpProxy: true };
-  const client = new GrpcClient({ endpoints: [withPort(url)], receiveBytesMax: 1024, ...options });
-  try {
-    await client.call(Health.Check, { service: "" }, { timeoutMs });
-    return undefined;
-  } catch (failure) {
-    if (failure instanceof RpcError) return failure.message;
-    throw failure;
-  } finally {
-    client.close();
-  }
+function askGrpc(url: string, tls: ClientTls, timeoutMs: number): Promise<string | undefined> {
+  const options = { endpoints: [withPort(url)], tls: unverified(tls), receiveBytesMax: 1024 };
+  return tryGrpcCall(options, (client) => client.call(Health.Check, { service: "" }, { timeoutMs }));
 }
