@@ -40,7 +40,7 @@ export function nextReport(
 ): ReportContent {
   const last = trustedReport(kept, shown);
   const { size, label, domain, clientPort, srvName } = last ?? settings;
-  const { generation = 1, resizedAt } = last ?? {};
+  const { generation = 1, resizedAt, lastBackup, backupFailure } = last ?? {};
   const sequences = [kept, shown].map((each) => (each?.generation === generation ? each.sequence : 0));
   const sequence = Math.max(...sequences) + 1;
   return {
@@ -55,6 +55,9 @@ export function nextReport(
     generation,
     sequence,
     members,
+    health: last?.clusterId === clusterId ? last.health : undefined,
+    lastBackup,
+    backupFailure,
   };
 }
 

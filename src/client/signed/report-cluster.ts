@@ -2,6 +2,7 @@
 import { hasCode, RefusedError } from "#lib/errors.ts";
 import { shellQuoted } from "#lib/shell-quoted.ts";
 import type { TokenSettings } from "#wire/signed/messages.ts";
+import type { BackupResults } from "./backup-results.ts";
 import { type ClusterView, isCurrent, nextReport } from "./next-report.ts";
 import type { ReportMemory } from "./report-memory.ts";
 import type { SignedToken } from "./signed-token.ts";
@@ -14,6 +15,7 @@ export interface Reporter {
   /** Calls `readCluster` for one member, always the same. */
   readonly readCluster: () => Promise<ClusterView>;
   readonly memory: ReportMemory;
+  readonly backups?: BackupResults;
 }
 
 /** A reporter that loses against others this often gives up. The winners have reported by then. */
@@ -50,7 +52,8 @@ export function reportCluster(reporter: Reporter, maySend = true): Promise<"curr
     if (isCurrent(state?.report, next) && !state?.isReportDue) return "current";
     if (!maySend) return "needed";
     if (state === undefined) token.checkClock();
-    const envelope = token.key.sign({ ...next, time: Date.now() });
+    const time = Date.now();
+    const envelope = token.key.sign({ ...next, ...reporter.backups?.mergedWith(next, time), time });
     const report = verifyAs("report", token.key.token, envelope);
     await token.post(envelope).catch((error: unknown) => explainLoss(error, next));
     memory.keep(report);

@@ -1,5 +1,6 @@
 /** The work beside a running member with a join URL: its promotion, and the cluster's reports. */
 import { setMaxListeners } from "node:events";
+import { BackupResults } from "#client/signed/backup-results.ts";
 import { keepReporting } from "#client/signed/keep-reporting.ts";
 import type { ClusterView } from "#client/signed/next-report.ts";
 import { readCluster } from "#client/signed/read-cluster.ts";
@@ -34,9 +35,12 @@ export async function accompanyMember(options: JoinerOptions): Promise<void> {
   setMaxListeners(0, options.signal);
   await persist("check whether this member votes", options, async () => {
     const started = await awaitStart(options);
+    const backups = new BackupResults();
     await Promise.all([
       persist("promote this member", options, () => promote(options, started)),
-      persist("report the members to the discovery service", options, () => report(options, started)),
+      persist("report the members to the discovery service", options, () =>
+        report(options, started, backups),
+      ),
     ]);
   });
 }
@@ -99,7 +103,11 @@ async function promote(
   });
 }
 
-async function report(options: JoinerOptions, { clusterId, own }: Started): Promise<void> {
+async function report(
+  options: JoinerOptions,
+  { clusterId, own }: Started,
+  backups: BackupResults,
+): Promise<void> {
   const { config, credentials, logger, signal } = options;
   const token = signedTokenOf(config, options.serviceTls, signal);
   let connection: MemberConnection | undefined;
@@ -138,5 +146,7 @@ async function report(options: JoinerOptions, { clusterId, own }: Started): Prom
   const memory = reportMemory(token.key.token, dataPaths(config).member);
   // Regular retries could stay in step with another client that uses up this address's rate limit.
   const sleep = (ms: number): Promise<void> => clockUntil(signal).sleep(ms * (0.5 + Math.random()));
-  await closing({ close }, signal, () => keepReporting({ token, readCluster: read, memory }, sleep, logger));
+  await closing({ close }, signal, () =>
+    keepReporting({ token, readCluster: read, memory, backups }, sleep, logger),
+  );
 }

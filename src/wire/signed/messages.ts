@@ -50,8 +50,51 @@ export interface ReportedMember {
   readonly isLearner: boolean;
 }
 
+export const MEMBER_STATES = ["up", "no-leader", "unreachable"] as const;
+
+/** The optional fields are absent if the member does not reveal them. */
+export interface MemberHealth {
+  readonly id: string;
+  readonly state: (typeof MEMBER_STATES)[number];
+  readonly version?: string | undefined;
+  readonly dbBytes?: number | undefined;
+  /** The validity of the member's certificate that expires first, in milliseconds since 1970. */
+  readonly certificate?: { readonly from: number; readonly until: number } | undefined;
+}
+
+/** `member` may have been removed since it raised the alarm. */
+export interface ReportedAlarm {
+  readonly member: string;
+  /** `NOSPACE` or `CORRUPT`. */
+  readonly type: string;
+}
+
+/** One member's check of all members. A report from an operator's command repeats the last one unchanged. */
+export interface Health {
+  /** The time of the check, in milliseconds since 1970. */
+  readonly time: number;
+  /** The ID of the member that made the check. */
+  readonly by: string;
+  /** If false, the report's members are those of the report before. */
+  readonly hasQuorum: boolean;
+  readonly leader?: string | undefined;
+  /** A member that has not started is absent. */
+  readonly members: readonly MemberHealth[];
+  readonly alarms: readonly ReportedAlarm[];
+  /** Why a new machine with this member's settings could not replace a member. */
+  readonly healingFault?: string | undefined;
+}
+
+/** The times are in milliseconds since 1970. */
+export interface BackupState {
+  /** When the newest good backup was taken. */
+  readonly lastBackup?: number | undefined;
+  /** Absent once a later backup has succeeded. */
+  readonly backupFailure?: { readonly time: number; readonly reason: string } | undefined;
+}
+
 /** The state of a running cluster. A resize is a report with another size. */
-export interface Report extends Signed, TokenSettings {
+export interface Report extends Signed, TokenSettings, BackupState {
   readonly purpose: "report";
   /** Lower-case hex. */
   readonly clusterId: string;
@@ -62,6 +105,8 @@ export interface Report extends Signed, TokenSettings {
   /** The time of the last resize, which every later report repeats. */
   readonly resizedAt?: number | undefined;
   readonly members: readonly ReportedMember[];
+  /** Absent until a member of this cluster has reported. */
+  readonly health?: Health | undefined;
 }
 
 export interface Deletion extends Signed {

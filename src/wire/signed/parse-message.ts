@@ -2,7 +2,16 @@
 import { RefusedError } from "#lib/errors.ts";
 import { isJsonObject, type JsonObject, parseJsonObject } from "#lib/json-object.ts";
 import { truncate } from "#lib/truncate.ts";
-import { type Message, type ReportedMember, SIGNED_TOKEN, type TokenSettings } from "./messages.ts";
+import {
+  type BackupState,
+  type Health,
+  MEMBER_STATES,
+  type MemberHealth,
+  type Message,
+  type ReportedMember,
+  SIGNED_TOKEN,
+  type TokenSettings,
+} from "./messages.ts";
 
 /** A message with more members, URLs per member, or characters in a name or URL is refused. */
 const [MEMBERS_MAX, URLS_MAX, TEXT_LENGTH_MAX] = [256, 16, 300];
@@ -54,6 +63,60 @@ export function parseMessage(text: string): Message {
       resizedAt: integerOf("resizedAt", json["resizedAt"], 0, TIME_MAX),
     }),
     members,
+    ...(json["health"] !== undefined && { health: healthOf(objectOf("health", json["health"])) }),
+    ...backupOf(json),
+  };
+}
+
+/** Makes any text acceptable as a reason in a report. */
+export function reportedText(text: string): string {
+  return truncate(text.replaceAll(/\p{C}+/gu, " "), TEXT_LENGTH_MAX - 1).toWellFormed();
+}
+
+function healthOf({ time, by, hasQuorum, leader, members, alarms, healingFault }: JsonObject): Health {
+  return {
+    time: integerOf("health.time", time, 0, TIME_MAX),
+    by: textOf("health.by", by, ...ID),
+    hasQuorum: booleanOf("hasQuorum", hasQuorum),
+    ...(leader !== undefined && { leader: textOf("leader", leader, ...ID) }),
+    members: listOf("health.members", members, 0, MEMBERS_MAX).map(memberHealthOf),
+    alarms: listOf("alarms", alarms, 0, MEMBERS_MAX).map((alarm) => {
+      const { member, type } = objectOf("alarm", alarm);
+      return {
+        member: textOf("alarm.member", member, ...ID),
+        type: textOf("alarm.type", type, /^[A-Z]{1,16}$/, "a word such as NOSPACE"),
+      };
+    }),
+    ...(healingFault !== undefined && { healingFault: textOf("healingFault", healingFault, ...PRINTABLE) }),
+  };
+}
+
+function memberHealthOf(member: unknown): MemberHealth {
+  const { id, state, version, dbBytes, certificate } = objectOf("member", member);
+  const timeOf = (field: string): number =>
+    integerOf(`certificate.${field}`, objectOf("certificate", certificate)[field], 0, TIME_MAX);
+  return {
+    id: textOf("id", id, ...ID),
+    state:
+      MEMBER_STATES.find((each) => each === state) ?? malformed("state", state, MEMBER_STATES.join(" or ")),
+    ...(version !== undefined && {
+      version: textOf("version", version, /^[\w.+-]{1,32}$/, "a version such as 3.5.16"),
+    }),
+    ...(dbBytes !== undefined && { dbBytes: integerOf("dbBytes", dbBytes, 0) }),
+    ...(certificate !== undefined && { certificate: { from: timeOf("from"), until: timeOf("until") } }),
+  };
+}
+
+function backupOf({ lastBackup, backupFailure }: JsonObject): BackupState {
+  const failure = backupFailure === undefined ? undefined : objectOf("backupFailure", backupFailure);
+  return {
+    ...(lastBackup !== undefined && { lastBackup: integerOf("lastBackup", lastBackup, 0, TIME_MAX) }),
+    ...(failure !== undefined && {
+      backupFailure: {
+        time: integerOf("backupFailure.time", failure["time"], 0, TIME_MAX),
+        reason: textOf("backupFailure.reason", failure["reason"], ...PRINTABLE),
+      },
+    }),
   };
 }
 
@@ -68,16 +131,22 @@ function settingsOf({ size, label, domain, clientPort, srvName }: JsonObject): T
 }
 
 function memberOf(member: unknown): ReportedMember {
-  if (!isJsonObject(member)) return malformed("member", member, "an object");
-  const { id, name, peerUrls, clientUrls, isLearner } = member;
+  const { id, name, peerUrls, clientUrls, isLearner } = objectOf("member", member);
   return {
     id: textOf("id", id, ...ID),
     name: textOf("name", name, ...PRINTABLE),
     peerUrls: urlsOf("peerUrls", peerUrls, 1),
     clientUrls: urlsOf("clientUrls", clientUrls, 0),
-    isLearner:
-      typeof isLearner === "boolean" ? isLearner : malformed("isLearner", isLearner, "true or false"),
+    isLearner: booleanOf("isLearner", isLearner),
   };
+}
+
+function objectOf(field: string, value: unknown): JsonObject {
+  return isJsonObject(value) ? value : malformed(field, value, "an object");
+}
+
+function booleanOf(field: string, value: unknown): boolean {
+  return typeof value === "boolean" ? value : malformed(field, value, "true or false");
 }
 
 function urlsOf(field: string, urls: unknown, least: number): string[] {
