@@ -10,14 +10,14 @@ import type { Logger } from "#lib/log/logger.ts";
 
 export type DataDirKind = "empty" | "member" | "proxy";
 
-/** The expected entries. `fixtures` holds self-signed certificates. */
+/** The expected entries. `fixtures` holds self-signed certificates. `moveDataAside` adds folders named `aside-…`. */
 const KNOWN: ReadonlySet<string> = new Set(["member", "proxy", "fixtures", "discovery-registration"]);
 const PERMISSIONS = 0o700;
 
 /** Creates the directory if needed. @throws EnvironmentError data_dir if it is unusable or of both kinds. */
 export function openDataDir(dataDir: string, logger: Logger): DataDirKind {
   const names = listOrMake(dataDir, logger);
-  for (const filename of names.filter((name) => !KNOWN.has(name)))
+  for (const filename of names.filter((name) => !KNOWN.has(name) && !name.startsWith("aside-")))
     logger.warn("found invalid file under data directory", { filename, "data-dir": dataDir });
   const [member, proxy] = [names.includes("member"), names.includes("proxy")];
   if (member && proxy) {

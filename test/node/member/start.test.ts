@@ -3,6 +3,7 @@ import { cpSync, readdirSync, renameSync, rmSync, statSync, writeFileSync } from
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { codeOf, EnvironmentError } from "#lib/errors.ts";
+import { filesEnding } from "#lib/files/files-ending.ts";
 import { hasMemberData } from "#node/member/data/has-member-data.ts";
 import type { RunningNode } from "#node/member/start.ts";
 import { readMembers } from "#node/replica/member-buckets.ts";
@@ -114,14 +115,17 @@ describe("one member", () => {
     expect(readdirSync(join(place.dataDir, "member/snap")).length).toBeGreaterThan(2);
   });
 
-  test("hasMemberData detects an existing member, and throws if snapshots exist without a WAL", async () => {
+  test("hasMemberData detects an existing member, and throws if data exists without a WAL", async () => {
     const place = await lab.place("a");
     const config = { dataDir: place.dataDir, walDir: "" };
     expect(hasMemberData(config)).toBe(false);
     const node = await lab.start(place, newCluster([place]));
     expect(hasMemberData(config)).toBe(true);
+    await node.ready;
     await node.stop();
     const elsewhere = { ...config, walDir: join(lab.dir, "elsewhere") };
+    expect(() => hasMemberData(elsewhere)).toThrow("elsewhere has no log");
+    for (const path of filesEnding(".sqlite", join(place.dataDir, "member/snap"))) rmSync(path);
     expect(hasMemberData(elsewhere)).toBe(false);
     // A snapshot proves that a log existed. Starting without that log would lose all data.
     writeFileSync(join(place.dataDir, "member/snap/0000000000000001-0000000000000001.snap"), "");

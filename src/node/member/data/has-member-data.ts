@@ -3,18 +3,24 @@ import { filesEnding } from "#lib/files/files-ending.ts";
 import type { NodeConfig } from "#node/config/node-config.ts";
 import { walExists } from "#node/storage/wal/wal.ts";
 import { dataPaths } from "./data-paths.ts";
+import { readDatabases } from "./read-databases.ts";
 
 /**
  * Whether the data directory holds a WAL, so that the member restarts without bootstrapping.
- * @throws EnvironmentError log_gone if it holds snapshots but no WAL. The member would forget its votes and its data.
+ * @throws EnvironmentError log_gone if it holds snapshots or a used database but no WAL. The member would forget its
+ * votes, and etcd would serve that database as its new cluster's. Also the errors of `readDatabases`.
  */
 export function hasMemberData(config: Pick<NodeConfig, "dataDir" | "walDir">): boolean {
   const { wal, snapshots } = dataPaths(config);
   if (walExists(wal)) return true;
-  if (filesEnding(".snap", snapshots).length === 0) return false;
+  // A first start creates an empty database before the WAL.
+  const isUsed =
+    filesEnding(".snap", snapshots).length > 0 ||
+    readDatabases(snapshots).some(({ consistentIndex }) => consistentIndex > 0);
+  if (!isUsed) return false;
   throw new EnvironmentError(
     "log_gone",
-    `${snapshots} contains a member's snapshots, but ${wal} has no log; if the log is elsewhere, set ` +
+    `${snapshots} contains a member's data, but ${wal} has no log; if the log is elsewhere, set ` +
       "--wal-dir; if it is lost, remove this member from the cluster and add it again with an " +
       "empty data directory",
   );

@@ -45,7 +45,7 @@ export interface DiskFacts {
 type LogFacts = Pick<DiskFacts, "identity" | "damage" | "members">;
 
 /** A data directory without a member may already contain these. */
-const BEFORE_FIRST_START = ["fixtures", "discovery-registration", "lost+found"];
+const BEFORE_FIRST_START = /^(?:fixtures|discovery-registration|lost\+found|aside-.*)$/;
 /** The approximate size of one log entry. */
 const WRITE_BYTES = 4096;
 const WRITES = 60;
@@ -70,7 +70,7 @@ export function askDisk(directories: Pick<NodeConfig, "dataDir" | "walDir">): Di
 function kindOf(names: readonly string[]): DiskFacts["kind"] {
   if (names.includes("member")) return names.includes("proxy") ? "both" : "member";
   if (names.includes("proxy")) return "proxy";
-  return names.every((name) => BEFORE_FIRST_START.includes(name)) ? "empty" : "other";
+  return names.every((name) => BEFORE_FIRST_START.test(name)) ? "empty" : "other";
 }
 
 /** Reads the whole log, as a starting member does. */

@@ -1,0 +1,52 @@
+/** Empties a member's data directory without deleting anything. */
+import { existsSync, mkdtempSync, renameSync } from "node:fs";
+import { basename, dirname, join, resolve, sep } from "node:path";
+import { EnvironmentError, messageOf } from "#lib/errors.ts";
+import { makeDirectory } from "#lib/files/make-directory.ts";
+import { syncPath } from "#lib/files/sync-directory.ts";
+import type { Logger } from "#lib/log/logger.ts";
+import type { NodeConfig } from "#node/config/node-config.ts";
+import { lockDataDir } from "#node/storage/snap/data-dir-lock.ts";
+import { dataPaths } from "./data-paths.ts";
+
+/**
+ * Renames `member` to `aside-TIME-RANDOM/member`, and logs that. The new folder is itself a data directory. It stays
+ * inside the old one, which is often a mount point. A separate WAL directory gets the folder's name as a suffix.
+ * @returns the new folder.
+ * @throws EnvironmentError data_dir_in_use if a member runs on the data; data_dir, data_dir_lock.
+ */
+export function moveDataAside(
+  config: Pick<NodeConfig, "dataDir" | "walDir">,
+  reason: string,
+  logger: Pick<Logger, "warn">,
+): string {
+  const dataDir = resolve(config.dataDir);
+  const { member } = dataPaths({ ...config, dataDir });
+  const wal = resolve(dataPaths(config).wal);
+  try {
+    makeDirectory(member);
+    const lock = lockDataDir(dataDir, wal);
+    try {
+      const time = new Date().toISOString().replaceAll(/[-:]|\.\d+/g, "");
+      const folder = mkdtempSync(join(dataDir, `aside-${time}-`));
+      const isSeparate = !wal.startsWith(member + sep) && existsSync(wal);
+      const walTo = isSeparate ? `${wal}.${basename(folder)}` : undefined;
+      // The log goes first. After a crash, a database without a log is refused, but a log alone would start.
+      if (walTo !== undefined) move(wal, walTo);
+      move(member, join(folder, "member"));
+      logger.warn("moved this member's data aside", { reason, to: folder, "wal-to": walTo });
+      return folder;
+    } finally {
+      lock.release();
+    }
+  } catch (cause) {
+    if (cause instanceof EnvironmentError) throw cause;
+    const message = `cannot move the data in ${dataDir} aside: ${messageOf(cause)}`;
+    throw new EnvironmentError("data_dir", message, { cause });
+  }
+}
+
+function move(from: string, to: string): void {
+  renameSync(from, to);
+  for (const folder of new Set([dirname(to), dirname(from)])) syncPath(folder);
+}
