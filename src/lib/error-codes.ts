@@ -68,7 +68,9 @@ export type RefusalCode =
 
 type ServiceCode =
   | "address_unknown"
+  | "backup_damaged"
   | "backup_failed"
+  | "backup_missing"
   | "bad_parameter"
   | "client_port_malformed"
   | "copy_differs"

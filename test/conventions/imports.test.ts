@@ -37,7 +37,14 @@ const ROWS: Readonly<Record<string, readonly (readonly string[])[]>> = {
   ],
   "node/state": [["."], ["auth", "lease", "mvcc", "v2store"]],
   "node/storage": [["backend"], ["bbolt", "snap", "wal"]],
-  wire: [["discovery", "signed"], ["etcd"], ["server", "client"], ["grpc"], ["pki", "proto", "web"]],
+  wire: [
+    ["backup"],
+    ["discovery", "signed"],
+    ["etcd"],
+    ["server", "client"],
+    ["grpc"],
+    ["pki", "proto", "web"],
+  ],
 };
 
 /** Modules that may import only some of the modules below them. */

@@ -31,13 +31,18 @@ export class TokenKey {
           'copy the whole join URL again, including everything after "#"',
       );
     }
-    const seed = hkdfSync("sha256", Buffer.from(secret, "hex"), "", "quorate signing key 1", SECRET_BYTES);
-    const key = Buffer.concat([PRIVATE_KEY_PREFIX, Buffer.from(seed)]);
     this.#secret = secret;
+    const key = Buffer.concat([PRIVATE_KEY_PREFIX, this.derive("signing")]);
     this.#privateKey = createPrivateKey({ key, format: "der", type: "pkcs8" });
     const der = createPublicKey(this.#privateKey).export({ format: "der", type: "spki" });
     this.#publicKey = der.toString("hex").slice(PUBLIC_KEY_PREFIX.length);
     this.token = tokenOfKey(this.#publicKey);
+  }
+
+  /** Returns 32 bytes that reveal neither the secret nor the key for another purpose. */
+  derive(purpose: "signing" | "backup name" | "backup content"): Buffer {
+    const secret = Buffer.from(this.#secret, "hex");
+    return Buffer.from(hkdfSync("sha256", secret, "", `quorate ${purpose} key 1`, SECRET_BYTES));
   }
 
   sign(unsigned: Unsigned): Envelope {

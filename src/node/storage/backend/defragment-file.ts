@@ -1,9 +1,9 @@
 /** Defragments the database of a stopped member, in quorate's or etcd's format. */
 import { statSync } from "node:fs";
 import { join } from "node:path";
+import { writeFileDurably } from "#lib/files/write-file.ts";
 import { BboltReader } from "../bbolt/reader.ts";
 import { layOutFile } from "../bbolt/writer.ts";
-import { writeFileDurably } from "../snap/write-file.ts";
 import { generationPath, newestGeneration } from "./generations.ts";
 import { openFile } from "./sqlite-file.ts";
 

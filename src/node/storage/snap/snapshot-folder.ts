@@ -7,10 +7,10 @@ import { readdir, readFile, rename, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { EnvironmentError, messageOf, RefusedError } from "#lib/errors.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
+import { TEMPORARY_PREFIX, writeFileDurably } from "#lib/files/write-file.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import type { Snapshot } from "#raft/message.ts";
 import { decodeSnapFile, encodeSnapFile } from "./snap-file.ts";
-import { TEMPORARY_PREFIX, writeFileDurably } from "./write-file.ts";
 
 const SNAPSHOT_SUFFIX = ".snap";
 const DATABASE_SUFFIX = ".snap.db";

@@ -2,11 +2,14 @@
 import { type FileHandle, open, rename, rm } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { nanoid } from "nanoid";
-import { EnvironmentError, messageOf } from "#lib/errors.ts";
-import { syncDirectory } from "#lib/files/sync-directory.ts";
+import { EnvironmentError, messageOf } from "../errors.ts";
+import { syncDirectory } from "./sync-directory.ts";
 
 /** The prefix of unfinished files, as in etcd. Start-up removes them. */
 export const TEMPORARY_PREFIX = "tmp";
+
+/** @returns the name that an unfinished file was going to get, or undefined for any other file. */
+export const temporaryTarget = (name: string): string | undefined => /^tmp[\w-]{8}-(.+)$/.exec(name)?.[1];
 
 /** Large files are synced in steps, so that one long final sync does not stall the WAL. */
 const SYNC_EVERY_BYTES = 16 * 1024 * 1024;

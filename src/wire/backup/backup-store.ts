@@ -1,0 +1,113 @@
+/** The backups of one token, or of the registry, in one destination. */
+import { createHash, type Hash } from "node:crypto";
+import { EnvironmentError, hasCode, messageOf, RefusedError } from "#lib/errors.ts";
+import { writeFileDurably } from "#lib/files/write-file.ts";
+import { printable } from "#lib/terminal/printable.ts";
+import { truncate } from "#lib/truncate.ts";
+import type { BackupFormat, BackupInfo } from "./backup-format.ts";
+import type { Chunks, Destination, StoredFile } from "./destination.ts";
+
+/** Only `bytes` is the destination's own claim. */
+export interface Backup extends BackupInfo, StoredFile {}
+
+/** A longer listing fails, because a hostile destination could send an endless one. */
+const LISTED_MAX = 100_000;
+const CAUSE_LENGTH_MAX = 300;
+
+/** Every method throws EnvironmentError backup_failed if the destination or a local file fails. */
+export class BackupStore {
+  readonly location: string;
+  readonly #destination: Destination;
+  readonly #format: BackupFormat;
+
+  constructor(destination: Destination, format: BackupFormat) {
+    this.location = destination.location;
+    this.#destination = destination;
+    this.#format = format;
+  }
+
+  /** Returns the newest backup first: by generation, then by revision, and only then by a clock. */
+  list(): Promise<Backup[]> {
+    return this.#explained("list the backups", async () => {
+      const backups = new Map<string, Backup>();
+      let count = 0;
+      for await (const file of this.#destination.list(this.#format.prefix)) {
+        if (++count > LISTED_MAX) throw new Error(`it has more than ${LISTED_MAX} files`);
+        const info = this.#format.parse(file.name);
+        if (info !== undefined) backups.set(file.name, { ...info, ...file });
+      }
+      return [...backups.values()].toSorted(
+        (a, b) => b.generation - a.generation || b.revision - a.revision || b.time - a.time,
+      );
+    });
+  }
+
+  /** Stores a backup and reads it back. Only then does it remove all but `keep` backups. @returns the name. */
+  async save(info: BackupInfo, plain: Chunks, keep: number): Promise<string> {
+    const name = this.#format.nameOf(info);
+    const [sent, stored] = [createHash("sha256"), createHash("sha256")];
+    await this.#explained("store a backup", () =>
+      this.#destination.put(name, this.#format.seal(name, hashed(plain, sent))),
+    );
+    await this.#explained("read the new backup back", async () => {
+      try {
+        for await (const chunk of this.#read(name)) stored.update(chunk);
+        if (!stored.digest().equals(sent.digest())) throw new Error("its content has changed");
+      } catch (error) {
+        await this.#destination.remove(name).catch(() => undefined);
+        throw error;
+      }
+    });
+    const older = (await this.list()).filter((backup) => backup.name !== name);
+    for (const old of older.slice(keep - 1).toReversed())
+      await this.#explained("remove an old backup", () => this.#destination.remove(old.name));
+    return name;
+  }
+
+  /**
+   * Writes the first intact backup of `candidates` to `file`, which appears only if that succeeds. A destination that
+   * fails is an error, and no reason to take an older backup.
+   * @param candidates From `list`.
+   * @param onDamaged Gets a sentence about each backup that is skipped.
+   * @throws RefusedError backup_missing
+   */
+  async fetch(
+    candidates: readonly Backup[],
+    file: string,
+    onDamaged: (problem: string) => void,
+  ): Promise<Backup> {
+    for (const backup of candidates) {
+      try {
+        await writeFileDurably(file, 0o600, this.#read(backup.name));
+        return backup;
+      } catch (error) {
+        if (!hasCode(error, "backup_damaged")) throw this.#failure("fetch a backup", error);
+        onDamaged(`backup ${backup.name} is damaged: ${messageOf(error)}`);
+      }
+    }
+    throw new RefusedError(
+      "backup_missing",
+      `${this.location} has no intact backup that matches; check the location and the secret`,
+    );
+  }
+
+  #read(name: string): Chunks {
+    return this.#format.open(name, this.#destination.get(name));
+  }
+
+  #explained<T>(action: string, work: () => Promise<T>): Promise<T> {
+    return work().catch((error: unknown) => Promise.reject(this.#failure(action, error)));
+  }
+
+  #failure(action: string, cause: unknown): EnvironmentError {
+    const reason = printable(truncate(messageOf(cause), CAUSE_LENGTH_MAX));
+    return new EnvironmentError("backup_failed", `${this.location}: cannot ${action}: ${reason}`);
+  }
+}
+
+async function* hashed(chunks: Chunks, hash: Hash): AsyncGenerator<Uint8Array> {
+  for await (const chunk of chunks) {
+    hash.update(chunk);
+    yield chunk;
+  }
+}

@@ -1,0 +1,25 @@
+import type { Chunks } from "./destination.ts";
+
+/**
+ * Cuts a stream into blocks. Only the last one may be short, and it is empty only if the stream is.
+ * A block is overwritten when the next one is requested.
+ * @param sizeOf The size in bytes of the block with this index.
+ */
+export async function* blocks(
+  source: Chunks,
+  sizeOf: (index: number) => number,
+): AsyncGenerator<{ block: Buffer; index: number; isLast: boolean }> {
+  let [block, filled, index] = [Buffer.alloc(sizeOf(0)), 0, 0];
+  for await (const chunk of source)
+    for (let at = 0; at < chunk.length; ) {
+      if (filled === block.length) {
+        yield { block, index, isLast: false };
+        [filled, index] = [0, index + 1];
+        if (sizeOf(index) !== block.length) block = Buffer.alloc(sizeOf(index));
+      }
+      const piece = chunk.subarray(at, at + block.length - filled);
+      block.set(piece, filled);
+      [at, filled] = [at + piece.length, filled + piece.length];
+    }
+  yield { block: block.subarray(0, filled), index, isLast: true };
+}

@@ -1,0 +1,55 @@
+/** Keeps backups in a directory, which several machines may share. */
+import { createReadStream } from "node:fs";
+import { readdir, rm, stat } from "node:fs/promises";
+import { join } from "node:path";
+import { codeOf } from "#lib/errors.ts";
+import { makeDirectory } from "#lib/files/make-directory.ts";
+import { temporaryTarget, writeFileDurably } from "#lib/files/write-file.ts";
+import type { Chunks, Destination, StoredFile } from "./destination.ts";
+
+/** An unfinished file that has not grown for this long belongs to a killed process. */
+const ABANDONED_MS = 3_600_000;
+const BACKUP_NAME = /^(?:cluster|discovery)-.*\.(?:backup|db)$/;
+
+export class DirectoryDestination implements Destination {
+  readonly location: string;
+
+  constructor(directory: string) {
+    this.location = directory;
+  }
+
+  async *list(prefix: string): AsyncGenerator<StoredFile> {
+    for (const name of (await readdir(this.location).catch(ignoreMissing)) ?? []) {
+      const stats = name.startsWith(prefix) ? await stat(this.#path(name)).catch(ignoreMissing) : undefined;
+      if (stats?.isFile()) yield { name, bytes: stats.size };
+    }
+  }
+
+  async put(name: string, content: Chunks): Promise<void> {
+    makeDirectory(this.location);
+    for (const other of await readdir(this.location)) {
+      if (!BACKUP_NAME.test(temporaryTarget(other) ?? "")) continue;
+      const stats = await stat(this.#path(other)).catch(ignoreMissing);
+      if (stats !== undefined && Date.now() - stats.mtimeMs > ABANDONED_MS) await this.remove(other);
+    }
+    await writeFileDurably(this.#path(name), 0o600, content);
+  }
+
+  get(name: string): AsyncIterable<Uint8Array> {
+    return createReadStream(this.#path(name));
+  }
+
+  remove(name: string): Promise<void> {
+    return rm(this.#path(name), { force: true });
+  }
+
+  #path(name: string): string {
+    return join(this.location, name);
+  }
+}
+
+/** The first backup creates the directory, and another machine may remove a file at any time. */
+function ignoreMissing(error: unknown): undefined {
+  if (codeOf(error) === "ENOENT") return undefined;
+  throw error;
+}

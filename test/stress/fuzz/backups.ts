@@ -1,0 +1,61 @@
+/** Fuzzes the names and contents that a backup destination returns. Any change is rejected, and yields no wrong byte. */
+import { deepStrictEqual, ok, strictEqual } from "node:assert";
+import { hasCode } from "#lib/errors.ts";
+import { Random } from "#test/sim/random.ts";
+import { bytesOf } from "#test/wire/backup/memory-destination.ts";
+import { encryptedFormat, PLAIN_FORMAT } from "#wire/backup/backup-format.ts";
+import { TokenKey } from "#wire/signed/token-key.ts";
+
+const [BACKUPS, NAMES, CONTENTS] = [8, 400, 12];
+const SEGMENT = 1024 * 1024;
+const FORMAT = encryptedFormat(new TokenKey("0".repeat(64)));
+
+export async function fuzzBackups(seed: number): Promise<number> {
+  const random = new Random(seed);
+  for (let count = 0; count < BACKUPS; count += 1) {
+    const info = {
+      time: random.below(2 ** 30) * 3001,
+      clusterId: random.below(2 ** 30).toString(16),
+      generation: random.between(1, 12),
+      revision: random.pick([0, random.below(2 ** 30), Number.MAX_SAFE_INTEGER]),
+    };
+    const name = FORMAT.nameOf(info);
+    deepStrictEqual(FORMAT.parse(name), info);
+    for (let step = 0; step < NAMES; step += 1) {
+      const changed = damaged(random, Buffer.from(name)).toString();
+      strictEqual(FORMAT.parse(changed) !== undefined, changed === name, changed);
+      const plainName = damaged(random, Buffer.from(PLAIN_FORMAT.nameOf(info))).toString();
+      ok(PLAIN_FORMAT.parse(plainName) === undefined || /^discovery-\d{8}T\d{6}Z\.db$/.test(plainName));
+    }
+
+    const plain = Buffer.alloc(Math.max(0, random.below(3) * SEGMENT + random.between(-90, 90)), name);
+    const sealed = await bytesOf(FORMAT.seal(name, [plain]));
+    for (let step = 0; step < CONTENTS; step += 1) {
+      const changed = damaged(random, sealed);
+      const cut = random.below(changed.length + 1);
+      let [at, isAccepted] = [0, true];
+      try {
+        for await (const chunk of FORMAT.open(name, [changed.subarray(0, cut), changed.subarray(cut)]))
+          ok(plain.subarray(at, (at += chunk.length)).equals(chunk), "wrong bytes");
+        strictEqual(at, plain.length);
+      } catch (error) {
+        if (!hasCode(error, "backup_damaged")) throw error;
+        isAccepted = false;
+      }
+      strictEqual(isAccepted, changed.equals(sealed));
+    }
+  }
+  return BACKUPS * (NAMES + CONTENTS);
+}
+
+/** Cuts, repeats, inserts or replaces bytes, mostly near the borders of segments. */
+function damaged(random: Random, bytes: Buffer): Buffer {
+  const place = (): number =>
+    bytes.length > SEGMENT / 2 && random.chance(800)
+      ? Math.max(0, random.below(3) * SEGMENT + random.pick([0, 40, random.between(-20, 60)]))
+      : random.below(bytes.length + 1);
+  const at = place();
+  const inserted = random.pick([[], [random.below(256)], [random.between(48, 57)]]);
+  const rest = random.pick([at, at + 1, place(), bytes.length]);
+  return Buffer.concat([bytes.subarray(0, at), Buffer.from(inserted), bytes.subarray(rest)]);
+}

@@ -1,0 +1,23 @@
+import { readdirSync, statSync, utimesSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { temporaryFolder } from "#test/support/temporary-folder.ts";
+import { openDestination } from "#wire/backup/open-destination.ts";
+import { checkDestination } from "./destination-contract.ts";
+
+test("a directory shows a backup only when it is complete, and keeps nothing of a failed one", async () => {
+  const folder = join(temporaryFolder(), "new/backups");
+  await checkDestination(await openDestination(folder), 1_000_000);
+  expect(readdirSync(folder)).toEqual([]);
+  expect(statSync(folder).mode & 0o777).toBe(0o700);
+});
+
+test("a directory loses the unfinished backup of a killed process, but no other file", async () => {
+  const folder = temporaryFolder();
+  const [abandoned, growing] = ["tmpAAAAAAAA-cluster-1.backup", "tmpBBBBBBBB-cluster-2.backup"];
+  const foreign = ["tmpCCCCCCCC-notes.db", "cluster-0.backup"];
+  for (const name of [abandoned, growing, ...foreign]) writeFileSync(join(folder, name), "");
+  for (const name of [abandoned, ...foreign]) utimesSync(join(folder, name), 1, 1);
+  await (await openDestination(folder)).put("new", []);
+  expect(readdirSync(folder).toSorted()).toEqual([growing, ...foreign, "new"].toSorted());
+});
