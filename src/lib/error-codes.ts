@@ -158,6 +158,7 @@ type NodeCode =
   | "stale_survey"
   | "thread_failed"
   | "token_behind"
+  | "token_unused"
   | "too_many_views"
   | "two_logs"
   | "unavailable"

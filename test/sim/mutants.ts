@@ -421,6 +421,20 @@ export const JOIN_MUTANTS: readonly Mutant[] = [
     seedsMax: 500,
   },
   {
+    name: "join: a learner with other keys is promoted",
+    file: "node/replace/replacement.ts",
+    text: "member.id !== this.#comparedId",
+    replacement: "false",
+    seedsMax: 500,
+  },
+  {
+    name: "join: a machine that always fails keeps the place",
+    file: "node/replace/replacement.ts",
+    text: "YIELD_MS = 5000",
+    replacement: "YIELD_MS = 0",
+    seedsMax: 500,
+  },
+  {
     name: "join: a cluster shrinks to its token's size",
     file: "node/replace/decide-join.ts",
     text: "seen.record?.voters ?? 0",

@@ -2,6 +2,7 @@
 import { existsSync, readlinkSync, realpathSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
+import { PASS_TRIAL } from "#test/interop/replace/under-join.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
 import { both, type EtcdBinaries, etcd34, etcd35, QUORATE } from "../support/lab/binaries.ts";
 import { makeAuthority } from "../support/lab/certificates.ts";
@@ -134,7 +135,7 @@ test("with TLS and auth, a restarted join finishes a promotion while the service
   const script = join(lab.dir, "etcd-alone");
   writeFileSync(
     script,
-    `#!/bin/sh\nkill -9 $(pgrep -f '${withoutSecret(url)}.*etcd-alone')\nexec ${plain.etcd} "$@"\n`,
+    `#!/bin/sh\n${PASS_TRIAL}\nkill -9 $(pgrep -f '${withoutSecret(url)}.*etcd-alone')\nexec ${plain.etcd} "$@"\n`,
     {
       mode: 0o755,
     },

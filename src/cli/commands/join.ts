@@ -21,8 +21,10 @@ import { EtcdCommand } from "#tools/join/etcd-command.ts";
 import { JOIN_FLAGS, type JoinValues, joiningConfig } from "#tools/join/join-flags.ts";
 import { joinWording } from "#tools/join/join-wording.ts";
 import { OpenJoiner } from "#tools/join/open-joiner.ts";
+import { refuseUnusedToken } from "#tools/join/refuse-unused-token.ts";
 import { findEtcd, runEtcd, runSideProcess, type SideTask, sideProcess } from "#tools/join/run-etcd.ts";
 import { srvSettings } from "#tools/join/srv-settings.ts";
+import { tryEtcd } from "#tools/join/try-etcd.ts";
 import { type Command, defineCommand, EXIT_FULL, printNote } from "../support/command.ts";
 import { endBySignal } from "../support/stop-signal.ts";
 
@@ -71,10 +73,11 @@ const command = defineCommand({
     if (hasMemberData(config)) {
       // A secret on standard input must be read now. The side process logs any problem with it.
       secretProblems(options);
+      if (!config.discoveryReplace) await stoppable(refuseUnusedToken(options));
       logger.info("starting etcd with its data", { "data-dir": config.dataDir });
       return runEtcd(program, etcd.forRestart(markDir), task);
     }
-    const start = await prepare(options);
+    const start = await prepare(options, () => tryEtcd(program, etcd));
     if (start.type === "full") {
       removeIfEmpty(markDir);
       printNote(start.reason);
@@ -145,13 +148,13 @@ function joinerOf(options: JoinerOptions): Joiner | OpenJoiner {
   return options.config.discoveryReplace ? new Joiner(options) : new OpenJoiner(options);
 }
 
-async function prepare(options: JoinerOptions): Promise<Start> {
+async function prepare(options: JoinerOptions, tryStart: () => Promise<void>): Promise<Start> {
   const joiner = joinerOf(options);
   // A machine that cannot store data must find that out before it changes the cluster.
   checkWritable(options.markDir);
   forgetProxy(options.config.dataDir);
   try {
-    return await stoppable(joiner.prepare());
+    return await stoppable(joiner.prepare(tryStart));
   } catch (error) {
     removeIfEmpty(options.markDir);
     throw error;

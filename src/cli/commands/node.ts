@@ -7,8 +7,6 @@ import { flushCompileCache } from "node:module";
 import { assert } from "#lib/assert.ts";
 import { EnvironmentError, RefusedError, UsageError } from "#lib/errors.ts";
 import { describeFlags } from "#lib/flags/flags.ts";
-import { NAME_SERVER_FLAGS } from "#lib/flags/name-server-flag.ts";
-import { SECRET_FLAGS } from "#lib/flags/secret-flags.ts";
 import { hideSecrets } from "#lib/hide-secrets.ts";
 import { loadLate } from "#lib/load-late.ts";
 import { logBug } from "#lib/log/log-bug.ts";
@@ -19,6 +17,7 @@ import { logClockJumps } from "#lib/wall-clock.ts";
 import { type BootstrapTools, proxyPeerUrls } from "#node/bootstrap/bootstrap.ts";
 import type { NodeConfig } from "#node/config/node-config.ts";
 import { nodeHelpGroups } from "#node/config/node-help.ts";
+import { OWN_FLAGS } from "#node/config/quorate-variables.ts";
 import { readNodeConfig } from "#node/config/read-node-config.ts";
 import { forgetProxy, openDataDir } from "#node/data-dir.ts";
 import type { StopReason } from "#node/member/engine.ts";
@@ -61,7 +60,7 @@ export const node: Command = {
     return nodeHelpGroups();
   },
   // The other flags have ETCD_ variables, which `readNodeConfig` checks.
-  variableFlags: { ...NAME_SERVER_FLAGS, Secret: SECRET_FLAGS },
+  variableFlags: { OWN_FLAGS },
   async run(argv, warnings) {
     refuseRemoved(`quorate node ${argv[0]}`);
     const early = earlyLogger();

@@ -2,7 +2,6 @@
 import ipaddr from "ipaddr.js";
 import type { HostPort } from "../host-port.ts";
 import { type Flag, list } from "./flags.ts";
-import { type Environment, parseFlags } from "./parse.ts";
 
 export const NAME_SERVER_FLAG: Flag<readonly HostPort[]> = {
   ...list("DNS servers to ask before the system's resolver, such as 127.0.0.1:8053", {
@@ -13,13 +12,7 @@ export const NAME_SERVER_FLAG: Flag<readonly HostPort[]> = {
   type: "string",
 };
 
-/** For `quorate node`, whose other variables begin with ETCD_. */
 export const NAME_SERVER_FLAGS = { DNS: { "name-server": NAME_SERVER_FLAG } };
-
-/** Reads `QUORATE_NAME_SERVER`. @throws UsageError for an invalid value. */
-export function nameServersIn(environment: Environment): readonly HostPort[] {
-  return parseFlags(NAME_SERVER_FLAGS, [], environment).values.nameServer;
-}
 
 function parseNameServer(given: string): HostPort {
   const text = ipaddr.IPv6.isValid(given) ? `[${given}]` : given;

@@ -182,6 +182,12 @@ export function valuesOf<F extends FlagTable>(flags: F, given: GivenFlags): Flag
 
 // ---- quorate's own dialect
 
+export const QUORATE_DIALECT: Dialect = {
+  variablePrefix: QUORATE_PREFIX,
+  flagPattern: /^--?[A-Za-z0-9]/,
+  error: usageError,
+};
+
 export interface ParsedFlags<G extends FlagGroups> extends Pick<CommandLine, "afterDashes"> {
   readonly values: FlagValues<MergedGroups<G>>;
   /** The names of the flags that were set on the command line or by a variable. */
@@ -202,7 +208,7 @@ export function parseFlags<G extends FlagGroups>(
   environment: Environment,
   variablePrefix = QUORATE_PREFIX,
 ): ParsedFlags<G> {
-  const dialect: Dialect = { variablePrefix, flagPattern: /^--?[A-Za-z0-9]/, error: usageError };
+  const dialect: Dialect = { ...QUORATE_DIALECT, variablePrefix };
   const flags = flagsOf(groups);
   const { given, args, afterDashes, isHelp } = readCommandLine(flags, argv, dialect);
   const all = isHelp ? given : withVariables(flags, given, environment, dialect);

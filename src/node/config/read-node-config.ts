@@ -6,7 +6,6 @@
 import { readFileSync } from "node:fs";
 import { codeOf, messageOf, RefusedError } from "#lib/errors.ts";
 import type { ListenUrl } from "#lib/flags/go-url.ts";
-import { nameServersIn } from "#lib/flags/name-server-flag.ts";
 import type { Environment, GivenFlags } from "#lib/flags/parse.ts";
 import { joinHostPort } from "#lib/host-port.ts";
 import { LOG_FORMATS } from "#lib/log/log-format-flag.ts";
@@ -29,6 +28,7 @@ import {
   type NodeSettings,
   nodeSettings,
 } from "./node-flags.ts";
+import { withQuorateVariables } from "./quorate-variables.ts";
 import { v3Config } from "./v3-config.ts";
 
 export type NodeCommand =
@@ -70,6 +70,8 @@ export function readNodeConfig(
   if (commandLine.has("log-format")) early.useFormat?.(flags.logFormat);
   const file = flags.configFile === "" ? (environment["ETCD_CONFIG_FILE"] ?? "") : flags.configFile;
   const log = ({ level, msg, fields }: LogNote): void => early[level](msg, fields);
+  const settingsOf = (given: GivenFlags): NodeSettings =>
+    nodeSettings(withQuorateVariables(given, environment, log));
 
   if (file !== "") {
     const { given, fileOnly, notes } = readNodeFile(readFile(file));
@@ -80,12 +82,12 @@ export function readNodeConfig(
       { path: file },
     );
     for (const note of notes) log(note);
-    const settings = checked(clearedForDiscovery(nodeSettings(given), false), given, early);
+    const settings = checked(clearedForDiscovery(settingsOf(given), false), given, early);
     return { type: "run", config: complete(settings, fileOnly, environment, early, defaultHost) };
   }
   const { given, notes } = withEtcdVariables(NODE_FLAGS, commandLine, environment);
   for (const note of notes) log(note);
-  const cleared = clearedForDiscovery(nodeSettings(given), given.has("initial-cluster"));
+  const cleared = clearedForDiscovery(settingsOf(given), given.has("initial-cluster"));
   const settings = checked(withLongTimeouts(cleared, early), given, early);
   checkAdvertised(settings, given);
   return { type: "run", config: complete(settings, NO_FILE, environment, early, defaultHost) };
@@ -196,8 +198,7 @@ function complete(
   early: Logger,
   defaultHost: () => string | undefined,
 ): NodeConfig {
-  const secretFile = settings.secretFile || (environment["QUORATE_SECRET_FILE"] ?? "");
-  const joining = joinSettings(settings.discovery, secretFile, environment);
+  const joining = joinSettings(settings.discovery, settings.secretFile, environment);
   checkJoinOnly(settings.joinOnly, joining);
   const advertised = advertisedUrls(settings, early, defaultHost);
   const dataDir = settings.dataDir === "" ? `${settings.name}.etcd` : settings.dataDir;
@@ -239,7 +240,7 @@ function complete(
     joinOnly: settings.joinOnly,
     discoverySrv: settings.discoverySrv,
     discoverySrvName: settings.discoverySrvName,
-    nameServers: settings.nameServer.length > 0 ? settings.nameServer : nameServersIn(environment),
+    nameServers: settings.nameServer,
     discoveryV3: discoveryV3Config(settings, fileOnly.discoveryServerName),
 
     v3: v3Config(settings),

@@ -36,6 +36,7 @@ export function decideJoin(self: Newcomer, seen: Observation, isAddRefused: bool
   if (!hasVacancy && missing === undefined)
     return { type: "full", reason: `the cluster is full (${count}) and no member is dead` };
 
+  if (seen.alarm !== undefined) return { type: "wait", reason: seen.alarm };
   const learner = seen.members.find(({ isLearner }) => isLearner);
   if (learner !== undefined)
     return isAlive(learner) ? awaitLearner(learner, seen) : removeIfDead(learner, self, seen);

@@ -10,6 +10,7 @@ import type { MemberConnection } from "#wire/etcd/member-connection.ts";
 import { Cluster, Lease, Maintenance } from "#wire/proto/gen/rpc.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import type { Member } from "../membership/member.ts";
+import { alarmAdvice } from "./alarm-advice.ts";
 import type { ClusterAccess } from "./cluster-access.ts";
 import { JOIN_LOCK_KEY, JOIN_RECORD_KEY, parseJoinRecord } from "./join-record.ts";
 import type { PeerProbe } from "./peer-probe.ts";
@@ -88,7 +89,7 @@ export class EtcdCluster implements RunningCluster {
   }
 
   async survey(): Promise<Survey> {
-    const { members, record } = await explained(UNREACHABLE, this.#read(await this.#connect()));
+    const { members, record, alarm } = await explained(UNREACHABLE, this.#read(await this.#connect()));
     const probe = this.#probe;
     const reach = await Promise.all(members.map((member) => probe.reach(member, this.#location.id)));
     const answering = members.filter((_, at) => reach[at]?.state === "answering");
@@ -104,6 +105,7 @@ export class EtcdCluster implements RunningCluster {
       connection: this.#connections,
       members,
       record,
+      alarm,
       answering: idsOf(answering),
       listening: idsOf(members.filter((_, at) => reach[at]?.state === "listening")),
       traffic: new Map(traffic),
@@ -156,6 +158,21 @@ export class EtcdCluster implements RunningCluster {
     await explained(`cannot promote learner ${formatId(id)}`, call);
   }
 
+  async differs(learner: Member, voters: readonly Member[]): Promise<boolean> {
+    const hashOf = (member: Member, revision: number) =>
+      this.#probe.hash(member, this.#location.id, revision);
+    const own = await hashOf(learner, 0);
+    if (own?.type !== "hash") return false;
+    let isCompared = false;
+    for (const voter of voters) {
+      const other = await hashOf(voter, own.revision);
+      if (other?.type === "hash" && other.hash === own.hash) return false;
+      // A voter may lag or have compacted, which the next attempt outgrows.
+      isCompared ||= other !== undefined;
+    }
+    return isCompared;
+  }
+
   close(): void {
     this.#isClosed = true;
     this.#link?.close();
@@ -191,10 +208,10 @@ export class EtcdCluster implements RunningCluster {
   }
 
   /** etcd 3.4 has no linearizable member list, but the list is current after a linearizable read from the same member. */
-  async #read(link: Link): Promise<Pick<Survey, "members" | "record">> {
+  async #read(link: Link): Promise<Pick<Survey, "members" | "record" | "alarm">> {
     const { pairs } = await link.keys.range({ key: JOIN_RECORD_KEY }, CALL_TIMEOUT_MS);
     const { members } = await link.call(Cluster.MemberList, { linearizable: true }, CALL);
-    const { leader } = await link.call(Maintenance.Status, {}, CALL);
+    const { leader, errors } = await link.call(Maintenance.Status, {}, CALL);
     [this.#members, this.#leaderId, this.#attempts] = [members, leader, 0];
     link.leaderId ??= leader;
     // Up to etcd 3.5.16, a follower forwards a promotion without the credentials. So the next survey seeks the new leader.
@@ -202,7 +219,7 @@ export class EtcdCluster implements RunningCluster {
       link.failure = "the leader has changed";
       throw new EnvironmentError("unavailable", link.failure);
     }
-    return { members, record: parseJoinRecord(pairs[0]?.value ?? "") };
+    return { members, record: parseJoinRecord(pairs[0]?.value ?? ""), alarm: alarmAdvice(errors) };
   }
 }
 

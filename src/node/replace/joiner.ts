@@ -82,8 +82,11 @@ export class Joiner {
     );
   }
 
-  /** Waits, without a time limit, until a machine without data may start. @throws RefusedError, or the abort reason. */
-  async prepare(): Promise<Start> {
+  /**
+   * Waits, without a time limit, until a machine without data may start. @throws RefusedError, or the abort reason.
+   * @param tryStart Runs before a running cluster is changed, and throws if the member could not start.
+   */
+  async prepare(tryStart?: () => Promise<void>): Promise<Start> {
     const { config } = this.#options;
     const { token } = this.#token.key;
     const beginning = await this.#founding.begin();
@@ -92,6 +95,7 @@ export class Joiner {
       const members = beginning.report.members.map((each) => ({ ...each, id: BigInt(`0x${each.id}`) }));
       return { type: "full", reason: AS_PROXY, cluster: existingCluster(members, token) };
     }
+    await tryStart?.();
     const entry = await this.#enter(beginning.report);
     if (entry.type === "full") {
       const reason = `${entry.reason}; to add a member, give it its own name and address and run \`quorate token resize\` (see \`quorate docs cluster/replace grow-the-cluster\`)`;

@@ -5,13 +5,18 @@ import { joinHostPort } from "#lib/host-port.ts";
 import { dial } from "#wire/client/dial.ts";
 import { dialTarget } from "#wire/client/dial-target.ts";
 import { type MemberRequestOptions, requestMember } from "#wire/client/http-client.ts";
+import { probeConnection } from "#wire/client/probe-connection.ts";
 import type { NodeConfig } from "../config/node-config.ts";
 import type { Member } from "../membership/member.ts";
 import { getMembers, getVersion, type RemoteCluster } from "../peer/cluster-http.ts";
+import { getHashKv } from "../peer/hash-http.ts";
+import type { KeyspaceHash } from "../peer/ports.ts";
 import type { ClusterAccess } from "./cluster-access.ts";
 import { type PeerTraffic, parsePeerTraffic } from "./peer-traffic.ts";
 
 const REQUEST_TIMEOUT_MS = 2000;
+/** A hash reads the whole database. */
+const HASH_TIMEOUT_MS = 120_000;
 const DIAL_TIMEOUT_MS = 1000;
 /** A port forwarder accepts connections for a dead member, but closes them within this time. */
 const STAYS_OPEN_MS = 300;
@@ -55,10 +60,27 @@ export class PeerProbe {
     const views = all.filter((view) => view.clusterId === clusterId);
     if (all.length > 0) return { state: views.length > 0 ? "answering" : "gone", views };
     const others = peerUrls.filter((url) => !this.#ownUrls.includes(url));
-    return {
-      state: (await Promise.all(others.map(isListening))).includes(true) ? "listening" : "gone",
-      views,
-    };
+    const arePaused = others.map(async (url) => (await isListening(url)) && !(await this.#isStranger(url)));
+    return { state: (await Promise.all(arePaused)).includes(true) ? "listening" : "gone", views };
+  }
+
+  /** @param revision 0 for the newest. @returns undefined if the member gives no hash, as early releases of etcd 3.4. */
+  hash(
+    { peerUrls: [url = ""] }: Member,
+    clusterId: bigint,
+    revision: number,
+  ): Promise<KeyspaceHash | undefined> {
+    const options = { ...this.#options, timeoutMs: HASH_TIMEOUT_MS };
+    return getHashKv(url, revision, clusterId, options).catch(() => undefined);
+  }
+
+  /** A paused member sends nothing. A foreign certificate, a TLS alert or another protocol come from another program. */
+  async #isStranger(url: string): Promise<boolean> {
+    const found = await probeConnection(url, this.#access.peerTls, DIAL_TIMEOUT_MS);
+    if (found.type !== "connected") return ["wantsCertificate", "noTls", "tls"].includes(found.type);
+    return found.shown === undefined
+      ? !/^x-etcd-cluster-id:/im.test(found.answer)
+      : found.shown.refusal !== undefined;
   }
 
   async predatesLearners({ peerUrls: [url = ""] }: Member): Promise<boolean> {

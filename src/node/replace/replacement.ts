@@ -26,6 +26,8 @@ export const POLL_MS = 1000;
 export const SURVEY_VALID_MS = 10_000;
 /** A crashed machine blocks the others for this long. */
 export const LOCK_TTL_SECONDS = 15;
+/** A machine whose last attempt failed leaves the vacancy to the others for this long. */
+const YIELD_MS = 5000;
 
 export type Entry =
   | ({ readonly type: "added" } & Admission)
@@ -37,6 +39,9 @@ export class Replacement {
   readonly #logger: JoinLogger;
   #seen: Observation | undefined;
   #isAddRefused = false;
+  #yieldsUntilMs = 0;
+  /** The learner whose keys have been compared. A hash can outlast the survey, so it is not repeated. */
+  #comparedId: bigint | undefined;
 
   constructor(cluster: RunningCluster, clock: JoinClock, logger: JoinLogger) {
     this.#cluster = cluster;
@@ -91,7 +96,9 @@ export class Replacement {
   }
 
   #decide(self: Newcomer, seen: Observation): JoinDecision {
-    return decideJoin(self, seen, this.#isAddRefused);
+    const decision = decideJoin(self, seen, this.#isAddRefused);
+    if (decision.type !== "add" || seen.startMs >= this.#yieldsUntilMs) return decision;
+    return { type: "wait", reason: "this machine's last attempt failed, so other machines may go first" };
   }
 
   /** Keeps the lock from a removal to the addition, so that no other machine takes the vacancy. */
@@ -108,6 +115,8 @@ export class Replacement {
         await lock.write(member.isLearner ? seen.record : recordOf("remove", self, seen));
         await this.#cluster.remove(member.id, this.#validMs(seen));
         this.#isAddRefused = false;
+        // A machine that fails at every start would otherwise keep the place with ever new learners.
+        if (member.isLearner && sharesUrl(member, self)) this.#yieldsUntilMs = this.#clock.now() + YIELD_MS;
         this.#logger.info("removed a dead member", { member: labelOf(member), reason });
       }
     }
@@ -129,6 +138,13 @@ export class Replacement {
   async #promote(member: Member, seen: Observation, lock: JoinLock): Promise<void> {
     const { record } = seen;
     if (member.isLearner) {
+      const witnesses = votersOf(seen).filter(({ id }) => seen.answering.has(id));
+      if (member.id !== this.#comparedId && (await this.#cluster.differs(member, witnesses)))
+        throw new EnvironmentError(
+          "learner_not_ready",
+          `the keys of learner ${labelOf(member)} differ from the voters'; if that lasts, stop it and move its data directory aside`,
+        );
+      this.#comparedId = member.id;
       await lock.write(record);
       await this.#cluster.promote(member.id, this.#validMs(seen));
       this.#logger.info("promoted the learner to a voting member", { member: labelOf(member) });

@@ -17,6 +17,8 @@ export interface Survey {
   readonly traffic: ReadonlyMap<bigint, PeerTraffic>;
   /** False if a member is older than etcd 3.4. */
   readonly hasLearners: boolean;
+  /** Names an alarm that blocks writes, and the way out. */
+  readonly alarm?: string | undefined;
 }
 
 /** Only `survey` opens a connection. Every method throws EnvironmentError if a retry may help, and RefusedError otherwise. */
@@ -28,6 +30,8 @@ export interface RunningCluster {
   add(peerUrls: readonly string[], isLearner: boolean, timeoutMs: number): Promise<Admission>;
   remove(id: bigint, timeoutMs: number): Promise<void>;
   promote(id: bigint, timeoutMs: number): Promise<void>;
+  /** Whether a learner's keys are not confirmed by any voter that compares them. */
+  differs(learner: Member, voters: readonly Member[]): Promise<boolean>;
 }
 
 export interface JoinLock {

@@ -24,7 +24,7 @@ export interface Launch {
 
 /** The settings that matter for joining or for a proxy. Only etcd checks the others, because they vary by release. */
 const READ =
-  /^(?:name|(?:data|wal)-dir|initial-cluster|proxy|cors|auto-tls|(?:cert|key|trusted-ca)-file|.*-urls|(?:discovery|peer-|client-|proxy-).*)$/;
+  /^(?:name|join-only|replace-after|(?:data|wal)-dir|initial-cluster|proxy|cors|auto-tls|(?:cert|key|trusted-ca)-file|.*-urls|(?:discovery|peer-|client-|proxy-).*)$/;
 const DISCOVERY = /^discovery/;
 /** A cluster that was adopted may still have the settings that it began with. */
 const OTHER_BEGINNINGS = /^(?:initial-cluster$|discovery-(?!fallback|proxy))/;

@@ -59,8 +59,12 @@ export function joiningConfig(values: JoinValues, config: NodeConfig, environmen
     ...config,
     ...joining,
     nameServers,
-    discoveryReplaceAfterMs: values.replaceAfter,
-    joinOnly: values.joinOnly,
+    // A node's variables count as well, so that one file serves both commands.
+    discoveryReplaceAfterMs:
+      values.replaceAfter === REPLACE_AFTER_FLAG.fallback
+        ? config.discoveryReplaceAfterMs
+        : values.replaceAfter,
+    joinOnly: values.joinOnly || config.joinOnly,
     logFormat: values.logFormat,
   };
 }

@@ -5,6 +5,9 @@ import { type EtcdBinaries, QUORATE } from "#test/support/lab/binaries.ts";
 import { eventually } from "#test/support/lab/eventually.ts";
 import type { Report, SignedState } from "#wire/signed/messages.ts";
 
+/** The first line of a script that stands in for etcd, and that must not act when `quorate join` only tries its settings. */
+export const PASS_TRIAL = "case $ETCD_DATA_DIR in */trial/data) exit 0;; esac";
+
 export function underJoin(etcd: EtcdBinaries, joinUrl: string): EtcdBinaries {
   const command = ["join", "--discovery", joinUrl, "--replace-after=1s", "--", etcd.etcd];
   return { ...etcd, etcd: QUORATE, command };

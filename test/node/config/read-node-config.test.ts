@@ -330,3 +330,24 @@ test("--v2-deprecation=not-yet is rejected from --cluster-version 3.6 on, unless
     expect(config(...argv, "--enable-v2").v2Deprecation).toBe("not-yet");
   }
 });
+
+test("a node reads the QUORATE_ variables of the flags that etcd lacks, unless something else sets the flag", () => {
+  const discovery = `http://service/${"a".repeat(48)}`;
+  const environment = { QUORATE_REPLACE_AFTER: "7s", QUORATE_JOIN_ONLY: "true" };
+  const expected = { discoveryReplaceAfterMs: 7000, joinOnly: true };
+  expect(read([`--discovery=${discovery}`], environment).config).toMatchObject(expected);
+  expect(read([`--config-file=${file(`discovery: ${discovery}`)}`], environment).config).toMatchObject(
+    expected,
+  );
+  const overridden = read([`--discovery=${discovery}`, "--join-only=false"], {
+    ...environment,
+    ETCD_REPLACE_AFTER: "9s",
+  });
+  expect(overridden.config).toMatchObject({ discoveryReplaceAfterMs: 9000, joinOnly: false });
+  expect(() => read([], { QUORATE_REPLACE_AFTER: "soon" })).toThrow('"soon" for QUORATE_REPLACE_AFTER');
+});
+
+test("a node warns of the variables that only quorate join reads", () => {
+  const { config: found, warnings } = read(["--data-dir=d"], { QUORATE_DISCOVERY: "http://service/token" });
+  expect([found.discovery, warnings]).toMatchObject(["", [{ variable: "QUORATE_DISCOVERY" }]]);
+});

@@ -1,6 +1,7 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import type { Member } from "#node/membership/member.ts";
+import { alarmAdvice } from "#node/replace/alarm-advice.ts";
 import { decideJoin, type Newcomer, sharesUrl, votersOf } from "#node/replace/decide-join.ts";
 import { type Liveness, type Observation, observe, type TimedSurvey } from "#node/replace/liveness.ts";
 import type { PeerTraffic } from "#node/replace/peer-traffic.ts";
@@ -195,3 +196,15 @@ test("any sign of life or gap in the evidence restarts the silence period, on an
   );
   fc.assert(property, { numRuns: 300 });
 });
+
+test.for(["NOSPACE", "CORRUPT"])(
+  "a newcomer names the alarm %s and the way out, unless it is not needed",
+  (name) => {
+    const alarm = alarmAdvice(["etcdserver: no leader", `memberID:7 alarm:${name} `]);
+    expect(decideJoin(newcomer(), { ...observation([ALIVE, ALIVE, DEAD]), alarm }, false)).toEqual({
+      type: "wait",
+      reason: expect.stringMatching(`alarm ${name} blocks.*etcdctl alarm disarm`) as string,
+    });
+    expect(outcome(newcomer(), { ...observation([ALIVE, ALIVE, ALIVE]), alarm })).toBe("full");
+  },
+);

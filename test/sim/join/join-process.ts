@@ -91,10 +91,15 @@ export class JoinProcess implements RunningCluster {
     const { cluster, states } = this.#world;
     const { name, aliveAt, peerUrls } = cluster.get(id);
     check(name !== "" && this.#isRecent(aliveAt), "promoted-alive", `learner ${id} does not run`);
+    check(!cluster.get(id).hasForeignKeys, "same-keys", `learner ${id} has another cluster's keys`);
     states.add(peerUrls.includes(this.#url) ? "promoted" : "promotedByAnother");
     return this.#change(() => {
       cluster.get(id).isLearner = false;
     });
+  }
+
+  differs({ id }: Pick<ModelMember, "id">): Promise<boolean> {
+    return this.#call(() => this.#world.cluster.get(id).hasForeignKeys);
   }
 
   #isRecent(at: number): boolean {

@@ -16,6 +16,7 @@ export class ModelMember implements Member {
   /** `cut` runs, but newcomers cannot reach it. `gone` has no disk: it is destroyed, or has not started. */
   state: "up" | "cut" | "paused" | "down" | "gone" = "gone";
   hidesMetrics = false;
+  hasForeignKeys = false;
   readonly received: Map<bigint, number> = new Map();
   aliveAt: number;
   /** The last time at which it had been down for REPLACE_AFTER_MS, and the last at which a quorum had seen all of that. */

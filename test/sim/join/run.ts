@@ -12,6 +12,7 @@ export async function runJoinSeed(seed: number, keptLines = 0): Promise<Outcome<
   const world = new JoinWorld(seed, keptLines);
   const { time, trace, faults, states } = world;
   const newcomers = ["a", "b", "c"].slice(world.random.below(2)).map((group) => launchMachines(world, group));
+  if (world.strikes("crashLoop", 300)) newcomers.push(crashLoop(world));
   let failure: Failure | undefined;
   try {
     await time.run(Promise.race([runUntilHealed(world), ...newcomers]), FAULTY_MS + HEALING_MS);
@@ -55,6 +56,19 @@ async function launchMachines(world: JoinWorld, group: string): Promise<never> {
   for (let count = 1; ; count++) {
     await time.sleep(random.between(0, 10_000));
     await runMachine(world, (random.chance(500) ? freeUrls.pop() : undefined) ?? `${group}${count}`);
+  }
+}
+
+/** A machine whose etcd fails at every start, even after the other faults have ended. */
+async function crashLoop(world: JoinWorld): Promise<never> {
+  const self = { name: "loop", peerUrls: ["loop"], replaceAfterMs: REPLACE_AFTER_MS };
+  for (;;) {
+    await new JoinProcess(world, "loop").replacement
+      .enter({ ...self, size: world.size })
+      .catch((error: unknown) => {
+        if (!(error instanceof Crash)) throw error;
+      });
+    await world.time.sleep(5000);
   }
 }
 

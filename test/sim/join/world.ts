@@ -14,6 +14,8 @@ export const JOIN_FAULTS = [
   "crash",
   "newcomerPaused",
   "lostResponse",
+  "foreignKeys",
+  "crashLoop",
 ] as const;
 export const JOIN_STATES = [
   "voterRemoved",
@@ -80,6 +82,10 @@ export class JoinWorld {
     member.name = member.peerUrls.join();
     member.aliveAt = this.time.now;
     this.#set(member, "up");
+    if (!member.isLearner || !this.strikes("foreignKeys", 100)) return;
+    member.hasForeignKeys = true;
+    // An operator follows the advice in the log.
+    this.time.after(REPLACE_AFTER_MS, () => this.#set(member, "gone"));
   }
 
   /** Called for every tick. */
@@ -101,7 +107,7 @@ export class JoinWorld {
     const state = (["down", "paused", "cut"] as const).find((fault) => this.strikes(fault, permille));
     if (state !== undefined) {
       this.#set(member, state);
-      later(() => this.#set(member, "up"));
+      later(() => member.state === "gone" || this.#set(member, "up"));
     } else if (this.#survivesLossOf(member) && this.strikes("destroyed", 4 * permille)) {
       this.#set(member, "gone");
       this.freeUrls.push(...member.peerUrls);

@@ -2,6 +2,7 @@
 import { existsSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, type TestContext, test } from "vitest";
+import { PASS_TRIAL } from "#test/interop/replace/under-join.ts";
 import { both, etcd35, findProgram, quorateNode } from "#test/support/lab/binaries.ts";
 import { READY } from "#test/support/lab/etcd.ts";
 import { eventually } from "#test/support/lab/eventually.ts";
@@ -124,7 +125,7 @@ test("newcomers that die after the removal, the addition and the start do not bl
   const { lab, etcd, fleet, leader, victim, settleWith } = await open(context);
   const diagnose = (): Promise<object> => findingsOf(lab, [fleet.urlOf(leader)], { place: fleet.hub });
   const script = (name: string, body: string): typeof etcd => {
-    writeFileSync(join(lab.dir, name), `#!/bin/sh\n${body}\n`, { mode: 0o755 });
+    writeFileSync(join(lab.dir, name), `#!/bin/sh\n${PASS_TRIAL}\n${body}\n`, { mode: 0o755 });
     return { ...etcd, etcd: join(lab.dir, name) };
   };
   await victim.destroy();

@@ -2,8 +2,10 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import * as fc from "fast-check";
 import { expect, onTestFinished, test, vi } from "vitest";
+import { parseFlags } from "#lib/flags/parse.ts";
 import { temporaryFolder } from "#test/support/temporary-folder.ts";
 import { EtcdCommand } from "#tools/join/etcd-command.ts";
+import { JOIN_FLAGS, joiningConfig } from "#tools/join/join-flags.ts";
 
 const TOKEN_URL = "http://service/token";
 const STATE = { "initial-cluster-state": "existing" };
@@ -81,4 +83,10 @@ test("a restart keeps a file's secret from etcd even if the data directory canno
     join(folder, "missing"),
   ).argv;
   expect(readFileSync(flag.replace("--config-file=", ""), "utf8")).toBe("name: a\n");
+});
+
+test("join also reads a node's variables for the flags that they share", () => {
+  const { values } = parseFlags(JOIN_FLAGS, ["--discovery", `http://service/${"a".repeat(48)}`], {});
+  const { config } = command("etcd", { ETCD_JOIN_ONLY: "true", ETCD_REPLACE_AFTER: "7s" }, values.discovery);
+  expect(joiningConfig(values, config, {})).toMatchObject({ joinOnly: true, discoveryReplaceAfterMs: 7000 });
 });

@@ -198,9 +198,7 @@ function judgeAlarms(answered: readonly Answered[], members: readonly Member[]):
     const [, id = "", alarm = ""] = /(?:memberID:(\d+) )?alarm:([A-Z]+)/.exec(text) ?? [];
     const name = members.find((member) => String(member.id) === id)?.name ?? (id || "a member");
     const which =
-      id === ""
-        ? "find the member with `etcdctl endpoint hashkv --cluster` and replace it"
-        : "replace that member";
+      id === "" ? "find the member with `etcdctl endpoint hashkv --cluster` and stop it" : "stop that member";
     return alarm === "NOSPACE"
       ? error(
           "alarm_nospace",
@@ -210,7 +208,7 @@ function judgeAlarms(answered: readonly Answered[], members: readonly Member[]):
       : error(
           "alarm_corrupt",
           `the data on ${name} differs from the rest of the cluster (alarm ${alarm})`,
-          `${which} (see \`quorate docs cluster/members replace-a-failed-member\`), then run \`etcdctl alarm disarm\``,
+          `${which}, run \`etcdctl alarm disarm\`, and then replace it (see \`quorate docs cluster/members replace-a-failed-member\`)`,
         );
   });
 }
