@@ -3,22 +3,59 @@ import type { Lane } from "./scheduler.ts";
 
 /** Quicker work costs about as much as an ordinary request. */
 const SLOW_MS = 0.1;
+/** The next work starts after this time even so, because a lost proposal ends only with its timeout. */
+const WAIT_MS_MAX = 1000;
+/** Work that takes longer has mostly waited, for other members or for another thread. */
+const CHARGE_MS_MAX = 100;
 
-/** Settles when a client's latest slow work has. */
+/** Resolves when a client's next slow work may start. */
 const latest = new WeakMap<object, Promise<void>>();
-const ignore = (): void => undefined;
 
 /**
  * Starts slow work after the client's earlier slow work has ended, and charges it in advance. Quick work starts at once.
  * @param ms The estimated time for the work.
  */
 export function oneAtATime<T>(lane: Lane, ms: number, start: (hasWaited: boolean) => Promise<T>): Promise<T> {
-  if (ms < SLOW_MS) return start(false);
-  const result = (latest.get(lane.client) ?? Promise.resolve()).then(async () => {
-    await lane.nextTurn();
-    lane.charge(ms);
-    return start(true);
+  return ms < SLOW_MS ? start(false) : afterEarlierWork(lane, ms, start);
+}
+
+interface Request {
+  readonly lane: Lane;
+  readonly signal?: AbortSignal;
+}
+
+/**
+ * Like `oneAtATime`, for rare work without an estimate, such as a member change. It is charged for as long as it takes.
+ * @throws the reason of `signal`, if that aborts before the start.
+ */
+export function rareWork<T>({ lane, signal }: Request, start: () => Promise<T>): Promise<T> {
+  return afterEarlierWork(lane, 0, async () => {
+    signal?.throwIfAborted();
+    const startedAt = performance.now();
+    try {
+      return await start();
+    } finally {
+      lane.charge(Math.min(performance.now() - startedAt, CHARGE_MS_MAX));
+    }
   });
-  latest.set(lane.client, result.then(ignore, ignore));
-  return result;
+}
+
+async function afterEarlierWork<T>(
+  lane: Lane,
+  ms: number,
+  start: (hasWaited: true) => Promise<T>,
+): Promise<T> {
+  const earlier = latest.get(lane.client);
+  const { promise, resolve } = Promise.withResolvers<void>();
+  latest.set(lane.client, promise);
+  await earlier;
+  await lane.nextTurn();
+  lane.charge(ms);
+  const timer = setTimeout(resolve, WAIT_MS_MAX).unref();
+  try {
+    return await start(true);
+  } finally {
+    clearTimeout(timer);
+    resolve();
+  }
 }

@@ -23,6 +23,8 @@ import type { UrlPicker } from "./url-picker.ts";
 const IN_FLIGHT_MAX = 16;
 /** The time for the receiver to install a snapshot. It will need the following entries, so compaction waits. */
 const INSTALL_GRACE_MS = 30_000;
+/** A node also converts the database. This is four times the measured time. */
+const INSTALL_MS_PER_MEGABYTE = 60;
 /** The longest time without progress, including the wait for the receiver's disk. */
 const STALLED_MS = 60_000;
 
@@ -73,6 +75,7 @@ export class SnapshotSender {
       counters.snapshotSendSuccess += 1;
       counters.snapshotSendSeconds.add((performance.now() - startedAt) / 1_000);
       logger.info("sent database snapshot", { ...about, bytes });
+      if (!this.#isClosed) this.#startGracePeriod(bytes);
     } catch (error) {
       failure = failureText(error);
       counters.sentFailures += 1;
@@ -88,7 +91,6 @@ export class SnapshotSender {
   #end(target: SnapshotTarget, url: DialTarget, failure: string | undefined): void {
     const { sink } = this.#context;
     if (failure === undefined) {
-      this.#startGracePeriod();
       target.status.activate();
     } else {
       target.picker.unreachable(url);
@@ -112,8 +114,9 @@ export class SnapshotSender {
     this.#graceTimers.clear();
   }
 
-  #startGracePeriod(): void {
-    const timer = setTimeout(() => this.#graceTimers.delete(timer), INSTALL_GRACE_MS);
+  #startGracePeriod(bytes: number): void {
+    const ms = INSTALL_GRACE_MS + (bytes / 1e6) * INSTALL_MS_PER_MEGABYTE;
+    const timer = setTimeout(() => this.#graceTimers.delete(timer), ms);
     timer.unref();
     this.#graceTimers.add(timer);
   }

@@ -1,5 +1,5 @@
-import { expect, test } from "vitest";
-import { oneAtATime } from "#lib/limits/one-at-a-time.ts";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { oneAtATime, rareWork } from "#lib/limits/one-at-a-time.ts";
 import { Lane } from "#lib/limits/scheduler.ts";
 
 test("a client's slow write waits for its previous one, while quick writes and other clients do not", async () => {
@@ -19,4 +19,31 @@ test("a client's slow write waits for its previous one, while quick writes and o
   await expect(failing).rejects.toThrow("lost");
   await second;
   expect(proposed.at(-1)).toBe("second");
+});
+
+test("work that never ends delays its client's next work by one second only", async () => {
+  vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
+  onTestFinished(() => void vi.useRealTimers());
+  const lane = new Lane("192.0.2.10");
+  const hasStarted = Promise.withResolvers<void>();
+  void rareWork({ lane }, () => new Promise(() => hasStarted.resolve()));
+  const next = vi.fn<() => Promise<void>>().mockResolvedValue();
+  const done = rareWork({ lane }, next);
+  await hasStarted.promise;
+  await vi.advanceTimersByTimeAsync(999);
+  expect(next).not.toHaveBeenCalled();
+  await vi.advanceTimersByTimeAsync(1);
+  await done;
+});
+
+test("rare work is charged after its end, and is skipped if its caller has left", async () => {
+  const lane = new Lane("192.0.2.11");
+  const charge = vi.spyOn(lane, "charge");
+  const left = new AbortController();
+  const skipped = vi.fn<() => Promise<void>>();
+  const first = rareWork({ lane }, () => Promise.resolve(left.abort(new Error("canceled"))));
+  await expect(rareWork({ lane, signal: left.signal }, skipped)).rejects.toThrow("canceled");
+  await first;
+  expect(skipped).not.toHaveBeenCalled();
+  expect(Math.max(...charge.mock.calls.flat())).toBeGreaterThan(0);
 });

@@ -76,6 +76,18 @@ test("a sent snapshot counts as in flight for 30 s more, and a failed one does n
   expect(one.transport.snapshotsInFlight).toBe(0);
 });
 
+test("a large snapshot counts as in flight for longer, because its receiver converts it", async () => {
+  const [one] = await openPair();
+  vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
+  onTestFinished(() => void vi.useRealTimers());
+  one.transport.sendSnapshot(snapshotOf(1n, 2n), () => databaseOf(new Uint8Array(10_000_000)));
+  await one.sink.until("its end", () => one.sink.snapshots.length > 0);
+  await vi.advanceTimersByTimeAsync(30_500);
+  expect(one.transport.snapshotsInFlight).toBe(1);
+  await vi.advanceTimersByTimeAsync(200);
+  expect(one.transport.snapshotsInFlight).toBe(0);
+});
+
 test("a snapshot transfer fails when the receiver's disk is full", async () => {
   const [one, two] = await openPair();
   two.sink.diskError = new Error("no space left on device");

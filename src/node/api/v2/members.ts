@@ -1,6 +1,7 @@
 /** `/v2/members`. Source: etcd `server/etcdserver/api/v2http/client.go` membersHandler, `httptypes/member.go`. */
 
 import { goString } from "#lib/go/json.ts";
+import { rareWork } from "#lib/limits/one-at-a-time.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import type { Member } from "#node/membership/member.ts";
 import { ApiError } from "#node/replica/api-error.ts";
@@ -66,7 +67,7 @@ export class MembersHandler {
     try {
       const urls = await peerUrlsOf(request);
       if (!Array.isArray(urls)) return this.#refuse(urls.status, urls.message);
-      const member = await this.#node.addMember(urls, false);
+      const member = await rareWork(request, () => this.#node.addMember(urls, false));
       return jsonResponse(201, `${encodeMember(member)}\n`, this.#clusterHeaders);
     } catch (error) {
       return this.#failed(error, "failed to add a member", undefined);
@@ -76,11 +77,11 @@ export class MembersHandler {
   async #change(request: ApiRequest, id: bigint): Promise<ApiResponse> {
     const isRemoval = request.method === "DELETE";
     try {
-      if (isRemoval) await this.#node.removeMember(id);
+      if (isRemoval) await rareWork(request, () => this.#node.removeMember(id));
       else {
         const urls = await peerUrlsOf(request);
         if (!Array.isArray(urls)) return this.#refuse(urls.status, urls.message);
-        await this.#node.updateMember(id, urls);
+        await rareWork(request, () => this.#node.updateMember(id, urls));
       }
       return emptyResponse(204, this.#clusterHeaders);
     } catch (error) {

@@ -1,5 +1,6 @@
 /** `etcdserverpb.Cluster`. Source: etcd `server/etcdserver/api/v3rpc/member.go`, `client/pkg/types/urls.go`. */
 
+import { rareWork } from "#lib/limits/one-at-a-time.ts";
 import type { Member as ClusterMember } from "#node/membership/member.ts";
 import type { Call } from "#wire/grpc/service.ts";
 import type {
@@ -20,6 +21,7 @@ import { parsePeerUrls } from "../peer-urls.ts";
 import { asRpc } from "./as-rpc.ts";
 import { tokenOf } from "./authenticator.ts";
 import type { V3Context } from "./context.ts";
+import type { ClusterPort } from "./node-port.ts";
 
 /** Response headers are complete, except that they have no revision. */
 export class ClusterApi {
@@ -31,23 +33,20 @@ export class ClusterApi {
 
   async add({ peerUrls, isLearner }: MemberAddRequest, call: Call): Promise<MemberAddResponse> {
     const urls = checkedUrls(peerUrls);
-    await this.#context.rootOnly.check(call);
-    const { id, peerUrls: storedUrls } = await asRpc(this.#context.cluster.addMember(urls, isLearner));
-    const member = { id, name: "", peerUrls: storedUrls, clientUrls: [], isLearner };
+    const added = await this.#change(call, (cluster) => cluster.addMember(urls, isLearner));
+    const member = { id: added.id, name: "", peerUrls: added.peerUrls, clientUrls: [], isLearner };
     return { ...this.#memberList(), member };
   }
 
   async remove({ id }: MemberRemoveRequest, call: Call): Promise<MemberRemoveResponse> {
-    await this.#context.rootOnly.check(call);
-    await asRpc(this.#context.cluster.removeMember(id));
+    await this.#change(call, (cluster) => cluster.removeMember(id));
     return this.#memberList();
   }
 
   async update({ id, peerUrls }: MemberUpdateRequest, call: Call): Promise<MemberUpdateResponse> {
     // etcd accepts any URL here, and its members then crash on those they cannot parse.
     const urls = checkedUrls(peerUrls);
-    await this.#context.rootOnly.check(call);
-    await asRpc(this.#context.cluster.updateMember(id, urls));
+    await this.#change(call, (cluster) => cluster.updateMember(id, urls));
     return this.#memberList();
   }
 
@@ -58,9 +57,13 @@ export class ClusterApi {
   }
 
   async promote({ id }: MemberPromoteRequest, call: Call): Promise<MemberPromoteResponse> {
-    await this.#context.rootOnly.check(call);
-    await this.#context.cluster.promoteMember(id, tokenOf(call));
+    await this.#change(call, (cluster) => cluster.promoteMember(id, tokenOf(call)));
     return this.#memberList();
+  }
+
+  async #change<T>(call: Call, change: (cluster: ClusterPort) => Promise<T>): Promise<T> {
+    await this.#context.rootOnly.check(call);
+    return rareWork(call, () => asRpc(change(this.#context.cluster)));
   }
 
   #memberList(): MemberListResponse {

@@ -1,5 +1,6 @@
 /** `etcdserverpb.Maintenance`. Source: etcd `server/etcdserver/api/v3rpc/maintenance.go`. */
 
+import { rareWork } from "#lib/limits/one-at-a-time.ts";
 import { storageVersion } from "#node/membership/presented-version.ts";
 import type { Call, ServerStream } from "#wire/grpc/service.ts";
 import { isAtLeast } from "#wire/proto/etcd-version.ts";
@@ -91,14 +92,16 @@ export class Maintenance {
   async hash(call: Call): Promise<HashResponse> {
     const { database, rootOnly, headers, durations } = this.#options;
     await rootOnly.checkForMaintenance(call);
-    const hash = await measured(durations.hash, () => database.hash(call.signal));
+    const hash = await rareWork(call, () => measured(durations.hash, () => database.hash(call.signal)));
     return { header: headers.filled(), hash };
   }
 
   async hashKv({ revision }: HashKVRequest, call: Call): Promise<HashKVResponse> {
     const { database, rootOnly, headers, durations } = this.#options;
     await rootOnly.checkForMaintenance(call);
-    const hashed = await measured(durations.hashKv, () => database.hashKv(revision, call.signal));
+    const hashed = await rareWork(call, () =>
+      measured(durations.hashKv, () => database.hashKv(revision, call.signal)),
+    );
     const { hash, compactRevision, revision: current } = hashed;
     return {
       header: headers.at(current),

@@ -4,6 +4,7 @@
  * (processInternalRaftRequestOnce), `server/etcdserver/api/v3rpc/quota.go`.
  */
 
+import { rareWork } from "#lib/limits/one-at-a-time.ts";
 import { type Caller, NOBODY } from "#node/state/auth/caller.ts";
 import type { V3Command } from "#node/state/command.ts";
 import { checkProposal, isBeyondApplied } from "#node/state/permissions.ts";
@@ -14,6 +15,9 @@ import type { V3Kind, V3Requests, V3Responses } from "#wire/proto/v3-requests.ts
 import type { Authenticator } from "./authenticator.ts";
 import type { V3NodePort } from "./node-port.ts";
 import type { RequestTimers } from "./request-timers.ts";
+
+/** The time for these entries is short, or is estimated by their methods. Any other may read a whole table or sync a file. */
+const FREQUENT: ReadonlySet<V3Kind> = new Set(["put", "deleteRange", "txn", "leaseGrant", "leaseRevoke"]);
 
 export class Proposer {
   readonly #node: V3NodePort;
@@ -28,7 +32,8 @@ export class Proposer {
 
   /** @throws RpcError, synchronously or as a rejection. */
   propose<K extends V3Kind>(kind: K, request: V3Requests[K], call: Call): Promise<V3Responses[K]> {
-    return this.#timers.request(kind, () => this.#propose(kind, request, call));
+    const propose = (): Promise<V3Responses[K]> => this.#propose(kind, request, call);
+    return this.#timers.request(kind, FREQUENT.has(kind) ? propose : () => rareWork(call, propose));
   }
 
   #propose<K extends V3Kind>(kind: K, request: V3Requests[K], call: Call): Promise<V3Responses[K]> {

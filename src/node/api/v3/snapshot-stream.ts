@@ -3,6 +3,7 @@
  * `server/etcdserver/api/v3rpc/maintenance.go` (Snapshot).
  */
 import { createHash } from "node:crypto";
+import { rareWork } from "#lib/limits/one-at-a-time.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import type { ServerStream } from "#wire/grpc/service.ts";
 import type { SnapshotResponse } from "#wire/proto/gen/rpc.ts";
@@ -39,11 +40,12 @@ export async function sendSnapshot({
   streams.add(writer, needsLeader(stream.call));
   try {
     await mayRead();
-    const { size, chunks } = await database.snapshot(stream.call.signal);
+    const { size, chunks } = await rareWork(stream.call, () => database.snapshot(stream.call.signal));
     logger.info("sending database snapshot to client", { "total-bytes": size });
     const hash = createHash("sha256");
     let sent = 0;
     for await (const blob of blobsOf(chunks)) {
+      if (!stream.call.lane.takeTurn()) await stream.call.lane.nextTurn();
       sent += blob.length;
       hash.update(blob);
       if (!(await writer.send({ header: undefined, remainingBytes: size - sent, blob, version }))) return;

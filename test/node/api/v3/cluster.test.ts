@@ -1,8 +1,15 @@
 /** Members as clients add, change and list them. */
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import { ask, refusalOf } from "./support/calls.ts";
-import { MEMBER_ADD, MEMBER_LIST, MEMBER_PROMOTE, MEMBER_REMOVE, MEMBER_UPDATE } from "./support/methods.ts";
+import {
+  ALARM,
+  MEMBER_ADD,
+  MEMBER_LIST,
+  MEMBER_PROMOTE,
+  MEMBER_REMOVE,
+  MEMBER_UPDATE,
+} from "./support/methods.ts";
 import { callOf, enableAuth, openApi, ROOT_PASSWORD } from "./support/open.ts";
 
 const URLS = ["http://127.0.0.1:2", " http://127.0.0.1:1"];
@@ -24,6 +31,24 @@ test("the Cluster service adds, updates, promotes and removes members, with no r
   expect((await ask(api, MEMBER_PROMOTE, { id: 5n })).members[0]?.isLearner).toBe(false);
   expect((await ask(api, MEMBER_REMOVE, { id: 5n })).members).toHaveLength(1);
   expect(await refusalOf(ask(api, MEMBER_REMOVE, { id: 5n }))).toBe("5 etcdserver: member not found");
+});
+
+test("a client's member changes and other rare entries reach the log one at a time", async () => {
+  const { api, node } = openApi();
+  const seen = { running: 0, most: 0 };
+  const slowly = async <T>(result: T): Promise<T> => {
+    seen.most = Math.max(seen.most, ++seen.running);
+    await new Promise(setImmediate);
+    seen.running--;
+    return result;
+  };
+  const propose = node.propose.bind(node);
+  vi.spyOn(node, "updateMember").mockImplementation(() => slowly(undefined));
+  vi.spyOn(node, "propose").mockImplementation((...args) => slowly(propose(...args)));
+  const update = () => ask(api, MEMBER_UPDATE, { id: node.memberId, peerUrls: URLS });
+  const alarms = () => ask(api, ALARM, { action: 0, memberId: 0n, alarm: 0 });
+  await Promise.all([update(), update(), alarms(), alarms()]);
+  expect(seen.most).toBe(1);
 });
 
 test("MemberList is served locally unless the request is linearizable", async () => {
