@@ -269,7 +269,8 @@ function stop(lane: Lane, now: number): void {
 
 function book(lane: Lane, now: number, ms: number): void {
   const { client } = lane;
-  client.lanes.charge(lane, ms);
+  // All other lanes would get as much time first, so a garbage collection would stall one of 100 connections for a second.
+  client.lanes.charge(lane, Math.min(ms, CHARGE_MS_MAX / (client.lanes.size + 1)));
   waiting.charge(client, ms);
   rightOfWay.used(client.usage, now, ms);
   schedulerStats.usedMs += ms;

@@ -5,6 +5,8 @@ import { Writer } from "./wire.ts";
 /** Shorter parts are packed into pieces of about `PACKED_BYTES`. */
 const SHARED_BYTES_MIN = 16_384;
 const PACKED_BYTES = 65_536;
+/** A packed piece has a buffer of its own, so sharing it with an outer message keeps no other data alive. */
+const NESTED_SHARED_BYTES_MIN = 1024;
 const ITEMS_PER_STEP = 1000;
 
 /** An encoded message. */
@@ -25,16 +27,17 @@ export class Pieces {
   }
 
   /** Appends encoded fields, which must not change afterwards. */
-  raw(bytes: Uint8Array): void {
-    if (bytes.length < SHARED_BYTES_MIN) this.#packed.raw(bytes);
-    if (bytes.length >= SHARED_BYTES_MIN || this.#packed.length >= PACKED_BYTES) this.#closePacked();
-    if (bytes.length >= SHARED_BYTES_MIN) this.#push(bytes);
+  raw(bytes: Uint8Array, isShared = bytes.length >= SHARED_BYTES_MIN): void {
+    if (!isShared) this.#packed.raw(bytes);
+    if (isShared || this.#packed.length >= PACKED_BYTES) this.#closePacked();
+    if (isShared) this.#push(bytes);
   }
 
   /** Appends a field of bytes, or a nested message. */
   field(field: number, value: Message): void {
     this.#packed.head(field, value.length);
-    if (value instanceof Pieces) for (const piece of value.list) this.raw(piece);
+    if (value instanceof Pieces)
+      for (const piece of value.list) this.raw(piece, piece.length >= NESTED_SHARED_BYTES_MIN);
     else this.raw(value);
   }
 

@@ -66,6 +66,20 @@ test("a modest connection goes before greedy ones at the same address", async ()
   expect(log.indexOf("small")).toBe(1);
 });
 
+test("one pause of the process does not stall one of a client's 100 busy connections for long", async () => {
+  const [address, log] = [newAddress(), [] as number[]];
+  for (let n = 0; n < 100; n++) {
+    const lane = new Lane(address);
+    for (let piece = 0; piece < 20; piece++)
+      lane.later(() => {
+        now += n === 0 && piece === 0 ? 50 : 1;
+        log.push(n);
+      });
+  }
+  await idle();
+  expect(log.indexOf(0, 1)).toBeLessThan(200);
+});
+
 test("work outside the lanes runs between the turns of a backlog", async () => {
   const log: string[] = [];
   const done = new Lane(newAddress()).inSlices(steps(100, log));

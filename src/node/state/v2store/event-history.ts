@@ -3,7 +3,7 @@
  * Source: etcd `server/etcdserver/api/v2store/{event_history,event_queue}.go`.
  */
 import { must } from "#lib/assert.ts";
-import type { Event } from "./event.ts";
+import type { Event, NodeView } from "./event.ts";
 
 /** A watch that starts before the oldest kept event fails with code 401. */
 export const HISTORY_CAPACITY = 1000;
@@ -33,7 +33,7 @@ export class EventHistory {
 
   add(event: Event): void {
     const ring = this.#ring;
-    ring.events[ring.back] = event;
+    ring.events[ring.back] = event.refresh ? withoutValues(event) : event;
     ring.back = (ring.back + 1) % HISTORY_CAPACITY;
     if (ring.size === HISTORY_CAPACITY) ring.front = (ring.front + 1) % HISTORY_CAPACITY;
     else ring.size += 1;
@@ -61,6 +61,12 @@ export class EventHistory {
   save(): SavedHistory {
     return { ...this.#ring, events: this.#ring.events.slice() };
   }
+}
+
+/** No watch receives a refresh. Its values would let 1,000 short requests copy one value into a snapshot 2,000 times. */
+function withoutValues(event: Event): Event {
+  const emptied = (node: NodeView): NodeView => ({ ...node, value: node.value && "" });
+  return { ...event, node: emptied(event.node), prevNode: event.prevNode && emptied(event.prevNode) };
 }
 
 function matches(

@@ -148,3 +148,11 @@ test("children are saved sorted by name, but in insertion order in a very large 
   again.recover(big.save());
   expect(Buffer.compare(again.save(), big.save())).toBe(0);
 });
+
+test("refreshing a key's TTL does not add copies of its value to a snapshot", () => {
+  const store = new TreeStore();
+  store.set("/1/a", false, value(1), FOREVER, 0n);
+  const before = store.save().length;
+  for (let n = 0; n < 10; n++) store.set("/1/a", false, "", { expiration: 10n ** 18n, refresh: true }, 0n);
+  expect(store.save().length - before).toBeLessThan(value(1).length);
+});
