@@ -36,7 +36,7 @@ test("the Cluster service adds, updates, promotes and removes members, with no r
 test("a client's member changes and other rare entries reach the log one at a time", async () => {
   const { api, node } = openApi();
   const seen = { running: 0, most: 0 };
-  const slowly = async <T>(result: T): Promise<T> => {
+  const slowly = async <T>(result: T | Promise<T>): Promise<T> => {
     seen.most = Math.max(seen.most, ++seen.running);
     await new Promise(setImmediate);
     seen.running--;
