@@ -17,8 +17,8 @@ const RUNTIMES = ["22", "24"] as const;
 const TOO_OLD = "12";
 /** The oldest Node that can import quorate from a clone. */
 const OLDEST_IMPORTER = "18";
-/** The ACME library and its dependencies take 14 MB of this. */
-const INSTALLED_BYTES_MAX = 75e6;
+/** The S3 and ACME libraries and their dependencies take 23 and 14 MB of this. */
+const INSTALLED_BYTES_MAX = 99e6;
 const RUNTIME = `node-${process.platform}-${process.arch}`;
 
 const PUBLISHED =
