@@ -17,6 +17,8 @@ const API = "src/index.ts";
 const SERVERS = ["src/cli/commands/node.ts", "src/cli/commands/serve.ts"];
 /** All bundles share the error classes, so that `instanceof` works across them. */
 const ERRORS = "src/lib/errors.ts";
+/** All bundles share one copy of the S3 library. */
+const S3 = "src/wire/backup/s3-destination.ts";
 const THREADS = globSync("src/{discovery,node}/**/*-thread.ts", { cwd: root });
 /** A program of its own, which `quorate up` starts. */
 const RELAY = "src/tools/up/relay.ts";
@@ -66,6 +68,14 @@ const api: BuildOptions = {
   transform: { target: "node18", define: { "process.getBuiltinModule": "require" } },
 };
 
+/** One file, because the library imports its credential providers on demand, and an upgrade may have removed them by then. */
+const s3: BuildOptions = {
+  ...bundle(S3),
+  // Only the library's ES modules let the bundler leave out the commands that we never send.
+  resolve: { mainFields: ["module", "main"] },
+  output: { ...bundle(S3).output, codeSplitting: false, minify: true },
+};
+
 /** Oxc needs no type checker, so it is fast. In return, the files with public types must annotate their exports. */
 const declarations: BuildOptions = {
   cwd: root,
@@ -79,9 +89,10 @@ const declarations: BuildOptions = {
 
 rmSync(OUTPUT, { recursive: true, force: true });
 const bundles = await build([
-  bundle("src/main.ts", [ERRORS, ...SERVERS]),
-  ...SERVERS.map((server) => bundle(server, [ERRORS])),
+  bundle("src/main.ts", [ERRORS, S3, ...SERVERS]),
+  ...SERVERS.map((server) => bundle(server, [ERRORS, S3])),
   ...[ERRORS, RELAY, ...THREADS].map((file) => bundle(file)),
+  s3,
   api,
 ]);
 

@@ -3,15 +3,18 @@ import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { assert } from "#lib/assert.ts";
 
+const SDK_PARTS = /^@aws-sdk\/(?:credential-provider-(?:http|login)|nested-clients)$/;
+
 export function licenseOf(folder: string): string {
   const read = (file: string): string => readFileSync(join(folder, file), "utf8");
   const { name, version } = JSON.parse(read("package.json")) as { name: string; version: string };
-  // The binary of a native addon is a package of its own, under the licence of the addon.
-  const addon = /^(@node-rs\/\w+)-/.exec(name)?.[1];
+  // The binary of a native addon is a package of its own, under the licence of the addon. Parts of the AWS SDK lack its file.
+  const owner =
+    /^(@node-rs\/\w+)-/.exec(name)?.[1] ?? (SDK_PARTS.test(name) ? "@aws-sdk/client-s3" : undefined);
   const files = readdirSync(folder).filter((file) => /^(?:licen[cs]e|notice|copyright)/i.test(file));
   // Some packages have their licence at the end of the README.
   const inReadme = (): string => /^\(The MIT License\)[^]*/m.exec(read("README.md"))?.[0] ?? "";
-  const text = addon === undefined ? files.map(read).join("\n") || inReadme() : `See ${addon}.\n`;
+  const text = owner === undefined ? files.map(read).join("\n") || inReadme() : `See ${owner}.\n`;
   assert(text !== "", () => `${name} has no licence file`);
   return `== ${name} ${version}\n\n${text}`;
 }

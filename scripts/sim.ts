@@ -6,6 +6,7 @@ import { spawnSync } from "node:child_process";
 import { UsageError } from "#lib/errors.ts";
 import { boolean, describeFlags, integer, list } from "#lib/flags/flags.ts";
 import { parseFlags } from "#lib/flags/parse.ts";
+import { BACKUP_FAULTS, BACKUP_STATES, runBackupSeed } from "#test/sim/backup/run.ts";
 import { STATES } from "#test/sim/coverage.ts";
 import { runHostileSeed } from "#test/sim/hostile/run.ts";
 import { HOSTILE_FAULTS, HOSTILE_STATES } from "#test/sim/hostile/world.ts";
@@ -19,7 +20,7 @@ import { Report } from "#test/sim/report.ts";
 import { type Outcome, runSeed } from "#test/sim/run.ts";
 import { runMain } from "./run-main.ts";
 
-const KINDS = ["core", "nodes", "registry", "join", "hostile"] as const;
+const KINDS = ["core", "nodes", "registry", "join", "backup", "hostile"] as const;
 type Kind = (typeof KINDS)[number];
 
 interface Simulator {
@@ -33,6 +34,7 @@ const SIMULATORS: Readonly<Record<Kind, Simulator>> = {
   nodes: { run: runNodeSeed, states: NODE_STATES },
   registry: { run: runRegistrySeed, states: REGISTRY_STATES, faults: REGISTRY_FAULTS },
   join: { run: runJoinSeed, states: JOIN_STATES, faults: JOIN_FAULTS },
+  backup: { run: runBackupSeed, states: BACKUP_STATES, faults: BACKUP_FAULTS },
   hostile: { run: runHostileSeed, states: HOSTILE_STATES, faults: HOSTILE_FAULTS },
 };
 
@@ -45,7 +47,7 @@ function kindOf(name: string): Kind {
 const FLAGS = {
   "What to simulate": {
     of: list(
-      "The Raft core alone, whole nodes, front ends that share a registry, replaced machines, or a service that lies",
+      "The Raft core alone, whole nodes, front ends that share a registry, replaced machines, backups, or a service that lies",
       {
         fallback: KINDS,
         placeholder: KINDS.join(","),

@@ -70,7 +70,7 @@ export const COMMANDS: CommandLoaders = {
   },
   backup: {
     group: "Operate the discovery service",
-    summary: "back up the discovery service's registry",
+    summary: "back up the registry, or list and fetch a cluster's backups",
     load: async () => (await import("./commands/backup.ts")).backup,
   },
   registry: {

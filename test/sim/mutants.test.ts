@@ -1,11 +1,19 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
+import { BACKUP_MUTANTS } from "./backup/mutants.ts";
 import { HOSTILE_MUTANTS } from "./hostile/mutants.ts";
 import { JOIN_MUTANTS, MUTANTS, NODE_MUTANTS, REGISTRY_MUTANTS } from "./mutants.ts";
 
 const sources = join(import.meta.dirname, "../../src");
-const all = [...MUTANTS, ...NODE_MUTANTS, ...REGISTRY_MUTANTS, ...JOIN_MUTANTS, ...HOSTILE_MUTANTS];
+const all = [
+  ...MUTANTS,
+  ...NODE_MUTANTS,
+  ...REGISTRY_MUTANTS,
+  ...JOIN_MUTANTS,
+  ...BACKUP_MUTANTS,
+  ...HOSTILE_MUTANTS,
+];
 
 test("every mutant's text occurs exactly once in its source file", () => {
   const misfits = all

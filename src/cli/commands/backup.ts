@@ -1,59 +1,166 @@
-/** `quorate backup`: copies the discovery service's registry, even while the service runs. */
+/** `quorate backup`: lists and decrypts backups, and backs up the discovery service's registry while the service runs. */
 
-import { existsSync } from "node:fs";
+import { existsSync, mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { readJoinUrl } from "#client/signed/join-url.ts";
+import { secretFrom } from "#client/signed/secret-from.ts";
 import { REGISTRY_FILE } from "#discovery/config/serve-flags.ts";
 import { readStoreOptions, STORE_FLAGS } from "#discovery/config/store-flags.ts";
 import { copyBetween } from "#discovery/registry/copy/copy-between.ts";
 import { backUpSqlite } from "#discovery/registry/sqlite/sqlite-backup.ts";
-import { UsageError } from "#lib/errors.ts";
-import { formerly, text } from "#lib/flags/flags.ts";
+import { RefusedError, UsageError } from "#lib/errors.ts";
+import { fileChunks } from "#lib/files/file-chunks.ts";
+import { BACKUP_FLAGS, destinationFlag } from "#lib/flags/backup-flags.ts";
+import { type FlagValues, formerly, type MergedGroups, text, withoutVariable } from "#lib/flags/flags.ts";
+import { SECRET_FLAGS } from "#lib/flags/secret-flags.ts";
+import { humanBytes } from "#lib/go/human-bytes.ts";
 import { plural } from "#lib/plural.ts";
-import { defineCommand } from "../support/command.ts";
+import { alignColumns } from "#lib/terminal/align-columns.ts";
+import { type BackupFormat, encryptedFormat, PLAIN_FORMAT } from "#wire/backup/backup-format.ts";
+import { NO_CLUSTER } from "#wire/backup/backup-info.ts";
+import { BackupStore } from "#wire/backup/backup-store.ts";
+import { openDestination } from "#wire/backup/open-destination.ts";
+import { TokenKey } from "#wire/signed/token-key.ts";
+import { defineCommand, printNote } from "../support/command.ts";
 import { InstalledService } from "../support/installed-service.ts";
 
 const FLAGS = {
+  Backups: {
+    from: withoutVariable(destinationFlag("directory or s3://BUCKET/PREFIX to read backups from")),
+    discovery: text("join URL of the cluster whose backups to read", "", "URL"),
+    ...SECRET_FLAGS,
+    time: withoutVariable(text("time of the backup to fetch, as listed; defaults to the newest", "", "TIME")),
+    to: withoutVariable(
+      destinationFlag("directory or s3://BUCKET/PREFIX to store a backup of the registry in"),
+    ),
+    keep: withoutVariable({ ...BACKUP_FLAGS["backup-keep"], help: "number of backups to keep in --to" }),
+  },
   Registry: {
     "data-dir": formerly("data", text("data directory of `quorate serve`", "./quorate-data", "DIR")),
   },
   Store: STORE_FLAGS,
 };
 
-const HELP = `quorate backup: back up the discovery service's registry
+type Values = FlagValues<MergedGroups<typeof FLAGS>>;
 
-Usage: quorate backup [--data-dir DIR] FILE
+const HELP = `quorate backup: list and fetch backups, or back up the service's registry
 
-The service can keep running. To back up a cluster instead, use \`quorate ctl snapshot save\`.
+Usage: quorate backup --from DIR|S3URL [--discovery JOIN_URL] [FILE]
+       quorate backup [--data-dir DIR] FILE | --to DIR|S3URL
 
-Without flags, it backs up the service that the package runs on this machine, if there is one.
-Otherwise, for a registry in etcd, use the service's --store flags. FILE has the same format for both stores.
+With --from, it lists the backups that the cluster has made with --backup-to. With FILE, it
+decrypts the newest intact one into an etcd snapshot. It contacts neither the cluster nor the
+service. Without --discovery, it reads the registry's backups instead.
 
-To restore, stop the service and run \`quorate registry copy --from FILE --to DIR|URL\`.
+Without --from, it backs up the registry of the service that the package runs on this machine.
+For another registry, use --data-dir or the service's --store flags. The service can keep running.
+With --to, a secret of 64 hex digits in --secret-file encrypts the backup. A bucket requires one.
+
+To restore the registry, stop the service and run \`quorate registry copy --from FILE --to DIR|URL\`.
 `;
 
 export const backup = defineCommand({
   flags: FLAGS,
   help: HELP,
   examples: [
+    '# List a cluster\'s backups\nquorate backup --from s3://backups/etcd --discovery "$JOIN_URL"',
+    '# Turn the newest one into a snapshot for etcdutl\nquorate backup --from s3://backups/etcd --discovery "$JOIN_URL" snapshot.db',
     "# Back up the service that the .deb installed, as root\nquorate backup registry.db",
     "# Back up a registry that is kept in etcd\nquorate backup --store etcd --store-endpoints http://10.0.1.11:2379 registry.db",
   ],
   argumentsMax: 1,
-  async run({ dataDir, ...store }, [file], { given }) {
-    if (file === undefined) throw new UsageError("missing FILE; usage: quorate backup [--data-dir DIR] FILE");
-    const installed = given.size === 0 ? InstalledService.find() : undefined;
-    if (installed !== undefined && existsSync(join(dataDir, REGISTRY_FILE)))
-      throw new UsageError(
-        `both ${dataDir} and the installed service have a registry; set --data-dir, or run the command in another directory`,
-      );
-    const etcd = installed?.options().etcd ?? readStoreOptions(store, given);
-    const { clusters, members } =
-      etcd === undefined
-        ? await backUpSqlite(join(installed?.dataDir() ?? dataDir, REGISTRY_FILE), file)
-        : await copyBetween(etcd, { file, purpose: "backup" }, { isLive: true });
-    process.stdout.write(
-      `Registry saved at ${file}: ${plural(clusters, "token")}, ${plural(members, "member")}\n`,
-    );
+  async run(values, [file], { given }) {
+    const { from, to } = values;
+    if (to !== "" && (from !== "" || file !== undefined))
+      throw new UsageError("--to cannot be combined with --from or FILE");
+    if (given.has("keep") && to === "") throw new UsageError("--keep needs --to");
+    if (values.time !== "" && from === "") throw new UsageError("--time needs --from");
+    // The variable may be set for other commands.
+    if (from === "" && values.discovery !== (process.env["QUORATE_DISCOVERY"] ?? ""))
+      throw new UsageError("--discovery needs --from; a cluster takes its own backups with --backup-to");
+    if (from !== "") print(await read(values, file));
+    else if (to !== "") print(await storeRegistry(values, given));
+    else if (file !== undefined)
+      print(`Registry saved at ${file}: ${await saveRegistry(values, given, file)}`);
+    else throw new UsageError("missing FILE, --to or --from; see `quorate backup --help`");
     return 0;
   },
 });
+
+const print = (lines: string): unknown => process.stdout.write(`${lines}\n`);
+const timeText = (time: number): string => new Date(time).toISOString().replace(/\.\d+/, "");
+
+async function read(
+  { from, discovery, secretFile, time }: Values,
+  file: string | undefined,
+): Promise<string> {
+  const isCluster = discovery !== "";
+  const format = isCluster ? clusterFormat(discovery, secretFile) : registryFormat(secretFile);
+  const store = new BackupStore(await openDestination(from), format);
+  const backups = (await store.list()).filter((each) => time === "" || timeText(each.time) === time);
+  if (backups.length === 0) {
+    const wanted = `${isCluster ? "this cluster" : "the registry"}${time && ` from ${time}`}`;
+    const advice = isCluster ? "check the location and the join URL" : "for a cluster's, add --discovery";
+    throw new RefusedError("backup_missing", `${from} has no backup of ${wanted}; ${advice}`);
+  }
+  if (file !== undefined) {
+    const taken = await store.fetch(backups, file, (problem) => printNote(`warning: ${problem}`));
+    return `Backup of ${timeText(taken.time)} saved at ${file}`;
+  }
+  const rows = backups.map((it) => [
+    timeText(it.time),
+    humanBytes(it.bytes),
+    `${it.generation}`,
+    `${it.revision}`,
+  ]);
+  const table = [["TIME", "SIZE", "GENERATION", "REVISION"], ...rows];
+  return alignColumns(table.map((row) => (isCluster ? row : row.slice(0, 2)))).join("\n");
+}
+
+function clusterFormat(discovery: string, secretFile: string): BackupFormat {
+  const { key, url } = readJoinUrl(discovery, secretFrom(secretFile));
+  if (key === undefined) throw new UsageError(`${url} is an open token; backups need a join URL`);
+  return encryptedFormat(key);
+}
+
+function registryFormat(secretFile: string): BackupFormat {
+  const secret = secretFrom(secretFile);
+  if (secret === undefined) return PLAIN_FORMAT;
+  if (/^[0-9a-f]{64}$/.test(secret)) return encryptedFormat(new TokenKey(secret), "discovery");
+  throw new UsageError("the secret must be 64 lower-case hex digits, as from `openssl rand -hex 32`");
+}
+
+async function storeRegistry(values: Values, given: ReadonlySet<string>): Promise<string> {
+  const format = registryFormat(values.secretFile);
+  if (format === PLAIN_FORMAT && values.to.startsWith("s3://"))
+    throw new UsageError(
+      "a backup in a bucket must be encrypted; set --secret-file to a file from `openssl rand -hex 32`",
+    );
+  const store = new BackupStore(await openDestination(values.to), format);
+  const folder = mkdtempSync(join(tmpdir(), "quorate-backup-"));
+  try {
+    const [file, time] = [join(folder, REGISTRY_FILE), Date.now()];
+    const counts = await saveRegistry(values, given, file);
+    const name = await store.save({ ...NO_CLUSTER, time }, fileChunks(file), values.keep);
+    return `Registry saved in ${store.location} as ${name}: ${counts}`;
+  } finally {
+    rmSync(folder, { recursive: true, force: true });
+  }
+}
+
+/** @returns the counts, as text. */
+async function saveRegistry(values: Values, given: ReadonlySet<string>, file: string): Promise<string> {
+  const { dataDir } = values;
+  const installed = [...given].every((name) => name in FLAGS.Backups) ? InstalledService.find() : undefined;
+  if (installed !== undefined && existsSync(join(dataDir, REGISTRY_FILE)))
+    throw new UsageError(
+      `both ${dataDir} and the installed service have a registry; set --data-dir, or run the command in another directory`,
+    );
+  const etcd = installed?.options().etcd ?? readStoreOptions(values, given);
+  const { clusters, members } =
+    etcd === undefined
+      ? await backUpSqlite(join(installed?.dataDir() ?? dataDir, REGISTRY_FILE), file)
+      : await copyBetween(etcd, { file, purpose: "backup" }, { isLive: true });
+  return `${plural(clusters, "token")}, ${plural(members, "member")}`;
+}

@@ -1,6 +1,8 @@
 /** Takes the secret out of a join URL as soon as it is read, so that `NodeConfig.discovery` is safe to show. */
 import { tokenIn } from "#client/http/token-url.ts";
 import { UsageError } from "#lib/errors.ts";
+import type { BACKUP_FLAGS } from "#lib/flags/backup-flags.ts";
+import type { FlagValues } from "#lib/flags/flags.ts";
 import type { Environment } from "#lib/flags/parse.ts";
 import { SECRET_VARIABLE } from "#lib/flags/secret-flags.ts";
 import { SIGNED_TOKEN } from "#wire/signed/messages.ts";
@@ -29,4 +31,14 @@ export function checkJoinOnly(
 ): void {
   if (joinOnly && !discoveryReplace)
     throw new UsageError("--join-only needs a join URL; get one for a running cluster with `quorate adopt`");
+}
+
+/** @throws UsageError, because the key for backups comes from the secret. */
+export function backupSettings(
+  { backupTo, backupInterval, backupKeep }: FlagValues<typeof BACKUP_FLAGS>,
+  { discoveryReplace }: Pick<NodeConfig, "discoveryReplace">,
+): Pick<NodeConfig, "backupTo" | "backupIntervalMs" | "backupKeep"> {
+  if (backupTo !== "" && !discoveryReplace)
+    throw new UsageError("--backup-to needs a join URL; get one for a running cluster with `quorate adopt`");
+  return { backupTo, backupIntervalMs: backupInterval, backupKeep };
 }

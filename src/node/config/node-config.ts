@@ -68,6 +68,10 @@ export interface NodeConfig {
   readonly secretFile: string;
   readonly joinOnly: boolean;
   readonly discoveryReplaceAfterMs: number;
+  /** A directory or `s3://BUCKET/PREFIX`. Empty without backups. */
+  readonly backupTo: string;
+  readonly backupIntervalMs: number;
+  readonly backupKeep: number;
   readonly discoverySrv: string;
   readonly discoverySrvName: string;
   readonly nameServers: readonly HostPort[];

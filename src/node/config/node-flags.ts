@@ -4,6 +4,7 @@
  * Source: etcd `server/etcdmain/{config,help}.go`, `server/embed/config.go`.
  */
 
+import { BACKUP_FLAGS } from "#lib/flags/backup-flags.ts";
 import { boolean, type FlagValues, flagsOf, formerly, text, withChoices } from "#lib/flags/flags.ts";
 import { goChoice, goDuration, goInteger, goList, goOrigins, goUrls } from "#lib/flags/go-values.ts";
 import { NAME_SERVER_FLAG } from "#lib/flags/name-server-flag.ts";
@@ -107,6 +108,9 @@ const GROUPS = {
       isHidden: true,
     },
     "replace-after": extension(formerly("discovery-replace-after", REPLACE_AFTER_FLAG)),
+    "backup-to": extension(BACKUP_FLAGS["backup-to"]),
+    "backup-interval": extension(BACKUP_FLAGS["backup-interval"]),
+    "backup-keep": extension(BACKUP_FLAGS["backup-keep"]),
     "discovery-proxy": text("HTTP proxy for requests to the discovery service", "", "URL"),
     "discovery-token": text("token for v3 discovery; needs --discovery-endpoints", "", "TOKEN"),
     "discovery-endpoints": goList(

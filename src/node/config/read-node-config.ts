@@ -15,7 +15,7 @@ import { findDefaultHost } from "./default-host.ts";
 import { discoveryV3Config } from "./discovery-v3.ts";
 import { type LogNote, readEtcdFlags, withEtcdVariables } from "./etcd-dialect.ts";
 import { FEATURE_GATES, FEATURES } from "./feature-gates.ts";
-import { checkJoinOnly, joinSettings } from "./join-settings.ts";
+import { backupSettings, checkJoinOnly, joinSettings } from "./join-settings.ts";
 import { checkNodeSettings } from "./node-checks.ts";
 import type { NodeConfig, TlsFlags } from "./node-config.ts";
 import { type FileOnly, NO_FILE, readNodeFile } from "./node-file.ts";
@@ -234,6 +234,7 @@ function complete(
     initialClusterState: settings.initialClusterState,
     initialClusterToken: settings.initialClusterToken,
     ...joining,
+    ...backupSettings(settings, joining),
     discoveryProxy: settings.discoveryProxy,
     discoveryFallback: settings.discoveryFallback,
     discoveryReplaceAfterMs: settings.replaceAfter,

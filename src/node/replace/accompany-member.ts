@@ -1,4 +1,4 @@
-/** The work beside a running member with a join URL: its promotion, and the cluster's reports. */
+/** The work beside a running member with a join URL: its promotion, and the cluster's reports and backups. */
 import { setMaxListeners } from "node:events";
 import { BackupResults } from "#client/signed/backup-results.ts";
 import { keepReporting } from "#client/signed/keep-reporting.ts";
@@ -8,13 +8,15 @@ import { reportMemory } from "#client/signed/report-memory.ts";
 import { EnvironmentError, messageOf, RefusedError } from "#lib/errors.ts";
 import { logBug } from "#lib/log/log-bug.ts";
 import { silentLogger } from "#lib/log/logger.ts";
-import { MemberConnection } from "#wire/etcd/member-connection.ts";
+import type { MemberConnection } from "#wire/etcd/member-connection.ts";
 import { dataPaths } from "../member/data/data-paths.ts";
 import type { Member } from "../membership/member.ts";
+import { keepBackingUp } from "./backup/keep-backing-up.ts";
 import { clusterAccess } from "./cluster-access.ts";
 import { sharesUrl } from "./decide-join.ts";
 import { EtcdCluster } from "./etcd-cluster.ts";
 import { clockUntil, closing, type JoinerOptions } from "./joiner.ts";
+import { ownConnector } from "./own-connector.ts";
 import { PeerProbe } from "./peer-probe.ts";
 import { POLL_MS, Replacement } from "./replacement.ts";
 import { signedTokenOf } from "./signed-token-of.ts";
@@ -40,6 +42,9 @@ export async function accompanyMember(options: JoinerOptions): Promise<void> {
       persist("promote this member", options, () => promote(options, started)),
       persist("report the members to the discovery service", options, () =>
         report(options, started, backups),
+      ),
+      persist("take backups", options, () =>
+        keepBackingUp(options, { clusterId: started.clusterId, memberId: started.own.id }, backups),
       ),
     ]);
   });
@@ -108,34 +113,17 @@ async function report(
   { clusterId, own }: Started,
   backups: BackupResults,
 ): Promise<void> {
-  const { config, credentials, logger, signal } = options;
+  const { config, logger, signal } = options;
   const token = signedTokenOf(config, options.serviceTls, signal);
   let connection: MemberConnection | undefined;
-  let attempts = 0;
-  // After a failure, the next attempt takes the member's next URL, and reads renewed certificates.
-  const connect = async (): Promise<MemberConnection> => {
-    const access = clusterAccess(config, credentials);
-    const urls = config.advertiseClientUrls.filter(access.allowsClient);
-    const url = urls[attempts++ % urls.length];
-    if (url === undefined)
-      throw new RefusedError("join_denied", "no client URL of this member has TLS for the password");
-    // An advertised URL may lead to another member, or even to another cluster.
-    const opened = new MemberConnection(url, { ...access, identity: { clusterId, memberId: own.id } });
-    connection = opened;
-    await opened.prove().catch((error: unknown) => {
-      const cause = opened.explain(error, true);
-      const code = cause.is("learnerUnsupported") ? "learner_not_ready" : "cluster_unavailable";
-      throw new EnvironmentError(code, `cannot read the members from ${url}: ${cause.message}`, { cause });
-    });
-    return opened;
-  };
+  const connect = ownConnector(options, { clusterId, memberId: own.id });
   const close = (): void => {
     connection?.close();
     connection = undefined;
   };
   const read = async (): Promise<ClusterView> => {
     try {
-      return await readCluster(connection ?? (await connect()));
+      return await readCluster((connection ??= await connect()));
     } catch (error) {
       close();
       signal.throwIfAborted();

@@ -1,11 +1,12 @@
 /** The flags of `quorate join`, which `quorate doctor` also reads. */
 import { UsageError } from "#lib/errors.ts";
+import { BACKUP_FLAGS } from "#lib/flags/backup-flags.ts";
 import { boolean, choice, type FlagValues, type MergedGroups, text } from "#lib/flags/flags.ts";
 import { NAME_SERVER_FLAG } from "#lib/flags/name-server-flag.ts";
 import type { Environment } from "#lib/flags/parse.ts";
 import { SECRET_FLAGS } from "#lib/flags/secret-flags.ts";
 import { LOG_FORMAT_FLAG } from "#lib/log/log-format-flag.ts";
-import { checkJoinOnly, joinSettings } from "#node/config/join-settings.ts";
+import { backupSettings, checkJoinOnly, joinSettings } from "#node/config/join-settings.ts";
 import type { NodeConfig } from "#node/config/node-config.ts";
 import { JOIN_ONLY_FLAG, REPLACE_AFTER_FLAG } from "#node/config/replace-flags.ts";
 import { ACCESS_FLAGS } from "#node/replace/cluster-access.ts";
@@ -30,6 +31,7 @@ export const JOIN_FLAGS = {
     "name-server": NAME_SERVER_FLAG,
     "dry-run": boolean("print the decision and its reasons, and change nothing"),
   },
+  Backups: BACKUP_FLAGS,
   "Member API": ACCESS_FLAGS,
   "Discovery service": {
     "discovery-cacert": text(
@@ -48,6 +50,7 @@ export function joiningConfig(values: JoinValues, config: NodeConfig, environmen
   const own = [config.discovery, config.discoverySecret].filter(Boolean).join("#");
   const joining = joinSettings(values.discovery || own, values.secretFile, environment);
   checkJoinOnly(values.joinOnly, joining);
+  const backups = backupSettings(values, joining);
   const { discovery } = joining;
   const nameServers = values.nameServer;
   if (discovery === "" && config.discoverySrv !== "") return { ...config, nameServers };
@@ -58,6 +61,7 @@ export function joiningConfig(values: JoinValues, config: NodeConfig, environmen
   return {
     ...config,
     ...joining,
+    ...backups,
     nameServers,
     // A node's variables count as well, so that one file serves both commands.
     discoveryReplaceAfterMs:

@@ -1,22 +1,9 @@
 /** The names and contents of backups. */
 import { createHmac, timingSafeEqual } from "node:crypto";
 import type { TokenKey } from "../signed/token-key.ts";
+import type { BackupInfo } from "./backup-info.ts";
 import type { Chunks } from "./destination.ts";
 import { decrypt, encrypt } from "./streaming-aead.ts";
-
-/** A backup of the registry has only a time. Its other fields are those of `NO_CLUSTER`. */
-export interface BackupInfo {
-  /** The clock of the machine that took it, in milliseconds since 1970. */
-  readonly time: number;
-  /** Lower-case hex. */
-  readonly clusterId: string;
-  /** The generation of the token's report. */
-  readonly generation: number;
-  /** The backup has every write up to this revision. */
-  readonly revision: number;
-}
-
-export const NO_CLUSTER = { clusterId: "0", generation: 0, revision: 0 };
 
 export interface BackupFormat {
   /** Starts every name. */

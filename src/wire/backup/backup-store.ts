@@ -1,10 +1,11 @@
 /** The backups of one token, or of the registry, in one destination. */
 import { createHash, type Hash } from "node:crypto";
-import { EnvironmentError, hasCode, messageOf, RefusedError } from "#lib/errors.ts";
+import { codeOf, EnvironmentError, hasCode, messageOf, RefusedError } from "#lib/errors.ts";
 import { writeFileDurably } from "#lib/files/write-file.ts";
 import { printable } from "#lib/terminal/printable.ts";
 import { truncate } from "#lib/truncate.ts";
-import type { BackupFormat, BackupInfo } from "./backup-format.ts";
+import type { BackupFormat } from "./backup-format.ts";
+import { type BackupInfo, newestFirst } from "./backup-info.ts";
 import type { Chunks, Destination, StoredFile } from "./destination.ts";
 
 /** Only `bytes` is the destination's own claim. */
@@ -26,7 +27,7 @@ export class BackupStore {
     this.#format = format;
   }
 
-  /** Returns the newest backup first: by generation, then by revision, and only then by a clock. */
+  /** Returns the newest backup first. */
   list(): Promise<Backup[]> {
     return this.#explained("list the backups", async () => {
       const backups = new Map<string, Backup>();
@@ -36,9 +37,7 @@ export class BackupStore {
         const info = this.#format.parse(file.name);
         if (info !== undefined) backups.set(file.name, { ...info, ...file });
       }
-      return [...backups.values()].toSorted(
-        (a, b) => b.generation - a.generation || b.revision - a.revision || b.time - a.time,
-      );
+      return [...backups.values()].toSorted(newestFirst);
     });
   }
 
@@ -100,8 +99,8 @@ export class BackupStore {
   }
 
   #failure(action: string, cause: unknown): EnvironmentError {
-    const reason = printable(truncate(messageOf(cause), CAUSE_LENGTH_MAX));
-    return new EnvironmentError("backup_failed", `${this.location}: cannot ${action}: ${reason}`);
+    const reason = printable(truncate(messageOf(cause) || codeOf(cause), CAUSE_LENGTH_MAX));
+    return new EnvironmentError("backup_failed", `cannot ${action}: ${this.location}: ${reason}`);
   }
 }
 

@@ -1,8 +1,8 @@
 /** Keeps backups in a directory, which several machines may share. */
-import { createReadStream } from "node:fs";
 import { readdir, rm, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { codeOf } from "#lib/errors.ts";
+import { fileChunks } from "#lib/files/file-chunks.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import { temporaryTarget, writeFileDurably } from "#lib/files/write-file.ts";
 import type { Chunks, Destination, StoredFile } from "./destination.ts";
@@ -36,7 +36,7 @@ export class DirectoryDestination implements Destination {
   }
 
   get(name: string): AsyncIterable<Uint8Array> {
-    return createReadStream(this.#path(name));
+    return fileChunks(this.#path(name));
   }
 
   remove(name: string): Promise<void> {

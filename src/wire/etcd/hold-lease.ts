@@ -26,9 +26,14 @@ const RENEW_RETRY_MS = 500;
 /** A lease that cannot be revoked within this time is left to expire. */
 const REVOKE_TIMEOUT_MS = 2000;
 
-/** @param timeoutMs The limit for granting the lease. @throws RpcError */
-export async function holdLease(client: Caller, ttlSeconds: number, timeoutMs: number): Promise<HeldLease> {
-  const { id, ttl } = await client.call(Lease.LeaseGrant, { ttl: ttlSeconds, id: 0n }, { timeoutMs });
+/** @param timeoutMs The limit for granting the lease. @param wantedId 0 lets the cluster choose. @throws RpcError */
+export async function holdLease(
+  client: Caller,
+  ttlSeconds: number,
+  timeoutMs: number,
+  wantedId = 0n,
+): Promise<HeldLease> {
+  const { id, ttl } = await client.call(Lease.LeaseGrant, { ttl: ttlSeconds, id: wantedId }, { timeoutMs });
   const ending = new AbortController();
   void renewUntilLost(client, id, ttl, ending.signal).finally(() => ending.abort());
   return {

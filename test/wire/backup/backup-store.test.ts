@@ -2,7 +2,8 @@ import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { temporaryFolder } from "#test/support/temporary-folder.ts";
-import { type BackupInfo, encryptedFormat, NO_CLUSTER, PLAIN_FORMAT } from "#wire/backup/backup-format.ts";
+import { encryptedFormat, PLAIN_FORMAT } from "#wire/backup/backup-format.ts";
+import { type BackupInfo, NO_CLUSTER } from "#wire/backup/backup-info.ts";
 import { BackupStore } from "#wire/backup/backup-store.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
 import { MemoryDestination } from "./memory-destination.ts";
@@ -55,14 +56,14 @@ test.for([
   const older = [await save(info(1, 1, 1000)), await save(info(2, 1, 2000))];
   const put = destination.put.bind(destination);
   destination.put = (name, content) => put(name, content).then(() => void files.get(name)?.fill(1, 3, 9));
-  await expect(save(info(3), 1)).rejects.toThrow("memory: cannot read the new backup back");
+  await expect(save(info(3), 1)).rejects.toThrow("cannot read the new backup back: memory");
   expect([...files.keys()]).toEqual(older);
 });
 
 test("a destination's error reaches a terminal without its escape sequences", async () => {
   const { destination, save } = open();
   destination.put = () => Promise.reject(new Error("\u001b[2Jdenied"));
-  await expect(save(info(1))).rejects.toThrow("memory: cannot store a backup: \\u001b[2Jdenied");
+  await expect(save(info(1))).rejects.toThrow("cannot store a backup: memory: \\u001b[2Jdenied");
 });
 
 test("fetching skips a truncated backup, and an old backup under a newer name", async () => {

@@ -1,0 +1,22 @@
+/** The flags for backups, which are the same in every command. Pure. */
+import { duration, type Flag, integer, text } from "./flags.ts";
+
+const WEEK_MS = 7 * 86_400_000;
+
+export function destinationFlag(help: string): Flag<string> {
+  const parse = (given: string): string => {
+    if (!/^s3:|:\/\//i.test(given) || /^s3:\/\/[\w.-]{3,255}(?:\/|$)/.test(given)) return given;
+    throw new Error("expected a directory or s3://BUCKET/PREFIX; a server's URL goes in AWS_ENDPOINT_URL");
+  };
+  return { ...text(help, "", "DIR|S3URL"), parse };
+}
+
+export const BACKUP_FLAGS = {
+  "backup-to": destinationFlag("directory or s3://BUCKET/PREFIX for encrypted backups; needs a join URL"),
+  "backup-interval": {
+    ...duration("time between backups", "1h", 1000, WEEK_MS),
+    // A configuration file would give a Go duration in nanoseconds, and bypass the minimum.
+    type: "string",
+  } satisfies Flag<number>,
+  "backup-keep": integer("number of backups to keep", 24, 1, 10_000),
+};
