@@ -3,11 +3,12 @@
  */
 
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { join, resolve } from "node:path";
+import { dirname, join, resolve } from "node:path";
 import { EnvironmentError, UsageError } from "#lib/errors.ts";
 import { boolean, describeFlags, integer, list, text } from "#lib/flags/flags.ts";
 import { parseFlags } from "#lib/flags/parse.ts";
-import { describeMachine, formatMachine } from "./machine.ts";
+import { chartOf } from "./chart.ts";
+import { describeMachine, formatMachine, type Machine } from "./machine.ts";
 import { findProgram, outputOf, Processes } from "./processes.ts";
 import { formatComparison, formatTable, type Report } from "./report.ts";
 import { progress, type Run } from "./run.ts";
@@ -27,29 +28,31 @@ import { measureWake } from "./subjects/wake.ts";
 import { measureWatchDelay } from "./subjects/watch-delay.ts";
 
 interface Subject {
+  readonly heading: string;
   readonly measure: (run: Run) => Promise<Report>;
   /** The external load generator that this subject requires. */
   readonly load?: string;
+  readonly needsAllCores?: boolean;
 }
 
 /** Selecting `new` also selects its part `new/etcd`. */
 const SUBJECTS: Readonly<Record<string, Subject>> = {
-  new: { measure: measureNew, load: "wrk" },
-  "new/etcd": { measure: measureNewOverEtcd, load: "wrk" },
-  wake: { measure: measureWake },
-  "wake/etcd": { measure: measureWakeOverEtcd },
-  tokens: { measure: measureTokens, load: "h2load" },
-  waiters: { measure: measureWaiters },
-  dns: { measure: measureDns, load: "dnsperf" },
-  boot: { measure: measureBoot },
-  footprint: { measure: measureFootprint },
-  node: { measure: measureNode, load: "wrk" },
-  grpc: { measure: measureGrpc, load: "h2load" },
-  v3: { measure: measureV3 },
-  "v3/keys": { measure: measureManyKeys },
-  watch: { measure: measureWatchDelay },
-  kubernetes: { measure: measureKubernetes },
-  overload: { measure: measureOverload },
+  new: { heading: "New tokens", measure: measureNew, load: "wrk" },
+  "new/etcd": { heading: "New tokens, with the registry in etcd", measure: measureNewOverEtcd, load: "wrk" },
+  wake: { heading: "Registrations", measure: measureWake },
+  "wake/etcd": { heading: "Registrations, with the registry in etcd", measure: measureWakeOverEtcd },
+  tokens: { heading: "Growth with tokens", measure: measureTokens, load: "h2load" },
+  waiters: { heading: "Growth with waiting members", measure: measureWaiters },
+  dns: { heading: "DNS", measure: measureDns, load: "dnsperf" },
+  boot: { heading: "Bootstrap of three etcd members", measure: measureBoot },
+  footprint: { heading: "Nodes at their start and at rest", measure: measureFootprint },
+  node: { heading: "The v2 API", measure: measureNode, load: "wrk" },
+  grpc: { heading: "The gRPC transport alone", measure: measureGrpc, load: "h2load" },
+  v3: { heading: "The v3 API", measure: measureV3 },
+  "v3/keys": { heading: "The v3 API with many keys", measure: measureManyKeys },
+  watch: { heading: "Watch events beside large reads", measure: measureWatchDelay },
+  kubernetes: { heading: "A Kubernetes-like load", measure: measureKubernetes },
+  overload: { heading: "Three nodes beside busy loops", measure: measureOverload, needsAllCores: true },
 };
 
 const subject = (name: string): string => {
@@ -80,7 +83,11 @@ const FLAGS = {
   "Where and how": {
     pin: boolean("Servers on core 1, load on core 0, where there are two cores and taskset", true),
     data: text("Folder for everything the servers write; emptied at the end", ".cache/bench", "DIR"),
-    json: text("Write the figures to this file as well", "", "FILE"),
+    out: text(
+      "Folder for each subject's figures as JSON and its chart as SVG",
+      ".cache/bench-results",
+      "DIR",
+    ),
   },
 } as const;
 
@@ -114,21 +121,24 @@ async function main(argv: readonly string[]): Promise<number> {
   const machine = describeMachine(run.folder);
   const reports: Report[] = [];
   let failed = false;
-  for (const [name, { measure, load }] of Object.entries(SUBJECTS)) {
+  for (const [name, { heading, measure, load, needsAllCores }] of Object.entries(SUBJECTS)) {
     if (values.only.length > 0 && !values.only.some((only) => `${name}/`.startsWith(`${only}/`))) continue;
     progress(`== ${name}`);
     if (load !== undefined && findProgram(load) === undefined) {
       reports.push({ comparisons: [], missing: [`${name}: ${load} is not installed`] });
       continue;
     }
+    const own = needsAllCores === true ? { ...run, processes: new Processes(false) } : run;
     try {
-      reports.push(await measure(run));
+      const report = await measure(own);
+      reports.push(report);
+      save(join(values.out, name.replace("/", "-")), heading, report, own, machine);
     } catch (error) {
       if (!(error instanceof EnvironmentError)) throw error;
       failed = true;
       reports.push({ comparisons: [], missing: [`${name}, because it failed: ${error.message}`] });
     }
-    await processes.stopAll();
+    await own.processes.stopAll();
   }
   const report = {
     comparisons: reports.flatMap(({ comparisons }) => comparisons),
@@ -153,13 +163,20 @@ async function main(argv: readonly string[]): Promise<number> {
       "",
     ].join("\n"),
   );
-  if (values.json !== "") {
-    writeFileSync(
-      values.json,
-      `${JSON.stringify({ machine, pinned: processes.pinned, ...report }, undefined, 2)}\n`,
-    );
-  }
   return failed ? 1 : 0;
+}
+
+/** Each subject has its own files, so a run with `--only` leaves the others' results in place. */
+function save(path: string, heading: string, report: Report, run: Run, machine: Machine): void {
+  const { seconds, rounds } = run;
+  const { pinned } = run.processes;
+  mkdirSync(dirname(path), { recursive: true });
+  const figures = { machine, pinned, seconds, rounds, ...report };
+  writeFileSync(`${path}.json`, `${JSON.stringify(figures, undefined, 2)}\n`);
+  if (!report.comparisons.some(({ lines }) => lines.length > 1)) return;
+  const cores = pinned ? "servers on one core" : `${machine.cores} shared cores`;
+  const conditions = `${machine.date.slice(0, 10)}, ${machine.cpu}, ${cores}, Node ${machine.node}`;
+  writeFileSync(`${path}.svg`, chartOf(heading, conditions, report.comparisons));
 }
 
 function wrkVersion(): string {

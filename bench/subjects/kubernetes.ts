@@ -31,11 +31,11 @@ const FIGURES = {
   events: [`p99 of their events at ${(NAMESPACES + 1).toLocaleString("en-US")} watches`, "ms", 1],
   pages: ["p99 of a list's pages", "ms", undefined],
   cpu: ["CPU time under that load", "ms/s", undefined],
-  resident: ["peak memory, with the resident pages of mapped files such as etcd's database", "MiB", 1],
-  anonymous: ["peak memory without those pages, which the kernel can reclaim", "MiB", 1],
+  resident: ["peak memory with mapped files", "MiB", 1],
+  anonymous: ["peak memory without mapped files", "MiB", 1],
   fill: ["time to store the data", "s", undefined],
   catchUp: ["time for a new member to catch up", "s", 1],
-  newcomer: ["the new member's peak memory without mapped files", "MiB", undefined],
+  newcomer: ["new member's memory without mapped files", "MiB", undefined],
 } as const;
 
 type Figures = Readonly<Record<keyof typeof FIGURES, Measured>>;

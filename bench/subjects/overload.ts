@@ -1,6 +1,6 @@
 /** Compares three members with peer TLS on a machine whose cores are all taken by busy loops. */
 import { compare } from "../compare.ts";
-import { cpuSeconds, Processes } from "../processes.ts";
+import { cpuSeconds } from "../processes.ts";
 import type { Comparison, Report, Row } from "../report.ts";
 import { alternate } from "../rounds.ts";
 import { progress, type Run } from "../run.ts";
@@ -11,16 +11,6 @@ const BUSY_LOOPS = [8, 32];
 const PEER_TLS = ["--peer-auto-tls"];
 
 export async function measureOverload(run: Run): Promise<Report> {
-  // The loops compete with the members and the client for every core, so nothing is pinned.
-  const processes = new Processes(false);
-  try {
-    return await measure({ ...run, processes });
-  } finally {
-    await processes.stopAll();
-  }
-}
-
-async function measure(run: Run): Promise<Report> {
   const { kinds, missing } = v3Kinds("overload");
   const clusters: (readonly Node[])[] = [];
   for (const [at, kind] of kinds.entries()) {

@@ -23,24 +23,24 @@ const VALUE_BYTES = 256;
 const MANY_CONNECTIONS = 100;
 const WARM_UP_SECONDS = 1;
 const WARM_UP_CLIENTS = 1000;
+/** The target ratios over etcd, by the number of clients. */
+const AIMS = { one: 0.9, many: 1.8 };
 const QUOTA = ["--quota-backend-bytes", String(8 * 2 ** 30)];
 
 interface Step {
   readonly work: Work;
   readonly what: string;
   readonly clients: readonly number[];
-  /** The target ratio over etcd. */
-  readonly aim: number;
 }
 
 const STEPS: readonly Step[] = [
-  { work: "put", what: `put of ${VALUE_BYTES} B`, clients: [1, 100, 1000], aim: 1 },
-  { work: "range", what: "linearizable range", clients: [1, 1000], aim: 1.3 },
-  { work: "serializable", what: "serializable range", clients: [1, 1000], aim: 1.3 },
-  { work: "txn", what: "txn (compare, put, range)", clients: [1000], aim: 1 },
-  { work: "watch", what: "events of one key to its watchers", clients: [1000], aim: 1 },
-  { work: "keepAlive", what: "lease keepalives", clients: [1000], aim: 1.3 },
-  { work: "compact", what: "put while all is compacted", clients: [100], aim: 1 },
+  { work: "put", what: `put of ${VALUE_BYTES} B`, clients: [1, 100, 1000] },
+  { work: "range", what: "linearizable range", clients: [1, 1000] },
+  { work: "serializable", what: "serializable range", clients: [1, 1000] },
+  { work: "txn", what: "txn (compare, put, range)", clients: [1000] },
+  { work: "watch", what: "events of one key to its watchers", clients: [1000] },
+  { work: "keepAlive", what: "lease keepalives", clients: [1000] },
+  { work: "compact", what: "put while all is compacted", clients: [100] },
 ];
 
 interface Contender {
@@ -72,7 +72,7 @@ export async function measureV3(run: Run): Promise<Report> {
 async function measureStep(
   run: Run,
   contenders: readonly Contender[],
-  { work, what, aim }: Step,
+  { work, what }: Step,
   clients: number,
 ): Promise<Comparison> {
   const size = contenders[0]?.nodes.length ?? 0;
@@ -86,7 +86,7 @@ async function measureStep(
     return { value: result.perSecond, cpuMicros, p50Ms: result.p50, p99Ms: result.p99 };
   });
   const kinds = contenders.map(({ kind }) => kind);
-  return compare(title, "/s", "more", kinds, rounds, aim);
+  return compare(title, "/s", "more", kinds, rounds, clients === 1 ? AIMS.one : AIMS.many);
 }
 
 /** The kinds run one after another, so that only one large keyspace is in memory. */
