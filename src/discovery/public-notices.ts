@@ -13,14 +13,18 @@ export function logPublicNotices(host: string, options: ServeOptions, logger: Lo
       "the certificate and a generated admin key belong to this front end alone; with several, " +
         "use --admin-key, and --cert-file or a load balancer",
     );
+  if (options.contact === undefined)
+    logger.warn(
+      "users cannot reach the operator, and security.txt is missing; set --contact to an email address",
+    );
   if (options.listenDns.length === 0) return;
-  logger.info(DELEGATE, { records: serviceProfile(options).zones.flatMap(delegationRecords) });
   // Only the public suffix list could tell where a domain begins, so this compares with the host's parent.
   const domain = host.replace(/^[^.]+\.(?=.+\.)/, "");
   const zone = options.dnsZones.find((each) => isWithin(each, domain));
-  if (zone !== undefined)
-    logger.warn(
-      `anybody can point names in ${zone} to their own servers, and so read and set the cookies of ${domain}; ` +
-        "if that domain has websites, set --dns-zone to a zone in another domain",
-    );
+  // This is advice and not a warning, because it holds for the default zone and no setting says that it was heeded.
+  const note =
+    zone &&
+    `If ${domain} has websites, first set --dns-zone to a zone in another domain. ` +
+      `Strangers choose where the names in ${zone} point, and could read and set the cookies of ${domain}.`;
+  logger.info(DELEGATE, { records: serviceProfile(options).zones.flatMap(delegationRecords), note });
 }

@@ -22,8 +22,9 @@ export function serviceWording(options: ServeOptions): Wording {
         return banner(options, fields);
       case DELEGATE: {
         const records = textOf(fields["records"]).replaceAll(",", "\n  ");
+        const note = fields["note"] === undefined ? "" : `\n${textOf(fields["note"]).replace(". ", ".\n")}\n`;
         return {
-          text: `Delegate DNS with these records in the parent zone:\n\n  ${records}\n`,
+          text: `Delegate DNS with these records in the parent zone:\n\n  ${records}\n${note}`,
           isBanner: true,
         };
       }

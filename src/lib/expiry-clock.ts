@@ -22,14 +22,15 @@ export interface ExpiryClockOptions {
   readonly toleranceMs: number;
   /** How long a larger jump must last before it is accepted. */
   readonly settlesMs: number;
-  /** Called once for each jump, with its size. */
-  readonly onJump: (differenceMs: number) => void;
+  /** Called once for each jump, with its size. A jump forward at the first reading is usually downtime. */
+  readonly onJump: (differenceMs: number, isDowntime: boolean) => void;
 }
 
 export class ExpiryClock {
   readonly #options: ExpiryClockOptions;
   /** The trusted time minus the monotonic time. */
   #offset: number;
+  #hasRead = false;
   #jump: { readonly offset: number; readonly since: number } | undefined;
 
   constructor(options: ExpiryClockOptions) {
@@ -47,6 +48,7 @@ export class ExpiryClock {
       this.#offset = offset;
       this.#jump = undefined;
     }
+    this.#hasRead = true;
     const trusted = Math.round(monotonic + this.#offset);
     return { earliest: Math.min(system, trusted), latest: Math.max(system, trusted), trusted };
   }
@@ -54,7 +56,7 @@ export class ExpiryClock {
   #ageOfJump(offset: number, monotonic: number): number {
     if (this.#jump === undefined || Math.abs(offset - this.#jump.offset) > this.#options.toleranceMs) {
       this.#jump = { offset, since: monotonic };
-      this.#options.onJump(Math.round(offset - this.#offset));
+      this.#options.onJump(Math.round(offset - this.#offset), !this.#hasRead && offset > this.#offset);
     }
     return monotonic - this.#jump.since;
   }

@@ -16,7 +16,28 @@ test("every route is in scripts/reference/openapi/operations.ts, as an operation
   ];
   const real = routes.map(({ method, path }) => `${method} ${path}`);
   expect(real.filter((route) => !described.includes(route))).toEqual([]);
+});
+
+test("every operation and page in scripts/reference/openapi/operations.ts has a route", async () => {
+  const { routes } = (await openHarness()).app;
+  const missing = operations
+    .flatMap(({ methods, path, route = path }) => methods.map((method) => `${method} ${route}`))
+    .filter((route) => !routes.some(({ method, path }) => `${method} ${path}` === route));
+  expect(missing).toEqual([]);
   expect(Object.keys(PAGES).filter((page) => !routes.some(({ path }) => path === page))).toEqual([]);
+});
+
+test("a route for all methods serves none that is missing from /openapi.json", async () => {
+  const { app, newToken } = await openHarness();
+  const token = (await newToken()).slice(1);
+  const served: string[] = [];
+  for (const [route, described] of Map.groupBy(operations, (it) => it.route ?? it.path))
+    for (const method of ["GET", "PUT", "POST", "PATCH", "DELETE"]) {
+      if (described.some(({ methods }) => methods.includes(method))) continue;
+      const { status } = await app.request(route.replace("*", token), { method });
+      if (status !== 405) served.push(`${method} ${route}`);
+    }
+  expect(served).toEqual([]);
 });
 
 test("a validator accepts /openapi.json, which names the service's own URL", async () => {

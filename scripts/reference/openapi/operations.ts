@@ -1,6 +1,6 @@
 /**
- * Describes the routes of src/discovery/http/app.ts. test/conventions/openapi.test.ts fails for a route that is not here,
- * and test/discovery/http/openapi.test.ts for a parameter, header or response that differs from the real one.
+ * Describes the routes of src/discovery/http/app.ts. test/conventions/openapi.test.ts fails for a route without an entry or an entry
+ * without a route, and test/discovery/http/openapi.test.ts for a parameter, header or response that differs from the real one.
  */
 import { EXTEND_PARAMETERS, LIST_PARAMETERS } from "#discovery/http/admin.ts";
 import { OWNER_KEY_HEADER } from "#discovery/http/credentials.ts";
@@ -59,13 +59,15 @@ export const CAUSES: Readonly<Record<V2RefusalName, string>> = {
   readOnly: "the token or the service's settings do not allow this",
   notStored: "the change could not be stored; etcd would hide the cause of a 5xx",
   keyNotFound: "unknown, expired or deleted token; unknown member",
+  needsHttps: "the request came to port 80 of a public service",
   methodNotAllowed: "unsupported method",
   conflict: "the domain is taken, or a report is not newer than the last one",
   deleted: "the token of an idempotency key has ended, or a signed token was deleted",
   alreadyExists: "the member or custom token already exists",
   bodyTooLarge: "the body is too large",
   otherParameters: "the idempotency key was used with other parameters",
-  tooManyRequests: "--rate-limit, --storage-limit or the network's share of it is reached",
+  tooManyRequests:
+    "--rate-limit, --storage-limit or the network's share of it is reached, or too many wrong keys were sent",
   unavailable: "overload, or the registry cannot be used; retry",
 };
 
@@ -108,7 +110,7 @@ const WRITE_ERRORS = [
   "alreadyExists",
   "tooManyRequests",
 ] as const;
-const ADMIN_ERRORS = ["unauthorized", "readOnly", "unavailable"] as const;
+const ADMIN_ERRORS = ["unauthorized", "readOnly", "tooManyRequests", "unavailable"] as const;
 
 const WAIT = {
   wait: boolean("waits for one registration; the body is empty after --wait-timeout"),
@@ -317,7 +319,16 @@ export const OPERATIONS: Readonly<Record<string, readonly Operation[]>> = {
         errors: ["unavailable"],
       },
     ),
-    monitor("readMetrics", "/metrics", "Read the metrics", { [PLAIN]: text("Prometheus' text format") }),
+    monitor(
+      "readMetrics",
+      "/metrics",
+      "Read the metrics",
+      { [PLAIN]: text("Prometheus' text format") },
+      {
+        description: "With --private-metrics or --public, other machines need an admin key.",
+        errors: ["unauthorized", "readOnly", "tooManyRequests"],
+      },
+    ),
     monitor("readVersion", "/version", "Read the version", json("Version")),
     monitor("readOpenApi", "/openapi.json", "Read this description", {
       [JSON_TYPE]: { type: "object", description: "an OpenAPI 3.1 document" },

@@ -3,10 +3,11 @@
 import { timingSafeEqual } from "node:crypto";
 import { existsSync } from "node:fs";
 import { customAlphabet } from "nanoid";
+import { ClientBuckets } from "#lib/limits/client-buckets.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { writePrivateFile } from "#wire/pki/key-files.ts";
 import type { Cluster } from "../rules/cluster.ts";
-import { refuse } from "../rules/refusal.ts";
+import { RetryLaterError, refuse } from "../rules/refusal.ts";
 import type { Caller } from "../rules/requests.ts";
 import { digestOf, KeyFile } from "./key-file.ts";
 
@@ -35,11 +36,14 @@ export const SEND_KEY = "send it as `Authorization: Bearer KEY`";
 /** 192 random bits need no slow hash. The length also tells an owner key from a token. */
 const mintKey = customAlphabet("0123456789abcdef", 48);
 
+const WRONG_ADMIN_KEYS = { burst: 5, perSecond: 1 / 12, clientsMax: 10_000 };
+
 export class Access {
   readonly newKeys: KeyFile | undefined;
   readonly requiresOwnerKey: boolean;
   readonly adminKeys: KeyFile | undefined;
   readonly #events: KeyEvents;
+  readonly #wrongAdminKeys = new ClientBuckets(WRONG_ADMIN_KEYS);
 
   /** @throws EnvironmentError if a key file is unreadable or invalid. */
   constructor(
@@ -60,19 +64,31 @@ export class Access {
   /** @param advice How this kind of client sends a key. @throws RefusedError key_required. */
   creator(credentials: Credentials, advice: string): Caller {
     if (this.newKeys === undefined) return { from: credentials.from };
-    return this.#authenticate(this.newKeys, credentials, "creating a token needs a key", advice);
+    const keyName = this.newKeys.nameOf(credentials.key);
+    return this.#authenticate(keyName, credentials, "creating a token needs a key", advice);
   }
 
-  /** @throws RefusedError key_required, admin_disabled. */
+  /** @throws RefusedError key_required, admin_disabled, too_many_requests. */
   admin(credentials: Credentials): Caller {
     if (this.adminKeys === undefined)
       refuse("admin_disabled", "the admin API is disabled; start the service with --admin-key FILE");
-    return this.#authenticate(this.adminKeys, credentials, "this request needs an admin key", SEND_KEY);
+    return this.#authenticate(
+      this.#adminName(credentials),
+      credentials,
+      "this request needs an admin key",
+      SEND_KEY,
+    );
   }
 
-  /** A token with an owner key stays protected even at a front end that runs without `--require-owner-key`. */
-  owner({ from, key }: Credentials): Caller {
-    const keyName = this.adminKeys?.nameOf(key);
+  /**
+   * A token with an owner key stays protected even at a front end that runs without `--require-owner-key`.
+   * @throws RefusedError too_many_requests.
+   */
+  owner({ from, key }: Credentials, { signed, ownerKeyHash }: Cluster): Caller {
+    const isProtected = signed !== undefined || ownerKeyHash !== undefined || this.requiresOwnerKey;
+    // In all other cases, the response does not reveal whether the key is an admin key.
+    const isGuess = isProtected && !isOwnerKey(ownerKeyHash, key);
+    const keyName = isGuess ? this.#adminName({ from, key }) : this.adminKeys?.nameOf(key);
     if (keyName !== undefined) return { from, keyName };
     const authorize = (cluster: Cluster): void => {
       if (cluster.signed !== undefined)
@@ -106,8 +122,27 @@ export class Access {
       );
   }
 
-  #authenticate(keys: KeyFile, { from, key }: Credentials, need: string, advice: string): Caller {
-    const keyName = keys.nameOf(key);
+  /** After too many wrong keys, the right one must also wait, or the response would still tell it from a wrong one. */
+  #adminName({ from, key }: Credentials): string | undefined {
+    if (key === undefined || this.adminKeys === undefined) return undefined;
+    const seconds = this.#wrongAdminKeys.secondsUntil(from, performance.now());
+    if (seconds > 0)
+      throw new RetryLaterError(
+        "too_many_requests",
+        `too many wrong keys from your address; try again in ${seconds} s`,
+        seconds,
+      );
+    const keyName = this.adminKeys.nameOf(key);
+    if (keyName === undefined) this.#wrongAdminKeys.spend(from, performance.now(), 1);
+    return keyName;
+  }
+
+  #authenticate(
+    keyName: string | undefined,
+    { from, key }: Credentials,
+    need: string,
+    advice: string,
+  ): Caller {
     if (keyName !== undefined) return { from, keyName };
     const reason = need + wrongKeyNote(key);
     this.#events.keyRefused({ from }, reason);

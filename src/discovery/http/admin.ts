@@ -7,7 +7,7 @@ import { PAGE_TOKENS_MAX, type TokenDetails, type TokenList } from "#wire/discov
 import { EXTENSION, optional, TOKEN_FILTERS } from "../rules/admin-parameters.ts";
 import type { Cluster, Token } from "../rules/cluster.ts";
 import { refuseGone } from "../rules/cluster-rules.ts";
-import type { HttpContext, HttpHandler, HttpMiddleware } from "./context.ts";
+import { type HttpContext, type HttpHandler, type HttpMiddleware, requestLane } from "./context.ts";
 import { credentialsOf } from "./credentials.ts";
 import { decodePath, discoveryUrlOf } from "./key-path.ts";
 import { parametersOf, queryOf, quote } from "./parameters.ts";
@@ -81,7 +81,9 @@ function tokenOf(c: HttpContext): Token {
   return (decodePath(c.req.path.slice(ROOT.length + 1)) as Token | undefined) ?? refuseGone(undefined);
 }
 
-function details(services: HttpServices, c: HttpContext, cluster: Cluster): Response {
+async function details(services: HttpServices, c: HttpContext, cluster: Cluster): Promise<Response> {
+  // One commit ends the writes of many requests at once, and a large token is slow to describe.
+  await requestLane(c).nextTurn();
   const url = discoveryUrlOf(cluster, services.urls.baseOf(c));
   return json({ ...tokenSummary(cluster), url, ...statusOf(services, cluster) });
 }

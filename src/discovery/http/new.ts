@@ -7,6 +7,7 @@ import { RefusedError } from "#lib/errors.ts";
 import { IDEMPOTENCY_HEADER, REPLAYED_HEADER } from "#wire/discovery/idempotency-key.ts";
 import { wantedBy } from "#wire/web/accept.ts";
 import { SEND_KEY } from "../access/access.ts";
+import { typedKey } from "../access/key-file.ts";
 import { idempotencyOf } from "../rules/idempotency.ts";
 import type { Caller, CreateRequest, Declaration } from "../rules/requests.ts";
 import { warningsOf } from "../rules/warnings.ts";
@@ -75,7 +76,7 @@ export function createToken(services: HttpServices): HttpHandler {
 /** The form's field comes first, because a browser may also send the credentials of a reverse proxy. */
 async function creatorOf(services: HttpServices, c: HttpContext): Promise<Caller> {
   const { from, key } = credentialsOf(services, c);
-  const typed = c.req.method === "GET" ? undefined : (await formOf(c)).get("key")?.trim();
+  const typed = c.req.method === "GET" ? undefined : typedKey((await formOf(c)).get("key"));
   const advice =
     wantedBy(c.req.header("accept")) === "page"
       ? "enter it here"

@@ -88,12 +88,15 @@ export function securityText({ profile: { contact } }: HttpServices): HttpHandle
 export const robots: HttpHandler = () =>
   new Response("User-agent: *\nDisallow: /", { headers: { "Content-Type": "text/plain; charset=utf-8" } });
 
-export function home({ urls, profile }: HttpServices, browser: BrowserPages): HttpHandler {
+export function home(services: HttpServices, browser: BrowserPages): HttpHandler {
   return (c) =>
-    wantedBy(c.req.header("accept")) === "page" ? browser.home(c) : usage(urls.baseOf(c), profile);
+    wantedBy(c.req.header("accept")) === "page" ? browser.home(c) : usage(services.urls.baseOf(c), services);
 }
 
-const usage = (baseUrl: string, { contact, tokenTtlMs }: HttpServices["profile"]): Response =>
+const usage = (
+  baseUrl: string,
+  { profile: { contact, tokenTtlMs }, privateMetrics }: HttpServices,
+): Response =>
   new Response(
     `quorate ${VERSION}: discovery and bootstrap for etcd clusters
 
@@ -101,8 +104,7 @@ GET /new?size=3     create a token and return its discovery URL
 GET /TOKEN?status   list the members that have registered
 GET /TOKEN?domain   print the domain for etcd --discovery-srv
 GET /health         check that registrations can be stored
-GET /metrics        Prometheus metrics
-GET /openapi.json   describe the whole API
+${privateMetrics === true ? "" : "GET /metrics        Prometheus metrics\n"}GET /openapi.json   describe the whole API
 
 Start each member with one of:
   etcd --discovery ${baseUrl}/TOKEN   (etcd 2 to 3.6)

@@ -2,6 +2,7 @@
 
 import { parseGoBool } from "#lib/go/bool.ts";
 import { truncate } from "#lib/truncate.ts";
+import { FIELDS_MAX, FIELDS_WITH_BAD_ESCAPE_MAX, parseForm } from "#wire/web/parse-form.ts";
 import { closeAfterResponse } from "./connection-loss.ts";
 import { bindingsOf, type HttpContext } from "./context.ts";
 import { V2Refusal } from "./v2-error.ts";
@@ -18,10 +19,10 @@ export function queryText(url: string): string {
   return start === -1 ? "" : url.slice(start + 1);
 }
 
-/** Invalid escapes are tolerated, because part of the query may be meant for a proxy. */
+/** Invalid escapes are tolerated, because part of the query may be meant for a proxy. @throws V2Refusal invalidForm. */
 export function queryOf(c: HttpContext): URLSearchParams {
   const text = queryText(c.req.raw.url);
-  return text === "" ? NO_PARAMETERS : new URLSearchParams(text);
+  return text === "" ? NO_PARAMETERS : parse(text);
 }
 
 /**
@@ -58,7 +59,16 @@ async function readForm(c: HttpContext): Promise<URLSearchParams> {
   if (BROKEN_ESCAPE.test(text)) {
     throw new V2Refusal("invalidForm", "the body has a % that is not followed by two hex digits");
   }
-  return new URLSearchParams(text);
+  return parse(text);
+}
+
+function parse(text: string): URLSearchParams {
+  const parameters = parseForm(text);
+  if (parameters !== undefined) return parameters;
+  throw new V2Refusal(
+    "invalidForm",
+    `there are too many parameters; send at most ${FIELDS_MAX}, or ${FIELDS_WITH_BAD_ESCAPE_MAX} if one has an invalid % escape`,
+  );
 }
 
 /** Reads the body as text, without buffering more than BODY_BYTES_MAX. */

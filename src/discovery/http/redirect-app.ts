@@ -30,6 +30,6 @@ export function createRedirectApp(publicUrl: string, certificate: PendingCertifi
     return c.redirect(`${publicUrl}${pathname}${search}`, 308);
   });
   // etcd prints the cause of this error and exits.
-  app.all("*", () => v2Error("readOnly", `plain HTTP would expose your token; use ${publicUrl}`, 0));
+  app.all("*", () => v2Error("needsHttps", `plain HTTP would expose your token; use ${publicUrl}`, 0));
   return app;
 }

@@ -216,7 +216,7 @@ function discoveryUrlQuery(c: HttpContext): string {
 export async function deleteKey(services: HttpServices, c: HttpContext): Promise<Response> {
   const { key, cluster } = await locate(services, c);
   const { node } = key;
-  const caller = services.access.owner(credentialsOf(services, c));
+  const caller = services.access.owner(credentialsOf(services, c), cluster);
   if (node.type === "directory") {
     const retired = await services.discovery.retire(key.token, caller);
     // etcd omits the children of a deleted directory.

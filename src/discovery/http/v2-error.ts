@@ -16,6 +16,7 @@ export type V2RefusalName =
   | "otherParameters"
   | "invalidForm"
   | "bodyTooLarge"
+  | "needsHttps"
   | "methodNotAllowed"
   | "tooManyRequests"
   | "notStored"
@@ -34,7 +35,8 @@ export const V2_ERRORS: Readonly<
   otherParameters: { status: 422, errorCode: 209, message: "Invalid field" },
   invalidForm: { status: 400, errorCode: 210, message: "Invalid POST form" },
   bodyTooLarge: { status: 413, errorCode: 210, message: "Invalid POST form" },
-  // etcd has no code for these two errors. Its client reads a missing code as 0.
+  // etcd has no code for these three errors. Its client reads a missing code as 0.
+  needsHttps: { status: 403, errorCode: 0, message: "HTTPS Required" },
   methodNotAllowed: { status: 405, errorCode: 0, message: "Method Not Allowed" },
   tooManyRequests: { status: 429, errorCode: 0, message: "Too Many Requests" },
   /** A registration that could not be stored: a 5xx would make etcd exit without printing why. */

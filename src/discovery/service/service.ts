@@ -5,7 +5,7 @@
 
 import { customAlphabet } from "nanoid";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
-import { ExpiryClock } from "#lib/expiry-clock.ts";
+import type { ExpiryClock } from "#lib/expiry-clock.ts";
 import { type Logger, silentLogger } from "#lib/log/logger.ts";
 import type { ChangeListener, SyncListeners } from "../registry/change-listeners.ts";
 import type { ClusterPage, Decide, Decision, Freshness, Registry, Updated } from "../registry/registry.ts";
@@ -73,13 +73,11 @@ import {
   StorageLimit,
   type StorageState,
 } from "./storage-limit.ts";
+import { tokenClock } from "./token-clock.ts";
 
 const WEEK_MS = 7 * 24 * 3_600_000;
 /** How often the trusted time and the activity are stored. After a crash, the next start continues from there. */
 const SAVE_TIME_INTERVAL_MS = 30_000;
-const CLOCK_TOLERANCE_MS = 60_000;
-/** Tokens live for days, so a clock jump must last an hour before it can expire any. */
-const CLOCK_JUMP_SETTLES_MS = 3_600_000;
 const mintHex = customAlphabet("0123456789abcdef", 32);
 
 /** @throws EnvironmentError when the store cannot be read. */
@@ -122,18 +120,7 @@ class DiscoveryService implements Discovery {
     this.#systemNow = options.now ?? Date.now;
     this.activity = new ActivityRecorder(registry, () => this.storage, this.#systemNow, this.#logger);
     this.activity.include(() => this.#events.counts);
-    this.#clock = new ExpiryClock({
-      systemNow: this.#systemNow,
-      monotonicNow,
-      savedTime,
-      toleranceMs: CLOCK_TOLERANCE_MS,
-      settlesMs: CLOCK_JUMP_SETTLES_MS,
-      onJump: (differenceMs) =>
-        this.#logger.warn(
-          "the system clock jumped or the service was down; token expiry ignores the jump until the new time proves stable",
-          { "difference-ms": differenceMs, "wait-ms": CLOCK_JUMP_SETTLES_MS },
-        ),
-    });
+    this.#clock = tokenClock({ systemNow: this.#systemNow, monotonicNow, savedTime }, this.#logger);
     const save = (): void => void this.saveTime().then(() => this.activity.save());
     this.#saveTimer = setInterval(save, SAVE_TIME_INTERVAL_MS).unref();
     this.#polls = new LongPolls({

@@ -3,8 +3,9 @@
  *
  * A change that its token has paid for in advance needs no allowance, so no other client can cause its refusal.
  */
+
+import { binarySize } from "#lib/bytes/binary-size.ts";
 import { EnvironmentError } from "#lib/errors.ts";
-import { humanBytes } from "#lib/go/human-bytes.ts";
 import { accountOf, Tally, type Usage } from "../registry/usage.ts";
 import type { Cluster } from "../rules/cluster.ts";
 import type { RegistrationPlan } from "../rules/cluster-rules.ts";
@@ -164,7 +165,7 @@ export class StorageLimit {
     if (this.#usage.of(client) + this.#pending.of(client) + bytes <= own) return;
     this.#refuse(
       "network",
-      `the network ${network} holds ${humanBytes(used)} of the registry, and another ${humanBytes(bytes)} would exceed its share of ${humanBytes(share)}; delete tokens that you no longer need, or try again later`,
+      `the network ${network} holds ${binarySize(used)} of the registry, and another ${binarySize(bytes)} would exceed its share of ${binarySize(share)}; delete tokens that you no longer need, or try again later`,
     );
   }
 

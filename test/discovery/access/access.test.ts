@@ -3,7 +3,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import * as fc from "fast-check";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { parseKeys } from "#discovery/access/key-file.ts";
 import type { Token } from "#discovery/rules/cluster.ts";
 import { tokenHash } from "#discovery/rules/token-hash.ts";
@@ -66,8 +66,9 @@ test("a key is accepted in HTTP basic authentication and in the form", async () 
   const { app, list } = await open();
   for (const pair of [`anybody:${TEAM}`, `${TEAM}:`])
     await app.request("/new", { headers: { Authorization: `basic ${btoa(pair)}` } });
-  await app.request("/new", { method: "POST", body: form({ key: TEAM }) });
-  expect((await list("created-by=team-a")).tokens).toHaveLength(3);
+  for (const key of [TEAM, `team-a ${TEAM}`])
+    await app.request("/new", { method: "POST", body: form({ key }) });
+  expect((await list("created-by=team-a")).tokens).toHaveLength(4);
 });
 
 test("a changed key file applies at once, and a broken one changes nothing", async () => {
@@ -158,9 +159,11 @@ test("each event is logged once, without secrets", async () => {
 });
 
 test("the admin API needs an admin key, and is off by default", async () => {
-  const { create, status } = await open();
-  const { path, owner } = await create();
-  for (const key of ["", TEAM, owner]) {
+  for (const kind of ["none", "team", "owner"] as const) {
+    // An address may send only a few wrong keys.
+    const { create, status } = await open();
+    const { path, owner } = await create();
+    const key = { none: "", team: TEAM, owner }[kind];
     expect(await status("GET", "/admin/tokens", key)).toBe(401);
     for (const method of ["GET", "PATCH", "DELETE"])
       expect(await status(method, `/admin/tokens${path}`, key)).toBe(401);
@@ -262,3 +265,22 @@ test("a refused request cannot write its whole body to the log", async () => {
   expect(await status("POST", `/new?domain=${"z".repeat(10_000)}`, TEAM)).toBe(400);
   expect(logged.find((line) => line.includes("token refused"))?.length).toBeLessThan(2000);
 });
+
+test.each([
+  ["GET", "/admin/tokens"],
+  ["DELETE", ""],
+])(
+  "guessing an admin key with %s %s/TOKEN is slowed, but an owner key still works",
+  async (method, folder) => {
+    const { create, status, send } = await open();
+    const [{ path }, other] = [await create(), await create()];
+    vi.useFakeTimers({ toFake: ["performance"] });
+    onTestFinished(() => void vi.useRealTimers());
+    const guesses = await Promise.all(Array.from({ length: 7 }, () => status(method, folder + path, OTHER)));
+    expect(guesses.toSorted((a, b) => a - b)).toEqual([401, 401, 401, 401, 401, 429, 429]);
+    expect((await send(method, folder + path, ADMIN)).headers.get("retry-after")).toBe("12");
+    expect(await status("DELETE", other.path, other.owner)).toBe(200);
+    vi.advanceTimersByTime(12_000);
+    expect(await status(method, folder + path, ADMIN)).toBe(200);
+  },
+);

@@ -89,7 +89,7 @@ test("port 80 redirects browsers, and rejects programs and gRPC", async () => {
     const response = await fetch(`${exposed}/new`, { method, redirect: "manual" });
     expect([response.status, await response.text()]).toEqual([
       403,
-      expect.stringContaining(`use https://${HOST}`),
+      expect.stringMatching(`"HTTPS Required".*use https://${HOST}`),
     ]);
   }
   const session = connect(exposed).on("error", () => undefined);
@@ -111,7 +111,20 @@ test("/metrics needs the generated admin key, except over loopback without a pro
   expect(log()).not.toContain(key);
 });
 
-test("the start logs the delegation, and warns of a zone that shares the host's domain", async () => {
+test("the plain home page lists /metrics only if it is public", async () => {
+  const home = async (...flags: string[]) => (await fetch((await serve(...flags)).local)).text();
+  expect(await home()).toContain("stored\nGET /openapi.json");
+  expect(await home("--private-metrics=false")).toContain("GET /metrics");
+});
+
+test("--public warns only if --contact is missing", async () => {
+  const warnings = async (...flags: string[]) =>
+    (await serve(...flags)).log().match(/^.*"level":"warn".*(?:cookies|contact).*$/gm);
+  expect(await warnings()).toEqual([expect.stringContaining("set --contact")]);
+  expect(await warnings("--contact=ops@example.com")).toBeNull();
+});
+
+test("the start logs the delegation, with advice if the zone shares the host's domain", async () => {
   const shared = (await serve()).log();
   expect(shared).toContain(`"d.${HOST}. IN NS ${HOST}."`);
   expect(shared).toContain("cookies of example.com");

@@ -192,3 +192,16 @@ test("/new gives Java's default Accept header the discovery URL", async () => {
   const response = await app.request("/new", { headers });
   expect([response.status, await response.text()]).toEqual([200, expect.stringMatching(/\/[0-9a-f]{32}$/)]);
 });
+
+test.each([
+  ["a&", 1099],
+  ["%ff&", 31],
+])("a form or query may repeat %s only %d times, so that parsing it stays cheap", async (field, most) => {
+  const { app } = await openHarness();
+  const statuses = async (text: string) => [
+    (await app.request(`/new?${text}`)).status,
+    (await app.request("/new", { method: "POST", body: Buffer.from(text) })).status,
+  ];
+  expect(await statuses(`${field.repeat(most)}size=3`)).toEqual([200, 200]);
+  expect(await statuses(`${field.repeat(most + 1)}size=3`)).toEqual([400, 400]);
+});

@@ -2,6 +2,7 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import type { Token } from "#discovery/rules/cluster.ts";
 import { createDiscovery } from "#discovery/service/service.ts";
+import { createLogger } from "#lib/log/logger.ts";
 import { openTestRegistry } from "#test/support/test-store.ts";
 import { BASE_URL, HOUR_MS, NOW } from "../support/make.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
@@ -12,7 +13,9 @@ async function start(jump = 0, folder = temporaryFolder()) {
   const clock = { elapsed: 0, jump };
   const registry = await openTestRegistry(folder);
   const collect = vi.spyOn(registry, "housekeep");
+  const logged: string[] = [];
   const discovery = await createDiscovery({
+    logger: createLogger("info", (line) => logged.push(line)),
     registry,
     now: () => NOW + clock.elapsed + clock.jump,
     monotonicNow: () => clock.elapsed,
@@ -22,6 +25,7 @@ async function start(jump = 0, folder = temporaryFolder()) {
   onTestFinished(() => discovery.close());
   return {
     clock,
+    logged,
     discovery,
     create: async () => (await discovery.create({ size: 3, baseUrl: BASE_URL })).token,
     survivesCollection: async (token: Token) => {
@@ -73,4 +77,21 @@ test("restarts with a wrong clock expire nothing", async () => {
     for (const token of tokens) expect(await survivesCollection(token)).toBe(true);
     await discovery.close();
   }
+});
+
+test("downtime is not logged as a clock jump, but a jump while running and a start in the past are", async () => {
+  const folder = temporaryFolder();
+  const levels = async (atStart: number, later = atStart) => {
+    const { discovery, clock, create, logged } = await start(atStart, folder);
+    clock.jump = later;
+    await create();
+    await discovery.close();
+    return logged
+      .filter((line) => line.includes("difference-ms"))
+      .map((line) => /"level":"(\w+)/.exec(line)?.[1]);
+  };
+  expect(await levels(0)).toEqual([]);
+  expect(await levels(DAY_MS)).toEqual(["info"]);
+  expect(await levels(0, DAY_MS)).toEqual(["warn"]);
+  expect(await levels(-DAY_MS)).toEqual(["warn"]);
 });

@@ -11,7 +11,7 @@ import {
   type Period,
 } from "#discovery/rules/activity.ts";
 import type { Discovery } from "#discovery/service/discovery-port.ts";
-import { humanBytes } from "#lib/go/human-bytes.ts";
+import { binarySize } from "#lib/bytes/binary-size.ts";
 import { ownLane } from "#lib/limits/scheduler.ts";
 import { type Bars, type Chart, chart } from "#wire/web/chart.ts";
 import type { Markup } from "#wire/web/page.ts";
@@ -81,7 +81,7 @@ export class ActivityView {
 
   storage(used: number, limit: number): Series {
     const values = [...this.#buckets.slice(0, -1).map(({ bytes }) => bytes), used];
-    return { name: "Storage", headline: humanBytes(used), values, format: humanBytes, limit };
+    return { name: "Storage", headline: binarySize(used), values, format: binarySize, limit };
   }
 
   /** Draws the charts and their legend, and repeats their numbers in a table. */

@@ -2,12 +2,16 @@
 import { html } from "hono/html";
 import type { Period } from "#discovery/rules/activity.ts";
 import type { Discovery } from "#discovery/service/discovery-port.ts";
-import type { PageContent } from "#wire/web/page.ts";
+import type { Markup, PageContent } from "#wire/web/page.ts";
 import { banner, sentence } from "#wire/web/status.ts";
 import { ActivityView, PERIOD_NAMES } from "./activity-view.ts";
 
 /** Its links select the period with `?period=`. @throws EnvironmentError if the registry cannot be read. */
-export async function overviewPage(discovery: Discovery, period: Period): Promise<PageContent> {
+export async function overviewPage(
+  discovery: Discovery,
+  period: Period,
+  attention: Markup | "" = "",
+): Promise<PageContent> {
   const view = await ActivityView.open(discovery, period);
   const { limit, free, problem } = discovery.storage;
   const tabs = Object.entries(PERIOD_NAMES).map(
@@ -26,6 +30,8 @@ export async function overviewPage(discovery: Discovery, period: Period): Promis
     title: "Overview",
     main: html`<h1>Overview</h1>
 ${problem === undefined ? "" : banner("warning", "New tokens are refused", sentence(problem))}
+${attention}
+<h2>Activity</h2>
 <nav class="views" aria-label="Period">${tabs}</nav>
 ${view.charts(series)}
 ${view.outages()}`,

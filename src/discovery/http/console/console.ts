@@ -3,13 +3,14 @@ import { Hono } from "hono";
 import { csrf } from "hono/csrf";
 import { html } from "hono/html";
 import { HTTPException } from "hono/http-exception";
+import { typedKey } from "#discovery/access/key-file.ts";
 import { EXTENSION } from "#discovery/rules/admin-parameters.ts";
 import type { Cluster } from "#discovery/rules/cluster.ts";
 import { isHashedLabel } from "#discovery/rules/domain-name.ts";
 import { extendCluster } from "#discovery/rules/extend-cluster.ts";
+import { RetryLaterError } from "#discovery/rules/refusal.ts";
 import { tokenHash } from "#discovery/rules/token-hash.ts";
 import { hasCode } from "#lib/errors.ts";
-import { ClientBuckets } from "#lib/limits/client-buckets.ts";
 import { errorPage, notFoundPage } from "#wire/web/error-page.ts";
 import { FORM_HEADERS, seeOther, signOutForm } from "#wire/web/forms.ts";
 import { type Link, type Page, type PageContent, pageResponse, rootOf } from "#wire/web/page.ts";
@@ -21,14 +22,21 @@ import { plainFailure } from "../error-response.ts";
 import { keyNamesOf, pathOf } from "../key-path.ts";
 import { formOf, parametersOf, queryOf } from "../parameters.ts";
 import type { HttpServices } from "../services.ts";
-import { listPage, listPath, readingBanner, SEARCH_LENGTH_MAX } from "./list-page.ts";
+import {
+  attentionSection,
+  type ListView,
+  listPage,
+  listPath,
+  readingBanner,
+  SEARCH_LENGTH_MAX,
+} from "./list-page.ts";
 import { endSession, signedInKey, startSession } from "./session.ts";
 import { disabledPage, signInPage } from "./sign-in-page.ts";
 import { type CatalogQuery, FILTERS, idOf, TokenCatalog } from "./token-catalog.ts";
 import { deletePage, extendPage, missingPage, tokenPage } from "./token-page.ts";
 
 const PAGE_TOKENS = 25;
-const WRONG_KEYS = { burst: 5, perSecond: 1 / 12, clientsMax: 10_000 };
+const OVERVIEW_TOKENS = 5;
 const LINKS: readonly Link[] = [
   ["Overview", "admin"],
   ["Tokens", "admin/list"],
@@ -80,11 +88,16 @@ export function createConsole(services: HttpServices): App {
     return next();
   });
 
-  app.get("/admin", async (c) =>
-    page(c, await overviewPage(discovery, queryOf(c).get("period") === "month" ? "month" : "day")),
-  );
+  app.get("/admin", async (c) => {
+    const query = { filter: "attention", search: "", after: "" } as const;
+    const attention = attentionSection(await listView(services, c, catalog(), query, OVERVIEW_TOKENS));
+    const period = queryOf(c).get("period") === "month" ? "month" : "day";
+    return page(c, await overviewPage(discovery, period, attention));
+  });
   app.get("/admin/sign-in", (c) => seeOther(`${root(c)}admin`));
-  app.get("/admin/list", (c) => list(services, c, catalog()));
+  app.get("/admin/list", async (c) =>
+    page(c, listPage(await listView(services, c, catalog(), catalogQuery(queryOf(c)), PAGE_TOKENS))),
+  );
   app.post("/admin/list", (c) => search(services, c));
   app.get(
     "/admin/token",
@@ -118,40 +131,40 @@ export function createConsole(services: HttpServices): App {
 }
 
 function signIn({ access, clients, logger }: HttpServices): HttpHandler {
-  const wrongKeys = new ClientBuckets(WRONG_KEYS);
   return async (c) => {
     const form = await formOf(c);
-    const [from, key] = [clients.addressOf(c), form.get("key")?.trim() ?? ""];
+    const [from, key] = [clients.addressOf(c), typedKey(form.get("key"))];
     const place = PLACE.exec(form.get("place") ?? "")?.[0] ?? "admin";
     const refuse = (status: number, reason: string, headers = {}): Promise<Response> =>
       page(c, signInPage(root(c), place, reason), { status, headers });
-    // The right key must also wait, or the response would still tell it from a wrong one.
-    const seconds = wrongKeys.secondsUntil(from, performance.now());
-    if (seconds > 0)
-      return refuse(429, `too many wrong keys from your address; try again in ${seconds} s`, {
-        "Retry-After": String(seconds),
-      });
     try {
       const { keyName = "" } = access.admin({ from, key });
       logger.info("signed in to the console", { "key-name": keyName, "remote-addr": from });
       return seeOther(root(c) + place, await startSession(c.req.header("origin"), keyName, key));
     } catch (error) {
+      if (error instanceof RetryLaterError)
+        return refuse(429, error.message, { "Retry-After": String(error.retryAfterSeconds) });
       if (!hasCode(error, "key_required")) throw error;
-      wrongKeys.spend(from, performance.now(), 1);
-      return refuse(401, "this is not an admin key; enter the key without its name");
+      return refuse(401, "this is not an admin key; copy one line of the key file");
     }
   };
 }
 
-async function list({ discovery }: HttpServices, c: HttpContext, catalog: TokenCatalog): Promise<Response> {
-  const [query, lane] = [catalogQuery(queryOf(c)), requestLane(c)];
-  const { tokens, next } = await catalog.page(query, PAGE_TOKENS, lane);
+async function listView(
+  { discovery }: HttpServices,
+  c: HttpContext,
+  catalog: TokenCatalog,
+  query: CatalogQuery,
+  size: number,
+): Promise<ListView> {
+  const lane = requestLane(c);
+  const { tokens, next } = await catalog.page(query, size, lane);
   const { counts, isComplete } = catalog;
   const found = await Promise.all(tokens.map((token) => lane.nextTurn().then(() => discovery.find(token))));
   const clusters = found.flatMap((it) => (it.type === "live" ? [it.cluster] : []));
   const deleted = queryOf(c).has("deleted") ? banner("good", "Token deleted", html``) : "";
   const notice = html`${deleted}${isComplete ? "" : readingBanner(counts.all)}`;
-  return page(c, listPage({ root: root(c), query, counts, clusters, next, notice, now: Date.now() }));
+  return { root: root(c), query, counts, clusters, next, notice, now: Date.now() };
 }
 
 /** The search is a POST, so that a pasted token or discovery URL becomes a hash before it can reach a proxy's log. */

@@ -58,13 +58,17 @@ export function listPage(view: ListView): PageContent {
   const main = html`<h1>${title}</h1>${notice}
 <form class="finder" role="search" method="post" action="${root}admin/list"><input type="hidden" name="filter" value="${query.filter}"><label>Search by label, key name, address, domain, hash or URL<input type="search" name="search" value="${query.search}" maxlength="${SEARCH_LENGTH_MAX}" placeholder="payments key:team-a" autocomplete="off" autocapitalize="off" spellcheck="false"></label><button>Search</button></form>
 <nav class="views" aria-label="Filters">${FILTERS.map(tab)}</nav>
-${
-  clusters.length === 0
-    ? html`<p class="empty">${nothing}</p>`
-    : html`<table class="tokens"><thead><tr><th>Token</th><th>Status</th><th>Members</th><th>Created</th></tr></thead><tbody>${clusters.map((cluster) => rowOf(cluster, view))}</tbody></table>`
-}
+${clusters.length === 0 ? html`<p class="empty">${nothing}</p>` : tableOf(view)}
 <p class="pager">${query.after === "" ? "" : html`<a href="${href({})}">First page</a>`}${next === undefined ? "" : html`<a rel="next" href="${href({ after: next })}">Next page</a>`}</p>`;
   return { title, main };
+}
+
+/** The overview's part of the list. It is empty if no cluster needs attention. */
+export function attentionSection(view: ListView): Markup | "" {
+  const { root, query, counts, clusters, next, notice } = view;
+  if (clusters.length === 0) return notice;
+  const more = html`<p class="pager"><a href="${root}${listPath(query)}">Show all ${countText(counts.attention)}</a></p>`;
+  return html`${notice}<section aria-labelledby="attention"><h2 id="attention">${FILTER_NAMES.attention}</h2>${tableOf(view)}${next === undefined ? "" : more}</section>`;
 }
 
 /** Appears until the catalog has read the whole registry. */
@@ -78,6 +82,10 @@ export function statusBadge(cluster: Cluster): Markup {
   if (kind === "fault") return badge("bad", "Problem");
   if (kind === "incomplete") return badge("warning", "Incomplete");
   return isSealed(cluster) ? badge("done", "Complete") : badge("pending", "Waiting");
+}
+
+function tableOf(view: ListView): Markup {
+  return html`<table class="tokens"><thead><tr><th>Token</th><th>Status</th><th>Members</th><th>Created</th></tr></thead><tbody>${view.clusters.map((cluster) => rowOf(cluster, view))}</tbody></table>`;
 }
 
 function rowOf(cluster: Cluster, { root, now }: ListView): Markup {

@@ -2,20 +2,25 @@
  * A session is a cookie with its end and the name of an admin key, signed with that key. Every front end can therefore
  * check it, and removing the key from the file ends the session.
  */
-import { generateCookie, generateSignedCookie, getCookie, getSignedCookie } from "hono/cookie";
+import { generateCookie, generateSignedCookie } from "hono/cookie";
+import { parse, parseSigned } from "hono/utils/cookie";
 import { digestOf, type KeyFile } from "#discovery/access/key-file.ts";
 import type { HttpContext } from "../context.ts";
 
 const NAME = "quorate-console";
 const LIFETIME_SECONDS = 12 * 3600;
+/** No session is longer. Longer cookies are ignored, because hono catches an exception for each invalid escape. */
+const COOKIE_LENGTH_MAX = 400;
 
 /** Returns the name of the key that the request's session belongs to. */
 export async function signedInKey(c: HttpContext, keys: KeyFile): Promise<string | undefined> {
-  const prefix = getCookie(c, NAME, "host") === undefined ? undefined : "host";
-  const [, end, name = ""] = /^(\d+):(.+)\.[^.]+$/.exec(getCookie(c, NAME, prefix) ?? "") ?? [];
+  const given = (c.req.header("cookie") ?? "").split(";");
+  const cookies = given.filter((it) => it.length <= COOKIE_LENGTH_MAX && it.includes(NAME)).join(";");
+  const cookie = cookies.includes(`__Host-${NAME}=`) ? `__Host-${NAME}` : NAME;
+  const [, end, name = ""] = /^(\d+):(.+)\.[^.]+$/.exec(parse(cookies, cookie)[cookie] ?? "") ?? [];
   if (!(Number(end) > Date.now())) return undefined;
   for (const digest of keys.digestsOf(name))
-    if ((await getSignedCookie(c, secretOf(digest), NAME, prefix)) === `${end}:${name}`) return name;
+    if ((await parseSigned(cookies, secretOf(digest), cookie))[cookie] === `${end}:${name}`) return name;
   return undefined;
 }
 

@@ -11,7 +11,7 @@ export function signInPage(root: string, place: string, refusal?: string): PageC
     title,
     main: html`<div class="card narrow"><h1>${title}</h1>
 ${refusal === undefined ? html`<p class="hint">Sign in to manage this service&rsquo;s tokens.</p>` : banner("bad", "Sign-in failed", sentence(refusal))}
-<form method="post" action="${root}admin/sign-in" class="fields"><input type="hidden" name="place" value="${place}"><input hidden name="user" value="admin" autocomplete="username"><label>Admin key<span>From the service&rsquo;s <code>--admin-key</code> file, without the name</span><input name="key" type="password" required autofocus autocomplete="current-password"></label><button>Sign in</button></form></div>`,
+<form method="post" action="${root}admin/sign-in" class="fields"><input type="hidden" name="place" value="${place}"><input hidden name="user" value="admin" autocomplete="username"><label>Admin key<span>A line of the service&rsquo;s <code>--admin-key</code> file</span><input name="key" type="password" required autofocus autocomplete="current-password"></label><button>Sign in</button></form></div>`,
   };
 }
 

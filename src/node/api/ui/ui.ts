@@ -16,6 +16,7 @@ import { errorPage, notFoundPage } from "#wire/web/error-page.ts";
 import { EventStreams, type View } from "#wire/web/event-stream.ts";
 import { FORM_HEADERS, seeOther, signOutForm } from "#wire/web/forms.ts";
 import { type Link, type Page, pageResponse, rootOf } from "#wire/web/page.ts";
+import { parseForm } from "#wire/web/parse-form.ts";
 import { banner } from "#wire/web/status.ts";
 import { type Incoming, IncomingRequest } from "../http/request.ts";
 import type { Outgoing } from "../http/send.ts";
@@ -292,7 +293,9 @@ async function formOf(c: UiContext): Promise<URLSearchParams> {
       "failed",
       `The form is larger than ${FORM_BYTES_MAX} bytes. Use quorate ctl for large values.`,
     );
-  return new URLSearchParams(await c.req.text());
+  const form = parseForm(await c.req.text());
+  if (form === undefined) throw new KeysRefusal("failed", "The form has too many fields. Reload the page.");
+  return form;
 }
 
 function onlyRefusals(error: unknown): readonly [] {

@@ -4,7 +4,7 @@ import { overviewPage } from "#discovery/http/browser/overview-page.ts";
 import { openHarness } from "../harness.ts";
 
 test.for(["day", "month"] as const)("the overview of a %s shows all six figures", async (period) => {
-  const { discovery, clock, newToken, put } = await openHarness({ storageBytesMax: 5e6 });
+  const { discovery, clock, newToken, put } = await openHarness({ storageBytesMax: 4 * 2 ** 20 });
   const path = await newToken("?size=1");
   clock.now += 45_000;
   await put(`${path}/a1`, "infra1=http://10.0.1.11:2380");
@@ -15,7 +15,7 @@ test.for(["day", "month"] as const)("the overview of a %s shows all six figures"
     "Time to complete: 45 s",
     "Refusals: 0",
     "DNS queries: 0",
-    expect.stringMatching(/^Storage: [\d.]+ k?B$/),
+    expect.stringMatching(/^Storage: [\d.]+ (?:Ki)?B$/),
   ]);
-  expect(page).toContain("of 5.0 MB");
+  expect(page).toContain("of 4 MiB");
 });

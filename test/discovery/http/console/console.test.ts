@@ -135,6 +135,33 @@ test("after five wrong keys an address must wait, even with the right key, and o
   expect((await signIn(KEY)).status).toBe(303);
 });
 
+test("the sign-in accepts a whole line of the key file", async () => {
+  const { signIn } = await open();
+  for (const line of [`ops ${KEY}\n`, ` ops\t${KEY} # since May`, `${KEY} # since May`])
+    expect((await signIn(line)).status).toBe(303);
+  expect((await signIn(`${KEY} wrong`)).status).toBe(401);
+});
+
+test("a hostile cookie neither costs an exception for each invalid escape nor ends a session", async () => {
+  const { send, cookie } = await open();
+  const decode = vi.spyOn(globalThis, "decodeURIComponent");
+  onTestFinished(() => decode.mockRestore());
+  const hostile = `quorate-console=${"%ffa".repeat(4000)}`;
+  expect((await send("list", { cookie: hostile })).status).toBe(401);
+  expect(decode.mock.calls.length).toBeLessThan(10);
+  expect((await send("list", { cookie: `${hostile}; ${cookie}` })).status).toBe(200);
+});
+
+test("the overview lists the first five clusters that need attention, and links to all of them", async () => {
+  const { create, names, text } = await open();
+  await create("done", 1, "a");
+  expect(await text("../admin")).not.toContain("Needs attention");
+  await create("late", 1, "a", "b");
+  for (const label of ["a", "b", "c", "d", "e"]) await create(label, 2, "a");
+  await expect.poll(() => names("../admin")).toEqual(["late", "e", "d", "c", "b"]);
+  expect(await text("../admin")).toContain('admin/list?filter=attention">Show all 6<');
+});
+
 test("a sign-in returns only to a page of the console", async () => {
   const { signIn } = await open();
   const target = async (place: string) => (await signIn(KEY, undefined, place)).headers.get("location");

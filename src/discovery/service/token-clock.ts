@@ -1,0 +1,23 @@
+/** The clock by which tokens expire. */
+import { ExpiryClock, type ExpiryClockOptions } from "#lib/expiry-clock.ts";
+import type { Logger } from "#lib/log/logger.ts";
+
+const TOLERANCE_MS = 60_000;
+/** Tokens live for days, so a clock jump must last an hour before it can expire any. */
+const JUMP_SETTLES_MS = 3_600_000;
+
+export function tokenClock(
+  times: Pick<ExpiryClockOptions, "systemNow" | "monotonicNow" | "savedTime">,
+  logger: Logger,
+): ExpiryClock {
+  const onJump = (differenceMs: number, isDowntime: boolean): void => {
+    const fields = { "difference-ms": differenceMs, "wait-ms": JUMP_SETTLES_MS };
+    if (isDowntime) logger.info("the downtime counts towards token expiry only after an hour", fields);
+    else
+      logger.warn(
+        "the system clock jumped; token expiry ignores the jump until the new time proves stable",
+        fields,
+      );
+  };
+  return new ExpiryClock({ ...times, toleranceMs: TOLERANCE_MS, settlesMs: JUMP_SETTLES_MS, onJump });
+}

@@ -1,0 +1,22 @@
+/** Parses a URL-encoded form or query in a bounded time. */
+
+/** Enough for the largest token's declared members and its settings. */
+export const FIELDS_MAX = 1100;
+/** Node catches an exception for each field with an invalid escape, so 64 KB of such fields would take 200 ms. */
+export const FIELDS_WITH_BAD_ESCAPE_MAX = 32;
+
+/** Returns undefined for too many fields. */
+export function parseForm(text: string): URLSearchParams | undefined {
+  const fields = text.split("&", FIELDS_MAX + 1).length;
+  const isCheap = fields <= FIELDS_WITH_BAD_ESCAPE_MAX || (fields <= FIELDS_MAX && hasValidEscapes(text));
+  return isCheap ? new URLSearchParams(text) : undefined;
+}
+
+function hasValidEscapes(text: string): boolean {
+  try {
+    decodeURIComponent(text);
+    return true;
+  } catch {
+    return false;
+  }
+}
