@@ -9,6 +9,7 @@ import { join } from "node:path";
 import { BACKUP_MUTANTS } from "#test/sim/backup/mutants.ts";
 import { HOSTILE_MUTANTS } from "#test/sim/hostile/mutants.ts";
 import { JOIN_MUTANTS, MUTANTS, type Mutant, NODE_MUTANTS, REGISTRY_MUTANTS } from "#test/sim/mutants.ts";
+import { RECOVERY_MUTANTS } from "#test/sim/recovery/mutants.ts";
 import { root } from "./tools.ts";
 
 /** The files that the simulators need. */
@@ -23,9 +24,9 @@ const COPIED = [
 ];
 
 /** A script that prints the first failing seed and its checker, if any seed fails. */
-const HUNT = `const { runSeed, runBackupSeed, runNodeSeed, runRegistrySeed, runJoinSeed, runHostileSeed } = await import(process.argv[3]);
+const HUNT = `const { runSeed, runBackupSeed, runNodeSeed, runRegistrySeed, runJoinSeed, runHostileSeed, runRecoverySeed } = await import(process.argv[3]);
 for (let seed = 1; seed <= Number(process.argv[2]); seed++) {
-  const { failure } = await (runSeed ?? runBackupSeed ?? runNodeSeed ?? runRegistrySeed ?? runJoinSeed ?? runHostileSeed)(seed);
+  const { failure } = await (runSeed ?? runBackupSeed ?? runNodeSeed ?? runRegistrySeed ?? runJoinSeed ?? runHostileSeed ?? runRecoverySeed)(seed);
   if (failure === undefined) continue;
   console.log(JSON.stringify({ seed, checker: failure.checker, message: failure.message }));
   break;
@@ -45,6 +46,7 @@ interface Detection {
 
 function simulatorOf(mutant: Mutant): string {
   if (BACKUP_MUTANTS.includes(mutant)) return "./test/sim/backup/run.ts";
+  if (RECOVERY_MUTANTS.includes(mutant)) return "./test/sim/recovery/run.ts";
   if (HOSTILE_MUTANTS.includes(mutant)) return "./test/sim/hostile/run.ts";
   if (JOIN_MUTANTS.includes(mutant)) return "./test/sim/join/run.ts";
   if (REGISTRY_MUTANTS.includes(mutant)) return "./test/sim/registry/run.ts";
@@ -85,6 +87,7 @@ const chosen = [
   ...JOIN_MUTANTS,
   ...BACKUP_MUTANTS,
   ...HOSTILE_MUTANTS,
+  ...RECOVERY_MUTANTS,
 ].filter(({ name }) => given.length === 0 || given.some((part) => name.includes(part)));
 const folder = mkdtempSync(join(tmpdir(), "quorate-mutants-"));
 let failed = 0;

@@ -1,5 +1,5 @@
 /**
- * `npm run sim -- --seeds 2000`: simulates the Raft core, whole nodes, a shared registry, replacements and a hostile service (test/sim).
+ * `npm run sim -- --seeds 2000`: simulates the Raft core, whole nodes, a shared registry, replacements, a hostile service and recoveries (test/sim).
  * `--seed N --trace` replays one seed. A failing seed prints its last events and makes the exit code 1.
  */
 import { spawnSync } from "node:child_process";
@@ -14,13 +14,15 @@ import { runJoinSeed } from "#test/sim/join/run.ts";
 import { JOIN_FAULTS, JOIN_STATES } from "#test/sim/join/world.ts";
 import { NODE_STATES } from "#test/sim/node/coverage.ts";
 import { runNodeSeed } from "#test/sim/node/run.ts";
+import { runRecoverySeed } from "#test/sim/recovery/run.ts";
+import { RECOVERY_FAULTS, RECOVERY_STATES } from "#test/sim/recovery/world.ts";
 import { runRegistrySeed } from "#test/sim/registry/run.ts";
 import { REGISTRY_FAULTS, REGISTRY_STATES } from "#test/sim/registry/world.ts";
 import { Report } from "#test/sim/report.ts";
 import { type Outcome, runSeed } from "#test/sim/run.ts";
 import { runMain } from "./run-main.ts";
 
-const KINDS = ["core", "nodes", "registry", "join", "backup", "hostile"] as const;
+const KINDS = ["core", "nodes", "registry", "join", "backup", "hostile", "recovery"] as const;
 type Kind = (typeof KINDS)[number];
 
 interface Simulator {
@@ -35,6 +37,7 @@ const SIMULATORS: Readonly<Record<Kind, Simulator>> = {
   registry: { run: runRegistrySeed, states: REGISTRY_STATES, faults: REGISTRY_FAULTS },
   join: { run: runJoinSeed, states: JOIN_STATES, faults: JOIN_FAULTS },
   backup: { run: runBackupSeed, states: BACKUP_STATES, faults: BACKUP_FAULTS },
+  recovery: { run: runRecoverySeed, states: RECOVERY_STATES, faults: RECOVERY_FAULTS },
   hostile: { run: runHostileSeed, states: HOSTILE_STATES, faults: HOSTILE_FAULTS },
 };
 

@@ -63,6 +63,11 @@ export const COMMANDS: CommandLoaders = {
     summary: "diagnose a cluster that does not form or is unhealthy",
     load: async () => (await import("./commands/doctor.ts")).doctor,
   },
+  recover: {
+    group: "Use and repair a cluster",
+    summary: "restore a cluster that has lost its quorum or its machines",
+    load: async () => (await import("./commands/recover.ts")).recover,
+  },
   token: {
     group: "Operate the discovery service",
     summary: "list, inspect, extend, resize and delete discovery tokens",

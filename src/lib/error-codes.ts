@@ -215,6 +215,7 @@ type ToolCode =
   | "no_log"
   | "no_such_member"
   | "no_such_order"
+  | "not_recovered"
   | "not_running"
   | "program_missing"
   | "quoting"

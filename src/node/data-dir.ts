@@ -11,7 +11,13 @@ import type { Logger } from "#lib/log/logger.ts";
 export type DataDirKind = "empty" | "member" | "proxy";
 
 /** The expected entries. `fixtures` holds self-signed certificates. `moveDataAside` adds folders named `aside-…`. */
-const KNOWN: ReadonlySet<string> = new Set(["member", "proxy", "fixtures", "discovery-registration"]);
+const KNOWN: ReadonlySet<string> = new Set([
+  "member",
+  "proxy",
+  "fixtures",
+  "discovery-registration",
+  "recovery",
+]);
 const PERMISSIONS = 0o700;
 
 /** Creates the directory if needed. @throws EnvironmentError data_dir if it is unusable or of both kinds. */

@@ -4,6 +4,7 @@ import { expect, test } from "vitest";
 import { BACKUP_MUTANTS } from "./backup/mutants.ts";
 import { HOSTILE_MUTANTS } from "./hostile/mutants.ts";
 import { JOIN_MUTANTS, MUTANTS, NODE_MUTANTS, REGISTRY_MUTANTS } from "./mutants.ts";
+import { RECOVERY_MUTANTS } from "./recovery/mutants.ts";
 
 const sources = join(import.meta.dirname, "../../src");
 const all = [
@@ -13,6 +14,7 @@ const all = [
   ...JOIN_MUTANTS,
   ...BACKUP_MUTANTS,
   ...HOSTILE_MUTANTS,
+  ...RECOVERY_MUTANTS,
 ];
 
 test("every mutant's text occurs exactly once in its source file", () => {

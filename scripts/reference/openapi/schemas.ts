@@ -126,6 +126,7 @@ export const SCHEMAS: Readonly<Record<string, Schema>> = {
     descriptor: optional({ ...ref("Envelope"), description: "the token's settings" }),
     registrations: list(ref("Envelope"), "in the order of their arrival"),
     report: optional({ ...ref("Envelope"), description: "the last report" }),
+    recovery: optional(list(ref("Envelope"), "the roll call, the offers and the order of `quorate recover`")),
     reportDue: optional(boolean("asks for a report even if nothing has changed")),
   }),
   Envelope: object<Envelope>({

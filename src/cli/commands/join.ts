@@ -16,13 +16,21 @@ import { dataPaths } from "#node/member/data/data-paths.ts";
 import { hasMemberData } from "#node/member/data/has-member-data.ts";
 import { accompanyMember } from "#node/replace/accompany-member.ts";
 import { Joiner, type JoinerOptions, type Start } from "#node/replace/joiner.ts";
+import { RecoveryGuard } from "#node/replace/recovery/recovery-guard.ts";
 import { signedTokenOf } from "#node/replace/signed-token-of.ts";
 import { EtcdCommand } from "#tools/join/etcd-command.ts";
 import { JOIN_FLAGS, type JoinValues, joiningConfig } from "#tools/join/join-flags.ts";
 import { joinWording } from "#tools/join/join-wording.ts";
 import { OpenJoiner } from "#tools/join/open-joiner.ts";
 import { refuseUnusedToken } from "#tools/join/refuse-unused-token.ts";
-import { findEtcd, runEtcd, runSideProcess, type SideTask, sideProcess } from "#tools/join/run-etcd.ts";
+import {
+  findEtcd,
+  runEtcd,
+  runSideProcess,
+  type SideTask,
+  START_AGAIN,
+  sideProcess,
+} from "#tools/join/run-etcd.ts";
 import { srvSettings } from "#tools/join/srv-settings.ts";
 import { tryEtcd } from "#tools/join/try-etcd.ts";
 import { type Command, defineCommand, EXIT_FULL, printNote } from "../support/command.ts";
@@ -70,14 +78,14 @@ const command = defineCommand({
     if (side !== undefined && task !== undefined) return runSideProcess(side, task);
     if (values.dryRun) return dryRun(options);
     const program = findEtcd(name);
-    if (hasMemberData(config)) {
+    const start = await stoppable(prepareUnlessRecovered(options, () => tryEtcd(program, etcd)));
+    if (start === undefined) {
       // A secret on standard input must be read now. The side process logs any problem with it.
       secretProblems(options);
       if (!config.discoveryReplace) await stoppable(refuseUnusedToken(options));
       logger.info("starting etcd with its data", { "data-dir": config.dataDir });
       return runEtcd(program, etcd.forRestart(markDir), task);
     }
-    const start = await prepare(options, () => tryEtcd(program, etcd));
     if (start.type === "full") {
       removeIfEmpty(markDir);
       printNote(start.reason);
@@ -98,9 +106,11 @@ const command = defineCommand({
 
 export const join: Command = {
   ...command,
-  run(argv, warnings) {
+  async run(argv, warnings) {
     const side = sideProcess();
-    return side === undefined ? command.run(argv, warnings) : command.run(side.argv, []);
+    let code = await (side === undefined ? command.run(argv, warnings) : command.run(side.argv, []));
+    while (code === START_AGAIN) code = await command.run(side?.argv ?? argv, []);
+    return code;
   },
 };
 
@@ -148,13 +158,36 @@ function joinerOf(options: JoinerOptions): Joiner | OpenJoiner {
   return options.config.discoveryReplace ? new Joiner(options) : new OpenJoiner(options);
 }
 
+/** @returns undefined if the member has data, which a recovery may have given it meanwhile. */
+async function prepareUnlessRecovered(
+  options: JoinerOptions,
+  tryStart: () => Promise<void>,
+): Promise<Start | undefined> {
+  const guard = options.config.discoveryReplace ? new RecoveryGuard(options) : undefined;
+  try {
+    for (;;) {
+      await guard?.settle();
+      if (hasMemberData(options.config)) return undefined;
+      const chosen = new AbortController();
+      void guard?.watch().then((mustStop) => mustStop && chosen.abort());
+      const start = await prepare({ ...options, signal: chosen.signal }, tryStart).catch((error: unknown) => {
+        if (!chosen.signal.aborted) throw error;
+        return undefined;
+      });
+      if (!chosen.signal.aborted) return start;
+    }
+  } finally {
+    guard?.close();
+  }
+}
+
 async function prepare(options: JoinerOptions, tryStart: () => Promise<void>): Promise<Start> {
   const joiner = joinerOf(options);
   // A machine that cannot store data must find that out before it changes the cluster.
   checkWritable(options.markDir);
   forgetProxy(options.config.dataDir);
   try {
-    return await stoppable(joiner.prepare(tryStart));
+    return await joiner.prepare(tryStart);
   } catch (error) {
     removeIfEmpty(options.markDir);
     throw error;
@@ -178,9 +211,11 @@ function checkWritable(folder: string): void {
 /** Process 1 of a container ignores the signals that it does not handle. */
 async function stoppable<T>(work: Promise<T>): Promise<T> {
   for (const signal of STOP_SIGNALS) process.on(signal, endBySignal);
-  const result = await work;
-  for (const signal of STOP_SIGNALS) process.off(signal, endBySignal);
-  return result;
+  try {
+    return await work;
+  } finally {
+    for (const signal of STOP_SIGNALS) process.off(signal, endBySignal);
+  }
 }
 
 function sideTask(options: JoinerOptions): SideTask {
@@ -191,7 +226,14 @@ function sideTask(options: JoinerOptions): SideTask {
     await removeMarkOnceStarted(options, signal).catch((error: unknown) =>
       options.logger.warn("cannot remove the registration mark", { error }),
     );
-    await accompanyMember({ ...options, signal });
+    const [guard, stopping] = [new RecoveryGuard(options), new AbortController()];
+    signal.addEventListener("abort", () => guard.close());
+    void accompanyMember({ ...options, signal: stopping.signal });
+    const mustStop = !signal.aborted && (await guard.watch());
+    stopping.abort();
+    const restart = mustStop ? { isDue: guard.markStopped() } : undefined;
+    guard.close();
+    return restart;
   };
 }
 

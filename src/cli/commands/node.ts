@@ -3,6 +3,7 @@
  * etcd's. Source: etcd `server/etcdmain/etcd.go`.
  */
 
+import { once } from "node:events";
 import { flushCompileCache } from "node:module";
 import { assert } from "#lib/assert.ts";
 import { EnvironmentError, RefusedError, UsageError } from "#lib/errors.ts";
@@ -115,28 +116,50 @@ export async function runNode(config: NodeConfig, log: NodeLog): Promise<number>
   });
   void signalled.then((signal) => starting.abort(new Error(`stopped by ${signal} while starting`)));
 
-  let serving: Serving;
-  try {
-    serving = await start(config, log, starting.signal);
-  } catch (error) {
-    if (starting.signal.aborted) return abandonStart(await signalled, logger);
-    if (!(error instanceof RefusedError || error instanceof EnvironmentError)) throw error;
-    logStartFailure(error, config, logger.named("node/start-failure"));
-    return error.code === "not_needed" ? EXIT_FULL : 1;
-  }
+  const guard =
+    config.discoveryReplace && config.proxy === "off"
+      ? (await import("#node/replace/native-join.ts")).guardNode(config, log.logger, starting.signal)
+      : undefined;
   const systemd = new SystemdNotifier(process.env, logger.named("cli/support/systemd-notify"));
-  await systemd.notify("READY=1");
-  // Otherwise the compile cache is written only if the process exits normally.
-  flushCompileCache();
+  // Each further round follows a recovery, which needs the member stopped.
+  for (;;) {
+    const recovery = new AbortController();
+    let serving: Serving;
+    const mustStop = once(recovery.signal, "abort").then(() => undefined);
+    try {
+      await guard?.settle();
+      void guard?.watch().then((isDue) => isDue && recovery.abort());
+      serving = await start(
+        guard ? { ...config, forceNewCluster: false } : config,
+        log,
+        AbortSignal.any([starting.signal, recovery.signal]),
+      );
+    } catch (error) {
+      if (starting.signal.aborted) return abandonStart(await signalled, logger);
+      if (recovery.signal.aborted) continue;
+      guard?.close();
+      if (!(error instanceof RefusedError || error instanceof EnvironmentError)) throw error;
+      logStartFailure(error, config, logger.named("node/start-failure"));
+      return error.code === "not_needed" ? EXIT_FULL : 1;
+    }
+    if (!recovery.signal.aborted) await systemd.notify("READY=1");
+    // Otherwise the compile cache is written only if the process exits normally.
+    flushCompileCache();
 
-  const first = await Promise.race([signalled, serving.stopped]);
-  await systemd.notify("STOPPING=1");
-  if (typeof first === "string") {
-    logSignal(first, logger);
-    await serving.stop();
-    endBySignal(first);
+    const first = await Promise.race([signalled, mustStop, serving.stopped]);
+    if (first === undefined) {
+      await serving.stop();
+      continue;
+    }
+    guard?.close();
+    await systemd.notify("STOPPING=1");
+    if (typeof first === "string") {
+      logSignal(first, logger);
+      await serving.stop();
+      endBySignal(first);
+    }
+    return exitCode(first, logger);
   }
-  return exitCode(first, logger);
 }
 
 function abandonStart(signal: NodeJS.Signals, logger: Logger): never {

@@ -51,6 +51,8 @@ export function nextReport(
     clientPort,
     srvName,
     resizedAt,
+    // A manual restore can give a cluster the ID of a replaced one.
+    replaces: last?.replaces?.filter((id) => id !== clusterId),
     clusterId,
     generation,
     sequence,

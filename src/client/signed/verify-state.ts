@@ -1,13 +1,15 @@
 /** Turns the service's answer into messages that the token's own key has signed. */
 import { RefusedError } from "#lib/errors.ts";
 import type { JsonObject } from "#lib/json-object.ts";
-import type {
-  Descriptor,
-  Envelope,
-  MessageOf,
-  Purpose,
-  Report,
-  SignedRegistration,
+import {
+  type Descriptor,
+  type Envelope,
+  type Message,
+  type MessageOf,
+  type Purpose,
+  RECOVERY_MESSAGES_MAX,
+  type Report,
+  type SignedRegistration,
 } from "#wire/signed/messages.ts";
 import { verifyMessage } from "#wire/signed/verify-message.ts";
 
@@ -16,6 +18,8 @@ export interface VerifiedState {
   readonly descriptor: Verified<Descriptor> | undefined;
   readonly registrations: readonly SignedRegistration[];
   readonly report: Verified<Report> | undefined;
+  /** Absent unless `quorate recover` has run lately. */
+  readonly recovery?: readonly Message[];
   /** The service's wish for a fresh report, which nobody has signed. */
   readonly isReportDue?: boolean;
 }
@@ -26,7 +30,7 @@ export type Verified<M> = M & { readonly envelope: Envelope };
 /** @throws RefusedError bad_signature, value_malformed */
 export function verifyState(
   token: string,
-  { descriptor: first, registrations, report, reportDue }: JsonObject,
+  { descriptor: first, registrations, report, recovery, reportDue }: JsonObject,
 ): VerifiedState {
   const descriptor = first === undefined ? undefined : verifyAs("descriptor", token, first);
   // The limit keeps a service from making this machine check signatures without end.
@@ -37,6 +41,9 @@ export function verifyState(
     descriptor,
     registrations: founders.map((each) => verifyAs("registration", token, each)),
     report: report === undefined ? undefined : verifyAs("report", token, report),
+    ...(Array.isArray(recovery) && {
+      recovery: recovery.slice(0, RECOVERY_MESSAGES_MAX).map((each) => verifyMessage(token, each).message),
+    }),
     ...(reportDue === true && { isReportDue: true }),
   };
 }

@@ -27,11 +27,11 @@ export function serveSigned(services: HttpServices): HttpMiddleware {
     c.set("readIndex", services.discovery.baseIndex);
     const serve = c.req.method === "POST" ? post : read;
     const { cluster, index } = await serve(services, c, key.token).catch(rethrow);
-    const { descriptor, registrations = [], report } = cluster?.signed ?? {};
+    const { descriptor, registrations = [], report, recovery } = cluster?.signed ?? {};
     const reportDue = (cluster && services.discovery.isReportDue(cluster)) || undefined;
     return v2Response(
       200,
-      JSON.stringify({ descriptor, registrations, report, reportDue } satisfies SignedState),
+      JSON.stringify({ descriptor, registrations, report, recovery, reportDue } satisfies SignedState),
       index,
     );
   };

@@ -87,6 +87,8 @@ function eachPart(cluster: Cluster, visit: (address: string, bytes: number, room
     visit(from, FIXED_BYTES.removal, at < places ? FIXED_BYTES.removal : 0);
   for (const { address, name, reason } of refusals)
     visit(address, FIXED_BYTES.refusal + textBytes(address + name + reason), 0);
+  for (const envelope of signed?.recovery ?? [])
+    visit(signed?.reportedFrom ?? "", envelopeBytes(envelope), 0);
   if (signed !== undefined)
     visit(signed.reportedFrom ?? "", envelopeBytes(signed.report), reportRoom(cluster));
 }

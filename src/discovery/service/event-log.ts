@@ -37,6 +37,9 @@ export const REFUSAL_EVENTS: Readonly<Record<Purpose, RefusalEvent>> = {
   registration: "registration refused",
   report: "report refused",
   deletion: "deletion refused",
+  rollCall: "report refused",
+  offer: "report refused",
+  order: "report refused",
 };
 type Subject = Pick<Cluster, "token" | "label">;
 

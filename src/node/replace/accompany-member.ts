@@ -51,9 +51,9 @@ export async function accompanyMember(options: JoinerOptions): Promise<void> {
 }
 
 /** Repeats a step until it succeeds, and logs each new failure once. */
-async function persist(
+export async function persist(
   step: string,
-  { logger, signal }: JoinerOptions,
+  { logger, signal }: Pick<JoinerOptions, "logger" | "signal">,
   work: () => Promise<void>,
 ): Promise<void> {
   for (let logged = ""; !signal.aborted; ) {

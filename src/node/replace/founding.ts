@@ -24,6 +24,7 @@ import { type JoinClock, type JoinLogger, waitLog } from "./wait-log.ts";
 const POLL = { minMs: 500, maxMs: 15_000, quietPerPause: 120 };
 /** The pause doubles with each failed request. The service can ask for a longer one, up to a limit. */
 const RETRY = { minMs: 1000, maxMs: 30_000, askedMaxMs: 300_000 };
+const LOST_FOUNDERS = "; if most founders are lost, get a new join URL with `quorate new --signed`";
 
 /** The token's messages, after their signatures have been verified. */
 export interface TokenState {
@@ -145,7 +146,7 @@ export class Founding {
       const cluster =
         this.#excluded ?? this.#outsideWindow(descriptor) ?? (await this.#found(descriptor, state));
       if (typeof cluster !== "string") return { type: "found", cluster };
-      return report === undefined ? awaitReport(cluster) : { type: "join", report };
+      return report === undefined ? awaitReport(cluster, LOST_FOUNDERS) : { type: "join", report };
     }
     if (report !== undefined) return { type: "join", report };
     if (descriptor === undefined || descriptor.foundUntil === 0)
@@ -268,8 +269,8 @@ function reasonToWait(error: unknown): string {
   return `${messageOf(error)}; a running cluster brings its token back with its next report, and \`quorate adopt --discovery JOIN_URL\` does so at once`;
 }
 
-function awaitReport(reason: string): FoundingStep {
-  return { type: "wait", reason: `${reason}, and the cluster has not reported its members yet` };
+function awaitReport(reason: string, advice = ""): FoundingStep {
+  return { type: "wait", reason: `${reason}, and the cluster has not reported its members yet${advice}` };
 }
 
 function viewOf({ clusterId, members }: Report): PeerView {

@@ -14,6 +14,7 @@ import type { NodeConfig } from "../config/node-config.ts";
 import { accompanyMember } from "./accompany-member.ts";
 import { credentialsIn } from "./cluster-access.ts";
 import { Joiner, type JoinerOptions } from "./joiner.ts";
+import { RecoveryGuard } from "./recovery/recovery-guard.ts";
 
 /** Replaces `bootstrap`. @throws RefusedError not_needed if nobody is dead and the node may not become a proxy. */
 export async function bootstrapOrReplace(config: NodeConfig, tools: BootstrapTools): Promise<Bootstrap> {
@@ -46,6 +47,13 @@ export async function accompanyNode(config: NodeConfig, logger: Logger, signal: 
   } catch (error) {
     logger.warn("cannot promote this member or report the members; the member keeps running", { error });
   }
+}
+
+/** @param signal Closes the guard. */
+export function guardNode(config: NodeConfig, logger: Logger, signal: AbortSignal): RecoveryGuard {
+  const guard = new RecoveryGuard({ config, serviceTls: NO_TLS, logger: logger.named("node/replace") });
+  signal.addEventListener("abort", () => guard.close(signal.reason));
+  return guard;
 }
 
 function optionsOf(config: NodeConfig, logger: Logger, signal: AbortSignal): JoinerOptions {

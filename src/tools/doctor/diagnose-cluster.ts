@@ -19,7 +19,7 @@ import { type DnsFacts, judgeDns, recordsOf } from "./judge/dns.ts";
 import { judgeHealth } from "./judge/health.ts";
 import { judgeListing, type Listing } from "./judge/listing.ts";
 import { judgePeers } from "./judge/peers.ts";
-import { judgeSignedToken, type SignedFacts } from "./judge/signed-token.ts";
+import { judgeMajority, judgeSignedToken, type SignedFacts } from "./judge/signed-token.ts";
 import { type ExaminedMember, judgeToken, type TokenFacts, type TokenUse } from "./judge/token.ts";
 import { listedMembers, tryJoin } from "./try/bootstrap.ts";
 
@@ -181,6 +181,7 @@ export async function diagnosePeers(
     findings: [
       ...(isJoining ? await tryJoin(config, running) : []),
       ...judgeIdentity(context, members, peers, own),
+      ...(startsLate && !isIncomplete ? judgeMajority(peers, listing !== undefined) : []),
       ...judged.findings,
       ...(listing === undefined || running === undefined ? [] : judgeListing(listing, running, reachable)),
     ],

@@ -24,7 +24,7 @@ export interface Launch {
 
 /** The settings that matter for joining or for a proxy. Only etcd checks the others, because they vary by release. */
 const READ =
-  /^(?:name|join-only|replace-after|(?:data|wal)-dir|initial-cluster|proxy|cors|auto-tls|(?:cert|key|trusted-ca)-file|.*-urls|(?:discovery|peer-|client-|proxy-).*)$/;
+  /^(?:name|join-only|replace-after|(?:data|wal)-dir|initial-cluster|force-new-cluster|proxy|cors|auto-tls|(?:cert|key|trusted-ca)-file|.*-urls|(?:discovery|peer-|client-|proxy-).*)$/;
 const DISCOVERY = /^discovery/;
 /** A cluster that was adopted may still have the settings that it began with. */
 const OTHER_BEGINNINGS = /^(?:initial-cluster$|discovery-(?!fallback|proxy))/;
@@ -44,6 +44,8 @@ export class EtcdCommand {
   readonly #environment: Environment;
   /** With a configuration file, etcd ignores all flags and variables. */
   readonly #file: Document | undefined;
+  /** Whether `--force-new-cluster` is set beside a join URL. It would remove the other members at every start. */
+  readonly #isForced: boolean;
 
   /** @param discovery Overrides etcd's own setting, unless it is empty. @throws RefusedError */
   constructor({ argv, environment }: Launch, discovery: string) {
@@ -70,6 +72,7 @@ export class EtcdCommand {
     const command = readNodeConfig(flags, read.environment, silentLogger, undefined, () => file ?? "");
     assert(command.type === "run", () => "--help and --version are not read");
     this.config = command.config;
+    this.#isForced = this.config.forceNewCluster && (isSigned || this.config.discoveryReplace);
   }
 
   /** Whether etcd's own settings ask for a proxy explicitly. */
@@ -83,7 +86,7 @@ export class EtcdCommand {
    * @param folder Receives the copy, unless its disk is full, which must not prevent a start.
    */
   forRestart(folder: string): Launch {
-    if (!hasJoinSecret(this.#editFile((name) => DISCOVERY.test(name), {}) ?? ""))
+    if (!this.#isForced && !hasJoinSecret(this.#editFile((name) => DISCOVERY.test(name), {}) ?? ""))
       return withoutSecrets(this.#edit((name) => !DISCOVERY.test(name), {}));
     try {
       return this.withSettings({}, folder);
@@ -94,7 +97,8 @@ export class EtcdCommand {
 
   /** @param folder Receives the changed copy of a configuration file. @throws EnvironmentError */
   withSettings(settings: Readonly<Record<string, string>>, folder: string): Launch {
-    const keeps = (name: string): boolean => !DISCOVERY.test(name);
+    const keeps = (name: string): boolean =>
+      !DISCOVERY.test(name) && !(this.#isForced && name === "force-new-cluster");
     const file = this.#editFile(keeps, settings);
     if (file === undefined) return withoutSecrets(this.#edit(keeps, settings));
     const path = resolve(folder, "etcd-settings.yaml");

@@ -3,6 +3,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { existsSync, readFileSync } from "node:fs";
 import { constants as system } from "node:os";
+import { setTimeout as sleep } from "node:timers/promises";
 import { pipedSecrets } from "#client/signed/secret-from.ts";
 import { codeOf, EnvironmentError, messageOf } from "#lib/errors.ts";
 import { requireProgram } from "#lib/files/find-program.ts";
@@ -17,6 +18,8 @@ const SHELL = "/bin/sh";
 /** Matches the previous word, a space and a word with a password. */
 const LOGIN = /^--?(?:user|password) | --?(?:user|password)=/;
 const PARENT_POLL_MS = 250;
+/** A service manager gets this long to start the command again, before the side process does so itself. */
+const MANAGER_MS = 10_000;
 const FORWARDED = ["SIGTERM", "SIGINT", "SIGHUP", "SIGQUIT"] as const;
 
 interface Side {
@@ -27,8 +30,16 @@ interface Side {
   readonly piped: readonly (readonly [string, string])[];
 }
 
-/** Never rejects. */
-export type SideTask = (etcdEnded: AbortSignal) => Promise<void>;
+/** Never rejects. Resolves to a `Restart` if etcd must stop for a recovery, and otherwise when etcd has ended. */
+export type SideTask = (etcdEnded: AbortSignal) => Promise<Restart | undefined>;
+
+export interface Restart {
+  /** Turns false once another process has begun to start this member. */
+  readonly isDue: () => boolean;
+}
+
+/** Instead of an exit code: `quorate join` must begin again in this process. */
+export const START_AGAIN = -1;
 
 /** Searches PATH, which `execve` does not. @throws EnvironmentError program_missing */
 export const findEtcd = (name: string): string => requireProgram(name, "give its full path after --");
@@ -66,12 +77,21 @@ export function sideProcess(): Side | undefined {
 }
 
 /** Runs the task, and exits as soon as etcd has. The task keeps nothing that an exit could lose. */
-export async function runSideProcess({ pid, piped }: Side, task: SideTask): Promise<number> {
+export async function runSideProcess({ pid, argv, piped }: Side, task: SideTask): Promise<number> {
   for (const [path, text] of piped) pipedSecrets.set(path, text);
   const timer = setInterval(() => isRunning(pid) || process.exit(0), PARENT_POLL_MS);
-  await task(new AbortController().signal);
+  const restart = await task(new AbortController().signal);
   clearInterval(timer);
-  return 0;
+  if (restart === undefined || !isRunning(pid)) return 0;
+  // After SIGTERM, a service manager would assume that etcd is meant to stay down.
+  process.kill(pid, "SIGKILL");
+  for (let waitedMs = 0; waitedMs < MANAGER_MS || isRunning(pid); waitedMs += PARENT_POLL_MS) {
+    await sleep(PARENT_POLL_MS);
+    if (!restart.isDue()) return 0;
+  }
+  delete process.env[SIDE_VARIABLE];
+  process.argv = [...process.argv.slice(0, 3), ...argv];
+  return START_AGAIN;
 }
 
 /** A zombie counts as ended, because its parent may wait for the end of the log, which the side process holds open. */
@@ -90,9 +110,14 @@ async function runAsChild(
   task: SideTask | undefined,
 ): Promise<number> {
   const child = spawn(program, argv.slice(1), { env: environment, stdio: "inherit" });
-  for (const signal of FORWARDED) process.on(signal, () => child.kill(signal));
+  let isStopping = false;
+  const forward = (signal: NodeJS.Signals): void => {
+    isStopping = true;
+    child.kill(signal);
+  };
+  for (const signal of FORWARDED) process.on(signal, forward);
   const ended = new AbortController();
-  const beside = task?.(ended.signal);
+  const beside = task?.(ended.signal).then((restart) => restart !== undefined && child.kill("SIGKILL"));
   try {
     await once(child, "exit");
   } catch (cause) {
@@ -101,6 +126,8 @@ async function runAsChild(
     ended.abort();
     await beside;
   }
+  for (const signal of FORWARDED) process.off(signal, forward);
+  if ((await beside) === true && !isStopping) return START_AGAIN;
   const { exitCode, signalCode } = child;
   // etcd ends a clean shutdown by raising the signal again. As process 1, it would have exited with 0.
   if (signalCode === "SIGTERM" || signalCode === "SIGINT") return 0;

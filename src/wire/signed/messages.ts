@@ -104,16 +104,79 @@ export interface Report extends Signed, TokenSettings, BackupState {
   readonly sequence: number;
   /** The time of the last resize, which every later report repeats. */
   readonly resizedAt?: number | undefined;
+  /** The IDs of the clusters that recoveries have replaced, which every later report repeats. Their members must stop. */
+  readonly replaces?: readonly string[] | undefined;
   readonly members: readonly ReportedMember[];
   /** Absent until a member of this cluster has reported. */
   readonly health?: Health | undefined;
+}
+
+/** `quorate recover` asks every machine for an offer (docs/internals/recovery.md). */
+export interface RollCall extends Signed {
+  readonly purpose: "rollCall";
+}
+
+/** Data that a new cluster could start from. */
+export interface RecoverySource {
+  readonly revision: number;
+  /** The last applied log entry of a member's data, or 0 for a backup. Users and leases change without a revision. */
+  readonly index: number;
+  /** When the backup was taken, in milliseconds since 1970. Undefined for a member's data. */
+  readonly backupAt?: number | undefined;
+}
+
+/** A machine's answer to a roll call. */
+export interface Offer extends Signed {
+  readonly purpose: "offer";
+  /** The time of the roll call. */
+  readonly call: number;
+  /** The member's ID, or a random one that lasts as long as the process of a machine without data. */
+  readonly machine: string;
+  readonly name: string;
+  /** The cluster of the machine's data. */
+  readonly clusterId?: string | undefined;
+  /** The newest generation that the machine knows, or 0. */
+  readonly generation: number;
+  /** `quorum`: it reaches a majority. `searching`: it checks its backups. `failed`: it has given up an order. */
+  readonly state: (typeof OFFER_STATES)[number];
+  readonly source?: RecoverySource | undefined;
+  readonly problem?: string | undefined;
+}
+
+export const OFFER_STATES = ["quorum", "searching", "ready", "restoring", "failed"] as const;
+
+/** Allows one machine to start a new cluster from its source. Nothing changes until it has reported that cluster. */
+export interface RecoveryOrder extends Signed {
+  readonly purpose: "order";
+  /** The time of the roll call that the operator has seen the answers to. */
+  readonly call: number;
+  readonly machine: string;
+  readonly generation: number;
+  /** The revision that the operator has accepted. The source must not be older. */
+  readonly revision: number;
+  /** The clusters whose members have answered. */
+  readonly replaces: readonly string[];
+}
+
+export type RecoveryMessage = RollCall | Offer | RecoveryOrder;
+
+/** The service keeps at most this many messages of a recovery, and refuses further offers. */
+export const RECOVERY_MESSAGES_MAX = 32;
+/** A report names at most this many replaced clusters, and drops the oldest. */
+export const REPLACED_MAX = 16;
+/** A service that holds back a roll call or an order cannot use it after this long. */
+export const RECOVERY_VALID_MS = 1_800_000;
+
+/** @param date The time of day, in milliseconds since 1970. */
+export function isValidAt({ time }: RecoveryMessage, date: number): boolean {
+  return date >= time - CLOCK_SKEW_MAX_MS && date <= time + RECOVERY_VALID_MS;
 }
 
 export interface Deletion extends Signed {
   readonly purpose: "deletion";
 }
 
-export type Message = Descriptor | SignedRegistration | Report | Deletion;
+export type Message = Descriptor | SignedRegistration | Report | Deletion | RecoveryMessage;
 export type Purpose = Message["purpose"];
 export type MessageOf<P extends Purpose> = Extract<Message, { purpose: P }>;
 
@@ -133,6 +196,8 @@ export interface SignedState {
   /** At most the descriptor's size, in the order of their arrival. */
   readonly registrations: readonly Envelope[];
   readonly report?: Envelope | undefined;
+  /** The newest roll call, the newest order, and each machine's newest offer. */
+  readonly recovery?: readonly Envelope[] | undefined;
   /** Asks for a report although nothing has changed, because the token would otherwise expire. */
   readonly reportDue?: boolean | undefined;
 }

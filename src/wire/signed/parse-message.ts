@@ -8,6 +8,10 @@ import {
   MEMBER_STATES,
   type MemberHealth,
   type Message,
+  OFFER_STATES,
+  type Offer,
+  REPLACED_MAX,
+  type RecoverySource,
   type ReportedMember,
   SIGNED_TOKEN,
   type TokenSettings,
@@ -31,7 +35,12 @@ export function parseMessage(text: string): Message {
     token: textOf("token", json["token"], SIGNED_TOKEN, "48 lower-case hex digits"),
     time: integerOf("time", json["time"], 0, TIME_MAX),
   };
-  if (purpose === "deletion") return { purpose, ...signed };
+  if (purpose === "deletion" || purpose === "rollCall") return { purpose, ...signed };
+  if (purpose === "offer") return { purpose, ...signed, ...recoveryOf(json), ...offerOf(json) };
+  if (purpose === "order") {
+    const revision = integerOf("revision", json["revision"], 0);
+    return { purpose, ...signed, ...recoveryOf(json), revision, replaces: replacedOf(json["replaces"]) };
+  }
   if (purpose === "descriptor") {
     const foundUntil = integerOf("foundUntil", json["foundUntil"], 0, TIME_MAX);
     return { purpose, ...signed, ...settingsOf(json), foundUntil };
@@ -46,7 +55,11 @@ export function parseMessage(text: string): Message {
     };
   }
   if (purpose !== "report")
-    return malformed("purpose", purpose, "descriptor, registration, report or deletion");
+    return malformed(
+      "purpose",
+      purpose,
+      "descriptor, registration, report, deletion, rollCall, offer or order",
+    );
   const members = listOf("members", json["members"], 1, MEMBERS_MAX).map(memberOf);
   const twin = members.find((member, at) => members.findIndex(({ id }) => id === member.id) < at);
   if (twin !== undefined) malformed("id", twin.id, "a different one for each member");
@@ -62,6 +75,7 @@ export function parseMessage(text: string): Message {
     ...(json["resizedAt"] !== undefined && {
       resizedAt: integerOf("resizedAt", json["resizedAt"], 0, TIME_MAX),
     }),
+    ...(json["replaces"] !== undefined && { replaces: replacedOf(json["replaces"]) }),
     members,
     ...(json["health"] !== undefined && { health: healthOf(objectOf("health", json["health"])) }),
     ...backupOf(json),
@@ -118,6 +132,41 @@ function backupOf({ lastBackup, backupFailure }: JsonObject): BackupState {
       },
     }),
   };
+}
+
+function recoveryOf({
+  call,
+  machine,
+  generation,
+}: JsonObject): Pick<Offer, "call" | "machine" | "generation"> {
+  return {
+    call: integerOf("call", call, 0, TIME_MAX),
+    machine: textOf("machine", machine, ...ID),
+    generation: integerOf("generation", generation, 0),
+  };
+}
+
+function offerOf({ name, clusterId, state, source, problem }: JsonObject): Pick<Offer, "name" | "state"> {
+  return {
+    name: textOf("name", name, ...PRINTABLE),
+    state: OFFER_STATES.find((each) => each === state) ?? malformed("state", state, OFFER_STATES.join(", ")),
+    ...(clusterId !== undefined && { clusterId: textOf("clusterId", clusterId, ...ID) }),
+    ...(source !== undefined && { source: sourceOf(source) }),
+    ...(problem !== undefined && { problem: textOf("problem", problem, ...PRINTABLE) }),
+  };
+}
+
+function sourceOf(source: unknown): RecoverySource {
+  const { revision, index, backupAt } = objectOf("source", source);
+  return {
+    revision: integerOf("revision", revision, 0),
+    index: integerOf("index", index, 0),
+    ...(backupAt !== undefined && { backupAt: integerOf("backupAt", backupAt, 0, TIME_MAX) }),
+  };
+}
+
+function replacedOf(ids: unknown): string[] {
+  return listOf("replaces", ids, 0, REPLACED_MAX).map((id) => textOf("replaces", id, ...ID));
 }
 
 function settingsOf({ size, label, domain, clientPort, srvName }: JsonObject): TokenSettings {

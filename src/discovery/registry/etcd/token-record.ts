@@ -5,7 +5,7 @@
 
 import type { Cluster, Token, Tombstone } from "#discovery/rules/cluster.ts";
 import { isCluster } from "#discovery/rules/cluster-rules.ts";
-import { messageIn } from "#discovery/rules/signed/stored-messages.ts";
+import { anyMessageIn } from "#discovery/rules/signed/stored-messages.ts";
 import { isJsonObject, parseJsonObject } from "#lib/json-object.ts";
 import type { Envelope, Purpose } from "#wire/signed/messages.ts";
 
@@ -62,11 +62,11 @@ const member = shape({
   connection: optional(text),
 });
 
-function envelope(purpose: Purpose): Check {
+function envelope(...purposes: Purpose[]): Check {
   const isEnvelope = shape({ key: text, message: text, signature: text });
   return (value) => {
     try {
-      return isEnvelope(value) && messageIn(purpose, value as Envelope) !== undefined;
+      return isEnvelope(value) && purposes.includes(anyMessageIn(value as Envelope).purpose);
     } catch {
       return false;
     }
@@ -77,6 +77,7 @@ const signed = shape({
   descriptor: optional(envelope("descriptor")),
   registrations: listOf(envelope("registration")),
   report: optional(envelope("report")),
+  recovery: optional(listOf(envelope("rollCall", "offer", "order"))),
   reportedAt: optional(isTime),
   reportedFrom: optional(text),
   busyUntil: optional(isTime),

@@ -6,6 +6,9 @@ import {
   type Descriptor,
   isNewer,
   type Message,
+  RECOVERY_MESSAGES_MAX,
+  RECOVERY_VALID_MS,
+  type RecoveryMessage,
   type Report,
   type SignedRegistration,
   sameMembers,
@@ -30,7 +33,7 @@ import { refuse } from "../refusal.ts";
 import type { RegisterRequest, SignedRequest } from "../requests.ts";
 import { placesOf, usePrepaidMessage } from "../stored-size.ts";
 import { wantedSizeOf } from "./current-members.ts";
-import { descriptorOf, messageIn, reportOf } from "./stored-messages.ts";
+import { anyMessageIn, descriptorOf, messageIn, reportOf } from "./stored-messages.ts";
 
 /** An unchanged cluster is asked for a report this rarely, because each report rewrites its token. */
 const REPORT_DUE_MS = 3_600_000;
@@ -84,6 +87,10 @@ export function acceptMessage(
       return follow(rules, state, message, request, moment);
     case "deletion":
       return retire(rules, state, message, moment);
+    case "rollCall":
+    case "offer":
+    case "order":
+      return relay(state, message, request, moment);
     default:
       return message satisfies never;
   }
@@ -96,7 +103,7 @@ function create(
   moment: SignedMoment,
 ): Outcome {
   const { message, envelope } = request;
-  if (message.purpose === "registration" || message.purpose === "deletion") return refuseGone(tombstone);
+  if (message.purpose !== "descriptor" && message.purpose !== "report") return refuseGone(tombstone);
   if (tombstone?.reason === "deleted" && (message.purpose === "report" || message.time <= tombstone.at))
     refuseGone(tombstone);
   if (message.purpose === "report" || message.time > moment.systemNow) checkClock(message, moment);
@@ -190,15 +197,51 @@ function follow(
     for (const url of peerUrls) parsePeerUrl(url);
     for (const url of clientUrls) parsePeerUrl(url, "client");
   }
+  // A report of the next generation ends a recovery.
+  const { recovery: relayed = [], ...kept } = cluster.signed;
+  const recovery = relayed.filter(
+    (each) => last?.generation === report.generation && anyMessageIn(each).time > now - RECOVERY_VALID_MS,
+  );
   const state = {
     ...cluster,
     expiresAt: expiryAfterReport(rules, cluster, now),
     sealedIndex: cluster.sealedIndex ?? nextIndex,
-    signed: { ...cluster.signed, report: envelope, reportedAt: now, reportedFrom: from },
+    signed: {
+      ...kept,
+      ...(recovery.length > 0 && { recovery }),
+      report: envelope,
+      reportedAt: now,
+      reportedFrom: from,
+    },
   };
   // A renewal leaves the DNS serial alone.
   const isRenewal = last?.size === report.size && sameMembers(report.members, last.members);
   return { ...prepay(state, isReportDue(cluster, now), now), events: isRenewal ? 0 : 1 };
+}
+
+/** Keeps a message of a recovery for the operator and the machines, which alone interpret it. */
+function relay(
+  cluster: Live,
+  message: RecoveryMessage,
+  { envelope }: SignedRequest,
+  moment: SignedMoment,
+): Outcome {
+  checkClock(message, moment);
+  const slotOf = (each: Message): string => (each.purpose === "offer" ? each.machine : each.purpose);
+  const { recovery: all = [] } = cluster.signed;
+  const earlier = all.find((each) => slotOf(anyMessageIn(each)) === slotOf(message));
+  if (earlier !== undefined && anyMessageIn(earlier).time >= message.time) return { state: cluster };
+  // A roll call makes all offers obsolete.
+  const others = all.filter(
+    (each) => each !== earlier && !(message.purpose === "rollCall" && anyMessageIn(each).purpose === "offer"),
+  );
+  const offers = others.filter((each) => anyMessageIn(each).purpose === "offer").length;
+  if (message.purpose === "offer" && offers >= RECOVERY_MESSAGES_MAX - 2)
+    refuse(
+      "too_many_members",
+      `${offers} machines have answered the roll call; stop the spare ones, and run \`quorate recover\` again`,
+    );
+  return { state: { ...cluster, signed: { ...cluster.signed, recovery: [...others, envelope] } } };
 }
 
 /** @param isFree Whether the change is prepaid without using one of the token's prepaid messages. */

@@ -7,9 +7,14 @@ import type { Cluster } from "../cluster.ts";
 const parsed = new WeakMap<Envelope, Message>();
 
 /** Throws if the store has damaged the envelope. */
-export function messageIn<P extends Purpose>(purpose: P, envelope: Envelope): MessageOf<P> {
+export function anyMessageIn(envelope: Envelope): Message {
   const message = parsed.get(envelope) ?? parseMessage(envelope.message);
   parsed.set(envelope, message);
+  return message;
+}
+
+export function messageIn<P extends Purpose>(purpose: P, envelope: Envelope): MessageOf<P> {
+  const message = anyMessageIn(envelope);
   assert(message.purpose === purpose, () => `a ${message.purpose} is stored as a ${purpose}`);
   return message as MessageOf<P>;
 }

@@ -26,6 +26,8 @@ export interface RestoreOptions {
    * then get a compaction error, instead of missing changes silently.
    */
   readonly bumpTo: number | undefined;
+  /** An alarm names a member of the old cluster, and would block the new cluster's writes. */
+  readonly clearsAlarms?: boolean;
 }
 
 /** Returns the input for `layOutFile`. @throws RefusedError bbolt_damaged */
@@ -34,6 +36,7 @@ export function restoredBuckets(from: BboltDatabase, options: RestoreOptions): B
     members: options.members,
     members_removed: [],
     meta: metaOf(from, options),
+    ...(options.clearsAlarms === true && { alarm: [] }),
   };
   const names = new Set([...from.bucketNames(), ...BUCKETS, "key"]);
   return [...names].map((name) => {

@@ -164,3 +164,10 @@ class Slab {
     return { ...entry, data };
   }
 }
+
+/** Reads the member's and the cluster's ID, also while the log is in use. @throws EnvironmentError wal_corrupt, wal_mismatch */
+export function readMetadata(directory: string): Metadata {
+  for (const record of readRecords(directory, listSegments(directory).slice(-1)))
+    if (record.type === RecordType.metadata) return decoded(record, decodeMetadata);
+  throw mismatch(directory, "the last segment has no metadata");
+}

@@ -27,8 +27,8 @@ const LEADER_CHANGES_MIN = 4;
 const LEADER_CHANGES_PER_HOUR_MAX = 4;
 const HOUR_S = 3600;
 
-const FORCE_NEW_CLUSTER =
-  "if that is impossible, recover with --force-new-cluster as described in `quorate docs cluster/lost-quorum`";
+const RECOVER =
+  "if that is impossible, recover the cluster as described in `quorate docs cluster/lost-quorum`";
 
 type NameOf = (endpoint: EndpointFacts) => string;
 type Answered = EndpointFacts & { readonly status: StatusResponse };
@@ -58,7 +58,7 @@ export function judgeHealth(input: HealthInput): ReportSection {
   );
   // A member that is merely silent, or that hides its client port, may still be part of a working majority.
   const missing = leaderId === undefined ? absent : absent.filter((voter) => neverStarted.includes(voter));
-  const recovery = missing.length > 0 && missing.length * 2 >= voters.length ? `; ${FORCE_NEW_CLUSTER}` : "";
+  const recovery = missing.length > 0 && missing.length * 2 >= voters.length ? `; ${RECOVER}` : "";
   const needsLogin = endpoints.some(({ reason }) => reason === RPC_ERRORS.userEmpty.message);
   const cluster = { voters: voters.length, isAutoTls, now };
   return {

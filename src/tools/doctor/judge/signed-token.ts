@@ -34,6 +34,27 @@ export function judgeSignedToken(
   return { name: "token", seen, findings: [...clock, ...findings] };
 }
 
+/** Names the way out if most members are gone. @param peers One for each peer URL, without a stopped examined member. */
+export function judgeMajority(
+  peers: readonly { readonly connection: { readonly type: string } }[],
+  hasReported: boolean,
+): readonly Finding[] {
+  const gone = peers.filter(({ connection: { type } }) =>
+    ["refused", "silent", "unknownHost"].includes(type),
+  );
+  if (gone.length * 2 <= peers.length) return [];
+  const remedy = hasReported
+    ? 'run `quorate recover --discovery "$JOIN_URL"`'
+    : "get a new join URL with `quorate new --signed`, because the cluster has never reported";
+  return [
+    error(
+      "majority_gone",
+      `${gone.length} of ${plural(peers.length, "peer URL")} cannot be reached from here`,
+      `start those members, or repair the network; if their data is lost, ${remedy}`,
+    ),
+  ];
+}
+
 function readFailure({ code, message }: RefusedError): Finding {
   if (code === "token_unknown")
     return error(

@@ -148,7 +148,7 @@ test.for([
   ["silent", 0n, false],
   ["wantsCertificate", 0n, false],
 ] as const)(
-  "with two of three members %s and the leader %s, doctor names --force-new-cluster: %s",
+  "with two of three members %s and the leader %s, doctor advises a recovery: %s",
   ([type, leader, isNamed]) => {
     const members = ["a", "b", "c"].map((name, at) =>
       newMember({ id: BigInt(7 + at), name, clientUrls: [`http://${name}:2379`] }),
@@ -162,6 +162,6 @@ test.for([
     }));
     const endpoints = [{ ...first, status: newStatusResponse({ ...first.status, leader }) }, ...others];
     const { findings } = judgeHealth({ endpoints, members, now: NOW, isAutoTls: false });
-    expect(findings.some(({ fix }) => fix.includes("--force-new-cluster"))).toBe(isNamed);
+    expect(findings.some(({ fix }) => fix.includes("recover the cluster"))).toBe(isNamed);
   },
 );

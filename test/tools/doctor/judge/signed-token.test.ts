@@ -42,7 +42,7 @@ test.for<[string, SignedFacts["state"], string, string]>([
 
 test.for([
   [2, []],
-  [1, ["peer_refused"]],
+  [1, ["majority_gone", "peer_refused"]],
 ] as const)(
   "with one of %i founders registered, doctor's findings for its closed port are %j",
   async ([size, codes]) => {

@@ -1,0 +1,65 @@
+/** Reads how far a member's v3 database has come. The member may run, as long as it applies nothing. */
+import { existsSync, statSync } from "node:fs";
+import { join } from "node:path";
+import { bytesOfLatin1 } from "#lib/bytes/latin1.ts";
+import { EnvironmentError, messageOf } from "#lib/errors.ts";
+import { CONSISTENT_INDEX, consistentIndexIn } from "#node/storage/backend/consistent-index.ts";
+import { generationPath, newestGeneration } from "#node/storage/backend/generations.ts";
+import { latestRevision } from "#node/storage/backend/restored-database.ts";
+import { decodeRevisionKey } from "#node/storage/backend/revision-key.ts";
+import { FileContents, openFile } from "#node/storage/backend/sqlite-file.ts";
+import { BboltReader } from "#node/storage/bbolt/reader.ts";
+
+export interface Position {
+  /** The last applied log entry. */
+  readonly index: number;
+  readonly revision: number;
+}
+
+/**
+ * @param folder `member/snap`. If it has both etcd's database and a node's, the newer one counts.
+ * @param known An earlier result, which saves a scan of etcd's file.
+ * @throws EnvironmentError backend_damaged
+ */
+export function readPosition(folder: string, known?: Position): Position & { readonly isBbolt: boolean } {
+  const path = join(folder, "db");
+  let newest = { index: 0, revision: 0, isBbolt: false };
+  const offer = (meta: Pick<FileContents, "get">, isBbolt: boolean, latest: () => number): void => {
+    const index = consistentIndexIn(meta.get("meta", bytesOfLatin1(CONSISTENT_INDEX)));
+    if (index <= newest.index) return;
+    // A compaction can remove the last revision, if that was a deletion.
+    const compacted = meta.get("meta", bytesOfLatin1("scheduledCompactRev"));
+    const revision = index === known?.index ? known.revision : latest();
+    newest = {
+      index,
+      revision: Math.max(1, revision, compacted ? decodeRevisionKey(compacted).main : 0),
+      isBbolt,
+    };
+  };
+  try {
+    const generation = newestGeneration(folder);
+    if (generation > 0) {
+      const database = openFile(generationPath(folder, generation), "read");
+      try {
+        const contents = new FileContents(database, generationPath(folder, generation));
+        offer(contents, false, () => contents.last()?.main ?? 0);
+      } finally {
+        database.close();
+      }
+    }
+    if (!existsSync(path) || statSync(path).size === 0) return newest;
+    const reader = BboltReader.open(path);
+    try {
+      offer(reader, true, () => latestRevision(reader));
+    } finally {
+      reader.close();
+    }
+    return newest;
+  } catch (cause) {
+    throw new EnvironmentError(
+      "backend_damaged",
+      `cannot read the database in ${folder}: ${messageOf(cause)}`,
+      { cause },
+    );
+  }
+}

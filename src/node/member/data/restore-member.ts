@@ -1,0 +1,116 @@
+/** Creates the data directory of a new cluster's member from a database. Source: etcd `etcdutl/snapshot/v3_snapshot.go`. */
+import { dirname, join } from "node:path";
+import { EnvironmentError, messageOf, UsageError } from "#lib/errors.ts";
+import { makeDirectory } from "#lib/files/make-directory.ts";
+import { writeFileDurably } from "#lib/files/write-file.ts";
+import { silentLogger } from "#lib/log/logger.ts";
+import { Cluster } from "#node/membership/cluster.ts";
+import { type FoundedCluster, foundingEntries } from "#node/membership/founding.ts";
+import { encodeMemberContext } from "#node/membership/member-json.ts";
+import { TreeStore } from "#node/state/v2store/tree-store.ts";
+import {
+  latestRevision,
+  type RestoreOptions,
+  restoredBuckets,
+} from "#node/storage/backend/restored-database.ts";
+import { BboltReader } from "#node/storage/bbolt/reader.ts";
+import { layOutFile } from "#node/storage/bbolt/writer.ts";
+import { SnapshotFolder } from "#node/storage/snap/snapshot-folder.ts";
+import { createWal } from "#node/storage/wal/wal.ts";
+import { type ConfState, EMPTY_CONF_STATE } from "#raft/conf.ts";
+import { confChangeIn } from "#raft/conf-entry.ts";
+import type { Snapshot } from "#raft/message.ts";
+import { formatId } from "#wire/proto/member-id.ts";
+
+interface NewMember {
+  /** A bbolt file. */
+  readonly path: string;
+  readonly founded: FoundedCluster;
+  readonly name: string;
+  readonly dataDir: string;
+  readonly walDir: string;
+  /** Maps the snapshot's revision to the first one of the new cluster. All earlier ones count as compacted. */
+  readonly bumpTo: ((latest: number) => number) | undefined;
+  readonly clearsAlarms?: boolean;
+}
+
+/** Writes the log last, because a directory without a log does not count as a member's. @returns the revision. */
+export async function restoreMember({
+  path,
+  founded,
+  name,
+  dataDir,
+  walDir,
+  bumpTo: bump,
+  clearsAlarms = false,
+}: NewMember): Promise<number> {
+  const snapshots = join(dataDir, "member/snap");
+  for (const folder of [snapshots, dirname(walDir)]) makeFolder(folder);
+  const entries = foundingEntries(founded.members);
+  const [first] = founded.members;
+  const own = founded.members.find((member) => member.name === name);
+  const last = entries.at(-1);
+  if (first === undefined || own === undefined || last === undefined) throw new UsageError("no members");
+  const { index, term } = last;
+  const confState = { ...EMPTY_CONF_STATE, voters: founded.members.map(({ id }) => id) };
+  const data = membersAsTree(founded);
+
+  const reader = BboltReader.open(path);
+  let latest: number;
+  try {
+    latest = latestRevision(reader);
+    const bumpTo = bump?.(latest);
+    const members = founded.members.map((member) => ({
+      key: Buffer.from(formatId(member.id)),
+      value: encodeMemberContext(member),
+    }));
+    const restoring: RestoreOptions = {
+      index,
+      term,
+      members,
+      confState: confStateJson(confState),
+      bumpTo,
+      clearsAlarms,
+    };
+    const { chunks } = layOutFile(restoredBuckets(reader, restoring), 1);
+    await writeFileDurably(join(snapshots, "db"), 0o600, chunks());
+  } finally {
+    reader.close();
+  }
+
+  const folder = await SnapshotFolder.open(snapshots, silentLogger);
+  await folder.save({ index, term, confState, data } satisfies Snapshot);
+  const founding = { entries, hardState: { term, vote: first.id, commit: index } };
+  const metadata = { nodeId: own.id, clusterId: founded.id };
+  const wal = await createWal({ directory: walDir, logger: silentLogger }, metadata, founding);
+  try {
+    await wal.mark({ index, term, confState });
+  } finally {
+    await wal.close();
+  }
+  return bump?.(latest) ?? latest;
+}
+
+function makeFolder(folder: string): void {
+  try {
+    makeDirectory(folder);
+  } catch (error) {
+    const why = messageOf(error);
+    throw new EnvironmentError("data_dir", `cannot create ${folder}: ${why}`, { cause: error });
+  }
+}
+
+/** The v2 store of the new cluster: its members, and no keys. */
+function membersAsTree(founded: FoundedCluster): Uint8Array {
+  const store = new TreeStore();
+  const cluster = new Cluster(founded.id, store);
+  for (const entry of foundingEntries(founded.members)) {
+    const change = confChangeIn(entry);
+    if (change?.version === 1) cluster.apply(change, 0n);
+  }
+  return store.save();
+}
+
+/** Encodes a ConfState as Go's JSON encoder does. */
+const confStateJson = ({ voters, autoLeave }: ConfState): string =>
+  `{"voters":[${voters.join(",")}],"auto_leave":${autoLeave}}`;

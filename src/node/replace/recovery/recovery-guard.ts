@@ -1,0 +1,101 @@
+/** Connects `Standby` to a machine's disk, network and token, for both `quorate join` and `quorate node`. */
+import { randomBytes } from "node:crypto";
+import { setMaxListeners } from "node:events";
+import { EnvironmentError, RefusedError } from "#lib/errors.ts";
+import { encryptedFormat } from "#wire/backup/backup-format.ts";
+import { BackupStore } from "#wire/backup/backup-store.ts";
+import { openDestination } from "#wire/backup/open-destination.ts";
+import { persist } from "../accompany-member.ts";
+import { clusterAccess, credentialsIn } from "../cluster-access.ts";
+import { clockUntil, type JoinerOptions } from "../joiner.ts";
+import { PeerProbe } from "../peer-probe.ts";
+import { signedTokenOf } from "../signed-token-of.ts";
+import { RecoveryFolder } from "./recovery-folder.ts";
+import { Standby } from "./standby.ts";
+
+export type GuardOptions = Pick<JoinerOptions, "config" | "serviceTls" | "logger">;
+
+export class RecoveryGuard {
+  readonly #options: GuardOptions;
+  readonly #closing = new AbortController();
+  #opened: { readonly standby: Standby; readonly folder: RecoveryFolder } | undefined;
+  #hasStopped = false;
+
+  constructor(options: GuardOptions) {
+    this.#options = options;
+    setMaxListeners(0, this.#closing.signal);
+  }
+
+  /**
+   * Runs before every start, and may replace or move the member's data. A wrong secret or certificate does not prevent
+   * the start, and the reporter logs it. @throws EnvironmentError, RefusedError, or the reason of `close`.
+   */
+  async settle(): Promise<void> {
+    if (this.#options.config.forceNewCluster)
+      this.#options.logger.warn(
+        "ignoring --force-new-cluster, which would remove the other members; with a join URL, run `quorate recover` instead",
+      );
+    try {
+      this.#open();
+    } catch (error) {
+      if (!(error instanceof EnvironmentError || error instanceof RefusedError)) throw error;
+    }
+    await this.#opened?.standby.settle(this.#hasStopped || this.#opened.folder.isStopped);
+  }
+
+  /** Never rejects. @returns true once the member or the joining must stop for `settle`, and false after `close`. */
+  async watch(): Promise<boolean> {
+    const { logger } = this.#options;
+    const { signal } = this.#closing;
+    await persist("watch for a recovery", { logger, signal }, async () => {
+      const reason = await this.#open().standby.watch();
+      signal.throwIfAborted();
+      logger.warn("stopping for a recovery", { reason });
+    });
+    this.#hasStopped = !signal.aborted;
+    return this.#hasStopped;
+  }
+
+  /** Tells the next process of this machine that a recovery has stopped the member. @returns whether none has started. */
+  markStopped(): () => boolean {
+    const { folder } = this.#open();
+    try {
+      folder.markStopped();
+    } catch (error) {
+      this.#options.logger.warn("cannot mark the data directory; start this member again by hand", { error });
+    }
+    return () => folder.isStopped;
+  }
+
+  close(reason?: unknown): void {
+    this.#closing.abort(reason);
+  }
+
+  #open(): { readonly standby: Standby; readonly folder: RecoveryFolder } {
+    if (this.#opened !== undefined) return this.#opened;
+    const { config, serviceTls, logger } = this.#options;
+    const { signal } = this.#closing;
+    const token = signedTokenOf(config, serviceTls, signal);
+    const folder = new RecoveryFolder({
+      config,
+      key: token.key,
+      backups: async () =>
+        config.backupTo === ""
+          ? undefined
+          : new BackupStore(await openDestination(config.backupTo, signal), encryptedFormat(token.key)),
+      logger,
+    });
+    const standby = new Standby({
+      name: config.name,
+      peerUrls: config.advertisePeerUrls,
+      nonce: randomBytes(8).toString("hex"),
+      token,
+      probe: new PeerProbe(config, clusterAccess(config, credentialsIn({})), [], signal),
+      disk: folder,
+      clock: { ...clockUntil(signal), date: Date.now },
+      logger,
+    });
+    this.#opened = { standby, folder };
+    return this.#opened;
+  }
+}

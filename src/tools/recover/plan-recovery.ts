@@ -1,0 +1,108 @@
+/** Chooses the machine that starts the new cluster, and says what that loses. Pure. */
+
+import { alignColumns } from "#lib/terminal/align-columns.ts";
+import { GENERATION_REVISIONS } from "#node/replace/recovery/standby.ts";
+import type { Offer, RecoveryOrder, RecoverySource, Report } from "#wire/signed/messages.ts";
+
+export interface RecoveryPlan {
+  readonly type: "recover";
+  readonly order: Omit<RecoveryOrder, "token" | "time" | "call">;
+  /** The sentences that the operator must accept. */
+  readonly summary: readonly string[];
+}
+
+export type RecoveryDecision = RecoveryPlan | { readonly type: "refuse" | "wait"; readonly reason: string };
+
+/**
+ * @param offers The answers to one roll call.
+ * @param isOver Whether every machine has had the time to answer.
+ */
+export function planRecovery(
+  report: Report | undefined,
+  offers: readonly Offer[],
+  isOver: boolean,
+): RecoveryDecision {
+  const healthy = offers.find(({ state }) => state === "quorum");
+  if (healthy !== undefined)
+    return {
+      type: "refuse",
+      reason: `the cluster needs no recovery, because ${healthy.name} reaches a majority of its members; if it rejects writes, run \`quorate doctor\``,
+    };
+  const voters = report?.members.filter(({ isLearner }) => !isLearner) ?? [];
+  const alive = voters.filter(({ id }) => offers.some(({ machine }) => machine === id));
+  if (alive.length > voters.length / 2 && isOver)
+    return {
+      type: "refuse",
+      reason: `${namesOf(alive)} are a majority and have their data, but cannot reach each other; repair the network, or stop the members that you give up`,
+    };
+  const searching = offers.filter(({ state }) => state === "searching");
+  if (!isOver) return { type: "wait", reason: "waiting for the machines to answer" };
+  if (searching.length > 0)
+    return { type: "wait", reason: `waiting for ${namesOf(searching)} to check the backups` };
+  const [best] = offers
+    .flatMap(({ source, ...offer }) => (source === undefined ? [] : [{ ...offer, source }]))
+    // The last criterion makes two operators choose the same machine.
+    .toSorted(
+      (a, b) =>
+        b.source.revision - a.source.revision ||
+        b.source.index - a.source.index ||
+        (a.machine < b.machine ? -1 : 1),
+    );
+  if (best === undefined)
+    return {
+      type: "refuse",
+      reason:
+        "no machine has offered data; start a member that has its data, or a machine with the cluster's --backup-to, and try again; if neither exists, get a new join URL with `quorate new --signed`",
+    };
+  const { machine, name, source } = best;
+  // If the service has lost the token and all machines are new, only the revision tells the generation.
+  const generations = [
+    report?.generation ?? 1,
+    Math.floor(source.revision / GENERATION_REVISIONS),
+    ...offers.map((each) => each.generation),
+  ];
+  const generation = Math.max(...generations) + 1;
+  const replaces = [...new Set(offers.flatMap(({ clusterId }) => clusterId ?? []))];
+  const silent = voters.filter((voter) => !alive.includes(voter));
+  const summary = [
+    `Plan: ${name} starts a new cluster from its ${describeSource(source)}. The other machines join it.`,
+    source.backupAt === undefined
+      ? `Lost: any write after revision ${source.revision}, and all v2 keys.`
+      : `Lost: every write since ${new Date(source.backupAt).toISOString()} (after revision ${source.revision}), and all v2 keys.`,
+    ...(silent.length > 0
+      ? [`Continue only if ${namesOf(silent)} cannot serve clients: powered off, or lost for good.`]
+      : []),
+  ];
+  return {
+    type: "recover",
+    order: { purpose: "order", machine, generation, revision: source.revision, replaces },
+    summary,
+  };
+}
+
+/** A line for each machine that has answered, and for each reported member that has not. */
+export function describeOffers(report: Report | undefined, offers: readonly Offer[]): readonly string[] {
+  const silent = report?.members.filter(({ id }) => !offers.some(({ machine }) => machine === id)) ?? [];
+  const rows = [
+    ...offers.map(({ name, state, source, problem }) => {
+      const has =
+        state === "quorum" ? "reaches a majority" : source === undefined ? "no data" : describeSource(source);
+      return [name, problem === undefined ? has : `${has}; ${problem}`];
+    }),
+    ...silent.map(({ id, name }) => [name || id, `member ${id} does not answer`]),
+  ];
+  return alignColumns(rows)
+    .toSorted()
+    .map((line) => `  ${line}`);
+}
+
+function describeSource({ revision, backupAt }: RecoverySource): string {
+  return `${backupAt === undefined ? "data" : "backup"} at revision ${revision}`;
+}
+
+export function namesOf(all: readonly { readonly name: string }[]): string {
+  return all
+    .map(({ name }) => name)
+    .toSorted()
+    .join(", ");
+}

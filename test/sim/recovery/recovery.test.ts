@@ -1,0 +1,26 @@
+import { expect, test } from "vitest";
+import { Report } from "../report.ts";
+import { runRecoverySeed } from "./run.ts";
+import { RECOVERY_FAULTS, RECOVERY_STATES } from "./world.ts";
+
+/** A slice of what `npm run sim` runs. */
+const SEEDS = 12;
+
+test("the simulation of recoveries gives the same run for the same seed", async () => {
+  const { hash } = await runRecoverySeed(3);
+  expect((await runRecoverySeed(3, 10)).hash).toBe(hash);
+  expect((await runRecoverySeed(4)).hash).not.toBe(hash);
+});
+
+test(`${SEEDS} simulated clusters recover from disasters, and cover every lie, fault and state`, {
+  timeout: 300_000,
+}, async () => {
+  const report = new Report(RECOVERY_STATES, RECOVERY_FAULTS);
+  for (let seed = 1; seed <= SEEDS; seed++) {
+    const outcome = await runRecoverySeed(seed);
+    expect(outcome.failure, `replay: npm run sim -- --of recovery --seed ${seed} --trace`).toBeUndefined();
+    report.add(outcome);
+  }
+  const counts = { ...report.faults.counts, ...report.states.counts };
+  expect(Object.entries(counts).filter(([, count]) => count === 0)).toEqual([]);
+});
