@@ -1,12 +1,10 @@
 import { expect, test } from "vitest";
 import { chartOf } from "#bench/chart.ts";
 import type { Better, Comparison } from "#bench/report.ts";
+import { sampleOf } from "#bench/rounds.ts";
 
 function comparison(title: string, better: Better, ours: number, peer: number): Comparison {
-  const line = (server: string, median: number) => ({
-    server,
-    sample: { median, low: median, high: median },
-  });
+  const line = (server: string, value: number) => ({ server, sample: sampleOf([{ value }]) });
   return { title, unit: "ms", better, lines: [line("quorate", ours), line("etcd", peer)] };
 }
 
