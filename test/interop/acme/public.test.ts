@@ -110,10 +110,13 @@ test.concurrent("a short-lived certificate is renewed without a restart, and sta
   await service.says(OBTAINED);
   const first = await site.serial();
   await service.says(OBTAINED, service.mark());
+  const beforeStop = service.mark();
   await ca.stop();
   const renewed = await site.serial();
   expect(renewed).not.toBe(first);
-  expect(entryOf(await service.says(FAILED, service.mark()))).toMatchObject({
+  // A renewal that the stop interrupts fails with another error first.
+  const refused = await service.says(/\{.*cannot obtain a certificate.*connection refused.*\}/, beforeStop);
+  expect(entryOf(refused)).toMatchObject({
     msg: "cannot obtain a certificate; the old one stays in use",
     error: expect.stringContaining("connection refused; check --acme-directory"),
   });

@@ -110,13 +110,14 @@ test("a transaction that would read more than 64 MiB is refused before it writes
   expect((await ask(api, TXN, newTxnRequest({ success: [READ] }))).responses).toHaveLength(1);
 });
 
-/** The shortest of several runs, which other load on the machine hardly changes. */
+/** The least processor time of several runs. Unlike elapsed time, it excludes the waits for a core. */
 function costOf(work: () => unknown): number {
   return Math.min(
     ...times(7, work).map((run) => {
-      const start = performance.now();
+      const start = process.cpuUsage();
       run();
-      return performance.now() - start;
+      const { user, system } = process.cpuUsage(start);
+      return user + system;
     }),
   );
 }

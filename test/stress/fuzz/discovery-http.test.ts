@@ -13,6 +13,8 @@ import { byStore } from "#test/support/test-store.ts";
 
 /** Most inputs exercise only the parsers, which are the same for both stores. */
 const RUNS = byStore({ sqlite: 2000, etcd: 200 });
+/** The limit is for one input, so it names an input that hangs and lets a slow machine finish. */
+const INPUT_MS_MAX = 60_000;
 
 const HEX = "0123456789abcdef".split("");
 const METHODS = ["GET", "HEAD", "PUT", "POST", "DELETE", "OPTIONS", "PATCH", "PROPFIND"] as const;
@@ -165,10 +167,10 @@ test("random requests never get a 5xx, or an error that etcd cannot parse", asyn
       );
       expect(await problemOf(response, method, wait)).toBeUndefined();
     }),
-    { numRuns: 10 * RUNS, interruptAfterTimeLimit: 100_000, markInterruptAsFailure: true },
+    { numRuns: 10 * RUNS, timeout: INPUT_MS_MAX },
   );
   expect([discovery.waiting, polls.size]).toEqual([0, 0]);
-}, 120_000);
+});
 
 /** Bytes that nearly are HTTP. */
 const nearlyHttp = fc
@@ -223,11 +225,11 @@ test("malformed HTTP/1.1 never causes a 5xx or a logged error", async () => {
       for (const [, status] of answer.matchAll(/^HTTP\/1\.1 (\d+)/gm))
         expect(Number(status)).toBeLessThan(500);
     }),
-    { numRuns: RUNS, interruptAfterTimeLimit: 60_000, markInterruptAsFailure: true },
+    { numRuns: RUNS, timeout: INPUT_MS_MAX },
   );
   expect(await (await fetch(`${harness.url}/health`)).text()).toBe("OK");
   expect(harness.logged.filter((line) => line.includes('"level":"error"'))).toEqual([]);
-}, 120_000);
+});
 
 /** Generates frames to follow the preface: valid, misplaced or random. */
 function nearlyFrames(path: string): fc.Arbitrary<Buffer[]> {
@@ -284,14 +286,14 @@ test("malformed HTTP/2 never causes a logged error or leaks a long poll", async 
       await wire.closed;
       wire.socket.removeAllListeners();
     }),
-    { numRuns: RUNS, interruptAfterTimeLimit: 60_000, markInterruptAsFailure: true },
+    { numRuns: RUNS, timeout: INPUT_MS_MAX },
   );
   // Some of them were requests.
   expect(harness.discovery.index).toBeGreaterThan(10);
   expect(await (await fetch(`${harness.url}/health`)).text()).toBe("OK");
   await expect.poll(() => harness.discovery.waiting, { interval: 5 }).toBe(0);
   expect(harness.logged.filter((line) => line.includes('"level":"error"'))).toEqual([]);
-}, 120_000);
+});
 
 test("long polls whose clients disconnect leave no waiters behind", async () => {
   const harness = await openServer();

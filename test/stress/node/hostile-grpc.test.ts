@@ -1,5 +1,6 @@
 /** Hostile clients can cause only bounded memory use and work, and other clients are served meanwhile. */
 import { once } from "node:events";
+import type { RequestOptions } from "node:http";
 import { setTimeout as pause } from "node:timers/promises";
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
@@ -411,6 +412,8 @@ test("a call is canceled when its client resets the stream or disconnects", asyn
 const get = (id: number, path: string): Buffer => headers(id, httpHeaders("GET", path), true);
 
 test("HTTP requests that are reset at once are never started", async () => {
+  // A turn that ends between a request and its reset would start the request.
+  stopClock();
   const started = vi.spyOn(http, "request");
   const paths: unknown[] = [];
   const { port } = await serve({ fallback: ({ url }, outgoing) => outgoing.end(String(paths.push(url))) });
@@ -422,23 +425,41 @@ test("HTTP requests that are reset at once are never started", async () => {
   expect(started).toHaveBeenCalledOnce();
 });
 
-test("connections full of waiting HTTP requests neither delay nor lock out another connection", async () => {
-  let started = 0;
+const WAITS = Buffer.concat(Array.from({ length: 1000 }, (_, at) => get(odd(at), "/wait")));
+
+test("connections full of waiting HTTP requests do not lock out another connection", async () => {
+  let waiting = 0;
   const { port } = await serve({
     fallback({ url }, outgoing) {
-      if (url === "/wait") started++;
+      if (url === "/wait") waiting++;
       else outgoing.end();
     },
   });
-  for (const greedy of [await RawClient.connect(port), await RawClient.connect(port)]) {
-    greedy.send(...Array.from({ length: 1000 }, (_, at) => get(odd(at), "/wait")));
-    await greedy.settled();
-  }
+  for (const greedy of [await RawClient.connect(port), await RawClient.connect(port)]) greedy.send(WAITS);
+  await expect.poll(() => waiting).toBe(2000);
   const client = await RawClient.connect(port);
   client.send(get(1, "/health"));
   const response = await client.until(({ type }) => type === "headers");
   expect(response.headers.slice(0, 2)).toEqual([":status", "200"]);
-  expect(started).toBeLessThan(2000);
+});
+
+test("an HTTP request overtakes the backlog of another connection", async () => {
+  stopClock();
+  const { port } = await serve({ fallback: ({ url }, outgoing) => url === "/wait" || outgoing.end() });
+  const [greedy, client] = [await RawClient.connect(port), await RawClient.connect(port)];
+  await client.settled();
+  const { request } = http;
+  let [started, startedBefore] = [0, Number.NaN];
+  // Only the start of a request takes time, and it fills a turn of the event loop.
+  vi.spyOn(http, "request").mockImplementation((options: unknown) => {
+    if ((options as RequestOptions).path === "/health") startedBefore = started;
+    else if (++started === 10) client.send(get(1, "/health"));
+    vi.advanceTimersByTime(10);
+    return request(options as RequestOptions);
+  });
+  greedy.send(WAITS);
+  await client.until(({ type }) => type === "headers");
+  expect(startedBefore).toBeLessThan(500);
 });
 
 test("unread empty messages do not reopen the stream's window", async () => {

@@ -79,8 +79,8 @@ test.each([
   const client = await RawClient.connect(port);
   client.send(settings([Setting.initialWindowSize, 0]), grpcCalls(calls, method, request));
   await client.settled();
+  await expect.poll(builtBytes).toBeGreaterThan(10 * MB);
   await turns(100);
-  expect(builtBytes()).toBeGreaterThan(10 * MB);
   expect(builtBytes()).toBeLessThan(35 * MB);
   client.send(settings([Setting.initialWindowSize, 4 * MB]), windowUpdate(0, 100 * MB));
   await expect.poll(() => client.socket.bytesRead).toBeGreaterThan(calls * keys * MB);

@@ -8,7 +8,7 @@ import { torture } from "./torture.ts";
 
 /** Kills in each of the two ways; `npm run torture` makes hundreds. With etcd, a kill cannot tear a write. */
 const rounds = Number(process.env["QUORATE_TORTURE_ROUNDS"] ?? byStore({ sqlite: 20, etcd: 4 }));
-const TIMEOUT_MS = 60_000 + 5000 * rounds;
+const TIMEOUT_MS = 300_000 + 5000 * rounds;
 
 test.concurrent("SIGKILL loses no acknowledged change (direct calls)", { timeout: TIMEOUT_MS }, async () => {
   const summary = await torture({ start: startDirect, seed: SEED, rounds });

@@ -6,6 +6,8 @@ import type { MethodMetrics } from "#wire/grpc/metrics.ts";
 import type { Call } from "#wire/grpc/service.ts";
 import { echoMethods, MANY } from "./support/echo.ts";
 import { EchoClient } from "./support/echo-client.ts";
+import { call as callFrames } from "./support/frames.ts";
+import { RawClient } from "./support/raw-client.ts";
 import { RECEIVE_BYTES_MAX, serve } from "./support/serving.ts";
 
 const HOUR_MS = 3_600_000;
@@ -109,11 +111,13 @@ test("closing the gRPC server waits for calls in flight", async () => {
 
 test("closing the gRPC server cancels the calls still open after the grace period", async () => {
   const waiting: Call[] = [];
-  const { server, address } = await serve({ methods: echoMethods((call) => waiting.push(call)) });
-  const pending = new EchoClient(address).ask("Never", bytes(1)).catch(({ code }) => code);
+  const { server, port } = await serve({ methods: echoMethods((call) => waiting.push(call)) });
+  // grpc-js would answer the server's ping, and its status then depends on whether the server still reads that.
+  const client = await RawClient.connect(port);
+  client.send(callFrames(1, "Never"));
   await expect.poll(() => waiting.length).toBe(1);
   await server.close(10);
-  expect(await pending).toBe(status.UNAVAILABLE);
+  await expect(client.trailers(1)).rejects.toThrow("the connection ended");
   expect(waiting[0]?.isCanceled).toBe(true);
 });
 

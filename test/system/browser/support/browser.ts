@@ -5,6 +5,7 @@
 import { type Browser, type BrowserContextOptions, chromium, type Page } from "playwright-core";
 import { expect, onTestFinished, type TestContext } from "vitest";
 import { findProgram } from "#test/support/lab/binaries.ts";
+import { PATIENCE_MS } from "#test/support/lab/program.ts";
 
 export const chromiumFound = findProgram("chromium");
 
@@ -32,7 +33,7 @@ export async function closeBrowser(): Promise<void> {
 
 /** Waits for a headline, which a live update or a navigation brings, and then for the page's style and script. */
 export async function headline(page: Page, text: string): Promise<void> {
-  await page.locator("h1", { hasText: text }).waitFor({ timeout: 120_000 });
+  await page.locator("h1", { hasText: text }).waitFor();
   await page.waitForLoadState();
 }
 
@@ -44,6 +45,7 @@ export async function visit(
 ): Promise<Page> {
   if (chromiumFound.type === "missing") return context.skip(chromiumFound.reason);
   const profile = await (await launch(chromiumFound.value)).newContext(options);
+  profile.setDefaultTimeout(PATIENCE_MS);
   const page = await profile.newPage();
   const complaints: string[] = [];
   page.on("console", (message) => {
