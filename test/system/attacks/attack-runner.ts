@@ -50,7 +50,7 @@ const ALL: Readonly<Record<string, Pick<Attack | Flood, "target"> & Partial<Atta
 };
 
 const PROBE_INTERVAL_MS = 17;
-const PROBE_TIMEOUT_MS = 20_000;
+const PROBE_TIMEOUT_MS = 60_000;
 const WARM_UP_ROUNDS = 50;
 const QUIET_SECONDS_MAX = 10;
 /** A victim is replaced if an attack leaves it busy for longer, or larger, because that would distort the next row. */
@@ -79,7 +79,7 @@ export class AttackRunner {
 
   async measure(name: string, seconds: number): Promise<Measurement> {
     const { target } = must(ALL[name], () => `no attack is named ${name}`);
-    if (this.#session?.kind !== target || needsOwnVictim(name)) await this.dropVictim();
+    if (this.#session?.kind !== target || needsOwnVictim(name)) await this.#dropVictim();
     this.#session ??= await this.#open(target, name, seconds);
     const session = this.#session;
     const bystander = new Lab();
@@ -93,19 +93,19 @@ export class AttackRunner {
       return run;
     } finally {
       await bystander.close();
-      if (!isReusable) await this.dropVictim();
+      if (!isReusable) await this.#dropVictim();
     }
   }
 
   /** Makes the next attack start a new victim, with a new quiet period. */
-  async dropVictim(): Promise<void> {
+  async #dropVictim(): Promise<void> {
     await this.#session?.lab.close();
     this.#session = undefined;
   }
 
   async close(): Promise<void> {
     this.#attacker.kill("SIGKILL");
-    await this.dropVictim();
+    await this.#dropVictim();
   }
 
   async #open(kind: VictimKind, name: string, seconds: number): Promise<Session> {
