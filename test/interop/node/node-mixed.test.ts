@@ -1,6 +1,7 @@
 /**
  * quorate nodes and etcd 3.4 in one cluster. Each kind leads, lags, catches up, leaves and joins, and all trees must
- * end up equal. `v3-mixed.test.ts` covers etcd 3.5 and the v3 API.
+ * end up equal. `v3-mixed.test.ts` covers etcd 3.5 and the v3 API. To make the nodes the majority, run
+ * `npm run soak -- --api v3 --story life --members 3.4,quorate,quorate`.
  */
 import { expect, test } from "vitest";
 import { both, type EtcdBinaries, etcd34, quorateNode } from "#test/support/lab/binaries.ts";
@@ -11,24 +12,19 @@ import { catchUpEntries, flagsOf, SNAPSHOT_COUNT } from "#test/system/v3-faults/
 
 const LAST_WORDS = "while all-have-restarted";
 
-/** Makes a member of this kind the leader. An etcd leader transfers leadership, and a quorate leader is killed. */
+/** Makes a member of this kind the leader. */
 async function letLead(lab: Lab, cluster: Cluster, kind: EtcdBinaries): Promise<ClusterMember> {
   for (;;) {
     const leader = await cluster.leader();
     if (leader.kind === kind) return leader;
     const [heir] = cluster.ofKind(kind);
-    if (leader.kind.command === undefined && heir !== undefined) {
-      await etcdctl(lab, leader.kind, [leader.clientUrl], "3", "move-leader", heir.id).catch(
-        (error: unknown) => {
-          // The member has lost its leadership since it was asked.
-          if (!/no leader endpoint given|not leader/.test(String(error))) throw error;
-        },
-      );
-    } else {
-      await leader.program.stop("SIGKILL");
-      await cluster.leader();
-      await cluster.restart(leader);
-    }
+    if (heir === undefined) throw new Error("no member of this kind");
+    await etcdctl(lab, leader.kind, [leader.clientUrl], "3", "move-leader", heir.id).catch(
+      (error: unknown) => {
+        // The member has lost its leadership since it was asked.
+        if (!/no leader endpoint given|not leader/.test(String(error))) throw error;
+      },
+    );
   }
 }
 
@@ -84,12 +80,7 @@ async function aLifeTogether(
   return cluster.agreedTree();
 }
 
-test.concurrent("two etcd 3.4 and a node keep equal trees through elections, lag, replacement and restarts", async (context) => {
+test("two etcd 3.4 and a node keep equal trees through elections, lag, replacement and restarts", async (context) => {
   const [lab, [theirs, ours]] = openLab(context, both(etcd34, quorateNode));
   expect(await aLifeTogether(lab, theirs, ours, [theirs, theirs, ours])).toContain(LAST_WORDS);
-});
-
-test.concurrent("an etcd 3.4 and two nodes keep equal trees through elections, lag, replacement and restarts", async (context) => {
-  const [lab, [theirs, ours]] = openLab(context, both(etcd34, quorateNode));
-  expect(await aLifeTogether(lab, theirs, ours, [theirs, ours, ours])).toContain(LAST_WORDS);
 });

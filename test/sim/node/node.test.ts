@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { runNodeSeed } from "./run.ts";
 
 /** The stress tier runs enough seeds to cover every fault and state. */
-const SEEDS = 20;
+const SEEDS = 5;
 
 test("the node simulation gives the same run for the same seed", () => {
   for (const seed of [3, 77_777]) {

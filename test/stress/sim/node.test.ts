@@ -6,12 +6,7 @@ import { Report } from "#test/sim/report.ts";
 /** A slice of what `npm run sim` runs. */
 const SEEDS = 150;
 
-/** A minute is enough on an idle machine, but not while other tests run. */
-const TIMEOUT_MS = 300_000;
-
-test(`${SEEDS} node simulations have no violation, and cover every fault and state`, {
-  timeout: TIMEOUT_MS,
-}, () => {
+test(`${SEEDS} node simulations have no violation, and cover every fault and state`, () => {
   const report = new Report(NODE_STATES);
   for (let seed = 1; seed <= SEEDS; seed++) {
     const outcome = runNodeSeed(seed);

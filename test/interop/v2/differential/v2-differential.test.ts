@@ -1,6 +1,7 @@
 /**
  * Sends generated v2 requests to etcd 3.4 and another server in lockstep, and compares the responses byte by byte. The
- * comparison is tested first: two etcd 3.4 must match, and the differences of etcd 3.5 must be found.
+ * comparison is tested first: the differences of etcd 3.5 must be found. `npm run differential -- --against 3.4`
+ * compares two etcd 3.4.
  */
 import { expect, test } from "vitest";
 import { both, type EtcdBinaries, etcd34, etcd35, quorateNode } from "#test/support/lab/binaries.ts";
@@ -21,12 +22,6 @@ async function compare(
   const servers = await Promise.all([startServer(lab, reference), startServer(lab, subject)]);
   return runDifferential(servers, { seed: SEED, requests, known });
 }
-
-test("the v2 differential test finds no difference between two etcd 3.4", async (context) => {
-  const [lab, etcd] = openLab(context, etcd34);
-  const { compared } = await compare(lab, [etcd, etcd], 600, []);
-  expect(compared).toBeGreaterThan(2000);
-});
 
 test("the v2 differential test detects a known difference of etcd 3.5", async (context) => {
   const [lab, etcds] = openLab(context, both(etcd34, etcd35));

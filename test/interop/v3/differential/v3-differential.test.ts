@@ -1,6 +1,7 @@
 /**
  * Sends generated v3 requests to etcd 3.5 and another server in lockstep. It compares responses, revisions, errors,
  * watches and the hash of the history. The comparison itself is tested first.
+ * `npm run differential -- --api v3 --against 3.5` compares two etcd 3.5.
  */
 import { expect, test } from "vitest";
 import { both, etcd35, etcd36, etcd37, quorateAs, quorateNode } from "#test/support/lab/binaries.ts";
@@ -9,12 +10,6 @@ import { encodePutRequest, newPutRequest } from "#wire/proto/gen/rpc.ts";
 import { ask } from "./rpcs.ts";
 import { DifferenceError, runGenerated } from "./run.ts";
 import { openPair } from "./servers.ts";
-
-test("the v3 differential test finds no difference between two etcd 3.5", async (context) => {
-  const [lab, etcd] = openLab(context, etcd35);
-  const { servers } = await openPair(lab, [etcd, etcd]);
-  expect(await runGenerated(servers, { seed: 1, requests: 700 })).toBeGreaterThan(600);
-});
 
 test("the v3 differential test detects a planted wrong value", async (context) => {
   const [lab, etcd] = openLab(context, etcd35);
