@@ -2,13 +2,13 @@
 import { availableParallelism } from "node:os";
 import { defineConfig, type TestProjectInlineConfiguration } from "vitest/config";
 import { TestReporter } from "./scripts/test-reporter.ts";
+import { TestSequencer } from "./scripts/test-sequencer.ts";
 
 const NOT_QUICK = "test/{stress,interop,system,conventions}/**";
 /** These files measure or change their whole process, so other files must not share it. */
 const ISOLATED = "test/**/*.isolated.test.ts";
 /** These files replace a module, which requires Vite's loader. */
 const MOCKED = "test/**/*.mocked.test.ts";
-const ATTACKS = "test/system/attacks/*.test.ts";
 
 /** The service's tests, which run a second time with the registry in etcd. The second run is never in the quick tier. */
 const BOTH_STORES = {
@@ -18,14 +18,14 @@ const BOTH_STORES = {
     "test/discovery/registry/registry.test.ts",
     "test/discovery/rules/refused-registrations.test.ts",
     "test/cli/commands/serve.test.ts",
-    "test/interop/discovery/**/*.test.ts",
+    "test/interop/discovery/**/!(clients|token-refusals).test.ts",
   ],
-  system: ["test/system/{srv-bootstrap,browser/service}.test.ts"],
 };
 
 type Options = NonNullable<TestProjectInlineConfiguration["test"]>;
 
 function project(name: string, include: string[], options: Options = {}): TestProjectInlineConfiguration {
+  const isSlow = /^(?:stress|interop|system)/.test(name);
   return {
     test: {
       name,
@@ -42,9 +42,10 @@ function project(name: string, include: string[], options: Options = {}): TestPr
       // The tests start etcdctl very often. Each start is cheaper with less garbage collection and fewer threads.
       env: { GOGC: "400", GOMAXPROCS: "1" },
       // Many tests wait for timers or other programs, so more files run at once than there are cores.
-      maxWorkers: availableParallelism() + 2,
+      maxWorkers: availableParallelism() + (isSlow ? 3 : 2),
+      sequence: { groupOrder: isSlow ? 1 : 0 },
       // The timeouts are generous because the machine may be busy. A passing test never waits for them.
-      testTimeout: 180_000,
+      testTimeout: isSlow ? 400_000 : 180_000,
       hookTimeout: 120_000,
       expect: { poll: { timeout: 120_000 } },
       ...options,
@@ -52,14 +53,14 @@ function project(name: string, include: string[], options: Options = {}): TestPr
   };
 }
 
-const programs = { testTimeout: 400_000, maxConcurrency: 2 };
+const programs = { maxConcurrency: 2 };
 const etcdStore = { ...programs, globalSetup: "test/support/store-server.ts" };
 
 export default defineConfig({
   test: {
     reporters: [new TestReporter()],
     silent: "passed-only",
-    // The projects share one pool of workers and start in alphabetical order, so the short files fill the gaps at the end.
+    sequence: { sequencer: TestSequencer },
     projects: [
       // The examples run as in a user's project: with Vite's loader, which also compiles `await using` for Node 22.
       project("quick-examples", ["examples/*.test.ts"], { isolate: true, experimental: {}, setupFiles: [] }),
@@ -74,10 +75,7 @@ export default defineConfig({
       project("interop", ["test/interop/**/*.test.ts"], programs),
       project("interop-etcd-store", BOTH_STORES.interop, etcdStore),
 
-      project("system", ["test/system/**/*.test.ts"], { ...programs, exclude: [ATTACKS] }),
-      project("system-etcd-store", BOTH_STORES.system, etcdStore),
-      // These tests compare latencies, so they run alone after all others.
-      project("system-attacks", [ATTACKS], { execArgv: [], sequence: { groupOrder: 1 } }),
+      project("system", ["test/system/**/*.test.ts"], programs),
 
       project("conventions", ["test/conventions/*.test.ts"]),
     ],

@@ -19,10 +19,7 @@ for (const tier of tiers) {
 // Tests start the built programs, because the build is published.
 console.error("quorate: building quorate ...");
 await import("./build.ts");
-for (const tier of tiers) {
-  process.exitCode = runTool("vitest", ["run", `--project=${tier}*`, ...args]);
-  if (process.exitCode !== 0) break;
-}
+process.exitCode = runTool("vitest", ["run", ...[...tiers].map((tier) => `--project=${tier}*`), ...args]);
 
 function tierOf(path: string): string {
   return TIERS.find((tier) => path.includes(`test/${tier}`)) ?? "quick";

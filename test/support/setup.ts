@@ -1,6 +1,7 @@
 /** Runs before each test file. The modules that it imports run only once in each process. */
+import { flushCompileCache } from "node:module";
 import { configureGlobal } from "fast-check";
-import { afterAll, beforeEach, chai, vi } from "vitest";
+import { afterAll, beforeAll, beforeEach, chai, vi } from "vitest";
 import "./equal-bytes.ts";
 import { SEED } from "./seed.ts";
 import { settleWallClock } from "./settle-wall-clock.ts";
@@ -12,6 +13,9 @@ configureGlobal({ seed: SEED });
 
 beforeEach(settleWallClock);
 afterAll(deleteTemporaryFolders);
+
+// Node would write its cache only when a worker ends, so each worker would strip the types of all sources again.
+beforeAll(() => flushCompileCache());
 
 // The next file may run in this process, and a failed test must not leave it a stopped clock.
 afterAll(() => void vi.useRealTimers());
