@@ -19,6 +19,8 @@ test.for([
   ["adopt --endpoints a:2379 --yes", 2, "--yes needs --discovery"],
   ["adopt --endpoints a:2379 --discovery OPEN_URL", 2, "leave it out to get a join URL"],
   ["adopt --endpoints a:2379 --discovery JOIN_URL --server http://b", 2, "change the server in --discovery"],
+  ["recover", 2, "--discovery is missing"],
+  ["recover --discovery OPEN_URL", 2, "cannot recover a cluster"],
   ["token resize OPEN_URL 5", 2, "quorate adopt"],
   ["token resize 5 JOIN_URL", 2, "expected a join URL and a number"],
   ["token delete BARE_URL", 1, "its secret is missing"],

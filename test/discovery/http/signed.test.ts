@@ -365,3 +365,30 @@ test("the page, the admin list and DNS show the members of the latest report", a
     "a2-client.z": ["10.9.0.2"],
   });
 });
+
+test("the service relays the newest messages of a recovery, until a report of the next generation", async () => {
+  const { key, post, send, read, now } = await open();
+  const call = (time: number): Envelope => key.sign({ purpose: "rollCall", time });
+  const offer = (machine: string, time = now): Envelope =>
+    key.sign({ purpose: "offer", time, call: now, machine, name: "m", generation: 1, state: "ready" });
+  const order = key.sign({
+    purpose: "order",
+    time: now,
+    call: now,
+    machine: "a",
+    generation: 2,
+    revision: 1,
+    replaces: [],
+  });
+  expect([await send(call(now)), await send(report(now, 1)), await send(call(now - LONG_AGO_MS))]).toEqual([
+    404, 200, 400,
+  ]);
+  for (const each of [call(now), offer("a"), offer("a", now + 1), offer("a"), order, call(now - 1)])
+    await send(each);
+  expect((await read()).recovery).toEqual([call(now), offer("a", now + 1), order]);
+  for (let machine = 1; machine < 30; machine++) await send(offer(`${machine}`));
+  expect((await post(offer("b"))).cause).toContain("30 machines have answered");
+  expect((await post(call(now + 1))).recovery).toEqual([order, call(now + 1)]);
+  expect((await post(report(now, 2))).recovery).toHaveLength(2);
+  expect((await post(report(now, 1, { generation: 2 }))).recovery).toBeUndefined();
+});

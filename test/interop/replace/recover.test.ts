@@ -26,10 +26,15 @@ interface Variant {
   readonly isSecure?: boolean;
   /** Without a service manager, nobody starts a machine's command again. */
   readonly isUnmanaged?: boolean;
+  /** Runs the survivor as process 1, as in a container. It needs root. */
+  readonly isInit?: boolean;
 }
 
 /** A process group for each machine, so that its side process ends with the test. */
 const OWN_GROUP: Place = { wrap: (command, args) => ["setsid", [command, ...args]] };
+const AS_INIT: Place = {
+  wrap: (command, args) => OWN_GROUP.wrap("unshare", ["--pid", "--fork", command, ...args]),
+};
 
 class Machines {
   readonly lab: Lab;
@@ -70,7 +75,13 @@ class Machines {
   async start(name: string, earlier?: Member, ...more: string[]): Promise<Member> {
     const kind = this.#variant.nodes.includes(name) ? asNode : underJoin;
     const scheme = this.#variant.isSecure === true ? "https" : "http";
-    const options = { ...earlier, name, scheme, env: this.env, place: OWN_GROUP } as const;
+    const options = {
+      ...earlier,
+      name,
+      scheme,
+      env: this.env,
+      place: this.#variant.isInit === true && name === "a" ? AS_INIT : OWN_GROUP,
+    } as const;
     const member = await startMember(this.lab, kind(this.etcd, this.joinUrl), {
       ...options,
       flags: [...this.flags, ...more],
@@ -131,6 +142,7 @@ test.for<[string, Variant]>([
   ["etcd 3.4, TLS and users", { etcd: withNew(etcd34), nodes: "", isSecure: true }],
   ["etcd 3.5, TLS and users", { etcd: withNew(etcd35), nodes: "", isSecure: true }],
   ["etcd 3.5 and no service manager", { etcd: withNew(etcd35), nodes: "", isUnmanaged: true }],
+  ["etcd 3.5 in a container", { etcd: withNew(etcd35), nodes: "", isUnmanaged: true, isInit: true }],
   ["etcd 3.6", { etcd: etcd36, nodes: "" }],
   ["etcd 3.6, TLS and users", { etcd: etcd36, nodes: "", isSecure: true }],
   ["etcd 3.7", { etcd: etcd37, nodes: "" }],

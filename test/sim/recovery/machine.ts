@@ -66,6 +66,7 @@ export class Machine {
             `${this.url} starts during an installation`,
           );
           [this.isServing, this.#isWaiting] = [this.data !== undefined, this.data === undefined];
+          if (this.data !== undefined) this.data.cluster.hasServed = true;
           this.#note(await standby.watch());
           [this.isServing, this.#isWaiting] = [false, false];
           // Under `quorate join`, a new process follows.
@@ -96,7 +97,6 @@ export class Machine {
     const cluster = this.data?.cluster ?? clusters.find(({ id }) => id === report?.clusterId);
     const up = cluster === undefined ? [] : this.majorityOf(cluster);
     if (cluster === undefined || up.length === 0) return;
-    cluster.hasServed = true;
     if (this.#isWaiting) {
       const memberId = this.#world.newId();
       cluster.members = [

@@ -70,6 +70,14 @@ function randomMessage(random: Random, step: number): Unsigned {
   const settings = { size: random.between(1, 6), ...(random.chance(300) && { domain: "example.test" }) };
   if (step === 1 || random.chance(100)) return descriptor(step, settings);
   if (random.chance(50)) return { purpose: "deletion", time: step };
+  const order = { time: step, call: step, machine: "a1", generation: 2, revision: 5, replaces: ["c1"] };
+  const offer = {
+    name: random.pick(NAMES),
+    state: "ready",
+    source: { revision: 5, index: 0, backupAt: 1 },
+  } as const;
+  if (random.chance(200))
+    return { ...order, ...offer, purpose: random.pick(["rollCall", "offer", "order"] as const) };
   if (random.between(2, MESSAGES) > step)
     return registration(step, 1, { name: random.pick(NAMES), peerUrls: urls(1) });
   const members = Array.from({ length: random.between(1, 4) }, (_, at) => ({

@@ -3,7 +3,7 @@ import { readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { expect, test } from "vitest";
 import { parseAllDocuments } from "yaml";
-import { both, quorateNode } from "#test/support/lab/binaries.ts";
+import { both, QUORATE, quorateNode } from "#test/support/lab/binaries.ts";
 import { READY, startMember } from "#test/support/lab/etcd.ts";
 import { eventually, SLOW_POLL_MS } from "#test/support/lab/eventually.ts";
 import { kubernetes, startKubernetes } from "#test/support/lab/kubernetes.ts";
@@ -64,13 +64,15 @@ interface Pod {
   };
 }
 
-test("Kubernetes accepts the manifests under strict validation, and creates the intended pods", async (context) => {
+test("Kubernetes accepts the manifests under strict validation, and creates the intended pods, also after a recovery of its store", async (context) => {
   const needed = namespaces.type === "missing" ? namespaces : both(quorateNode, kubernetes);
   const [lab, [node, programs]] = openLab(context, needed);
   const place = await openNamespace(lab, { nameserver: "127.0.0.1" });
-  const alone = ["--initial-cluster", "store=http://127.0.0.1:2380"];
-  const ports = { clientPort: 2379, peerPort: 2380 };
-  const store = await startMember(lab, node, { name: "store", place, flags: alone, ...ports });
+  const joinUrl = await (await Quorate.start(lab, { place })).newSignedToken(2);
+  const options = { place, flags: ["--discovery", joinUrl] };
+  const store = await startMember(lab, node, { ...options, name: "store", clientPort: 2379, peerPort: 2380 });
+  const other = await startMember(lab, node, { ...options, name: "other" });
+  await store.program.says(READY);
   const kubectl = await startKubernetes(lab, programs, place, [store.clientUrl]);
 
   const applied = await kubectl("apply", "--validate=strict", "-f", join(DEPLOY, "kubernetes"));
@@ -116,6 +118,18 @@ test("Kubernetes accepts the manifests under strict validation, and creates the 
   const PATH = [join(DEPLOY, "../bin"), dirname(programs.kubectl), process.env["PATH"]].join(":");
   const shell = new Shell(lab, place, { PATH, KUBECONFIG: join(lab.dir, "admin.conf") });
   for (const { text } of findSessions("kubernetes")) expect(await typeStrictly(shell, text)).toBeUndefined();
+
+  // The API server and the controllers keep running. The pods below appear only if their watches survive.
+  await other.program.stop("SIGKILL");
+  await lab.ok(QUORATE, ["recover", "--discovery", joinUrl, "--yes", "--wait=1s"], { place });
+  await eventually(
+    "the API server's cache has the new revisions",
+    async () =>
+      /"resourceVersion":"2\d{12}"/.exec(
+        await kubectl("get", "--raw", "/api/v1/pods?resourceVersion=0"),
+      )?.[0],
+    SLOW_POLL_MS,
+  );
 
   const ha = join(lab.dir, "ha.yaml");
   writeFileSync(ha, await kubectl("kustomize", ...flags, join(DEPLOY, "kubernetes/ha")));

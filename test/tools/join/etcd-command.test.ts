@@ -90,3 +90,15 @@ test("join also reads a node's variables for the flags that they share", () => {
   const { config } = command("etcd", { ETCD_JOIN_ONLY: "true", ETCD_REPLACE_AFTER: "7s" }, values.discovery);
   expect(joiningConfig(values, config, {})).toMatchObject({ joinOnly: true, discoveryReplaceAfterMs: 7000 });
 });
+
+test("with a join URL, etcd gets --force-new-cluster from neither a flag, a variable nor a file", () => {
+  const [folder, signed] = [temporaryFolder(), `http://service/${"a".repeat(48)}`];
+  const [forced, file] = [{ ETCD_FORCE_NEW_CLUSTER: "true" }, join(folder, "etcd.yaml")];
+  const plain = { argv: ["etcd"], environment: {} };
+  expect(command("etcd --force-new-cluster", {}, signed).forRestart(folder)).toEqual(plain);
+  expect(command("etcd", forced, signed).forRestart(folder)).toEqual(plain);
+  writeFileSync(file, "name: a\nforce-new-cluster: true\n");
+  command(`etcd --config-file ${file}`, {}, signed).forRestart(folder);
+  expect(readFileSync(join(folder, "etcd-settings.yaml"), "utf8")).toBe("name: a\n");
+  expect(command("etcd", forced).forRestart(folder).environment).toEqual(forced);
+});

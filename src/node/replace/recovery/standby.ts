@@ -65,7 +65,8 @@ export class Standby {
         readMs = clock.now();
         await this.#read();
         if (this.#isReplaced() || (await this.#acceptedOrder()) !== undefined) break;
-        await this.#answer(hasQuorum);
+        // The answer must not be older than the roll call.
+        if (this.#call !== undefined) await this.#answer(await this.#hasQuorum());
       }
       if (lostMs >= ADVICE_MS && this.#report !== undefined)
         advise(

@@ -1,0 +1,113 @@
+import { existsSync, readdirSync, renameSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { silentLogger } from "#lib/log/logger.ts";
+import { dataPaths } from "#node/member/data/data-paths.ts";
+import { readPosition } from "#node/member/data/read-position.ts";
+import { restoreMember } from "#node/member/data/restore-member.ts";
+import { foundCluster } from "#node/membership/founding.ts";
+import { RecoveryFolder } from "#node/replace/recovery/recovery-folder.ts";
+import { BboltReader } from "#node/storage/bbolt/reader.ts";
+import { lockDataDir } from "#node/storage/snap/data-dir-lock.ts";
+import { report } from "#test/discovery/support/signed-messages.ts";
+import { fill, writeBbolt } from "#test/node/storage/backend/support/files.ts";
+import { nodeConfig } from "#test/support/node-config.ts";
+import { temporaryFolder } from "#test/support/temporary-folder.ts";
+import { TokenKey } from "#wire/signed/token-key.ts";
+
+const key = new TokenKey();
+const FIRST_REVISION = 2e12;
+
+/** A stopped member at revision 100, with an alarm. Each `open` stands for a new process. */
+async function survivor(hasWalDir = false) {
+  const root = temporaryFolder();
+  const config = { ...nodeConfig(), dataDir: join(root, "data"), walDir: hasWalDir ? join(root, "wal") : "" };
+  const [path, paths] = [join(root, "db"), dataPaths(config)];
+  await writeBbolt(path, (backend) => {
+    fill(100, 104)(backend);
+    backend.put("alarm", "any", new Uint8Array());
+  });
+  const founded = foundCluster(new Map([["old", ["http://old:2380"]]]), "old");
+  await restoreMember({
+    path,
+    founded,
+    name: "old",
+    dataDir: config.dataDir,
+    walDir: paths.wal,
+    bumpTo: undefined,
+  });
+  const open = (): RecoveryFolder =>
+    new RecoveryFolder({ config, key, backups: () => Promise.resolve(undefined), logger: silentLogger });
+  return { config, paths, open };
+}
+
+async function propose(folder: RecoveryFolder): Promise<string> {
+  const { cluster } = await folder.stage(
+    100,
+    () => true,
+    () => FIRST_REVISION,
+  );
+  folder.propose(report(0, 1, cluster));
+  return cluster.clusterId;
+}
+
+test.for([false, true])(
+  "staged data replaces a member's only when it is installed, and has no alarms (--wal-dir: %s)",
+  async (hasWalDir) => {
+    const { config, paths, open } = await survivor(hasWalDir);
+    const folder = open();
+    const old = folder.member();
+    await propose(folder);
+    folder.discard();
+    expect([open().member(), open().proposal(), readdirSync(config.dataDir)]).toEqual([
+      old,
+      undefined,
+      ["member"],
+    ]);
+
+    const clusterId = await propose(folder);
+    folder.install();
+    expect([open().member()?.clusterId, open().report()?.clusterId]).toEqual([clusterId, clusterId]);
+    expect(open().position()?.revision).toBe(FIRST_REVISION);
+    const [aside = "", ...rest] = readdirSync(config.dataDir).toSorted();
+    expect([readPosition(join(config.dataDir, aside, "member/snap")).revision, rest]).toEqual([
+      100,
+      ["member"],
+    ]);
+    const database = BboltReader.open(join(paths.snapshots, "db"));
+    expect([[...database.items("alarm")].length, [...database.items("lease")].length]).toEqual([0, 1]);
+    database.close();
+  },
+);
+
+test("an installation that stops between the member's folder and its separate log is finished by the next start", async () => {
+  const { config, paths, open } = await survivor(true);
+  const folder = open();
+  const clusterId = await propose(folder);
+  writeFileSync(join(config.dataDir, "recovery/accepted"), "");
+  folder.moveAside("test");
+  renameSync(join(config.dataDir, "recovery/member"), paths.member);
+
+  expect(open().proposal()).toMatchObject({ isAccepted: true, report: { clusterId } });
+  open().install();
+  expect([open().member()?.clusterId, open().position()?.revision]).toEqual([clusterId, FIRST_REVISION]);
+  expect(existsSync(join(config.dataDir, "recovery"))).toBe(false);
+});
+
+test("a recovery refuses a data directory that is in use, and data that is older than the order", async () => {
+  const { config, paths, open } = await survivor();
+  const lock = lockDataDir(config.dataDir);
+  await expect(propose(open())).rejects.toThrow("is in use");
+  lock.release();
+  const folder = open();
+  await expect(
+    folder.stage(
+      101,
+      () => true,
+      () => 1,
+    ),
+  ).rejects.toThrow("no longer has revision 101");
+  folder.discard();
+  writeFileSync(join(paths.snapshots, "db"), "garbage");
+  expect(() => open().position()).toThrow("cannot read the database");
+});
