@@ -8,6 +8,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { BACKUP_MUTANTS } from "#test/sim/backup/mutants.ts";
 import { HOSTILE_MUTANTS } from "#test/sim/hostile/mutants.ts";
+import { LEAVE_MUTANTS } from "#test/sim/join/leave-mutants.ts";
 import { JOIN_MUTANTS, MUTANTS, type Mutant, NODE_MUTANTS, REGISTRY_MUTANTS } from "#test/sim/mutants.ts";
 import { RECOVERY_MUTANTS } from "#test/sim/recovery/mutants.ts";
 import { root } from "./tools.ts";
@@ -48,7 +49,7 @@ function simulatorOf(mutant: Mutant): string {
   if (BACKUP_MUTANTS.includes(mutant)) return "./test/sim/backup/run.ts";
   if (RECOVERY_MUTANTS.includes(mutant)) return "./test/sim/recovery/run.ts";
   if (HOSTILE_MUTANTS.includes(mutant)) return "./test/sim/hostile/run.ts";
-  if (JOIN_MUTANTS.includes(mutant)) return "./test/sim/join/run.ts";
+  if (mutant.name.startsWith("join:")) return "./test/sim/join/run.ts";
   if (REGISTRY_MUTANTS.includes(mutant)) return "./test/sim/registry/run.ts";
   return NODE_MUTANTS.includes(mutant) ? "./test/sim/node/run.ts" : "./test/sim/run.ts";
 }
@@ -85,6 +86,7 @@ const chosen = [
   ...NODE_MUTANTS,
   ...REGISTRY_MUTANTS,
   ...JOIN_MUTANTS,
+  ...LEAVE_MUTANTS,
   ...BACKUP_MUTANTS,
   ...HOSTILE_MUTANTS,
   ...RECOVERY_MUTANTS,

@@ -17,6 +17,7 @@ write_files:
     permissions: "0600"
     content: |
       ETCD_DISCOVERY=https://discovery.example.com/TOKEN#SECRET
+      ETCD_DISCOVERY_FALLBACK=wait
       ETCD_NAME={{ v1.local_hostname }}
       ETCD_DATA_DIR=/var/lib/etcd/cluster
       ETCD_LISTEN_CLIENT_URLS=http://{{ ds.meta_data.local_ipv4 }}:2379,http://127.0.0.1:2379

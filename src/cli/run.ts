@@ -38,6 +38,11 @@ export const COMMANDS: CommandLoaders = {
     summary: "run etcd, and replace a dead member if this machine is new",
     load: async () => (await import("./commands/join.ts")).join,
   },
+  leave: {
+    group: "Run a cluster",
+    summary: "remove a member before its machine stops",
+    load: async () => (await import("./commands/leave.ts")).leave,
+  },
   adopt: {
     group: "Run a cluster",
     summary: "create a signed token for a running cluster",

@@ -37,7 +37,13 @@ import { parseTokenUrl, tokenIn } from "./http/token-url.ts";
 import { withPatience } from "./http/with-patience.ts";
 import { memberValue, readMemberValue } from "./registration/initial-cluster.ts";
 import { isSigned, readJoinUrl, refuseSigned } from "./signed/join-url.ts";
-import { createToken, deleteToken, FOUNDING_WINDOW_MS, resizeToken } from "./signed/manage-token.ts";
+import {
+  createToken,
+  deleteToken,
+  FOUNDING_WINDOW_MS,
+  OPEN_TOKEN_SIZE,
+  resizeToken,
+} from "./signed/manage-token.ts";
 import { votersIn } from "./signed/next-report.ts";
 import { SignedToken } from "./signed/signed-token.ts";
 import { registerV2 } from "./v2/protocol.ts";
@@ -201,9 +207,7 @@ export class DiscoveryClient {
     const service = this.#withoutKey(joinUrl, options);
     const { key } = readJoinUrl(joinUrl);
     if (key !== undefined) return new SignedToken(withPatience(service), key);
-    throw new UsageError(
-      "an open token keeps its size; get a join URL for the running cluster with `quorate adopt --endpoints URL`, and resize that",
-    );
+    throw new UsageError(OPEN_TOKEN_SIZE);
   }
 
   async #createSigned(token: NewToken, signal: AbortSignal | undefined): Promise<CreatedToken> {

@@ -220,6 +220,7 @@ type ToolCode =
   | "program_missing"
   | "quoting"
   | "refused_order"
+  | "removal_refused"
   | "timeout"
   | "wrong_state";
 

@@ -13,7 +13,7 @@ const root = join(import.meta.dirname, "../../src");
 const ROWS: Readonly<Record<string, readonly (readonly string[])[]>> = {
   ".": [["."], ["cli"], ["tools"], ["discovery", "node"], ["client", "raft"], ["wire"], ["lib"]],
   cli: [["."], ["commands"], ["support"]],
-  tools: [["doctor", "up"], ["ctl", "join", "recover"], ["."]],
+  tools: [["doctor", "up"], ["ctl", "join", "leave", "recover"], ["."]],
   discovery: [
     ["."],
     ["http", "v3", "dns", "acme"],

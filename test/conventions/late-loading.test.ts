@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { linesMatching, tracked } from "./support/files.ts";
 
 /** Commands that end after one task. */
-const SHORT_LIVED = /^src\/tools\/(?:ctl|doctor)\//;
+const SHORT_LIVED = /^src\/(?:tools\/(?:ctl|doctor)|cli\/commands\/token)\//;
 
 /** These files load code or read installed files, but only before the process serves requests. */
 const AT_START = [

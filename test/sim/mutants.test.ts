@@ -3,6 +3,7 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { BACKUP_MUTANTS } from "./backup/mutants.ts";
 import { HOSTILE_MUTANTS } from "./hostile/mutants.ts";
+import { LEAVE_MUTANTS } from "./join/leave-mutants.ts";
 import { JOIN_MUTANTS, MUTANTS, NODE_MUTANTS, REGISTRY_MUTANTS } from "./mutants.ts";
 import { RECOVERY_MUTANTS } from "./recovery/mutants.ts";
 
@@ -12,6 +13,7 @@ const all = [
   ...NODE_MUTANTS,
   ...REGISTRY_MUTANTS,
   ...JOIN_MUTANTS,
+  ...LEAVE_MUTANTS,
   ...BACKUP_MUTANTS,
   ...HOSTILE_MUTANTS,
   ...RECOVERY_MUTANTS,

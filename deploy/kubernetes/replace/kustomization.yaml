@@ -1,5 +1,5 @@
 # The cluster of ../cluster.yaml, in which a pod that has lost its volume replaces its former member.
-# The join URL is in the secret etcd-discovery, and `quorate docs cluster/replace` shows how to create it.
+# The join URL is in the secret etcd-discovery, and `quorate docs cluster/kubernetes` shows how to create it.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:

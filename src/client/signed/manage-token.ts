@@ -6,6 +6,9 @@ import { type Reporter, readIfKnown, repeatIfStale } from "./report-cluster.ts";
 
 export const FOUNDING_WINDOW_MS = 24 * 3_600_000;
 
+export const OPEN_TOKEN_SIZE =
+  "an open token keeps its size; get a join URL for the running cluster with `quorate adopt --endpoints URL`, and resize that";
+
 export async function createToken(
   token: Reporter["token"],
   settings: TokenSettings,
@@ -17,8 +20,16 @@ export async function createToken(
   await token.post({ purpose: "descriptor", ...settings, time, foundUntil: time + windowMs });
 }
 
-/** Signs the last report again with another size. @throws RefusedError incomplete before the first report, or size_out_of_range. */
-export function resizeToken(token: Reporter["token"], size: number): Promise<ReportContent> {
+/**
+ * Signs the last report again with another size.
+ * @param mayShrink Whether the caller removes the surplus members afterwards.
+ * @throws RefusedError incomplete before the first report, or size_out_of_range.
+ */
+export function resizeToken(
+  token: Reporter["token"],
+  size: number,
+  mayShrink = false,
+): Promise<ReportContent> {
   return repeatIfStale(async () => {
     const { report } = await token.read();
     token.checkClock();
@@ -27,10 +38,10 @@ export function resizeToken(token: Reporter["token"], size: number): Promise<Rep
         "incomplete",
         "the token's cluster has not reported yet; start its founders first, or create a token of another size",
       );
-    if (size < votersIn(report))
+    if (size < votersIn(report) && !mayShrink)
       throw new RefusedError(
         "size_out_of_range",
-        `the cluster has ${votersIn(report)} voting members, so its size cannot be ${size}; remove members with \`etcdctl member remove\` first`,
+        `the cluster has ${votersIn(report)} voting members, so its size cannot be ${size}; shrink it with \`quorate token resize\``,
       );
     const time = Date.now();
     const resizedAt = Math.max(time, (report.resizedAt ?? 0) + 1);

@@ -26,11 +26,12 @@ export function joinSettings(
 
 /** @throws UsageError, because only a signed report says which cluster to join. */
 export function checkJoinOnly(
-  joinOnly: boolean,
+  { joinOnly, discoveryFallback }: Pick<NodeConfig, "joinOnly" | "discoveryFallback">,
   { discoveryReplace }: Pick<NodeConfig, "discoveryReplace">,
 ): void {
-  if (joinOnly && !discoveryReplace)
-    throw new UsageError("--join-only needs a join URL; get one for a running cluster with `quorate adopt`");
+  if (discoveryReplace || (!joinOnly && discoveryFallback !== "wait")) return;
+  const flag = joinOnly ? "--join-only" : "--discovery-fallback wait";
+  throw new UsageError(`${flag} needs a join URL; get one for a running cluster with \`quorate adopt\``);
 }
 
 /** @throws UsageError, because the key for backups comes from the secret. */

@@ -60,7 +60,7 @@ export interface NodeConfig {
   readonly initialClusterToken: string;
   readonly discovery: string;
   readonly discoveryProxy: string;
-  readonly discoveryFallback: "proxy" | "exit";
+  readonly discoveryFallback: "proxy" | "exit" | "wait";
   /** True for a join URL. `discovery` is then the URL without its secret. */
   readonly discoveryReplace: boolean;
   /** Unchecked, from the URL or the variable. It overrides `secretFile`. */

@@ -97,8 +97,8 @@ const GROUPS = {
     "advertise-client-urls": goUrls("URLs to advertise to clients", DEFAULT_CLIENT_URL),
     discovery: text("join URL or discovery URL, as printed by `quorate new`", "", "URL"),
     "discovery-fallback": goChoice(
-      "action to take if the cluster is already full; as 3.6 or later, the default is exit",
-      ["proxy", "exit"],
+      "action to take if the cluster is already full; as 3.6 or later, the default is exit; wait needs a join URL",
+      ["proxy", "exit", "wait"],
       "proxy",
     ),
     "secret-file": extension(SECRET_FLAGS["secret-file"]),

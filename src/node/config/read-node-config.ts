@@ -199,7 +199,7 @@ function complete(
   defaultHost: () => string | undefined,
 ): NodeConfig {
   const joining = joinSettings(settings.discovery, settings.secretFile, environment);
-  checkJoinOnly(settings.joinOnly, joining);
+  checkJoinOnly(settings, joining);
   const advertised = advertisedUrls(settings, early, defaultHost);
   const dataDir = settings.dataDir === "" ? `${settings.name}.etcd` : settings.dataDir;
   if (settings.dataDir === "") early.warn("'data-dir' was empty; using default", { "data-dir": dataDir });

@@ -33,6 +33,8 @@ export interface ClusterAccess extends ConnectionOptions {
   readonly allowsClient: (url: string) => boolean;
 }
 
+export type OperatorAccess = Pick<ClusterAccess, "user" | "tls" | "allowsClient">;
+
 export function credentialsIn(environment: Environment): Credentials {
   return parseFlags({ ACCESS_FLAGS }, [], environment).values;
 }
@@ -45,13 +47,13 @@ export function clientAccess(credentials: Credentials): Pick<ClusterAccess, "use
   return { user: userOf(credentials), tls: openTlsFiles(files, insecureSkipTlsVerify) };
 }
 
-/** @throws the errors of `clientAccess`. */
-export function clusterAccess(config: NodeConfig, credentials: Credentials): ClusterAccess {
+/**
+ * @param verifiesPeers Whether the client URLs come from members that a peer CA has verified.
+ * @throws the errors of `clientAccess`.
+ */
+export function operatorAccess(credentials: Credentials, verifiesPeers = false): OperatorAccess {
   const { cacert, insecureSkipTlsVerify, insecureTransport } = credentials;
   const { user, tls } = clientAccess(credentials);
-  const hasPeerTls = config.advertisePeerUrls.every(isSecure);
-  // The system's authorities do not count, because anybody can get a certificate from them.
-  const verifiesPeers = hasPeerTls && config.peerTls.trustedCaFile !== "" && !isAutomatic(config.peerTls);
   const verifiesClients = cacert !== "" && !insecureSkipTlsVerify;
   const needsClientTls = user !== undefined && !verifiesPeers && !insecureTransport;
   if (needsClientTls && !verifiesClients) {
@@ -60,10 +62,17 @@ export function clusterAccess(config: NodeConfig, credentials: Credentials): Clu
         "verify the members with --cacert (ETCDCTL_CACERT), or accept that with --insecure-transport (ETCDCTL_INSECURE_TRANSPORT=true)",
     );
   }
+  return { user, tls, allowsClient: (url) => !needsClientTls || isSecure(url) };
+}
+
+/** @throws the errors of `clientAccess`. */
+export function clusterAccess(config: NodeConfig, credentials: Credentials): ClusterAccess {
   const peer = config.peerTls;
+  const hasPeerTls = config.advertisePeerUrls.every(isSecure);
+  // The system's authorities do not count, because anybody can get a certificate from them.
+  const verifiesPeers = hasPeerTls && peer.trustedCaFile !== "" && !isAutomatic(peer);
   return {
-    user,
-    tls,
+    ...operatorAccess(credentials, verifiesPeers),
     peerTls: openTlsFiles(
       {
         caFile: peer.trustedCaFile,
@@ -73,7 +82,6 @@ export function clusterAccess(config: NodeConfig, credentials: Credentials): Clu
       isAutomatic(peer),
     ),
     allowsPeer: (url) => !hasPeerTls || isSecure(url),
-    allowsClient: (url) => !needsClientTls || isSecure(url),
   };
 }
 

@@ -11,6 +11,8 @@ export interface Newcomer extends Registrant {
   /** The token's size. */
   readonly size: number;
   readonly replaceAfterMs: number;
+  /** Whether it waits for a place while the cluster is full. */
+  readonly isSpare?: boolean;
 }
 
 export type JoinDecision = { readonly reason: string } & (
@@ -24,9 +26,10 @@ export type JoinDecision = { readonly reason: string } & (
 export function decideJoin(self: Newcomer, seen: Observation, isAddRefused: boolean): JoinDecision {
   const isAlive = ({ id }: Member): boolean => seen.liveness.get(id)?.type === "alive";
   const own = seen.members.filter((member) => member.name === self.name || sharesUrl(member, self));
+  const full = self.isSpare ? "wait" : "full";
   const twin = own.find(isAlive);
   if (twin !== undefined)
-    return { type: "full", reason: `${describeMember(twin, seen)}; it has this machine's name or peer URL` };
+    return { type: full, reason: `${describeMember(twin, seen)}; it has this machine's name or peer URL` };
 
   const voters = votersOf(seen);
   const size = Math.max(self.size, seen.record?.voters ?? 0);
@@ -34,7 +37,7 @@ export function decideJoin(self: Newcomer, seen: Observation, isAddRefused: bool
   const count = `${voters.length} of ${size} voting members`;
   const [missing] = voters.filter((member) => !isAlive(member)).toSorted((a, b) => byAbsence(a, b, seen));
   if (!hasVacancy && missing === undefined)
-    return { type: "full", reason: `the cluster is full (${count}) and no member is dead` };
+    return { type: full, reason: `the cluster is full (${count}) and no member is dead` };
 
   if (seen.alarm !== undefined) return { type: "wait", reason: seen.alarm };
   const learner = seen.members.find(({ isLearner }) => isLearner);

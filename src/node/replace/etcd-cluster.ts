@@ -39,7 +39,7 @@ export interface ClusterLocation {
 }
 
 /** A verified connection. After a failure it only revokes its lease, so that the lock is free before it expires. */
-class Link {
+export class Link {
   readonly connection: MemberConnection;
   failure: string | undefined;
   /** The leader at the first survey. */
@@ -113,8 +113,11 @@ export class EtcdCluster implements RunningCluster {
     };
   }
 
-  async tryLock(): Promise<JoinLock | undefined> {
-    const { keys } = this.#surveyed;
+  tryLock(): Promise<JoinLock | undefined> {
+    return EtcdCluster.lockThrough(this.#surveyed);
+  }
+
+  static async lockThrough({ keys }: Link): Promise<JoinLock | undefined> {
     const held = await explained(
       `cannot lock ${JOIN_LOCK_KEY}`,
       keys.tryLock(JOIN_LOCK_KEY, LOCK_TTL_SECONDS, CALL_TIMEOUT_MS),
@@ -226,7 +229,7 @@ export class EtcdCluster implements RunningCluster {
 const idsOf = (members: readonly Member[]): ReadonlySet<bigint> => new Set(members.map(({ id }) => id));
 
 /** Converts a failure to the errors of RunningCluster. */
-async function explained<T>(problem: string, call: Promise<T>): Promise<T> {
+export async function explained<T>(problem: string, call: Promise<T>): Promise<T> {
   try {
     return await call;
   } catch (cause) {

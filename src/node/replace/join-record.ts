@@ -1,9 +1,14 @@
 /** The keys that joining machines keep in the cluster itself. Pure. */
 import { parseJsonObject } from "#lib/json-object.ts";
+import { formatId } from "#wire/proto/member-id.ts";
 
 export const JOIN_LOCK_KEY = "/_quorate/join/lock";
 export const JOIN_RECORD_KEY = "/_quorate/join/record";
+/** The IDs of the members that were removed on purpose, in hex, separated by spaces and oldest first. */
+export const LEFT_KEY = "/_quorate/left";
 
+/** Older IDs are forgotten, so such a member counts as replaced. */
+const LEFT_MAX = 64;
 const STEPS = ["remove", "add", "promote", "done"] as const;
 
 /** Written before each step. It has no lease, so that another machine can continue after a crash. */
@@ -23,4 +28,9 @@ export function parseJoinRecord(text: string): JoinRecord | undefined {
   if (step === undefined || typeof name !== "string" || typeof voters !== "number") return undefined;
   if (!Array.isArray(peerUrls) || !peerUrls.every((url) => typeof url === "string")) return undefined;
   return { step, name, peerUrls, voters };
+}
+
+/** Adds an ID to the value of LEFT_KEY. */
+export function withLeft(value: string, id: bigint): string {
+  return [...new Set([...value.split(" ").filter(Boolean), formatId(id)])].slice(-LEFT_MAX).join(" ");
 }

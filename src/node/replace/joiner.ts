@@ -1,5 +1,6 @@
 /** Takes a machine with a join URL from an empty disk to its first start, for both `quorate join` and `quorate node`. */
 import { setMaxListeners } from "node:events";
+import { setTimeout as delay } from "node:timers/promises";
 import { checkMemberName } from "#client/registration/check-member-name.ts";
 import type { InitialCluster } from "#client/registration/initial-cluster.ts";
 import { pause } from "#client/registration/token-protocol.ts";
@@ -50,6 +51,8 @@ export interface Explanation {
 const AGREEMENT_POLLS_MAX = 10;
 /** A joining machine reads its token again after a pause that grows with its wait. */
 const REREAD = { minMs: 2000, maxMs: 60_000, waitPerPause: 30 };
+/** Before a member change, the service gets this long to confirm the size. */
+const CONFIRM_MS = 3000;
 const AS_PROXY = "--proxy is set, so this machine forwards requests to the reported members";
 
 /** A newer report names another cluster or size. */
@@ -98,7 +101,7 @@ export class Joiner {
     await tryStart?.();
     const entry = await this.#enter(beginning.report);
     if (entry.type === "full") {
-      const reason = `${entry.reason}; to add a member, give it its own name and address and run \`quorate token resize\` (see \`quorate docs cluster/replace grow-the-cluster\`)`;
+      const reason = `${entry.reason}; to wait for a place, set --discovery-fallback wait; to add a member, give it its own name and address and run \`quorate token resize\` (see \`quorate docs cluster/replace resize-the-cluster\`)`;
       return { type: "full", reason, cluster: existingCluster(entry.members, token) };
     }
     await this.#awaitAgreement(entry);
@@ -158,11 +161,15 @@ export class Joiner {
       await this.#clock.sleep(ms);
       if (latest.clusterId !== report.clusterId || latest.size !== report.size) throw new Superseded();
     };
+    const readSize = async (): Promise<number> => {
+      await Promise.race([reread(), delay(CONFIRM_MS, undefined, { ref: false })]);
+      return latest.size;
+    };
     try {
       return await this.#withCluster(
         () => latest,
         { now, sleep },
-        (replacement) => replacement.enter(this.#newcomer(report)),
+        (replacement) => replacement.enter(this.#newcomer(report), readSize),
       );
     } catch (error) {
       if (error instanceof Superseded) return this.#enter(latest);
@@ -175,8 +182,9 @@ export class Joiner {
       name,
       advertisePeerUrls: peerUrls,
       discoveryReplaceAfterMs: replaceAfterMs,
+      discoveryFallback,
     } = this.#options.config;
-    return { name, peerUrls, size, replaceAfterMs };
+    return { name, peerUrls, size, replaceAfterMs, isSpare: discoveryFallback === "wait" };
   }
 
   /** A starting member fetches the list from any one peer, and exits if that peer lags. */

@@ -49,15 +49,22 @@ export class Replacement {
     this.#logger = logger;
   }
 
-  /** Waits, without a time limit, until this machine has been added or is not needed. */
-  enter(self: Newcomer): Promise<Entry> {
+  /**
+   * Waits, without a time limit, until this machine has been added or is not needed.
+   * @param readSize Reads the token again under the lock, because a shrink lowers the size before it opens a vacancy.
+   */
+  enter(self: Newcomer, readSize = () => Promise.resolve(self.size)): Promise<Entry> {
     const wait = waitLog(this.#logger, this.#clock.now);
     return this.#poll(wait, async () => {
       const seen = await this.observe();
       const decision = this.#decide(self, seen);
       const { type, reason } = decision;
       if (type === "full") return { type, reason, members: seen.members };
-      if (type !== "wait") return this.#locked((lock) => this.#change(self, lock));
+      if (type !== "wait")
+        return locked(this.#cluster, async (lock) => {
+          self = { ...self, size: await readSize() };
+          return this.#change(self, lock);
+        });
       wait(reason, decision.leftMs);
       return undefined;
     });
@@ -72,7 +79,7 @@ export class Replacement {
   /** One attempt of `finish`. @throws EnvironmentError if a step is left. */
   async tryFinish(self: Registrant): Promise<void> {
     if (unfinished(self, await this.observe()) === undefined) return;
-    await this.#locked(async (lock) => {
+    await locked(this.#cluster, async (lock) => {
       const seen = await this.observe();
       const member = unfinished(self, seen);
       if (member !== undefined) await this.#promote(member, seen, lock);
@@ -157,24 +164,8 @@ export class Replacement {
     );
   }
 
-  /** etcd cannot make a member change depend on a key, so this check comes last before each change. */
   #validMs({ startMs }: Observation): number {
-    const leftMs = startMs + SURVEY_VALID_MS - this.#clock.now();
-    if (leftMs > 0) return leftMs;
-    throw new EnvironmentError(
-      "stale_survey",
-      "this machine was paused or slow, so it checks the members again",
-    );
-  }
-
-  async #locked<T>(work: (lock: JoinLock) => Promise<T>): Promise<T> {
-    const lock = await this.#cluster.tryLock();
-    if (lock === undefined) throw new EnvironmentError("locked", "another machine is changing the members");
-    try {
-      return await work(lock);
-    } finally {
-      await lock.release();
-    }
+    return validMs(startMs, this.#clock);
   }
 
   async #poll<T>(wait: WaitLog, attempt: () => Promise<T | undefined>): Promise<T> {
@@ -189,6 +180,29 @@ export class Replacement {
       }
       await this.#clock.sleep(POLL_MS);
     }
+  }
+}
+
+/** etcd cannot make a member change depend on a key, so this check of the survey's age comes last before each change. */
+export function validMs(startMs: number, clock: JoinClock): number {
+  const leftMs = startMs + SURVEY_VALID_MS - clock.now();
+  if (leftMs > 0) return leftMs;
+  throw new EnvironmentError(
+    "stale_survey",
+    "this machine was paused or slow, so it checks the members again",
+  );
+}
+
+export async function locked<T>(
+  cluster: Pick<RunningCluster, "tryLock">,
+  work: (lock: JoinLock) => Promise<T>,
+): Promise<T> {
+  const lock = await cluster.tryLock();
+  if (lock === undefined) throw new EnvironmentError("locked", "another machine is changing the members");
+  try {
+    return await work(lock);
+  } finally {
+    await lock.release();
   }
 }
 

@@ -82,11 +82,13 @@ export class EtcdCommand {
   }
 
   /**
-   * etcd ignores discovery in a file once it has data, but logs the URL. So only a file with a secret is copied.
+   * etcd ignores discovery in a file once it has data, but logs the URL. So only a file with a secret is copied,
+   * or one with a fallback that etcd rejects.
    * @param folder Receives the copy, unless its disk is full, which must not prevent a start.
    */
   forRestart(folder: string): Launch {
-    if (!this.#isForced && !hasJoinSecret(this.#editFile((name) => DISCOVERY.test(name), {}) ?? ""))
+    const discovery = this.#editFile((name) => DISCOVERY.test(name), {}) ?? "";
+    if (!this.#isForced && !hasJoinSecret(discovery) && !discovery.includes("discovery-fallback: wait"))
       return withoutSecrets(this.#edit((name) => !DISCOVERY.test(name), {}));
     try {
       return this.withSettings({}, folder);

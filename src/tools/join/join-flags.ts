@@ -24,7 +24,7 @@ export const JOIN_FLAGS = {
     "replace-after": REPLACE_AFTER_FLAG,
     "discovery-fallback": choice(
       "action to take if the cluster is full and no member is dead",
-      ["exit", "proxy"],
+      ["exit", "wait", "proxy"],
       "exit",
     ),
     "join-only": JOIN_ONLY_FLAG,
@@ -49,7 +49,7 @@ export const JOIN_FLAGS = {
 export function joiningConfig(values: JoinValues, config: NodeConfig, environment: Environment): NodeConfig {
   const own = [config.discovery, config.discoverySecret].filter(Boolean).join("#");
   const joining = joinSettings(values.discovery || own, values.secretFile, environment);
-  checkJoinOnly(values.joinOnly, joining);
+  checkJoinOnly(values, joining);
   const backups = backupSettings(values, joining);
   const { discovery } = joining;
   const nameServers = values.nameServer;
@@ -69,6 +69,8 @@ export function joiningConfig(values: JoinValues, config: NodeConfig, environmen
         ? config.discoveryReplaceAfterMs
         : values.replaceAfter,
     joinOnly: values.joinOnly || config.joinOnly,
+    discoveryFallback:
+      values.discoveryFallback === "exit" ? config.discoveryFallback : values.discoveryFallback,
     logFormat: values.logFormat,
   };
 }

@@ -12,6 +12,7 @@ import {
 import { HandshakeAllowance } from "../client/handshake-allowance.ts";
 import {
   Auth,
+  Maintenance,
   newWatchCreateRequest,
   newWatchRequest,
   type ResponseHeader,
@@ -85,9 +86,10 @@ export class MemberConnection {
       const metadata = { ...REQUIRE_LEADER, token: await byDeadline(login, deadline) };
       try {
         const timeoutMs = deadline - performance.now();
-        return this.#checked(
-          await this.#grpc.call(method, request, { timeoutMs, metadata, signal: this.#calls.signal }),
-        );
+        const options = { timeoutMs, metadata, signal: this.#calls.signal };
+        const response = await this.#grpc.call(method, request, options);
+        // etcd sends this one response without a header.
+        return method.path === Maintenance.MoveLeader.path ? response : this.#checked(response);
       } catch (error) {
         const failure = this.explain(error, method.isRepeatable);
         if (!mayRenew || !NEEDS_LOGIN.includes(failure.message)) throw failure;

@@ -3,8 +3,8 @@ import { pageText } from "#cli/commands/docs.ts";
 import { DOCUMENTS } from "#wire/web/documents.ts";
 
 test("a section ends at the next heading of its level, not at a comment in its code", async () => {
-  const text = await pageText("cluster/replace", "start-the-cluster");
-  expect(text.match(/^#+ .*/gm)).toEqual(["## Start the cluster", "# start.sh"]);
+  const text = await pageText("cluster/replace", "run-under-systemd");
+  expect(text.match(/^#+ .*/gm)).toEqual(["## Run under systemd", "# join.conf", "# join.env"]);
 });
 
 test("the index has a command for every page", async () => {

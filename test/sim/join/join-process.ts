@@ -20,6 +20,8 @@ const LOCK_TTL_MS = LOCK_TTL_SECONDS * 1000;
 
 export class JoinProcess implements RunningCluster {
   readonly replacement: Replacement;
+  /** Ends the process at its next pause between surveys. */
+  isSuperseded = false;
   readonly #world: JoinSite;
   readonly #url: string;
   readonly #member: ModelMember | undefined;
@@ -33,7 +35,9 @@ export class JoinProcess implements RunningCluster {
     this.#url = url;
     this.#member = member;
     const offset = random.between(0, 1e9);
-    const clock = { now: () => time.now + offset, sleep: (ms: number) => time.sleep(ms) };
+    const sleep = (ms: number): Promise<void> =>
+      this.isSuperseded ? Promise.reject(new Crash()) : time.sleep(ms);
+    const clock = { now: () => time.now + offset, sleep };
     const info = (msg: string, fields: object): void =>
       world.note(`${url}: ${msg} ${JSON.stringify(fields)}`);
     this.replacement = new Replacement(this, clock, { info });
@@ -100,6 +104,11 @@ export class JoinProcess implements RunningCluster {
 
   differs({ id }: Pick<ModelMember, "id">): Promise<boolean> {
     return this.#call(() => this.#world.cluster.get(id).hasForeignKeys);
+  }
+
+  /** Makes any other call, for an operator's command. */
+  send<T>(apply: () => T, isChange = false): Promise<T> {
+    return isChange ? this.#change(apply) : this.#call(apply);
   }
 
   #isRecent(at: number): boolean {

@@ -45,8 +45,8 @@ const NOTICEABLE_MS = 3000;
 export class ModelCluster {
   members: readonly ModelMember[] = [];
   record: JoinRecord | undefined;
+  leader: ModelMember | undefined;
   readonly #strictness: Strictness;
-  #leader: ModelMember | undefined;
   #lastId = 0n;
   #quorumAt = 0;
   #quorumSince = 0;
@@ -70,8 +70,8 @@ export class ModelCluster {
   /** Followers exchange messages only with the leader. Without a leader, everybody campaigns. */
   tick(now: number): void {
     const candidates = this.hasQuorum ? this.voters.filter(({ runs }) => runs) : [];
-    const leader = candidates.find((each) => each === this.#leader) ?? candidates.at(-1);
-    this.#leader = leader;
+    const leader = candidates.find((each) => each === this.leader) ?? candidates.at(-1);
+    this.leader = leader;
     const running = this.members.filter(({ runs }) => runs);
     for (const to of running) {
       for (const from of running)
@@ -93,7 +93,7 @@ export class ModelCluster {
       new Set(this.members.filter(({ state }) => state === wanted).map(({ id }) => id));
     const witnesses = this.members.filter(({ state, hidesMetrics }) => state === "up" && !hidesMetrics);
     const trafficOf = (member: ModelMember): PeerTraffic => ({
-      isLeader: member === this.#leader,
+      isLeader: member === this.leader,
       receivedBytes: new Map(member.received),
       sendFailures: new Map(),
     });

@@ -30,6 +30,10 @@ export const JOIN_STATES = [
   "full",
   "resized",
   "largerThanToken",
+  "left",
+  "leaderMoved",
+  "leaveRefused",
+  "shrunk",
 ] as const;
 
 type Fault = (typeof JOIN_FAULTS)[number];
@@ -52,6 +56,10 @@ export class JoinWorld {
   wanted: number;
   /** The addresses of destroyed machines, which new machines may get. */
   readonly freeUrls: string[] = [];
+  /** The members that an operator has chosen to remove. */
+  readonly left = new Set<bigint>();
+  /** The operator has not finished, so the token does not grow. */
+  isOperating = false;
   readonly #enabled: readonly Fault[];
 
   constructor(seed: number, keptLines: number) {
@@ -91,7 +99,7 @@ export class JoinWorld {
   /** Called for every tick. */
   injectFault(): void {
     const { random, time } = this;
-    if (this.size === 3 && time.now < FAULTY_MS && random.chance(1)) {
+    if (this.size === 3 && !this.isOperating && time.now < FAULTY_MS && random.chance(1)) {
       this.size = this.wanted = 5;
       this.states.add("resized");
     }
@@ -125,7 +133,8 @@ export class JoinWorld {
   #survivesLossOf(member: ModelMember): boolean {
     const { voters, members } = this.cluster;
     const safe = voters.filter(
-      (each) => each !== member && each.runs && this.time.now - each.deadAt > DOOMED_MS,
+      (each) =>
+        each !== member && each.runs && !this.left.has(each.id) && this.time.now - each.deadAt > DOOMED_MS,
     );
     return safe.length > members.length / 2;
   }

@@ -13,13 +13,15 @@ import { Host, type Variables } from "./host.ts";
 export const fleetsNeed: Found<unknown> = both(probeMachines(UNSHARE), findProgram("dig"));
 export const PASSWORD = "correct-horse";
 /** The certificate covers this many machines. */
-const SECURE_HOSTS_MAX = 8;
+const SECURE_HOSTS_MAX = 20;
 
 type Tls = Certificate & { readonly ca: string };
 
 export interface FleetOptions {
   readonly etcdctl: string;
   readonly hasTls: boolean;
+  /** Further flags of `quorate join` and `quorate node`. */
+  readonly flags?: readonly string[];
 }
 
 export interface ListedMember {
@@ -36,9 +38,11 @@ export class Fleet {
   readonly tls: Tls | undefined;
   /** etcdctl's variables, which the operator and all machines have. */
   readonly credentials: Variables;
+  /** The commands of `type`, without the secret. */
+  readonly typed: string[] = ["quorate new --signed"];
   readonly #lab: Lab;
   readonly #service: Quorate;
-  readonly #etcdctl: string;
+  readonly #options: FleetOptions;
   #hosts = 0;
 
   private constructor(
@@ -46,12 +50,12 @@ export class Fleet {
     hub: Place,
     service: Quorate,
     [url, domain]: readonly [string, string],
-    etcdctl: string,
+    options: FleetOptions,
     tls: Tls | undefined,
   ) {
     this.#lab = lab;
     this.#service = service;
-    this.#etcdctl = etcdctl;
+    this.#options = options;
     this.hub = hub;
     this.url = url;
     this.domain = domain;
@@ -59,7 +63,7 @@ export class Fleet {
     this.credentials = tls === undefined ? {} : { ETCDCTL_CACERT: tls.ca, ETCDCTL_USER: `root:${PASSWORD}` };
   }
 
-  static async open(lab: Lab, { etcdctl, hasTls }: FleetOptions): Promise<Fleet> {
+  static async open(lab: Lab, options: FleetOptions): Promise<Fleet> {
     const namespace = await openNamespace(lab, { nameserver: CLIENT_ADDRESS });
     const hub: Place = {
       wrap: (command, args) => namespace.wrap("env", ["NO_PROXY=*", "no_proxy=*", command, ...args]),
@@ -74,14 +78,18 @@ export class Fleet {
       hub,
       service,
       [url, domain],
-      etcdctl,
-      hasTls ? await issue(lab, domain) : undefined,
+      options,
+      options.hasTls ? await issue(lab, domain) : undefined,
     );
   }
 
   /** Creates a machine with a new name, a new address and an empty disk. */
   async provision(kind: EtcdBinaries, replaceAfter: string): Promise<Host> {
-    const joining = [`--discovery=${this.url}`, `--replace-after=${replaceAfter}`];
+    const joining = [
+      `--discovery=${this.url}`,
+      `--replace-after=${replaceAfter}`,
+      ...(this.#options.flags ?? []),
+    ];
     const command = kind.version === "quorate" ? ["node", ...joining] : ["join", ...joining, "--", kind.etcd];
     const args = (each: Host): readonly string[] => [...command, ...this.#flags(each)];
     const host = new Host(this.#lab, this.hub, ++this.#hosts, { args, env: this.credentials });
@@ -111,7 +119,9 @@ export class Fleet {
         : `--endpoints=${hosts.map((host) => this.urlOf(host)).join(",")}`;
     const patient = ["--dial-timeout=30s", "--command-timeout=30s"];
     const options = { place: this.hub, env: this.credentials };
-    return acrossElections(() => this.#lab.ok(this.#etcdctl, [endpoints, ...patient, ...args], options));
+    return acrossElections(() =>
+      this.#lab.ok(this.#options.etcdctl, [endpoints, ...patient, ...args], options),
+    );
   }
 
   async enableAuth(host: Host): Promise<void> {
@@ -124,8 +134,15 @@ export class Fleet {
     await this.#curl(`${this.urlOf(host)}/v3/kv/put?[1-6500]`, "--parallel", "--data", '{"key":"eA=="}');
   }
 
-  resize(size: number, url = this.url): Promise<Finished> {
-    return this.#lab.run(QUORATE, ["token", "resize", url, String(size)], { place: this.hub });
+  /** Runs `quorate` on the operator's machine, which has no peer certificate. */
+  run(...args: readonly string[]): Promise<Finished> {
+    return this.#lab.run(QUORATE, args, { place: this.hub, env: this.credentials });
+  }
+
+  /** Runs `quorate`, which must succeed, and notes the command. */
+  type(args: readonly string[]): Promise<string> {
+    this.typed.push(["quorate", ...args].join(" ").replace(this.url, () => "$JOIN_URL"));
+    return this.#lab.ok(QUORATE, args, { place: this.hub, env: this.credentials });
   }
 
   /** One member's own list, which needs neither a quorum nor a password. */

@@ -106,10 +106,26 @@ test("a newcomer waits during a lost quorum, says so, and continues afterwards",
   const { etcd, fleet, leader, victim, other, before, settleWith } = await open(context);
   await Promise.all([victim.destroy(), other.crash()]);
   const newcomer = await fleet.boot(etcd, HASTY);
-  await newcomer.program.says(/waiting to join.*no quorum/);
+  const [left] = await Promise.all([
+    fleet.run("leave", "--discovery", fleet.url, "--name", victim.name, "--timeout=1s"),
+    newcomer.program.says(/waiting to join.*no quorum/),
+  ]);
+  expect(left).toMatchObject({ code: 1, output: containing("1s") });
   expect(await fleet.members(leader)).toEqual(before);
   other.start();
   await settleWith(newcomer);
+});
+
+test("a member may not leave while another is down", async (context) => {
+  const { fleet, leader, victim, other, before, settleWith } = await open(context);
+  await victim.crash();
+  expect(await fleet.run("leave", "--discovery", fleet.url, "--name", other.name)).toMatchObject({
+    code: 1,
+    output: containing(`no quorum; first start or remove ${victim.name} `),
+  });
+  expect(await fleet.members(leader)).toEqual(before);
+  victim.start();
+  await settleWith(victim);
 });
 
 test("only one of two newcomers replaces a dead member", async (context) => {
@@ -194,10 +210,18 @@ test("neither a join URL without credentials nor a URL without its secret change
   const stranger = await fleet.boot(etcd, HASTY);
   expect(await stranger.program.ends()).toMatchObject({ code: 1 });
   expect(stranger.program.output).toContain("denies access");
-  expect(await fleet.resize(5, withoutSecret(fleet.url))).toMatchObject({
+  expect(await fleet.run("token", "resize", withoutSecret(fleet.url), "5")).toMatchObject({
     code: 1,
     output: containing("secret is missing"),
   });
+  for (const command of [
+    `leave --discovery ${fleet.url} --name ${victim.name}`,
+    `token resize ${fleet.url} 1`,
+  ])
+    expect(await fleet.run(...command.split(" "))).toMatchObject({
+      code: 1,
+      output: containing("denies access"),
+    });
   expect(await fleet.members(leader)).toEqual(before);
   await fleet.etcdctl([leader], `--user=root:${PASSWORD}`, "auth", "disable");
   victim.start();

@@ -1,4 +1,4 @@
-/** `npm run soak -- --of replacement`: renews one cluster of each kind. */
+/** `npm run soak -- --of replacement`: takes one cluster of each kind through its whole life. */
 import { join } from "node:path";
 import { inspect } from "node:util";
 import {
@@ -12,7 +12,7 @@ import {
 } from "#test/support/lab/binaries.ts";
 import { Lab } from "#test/support/lab/lab.ts";
 import { fleetsNeed } from "./fleet.ts";
-import { describeRenewal, renewCluster } from "./renew-cluster.ts";
+import { describeLife, liveWholeLife } from "./whole-life.ts";
 
 const WRITE_PAUSE_MS = 100;
 /** etcd 3.4 is only a founder, because it cannot join after the cluster version has risen to 3.5. */
@@ -44,15 +44,17 @@ export async function soakReplacement(
     }
     const kinds = needs.flatMap((need) => (need.type === "found" ? need.value : []));
     const lab = new Lab();
+    print(`\n${name}`);
     try {
-      const renewal = await renewCluster(lab, {
+      const life = await liveWholeLife(lab, {
         kinds,
         isSecure,
         needsSnapshots: true,
         writePauseMs: WRITE_PAUSE_MS,
+        print,
       });
-      print(`${name}: ${describeRenewal(renewal)}`);
-      if (renewal.lost.length > 0) throw new Error("acknowledged writes are lost", { cause: renewal.lost });
+      print(`${name}: ${describeLife(life)}`);
+      if (life.lost.length > 0) throw new Error("acknowledged writes are lost", { cause: life.lost });
       passed.push(true);
     } catch (error) {
       lab.saveOutputs(join(logs, name));

@@ -1,5 +1,5 @@
 /**
- * Writes new keys through every member that DNS lists, and prints `KEY MILLISECONDS` for each acknowledged write.
+ * Writes new keys through every member that DNS lists, and prints `KEY TIME REVISION` for each acknowledged write.
  * Each member has its own loop, so a gap in the output is the cluster's, and not that of a client's failover.
  */
 import { resolveSrv } from "node:dns/promises";
@@ -43,8 +43,8 @@ async function writeThrough(url: string): Promise<void> {
       if (password !== undefined) token ||= await logIn(url);
       const key = `written/${count++}`;
       const response = await post(`${url}/v3/kv/put`, { key: btoa(key) }, token, WRITE_TIMEOUT_MS);
-      await response.text();
-      if (response.ok) process.stdout.write(`${key} ${Math.round(performance.now())}\n`);
+      const { header } = (await response.json()) as { header?: { revision: string } };
+      if (response.ok) process.stdout.write(`${key} ${Date.now()} ${header?.revision}\n`);
       if (response.status === 401) token = "";
     } catch {
       // A write without an acknowledgement may be lost.

@@ -102,3 +102,14 @@ test("with a join URL, etcd gets --force-new-cluster from neither a flag, a vari
   expect(readFileSync(join(folder, "etcd-settings.yaml"), "utf8")).toBe("name: a\n");
   expect(command("etcd", forced).forRestart(folder).environment).toEqual(forced);
 });
+
+test("a file may tell a machine to wait, and etcd never sees that value", () => {
+  const folder = temporaryFolder();
+  const file = join(folder, "etcd.yaml");
+  writeFileSync(file, "name: a\ndiscovery-fallback: wait\n");
+  const { values } = parseFlags(JOIN_FLAGS, ["--discovery", `http://service/${"a".repeat(48)}`], {});
+  const etcd = command(`etcd --config-file ${file}`, {}, values.discovery);
+  expect(joiningConfig(values, etcd.config, {}).discoveryFallback).toBe("wait");
+  const [, flag = ""] = etcd.forRestart(folder).argv;
+  expect(readFileSync(flag.replace("--config-file=", ""), "utf8")).toBe("name: a\n");
+});

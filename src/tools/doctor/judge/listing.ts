@@ -99,7 +99,7 @@ function* judgeVoters(members: readonly Member[], size: number): Generator<Findi
       `boot ${plural(missing, "more machine")} with \`quorate join\`, or ${resize}`,
     );
   if (voters > size)
-    yield warning("token_surplus", what, `${resize}, or remove a member with \`etcdctl member remove\``);
+    yield warning("token_surplus", what, `${resize}, or remove a member with \`quorate leave\``);
   for (const learner of learners)
     yield warning(
       "token_learner",

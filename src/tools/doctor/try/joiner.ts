@@ -52,7 +52,7 @@ function findingOf(name: string, { type, lines: [decision] }: Explanation): Find
     return error(
       "token_full",
       what,
-      `stop the machine that it should replace, or grow the cluster with \`quorate token resize\` (see \`quorate docs cluster/replace grow-the-cluster\`)`,
+      `stop the machine that it should replace, or grow the cluster with \`quorate token resize\` (see \`quorate docs cluster/replace resize-the-cluster\`)`,
     );
   if (type === "wait") return error("join_blocked", what, IF_IT_FAILS);
   return warning("join_pending", what, `start ${name}, or leave it running`);

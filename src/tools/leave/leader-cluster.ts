@@ -1,0 +1,148 @@
+/** Implements ShrinkingCluster through one connection to the leader, which it finds at the client URLs of a signed report. */
+import { must } from "#lib/assert.ts";
+import { EnvironmentError, messageOf } from "#lib/errors.ts";
+import type { Member } from "#node/membership/member.ts";
+import { alarmAdvice } from "#node/replace/alarm-advice.ts";
+import type { OperatorAccess } from "#node/replace/cluster-access.ts";
+import { votersOf } from "#node/replace/decide-join.ts";
+import { EtcdCluster, explained, Link } from "#node/replace/etcd-cluster.ts";
+import { JOIN_RECORD_KEY, LEFT_KEY, parseJoinRecord, withLeft } from "#node/replace/join-record.ts";
+import type { JoinLock } from "#node/replace/survey.ts";
+import type { ClientMethod } from "#wire/client/grpc-client-stream.ts";
+import { MemberConnection } from "#wire/etcd/member-connection.ts";
+import { Cluster, Maintenance } from "#wire/proto/gen/rpc.ts";
+import { formatId } from "#wire/proto/member-id.ts";
+import type { Report } from "#wire/signed/messages.ts";
+import type { Roster } from "./decide-leave.ts";
+import type { ShrinkingCluster } from "./departure.ts";
+
+const TIMEOUT_MS = 5000;
+
+export class LeaderCluster implements ShrinkingCluster {
+  readonly #clusterId: bigint;
+  readonly #access: OperatorAccess;
+  readonly #open = new Set<MemberConnection>();
+  #members: readonly Member[];
+  #link: Link | undefined;
+  #leaderId: bigint | undefined;
+  #isClosed = false;
+
+  constructor({ clusterId, members }: Report, access: OperatorAccess) {
+    this.#clusterId = BigInt(`0x${clusterId}`);
+    this.#members = members.map((member) => ({ ...member, id: BigInt(`0x${member.id}`) }));
+    this.#access = access;
+  }
+
+  /** The connection of the last roster. */
+  get link(): Link {
+    return must(this.#link, () => "a lock or a change must follow a roster");
+  }
+
+  async roster(): Promise<Roster> {
+    for (let isSecond = false; ; isSecond = true) {
+      if (this.#link === undefined || this.#link.failure !== undefined) await this.#connect();
+      // etcd 3.4 has no linearizable member list, but the list is current after a linearizable read.
+      const record = parseJoinRecord(await this.#get(JOIN_RECORD_KEY));
+      const { members } = await this.#call("list the members", Cluster.MemberList, { linearizable: true });
+      const { leader, errors } = await this.#call("find the leader", Maintenance.Status, {});
+      [this.#members, this.#leaderId] = [members, leader];
+      if (leader === this.link.connection.identity?.memberId)
+        return {
+          members,
+          record,
+          alarm: alarmAdvice(errors),
+          leaderId: leader,
+          healthy: await this.#healthy(),
+        };
+      // A lock that was taken through this connection can no longer allow a change.
+      this.link.failure = "the leader has changed";
+      if (isSecond) throw new EnvironmentError("unavailable", `cannot reach the leader, ${formatId(leader)}`);
+    }
+  }
+
+  tryLock(): Promise<JoinLock | undefined> {
+    return EtcdCluster.lockThrough(this.link);
+  }
+
+  async remove(id: bigint, timeoutMs: number): Promise<void> {
+    await this.#call(`remove member ${formatId(id)}`, Cluster.MemberRemove, { id }, timeoutMs);
+  }
+
+  async moveLeader(targetId: bigint, timeoutMs: number): Promise<void> {
+    await this.#call(
+      `make ${formatId(targetId)} the leader`,
+      Maintenance.MoveLeader,
+      { targetId },
+      timeoutMs,
+    );
+  }
+
+  async markLeft(id: bigint): Promise<void> {
+    const value = withLeft(await this.#get(LEFT_KEY), id);
+    const put = this.link.keys.txn(
+      { compare: [], success: [{ type: "put", key: LEFT_KEY, value }] },
+      TIMEOUT_MS,
+    );
+    await explained(`cannot write ${LEFT_KEY}`, put);
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    for (const connection of this.#open) connection.close();
+  }
+
+  #call<Q, R>(verb: string, method: ClientMethod<Q, R>, request: Q, timeoutMs = TIMEOUT_MS): Promise<R> {
+    return explained(`cannot ${verb}`, this.link.call(method, request, { timeoutMs }));
+  }
+
+  async #get(key: string): Promise<string> {
+    const { pairs } = await explained(`cannot read ${key}`, this.link.keys.range({ key }, TIMEOUT_MS));
+    return pairs[0]?.value ?? "";
+  }
+
+  async #connect(): Promise<void> {
+    this.#drop(this.#link?.connection);
+    const voters = votersOf({ members: this.#members });
+    const leader = voters.filter(({ id }) => id === this.#leaderId);
+    this.#leaderId = undefined;
+    const attempts = (leader.length > 0 ? leader : voters).map((member) => this.#prove(member));
+    const first = await Promise.any(attempts).catch(({ errors }: AggregateError) => {
+      const reasons = errors.map(messageOf).join("; ");
+      throw new EnvironmentError("unavailable", `no member that has a leader answers: ${reasons}`);
+    });
+    for (const attempt of attempts) void attempt.then((it) => it === first || this.#drop(it), Boolean);
+    this.#link = new Link(first);
+  }
+
+  async #healthy(): Promise<ReadonlySet<bigint>> {
+    const healthy = new Set<bigint>();
+    const check = async (member: Member): Promise<void> => {
+      this.#drop(await this.#prove(member));
+      healthy.add(member.id);
+    };
+    await Promise.allSettled(votersOf({ members: this.#members }).map(check));
+    return healthy;
+  }
+
+  /** Sends no password. @returns a connection to a server that has the member's IDs, and a leader. */
+  async #prove({ id: memberId, name, clientUrls }: Member): Promise<MemberConnection> {
+    const identity = { clusterId: this.#clusterId, memberId };
+    let problem = `${name || formatId(memberId)} has no client URL${clientUrls.length > 0 ? " with TLS for the password" : ""}`;
+    for (const url of this.#isClosed ? [] : clientUrls.filter(this.#access.allowsClient)) {
+      const connection = new MemberConnection(url, { ...this.#access, identity });
+      this.#open.add(connection);
+      try {
+        await connection.prove();
+        return connection;
+      } catch (error) {
+        this.#drop(connection);
+        problem = `${url}: ${messageOf(error)}`;
+      }
+    }
+    throw new EnvironmentError("unavailable", problem);
+  }
+
+  #drop(connection: MemberConnection | undefined): void {
+    if (connection !== undefined && this.#open.delete(connection)) connection.close();
+  }
+}

@@ -1,0 +1,79 @@
+/** Writes to a cluster without a pause, and measures what each event in its life costs. */
+import { join } from "node:path";
+import type { Lab } from "#test/support/lab/lab.ts";
+import type { Program } from "#test/support/lab/program.ts";
+import { type Fleet, PASSWORD } from "./fleet.ts";
+import type { Host } from "./host.ts";
+
+export interface Write {
+  readonly key: string;
+  /** In milliseconds since 1970. */
+  readonly atMs: number;
+  readonly revision: number;
+}
+
+export class Diary {
+  readonly #lab: Lab;
+  readonly #fleet: Fleet;
+  readonly #print: (line: string) => void;
+  #writer: Program | undefined;
+
+  /** @param print Gets the lines of a table. */
+  constructor(lab: Lab, fleet: Fleet, print: (line: string) => void) {
+    this.#lab = lab;
+    this.#fleet = fleet;
+    this.#print = print;
+    print(row("event", "until healthy", "without writes", "typed"));
+  }
+
+  /** The acknowledged writes so far. */
+  get writes(): readonly Write[] {
+    const lines = (this.#writer?.output ?? "").matchAll(/^(written\S+) (\d+) (\d+)\n/gm);
+    return Array.from(lines, ([, key = "", ms, revision]) => ({
+      key,
+      atMs: Number(ms),
+      revision: Number(revision),
+    }));
+  }
+
+  async startWriting(pauseMs: number): Promise<void> {
+    const { tls, hub } = this.#fleet;
+    const program = join(import.meta.dirname, "writer-program.ts");
+    const args = [program, this.#fleet.recordsOf("client"), String(pauseMs), ...(tls ? [PASSWORD] : [])];
+    const env = { NODE_EXTRA_CA_CERTS: tls?.ca ?? "" };
+    this.#writer = this.#lab.start("writer", process.execPath, args, { place: hub, env });
+    await this.#writer.says(/written/);
+  }
+
+  /**
+   * Prints the time until the members, the token and DNS agree, the longest time without writes, and a person's commands.
+   * @param act Causes the event, and returns the machines that must then make up the cluster.
+   */
+  async record(name: string, act: () => Promise<readonly Host[]>): Promise<readonly Host[]> {
+    const [startMs, written] = [Date.now(), this.writes.length];
+    const hosts = await act();
+    await this.#fleet.settle(hosts);
+    const healthyMs = Date.now() - startMs;
+    await this.#writer?.says(/written.*\n/, this.#writer.mark());
+    const times = this.writes.slice(Math.max(0, written - 1)).map(({ atMs }) => atMs);
+    const gaps = times.slice(1).map((atMs, at) => atMs - (times[at] ?? atMs));
+    const typed = this.#fleet.typed.splice(0).join("; ") || "nothing";
+    this.#print(row(name, seconds(healthyMs), gaps.length === 0 ? "-" : seconds(Math.max(...gaps)), typed));
+    return hosts;
+  }
+
+  /** @returns the writes so far that any of the members lacks. */
+  async missingFrom(hosts: readonly Host[]): Promise<readonly Write[]> {
+    const { writes } = this;
+    const keysOf = (host: Host): Promise<string> =>
+      this.#fleet.etcdctl([host], "get", "--prefix", "--keys-only", "written/");
+    const stores = (await Promise.all(hosts.map(keysOf))).map((keys) => new Set(keys.split("\n")));
+    return writes.filter(({ key }) => stores.some((stored) => !stored.has(key)));
+  }
+}
+
+function row(name: string, healthy: string, gap: string, typed: string): string {
+  return `${name.padEnd(20)}${healthy.padStart(14)}${gap.padStart(16)}  ${typed}`;
+}
+
+const seconds = (ms: number): string => `${(ms / 1000).toFixed(1)} s`;
