@@ -64,22 +64,30 @@ export class Recovery {
    * @throws RefusedError not_recovered, or the token's errors; EnvironmentError timeout.
    */
   async run(): Promise<void> {
-    const { clock, token } = this.#ports;
     await this.#read().catch((error: unknown) => this.#createAgain(error));
-    token.checkClock();
-    const time = Math.max(clock.date(), (this.#call?.time ?? 0) + 1);
-    await token.post({ purpose: "rollCall", time });
-    await this.#follow(await this.#order(time));
+    this.#ports.token.checkClock();
+    let generation: number | undefined;
+    while (generation === undefined) generation = await this.#order();
+    await this.#follow(generation);
   }
 
-  /** Follows a later roll call or order of another operator. @returns the generation that a machine has begun. */
-  async #order(ownCall: number): Promise<number> {
+  /**
+   * Calls the roll, and follows a later roll call or order of another operator.
+   * @returns the generation that a machine has begun, or undefined if another generation has ended the roll call.
+   */
+  async #order(): Promise<number | undefined> {
     const { clock, print, token, waitMs } = this.#ports;
-    const before = this.#report?.generation ?? 1;
-    let [call, sinceMs, accepted] = [ownCall, clock.now(), ""];
+    const before = this.#report?.generation;
+    let call = Math.max(clock.date(), (this.#call?.time ?? 0) + 1);
+    await token.post({ purpose: "rollCall", time: call });
+    let [sinceMs, accepted, expected] = [clock.now(), "", Number.POSITIVE_INFINITY];
     for (; ; await this.#poll()) {
       const report = this.#report;
-      if (report?.replaces !== undefined && report.generation > before) return report.generation;
+      // A survivor can bring back an earlier generation's report, which the service has lost.
+      if (report?.generation !== before)
+        return report?.replaces !== undefined && report.generation >= expected
+          ? report.generation
+          : undefined;
       const shown = this.#call;
       if (shown !== undefined && shown.time > call) [call, sinceMs] = [shown.time, clock.now()];
       if (shown?.time === call && !isValidAt(shown, clock.date()))
@@ -87,9 +95,9 @@ export class Recovery {
       const offers = this.#messages
         .filter((each) => each.purpose === "offer")
         .filter((each) => each.call === call);
-      const order = this.#messages
-        .filter((each) => each.purpose === "order")
-        .find((each) => each.call === call);
+      const anyOrder = this.#messages.find((each) => each.purpose === "order");
+      const order = anyOrder?.call === call ? anyOrder : undefined;
+      if (anyOrder !== undefined && anyOrder.generation > (before ?? 0)) expected = anyOrder.generation;
       const chosen = offers.find(({ machine, state }) => state === "restoring" || machine === order?.machine);
       this.#offers = offers;
       if (chosen?.state === "failed")
@@ -112,7 +120,7 @@ export class Recovery {
         for (const line of decision.summary) print(line);
         // The offers are read again, because they may change while the operator decides.
         await this.#ports.confirm();
-        accepted = keyOf(decision);
+        [accepted, expected] = [keyOf(decision), decision.order.generation];
       }
     }
   }

@@ -227,6 +227,7 @@ test.for<[string, Variant]>([
     await service.loseRegistry();
 
     const b = await machines.start("b");
+    await b.program.says(/waiting to join the cluster/);
     expect(await machines.recover("--yes")).toMatchObject({
       code: 1,
       output: expect.stringContaining("add --size"),

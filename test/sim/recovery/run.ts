@@ -101,7 +101,12 @@ async function operate(world: RecoveryWorld, name: string): Promise<never> {
   const { time, random, orders } = world;
   for (;;) {
     await time.sleep(random.below(name === "alice" ? 20_000 : 100_000));
-    const seen = { offers: [] as readonly Offer[], printed: "", accepted: "" };
+    const seen = {
+      offers: [] as readonly Offer[],
+      printed: "",
+      accepted: "",
+      generation: world.honest.report?.generation ?? 0,
+    };
     const travel = async (): Promise<void> => {
       await time.sleep(random.between(1, 200));
       if (world.strikes("interrupted", 5)) throw new Crash("interrupted");
@@ -143,6 +148,12 @@ async function operate(world: RecoveryWorld, name: string): Promise<never> {
       settings: undefined,
       print: (line) => {
         if (line.startsWith("Lost")) seen.printed = line;
+        if (line.startsWith("Recovered") && world.isFaithful)
+          check(
+            (world.honest.report?.generation ?? 0) > seen.generation,
+            "true-success",
+            `${name} sees no new generation`,
+          );
         world.note(`${name}: ${line}`);
       },
       confirm: async () => {

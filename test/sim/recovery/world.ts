@@ -26,6 +26,7 @@ export const RECOVERY_FAULTS = [...ACCIDENTS, ...LIES] as const;
 export const RECOVERY_STATES = [
   "fromMember",
   "fromBackup",
+  "advised",
   "refused",
   "gaveUp",
   "finishedAfterCrash",

@@ -9,6 +9,7 @@ import { latestRevision } from "#node/storage/backend/restored-database.ts";
 import { decodeRevisionKey } from "#node/storage/backend/revision-key.ts";
 import { FileContents, openFile } from "#node/storage/backend/sqlite-file.ts";
 import { BboltReader } from "#node/storage/bbolt/reader.ts";
+import { AlarmType, encodeAlarmMember } from "#wire/proto/gen/rpc.ts";
 
 export interface Position {
   /** The last applied log entry. */
@@ -18,17 +19,25 @@ export interface Position {
 
 /**
  * @param folder `member/snap`. If it has both etcd's database and a node's, the newer one counts.
+ * @param memberId In hex. A CORRUPT alarm for this member counts as damage.
  * @param known An earlier result, which saves a scan of etcd's file.
  * @throws EnvironmentError backend_damaged
  */
-export function readPosition(folder: string, known?: Position): Position & { readonly isBbolt: boolean } {
+export function readPosition(
+  folder: string,
+  memberId: string,
+  known?: Position,
+): Position & { readonly isBbolt: boolean } {
   const path = join(folder, "db");
   let newest = { index: 0, revision: 0, isBbolt: false };
-  const offer = (meta: Pick<FileContents, "get">, isBbolt: boolean, latest: () => number): void => {
-    const index = consistentIndexIn(meta.get("meta", bytesOfLatin1(CONSISTENT_INDEX)));
+  const offer = (database: Pick<FileContents, "get">, isBbolt: boolean, latest: () => number): void => {
+    const index = consistentIndexIn(database.get("meta", bytesOfLatin1(CONSISTENT_INDEX)));
     if (index <= newest.index) return;
+    const alarm = encodeAlarmMember({ memberId: BigInt(`0x${memberId}`), alarm: AlarmType.corrupt });
+    if (database.get("alarm", alarm) !== undefined)
+      throw new Error("the cluster has raised a CORRUPT alarm for it");
     // A compaction can remove the last revision, if that was a deletion.
-    const compacted = meta.get("meta", bytesOfLatin1("scheduledCompactRev"));
+    const compacted = database.get("meta", bytesOfLatin1("scheduledCompactRev"));
     const revision = index === known?.index ? known.revision : latest();
     newest = {
       index,
@@ -58,7 +67,7 @@ export function readPosition(folder: string, known?: Position): Position & { rea
   } catch (cause) {
     throw new EnvironmentError(
       "backend_damaged",
-      `cannot read the database in ${folder}: ${messageOf(cause)}`,
+      `cannot use the database in ${folder}: ${messageOf(cause)}`,
       { cause },
     );
   }

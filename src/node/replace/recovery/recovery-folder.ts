@@ -100,7 +100,11 @@ export class RecoveryFolder implements RecoveryDisk {
   }
 
   position(): RecoverySource | undefined {
-    const { index, revision } = readPosition(this.#own.snapshots, this.#position);
+    const { index, revision } = readPosition(
+      this.#own.snapshots,
+      this.member()?.memberId ?? "0",
+      this.#position,
+    );
     this.#position = { index, revision };
     return index === 0 ? undefined : this.#position;
   }
@@ -199,7 +203,10 @@ export class RecoveryFolder implements RecoveryDisk {
   async #sourceFile(revision: number, isOurs: ClusterFilter, copy: string): Promise<string> {
     const { snapshots } = this.#own;
     const member = this.member();
-    const own = member && isOurs(member.clusterId) ? readable(() => readPosition(snapshots)) : undefined;
+    const own =
+      member && isOurs(member.clusterId)
+        ? readable(() => readPosition(snapshots, member.memberId))
+        : undefined;
     if (own !== undefined && own.index > 0 && own.revision >= revision)
       return own.isBbolt ? join(snapshots, "db") : (await exportDatabase(snapshots, copy)).path;
     const { store, backups } = await this.#backupsAfter(revision - 1, isOurs);

@@ -1,6 +1,7 @@
 import { existsSync, readdirSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
+import { latin1Of } from "#lib/bytes/latin1.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { dataPaths } from "#node/member/data/data-paths.ts";
 import { readPosition } from "#node/member/data/read-position.ts";
@@ -13,6 +14,7 @@ import { report } from "#test/discovery/support/signed-messages.ts";
 import { fill, writeBbolt } from "#test/node/storage/backend/support/files.ts";
 import { nodeConfig } from "#test/support/node-config.ts";
 import { temporaryFolder } from "#test/support/temporary-folder.ts";
+import { AlarmType, encodeAlarmMember } from "#wire/proto/gen/rpc.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
 
 const key = new TokenKey();
@@ -70,7 +72,7 @@ test.for([false, true])(
     expect([open().member()?.clusterId, open().report()?.clusterId]).toEqual([clusterId, clusterId]);
     expect(open().position()?.revision).toBe(FIRST_REVISION);
     const [aside = "", ...rest] = readdirSync(config.dataDir).toSorted();
-    expect([readPosition(join(config.dataDir, aside, "member/snap")).revision, rest]).toEqual([
+    expect([readPosition(join(config.dataDir, aside, "member/snap"), "0").revision, rest]).toEqual([
       100,
       ["member"],
     ]);
@@ -94,7 +96,7 @@ test("an installation that stops between the member's folder and its separate lo
   expect(existsSync(join(config.dataDir, "recovery"))).toBe(false);
 });
 
-test("a recovery refuses a data directory that is in use, and data that is older than the order", async () => {
+test("a recovery refuses a data directory that is in use, and data that is too old, corrupt or damaged", async () => {
   const { config, paths, open } = await survivor();
   const lock = lockDataDir(config.dataDir);
   await expect(propose(open())).rejects.toThrow("is in use");
@@ -108,6 +110,12 @@ test("a recovery refuses a data directory that is in use, and data that is older
     ),
   ).rejects.toThrow("no longer has revision 101");
   folder.discard();
+  const alarm = { memberId: BigInt(`0x${folder.member()?.memberId}`), alarm: AlarmType.corrupt };
+  await writeBbolt(join(paths.snapshots, "db"), (backend) => {
+    fill(100, 104)(backend);
+    backend.put("alarm", latin1Of(encodeAlarmMember(alarm)), new Uint8Array());
+  });
+  expect(() => open().position()).toThrow("CORRUPT");
   writeFileSync(join(paths.snapshots, "db"), "garbage");
-  expect(() => open().position()).toThrow("cannot read the database");
+  expect(() => open().position()).toThrow("cannot use the database");
 });
