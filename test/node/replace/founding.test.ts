@@ -169,3 +169,11 @@ test("a machine whose registration is replaced by a later one with its name stop
   });
   await expect(founding.begin()).rejects.toThrow("duplicate name");
 });
+
+test("a newcomer whose founders have never reported learns that it may need a new token", async () => {
+  const { founding } = machine(() => ({ descriptor: descriptor(1), registrations: [registration("b")] }));
+  expect(await founding.look()).toEqual({
+    type: "wait",
+    reason: expect.stringContaining("new --signed") as string,
+  });
+});

@@ -216,7 +216,7 @@ export class Machine {
         check(!this.isServing, "stopped-first", `${this.url} stages while it serves`);
         this.#checkOrdered(nonce);
         await sleep(random.below(random.pick([500, 40_000])));
-        if (world.strikes("diskFull", 450)) throw new EnvironmentError("data_dir", "the disk is full");
+        if (world.strikes("diskFull", 300)) throw new EnvironmentError("data_dir", "the disk is full");
         const own = this.data !== undefined && this.data.revision >= least ? this.data : undefined;
         const source = own ?? newest(least - 1, isOurs);
         if (source === undefined) throw new RefusedError("backup_missing", "no backup");

@@ -3,8 +3,8 @@ import { Report } from "../report.ts";
 import { runRecoverySeed } from "./run.ts";
 import { RECOVERY_FAULTS, RECOVERY_STATES } from "./world.ts";
 
-/** A slice of what `npm run sim` runs. */
-const SEEDS = 12;
+/** A slice of what `npm run sim` runs. It ends early once everything is covered, because some states are rare. */
+const SEEDS = { min: 10, max: 100 };
 
 test("the simulation of recoveries gives the same run for the same seed", async () => {
   const { hash } = await runRecoverySeed(3);
@@ -12,15 +12,16 @@ test("the simulation of recoveries gives the same run for the same seed", async 
   expect((await runRecoverySeed(4)).hash).not.toBe(hash);
 });
 
-test(`${SEEDS} simulated clusters recover from disasters, and cover every lie, fault and state`, {
+test("simulated clusters recover from disasters, and cover every lie, fault and state", {
   timeout: 300_000,
 }, async () => {
   const report = new Report(RECOVERY_STATES, RECOVERY_FAULTS);
-  for (let seed = 1; seed <= SEEDS; seed++) {
+  const missing = (): unknown[] =>
+    Object.entries({ ...report.faults.counts, ...report.states.counts }).filter(([, count]) => count === 0);
+  for (let seed = 1; seed <= (missing().length > 0 ? SEEDS.max : SEEDS.min); seed++) {
     const outcome = await runRecoverySeed(seed);
     expect(outcome.failure, `replay: npm run sim -- --of recovery --seed ${seed} --trace`).toBeUndefined();
     report.add(outcome);
   }
-  const counts = { ...report.faults.counts, ...report.states.counts };
-  expect(Object.entries(counts).filter(([, count]) => count === 0)).toEqual([]);
+  expect(missing()).toEqual([]);
 });
