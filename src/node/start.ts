@@ -178,11 +178,12 @@ class MemberLifecycle {
     peers.release(node.handlePeer);
     metrics.release(api.metricsListener);
     this.#logServing(node);
+    // A member that has moved may need a snapshot to get ready, which the leader sends only to its listed URL.
+    void join?.accompanyNode(config, this.#logger, this.#closing.signal);
     if ((await readyOrEnded(node, signal)) === "ready") {
       clients.release(api.listener);
       calls.release((socket) => grpc.serve(socket));
       this.#logReady();
-      void join?.accompanyNode(config, this.#logger, this.#closing.signal);
     }
     return { stopped: this.#stopped(node), stop: () => this.#stop(node) };
   }

@@ -40,6 +40,7 @@ test.for([
   [["--discovery", joinUrl.replace("http", "htp")], /is not a discovery URL/],
   [["--discovery", url, "--secret-file", secret], /cannot read --secret-file/],
   [["--discovery", "http://127.0.0.1:1/open", "--join-only"], /--join-only needs a join URL/],
+  [["--discovery", "http://127.0.0.1:1/open", "--rejoin"], /--rejoin needs a join URL/],
   [["--replace-after", joinUrl], /bad value/],
 ] as const)("join refuses a damaged join URL before it writes anything (%#)", async ([flags, message]) => {
   const folder = temporaryFolder();

@@ -17,6 +17,7 @@ import { hasMemberData } from "#node/member/data/has-member-data.ts";
 import { accompanyMember } from "#node/replace/accompany-member.ts";
 import { Joiner, type JoinerOptions, type Start } from "#node/replace/joiner.ts";
 import { RecoveryGuard } from "#node/replace/recovery/recovery-guard.ts";
+import { checkRestart, explainRestart } from "#node/replace/restart/check-restart.ts";
 import { signedTokenOf } from "#node/replace/signed-token-of.ts";
 import { EtcdCommand } from "#tools/join/etcd-command.ts";
 import { JOIN_FLAGS, type JoinValues, joiningConfig } from "#tools/join/join-flags.ts";
@@ -40,9 +41,13 @@ const HELP = `quorate join: run etcd, and replace a dead member if this machine 
 
 Usage: quorate join --discovery JOIN_URL [FLAGS] -- etcd [ETCD FLAGS]
 
-Use the same command on every machine and for every start. With data, etcd starts at once.
+Use the same command on every machine and for every start. With usable data, etcd starts.
 Without data, the machine helps to bootstrap the cluster, replaces a dead member, or fills a vacancy.
 Get the join URL from \`quorate new --signed\`, or from \`quorate adopt\` for a running cluster.
+
+A member that returns at a new address updates its peer URL. If its data is damaged, foreign or a removed
+member's, it exits with code 1. With --rejoin, it moves that data to DATA_DIR/aside-… and joins as a new member,
+but only while the cluster has a quorum without it.
 
 With an open token or etcd's --discovery-srv, it only bootstraps and restarts. It looks up SRV
 records itself, at --name-server if that is set.
@@ -167,10 +172,13 @@ async function prepareUnlessRecovered(
   try {
     for (;;) {
       await guard?.settle();
-      if (hasMemberData(options.config)) return undefined;
       const chosen = new AbortController();
       void guard?.watch().then((mustStop) => mustStop && chosen.abort());
-      const start = await prepare({ ...options, signal: chosen.signal }, tryStart).catch((error: unknown) => {
+      const attempt = async (each: JoinerOptions): Promise<Start | undefined> =>
+        (guard ? await checkRestart(each, guard) : hasMemberData(each.config))
+          ? undefined
+          : prepare(each, tryStart);
+      const start = await attempt({ ...options, signal: chosen.signal }).catch((error: unknown) => {
         if (!chosen.signal.aborted) throw error;
         return undefined;
       });
@@ -244,10 +252,9 @@ async function removeMarkOnceStarted({ config, markDir }: JoinerOptions, signal:
 }
 
 async function dryRun(options: JoinerOptions): Promise<number> {
-  const { config } = options;
-  const lines = hasMemberData(config)
-    ? [`start with the data in ${config.dataDir}`, ...secretProblems(options)]
-    : (await joinerOf(options).explain()).lines;
+  const restart = await explainRestart(options);
+  const lines =
+    restart === undefined ? (await joinerOf(options).explain()).lines : [restart, ...secretProblems(options)];
   process.stdout.write(hideSecrets(`Decision: ${lines.join("\n  ")}\n`));
   return 0;
 }

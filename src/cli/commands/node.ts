@@ -116,10 +116,11 @@ export async function runNode(config: NodeConfig, log: NodeLog): Promise<number>
   });
   void signalled.then((signal) => starting.abort(new Error(`stopped by ${signal} while starting`)));
 
-  const guard =
+  const join =
     config.discoveryReplace && config.proxy === "off"
-      ? (await import("#node/replace/native-join.ts")).guardNode(config, log.logger, starting.signal)
+      ? await import("#node/replace/native-join.ts")
       : undefined;
+  const guard = join?.guardNode(config, log.logger, starting.signal);
   const systemd = new SystemdNotifier(process.env, logger.named("cli/support/systemd-notify"));
   // Each further round follows a recovery, which needs the member stopped.
   for (;;) {
@@ -129,11 +130,9 @@ export async function runNode(config: NodeConfig, log: NodeLog): Promise<number>
     try {
       await guard?.settle();
       void guard?.watch().then((isDue) => isDue && recovery.abort());
-      serving = await start(
-        guard ? { ...config, forceNewCluster: false } : config,
-        log,
-        AbortSignal.any([starting.signal, recovery.signal]),
-      );
+      const signal = AbortSignal.any([starting.signal, recovery.signal]);
+      if (guard !== undefined) await join?.checkNode(config, log.logger, signal, guard);
+      serving = await start(guard ? { ...config, forceNewCluster: false } : config, log, signal);
     } catch (error) {
       if (starting.signal.aborted) return abandonStart(await signalled, logger);
       if (recovery.signal.aborted) continue;

@@ -26,11 +26,11 @@ export function joinSettings(
 
 /** @throws UsageError, because only a signed report says which cluster to join. */
 export function checkJoinOnly(
-  { joinOnly, discoveryFallback }: Pick<NodeConfig, "joinOnly" | "discoveryFallback">,
+  { joinOnly, rejoin, discoveryFallback }: Pick<NodeConfig, "joinOnly" | "rejoin" | "discoveryFallback">,
   { discoveryReplace }: Pick<NodeConfig, "discoveryReplace">,
 ): void {
-  if (discoveryReplace || (!joinOnly && discoveryFallback !== "wait")) return;
-  const flag = joinOnly ? "--join-only" : "--discovery-fallback wait";
+  if (discoveryReplace || (!joinOnly && !rejoin && discoveryFallback !== "wait")) return;
+  const flag = joinOnly ? "--join-only" : rejoin ? "--rejoin" : "--discovery-fallback wait";
   throw new UsageError(`${flag} needs a join URL; get one for a running cluster with \`quorate adopt\``);
 }
 

@@ -67,6 +67,7 @@ export interface NodeConfig {
   readonly discoverySecret: string | undefined;
   readonly secretFile: string;
   readonly joinOnly: boolean;
+  readonly rejoin: boolean;
   readonly discoveryReplaceAfterMs: number;
   /** A directory or `s3://BUCKET/PREFIX`. Empty without backups. */
   readonly backupTo: string;

@@ -15,7 +15,7 @@ import { isAtLeast } from "#wire/proto/etcd-version.ts";
 import { FEATURE_GATES_FLAG, type Features, resolveFeatures } from "./feature-gates.ts";
 import { formerFlags, withCurrentNames } from "./former-flags.ts";
 import { extension, type NodeFlag, noEffect, OBSOLETE, refused, withNote } from "./node-flag.ts";
-import { JOIN_ONLY_FLAG, REPLACE_AFTER_FLAG } from "./replace-flags.ts";
+import { JOIN_ONLY_FLAG, REJOIN_FLAG, REPLACE_AFTER_FLAG } from "./replace-flags.ts";
 
 export const DEFAULT_NAME = "default";
 export const DEFAULT_PEER_URL = "http://localhost:2380";
@@ -103,6 +103,7 @@ const GROUPS = {
     ),
     "secret-file": extension(SECRET_FLAGS["secret-file"]),
     "join-only": extension(JOIN_ONLY_FLAG),
+    rejoin: extension(REJOIN_FLAG),
     "discovery-replace": {
       ...extension(boolean("not needed: a join URL replaces dead members")),
       isHidden: true,

@@ -239,6 +239,7 @@ function complete(
     discoveryFallback: settings.discoveryFallback,
     discoveryReplaceAfterMs: settings.replaceAfter,
     joinOnly: settings.joinOnly,
+    rejoin: settings.rejoin,
     discoverySrv: settings.discoverySrv,
     discoverySrvName: settings.discoverySrvName,
     nameServers: settings.nameServer,

@@ -10,3 +10,7 @@ export const REPLACE_AFTER_FLAG: Flag<number> = {
 };
 
 export const JOIN_ONLY_FLAG = boolean("never found a cluster, only join a running one; needs a join URL");
+
+export const REJOIN_FLAG = boolean(
+  "move damaged, foreign or removed members' data aside, and join as a new member; needs a join URL",
+);

@@ -10,6 +10,7 @@ import { logBug } from "#lib/log/log-bug.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import type { MemberConnection } from "#wire/etcd/member-connection.ts";
 import { dataPaths } from "../member/data/data-paths.ts";
+import { readIdentity } from "../member/data/inspect-data.ts";
 import type { Member } from "../membership/member.ts";
 import { keepBackingUp } from "./backup/keep-backing-up.ts";
 import { clusterAccess } from "./cluster-access.ts";
@@ -19,6 +20,7 @@ import { clockUntil, closing, type JoinerOptions } from "./joiner.ts";
 import { ownConnector } from "./own-connector.ts";
 import { PeerProbe } from "./peer-probe.ts";
 import { POLL_MS, Replacement } from "./replacement.ts";
+import { updatePeerUrls } from "./restart/update-peer-urls.ts";
 import { signedTokenOf } from "./signed-token-of.ts";
 import { waitLog } from "./wait-log.ts";
 
@@ -39,6 +41,9 @@ export async function accompanyMember(options: JoinerOptions): Promise<void> {
     const started = await awaitStart(options);
     const backups = new BackupResults();
     await Promise.all([
+      persist("update this member's peer URLs", options, () =>
+        updatePeerUrls(options, started.clusterId, started.own),
+      ),
       persist("promote this member", options, () => promote(options, started)),
       persist("report the members to the discovery service", options, () =>
         report(options, started, backups),
@@ -82,11 +87,14 @@ async function awaitStart({ config, credentials, logger, signal }: JoinerOptions
   const wait = waitLog(logger, now, "waiting for this member to start");
   for (let poll = 1; ; poll++) {
     const [view] = await probe.views(peerUrls);
-    const own = view?.members.find(
-      (member) => sharesUrl(member, { peerUrls }) && member.clientUrls.length > 0,
-    );
-    if (view !== undefined && own !== undefined) return { clusterId: view.clusterId, own };
-    if (poll > QUIET_POLLS) wait(`${peerUrls.join(",")} does not answer as a started member`);
+    // A member that has moved is listed with its old URLs.
+    const id = view && readIdentity(dataPaths(config))?.nodeId;
+    const own = view?.members.find((member) => (id ? member.id === id : sharesUrl(member, { peerUrls })));
+    if (view !== undefined && own?.clientUrls.length) return { clusterId: view.clusterId, own };
+    if (poll > QUIET_POLLS) {
+      const answer = await probe.members(peerUrls[0] ?? "");
+      wait(typeof answer === "string" ? answer : `${peerUrls.join(",")} does not answer as a started member`);
+    }
     await sleep(poll > QUIET_POLLS ? POLL_MS : POLL_MS / 10);
   }
 }
@@ -97,7 +105,7 @@ async function promote(
   { clusterId, own }: Started,
 ): Promise<void> {
   const access = clusterAccess(config, credentials);
-  const location = { id: clusterId, peerUrls: own.peerUrls, listed: () => Promise.resolve([]) };
+  const location = { id: clusterId, peerUrls: config.advertisePeerUrls, listed: () => Promise.resolve([]) };
   const cluster = new EtcdCluster(location, access, new PeerProbe(config, access, [], signal));
   const clock = clockUntil(signal);
   const replacement = own.isLearner

@@ -12,7 +12,7 @@ import { formatId } from "#wire/proto/member-id.ts";
 import type { Member } from "../membership/member.ts";
 import { alarmAdvice } from "./alarm-advice.ts";
 import type { ClusterAccess } from "./cluster-access.ts";
-import { JOIN_LOCK_KEY, JOIN_RECORD_KEY, parseJoinRecord } from "./join-record.ts";
+import { JOIN_LOCK_KEY, JOIN_RECORD_KEY, LEFT_KEY, parseJoinRecord } from "./join-record.ts";
 import type { PeerProbe } from "./peer-probe.ts";
 import { LOCK_TTL_SECONDS } from "./replacement.ts";
 import type { Admission, JoinLock, RunningCluster, Survey } from "./survey.ts";
@@ -159,6 +159,15 @@ export class EtcdCluster implements RunningCluster {
   async promote(id: bigint, timeoutMs: number): Promise<void> {
     const call = this.#surveyed.call(Cluster.MemberPromote, { id }, { timeoutMs });
     await explained(`cannot promote learner ${formatId(id)}`, call);
+  }
+
+  /** Whether `quorate leave` or a shrink has removed the member. */
+  async hasLeft(id: bigint): Promise<boolean> {
+    const { pairs } = await explained(
+      `cannot read ${LEFT_KEY}`,
+      this.#surveyed.keys.range({ key: LEFT_KEY }, CALL_TIMEOUT_MS),
+    );
+    return (pairs[0]?.value ?? "").split(" ").includes(formatId(id));
   }
 
   async differs(learner: Member, voters: readonly Member[]): Promise<boolean> {

@@ -119,7 +119,7 @@ export class Joiner {
       return { type: "bootstrap", lines: [`bootstrap a new cluster: ${reason}`] };
     }
     if (this.#options.config.proxy !== "off") return { type: "full", lines: [`do not join: ${AS_PROXY}`] };
-    const newcomer = this.#newcomer(step.report);
+    const newcomer = newcomerOf(this.#options.config, step.report.size);
     const seen = await this.#withCluster(
       () => step.report,
       this.#clock,
@@ -169,22 +169,12 @@ export class Joiner {
       return await this.#withCluster(
         () => latest,
         { now, sleep },
-        (replacement) => replacement.enter(this.#newcomer(report), readSize),
+        (replacement) => replacement.enter(newcomerOf(this.#options.config, report.size), readSize),
       );
     } catch (error) {
       if (error instanceof Superseded) return this.#enter(latest);
       throw error;
     }
-  }
-
-  #newcomer({ size }: Report): Newcomer {
-    const {
-      name,
-      advertisePeerUrls: peerUrls,
-      discoveryReplaceAfterMs: replaceAfterMs,
-      discoveryFallback,
-    } = this.#options.config;
-    return { name, peerUrls, size, replaceAfterMs, isSpare: discoveryFallback === "wait" };
   }
 
   /** A starting member fetches the list from any one peer, and exits if that peer lags. */
@@ -211,6 +201,11 @@ export class Joiner {
     const cluster = new EtcdCluster(location, this.#access, this.#probe);
     return closing(cluster, signal, () => work(new Replacement(cluster, clock, logger)));
   }
+}
+
+export function newcomerOf(config: NodeConfig, size: number): Newcomer {
+  const { name, advertisePeerUrls: peerUrls, discoveryReplaceAfterMs: replaceAfterMs } = config;
+  return { name, peerUrls, size, replaceAfterMs, isSpare: config.discoveryFallback === "wait" };
 }
 
 export function clockUntil(signal: AbortSignal): JoinClock {

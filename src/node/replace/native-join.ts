@@ -15,6 +15,7 @@ import { accompanyMember } from "./accompany-member.ts";
 import { credentialsIn } from "./cluster-access.ts";
 import { Joiner, type JoinerOptions } from "./joiner.ts";
 import { RecoveryGuard } from "./recovery/recovery-guard.ts";
+import { checkRestart } from "./restart/check-restart.ts";
 
 /** Replaces `bootstrap`. @throws RefusedError not_needed if nobody is dead and the node may not become a proxy. */
 export async function bootstrapOrReplace(config: NodeConfig, tools: BootstrapTools): Promise<Bootstrap> {
@@ -38,6 +39,16 @@ export async function bootstrapOrReplace(config: NodeConfig, tools: BootstrapToo
   if (config.discoveryFallback === "exit") throw error;
   tools.logger.warn("discovery cluster is full, falling back to proxy", { "fallback-proxy": "proxy", error });
   return { type: "proxy", peerUrls };
+}
+
+/** Runs `checkRestart`. */
+export function checkNode(
+  config: NodeConfig,
+  logger: Logger,
+  signal: AbortSignal,
+  guard: RecoveryGuard,
+): Promise<boolean> {
+  return checkRestart(optionsOf(config, logger, signal), guard);
 }
 
 /** Runs `accompanyMember`. Never rejects. */

@@ -14,6 +14,7 @@ import { ETCD_PREFIX } from "#node/config/etcd-dialect.ts";
 import { joinSettings } from "#node/config/join-settings.ts";
 import type { NodeConfig } from "#node/config/node-config.ts";
 import { NODE_FLAGS } from "#node/config/node-flags.ts";
+import { OWN_FLAGS } from "#node/config/quorate-variables.ts";
 import { readConfigFile, readNodeConfig } from "#node/config/read-node-config.ts";
 
 export interface Launch {
@@ -24,7 +25,7 @@ export interface Launch {
 
 /** The settings that matter for joining or for a proxy. Only etcd checks the others, because they vary by release. */
 const READ =
-  /^(?:name|join-only|replace-after|(?:data|wal)-dir|initial-cluster|force-new-cluster|proxy|cors|auto-tls|(?:cert|key|trusted-ca)-file|.*-urls|(?:discovery|peer-|client-|proxy-).*)$/;
+  /^(?:name|(?:data|wal)-dir|initial-cluster|force-new-cluster|proxy|cors|auto-tls|(?:cert|key|trusted-ca)-file|.*-urls|(?:discovery|peer-|client-|proxy-).*)$/;
 const DISCOVERY = /^discovery/;
 /** A cluster that was adopted may still have the settings that it began with. */
 const OTHER_BEGINNINGS = /^(?:initial-cluster$|discovery-(?!fallback|proxy))/;
@@ -65,7 +66,8 @@ export class EtcdCommand {
     this.#file = path === "" ? undefined : parseFile(path);
     const settings = discovery === "" ? {} : { discovery };
     const { discoveryReplace: isSigned } = joinSettings(discovery, "", {});
-    const reads = (name: string): boolean => READ.test(name) && !(isSigned && OTHER_BEGINNINGS.test(name));
+    const reads = (name: string): boolean =>
+      (READ.test(name) || Object.hasOwn(OWN_FLAGS, name)) && !(isSigned && OTHER_BEGINNINGS.test(name));
     const read = this.#edit((name) => reads(name) && Object.hasOwn(NODE_FLAGS, name), settings);
     const file = this.#editFile(reads, settings);
     const flags = file === undefined ? read.argv : ["--config-file", path];

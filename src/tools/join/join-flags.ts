@@ -3,12 +3,12 @@ import { UsageError } from "#lib/errors.ts";
 import { BACKUP_FLAGS } from "#lib/flags/backup-flags.ts";
 import { boolean, choice, type FlagValues, type MergedGroups, text } from "#lib/flags/flags.ts";
 import { NAME_SERVER_FLAG } from "#lib/flags/name-server-flag.ts";
-import type { Environment } from "#lib/flags/parse.ts";
+import { type Environment, parseFlags } from "#lib/flags/parse.ts";
 import { SECRET_FLAGS } from "#lib/flags/secret-flags.ts";
 import { LOG_FORMAT_FLAG } from "#lib/log/log-format-flag.ts";
 import { backupSettings, checkJoinOnly, joinSettings } from "#node/config/join-settings.ts";
 import type { NodeConfig } from "#node/config/node-config.ts";
-import { JOIN_ONLY_FLAG, REPLACE_AFTER_FLAG } from "#node/config/replace-flags.ts";
+import { JOIN_ONLY_FLAG, REJOIN_FLAG, REPLACE_AFTER_FLAG } from "#node/config/replace-flags.ts";
 import { ACCESS_FLAGS } from "#node/replace/cluster-access.ts";
 
 export type JoinValues = FlagValues<MergedGroups<typeof JOIN_FLAGS>>;
@@ -28,6 +28,7 @@ export const JOIN_FLAGS = {
       "exit",
     ),
     "join-only": JOIN_ONLY_FLAG,
+    rejoin: REJOIN_FLAG,
     "name-server": NAME_SERVER_FLAG,
     "dry-run": boolean("print the decision and its reasons, and change nothing"),
   },
@@ -48,29 +49,33 @@ export const JOIN_FLAGS = {
 /** Combines the flags with etcd's settings. @throws UsageError */
 export function joiningConfig(values: JoinValues, config: NodeConfig, environment: Environment): NodeConfig {
   const own = [config.discovery, config.discoverySecret].filter(Boolean).join("#");
-  const joining = joinSettings(values.discovery || own, values.secretFile, environment);
+  const joining = joinSettings(values.discovery || own, values.secretFile || config.secretFile, environment);
   checkJoinOnly(values, joining);
-  const backups = backupSettings(values, joining);
+  const shared = sharedSettings(values, joining);
   const { discovery } = joining;
-  const nameServers = values.nameServer;
-  if (discovery === "" && config.discoverySrv !== "") return { ...config, nameServers };
+  if (discovery === "" && config.discoverySrv !== "") return { ...config, ...shared };
   if (discovery === "" && config.discoveryV3 === undefined)
     throw new UsageError("--discovery is missing: set it to the URL that `quorate new` printed");
   if ((values.discoveryCert === "") !== (values.discoveryKey === ""))
     throw new UsageError("--discovery-cert and --discovery-key must be set together");
-  return {
-    ...config,
-    ...joining,
-    ...backups,
-    nameServers,
-    // A node's variables count as well, so that one file serves both commands.
-    discoveryReplaceAfterMs:
-      values.replaceAfter === REPLACE_AFTER_FLAG.fallback
-        ? config.discoveryReplaceAfterMs
-        : values.replaceAfter,
-    joinOnly: values.joinOnly || config.joinOnly,
-    discoveryFallback:
-      values.discoveryFallback === "exit" ? config.discoveryFallback : values.discoveryFallback,
-    logFormat: values.logFormat,
-  };
+  return { ...config, ...joining, ...shared, logFormat: values.logFormat };
+}
+
+/** Omits the defaults, so that a node's `ETCD_` variable or configuration file can set the same flags. */
+function sharedSettings(
+  values: JoinValues,
+  joining: Pick<NodeConfig, "discoveryReplace">,
+): Partial<NodeConfig> {
+  const settingsOf = (each: JoinValues): Partial<NodeConfig> => ({
+    nameServers: each.nameServer,
+    discoveryReplaceAfterMs: each.replaceAfter,
+    joinOnly: each.joinOnly,
+    rejoin: each.rejoin,
+    discoveryFallback: each.discoveryFallback,
+    ...backupSettings(each, joining),
+  });
+  const defaults = new Map(Object.entries(settingsOf(parseFlags(JOIN_FLAGS, [], {}).values)));
+  return Object.fromEntries(
+    Object.entries(settingsOf(values)).filter(([name, value]) => value !== defaults.get(name)),
+  );
 }

@@ -111,6 +111,12 @@ export class JoinProcess implements RunningCluster {
     return isChange ? this.#change(apply) : this.#call(apply);
   }
 
+  /** Leaves its lock to expire, as `execve` does. @returns whether it was ever paused. */
+  exit(): boolean {
+    this.#stopRenewing();
+    return this.#wasPaused;
+  }
+
   #isRecent(at: number): boolean {
     return this.#world.time.now - at <= SURVEY_VALID_MS + TICK_MS;
   }

@@ -15,6 +15,7 @@ export class ModelMember implements Member {
   isLearner: boolean;
   /** `cut` runs, but newcomers cannot reach it. `gone` has no disk: it is destroyed, or has not started. */
   state: "up" | "cut" | "paused" | "down" | "gone" = "gone";
+  changedAt = 0;
   hidesMetrics = false;
   hasForeignKeys = false;
   readonly received: Map<bigint, number> = new Map();

@@ -7,6 +7,7 @@ import { type Failure, failureOf, type Outcome } from "../run.ts";
 import { Crash, JoinProcess } from "./join-process.ts";
 import { LeaveProcess } from "./leave-process.ts";
 import { type ModelMember, REPLACE_AFTER_MS, TICK_MS } from "./model-cluster.ts";
+import { returnDisks } from "./returning-disks.ts";
 import { FAULTY_MS, type JoinState, JoinWorld } from "./world.ts";
 
 const HEALING_MS = 300_000;
@@ -18,6 +19,7 @@ export async function runJoinSeed(seed: number, keptLines = 0): Promise<Outcome<
   const { time, trace, faults, states } = world;
   const newcomers = ["a", "b", "c"].slice(world.random.below(2)).map((group) => launchMachines(world, group));
   if (world.strikes("crashLoop", 300)) newcomers.push(crashLoop(world));
+  newcomers.push(returnDisks(world));
   let failure: Failure | undefined;
   try {
     await time.run(

@@ -16,6 +16,7 @@ export const JOIN_FAULTS = [
   "lostResponse",
   "foreignKeys",
   "crashLoop",
+  "diskReturns",
 ] as const;
 export const JOIN_STATES = [
   "voterRemoved",
@@ -29,6 +30,9 @@ export const JOIN_STATES = [
   "noQuorum",
   "full",
   "resized",
+  "movedAside",
+  "copyRefused",
+  "moved",
   "largerThanToken",
   "left",
   "leaderMoved",
@@ -96,6 +100,12 @@ export class JoinWorld {
     this.time.after(REPLACE_AFTER_MS, () => this.#set(member, "gone"));
   }
 
+  /** A member at a new address sends messages, but nobody reaches it until it has updated its URL. */
+  move(member: ModelMember): void {
+    this.states.add("moved");
+    this.#set(member, "cut");
+  }
+
   /** Called for every tick. */
   injectFault(): void {
     const { random, time } = this;
@@ -124,6 +134,7 @@ export class JoinWorld {
 
   #set(member: ModelMember, state: ModelMember["state"]): void {
     member.state = state;
+    member.changedAt = this.time.now;
     if (state === "down") member.received.clear();
     this.cluster.tick(this.time.now);
     this.note(`member ${member.id} is ${state}`);

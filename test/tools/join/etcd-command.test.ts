@@ -87,8 +87,16 @@ test("a restart keeps a file's secret from etcd even if the data directory canno
 
 test("join also reads a node's variables for the flags that they share", () => {
   const { values } = parseFlags(JOIN_FLAGS, ["--discovery", `http://service/${"a".repeat(48)}`], {});
-  const { config } = command("etcd", { ETCD_JOIN_ONLY: "true", ETCD_REPLACE_AFTER: "7s" }, values.discovery);
-  expect(joiningConfig(values, config, {})).toMatchObject({ joinOnly: true, discoveryReplaceAfterMs: 7000 });
+  const { config } = command(
+    "etcd",
+    { ETCD_JOIN_ONLY: "true", ETCD_BACKUP_TO: "/b", ETCD_REPLACE_AFTER: "7s" },
+    values.discovery,
+  );
+  expect(joiningConfig(values, config, {})).toMatchObject({
+    joinOnly: true,
+    backupTo: "/b",
+    discoveryReplaceAfterMs: 7000,
+  });
 });
 
 test("with a join URL, etcd gets --force-new-cluster from neither a flag, a variable nor a file", () => {

@@ -67,6 +67,11 @@ export class RecoveryGuard {
     return () => folder.isStopped;
   }
 
+  /** The newest report that `settle` or `watch` has seen. */
+  get report(): Standby["report"] {
+    return this.#opened?.standby.report;
+  }
+
   close(reason?: unknown): void {
     this.#closing.abort(reason);
   }

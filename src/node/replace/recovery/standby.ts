@@ -51,6 +51,10 @@ export class Standby {
     this.#ports = ports;
   }
 
+  get report(): KeptReport | undefined {
+    return this.#report;
+  }
+
   /** Runs beside a member, or beside a machine that waits to join. @returns why that must stop, so that `settle` can run. */
   async watch(): Promise<string> {
     const { clock, disk, logger, token } = this.#ports;

@@ -134,7 +134,7 @@ function checkFormat(db: Database.Database, path: string): void {
   if (pragma("application_id") !== APPLICATION_ID) throw damaged(path, "it is not a quorate database");
   if (pragma("user_version") !== FORMAT)
     throw new EnvironmentError(
-      "backend_damaged",
+      "newer_database",
       `v3 database ${path}: it has format ${pragma("user_version")}, but this version supports format ${FORMAT}; upgrade quorate`,
     );
 }

@@ -40,7 +40,7 @@ function* judgeDirectory(facts: DiskFacts): Generator<Finding> {
     yield error(
       "log_damaged",
       `the member cannot start from ${dataDir}: ${damage}`,
-      `if the cluster has a quorum, run \`etcdctl member remove ${id}\`, move ${dataDir} aside and rejoin with \`etcdctl member add\`; otherwise restore a backup`,
+      `with a join URL, start with --rejoin; otherwise run \`etcdctl member remove ${id}\`, move ${dataDir} aside and rejoin with \`etcdctl member add\`; without a quorum, restore a backup`,
     );
   }
   if (kind === "both") {

@@ -172,7 +172,7 @@ function judgeClusters(answered: readonly Answered[], { identity }: PeersInput):
       error(
         "wrong_cluster",
         `the data directory belongs to cluster ${formatId(identity.clusterId)}, but the other members are in ${formatId(clusterId)}`,
-        "correct --data-dir, or move the directory aside and join with `etcdctl member add`",
+        "correct --data-dir, or start with --rejoin; without a join URL, move the directory aside and join with `etcdctl member add`",
       ),
     ];
   }
@@ -181,7 +181,7 @@ function judgeClusters(answered: readonly Answered[], { identity }: PeersInput):
     error(
       "member_removed",
       `the data directory belongs to member ${formatId(identity.nodeId)}, which was permanently removed from the cluster`,
-      "move the directory aside and rejoin with `etcdctl member add`",
+      "start with --rejoin; without a join URL, move the directory aside and rejoin with `etcdctl member add`",
     ),
   ];
 }

@@ -1,0 +1,61 @@
+/** One member of real etcd returns with its disk: at a new address, as a copy, and after its removal. */
+import { cpSync, readdirSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { etcd35 } from "#test/support/lab/binaries.ts";
+import { allReady, etcdctl, startMember } from "#test/support/lab/etcd.ts";
+import { eventually } from "#test/support/lab/eventually.ts";
+import { openLab } from "#test/support/lab/lab.ts";
+import { Quorate } from "#test/support/lab/quorate.ts";
+import { reported, underJoin } from "./under-join.ts";
+
+const flags = ["--strict-reconfig-check=false"];
+
+test("a member updates its own peer URL, refuses to run twice, and after its removal joins only with --rejoin", async (context) => {
+  const [lab, plain] = openLab(context, etcd35);
+  const joinUrl = await (await Quorate.start(lab)).newSignedToken(2);
+  const etcd = underJoin(plain, joinUrl);
+  const [a, old] = await Promise.all([
+    startMember(lab, etcd, { name: "a", flags }),
+    startMember(lab, etcd, { name: "b", flags }),
+  ]);
+  await Promise.all([allReady([a, old]), reported(joinUrl, "a", "b")]);
+  const ctl = (...args: string[]): Promise<string> => etcdctl(lab, plain, [a.clientUrl], "3", ...args);
+  /** A start is refused only on evidence, which a stalled machine may fail to collect. */
+  const refusal = (dataDir: string): Promise<string> =>
+    eventually("the start is refused", async () => {
+      // This program cannot disturb the cluster.
+      const { program } = await startMember(lab, underJoin({ ...plain, etcd: "true" }, joinUrl), {
+        name: "b",
+        flags,
+        dataDir,
+      });
+      return (await program.ends()).code === 1 ? program.output.trim().split("\n").at(-1) : undefined;
+    });
+
+  // The cluster has no quorum without this member.
+  await old.program.stop("SIGKILL");
+  const copy = join(lab.dir, "copy");
+  cpSync(old.dataDir, copy, { recursive: true });
+  const b = await startMember(lab, etcd, { name: "b", flags, dataDir: old.dataDir });
+  const list = await eventually("the new URL is listed", async () => {
+    const text = await ctl("member", "list");
+    return text.includes(b.peerUrl) ? text : undefined;
+  });
+  expect(await refusal(copy)).toContain(`still runs at ${b.peerUrl}`);
+
+  await eventually("b is removed", async () => {
+    await ctl("member", "remove", /(\w+), started, b,/.exec(list)?.[1] ?? "").catch(String);
+    return !(await ctl("member", "list")).includes(b.peerUrl) || undefined;
+  });
+  await b.program.stop("SIGKILL");
+  expect(await refusal(b.dataDir)).toMatch(/was removed from the cluster; .* set --rejoin$/);
+  const env = { QUORATE_REJOIN: "true" };
+  const again = await eventually("the data is moved aside", async () => {
+    const { program } = await startMember(lab, etcd, { name: "b", flags, dataDir: b.dataDir, env });
+    const [said] = await program.says(/data aside|starting etcd with its data/);
+    return said === "data aside" ? program : void (await program.stop("SIGKILL"));
+  });
+  await again.says(/promoted the learner/);
+  expect(readdirSync(b.dataDir).toSorted()).toEqual([expect.stringMatching(/^aside-/), "member"]);
+});
