@@ -1,7 +1,9 @@
 /** Members back up to a real S3 server, and etcd's own tools restore the result. */
 import { randomBytes } from "node:crypto";
+import { once } from "node:events";
 import { readdirSync, rmSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { createServer } from "node:http";
+import { dirname, join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import {
   both,
@@ -10,20 +12,47 @@ import {
   etcd36,
   etcd37,
   etcdutl,
+  findProgram,
   QUORATE,
 } from "#test/support/lab/binaries.ts";
 import { allReady, etcdctl, READY, startMember } from "#test/support/lab/etcd.ts";
 import { eventually, SLOW_POLL_MS } from "#test/support/lab/eventually.ts";
-import { openLab } from "#test/support/lab/lab.ts";
+import { type Lab, openLab } from "#test/support/lab/lab.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
-import { seaweedfs, startS3 } from "#test/support/lab/s3.ts";
+import { type S3Server, seaweedfs, startS3 } from "#test/support/lab/s3.ts";
+import { freePort } from "#test/support/ports.ts";
 import { checkDestination } from "#test/wire/backup/destination-contract.ts";
 import { openDestination } from "#wire/backup/open-destination.ts";
 import { asNode, reported, underJoin } from "./under-join.ts";
 
 const SAVED = /saved a backup/;
-const utilityOf = ({ etcd, version }: EtcdBinaries, old: string): string =>
-  version.startsWith("3.5") ? old : join(etcd, "../etcdutl");
+
+/** Prefers the etcdutl that came with this etcd. */
+function utilityOf({ etcd }: EtcdBinaries, other: string): string {
+  const own = findProgram("etcdutl", [dirname(etcd)]);
+  return own.type === "found" ? own.value : other;
+}
+
+/** Imitates the instance metadata service of EC2. @returns the variables that leave a client with only these credentials. */
+async function asInstance(lab: Lab, { env }: S3Server): Promise<Record<string, string>> {
+  const role = JSON.stringify({
+    AccessKeyId: env.AWS_ACCESS_KEY_ID,
+    SecretAccessKey: env.AWS_SECRET_ACCESS_KEY,
+    Token: "",
+    Expiration: new Date(Date.now() + 86_400_000),
+  });
+  const server = createServer(({ url }, response) => response.end(url?.endsWith("/role") ? role : "role"));
+  const port = await freePort();
+  await once(server.listen(port, "127.0.0.1"), "listening");
+  lab.onClose(() => server.close());
+  const endpoint = `http://127.0.0.1:${port}`;
+  return {
+    HOME: lab.dir,
+    AWS_ACCESS_KEY_ID: "",
+    AWS_SECRET_ACCESS_KEY: "",
+    AWS_EC2_METADATA_SERVICE_ENDPOINT: endpoint,
+  };
+}
 
 /** `quorate join` reads the first spelling, and `quorate node` the second. */
 function settings(prefix: "QUORATE" | "ETCD", to: string): Record<string, string> {
@@ -98,7 +127,11 @@ test("a bucket takes files in parts, keeps nothing of a failed upload, and holds
     output: expect.stringMatching(/cannot store a backup: s3:.*signature/) as string,
   });
   const file = join(lab.dir, "registry.db");
-  await lab.ok(QUORATE, ["backup", "--from", s3.bucket, file], { env });
+  const instance = { ...env, ...(await asInstance(lab, s3)) };
+  // The library gives the metadata service one second, which a busy machine can miss.
+  await eventually("an instance's role fetches the backup", () =>
+    lab.ok(QUORATE, ["backup", "--from", s3.bucket, file], { env: instance }),
+  );
   expect(await lab.ok(QUORATE, ["registry", "copy", "--from", file, "--to", join(lab.dir, "new")])).toContain(
     "verified",
   );

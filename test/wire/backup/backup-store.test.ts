@@ -96,3 +96,14 @@ test("the registry's plain backups have the names that earlier releases gave the
   expect(PLAIN_FORMAT.parse("discovery-20260102T030405Z.db")).toEqual(about);
   expect(PLAIN_FORMAT.parse("discovery-20260102T030405Z.db.part")).toBeUndefined();
 });
+
+test("a backup in the first version of the format stays readable", async () => {
+  const { files, store } = open();
+  files.set(
+    "cluster-a953bbbc66d4-20010909T014640.000Z-g1-r7-c1-32e37d0a2079f6a53a57266d0322ac61.backup",
+    Buffer.from("KL5dCuqEi7a0ilM9tt0GytgzQo8bRMzh3oX3Z0jNDRpuOlD6gbLkdnezCnW2DIOP2aiFMLqCUrok1twB", "base64"),
+  );
+  const file = join(temporaryFolder(), "snapshot.db");
+  expect(await store.fetch(await store.list(), file, () => undefined)).toMatchObject(info(7));
+  expect(readFileSync(file, "utf8")).toBe("data");
+});

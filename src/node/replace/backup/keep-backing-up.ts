@@ -83,10 +83,12 @@ async function openPort(options: JoinerOptions, own: OwnMember, ending: AbortSig
   const position = async (member: MemberConnection): ReturnType<BackupTurn["position"]> => {
     const { header } = await member.call(KV.Range, ANY_KEY, performance.now() + CALL_TIMEOUT_MS);
     const { report } = reportMemory(key.token, dataPaths(config).member);
-    if (report === undefined)
-      throw new EnvironmentError("cluster_unavailable", "this member has not seen the token's report yet");
-    if (report.clusterId !== formatId(own.clusterId))
-      throw new Error(`the token follows cluster ${report.clusterId}, and not this one`);
+    // A new or recovered cluster soon gets its report.
+    if (report?.clusterId !== formatId(own.clusterId))
+      throw new EnvironmentError(
+        "cluster_unavailable",
+        "this member has no report in which the token follows its cluster",
+      );
     return { clusterId: report.clusterId, generation: report.generation, revision: header?.revision ?? 0 };
   };
 

@@ -1,0 +1,55 @@
+/** `quorate backup --from`, and the flags for backups. */
+import { existsSync, readFileSync, truncateSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { quorate } from "#test/cli/support/command.ts";
+import { temporaryFolder } from "#test/support/temporary-folder.ts";
+import { encryptedFormat } from "#wire/backup/backup-format.ts";
+import { BackupStore } from "#wire/backup/backup-store.ts";
+import { openDestination } from "#wire/backup/open-destination.ts";
+import { TokenKey } from "#wire/signed/token-key.ts";
+
+const joinUrlOf = (key: TokenKey): string => `http://127.0.0.1:1/${key.token}#${key.reveal()}`;
+
+test("quorate backup lists a cluster's backups, skips a damaged one, and fetches one by its time", async () => {
+  const [folder, key] = [temporaryFolder(), new TokenKey()];
+  const store = new BackupStore(await openDestination(folder), encryptedFormat(key));
+  let newest = "";
+  for (const revision of [1, 2, 3]) {
+    const info = { clusterId: "c1", generation: 1, revision, time: Date.UTC(2026, 0, revision) };
+    newest = await store.save(info, [Buffer.from(`data ${revision}`)], 3);
+  }
+  truncateSync(join(folder, newest), 50);
+  const backup = (...args: string[]) =>
+    quorate(["backup", "--from", folder, "--discovery", joinUrlOf(key), ...args]);
+  const [first, second, none] = [join(folder, "1.db"), join(folder, "2.db"), join(folder, "none.db")];
+  const [listed, fetched, , foreign] = await Promise.all([
+    backup(),
+    backup(second),
+    backup("--time=2026-01-01T00:00:00Z", first),
+    backup("--discovery", joinUrlOf(new TokenKey()), none),
+  ]);
+  expect(listed.stdout.split("\n")).toEqual([
+    "TIME                  SIZE  GENERATION  REVISION",
+    "2026-01-03T00:00:00Z  50 B  1           3",
+    "2026-01-02T00:00:00Z  62 B  1           2",
+    "2026-01-01T00:00:00Z  62 B  1           1",
+    "",
+  ]);
+  expect(fetched.stdout).toBe(`Backup of 2026-01-02T00:00:00Z saved at ${second}\n`);
+  expect(fetched.stderr).toContain(`warning: backup ${newest} is damaged`);
+  expect([first, second].map((file) => readFileSync(file, "utf8"))).toEqual(["data 1", "data 2"]);
+  expect([foreign.code, existsSync(none)]).toEqual([1, false]);
+  expect(foreign.stderr).toContain("has no backup of this cluster");
+});
+
+test.for([
+  ["backup --discovery http://127.0.0.1:1/a saved.db", "--discovery needs --from"],
+  ["backup --to https://s3.example.com/bucket", "a server's URL goes in AWS_ENDPOINT_URL"],
+  ["node --backup-to backups", "--backup-to needs a join URL"],
+  ["join --backup-to backups --discovery http://127.0.0.1:1/a -- etcd", "--backup-to needs a join URL"],
+] as const)("quorate %s is bad usage", async ([words, message]) => {
+  const { code, stderr } = await quorate(words.split(" "));
+  expect(stderr).toContain(message);
+  expect(code).toBe(2);
+});
