@@ -7,7 +7,7 @@ import { join, parse } from "node:path";
 import { type BuildOptions, build } from "rolldown";
 import { dts } from "rolldown-plugin-dts";
 import { lateChunks } from "./late-chunks.ts";
-import { licenseOf } from "./license-of.ts";
+import { licensesOf } from "./license-of.ts";
 import { root } from "./tools.ts";
 
 const OUTPUT = join(root, "dist");
@@ -101,7 +101,7 @@ const lateCode = Object.fromEntries(lateChunks(chunks).map(({ fileName, code }) 
 writeFileSync(join(OUTPUT, "late-chunks.json"), JSON.stringify(lateCode));
 
 const packages = chunks.flatMap(({ moduleIds }) => moduleIds.flatMap((id) => PACKAGE_FOLDER.exec(id) ?? []));
-writeFileSync(join(OUTPUT, "licenses.txt"), [...new Set(packages)].toSorted().map(licenseOf).join("\n"));
+writeFileSync(join(OUTPUT, "licenses.txt"), licensesOf([...new Set(packages)].toSorted()));
 
 // The setup of a clone takes this file as the sign of a complete build, so it comes last.
 await build(declarations);

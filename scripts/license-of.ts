@@ -18,3 +18,11 @@ export function licenseOf(folder: string): string {
   assert(text !== "", () => `${name} has no licence file`);
   return `== ${name} ${version}\n\n${text}`;
 }
+
+/** Prints a text that several packages share only once, after all their names. */
+export function licensesOf(folders: readonly string[]): string {
+  const groups = Map.groupBy(folders.map(licenseOf), (notice) => notice.replace(/.*\n/, ""));
+  return [...groups]
+    .map(([text, notices]) => notices.map((notice) => notice.slice(0, -text.length)).join("") + text)
+    .join("\n");
+}
